@@ -53,6 +53,14 @@ func (s Series) middle() Sample {
 	return sorted[len(sorted)/2]
 }
 
+// longest is the longest wait of all rounds.
+func (s Series) longest() (d time.Duration) {
+	for _, x := range s.Samples {
+		d = max(d, x.Max)
+	}
+	return d
+}
+
 // against is the ratio of the medians, 0 if the other was not measured.
 func (s Series) against(other Series) float64 {
 	_, m, _ := s.Rate()
@@ -79,19 +87,19 @@ func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "messages per second, %d rounds of %v each, targets in turns\n\n", r.Rounds, r.For)
 	w := tabwriter.NewWriter(&b, 0, 4, 2, ' ', 0)
-	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tcpu/message\tof raw\tto the first")
+	fmt.Fprintln(w, "workload\tbytes\tbroker\tlow\tmedian\thigh\tp50\tp99\tp99.9\tlongest\tcpu/message\tof raw\tto the first")
 	for _, row := range r.Rows {
 		for i, t := range row.Targets {
 			low, median, high := t.Rate()
 			m := t.middle()
-			fmt.Fprintf(w, "%s\t%d\t%s\t%.0f\t%.0f\t%.0f\t%v\t%v\t%s\t%s\t%s\n", row.Workload, row.Size, t.Name, low, median, high,
-				m.P50, m.P99, known(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0),
+			fmt.Fprintf(w, "%s\t%d\t%s\t%.0f\t%.0f\t%.0f\t%v\t%v\t%v\t%v\t%s\t%s\t%s\n", row.Workload, row.Size, t.Name, low, median, high,
+				m.P50, m.P99, m.P999, t.longest(), known(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0),
 				known(fmt.Sprintf("%.0f %%", 100*t.against(row.Raw)), len(row.Raw.Samples) > 0),
 				known(fmt.Sprintf("x %.2f", t.against(row.Targets[0])), i > 0))
 		}
 		if len(row.Raw.Samples) > 0 {
 			low, median, high := row.Raw.Rate()
-			fmt.Fprintf(w, "%s\t%d\traw limit\t%.0f\t%.0f\t%.0f\t\t\t\t\t\n", row.Workload, row.Size, low, median, high)
+			fmt.Fprintf(w, "%s\t%d\traw limit\t%.0f\t%.0f\t%.0f\t\t\t\t\t\t\t\n", row.Workload, row.Size, low, median, high)
 		}
 	}
 	w.Flush() // into a strings.Builder, which does not fail
@@ -109,10 +117,12 @@ func known(s string, is bool) string {
 // of the fields tell.
 func (r Report) MarshalJSON() ([]byte, error) {
 	type sample struct {
-		Rate  float64 `json:"per_second"`
-		P50us int64   `json:"p50_us"`
-		P99us int64   `json:"p99_us"`
-		CPUus float64 `json:"cpu_us_per_message"`
+		Rate   float64 `json:"per_second"`
+		P50us  int64   `json:"p50_us"`
+		P99us  int64   `json:"p99_us"`
+		P999us int64   `json:"p999_us"`
+		Maxus  int64   `json:"max_us"`
+		CPUus  float64 `json:"cpu_us_per_message"`
 	}
 	type series struct {
 		Name   string   `json:"name"`
@@ -130,7 +140,8 @@ func (r Report) MarshalJSON() ([]byte, error) {
 		_, m, _ := s.Rate()
 		out := series{Name: s.Name, Median: m, OfRaw: s.against(raw)}
 		for _, x := range s.Samples {
-			out.Rounds = append(out.Rounds, sample{x.Rate, x.P50.Microseconds(), x.P99.Microseconds(), float64(x.PerMsg) / float64(time.Microsecond)})
+			out.Rounds = append(out.Rounds, sample{x.Rate, x.P50.Microseconds(), x.P99.Microseconds(), x.P999.Microseconds(), x.Max.Microseconds(),
+				float64(x.PerMsg) / float64(time.Microsecond)})
 		}
 		return out
 	}

@@ -18,6 +18,8 @@ type Sample struct {
 	Rate   float64       // messages per second
 	P50    time.Duration // of a receipt, or from delivery to the receipt of the ack
 	P99    time.Duration
+	P999   time.Duration
+	Max    time.Duration
 	PerMsg time.Duration // processor time of the target's processes per message, 0 if not known
 }
 
@@ -165,6 +167,8 @@ func (t *tally) sample(took, cpu time.Duration) Sample {
 		Rate: float64(n) / took.Seconds(),
 		P50:  time.Duration(t.latency.ValueAtQuantile(50)) * time.Microsecond,
 		P99:  time.Duration(t.latency.ValueAtQuantile(99)) * time.Microsecond,
+		P999: time.Duration(t.latency.ValueAtQuantile(99.9)) * time.Microsecond,
+		Max:  time.Duration(t.latency.Max()) * time.Microsecond,
 	}
 	if n > 0 {
 		s.PerMsg = cpu / time.Duration(n)
