@@ -10,25 +10,28 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"baton/node/access"
 	"baton/node/certs"
 )
 
 const certLong = `Makes a new certificate for a node or a user of a cluster that baton init has made, and puts it into that one's
 folder. A node takes in the new files, tls.crt and tls.key, within 10 s after they are copied to its folder, or at once by SIGHUP.
 
-A name that has no folder is that of a new user: its folder is for the user's programs, or for another operator.`
+A name that has no folder is that of a new user or, with --address, of a new node. Only the folder of a user who has a role in
+users.yaml gets ZooKeeper's password, by which commands find the nodes: whoever has that can disturb elections.`
 
 func certCommand() *cobra.Command {
 	var address string
 	var life time.Duration
 	c := &cobra.Command{
 		Use: "cert NAME NODE", Short: "Renew the certificate of a node, or make one for a user", Long: certLong,
-		Example: "  baton cert prod n1\n  baton cert prod n3 --address 10.0.0.9    # n3 is another machine now\n  baton cert prod billing                   # a user",
+		Example: "  baton cert prod n1\n  baton cert prod n3 --address 10.0.0.9    # n3 is another machine now\n  baton cert prod n4 --address 10.0.0.4    # one more, for baton replace\n  baton cert prod billing                  # a user",
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 {
 				return usageError("name the folder of the cluster, and whom the certificate is for, as in: baton cert prod n1")
@@ -63,27 +66,84 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 		return err
 	}
 	if address != "" {
-		if kind != certs.Node {
-			return usageError("--address is for nodes, and %s is a %s", id, kind)
-		}
-		hosts = []string{address}
-		if err := move(own, address); err != nil {
-			return err
-		}
+		hosts = []string{strings.Trim(address, "[]")}
+	}
+	fresh := kind == ""
+	switch {
+	case address == "":
+		kind = cmp.Or(kind, certs.User)
+	case !isHost(hosts[0]):
+		return usageError("--address %s: name the machine alone, as in 10.0.0.4; the ports are in its %s", address, settingsName)
+	case fresh:
+		kind = certs.Node
+	case kind != certs.Node:
+		return usageError("--address is for nodes, and %s is a %s", id, kind)
 	}
 	if err := issue(own, a, kind, id, hosts, life); err != nil {
 		return err
 	}
-	if kind == certs.User {
-		for _, name := range []string{settingsName, zkSecretName} { // where the cluster is
-			if text, err := os.ReadFile(filepath.Join(dir, operatorName, name)); err == nil && id != operatorName {
-				if err := put(own, name, text); err != nil {
-					return err
-				}
-			}
+	note := ""
+	switch {
+	case kind == certs.User:
+		note, err = equipUser(dir, id)
+	case fresh:
+		err = equipNode(dir, id)
+	}
+	if err == nil && address != "" {
+		err = move(own, hosts[0])
+	}
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, time.Now().Add(life).Format(time.DateOnly), note)
+	return nil
+}
+
+// equipUser gives an operator what commands need to find the cluster, and a program nothing:
+// with ZooKeeper's password it could stop the cluster. It returns what is left to do.
+func equipUser(dir, name string) (note string, err error) {
+	file := filepath.Join(dir, usersName)
+	users, err := access.Load(file)
+	if err != nil {
+		return fmt.Sprintf("what %s may do is not known here: %v\n", name, err), nil
+	}
+	switch u := users.Find(name); {
+	case u == nil:
+		return fmt.Sprintf("nodes refuse it until they know the user: baton user add %s --users %s\n", name, file), nil
+	case u.Role == access.NoRole:
+		return "", nil
+	}
+	return "commands use it once the folder is copied to where baton init put that of the operator\n",
+		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), settingsName, zkSecretName)
+}
+
+// equipNode gives a new node the settings of another one, and the users.
+func equipNode(dir, id string) error {
+	folders, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("look for another node: %w", err)
+	}
+	own, idLine := filepath.Join(dir, id), regexp.MustCompile(`(?m)^id:.*$`)
+	for _, f := range folders {
+		other := filepath.Join(dir, f.Name())
+		if text, err := os.ReadFile(filepath.Join(other, settingsName)); err == nil && idLine.Match(text) {
+			return errors.Join(put(own, settingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
+				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName))
 		}
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n", own, kind, id, time.Now().Add(life).Format(time.DateOnly))
+	return fmt.Errorf("%s has its certificate, but %s has no other node to take settings from: copy %s, %s and %s from one that runs", own, dir, settingsName, zkSecretName, usersName)
+}
+
+func copyFiles(from, to string, names ...string) error {
+	for _, name := range names {
+		text, err := os.ReadFile(filepath.Join(from, name))
+		if err != nil {
+			return fmt.Errorf("copy to %s: %w", to, err)
+		}
+		if err := put(to, name, text); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -102,12 +162,12 @@ func move(dir, address string) error {
 	return put(dir, settingsName, []byte(kept.String()+portSettings(address)))
 }
 
-// holder is whom the certificate in a folder is for, and its addresses; a user if there
+// holder is whom the certificate in a folder is for, and its addresses; no kind if there
 // is none.
 func holder(dir string) (kind certs.Kind, hosts []string, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, "tls.crt"))
 	if errors.Is(err, fs.ErrNotExist) {
-		return certs.User, nil, nil
+		return "", nil, nil
 	}
 	if err != nil {
 		return "", nil, fmt.Errorf("read the old certificate: %w", err)

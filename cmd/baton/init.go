@@ -93,7 +93,7 @@ func (p *plan) members() (list []member, err error) {
 	for _, x := range p.nodes {
 		id, address, ok := strings.Cut(x, "=")
 		bare := strings.Trim(address, "[]")
-		if !ok || id == "" || address == "" || strings.Contains(address, ":") && net.ParseIP(bare) == nil {
+		if !ok || id == "" || !isHost(bare) {
 			return nil, usageError("--nodes: %q is not id=address: write for example n1=10.0.0.1; the ports are in its baton.yaml", x)
 		}
 		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {
@@ -105,6 +105,11 @@ func (p *plan) members() (list []member, err error) {
 		return nil, usageError("--nodes is missing: name them and their addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
 	}
 	return list, nil
+}
+
+// isHost says that an address names a machine, and no port.
+func isHost(address string) bool {
+	return address != "" && (!strings.Contains(address, ":") || net.ParseIP(address) != nil)
 }
 
 // run makes the folder, whole or not at all.

@@ -136,3 +136,33 @@ func TestInitRefuses(t *testing.T) {
 	name, _ := k.Name()
 	require.Equal(t, "baton://prod/user/billing", name.String())
 }
+
+func TestWhatComesWithACertificate(t *testing.T) {
+	dir := initializedAt(t, "z1", "10.0.0.1")
+	do := func(words string) outcome {
+		o := baton(t, "", strings.Fields(words)...)
+		require.Zero(t, o.code, o.stderr)
+		return o
+	}
+	read := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		require.NoError(t, err)
+		return string(text)
+	}
+	baton(t, "", "user", "add", "billing").refused(t, 2, "--users prod/users.yaml")
+	require.Contains(t, do("cert prod billing").stdout, "baton user add billing --users prod/users.yaml")
+	do("user add billing --send orders --users prod/users.yaml")
+	do("cert prod billing")
+	require.NoFileExists(t, filepath.Join(dir, "billing", "zk.secret"), "a program could stop the cluster with it")
+	do("user add ann --role operate --users prod/users.yaml")
+	do("cert prod ann")
+	require.Equal(t, read("n1/zk.secret"), read("ann/zk.secret"))
+
+	baton(t, "", "cert", "prod", "n4", "--address", "10.0.0.4:1").refused(t, 2, "name the machine alone")
+	do("cert prod n4 --address 10.0.0.4")
+	require.Equal(t, strings.NewReplacer("id: n1", "id: n4", "10.0.0.1", "10.0.0.4").Replace(read("n1/baton.yaml")), read("n4/baton.yaml"))
+	require.Equal(t, read("users.yaml"), read("n4/users.yaml"))
+	require.Equal(t, read("n1/zk.secret"), read("n4/zk.secret"))
+	_, err := certs.Open(certs.In(filepath.Join(dir, "n4")), "n4", nil)
+	require.NoError(t, err)
+}

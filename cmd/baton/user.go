@@ -47,6 +47,9 @@ func userAdd(file *string) *cobra.Command {
 			if e.Name = args[0]; access.CheckName(e.Name) != nil {
 				return usageError("%w", access.CheckName(e.Name))
 			}
+			if other := usersOfInit(*file); other != "" && !cmd.Flags().Changed("users") {
+				return usageError("there is no %s here, and a new one would lack the cluster's users: say --users %s, or --users %[1]s to begin another", *file, other)
+			}
 			if e.Role != "" {
 				if _, err := access.ParseRole(e.Role); err != nil {
 					return usageError("--role: %w", err)
@@ -72,6 +75,16 @@ func userAdd(file *string) *cobra.Command {
 	c.Flags().StringVar(&e.Role, "role", "", "what the user may do as an operator: view (no messages), operate, or admin")
 	ownFlag(c, &own)
 	return c
+}
+
+// usersOfInit is the file of users that baton init has made below this folder, "" if
+// there is none or file is there.
+func usersOfInit(file string) string {
+	made, _ := filepath.Glob(filepath.Join("*", operatorName, settingsName))
+	if _, err := os.Stat(file); err == nil || len(made) == 0 {
+		return ""
+	}
+	return filepath.Join(made[0], "..", "..", usersName)
 }
 
 func ownFlag(c *cobra.Command, own *bool) {
