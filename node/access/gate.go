@@ -114,7 +114,9 @@ func (g *Gate) login(ctx context.Context, c Credentials) (*User, error) {
 		return nil, g.refuse(c, "the certificate is for no user of the file")
 	}
 	u := users.Find(c.Login)
-	if g.knows(u, c.Passcode) {
+	// A passcode that a person chose can be guessed. If the right one passed the brake from
+	// anywhere, nobody would have to wait for the answer to a wrong one.
+	if g.knows(u, c.Passcode) && (u.passcode.rounds == 0 || g.cameFrom(u.Name, c.Address)) {
 		return u, nil
 	}
 	leave, err := g.brake.enter(ctx, c.Address)
@@ -122,6 +124,9 @@ func (g *Gate) login(ctx context.Context, c Credentials) (*User, error) {
 		return nil, ErrBusy
 	}
 	defer leave()
+	if g.knows(u, c.Passcode) {
+		return u, nil
+	}
 	if users.rounds > 0 {
 		select {
 		case g.work <- struct{}{}:
@@ -172,6 +177,13 @@ func (g *Gate) entered(user, address string) {
 		g.seen.from[key] = true
 		g.log.Info("first login from this address", "user", user, "remote", address)
 	}
+}
+
+// cameFrom says whether a user has logged in from an address before.
+func (g *Gate) cameFrom(user, address string) bool {
+	g.seen.Lock()
+	defer g.seen.Unlock()
+	return g.seen.from[user+" "+address]
 }
 
 func (g *Gate) proof(passcode string) string {

@@ -168,6 +168,32 @@ func TestFailuresAreSlowedDown(t *testing.T) {
 	require.Contains(t, log.String(), "remote=10.0.0.1")
 }
 
+// Who guesses learns nothing by not waiting for the answers.
+func TestRightGuessWaitsLikeAWrongOne(t *testing.T) {
+	const right = "correct horse battery"
+	path := written(t, access.Entry{Name: "ann", Passcode: chosen(t, right)})
+	synctest.Test(t, func(t *testing.T) {
+		g, err := access.Open(path, nil)
+		require.NoError(t, err)
+		try := func(address, passcode string, patience time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), patience)
+			defer cancel()
+			_, err := g.Login(ctx, access.Credentials{Login: "ann", Passcode: passcode, Address: address})
+			return err
+		}
+		require.NoError(t, try("2001:db8::1", right, time.Hour))
+		for range 10 {
+			require.ErrorIs(t, try("2001:db8::2", "wrong", time.Hour), access.ErrRefused)
+		}
+		go func() { _ = try("2001:db8::2", "wrong", time.Hour) }()
+		synctest.Wait()
+		require.ErrorIs(t, try("2001:db8::2", "wrong", time.Millisecond), access.ErrBusy)
+		require.ErrorIs(t, try("2001:db8::2", right, time.Millisecond), access.ErrBusy)
+		require.NoError(t, try("2001:db8::1", right, time.Millisecond), "a neighbour cannot lock her out")
+		require.NoError(t, try("2001:db8::2", right, time.Hour))
+	})
+}
+
 func TestReload(t *testing.T) {
 	made, kept := access.NewPasscode()
 	_, other := access.NewPasscode()
