@@ -50,6 +50,10 @@ func TestFilesThatCannotWork(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600))
 		}
 	}
+	ended, _, err := certstest.Authority(t, "prod", start.Add(-2*certs.AuthorityLife)).PEM()
+	require.NoError(t, err)
+	current, _, err := prod.PEM()
+	require.NoError(t, err)
 	mode := func(m os.FileMode) func(*testing.T, string) {
 		return func(t *testing.T, dir string) { require.NoError(t, os.Chmod(filepath.Join(dir, "tls.key"), m)) }
 	}
@@ -69,6 +73,7 @@ func TestFilesThatCannotWork(t *testing.T) {
 		{"the CA of another", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Life)), "n1", 0, `but by "baton prod": copy both from the same folder`},
 		{"ended", nil, "n1", certs.Life + time.Second, "ended on 28 February 2031, 12:00:00 UTC: make a new one with: baton cert prod n1"},
 		{"the CA ended", nil, "n1", certs.AuthorityLife + time.Second, "the CA's certificate ended on"},
+		{"an earlier CA ended", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
 		{"a clock that is behind", nil, "n1", -24 * time.Hour, "set this machine's clock"},
 		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "there is no certificate in PEM"},
 		{"half a file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "it is to hold the certificate of the CA"},

@@ -5,6 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -37,6 +38,10 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 		list, err := parseCertificates([]byte(t.ca))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w: it is to hold the certificate of the CA", f.CA, err)
+		}
+		// An old CA that was left beside its successor is no reason to refuse both.
+		if good := slices.DeleteFunc(slices.Clone(list), func(c *x509.Certificate) bool { return now.After(c.NotAfter) }); len(good) > 0 {
+			list = good
 		}
 		h.roots = x509.NewCertPool()
 		for _, c := range list {
