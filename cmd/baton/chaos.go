@@ -1,12 +1,14 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -19,6 +21,7 @@ import (
 
 func chaosCommand() *cobra.Command {
 	var base int
+	var at place
 	var dry, asJSON bool
 	c := &cobra.Command{
 		Use:   "chaos [VERB [TARGET]]",
@@ -30,7 +33,12 @@ verb it lists them all, and what can be the target now.
 ` + verbTable(),
 		Example: "  baton chaos kill leader\n  baton chaos --dry-run power-loss n2\n  baton chaos blackout && baton chaos start-all",
 		Args:    cobra.MaximumNArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if base == 0 {
+				if base, err = demoAt(cmd.Context(), at, cmd.Flags().Changed("zk-path")); err != nil {
+					return err
+				}
+			}
 			path, err := controlPath(base)
 			if err != nil {
 				return err
@@ -54,10 +62,31 @@ verb it lists them all, and what can be the target now.
 			return nil
 		},
 	}
-	c.Flags().IntVar(&base, "base-port", cluster.DefaultBasePort, "of the demo")
+	c.Flags().IntVar(&base, "base-port", 0, "of the demo, if several run here; --zk names one as well")
+	placeFlags(c, &at)
 	c.Flags().BoolVar(&dry, "dry-run", false, "say what will happen, and do nothing")
 	c.Flags().BoolVar(&asJSON, "json", false, "for scripts")
 	return c
+}
+
+// demoAt is the base port of the one demo that runs here at a place, as far as that is
+// named. If none runs at all it is the usual one.
+func demoAt(ctx context.Context, at place, byPath bool) (base int, err error) {
+	all, names := runningDemos(ctx)
+	if len(all) == 0 {
+		return cluster.DefaultBasePort, nil
+	}
+	// Commands that the demo on the usual ports prints do not name it.
+	if len(at.servers) == 0 && !byPath && slices.ContainsFunc(all, func(d runningDemo) bool { return d.base == cluster.DefaultBasePort }) {
+		return cluster.DefaultBasePort, nil
+	}
+	all = slices.DeleteFunc(all, func(d runningDemo) bool {
+		return len(at.servers) > 0 && !slices.Contains(d.ZooKeeper, at.servers[0]) || byPath && d.Path != at.path
+	})
+	if len(all) != 1 {
+		return 0, usageError("say which demo of this machine is meant: %s", strings.Join(names, ", or "))
+	}
+	return all[0].base, nil
 }
 
 func verbTable() string {

@@ -65,6 +65,9 @@ func TestEveryVerbFromAnotherTerminal(t *testing.T) {
 		}
 	}
 	healthy()
+	require.Contains(t, batonWith(t, env, "", "chaos").stdout, "targets: leader", "the only demo needs no name, whatever its ports are")
+	require.Contains(t, batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:"+base).stdout, "targets: leader")
+	batonWith(t, env, "", "chaos", "--zk", "127.0.0.1:1", "kill", "n1").refused(t, 2, "which demo", "--zk 127.0.0.1:"+base)
 	chaos("explode n2").refused(t, 2, "is no verb", "kill, stop")
 	chaos("start n2").refused(t, 1, "n2 is running")
 	require.NoError(t, demo.Process.Signal(os.Interrupt))

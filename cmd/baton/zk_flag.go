@@ -103,14 +103,20 @@ func findDemo(ctx context.Context) (control.Place, error) {
 	case 0:
 		return control.Place{}, usageError("--zk is missing, and no demo runs here: say where your cluster is with --zk host:port,... or in the environment as BATON_ZK")
 	case 1:
-		return all[0], nil
+		return all[0].Place, nil
 	default:
 		return control.Place{}, usageError("--zk is missing, and %d demos run here: choose with %s", len(all), strings.Join(names, ", or "))
 	}
 }
 
+// runningDemo is one that takes commands from other terminals.
+type runningDemo struct {
+	control.Place
+	base int // of its ports
+}
+
 // runningDemos are those of this machine, and the flags that name each.
-func runningDemos(ctx context.Context) (all []control.Place, names []string) {
+func runningDemos(ctx context.Context) (all []runningDemo, names []string) {
 	dir, err := stateDir()
 	if err != nil {
 		return nil, nil
@@ -120,19 +126,25 @@ func runningDemos(ctx context.Context) (all []control.Place, names []string) {
 	defer cancel()
 	for _, s := range sockets {
 		if st, err := (control.Client{Path: s}).State(ctx); err == nil && len(st.ZooKeeper) > 0 {
-			all = append(all, st.Place)
+			base, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(filepath.Base(s), "demo-"), ".sock"))
+			all = append(all, runningDemo{st.Place, base})
 			names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+st.Path)
 		}
 	}
 	return all, names
 }
 
-// zkFlags adds the flags by which a cluster is named.
-func zkFlags(c *cobra.Command, p *place) {
+// placeFlags adds the flags by which a cluster is named.
+func placeFlags(c *cobra.Command, p *place) {
 	p.below = node.DefaultZKPath
 	p.join()
 	c.Flags().Var(placeServers{p}, "zk", "ZooKeeper servers, host:port,...; with a path behind them, --zk-path is below it (environment: BATON_ZK)")
 	c.Flags().Var(placePath{p}, "zk-path", "ZooKeeper path of the cluster (environment: BATON_ZK_PATH)")
+}
+
+// zkFlags adds those, and the flags that say how to speak to ZooKeeper.
+func zkFlags(c *cobra.Command, p *place) {
+	placeFlags(c, p)
 	c.Flags().StringVar(&p.tlsFolder, "zk-tls", "", "folder with tls.crt, tls.key and ca.crt: TLS to ZooKeeper, whose secureClientPort --zk names (environment: BATON_ZK_TLS)")
 	c.Flags().StringVar(&p.passwordFile, "zk-password-file", "", "file with user:password for ZooKeeper, the same for nodes and commands (environment: BATON_ZK_PASSWORD_FILE)")
 }
