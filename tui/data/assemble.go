@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/demo/failover"
+	"baton/node/adminapi"
 )
 
 // Snapshot puts together what is known now. Run calls it for every
@@ -30,6 +31,7 @@ func (s *Source) Snapshot() *Snapshot {
 	snap.CompareChains()
 	snap.Self = s.self(snap.At)
 	snap.addMissing()
+	snap.levelLeaders()
 	snap.plays = &s.plays
 	snap.Derive()
 	s.sample(snap)
@@ -89,6 +91,17 @@ func (p *poller) node(now time.Time) Node {
 		n.ByteRate = p.rate(func(s sample) float64 { return float64(s.appended) })
 	}
 	return n
+}
+
+// levelLeaders makes up for nodes being asked at different moments: the log of a leader
+// reaches at least as far as that of a follower that is in sync with it.
+func (s *Snapshot) levelLeaders() {
+	for i := range s.Nodes {
+		f := &s.Nodes[i].Status
+		if l := s.NodeByID(f.Leader); l != nil && l.Status.Epoch == f.Epoch && f.State == adminapi.StateInSync {
+			l.Status.Positions.Append = max(l.Status.Positions.Append, f.Positions.Append)
+		}
+	}
 }
 
 // addMissing adds nodes that are known by name only: registered in ZooKeeper,

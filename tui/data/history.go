@@ -97,7 +97,7 @@ func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.mu.pollers {
-		if p.status.Role == adminapi.RoleLeader && p.status.Epoch > st.Epoch && now.Sub(p.seenAt) < s.cfg.StaleAfter {
+		if p.status.Epoch > st.Epoch && now.Sub(p.seenAt) < s.cfg.StaleAfter {
 			return
 		}
 	}

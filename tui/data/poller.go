@@ -15,6 +15,8 @@ type poller struct {
 	source *Source
 	client adminapi.Client
 	stream chan struct{} // the event stream must begin anew
+	// queuesDue is when to ask for the queues again. It is that of runStatus alone.
+	queuesDue time.Time
 
 	id      string
 	status  adminapi.Status
@@ -64,7 +66,7 @@ func (p *poller) ask(ctx context.Context) {
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}
 	p.answered(st)
-	if st.Role != adminapi.RoleLeader {
+	if st.Role != adminapi.RoleLeader || p.source.cfg.Now().Before(p.queuesDue) {
 		return
 	}
 	call, cancel = context.WithTimeout(ctx, p.source.cfg.Timeout)
@@ -72,8 +74,13 @@ func (p *poller) ask(ctx context.Context) {
 	cancel()
 	if err == nil {
 		p.source.tookQueues(st, queues)
+		p.queuesDue = p.source.cfg.Now().Add(time.Duration(len(queues)) * time.Second / queuesPerSecond)
 	}
 }
+
+// queuesPerSecond bounds what a console costs itself and the leader: a long list is
+// asked for less often.
+const queuesPerSecond = 2000
 
 // status asks a node, unless a launched cluster does that already.
 func (s *Source) status(ctx context.Context, c adminapi.Client) (adminapi.Status, error) {

@@ -45,6 +45,7 @@ type Writer struct {
 	counts data.Snapshot // EventsAll and LogsAll of the last frame
 	logs   uint64
 	queues time.Time
+	rows   []data.QueueRow // that were written then
 
 	mu struct {
 		sync.Mutex
@@ -173,6 +174,9 @@ type counts struct {
 	Launched                bool
 }
 
+// sameRows says that two snapshots share one answer of the leader.
+func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
+
 func (w *Writer) frame(s *data.Snapshot) error {
 	f := frameLine{T: s.At.Sub(w.cfg.Header.At).Nanoseconds(), Key: w.frames%keyEvery == 0, Parts: map[string]json.RawMessage{}}
 	w.frames++
@@ -185,8 +189,8 @@ func (w *Writer) frame(s *data.Snapshot) error {
 		n := nodePart{Node: s.Nodes[i]}
 		now["node/"+n.ID] = n
 	}
-	if f.Key || s.At.Sub(w.queues) >= time.Second {
-		w.queues = s.At
+	if f.Key || s.At.Sub(w.queues) >= time.Second && !sameRows(s.Queues, w.rows) {
+		w.queues, w.rows = s.At, s.Queues
 		rows := make([]data.QueueRow, len(s.Queues))
 		for i, q := range s.Queues {
 			q.Trend = nil
