@@ -108,7 +108,7 @@ func (c *confirm) render(_ *Model, f page.Frame) []string {
 			"  "+t.Paint(style.Bad, "enter")+" do it    "+t.Paint(style.Strong, "esc")+" cancel")
 	}
 	lines = append(lines, "")
-	box := component.Box{Title: t.Paint(style.Bad, c.title+"?"), Focus: true}
+	box := component.Box{Title: t.Paint(style.Bad, component.CutAround(c.title, max(8, w-10), "", t.Glyphs.Ellipsis)+"?"), Focus: true}
 	return box.Render(t, lines, w, min(len(lines)+2, f.H))
 }
 
@@ -127,7 +127,8 @@ func (m *Model) openChaos() {
 }
 
 // menuRows are the rows of the menu and their verbs: on somebody else's cluster
-// those alone that can be done from here at all.
+// those alone that can be done from here at all, and behind them, without verbs,
+// what operators do to queues and clients.
 func (m *Model) menuRows() (rows []action, verbs []data.Verb) {
 	all := data.Verbs()
 	for i, a := range m.table.In(keymap.Chaos) {
@@ -138,7 +139,37 @@ func (m *Model) menuRows() (rows []action, verbs []data.Verb) {
 		}
 		rows, verbs = append(rows, a), append(verbs, all[i])
 	}
+	if !m.cfg.Launched && m.cfg.Queues != nil {
+		for _, o := range operations {
+			a := *m.table.ByID(o.id)
+			a.Label, a.Help = o.label, o.help
+			rows = append(rows, a)
+		}
+	}
 	return rows, verbs
+}
+
+// operations are actions of other screens, as the menu names them.
+var operations = []struct{ id, label, help string }{
+	{"clients", "disconnect", "choose among those who are connected"},
+	{"queue.pause", "pause queue", "stop its deliveries, or let them go on"},
+	{"queue.move", "move messages", "to another queue, or dead letters back"},
+	{"queue.purge", "purge queue", "remove every message that no consumer has"},
+}
+
+// choose does what a row says. What is no verb happens on the screen below, and to no
+// queue that is not seen there: then it shows the queues.
+func (d *menu) choose(m *Model, a *action) {
+	if a.Scope != keymap.Chaos {
+		m.close()
+	}
+	if a.Scope != pageQueue || m.page().Name() == pageQueue {
+		m.act(a)
+		return
+	}
+	m.queuePage().Open("")
+	m.showName(pageQueue)
+	m.say(a.Label+": open one with enter, then press "+a.Key(), false)
 }
 
 func (d *menu) key(m *Model, msg tea.KeyMsg) {
@@ -159,11 +190,17 @@ func (d *menu) key(m *Model, msg tea.KeyMsg) {
 	case "down":
 		d.row = min(d.row+1, len(rows)-1)
 	case "enter":
-		m.act(&rows[d.row])
+		d.choose(m, &rows[d.row])
 	case "y":
-		d.copyCommand(m, verbs[d.row])
+		if d.row < len(verbs) {
+			d.copyCommand(m, verbs[d.row])
+		}
 	default:
-		m.act(m.table.Find(k, keymap.Chaos))
+		if i := slices.IndexFunc(rows, func(a action) bool { return slices.Contains(a.Keys, k) }); i >= 0 {
+			d.choose(m, &rows[i])
+		} else {
+			m.act(m.table.Find(k, keymap.Chaos)) // which says why not
+		}
 	}
 	if step != 0 && len(targets) > 0 {
 		m.target = targets[((at+step)%len(targets)+len(targets))%len(targets)]
@@ -183,13 +220,16 @@ func (d *menu) render(m *Model, f page.Frame) []string {
 	var rows []chaos.Row
 	actions, verbs := m.menuRows()
 	for i, a := range actions {
-		r := chaos.Row{Key: a.Key(), Label: a.Label, Help: a.Help, Asks: verbs[i].Asks}
-		if ok, why := a.Allowed(v); !ok {
+		r := chaos.Row{Key: a.Key(), Label: a.Label, Help: a.Help, Asks: i < len(verbs) && verbs[i].Asks}
+		if ok, why := a.Allowed(v); !ok && i < len(verbs) {
 			r.Why = why
 		}
 		rows = append(rows, r)
 	}
 	row := min(d.row, len(rows)-1)
+	if row >= len(verbs) {
+		return chaos.Render(f, m.target, "", rows, row, chaos.Outlook{Lines: []string{m.table.ByID(actions[row].ID).Help}})
+	}
 	verb := verbs[row]
 	return chaos.Render(f, m.target, verb.Aim(m.target), rows, row, chaos.Outlook{Lines: verb.Warning(m.live, m.target), CLI: verb.Command(m.cfg.CLI, m.target, m.live.Leader)})
 }

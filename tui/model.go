@@ -230,6 +230,12 @@ func (m *Model) keyView() keymap.View {
 // keys takes apart what arrived as one message: keys that were pressed quickly
 // come as several runes. Pasted text is text, never keys.
 func (m *Model) keys(msg tea.KeyMsg) {
+	if n := len(m.dialogs); n > 0 && msg.Paste {
+		if d, ok := m.dialogs[n-1].(*ask); ok {
+			d.input.key(msg)
+		}
+		return
+	}
 	if msg.Type != tea.KeyRunes || len(msg.Runes) < 2 || m.input != nil {
 		if !msg.Paste || m.input != nil {
 			m.key(msg)
@@ -302,12 +308,14 @@ func (m *Model) act(a *keymap.Action[*Model]) {
 }
 
 // confirmWord is what has to be typed: the node's name on somebody else's
-// cluster, nothing but y on our own.
+// cluster, nothing but y on our own. Of a long name it is the end.
 func (m *Model) confirmWord(target string) string {
 	if m.cfg.Launched {
 		return ""
 	}
-	return target
+	const longest = 16
+	name := []rune(target)
+	return string(name[max(0, len(name)-longest):])
 }
 
 // say shows a line; an error stays until a key is pressed.

@@ -421,6 +421,11 @@ func TestMouse(t *testing.T) {
 	last := strings.Split(m.View(), "\n")[23]
 	click(ansi.StringWidth(last[:strings.Index(last, " 3 ")+1]), 23)
 	require.Contains(t, m.View(), "positions of the log", "screens and keys in the last line take clicks")
+	press(m, "6")
+	for _, want := range []string{"QUEUE▲", "QUEUE▼"} {
+		click(4, 2)
+		require.Contains(t, m.View(), want)
+	}
 }
 
 func TestCursorStaysOnItsQueue(t *testing.T) {

@@ -40,6 +40,7 @@ func (m *Model) askDelete() {
 	}
 	remove := &action{ID: "queue.deleted", Mutates: true, Run: func(m *Model) {
 		q := m.cfg.Queues
+		m.queuePage().Unmark()
 		m.change(func(ctx context.Context) (string, error) {
 			p, err := q.Purge(ctx, name, refs)
 			return progressText("deleted", p), err

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	tea "github.com/charmbracelet/bubbletea"
 	"github.com/stretchr/testify/require"
 )
 
@@ -25,8 +26,9 @@ func TestPickedMessages(t *testing.T) {
 	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
 	require.NoError(t, err)
 	require.Len(t, files, 1)
-	settle(t, m, "D", "n", "M", "x", "enter", "D", "y", "Z")
-	require.Equal(t, []string{`move orders [4-1047006 4-1047008] all=false to="x"`, "delete [4-1047006 4-1047008] of orders", "pause orders true"}, asked(sh))
+	settle(t, m, "D", "n", "M", "x", "enter", "g", " ", "down", " ", "D", "y", "g", "D", "y", "Z")
+	require.Equal(t, []string{`move orders [4-1047006 4-1047008] all=false to="x"`, "delete [4-1047006 4-1047008] of orders",
+		"delete [4-1047006] of orders", "pause orders true"}, asked(sh))
 	text, err := os.ReadFile(files[0])
 	require.NoError(t, err)
 	require.Equal(t, 1, strings.Count(string(text), "\n"), "the shelf has the first alone")
@@ -62,6 +64,26 @@ func TestMenuOfAnAttachedCluster(t *testing.T) {
 	}
 	settle(t, m, "down", "down", "down") // the cursor stays on a row that is there
 	m.View()
+}
+
+func TestOperatorChangesAQueueWithALongName(t *testing.T) {
+	sh := &shelf{}
+	m := screen(t, Config{Theme: plain(), Queues: sh}, many(0), 80, 24)
+	m.cfg.Source = &only{m.cfg.Source, []string{"transfer", "stop"}}
+	settle(t, m, "x", "Z")
+	require.Contains(t, m.View(), "open one with enter, then press Z")
+	require.Empty(t, asked(sh))
+
+	settle(t, m, "enter", "x", "P")
+	name := m.queuePage().Queue()
+	end := name[len(name)-16:]
+	require.Contains(t, m.View(), "type "+end+" to go on")
+	settle(t, m, end, "enter", "x", "M")
+	m.Update(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(name + ".old"), Paste: true})
+	settle(t, m, "enter")
+	require.Len(t, asked(sh), 2)
+	require.Contains(t, asked(sh)[0], "purge "+name)
+	require.Contains(t, asked(sh)[1], name+".old")
 }
 
 // only is a source that can do a few things.

@@ -152,6 +152,7 @@ func (m *Model) changed(msg changedMsg) {
 }
 
 func (m *Model) purge(name string) {
+	m.queuePage().Unmark()
 	q := m.cfg.Queues
 	m.change(func(ctx context.Context) (string, error) {
 		p, err := q.Purge(ctx, name, nil)
@@ -271,12 +272,13 @@ func (m *Model) askMove() {
 		return
 	}
 	m.open(&ask{title: fmt.Sprintf("move %s from %s", messages(len(refs)), name), text: "Where to, as in /queue/orders? Nothing means where a dead letter came from. Begin with * to move all that are there.",
-		input: newInput("", nameMax*2), run: func(m *Model, text string) {
+		input: newInput("", searchMax), run: func(m *Model, text string) {
 			mv := adminapi.Move{Refs: refs}
 			if rest, all := strings.CutPrefix(text, "*"); all {
 				mv, text = adminapi.Move{All: true}, rest
 			}
 			mv.To = strings.TrimSpace(text)
+			m.queuePage().Unmark()
 			m.change(func(ctx context.Context) (string, error) {
 				p, err := q.MoveMessages(ctx, name, mv)
 				return progressText("moved", p), err

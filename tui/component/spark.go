@@ -11,21 +11,27 @@ import (
 // NaN is a gap: nothing was known then. Older values than fit are merged by
 // their maximum, so a short spike is never lost.
 func Spark(t style.Theme, values []float64, w int) string {
-	return spark(t, values, w, 1)
+	return spark(t, values, w, 1, 0)
 }
 
 // SparkLow is Spark with room above: for figures that hardly move, which would
 // otherwise fill the row.
 func SparkLow(t style.Theme, values []float64, w int) string {
-	return spark(t, values, w, 1.5)
+	return spark(t, values, w, 1.5, 0)
 }
 
-func spark(t style.Theme, values []float64, w int, room float64) string {
+// Depth is SparkLow for the messages of a queue, with a floor to its scale: one that
+// passes through is no tower.
+func Depth(t style.Theme, values []float64, w int) string {
+	return spark(t, values, w, 1.5, 20)
+}
+
+func spark(t style.Theme, values []float64, w int, room, floor float64) string {
 	if w <= 0 {
 		return ""
 	}
 	cells := Resample(values, w)
-	top := highest(cells) * room
+	top := max(floor, highest(cells)*room)
 	var b strings.Builder
 	for _, v := range cells {
 		b.WriteString(sparkCell(t, v, top))

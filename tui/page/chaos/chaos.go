@@ -33,7 +33,7 @@ func Render(f page.Frame, target, aim string, rows []Row, row int, o Outlook) []
 	w := min(76, f.W)
 	inner := w - 2
 	lines := []string{targetsLine(f, target, inner), ""}
-	extra := o.render(t, rows[row].Label+" "+aim, inner)
+	extra := o.render(t, strings.TrimSpace(rows[row].Label+" "+aim), inner)
 	room := f.H - 2 - len(lines)
 	if room-len(extra)-1 < min(6, len(rows)) {
 		extra = extra[:max(0, min(len(extra), room-7))]
@@ -64,7 +64,11 @@ func (o Outlook) render(t style.Theme, what string, w int) []string {
 		}
 	}
 	if o.CLI != "" {
-		out = append(out, "   "+t.Paint(style.Dim, component.Cut("in another terminal: "+o.CLI, w-4, t.Glyphs.Ellipsis)))
+		line := "in another terminal: " + o.CLI
+		if component.Width(line) > w-4 {
+			line = component.Cut("y copies: "+o.CLI, w-4, t.Glyphs.Ellipsis)
+		}
+		out = append(out, "   "+t.Paint(style.Dim, line))
 	}
 	return out
 }

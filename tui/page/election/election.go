@@ -215,7 +215,7 @@ func (v view) end(id string) string {
 	case n.Fresh != data.Fresh:
 		return component.Grouped(n.Status.Positions.Flush) + "?"
 	}
-	return component.Grouped(n.Status.Positions.Flush)
+	return component.Grouped(n.Status.Positions.Append) // which is on disk before it seals
 }
 
 // foreign is what a member of an ActiveMQ store is: its master publishes an

@@ -120,16 +120,17 @@ func (p *Page) Render(f page.Frame) []string {
 
 // Chart draws one failover in phases, for other screens.
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
-	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(runs(f.Snap))}.phases(w, h)
+	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(runs(f.Snap)), aside: true}.phases(w, h)
 }
 
 type view struct {
 	page.Frame
-	t   style.Theme
-	s   *data.Snapshot
-	r   failover.Run
-	rep report.Failover
-	n   int
+	aside bool // on another screen, where something else has the focus
+	t     style.Theme
+	s     *data.Snapshot
+	r     failover.Run
+	rep   report.Failover
+	n     int
 
 	scroll int
 }
@@ -154,7 +155,7 @@ func (v view) phases(w, h int) []string {
 		redundant = fmt.Sprintf("a follower in sync again after %.0f ms ", *v.rep.RedundantMS)
 	}
 	lines = append(lines, "", component.Spread(who, v.t.Paint(style.Dim, redundant), w-2))
-	return component.Box{Title: title, Right: right, Focus: true}.Render(v.t, lines, w, h)
+	return component.Box{Title: title, Right: right, Focus: !v.aside}.Render(v.t, lines, w, h)
 }
 
 // waterfall has a line for each phase: a bar from where the last one ended, over
@@ -237,7 +238,7 @@ func (v view) newest() bool {
 
 func (v view) messages(w, h int) []string {
 	l := v.s.Ledger
-	lines := []string{v.t.Paint(style.Dim, "no load of the console's own runs:"), v.t.Paint(style.Dim, "nobody counts the messages")}
+	lines := []string{v.t.Paint(style.Dim, "the console has no load here:"), v.t.Paint(style.Dim, "nobody counts the messages")}
 	if l.OK {
 		verdict := v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
 		if l.Lost > 0 {

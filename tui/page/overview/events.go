@@ -1,6 +1,7 @@
 package overview
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"baton/node/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/page"
 	"baton/tui/style"
 )
 
@@ -30,8 +32,10 @@ func (v view) eventLines(w, h, back int) []string {
 	for _, e := range v.s.Events[begin:max(begin, end)] {
 		names = min(10, max(names, component.Width(e.Node)))
 	}
-	for _, e := range v.s.Events[begin:max(begin, end)] {
-		lines = append(lines, v.eventLine(e, names, w))
+	for _, e := range slices.Backward(v.s.Events[begin:max(begin, end)]) {
+		if room := h - len(lines); room > 0 {
+			lines = append(v.event(e, names, w, room), lines...)
+		}
 	}
 	if len(lines) == 0 {
 		lines = append(lines, v.t.Paint(style.Dim, "nothing has happened yet"))
@@ -39,16 +43,20 @@ func (v view) eventLines(w, h, back int) []string {
 	return lines
 }
 
-func (v view) eventLine(e adminapi.Event, names, w int) string {
+// event is one event in at most h lines.
+func (v view) event(e adminapi.Event, names, w, h int) []string {
 	group, _, _ := strings.Cut(e.Kind, ".")
 	role := eventRole(e.Kind)
 	if e.Kind == data.KindConsole {
 		group = "you"
 	}
 	text := data.Cause(strings.TrimPrefix(e.Text, "you: "))
-	node := component.Pad(e.Node, names)
-	return v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + node + " " +
-		v.t.Paint(role, component.Pad(group, 8)) + " " + component.Cut(text, max(0, w-24-component.Width(node)), v.t.Glyphs.Ellipsis)
+	head := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
+	lines := page.Hang(head, text, w)
+	if len(lines) > h {
+		lines = append(lines[:h-1], component.Cut(lines[h-1]+" "+strings.TrimSpace(lines[h]), w, v.t.Glyphs.Ellipsis))
+	}
+	return lines
 }
 
 func eventRole(kind string) style.Role {

@@ -107,7 +107,7 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 		v.t.Paint(style.Dim, " at "+r.Fault.Format("15:04:05.000"))
 	right := v.t.Paint(role, state+" "+component.Span(elapsed))
 	box := component.Box{Title: title, Right: right, Alarm: role, Pad: v.tall, Focus: v.focused(paneFailovers)}
-	if r.Done() && v.Hints.Again != "" {
+	if r.Served() && v.Hints.Again != "" {
 		box.Footer = v.t.Paint(style.Strong, v.Hints.Again) + v.t.Paint(style.Dim, " again, slowly")
 	}
 	inner := box.Inner(w)
@@ -124,6 +124,11 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 		lines = append(lines[:h-4], component.Spread("", median, inner))
 	} else {
 		lines = v.phaseRows(st, inner)
+		if !r.Served() {
+			if way := v.s.Prospect().WayOut; way != "" {
+				box.Footer = v.t.Paint(style.Warn, "the way out: "+way)
+			}
+		}
 	}
 	return box.Render(v.t, append(lines, v.verdict(r, inner)), w, h)
 }
@@ -289,18 +294,15 @@ func (v view) failoverPane(w, h int) []string {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "none yet"),
 			v.t.Paint(style.Dim, component.Fit(inner, "the stopwatch starts by itself when a leader is lost", "starts when a leader is lost"))}, w, h)
 	}
-	head := v.t.Paint(style.Strong, fmt.Sprintf("#%d ", r.ID)) + r.Cause
-	sum := v.t.Paint(style.Warn, "running")
-	switch {
-	case v.s.FailoverNow() != nil:
-	case r.Served():
-		sum = v.t.Paint(style.Good, component.Span(total(r)))
-	case r.FalseAlarm():
-		sum = v.t.Paint(style.Dim, "false alarm")
-	default:
-		sum = v.t.Paint(style.Dim, "not finished")
+	lines := []string{v.runLine(r, inner)}
+	if shownRun(v.Frame) != nil { // its phases stand above: here are those before it
+		for i := len(v.s.Failovers) - 1; i >= 0 && len(lines) < h-2; i-- {
+			if earlier := &v.s.Failovers[i]; earlier.ID != r.ID {
+				lines = append(lines, v.runLine(earlier, inner))
+			}
+		}
+		return box.Render(v.t, lines, w, h)
 	}
-	lines := []string{component.Spread(head, sum, inner)}
 	st := steps(r, v.Now)
 	longest := duration(1)
 	for _, s := range st {
@@ -319,4 +321,18 @@ func (v view) failoverPane(w, h int) []string {
 			component.Span(all[0]), component.Span(all[len(all)/2]), len(all)), inner, v.t.Glyphs.Ellipsis)))
 	}
 	return box.Render(v.t, lines, w, h)
+}
+
+// runLine is a failover in one line: its cause, and what came of it.
+func (v view) runLine(r *failover.Run, w int) string {
+	sum := v.t.Paint(style.Dim, "not finished")
+	switch now := v.s.FailoverNow(); {
+	case now != nil && now.ID == r.ID:
+		sum = v.t.Paint(style.Warn, "running")
+	case r.Served():
+		sum = v.t.Paint(style.Good, component.Span(total(r)))
+	case r.FalseAlarm():
+		sum = v.t.Paint(style.Dim, "false alarm")
+	}
+	return component.Spread(v.t.Paint(style.Strong, fmt.Sprintf("#%d ", r.ID))+r.Cause, sum, w)
 }

@@ -63,9 +63,7 @@ func (v view) treeLines(w, h int) []string {
 		if !v.tall || len(lines)+len(part) > h {
 			break
 		}
-		for _, l := range part {
-			lines = append(lines, v.t.Paint(style.Dim, l))
-		}
+		lines = append(lines, part...)
 	}
 	return lines
 }

@@ -126,6 +126,9 @@ func (p *Page) Picked() []string {
 	return nil
 }
 
+// Unmark takes all marks away. Those of messages that have left could not be seen.
+func (p *Page) Unmark() { p.marked = nil }
+
 // mark marks the message under the cursor, or takes its mark away, and goes on to
 // the next one.
 func (p *Page) mark() string {
@@ -220,14 +223,16 @@ func (p *Page) Name() string {
 func (p *Page) Crumb() string { return p.Name() }
 
 // Click implements page.Page.
-func (p *Page) Click(x, y int, f page.Frame) { p.Hits(x, y, f) }
+func (p *Page) Click(x, y int, f page.Frame) {
+	if p.name == "" {
+		p.List.Click(x, y, f, f.W, f.H, listLook)
+	}
+}
 
 // Hits implements page.Opener.
 func (p *Page) Hits(x, y int, f page.Frame) bool {
-	if p.name != "" {
-		return false
-	}
-	return p.List.Click(x, y, f, f.W, f.H, listLook)
+	same := p.List // looking changes nothing
+	return p.name == "" && same.Click(x, y, f, f.W, f.H, listLook)
 }
 
 // Opens implements page.Opener.
@@ -299,7 +304,7 @@ type view struct {
 
 // figures are what the leader counts.
 func (v view) figures(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, v.name), Pad: true}
+	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
 	if v.s.QueuesStale {
 		box.Right = v.t.Paint(style.Warn, "old figures: no leader answers")
 	}
@@ -309,9 +314,9 @@ func (v view) figures(w, h int) []string {
 			oldest = component.Span(time.Duration(q.OldestMS) * time.Millisecond)
 		}
 		return box.Render(v.t, []string{
-			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Spark(v.t, q.Trend, min(30, max(0, w-70))),
+			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Depth(v.t, q.Trend, min(30, max(0, w-70))),
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   with them %d", q.Consumers, q.Pending) + v.paused(q) + v.scheduled(),
+			fmt.Sprintf("consumers %d   pending %d", q.Consumers, q.Pending) + v.paused(q) + v.scheduled(),
 			fmt.Sprintf("ever in %s   ever acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
 		}, w, h)
 	}
@@ -341,14 +346,16 @@ func (v view) scheduled() string {
 }
 
 func (v view) messages(w, h int) []string {
-	title := v.t.Paint(style.Strong, "messages") + v.t.Paint(style.Dim, fmt.Sprintf("  part %d, as of %s; browsing consumes nothing", len(v.after), v.at.Format("15:04:05")))
-	if v.asked {
-		title = v.t.Paint(style.Strong, "messages") + v.t.Paint(style.Warn, "  asking the leader"+v.t.Glyphs.Ellipsis)
-	}
+	title := v.t.Paint(style.Strong, "messages")
 	if v.search != "" {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
 	}
-	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next part  b back  r again")}
+	if v.asked {
+		title += v.t.Paint(style.Warn, "  asking the leader"+v.t.Glyphs.Ellipsis)
+	} else {
+		title += v.t.Paint(style.Dim, fmt.Sprintf("  part %d, as of %s; browsing consumes nothing", len(v.after), v.at.Format("15:04:05")))
+	}
+	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
 	switch {
 	case v.err != "":
 		return box.Render(v.t, append([]string{""}, page.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
@@ -361,21 +368,24 @@ func (v view) messages(w, h int) []string {
 	}
 	tb := component.Table{
 		Columns: []component.Column{{Title: "SEQUENCE", Width: 10, Right: true}, {Title: "SENT", Width: 12}, {Title: "BYTES", Width: 5, Right: true},
-			{Title: "RD", Width: 2, Right: true}, {Title: "", Width: 4}, {Title: "BODY"}},
+			{Title: "STATE", Width: 8}, {Title: "BODY"}},
 		Cursor: v.cursor.At, Focus: true,
 	}
 	for i := range v.page.Messages {
 		m := &v.page.Messages[i]
-		with := ""
-		if m.Pending {
-			with = "with"
+		state := "waits"
+		switch {
+		case m.Pending:
+			state = "pending"
+		case m.Redeliveries > 0:
+			state = fmt.Sprint("tried ", m.Redeliveries)
 		}
 		number := component.Grouped(m.Sequence)
 		if _, is := v.marked[m.Ref]; is {
 			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
 		}
 		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
-			fmt.Sprint(m.Redeliveries), with, preview(m)})
+			state, preview(m)})
 	}
 	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)

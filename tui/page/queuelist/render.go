@@ -147,7 +147,7 @@ func (l *List) cells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []
 	for _, c := range shown {
 		switch {
 		case c == trend:
-			out = append(out, component.SparkLow(t, q.Trend, trendWidth))
+			out = append(out, component.Depth(t, q.Trend, trendWidth))
 		case !s.QueuesStale:
 			out = append(out, columns[c].text(q))
 		case columns[c].still:
