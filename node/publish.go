@@ -78,7 +78,7 @@ func (r *role) Publish(decision election.Decision) {
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.published(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.wonFor,
-		Process: r.n.process, Machine: r.n.machine, Settings: r.n.sharedSettings(), Trouble: r.n.trouble(), Replicas: cfg.Replicas,
+		Process: r.n.process, Machine: r.n.machine, Trouble: r.n.trouble(), Replicas: cfg.Replicas,
 		Format: int(record.Newest),
 	}
 	if r.n.halt() != nil { // it could not serve: whoever can wins a tie

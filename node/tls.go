@@ -79,7 +79,7 @@ func (n *Node) port(name string) *certs.Port {
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeStranger,
 			Text: fmt.Sprintf("node %s speaks TLS for replication, and this node does not: start it with --tls", n.cfg.ID)})
 	case portAdmin:
-		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\nthis port speaks TLS: use https, or --ca with Baton's commands\n")
+		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.SpeaksTLS + "\n")
 	}
 	own, _ := n.keys.Name()
 	return &certs.Port{TLS: n.keys.Server(ask), Cluster: own.Cluster, Plain: n.cfg.plain(name), Hint: hint, Refused: func(remote net.Addr, why error) {

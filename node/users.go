@@ -39,7 +39,6 @@ func (n *Node) reloadUsers() {
 	if !changed {
 		return
 	}
-	n.mail.post(func(*role) {}) // others learn of it
 	u := n.users.Users()
 	n.events.Add(adminapi.KindUsers, 0, fmt.Sprintf("the file of users has changed: there are %d now", len(u.List)), "digest", u.Digest)
 	if l, _ := n.leading(); l != nil {

@@ -452,3 +452,23 @@ func TestFirstFrames(t *testing.T) {
 	require.Contains(t, m.View(), "waiting for the first answer")
 	require.Equal(t, 80, m.w, "a terminal without a size is taken for 80x24")
 }
+
+func TestWhatStatusWarnsOfIsOnTheScreen(t *testing.T) {
+	for _, size := range [][2]int{{80, 24}, {140, 40}} {
+		s := tuitest.Healthy()
+		shown := func() string {
+			s.Derive()
+			return screen(t, Config{Theme: plain()}, s, size[0], size[1]).View()
+		}
+		for i := range s.Nodes {
+			s.Nodes[i].Status.Settings = "users=1"
+		}
+		n2 := &s.NodeByID("n2").Status
+		n2.Security.TLS, n2.Security.Ends = true, s.At.Add(48*time.Hour)
+		require.Contains(t, shown(), "n2's certificate ends in 2 days")
+		require.Contains(t, shown(), "HEALTHY")
+		n2.Settings = "users=2"
+		require.Contains(t, shown(), "n2 has other users than")
+		require.Contains(t, shown(), "DEGRADED")
+	}
+}

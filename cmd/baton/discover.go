@@ -200,7 +200,7 @@ func (d discovered) unlisted() (l discoveredNode, ok bool) {
 		if n.err != nil || at == nil || !at.Connected || at.Admin == "" || slices.ContainsFunc(d.snap.Members, func(m group.Member) bool { return m.Data.Node == at.Leader }) {
 			continue
 		}
-		l.member.Data = group.MemberData{Node: at.Leader, Admin: at.Admin, Clients: at.Stomp, Settings: n.member.Data.Settings}
+		l.member.Data = group.MemberData{Node: at.Leader, Admin: at.Admin, Clients: at.Stomp}
 		return l, true
 	}
 	return l, false

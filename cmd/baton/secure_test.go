@@ -71,6 +71,9 @@ func TestSecureCluster(t *testing.T) {
 			require.NotZero(t, o.code)
 			require.Contains(t, o.stderr, c.says)
 		}
+		o := baton(t, "", "status", "--ca", "", "--cert", "")
+		require.Contains(t, o.stderr, "this port speaks TLS")
+		require.NotContains(t, o.stdout, "no leader", "who cannot ask does not know")
 	})
 	t.Run("a new certificate needs no restart", func(t *testing.T) {
 		renewed := baton(t, "", "cert", dir, "n1", "--valid-for", "48h")

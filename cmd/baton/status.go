@@ -110,7 +110,7 @@ func judge(d discovered) clusterStatus {
 	if h.Leader != nil {
 		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
 	}
-	trouble := d.trouble(s.Leader)
+	trouble := strings.Join(append(adminapi.Misfits(answers, h.Leader), d.trouble(s.Leader)...), "; ")
 	switch {
 	case h.Condition == adminapi.Healthy && trouble == "":
 		s.Health = "healthy"
@@ -124,34 +124,17 @@ func judge(d discovered) clusterStatus {
 }
 
 // trouble is what members say in ZooKeeper of why they had better not lead: one
-// whose disk stands still may not answer for itself. And it is what they have set in
-// another way than the leader, which shows when one of them leads.
-func (d discovered) trouble(leader string) string {
-	var list []string
-	settings := map[string]string{}
+// whose disk stands still may not answer for itself.
+func (d discovered) trouble(leader string) (list []string) {
 	for _, n := range d.nodes {
-		settings[n.member.Data.Node] = n.member.Data.Settings
-	}
-	for _, name := range slices.Sorted(maps.Keys(settings)) {
-		if other := adminapi.Differences(settings[leader], settings[name]); len(other) > 0 {
-			list = append(list, fmt.Sprintf("%s has other %s than %s", name, strings.Join(other, " and "), leader))
-		}
-	}
-	for _, n := range d.nodes {
-		if why := n.status.Security.Trouble; why != "" {
-			list = append(list, n.status.Node+": "+why)
-		}
 		if errors.Is(n.err, errSomebodyElse) {
 			list = append(list, n.err.Error())
-		}
-		if u := n.status.Users; n.err == nil && u != nil && u.Trouble != "" {
-			list = append(list, n.status.Node+" goes on with the users that it had: "+u.Trouble)
 		}
 		if why := n.member.Data.Trouble; why != "" {
 			list = append(list, why)
 		}
 	}
-	return strings.Join(append(list, d.clocks(leader)...), "; ")
+	return append(list, d.clocks(leader)...)
 }
 
 // clockSlack is by how much clocks may differ. It is more than an answer takes.
@@ -198,7 +181,7 @@ func (s clusterStatus) print(w io.Writer) error {
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
 	err := t.Flush()
-	for _, note := range append(s.security(time.Now()), s.versions(), s.Advice) {
+	for _, note := range append(s.notes(time.Now()), s.versions(), s.Advice) {
 		if note != "" && err == nil {
 			_, err = fmt.Fprintf(w, "\n%s\n", note)
 		}
@@ -224,19 +207,15 @@ func (s clusterStatus) versions() string {
 	return "not all run the same version: " + strings.Join(list, ", ")
 }
 
-// security is what an operator has chosen that others may read, and which certificates end
-// soon.
-func (s clusterStatus) security(now time.Time) (notes []string) {
+// notes are what an operator should know of nodes, whatever the cluster's health.
+func (s clusterStatus) notes(now time.Time) (notes []string) {
 	for _, n := range s.Nodes {
 		if n.Status == nil {
 			continue
 		}
-		sec := n.Status.Security
-		if len(sec.Plain) > 0 {
-			notes = append(notes, fmt.Sprintf("%s takes connections without TLS: --plain %s", n.Node, strings.Join(sec.Plain, ",")))
-		}
-		if left := sec.Ends.Sub(now); sec.TLS && left < adminapi.ExpiryWarning {
-			notes = append(notes, fmt.Sprintf("%s's certificate ends in %d days: make a new one with baton cert", n.Node, int((left+12*time.Hour)/(24*time.Hour))))
+		notes = append(notes, n.Status.Cautions(now)...)
+		if why := n.Status.Reason; n.Status.Role == adminapi.RoleRefused && !strings.Contains(s.Reason, why) {
+			notes = append(notes, why)
 		}
 	}
 	return notes

@@ -213,7 +213,7 @@ func (c *Client) do(ctx context.Context, method, path string, q url.Values, body
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
 		e.Message = string(bytes.TrimSpace(b))
 	}
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden {
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Message == SpeaksTLS {
 		return nil, fmt.Errorf("node at %s %w: %s (%s)", c.Address, ErrDenied, e.Message, resp.Status)
 	}
 	return nil, fmt.Errorf("node at %s refused: %s (%s)", c.Address, e.Message, resp.Status)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Condition is how a cluster fares.
@@ -144,6 +145,28 @@ func (n Answer) fault(l *Status) string {
 	return ""
 }
 
+// Misfits is what nodes have set in another way than the leader, which shows when one of
+// them leads, and which of their files they cannot use. l is nil if nobody leads.
+func Misfits(nodes []Answer, l *Status) (list []string) {
+	l = cmp.Or(l, &Status{})
+	for _, n := range nodes {
+		s := n.Status
+		if s == nil || n.Excused {
+			continue
+		}
+		if other := Differences(l.Settings, s.Settings); len(other) > 0 {
+			list = append(list, fmt.Sprintf("%s has other %s than %s", n.Node, strings.Join(other, " and "), l.Node))
+		}
+		if why := s.Security.Trouble; why != "" {
+			list = append(list, n.Node+": "+why)
+		}
+		if u := s.Users; u != nil && u.Trouble != "" {
+			list = append(list, n.Node+" goes on with the users that it had: "+u.Trouble)
+		}
+	}
+	return list
+}
+
 // sessions says who has lost ZooKeeper, "" if nobody has.
 func sessions(nodes []Answer, l *Status) string {
 	var lost []string
@@ -166,4 +189,17 @@ func sessions(nodes []Answer, l *Status) string {
 		return "the leader " + l.Node + " has lost its session in ZooKeeper: it serves, and cannot hand over"
 	}
 	return strings.Join(lost, " and ") + " cannot vote: no session in ZooKeeper"
+}
+
+// Cautions are what an operator has chosen that others may read, and a certificate that
+// ends soon.
+func (s *Status) Cautions(now time.Time) (list []string) {
+	sec := s.Security
+	if len(sec.Plain) > 0 {
+		list = append(list, fmt.Sprintf("%s takes connections without TLS: --plain %s", s.Node, strings.Join(sec.Plain, ",")))
+	}
+	if left := sec.Ends.Sub(now); sec.TLS && left < ExpiryWarning {
+		list = append(list, fmt.Sprintf("%s's certificate ends in %d days: make a new one with baton cert", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
+	}
+	return list
 }

@@ -10,6 +10,9 @@ import (
 // ErrDenied means that a node does not know who asks, or that who asks lacks the role.
 var ErrDenied = errors.New("refused")
 
+// SpeaksTLS is what a port with TLS answers to plain HTTP.
+const SpeaksTLS = "this port speaks TLS: use https, or --ca with Baton's commands"
+
 // loginer logs in with each request.
 type loginer struct {
 	login, passcode string

@@ -31,7 +31,7 @@ type Ring struct {
 }
 
 // New returns a ring for size events of the named node. Every event is logged
-// at Info too.
+// too: as an error if the node is of no use until somebody helps it.
 func New(node string, size int, log *slog.Logger) *Ring {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -61,7 +61,11 @@ func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) {
 	close(r.mu.moved)
 	r.mu.moved = make(chan struct{})
 	r.mu.Unlock()
-	r.log.Info(text, args...)
+	level := slog.LevelInfo
+	if kind == adminapi.KindRefused || kind == adminapi.KindFailed {
+		level = slog.LevelError
+	}
+	r.log.Log(context.Background(), level, text, args...)
 }
 
 // After returns the retained events with a sequence above seq, oldest first,

@@ -3,11 +3,14 @@ package events_test
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/adminapi"
 	"baton/node/events"
 )
 
@@ -67,4 +70,13 @@ func TestSequenceOfAnEarlierProcessBeginsAnew(t *testing.T) {
 	got, err := r.After(t.Context(), 500)
 	require.NoError(t, err)
 	require.Len(t, got, 1)
+}
+
+func TestRefusalIsLoggedAsAnError(t *testing.T) {
+	var log strings.Builder
+	r := events.New("n4", 10, slog.New(slog.NewTextHandler(&log, nil)))
+	r.Add(adminapi.KindSealed, 1, "sealed")
+	r.Add(adminapi.KindRefused, 1, "stranger")
+	require.Contains(t, log.String(), "level=INFO msg=sealed")
+	require.Contains(t, log.String(), "level=ERROR msg=stranger")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"baton/demo/cluster"
 	"baton/node/adminapi"
 )
 
@@ -69,12 +68,7 @@ const (
 // ask uses the admin listener, the only way into a cluster of somebody else.
 func (s *Source) ask(ctx context.Context, action, node string) error {
 	v, _ := VerbByName(action) // Can has found it
-	leader, deposed := s.Snapshot().Leader, node
-	if v.Effect == cluster.EffectMoves {
-		deposed = leader
-	}
-	s.tracker.Fault(s.cfg.Now(), action+" "+node, deposed)
-	return v.Remote.Do(ctx, s.clientOf, leader, node)
+	return v.Remote.Do(ctx, s.clientOf, s.Snapshot().Leader, node)
 }
 
 func (s *Source) clientOf(node string) *adminapi.Client {

@@ -16,10 +16,14 @@ func (s *Source) Snapshot() *Snapshot {
 	var processes []Process
 	var ledger Ledger
 	var links []Link
-	runs := s.tracker.Runs()
+	var runs []failover.Run
 	local := s.cfg.Local
 	if local != nil { // never under the lock: it is somebody else's code
 		processes, ledger, runs, links = Cleaned(local.Processes()), local.Ledger(), local.Failovers(), local.Links()
+	} else {
+		s.mu.Lock()
+		runs = s.mu.runs.list()
+		s.mu.Unlock()
 	}
 	snap := s.collect()
 	snap.Links = links

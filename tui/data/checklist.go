@@ -109,7 +109,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 		checks = append(checks, Check{"degraded", CheckUnknown, s.Trouble})
 	}
 	for i := range s.Nodes { // why somebody who would like to be a member is none
-		if n := &s.Nodes[i]; s.outsider(n) && n.Status.Reason != "" {
+		if n := &s.Nodes[i]; s.outsider(n) && n.Fresh == Fresh && n.Status.Reason != "" {
 			checks = append(checks, Check{n.ID, CheckUnknown, n.Status.Reason})
 		}
 	}

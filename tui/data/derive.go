@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"baton/demo/failover"
@@ -240,7 +241,7 @@ func (s *Snapshot) servedHealth() Health {
 		answers = append(answers, a)
 	}
 	v := adminapi.Judge(s.Tree.Registered, answers)
-	s.Trouble = v.Reason
+	s.Trouble = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, adminapi.Misfits(answers, v.Leader)...), "; "), "; ")
 	switch {
 	case v.Condition == adminapi.LeftAlone:
 		return HealthNoQuorum
@@ -250,7 +251,7 @@ func (s *Snapshot) servedHealth() Health {
 		return HealthNoLeader
 	case !s.ZooKeeperUp():
 		return HealthZKDown
-	case v.Condition == adminapi.Healthy:
+	case v.Condition == adminapi.Healthy && s.Trouble == "":
 		return HealthHealthy
 	}
 	return HealthDegraded

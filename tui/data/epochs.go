@@ -28,6 +28,11 @@ func (s *Snapshot) Epochs() []Epoch {
 		}
 		out = append(out, Epoch{Number: e.Epoch, Leader: e.Node, From: e.At, Gap: -1})
 	}
+	for _, r := range s.Failovers { // a leader that was started again does not tell of its epoch
+		if r.Epoch > 0 && r.Epoch < s.Epoch && !r.Promoted.IsZero() && !slices.ContainsFunc(out, func(o Epoch) bool { return o.Number == r.Epoch }) {
+			out = append(out, Epoch{Number: r.Epoch, Leader: r.LeaderAfter, From: r.Promoted, Gap: -1})
+		}
+	}
 	slices.SortFunc(out, func(a, b Epoch) int { return int(int64(a.Number) - int64(b.Number)) })
 	for i := range out {
 		for _, r := range s.Failovers {

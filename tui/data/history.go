@@ -5,6 +5,7 @@ import (
 	"sort"
 	"time"
 
+	"baton/demo/failover"
 	"baton/node/adminapi"
 )
 
@@ -62,6 +63,31 @@ func (l *eventLog) add(e adminapi.Event) {
 func (l *eventLog) list() []adminapi.Event {
 	l.shared = len(l.events)
 	return l.events[max(0, len(l.events)-l.limit):len(l.events):len(l.events)]
+}
+
+// runLog makes failovers of the nodes' events, anew whenever one comes: each node tells
+// all of its past when it is first asked, whatever the others have told by then.
+type runLog struct {
+	events eventLog
+	runs   []failover.Run
+	of     uint64 // so many events
+}
+
+// runEventsMax is enough for some hundred failovers.
+const runEventsMax = 5000
+
+func (l *runLog) add(e adminapi.Event) {
+	if failover.Concerns(e) {
+		l.events.limit = runEventsMax
+		l.events.add(e)
+	}
+}
+
+func (l *runLog) list() []failover.Run {
+	if l.of != l.events.total {
+		l.runs, l.of = failover.Of(l.events.list()), l.events.total
+	}
+	return l.runs
 }
 
 // queueLog turns counters of queues into rates and trends.

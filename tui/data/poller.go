@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"strings"
 	"syscall"
 	"time"
 
@@ -93,7 +94,7 @@ func (s *Source) status(ctx context.Context, c adminapi.Client) (adminapi.Status
 func (p *poller) failed(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
-	p.err = Clean(err.Error())
+	p.err = Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // its card says who was asked
 	p.refused = errors.Is(err, syscall.ECONNREFUSED)
 }
 
@@ -153,8 +154,8 @@ func (p *poller) rate(of func(sample) float64) float64 {
 
 func (s *Source) tookEvent(e adminapi.Event) {
 	e = Cleaned(e)
-	s.tracker.Observe(e)
 	s.mu.Lock()
+	s.mu.runs.add(e)
 	s.mu.events.add(e)
 	s.mu.Unlock()
 	s.poke()

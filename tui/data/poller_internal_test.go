@@ -2,8 +2,10 @@ package data
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -51,4 +53,28 @@ func TestNoFollowerIsAheadOfItsLeader(t *testing.T) {
 		d.peers[i].answered(st)
 	}
 	require.EqualValues(t, 200, d.source.Snapshot().NodeByID("n1").Status.Positions.Append, "n3 may have a tail of its own")
+}
+
+// n3 handed over to n1, which was killed a minute later and remembers nothing.
+func TestFailoversFromBeforeTheConsoleCame(t *testing.T) {
+	event := func(ms int64, node, kind string, epoch uint64) adminapi.Event {
+		return adminapi.Event{At: time.UnixMilli(ms), Node: node, Kind: kind, Epoch: epoch, Fields: map[string]string{"to": "n1", "leader": "n1"}}
+	}
+	n2 := []adminapi.Event{event(1030, "n2", adminapi.KindInSync, 2), event(60_000, "n2", adminapi.KindSuspected, 2), event(60_010, "n2", adminapi.KindServing, 3)}
+	n3 := []adminapi.Event{event(1, "n3", adminapi.KindServing, 1), event(1000, "n3", adminapi.KindTransfer, 1), event(1031, "n3", adminapi.KindInSync, 2)}
+	for _, told := range [][]adminapi.Event{slices.Concat(n2, n3), slices.Concat(n3, n2)} {
+		d := newDay(t)
+		d.peers[1].answered(adminapi.Status{Epoch: 3})
+		var s *Snapshot
+		for _, e := range told {
+			d.source.tookEvent(e)
+			s = d.source.Snapshot()
+		}
+		var got []string
+		for _, r := range s.Failovers {
+			got = append(got, fmt.Sprintf("%s: %s to %s in %v", r.Cause, r.LeaderBefore, r.LeaderAfter, r.Outage()))
+		}
+		require.Equal(t, []string{"transfer to n1: n3 to n1 in 30ms", "suspected: n1 to n2 in 10ms"}, got)
+		require.Len(t, s.Epochs(), 3)
+	}
 }

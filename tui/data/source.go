@@ -148,16 +148,16 @@ const pollersMax = 64
 
 // Source asks a cluster and publishes Snapshots.
 type Source struct {
-	cfg     Config
-	tracker failover.Tracker // of a cluster that is attached to; a launched one has its own
-	wake    chan struct{}    // something came in: publish soon
-	plays   plays
+	cfg   Config
+	wake  chan struct{} // something came in: publish soon
+	plays plays
 
 	mu struct {
 		sync.Mutex
 		pollers map[string]*poller // by admin address
 		tree    Tree
 		events  eventLog
+		runs    runLog // of a cluster that is attached to; a launched one has its own
 		logs    logBook
 		servers []Server
 		queues  queueLog

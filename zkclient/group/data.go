@@ -41,7 +41,6 @@ type MemberData struct {
 	Trouble     string // why it had better not lead, for people, "" if it may
 	Replicas    int    // it was started for; 0 = it does not say
 	Machine     string // id of the machine it runs on: where its loopback addresses are good; "" = it does not say
-	Settings    string // what all members should have alike, in a few words and digests
 	Format      int    // the newest kind of record that it can read; 0 = it does not say
 }
 
@@ -67,7 +66,6 @@ type memberJSON struct {
 	Trouble     string  `json:"trouble,omitempty"`
 	Replicas    int     `json:"replicas,omitempty"`
 	Machine     string  `json:"machine,omitempty"`
-	Settings    string  `json:"settings,omitempty"`
 	Format      int     `json:"format,omitempty"`
 }
 
@@ -77,7 +75,7 @@ func (d MemberData) MarshalJSON() ([]byte, error) {
 		ID: d.ID, Container: orNull(d.Container), Address: orNull(d.Address), Position: d.Position,
 		Weight: d.Weight, Elected: orNull(d.Elected), Node: d.Node, Incarnation: d.Incarnation,
 		Epoch: d.Epoch, Sealed: d.Sealed, Ballot: d.Ballot, Suspect: d.Suspect, State: d.State, Clients: d.Clients, Admin: d.Admin,
-		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Settings: d.Settings, Format: d.Format,
+		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Format: d.Format,
 	})
 }
 
@@ -92,7 +90,7 @@ func (d *MemberData) UnmarshalJSON(b []byte) error {
 		ID: j.ID, Container: orEmpty(j.Container), Address: orEmpty(j.Address), Position: j.Position,
 		Weight: j.Weight, Elected: orEmpty(j.Elected), Node: j.Node, Incarnation: j.Incarnation,
 		Epoch: j.Epoch, Sealed: j.Sealed, Ballot: j.Ballot, Suspect: j.Suspect, State: j.State, Clients: j.Clients, Admin: j.Admin,
-		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Settings: j.Settings, Format: j.Format,
+		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Format: j.Format,
 	}
 	return nil
 }

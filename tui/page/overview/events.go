@@ -21,7 +21,24 @@ func (v view) eventsPane(w, h int) []string {
 		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer below")
 	}
 	box := component.Box{Title: title, Focus: v.focused(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
+	if text := v.caution(); text != "" {
+		box.Right = v.t.Paint(style.Warn, component.Cut(text, max(0, w-component.Width(title)-12), v.t.Glyphs.Ellipsis))
+	}
 	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
+}
+
+// caution is what stays true after its event has scrolled away, "" if there is nothing.
+func (v view) caution() string {
+	var list []string
+	if v.s.Health == data.HealthDegraded && !v.tall { // else it stands beside the members
+		list = append(list, v.s.Trouble)
+	}
+	for i := range v.s.Nodes {
+		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh {
+			list = append(list, n.Status.Cautions(v.s.At)...)
+		}
+	}
+	return strings.Join(list, "; ")
 }
 
 func (v view) eventLines(w, h, back int) []string {
