@@ -127,6 +127,14 @@ func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
+func (f *hookFile) allocate(off, want int64) (n int64, err error) {
+	err = f.hook.around(Op{OpWrite, f.name, off, want}, func() (err error) {
+		n, err = Allocate(f.File, off, want)
+		return err
+	})
+	return n, err
+}
+
 func (f *hookFile) Truncate(size int64) error {
 	return f.hook.around(Op{OpTruncate, f.name, 0, size}, func() error { return f.File.Truncate(size) })
 }

@@ -204,6 +204,16 @@ func (f *losableFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
+func (f *losableFile) allocate(off, want int64) (int64, error) {
+	f.l.gate.RLock()
+	defer f.l.gate.RUnlock()
+	f.v.mu.Lock()
+	defer f.v.mu.Unlock()
+	n, err := Allocate(f.f, off, want)
+	f.v.size = max(f.v.size, off+n)
+	return n, err
+}
+
 // keep remembers the pages from one offset to another as they are on the disk,
 // or as the Sync in progress leaves them. The caller holds v.mu.
 func (v *volatile) keep(f File, from, to int64) error {

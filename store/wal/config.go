@@ -18,9 +18,11 @@ const DefaultSegmentSize = 64 << 20
 const (
 	minSegmentSize = 4 << 10
 	maxSegmentSize = 1 << 40
-	zeroChunk      = 1 << 20  // bytes of zeros written at a time
+	fillChunk      = 1 << 20  // bytes that are allocated at a time
 	fillFraction   = 16       // of that is used up before the filler looks again
-	spareSyncBytes = 16 << 20 // of zeros in a spare between two syncs
+	aheadMax       = 8 << 20  // bytes that are allocated in front of the reserve
+	smallSync      = 32 << 10 // bytes; see padding
+	padBytes       = 256 << 10
 	readChunk      = 1 << 20
 	markFraction   = 64      // a flush mark is written every 1/64 of a segment
 	maxOpenFiles   = 64      // sealed segments kept open for readers

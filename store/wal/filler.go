@@ -10,27 +10,25 @@ import (
 	"baton/store/vfs"
 )
 
-// fillJob is zeros to be written: to s from offset off, or to a new spare.
+// fillJob is space to be allocated: in s from offset off, or in a new spare.
 type fillJob struct {
 	s      *segment
 	f      vfs.File // of s
 	off, n int64
 	create string // path of the new spare
-	sync   bool   // s is a spare, which is synced now and then
 }
 
-// runFiller writes zeros ahead of the append position and keeps the next
-// segment ready. It is the only one that takes space from the disk.
+// runFiller allocates space ahead of the append position, and the next segment
+// when that reaches into it. It is the only one that takes space from the disk.
 func (l *Log) runFiller() {
-	zeros := make([]byte, headerBlock+min(zeroChunk, l.cfg.SegmentSize))
 	pause := fullPauseMin
 	for {
-		job, ok := l.nextFill(int64(len(zeros)))
+		job, ok := l.nextFill(headerBlock + min(fillChunk, l.cfg.SegmentSize))
 		if !ok {
 			return
 		}
-		err := l.doFill(&job, zeros)
-		if vfs.IsFull(err) && !errors.Is(err, errSpareSync) {
+		err := l.doFill(&job)
+		if vfs.IsFull(err) {
 			l.endFill(job, nil)
 			l.holdFill(pause)
 			pause = min(2*pause, fullPauseMax)
@@ -41,7 +39,7 @@ func (l *Log) runFiller() {
 	}
 }
 
-// nextFill waits until zeros run short; false means the end.
+// nextFill waits until space runs short; false means the end.
 func (l *Log) nextFill(chunk int64) (fillJob, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -75,10 +73,9 @@ func (l *Log) findFill(chunk int64) (fillJob, bool) {
 	last := len(sp.spares)
 	whole := headerBlock + l.cfg.SegmentSize
 	left, _ := l.left(from)
-	hot := int64(l.mu.metrics.Bytes) >= l.cfg.SegmentSize/4
 	room := l.prepared(last).filled < whole
 	switch {
-	case left >= l.reserve+l.ahead() && !(hot && last > 0 && room):
+	case left >= l.reserve+l.ahead():
 		if left > l.reserve {
 			l.setFull(false)
 		}
@@ -90,12 +87,10 @@ func (l *Log) findFill(chunk int64) (fillJob, bool) {
 	return l.fillOf(last+1, chunk, whole)
 }
 
-// ahead is how many zeros are kept in front of the reserve. It grows with use,
-// so that a log which is hardly used stays small, and one that is has its
-// segments ready before their turn: a sync that finds zeros to be written out
-// beside the batches takes several times as long.
+// ahead is how much space is kept in front of the reserve. It grows with use, so
+// that a log which is hardly used stays small.
 func (l *Log) ahead() int64 {
-	return min(max(zeroChunk, 2*int64(l.mu.metrics.Bytes)), l.cfg.SegmentSize/2)
+	return min(max(fillChunk, 2*int64(l.mu.metrics.Bytes)), aheadMax, l.cfg.SegmentSize/2)
 }
 
 func (l *Log) fillOf(i int, chunk, to int64) (fillJob, bool) {
@@ -108,20 +103,12 @@ func (l *Log) fillOf(i int, chunk, to int64) (fillJob, bool) {
 		return fillJob{}, false // its end wakes the filler
 	}
 	s := l.prepared(i)
-	job := fillJob{s: s, f: s.file.File, off: s.filled, n: min(chunk, to-s.filled)}
-	end := job.off + job.n
-	job.sync = i > 0 && (end == to || end/spareSyncBytes != job.off/spareSyncBytes)
-	return job, true
+	return fillJob{s: s, f: s.file.File, off: s.filled, n: min(chunk, to-s.filled)}, true
 }
 
-// errSpareSync marks the errors that are final although they may say that the
-// disk is full: nobody knows what a failed sync has dropped.
-var errSpareSync = errors.New("sync spare segment")
-
-// doFill does the job. What it has written is in job.s and job.n, also if it
-// returns an error. A spare is synced here, in large pieces, so that the syncs of the log find
-// nothing to do in it when it is the active segment.
-func (l *Log) doFill(job *fillJob, zeros []byte) error {
+// doFill does the job. What it has allocated is in job.s and job.n, also if it
+// returns an error.
+func (l *Log) doFill(job *fillJob) error {
 	if job.s == nil {
 		f, err := l.cfg.FS.Create(job.create)
 		if err != nil {
@@ -130,19 +117,14 @@ func (l *Log) doFill(job *fillJob, zeros []byte) error {
 		}
 		job.s, job.f = &segment{path: job.create, file: &handle{File: f, path: job.create}}, f
 	}
-	n, err := job.f.WriteAt(zeros[:job.n], job.off)
-	job.n = int64(n)
-	if err == nil && job.sync {
-		if err = job.f.Sync(); err != nil {
-			return fmt.Errorf("%w: %w", errSpareSync, err)
-		}
-	}
+	n, err := vfs.Allocate(job.f, job.off, job.n)
+	job.n = n
 	if job.create != "" && n < headerBlock {
 		err = errors.Join(err, l.discardSpare(job.s))
 		job.s = nil
 	}
 	if err != nil {
-		return fmt.Errorf("fill with zeros: %w", err)
+		return fmt.Errorf("allocate space: %w", err)
 	}
 	return nil
 }

@@ -112,6 +112,7 @@ func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 		return
 	}
 	l.mu.metrics.flushed(took)
+	l.mu.perSync += (int64(to-l.mu.pos.Flush) - l.mu.perSync) / 8
 	l.advanceFlush(to)
 }
 

@@ -18,7 +18,7 @@ import (
 )
 
 // trace notes the calls that change a disk. What the filler does to spares
-// comes at any time and is left out, and so are its zeros.
+// comes at any time and is left out, and so is what it allocates.
 type trace struct {
 	mu    sync.Mutex
 	lines []string
@@ -35,7 +35,7 @@ func (tr *trace) before(op vfs.Op) error {
 			return nil
 		}
 	}
-	filler := op.Length != 776 && op.Length != 16 && op.Length != 1024
+	filler := op.Length != 776 && op.Length != 16 && op.Length != 1024 && op.Offset != 4096
 	if op.Kind == vfs.OpWrite && filler && (op.Offset > 0 || name == "spare" && op.Length > 4096) && !strings.HasPrefix(name, "1-") {
 		return nil
 	}
@@ -88,7 +88,7 @@ func TestCallsInOrder(t *testing.T) {
 	tr.mark("close")
 	require.NoError(t, l.Close())
 
-	// Spares are synced by the filler as well as by a roll; runs of one and the
+	// Runs of one and the
 	// same line become one, for appends that come one by one may share a sync.
 	var lines []string
 	for _, line := range tr.lines {
@@ -97,7 +97,7 @@ func TestCallsInOrder(t *testing.T) {
 		}
 		lines = append(lines, line)
 	}
-	got := strings.Join(withoutFillerSyncs(lines), "\n") + "\n"
+	got := strings.Join(lines, "\n") + "\n"
 	path := filepath.Join("testdata", "calls.txt")
 	if os.Getenv("BATON_GOLDEN") == "write" {
 		require.NoError(t, os.MkdirAll("testdata", 0o750))
@@ -106,17 +106,4 @@ func TestCallsInOrder(t *testing.T) {
 	want, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, string(want), got)
-}
-
-// withoutFillerSyncs keeps only those syncs of a spare that come right after
-// something was written to it.
-func withoutFillerSyncs(lines []string) []string {
-	var out []string
-	for _, line := range lines {
-		if line == "sync spare" && (len(out) == 0 || !strings.HasPrefix(out[len(out)-1], "write spare at")) {
-			continue
-		}
-		out = append(out, line)
-	}
-	return out
 }

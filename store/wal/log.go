@@ -49,6 +49,8 @@ type Log struct {
 		truncating           bool // appends wait
 		generation           uint64
 
+		perSync int64 // bytes of the last syncs, smoothed
+
 		space  space
 		closed bool
 		err    error // wraps ErrFailed

@@ -29,6 +29,7 @@ type segment struct {
 	// Of the active segment only.
 	file   *handle
 	filled int64 // file offset up to where bytes exist; guarded by Log.mu
+	padded int64 // the same for bytes that were written once; as filled. If it is wrong, syncs are slower
 	marked int64 // bytes of the segment below the last flush mark; as slot
 	slot   int64 // where the next flush mark goes; the flusher's, or whoever is exclusive
 
@@ -82,9 +83,9 @@ func ParseSegmentName(name string) (record.Position, bool) {
 func createSegment(cfg Config, files *fileCache, h segmentHeader) (*segment, error) {
 	s := &segment{base: h.Base, path: segmentPath(cfg, h.Base), header: h, slot: markA}
 	err := vfs.WriteAside(cfg.FS, s.path, func(f vfs.File) error {
-		b := make([]byte, headerBlock+min(zeroChunk, cfg.SegmentSize))
+		b := make([]byte, headerBlock+min(fillChunk, cfg.SegmentSize))
 		copy(b, h.encode())
-		s.filled = int64(len(b))
+		s.filled, s.padded = int64(len(b)), int64(len(b))
 		_, err := f.WriteAt(b, 0)
 		return err
 	})

@@ -9,8 +9,8 @@ import (
 	"baton/store/vfs"
 )
 
-// A batch is accepted only when the space that it will take has been written
-// out with zeros already, in the active segment or in a spare that will be the
+// A batch is accepted only when the space that it will take has been
+// allocated already, in the active segment or in a spare that will be the
 // next one. So neither the write of an accepted batch nor a roll needs new
 // space from the disk, and a disk that is full is noticed by runFiller, before
 // anything depends on it.
@@ -26,7 +26,7 @@ func (a layout) before(b layout) bool { return a.file < b.file || a.file == b.fi
 // space is what Log.mu keeps about it.
 type space struct {
 	tail   layout     // where the next batch goes
-	spares []*segment // zero-filled files without a name yet; the next segments
+	spares []*segment // files without a name yet; the next segments
 	named  uint64     // spares made since Open
 
 	// What appends wait for: where the largest of them would end, and how far
@@ -65,7 +65,7 @@ func (l *Log) prepared(i int) *segment {
 	return l.mu.space.spares[i-1]
 }
 
-// left returns how many zero-filled bytes there are from a place on, and false
+// left returns how many allocated bytes there are from a place on, and false
 // if the bytes in front of it are not there either. l.mu is held.
 func (l *Log) left(at layout) (int64, bool) {
 	s := l.prepared(at.file)

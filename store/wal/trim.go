@@ -75,8 +75,7 @@ func (l *Log) TrimTo(base record.Position) error {
 }
 
 // giveUp takes the file of a segment out of the log: it becomes a spare if one
-// is of use, since a file that is written over needs no zeros first, which is
-// half of what the disk has to do otherwise.
+// is of use, since a file that is written over needs no padding.
 func (l *Log) giveUp(s *segment) error {
 	if err := l.files.drop(s.path); err != nil {
 		return err
@@ -131,7 +130,7 @@ func (l *Log) recycle(name string) error {
 	if err == nil && size > whole { // a batch that was larger than a segment
 		size, err = whole, f.Truncate(whole)
 	}
-	s := &segment{path: name, file: &handle{File: f, path: name}, filled: size, recycled: true}
+	s := &segment{path: name, file: &handle{File: f, path: name}, filled: size, padded: size, recycled: true}
 	l.mu.Lock()
 	gone := err != nil || l.mu.closed || l.mu.err != nil || size < headerBlock
 	if !gone {

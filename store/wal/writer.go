@@ -87,14 +87,14 @@ func (l *Log) writeGroup(group []queued, at record.Position, buf []byte) ([]byte
 			}
 			continue
 		}
-		var data []byte
-		if data = run[0].b; int64(len(data)) < n {
-			buf = gather(buf[:0], run, n)
+		off := s.offset(at)
+		data, pad := run[0].b, l.padding(s, off+n)
+		if int64(len(data)) < n || pad > 0 {
+			buf = append(gather(buf[:0], run, n), make([]byte, pad)...)
 			data = buf
 		}
-		off := s.offset(at)
 		err := l.patiently(func() error {
-			_, err := s.file.WriteAt(data[:n], off)
+			_, err := s.file.WriteAt(data[:n+pad], off)
 			return err
 		})
 		if err != nil {
@@ -104,6 +104,20 @@ func (l *Log) writeGroup(group []queued, at record.Position, buf []byte) ([]byte
 		l.written(at, n)
 	}
 	return buf, nil
+}
+
+// padding is how many zeros go along with a write that ends at an offset. The first
+// sync of a block has to tell the file system that it is in use, which makes a small
+// sync twice as slow. So while syncs are small, one of them does that for many. For
+// large ones it is not worth writing everything twice.
+func (l *Log) padding(s *segment, end int64) int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if end <= s.padded || l.mu.perSync >= smallSync {
+		return 0
+	}
+	s.padded = max(end, min(end-end%padBytes+padBytes, s.filled))
+	return s.padded - end
 }
 
 func (l *Log) active() *segment {
@@ -159,7 +173,7 @@ func (l *Log) written(at record.Position, n int64) {
 	l.mu.metrics.Bytes += uint64(n)
 	l.notify()
 	// The filler works ahead, so it need not hear of each write.
-	if l.mu.space.used += n; l.mu.space.used >= min(zeroChunk, l.cfg.SegmentSize)/fillFraction {
+	if l.mu.space.used += n; l.mu.space.used >= min(fillChunk, l.cfg.SegmentSize)/fillFraction {
 		l.mu.space.used = 0
 		l.fill.Signal()
 	}
