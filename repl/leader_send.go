@@ -145,7 +145,7 @@ func (s *session) sendAppend() (more bool, err error) {
 	if len(b) == 0 {
 		return false, nil
 	}
-	if cap(b) <= chunkSize { // a larger one is rare, and not kept
+	if cap(b) <= 4*chunkSize { // a larger one is rare, and not kept
 		s.buf = b
 	}
 	if !s.sending(next + record.Position(len(b))) {

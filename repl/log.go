@@ -19,7 +19,7 @@ type Log interface {
 	// that is urgent may use what is held in reserve for a full disk.
 	Append(epoch record.Epoch, commit record.Position, b *record.Batch) (end record.Position, err error)
 	// AppendRaw appends whole batches of a leader, which continue the log
-	// exactly. The log owns b from then on. It verifies all of them first: an
+	// exactly. It keeps nothing of b. It verifies all of them first: an
 	// error of record.Verify means that nothing was appended, as one that wraps
 	// ErrFull does, which may be tried again.
 	AppendRaw(b []byte) (end record.Position, err error)

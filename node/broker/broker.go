@@ -123,8 +123,7 @@ func (b *Broker) run(f func()) bool {
 func (b *Broker) closed() bool { return b.ctx.Err() != nil }
 
 // Enqueued tells that a message is committed and in the index. The applier
-// calls it in log order. e may be nil; if it is not, the broker keeps it, reads
-// it later, and does not change it.
+// calls it in log order. e may be nil; its body is not kept.
 func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:

@@ -185,13 +185,23 @@ func TestCacheBudget(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.CacheBytes, c.CacheQueue = 3000, 1000 })
 	p := attach(t, b)
-	body := make([]byte, 100)
-	for q := range 10 {
+	fill := func(name string) {
 		for range 50 {
-			require.NoError(t, p.sess.Send(queueNamed(fmt.Sprint("q", q)), record.Message{Body: body}, "", ""))
+			require.NoError(t, p.sess.Send(queueNamed(name), record.Message{Body: make([]byte, 100)}, "", ""))
 		}
+		require.NoError(t, p.sess.Flush())
 	}
-	require.NoError(t, p.sess.Flush())
+	fill("unread")
+	require.Zero(t, b.Stats().CachedBytes, "nothing is kept for a queue without consumers")
+	for q := range 10 {
+		busy := attach(t, b)
+		busy.subscribe(t, fmt.Sprint("q", q), broker.Individual, 1)
+		p.publish(t, fmt.Sprint("q", q), 1, 1)
+		busy.take(t, 1)
+	}
+	for q := range 10 {
+		fill(fmt.Sprint("q", q))
+	}
 	require.LessOrEqual(t, b.Stats().CachedBytes, int64(3000))
 	require.Greater(t, b.Stats().CachedBytes, int64(2000))
 	for q := range 10 {

@@ -119,7 +119,6 @@ func (d *dispatcher) runDispatch() {
 	for {
 		d.mu.Lock()
 		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
-			d.queue.Own()
 			d.running = false
 			d.note() // a queue may be Ready and idle: what waits for the busy consumer of its group needs a change
 			d.wakeComposites()
@@ -318,9 +317,7 @@ func (d *dispatcher) enqueued(priority uint8, seq record.Sequence, at record.Pos
 	if d.abandoned {
 		d.b.purges.add(d.name)
 	}
-	if d.follow(); !d.running {
-		d.queue.Own() // nobody takes it soon
-	}
+	d.follow()
 	return true
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"baton/store/record/reuse"
 )
 
 // BodyCopies is how often a body is in memory while its frame is handled: as
@@ -152,3 +154,9 @@ func (in *intake) slow() bool {
 	_, waiting := in.s.room.level()
 	return waiting > 0
 }
+
+// Buffer implements stomp.Room.
+func (in *intake) Buffer(n int) []byte { return reuse.Get(min(n, reuse.Largest)) }
+
+// Recycle implements stomp.Room.
+func (in *intake) Recycle(b []byte) { reuse.Put(b) }

@@ -22,6 +22,11 @@ type Room interface {
 	Take(n, held int) error
 	// Give takes n bytes back.
 	Give(n int)
+	// Buffer returns an empty slice for a body of n bytes that were set aside. It may have
+	// room for fewer.
+	Buffer(n int) []byte
+	// Recycle takes the memory of a body that nobody reads any more.
+	Recycle(b []byte)
 }
 
 // Decoder reads frames from a stream. It is not safe for concurrent use. It
@@ -65,6 +70,9 @@ func (d *Decoder) Share(r Room) { d.room = r }
 // Release gives the body of the last frame up, and its room back.
 func (d *Decoder) Release() {
 	if cap(d.body) > bodyKeep {
+		if d.room != nil {
+			d.room.Recycle(d.body)
+		}
 		d.body, d.frame.Body = nil, nil
 	}
 	if d.taken > 0 {
@@ -256,6 +264,9 @@ func (d *Decoder) sizedBody(length string) error {
 	}
 	if err := d.take(n); err != nil {
 		return err
+	}
+	if d.taken > 0 {
+		d.body = d.room.Buffer(n)
 	}
 	for len(d.body) < n {
 		if d.begin < d.end {

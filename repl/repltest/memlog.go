@@ -97,7 +97,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		if h.Position != l.end() || h.Epoch < l.mu.epoch {
 			return 0, fmt.Errorf("%w: batch of epoch %d at %d, log ends at %d in epoch %d", ErrGap, h.Epoch, h.Position, l.end(), l.mu.epoch)
 		}
-		l.accept(h.Epoch, b[:h.Length])
+		l.accept(h.Epoch, append([]byte(nil), b[:h.Length]...))
 		b = b[h.Length:]
 	}
 	if l.mu.failed != nil {

@@ -76,7 +76,7 @@ func (t Type) String() string {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Frame is one decoded frame. The body of an Append or Chunk is the caller's to
+// Frame is one decoded frame. The body of a Chunk is the caller's to
 // keep; any other body is valid until the next read.
 type Frame struct {
 	Type  Type
@@ -161,7 +161,7 @@ func (r *Reader) Next() (Frame, error) {
 	}
 	f := Frame{Type: Type(h[4]), Epoch: record.Epoch(binary.LittleEndian.Uint64(h[8:]))}
 	var buf []byte
-	keep := f.Type == TypeAppend || f.Type == TypeChunk
+	keep := f.Type == TypeChunk
 	if !keep {
 		buf = r.buf[:0]
 	}
@@ -169,7 +169,7 @@ func (r *Reader) Next() (Frame, error) {
 	if err != nil {
 		return Frame{}, err
 	}
-	if !keep && cap(body) <= growMax {
+	if !keep && cap(body) <= 2*growMax {
 		r.buf = body
 	}
 	if want, got := binary.LittleEndian.Uint32(h[16:]), checksum(h, body); want != got {

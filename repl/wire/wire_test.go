@@ -78,15 +78,15 @@ func TestAppendChunkHeadIsTheSameFrame(t *testing.T) {
 	require.Equal(t, wire.AppendFrame(nil, 3, c), append(wire.AppendChunkHead(nil, 3, c), c.Data...))
 }
 
-func TestBodyOfAppendIsTheCallersToKeep(t *testing.T) {
-	s := wire.AppendFrame(nil, 1, wire.Append{Batches: []byte("first")})
-	s = wire.AppendFrame(s, 1, wire.Append{Batches: []byte("other")})
+func TestBodyOfChunkIsTheCallersToKeep(t *testing.T) {
+	s := wire.AppendFrame(nil, 1, wire.Chunk{Data: []byte("first")})
+	s = wire.AppendFrame(s, 1, wire.Chunk{Data: []byte("other")})
 	r := wire.NewReader(bytes.NewReader(s))
 	f, err := r.Next()
 	require.NoError(t, err)
 	_, err = r.Next()
 	require.NoError(t, err)
-	require.Equal(t, "first", string(f.Body[8:]))
+	require.Equal(t, "first", string(f.Body[len(f.Body)-5:]))
 }
 
 func TestCutAnywhere(t *testing.T) {

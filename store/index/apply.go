@@ -14,7 +14,7 @@ import (
 // it. The calls come from Apply's goroutine.
 type Sink interface {
 	// Enqueued: a message entered a queue. at and size are those of its
-	// record. e and what it holds alias the batch that was applied.
+	// record. e and its body are good until the call returns.
 	Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue)
 	// Acked: messages that were in a queue left it.
 	Acked(queue string, seqs []record.Sequence)

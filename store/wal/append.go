@@ -2,9 +2,9 @@ package wal
 
 import (
 	"fmt"
-	"slices"
 
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // Append seals b at the end of the log and queues it for the writer; it is how
@@ -42,7 +42,8 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	sealed := b.Seal(epoch, pos.Append, commit, l.cfg.Now(), crc)
 	l.accept(epoch, pos.Append, commit, size)
 	l.mu.space.tail = tail
-	l.enqueue(queued{sealed, b})
+	b.TakeMemory()
+	l.enqueue(sealed)
 	return pos.Append, nil
 }
 
@@ -57,7 +58,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	if err != nil {
 		return 0, fmt.Errorf("append raw batches: %w", err)
 	}
-	owned, sizes, u := slices.Clone(b), sizesOf(headers), replicated
+	owned, sizes, u := append(reuse.Get(len(b)), b...), sizesOf(headers), replicated
 	if onlyUrgent(owned) {
 		u = urgent
 	}
@@ -90,7 +91,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		l.accept(h.Epoch, h.Position, h.Commit, int64(h.Length))
 	}
 	l.mu.space.tail = tail
-	l.enqueue(queued{b: owned})
+	l.enqueue(owned)
 	return l.mu.pos.Append, nil
 }
 
@@ -132,9 +133,9 @@ func (l *Log) accept(epoch record.Epoch, at, commit record.Position, size int64)
 	l.mu.metrics.Batches++
 }
 
-func (l *Log) enqueue(q queued) {
+func (l *Log) enqueue(q []byte) {
 	l.mu.queue = append(l.mu.queue, q)
-	l.mu.queueBytes += int64(len(q.b))
+	l.mu.queueBytes += int64(len(q))
 	if l.mu.busyFlush || l.mu.resting {
 		l.work.Signal()
 	} else {

@@ -184,7 +184,7 @@ func (g *rawGroups) append(batch *record.Batch) error {
 	g.buf = append(g.buf, batch.Seal(1, record.Position(len(g.buf)), 0, time.Time{}, crc)...)
 	done := g.done
 	g.mu.Unlock()
-	reuse.Recycle(batch)
+	reuse.Put(batch.TakeMemory())
 	select {
 	case g.kick <- struct{}{}:
 	default: // it knows

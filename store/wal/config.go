@@ -22,6 +22,7 @@ const (
 	fillFraction   = 16       // of that is used up before the filler looks again
 	aheadMax       = 8 << 20  // bytes that are allocated in front of the reserve
 	smallSync      = 32 << 10 // bytes; see padding
+	largeWrite     = 64 << 10 // bytes of an append that are not worth copying to save a write
 	padBytes       = 256 << 10
 	readChunk      = 1 << 20
 	markFraction   = 64      // a flush mark is written every 1/64 of a segment

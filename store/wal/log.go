@@ -37,7 +37,7 @@ type Log struct {
 		boundaries []record.EpochBoundary
 		commit     record.Position // highest seen in a batch header
 
-		queue      []queued // appended, not yet taken to be written
+		queue      [][]byte // appends, of whole batches each, that are not yet taken to be written
 		queueBytes int64    // of those and of the ones being written
 		waiters    []*waiter
 
@@ -62,12 +62,6 @@ type Log struct {
 	// Conditions on mu: the writer, the flusher and the filler have one each,
 	// room is for appends that wait for any of the three, idle for others who do.
 	work, flush, fill, room, idle *sync.Cond
-}
-
-// queued is one append: whole batches, owned by the log.
-type queued struct {
-	b    []byte
-	from *record.Batch // whose memory it is, nil if nobody's
 }
 
 // Open recovers the log in cfg.Dir and starts its goroutines. The caller holds

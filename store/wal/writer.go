@@ -51,10 +51,8 @@ func (l *Log) writeQueued(buf []byte) []byte {
 	buf, err := l.writeGroup(group, at, buf)
 	var size int64
 	for _, q := range group {
-		size += int64(len(q.b))
-		if q.from != nil {
-			reuse.Recycle(q.from)
-		}
+		size += int64(len(q))
+		reuse.Put(q)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -73,14 +71,18 @@ func (l *Log) writeQueued(buf []byte) []byte {
 }
 
 // writeGroup writes a group at position at, with one write for each segment
-// that it touches, and returns buf for the next time.
-func (l *Log) writeGroup(group []queued, at record.Position, buf []byte) ([]byte, error) {
+// that it touches unless its appends are large, and returns buf for the next time.
+func (l *Log) writeGroup(group [][]byte, at record.Position, buf []byte) ([]byte, error) {
 	for len(group) > 0 {
 		s := l.active()
 		room := l.cfg.SegmentSize - int64(at-s.base)
 		var n int64
 		run := group
-		n, group = fitting(group, room, at == s.base)
+		if len(run[0]) >= largeWrite && int64(len(run[0])) <= room {
+			n, group = int64(len(run[0])), run[1:]
+		} else {
+			n, group = fitting(group, room, at == s.base)
+		}
 		if n == 0 {
 			if err := l.roll(s, at); err != nil {
 				return buf, err
@@ -88,7 +90,7 @@ func (l *Log) writeGroup(group []queued, at record.Position, buf []byte) ([]byte
 			continue
 		}
 		off := s.offset(at)
-		data, pad := run[0].b, l.padding(s, off+n)
+		data, pad := run[0], l.padding(s, off+n)
 		if int64(len(data)) < n || pad > 0 {
 			buf = append(gather(buf[:0], run, n), make([]byte, pad)...)
 			data = buf
@@ -129,23 +131,23 @@ func (l *Log) active() *segment {
 // fitting returns how many bytes from the front of group fit into room, in whole
 // batches, and what is left of the group. alone takes the first batch whatever
 // its size: it gets a segment of its own.
-func fitting(group []queued, room int64, alone bool) (int64, []queued) {
+func fitting(group [][]byte, room int64, alone bool) (int64, [][]byte) {
 	var n int64
 	for i, q := range group {
-		if n+int64(len(q.b)) <= room {
-			n += int64(len(q.b))
+		if n+int64(len(q)) <= room {
+			n += int64(len(q))
 			continue
 		}
 		fits := 0
-		for fits < len(q.b) {
-			size := int(binary.LittleEndian.Uint32(q.b[fits+8:]))
+		for fits < len(q) {
+			size := int(binary.LittleEndian.Uint32(q[fits+8:]))
 			if n+int64(fits+size) > room && !(alone && n == 0 && fits == 0) {
 				break
 			}
 			fits += size
 		}
 		rest := slices.Clone(group[i:])
-		if rest[0].b = q.b[fits:]; len(rest[0].b) == 0 {
+		if rest[0] = q[fits:]; len(rest[0]) == 0 {
 			rest = rest[1:]
 		}
 		return n + int64(fits), rest
@@ -153,13 +155,13 @@ func fitting(group []queued, room int64, alone bool) (int64, []queued) {
 	return n, nil
 }
 
-func gather(buf []byte, run []queued, n int64) []byte {
+func gather(buf []byte, run [][]byte, n int64) []byte {
 	buf = slices.Grow(buf, int(n))
 	for _, q := range run {
-		if left := n - int64(len(buf)); left < int64(len(q.b)) {
-			return append(buf, q.b[:left]...)
+		if left := n - int64(len(buf)); left < int64(len(q)) {
+			return append(buf, q[:left]...)
 		}
-		buf = append(buf, q.b...)
+		buf = append(buf, q...)
 	}
 	return buf
 }

@@ -48,7 +48,6 @@ type Message struct {
 	counts    bool            // Redeliveries is to be written down
 	until     time.Time       // while deferred
 	content   *record.Message // nil: it has to be read
-	borrowed  bool            // content.Body is part of a buffer of the log
 	consumer  *Consumer       // while in flight, held or acking
 	tag       uint64          // of that delivery
 	since     int64           // when that was, Unix milliseconds

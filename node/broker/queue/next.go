@@ -161,7 +161,7 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 	}
 	m.learn(content)
 	q.keep(m, content) // the first must be kept, or it could never be delivered
-	return q.hasRoom(m)
+	return q.hasRoom(m.Size)
 }
 
 // Gone answers a Read whose message is not in the index any more: an ack that

@@ -44,8 +44,7 @@ type Queue struct {
 	reserved int      // bytes that senders have reserved in a queue in memory
 	used     int      // bytes of a queue in memory
 
-	cached   int64 // bytes of contents
-	borrowed int   // messages whose content is part of a buffer of the log
+	cached int64 // bytes of contents
 
 	Redelivered uint64 // how often messages came back and that counted, since it was made
 }
@@ -84,8 +83,8 @@ func (q *Queue) find(priority uint8) *level {
 	return nil
 }
 
-// Enqueued tells that a message is in the index. The queue may keep its content,
-// whose body may be part of a larger buffer. If content is nil the queue reads
+// Enqueued tells that a message is in the index. The queue may keep a copy of
+// its content. If content is nil the queue reads
 // everything from the index when its turn comes.
 func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l := q.level(priority, e.Sequence)
@@ -102,13 +101,17 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if content == nil || e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
 		return // it is read from the index when its turn comes
 	}
+	soon := len(q.consumers) > 0 && q.hasRoom(e.Size)
+	if !soon && len(l.waiting) > 0 {
+		return // of ten thousand queues that nobody reads each costs one message: the oldest, for Summary
+	}
 	m := newMessage(l, e)
 	l.next++
 	l.waiting = append(l.waiting, m)
-	if q.hasRoom(m) {
-		q.keep(m, content)
-		m.borrowed = true
-		q.borrowed++
+	if soon {
+		own := *content
+		own.Body = bytes.Clone(own.Body)
+		q.keep(m, &own)
 	}
 }
 
@@ -181,8 +184,8 @@ func (q *Queue) Empty() bool {
 }
 
 // hasRoom says whether the content of a message may be kept.
-func (q *Queue) hasRoom(m *Message) bool {
-	return q.cached+int64(m.Size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(m.Size) <= q.cfg.Cache.Max
+func (q *Queue) hasRoom(size int) bool {
+	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
 }
 
 func (q *Queue) keep(m *Message, content *record.Message) {
@@ -197,29 +200,8 @@ func (q *Queue) release(m *Message) *record.Message {
 	if content == nil || q.cfg.Memory != nil {
 		return content // in memory it is nowhere else
 	}
-	if m.borrowed {
-		q.borrowed--
-	}
-	m.content, m.borrowed = nil, false
+	m.content = nil
 	q.cached -= int64(m.Size)
 	q.cfg.Cache.used.Add(int64(-m.Size))
 	return content
-}
-
-// Own copies the bodies that are parts of buffers of the log, so that a small
-// message which waits long does not hold a large buffer. Call it when nothing is
-// delivered for now.
-func (q *Queue) Own() {
-	for _, l := range q.levels {
-		for i := len(l.waiting) - 1; i >= 0 && q.borrowed > 0; i-- { // they are the newest
-			m := l.waiting[i]
-			if !m.borrowed {
-				continue
-			}
-			content := *m.content
-			content.Body = bytes.Clone(content.Body)
-			m.content, m.borrowed = &content, false
-			q.borrowed--
-		}
-	}
 }

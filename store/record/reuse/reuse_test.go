@@ -24,10 +24,20 @@ func TestUsedMemoryLeavesNoTrace(t *testing.T) {
 		b := reuse.NewBatch(100)
 		b.Add(record.TypeEnqueue, body("something that is longer than what comes next"))
 		b.Seal(1, 1, 1, time.UnixMicro(1), b.Prepare())
-		reuse.Recycle(b)
+		reuse.Put(b.TakeMemory())
 		require.Zero(t, b.Len())
 		require.Equal(t, want, seal(reuse.NewBatch(10)))
 	}
 	big := reuse.NewBatch(1 << 20)
 	require.Equal(t, want, seal(big))
+}
+
+func TestPiecesFit(t *testing.T) {
+	for n := 1; n < 2*reuse.Largest; n += 1 + n/9 {
+		reuse.Put(make([]byte, n-1))
+		b := reuse.Get(n)
+		require.Empty(t, b)
+		require.GreaterOrEqual(t, cap(b), n)
+		require.LessOrEqual(t, cap(b), max(2*n, 512))
+	}
 }
