@@ -23,6 +23,7 @@ import (
 const (
 	DefaultSessionTimeout  = 4 * time.Second
 	DefaultElectionTimeout = time.Second
+	defaultLeastSilence    = 400 * time.Millisecond // a heartbeat, a packet that TCP sends again, and some more
 	DefaultQuorumTimeout   = 10 * time.Second
 	DefaultZKPath          = "/baton"
 	DefaultSegmentSize     = wal.DefaultSegmentSize
@@ -72,7 +73,8 @@ type Config struct {
 	Token           string        // shared secret of the cluster, proved and never sent
 	AdminToken      string        // bearer token of the control verbs
 	Users           string        // file of package access: who may do what; "" = anybody everything
-	ElectionTimeout time.Duration // election-timeout, default 1 s
+	ElectionTimeout time.Duration // election-timeout, default 1 s; then a leader that was always on time is suspected sooner
+	leastSilence    time.Duration
 	QuorumTimeout   time.Duration // how long a producer waits for a quorum, default 10 s
 	SegmentSize     int64         // default 64 MiB
 	// RetainBytes is how much log that no queue needs any more a leader keeps
@@ -127,6 +129,7 @@ func (c Config) withDefaults() Config {
 	c.ListenAdmin = cmp.Or(c.ListenAdmin, "127.0.0.1:61611")
 	c.Replicas, c.Weight = cmp.Or(c.Replicas, 3), cmp.Or(c.Weight, 1)
 	c.SessionTimeout = cmp.Or(max(c.SessionTimeout, 0), DefaultSessionTimeout)
+	c.leastSilence = cmp.Or(max(c.ElectionTimeout, 0), defaultLeastSilence)
 	c.ElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), DefaultElectionTimeout)
 	c.QuorumTimeout = cmp.Or(max(c.QuorumTimeout, 0), DefaultQuorumTimeout)
 	c.SegmentSize = cmp.Or(c.SegmentSize, DefaultSegmentSize)

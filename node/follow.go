@@ -26,7 +26,7 @@ func (r *role) Follow(s election.Step) bool {
 		Applied:   func() record.Position { p, _ := r.n.store.Applied(); return p },
 		Snapshots: snapshots{r.n}, Whole: r.Self.Damaged != "",
 		Seal: r.n.store.Seal, Sealed: r.n.sealed,
-		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10,
+		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, Patience: &r.patience,
 		Dial:     r.n.dialLeader(s.Leader, secure),
 		Listener: r.n.followerListener(r.followGen, s),
 		Logger:   r.n.cfg.Logger,

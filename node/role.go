@@ -10,6 +10,7 @@ import (
 	"baton/node/adminapi"
 	"baton/repl"
 	"baton/repl/election"
+	"baton/repl/suspicion"
 	"baton/store/record"
 	"baton/zkclient/group"
 )
@@ -24,7 +25,8 @@ type role struct {
 	snap       group.Snapshot // ZooKeeper as last seen
 	leadership *leadership
 	follower   *repl.Follower
-	followGen  uint64 // counts links, so that the last words of an old one are known
+	patience   suspicion.Patience // handed from one follower to the next
+	followGen  uint64             // counts links, so that the last words of an old one are known
 
 	handed    record.Epoch // the newest in which leadership was to be handed to this node
 	wonFor    string       // eid that this node wrote as elected, for readers of ActiveMQ's tree
@@ -41,6 +43,7 @@ type role struct {
 func (n *Node) runRole(ctx context.Context) {
 	r := &role{n: n, ctx: ctx}
 	meta := n.store.Meta()
+	r.patience = suspicion.Patience{Least: n.cfg.leastSilence, Most: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, Name: rand.Text}, r,
 		election.Self{Node: n.cfg.ID, Incarnation: meta.Incarnation, ClusterID: meta.ClusterID, Replicas: n.cfg.Replicas, Sealed: meta.Sealed})
 	timer := time.NewTimer(0)

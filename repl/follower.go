@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"baton/repl/quorum"
+	"baton/repl/suspicion"
 	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
@@ -76,9 +77,12 @@ type FollowerConfig struct {
 	Sealed            func() record.Epoch
 	DeadAfter         time.Duration // default 1 s
 	HeartbeatInterval time.Duration // default 100 ms
-	Dial              func(ctx context.Context, address string) (net.Conn, error)
-	Listener          FollowerListener
-	Logger            *slog.Logger
+	// Patience, if not nil, stands for DeadAfter while the link is up. The follower owns it
+	// until Stop has returned.
+	Patience *suspicion.Patience
+	Dial     func(ctx context.Context, address string) (net.Conn, error)
+	Listener FollowerListener
+	Logger   *slog.Logger
 }
 
 func (c FollowerConfig) withDefaults() FollowerConfig {

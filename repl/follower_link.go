@@ -139,7 +139,7 @@ func (f *Follower) attempt(s *judge) (up time.Duration, err error) {
 	}
 	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
 	conn, peer, err := transport.Connect(nc, transport.Options{Identity: f.cfg.Identity,
-		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter}, f.cfg.Leader)
+		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter, Patience: f.cfg.Patience}, f.cfg.Leader)
 	if err != nil {
 		stopHandshake()
 		return 0, err

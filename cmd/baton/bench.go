@@ -86,6 +86,6 @@ func benchFailoverCommand() *cobra.Command {
 	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync policy of the nodes")
 	addZKFlag(f, &cfg.Cluster)
 	f.DurationVar(&cfg.Cluster.ZKSessionTimeout, "zk-session-timeout", 0, "of the nodes; 0 = their default of 4s")
-	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "of the nodes; 0 = their default of 1s")
+	f.DurationVar(&cfg.Cluster.ElectionTimeout, "election-timeout", 0, "of the nodes; 0 = their default of 400ms to 1s")
 	return c
 }

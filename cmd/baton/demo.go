@@ -101,7 +101,7 @@ summary, and with exit code 0 only if nothing that was acknowledged was lost.`,
 	addZKFlag(fl, &f.cluster)
 	fl.StringVar(&f.cluster.ZKPath, "zk-path", "", "ZooKeeper path; default /baton/demo, or one of this run with --zk")
 	_ = fl.SetAnnotation("zk-path", commandLineOnly, nil)
-	fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0, "of the nodes; 0 = their default of 1s")
+	fl.DurationVar(&f.cluster.ElectionTimeout, "election-timeout", 0, "of the nodes; 0 = their default of 400ms to 1s")
 	fl.DurationVar(&f.cluster.ZKSessionTimeout, "zk-session-timeout", 0, "of the nodes; 0 = their default of 4s")
 	fl.StringVar(&f.lesson, "lesson", "", "take a guided lesson; with --headless it leads itself and exits 0 only if the cluster showed all of it")
 	fl.BoolVar(&f.listLessons, "list-lessons", false, "name the lessons and stop")

@@ -157,7 +157,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.StringSliceVar(&cfg.Plain, "plain", nil, "ports that take connections without TLS all the same, of stomp,openwire,repl,admin: where something else encrypts, and while a cluster gets its certificates")
 	f.StringVar(&cfg.Users, "users", "", "file of who may connect, send, receive and operate; baton user writes it, and all nodes need the same")
 	f.StringToStringVar(&cfg.ReplVia, "repl-via", nil, "node=host:port,...: dial this address when that node leads, in place of what it advertises")
-	f.DurationVar(&cfg.ElectionTimeout, "election-timeout", node.DefaultElectionTimeout, "a leader that is silent for so long is suspected")
+	f.DurationVar(&cfg.ElectionTimeout, "election-timeout", 0, "a leader that is silent for so long is suspected; 0 = 400ms to 1s, by how late it has been in the last minute")
 	f.DurationVar(&cfg.QuorumTimeout, "quorum-timeout", node.DefaultQuorumTimeout, "how long a producer waits for a quorum before it gets an ERROR")
 	retentionFlags(c, cfg)
 	limitFlags(c, &cfg.Limits)

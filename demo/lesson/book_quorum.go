@@ -16,9 +16,9 @@ func fencing() Lesson {
 				{
 					Title: "Pause the leader",
 					Story: "SIGSTOP: the process stays, its sockets stay open, it just says nothing. No connection breaks, so only silence can tell.",
-					Ask:   "When will the others act?", Choices: []string{"at once, as after a kill", "after the election timeout (1 s) of silence", "never: the session is still open"},
+					Ask:   "When will the others act?", Choices: []string{"at once, as after a kill", "after the election timeout (0.4 to 1 s) of silence", "never: the session is still open"},
 					Right: func(s *Seen) int {
-						if d := outage(s); d >= 500*time.Millisecond {
+						if d := outage(s); d >= 250*time.Millisecond {
 							return 1
 						}
 						return 0

@@ -76,7 +76,7 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 	}
 	switch {
 	case up > 0 && o == Silent:
-		reason = fmt.Sprintf("nothing heard for %s", s.deadAfter)
+		reason = fmt.Sprintf("nothing heard for %s", min(now.Sub(s.heard).Round(time.Millisecond), s.deadAfter))
 	case s.failures >= 2:
 		reason = "the link is down and cannot be opened again: " + text
 	case reason == "" && now.Sub(s.heard) >= s.deadAfter:

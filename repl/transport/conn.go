@@ -11,6 +11,7 @@ import (
 	"net"
 	"time"
 
+	"baton/repl/suspicion"
 	"baton/repl/wire"
 	"baton/store/record"
 )
@@ -52,16 +53,36 @@ type Conn struct {
 // idleReader gives each read of the socket its own deadline, so that a long
 // frame over a slow link is not mistaken for silence.
 type idleReader struct {
-	nc   net.Conn
-	idle time.Duration // 0 leaves the deadline alone
+	nc       net.Conn
+	patience *suspicion.Patience // nil leaves the deadline alone
 }
 
+// Read waits in two parts. If it was this process that stood still, or the machine that it
+// shares with its peer, the second gives the peer time to be heard.
 func (r *idleReader) Read(b []byte) (int, error) {
-	if r.idle > 0 {
-		if err := r.nc.SetReadDeadline(time.Now().Add(r.idle)); err != nil {
-			return 0, err
-		}
+	if r.patience == nil {
+		return r.read(b)
 	}
+	began := time.Now()
+	limit := r.patience.Limit(began)
+	n, err := r.readUntil(b, began.Add(limit-limit/4))
+	if n == 0 && errors.Is(err, ErrSilent) {
+		n, err = r.readUntil(b, time.Now().Add(limit/4))
+	}
+	if now := time.Now(); n > 0 {
+		r.patience.Heard(now.Sub(began), now)
+	}
+	return n, err
+}
+
+func (r *idleReader) readUntil(b []byte, deadline time.Time) (int, error) {
+	if err := r.nc.SetReadDeadline(deadline); err != nil {
+		return 0, err
+	}
+	return r.read(b)
+}
+
+func (r *idleReader) read(b []byte) (int, error) {
 	n, err := r.nc.Read(b)
 	var t net.Error
 	if err != nil && errors.As(err, &t) && t.Timeout() {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"baton/repl/suspicion"
 	"baton/repl/wire"
 	"baton/store/record"
 )
@@ -50,6 +51,8 @@ type Options struct {
 	Epoch     record.Epoch  // goes into the header of what is sent
 	Handshake time.Duration // bound of the whole handshake
 	Idle      time.Duration // afterwards: longest silence of the peer
+	// Patience, if not nil, stands for Idle. Whoever reads the connection owns it.
+	Patience *suspicion.Patience
 	// Vouch says why the connection itself, by its certificate, is not that of the
 	// node that its other end says it is. nil asks nothing; Connect does not call it.
 	Vouch func(nc net.Conn, node string) error
@@ -68,7 +71,7 @@ func Accept(nc net.Conn, o Options) (*Conn, Peer, error) {
 	if err != nil {
 		return nil, p, c.fail(o.Epoch, err)
 	}
-	return c, p, c.proven(idle, o.Idle)
+	return c, p, c.proven(idle, o)
 }
 
 func (c *Conn) accept(o Options) (Peer, error) {
@@ -124,7 +127,7 @@ func Connect(nc net.Conn, o Options, leader string) (*Conn, Peer, error) {
 	if err != nil {
 		return nil, p, c.fail(o.Epoch, err)
 	}
-	return c, p, c.proven(idle, o.Idle)
+	return c, p, c.proven(idle, o)
 }
 
 func (c *Conn) connect(o Options, leader string) (Peer, error) {
@@ -162,9 +165,11 @@ func (c *Conn) connect(o Options, leader string) (Peer, error) {
 }
 
 // proven switches from the handshake's deadline to the idle timeout.
-func (c *Conn) proven(r *idleReader, idle time.Duration) error {
+func (c *Conn) proven(r *idleReader, o Options) error {
 	c.frames.Proven()
-	r.idle = idle
+	if r.patience = o.Patience; r.patience == nil && o.Idle > 0 {
+		r.patience = &suspicion.Patience{Least: o.Idle, Most: o.Idle}
+	}
 	if err := c.nc.SetDeadline(time.Time{}); err != nil {
 		c.Close()
 		return fmt.Errorf("clear handshake deadline: %w", err)

@@ -1,0 +1,31 @@
+package suspicion_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/suspicion"
+)
+
+func TestPatience(t *testing.T) {
+	const ms = time.Millisecond
+	p := suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
+	now := time.Unix(1, 0)
+	for _, step := range []struct {
+		name                 string
+		after, silence, want time.Duration
+	}{
+		{"frames on time", 0, 100 * ms, 400 * ms},
+		{"one that is late", 0, 150 * ms, 600 * ms},
+		{"one that is less late takes nothing back", 0, 110 * ms, 600 * ms},
+		{"never more than the most", 0, time.Hour, 1000 * ms},
+		{"half forgotten", 30 * time.Second, ms, 700 * ms},
+		{"never less than the least", time.Hour, ms, 400 * ms},
+	} {
+		now = now.Add(step.after)
+		p.Heard(step.silence, now)
+		require.Equal(t, step.want, p.Limit(now), step.name)
+	}
+}
