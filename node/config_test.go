@@ -40,7 +40,7 @@ func TestConfig(t *testing.T) {
 		"control with a token":            {func(c *node.Config) { c.ListenAdmin, c.AdminToken, c.Plain = "10.0.0.1:3", "t", node.Ports }, ""},
 		"plain clients without logins":    {func(c *node.Config) { c.ListenStomp, c.Plain = ":1", node.Ports }, "anybody could read every queue"},
 		"all with certificates":           {func(c *node.Config) { c.ListenStomp, c.ListenRepl, c.ListenAdmin, c.TLS = ":1", ":2", ":3", "tls" }, ""},
-		"a port that is none":             {func(c *node.Config) { c.Plain = []string{"http"} }, `there is no port "http": name some of stomp, repl, admin`},
+		"a port that is none":             {func(c *node.Config) { c.Plain = []string{"http"} }, `there is no port "http": name some of stomp, openwire, repl, admin`},
 		"a host name that is no loopback": {func(c *node.Config) { c.ListenStomp = "example.org:1" }, "--listen-stomp example.org:1 is reachable from outside"},
 	} {
 		t.Run(name, func(t *testing.T) {
