@@ -161,6 +161,22 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 	chainsEqual(t, c)
 }
 
+func TestWhatADeadLeaderDeliveredIsMarked(t *testing.T) {
+	c := launch(t, nil)
+	sendAndSee := func(body string, want ...string) {
+		conn := connect(t, c)
+		require.NoError(t, conn.Ask("SEND", body, "destination:/queue/work"))
+		consume(t, conn, "/queue/work")
+		for _, w := range want {
+			f := take(t, conn)
+			require.Equal(t, w, string(f.Body)+" redelivered:"+f.Get("redelivered"))
+		}
+	}
+	sendAndSee("old", "old redelivered:")
+	failOver(t, c)
+	sendAndSee("new", "old redelivered:true", "new redelivered:")
+}
+
 // groupDelivery is a message that came to a consumer, and whether its
 // acknowledgement was confirmed.
 type groupDelivery struct {

@@ -44,6 +44,7 @@ type Delivery struct {
 	End          bool   // no message: a browser has seen all
 	First        bool   // of its group for this consumer
 	Redelivered  bool   // the message was delivered before
+	Inherited    bool   // an earlier leader had it, and may have delivered it
 	Redeliveries int    // how often it came back and that counted
 	Reserved     int    // the size that was given to Reserve
 }
@@ -245,7 +246,7 @@ func (p *part) Settled(_ *queue.Consumer, n int) {
 func (p *part) deliver(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Destination: p.origin, Tag: x.Tag,
-		First: x.First, Redelivered: x.Again, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
+		First: x.First, Redelivered: x.Again, Inherited: x.Inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
 	if p.of != nil {
 		p.of.deliver(p, d)
 		return

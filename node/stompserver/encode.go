@@ -71,7 +71,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 		b = strconv.AppendUint(b, d.Tag, 10)
 		b = append(b, '\n')
 	}
-	if d.Redelivered {
+	if d.Redelivered || d.Inherited {
 		b = append(b, "redelivered:true\n"...)
 	}
 	if d.Redeliveries > 0 {

@@ -23,6 +23,9 @@ type level struct {
 	notWaiting map[record.Sequence]*Message
 	next       record.Sequence // of the first that only the index has
 	last       record.Sequence // the newest in the index, 0 if there was never one
+	// inherited is the newest that was there when the queue was loaded. If it is too low, a
+	// consumer may get a message twice and not be told.
+	inherited record.Sequence
 
 	// removed collects what is acked behind next while the index is read, whose
 	// answer may still have it. nil: it is not read.

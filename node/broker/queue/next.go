@@ -30,6 +30,7 @@ type Delivery struct {
 	Size         int             // what was reserved for it
 	Redeliveries uint32          // how often it came back and that counted
 	Again        bool            // it was delivered before
+	Inherited    bool            // an earlier leader had it, and may have delivered it
 	First        bool            // the first of its group for this consumer
 }
 
@@ -133,7 +134,8 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 		content = kept
 	}
 	c.delivered(m, now)
-	return Delivery{Consumer: c, Tag: m.tag, Content: content, Size: m.Size, Redeliveries: m.Redeliveries, Again: m.delivered, First: first}
+	return Delivery{Consumer: c, Tag: m.tag, Content: content, Size: m.Size, Redeliveries: m.Redeliveries,
+		Again: m.delivered, Inherited: m.Sequence <= m.level.inherited, First: first}
 }
 
 // unread returns the messages from the i-th on whose contents have to be read,

@@ -57,7 +57,7 @@ func New(cfg Config) *Queue { return &Queue{cfg: cfg} }
 func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 	l := q.level(priority, max(next, 1))
 	if !empty {
-		l.next = max(first, 1)
+		l.next, l.inherited = max(first, 1), l.last
 	}
 }
 
