@@ -18,7 +18,7 @@ type block struct {
 }
 
 // cacheBlocks is how many blocks a generation of the cache holds, of 2 KiB each
-// at the most.
+// at the most, beside one for each busy queue.
 const cacheBlocks = 512
 
 // blockCache holds the blocks that Apply used last, and all that are unwritten.
@@ -27,6 +27,7 @@ const cacheBlocks = 512
 type blockCache struct {
 	young, old map[blockID]*block
 	entered    int       // into young, since it began
+	busy       int       // queues whose blocks changed between the last two writes
 	drafts     []*places // to be used again
 }
 
@@ -47,7 +48,7 @@ func (c *blockCache) get(id blockID) *block {
 }
 
 func (c *blockCache) put(b *block) {
-	if c.entered++; c.entered > cacheBlocks {
+	if c.entered++; c.entered > cacheBlocks+c.busy {
 		gone := c.old
 		c.old, c.young, c.entered = c.young, make(map[blockID]*block, cacheBlocks), 0
 		for id, b := range gone {

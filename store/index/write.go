@@ -14,15 +14,17 @@ import (
 // applied again after the death of the process.
 const (
 	writeLogBytes record.Position = 8 << 20  // of the log
-	writeBlocks                   = 1024     // with 64 messages each at the most
-	writeQueues                   = 4096     // that changed
+	writeBlocks                   = 1024     // beyond one of each queue; with 64 messages each at the most
+	writeQueues                   = 1 << 14  // that changed
+	queueLogBytes                 = 8 << 10  // of the log for each of those, if that is more: else many queues cost two keys a message
 	writePending                  = 1 << 20  // keys and values, bytes
 	writeIDs                      = 1 << 14  // new ones
 	syncLogBytes  record.Position = 64 << 20 // of the log: so much is applied again after a power loss
 )
 
 func (ix *Index) writeIfDue() error {
-	if ix.mu.applied-ix.written < writeLogBytes && ix.unwritten < writeBlocks &&
+	logBytes := min(max(writeLogBytes, record.Position(len(ix.changed.queues))*queueLogBytes), syncLogBytes)
+	if ix.mu.applied-ix.written < logBytes && ix.unwritten-len(ix.mu.unwritten) < writeBlocks &&
 		len(ix.changed.queues) < writeQueues && ix.mu.pending.Size() < writePending &&
 		len(ix.mu.newIDs.at) < writeIDs {
 		return nil
@@ -95,6 +97,7 @@ func (ix *Index) forgetChanges() {
 			b.unwritten, b.stored = false, b.present != 0
 		}
 	}
+	ix.blocks.busy = len(ix.mu.unwritten)
 	ix.unwritten = 0
 	ix.mu.unwritten = map[uint64][]*block{}
 	ix.mu.pending = newPending()
