@@ -29,6 +29,8 @@ type benchMessages struct {
 	tls     bool
 	trust   trust
 	json    bool
+
+	openwire bool
 }
 
 func benchMessagesCommand() *cobra.Command {
@@ -37,13 +39,14 @@ func benchMessagesCommand() *cobra.Command {
 		Use:   "messages",
 		Short: "Measure how many messages a broker takes and gives per second",
 		Long: `Starts a local cluster without load of its own, or takes the broker at --uri, and runs workloads against it.
-With --vs other STOMP brokers take turns with it in the same run, which makes the ratios worth something on a busy
+With --vs other brokers take turns with it in the same run, which makes the ratios worth something on a busy
 machine. --raw sets the rates beside what this machine allows: one batch at a time, synced to two of three files by
-processes that do nothing else.
+processes that do nothing else. With --openwire all brokers are spoken to as JMS clients do, in place of STOMP.
 
 Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 		Example: "  baton bench messages --workload publish-window-256,consume-1 --raw\n" +
-			"  baton bench messages --uri stomp://127.0.0.1:61613 --vs activemq=stomp://127.0.0.1:61713 --vs-pid 4711",
+			"  baton bench messages --uri stomp://127.0.0.1:61613 --vs activemq=stomp://127.0.0.1:61713 --vs-pid 4711\n" +
+			"  baton bench messages --openwire --base-port 62610 --vs activemq=tcp://127.0.0.1:61616",
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
 	}
@@ -58,6 +61,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	f.IntSliceVar(&b.pids, "pid", nil, "process of the broker at --uri, for the processor time per message")
 	f.StringArrayVar(&b.vs, "vs", nil, "another broker in the same run, NAME=URI; may be given several times")
 	f.IntSliceVar(&b.vsPIDs, "vs-pid", nil, "process of the first --vs broker")
+	f.BoolVar(&b.openwire, "openwire", false, "speak OpenWire with all brokers; their addresses are tcp:// or ssl://")
 	f.BoolVar(&b.raw, "raw", false, "measure the raw limit of the disk too")
 	f.BoolVar(&b.tls, "tls", false, "measure a second cluster in turn, in which all speak TLS")
 	_ = f.SetAnnotation("tls", commandLineOnly, nil) // in the environment it is a node's folder
@@ -121,7 +125,7 @@ func (b *benchMessages) run(cmd *cobra.Command) error {
 			return launchFailure(err)
 		}
 		defer c.Close()
-		b.plan.Targets = append([]throughput.Target{ownTarget(c)}, b.plan.Targets...)
+		b.plan.Targets = append([]throughput.Target{b.ownTarget(c)}, b.plan.Targets...)
 	}
 	if b.tls {
 		c, t, err := b.launchSecure(cmd.Context(), dir)
@@ -151,8 +155,8 @@ func (b *benchMessages) launchSecure(ctx context.Context, dir string) (*cluster.
 	if err != nil {
 		return nil, t, launchFailure(err)
 	}
-	t = ownTarget(c)
-	t.Name, t.URI, t.TLS = "baton, TLS", fmt.Sprintf("stomp+ssl://%s:%s@%s", who.Login, who.Passcode, strings.Join(c.StompAddresses(), ",")), who.TLS
+	t = b.ownTarget(c)
+	t.Name, t.URI, t.TLS = "baton, TLS", fmt.Sprintf("ssl://%s:%s@%s", who.Login, who.Passcode, t.URI), who.TLS
 	return c, t, nil
 }
 
@@ -181,6 +185,7 @@ func (b *benchMessages) targets() error {
 	}
 	for i := range b.plan.Targets {
 		t := &b.plan.Targets[i]
+		t.OpenWire = b.openwire
 		if keys != nil {
 			t.TLS = keys.ToServer()
 		}
@@ -200,8 +205,11 @@ func (b *benchMessages) targets() error {
 
 // ownTarget is a cluster of this process: all of its nodes are counted, not
 // its ZooKeeper, which messages do not touch.
-func ownTarget(c *cluster.Cluster) throughput.Target {
+func (b *benchMessages) ownTarget(c *cluster.Cluster) throughput.Target {
 	t := throughput.Target{Name: "baton", URI: strings.Join(c.StompAddresses(), ",")}
+	if b.openwire {
+		t.OpenWire, t.URI = true, strings.Join(c.OpenWireAddresses(), ",")
+	}
 	for _, p := range c.Processes() {
 		if p.Kind == cluster.KindOfNode && p.State == supervisor.StateRunning {
 			t.PIDs = append(t.PIDs, p.PID)

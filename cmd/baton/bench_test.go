@@ -22,4 +22,7 @@ func TestBenchWithTLS(t *testing.T) {
 	o = batonWithin(t, 3*patience, nil, "", "bench", "messages", "--tls", "--workload", "publish-sync-16", "--rounds", "1", "--for", "200ms", "--base-port", base)
 	require.Zero(t, o.code, o.stderr)
 	require.Regexp(t, `baton, TLS .* x \d`, o.stdout)
+	o = batonWithin(t, 3*patience, nil, "", "bench", "messages", "--openwire", "--tls", "--workload", "consume-4", "--rounds", "1", "--backlog", "500", "--base-port", base)
+	require.Zero(t, o.code, o.stderr)
+	require.Regexp(t, `baton, TLS .* x \d`, o.stdout)
 }

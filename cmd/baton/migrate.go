@@ -24,7 +24,7 @@ const (
 	migrateMessages = 500                    // of a transaction, at most
 	migrateBytes    = 8 << 20                // after which a transaction gets no more
 	migrateQuiet    = 100 * time.Millisecond // without a message, after which it gets no more
-	migrateRetry    = time.Second            // between two tries to connect
+	migrateRetry    = time.Second            // after a connection broke
 	migrateGrace    = 10 * time.Second       // for what is under way when somebody stops it
 )
 
@@ -114,28 +114,10 @@ func (e *migrateEnd) parse(flag string, t trust) (err error) {
 	return nil
 }
 
-// dial connects to the address that takes a connection. Errors: openwireclient.ErrRefused, and
-// that of the last try when ctx is over.
 func (e *migrateEnd) dial(ctx context.Context, deliver func(*openwire.MessageDispatch)) (*openwireclient.Client, error) {
-	var last error
-	for {
-		for _, address := range e.at.Addresses {
-			cfg := e.Config
-			cfg.Address, cfg.Deliver = address, deliver
-			c, err := openwireclient.Dial(ctx, cfg)
-			if err == nil || errors.Is(err, openwireclient.ErrRefused) {
-				return c, err
-			}
-			if ctx.Err() == nil || last == nil {
-				last = err
-			}
-		}
-		select {
-		case <-ctx.Done():
-			return nil, last
-		case <-time.After(migrateRetry):
-		}
-	}
+	cfg := e.Config
+	cfg.Deliver = deliver
+	return openwireclient.DialAny(ctx, e.at.Addresses, cfg)
 }
 
 // migration moves the messages of queues from one broker to another: it sends those that
@@ -223,7 +205,7 @@ type passing struct {
 // arrival is a message that came, and what settles it.
 type arrival struct {
 	queue, name string // copies in several queues have one id, but not one name
-	ack         openwire.MessageAck
+	ack         *openwire.MessageAck
 }
 
 // deliver hands a message over.
@@ -298,8 +280,7 @@ func (p *passing) move(ctx context.Context) error {
 // take sends a message in the transaction, unless it was stored before.
 func (p *passing) take(d *openwire.MessageDispatch) error {
 	id := d.Message.MessageID
-	x := arrival{d.Destination.PhysicalName, d.Destination.PhysicalName + "\x00" + id.String(), openwire.MessageAck{Destination: d.Destination, ConsumerID: d.ConsumerID,
-		AckType: ackIndividual, MessageCount: 1, FirstMessageID: id, LastMessageID: id}}
+	x := arrival{d.Destination.PhysicalName, d.Destination.PhysicalName + "\x00" + id.String(), openwireclient.AckOf(d)}
 	if len(p.batch) == 0 {
 		p.transaction = openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: p.target.ID(), Value: p.transaction.Value + 1}
 		if err := p.target.Tell(p.decide(txBegin), nil); err != nil {
@@ -331,12 +312,11 @@ func renamed(id openwire.MessageID) openwire.MessageID {
 	return id
 }
 
-// What settles one message, and what is done with a transaction.
+// What is done with a transaction.
 const (
-	ackIndividual = 4
-	txBegin       = 0
-	txCommit      = 2 // in one phase
-	txEnd         = 7 // answered when all that was sent before is
+	txBegin  = 0
+	txCommit = 2 // in one phase
+	txEnd    = 7 // answered when all that was sent before is
 )
 
 func (p *passing) decide(what int8) *openwire.TransactionInfo {
@@ -381,7 +361,7 @@ func (p *passing) commit(ctx context.Context) error {
 				}
 			}
 		}
-		if err := p.source.Tell(&batch[i].ack, answered); err != nil {
+		if err := p.source.Tell(batch[i].ack, answered); err != nil {
 			return fmt.Errorf("%w: %w", errBroken, err)
 		}
 	}

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/client"
 	"baton/node/pause"
 )
 
@@ -30,23 +29,17 @@ func fill(ctx context.Context, t Target, queue string, body []byte, n int) error
 }
 
 // startConsumer acknowledges each message by itself and tells of each receipt.
-func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (*client.Client, error) {
+func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (link, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, prefetch, func(m *client.Message) {
-		began := time.Now()
-		err := m.AckStart(func(err error) {
-			if err != nil {
-				fail(err)
-				return
-			}
-			on(time.Since(began))
-		})
-		if err != nil && !errors.Is(err, client.ErrStale) && ctx.Err() == nil {
+	err = c.consume(ctx, queue, prefetch, func(took time.Duration, err error) {
+		if err != nil {
 			fail(err)
+			return
 		}
+		on(took)
 	})
 	if err != nil {
 		c.Close()

@@ -1,6 +1,6 @@
-// Package throughput measures how many messages a STOMP broker takes and gives
+// Package throughput measures how many messages a broker takes and gives
 // per second, and what its processes spend on one. Any broker that speaks STOMP
-// can be measured, so that two of them stand side by side in one run.
+// or OpenWire can be measured, so that two of them stand side by side in one run.
 //
 // A figure of one run on a busy machine says little. So the targets of a plan
 // take turns, round by round, beside the raw limit of the disk (Raw), and what

@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/HdrHistogram/hdrhistogram-go"
-
-	"baton/node/client"
 )
 
 // tally counts what was confirmed while its clock ran, and how long each took.
@@ -51,17 +49,6 @@ func (t *tally) failure() error {
 	return t.err
 }
 
-// connect waits for the broker, so that ctx can end what would wait for it.
-func connect(ctx context.Context, t Target) (*client.Client, error) {
-	cfg, err := client.ParseURI(t.URI)
-	if err != nil {
-		return nil, err
-	}
-	cfg.TLS = t.TLS
-	cfg.Timeout = 10 * time.Second
-	return client.Dial(ctx, cfg)
-}
-
 // payload is a body that cannot be compressed.
 func payload(size int) []byte {
 	b := make([]byte, size)
@@ -73,7 +60,7 @@ func payload(size int) []byte {
 // producer sends to one queue over a connection of its own, with a bounded
 // number of receipts outstanding.
 type producer struct {
-	c      *client.Client
+	c      link
 	queue  string
 	body   []byte
 	window chan struct{}
@@ -86,7 +73,7 @@ func newProducer(ctx context.Context, t Target, queue string, body []byte, windo
 	if err != nil {
 		return nil, err
 	}
-	return &producer{c: c, queue: "/queue/" + queue, body: body, window: make(chan struct{}, window), on: on, fail: fail}, nil
+	return &producer{c: c, queue: queue, body: body, window: make(chan struct{}, window), on: on, fail: fail}, nil
 }
 
 // run sends until ctx ends or limit messages are sent (0: no limit), and
@@ -102,7 +89,7 @@ func (p *producer) run(ctx context.Context, limit int) {
 		}
 		began := time.Now()
 		wg.Add(1)
-		err := p.c.SendStart(context.WithoutCancel(ctx), p.queue, "application/octet-stream", p.body, persistent, func(err error) {
+		err := p.c.send(context.WithoutCancel(ctx), p.queue, p.body, func(err error) {
 			defer wg.Done()
 			<-p.window
 			if err != nil {
@@ -118,6 +105,3 @@ func (p *producer) run(ctx context.Context, limit int) {
 		}
 	}
 }
-
-// persistent is what some brokers must be told for a message to be durable.
-var persistent = map[string]string{"persistent": "true"}

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/client"
 	"baton/node/pause"
 )
 
@@ -98,7 +97,7 @@ func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, qu
 			result.confirmed(took)
 		}
 	}
-	consumers := make([]*client.Client, 0, w.Consumers)
+	consumers := make([]link, 0, w.Consumers)
 	defer func() {
 		for _, c := range consumers {
 			c.Close()

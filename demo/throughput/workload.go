@@ -56,6 +56,8 @@ type Target struct {
 	URI  string      // as node/client.ParseURI takes it
 	TLS  *tls.Config // for stomp+ssl://; nil trusts whom the operating system trusts
 	PIDs []int       // of its processes on this machine; empty: their processor time is not told
+
+	OpenWire bool // it is spoken to in that, not in STOMP
 }
 
 // Config is a plan. Targets are required.

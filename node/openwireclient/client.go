@@ -14,11 +14,13 @@ import (
 	"time"
 
 	"baton/node/openwire"
+	"baton/node/pause"
 )
 
 const (
 	frameMax     = 256 << 20        // bytes that a broker may send at once
 	leaveTimeout = 10 * time.Second // for a broker that does not let its client go
+	dialPause    = time.Second      // when no address has taken a connection
 )
 
 // ErrRefused means that the broker answered with an exception. Any other error ends the
@@ -82,6 +84,33 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		return nil, fmt.Errorf("connect to %s: %w", cfg.Address, err)
 	}
 	return c, nil
+}
+
+// DialAny is Dial to the one of several addresses that takes a connection, in place of
+// cfg.Address. Errors: ErrRefused, and that of the last try when ctx is over.
+func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, error) {
+	var last error
+	for {
+		for _, cfg.Address = range addresses {
+			c, err := Dial(ctx, cfg)
+			if err == nil || errors.Is(err, ErrRefused) {
+				return c, err
+			}
+			if ctx.Err() == nil || last == nil {
+				last = err
+			}
+		}
+		if !pause.For(ctx, dialPause) {
+			return nil, last
+		}
+	}
+}
+
+// AckOf returns what settles a delivery, and no other.
+func AckOf(d *openwire.MessageDispatch) *openwire.MessageAck {
+	const individual = 4
+	id := d.Message.MessageID
+	return &openwire.MessageAck{Destination: d.Destination, ConsumerID: d.ConsumerID, AckType: individual, MessageCount: 1, FirstMessageID: id, LastMessageID: id}
 }
 
 // greet exchanges what both can. Nobody watches for silence: TCP does.

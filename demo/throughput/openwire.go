@@ -1,0 +1,67 @@
+package throughput
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"sync/atomic"
+	"time"
+
+	"baton/node/client"
+	"baton/node/openwire"
+	"baton/node/openwireclient"
+)
+
+// openWireLink says what a JMS client with a failover: URI says, so its messages have names
+// that the broker remembers. It asks for an answer wherever STOMP has a receipt.
+type openWireLink struct {
+	*openwireclient.Client
+	sent  int64
+	acked atomic.Pointer[func(time.Duration, error)] // nil while it is no consumer
+}
+
+func connectOpenWire(ctx context.Context, at client.Config) (_ link, err error) {
+	l := &openWireLink{}
+	cfg := openwireclient.Config{Login: at.Login, Passcode: at.Passcode, Deliver: l.acknowledge}
+	if at.Secure {
+		cfg.TLS = cmp.Or(at.TLS, &tls.Config{})
+	}
+	ctx, cancel := context.WithTimeout(ctx, at.Timeout)
+	defer cancel()
+	if l.Client, err = openwireclient.DialAny(ctx, at.Addresses, cfg); err != nil {
+		return nil, err
+	}
+	if err := l.Ask(ctx, &openwire.ProducerInfo{ProducerID: l.ProducerID(1)}); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
+}
+
+func (l *openWireLink) send(_ context.Context, queue string, body []byte, done func(error)) error {
+	l.sent++
+	p := l.ProducerID(1)
+	return l.Tell(&openwire.Message{
+		Kind: openwire.ActiveMQBytesMessage, ProducerID: p, MessageID: openwire.MessageID{ProducerID: p, ProducerSequenceID: l.sent},
+		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue},
+		Persistent:  true, Priority: 4, Timestamp: time.Now().UnixMilli(), Content: body,
+	}, done)
+}
+
+func (l *openWireLink) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
+	l.acked.Store(&done)
+	go func() { // nobody connects again, and there may be no acknowledgement under way that would tell
+		<-l.Done()
+		done(0, l.Err())
+	}()
+	return l.Ask(ctx, &openwire.ConsumerInfo{ConsumerID: l.ConsumerID(1), PrefetchSize: int32(prefetch), DispatchAsync: true,
+		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}})
+}
+
+func (l *openWireLink) acknowledge(d *openwire.MessageDispatch) {
+	done, began := l.acked.Load(), time.Now()
+	if done == nil || d.Message == nil {
+		return
+	}
+	_ = l.Tell(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) }) // a failure ends the connection
+}
