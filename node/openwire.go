@@ -26,12 +26,17 @@ func (c Config) openwire() (address string, asked bool) {
 	default:
 		return c.ListenOpenwire, true
 	}
-	host, port, err := net.SplitHostPort(c.ListenStomp)
+	return OpenwireBeside(c.ListenStomp), false
+}
+
+// OpenwireBeside is the address for OpenWire that goes along with one for STOMP, "" if none does.
+func OpenwireBeside(stomp string) string {
+	host, port, err := net.SplitHostPort(stomp)
 	n, perr := strconv.Atoi(port)
 	if err != nil || perr != nil || n == 0 || n+openwireAbove > 65535 {
-		return "", false
+		return ""
 	}
-	return net.JoinHostPort(host, strconv.Itoa(n+openwireAbove)), false
+	return net.JoinHostPort(host, strconv.Itoa(n+openwireAbove))
 }
 
 // clientPortsFree finds out early what a leader would fail at.

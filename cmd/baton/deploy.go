@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
 
+	"baton/node"
 	"baton/zkclient"
 	"baton/zkclient/ensemble"
 )
@@ -31,7 +32,7 @@ type deployment struct {
 	Pace         []string // lines for zoo.cfg
 }
 
-type deployedNode struct{ ID, Stomp, Admin string } // host:port
+type deployedNode struct{ ID, Stomp, OpenWire, Admin string } // host:port; OpenWire may be ""
 
 type deployedServer struct {
 	ID         string // zk1, zk2, ...
@@ -138,7 +139,7 @@ func (d *deployment) find(cmd *cobra.Command, at place) error {
 			return err
 		}
 		for _, m := range snap.Members {
-			d.Nodes = append(d.Nodes, deployedNode{m.Data.Node, m.Data.Clients, m.Data.Admin})
+			d.Nodes = append(d.Nodes, deployedNode{m.Data.Node, m.Data.Clients, node.OpenwireBeside(m.Data.Clients), m.Data.Admin})
 		}
 		d.Secure = at.ca != ""
 	}
@@ -167,7 +168,15 @@ func (d *deployment) readFolder() (servers []string, err error) {
 			}
 			return settings["listen-"+port]
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), address("admin")})
+		openwire := node.OpenwireBeside(address("stomp"))
+		switch own := settings["listen-openwire"]; own {
+		case "":
+		case node.NoOpenwire:
+			openwire = ""
+		default:
+			openwire = net.JoinHostPort(hostOf(address("stomp")), portOf(own))
+		}
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), openwire, address("admin")})
 		d.Secure = settings["tls"] != ""
 		if servers, _, err = zkclient.ParseServers(settings["zk"]); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)

@@ -18,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/demo/cluster"
+	"baton/node"
 )
 
 // requireDeploy, set to 1, makes TestDeploy fail where a program is missing that checks a file.
@@ -108,20 +109,23 @@ func balanced(t *testing.T, dir, address string) {
 	requireProgram(t, "haproxy")
 	o := baton(t, "", "deploy", "haproxy")
 	require.Zero(t, o.code, o.stderr)
-	path := filepath.Join(t.TempDir(), "haproxy.cfg")
-	text := strings.NewReplacer("/etc/haproxy/baton-ca.crt", filepath.Join(dir, "ca.crt"), "bind :61613", "bind "+address).Replace(o.stdout)
+	path, openwire := filepath.Join(t.TempDir(), "haproxy.cfg"), node.OpenwireBeside(address)
+	text := strings.NewReplacer("/etc/haproxy/baton-ca.crt", filepath.Join(dir, "ca.crt"), "bind :61613", "bind "+address,
+		"bind :61616", "bind "+openwire).Replace(o.stdout)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
 	startCommand(t, exec.Command("haproxy", "-db", "-f", path))
 	for _, to := range []string{"n2", "n3"} {
 		require.Contains(t, []int{0, 1}, baton(t, "", "transfer", "--to", to).code, "it may lead already")
-		await(t, "clients reach "+to, func() bool {
-			c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
-			if err != nil {
-				return false
-			}
-			defer c.Close()
-			return filepath.Base(c.ConnectionState().PeerCertificates[0].URIs[0].Path) == to
-		})
+		for _, address := range []string{address, openwire} {
+			await(t, "clients of "+address+" reach "+to, func() bool {
+				c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
+				if err != nil {
+					return false
+				}
+				defer c.Close()
+				return filepath.Base(c.ConnectionState().PeerCertificates[0].URIs[0].Path) == to
+			})
+		}
 	}
 }
 

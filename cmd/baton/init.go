@@ -240,6 +240,13 @@ func (p *plan) tell(out io.Writer, members []member) error {
 	}
 	fmt.Fprintf(out, "\nClients connect to stomp+ssl://%s and the others, with %s, as the user %s with this passcode, which is shown only now:\n\n  %s\n\nbaton user --users %s makes others; copy the file to all nodes.\n",
 		net.JoinHostPort(members[0].address, "61613"), filepath.Join(p.name, "ca.crt"), firstUser, p.passcode, filepath.Join(p.name, usersName))
+	var uris []string
+	for _, m := range members {
+		uris = append(uris, "ssl://"+net.JoinHostPort(m.address, "61616"))
+	}
+	fmt.Fprintf(out, "\nPrograms with JMS connect to failover:(%s). Java trusts the nodes after\n\n"+
+		"  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
+		"with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", strings.Join(uris, ","), filepath.Join(p.name, "ca.crt"))
 	if p.zkTLS {
 		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on ZooKeeper's servers, and add its tls.cfg to their zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
 	}

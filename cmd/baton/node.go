@@ -15,8 +15,8 @@ import (
 	"baton/node/events"
 )
 
-const nodeLong = `Runs one node of a cluster. It joins in ZooKeeper, leads or follows, and serves STOMP clients while
-it leads. It stops cleanly on SIGTERM. Every flag is also a key of the --config file and an environment
+const nodeLong = `Runs one node of a cluster. It joins in ZooKeeper, leads or follows, and serves STOMP and OpenWire
+while it leads. It stops cleanly on SIGTERM. Every flag is also a key of the --config file and an environment
 variable (BATON_ZK_PATH for --zk-path). The file may also have a list "destinations": what holds for queues
 and topics, as in
 
