@@ -2,6 +2,7 @@ package broker
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"baton/node/broker/destination"
@@ -73,8 +74,10 @@ func (t *topics) removeTemporary(x *temporary) {
 
 // tell tells those who watch. The caller holds the lock.
 func (t *topics) tell(x *temporary, gone bool) {
-	for _, f := range t.watchers {
-		f(x.destination(), gone)
+	for _, list := range t.watchers {
+		for _, w := range list {
+			w.hear(x.destination(), gone)
+		}
 	}
 }
 
@@ -85,15 +88,26 @@ func (t *temporary) destination() destination.Destination {
 	return destination.Destination{Kind: destination.RemoteTempQueue, Name: t.name}
 }
 
+// watcher is one call of WatchTemporaries.
+type watcher struct {
+	hear func(d destination.Destination, gone bool)
+}
+
 // WatchTemporaries calls f for each temporary destination that there is, whoever has it, and
-// until the session ends for those that come and go: before anybody can hear of them by a
-// message. f must not block.
-func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool)) {
-	s.b.topics.Lock()
-	defer s.b.topics.Unlock()
-	s.b.topics.watchers[s] = f
-	for _, t := range s.b.topics.temporary {
+// until stop or the end of the session for those that come and go: before anybody can hear of
+// them by a message. f must not block.
+func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool)) (stop func()) {
+	all, w := &s.b.topics, &watcher{f}
+	all.Lock()
+	defer all.Unlock()
+	all.watchers[s] = append(all.watchers[s], w)
+	for _, t := range all.temporary {
 		f(t.destination(), false)
+	}
+	return func() {
+		all.Lock()
+		defer all.Unlock()
+		all.watchers[s] = slices.DeleteFunc(all.watchers[s], func(x *watcher) bool { return x == w })
 	}
 }
 

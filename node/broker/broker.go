@@ -46,6 +46,7 @@ type Broker struct {
 	proposals proposalMemory
 	storage   storage
 	prepared  prepared
+	branches  sync.Map // of each branch the *openTransactions that has it
 
 	lastID          atomic.Uint64
 	lastTransaction atomic.Uint64

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
@@ -20,6 +21,8 @@ type browser struct {
 	queue  string        // "" for one in memory
 	memory *dispatcher   // of that
 	room   chan struct{} // one token: the client has room again
+	shown  uint64        // tag of the last delivery; for runBrowse
+	seen   atomic.Uint64 // the highest that was acknowledged
 
 	mu struct {
 		sync.Mutex
@@ -73,13 +76,17 @@ func (w *browser) resume() {
 }
 
 // settle takes acks as they come: nothing is settled by them.
-func (w *browser) settle(sets []*acked, _ Ref, _ queue.Settlement) ([]*acked, error) {
+func (w *browser) settle(sets []*acked, ref Ref, _ queue.Settlement) ([]*acked, error) {
+	if ref.Tag > w.seen.Load() {
+		w.seen.Store(ref.Tag)
+		poke(w.room)
+	}
 	return sets, nil
 }
 
 func (w *browser) written(uint64) {}
 
-// A browser shows what there is, as fast as its client reads.
+// A browser shows what there is, at the pace of SubscribeOptions.BrowseAhead.
 func (w *browser) setPrefetch(int)       {}
 func (w *browser) ask()                  {}
 func (w *browser) unask() bool           { return false }
@@ -88,7 +95,7 @@ func (w *browser) queues() []*dispatcher { return nil }
 // runBrowse shows all messages and then the end.
 func (w *browser) runBrowse() {
 	if w.memory != nil && w.showMemory() || w.memory == nil && w.showLog() {
-		if w.reserve(endSize) {
+		if w.reserve(endSize, 0) {
 			w.sub.client.Deliver(Delivery{Subscription: w.sub, End: true, Reserved: endSize})
 		}
 	}
@@ -99,8 +106,8 @@ func (w *browser) showMemory() bool {
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
-	for i, m := range all {
-		if ok := w.show(m.Content, m.Entry, uint64(i+1)); !ok {
+	for _, m := range all {
+		if ok := w.show(m.Content, m.Entry); !ok {
 			return false
 		}
 	}
@@ -116,7 +123,6 @@ func (w *browser) showLog() bool {
 		b.browseFailed(w.queue, err)
 		return false
 	}
-	tag := uint64(0)
 	for _, l := range levels {
 		last := l.NextSequence
 		for from := l.FirstSequence; from < last; {
@@ -133,13 +139,12 @@ func (w *browser) showLog() bool {
 				if from > last {
 					break
 				}
-				tag++
 				got, gone, err := b.read(l.Name, e.Sequence, e.Position)
 				if err != nil {
 					b.browseFailed(w.queue, err)
 					return false
 				}
-				if !gone && !w.show(&got.Message, e, tag) {
+				if !gone && !w.show(&got.Message, e) {
 					return false
 				}
 			}
@@ -157,22 +162,23 @@ func (b *Broker) browseFailed(queue string, err error) {
 
 // show gives the client one message if it is wanted. It is false if the browser has
 // ended.
-func (w *browser) show(m *record.Message, e Entry, tag uint64) bool {
+func (w *browser) show(m *record.Message, e Entry) bool {
 	if s := w.sub.options.Selector; s != nil && !s.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: w.queue}) {
 		return true
 	}
-	if !w.reserve(e.Size) {
+	if !w.reserve(e.Size, uint64(w.sub.options.BrowseAhead)) {
 		return false
 	}
+	w.shown++
 	w.sub.client.Deliver(Delivery{
-		Subscription: w.sub, Message: m, Tag: tag, Redelivered: e.Redeliveries > 0, Redeliveries: int(e.Redeliveries), Reserved: e.Size,
+		Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0, Redeliveries: int(e.Redeliveries), Reserved: e.Size,
 	})
 	return true
 }
 
-// reserve waits until the client has room. It is false if the browser has
-// ended.
-func (w *browser) reserve(size int) bool {
+// reserve waits until the client has room, and fewer than ahead messages that it has not
+// acknowledged, if that is not 0. It is false if the browser has ended.
+func (w *browser) reserve(size int, ahead uint64) bool {
 	for {
 		select {
 		case <-w.end:
@@ -181,7 +187,7 @@ func (w *browser) reserve(size int) bool {
 			return false
 		default:
 		}
-		if w.sub.client.Reserve(w.sub, size) {
+		if (ahead == 0 || w.shown < w.seen.Load()+ahead) && w.sub.client.Reserve(w.sub, size) {
 			return true
 		}
 		select {

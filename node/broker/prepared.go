@@ -272,11 +272,7 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err)
 	}
-	kind := OpRollback
-	if commit {
-		kind = OpCommit
-	}
-	return s.propose(p, []Op{{kind, receipt, false}})
+	return s.propose(p, []Op{{OpDecide, receipt, false}})
 }
 
 // DecidePrepared is Decide for an operator, whoever has prepared the transaction: its

@@ -22,6 +22,7 @@ const (
 	OpCommit
 	OpRollback
 	OpPrepare
+	OpDecide // if it is refused, the transaction stays prepared
 )
 
 // Op is an operation that a client may want a receipt for.

@@ -22,6 +22,9 @@ type SubscribeOptions struct {
 	// Browse is for one queue: the consumer is shown its messages and takes none.
 	// The last delivery says End.
 	Browse bool
+	// BrowseAhead is how many messages a browser is shown behind the last one that it has
+	// acknowledged, 0 for as many as its client reads.
+	BrowseAhead int
 	// NoLocal is for topics: nothing that this session has sent.
 	NoLocal bool
 	// Exclusive is for queues: while the consumer is there others get nothing.

@@ -15,7 +15,7 @@ type topics struct {
 	subscribers destination.Tree[*topicSubscriber]
 	temporary   map[string]*temporary // by name
 	announced   chan struct{}         // closed when there is a new one
-	watchers    map[*Session]func(d destination.Destination, gone bool)
+	watchers    map[*Session][]*watcher
 
 	durable  destination.Tree[*durable] // by topic
 	durables map[durableID]*durable
@@ -25,7 +25,7 @@ type topics struct {
 
 func (t *topics) init() {
 	t.temporary, t.announced = map[string]*temporary{}, make(chan struct{})
-	t.watchers = map[*Session]func(destination.Destination, bool){}
+	t.watchers = map[*Session][]*watcher{}
 	t.durables, t.occupied, t.applied = map[durableID]*durable{}, map[durableID]*Session{}, map[durableID]chan struct{}{}
 }
 

@@ -16,7 +16,8 @@ import (
 const settledBytes = 64
 
 // openTransactions are those of one session, by the client's names. The reader
-// works on them, and a timer ends those that were open for too long.
+// works on them, and so do those of sessions that have joined one; a timer ends
+// those that were open for too long.
 type openTransactions struct {
 	sync.Mutex
 	byName map[string]*transaction
@@ -27,6 +28,7 @@ type openTransactions struct {
 type transaction struct {
 	*proposal
 	number uint64 // among all of the broker, from 1
+	branch branch // whose it is, and its name
 	nacks  []*acked
 	rooms  []room   // of what it sends, in queues with limits
 	places []string // that it goes to; some more than once
@@ -41,13 +43,13 @@ type transaction struct {
 
 // Begin opens a transaction. Error: ErrTransaction, ErrClosed.
 func (s *Session) Begin(name, receipt string) error {
-	if err := s.begin(name); err != nil {
+	if err := s.begin(name, false); err != nil {
 		return err
 	}
 	return s.added(Op{OpBegin, receipt, true})
 }
 
-func (s *Session) begin(name string) error {
+func (s *Session) begin(name string, shared bool) error {
 	s.open.Lock()
 	defer s.open.Unlock()
 	switch {
@@ -58,7 +60,12 @@ func (s *Session) begin(name string) error {
 	case len(s.open.byName) >= s.b.cfg.Transactions:
 		return fmt.Errorf("%w: %d are open on this connection, which is the limit", ErrTransaction, len(s.open.byName))
 	}
-	t := &transaction{proposal: &proposal{}, number: s.b.lastTransaction.Add(1)}
+	t := &transaction{proposal: &proposal{}, number: s.b.lastTransaction.Add(1), branch: branch{s.login, name}}
+	if shared {
+		if _, begun := s.b.branches.LoadOrStore(t.branch, &s.open); begun { // by another session, just now
+			return nil
+		}
+	}
 	t.timer = time.AfterFunc(s.b.cfg.TransactionTimeout, func() { s.expire(t) })
 	if s.open.byName == nil {
 		s.open.byName = map[string]*transaction{}
@@ -138,9 +145,9 @@ func (s *Session) Refuse(tx string, why error) error {
 	if tx == "" {
 		return why
 	}
-	s.open.Lock()
-	defer s.open.Unlock()
-	if t := s.open.byName[tx]; t != nil {
+	table, t := s.lockTransaction(tx)
+	defer table.Unlock()
+	if t != nil {
 		t.refuse(s.b, why, true)
 		t.told = true
 	}
@@ -149,23 +156,20 @@ func (s *Session) Refuse(tx string, why error) error {
 
 // end takes a transaction out of the table.
 func (s *Session) end(name string) (*transaction, error) {
-	s.open.Lock()
-	defer s.open.Unlock()
-	t := s.open.byName[name]
+	table, t := s.lockTransaction(name)
+	defer table.Unlock()
 	if t == nil {
 		return nil, fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
-	delete(s.open.byName, name)
-	t.timer.Stop()
+	table.remove(s.b, t)
 	return t, nil
 }
 
 // in runs f on an open transaction. If f fails the transaction is refused, but
 // for ErrUnknownMessage: the message may be another subscription's.
 func (s *Session) in(name string, f func(t *transaction) error) error {
-	s.open.Lock()
-	defer s.open.Unlock()
-	t := s.open.byName[name]
+	table, t := s.lockTransaction(name)
+	defer table.Unlock()
 	if t == nil {
 		return fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
@@ -290,7 +294,7 @@ func (s *Session) closeTransactions() {
 	s.open.Lock()
 	defer s.open.Unlock()
 	for _, t := range s.open.byName {
-		t.timer.Stop()
+		s.open.remove(s.b, t)
 		t.rollBack(s.b, false)
 	}
 	s.open.byName = nil

@@ -1,6 +1,7 @@
 package openwireserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -31,18 +32,23 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	if co == nil && tx != "" {
 		return c.settleNothing(x)
 	}
-	if co == nil || co.browser || c.isPrepared(x.TransactionID) {
+	if co == nil || c.isPrepared(x.TransactionID) {
 		return c.answer(&x.BaseCommand)
+	}
+	if co.browser { // whatever it says, it has seen them and has room for more
+		return c.Session.Ack(co.sub, broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
 	kind := x.AckType
 	if kind == ackPoison && c.client.FailoverReconnect && strings.HasPrefix(x.PoisonCause.Message, duplicate) {
 		kind = ackStandard // the application has had it, and its acknowledgement was lost
 	}
+	if kind != ackDelivered && kind != ackRedelivered { // first: else what is settled makes room twice
+		co.extend(-int(max(x.MessageCount, 1)))
+	}
 	var err error
 	switch kind {
 	case ackDelivered:
-		co.extended += int(max(x.MessageCount, 0))
-		co.grant()
+		co.extend(int(max(x.MessageCount, 0)))
 		return c.answer(&x.BaseCommand)
 	case ackRedelivered:
 		return c.answer(&x.BaseCommand)
@@ -55,10 +61,6 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	default:
 		return c.Session.Refuse(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
 	}
-	if co.extended > 0 {
-		co.extended = max(co.extended-int(max(x.MessageCount, 1)), 0)
-		co.grant()
-	}
 	if errors.Is(err, broker.ErrUnknownMessage) {
 		return c.settleLate(co, x)
 	}
@@ -68,15 +70,17 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	return err
 }
 
+// causeMax bounds a cause in bytes: with one that is too long for a header the message could
+// not become a dead letter.
+const causeMax = 8 << 10
+
 // causeOf is what a dead letter says: the exception as Java writes it, as from ActiveMQ.
 func causeOf(x openwire.Throwable) string {
-	switch {
-	case x.Class == "" && x.Message == "":
-		return "a consumer refused the message"
-	case x.Class == "" || x.Message == "":
-		return x.Class + x.Message
+	cause := cmp.Or(x.Class+x.Message, "a consumer refused the message")
+	if x.Class != "" && x.Message != "" {
+		cause = x.Class + ": " + x.Message
 	}
-	return x.Class + ": " + x.Message
+	return strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "?")
 }
 
 // settleLate is for an acknowledgement of what this connection has not delivered: of a

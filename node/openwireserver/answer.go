@@ -17,6 +17,12 @@ func responseTo(cmd *openwire.BaseCommand) string {
 	return string(openwire.Append(nil, &openwire.Response{CorrelationID: cmd.CommandID}))
 }
 
+func (c *conn) writeReceipt(receipt string) {
+	if receipt != "" {
+		c.Write(func(b []byte) []byte { return append(b, receipt...) })
+	}
+}
+
 // Where a frame has its type and, if it is an answer, the number of the command.
 const (
 	typeAt        = 4
@@ -35,6 +41,8 @@ func typeOf(receipt string) openwire.Type {
 // refusalOf is why an operation was not done, as its client has to hear it.
 func refusalOf(op *broker.Op, why error) error {
 	switch {
+	case op.Kind == broker.OpDecide:
+		return &xaException{xaLater, why.Error()}
 	case typeOf(op.Receipt) == (&openwire.IntegerResponse{}).Type():
 		return &xaException{xaRolledBack, why.Error()}
 	case op.Kind == broker.OpCommit:
@@ -60,8 +68,9 @@ func (c *conn) Settled(ops []broker.Op, o broker.Outcome) {
 		for _, op := range ops {
 			if !op.Local {
 				c.refuse(commandOf(op.Receipt), refusalOf(&op, o.Why))
-			} else if op.Receipt != "" {
-				c.Write(func(b []byte) []byte { return append(b, op.Receipt...) })
+			}
+			if op.Local || typeOf(op.Receipt) == (&openwire.ProducerAck{}).Type() {
+				c.writeReceipt(op.Receipt)
 			}
 		}
 		return
@@ -75,7 +84,7 @@ func (c *conn) Settled(ops []broker.Op, o broker.Outcome) {
 			if ops[i].Receipt != "" {
 				b = append(b, ops[i].Receipt...)
 				n++
-				stored = stored || !ops[i].Local && (ops[i].Kind == broker.OpSend || ops[i].Kind == broker.OpCommit)
+				stored = stored || !ops[i].Local && (ops[i].Kind == broker.OpSend || ops[i].Kind == broker.OpCommit || ops[i].Kind == broker.OpDecide)
 			}
 		}
 		return b

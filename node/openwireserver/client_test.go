@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -57,6 +58,10 @@ func dialRaw(t testing.TB, address string) *client {
 	t.Helper()
 	nc, err := net.Dial("tcp", address)
 	require.NoError(t, err)
+	return newClient(t, nc)
+}
+
+func newClient(t testing.TB, nc net.Conn) *client {
 	t.Cleanup(func() { nc.Close() })
 	c := &client{t: t, nc: nc, dec: openwire.NewDecoder(nc), id: openwire.ConnectionID{Value: fmt.Sprintf("ID:test-%d", connections.Add(1))}}
 	c.dec.Limit(64 << 20)
@@ -75,6 +80,27 @@ func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *
 	}
 	c.ask(info)
 	return c
+}
+
+// dialInBubble connects to a server of its own, in a bubble of fake time.
+func dialInBubble(t testing.TB) *client {
+	t.Helper()
+	l := &pipes{make(chan net.Conn), make(chan struct{})}
+	serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+	own, other := net.Pipe()
+	l.conns <- other
+	c := newClient(t, own)
+	c.greet("5.17.2")
+	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id})
+	return c
+}
+
+// nothingComes is for a bubble: the server has done all that it will, and has sent nothing.
+func (c *client) nothingComes() {
+	c.t.Helper()
+	synctest.Wait()
+	c.ask(&openwire.SessionInfo{})
+	require.Empty(c.t, c.early)
 }
 
 // greet exchanges WireFormatInfos as a client of a version.

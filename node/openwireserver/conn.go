@@ -20,10 +20,9 @@ type conn struct {
 	left   bool                     // it has removed one
 	base   int64                    // fixed: added to the tags of deliveries, so that a client which comes again has no number twice
 
-	consumers    map[openwire.ConsumerID]*consumer
-	advisory     openwire.ConsumerID          // that hears of temporary destinations; zero for none
-	windows      map[openwire.ProducerID]bool // those that want ProducerAcks
-	transactions map[openwire.TransactionID]bool
+	consumers map[openwire.ConsumerID]*consumer
+	watchers  map[openwire.ConsumerID]func() // consumers that hear of temporary destinations, and what ends each
+	windows   map[openwire.ProducerID]bool   // those that want ProducerAcks
 
 	to      []destination.Destination // scratch
 	headers []record.HeaderField      // scratch

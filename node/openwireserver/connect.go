@@ -82,9 +82,7 @@ const lastUnknown = -2
 func (c *conn) remove(x *openwire.RemoveInfo) error {
 	switch id := x.ObjectID.(type) {
 	case *openwire.ConsumerID:
-		if *id == c.advisory {
-			c.advisory = openwire.ConsumerID{}
-		}
+		c.unwatch(*id)
 		if co := c.consumers[*id]; co != nil {
 			c.drop(co, x.LastDeliveredSequenceID)
 		}
@@ -92,6 +90,11 @@ func (c *conn) remove(x *openwire.RemoveInfo) error {
 		for _, co := range c.consumers {
 			if co.id.ConnectionID == id.ConnectionID && co.id.SessionID == id.Value {
 				c.drop(co, x.LastDeliveredSequenceID)
+			}
+		}
+		for w := range c.watchers {
+			if w.ConnectionID == id.ConnectionID && w.SessionID == id.Value {
+				c.unwatch(w)
 			}
 		}
 	case *openwire.ProducerID:
@@ -117,7 +120,7 @@ func (c *conn) leave(last int64) error {
 	}
 	c.Session.CloseTemporaries()
 	clear(c.windows)
-	clear(c.transactions)
-	c.client, c.left, c.advisory = nil, true, openwire.ConsumerID{}
+	clear(c.watchers)
+	c.client, c.left = nil, true
 	return nil
 }

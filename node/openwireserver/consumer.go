@@ -31,8 +31,11 @@ type consumer struct {
 
 // subscribe handles ConsumerInfo. One that is there already comes again after a failover.
 func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
-	if c.consumers[x.ConsumerID] != nil {
+	if c.consumers[x.ConsumerID] != nil || c.watchers[x.ConsumerID] != nil {
 		return c.answer(&x.BaseCommand)
+	}
+	if err := checkID("consumer", x.ConsumerID.ConnectionID); err != nil {
+		return err
 	}
 	if isAdvisory(x.Destination) {
 		return c.watch(x)
@@ -48,7 +51,7 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}
 	o := broker.SubscribeOptions{
 		From: slices.Clone(from), Mode: broker.Individual, Prefetch: co.prefetch, Data: &co.Consumer, Durable: x.SubscriptionName,
-		Browse: x.Browser, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
+		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
 	}
 	if x.MaximumPendingMessageLimit > 0 {
 		o.Pending = int(x.MaximumPendingMessageLimit)
@@ -124,6 +127,15 @@ func (c *conn) control(x *openwire.ConsumerControl) error {
 
 // grant lets the broker deliver as much as the consumer can take.
 func (co *consumer) grant() { co.sub.SetPrefetch(co.prefetch + co.extended) }
+
+// extend lets the consumer have n more messages than its prefetch says, or fewer again. One
+// that pulls gets none but those that it asks for.
+func (co *consumer) extend(n int) {
+	if n = max(n, -co.extended); n < 0 || n > 0 && co.prefetch > 0 {
+		co.extended += n
+		co.grant()
+	}
+}
 
 // pull handles MessagePull: one message, or after a time word that there is none.
 func (c *conn) pull(x *openwire.MessagePull) error {

@@ -2,9 +2,12 @@ package openwireserver_test
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/openwire"
 )
@@ -71,7 +74,7 @@ func TestPoison(t *testing.T) {
 		a.PoisonCause = openwire.Throwable{Class: "java.lang.Throwable", Message: "Delivery[2] exceeds redelivery policy limit"}
 	})
 	co.ack(expired, nil, got[3], nil)
-	require.Equal(t, 1, log.Depth("q"), "the third is at work")
+	require.Eventually(t, func() bool { return log.Depth("q") == 1 }, patience, time.Millisecond, "the third is at work")
 	dead := c.consume(queue("DLQ"), nil).want("1", "2")
 	for _, d := range dead {
 		properties, err := openwire.ParseMap(d.Message.Properties)
@@ -152,42 +155,49 @@ func TestBrowser(t *testing.T) {
 }
 
 func TestWindowOfAProducer(t *testing.T) {
-	_, address := serve(t, brokertest.NewLog())
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
 	c := dial(t, address, nil)
 	m := c.message(queue("q"), "text")
 	c.ask(&openwire.ProducerInfo{ProducerID: m.ProducerID, Destination: queue("q"), WindowSize: 5000})
 	c.tell(m)
 	require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
+
+	log.Break(broker.ErrDiskFull)
+	for _, to := range []string{"q", "a.*"} { // what is refused makes room as well
+		c.tell(c.message(queue(to), "text"))
+		require.ElementsMatch(t, []openwire.Type{(&openwire.ProducerAck{}).Type(), (&openwire.ConnectionError{}).Type()}, []openwire.Type{c.next().Type(), c.next().Type()})
+	}
 }
 
-func TestXA(t *testing.T) {
-	log := brokertest.NewLog()
-	_, address := serve(t, log)
-	c := dial(t, address, nil)
-	xid := openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: -7, GlobalTransactionID: "g\x00\xff", BranchQualifier: "b"}
-	start := func(c *client) {
-		c.tell(&openwire.TransactionInfo{TransactionID: xid})
-		m := c.message(queue("q"), "x")
-		m.TransactionID = xid
-		c.tell(m)
-		require.IsType(t, &openwire.Response{}, finish(c, xid, end))
-	}
-	start(c)
-	require.Contains(t, c.refused("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-6")
-	require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result)
-	c.nc.Close()
+// A client reads whatever comes into its memory, and a queue may be larger than that.
+func TestBrowserHasAPrefetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dialInBubble(t)
+		c.send(queue("q"), "1", "2", "3", "4")
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Browser, x.PrefetchSize = true, 2 })
+		got := co.want("1", "2")
+		c.nothingComes()
+		co.ack(delivered, nil, got[0], nil)
+		co.want("3")
+		c.nothingComes()
+		co.ack(standard, nil, got[1], nil)
+		co.want("4")
+		require.Nil(t, co.take().Message)
+	})
+}
 
-	c = dial(t, address, nil)
-	require.Equal(t, []openwire.Structure{&xid}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
-	start(c)
-	require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "a failover client repeats all")
-	require.Zero(t, log.Depth("q"))
-	require.IsType(t, &openwire.IntegerResponse{}, finish(c, xid, commit))
-	c.consume(queue("q"), nil).want("x")
-	require.Equal(t, 1, log.Depth("q"))
-	require.Equal(t, []openwire.Structure{}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
-	require.Contains(t, c.refused("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-4")
-
-	c.tell(&openwire.TransactionInfo{TransactionID: xid})
-	require.EqualValues(t, 3, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "there is nothing in it")
+// What a consumer that pulls has not asked for would lie with it, and others wait.
+func TestWhoPullsGetsNoCredit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := dialInBubble(t)
+		c.send(queue("q"), "1", "2")
+		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+		c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
+		got := co.want("1")[0]
+		for _, kind := range []int8{delivered, delivered, standard} { // twice: the session was recovered
+			co.ack(kind, nil, got, nil)
+			c.nothingComes()
+		}
+	})
 }

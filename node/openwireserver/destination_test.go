@@ -85,3 +85,18 @@ func TestCompositesAndPatterns(t *testing.T) {
 	}
 	require.Equal(t, map[string]openwire.Destination{onTopics.info.ConsumerID.String(): topic("w.a"), onQueues.info.ConsumerID.String(): queue("m.1")}, seen)
 }
+
+// An application that lists destinations listens beside its client, which must go on hearing.
+func TestSeveralListenToAdvisories(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	own, queues := c.listen(), c.consume(topic("ActiveMQ.Advisory.TempQueue"), nil)
+	c.consume(topic("ActiveMQ.Advisory.TempTopic"), nil)
+	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+	own.hears(temporary(c, 1), 0)
+	queues.hears(temporary(c, 1), 0)
+	queues.leave(0)
+	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 2)})
+	own.hears(temporary(c, 2), 0)
+	require.Empty(t, c.early)
+}

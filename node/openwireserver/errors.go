@@ -2,6 +2,7 @@ package openwireserver
 
 import (
 	"errors"
+	"fmt"
 
 	"baton/node/access"
 	"baton/node/broker"
@@ -74,4 +75,14 @@ func (c *conn) refuse(cmd *openwire.BaseCommand, err error) {
 		x.ConnectionID = c.client.ConnectionID
 	}
 	c.write(x)
+}
+
+// idMax bounds the ids that a client makes up and the server keeps, in bytes.
+const idMax = 1024
+
+func checkID(of, id string) error {
+	if len(id) > idMax {
+		return fmt.Errorf("the id of a %s has %d bytes, at most %d are allowed", of, len(id), idMax)
+	}
+	return nil
 }

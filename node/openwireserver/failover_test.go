@@ -20,11 +20,14 @@ func TestMessagesThatComeAgain(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
-	m := c.message(queue("q"), "1")
-	c.ask(m)
-	c = dial(t, address, again(c))
-	c.ask(m)
-	require.Equal(t, 1, log.Depth("q"))
+	m, transient := c.message(queue("q"), "1"), c.message(queue("q"), "2")
+	transient.Persistent = false
+	for range 2 {
+		c.ask(m)
+		c.ask(transient)
+		c = dial(t, address, again(c))
+	}
+	require.Equal(t, 2, log.Depth("q"))
 }
 
 // A client is back before the server knows that its socket is dead.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -82,7 +83,7 @@ func TestRefusals(t *testing.T) {
 	temp := func(kind openwire.Type, name string) openwire.Destination {
 		return openwire.Destination{Kind: kind, PhysicalName: name}
 	}
-	other := dial(t, address, nil)
+	other, long := dial(t, address, nil), strings.Repeat("x", 60_000)
 	for name, x := range map[string]struct {
 		class string
 		cmd   openwire.Command
@@ -91,6 +92,10 @@ func TestRefusals(t *testing.T) {
 		"a selector that does not end": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) {
 			x.Selector = strings.Repeat("(", 60_000)
 		})},
+		"a long id of a consumer": {"JMSException", consumer(func(x *openwire.ConsumerInfo) { x.ConsumerID.ConnectionID = long })},
+		"a long id of a producer": {"JMSException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: long}, WindowSize: 1}},
+		"a long id of a transaction": {"JMSException", &openwire.TransactionInfo{
+			TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: long}}},
 		"no destination": {"InvalidDestinationException", consumer(func(x *openwire.ConsumerInfo) { x.Destination = openwire.Destination{} })},
 		"a temporary queue of another": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1")}},
@@ -142,8 +147,11 @@ func TestLimitsOfAConnection(t *testing.T) {
 		"two-phase transactions": func(c *client, n int64) openwire.Command {
 			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(n)}}
 		},
+		"consumers of advisories": func(c *client, n int64) openwire.Command {
+			return &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: n + 1}, Destination: topic("ActiveMQ.Advisory.TempTopic")}
+		},
 		"temporary destinations": func(c *client, n int64) openwire.Command {
-			return &openwire.DestinationInfo{Destination: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + strings.Repeat("1", int(n)+1)}}
+			return &openwire.DestinationInfo{Destination: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + strconv.FormatInt(n, 10)}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -222,7 +230,15 @@ func TestLogins(t *testing.T) {
 		x.ConnectionID, x.ClientID, x.FailoverReconnect = c.id, c.id.Value+"-client", true
 	})
 	thief.refused("InvalidDestinationException", &openwire.DestinationInfo{Destination: temporary})
+	thief.refused("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
 	c.send(temporary, "it is still there")
+
+	// Nor does who knows that of a transaction.
+	c.work(queue("mine.a"), "x")
+	for _, operation := range []int8{prepare, commit} {
+		thief.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: rollback})
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, operation))
+	}
 	require.NotContains(t, written.String(), passcode)
 	require.NotContains(t, written.String(), "wr0ng")
 }
@@ -238,10 +254,37 @@ func TestPoisonWithATale(t *testing.T) {
 	c.send(queue("q"), "1")
 	co := c.consume(queue("q"), nil)
 	co.ack(poison, nil, co.want("1")[0], func(a *openwire.MessageAck) {
-		a.PoisonCause = openwire.Throwable{Class: "java.lang.Runtime", Message: "\x1b[2J\nlevel=ERROR" + strings.Repeat("x", 60_000)}
+		a.PoisonCause = openwire.Throwable{Class: strings.Repeat("java.lang.Runtime", 3000), Message: "\x1b[2J\nlevel=ERROR" + strings.Repeat("x", 60_000)}
 	})
 	c.consume(queue("DLQ"), nil).want("1")
 	require.NotContains(t, written.String(), "\nlevel=ERROR")
+}
+
+func TestNobodySaysWhoHeIs(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	m, rest := c.message(queue("q"), "1"), openwire.Entry{Name: "n", Value: int32(1)}
+	m.UserID, m.Properties = "root", openwire.AppendMap(nil, openwire.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
+	c.ask(m)
+	got := c.consume(queue("q"), nil).want("1")[0].Message
+	require.Empty(t, got.UserID)
+	require.Equal(t, openwire.AppendMap(nil, openwire.Map{rest}, false), got.Properties)
+}
+
+// Objects are not read on their way, and nothing is inflated: these could not be.
+func TestBodiesAreNotLookedInto(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Selector = "n IS NULL" })
+	for kind, body := range map[openwire.Type]string{
+		openwire.ActiveMQObjectMessage: "\xac\xed\x00\x05sr\xff\xff", openwire.ActiveMQBytesMessage: "\x7f\xff\xff\xff\x78\x9c",
+	} {
+		m := c.message(queue("q"), "")
+		m.Kind, m.Content, m.Compressed = kind, []byte(body), kind == openwire.ActiveMQBytesMessage
+		c.ask(m)
+		got := co.take().Message
+		require.Equal(t, []any{kind, body, m.Compressed}, []any{got.Kind, string(got.Content), got.Compressed})
+	}
 }
 
 // A server says no more of itself than its name.

@@ -30,7 +30,7 @@ func New(c Config) *Protocol {
 // Attach implements connector.Protocol.
 func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, p: p, consumers: map[openwire.ConsumerID]*consumer{}, windows: map[openwire.ProducerID]bool{},
-		transactions: map[openwire.TransactionID]bool{}, base: time.Now().UnixMicro()}
+		watchers: map[openwire.ConsumerID]func(){}, base: time.Now().UnixMicro()}
 	c.dec = openwire.NewDecoder(c)
 	c.dec.Share(c.Room())
 	return c

@@ -32,6 +32,9 @@ func (c *conn) produce(x *openwire.ProducerInfo) error {
 		}
 	}
 	if x.WindowSize > 0 {
+		if err := checkID("producer", x.ProducerID.ConnectionID); err != nil {
+			return err
+		}
 		if len(c.windows) >= c.Config().MaxSubscriptions {
 			return fmt.Errorf("%w: this connection has %d producers with a window, which is the limit", broker.ErrFull, len(c.windows))
 		}
@@ -43,11 +46,15 @@ func (c *conn) produce(x *openwire.ProducerInfo) error {
 // send handles a message. Its bytes are copied once, into the batch.
 func (c *conn) send(x *openwire.Message) error {
 	if c.isPrepared(x.TransactionID) {
-		return c.answer(&x.BaseCommand)
+		c.writeReceipt(c.receipt(x))
+		return nil
 	}
 	err := c.post(x)
 	if err == nil {
 		return nil
+	}
+	if !x.ResponseRequired { // what is refused leaves its producer's window too
+		c.writeReceipt(c.receipt(x))
 	}
 	if broker.ToldBefore(err) && !x.ResponseRequired {
 		return nil
@@ -78,6 +85,9 @@ func (c *conn) post(x *openwire.Message) error {
 			return err
 		}
 	}
+	if err := jms.DropUser(x, c.modified()); err != nil {
+		return err
+	}
 	plan, err := jms.TakePlan(x, c.modified())
 	if err != nil {
 		return err
@@ -87,7 +97,7 @@ func (c *conn) post(x *openwire.Message) error {
 		return err
 	}
 	c.headers = m.Headers
-	if x.Persistent && c.client.FaultTolerant { // it may come again
+	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) { // it may come again
 		name := x.MessageID
 		name.TextView = "" // what applications see: others may have the same
 		m.DedupID = name.String()

@@ -53,25 +53,42 @@ func isAdvisory(d openwire.Destination) bool {
 	return d.Kind == openwire.ActiveMQTopic && strings.HasPrefix(d.PhysicalName, advisories+"Temp")
 }
 
+// watchersMax bounds such consumers of one connection. Its client has one for itself, and two
+// if the application lists destinations.
+const watchersMax = 8
+
 // watch handles the ConsumerInfo of such a consumer. It has no queue: what it hears goes
 // straight to its connection.
 func (c *conn) watch(x *openwire.ConsumerInfo) error {
-	_ = c.answer(&x.BaseCommand)
-	id := x.ConsumerID
-	if c.advisory == id {
-		return nil
+	if len(c.watchers) >= watchersMax {
+		return fmt.Errorf("%w: this connection has %d consumers of advisories, which is the limit", broker.ErrFull, len(c.watchers))
 	}
-	c.advisory = id
-	number := int64(0)
-	c.Session.WatchTemporaries(func(d destination.Destination, gone bool) {
+	_ = c.answer(&x.BaseCommand)
+	id, number, wants := x.ConsumerID, c.base, map[openwire.Type]bool{}
+	for kind, topic := range advisoryTopics {
+		wants[kind] = strings.Contains(x.Destination.PhysicalName, topic)
+	}
+	c.watchers[id] = c.Session.WatchTemporaries(func(d destination.Destination, gone bool) {
+		about := jms.Destination(d.String())
+		if !wants[about.Kind] {
+			return
+		}
 		number++
 		if c.Behind() { // it does not read, and this is not held back
 			c.Cut()
 			return
 		}
-		c.write(advisory(id, c.p.cfg.BrokerID, number, jms.Destination(d.String()), gone))
+		c.write(advisory(id, c.p.cfg.BrokerID, number, about, gone))
 	})
 	return nil
+}
+
+// unwatch ends such a consumer, if it is one.
+func (c *conn) unwatch(id openwire.ConsumerID) {
+	if stop := c.watchers[id]; stop != nil {
+		delete(c.watchers, id)
+		stop()
+	}
 }
 
 // advisory tells a consumer that a temporary destination is there, or gone.

@@ -55,17 +55,22 @@ func (c *conn) isPrepared(id openwire.TransactionID) bool {
 // transact handles TransactionInfo.
 func (c *conn) transact(x *openwire.TransactionInfo) error {
 	id, name := x.TransactionID, transactionName(x.TransactionID)
+	if err := checkID("transaction", name); err != nil {
+		return err
+	}
 	if id.Kind == openwire.XATransactionID || x.Operation == txRecover {
 		return xaError(c.coordinate(x, name))
 	}
 	switch x.Operation {
 	case txBegin:
-		return c.begin(x, name)
+		if c.Session.IsOpen(name) { // a failover client repeats itself
+			return c.answer(&x.BaseCommand)
+		}
+		return c.Session.Begin(name, responseTo(&x.BaseCommand))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
-		if !c.transactions[id] {
+		if !c.Session.IsOpen(name) {
 			return fmt.Errorf("transaction %s has not been started", name)
 		}
-		delete(c.transactions, id)
 		if x.Operation == txRollback || x.Operation == txForget {
 			return c.Session.Rollback(name, responseTo(&x.BaseCommand))
 		}
@@ -76,28 +81,16 @@ func (c *conn) transact(x *openwire.TransactionInfo) error {
 	return fmt.Errorf("operation %d of a local transaction is unknown", x.Operation)
 }
 
-// begin opens a transaction, or finds it: that of a failover client, or one that is joined.
-func (c *conn) begin(x *openwire.TransactionInfo, name string) error {
-	if c.transactions[x.TransactionID] {
-		return c.answer(&x.BaseCommand)
-	}
-	if err := c.Session.Begin(name, responseTo(&x.BaseCommand)); err != nil {
-		return err
-	}
-	c.transactions[x.TransactionID] = true
-	return nil
-}
-
 // readOnly is the answer to a prepare when there is nothing to commit: XA_RDONLY.
 const readOnly = 3
 
 // coordinate does what a transaction manager wants.
 func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
-	id, receipt := x.TransactionID, ""
+	receipt := ""
 	if x.ResponseRequired {
 		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
 	}
-	open, prepared := c.transactions[id], x.Operation != txRecover && c.Session.IsPrepared(name)
+	open, prepared := c.Session.IsOpen(name), c.Session.IsPrepared(name)
 	switch x.Operation {
 	case txRecover:
 		list := []openwire.Structure{}
@@ -112,12 +105,11 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 		if prepared || x.Operation == txEnd {
 			return c.answer(&x.BaseCommand)
 		}
-		return c.begin(x, name)
+		return c.Session.Join(name, responseTo(&x.BaseCommand))
 	case txPrepare:
 		if !open && !prepared {
 			return &xaException{xaUnknown, "there is no such transaction"}
 		}
-		delete(c.transactions, id)
 		work, err := c.Session.Prepare(name, receipt)
 		if err == nil && !work && receipt != "" {
 			c.write(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: readOnly})
@@ -127,19 +119,31 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
 		switch {
 		case prepared:
-			return c.Session.Decide(name, commit, receipt)
+			return c.decide(name, commit, receipt)
 		case !open:
 			return &xaException{xaUnknown, "there is no such transaction"}
 		case x.Operation == txCommit:
 			return &xaException{xaOrder, "the transaction is not prepared"}
 		}
-		delete(c.transactions, id)
 		if commit {
 			return c.Session.Commit(name, receipt)
 		}
 		return c.Session.Rollback(name, receipt)
 	}
 	return &xaException{xaInvalid, fmt.Sprintf("operation %d is unknown", x.Operation)}
+}
+
+// decide ends a prepared transaction. A coordinator that hears "rolled back" never asks again,
+// so no failure is told as that.
+func (c *conn) decide(name string, commit bool, receipt string) error {
+	switch err := c.Session.Decide(name, commit, receipt); {
+	case err == nil, unanswerable(err):
+		return err
+	case c.Session.IsPrepared(name):
+		return &xaException{xaLater, err.Error()}
+	default:
+		return &xaException{xaUnknown, err.Error()}
+	}
 }
 
 // Codes of XA.
@@ -149,6 +153,7 @@ const (
 	xaUnknown    = -4
 	xaInvalid    = -5
 	xaOrder      = -6
+	xaLater      = -7 // XAER_RMFAIL: nothing has changed, the coordinator tries again
 )
 
 // xaException is a refusal that a transaction manager reads: the code is part of the text.

@@ -20,7 +20,7 @@ const inflatedMax = 16 << 20
 // own are headers that the broker gives a message, or a frame. A property of such a name
 // would be taken for one of them.
 var own = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction", "expires", "timestamp", "priority",
-	"JMSXUserID", "JMSXDeliveryCount", headerLength, headerPersistent, headerReplyTo, headerOriginal, Header}
+	propertyUser, "JMSXDeliveryCount", headerLength, headerPersistent, headerReplyTo, headerOriginal, Header}
 
 // Plain returns a stored message with nothing but headers and a body, as STOMP and the
 // operators' views show it; m itself if it has no more than that. Properties become headers,
