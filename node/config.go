@@ -13,6 +13,7 @@ import (
 
 	"baton/node/broker/policy"
 	"baton/node/events"
+	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/vfs"
 	"baton/store/wal"
@@ -41,7 +42,7 @@ type Config struct {
 	Group    string // name of the cluster in the member nodes, default "baton"
 	DataDir  string
 	FS       vfs.FS // of DataDir; nil: the operating system's
-	Replicas int    // configured size of the cluster, default 3
+	Replicas int    // size of the cluster until its members are changed, default 3
 	Sync     string // sync policy, default quorum_disk
 	Weight   int    // breaks ties in an election, default 1
 
@@ -176,7 +177,7 @@ func (c Config) Validate() error {
 	if !strings.HasPrefix(c.ZKPath, "/") || c.ZKPath == "/" || strings.HasSuffix(c.ZKPath, "/") || strings.Contains(c.ZKPath, "//") {
 		bad("--zk-path is %q: it begins with / and does not end with one, as in /baton", c.ZKPath)
 	}
-	if c.Replicas < 1 || c.Replicas > 99 {
+	if c.Replicas < 1 || c.Replicas > election.ReplicasMax {
 		bad("--replicas is %d: it is the configured size of the cluster, 1 to 99, usually 3", c.Replicas)
 	}
 	if _, err := policy.Like(c.Like); err != nil {

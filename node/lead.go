@@ -49,15 +49,14 @@ type leadership struct {
 
 // Lead implements election.Leader. Followers find this node by the address that is
 // published next; clients when its first record is committed.
-func (r *role) Lead(epoch record.Epoch, voters map[string]string, holders election.Configuration) error {
+func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
 	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, back: make(chan struct{}, 1), handed: r.handed == epoch}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
-		Identity: n.identity(), Epoch: epoch, Log: n.replLog(), Voters: voters, Replicas: n.cfg.Replicas, Policy: n.policy,
+		Identity: n.identity(), Epoch: epoch, Log: n.replLog(), Roster: roster, Policy: n.policy,
 		Commit:            n.knownCommit(),
 		Snapshots:         snapshots{n},
-		EpochStart:        record.EpochStart{ClusterID: r.Self.ClusterID, Leader: n.cfg.ID, Replicas: holders.Replicas, Members: holders.Members},
 		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
 		QuorumTimeout:     n.cfg.QuorumTimeout,
 		HandOverTimeout:   n.cfg.ElectionTimeout,
@@ -308,16 +307,8 @@ func (l *leadership) listener() repl.LeaderListener {
 }
 
 // Count implements election.Leader.
-func (r *role) Count(changed, all map[string]string) {
-	l := r.leadership
-	for node, incarnation := range changed {
-		l.leader.SetVoter(node, incarnation)
-	}
-	l.leader.Retain(all)
-	start := record.EpochStart{ClusterID: r.Self.ClusterID, Leader: l.n.cfg.ID, Replicas: l.n.cfg.Replicas, Members: all}
-	b := record.NewBatch(256)
-	b.Add(record.TypeEpochStart, start.AppendTo)
-	l.wg.Go(func() { l.leader.Propose(b, func(error) {}) })
+func (r *role) Count(changed map[string]string, roster election.Roster) bool {
+	return r.leadership.leader.SetRoster(changed, roster) == nil
 }
 
 // Followers implements election.Leader.
@@ -325,8 +316,11 @@ func (r *role) Followers() election.Followers { return r.leadership.followers() 
 
 func (l *leadership) followers() election.Followers {
 	st := l.leader.Status()
-	f := election.Followers{Ready: st.Ready}
+	f := election.Followers{Ready: st.Ready, Agreed: st.Agreed, Learners: map[string]string{}}
 	for _, peer := range st.Followers {
+		if !peer.Voter && peer.Connected && peer.State == progress.InSync {
+			f.Learners[peer.Node] = peer.Incarnation
+		}
 		if peer.Voter && peer.Connected {
 			f.Attached++
 			if peer.State == progress.InSync {

@@ -8,6 +8,7 @@ import (
 	"net"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"baton/node/access"
@@ -48,6 +49,7 @@ type Node struct {
 	admin   *admin.Server
 	zk      *zkclient.Client
 	group   *group.Group
+	size    atomic.Int32 // of the cluster, as the role loop saw it last
 
 	keys   *certs.Keys   // nil without TLS
 	users  *access.Gate  // nil: anybody may connect

@@ -24,7 +24,7 @@ func ViewOf(s group.Snapshot) election.View {
 	if s.Cluster != nil {
 		v.Cluster = election.Cluster{ID: s.Cluster.ClusterID, Replicas: s.Cluster.Replicas, Members: map[string]string{},
 			Epoch: record.Epoch(s.Cluster.Epoch), Phase: election.Phase(s.Cluster.Phase), Leader: s.Cluster.Leader, Prefer: s.Cluster.Prefer, Ballot: s.Cluster.Ballot, Restored: s.Cluster.Restored,
-			Replaced: s.Cluster.Replaced, Successor: s.Cluster.Successor}
+			Changed: s.Cluster.Changed, Wanted: s.Cluster.Wanted}
 		for node, m := range s.Cluster.Members {
 			v.Cluster.Members[node] = m.Incarnation
 		}
@@ -56,7 +56,7 @@ func ViewOf(s group.Snapshot) election.View {
 func clusterData(c election.Cluster) group.ClusterData {
 	d := group.ClusterData{ClusterID: c.ID, Replicas: c.Replicas, Members: map[string]group.Registration{},
 		Epoch: uint64(c.Epoch), Phase: string(c.Phase), Leader: c.Leader, Prefer: c.Prefer, Ballot: c.Ballot, Restored: c.Restored,
-		Replaced: c.Replaced, Successor: c.Successor}
+		Changed: c.Changed, Wanted: c.Wanted}
 	for node, inc := range c.Members {
 		d.Members[node] = group.Registration{Incarnation: inc}
 	}

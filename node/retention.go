@@ -60,7 +60,7 @@ func (n *Node) retainFrom(free record.Position) record.Position {
 		return below(free, followerKeeps*n.cfg.SegmentSize)
 	}
 	need, followers := free, l.leader.Status().Followers
-	if len(followers)+1 < n.cfg.Replicas {
+	if len(followers)+1 < n.replicas() {
 		need = 0 // a member that never came lacks everything
 	}
 	for _, f := range followers {

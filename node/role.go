@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"maps"
 	"time"
 
 	"baton/node/adminapi"
@@ -35,6 +34,7 @@ type role struct {
 	claim     claim
 	astray    astray
 	own       sighting
+	tail      tail
 	joined    bool
 }
 
@@ -99,6 +99,7 @@ func (r *role) turn() time.Duration {
 	}
 	r.Trouble = r.n.trouble()
 	wake, idle := r.Turn()
+	r.n.size.Store(int32(r.Replicas()))
 	if !idle {
 		r.n.cfg.Logger.Error("the role loop does not come to rest, trying again", "step", r.last.Kind.String(), "reason", r.last.Reason)
 	}
@@ -119,7 +120,7 @@ func (r *role) note(d election.Decision) {
 }
 
 // Now implements election.Parts, as what follows does, and the files lead.go,
-// follow.go, write.go and publish.go.
+// follow.go, members.go, write.go and publish.go.
 func (r *role) Now() time.Time { return time.Now() }
 
 func (r *role) Resigns(why string) {
@@ -160,25 +161,4 @@ func (r *role) Belong(clusterID string) bool {
 		r.n.fail(err)
 	}
 	return err == nil
-}
-
-// History implements election.Disk. The newest epoch-start record is the newest one
-// applied, or the one that began the log's last epoch if that is newer. Known
-// to be committed or not, it tells of every disk that could count in it; a node
-// that went by the applied ones alone would take a replaced disk for a member
-// when ZooKeeper has forgotten the members.
-func (r *role) History() (election.Configuration, bool) {
-	applied, epoch, ok := r.n.store.LastEpochStart()
-	log := r.n.store.Log()
-	if b := log.EpochBoundaries(); len(b) > 0 && (!ok || b[len(b)-1].Epoch > epoch) {
-		raw, err := log.Read(b[len(b)-1].Start, 1)
-		if err == nil && len(raw) > 0 {
-			for rec := range record.Records(raw) {
-				if e, err := record.ParseEpochStart(rec.Body); rec.Type == record.TypeEpochStart && err == nil {
-					return election.Configuration{Replicas: e.Replicas, Members: e.Members}, true
-				}
-			}
-		}
-	}
-	return election.Configuration{Replicas: applied.Replicas, Members: maps.Clone(applied.Members)}, ok
 }

@@ -134,7 +134,7 @@ func (r *role) makeRoom(s election.Step, e repl.SnapshotEvent) {
 // repairable tells whether the error is damage that a leader's copy can mend.
 func (n *Node) repairable(err error) bool {
 	var c *wal.CorruptionError
-	return n.cfg.Replicas > 1 && errors.As(err, &c)
+	return n.replicas() > 1 && errors.As(err, &c)
 }
 
 // damage gives up every role for good until the log was replaced by that of

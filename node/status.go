@@ -95,7 +95,7 @@ func (n *Node) Status() adminapi.Status {
 		Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses{Stomp: n.published(n.cfg.AdvertiseStomp, n.cfg.ListenStomp), Repl: n.replAddress(), Admin: n.adminAddress()},
 		Sync:      n.policy.String(), Settings: n.sharedSettings(),
-		Quorum:    adminapi.Quorum{Replicas: n.cfg.Replicas, Size: quorum.Size(n.cfg.Replicas)},
+		Quorum:    adminapi.Quorum{Replicas: n.replicas(), Size: quorum.Size(n.replicas())},
 		ZooKeeper: n.zookeeper(rs), Process: n.processFigures(), Security: n.security(),
 	}
 	s.Users = n.describeUsers()

@@ -42,25 +42,6 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	return n.awaitSuccessor(ctx, l)
 }
 
-// Replace lets a node that is no member take the place of one, as soon as it has caught
-// up. It returns when that is written down.
-func (n *Node) Replace(ctx context.Context, member, with string) error {
-	l, leader := n.leading()
-	if l == nil {
-		return n.notLeader(leader)
-	}
-	done := make(chan error, 1)
-	l.post(func(r *role) { r.Succeed(member, with, func(err error) { done <- err }) })
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-l.ctx.Done():
-		return n.notLeader("")
-	}
-}
-
 // writeTransfer begins the next epoch with chosen as the winner of a tie. It
 // runs the write from here, for the role loop must stay free to see it.
 func (n *Node) writeTransfer(ctx context.Context, l *leadership, chosen string) error {
@@ -84,7 +65,7 @@ func (n *Node) awaitSuccessor(ctx context.Context, l *leadership) error {
 				return nil
 			}
 		}
-		if v.Connected && v.Present("") < quorum.Size(n.cfg.Replicas) {
+		if v.Connected && v.Present("") < quorum.Size(n.replicas()) {
 			return errors.New("too few members are left to elect anybody")
 		}
 		select {

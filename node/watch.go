@@ -30,7 +30,7 @@ type health struct {
 // cannot and others could. Nothing that it does waits for the disk, for a lock
 // that is held over I/O, or for the role loop, which may be waiting for them.
 func (n *Node) runWatch(ctx context.Context) {
-	j := fitness.New(fitness.Config{ElectionTimeout: n.cfg.ElectionTimeout, Quorum: quorum.Size(n.cfg.Replicas)})
+	j := fitness.New(fitness.Config{ElectionTimeout: n.cfg.ElectionTimeout})
 	tick := time.NewTicker(j.Every())
 	defer tick.Stop()
 	for {
@@ -64,6 +64,7 @@ func (n *Node) sight(l *leadership, call vfs.Call) fitness.Sight {
 		}
 	}
 	s.Leads, s.Commit, s.Append = true, l.leader.Commit(), log.Positions().Append
+	s.Quorum = quorum.Size(n.replicas())
 	s.Confirmed = time.Unix(0, n.health.confirmed.Load())
 	for _, f := range l.leader.Status().Followers {
 		s.Others = append(s.Others, fitness.Other{Node: f.Node, Fit: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})

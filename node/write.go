@@ -55,6 +55,8 @@ func (r *role) announce(s election.Step) {
 		add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)
 	case election.Enlist:
 		add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member])
+	case election.Change:
+		add(adminapi.KindRegistered, epoch, s.Reason)
 	case election.StartElection:
 		add(adminapi.KindSealing, epoch, fmt.Sprintf("began the election of epoch %d: %s", epoch, s.Reason))
 	case election.Elect:

@@ -154,8 +154,8 @@ func (n *node) lead(epoch record.Epoch, voters []*node, change ...func(*repl.Lea
 	n.t.Helper()
 	require.NoError(n.t, n.Seal(epoch))
 	j := n.journal
-	cfg := repl.LeaderConfig{Identity: n.id, Epoch: epoch, Log: n.log, Replicas: 3, Policy: quorum.QuorumDisk,
-		Voters: map[string]string{n.id.Node: n.id.Incarnation}, HeartbeatInterval: 20 * time.Millisecond,
+	cfg := repl.LeaderConfig{Identity: n.id, Epoch: epoch, Log: n.log, Policy: quorum.QuorumDisk,
+		Roster: quorum.Roster{Replicas: 3, Members: map[string]string{n.id.Node: n.id.Incarnation}}, HeartbeatInterval: 20 * time.Millisecond,
 		Listener: repl.LeaderListener{
 			FollowerAttached: func(a repl.FollowerAttached) {
 				j.add("attached %s voter=%v truncated=%v from=%d", a.Node, a.Voter, a.Truncated, a.From)
@@ -170,7 +170,7 @@ func (n *node) lead(epoch record.Epoch, voters []*node, change ...func(*repl.Lea
 			LogFailed:       func(err error) { j.add("log failed: %v", err) },
 		}}
 	for _, v := range voters {
-		cfg.Voters[v.id.Node] = v.id.Incarnation
+		cfg.Roster.Members[v.id.Node] = v.id.Incarnation
 	}
 	for _, c := range change {
 		c(&cfg)

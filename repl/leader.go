@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -57,17 +56,15 @@ type FollowerAttached struct {
 
 // LeaderConfig configures a Leader.
 type LeaderConfig struct {
-	Identity   Identity
-	Epoch      record.Epoch
-	EpochStart record.EpochStart // Members nil: filled in from the fields below
-	Log        Log
-	Commit     record.Position // what the node knows to be committed already
-	// Voters are the registered members, this node included, with the
+	Identity Identity
+	Epoch    record.Epoch
+	Log      Log
+	Commit   record.Position // what the node knows to be committed already
+	// Roster has the registered members, this node included, with the
 	// incarnations that count. A member with an empty incarnation is served
 	// but never counted.
-	Voters   map[string]string
-	Replicas int
-	Policy   quorum.Policy // default quorum_disk
+	Roster quorum.Roster
+	Policy quorum.Policy // default quorum_disk
 	// Snapshots makes them for followers that need what is no longer retained.
 	// nil: they are refused.
 	Snapshots         SnapshotSource
@@ -100,10 +97,6 @@ func (c LeaderConfig) withDefaults() LeaderConfig {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	if c.EpochStart.Members == nil {
-		c.EpochStart = record.EpochStart{ClusterID: c.Identity.ClusterID, Leader: c.Identity.Node,
-			Replicas: c.Replicas, Members: maps.Clone(c.Voters)}
-	}
 	c.Progress = c.Progress.WithDefaults()
 	c.Progress.Disk = c.Policy.Disk()
 	c.Logger = loggerOr(c.Logger)
@@ -115,18 +108,18 @@ func (c LeaderConfig) Validate() error {
 	if err := c.Identity.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	_, self := c.Voters[c.Identity.Node]
+	_, self := c.Roster.Served()[c.Identity.Node]
 	switch {
 	case c.Log == nil:
 		return fmt.Errorf("%w: leader needs a log", ErrConfig)
 	case c.Epoch == 0:
 		return fmt.Errorf("%w: leader needs an epoch above 0", ErrConfig)
-	case c.Replicas < 1:
-		return fmt.Errorf("%w: %d replicas", ErrConfig, c.Replicas)
+	case c.Roster.Replicas < 1:
+		return fmt.Errorf("%w: %d replicas", ErrConfig, c.Roster.Replicas)
 	case !self:
 		return fmt.Errorf("%w: node %s is not among the voters", ErrConfig, c.Identity.Node)
-	case len(c.Voters) > c.Replicas:
-		return fmt.Errorf("%w: %d voters for %d replicas", ErrConfig, len(c.Voters), c.Replicas)
+	case len(c.Roster.Members) > c.Roster.Replicas:
+		return fmt.Errorf("%w: %d voters for %d replicas", ErrConfig, len(c.Roster.Members), c.Roster.Replicas)
 	case c.Policy != 0 && !c.Policy.Valid():
 		return fmt.Errorf("%w: sync policy %#x", ErrConfig, uint8(c.Policy))
 	}
@@ -161,6 +154,8 @@ type Leader struct {
 	mu       struct {
 		sync.Mutex
 		ended        error // why leadership ended, nil while it lasts
+		roster       quorum.Roster
+		rosterEnd    record.Position // of the record that tells of it
 		peers        map[string]*peer
 		acks         []quorum.Ack // reused
 		self         quorum.Self  // as answer saw it last
@@ -185,9 +180,7 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	if p := cfg.Log.Positions(); p.Epoch >= cfg.Epoch {
 		return nil, fmt.Errorf("%w: cannot lead epoch %d, the log is at epoch %d already", ErrConfig, cfg.Epoch, p.Epoch)
 	}
-	b := record.NewBatch(256)
-	b.Add(record.TypeEpochStart, cfg.EpochStart.AppendTo)
-	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, b)
+	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, cfg.batchOf(cfg.Roster))
 	if err != nil {
 		return nil, fmt.Errorf("append epoch-start record: %w: %w", ErrLog, err)
 	}
@@ -195,9 +188,10 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 		kick: make(chan struct{}, 1), ready: make(chan struct{}), changed: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.commit.Store(uint64(cfg.Commit))
+	l.mu.roster, l.mu.rosterEnd = cfg.Roster, end
 	l.mu.peers = map[string]*peer{}
 	l.mu.quorum.since = l.started
-	for node, incarnation := range cfg.Voters {
+	for node, incarnation := range cfg.Roster.Served() {
 		l.addPeer(node).SetVoter(incarnation)
 	}
 	l.wg.Go(l.runCommit)
@@ -221,31 +215,6 @@ func (l *Leader) Err() error {
 
 // Commit is the commit position. It never goes back.
 func (l *Leader) Commit() record.Position { return record.Position(l.commit.Load()) }
-
-// SetVoter says which incarnation of a member counts from now on, after it was
-// registered. A member that was unknown is served from now on. "" serves it
-// without counting it.
-func (l *Leader) SetVoter(node, incarnation string) {
-	l.mu.Lock()
-	l.addPeer(node).SetVoter(incarnation)
-	l.mu.Unlock()
-	poke(l.kick)
-}
-
-// Retain ends the service of members that are not among all any more.
-func (l *Leader) Retain(all map[string]string) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for node, pe := range l.mu.peers {
-		if _, is := all[node]; is {
-			continue
-		}
-		delete(l.mu.peers, node)
-		if pe.session != nil {
-			pe.session.conn.Close()
-		}
-	}
-}
 
 // Stop ends leadership, gives everything that waits the error (ErrStopped if
 // nil), closes all sessions and waits for the leader's goroutines. No append

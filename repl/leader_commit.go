@@ -134,11 +134,16 @@ func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []fini
 // reached computes the commit position anew; was is the one so far. Call with
 // mu held.
 func (l *Leader) reached(was record.Position) record.Position {
+	return l.rule().Advance(l.mu.self, l.acks(), was)
+}
+
+// acks are those that count, until the next call. Call with mu held.
+func (l *Leader) acks() []quorum.Ack {
 	l.mu.acks = l.mu.acks[:0]
-	for _, pe := range l.mu.peers {
-		l.mu.acks = pe.Acks(l.mu.acks)
+	for node, pe := range l.mu.peers {
+		l.mu.acks = pe.Acks(node, l.mu.acks)
 	}
-	return l.rule().Advance(l.mu.self, l.mu.acks, was)
+	return l.mu.acks
 }
 
 // announce tells followers that the commit position moved.
@@ -172,6 +177,9 @@ func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
 	q.have, q.missing = 1, q.missing[:0:0]
 	for node, pe := range l.mu.peers {
 		events = append(events, l.follow(node, pe, end, now)...)
+		if _, is := l.mu.roster.Members[node]; !is && slices.Contains(l.mu.roster.Wanted, node) {
+			continue // nobody waits for it yet
+		}
 		if pe.Counts() && pe.InSync() {
 			q.have++
 		} else {
@@ -179,7 +187,7 @@ func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
 		}
 	}
 	slices.Sort(q.missing)
-	ok := q.have-1 >= l.cfg.Policy.Followers(l.cfg.Replicas)
+	ok := q.have-1 >= l.cfg.Policy.Followers(l.mu.roster.Replicas)
 	if ok != q.ok {
 		q.ok, q.since = ok, now
 	}

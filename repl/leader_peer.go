@@ -35,9 +35,9 @@ func (l *Leader) addPeer(node string) *peer {
 	return pe
 }
 
-// rule is what the commit position is computed by.
+// rule is what the commit position is computed by. Call with mu held.
 func (l *Leader) rule() tally.Rule {
-	return tally.Rule{Policy: l.cfg.Policy, Replicas: l.cfg.Replicas, EpochEnd: l.epochEnd}
+	return tally.Rule{Policy: l.cfg.Policy, Roster: l.mu.roster, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
 }
 
 // follow notes how a peer's state changed and what that means. It returns what

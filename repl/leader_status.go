@@ -13,6 +13,7 @@ import (
 type LeaderStatus struct {
 	Epoch        record.Epoch
 	Ready        bool // its epoch-start record is committed
+	Agreed       bool // its roster is on the disks of a quorum
 	Commit       record.Position
 	Quorum       QuorumStatus
 	Followers    []FollowerStatus // sorted by node
@@ -52,10 +53,11 @@ func (l *Leader) Status() LeaderStatus {
 	defer l.mu.Unlock()
 	q := l.mu.quorum
 	s := LeaderStatus{Epoch: l.cfg.Epoch, Commit: l.Commit(),
-		Quorum: QuorumStatus{Replicas: l.cfg.Replicas, Size: quorum.Size(l.cfg.Replicas),
+		Quorum: QuorumStatus{Replicas: l.mu.roster.Replicas, Size: quorum.Size(l.mu.roster.Replicas),
 			Have: q.have, OK: q.ok, Missing: slices.Clone(q.missing)},
 		Outstanding: l.mu.outstanding, Transferring: l.mu.transferring}
 	s.Ready = s.Commit >= l.epochEnd
+	s.Agreed = l.rule().Agreed(l.mu.self, l.acks(), l.mu.rosterEnd)
 	if !q.ok {
 		s.Quorum.LostSince = q.since
 	}

@@ -194,7 +194,7 @@ func TestSnapshotWaitsForAReceiverThatReads(t *testing.T) {
 		const deadAfter = time.Second
 		network := newMemoryNetwork()
 		a, c := newNodeAt(t, "n1", network, deadAfter), newNodeAt(t, "n3", newMemoryNetwork(), deadAfter)
-		a.lead(1, nil, sends(a), func(cfg *repl.LeaderConfig) { cfg.Replicas = 1 })
+		a.lead(1, nil, sends(a), func(cfg *repl.LeaderConfig) { cfg.Roster.Replicas = 1 })
 		a.mustCommit("trimmed")
 		a.log.Trim(a.log.Positions().Append)
 		a.mustCommit("retained")

@@ -124,7 +124,7 @@ With a terminal and no subcommand it runs the demo: three nodes on this machine.
 	root.AddCommand(
 		demo, workshopCommand(), replayCommand(), reportCommand(), chaosCommand(), formCommand(), tortureCommand(), benchCommand(),
 		initCommand(), certCommand(), userCommand(), deployCommand(), versionCommand(), nodeCommand(), zkCommand(),
-		statusCommand(), attachCommand(), transferCommand(), replaceCommand(), shutdownCommand(), skipCommand(),
+		statusCommand(), attachCommand(), transferCommand(), growCommand(), shrinkCommand(), replaceCommand(), shutdownCommand(), skipCommand(),
 		backupCommand(), restoreCommand(), storeCommand(), auditCommand(), traceCommand(),
 		sendCommand(), receiveCommand(), forwardCommand(), migrateCommand(),
 		queuesCommand(), browseCommand(), purgeCommand(), moveCommand(), pauseCommand(true), pauseCommand(false),

@@ -142,7 +142,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.StringVar(&cfg.Group, "group", "baton", "name of the cluster in its member nodes")
 	f.StringVar(&cfg.DataDir, "data-dir", "", "directory of this node's data (required)")
 	f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout, "ZooKeeper session timeout to ask for; failover does not wait for it")
-	f.IntVar(&cfg.Replicas, "replicas", 3, "configured size of the cluster; replicas/2+1 make a quorum")
+	f.IntVar(&cfg.Replicas, "replicas", 3, "size of the cluster, until baton grow, shrink or replace changes its members; replicas/2+1 make a quorum")
 	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "what a producer waits for: local_mem, local_disk, remote_mem, remote_disk, quorum_mem, quorum_disk, or several with commas")
 	f.IntVar(&cfg.Weight, "weight", 1, "breaks ties in an election, the highest wins")
 	f.StringVar(&cfg.Like, "like", "", "activemq: where no policy says otherwise, dead letters go to ActiveMQ.DLQ, a NACK sends a message there at once, lost consumers never do, and priorities do not change the order")

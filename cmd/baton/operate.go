@@ -170,7 +170,7 @@ func form(ctx context.Context, o operatorFlags, cmd *cobra.Command) error {
 	for _, m := range snap.Members { // the next epoch is above every promise
 		c.Epoch = max(c.Epoch, m.Data.Sealed)
 	}
-	c.Members, c.Old = map[string]group.Registration{}, nil
+	c.Members, c.Old, c.Wanted = map[string]group.Registration{}, nil, nil
 	c.Phase, c.Leader, c.Prefer = string(election.PhaseElected), "", ""
 	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
 	defer cancel()

@@ -23,6 +23,7 @@ import (
 	"baton/node/adminapi"
 	"baton/node/audit"
 	"baton/node/events"
+	"baton/repl/election"
 )
 
 // Node is what the server shows and controls.
@@ -34,8 +35,8 @@ type Node interface {
 	// Transfer hands leadership to a follower, "" = any. It blocks until it
 	// is done or failed.
 	Transfer(ctx context.Context, to string) error
-	// Replace lets a node take the place of a member. It returns when that is written down.
-	Replace(ctx context.Context, member, with string) error
+	// ChangeMembers asks for nodes to join and for members to leave, and returns who the members are to be.
+	ChangeMembers(ctx context.Context, join, leave []string) ([]string, error)
 	// Shutdown begins to stop the node and returns at once.
 	Shutdown()
 }
@@ -226,12 +227,16 @@ func (s *Server) transfer(w http.ResponseWriter, r *http.Request) {
 	answer(w, struct{}{})
 }
 
-func (s *Server) replace(w http.ResponseWriter, r *http.Request) {
-	if err := s.cfg.Node.Replace(r.Context(), r.PathValue("node"), r.URL.Query().Get("with")); err != nil {
-		fail(w, http.StatusConflict, "replace_failed", err.Error())
-		return
+func (s *Server) changeMembers(w http.ResponseWriter, r *http.Request) {
+	q := r.URL.Query()
+	switch wanted, err := s.cfg.Node.ChangeMembers(r.Context(), q["join"], q["leave"]); {
+	case errors.Is(err, election.ErrNotNow):
+		fail(w, http.StatusServiceUnavailable, adminapi.CodeNotNow, err.Error())
+	case err != nil:
+		fail(w, http.StatusConflict, "change_refused", err.Error())
+	default:
+		answer(w, wanted)
 	}
-	answer(w, struct{}{})
 }
 
 func (s *Server) shutdown(w http.ResponseWriter, _ *http.Request) {

@@ -26,9 +26,8 @@ type fakeNode struct {
 func (f *fakeNode) Status() adminapi.Status                     { return f.status }
 func (f *fakeNode) Queues() []adminapi.Queue                    { return nil }
 func (f *fakeNode) Transfer(_ context.Context, to string) error { f.to = to; return f.err }
-func (f *fakeNode) Replace(_ context.Context, member, with string) error {
-	f.to = member + " " + with
-	return f.err
+func (f *fakeNode) ChangeMembers(_ context.Context, join, _ []string) ([]string, error) {
+	return join, f.err
 }
 func (f *fakeNode) Passage(p uint64) adminapi.Passage { return adminapi.Passage{Leads: p == 7} }
 func (f *fakeNode) Shutdown()                         { close(f.shutdown) }

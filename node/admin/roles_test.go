@@ -60,7 +60,7 @@ var needs = map[string]access.Role{
 	"DELETE /v1/queues/{queue}":                access.Admin,
 	"DELETE /v1/subscriptions/{client}/{name}": access.Admin,
 	"POST /v1/skip":                            access.Admin,
-	"POST /v1/members/{node}/replace":          access.Admin,
+	"POST /v1/members":                         access.Admin,
 	"POST /v1/shutdown":                        access.Admin,
 }
 

@@ -68,7 +68,7 @@ func (s *Server) routes() []route {
 		{"delete queue", "DELETE /v1/queues/{queue}", access.Admin, s.deleteQueue},
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", access.Admin, s.unsubscribe},
 		{"skip", "POST /v1/skip", access.Admin, s.skip},
-		{"replace", "POST /v1/members/{node}/replace", access.Admin, s.replace},
+		{"members", "POST /v1/members", access.Admin, s.changeMembers},
 		{"shutdown", "POST /v1/shutdown", access.Admin, s.shutdown},
 	}
 }

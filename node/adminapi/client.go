@@ -60,10 +60,17 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.call(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
 }
 
-// Replace asks the leader to let a node, which is no member yet, take the place of a
-// member as soon as it has caught up.
-func (c *Client) Replace(ctx context.Context, member, with string) error {
-	return c.call(ctx, http.MethodPost, "/v1/members/"+url.PathEscape(member)+"/replace", url.Values{"with": {with}}, nil)
+// CodeNotNow is the code of an Error after which the same may be asked again, of whoever leads then.
+const CodeNotNow = "not_now"
+
+// ErrNotNow is what a Client makes of CodeNotNow.
+var ErrNotNow = errors.New("cannot do that now")
+
+// ChangeMembers asks the leader to let nodes join the cluster and members leave it, as
+// soon as the new ones have caught up. It returns who the members are to be.
+func (c *Client) ChangeMembers(ctx context.Context, join, leave []string) (wanted []string, err error) {
+	err = c.call(ctx, http.MethodPost, "/v1/members", url.Values{"join": join, "leave": leave}, &wanted)
+	return wanted, err
 }
 
 // Shutdown asks the node to stop cleanly. It answers before it stops.
@@ -212,6 +219,9 @@ func (c *Client) do(ctx context.Context, method, path string, q url.Values, body
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
 		e.Message = string(bytes.TrimSpace(b))
+	}
+	if e.Code == CodeNotNow {
+		return nil, fmt.Errorf("node at %s %w: %s", c.Address, ErrNotNow, e.Message)
 	}
 	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Message == SpeaksTLS {
 		return nil, fmt.Errorf("node at %s %w: %s (%s)", c.Address, ErrDenied, e.Message, resp.Status)

@@ -22,7 +22,6 @@ type Config struct {
 	// ElectionTimeout is how long clients may be without service before
 	// something is done about it.
 	ElectionTimeout time.Duration
-	Quorum          int // members that make one
 }
 
 // Sight is what a node sees at one moment. Followers show Call and Full alone.
@@ -31,6 +30,7 @@ type Sight struct {
 	Full bool   // the disk has no room for messages
 
 	Leads          bool
+	Quorum         int  // members that make one
 	Succeeded      bool // ZooKeeper shows a later epoch
 	Commit, Append record.Position
 	Others         []Other   // the other voters
@@ -170,7 +170,7 @@ func (j *Judge) disk(s Sight, v *Verdict) {
 	limit := j.cfg.ElectionTimeout
 	stuck := j.stands(j.commit)
 	well, successor := j.well(s, stuck)
-	if well < j.cfg.Quorum {
+	if well < s.Quorum {
 		return
 	}
 	if !stuck {
@@ -214,7 +214,7 @@ func (j *Judge) network(now time.Time, s Sight, v *Verdict) {
 			heard++
 		}
 	}
-	if heard >= j.cfg.Quorum {
+	if heard >= s.Quorum {
 		j.alone = time.Time{}
 		return
 	}

@@ -19,7 +19,7 @@ type watcher struct {
 }
 
 func watch() *watcher {
-	return &watcher{fitness.New(fitness.Config{ElectionTimeout: timeout, Quorum: 2}), time.Unix(1, 0)}
+	return &watcher{fitness.New(fitness.Config{ElectionTimeout: timeout}), time.Unix(1, 0)}
 }
 
 // until returns after how long the judge says what is wanted, and what it says;
@@ -45,7 +45,7 @@ func always(s fitness.Sight) func(time.Duration) fitness.Sight {
 
 // leading is a leader with two followers that have all that it has written.
 func leading() fitness.Sight {
-	return fitness.Sight{Leads: true, Commit: 100, Append: 100, Others: []fitness.Other{attached("n2", 100, 100), attached("n3", 100, 100)}}
+	return fitness.Sight{Leads: true, Quorum: 2, Commit: 100, Append: 100, Others: []fitness.Other{attached("n2", 100, 100), attached("n3", 100, 100)}}
 }
 
 func attached(node string, sent, flushed record.Position) fitness.Other {

@@ -56,13 +56,13 @@ func (c *Cluster) Transfer(from, to string) error {
 	return c.member(from).node.Transfer(ctx, to)
 }
 
-// Replace lets a node take the place of a member, once there is a leader that can see to it.
-func (c *Cluster) Replace(old, with string) {
+// ChangeMembers asks for nodes to join and to leave, once there is a leader that can see to it.
+func (c *Cluster) ChangeMembers(join, leave []string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	c.Until(with+" may take the place of "+old, func() string {
-		if err := c.member(c.Leader()).node.Replace(ctx, old, with); err != nil {
+	c.Until("the change is written down", func() string {
+		if _, err := c.member(c.Leader()).node.ChangeMembers(ctx, join, leave); err != nil {
 			return err.Error()
 		}
 		return ""

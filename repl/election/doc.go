@@ -40,9 +40,23 @@
 //     new epoch is above every seal that is published; and no epoch is
 //     decided twice, see below.
 //
-// # More replicas than before
+// # Other members
 //
-// A cluster grows with the beginning of an epoch. Whoever begins it holds a disk
+// An operator says who is wanted. Newcomers are served as learners, and when they
+// are in sync the leader changes the roster twice, each time first in ZooKeeper, then
+// in its count, then in its log: to one in which commits and elections need a quorum
+// of the old members and one of the new; and, when that is on the disks of both, to
+// the new alone. The leader is never more than one roster behind ZooKeeper, and
+// quorums of two that follow each other share a voter. Its writes fail once an election
+// has begun, and the next leader goes on from what is written, always forward.
+//
+// Should ZooKeeper forget a change, every quorum of the old members has one whose log
+// knows of it. That one is no candidate among them: it writes the later roster back.
+//
+// # Started for more replicas
+//
+// A cluster whose members were never changed so, as one that is restored from a backup,
+// also grows with the beginning of an epoch. Whoever begins it holds a disk
 // that counts, and sees enough nodes that were started for the new number: a
 // quorum of that, with one of the old number among them. So neither new disks by
 // themselves nor one node with a wrong number change anything. From then on an

@@ -47,6 +47,7 @@ type Elector struct {
 	wake    time.Duration
 	suspect record.Epoch
 	decided decision
+	changed bool // a cluster node was seen whose members were changed, or were to be
 
 	read    bool   // something was read
 	reads   uint64 // View.Reads of the connection that the rest is about
@@ -97,6 +98,7 @@ func (e *Elector) step(v View, s Self) Step {
 		return wait("ZooKeeper does not answer")
 	}
 	e.watch(v)
+	e.changed = e.changed || v.Cluster.Changed > 0 || len(v.Cluster.Wanted) > 0
 	if !v.Exists {
 		return e.form(v, s)
 	}
@@ -108,7 +110,7 @@ func (e *Elector) step(v View, s Self) Step {
 	}
 	switch {
 	case s.Leading != 0:
-		return leading(v, s)
+		return e.leading(v, s)
 	case v.Cluster.Phase == PhaseSealing:
 		return e.sealing(v, s)
 	default:
@@ -135,7 +137,16 @@ func (e *Elector) admit(v View, s Self) (Step, bool) {
 		return refuse("the data of %s belongs to cluster %s, but ZooKeeper shows cluster %s: use another --zk-path or another --data-dir",
 			s.Node, s.ClusterID, c.ID), false
 	}
+	inc, known := c.Members[s.Node]
+	_, leaves := c.Old.Members[s.Node]
 	switch {
+	case s.Leading != 0 && max(s.Changed, c.Changed) > 0:
+		return Step{}, true
+	case s.Outdates(c):
+		return e.remind(v, s), false
+	case !known && (c.wants(s.Node) || leaves && c.changes()):
+		return Step{}, true
+	case c.Changed > 0: // the cluster knows its size better than whoever starts a node
 	case s.Replicas < c.Replicas:
 		return refuse("%s is configured for %d replicas, the cluster for %d: start it with --replicas %d",
 			s.Node, s.Replicas, c.Replicas, c.Replicas), false
@@ -144,7 +155,6 @@ func (e *Elector) admit(v View, s Self) (Step, bool) {
 	case s.Replicas > c.Replicas:
 		return e.grow(v, s), false
 	}
-	inc, known := c.Members[s.Node]
 	if known && (inc == s.Incarnation || c.Epoch != 0) {
 		return Step{}, true
 	}
@@ -155,7 +165,7 @@ func (e *Elector) admit(v View, s Self) (Step, bool) {
 			}
 		}
 	} else if len(c.Members) >= c.Replicas {
-		return refuse("%s is a stranger: the cluster has its %d members (%s); baton replace lets it take the place of one of them",
+		return refuse("%s is a stranger: the cluster has its %d members (%s); let it in with baton grow %[1]s, or baton replace MEMBER --with %[1]s",
 			s.Node, c.Replicas, names(c.Members)), false
 	}
 	w := c.clone()
@@ -170,52 +180,64 @@ func (e *Elector) admit(v View, s Self) (Step, bool) {
 }
 
 // leading: a leader is demoted by a higher epoch and by nothing else.
-func leading(v View, s Self) Step {
+func (e *Elector) leading(v View, s Self) Step {
 	c := v.Cluster
-	mine := s.leads(c) && c.Replicas == s.Replicas
+	mine := s.leads(c) && c.Replicas == s.roster().Replicas && c.Changed == s.Changed
 	switch {
+	case mine && c.changes():
+		return e.endChange(c, s)
 	case mine && c.Old.Replicas > 0 && s.Ready:
 		w := c.clone()
 		w.Old = Configuration{}
 		return Step{Kind: Register, Cluster: w, Reason: fmt.Sprintf("a quorum of %d replicas holds what %d held", c.Replicas, c.Old.Replicas)}
+	case mine && len(c.Wanted) > 0 && s.Ready:
+		return beginChange(c, s)
 	case mine:
 		return wait("leading")
 	case c.Epoch > s.Leading:
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper shows epoch %d", c.Epoch)}
 	}
-	w := c.clone()
-	w.Replicas, w.Old = s.Replicas, s.Old
-	w.Members, w.Epoch, w.Phase, w.Leader, w.Prefer = s.Voters, s.Leading, PhaseElected, s.Node, ""
+	w := c.With(s.roster())
+	w.Epoch, w.Phase, w.Leader, w.Prefer = s.Leading, PhaseElected, s.Node, ""
 	return Step{Kind: Elect, Cluster: w,
 		Reason: fmt.Sprintf("ZooKeeper went back to epoch %d, %s still leads epoch %d", c.Epoch, s.Node, s.Leading)}
+}
+
+// formLeading: ZooKeeper was wiped under a leader. That may have been succeeded without
+// knowing. Of a quorum of its voters one would tell.
+func formLeading(v View, s Self) Step {
+	if top := highestSealed(v, s); top > s.Leading {
+		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
+	}
+	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.With(s.roster())
+	if v.Cluster = c; !c.quorum(v.voters()) {
+		return wait("to write the cluster node again: %d of %d voters needed are there", len(v.voters()), quorum.Size(max(c.Replicas, c.Old.Replicas)))
+	}
+	return Step{Kind: Form, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: c}
+}
+
+// bound says that this node forms the cluster that its log tells of, whatever it was
+// started for: the members were changed, or it was about to join and so has no say in the size.
+func (s Self) bound() bool {
+	h := s.History
+	return h.Changed > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
 }
 
 // form: there is no cluster node. It was never there, or ZooKeeper was wiped.
 func (e *Elector) form(v View, s Self) Step {
 	if s.Leading != 0 {
-		// It may have been succeeded without knowing. Of a quorum of its voters
-		// one would tell.
-		if top := highestSealed(v, s); top > s.Leading {
-			return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
-		}
-		there := 0
-		for _, m := range v.nodes() {
-			if s.Voters[m.Node] == m.Incarnation {
-				there++
-			}
-		}
-		if need := quorum.Size(s.Replicas); there < need {
-			return wait("to write the cluster node again: %d of %d voters needed are there", there, need)
-		}
-		return Step{Kind: Form, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: Cluster{
-			ID: s.ClusterID, Replicas: s.Replicas, Members: s.Voters, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Old: s.Old, Restored: true}}
+		return formLeading(v, s)
 	}
 	if s.LinkUp {
 		return wait("for the leader to write the cluster node again")
 	}
 	nodes := v.nodes()
 	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != 0 && m.Replicas != s.Replicas })
-	if st, ok := e.gathered("form", alike, s.Replicas); !ok {
+	size := s.Replicas
+	if s.bound() {
+		alike, size = nodes, s.History.Replicas
+	}
+	if st, ok := e.gathered("form", alike, size); !ok {
 		return st
 	}
 	for _, m := range nodes {
@@ -238,7 +260,7 @@ func (e *Elector) form(v View, s Self) Step {
 	switch {
 	case top == 0 && sealed > 0 && len(alike) < s.Replicas:
 		return wait("for all %d members: epoch %d was sealed, and who is there knows of no voters", s.Replicas, sealed)
-	case top > 0 && len(s.History.Members) == 0:
+	case (top > 0 || e.changed) && len(s.History.Members) == 0:
 		return wait("for a member that knows the voters of epoch %d", top)
 	}
 	if !e.turn("form", fmt.Sprint(top), order, s) {
@@ -246,8 +268,11 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.History.Members), Epoch: sealed, Phase: PhaseElected,
 		Restored: sealed > 0 || top > 0}
+	if s.bound() {
+		return Step{Kind: Form, Cluster: c.With(s.History), Reason: s.Node + " forms the cluster"}
+	}
 	if 0 < s.History.Replicas && s.History.Replicas < s.Replicas {
-		c.Old = s.History // a quorum of the new nodes alone would hold nothing
+		c.Old = Configuration{Replicas: s.History.Replicas, Members: s.History.Members} // a quorum of the new nodes alone would hold nothing
 	}
 	if s.Replicas < s.History.Replicas {
 		c.Epoch += aloneLeap
@@ -283,7 +308,7 @@ func (e *Elector) sealing(v View, s Self) Step {
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
-	if len(sealed) >= need && c.Old.quorum(sealed) {
+	if c.quorum(sealed) {
 		if awaited(voters, sealed, c.Prefer) && !e.held("prefer", key(v), e.cfg.ElectionTimeout) {
 			return wait("for %s, to which leadership is handed over", c.Prefer)
 		}
@@ -302,9 +327,12 @@ func (e *Elector) sealing(v View, s Self) Step {
 		win, rule := best(sealed, c.Prefer)
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
+		if c.changes() {
+			w.Changed = c.nextChanged() // above every roster that a leader in between may have left on some disk
+		}
 		return Step{Kind: Elect, Cluster: w, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
-	if len(sealed) >= need && !e.held("sealing", key(v), 2*e.cfg.ElectionTimeout) {
+	if quorumOf(c.configuration(), sealed) && !e.held("sealing", key(v), 2*e.cfg.ElectionTimeout) {
 		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Old.Replicas, names(c.Old.Members))
 	}
 	able := 0 // voters that are in, or can still seal

@@ -166,7 +166,7 @@ func TestDecide(t *testing.T) {
 			view: three(func(v *election.View) { v.Exists = false }), self: self("n2"), kind: election.Wait},
 		{name: "a wiped ZooKeeper: who knows the voters forms the cluster with them", kind: election.Form, view: forgotten(),
 			self: self("n2", idle, func(s *election.Self) {
-				s.History = election.Configuration{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
+				s.History = election.Roster{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
 			}),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}, d.Cluster.Members)
@@ -231,7 +231,7 @@ func TestGrowing(t *testing.T) {
 		{Node: "n1", Incarnation: "i1", Sequence: 1, LastEpoch: 5, Position: -1, Sealed: 5},
 		{Node: "n2", Incarnation: "i2", Sequence: 2, Position: -1},
 		{Node: "n3", Incarnation: "i3", Sequence: 3, Position: -1}}}
-	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "i1", ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5, History: old})
+	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "i1", ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5, History: election.Roster{Replicas: old.Replicas, Members: old.Members}})
 	require.Equal(t, election.Form, d.Kind)
 	require.Equal(t, old, d.Cluster.Old)
 
@@ -451,7 +451,7 @@ func TestLostSealingIsNotTriedAgainAtOnce(t *testing.T) {
 func TestHistoryOfALargerClusterIsNotTakenOver(t *testing.T) {
 	v := election.View{Connected: true, Members: []election.Member{{Node: "n3", Incarnation: "i3", LastEpoch: 5, Position: -1}}}
 	s := election.Self{Node: "n3", Incarnation: "i3", ClusterID: "c", Replicas: 1, LastEpoch: 5, Sealed: 5,
-		History: election.Configuration{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
+		History: election.Roster{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
 	d := election.New(election.Config{}).Decide(t0, v, s)
 	require.Equal(t, election.Form, d.Kind)
 	require.Equal(t, map[string]string{"n3": "i3"}, d.Cluster.Members)

@@ -11,7 +11,7 @@ import (
 // new number are a quorum of it and hold one of what was: a single node that was
 // started with a wrong number changes nothing, and new disks alone neither. From
 // then on an election needs both quorums, until a leader has committed under the
-// new one: see Cluster.Old.
+// new one: see Roster.Old.
 func (e *Elector) grow(v View, s Self) Step {
 	c := v.Cluster
 	if s.LinkUp {
@@ -35,7 +35,7 @@ func (e *Elector) grow(v View, s Self) Step {
 		}
 	}
 	if old, all := quorum.Size(c.Replicas), quorum.Size(s.Replicas); len(voters) < old || len(ready) < all {
-		among, otherwise := names(c.Members), ""
+		among, otherwise := names(c.Members), ", or while it runs by: baton grow "+s.Node
 		if old < len(c.Members) {
 			among = fmt.Sprintf("%d of %s", old, among)
 		}
@@ -46,7 +46,7 @@ func (e *Elector) grow(v View, s Self) Step {
 			s.Node, s.Replicas, c.Replicas, all, s.Replicas, among, otherwise)
 	}
 	w := c
-	w.Replicas, w.Old = s.Replicas, Configuration{Replicas: c.Replicas, Members: c.Members}
+	w.Replicas, w.Old, w.Wanted = s.Replicas, c.configuration(), nil
 	v.Cluster = w
 	return e.start(v, s, voters, fmt.Sprintf("the cluster grows from %d to %d replicas", c.Replicas, s.Replicas))
 }

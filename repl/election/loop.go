@@ -1,10 +1,9 @@
 package election
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"baton/repl/quorum"
@@ -35,31 +34,32 @@ type Disk interface {
 	Flush(end record.Position, then func(ok bool))
 	// Log is the epoch of the last record, and where the log ends.
 	Log() (last record.Epoch, end record.Position)
-	// History is who the newest epoch-start record names; false if there is none.
-	History() (Configuration, bool)
+	// History is who the newest epoch-start record names, applied or not; false if there is none.
+	History() (Roster, bool)
 	// Belong writes down the cluster that this disk is of.
 	Belong(clusterID string) (ok bool)
 }
 
 // Leader is this node while it leads.
 type Leader interface {
-	// Lead begins to lead. holders is what the first record of the epoch says of who
-	// holds what is committed.
-	Lead(epoch record.Epoch, voters map[string]string, holders Configuration) error
+	// Lead begins to lead, with the roster as the first record of the epoch.
+	Lead(epoch record.Epoch, r Roster) error
 	// StopLeading returns when nothing of that leadership writes any more.
 	StopLeading(why string)
 	Followers() Followers
-	// Count counts changed voters from now on, and puts all of them into the log, so
-	// that a wiped ZooKeeper can be told who they are. It does not wait for a quorum.
-	// Who is not among all is served no more.
-	Count(changed, all map[string]string)
+	// Count commits by a roster from now on, in which some disks have changed, and serves
+	// nobody else. Then it puts the roster into the log, so that a wiped ZooKeeper can be
+	// told of it; false if the log has no room. It does not wait for a quorum.
+	Count(changed map[string]string, r Roster) (logged bool)
 }
 
 // Followers is what a leader knows of the voters besides itself.
 type Followers struct {
-	Ready    bool     // the first record of the epoch is committed
-	Attached int      // how many have a link
-	InSync   []string // which of these hold what the leader writes
+	Ready    bool              // the first record of the epoch is committed
+	Attached int               // how many have a link
+	InSync   []string          // which of these hold what the leader writes
+	Learners map[string]string // the disks that hold it too and do not count, by node id
+	Agreed   bool              // the newest roster is on the disks of a quorum
 }
 
 // Link is this node while it follows.
@@ -105,8 +105,7 @@ type Loop struct {
 	timeout time.Duration
 	name    func() string
 
-	replaced   []string  // members that others took the place of while this node leads: an older view may still show them
-	handover   time.Time // until then the member that is being replaced does not count
+	unlogged   bool      // the roster that this node leads by is not in its log yet
 	waits      bool      // for the disk
 	changed    bool      // by the last step, so that the next decision may differ
 	writing    bool      // a write to the cluster node is under way
@@ -123,29 +122,21 @@ func NewLoop(cfg Config, parts Parts, self Self) *Loop {
 	return l
 }
 
-// See takes a new picture of ZooKeeper. A leader serves and counts who registered
-// since it was elected. Such a disk registered itself under this very epoch, for a
-// node id that had none, so it never acknowledged or sealed anything as another;
-// and the next election would count it too. Without it, a leader whose voters lost
-// a disk before its first commit could never commit at all.
+// See takes a new picture of ZooKeeper.
 func (l *Loop) See(v View) {
 	l.View = v
-	if !l.Self.leads(v.Cluster) {
-		return
-	}
-	changed := maps.Clone(v.Cluster.Members)
-	maps.DeleteFunc(changed, func(node, _ string) bool { _, known := l.Self.Voters[node]; return known })
-	if len(changed) > 0 {
-		l.count(changed)
-	}
+	l.adopt()
 }
 
-// count makes members voters of the epoch that this node leads.
-func (l *Loop) count(changed map[string]string) {
-	maps.Copy(l.Self.Voters, changed)
-	all := maps.Clone(l.Self.Voters)
-	maps.DeleteFunc(all, func(node, _ string) bool { return slices.Contains(l.replaced, node) })
-	l.parts.Count(changed, all)
+// Replicas is the size of the cluster, as far as this node knows.
+func (l *Loop) Replicas() int {
+	size := l.Self.Replicas
+	if c := l.View.Cluster; l.Self.Outdates(c) {
+		size = l.Self.History.Replicas
+	} else if c.Changed > 0 || c.wants(l.Self.Node) {
+		size = c.Replicas
+	}
+	return cmp.Or(l.Self.Size, size)
 }
 
 // Waits says that the loop waits for the disk: nothing may be told to it until
@@ -160,8 +151,12 @@ func (l *Loop) Turn() (wake time.Duration, idle bool) {
 		if l.waits {
 			return time.Second, true
 		}
-		l.Self.Ready = l.Self.Leading != 0 && l.parts.Followers().Ready
-		if l.Self.Ready && l.Self.Old.Replicas > 0 { // a quorum of the new number holds what one of the old did
+		l.adopt()
+		if l.Self.Followers = (Followers{}); l.Self.Leading != 0 {
+			l.Self.Followers = l.parts.Followers()
+		}
+		l.Self.Ready = l.Self.Followers.Ready
+		if l.Self.Ready && l.Self.Changed == 0 && l.Self.Old.Replicas > 0 { // a quorum of the new number holds what one of the old did
 			l.Self.Old = Configuration{}
 			l.count(nil)
 		}
@@ -199,7 +194,8 @@ func (l *Loop) pause(now time.Time, wake time.Duration) time.Duration {
 func (l *Loop) do(s Step) {
 	switch s.Kind {
 	case Seal:
-		l.sealDisk(s.Epoch, func() { l.seal(s) })
+		c := l.View.Cluster
+		l.sealDisk(s.Epoch, func() { l.seal(s, c) })
 	case SealLate: // not there when the epoch was prepared, so no candidate in it
 		l.sealDisk(s.Epoch, func() {
 			l.Self.Sealed = s.Epoch
@@ -218,7 +214,7 @@ func (l *Loop) do(s Step) {
 	case Refuse:
 		l.changed = l.Self.Leading != 0 || l.Self.Following != 0
 		l.GiveUp(s.Reason)
-	case Form, Register, StartElection, Elect:
+	case Form, Register, StartElection, Elect, Change:
 		l.write(s)
 	}
 }
@@ -242,8 +238,8 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 // seal ends every role once the disk has sealed, and remembers the log's durable end. The
 // seal came first, so that a link which is being stopped tells its leader of
 // it; the end is read last, when nothing can move it. A node that must not lead
-// sealed, but is no candidate.
-func (l *Loop) seal(s Step) {
+// sealed, but is no candidate; nor is one whose link has just brought a later roster than c has.
+func (l *Loop) seal(s Step, c Cluster) {
 	l.GiveUp(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
 	_, end := l.parts.Log()
 	l.waits = true
@@ -255,10 +251,10 @@ func (l *Loop) seal(s Step) {
 		}
 		l.useUp()
 		l.Self.Sealed, l.Self.LinkDead = s.Epoch, 0
-		if l.Self.unable() == "" {
+		l.refresh()
+		if l.Self.unable() == "" && !l.Self.Outdates(c) {
 			l.Self.SealedHere, l.Self.SealedFor, l.Self.SealedEnd = s.Epoch, s.Ballot, end
 		}
-		l.refresh()
 	})
 }
 
@@ -296,15 +292,14 @@ func (l *Loop) promote(epoch record.Epoch) {
 		return
 	}
 	l.changed = true
-	voters := maps.Clone(l.View.Cluster.Members)
-	err := l.parts.Lead(epoch, voters, l.View.Cluster.holders())
+	err := l.parts.Lead(epoch, l.View.Cluster.Roster())
 	l.useUp()
 	if err != nil {
 		l.Resign(fmt.Sprintf("%s cannot lead: %v", l.Self.Node, err))
 		return
 	}
-	l.replaced, l.handover = nil, time.Time{}
-	l.Self.Leading, l.Self.Voters, l.Self.Old = epoch, voters, l.View.Cluster.Old
+	l.Self.Leading, l.unlogged = epoch, false
+	l.Self.countBy(l.View.Cluster.Roster())
 	l.refresh()
 }
 
@@ -345,7 +340,8 @@ func (l *Loop) StepDown(why string) {
 		l.StandBack(fmt.Sprintf("%s was elected for epoch %d and the others could not attach to it", l.Self.Node, l.Self.Leading))
 	}
 	l.parts.StopLeading(why)
-	l.Self.Leading, l.Self.Voters, l.Self.Old = 0, nil, Configuration{}
+	l.Self.Leading = 0
+	l.Self.countBy(Roster{})
 	l.refresh()
 }
 
@@ -468,6 +464,6 @@ func (l *Loop) unreached() bool {
 	if l.Self.Leading == 0 || !l.View.Connected {
 		return false
 	}
-	f, need := l.parts.Followers(), quorum.Size(l.Self.Replicas)
+	f, need := l.parts.Followers(), quorum.Size(l.Replicas())
 	return !f.Ready && 1+f.Attached < need && l.View.Present(l.Self.Node) >= need
 }

@@ -14,6 +14,7 @@ import (
 
 // parts notes what a loop does. What may take long waits in later.
 type parts struct {
+	history   election.Roster
 	now       time.Time
 	did       []string
 	later     func(ok bool)
@@ -53,18 +54,21 @@ func (p *parts) Flush(end record.Position, then func(bool)) {
 	p.note("flush up to %d", end)
 	p.later = then
 }
-func (p *parts) Log() (record.Epoch, record.Position)    { return 5, p.end }
-func (p *parts) History() (election.Configuration, bool) { return election.Configuration{}, false }
-func (p *parts) Belong(string) bool                      { return true }
-func (p *parts) Lead(e record.Epoch, _ map[string]string, _ election.Configuration) error {
+func (p *parts) Log() (record.Epoch, record.Position) { return 5, p.end }
+func (p *parts) History() (election.Roster, bool)     { return p.history, p.history.Replicas > 0 }
+func (p *parts) Belong(string) bool                   { return true }
+func (p *parts) Lead(e record.Epoch, _ election.Roster) error {
 	p.note("lead %d", e)
 	return p.noPort
 }
-func (p *parts) StopLeading(string)                   { p.note("stop leading") }
-func (p *parts) Followers() election.Followers        { return p.followers }
-func (p *parts) Count(changed, all map[string]string) { p.note("count %v of %v", changed, all) }
-func (p *parts) Follow(s election.Step) bool          { p.note("follow %s", s.Leader); return true }
-func (p *parts) StopFollowing()                       { p.note("stop following"); p.end += 20 }
+func (p *parts) StopLeading(string)            { p.note("stop leading") }
+func (p *parts) Followers() election.Followers { return p.followers }
+func (p *parts) Count(changed map[string]string, r election.Roster) bool {
+	p.note("count %v of %v", changed, r.Served())
+	return true
+}
+func (p *parts) Follow(s election.Step) bool { p.note("follow %s", s.Leader); return true }
+func (p *parts) StopFollowing()              { p.note("stop following"); p.end += 20 }
 func (p *parts) Write(s election.Step, then func(error)) {
 	p.note("write %s", s.Kind)
 	p.wrote, p.step = then, s

@@ -106,9 +106,14 @@ func sealedFor(voters []Member, c Cluster) []Member {
 	return out
 }
 
-// quorum says whether the voters include a quorum of the configuration; every
+// quorum says whether the voters are a quorum: of both configurations, while there are two.
+func (c Cluster) quorum(voters []Member) bool {
+	return quorumOf(c.configuration(), voters) && quorumOf(c.Old, voters)
+}
+
+// quorumOf says whether the voters include a quorum of the configuration; every
 // set does if there is none.
-func (c Configuration) quorum(voters []Member) bool {
+func quorumOf(c Configuration, voters []Member) bool {
 	n := 0
 	for _, m := range voters {
 		if c.Members[m.Node] == m.Incarnation {

@@ -1,10 +1,12 @@
 package election
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
 
+	"baton/repl/quorum"
 	"baton/store/record"
 )
 
@@ -32,14 +34,10 @@ type Cluster struct {
 	// after ZooKeeper went back, they would begin or decide it again.
 	Ballot string
 
-	// Old is the configuration that the data was written under, while fewer
-	// replicas than now may hold it: an election needs a quorum of both, until
-	// a leader has committed under the new one. Zero at all other times.
-	Old Configuration
-
-	// Replaced is a member that another node is to take the place of: as soon as
-	// that holds what is committed. "" at all other times.
-	Replaced, Successor string
+	// With Replicas and Members, these are the cluster's Roster.
+	Old     Configuration
+	Changed uint64
+	Wanted  []string
 
 	// Restored: the cluster node was written anew from a history, because
 	// ZooKeeper had forgotten it. It may not tell of everybody who registered.
@@ -47,20 +45,28 @@ type Cluster struct {
 }
 
 // Configuration is a set of voters and how many replicas there were to be.
-type Configuration struct {
-	Replicas int
-	Members  map[string]string
+type Configuration = quorum.Configuration
+
+// Roster is who a cluster consists of.
+type Roster = quorum.Roster
+
+// Roster of the cluster.
+func (c Cluster) Roster() Roster {
+	return Roster{Replicas: c.Replicas, Members: maps.Clone(c.Members), Old: c.Old, Changed: c.Changed, Wanted: c.Wanted}
 }
 
-// holders is the configuration of which any quorum holds what is committed. A
-// leader puts it at the beginning of its epoch, and what comes after growing
-// behind that.
-func (c Cluster) holders() Configuration {
-	if c.Old.Replicas > 0 {
-		return c.Old
-	}
+// With returns the cluster with another roster.
+func (c Cluster) With(r Roster) Cluster {
+	c.Replicas, c.Members, c.Old, c.Changed, c.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
+	return c.clone()
+}
+
+func (c Cluster) configuration() Configuration {
 	return Configuration{Replicas: c.Replicas, Members: c.Members}
 }
+
+// disk is the incarnation of a node that counts, "" if none does.
+func (c Cluster) disk(node string) string { return cmp.Or(c.Members[node], c.Old.Members[node]) }
 
 // clone copies the cluster so that a changed one can be written.
 func (c Cluster) clone() Cluster {
@@ -114,14 +120,7 @@ func (v View) member(node string) (Member, bool) {
 // voters returns the live members that count in a quorum: registered node ids
 // with their registered incarnation, once each, in the order of arrival.
 func (v View) voters() []Member {
-	var out []Member
-	for node, inc := range v.Cluster.Members {
-		if m, ok := v.member(node); ok && m.Incarnation == inc {
-			out = append(out, m)
-		}
-	}
-	slices.SortFunc(out, func(a, b Member) int { return compare(a.Sequence, b.Sequence) })
-	return out
+	return slices.DeleteFunc(v.nodes(), func(m Member) bool { return m.Incarnation == "" || m.Incarnation != v.Cluster.disk(m.Node) })
 }
 
 // Present counts the voters that are there, except one node.
@@ -162,28 +161,48 @@ func (v *View) Wrote(st Step, version int32, reads uint64) {
 type Self struct {
 	Node        string
 	Incarnation string
-	ClusterID   string            // in its META, "" if it never joined one
-	Replicas    int               // configured
-	LastEpoch   record.Epoch      // of the last record of its log
-	Sealed      record.Epoch      // durable seal
-	SealedHere  record.Epoch      // sealed by this process, and neither led nor followed since
-	SealedFor   string            // the ballot of SealedHere
-	SealedEnd   record.Position   // where the log ended then, on disk
-	Leading     record.Epoch      // 0 = not leading
-	Following   record.Epoch      // epoch of the leader it is told to follow, 0 = none
-	FollowingAt string            // address of that leader
-	LinkUp      bool              // the link to that leader works
-	LinkDead    record.Epoch      // epoch of the leader whose link is dead, 0 = none
-	Voters      map[string]string // while leading: the voters of the epoch, as this leader changed them
-	Unfit       string            // why this node stands back for a while (taken port), "" if it does not
-	Damaged     string            // why its log has to be replaced before it may stand for an election, "" if it need not
-	History     Configuration     // in its newest epoch-start record, zero if there is none
-	Ready       bool              // while leading: the first record of the epoch is committed
-	Old         Configuration     // while leading and until Ready: Cluster.Old, should ZooKeeper forget it
+	ClusterID   string          // in its META, "" if it never joined one
+	Replicas    int             // configured; of no meaning once the members were changed
+	LastEpoch   record.Epoch    // of the last record of its log
+	Sealed      record.Epoch    // durable seal
+	SealedHere  record.Epoch    // sealed by this process, and neither led nor followed since
+	SealedFor   string          // the ballot of SealedHere
+	SealedEnd   record.Position // where the log ended then, on disk
+	Leading     record.Epoch    // 0 = not leading
+	Following   record.Epoch    // epoch of the leader it is told to follow, 0 = none
+	FollowingAt string          // address of that leader
+	LinkUp      bool            // the link to that leader works
+	LinkDead    record.Epoch    // epoch of the leader whose link is dead, 0 = none
+	Unfit       string          // why this node stands back for a while (taken port), "" if it does not
+	Damaged     string          // why its log has to be replaced before it may stand for an election, "" if it need not
+	History     Roster          // in its newest epoch-start record, zero if there is none
+
+	// While leading: the roster of the epoch as this leader changed it, should ZooKeeper
+	// forget it, and how far the others are.
+	Size      int // 0 = Replicas
+	Voters    map[string]string
+	Old       Configuration
+	Changed   uint64
+	Wanted    []string
+	Ready     bool // the first record of the epoch is committed
+	Followers Followers
 }
 
+// roster is the one that this node leads by.
+func (s Self) roster() Roster {
+	return Roster{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Old: s.Old, Changed: s.Changed, Wanted: s.Wanted}
+}
+
+func (s *Self) countBy(r Roster) {
+	s.Size, s.Voters, s.Old, s.Changed, s.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
+}
+
+// Outdates says that the log of this node has a later roster than the cluster node: its
+// seal must not count in an election of those members.
+func (s Self) Outdates(c Cluster) bool { return s.History.Changed > c.Changed }
+
 // registered says that the cluster counts this node's disk as a voter.
-func (s Self) registered(c Cluster) bool { return c.Members[s.Node] == s.Incarnation }
+func (s Self) registered(c Cluster) bool { return c.disk(s.Node) == s.Incarnation }
 
 // unable is why this node must not lead, "" if it may.
 func (s Self) unable() string {
@@ -215,7 +234,7 @@ type Step struct {
 	Address string       // of Follow
 	Ballot  string       // of Seal
 	Member  string       // of Enlist
-	Cluster Cluster      // to be written, of Form, Register, StartElection, Elect, Enlist
+	Cluster Cluster      // to be written, of Form, Register, StartElection, Elect, Enlist, Change
 	Reason  string       // one sentence for logs and events
 	Call    bool         // of Wait: for what an operator has to do
 }
@@ -238,16 +257,17 @@ const (
 	Unfollow                  // drop the link to a leader that leads no more
 	StepDown                  // stop leading
 	Enlist                    // write a caught-up disk into the cluster node; the leader's own idea, never decided
+	Change                    // write the next roster, or who is wanted
 )
 
 func (k Kind) String() string {
 	return [...]string{"wait", "refuse", "form", "register", "start-election", "seal", "seal-late", "elect", "promote",
-		"follow", "unfollow", "step-down", "enlist"}[k]
+		"follow", "unfollow", "step-down", "enlist", "change"}[k]
 }
 
 // Once says that the write of a step must be sent once, on the connection that
 // its view is from, or not at all: see Cluster.Ballot.
-func (k Kind) Once() bool { return k == StartElection || k == Elect }
+func (k Kind) Once() bool { return k == StartElection || k == Elect || k == Change }
 
 // Decision is the outcome of one look at the view.
 type Decision struct {

@@ -17,6 +17,7 @@ type Self struct {
 
 // Ack is what one voter other than the leader has acknowledged in the epoch.
 type Ack struct {
+	Node     string
 	Received record.Position // handed to its operating system
 	Flushed  record.Position // on its stable storage
 }

@@ -85,26 +85,33 @@ func (p *Peer) LearnerCaughtUp(l Line, now time.Time) bool {
 }
 
 // Acks appends what the member has acknowledged, if it counts.
-func (p *Peer) Acks(to []quorum.Ack) []quorum.Ack {
+func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
 	if !p.Counts() {
 		return to
 	}
-	return append(to, quorum.Ack{Received: p.Prog.Received(), Flushed: p.Prog.Flushed()})
+	return append(to, quorum.Ack{Node: node, Received: p.Prog.Received(), Flushed: p.Prog.Flushed()})
 }
 
 // Rule is what the commit position of an epoch is computed by.
 type Rule struct {
 	Policy   quorum.Policy
-	Replicas int
+	Roster   quorum.Roster
+	Leader   string
 	EpochEnd record.Position // end of the epoch-start record
 }
 
 // Advance returns the commit position after was. That it falls, or passes what
 // the leader has written, is a broken invariant.
 func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) record.Position {
-	to := quorum.Commit(r.Policy, r.Replicas, self, acks, r.EpochEnd, was)
+	to := r.Roster.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
 	if to < was || to > self.Written && to != was {
 		panic(fmt.Sprintf("tally: commit position %d after %d, the log is written up to %d", to, was, self.Written))
 	}
 	return to
+}
+
+// Agreed says that the log up to a position of this epoch is on the disks of a quorum,
+// whatever the policy is content with.
+func (r Rule) Agreed(self quorum.Self, acks []quorum.Ack, upTo record.Position) bool {
+	return r.Roster.Commit(quorum.QuorumDisk, r.Leader, self, acks, r.EpochEnd, 0) >= upTo
 }

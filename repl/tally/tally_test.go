@@ -36,12 +36,12 @@ func TestCounts(t *testing.T) {
 	require.False(t, member(t, "", "").Counts(), "no disk is registered")
 	p := member(t, "d1", "d1")
 	p.Prog.Lost()
-	require.Len(t, p.Acks(nil), 1, "what a lost session acknowledged stays in that log")
+	require.Len(t, p.Acks("n2", nil), 1, "what a lost session acknowledged stays in that log")
 	p.Attached("d1", 0, 100, t0)
-	require.Equal(t, []quorum.Ack{{}}, p.Acks(nil), "a new session starts from nothing, and counts once")
+	require.Equal(t, []quorum.Ack{{Node: "n2"}}, p.Acks("n2", nil), "a new session starts from nothing, and counts once")
 	p = member(t, "d1", "d1")
 	p.Replaced("d1", t0)
-	require.Equal(t, []quorum.Ack{{}}, p.Acks(nil))
+	require.Equal(t, []quorum.Ack{{Node: "n2"}}, p.Acks("n2", nil))
 	require.False(t, p.InSync())
 }
 
@@ -63,8 +63,8 @@ func TestLearnerTakesTheOldDisksPlace(t *testing.T) {
 }
 
 func TestAdvance(t *testing.T) {
-	r := tally.Rule{Policy: quorum.QuorumDisk, Replicas: 3, EpochEnd: 50}
-	acks := member(t, "d1", "d1").Acks(nil)
+	r := tally.Rule{Policy: quorum.QuorumDisk, Roster: quorum.Roster{Replicas: 3}, EpochEnd: 50}
+	acks := member(t, "d1", "d1").Acks("n2", nil)
 	require.EqualValues(t, 80, r.Advance(quorum.Self{Written: 90, Flush: 80}, acks, 10))
 	require.EqualValues(t, 10, r.Advance(quorum.Self{Written: 90, Flush: 80}, nil, 10))
 	require.EqualValues(t, 10, r.Advance(quorum.Self{Written: 90, Flush: 40}, acks, 10), "not before a record of its own epoch")

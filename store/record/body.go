@@ -9,24 +9,39 @@ import (
 
 // EpochStart is the first record of an epoch. It carries what the cluster
 // node in ZooKeeper holds, so that membership can be restored from the log if
-// ZooKeeper is wiped.
+// ZooKeeper is wiped. A leader writes another one whenever that changes.
 type EpochStart struct {
 	ClusterID string
 	Leader    string
 	Replicas  int
 	Members   map[string]string // node id -> incarnation: the voters of the epoch
+
+	// Changed is 0, and the rest is empty, until an operator changes the members. Then it
+	// rises with each change, and the voters of before are named while they count too.
+	Changed     uint64
+	OldReplicas int
+	OldMembers  map[string]string
 }
 
 // AppendTo appends the encoded body: cluster id, leader, replicas, number of
-// members, then node id and incarnation of each, sorted by node id.
+// members, then node id and incarnation of each, sorted by node id. Unless Changed is 0
+// it follows, and the old replicas and members in the same way.
 func (e EpochStart) AppendTo(b []byte) []byte {
 	b = appendString(b, e.ClusterID)
 	b = appendString(b, e.Leader)
-	b = binary.AppendUvarint(b, uint64(e.Replicas))
-	b = binary.AppendUvarint(b, uint64(len(e.Members)))
-	for _, n := range slices.Sorted(maps.Keys(e.Members)) {
+	b = appendMembers(b, e.Replicas, e.Members)
+	if e.Changed == 0 {
+		return b
+	}
+	return appendMembers(binary.AppendUvarint(b, e.Changed), e.OldReplicas, e.OldMembers)
+}
+
+func appendMembers(b []byte, replicas int, members map[string]string) []byte {
+	b = binary.AppendUvarint(b, uint64(replicas))
+	b = binary.AppendUvarint(b, uint64(len(members)))
+	for _, n := range slices.Sorted(maps.Keys(members)) {
 		b = appendString(b, n)
-		b = appendString(b, e.Members[n])
+		b = appendString(b, members[n])
 	}
 	return b
 }
@@ -35,12 +50,24 @@ func (e EpochStart) AppendTo(b []byte) []byte {
 func ParseEpochStart(b []byte) (EpochStart, error) { return (&decoder{b: b}).epochStart() }
 
 func (d *decoder) epochStart() (EpochStart, error) {
-	e := EpochStart{ClusterID: d.str(), Leader: d.str(), Replicas: int(d.uvarint(1 << 10)), Members: map[string]string{}}
-	for n := d.uvarint(1 << 10); n > 0 && d.err == nil; n-- {
-		k := d.str()
-		e.Members[k] = d.str()
+	e := EpochStart{ClusterID: d.str(), Leader: d.str()}
+	e.Replicas, e.Members = d.members()
+	if len(d.b) > 0 {
+		if e.Changed = d.uvarint(1 << 63); e.Changed == 0 && d.err == nil {
+			d.fail(fmt.Errorf("%w: a change of the members without a number", ErrCorrupt))
+		}
+		e.OldReplicas, e.OldMembers = d.members()
 	}
 	return e, d.close("epoch-start")
+}
+
+func (d *decoder) members() (replicas int, members map[string]string) {
+	replicas, members = int(d.uvarint(1<<10)), map[string]string{}
+	for n := d.uvarint(1 << 10); n > 0 && d.err == nil; n-- {
+		k := d.str()
+		members[k] = d.str()
+	}
+	return replicas, members
 }
 
 // Ack removes messages from a queue.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -131,13 +132,13 @@ type ClusterData struct {
 	Leader    string                  `json:"leader"`           // node id, "" while sealing
 	Prefer    string                  `json:"prefer,omitempty"` // node id that wins a tie in a planned transfer
 	Ballot    string                  `json:"ballot,omitempty"` // made up by whoever began Epoch
-	// Old is there while the cluster grows: the configuration under which the data
+	// Old is there while the members change: the configuration under which the data
 	// was written. An election needs a quorum of both.
 	Old *Configuration `json:"old,omitempty"`
-	// Replaced is a member that Successor, which has no disk registered yet, takes the
-	// place of when it has caught up.
-	Replaced  string `json:"replaced,omitempty"`
-	Successor string `json:"successor,omitempty"`
+	// Changed rises with each change of the members that an operator has asked for.
+	Changed uint64 `json:"changed,omitempty"`
+	// Wanted are to be the members, when the new ones among them have caught up.
+	Wanted []string `json:"wanted,omitempty"`
 	// Restored: written anew because ZooKeeper had forgotten it.
 	Restored bool `json:"restored,omitempty"`
 }
@@ -150,7 +151,7 @@ type Configuration struct {
 
 // Clone returns a copy that shares nothing.
 func (c ClusterData) Clone() ClusterData {
-	c.Members = maps.Clone(c.Members)
+	c.Members, c.Wanted = maps.Clone(c.Members), slices.Clone(c.Wanted)
 	if c.Old != nil {
 		c.Old = &Configuration{Replicas: c.Old.Replicas, Members: maps.Clone(c.Old.Members)}
 	}
@@ -160,7 +161,8 @@ func (c ClusterData) Clone() ClusterData {
 // Equal tells whether two say the same.
 func (c ClusterData) Equal(o ClusterData) bool {
 	return c.ClusterID == o.ClusterID && c.Replicas == o.Replicas && c.Epoch == o.Epoch &&
-		c.Phase == o.Phase && c.Leader == o.Leader && c.Prefer == o.Prefer && c.Ballot == o.Ballot && c.Restored == o.Restored && c.Replaced == o.Replaced && c.Successor == o.Successor && maps.Equal(c.Members, o.Members) && c.Old.equal(o.Old)
+		c.Phase == o.Phase && c.Leader == o.Leader && c.Prefer == o.Prefer && c.Ballot == o.Ballot && c.Restored == o.Restored &&
+		c.Changed == o.Changed && slices.Equal(c.Wanted, o.Wanted) && maps.Equal(c.Members, o.Members) && c.Old.equal(o.Old)
 }
 
 func (c *Configuration) equal(o *Configuration) bool {

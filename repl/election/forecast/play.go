@@ -116,7 +116,7 @@ func (n *node) begin() {
 	}
 	if n.Leading != 0 {
 		voters := maps.Clone(c.Members)
-		self.Leading, self.Voters = n.Leading, voters
+		self.Leading, self.Voters, self.Changed = n.Leading, voters, c.Changed
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
 	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.w.ballot}, n, self)
@@ -276,7 +276,7 @@ func (n *node) commit() {
 			acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
 		}
 	}
-	rule := tally.Rule{Policy: n.w.Policy, Replicas: n.Replicas, EpochEnd: n.leads.start}
+	rule := tally.Rule{Policy: n.w.Policy, Roster: quorum.Roster{Replicas: n.Replicas}, EpochEnd: n.leads.start}
 	was := n.leads.commit
 	n.leads.commit = rule.Advance(quorum.Self{Written: n.End, Flush: n.End}, acks, was)
 	if n.leads.commit != was {
@@ -370,23 +370,20 @@ func (n *node) Flush(_ record.Position, then func(ok bool)) { then(true) }
 
 func (n *node) Log() (record.Epoch, record.Position) { return n.LastEpoch, n.End }
 
-func (n *node) History() (election.Configuration, bool) {
+func (n *node) History() (election.Roster, bool) {
 	c := n.w.Cluster
-	if c.Old.Replicas > 0 {
-		return c.Old, n.LastEpoch > 0
-	}
-	return election.Configuration{Replicas: c.Replicas, Members: c.Members}, n.LastEpoch > 0 && len(c.Members) > 0
+	return quorum.RosterOf(c.Roster().Record(c.ID, c.Leader)), n.LastEpoch > 0 && len(c.Members) > 0
 }
 
 func (n *node) Belong(string) bool { return true }
 
-func (n *node) Lead(e record.Epoch, voters map[string]string, _ election.Configuration) error {
+func (n *node) Lead(e record.Epoch, r election.Roster) error {
 	if n.LastEpoch >= e {
 		return errors.New("its log is of that epoch already")
 	}
 	commit := n.End
 	n.LastEpoch, n.End = e, n.End+1
-	n.leads = &leadership{epoch: e, start: n.End, voters: maps.Clone(voters), commit: commit}
+	n.leads = &leadership{epoch: e, start: n.End, voters: r.Served(), commit: commit}
 	n.w.happens()
 	return nil
 }
@@ -408,7 +405,10 @@ func (n *node) Followers() election.Followers {
 	return f
 }
 
-func (n *node) Count(changed, _ map[string]string) { maps.Copy(n.leads.voters, changed) }
+func (n *node) Count(changed map[string]string, _ election.Roster) bool {
+	maps.Copy(n.leads.voters, changed)
+	return true
+}
 
 func (n *node) Follow(s election.Step) bool {
 	n.link = &link{to: s.Leader, epoch: s.Epoch}

@@ -21,6 +21,10 @@ const (
 	PlantNoSeal               // a follower cuts and takes without a seal to its leader
 	PlantTwice                // seals of before ZooKeeper went back count
 	PlantNoOld                // a cluster that grows forgets what it had
+	PlantOldCommits           // while the members change, the old ones commit alone
+	PlantNewCommits           // or the new ones
+	PlantHasty                // the old members go before both quorums have the change
+	PlantTrusting             // ZooKeeper is believed although the log knows of later members
 )
 
 // Config bounds the exploration.
@@ -31,6 +35,7 @@ type Config struct {
 	Wipes   int8 // disks replaced, at most 1 at a time can be survived
 	Backs   int8 // times that ZooKeeper goes back to a copy, at most 1
 	Grow    bool // the cluster begins with one replica, and may grow to three
+	Changes int8 // of the members, which are any of the nodes at first; not with Grow or Wipes
 	States  int  // give up after so many, 0 = never
 	Plant   Plant
 }
@@ -55,17 +60,25 @@ type explorer struct {
 // Run explores. It needs about 18 bytes for each state and 300 for each of the
 // frontier.
 func Run(cfg Config) (Result, error) {
-	if cfg.Epochs > epochs || int(cfg.Epochs+cfg.Records) > logMax {
-		return Result{}, fmt.Errorf("explore: %d epochs and %d records, at most %d and %d in all", cfg.Epochs, cfg.Records, epochs, logMax)
+	if cfg.Epochs > epochs || int(cfg.Epochs+cfg.Records+2*cfg.Changes) > logMax {
+		return Result{}, fmt.Errorf("explore: %d epochs and %d records, at most %d and %d in all, of which a change takes two", cfg.Epochs, cfg.Records, epochs, logMax)
 	}
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Plant)}
 	var first state
 	if cfg.Grow {
 		first.only, first.size, first.registry = 1, single, [nodes]int8{0, absent, absent}
 	}
-	x.seen.add(first.hash())
-	x.from, x.by = append(x.from, 0), append(x.by, step{})
 	level, numbers := []state{first}, []uint32{0}
+	if cfg.Changes > 0 {
+		level, numbers = make([]state, nodes), make([]uint32, nodes)
+		for i := range level {
+			level[i].roster.now = 2<<i - 1
+		}
+	}
+	for i := range level {
+		x.seen.add(level[i].hash())
+	}
+	x.from, x.by = append(x.from, 0), append(x.by, step{})
 	var res Result
 	for len(level) > 0 && res.Violation == "" {
 		var after []state

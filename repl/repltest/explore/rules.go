@@ -13,9 +13,14 @@ import (
 // rules asks the production code, and remembers its answers.
 type rules struct {
 	plant   Plant
-	elected map[ballot]int8
+	elected map[ballot]outcome
 	common  map[pair]int8
+	answers map[question]answer
+	rosters map[roster]election.Roster
 }
+
+// outcome of an election: who leads, -1 if nobody, and the number of the roster.
+type outcome struct{ leader, changed int8 }
 
 // ballot is what an elector sees.
 type ballot struct {
@@ -28,6 +33,7 @@ type ballot struct {
 	fresh    bool // the elector saw it
 	size     size
 	only     int8
+	roster   roster
 }
 
 type pair struct {
@@ -37,16 +43,19 @@ type pair struct {
 }
 
 func newRules(p Plant) *rules {
-	return &rules{plant: p, elected: map[ballot]int8{}, common: map[pair]int8{}}
+	return &rules{plant: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[question]answer{}, rosters: map[roster]election.Roster{}}
 }
 
-func id(n int) string { return "n" + strconv.Itoa(n+1) }
+func id(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
 
 func incarnation(d int8) string { return "disk" + strconv.Itoa(int(d)) }
 
 func (b ballot) cluster() election.Cluster {
 	c := election.Cluster{ID: "c", Replicas: nodes, Members: map[string]string{}, Epoch: record.Epoch(b.epoch),
 		Phase: election.PhaseSealing, Ballot: "now"}
+	if b.roster.now != 0 {
+		return c.With(b.roster.whole())
+	}
 	for i, d := range b.registry {
 		if d != absent {
 			c.Members[id(i)] = incarnation(d)
@@ -76,12 +85,15 @@ func (r *rules) mayGrow(s *state) (record.Epoch, bool) {
 	return d.Cluster.Epoch, d.Kind == election.StartElection && d.Cluster.Old.Replicas == 1
 }
 
-// elect returns who is elected by one who sees b, -1 if nobody.
-func (r *rules) elect(b ballot) int8 {
+// elect returns who is elected by one who sees b.
+func (r *rules) elect(b ballot) outcome {
 	if w, ok := r.elected[b]; ok {
 		return w
 	}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
+	if r.plant == PlantNoOld {
+		v.Cluster.Old = election.Configuration{}
+	}
 	first, low := -1, uint64(1<<63)
 	for i, m := range b.member {
 		if b.seen>>i&1 == 0 {
@@ -105,7 +117,7 @@ func (r *rules) elect(b ballot) int8 {
 			first, low = i, seq
 		}
 	}
-	win := int8(-1)
+	win := outcome{leader: -1}
 	if first >= 0 {
 		e := record.Epoch(b.epoch)
 		el, at := election.New(election.Config{}), time.Unix(1, 0)
@@ -120,7 +132,7 @@ func (r *rules) elect(b ballot) int8 {
 		if d.Kind == election.Elect {
 			for i := range b.member {
 				if d.Cluster.Leader == id(i) {
-					win = int8(i)
+					win = outcome{int8(i), rosterOf(d.Cluster).changed}
 				}
 			}
 		}
@@ -157,7 +169,7 @@ func (r *rules) mayReplace(s *state, n, f int8) bool {
 // promotes asks whether a node leads when it sees that it was elected.
 func (r *rules) promotes(s *state, n int, e int8) bool {
 	nd := &s.node[n]
-	b := ballot{registry: s.registry, epoch: e, size: s.size, only: s.only}
+	b := ballot{registry: s.registry, epoch: e, size: s.size, only: s.only, roster: s.roster}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, id(n)
 	inc := incarnation(nd.disk)
@@ -203,14 +215,19 @@ func (r *rules) commit(s *state, n, flushed int8) int8 {
 	nd := &s.node[n]
 	var buf [nodes]quorum.Ack
 	acks := buf[:0]
-	voters := nd.voters
+	voters, by := nd.voters, nd.by
+	if by.old != 0 && r.plant == PlantOldCommits {
+		by.now = by.old
+	} else if by.old != 0 && r.plant == PlantNewCommits {
+		by.old = by.now
+	}
 	if r.plant == PlantRegistryNow {
 		voters = s.registry
 	}
 	for f := range int8(nodes) {
-		if f != n && (nd.from[f] == voters[f] || r.plant == PlantWipedVotes) {
+		if f != n && (by.now == 0 || (by.now | by.old).has(f)) && (nd.from[f] == voters[f] || r.plant == PlantWipedVotes) {
 			p := record.Position(nd.known[f])
-			acks = append(acks, quorum.Ack{Received: p, Flushed: p})
+			acks = append(acks, quorum.Ack{Node: id(int(f)), Received: p, Flushed: p})
 		}
 	}
 	start := record.Position(0)
@@ -220,10 +237,15 @@ func (r *rules) commit(s *state, n, flushed int8) int8 {
 			break
 		}
 	}
-	replicas := nodes
+	members := election.Roster{Replicas: nodes}
 	if nd.alone {
-		replicas = 1
+		members.Replicas = 1
+	} else if by.now != 0 {
+		if members = r.rosters[by]; members.Replicas == 0 {
+			members = by.whole()
+			r.rosters[by] = members
+		}
 	}
-	return int8(quorum.Commit(quorum.QuorumDisk, replicas, quorum.Self{Written: record.Position(nd.n), Flush: record.Position(flushed)},
+	return int8(members.Commit(quorum.QuorumDisk, id(int(n)), quorum.Self{Written: record.Position(nd.n), Flush: record.Position(flushed)},
 		acks, start, record.Position(nd.commit)))
 }

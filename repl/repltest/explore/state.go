@@ -15,8 +15,9 @@ const (
 // because an epoch has one leader: so the log is a list of epochs.
 type node struct {
 	log     [logMax]int8
-	n       int8 // entries
-	flushed int8 // of them
+	says    [logMax]roster // of the entries that tell of one
+	n       int8           // entries
+	flushed int8           // of them
 	sealed  int8
 	disk    int8 // incarnation
 	high    int8 // where the log ever ended in this process, of PlantMemoryPosition alone
@@ -26,6 +27,7 @@ type node struct {
 	ballot int8 // what for
 	lead   int8 // epoch led, 0 = none
 	commit int8
+	by     roster      // while leading
 	voters [nodes]int8 // while leading: incarnations that count
 	known  [nodes]int8 // while leading: what each acknowledged
 	from   [nodes]int8 // and with which disk
@@ -43,6 +45,7 @@ type tree struct {
 	sealing  bool
 	ballot   int8 // of epoch; counts beginnings
 	registry [nodes]int8
+	roster   roster
 	size     size
 	only     int8 // while size is not whole: the node that was the cluster, from 1
 }
@@ -73,6 +76,7 @@ type state struct {
 	crashes int8
 	wipes   int8
 	backs   int8
+	changes int8
 	grown   bool // no process is left that was started for one replica
 	saved   bool
 	copied  tree
@@ -88,7 +92,7 @@ func (n *node) last() int8 {
 // cut makes the log end at p.
 func (n *node) cut(p int8) {
 	for i := p; i < n.n; i++ {
-		n.log[i] = 0
+		n.log[i], n.says[i] = 0, roster{}
 	}
 	n.n, n.flushed = p, min(n.flushed, p)
 }
@@ -100,7 +104,7 @@ func (n *node) add(epoch int8) {
 
 // forget is what the end of a leadership or of a process does.
 func (n *node) forget() {
-	n.lead, n.commit, n.alone = 0, 0, false
+	n.lead, n.commit, n.alone, n.by = 0, 0, false, roster{}
 	n.voters, n.known, n.from = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
 }
 
@@ -190,7 +194,7 @@ func (x *explorer) tidyLeader(s *state, n int8) {
 
 // heard says that an ack may still come that counts for n.
 func (x *explorer) heard(s *state, n int8) bool {
-	if x.cfg.Plant != PlantNone {
+	if x.cfg.Plant != PlantNone || s.node[n].by.now == 1<<n {
 		return true
 	}
 	nd := &s.node[n]
@@ -219,6 +223,17 @@ func (s *state) renamed(order [nodes]int8) state {
 		t.copied.member[to], t.copied.registry[to] = s.copied.member[i], s.copied.registry[i]
 		for j, at := range order {
 			t.node[to].voters[at], t.node[to].known[at], t.node[to].from[at] = s.node[i].voters[j], s.node[i].known[j], s.node[i].from[j]
+		}
+	}
+	if s.roster.now == 0 {
+		return t
+	}
+	t.roster, t.copied.roster = s.roster.renamed(order), s.copied.roster.renamed(order)
+	for i := range t.node {
+		nd := &t.node[i]
+		nd.by = nd.by.renamed(order)
+		for k := range nd.n {
+			nd.says[k] = nd.says[k].renamed(order)
 		}
 	}
 	return t

@@ -25,6 +25,10 @@ const (
 	join                  // f registers for the first time
 	count                 // n counts f, which registered
 	agree                 // n notes that all replicas count alike
+	change                // n writes that the members change from the set k to the set f
+	adopt                 // n hears of what it wrote
+	finish                // n writes that the members are the set f
+	remind                // n writes the roster of its log, and begins an epoch
 )
 
 func (a step) String() string {
@@ -33,7 +37,9 @@ func (a step) String() string {
 		"replicate from %[1]d to %[2]d up to %[3]d", "%[1]d registers the disk of %[2]d",
 		"a copy of ZooKeeper is made", "ZooKeeper goes back to the copy",
 		"%[1]d is restarted as one of all and begins the next epoch, its log ends at %[3]d", "%[2]d registers", "%[1]d counts %[2]d",
-		"%[1]d has committed in a cluster that has grown"}[a.kind]
+		"%[1]d has committed in a cluster that has grown",
+		"%[1]d writes that the members change from %03[3]b to %03[2]b", "%[1]d counts by what it wrote", "%[1]d writes that the members are %03[2]b",
+		"%[1]d reminds ZooKeeper of the members %03[2]b and %03[3]b"}[a.kind]
 	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
 }
 
@@ -50,6 +56,9 @@ func (x *explorer) next(s *state, out func(step, *state, string)) {
 	for n := range int8(nodes) {
 		x.seals(s, n, done)
 		x.fails(s, n, done)
+		if x.cfg.Changes > 0 {
+			x.changes(s, n, done)
+		}
 		if s.node[n].lead > 0 {
 			x.leads(s, n, done)
 		}
@@ -120,6 +129,9 @@ func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
 	if s.size == single && (s.grown || n != s.only-1) {
 		return // waits for that one
 	}
+	if x.cfg.Changes > 0 && !x.takesPart(s, n) {
+		return
+	}
 	if max(s.epoch, s.node[n].sealed) < x.cfg.Epochs {
 		sealed(begin)
 	}
@@ -164,13 +176,14 @@ func (x *explorer) elects(s *state, out func(step, *state, string)) {
 	var done [nodes]bool
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
-			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, size: s.size, only: s.only}
+			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, size: s.size, only: s.only, roster: s.roster}
 			for i, m := range s.member {
 				if seen>>i&1 == 1 {
 					b.member[i] = m
 				}
 			}
-			w := x.rules.elect(b)
+			won := x.rules.elect(b)
+			w := won.leader
 			if w < 0 || done[w] {
 				continue
 			}
@@ -180,10 +193,10 @@ func (x *explorer) elects(s *state, out func(step, *state, string)) {
 				continue
 			}
 			t := *s
-			t.sealing = false
+			t.sealing, t.roster.changed = false, won.changed
 			c := &t.node[w]
 			c.lead, c.vote, c.alone = s.epoch, false, s.size == single
-			c.add(s.epoch)
+			c.adopt(t.roster)
 			c.voters = s.registry
 			bad := ""
 			if s.led>>s.epoch&1 == 1 {
@@ -259,6 +272,7 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 			c.forget()
 			c.cut(at)
 			for i := at; i < k; i++ {
+				c.says[i] = t.node[n].says[i]
 				c.add(t.node[n].log[i])
 			}
 			if x.cfg.Plant == PlantMemoryPosition {

@@ -21,6 +21,8 @@ type checker struct {
 	seals   map[string]record.Epoch   // by incarnation
 	epoch   record.Epoch
 	begun   int
+	changed uint64 // of the newest roster that ended a change
+	changes int
 }
 
 type place struct {
@@ -101,12 +103,13 @@ func (c *checker) holds(p *process, format string, e record.Epoch) {
 }
 
 // committed: the committed prefix is the same everywhere and only grows.
-func (c *checker) committed(p *process, e record.Epoch, to record.Position) {
+func (c *checker) committed(l *lead, to record.Position) {
+	p, e := l.p, l.epoch
 	if old := c.commits[e]; old != nil && old != p {
 		c.s.violate("%s and %s both commit in epoch %d", old.n.id, p.n.id, e)
 	}
 	c.commits[e] = p
-	c.placed(p, e, to)
+	c.placed(p, e, max(l.roster.Replicas, l.roster.Old.Replicas), to)
 	if !c.strict() {
 		return
 	}
@@ -134,7 +137,7 @@ func (c *checker) committed(p *process, e record.Epoch, to record.Position) {
 // placed: what is committed is where the policy wants it to be, whatever was
 // acknowledged. Nobody can tell after disks were lost, or when a later epoch cut
 // what this one had counted.
-func (c *checker) placed(p *process, e record.Epoch, to record.Position) {
+func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Position) {
 	w := c.s.swarm
 	if w.wipe || w.power || w.damage || c.epoch > e || c.s.cfg.Plant != PlantNone {
 		return
@@ -156,7 +159,7 @@ func (c *checker) placed(p *process, e record.Epoch, to record.Position) {
 	if p.n.disk.flushEnd() >= to {
 		own = 1
 	}
-	replicas, policy := p.n.replicas, c.s.cfg.Policy
+	policy := c.s.cfg.Policy
 	for _, rule := range []struct {
 		bit        quorum.Policy
 		have, need int
@@ -184,6 +187,10 @@ func (c *checker) applied(n *node, e entry) {
 
 // cluster looks at every version of the cluster node.
 func (c *checker) cluster(t tree) {
+	if t.exists && t.cluster.Old.Replicas == 0 && t.cluster.Changed > c.changed {
+		c.changed = t.cluster.Changed
+		c.changes++
+	}
 	disks := 0
 	for id, inc := range t.cluster.Members {
 		if c.s.counted[id] = inc; inc != "" {
@@ -212,6 +219,9 @@ func (s *Sim) healthy() string {
 	}
 	if !s.grown() || s.cfg.GrowFrom > 0 && len(top.order) < s.cfg.Replicas-1 {
 		return "the cluster has not grown"
+	}
+	if c := s.zk.tree.cluster; len(c.Wanted) > 0 || c.Old.Replicas > 0 {
+		return "the members have not changed"
 	}
 	for _, id := range top.order {
 		pe := top.peers[id]

@@ -36,13 +36,16 @@ const (
 	PlantCommitOld            // records of earlier epochs are committed by counting
 	PlantTwice                // an election may be decided on seals of before ZooKeeper went back
 	PlantAckTwice             // an ack counts once more when its node comes back
-	PlantBothCount            // a member counts until its successor does, not only until that has caught up
+	PlantOneQuorum            // while the members change, any disks make a quorum of the new number
+	PlantHasty                // the old members go before both quorums have the change
+	PlantTrusting             // ZooKeeper is believed although the log knows of later members
 	plants
 )
 
 func (p Plant) String() string {
 	return [...]string{"none", "no-epoch", "ack-before-flush", "position-from-memory", "wiped-disk-votes", "registry-of-the-moment",
-		"leader-resumes", "no-refusal-after-seal", "commit-by-counting", "decided-twice", "ack-counted-twice", "old-and-new-count"}[p]
+		"leader-resumes", "no-refusal-after-seal", "commit-by-counting", "decided-twice", "ack-counted-twice",
+		"one-quorum-for-both", "change-ends-early", "forgotten-change"}[p]
 }
 
 // Plants lists the planted faults.
@@ -58,7 +61,8 @@ func Plants() []Plant {
 type Config struct {
 	Seed     uint64
 	Replicas int
-	GrowFrom int // replicas that the cluster begins with, to be restarted as one of Replicas; 0: all
+	GrowFrom int  // replicas that the cluster begins with, to be restarted as one of Replicas; 0: all
+	Changes  bool // an operator has nodes join and leave, again and again
 	Policy   quorum.Policy
 	Faulty   time.Duration // how long faults go on
 	Plant    Plant
@@ -75,6 +79,7 @@ type Result struct {
 	Committed     int           // records
 	Acknowledged  int           // proposals answered with success
 	Elections     int           // leaderships begun
+	Changed       int           // changes of the members that came to their end
 	FaultsApplied int
 	Stuck         string // why no leader was required at the end, "" if one was
 }
@@ -82,7 +87,7 @@ type Result struct {
 // swarm says which faults a run has. Few at a time go deeper than all at once.
 type swarm struct {
 	kill, power, pause, wipe, cut, oneway, breakLinks, zkCut, zkDown, zkWipe, zkRollback, expire,
-	duplicate, slowDisk, unfit, transfer, stranger, replace, staleReads, damage, trim, clocks bool
+	duplicate, slowDisk, unfit, transfer, stranger, staleReads, damage, trim, clocks bool
 	every     time.Duration // mean time between faults
 	delay     time.Duration // mean one-way delay of the network
 	zkDelay   time.Duration // mean delay of a watch

@@ -14,10 +14,10 @@ type entry struct {
 	epoch  record.Epoch
 	at     record.Position
 	end    record.Position
-	id     uint64                 // content
-	chain  uint64                 // of this and all before it
-	commit record.Position        // the leader's, when it appended this
-	start  election.Configuration // without members: it is no epoch-start record
+	id     uint64          // content
+	chain  uint64          // of this and all before it
+	commit record.Position // the leader's, when it appended this
+	start  election.Roster // without members: it is no epoch-start record
 
 	damaged bool // its bytes on this disk are not what was written
 }

@@ -22,7 +22,6 @@ func (s *Sim) strike() {
 		{w.pause, s.pause}, {w.wipe, s.wipe}, {w.cut, s.cut}, {w.oneway, s.oneway}, {w.breakLinks, s.breakLinks},
 		{w.zkCut, s.zkCut}, {w.zkDown, s.zkDown}, {w.zkWipe, s.zkWipe}, {w.zkRollback, s.zkRollback}, {w.expire, s.expire},
 		{w.slowDisk, s.slowDisk}, {w.unfit, s.unfit}, {w.transfer, s.transfer}, {w.stranger, s.stranger},
-		{w.replace, s.replace},
 		{w.damage, s.damage}, {w.trim, s.trim},
 	}
 	all = slices.DeleteFunc(all, func(f struct {
@@ -32,7 +31,7 @@ func (s *Sim) strike() {
 		return !f.on
 	})
 	if len(all) > 0 {
-		n := s.nodes[s.rng.IntN(s.cfg.Replicas)]
+		n := s.nodes[s.victim()]
 		if l := s.leader(); l != nil && s.chance(1, 3) {
 			n = l // the most interesting one
 		}
@@ -113,7 +112,7 @@ func (s *Sim) resume(p *process) {
 // registered disks a quorum must remain, and all of them must be in place.
 func (s *Sim) wipe(n *node) {
 	t := s.zk.tree
-	if n.replicas == 0 || !s.grown() || !t.exists || t.cluster.Epoch == 0 || s.now-s.forgot < 15*time.Second && s.forgot != 0 {
+	if n.replicas == 0 || s.cfg.Changes && !s.changing || !s.grown() || !t.exists || t.cluster.Epoch == 0 || s.now-s.forgot < 15*time.Second && s.forgot != 0 {
 		return
 	}
 	strange := 0
@@ -122,7 +121,7 @@ func (s *Sim) wipe(n *node) {
 			strange++
 		}
 	}
-	if strange+1 > (s.cfg.Replicas-1)/2 {
+	if strange+1 > s.spare() {
 		return
 	}
 	s.tracef("FAULT %s gets a new disk", n.id)
@@ -142,7 +141,7 @@ func (s *Sim) damage(n *node) {
 			unregistered++
 		}
 	}
-	if !s.grown() || 1+s.hurt(n)+unregistered > (s.cfg.Replicas-1)/2 || d.flushed <= from {
+	if !s.grown() || 1+s.hurt(n)+unregistered > s.spare() || d.flushed <= from {
 		return
 	}
 	i := from + s.rng.IntN(d.flushed-from)
@@ -193,7 +192,7 @@ func (s *Sim) cut(n *node) {
 }
 
 func (s *Sim) oneway(n *node) {
-	j := s.rng.IntN(s.cfg.Replicas)
+	j := s.victim()
 	if j == n.i {
 		return
 	}
@@ -247,6 +246,9 @@ func (s *Sim) zkWipe(*node) {
 // history. If a new disk has not seen the cluster node yet, and ZooKeeper
 // forgets it too, nobody can tell it from one that never was in a cluster.
 func (s *Sim) informed() bool {
+	if s.changing {
+		return s.aware()
+	}
 	unaware := 0
 	for _, n := range s.members() {
 		if n.disk.sealed == 0 {
@@ -283,7 +285,7 @@ func (s *Sim) remembers(t tree) bool {
 	if s.cfg.GrowFrom > 0 && (t.cluster.Replicas < s.cfg.Replicas || t.cluster.Old.Replicas > 0) && (s.swarm.wipe || s.swarm.damage) {
 		return false // it asks for disks that may be gone
 	}
-	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || !s.swarm.wipe && !s.swarm.stranger)
+	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.wipe && !s.swarm.stranger && !s.cfg.Changes)
 }
 
 func (s *Sim) expire(n *node) {
@@ -319,20 +321,12 @@ func (s *Sim) stranger(*node) {
 	}
 }
 
-// replace lets a node that is no member take the place of one.
-func (s *Sim) replace(n *node) {
-	l, i := s.leader(), slices.IndexFunc(s.nodes, (*node).outside)
-	if l == nil || i < 0 || !s.zk.tree.exists {
-		return
+// victim draws the number of a node.
+func (s *Sim) victim() int {
+	if s.cfg.Changes {
+		return s.rng.IntN(len(s.nodes))
 	}
-	successor := s.nodes[i]
-	if successor.proc == nil {
-		successor.newDisk()
-		successor.start()
-	}
-	l.proc.role.post(func(r *role) {
-		r.Succeed(n.id, successor.id, func(err error) { s.tracef("FAULT %s replaces %s: %v", successor.id, n.id, err) })
-	})
+	return s.rng.IntN(s.cfg.Replicas)
 }
 
 // members are all but those outside.
@@ -340,12 +334,11 @@ func (s *Sim) members() []*node { return slices.DeleteFunc(slices.Clone(s.nodes)
 
 // outside says that a node is no member, nor about to join.
 func (n *node) outside() bool {
-	if !n.s.swarm.replace {
+	if !n.s.cfg.Changes || !n.s.changing {
 		return n.i >= n.s.cfg.Replicas
 	}
-	t := n.s.zk.tree
-	_, is := t.cluster.Members[n.id]
-	return !is && (t.exists || n.i >= n.s.cfg.Replicas)
+	_, is := n.s.zk.tree.cluster.Roster().Served()[n.id]
+	return !is
 }
 
 // calm ends all faults.
@@ -358,7 +351,7 @@ func (s *Sim) calm() {
 		n.slowUntil, n.noPort, n.zkCut = 0, 0, 0
 		if n.proc != nil {
 			s.resume(n.proc)
-		} else if !n.outside() && n.replicas > 0 {
+		} else if (!n.outside() || s.changing) && n.replicas > 0 {
 			n.start()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -18,18 +19,20 @@ import (
 // lead is one epoch led by a process, as repl.Leader and the node's
 // leadership are.
 type lead struct {
-	p        *process
-	epoch    record.Epoch
-	epochEnd record.Position
-	peers    map[string]*peer
-	order    []string // of peers
-	commit   record.Position
-	acks     []quorum.Ack
-	waiting  []proposal
-	ended    bool
-	serving  bool
-	handing  string // who leadership is handed to, "" if it is not
-	writing  bool   // the hand-over is being written
+	p         *process
+	epoch     record.Epoch
+	epochEnd  record.Position
+	roster    election.Roster
+	rosterEnd record.Position
+	peers     map[string]*peer
+	order     []string // of peers
+	commit    record.Position
+	acks      []quorum.Ack
+	waiting   []proposal
+	ended     bool
+	serving   bool
+	handing   string // who leadership is handed to, "" if it is not
+	writing   bool   // the hand-over is being written
 }
 
 type peer struct {
@@ -49,12 +52,13 @@ func (l *lead) progress() progress.Config {
 }
 
 // startLead appends the epoch-start record and begins to lead.
-func startLead(p *process, e record.Epoch, voters map[string]string, holders election.Configuration) (*lead, error) {
+func startLead(p *process, e record.Epoch, roster election.Roster) (*lead, error) {
 	n := p.n
 	s := n.s
 	if n.disk.epoch() >= e && s.cfg.Plant != PlantResume {
 		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", e, n.disk.epoch())
 	}
+	voters := roster.Served()
 	if _, self := voters[n.id]; !self {
 		return nil, errors.New("not among the voters")
 	}
@@ -62,7 +66,8 @@ func startLead(p *process, e record.Epoch, voters map[string]string, holders ele
 		commit: min(p.target, n.disk.end())}
 	s.check.promoted(p, e)
 	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.epoch(), n.disk.end(), voters)
-	l.epochEnd = l.append(holders)
+	l.epochEnd = l.append(logged(roster))
+	l.roster, l.rosterEnd = roster, l.epochEnd
 	for _, id := range slices.Sorted(maps.Keys(voters)) {
 		l.addPeer(id).SetVoter(voters[id])
 	}
@@ -83,8 +88,11 @@ func (l *lead) addPeer(id string) *peer {
 	return pe
 }
 
+// logged is what the log keeps of a roster.
+func logged(r election.Roster) election.Roster { return quorum.RosterOf(r.Record("", "")) }
+
 // append puts one entry of this epoch into the own log.
-func (l *lead) append(start election.Configuration) record.Position {
+func (l *lead) append(start election.Roster) record.Position {
 	s := l.p.n.s
 	s.ids++
 	at := l.p.n.disk.end()
@@ -94,14 +102,14 @@ func (l *lead) append(start election.Configuration) record.Position {
 }
 
 // propose appends and ships; done hears whether it was committed in time.
-func (l *lead) propose(start map[string]string, done func(bool)) {
+func (l *lead) propose(done func(bool)) {
 	if l.ended || l.handing != "" {
 		if done != nil {
 			done(false)
 		}
 		return
 	}
-	l.waiting = append(l.waiting, proposal{l.append(election.Configuration{Replicas: l.p.n.replicas, Members: start}), l.p.n.s.now, done})
+	l.waiting = append(l.waiting, proposal{l.append(election.Roster{}), l.p.n.s.now, done})
 	l.p.n.flush()
 	l.ship()
 	l.advance()
@@ -148,13 +156,9 @@ func (l *lead) post(f func(*role)) {
 	})
 }
 
-func (l *lead) setVoter(id, incarnation string) {
-	l.addPeer(id).SetVoter(incarnation)
-	l.advance()
-}
-
-// retain ends the service of members that are not among all any more.
-func (l *lead) retain(all map[string]string) {
+// setRoster commits by another roster, serves nobody else, and puts it into the log.
+func (l *lead) setRoster(r election.Roster) {
+	all := r.Served()
 	l.order = slices.DeleteFunc(l.order, func(id string) bool {
 		if _, is := all[id]; is {
 			return false
@@ -165,6 +169,12 @@ func (l *lead) retain(all map[string]string) {
 		delete(l.peers, id)
 		return true
 	})
+	if l.roster, l.rosterEnd = r, math.MaxInt64; !l.ended {
+		l.rosterEnd = l.append(logged(r))
+		l.p.n.flush()
+		l.ship()
+		l.advance()
+	}
 }
 
 func (l *lead) counts(id string, pe *peer) bool {
@@ -175,16 +185,42 @@ func (l *lead) counts(id string, pe *peer) bool {
 }
 
 func (l *lead) followers() election.Followers {
-	f := election.Followers{Ready: l.commit >= l.epochEnd}
+	f := election.Followers{Ready: l.commit >= l.epochEnd, Learners: map[string]string{}}
+	rule, self := l.tally()
+	f.Agreed = rule.Agreed(self, l.acks, l.rosterEnd) || l.p.n.s.cfg.Plant == PlantHasty
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.counts(id, pe) && pe.session != nil {
 			f.Attached++
 			if pe.InSync() {
 				f.InSync = append(f.InSync, id)
 			}
+		} else if pe.session != nil && pe.InSync() {
+			f.Learners[id] = pe.Incarnation
 		}
 	}
 	return f
+}
+
+// tally gathers the acks that count, and says how to count them.
+func (l *lead) tally() (tally.Rule, quorum.Self) {
+	s, d := l.p.n.s, l.p.n.disk
+	l.acks = l.acks[:0]
+	for _, id := range l.order {
+		if pe := l.peers[id]; l.counts(id, pe) {
+			l.acks = append(l.acks, quorum.Ack{Node: id, Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()})
+			if s.cfg.Plant == PlantAckTwice {
+				l.acks = append(l.acks, pe.earlier)
+			}
+		}
+	}
+	rule := tally.Rule{Policy: s.cfg.Policy, Roster: l.roster, Leader: l.p.n.id, EpochEnd: l.epochEnd}
+	if s.cfg.Plant == PlantCommitOld {
+		rule.EpochEnd = 0
+	}
+	if s.cfg.Plant == PlantOneQuorum {
+		rule.Roster.Old = election.Configuration{}
+	}
+	return rule, quorum.Self{Written: d.end(), Flush: d.flushEnd()}
 }
 
 // advance moves the commit position and answers proposals.
@@ -192,27 +228,15 @@ func (l *lead) advance() {
 	if l.ended {
 		return
 	}
-	s, d := l.p.n.s, l.p.n.disk
-	l.acks = l.acks[:0]
-	for _, id := range l.order {
-		if pe := l.peers[id]; l.counts(id, pe) {
-			l.acks = append(l.acks, quorum.Ack{Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()})
-			if s.cfg.Plant == PlantAckTwice {
-				l.acks = append(l.acks, pe.earlier)
-			}
-		}
-	}
-	rule := tally.Rule{Policy: s.cfg.Policy, Replicas: l.p.n.replicas, EpochEnd: l.epochEnd}
-	if s.cfg.Plant == PlantCommitOld {
-		rule.EpochEnd = 0
-	}
-	to := rule.Advance(quorum.Self{Written: d.end(), Flush: d.flushEnd()}, l.acks, l.commit)
+	s := l.p.n.s
+	rule, self := l.tally()
+	to := rule.Advance(self, l.acks, l.commit)
 	if to == l.commit {
 		return
 	}
 	first := l.commit < l.epochEnd && to >= l.epochEnd
 	l.commit = to
-	s.check.committed(l.p, l.epoch, to)
+	s.check.committed(l, to)
 	l.p.commit(to)
 	for len(l.waiting) > 0 && l.waiting[0].end <= to {
 		if f := l.waiting[0].done; f != nil {
@@ -281,12 +305,7 @@ func (l *lead) observe(id string, pe *peer) {
 		return
 	}
 	incarnation := pe.Incarnation
-	l.post(func(r *role) {
-		if old := r.View.Cluster.Replaced; old != "" && s.cfg.Plant == PlantBothCount {
-			r.Self.Voters[old] = "" // the loop believes that the leader was told
-		}
-		r.Enlist(id, incarnation)
-	})
+	l.post(func(r *role) { r.Enlist(id, incarnation) })
 }
 
 // accept serves a connection to the process, whether it leads or not.

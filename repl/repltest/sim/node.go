@@ -196,17 +196,15 @@ func (p *process) truncate(to record.Position) {
 	p.seen = min(p.seen, len(p.n.disk.log))
 }
 
-// history is the newest epoch-start record that was applied, or, if the log
-// has a newer epoch, the one that began it.
-func (p *process) history() election.Configuration {
-	d := p.n.disk
-	for i := len(d.log) - 1; i >= 0; i-- {
-		e := d.log[i]
-		if e.start.Members != nil && (i < p.seen || i == 0 || d.log[i-1].epoch < e.epoch) {
-			return e.start
+// history is the newest epoch-start record.
+func (p *process) history() election.Roster {
+	log := p.n.disk.log
+	for i := len(log) - 1; i >= 0; i-- {
+		if log[i].start.Members != nil {
+			return log[i].start
 		}
 	}
-	return election.Configuration{}
+	return election.Roster{}
 }
 
 // flushed tells whoever waits for the disk.

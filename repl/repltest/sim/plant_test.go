@@ -17,7 +17,8 @@ const seedsPlanted = 400
 // exhaustive search of package explore.
 func TestPlantedFaultsAreFound(t *testing.T) {
 	found := map[sim.Plant]uint64{sim.PlantNoEpoch: 6, sim.PlantAckEarly: 103, sim.PlantMemoryPosition: 3, sim.PlantWipedVotes: 1,
-		sim.PlantResume: 7, sim.PlantNoRefusal: 9, sim.PlantCommitOld: 57, sim.PlantTwice: 459, sim.PlantAckTwice: 98, sim.PlantBothCount: 702}
+		sim.PlantResume: 7, sim.PlantNoRefusal: 9, sim.PlantCommitOld: 57, sim.PlantTwice: 459, sim.PlantAckTwice: 98,
+		sim.PlantOneQuorum: 7, sim.PlantHasty: 4, sim.PlantTrusting: 9}
 	for _, p := range sim.Plants() {
 		if p == sim.PlantRegistryNow {
 			continue

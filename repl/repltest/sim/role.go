@@ -135,9 +135,12 @@ func (r *role) Log() (record.Epoch, record.Position) {
 	return r.p.n.disk.epoch(), r.p.n.disk.end()
 }
 
-func (r *role) History() (election.Configuration, bool) {
+func (r *role) History() (election.Roster, bool) {
 	h := r.p.history()
-	return election.Configuration{Replicas: h.Replicas, Members: maps.Clone(h.Members)}, h.Members != nil
+	if r.p.n.s.cfg.Plant == PlantTrusting {
+		h.Changed = 0
+	}
+	return h, h.Members != nil
 }
 
 func (r *role) Belong(cluster string) bool {
@@ -145,9 +148,9 @@ func (r *role) Belong(cluster string) bool {
 	return true
 }
 
-func (r *role) Lead(e record.Epoch, voters map[string]string, holders election.Configuration) (err error) {
+func (r *role) Lead(e record.Epoch, roster election.Roster) (err error) {
 	r.cutLink()
-	r.lead, err = startLead(r.p, e, voters, holders)
+	r.lead, err = startLead(r.p, e, roster)
 	return err
 }
 
@@ -160,13 +163,13 @@ func (r *role) StopLeading(why string) {
 
 func (r *role) Followers() election.Followers { return r.lead.followers() }
 
-func (r *role) Count(changed, all map[string]string) {
+func (r *role) Count(changed map[string]string, roster election.Roster) bool {
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
 		r.p.n.s.tracef("%s: counts %s %s", r.p.n.id, id, changed[id])
-		r.lead.setVoter(id, changed[id])
+		r.lead.addPeer(id).SetVoter(changed[id])
 	}
-	r.lead.retain(all)
-	r.lead.propose(all, nil)
+	r.lead.setRoster(roster)
+	return true
 }
 
 func (r *role) Follow(st election.Step) bool {

@@ -187,7 +187,7 @@ func (c *Scene) Serves() (leader string, epoch record.Epoch) {
 			continue
 		}
 		l := p.role.lead
-		l.propose(nil, func(ok bool) {
+		l.propose(func(ok bool) {
 			if ok && l.epoch > epoch {
 				leader, epoch = n.id, l.epoch
 			}

@@ -31,6 +31,7 @@ type Sim struct {
 	forgot  time.Duration     // when ZooKeeper last lost something, 0 = never
 	counted map[string]string // newest incarnation of each node that was registered
 
+	changing  bool // the operator has begun to change the members
 	quiet     bool // faults are over
 	violation string
 }
@@ -47,7 +48,7 @@ func Run(cfg Config) Result {
 	s.run(s.cfg.Faulty)
 	stuck := s.heal()
 	return Result{Config: s.cfg, Violation: s.violation, At: s.now, Events: s.events, Epoch: s.check.epoch, Committed: len(s.check.log),
-		Acknowledged: s.check.acked, Elections: s.check.begun, FaultsApplied: s.faults, Stuck: stuck}
+		Acknowledged: s.check.acked, Elections: s.check.begun, Changed: s.check.changes, FaultsApplied: s.faults, Stuck: stuck}
 }
 
 // draw fills in what the configuration leaves open.
@@ -81,8 +82,11 @@ func (s *Sim) draw() {
 	}
 	w.stranger = w.stranger && !w.zkWipe && s.cfg.GrowFrom == 0 // nobody could tell it from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
-	w.replace = w.stranger && !w.zkRollback && s.chance(2, 3) // who was replaced would come back with an old ZooKeeper
-	if s.cfg.GrowFrom > 0 {                                   // who comes late is known to ZooKeeper alone for a while
+	if s.cfg.Changes {
+		forgets := w.zkWipe || w.zkRollback // and then asks for disks that may be gone
+		w.stranger, w.wipe, w.damage = false, w.wipe && !forgets, w.damage && !forgets
+	}
+	if s.cfg.GrowFrom > 0 { // who comes late is known to ZooKeeper alone for a while
 		w.wipe, w.damage = w.wipe && !w.zkWipe, w.damage && !w.zkWipe
 	}
 	w.damage = w.damage && s.cfg.Policy.Disk() && s.cfg.Policy.Fenced() // else no quorum of disks holds what is committed
@@ -109,8 +113,8 @@ func (s *Sim) hunt(w swarm) swarm {
 	switch s.cfg.Plant {
 	case PlantAckTwice:
 		s.cfg.Replicas = 5 // of three, one other is a quorum already
-	case PlantBothCount: // leaders that hear late of what they wrote
-		h.stranger, h.replace, h.wipe, h.zkDelay, h.delay, h.kill, h.oneway = true, true, false, 50*time.Millisecond, 20*time.Millisecond, true, true
+	case PlantOneQuorum, PlantHasty, PlantTrusting:
+		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Plant == PlantTrusting
 	case PlantTwice: // members that do not hear of outcomes
 		h.zkRollback, h.zkCut, h.pause, h.zkDelay = true, true, true, 50*time.Millisecond
 	case PlantCommitOld: // leaders with long tails, which take several rounds to ship
@@ -131,6 +135,10 @@ func (s *Sim) build() {
 	count := s.cfg.Replicas
 	if s.swarm.stranger {
 		count++
+	}
+	if s.cfg.Changes {
+		count = max(count, machines)
+		s.after(time.Second, s.change)
 	}
 	s.cuts = make([][]time.Duration, count)
 	for i := range s.cuts {
@@ -157,7 +165,7 @@ func (s *Sim) build() {
 func (s *Sim) produce() {
 	for _, n := range s.nodes {
 		if p := n.proc; p != nil && !p.paused && p.role.lead != nil && p.role.lead.serving {
-			p.role.lead.propose(nil, func(ok bool) {
+			p.role.lead.propose(func(ok bool) {
 				if ok {
 					s.check.acked++
 				}

@@ -16,11 +16,12 @@ import (
 )
 
 var (
-	seedFlag  = flag.Uint64("seed", 0, "run this seed alone, with its trace")
-	plantFlag = flag.Int("plant", 0, "with this planted fault")
-	growFlag  = flag.String("grow", "", "with a cluster that grows, as in 1-3")
-	fromFlag  = flag.Uint64("from", 1, "the first of the seeds to run")
-	countFlag = flag.Uint64("count", 200, "how many seeds to run")
+	seedFlag    = flag.Uint64("seed", 0, "run this seed alone, with its trace")
+	plantFlag   = flag.Int("plant", 0, "with this planted fault")
+	growFlag    = flag.String("grow", "", "with a cluster that grows, as in 1-3")
+	changesFlag = flag.Bool("changes", false, "with members that join and leave")
+	fromFlag    = flag.Uint64("from", 1, "the first of the seeds to run")
+	countFlag   = flag.Uint64("count", 200, "how many seeds to run")
 )
 
 // seed is the one to reproduce, 0 if none was asked for.
@@ -39,6 +40,9 @@ func again(r sim.Result) string {
 	if r.GrowFrom > 0 {
 		text += fmt.Sprintf(" -grow %d-%d", r.GrowFrom, r.Replicas)
 	}
+	if r.Changes {
+		text += " -changes"
+	}
 	return text
 }
 
@@ -47,7 +51,7 @@ func again(r sim.Result) string {
 func TestSim(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run is short and makes a lot of garbage
 	if n := seed(t); n != 0 {
-		cfg := sim.Config{Seed: n, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
+		cfg := sim.Config{Seed: n, Changes: *changesFlag, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
 		if *growFlag != "" {
 			_, err := fmt.Sscanf(*growFlag, "%d-%d", &cfg.GrowFrom, &cfg.Replicas)
 			require.NoError(t, err)
@@ -87,11 +91,12 @@ func fresh(t *testing.T, d time.Duration) {
 }
 
 type total struct {
-	runs, bad, stuck, events, elections, faults, acked int
+	runs, bad, stuck, events, elections, faults, acked, changes int
 }
 
 func (s *total) add(t *testing.T, r sim.Result) {
 	s.runs++
+	s.changes += r.Changed
 	s.events += r.Events
 	s.elections += r.Elections
 	s.faults += r.FaultsApplied
@@ -106,6 +111,6 @@ func (s *total) add(t *testing.T, r sim.Result) {
 }
 
 func (s *total) log(t *testing.T) {
-	t.Logf("%d seeds: %d leaderships, %d faults, %d proposals acknowledged, %d events; %d ended with too few disks to demand a leader",
-		s.runs, s.elections, s.faults, s.acked, s.events, s.stuck)
+	t.Logf("%d seeds: %d leaderships, %d changes of the members, %d faults, %d proposals acknowledged, %d events; %d ended with too few disks to demand a leader",
+		s.runs, s.elections, s.changes, s.faults, s.acked, s.events, s.stuck)
 }

@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"baton/repl/election"
+	"baton/repl/quorum"
+	"baton/store/record"
+	"baton/store/wal"
+)
+
+// ChangeMembers asks for nodes to join the cluster and for members to leave it. It returns
+// who the members are to be, when that is written down.
+func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]string, error) {
+	for _, id := range join {
+		if !idPattern.MatchString(id) {
+			return nil, fmt.Errorf("%q cannot be the --id of a node: use letters, digits, '.', '-' and '_', as in n4", id)
+		}
+	}
+	l, _ := n.leading()
+	if l == nil {
+		return nil, fmt.Errorf("%w (%w)", election.ErrNotNow, ErrNotLeader)
+	}
+	v := n.group.Snapshot()
+	for _, m := range v.Members {
+		if _, is := ViewOf(v).Cluster.Members[m.Data.Node]; m.Data.Format == 0 && (is || slices.Contains(join, m.Data.Node)) {
+			return nil, fmt.Errorf("%w: %s could not follow a change of the members: upgrade it first", errOlderMember, m.Data.Node)
+		}
+	}
+	var wanted []string
+	done := make(chan error, 1)
+	l.post(func(r *role) { r.Change(join, leave, func(w []string, err error) { wanted = w; done <- err }) })
+	select {
+	case err := <-done:
+		return wanted, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-l.ctx.Done():
+		return nil, election.ErrNotNow
+	}
+}
+
+// replicas is the size of the cluster, as far as this node knows.
+func (n *Node) replicas() int {
+	if size := n.size.Load(); size > 0 {
+		return int(size)
+	}
+	return n.cfg.Replicas
+}
+
+// History implements election.Disk. Known to be committed or not, the newest record tells
+// of every disk that could count; a node that went by the applied ones alone would not
+// know of a change that it has agreed to, when ZooKeeper has forgotten it.
+func (r *role) History() (election.Roster, bool) {
+	for {
+		applied, _ := r.n.store.Applied()
+		newest, _, _ := r.n.store.LastEpochStart() // at that position or behind it
+		if !r.tail.read(r.n.store.Log(), applied) {
+			continue
+		}
+		if r.tail.start.Replicas > 0 {
+			newest = r.tail.start
+		}
+		// A log that was restored from a backup begins with the records of another cluster.
+		return quorum.RosterOf(newest), newest.Replicas > 0 && newest.ClusterID == r.n.store.Meta().ClusterID
+	}
+}
+
+// tail is what was read of the part of the log that is not applied, so that none of it
+// is read twice.
+type tail struct {
+	epoch record.Epoch // of the last batch, 0 if none was read
+	end   record.Position
+	start record.EpochStart // the newest, zero if there is none
+}
+
+// read goes on to the end of the log, or to damage, which is for the applier to report.
+// It is false if the log was cut at either end meanwhile.
+func (t *tail) read(log *wal.Log, applied record.Position) bool {
+	p := log.Positions()
+	if from := max(applied, p.Start); t.epoch == 0 || t.end <= from || !t.in(log) {
+		*t = tail{end: from}
+	}
+	for t.end < p.Written {
+		raw, err := log.Read(t.end, 1<<20)
+		if errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end || t.epoch != 0 && !t.in(log) {
+			*t = tail{}
+			return false
+		}
+		if err != nil || len(raw) == 0 {
+			break
+		}
+		for h, batch := range record.Batches(raw) {
+			t.epoch, t.end = h.Epoch, h.End()
+			for rec := range record.Records(batch) {
+				if rec.Type != record.TypeEpochStart {
+					continue
+				}
+				if e, err := record.ParseEpochStart(rec.Body); err == nil {
+					t.start = e
+				}
+			}
+		}
+	}
+	return true
+}
+
+// in says that what was read is in the log still: equal epoch and position mean equal content.
+func (t *tail) in(log *wal.Log) bool {
+	for _, b := range slices.Backward(log.EpochBoundaries()) {
+		if b.Start < t.end {
+			return b.Epoch == t.epoch && t.end <= log.Positions().Append
+		}
+	}
+	return false
+}

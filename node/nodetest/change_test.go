@@ -1,0 +1,112 @@
+package nodetest_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/nodetest"
+)
+
+// TestReplacesMembers: one after the other, each member of a cluster under load gets a
+// successor: a follower that is gone, one that runs, and the leader of the beginning, whose
+// place is taken when another one leads. In the end nobody of the beginning is left.
+func TestReplacesMembers(t *testing.T) {
+	c := nodetest.Start(t, nodetest.Config{})
+	orders := c.Traffic("orders")
+	stop := orders.Produce(4)
+	first := c.Healthy()
+	followers := c.Followers(first)
+
+	c.Stop(followers[0])
+	replace(c, followers[0])
+	c.StartNodes(followers[0])
+	c.Until("who was replaced is refused", func() string {
+		if s := c.Status(followers[0]); !contains(s.Reason, "baton replace") {
+			return s.Role + " " + s.Reason
+		}
+		return ""
+	})
+	c.Stop(followers[0])
+
+	replace(c, followers[1])
+	c.Stop(followers[1])
+
+	c.Stop(first)
+	replace(c, first)
+	stop()
+	c.Healthy()
+	c.Settled()
+	require.Greater(t, orders.Receipts(), 0)
+	for _, id := range c.Running() {
+		require.EqualValues(t, orders.Receipts(), c.Queue(id, "orders").Depth, id)
+	}
+	orders.ExactlyOnce()
+}
+
+// replace gives a member a successor, and waits until that counts.
+func replace(c *nodetest.Cluster, member string) {
+	with := c.Add()
+	c.StartNodes(with)
+	c.ChangeMembers([]string{with}, []string{member})
+	awaitMembers(c, slices.DeleteFunc(c.Running(), func(id string) bool { return id == member })...)
+}
+
+// awaitMembers waits until one of these leads, and counts the others and nobody else.
+func awaitMembers(c *nodetest.Cluster, ids ...string) {
+	c.Until(fmt.Sprint("the members are ", ids), func() string {
+		s := c.Status(c.Leader())
+		all := []string{s.Node}
+		for _, f := range s.Followers {
+			all = append(all, f.Node)
+		}
+		if slices.Sort(all); !slices.Equal(all, slices.Sorted(slices.Values(ids))) || s.Quorum.Have != len(ids) || s.Quorum.Replicas != len(ids) {
+			return fmt.Sprintf("%v, %+v", all, s.Quorum)
+		}
+		return ""
+	})
+}
+
+// TestTheNextLeaderEndsAChange: the one that was asked is gone before the new node comes.
+func TestTheNextLeaderEndsAChange(t *testing.T) {
+	c := nodetest.Start(t, nodetest.Config{})
+	orders, first, with := c.Traffic("orders"), c.Healthy(), c.Add()
+	c.ChangeMembers([]string{with}, []string{first})
+	c.Stop(first)
+	orders.Send(10)
+	c.StartNodes(with)
+	awaitMembers(c, c.Running()...)
+	orders.ExactlyOnce()
+}
+
+// TestWhoLeftDoesNotServeWhenZooKeeperForgets: two of three were a quorum once, and lack
+// what the third has taken alone since. All are started for three as ever.
+func TestWhoLeftDoesNotServeWhenZooKeeperForgets(t *testing.T) {
+	c := nodetest.Start(t, nodetest.Config{})
+	orders, stays := c.Traffic("orders"), c.Healthy()
+	left := c.Followers(stays)
+	c.ChangeMembers(nil, left)
+	awaitMembers(c, stays)
+	orders.Send(10)
+	c.StopAll()
+	start := func(id string) {
+		cfg := c.NodeConfig(id)
+		cfg.ZKPath = "/empty"
+		c.StartAs(id, cfg)
+	}
+	start(left[0])
+	start(left[1])
+	c.Until("they ask for the one that stayed", func() string {
+		if s := c.Status(left[0]); s.Quorum.Replicas != 1 || s.Leader != "" || s.Epoch == 0 {
+			return s.Role + " " + s.Reason
+		}
+		return ""
+	})
+	start(stays)
+	awaitMembers(c, stays)
+	c.ChangeMembers(left, nil)
+	awaitMembers(c, c.IDs()...)
+	orders.ExactlyOnce()
+}

@@ -1,0 +1,85 @@
+package election_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/election"
+)
+
+func serving(change ...func(*election.View)) *parts {
+	p := begin(three(change...), self("n1", voters))
+	p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
+	p.loop.Turn()
+	p.take()
+	return p
+}
+
+func wanted(v *election.View) { v.Cluster.Wanted = []string{"n1", "n2", "n4"} }
+
+func TestAChangeKeepsItsOrder(t *testing.T) {
+	p := serving(wanted)
+	turn := func() []string { p.loop.Turn(); return p.take() }
+	require.Empty(t, turn(), "n4 has not caught up")
+	p.followers.Learners, p.followers.InSync = map[string]string{"n4": "i4"}, nil
+	require.Empty(t, turn(), "the old members lack their quorum")
+	p.followers.InSync = []string{"n2"}
+	require.Equal(t, []string{"write change"}, turn())
+	p.wrote(nil)
+	require.Equal(t, []string{"count map[n4:i4] of map[n1:i1 n2:i2 n3:i3 n4:i4]"}, turn())
+	p.followers.Agreed = true
+	require.Equal(t, []string{"write change"}, turn())
+	require.Empty(t, turn(), "both count until the outcome is known")
+	p.wrote(nil)
+	require.Equal(t, []string{"count map[] of map[n1:i1 n2:i2 n4:i4]"}, turn())
+
+	after := p.step.Cluster
+	p.loop.See(three(wanted))
+	require.Equal(t, []string{"write elect"}, turn(), "an older view brings nobody back")
+	require.Equal(t, after, p.step.Cluster)
+}
+
+func TestWhatOperatorsAskFor(t *testing.T) {
+	for _, c := range []struct{ name, join, leave, written, refused string }{
+		{name: "the same again", join: "n4", leave: "n3", written: "nothing"},
+		{name: "something else", join: "n5 n6 n5", written: "n1 n2 n3 n5 n6"},
+		{name: "the opposite", join: "n3", leave: "n4"},
+		{name: "what is so already", join: "n2", leave: "n9", written: "nothing"},
+		{name: "a stranger to go", join: "n5", leave: "n9", refused: "n9 is no member"},
+		{name: "a member to come", join: "n2", leave: "n3", refused: "n2 is a member already"},
+		{name: "one for itself", join: "n3", leave: "n3", refused: "its own place"},
+		{name: "all to go", leave: "n1 n2 n3", refused: "would leave 0 members"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p, written := serving(wanted), "nothing"
+			err := election.ErrNotNow
+			p.loop.Change(strings.Fields(c.join), strings.Fields(c.leave), func(_ []string, e error) { err = e })
+			if c.refused != "" {
+				require.ErrorContains(t, err, c.refused)
+				require.Empty(t, p.take())
+				return
+			}
+			if len(p.take()) > 0 {
+				written = strings.Join(p.step.Cluster.Wanted, " ")
+				p.wrote(nil)
+			}
+			require.NoError(t, err)
+			require.Equal(t, c.written, written)
+		})
+	}
+}
+
+// The link brings a change while the disk seals an epoch of the members of before.
+func TestNoCandidateAmongForgottenMembers(t *testing.T) {
+	p := begin(three(sealing()), self("n2"))
+	p.loop.Turn()
+	p.sealed, p.history = 6, election.Roster{Replicas: 1, Members: map[string]string{"n1": "i1"}, Changed: 1}
+	p.later(true)
+	p.later(true)
+	p.take()
+	p.loop.Turn()
+	require.Equal(t, []string{"write start-election"}, p.take())
+	require.Equal(t, p.history, p.step.Cluster.Roster())
+}

@@ -1,0 +1,53 @@
+package explore_test
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
+	"baton/repl/repltest/explore"
+)
+
+// TestChanges visits all states of clusters of one, two and three nodes that get any other
+// members; with BATON_EXPLORE_CHANGES within other bounds: changes,epochs,records,crashes,backs.
+func TestChanges(t *testing.T) {
+	bounds := []string{"1,2,0,1,0"}
+	if longtest.Wanted() {
+		bounds = append(bounds, "1,2,0,0,1", "2,2,0,0,0")
+	}
+	if v := os.Getenv("BATON_EXPLORE_CHANGES"); v != "" {
+		bounds = []string{v}
+	}
+	for _, b := range bounds {
+		var cfg explore.Config
+		_, err := fmt.Sscanf(b, "%d,%d,%d,%d,%d", &cfg.Changes, &cfg.Epochs, &cfg.Records, &cfg.Crashes, &cfg.Backs)
+		require.NoError(t, err, b)
+		r, err := explore.Run(cfg)
+		require.NoError(t, err)
+		t.Logf("%+v: %d states, %d steps deep", cfg, r.States, r.Depth)
+		require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
+		require.True(t, r.Complete)
+	}
+}
+
+func TestFaultsOfChangesAreFound(t *testing.T) {
+	for name, c := range map[string]explore.Config{
+		"the old members have no say in elections": {Plant: explore.PlantNoOld},
+		"the new members have no say in commits":   {Plant: explore.PlantOldCommits},
+		"the old members have no say in commits":   {Plant: explore.PlantNewCommits, Backs: 1},
+		"a change ends before it is agreed":        {Plant: explore.PlantHasty},
+		"ZooKeeper is believed against the log":    {Plant: explore.PlantTrusting, Backs: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.Changes, c.Epochs = 1, 2
+			r, err := explore.Run(c)
+			require.NoError(t, err)
+			require.NotEmpty(t, r.Violation, "not found in %d states", r.States)
+			t.Logf("%d states: %s\n  %s", r.States, r.Violation, strings.Join(r.Trace, "\n  "))
+		})
+	}
+}
