@@ -1,0 +1,222 @@
+package main_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
+	"baton/demo/load"
+	"baton/node/adminapi"
+)
+
+// TestLife does to one cluster what operators do over the years, under 2,000 messages a second
+// of which each is accounted for, and tells the longest time without a receipt for each step.
+// BATON_EARLIER is the program to upgrade from, see .ci/earlier. On a machine that has
+// nothing else to do, BATON_PAUSE_MAX=100ms makes a longer pause a failure.
+func TestLife(t *testing.T) {
+	longtest.Skip(t, "restarts nodes a dozen times")
+	l, this, earlier := newLife(t), os.Getenv(builtAs), os.Getenv("BATON_EARLIER")
+	if earlier == "" {
+		t.Log("no upgrade is tried: BATON_EARLIER names no program")
+		l.begin(this)
+	} else {
+		l.begin(earlier)
+		l.step("upgrade", func() { l.roll(this) })
+		l.step("and back", func() { l.roll(earlier) })
+		l.step("upgrade again", func() { l.roll(this) })
+	}
+	l.step("nothing", func() {})
+	l.step("rolling restart", func() { l.roll(this) })
+	l.step("replace a follower", func() {
+		old := l.leaderLast()[0]
+		l.change([]string{"n4"}, []string{old}, "replace", old, "--with", "n4")
+	})
+	grow := func(a, b string) { l.change([]string{a, b}, nil, "grow", a, b) }
+	shrink := func(ids []string) { l.change(nil, ids, "shrink", ids[0], ids[1]) }
+	l.step("grow to five", func() { grow("n5", "n6") })
+	l.step("shrink to three, the leader goes", func() { shrink(l.leaderLast()[3:]) })
+	l.step("shrink to one", func() { shrink(l.leaderLast()[:2]) })
+	l.step("grow to three", func() { grow("n7", "n8") })
+
+	require.NoError(t, l.load.Drain(within(t)))
+	sum := l.load.Summary()
+	t.Logf("%+v", sum)
+	require.Empty(t, sum.Violations(true))
+	require.Zero(t, sum.Refused)
+	baton(t, "", "replace", "n9", "--with", "n10", "--zk", l.zk).refused(t, 1, "n9 is no member")
+	baton(t, "", "grow", "n9,n10", "--zk", l.zk).refused(t, 1, "cannot be the --id")
+	baton(t, "", "shrink", "--zk", l.zk).refused(t, 2, "baton shrink n4 n5")
+}
+
+// A cluster that baton init has made for one machine gets two more.
+func TestASecureClusterGrows(t *testing.T) {
+	longtest.Skip(t, "starts three nodes")
+	l := newLife(t)
+	dir := initializedAt(t, l.zk, l.net+"1")
+	run := func(id string) {
+		l.nodes[id] = start(t, "node", "--config", filepath.Join(dir, id, "baton.yaml"), "--data-dir", filepath.Join(l.dir, id), "--election-timeout", silence.String())
+	}
+	works := func(args ...string) string {
+		o := baton(t, "", args...)
+		require.Zero(t, o.code, o.stderr)
+		return o.stdout
+	}
+	healthy := func() { await(t, "it is healthy", func() bool { return baton(t, "", "status").code == 0 }) }
+	run("n1")
+	healthy()
+	works("send", "orders", "--body", "kept")
+	for _, id := range []string{"n2", "n3"} {
+		works("cert", dir, id, "--address", l.net+id[1:])
+		run(id)
+	}
+	require.Equal(t, "the members are n1, n2, n3; a quorum is 2 of 3\n", works("grow", "n2", "n3"))
+	l.stop("n1")
+	run("n1") // for one replica, as its settings say still
+	healthy()
+	require.Equal(t, "kept\n", works("receive", "orders", "--count", "1"))
+}
+
+// life is a cluster of processes, each at an address of its own, and its load.
+type life struct {
+	t            *testing.T
+	net, zk, dir string
+	nodes        map[string]*process
+	load         *load.Load
+	mu           struct {
+		sync.Mutex
+		last  time.Time
+		pause time.Duration
+	}
+}
+
+func newLife(t *testing.T) *life {
+	l := &life{t: t, net: fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)), zk: zooKeeper(t), dir: t.TempDir(), nodes: map[string]*process{}}
+	t.Log("addresses:", l.net)
+	t.Cleanup(func() {
+		if log, _ := os.ReadFile(filepath.Join(l.dir, "log")); t.Failed() {
+			t.Logf("%s", log)
+		}
+	})
+	return l
+}
+
+func (l *life) address(id, port string) string { return l.net + id[1:] + ":" + port }
+
+func (l *life) begin(program string) {
+	for _, id := range []string{"n1", "n2", "n3"} {
+		l.start(id, program)
+	}
+	l.leaderLast()
+	cfg := load.Config{Rate: 2000, Producers: 32, Queues: []string{"a", "b"}, OnReceipt: func(_, _ time.Time) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.mu.pause, l.mu.last = max(l.mu.pause, time.Since(l.mu.last)), time.Now()
+	}}
+	for i := 1; i <= 8; i++ {
+		cfg.Addresses = append(cfg.Addresses, l.address(fmt.Sprint("n", i), "61613"))
+	}
+	var err error
+	l.load, err = load.Start(cfg)
+	require.NoError(l.t, err)
+	l.t.Cleanup(func() { _ = l.load.Close() })
+	l.works()
+}
+
+func (l *life) start(id, program string) {
+	log, err := os.OpenFile(filepath.Join(l.dir, "log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	require.NoError(l.t, err)
+	defer log.Close()
+	cmd := exec.Command(program, "node", "--id", id, "--data-dir", filepath.Join(l.dir, id), "--zk", l.zk, "--election-timeout", silence.String(),
+		"--listen-stomp", l.address(id, "61613"), "--listen-repl", l.address(id, "61619"), "--listen-admin", l.address(id, "61611"))
+	cmd.Stderr = log
+	l.nodes[id] = startCommand(l.t, cmd)
+}
+
+func (l *life) stop(id string) {
+	require.NoError(l.t, l.nodes[id].cmd.Process.Signal(syscall.SIGTERM))
+	require.NoError(l.t, l.nodes[id].cmd.Wait())
+	delete(l.nodes, id)
+}
+
+// leaderLast waits until the nodes that run are a healthy cluster, and returns them.
+func (l *life) leaderLast() (ids []string) {
+	var h adminapi.Health
+	require.Eventually(l.t, func() bool {
+		var all []adminapi.Answer
+		for id := range l.nodes {
+			s, err := (&adminapi.Client{Address: l.address(id, "61611")}).Status(context.Background())
+			if err != nil {
+				return false
+			}
+			all = append(all, adminapi.Answer{Node: id, Status: &s})
+		}
+		h = adminapi.Judge(nil, all)
+		return h.Condition == adminapi.Healthy && h.Leader.Quorum.Replicas == len(l.nodes)
+	}, patience, 50*time.Millisecond, "%v", &h)
+	for id := range l.nodes {
+		if id != h.Leader.Node {
+			ids = append(ids, id)
+		}
+	}
+	slices.Sort(ids)
+	return append(ids, h.Leader.Node)
+}
+
+// works waits for some more receipts.
+func (l *life) works() {
+	from := l.load.Summary().Receipted
+	await(l.t, "producers go on", func() bool { return l.load.Summary().Receipted >= from+500 })
+}
+
+func (l *life) roll(program string) {
+	for _, id := range l.leaderLast() {
+		l.stop(id)
+		l.start(id, program)
+		l.leaderLast()
+		l.works()
+	}
+}
+
+func (l *life) change(join, leave []string, command ...string) {
+	for _, id := range join {
+		l.start(id, os.Getenv(builtAs))
+	}
+	o := baton(l.t, "", append(command, "--zk", l.zk)...)
+	require.Zero(l.t, o.code, o.stderr)
+	for _, id := range leave {
+		l.stop(id)
+	}
+	require.Contains(l.t, o.stdout, fmt.Sprintf("of %d\n", len(l.nodes)))
+	l.leaderLast()
+}
+
+func (l *life) step(name string, do func()) {
+	longest := func() (pause time.Duration) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		pause, l.mu.pause = l.mu.pause, 0
+		return pause
+	}
+	longest()
+	began, from := time.Now(), l.load.Summary().Receipted
+	do()
+	l.works()
+	took, pause := time.Since(began).Seconds(), longest()
+	l.t.Logf("%-33s %4.1f s, %4.0f messages a second, longest pause %3d ms", name, took, float64(l.load.Summary().Receipted-from)/took, pause.Milliseconds())
+	if v := os.Getenv("BATON_PAUSE_MAX"); v != "" {
+		limit, err := time.ParseDuration(v)
+		require.NoError(l.t, err)
+		require.LessOrEqual(l.t, pause, limit, name)
+	}
+}
