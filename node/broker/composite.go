@@ -314,6 +314,9 @@ func (n *composite) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*ack
 			}
 			ref.From = first.number
 		}
+		if ref.Most > 0 && ref.Tag >= ref.From+uint64(ref.Most) {
+			return sets, ErrUnknownMessage
+		}
 		return n.settleRange(sets, ref, how), nil
 	}
 	named, err := n.find(ref)

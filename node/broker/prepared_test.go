@@ -166,3 +166,20 @@ func TestPreparedThatCannotBeRead(t *testing.T) {
 	require.NoError(t, b.DecidePrepared(t.Context(), "garbage", false))
 	require.NoError(t, b.DecidePrepared(t.Context(), "empty", true))
 }
+
+func TestPreparedHaveALimit(t *testing.T) {
+	c := attach(t, brokertest.NewLog().Broker(t))
+	prepare := func(id string) error {
+		require.NoError(t, c.sess.Join(id, ""))
+		require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4}, id, ""))
+		_, err := c.sess.Prepare(id, "")
+		return err
+	}
+	for i := range 1000 {
+		require.NoError(t, prepare(fmt.Sprint(i)))
+	}
+	require.ErrorContains(t, prepare("one more"), "which is the limit")
+	require.NoError(t, c.sess.Decide("0", false, ""))
+	require.NoError(t, c.sess.Drain())
+	require.NoError(t, prepare("one more"))
+}

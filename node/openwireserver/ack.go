@@ -24,6 +24,13 @@ const (
 // the same connection object, failovers included.
 const duplicate = "Suppressing duplicate delivery"
 
+// hadBefore says that a client keeps a message from its application, which has had it before a
+// failover: it is consumed, or in a transaction that is still open.
+func hadBefore(x *openwire.MessageAck) bool {
+	return x.AckType == ackPoison && strings.HasPrefix(x.PoisonCause.Message, duplicate) ||
+		x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
+}
+
 // settle handles MessageAck. One for a consumer or a message that is not known is what a
 // failover leaves behind, and no error.
 func (c *conn) settle(x *openwire.MessageAck) error {
@@ -39,8 +46,17 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 		return c.Session.Ack(co.sub, broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
 	kind := x.AckType
-	if kind == ackPoison && c.client.FailoverReconnect && strings.HasPrefix(x.PoisonCause.Message, duplicate) {
-		kind = ackStandard // the application has had it, and its acknowledgement was lost
+	if c.client.FailoverReconnect && hadBefore(x) {
+		if kind == ackPoison {
+			kind = ackStandard // its acknowledgement was lost
+		} else {
+			co.keep(x.LastMessageID)
+		}
+		if co.prefetch == 0 && co.pulled != nil { // the application still waits for the answer
+			if err := c.pull(co.pulled); err != nil {
+				return err
+			}
+		}
 	}
 	if kind != ackDelivered && kind != ackRedelivered { // first: else what is settled makes room twice
 		co.extend(-int(max(x.MessageCount, 1)))
@@ -52,12 +68,8 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 		return c.answer(&x.BaseCommand)
 	case ackRedelivered:
 		return c.answer(&x.BaseCommand)
-	case ackStandard, ackIndividual:
-		err = c.Session.Ack(co.sub, c.rangeOf(x), tx, responseTo(&x.BaseCommand))
-	case ackPoison:
-		err = c.Session.Reject(co.sub, c.rangeOf(x), causeOf(x.PoisonCause), responseTo(&x.BaseCommand))
-	case ackExpired:
-		err = c.Session.Reject(co.sub, c.rangeOf(x), broker.Expired, responseTo(&x.BaseCommand))
+	case ackStandard, ackIndividual, ackPoison, ackExpired:
+		err = c.settleAs(kind, co, x)
 	default:
 		return c.Session.Refuse(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
 	}
@@ -68,6 +80,26 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 		return nil
 	}
 	return err
+}
+
+// settleAs settles what an acknowledgement covers. Errors: those of Session.Ack.
+func (c *conn) settleAs(kind int8, co *consumer, x *openwire.MessageAck) error {
+	settle := func(ref broker.Ref, receipt string) error {
+		switch kind {
+		case ackPoison:
+			return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
+		case ackExpired:
+			return c.Session.Reject(co.sub, ref, broker.Expired, receipt)
+		}
+		return c.Session.Ack(co.sub, ref, transactionName(x.TransactionID), receipt)
+	}
+	before, ref := co.covered(x)
+	for _, k := range before {
+		if err := settle(broker.Ref{Tag: k.tag}, ""); err != nil && !errors.Is(err, broker.ErrUnknownMessage) {
+			return err
+		}
+	}
+	return settle(ref, responseTo(&x.BaseCommand))
 }
 
 // causeMax bounds a cause in bytes: with one that is too long for a header the message could

@@ -23,6 +23,8 @@ type conn struct {
 	consumers map[openwire.ConsumerID]*consumer
 	watchers  map[openwire.ConsumerID]func() // consumers that hear of temporary destinations, and what ends each
 	windows   map[openwire.ProducerID]bool   // those that want ProducerAcks
+	work      work
+	replay    replay
 
 	to      []destination.Destination // scratch
 	headers []record.HeaderField      // scratch
@@ -68,6 +70,7 @@ func (c *conn) ServeClient() (polite bool) {
 		case c.client == nil:
 			err = c.greet(cmd)
 		default:
+			c.follow(cmd)
 			err = c.handle(cmd)
 		}
 		switch {

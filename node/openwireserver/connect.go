@@ -61,7 +61,10 @@ func (c *conn) connect(x *openwire.ConnectionInfo) error {
 		return err
 	}
 	x.Password = ""
-	c.client = x
+	c.client, c.replay, c.work = x, replay{}, work{}
+	if x.FailoverReconnect {
+		c.replay = replay{room: replayMax, open: map[openwire.TransactionID]*replayed{}}
+	}
 	c.Session.OnExpiry(c.Cut) // the client holds messages that are another's, and would take them for dead ones when they come again
 	c.Silence = 2 * c.agreed.Inactivity
 	c.dec.Limit(int(c.Config().BodyMax) + frameExtra)

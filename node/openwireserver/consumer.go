@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"baton/node/broker"
@@ -24,9 +25,13 @@ type consumer struct {
 	browser bool                 // fixed
 	sub     *broker.Subscription
 
-	prefetch int         // as the client has set it
-	extended int         // messages that it has reported as delivered and not yet settled
-	patience *time.Timer // ends its newest pull; nil if none had an end
+	prefetch int                   // as the client has set it
+	extended int                   // messages that it has reported as delivered and not yet settled
+	patience *time.Timer           // ends its newest pull; nil if none had an end
+	pulled   *openwire.MessagePull // that pull; nil if there was none
+
+	kept    []kept        // by rising tags
+	lastTag atomic.Uint64 // of its deliveries, which anybody may make
 }
 
 // subscribe handles ConsumerInfo. One that is there already comes again after a failover.
@@ -106,6 +111,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	default:
 		m.Destination = co.from
 	}
+	co.lastTag.Store(d.Tag)
 	m.MessageID.BrokerSequenceID = co.conn.base + int64(d.Tag)
 	m.BrokerInTime, m.BrokerOutTime = m.Timestamp, time.Now().UnixMilli()
 	if out.RedeliveryCounter = int32(d.Redeliveries); d.Redelivered {
@@ -148,6 +154,7 @@ func (c *conn) pull(x *openwire.MessagePull) error {
 			return err
 		}
 	}
+	co.pulled = &openwire.MessagePull{ConsumerID: co.id, Timeout: x.Timeout}
 	number := co.sub.Ask()
 	switch {
 	case x.Timeout < 0:

@@ -114,6 +114,105 @@ func TestTransactionThroughAFailover(t *testing.T) {
 	}
 }
 
+// A consumer had 1 and 3 in a transaction, and another one 2. Now it is given all.
+func TestRangeWithStrangersInIt(t *testing.T) {
+	for name, x := range map[string]struct {
+		recognised, more bool
+		left             []string
+	}{
+		"what it had":                {true, false, []string{"2", "4"}},
+		"and the next":               {true, true, []string{"4"}},
+		"it does not say what it is": {false, false, []string{"1", "2", "3", "4"}},
+	} {
+		for _, from := range []string{"in", "in,other"} {
+			t.Run(name+"/"+from, func(t *testing.T) {
+				log := brokertest.NewLog()
+				_, address := serve(t, log)
+				c := dial(t, address, again(dial(t, address, nil)))
+				c.send(queue("in"), "1", "2", "3", "4")
+				co := c.consume(queue(from), nil)
+				got := co.want("1", "2", "3", "4")
+				for _, d := range []*openwire.MessageDispatch{got[0], got[2]} {
+					if x.recognised {
+						co.ack(delivered, nil, d, nil)
+					}
+					d.Message.MessageID.BrokerSequenceID = 1 // of the leader before
+				}
+				tx, last, count := begin(c, 1), got[2], int32(2)
+				if x.more {
+					last, count = got[1], 3
+				}
+				co.ack(standard, got[0], last, func(a *openwire.MessageAck) { a.TransactionID, a.MessageCount = tx, count })
+				finish(c, tx, onePhase)
+				co.leave(0)
+				require.Equal(t, len(x.left), log.Depth("in"))
+				c.consume(queue("in"), nil).want(x.left...)
+			})
+		}
+	}
+}
+
+// A client plays a transaction back without its acknowledgement, whose number is missing then.
+func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
+	for name, x := range map[string]struct {
+		xa, lost bool
+		session  int64 // of the consumer; the producer's is 1
+		stored   int
+	}{
+		"lost":                        {false, true, 1, 0},
+		"nothing is lost":             {false, false, 1, 1},
+		"another session's":           {false, true, 2, 1},
+		"of a coordinator":            {true, true, 2, 0},
+		"of a coordinator, and whole": {true, false, 1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, again(dial(t, address, nil)))
+			c.consume(queue("in"), func(info *openwire.ConsumerInfo) { info.ConsumerID.SessionID = x.session })
+			m := c.message(queue("out"), "made of it")
+			if m.TransactionID = branch; !x.xa {
+				m.TransactionID = openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.id}
+			}
+			c.tell(&openwire.TransactionInfo{TransactionID: m.TransactionID})
+			c.tell(m)
+			if x.lost {
+				c.last++
+			}
+			c.tell(&openwire.RemoveInfo{ObjectID: &m.ProducerID})
+			if x.xa {
+				c.ask(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
+			}
+			_, refused := finish(c, m.TransactionID, onePhase).(*openwire.ExceptionResponse)
+			require.Equal(t, x.stored == 0, refused)
+			require.Equal(t, x.stored, log.Depth("out"))
+		})
+	}
+}
+
+// A transaction that only consumed was committed, and the answer lost: nothing of it comes again.
+func TestCommitThatIsPlayedBack(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	for _, operation := range []int8{0, end, prepare} {
+		finish(c, branch, operation)
+	}
+	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
+	c.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
+}
+
+// A message that the application has had is no answer to its pull.
+func TestPullThroughAFailover(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.send(queue("q"), "consumed", "in a transaction", "new")
+	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+	c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
+	co.ack(poison, nil, co.want("consumed")[0], func(a *openwire.MessageAck) { a.PoisonCause.Message = "Suppressing duplicate delivery on connection" })
+	co.ack(delivered, nil, co.want("in a transaction")[0], nil)
+	co.want("new")
+}
+
 // What a client sends after a failover for no reason is not answered, and does no harm.
 func TestSlipsOfAFailover(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())

@@ -2,6 +2,7 @@ package openwireserver
 
 import (
 	"cmp"
+	"hash/maphash"
 	"time"
 
 	"baton/node/connector"
@@ -18,13 +19,14 @@ type Config struct {
 
 // Protocol implements connector.Protocol.
 type Protocol struct {
-	cfg Config
+	cfg  Config
+	seed maphash.Seed
 }
 
 // New returns a protocol for a connector.Listener.
 func New(c Config) *Protocol {
 	c.BrokerID, c.Version = cmp.Or(c.BrokerID, "baton"), cmp.Or(c.Version, "1")
-	return &Protocol{cfg: c}
+	return &Protocol{cfg: c, seed: maphash.MakeSeed()}
 }
 
 // Attach implements connector.Protocol.

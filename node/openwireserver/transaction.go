@@ -68,6 +68,7 @@ func (c *conn) transact(x *openwire.TransactionInfo) error {
 		}
 		return c.Session.Begin(name, responseTo(&x.BaseCommand))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
+		c.replay.end(id)
 		if !c.Session.IsOpen(name) {
 			return fmt.Errorf("transaction %s has not been started", name)
 		}
@@ -102,10 +103,13 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 		c.write(&openwire.DataArrayResponse{CorrelationID: x.CommandID, Data: list})
 		return nil
 	case txBegin, txEnd:
-		if prepared || x.Operation == txEnd {
+		switch {
+		case prepared:
 			return c.answer(&x.BaseCommand)
+		case x.Operation == txBegin:
+			return c.beginWork(x, name)
 		}
-		return c.Session.Join(name, responseTo(&x.BaseCommand))
+		return c.endWork(x, name)
 	case txPrepare:
 		if !open && !prepared {
 			return &xaException{xaUnknown, "there is no such transaction"}
@@ -117,9 +121,12 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 		return err
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
-		switch {
+		switch voted := c.replay.end(x.TransactionID); {
 		case prepared:
 			return c.decide(name, commit, receipt)
+		case voted && !open && x.Operation != txCommitOnePhase: // the leader before has done it, and its answer was lost
+			c.writeReceipt(receipt)
+			return nil
 		case !open:
 			return &xaException{xaUnknown, "there is no such transaction"}
 		case x.Operation == txCommit:

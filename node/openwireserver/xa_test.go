@@ -78,6 +78,30 @@ func TestConnectionsJoinATransaction(t *testing.T) {
 			require.Zero(t, log.Depth("in"))
 		})
 	}
+	t.Run("not without a part that was refused", func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		a, b := dial(t, address, nil), dial(t, address, nil)
+		for n := range int64(100) {
+			begin(b, n)
+		}
+		b.tell(&openwire.TransactionInfo{TransactionID: branch})
+		require.IsType(t, &openwire.ConnectionError{}, b.next())
+		a.work(queue("out"), "of a")
+		b.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end})
+		a.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare})
+	})
+	t.Run("old ones that are played back make room", func(t *testing.T) {
+		_, address := serve(t, brokertest.NewLog())
+		c, old := dial(t, address, again(dial(t, address, nil))), branch
+		for old.FormatID = 1; old.FormatID < 150; old.FormatID++ {
+			c.ask(&openwire.TransactionInfo{TransactionID: old})
+			c.ask(&openwire.TransactionInfo{TransactionID: old, Operation: end})
+		}
+		c.work(queue("out"), "new")
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, onePhase))
+		old.FormatID = 1
+		c.refused("XAException", &openwire.TransactionInfo{TransactionID: old, Operation: prepare})
+	})
 	t.Run("it ends with who has begun it", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a, b := dial(t, address, nil), dial(t, address, nil)
@@ -85,6 +109,8 @@ func TestConnectionsJoinATransaction(t *testing.T) {
 		b.work(queue("out"), "of b")
 		a.ask(&openwire.RemoveInfo{ObjectID: &a.id})
 		require.Contains(t, b.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}).Message, " xaErrorCode:-4")
+		require.Contains(t, b.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end}).Message, " xaErrorCode:100")
+		require.IsType(t, &openwire.IntegerResponse{}, finish(b, branch, rollback))
 	})
 }
 

@@ -74,6 +74,7 @@ type Ref struct {
 	UpTo   bool
 	From   uint64
 	FromID string
+	Most   int // with UpTo: a range of more deliveries names nothing; 0 for any
 }
 
 // Settlement is a consumer's last word on messages.
@@ -181,6 +182,9 @@ func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
 		}
 		if found {
 			i++
+		}
+		if ref.Most > 0 && i-first > ref.Most {
+			return 0, 0, ErrUnknown
 		}
 		return min(first, i), i, nil
 	}

@@ -2,7 +2,7 @@ import java.io.PrintStream;
 import java.net.URI;
 import org.apache.activemq.transport.Transport;
 import org.apache.activemq.transport.TransportFactory;
-import org.apache.activemq.transport.TransportServer;
+import org.apache.activemq.transport.vm.VMTransportFactory;
 import org.junit.runner.Description;
 import org.junit.runner.JUnitCore;
 import org.junit.runner.notification.Failure;
@@ -42,7 +42,8 @@ public class Suite extends RunListener {
         if (!failed) results.println("ok " + test.getMethodName());
     }
 
-    static class Elsewhere extends TransportFactory {
+    /** A broker that a test starts may still listen at vm://, where nobody comes. */
+    static class Elsewhere extends VMTransportFactory {
         private final URI broker;
 
         Elsewhere(URI broker) {
@@ -57,11 +58,6 @@ public class Suite extends RunListener {
         @Override
         public Transport doCompositeConnect(URI inside) throws Exception {
             return compositeConnect(broker);
-        }
-
-        @Override
-        public TransportServer doBind(URI inside) {
-            throw new UnsupportedOperationException("the broker at " + inside + " is outside");
         }
     }
 }
