@@ -93,6 +93,20 @@ func (r Run) Phases() []Phase {
 	}
 }
 
+// Running is the index of the phase that everybody waits for, -1 if a leader serves. In a
+// planned change nobody waits for a suspicion.
+func (r Run) Running() (phase int) {
+	if r.Served() {
+		return -1
+	}
+	for i, p := range r.Phases() {
+		if p.At >= 0 || i == 0 && r.Planned {
+			phase = i + 1
+		}
+	}
+	return phase
+}
+
 // runsMax is how many runs a Tracker remembers, the newest.
 const runsMax = 500
 

@@ -304,3 +304,10 @@ func TestRunsAreBounded(t *testing.T) {
 	require.Equal(t, 1201, tr.Runs()[499].ID)
 	require.Equal(t, 1200, runs[499].ID, "what was given stays")
 }
+
+func TestRunning(t *testing.T) {
+	require.Equal(t, 0, failover.Run{}.Running())
+	require.Equal(t, 1, failover.Run{Planned: true}.Running())
+	require.Equal(t, 2, failover.Run{Sealed: t0}.Running(), "a phase that was passed over is not waited for")
+	require.Equal(t, -1, failover.Run{Promoted: t0}.Running())
+}

@@ -154,7 +154,11 @@ func (v view) phases(w, h int) []string {
 	if v.rep.RedundantMS != nil {
 		redundant = fmt.Sprintf("a follower in sync again after %.0f ms ", *v.rep.RedundantMS)
 	}
-	lines = append(lines, "", component.Spread(who, v.t.Paint(style.Dim, redundant), w-2))
+	below := ""
+	if component.Width(title)+component.Width(right)+11 > w { // the frame has no room for it
+		below, right = " "+right, ""
+	}
+	lines = append(lines, below, component.FitSpread(w-2, [2]string{who, v.t.Paint(style.Dim, redundant)}, [2]string{who, ""}))
 	return component.Box{Title: title, Right: right, Focus: !v.aside}.Render(v.t, lines, w, h)
 }
 
@@ -163,7 +167,7 @@ func (v view) phases(w, h int) []string {
 func (v view) waterfall(w int) []string {
 	const name, took, since = 16, 12, 11
 	bar := max(4, w-name-took-since-2)
-	total, running := v.span(), v.running()
+	total, running := v.span(), v.r.Running()
 	var lines []string
 	before := 0.0
 	for i, p := range v.rep.Phases {
@@ -202,24 +206,10 @@ func (v view) span() float64 {
 	return max(1, float64(v.s.At.Sub(v.r.Fault).Milliseconds()))
 }
 
-// running is the phase that everybody waits for, -1 if the failover is over.
-func (v view) running() int {
-	if v.r.Served() {
-		return -1
-	}
-	last := -1
-	for i, p := range v.rep.Phases {
-		if p.AtMS != nil {
-			last = i
-		}
-	}
-	return last + 1
-}
-
 // unreached says why a phase has no time.
 func (v view) unreached(phase int) string {
 	switch {
-	case !v.r.Served() && phase > v.running():
+	case !v.r.Served() && phase > v.r.Running():
 		return "–"
 	case phase == 4:
 		return "nobody sent"
@@ -296,8 +286,8 @@ func (v view) reasons(w int) []string {
 		lines = append(lines, page.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
 	}
 	running, waits := -1, ""
-	if v.newest() && v.running() >= 0 { // what everybody waits for comes first
-		running, waits = v.running(), v.s.WaitsFor()
+	if v.newest() && v.r.Running() >= 0 { // what everybody waits for comes first
+		running, waits = v.r.Running(), v.s.WaitsFor()
 	}
 	if waits != "" {
 		explain(running, waits)

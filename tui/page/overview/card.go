@@ -255,7 +255,7 @@ func (v view) whyLine(n *data.Node, w int) string {
 	case st.Reason != "":
 		return v.t.Paint(style.Warn, component.Cut(st.Reason, w, v.t.Glyphs.Ellipsis))
 	case n.Member != nil && n.Member.Suspect > 0:
-		return v.t.Paint(style.Warn, fmt.Sprintf("suspects the leader of epoch %d", n.Member.Suspect))
+		return v.t.Paint(style.Warn, component.Fit(w, fmt.Sprintf("suspects the leader of epoch %d", n.Member.Suspect), "suspects its leader"))
 	case n.State.Follows() && n.Follower != nil && !n.Follower.Voter:
 		return v.t.Paint(style.Warn, component.Fit(w, "learner: counts in no quorum yet", "no vote yet"))
 	case n.State.Follows() && n.Follower != nil:

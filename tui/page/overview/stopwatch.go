@@ -35,18 +35,18 @@ type step struct {
 	running bool
 }
 
-// steps splits a run: the first phase not reached yet is the one that runs.
+// steps splits a run into its phases.
 func steps(r *failover.Run, now time.Time) []step {
 	var out []step
-	before, open := duration(0), true
-	for _, p := range r.Phases() {
+	before := duration(0)
+	for i, p := range r.Phases() {
 		s := step{name: p.Name, at: p.At, took: p.At - before}
 		switch {
 		case p.At >= 0:
 			s.took = max(0, s.took)
 			before = max(before, p.At)
-		case open && !r.Served():
-			s.running, open = true, false
+		case i == r.Running():
+			s.running = true
 			s.took = max(0, now.Sub(r.Fault)-before)
 		default:
 			s.took = 0
