@@ -105,6 +105,10 @@ class Delivery extends Programs {
         same(null, consumer.receive(200), "nothing comes");
         same(true, System.nanoTime() - began >= 199_000_000L, "it waited");
         failOver();
+        send(s, queue, "first");
+        same("first", text(consumer), "message");
+        consumer.close(); // a client plays its last pull back, and may have asked for one more so
+        consumer = s.createConsumer(queue);
         send(s, queue, "a", "b");
         same("a", ((TextMessage) consumer.receive()).getText(), "message");
         Session other = session(connect());

@@ -86,6 +86,8 @@ class Failovers extends Programs {
                 transacted.commit();
             } catch (TransactionRolledBackException e) {
                 doubts++;
+            } catch (javax.jms.IllegalStateException e) { // the client has given the transaction up by itself
+                transacted.rollback();
             }
         }
         lost.join();
