@@ -129,7 +129,7 @@ func run(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Durat
 	}
 	r.ElapsedMS = time.Since(began).Milliseconds()
 	cfg.Progress("waiting for the cluster to be healthy")
-	settle(ctx, cfg, c, &r)
+	awaitHealthy(ctx, cfg, c, &r)
 	r.count(l)
 	r.failovers(c.Tracker().Runs())
 	r.nodes(c)
@@ -177,9 +177,9 @@ func inject(ctx context.Context, cfg Config, c *cluster.Cluster, f cluster.Fault
 	return res
 }
 
-// settle waits until the cluster is healthy and all its logs can be compared.
+// awaitHealthy waits until the cluster is healthy and all its logs can be compared.
 // Those of one that is not healthy are compared as they are.
-func settle(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report) {
+func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.HealthTimeout)
 	defer cancel()
 	err := c.WaitHealthy(ctx)

@@ -26,7 +26,7 @@ const (
 // messages keep too much behind them: it writes them to the end of the log
 // once more, as moves, so that every node can free the segment.
 func (l *leadership) runCompact() {
-	l.chore("could not empty the oldest segment; trying again", l.compact)
+	l.periodically("could not empty the oldest segment; trying again", l.compact)
 }
 
 // compact empties segments until there is no reason to go on.

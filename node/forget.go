@@ -14,7 +14,7 @@ const forgetBatch = 4096
 // it by its clock, and says so in the log. It begins when everything committed
 // is in the index.
 func (l *leadership) runForget() {
-	l.chore("could not forget the ids of old messages; trying again", l.forget)
+	l.periodically("could not forget the ids of old messages; trying again", l.forget)
 }
 
 // forget writes records until what is remembered keeps to the window.

@@ -21,7 +21,7 @@ func (m *mailbox) post(f func(*role)) {
 	poke(m.signal)
 }
 
-func (m *mailbox) take() []func(*role) {
+func (m *mailbox) drain() []func(*role) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	l := m.list

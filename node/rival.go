@@ -12,7 +12,7 @@ import (
 )
 
 // A data directory that was copied and started twice makes two processes with
-// one id. They would cut off each other's links for ever, and a promise that
+// one id. They would cut off each other's links for ever, and a seal that
 // one of them made would not bind the other. So a process joins only when no
 // other one with its id is there; and if one joins all the same, because it
 // could not reach this one, this one ends: the newest counts.

@@ -58,7 +58,7 @@ func (n *Node) runRole(ctx context.Context) {
 		case <-n.mail.signal:
 		case <-timer.C:
 		}
-		for _, f := range n.mail.take() {
+		for _, f := range n.mail.drain() {
 			f(r)
 		}
 		timer.Reset(r.turn())

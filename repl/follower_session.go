@@ -182,8 +182,8 @@ func (l *link) read() error {
 	}
 }
 
-// admit says why a frame ends the link, nil if it is to be handled.
-func (l *link) admit(epoch record.Epoch, body wire.Body) error {
+// check says why a frame ends the link, nil if it is to be handled.
+func (l *link) check(epoch record.Epoch, body wire.Body) error {
 	e := l.f.cfg.Epoch
 	v, by := accept.Epoch(epoch, e, l.f.cfg.Sealed())
 	switch {
@@ -212,7 +212,7 @@ func (l *link) refusedBy(r wire.Refuse, epoch record.Epoch) error {
 
 func (l *link) handle(epoch record.Epoch, body wire.Body) error {
 	f := l.f
-	if err := l.admit(epoch, body); err != nil {
+	if err := l.check(epoch, body); err != nil {
 		return err
 	}
 	switch b := body.(type) {

@@ -142,7 +142,7 @@ func (t *incoming) failed(what string, err error) error {
 
 func (t *incoming) handle(epoch record.Epoch, body wire.Body) error {
 	f := t.f
-	if err := t.l.admit(epoch, body); err != nil {
+	if err := t.l.check(epoch, body); err != nil {
 		return err
 	}
 	switch b := body.(type) {

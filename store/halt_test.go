@@ -130,8 +130,8 @@ func (n *passedNode) config() store.Config {
 	return store.Config{Dir: "/d", FS: n.disk, SegmentSize: 4 << 10}
 }
 
-// take copies up to n bytes of what the node lacks.
-func (n *passedNode) take(t *testing.T, from *store.Store, max int) {
+// copyFrom copies up to n bytes of what the node lacks.
+func (n *passedNode) copyFrom(t *testing.T, from *store.Store, max int) {
 	t.Helper()
 	raw, err := from.Log().Read(n.s.Log().Positions().Append, max)
 	require.NoError(t, err)
@@ -179,7 +179,7 @@ func (n *passedNode) turn(t *testing.T, rng *rand.Rand, l *passedLog) bool {
 		_, err := n.s.Trim(context.Background(), everywhere)
 		require.NoError(t, err)
 	case 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22:
-		n.take(t, l.s, 1+rng.IntN(3000))
+		n.copyFrom(t, l.s, 1+rng.IntN(3000))
 	default:
 		err = n.s.Apply(p.Start+record.Position(rng.Uint64N(uint64(p.Append-p.Start)+1)), nil)
 	}
@@ -264,7 +264,7 @@ func TestSkipIsTheSameEverywhere(t *testing.T) {
 		want := l.want(t)
 		for i, node := range nodes {
 			for node.s.Log().Positions().Append < l.s.Log().Positions().Append {
-				node.take(t, l.s, 1<<20)
+				node.copyFrom(t, l.s, 1<<20)
 			}
 			freed += node.s.Log().Positions().Start
 			turn(i, !l.needsCopy(t, node.s.Apply(everywhere, nil)))

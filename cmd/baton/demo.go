@@ -239,7 +239,7 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 	}
 	take := func(s *data.Snapshot) {
 		if to != nil {
-			to.Take(s)
+			to.Record(s)
 		}
 	}
 	done := make(chan struct{})

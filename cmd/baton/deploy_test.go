@@ -188,7 +188,7 @@ func TestAlarm(t *testing.T) {
 	require.Contains(t, string(text), `baton_queue_alarm{alarm="no-consumer",queue="orders.eu"} 1`)
 	consume(t, conn, "/queue/orders.eu")
 	for range 2 {
-		ackOf(t, conn, take(t, conn))
+		ackOf(t, conn, nextMessage(t, conn))
 	}
 	await(t, "all is well again", func() bool { return ask("status").code == 0 })
 }

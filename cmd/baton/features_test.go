@@ -46,7 +46,7 @@ func connect(t *testing.T, c *cluster.Cluster, headers ...string) *nodetest.Conn
 	return conn
 }
 
-func take(t *testing.T, conn *nodetest.Conn) *stomp.Frame {
+func nextMessage(t *testing.T, conn *nodetest.Conn) *stomp.Frame {
 	t.Helper()
 	f, err := conn.Next()
 	require.NoError(t, err)
@@ -104,12 +104,12 @@ func TestDurableSubscriptionThroughKilledLeaders(t *testing.T) {
 	me = connect(t, c, "client-id:me")
 	consume(t, me, "/topic/news.>", durable...)
 	for i := range messages {
-		f := take(t, me)
+		f := nextMessage(t, me)
 		require.Equal(t, []string{fmt.Sprint(i), "/topic/news.today"}, []string{string(f.Body), f.Get("destination")})
 		ackOf(t, me, f)
 	}
 	require.NoError(t, me.Ask("SEND", "last", "destination:/topic/news.today", "n:0"))
-	require.Equal(t, "last", string(take(t, me).Body), "each came once")
+	require.Equal(t, "last", string(nextMessage(t, me).Body), "each came once")
 	chainsEqual(t, c)
 }
 
@@ -132,7 +132,7 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 	}
 	for came := uint32(1); came <= 4; came++ { // at first, and three times again
 		consume(t, conn, "/queue/work")
-		f := take(t, conn)
+		f := nextMessage(t, conn)
 		want := []string{"poison", "", ""}
 		if came > 1 {
 			want = []string{"poison", "true", fmt.Sprint(came)}
@@ -151,7 +151,7 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 	failOver(t, c)
 	conn = connect(t, c)
 	consume(t, conn, "/queue/DLQ")
-	f := take(t, conn)
+	f := nextMessage(t, conn)
 	require.Equal(t, []string{"poison", "bad", "/queue/work", "4"},
 		[]string{string(f.Body), f.Get("kind"), f.Get("original-destination"), f.Get("dead-letter-redeliveries")})
 	require.NotEmpty(t, f.Get("dlqDeliveryFailureCause"))
@@ -168,7 +168,7 @@ func TestWhatADeadLeaderDeliveredIsMarked(t *testing.T) {
 		require.NoError(t, conn.Ask("SEND", body, "destination:/queue/work"))
 		consume(t, conn, "/queue/work")
 		for _, w := range want {
-			f := take(t, conn)
+			f := nextMessage(t, conn)
 			require.Equal(t, w, string(f.Body)+" redelivered:"+f.Get("redelivered"))
 		}
 	}
@@ -279,7 +279,7 @@ func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
 	first, second := connect(t, c), connect(t, c)
 	consume(t, first, "/queue/alone", "activemq.exclusive:true")
 	consume(t, second, "/queue/alone", "activemq.exclusive:true")
-	ackOf(t, first, take(t, first)) // 1 and 2 are pending when the leader dies
+	ackOf(t, first, nextMessage(t, first)) // 1 and 2 are pending when the leader dies
 
 	conns := []*nodetest.Conn{connect(t, c), connect(t, c)}
 	const half = groups * messages / 2 // what comes after is pending when the leader dies
@@ -308,13 +308,13 @@ func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
 		consume(t, third, "/queue/alone", "activemq.exclusive:true")
 		consume(t, fourth, "/queue/alone", "activemq.exclusive:true")
 		for _, want := range []string{"1", "2"} {
-			f := take(t, third)
+			f := nextMessage(t, third)
 			require.Equal(t, want, string(f.Body))
 			ackOf(t, third, f)
 		}
 		third.Close()
 		require.NoError(t, connect(t, c).Ask("SEND", "next", "destination:/queue/alone"))
-		require.Equal(t, "next", string(take(t, fourth).Body), "it had nothing before")
+		require.Equal(t, "next", string(nextMessage(t, fourth).Body), "it had nothing before")
 	})
 	chainsEqual(t, c)
 }
@@ -380,7 +380,7 @@ func TestReplyToOverAKilledLeader(t *testing.T) {
 
 	answers := connect(t, c)
 	consume(t, answers, "/queue/questions")
-	f := take(t, answers)
+	f := nextMessage(t, answers)
 	require.Equal(t, "question", string(f.Body))
 	require.ErrorContains(t, answers.Ask("SEND", "answer", "destination:"+f.Get("reply-to")), "there is no such temporary destination; its connection may have ended")
 	ackOf(t, answers, f)
@@ -388,8 +388,8 @@ func TestReplyToOverAKilledLeader(t *testing.T) {
 	asks = connect(t, c)
 	consume(t, asks, "/temp-queue/mine")
 	require.NoError(t, asks.Ask("SEND", "question again", "destination:/queue/questions", "reply-to:/temp-queue/mine", "baton-dedup-id:q2"))
-	again := take(t, answers)
+	again := nextMessage(t, answers)
 	require.NotEqual(t, f.Get("reply-to"), again.Get("reply-to"))
 	require.NoError(t, answers.Ask("SEND", "answer", "destination:"+again.Get("reply-to")))
-	require.Equal(t, "answer", string(take(t, asks).Body))
+	require.Equal(t, "answer", string(nextMessage(t, asks).Body))
 }

@@ -82,7 +82,7 @@ func (l *lines) runWrite() {
 	defer close(l.done)
 	for range l.wake {
 		for {
-			p, told, last := l.take()
+			p, told, last := l.drain()
 			if len(p) == 0 && last {
 				return
 			}
@@ -96,9 +96,9 @@ func (l *lines) runWrite() {
 	}
 }
 
-// take returns what is to be written now, with a line at its end that stands
+// drain returns what is to be written now, with a line at its end that stands
 // for told others; last says that nothing comes after it.
-func (l *lines) take() (p []byte, told uint64, last bool) {
+func (l *lines) drain() (p []byte, told uint64, last bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if p = l.mu.waiting; len(p) == 0 {

@@ -142,7 +142,7 @@ func (w *mover) move(ctx, sending context.Context, next <-chan *client.Message, 
 	again:
 		select {
 		case m := <-take:
-			if err := w.take(ctx, sending, m); err != nil {
+			if err := w.relay(ctx, sending, m); err != nil {
 				return false, err
 			}
 		case p := <-w.heard:
@@ -162,9 +162,9 @@ func (w *mover) move(ctx, sending context.Context, next <-chan *client.Message, 
 	}
 }
 
-// take passes a message on, unless it came again or is one too many: then it
+// relay passes a message on, unless it came again or is one too many: then it
 // goes back when the subscription ends.
-func (w *mover) take(ctx, sending context.Context, m *client.Message) error {
+func (w *mover) relay(ctx, sending context.Context, m *client.Message) error {
 	if p := w.under[m.ID]; p != nil {
 		p.m = m
 		if p.stored && p.acking == nil {

@@ -167,7 +167,7 @@ func form(ctx context.Context, o operatorFlags, cmd *cobra.Command) error {
 			return fmt.Errorf("%s leads epoch %d: the cluster has a history that works, nothing was changed", m.Data.Node, c.Epoch)
 		}
 	}
-	for _, m := range snap.Members { // the next epoch is above every promise
+	for _, m := range snap.Members { // the next epoch is above every seal
 		c.Epoch = max(c.Epoch, m.Data.Sealed)
 	}
 	c.Members, c.Old, c.Wanted = map[string]group.Registration{}, nil, nil

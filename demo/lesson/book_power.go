@@ -39,7 +39,7 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 				},
 			},
 			powerBack(loses),
-			settlePower(loses),
+			accountForPower(loses),
 		}
 	})
 }
@@ -99,8 +99,8 @@ func keptOut(s *Seen) string {
 	return ""
 }
 
-func settlePower(loses bool) Step {
-	st := settle(loses)
+func accountForPower(loses bool) Step {
+	st := account(loses)
 	st.Explain = func(s *Seen) string {
 		m := s.Now.Messages
 		if loses {

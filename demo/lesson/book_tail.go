@@ -168,13 +168,13 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 				Verb:  "heal", Target: leaderOfLesson,
 				Checks: []Check{full(), flowing("producers hear success from the new leader")},
 			},
-			settle(loses),
+			account(loses),
 		}
 	})
 }
 
-// settle waits until nothing moves any more and judges what is missing.
-func settle(loses bool) Step {
+// account waits until nothing moves any more and judges what is missing.
+func account(loses bool) Step {
 	text := "nothing that was receipted is missing"
 	if loses {
 		text = "receipted messages are missing, and stay so"

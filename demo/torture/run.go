@@ -230,7 +230,7 @@ func (r *round) drain() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer r.w.drain.Wait()
 	defer cancel()
-	r.w.settle(ctx)
+	r.w.finish(ctx)
 	began := time.Now()
 	for pause.For(ctx, 100*time.Millisecond) {
 		quiet := min(r.w.rec.quiet(), time.Since(began))

@@ -124,8 +124,8 @@ func (w *workers) subscribe(load context.Context, durable bool) {
 	w.consume(load, &consumer{from: topic, sub: s})
 }
 
-// settle has everything taken out that is there, until ctx ends. The load has ended.
-func (w *workers) settle(ctx context.Context) {
+// finish has everything taken out that is there, until ctx ends. The load has ended.
+func (w *workers) finish(ctx context.Context) {
 	w.consumers = append(w.consumers, &consumer{w: w, rng: w.source(), from: attic})
 	for _, c := range w.consumers {
 		w.drain.Go(func() { c.runDrain(ctx) })

@@ -242,7 +242,7 @@ func (s *Session) refuseBlocked(x *blockedSend, why error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() == nil {
-		s.client.Settled([]Op{x.op}, Outcome{End: Refused, Why: why})
+		s.client.Answer([]Op{x.op}, Outcome{End: Refused, Why: why})
 	}
 }
 

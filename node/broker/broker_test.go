@@ -69,7 +69,7 @@ func (c *consumer) Deliver(d broker.Delivery) {
 	}
 }
 
-func (c *consumer) Settled(ops []broker.Op, o broker.Outcome) {
+func (c *consumer) Answer(ops []broker.Op, o broker.Outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, op := range ops {
@@ -84,8 +84,8 @@ func (c *consumer) count() int {
 	return len(c.got)
 }
 
-// take waits for n deliveries and forgets them.
-func (c *consumer) take(t testing.TB, n int) []broker.Delivery {
+// next waits for n deliveries and forgets them.
+func (c *consumer) next(t testing.TB, n int) []broker.Delivery {
 	t.Helper()
 	for late := time.After(patience); c.count() < n; {
 		select {
@@ -141,7 +141,7 @@ func TestDeepQueue(t *testing.T) {
 		if i <= 400 {
 			p.publish(t, "q", 600+i, 600+i)
 		}
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.Equal(t, strconv.Itoa(i), string(d.Message.Body))
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -197,7 +197,7 @@ func TestCacheBudget(t *testing.T) {
 		busy := attach(t, b)
 		busy.subscribe(t, fmt.Sprint("q", q), broker.Individual, 1)
 		p.publish(t, fmt.Sprint("q", q), 1, 1)
-		busy.take(t, 1)
+		busy.next(t, 1)
 	}
 	for q := range 10 {
 		fill(fmt.Sprint("q", q))
@@ -207,7 +207,7 @@ func TestCacheBudget(t *testing.T) {
 	for q := range 10 {
 		c := attach(t, b)
 		c.subscribe(t, fmt.Sprint("q", q), broker.Individual, 100)
-		c.take(t, 50)
+		c.next(t, 50)
 	}
 	require.Zero(t, b.Stats().CachedBytes)
 }
@@ -219,14 +219,14 @@ func TestStalledConsumerIsResumed(t *testing.T) {
 	c.room = 1
 	sub := c.subscribe(t, "q", broker.Individual, 100)
 	attach(t, b).publish(t, "q", 1, 5)
-	c.take(t, 1)
+	c.next(t, 1)
 	eventually(t, "stall", func() bool { c.mu.Lock(); defer c.mu.Unlock(); return len(c.stalled) == 1 })
 	require.Zero(t, c.count())
 	c.mu.Lock()
 	c.room = -1
 	c.mu.Unlock()
 	sub.Resume()
-	require.Equal(t, "5", string(c.take(t, 4)[3].Message.Body))
+	require.Equal(t, "5", string(c.next(t, 4)[3].Message.Body))
 }
 
 // An old message that nobody settles does not make the list of the others grow.
@@ -237,10 +237,10 @@ func TestUnsettledListStaysShort(t *testing.T) {
 	sub := c.subscribe(t, "q", broker.Individual, 2)
 	p := attach(t, b)
 	p.publish(t, "q", 0, 0)
-	old := c.take(t, 1)[0]
+	old := c.next(t, 1)[0]
 	for i := range 1000 {
 		p.publish(t, "q", i, i)
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		require.Less(t, sub.UnsettledSlots(), 100)
@@ -271,7 +271,7 @@ func TestFailureOfIndexOrLog(t *testing.T) {
 			d := attach(t, b) // an error in one queue is that queue's
 			d.subscribe(t, "other", broker.Individual, 10)
 			d.publish(t, "other", 1, 1)
-			d.take(t, 1)
+			d.next(t, 1)
 		})
 	}
 }
@@ -284,11 +284,11 @@ func TestSnapshot(t *testing.T) {
 	c := attach(t, b)
 	c.publish(t, "new", 1, 4)
 	sub := c.subscribe(t, "new", broker.Individual, 2)
-	d := c.take(t, 2)
+	d := c.next(t, 2)
 	c.subscribe(t, "empty", broker.Individual, 2)
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d[0].Tag}, "", ""))
 	require.NoError(t, c.sess.Flush())
-	c.take(t, 1)
+	c.next(t, 1)
 	rows := b.Snapshot()
 	require.Len(t, rows, 3)
 	require.Equal(t, "empty", rows[0].Name)
@@ -311,7 +311,7 @@ func TestSnapshot(t *testing.T) {
 	attach(t, b).publish(t, "empty", 1, 1)
 	e := attach(t, b)
 	e.subscribe(t, "empty", broker.Individual, 1)
-	require.Equal(t, "1", string(e.take(t, 1)[0].Message.Body))
+	require.Equal(t, "1", string(e.next(t, 1)[0].Message.Body))
 }
 
 // Acks of mode auto are gathered while one batch awaits its commit, and are
@@ -322,7 +322,7 @@ func TestAutoAcks(t *testing.T) {
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Auto, 1000)
 	attach(t, b).publish(t, "q", 1, 300)
-	got := c.take(t, 300)
+	got := c.next(t, 300)
 	log.Hold()
 	before := log.Proposed()
 	for _, d := range got {
@@ -347,7 +347,7 @@ func TestAckWindow(t *testing.T) {
 	attach(t, b).publish(t, "q", 1, 100)
 	log.Hold()
 	for range 10 {
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 	}
@@ -355,7 +355,7 @@ func TestAckWindow(t *testing.T) {
 	require.LessOrEqual(t, rest, 5)
 	require.Equal(t, 10, log.Waiting())
 	log.Release()
-	c.take(t, 5)
+	c.next(t, 5)
 }
 
 func TestConfig(t *testing.T) {
@@ -381,7 +381,7 @@ func TestGroupOfBusyConsumerCostsNothing(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 	}
 	send()
-	d := c.take(t, 1)[0]
+	d := c.next(t, 1)[0]
 	c.subscribe(t, "q", broker.Individual, 1)
 	idle := func() bool { return !broker.Dispatching(b, "q") }
 	eventually(t, "there is nothing to deliver", idle)
@@ -390,5 +390,5 @@ func TestGroupOfBusyConsumerCostsNothing(t *testing.T) {
 	eventually(t, "the message waits, and nobody works", idle)
 	require.NoError(t, c.sess.Ack(first, broker.Ref{Tag: d.Tag}, "", ""))
 	require.NoError(t, c.sess.Flush())
-	require.Same(t, first, c.take(t, 1)[0].Subscription)
+	require.Same(t, first, c.next(t, 1)[0].Subscription)
 }

@@ -147,7 +147,7 @@ type Config struct {
 	Messages Messages
 	// IDPrefix begins every message id given by this broker. It must be unique
 	// to this leadership: node id and epoch are in it. It may hold letters, digits
-	// and dashes only: some clients of STOMP 1.0 escape what 1.0 does not.
+	// and dashes only: some clients escape other signs.
 	IDPrefix string
 	// Policies of destinations; nil is the default for all.
 	Policies policy.Table

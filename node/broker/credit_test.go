@@ -39,28 +39,28 @@ func TestAsk(t *testing.T) {
 			sub.Resume()
 
 			sub.UnaskIfNone(sub.Ask())
-			require.Equal(t, []string{"end"}, bodies(c.take(t, 1)))
+			require.Equal(t, []string{"end"}, bodies(c.next(t, 1)))
 
 			p.publish(t, "a.1", 1, 4)
 			require.NoError(t, p.sess.Drain())
 			sub.UnaskIfNone(sub.Ask())
-			require.Equal(t, []string{"1"}, bodies(c.take(t, 1)), "what was committed before")
+			require.Equal(t, []string{"1"}, bodies(c.next(t, 1)), "what was committed before")
 
 			first := sub.Ask()
-			require.Equal(t, []string{"2"}, bodies(c.take(t, 1)), "however many it has")
+			require.Equal(t, []string{"2"}, bodies(c.next(t, 1)), "however many it has")
 			sub.Unask(first)
 			second := sub.Ask()
-			require.Equal(t, []string{"3"}, bodies(c.take(t, 1)))
+			require.Equal(t, []string{"3"}, bodies(c.next(t, 1)))
 			sub.Unask(second)
 
 			other.subscribe(t, "a.1", broker.Individual, 10)
-			require.Equal(t, []string{"4"}, bodies(other.take(t, 1)), "no more than it asked for")
+			require.Equal(t, []string{"4"}, bodies(other.next(t, 1)), "no more than it asked for")
 			old := sub.Ask()
 			newest := sub.Ask()
 			sub.Unask(old)
 			require.Zero(t, c.count(), "it has asked again since")
 			sub.Unask(newest)
-			require.Equal(t, []string{"end"}, bodies(c.take(t, 1)))
+			require.Equal(t, []string{"end"}, bodies(c.next(t, 1)))
 		})
 	}
 }
@@ -79,14 +79,14 @@ func TestSetPrefetch(t *testing.T) {
 			c.sess.Start(sub)
 			sub.Resume()
 			sub.SetPrefetch(2)
-			require.Equal(t, []string{"1", "2"}, bodies(c.take(t, 2)))
+			require.Equal(t, []string{"1", "2"}, bodies(c.next(t, 2)))
 			sub.SetPrefetch(3)
-			got := c.take(t, 1)
+			got := c.next(t, 1)
 			require.Equal(t, []string{"3"}, bodies(got))
 			sub.SetPrefetch(1)
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[0].Tag}, "", ""))
 			other.subscribe(t, "a", broker.Individual, 10)
-			require.Equal(t, []string{"4", "5", "6"}, bodies(other.take(t, 3)), "two are above the prefetch that it has now")
+			require.Equal(t, []string{"4", "5", "6"}, bodies(other.next(t, 3)), "two are above the prefetch that it has now")
 			require.Zero(t, c.count())
 		})
 	}
@@ -106,7 +106,7 @@ func TestUnsubscribeAt(t *testing.T) {
 				require.NoError(t, err)
 				c.sess.Start(sub)
 				sub.Resume()
-				for i, d := range c.take(t, 4) {
+				for i, d := range c.next(t, 4) {
 					require.Equal(t, strconv.Itoa(i+1), string(d.Message.Body))
 					require.Equal(t, i < seen-1, d.Redelivered, "message %d after %d were seen", i+1, seen-1)
 				}

@@ -117,7 +117,7 @@
 //
 // A Session belongs to one connection. Its reader alone calls its methods, but
 // for Abort, which anyone may call. A Client belongs to the connection: Reserve,
-// Deliver and Settled are called by goroutines of the broker and of the proposer,
+// Deliver and Answer are called by goroutines of the broker and of the proposer,
 // and never block.
 //
 // # Locks

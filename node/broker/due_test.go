@@ -43,9 +43,9 @@ func TestExpiry(t *testing.T) {
 		}
 		c.publishFor(t, "q", "stays", 0, false)
 		sub := c.subscribe(t, "q", broker.Individual, 3)
-		got := c.take(t, 3)
+		got := c.next(t, 3)
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: got[0].Tag}, "", ""))
-		held := append(got[1:], c.take(t, 1)...)
+		held := append(got[1:], c.next(t, 1)...)
 		<-time.After(50*time.Second + time.Millisecond) // the later half, 50 among them
 		require.Equal(t, 51, log.Depth("q"))
 		require.Equal(t, 49, log.Depth("DLQ"), "one was not persistent")
@@ -53,7 +53,7 @@ func TestExpiry(t *testing.T) {
 		require.Equal(t, 4, log.Depth("q"), "three are with the consumer")
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: held[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		require.Equal(t, "stays", string(c.take(t, 1)[0].Message.Body))
+		require.Equal(t, "stays", string(c.next(t, 1)[0].Message.Body))
 		c.sess.Close(false)
 		synctest.Wait()
 		require.Equal(t, 1, log.Depth("q"), "what it gave back was expired")
@@ -61,7 +61,7 @@ func TestExpiry(t *testing.T) {
 		d := attach(t, b)
 		d.subscribe(t, "DLQ", broker.Individual, 1000)
 		seen := map[string]bool{}
-		for _, x := range d.take(t, log.Depth("DLQ")) {
+		for _, x := range d.next(t, log.Depth("DLQ")) {
 			seen[string(x.Message.Body)] = true
 			require.Equal(t, "the message expired", header(x.Message, broker.HeaderDeadLetterCause))
 			require.NotEmpty(t, header(x.Message, broker.HeaderOriginalExpiration))
@@ -91,7 +91,7 @@ func TestExpiredBefore(t *testing.T) {
 		c.publishFor(t, "q", "late", -time.Hour, false)
 		c.publishFor(t, "q", "good", time.Hour, false)
 		c.subscribe(t, "q", broker.Individual, 1000)
-		require.Equal(t, "good", string(c.take(t, 1)[0].Message.Body))
+		require.Equal(t, "good", string(c.next(t, 1)[0].Message.Body))
 		synctest.Wait()
 		require.Zero(t, c.count())
 		require.Equal(t, 701, log.Depth("DLQ"))
@@ -159,7 +159,7 @@ func TestSchedule(t *testing.T) {
 				case <-c.more:
 				}
 				for range c.count() {
-					d := c.take(t, 1)[0]
+					d := c.next(t, 1)[0]
 					got = append(got, sent{string(d.Message.Body), time.Since(began)})
 					require.NotEmpty(t, header(d.Message, broker.HeaderJob))
 					require.Equal(t, time.Now().UnixMilli(), d.Message.Timestamp)
@@ -196,7 +196,7 @@ func TestScheduleOfALongNight(t *testing.T) {
 		require.Equal(t, 3, log.Depth("r"))
 		c = attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 1000)
-		for i, d := range c.take(t, 600) {
+		for i, d := range c.next(t, 600) {
 			require.Equal(t, strconv.Itoa(i), string(d.Message.Body))
 		}
 		b.Close()
@@ -282,7 +282,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		synctest.Wait()
 		require.Zero(t, c.count())
 		<-time.After(2*time.Second + time.Millisecond)
-		for _, d := range c.take(t, 2) {
+		for _, d := range c.next(t, 2) {
 			require.Equal(t, "x", string(d.Message.Body))
 		}
 		require.Equal(t, 2, log.Depth("\x016a"))

@@ -74,7 +74,7 @@ func TestFullQueueMakesProducersWait(t *testing.T) {
 
 				sub := c.subscribe(t, "q", broker.Individual, 1)
 				for i := range 20 {
-					d := c.take(t, 1)[0]
+					d := c.next(t, 1)[0]
 					require.Equal(t, fmt.Sprintf("m%02d", i), string(d.Message.Body))
 					require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 					require.NoError(t, c.sess.Flush())
@@ -105,7 +105,7 @@ func TestAcksBehindASendThatWaits(t *testing.T) {
 		}
 		for i := range 200 { // each message is sent on while the queue is full
 			c.send(t, "q", fmt.Sprint(3+i))
-			d := c.take(t, 1)[0]
+			d := c.next(t, 1)[0]
 			require.Equal(t, fmt.Sprint(i), string(d.Message.Body))
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 			require.NoError(t, c.sess.Flush())
@@ -163,7 +163,7 @@ func TestTransactionWaitsForRoom(t *testing.T) {
 			c.send(t, "out", "a")
 			c.send(t, "in", "x")
 			sub := c.subscribe(t, "in", broker.Individual, 5)
-			d := c.take(t, 1)[0]
+			d := c.next(t, 1)[0]
 			require.NoError(t, c.sess.Begin("t", ""))
 			for range 2 {
 				require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4, Body: []byte("t")}, "t", ""))
@@ -174,7 +174,7 @@ func TestTransactionWaitsForRoom(t *testing.T) {
 			require.Equal(t, []int{1, 1}, []int{log.Depth("out"), log.Depth("in")})
 			if room {
 				osub := other.subscribe(t, "out", broker.Individual, 1)
-				require.NoError(t, other.sess.Ack(osub, broker.Ref{Tag: other.take(t, 1)[0].Tag}, "", ""))
+				require.NoError(t, other.sess.Ack(osub, broker.Ref{Tag: other.next(t, 1)[0].Tag}, "", ""))
 				require.NoError(t, other.sess.Flush())
 				synctest.Wait()
 				require.Equal(t, []int{2, 0}, []int{log.Depth("out"), log.Depth("in")})
@@ -237,7 +237,7 @@ func TestFullQueueHoldsBackOnlyItself(t *testing.T) {
 
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		for _, want := range []string{"q1", "q2", "both", "y"} {
-			d := c.take(t, 1)[0]
+			d := c.next(t, 1)[0]
 			require.Equal(t, want, string(d.Message.Body))
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 			require.NoError(t, c.sess.Flush())
@@ -246,7 +246,7 @@ func TestFullQueueHoldsBackOnlyItself(t *testing.T) {
 		for queue, want := range map[string][]string{"r": {"both", "r1"}, "u": {"y", "y", "u1"}} {
 			sub := c.subscribe(t, queue, broker.Individual, 10)
 			for _, body := range want {
-				d := c.take(t, 1)[0]
+				d := c.next(t, 1)[0]
 				require.Equal(t, body, string(d.Message.Body), queue)
 				require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 				require.NoError(t, c.sess.Flush())
@@ -273,7 +273,7 @@ func TestAcksBehindAFloodToAFullQueue(t *testing.T) {
 		for i := range 100 {
 			c.send(t, "q", fmt.Sprint(i))
 		}
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", "ack"))
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
@@ -283,7 +283,7 @@ func TestAcksBehindAFloodToAFullQueue(t *testing.T) {
 		require.NoError(t, out["0"], "the ack has made room for it")
 		require.ErrorIs(t, out["99"], broker.ErrFull)
 		require.ErrorContains(t, out["99"], "10 messages of this connection")
-		require.Equal(t, "0", string(c.take(t, 1)[0].Message.Body))
+		require.Equal(t, "0", string(c.next(t, 1)[0].Message.Body))
 		c.sess.Abort()
 		b.Close()
 	})
@@ -300,7 +300,7 @@ func TestLeavingWhileWaiting(t *testing.T) {
 			p, c := attach(t, b), attach(t, b)
 			p.subscribe(t, "q", broker.Individual, 1)
 			p.send(t, "q", "0")
-			p.take(t, 1)
+			p.next(t, 1)
 			require.NoError(t, p.sess.Begin("t", ""))
 			require.NoError(t, p.sess.Send(queueNamed("q"), record.Message{Priority: 4, Body: []byte("1")}, "t", ""))
 			require.NoError(t, p.sess.Commit("t", ""))
@@ -315,7 +315,7 @@ func TestLeavingWhileWaiting(t *testing.T) {
 			if leads {
 				sub := c.subscribe(t, "q", broker.Individual, 1)
 				for i := range 3 {
-					d := c.take(t, 1)[0]
+					d := c.next(t, 1)[0]
 					require.Equal(t, fmt.Sprint(i), string(d.Message.Body))
 					require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 					require.NoError(t, c.sess.Flush())
@@ -396,7 +396,7 @@ func TestProposalsAreBounded(t *testing.T) {
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 10)
 		c.send(t, "q", "x")
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		log.Hold()
 		var producers sync.WaitGroup
 		for range 10 {
@@ -436,7 +436,7 @@ func TestFullStore(t *testing.T) {
 		require.Zero(t, log.Depth("c"))
 		require.Contains(t, b.Stats().StoreFull, "at most 5000")
 		sub := c.subscribe(t, "a", broker.Individual, 1)
-		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.take(t, 1)[0].Tag}, "", ""))
+		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		<-time.After(time.Second)
 		require.Equal(t, 1, log.Depth("c"))
@@ -457,7 +457,7 @@ func TestWhatWaitsDoesNotOvertake(t *testing.T) {
 	}
 	require.NoError(t, p.sess.Flush())
 	for i := range n {
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.Equal(t, fmt.Sprint(i), string(d.Message.Body))
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -476,7 +476,7 @@ func TestSlowConsumersHoldNobodyUp(t *testing.T) {
 	sub := busy.subscribe(t, "q", broker.Individual, 3)
 	attach(t, b).publish(t, "q", 1, 500)
 	for range 500 - 5 - 1 {
-		d := busy.take(t, 1)[0]
+		d := busy.next(t, 1)[0]
 		require.NoError(t, busy.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, busy.sess.Flush())
 	}

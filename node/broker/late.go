@@ -46,7 +46,7 @@ func (b *Broker) findID(w *operation, l indexLevel, id string) (found bool, err 
 			return false, err
 		}
 		if !gone && m.Message.ID == id {
-			w.take(ref{l.priority, e.Sequence}, e)
+			w.remove(ref{l.priority, e.Sequence}, e)
 			return true, w.commit(b.ctx)
 		}
 	}

@@ -46,13 +46,13 @@ func TestPriorities(t *testing.T) {
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 5)
 	// What is given back comes again before what is behind it.
-	first := c.take(t, 5)
+	first := c.next(t, 5)
 	require.Equal(t, want[9][0], string(first[0].Message.Body))
 	c.sess.Unsubscribe(sub)
 	sub = c.subscribe(t, "q", broker.Individual, 3)
 	for priority := range want {
 		for _, body := range want[9-priority] {
-			d := c.take(t, 1)[0]
+			d := c.next(t, 1)[0]
 			require.Equal(t, body, string(d.Message.Body))
 			require.Equal(t, uint8(9-priority), d.Message.Priority)
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
@@ -71,14 +71,14 @@ func TestPriorityOvertakes(t *testing.T) {
 		c.publishAs(t, "q", 4, strconv.Itoa(i))
 	}
 	sub := c.subscribe(t, "q", broker.Individual, 2)
-	got := c.take(t, 2)
+	got := c.next(t, 2)
 	c.publishAs(t, "q", 9, "high")
 	c.publishAs(t, "q", 0, "low")
 	var bodies []string
 	for len(bodies) < 11 {
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		got = append(got[1:], d)
 		if bodies = append(bodies, string(d.Message.Body)); len(bodies) == 10 {
 			break
@@ -101,7 +101,7 @@ func TestAcksOfSeveralLanes(t *testing.T) {
 				c.publishAs(t, "q", uint8(i%10), strconv.Itoa(i))
 			}
 			sub := c.subscribe(t, "q", mode, 100)
-			got := c.take(t, 30)
+			got := c.next(t, 30)
 			if tx != "" {
 				require.NoError(t, c.sess.Begin(tx, ""))
 			}
@@ -143,7 +143,7 @@ func TestDeletedQueue(t *testing.T) {
 		c.publishAs(t, "q", 9, "high")
 		remove("q", "\x019q") // does nothing: they are not empty
 		for range 2 {
-			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.take(t, 1)[0].Tag}, "", ""))
+			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		}
 		require.NoError(t, c.sess.Flush())
 		if round == 1 {

@@ -151,7 +151,7 @@ func TestLimitForgetsWhatIsNotInTheQueue(t *testing.T) {
 		next := log.Broker(t, full) // leads now
 		p, c := attach(t, next), attach(t, next)
 		sub := c.subscribe(t, "q", broker.Individual, 1)
-		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.take(t, 1)[0].Tag}, "", ""))
+		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		p.send(t, "q", "third again")
 		p.send(t, "q", "fourth again")

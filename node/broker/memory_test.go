@@ -67,7 +67,7 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 				for range 3 {
 					c.tell(t, to, size)
 					for range subs {
-						d := c.take(t, 1)[0]
+						d := c.next(t, 1)[0]
 						require.Len(t, d.Message.Body, size)
 						require.NoError(t, c.sess.Ack(d.Subscription, broker.Ref{Tag: d.Tag}, "", ""))
 					}
@@ -89,7 +89,7 @@ func TestSubscribersShareTheMemory(t *testing.T) {
 		p.tell(t, "/topic/a", 5000)
 	}
 	for range 4 {
-		d := late.take(t, 1)[0]
+		d := late.next(t, 1)[0]
 		require.NoError(t, late.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, late.sess.Flush())
 	}
@@ -115,7 +115,7 @@ func TestTemporaryQueueDropsNothing(t *testing.T) {
 	}
 	sub := c.hear(t, "/temp-queue/t", 1)
 	for range 100 {
-		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.take(t, 1)[0].Tag}, "", ""))
+		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 	}
 	require.Zero(t, b.Stats().Dropped)

@@ -28,7 +28,7 @@ func TestMovedMessages(t *testing.T) {
 			}
 			moveAll(1)
 			c.subscribe(t, "q", broker.Individual, 5)
-			first := c.take(t, 5)
+			first := c.next(t, 5)
 			require.Equal(t, "1", string(first[0].Message.Body))
 			moveAll(1) // five are with the consumer
 			c.sess.Close(false)
@@ -36,7 +36,7 @@ func TestMovedMessages(t *testing.T) {
 			again := attach(t, b)
 			sub := again.subscribe(t, "q", broker.Individual, 7)
 			for i := range 60 {
-				d := again.take(t, 1)[0]
+				d := again.next(t, 1)[0]
 				require.Equal(t, fmt.Sprint(i+1), string(d.Message.Body))
 				require.NoError(t, again.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 				require.NoError(t, again.sess.Flush())

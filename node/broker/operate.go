@@ -182,7 +182,7 @@ func (b *Broker) Remove(ctx context.Context, name string, refs []string, tell fu
 		return adminapi.Progress{}, err
 	}
 	return b.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error {
-		w.take(r, e)
+		w.remove(r, e)
 		return nil
 	})
 }
@@ -223,7 +223,7 @@ func (b *Broker) moveOne(w *operation, to string, r ref, e Entry) error {
 		}
 	}
 	m.Headers = withoutDeadLetter(m.Headers)
-	if !w.take(r, e) {
+	if !w.remove(r, e) {
 		return nil
 	}
 	// A message that is moved is a new one in the other queue.

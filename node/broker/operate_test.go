@@ -59,7 +59,7 @@ func TestBrowse(t *testing.T) {
 	put(t, b, "q", 0, "f")
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 2)
-	got := c.take(t, 2)
+	got := c.next(t, 2)
 	for limit := 1; limit < 8; limit++ {
 		all := browse(t, b, "q", limit)
 		require.Equal(t, []string{"a", "b", "c", "d", "e", "f"}, texts(all), "in the order of delivery")
@@ -128,7 +128,7 @@ func TestPurge(t *testing.T) {
 	for i := range n {
 		put(t, b, "q", uint8(4+i%2), strconv.Itoa(i))
 	}
-	got := c.take(t, 3)
+	got := c.next(t, 3)
 	var told []adminapi.Progress
 	p, err := b.Purge(context.Background(), "q", func(p adminapi.Progress) {
 		if len(told) == 0 {
@@ -146,7 +146,7 @@ func TestPurge(t *testing.T) {
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""), "a consumer can settle what it has")
 	}
 	require.NoError(t, c.sess.Flush())
-	require.Equal(t, "new", string(c.take(t, 1)[0].Message.Body), "what came later is delivered, nothing else is")
+	require.Equal(t, "new", string(c.next(t, 1)[0].Message.Body), "what came later is delivered, nothing else is")
 	_, err = b.Purge(context.Background(), "none", nil)
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 }
@@ -169,7 +169,7 @@ func TestPurgeOnAFullDisk(t *testing.T) {
 	c := attach(t, b)
 	c.subscribe(t, "q", broker.Auto, 100)
 	var got []string
-	for _, d := range c.take(t, 20) {
+	for _, d := range c.next(t, 20) {
 		got = append(got, string(d.Message.Body))
 	}
 	require.Equal(t, want, got)
@@ -251,7 +251,7 @@ func TestDeleteQueue(t *testing.T) {
 
 	put(t, b, "q", 4, "again")
 	sub = c.subscribe(t, "q", broker.Individual, 1)
-	d := c.take(t, 1)[0]
+	d := c.next(t, 1)[0]
 	require.Equal(t, "again", string(d.Message.Body))
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 	require.NoError(t, c.sess.Flush())

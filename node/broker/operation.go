@@ -25,8 +25,8 @@ type operation struct {
 
 func (w *operation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
 
-// take makes a message leave the queue, if no consumer has it.
-func (w *operation) take(r ref, e Entry) bool {
+// remove makes a message leave the queue, if no consumer has it.
+func (w *operation) remove(r ref, e Entry) bool {
 	if d := w.b.find(w.name); d != nil {
 		inUse := false
 		m := d.withdraw(func(q *queue.Queue) (m *queue.Message) {

@@ -32,13 +32,13 @@ func TestPauseQueue(t *testing.T) {
 	put(t, b, "q", 4, "2")
 	put(t, b, "other", 4, "x")
 	c.subscribe(t, "other", broker.Auto, 10)
-	require.Equal(t, "x", string(c.take(t, 1)[0].Message.Body), "from there it goes on")
+	require.Equal(t, "x", string(c.next(t, 1)[0].Message.Body), "from there it goes on")
 	list := b.Snapshot()
 	require.Equal(t, []any{"q", true, "the queue is paused"}, []any{list[1].Name, list[1].Paused, list[1].Waiting})
 	require.Len(t, browse(t, b, "q", 10), 3, "it can be looked at")
 	require.NoError(t, b.PauseQueue(ctx, "q", false))
 	for _, want := range []string{"0", "1", "2"} {
-		require.Equal(t, want, string(c.take(t, 1)[0].Message.Body))
+		require.Equal(t, want, string(c.next(t, 1)[0].Message.Body))
 	}
 	require.False(t, b.Snapshot()[1].Paused)
 
@@ -49,7 +49,7 @@ func TestPauseQueue(t *testing.T) {
 	require.NoError(t, b.DeleteQueue(ctx, "gone"))
 	put(t, b, "gone", 4, "2")
 	c.subscribe(t, "gone", broker.Auto, 10)
-	require.Equal(t, "2", string(c.take(t, 1)[0].Message.Body))
+	require.Equal(t, "2", string(c.next(t, 1)[0].Message.Body))
 }
 
 func TestBrowseSearches(t *testing.T) {

@@ -50,9 +50,9 @@ func newPreparation(id, login string, since int64, t *transaction) *preparation 
 	return &preparation{transaction: t, id: id, login: login, since: since, turn: make(chan struct{}, 1), known: make(chan struct{})}
 }
 
-// take waits until nobody else decides. It is false if the transaction is over, or the
+// acquire waits until nobody else decides. It is false if the transaction is over, or the
 // context ends before.
-func (x *preparation) take(ctx context.Context) bool {
+func (x *preparation) acquire(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
@@ -103,7 +103,7 @@ func (s *Session) Prepared() (ids []string) {
 // Errors: ErrTransaction, and the transaction is rolled back; ErrClosed.
 func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	if x := s.preparation(id); x != nil {
-		if !x.take(s.ctx) { // its outcome is known now
+		if !x.acquire(s.ctx) { // its outcome is known now
 			return false, cmp.Or(s.ctx.Err(), fmt.Errorf("%w: %q could not be prepared", ErrTransaction, id))
 		}
 		x.turn <- struct{}{}
@@ -293,7 +293,7 @@ func (b *Broker) DecidePrepared(ctx context.Context, id string, commit bool) err
 // is as before.
 func (b *Broker) decide(ctx context.Context, x *preparation, id string, commit bool) (*proposal, error) {
 	unknown := fmt.Errorf("%w: no transaction %q is prepared", ErrTransaction, id)
-	if x == nil || !x.take(ctx) {
+	if x == nil || !x.acquire(ctx) {
 		return nil, cmp.Or(ctx.Err(), unknown)
 	}
 	p, err := b.decision(ctx, x, commit)

@@ -17,7 +17,7 @@ import (
 func (c *consumer) prepare(t *testing.T, id, queue string) {
 	t.Helper()
 	sub := c.subscribe(t, queue, broker.Individual, 1)
-	d := c.take(t, 1)[0]
+	d := c.next(t, 1)[0]
 	require.NoError(t, c.sess.Begin(id, ""))
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, id, ""))
 	require.NoError(t, c.sess.Send(queueNamed("out"), record.Message{Priority: 4, Body: d.Message.Body}, id, ""))
@@ -33,7 +33,7 @@ func contents(t *testing.T, b *broker.Broker, log *brokertest.Log, queue string,
 	c := attach(t, b)
 	defer c.sess.Close(false)
 	c.subscribe(t, queue, broker.Individual, 100)
-	for _, d := range c.take(t, log.Depth(queue)-less) {
+	for _, d := range c.next(t, log.Depth(queue)-less) {
 		list = append(list, string(d.Message.Body))
 	}
 	return list
@@ -52,7 +52,7 @@ func TestPreparedTransactions(t *testing.T) {
 			c := attach(t, b)
 			c.publish(t, "in", 1, 2)
 			c.prepare(t, "x:1", "in")
-			require.Equal(t, "2", string(c.take(t, 1)[0].Message.Body), "an ack in a transaction frees its place")
+			require.Equal(t, "2", string(c.next(t, 1)[0].Message.Body), "an ack in a transaction frees its place")
 			if x.gone {
 				require.NoError(t, c.sess.Close(true))
 			}

@@ -200,7 +200,7 @@ func (r *dueRun) check() {
 	for _, queue := range []string{"later", "DLQ"} {
 		c.subscribe(r.t, queue, broker.Individual, 10000)
 		times, first := map[string]int{}, map[string]int64{}
-		for _, d := range c.take(r.t, r.log.Depth(queue)) {
+		for _, d := range c.next(r.t, r.log.Depth(queue)) {
 			body := string(d.Message.Body)
 			if times[body]++; times[body] == 1 {
 				first[body] = d.Message.Timestamp

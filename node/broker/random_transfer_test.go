@@ -45,7 +45,7 @@ func TestRandomTransfers(t *testing.T) {
 	seen := map[string]int{}
 	for _, queue := range []string{"out", "DLQ"} {
 		c.subscribe(t, queue, broker.Individual, 10*transferMessages)
-		for _, d := range c.take(t, r.depth(queue)) {
+		for _, d := range c.next(t, r.depth(queue)) {
 			seen[string(d.Message.Body)]++
 		}
 	}

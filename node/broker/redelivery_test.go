@@ -42,17 +42,17 @@ func TestRedeliveryWithBackOff(t *testing.T) {
 			require.Equal(t, "1", string(d.Message.Body))
 			require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		}
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.False(t, d.Redelivered)
 		id := d.Message.ID
 		nack(d)
-		d = c.take(t, 1)[0]
+		d = c.next(t, 1)[0]
 		require.Equal(t, "2", string(d.Message.Body))
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		for i, wait := range []time.Duration{time.Second, 3 * time.Second, 4 * time.Second} {
 			began := time.Now()
-			d = c.take(t, 1)[0]
+			d = c.next(t, 1)[0]
 			require.Equal(t, wait, time.Since(began))
 			require.True(t, d.Redelivered)
 			require.Equal(t, i+1, d.Redeliveries)
@@ -62,7 +62,7 @@ func TestRedeliveryWithBackOff(t *testing.T) {
 		require.Zero(t, log.Depth("q"))
 		require.Equal(t, 1, log.Depth("DLQ"))
 		c.subscribe(t, "DLQ", broker.Individual, 1)
-		m := c.take(t, 1)[0].Message
+		m := c.next(t, 1)[0].Message
 		require.Equal(t, "1", string(m.Body))
 		require.Equal(t, id, m.ID)
 		require.Equal(t, "/queue/q", header(m, "original-destination"))
@@ -84,7 +84,7 @@ func TestCountsSurviveTheLeadership(t *testing.T) {
 		b := log.Broker(t, two)
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 1)
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.Equal(t, count, d.Redeliveries)
 		require.Equal(t, count > 0, d.Redelivered)
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
@@ -92,7 +92,7 @@ func TestCountsSurviveTheLeadership(t *testing.T) {
 			eventually(t, "it is dead", func() bool { return log.Depth("\x017DLQ") == 1 })
 			break
 		}
-		c.take(t, 1)
+		c.next(t, 1)
 		eventually(t, "the count is in the log", func() bool {
 			found, err := log.Scan("\x017q", 1, 1)
 			return err == nil && int(found[0].Redeliveries) == count+1
@@ -110,7 +110,7 @@ func TestMessageThatBreaksItsConsumer(t *testing.T) {
 	for i := range 3 {
 		c := attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 20)
-		got := c.take(t, 20)
+		got := c.next(t, 20)
 		require.Equal(t, "1", string(got[0].Message.Body))
 		require.Equal(t, i, got[0].Redeliveries)
 		for _, d := range got[1:] {
@@ -123,7 +123,7 @@ func TestMessageThatBreaksItsConsumer(t *testing.T) {
 	for range 10 { // who leaves politely, or is cut off, does not count
 		c := attach(t, b)
 		c.subscribe(t, "q", broker.Individual, 20)
-		got := c.take(t, 20)
+		got := c.next(t, 20)
 		require.Equal(t, "2", string(got[0].Message.Body))
 		require.Zero(t, got[0].Redeliveries)
 		c.sess.Close(false)
@@ -142,20 +142,20 @@ func TestNackAsActiveMQ(t *testing.T) {
 	}
 	send(false, "kept")
 	send(true, "dropped")
-	got := c.take(t, 2)
+	got := c.next(t, 2)
 	for _, d := range got {
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 	}
 	eventually(t, "both are gone", func() bool { return log.Depth("q") == 0 && log.Depth("\x010q") == 0 })
 	d := attach(t, b)
 	sub = d.subscribe(t, "DLQ", broker.Individual, 1)
-	dead := d.take(t, 1)[0]
+	dead := d.next(t, 1)[0]
 	require.Equal(t, "kept", string(dead.Message.Body))
 	require.Equal(t, "a consumer refused the message", header(dead.Message, "dlqDeliveryFailureCause"))
 
 	// There is nowhere to go from the dead-letter queue: nothing is lost there.
 	require.NoError(t, d.sess.Nack(sub, broker.Ref{Tag: dead.Tag}, "", ""))
-	again := d.take(t, 1)[0]
+	again := d.next(t, 1)[0]
 	require.Equal(t, dead.Message.ID, again.Message.ID)
 	require.Equal(t, 1, again.Redeliveries)
 }
@@ -169,7 +169,7 @@ func TestOwnDeadLetterQueueOrNone(t *testing.T) {
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 1)
 		c.publish(t, "q", 1, 1)
-		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: c.take(t, 1)[0].Tag}, "", ""))
+		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		eventually(t, "it is gone", func() bool { return log.Depth("q") == 0 })
 		require.Equal(t, want, log.Depth("mine"))
 	}
@@ -185,12 +185,12 @@ func TestDeadMessagesOutwaitAFullDisk(t *testing.T) {
 		sub := c.subscribe(t, "q", broker.Individual, 2)
 		c.publish(t, "q", 1, 2)
 		log.Break(broker.ErrDiskFull)
-		got := c.take(t, 2)
+		got := c.next(t, 2)
 		nack := func(d broker.Delivery) { require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", "")) }
 		nack(got[0])
-		nack(c.take(t, 1)[0])
+		nack(c.next(t, 1)[0])
 		nack(got[1])
-		again := c.take(t, 1)[0]
+		again := c.next(t, 1)[0]
 		require.Equal(t, "2", string(again.Message.Body))
 		<-time.After(time.Minute)
 		require.Equal(t, 2, log.Depth("q"))
@@ -214,7 +214,7 @@ func TestDeadMessageInDoubtIsThereOnce(t *testing.T) {
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 2)
 		c.publish(t, "q", 1, 1)
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		log.Hold()
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		synctest.Wait()
@@ -236,7 +236,7 @@ func TestRemovalOfDelayedMessage(t *testing.T) {
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 2)
 		c.publish(t, "q", 1, 1)
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		b.Acked("q", []record.Sequence{1}) // as the applier would say
 		<-time.After(time.Minute)

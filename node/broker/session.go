@@ -223,7 +223,7 @@ func (r *report) end(o Outcome) {
 		s.mu.bytes -= head.bytes
 		s.mu.count -= len(head.ops)
 		s.b.hand(head.published)
-		s.client.Settled(head.ops, head.outcome)
+		s.client.Answer(head.ops, head.outcome)
 	}
 	if s.mu.reports = s.mu.reports[n:]; len(s.mu.reports) == 0 {
 		s.mu.reports = nil

@@ -109,7 +109,7 @@ func (s *settler) step() {
 // look notes what was delivered.
 func (s *settler) look() {
 	synctest.Wait()
-	for _, d := range s.c.take(s.t, s.c.count()) {
+	for _, d := range s.c.next(s.t, s.c.count()) {
 		s.seen = append(s.seen, seen{queue: d.Destination, id: d.Message.ID, body: string(d.Message.Body), tag: d.Tag})
 	}
 }
@@ -180,7 +180,7 @@ func (s *settler) leave(b *broker.Broker) {
 		next.subscribe(s.t, name, broker.Individual, 1000)
 		synctest.Wait()
 		var got []int
-		for _, d := range next.take(s.t, next.count()) {
+		for _, d := range next.next(s.t, next.count()) {
 			n, err := strconv.Atoi(string(d.Message.Body))
 			require.NoError(s.t, err)
 			if d.Redelivered {
@@ -206,7 +206,7 @@ func TestAcksInATransactionInAnyOrder(t *testing.T) {
 				c := attach(t, b)
 				c.publish(t, "q", 1, 5)
 				sub := c.subscribe(t, "q", mode, 10)
-				got := c.take(t, 5)
+				got := c.next(t, 5)
 				require.NoError(t, c.sess.Begin("t", ""))
 				for _, i := range []int{4, 2, 0, 1, 3, 3} {
 					require.NoError(t, c.sess.Ack(sub, broker.Ref{ID: got[i].Message.ID}, "t", ""))
@@ -220,7 +220,7 @@ func TestAcksInATransactionInAnyOrder(t *testing.T) {
 				require.NoError(t, c.sess.Close(false))
 				c = attach(t, b)
 				c.subscribe(t, "q", mode, 10)
-				for i, d := range c.take(t, 5) {
+				for i, d := range c.next(t, 5) {
 					require.Equal(t, strconv.Itoa(i+1), string(d.Message.Body))
 				}
 			})

@@ -30,7 +30,7 @@ func TestSnapshotSaysWhatHappened(t *testing.T) {
 
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 1)
-	d := c.take(t, 1)[0]
+	d := c.next(t, 1)[0]
 	q = row(b, "q")
 	require.Equal(t, []int{1, 1}, []int{q.Consumers, q.Pending})
 	require.Contains(t, q.Waiting, "no consumer can take more")
@@ -40,7 +40,7 @@ func TestSnapshotSaysWhatHappened(t *testing.T) {
 		if n == 10 {
 			break
 		}
-		d = c.take(t, 1)[0]
+		d = c.next(t, 1)[0]
 	}
 	eventually(t, "all are dead", func() bool { return row(b, "DLQ").Depth == 5 && row(b, "q").Depth == 0 })
 	q = row(b, "q")

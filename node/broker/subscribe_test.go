@@ -46,7 +46,7 @@ func TestPatternOfManyQueues(t *testing.T) {
 	sub := c.listen(t, broker.SubscribeOptions{From: pattern("many.*"), Mode: broker.Individual, Prefetch: 10})
 	seen := map[string]bool{}
 	for len(seen) < queues/10 {
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.LessOrEqual(t, c.count(), 10)
 		require.Equal(t, "/queue/many."+string(d.Message.Body), d.Destination)
 		seen[string(d.Message.Body)] = true
@@ -54,7 +54,7 @@ func TestPatternOfManyQueues(t *testing.T) {
 		require.NoError(t, c.sess.Flush())
 	}
 	p.publish(t, "many.new", 7, 7)
-	require.Equal(t, "/queue/many.new", c.take(t, 1)[0].Destination)
+	require.Equal(t, "/queue/many.new", c.next(t, 1)[0].Destination)
 }
 
 func TestConsumersAreBounded(t *testing.T) {
@@ -101,7 +101,7 @@ func TestSelectorOnDeepQueue(t *testing.T) {
 	reads := log.Reads()
 	sub := c.listen(t, broker.SubscribeOptions{From: queueNamed("q"), Mode: broker.Individual, Prefetch: 2, Selector: want})
 	for i := 4999; i < depth; i += 5000 {
-		d := c.take(t, 1)[0]
+		d := c.next(t, 1)[0]
 		require.Equal(t, strconv.Itoa(i), string(d.Message.Body))
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -111,7 +111,7 @@ func TestSelectorOnDeepQueue(t *testing.T) {
 	require.LessOrEqual(t, b.Stats().CachedBytes, int64(10_000))
 	plain := attach(t, b)
 	plain.subscribe(t, "q", broker.Individual, 100)
-	for i, d := range plain.take(t, 100) {
+	for i, d := range plain.next(t, 100) {
 		require.Equal(t, strconv.Itoa(i), string(d.Message.Body))
 	}
 }
@@ -137,7 +137,7 @@ func TestSelectorWantsLargeMessages(t *testing.T) {
 		c := attach(t, b)
 		c.listen(t, broker.SubscribeOptions{From: queueNamed("q"), Mode: broker.Individual, Prefetch: 100, Selector: want})
 		seen := map[string]bool{}
-		for _, d := range c.take(t, count-first) {
+		for _, d := range c.next(t, count-first) {
 			seen[strings.Fields(string(d.Message.Body[:8]))[0]] = true
 		}
 		require.Len(t, seen, count-first)

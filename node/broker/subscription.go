@@ -30,9 +30,9 @@ type Client interface {
 	// message if the subscription is closed. The message must not be changed. In
 	// mode Auto, Written must be called when it is on its way.
 	Deliver(d Delivery)
-	// Settled reports on operations, in the order in which the session was given
+	// Answer reports on operations, in the order in which the session was given
 	// them. ops must not be kept.
-	Settled(ops []Op, o Outcome)
+	Answer(ops []Op, o Outcome)
 }
 
 // Delivery is one message for one consumer.

@@ -41,7 +41,7 @@ func TestScheduledMessageThatNeverExpires(t *testing.T) {
 		}
 		require.NoError(t, c.sess.Flush())
 		<-time.After(time.Minute + time.Second)
-		for _, d := range c.take(t, 2*2*4) {
+		for _, d := range c.next(t, 2*2*4) {
 			require.EqualValues(t, math.MaxInt64, d.Message.Deadline)
 		}
 		b.Close()
@@ -121,7 +121,7 @@ func TestScheduledMessageThatCannotBeSent(t *testing.T) {
 				require.Zero(t, log.Depth("q"), "to all of its destinations or to none")
 				d := attach(t, b)
 				d.subscribe(t, "DLQ", broker.Individual, 1)
-				m := d.take(t, 1)[0].Message
+				m := d.next(t, 1)[0].Message
 				require.Contains(t, header(m, broker.HeaderDeadLetterCause), x.cause)
 				if x.to != "" {
 					require.Equal(t, x.to, header(m, broker.HeaderOriginalDestination))

@@ -78,10 +78,10 @@ func TestWaitingForSeveralQueues(t *testing.T) {
 		}
 		for _, q := range []string{"c", "b", "a"} {
 			sub := c.subscribe(t, q, broker.Individual, 1)
-			d := c.take(t, 1)[0]
+			d := c.next(t, 1)[0]
 			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: d.Tag}, "", ""))
 			require.NoError(t, c.sess.Flush())
-			require.Equal(t, q+"1", string(c.take(t, 1)[0].Message.Body))
+			require.Equal(t, q+"1", string(c.next(t, 1)[0].Message.Body))
 		}
 		b.Close()
 	})

@@ -19,8 +19,8 @@ func (w *worklist[T]) add(more ...T) {
 	poke(w.wake)
 }
 
-// take returns the oldest, up to n.
-func (w *worklist[T]) take(n int) []T {
+// pop returns the oldest, up to n.
+func (w *worklist[T]) pop(n int) []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n = min(n, len(w.list))
@@ -37,7 +37,7 @@ func (w *worklist[T]) work(b *Broker, n int, do func([]T) bool) {
 			return
 		case <-w.wake:
 		}
-		for list := w.take(n); len(list) > 0; list = w.take(n) {
+		for list := w.pop(n); len(list) > 0; list = w.pop(n) {
 			if !do(list) {
 				return
 			}

@@ -118,14 +118,14 @@ func (k *Keys) Server(ask Asked) *tls.Config {
 		c.Certificates = []tls.Certificate{*h.own}
 		c.ClientAuth = tls.RequestClientCert // and VerifyConnection looks at it
 		c.ClientCAs = h.roots
-		c.VerifyConnection = func(s tls.ConnectionState) error { return k.admit(h, s, ask) }
+		c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(h, s, ask) }
 		return c, nil
 	}
 	return c
 }
 
-// admit says why a client may not come.
-func (k *Keys) admit(h *holding, s tls.ConnectionState, ask Asked) error {
+// verifyClient says why a client may not come.
+func (k *Keys) verifyClient(h *holding, s tls.ConnectionState, ask Asked) error {
 	if len(s.PeerCertificates) == 0 {
 		if ask != AskNothing {
 			return errors.New("the client shows no certificate, and needs one of this cluster")

@@ -42,7 +42,7 @@ type turn struct {
 	has  bool
 }
 
-func (t *turn) take() {
+func (t *turn) acquire() {
 	t.port.once.Do(func() { t.port.turns = make(chan struct{}, runtime.GOMAXPROCS(0)) })
 	if !t.has {
 		t.port.turns <- struct{}{}
@@ -168,7 +168,7 @@ func (p *Port) begin(nc net.Conn) (net.Conn, error) {
 		begun.turn = mine
 		cfg := p.TLS.Clone()
 		cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			mine.take()
+			mine.acquire()
 			return p.TLS.GetConfigForClient(hello)
 		}
 		t := tls.Server(begun, cfg)

@@ -167,7 +167,7 @@ func (s *session) forget(id string) bool {
 	return ok
 }
 
-func (s *session) take(id string) (waiter, bool) {
+func (s *session) popWaiter(id string) (waiter, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w, ok := s.pending[id]
@@ -200,7 +200,7 @@ func (s *session) answered(f *stomp.Frame) {
 		err = refused(f)
 	}
 	if id, ok := f.Lookup("receipt-id"); ok {
-		if w, ok := s.take(id); ok {
+		if w, ok := s.popWaiter(id); ok {
 			w.done(err)
 		}
 		return

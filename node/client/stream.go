@@ -49,13 +49,13 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 		err := t.start(ctx, m)
 		if err == nil {
 			t.flight, t.bytes = append(t.flight, m), t.bytes+len(body)
-			return t.settle(ctx, t.window-1)
+			return t.awaitReceipts(ctx, t.window-1)
 		}
 		if !errors.Is(err, ErrStale) {
-			return errors.Join(t.settle(ctx, 0), fmt.Errorf("send to %s: %w", destination, err))
+			return errors.Join(t.awaitReceipts(ctx, 0), fmt.Errorf("send to %s: %w", destination, err))
 		}
 		// Nothing goes over a new connection while something is in doubt.
-		if err := t.settle(ctx, 0); err != nil {
+		if err := t.awaitReceipts(ctx, 0); err != nil {
 			return err
 		}
 		t.s = nil
@@ -73,11 +73,11 @@ func (t *Stream) start(ctx context.Context, m *outgoing) (err error) {
 }
 
 // Flush waits until all is confirmed. Errors are those of Send.
-func (t *Stream) Flush(ctx context.Context) error { return t.settle(ctx, 0) }
+func (t *Stream) Flush(ctx context.Context) error { return t.awaitReceipts(ctx, 0) }
 
-// settle waits until at most n receipts are outstanding and not too many bytes,
+// awaitReceipts waits until at most n receipts are outstanding and not too many bytes,
 // or none if one of them is in doubt.
-func (t *Stream) settle(ctx context.Context, n int) error {
+func (t *Stream) awaitReceipts(ctx context.Context, n int) error {
 	for len(t.flight) > n || t.bytes > streamBytes {
 		m := t.flight[0]
 		err := m.wait(ctx)

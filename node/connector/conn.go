@@ -24,8 +24,8 @@ type Handler interface {
 	ServeClient() (polite bool)
 	// Left ends all consumers: the client has gone politely.
 	Left()
-	// Settled is that of broker.Client.
-	Settled(ops []broker.Op, o broker.Outcome)
+	// Answer is that of broker.Client.
+	Answer(ops []broker.Op, o broker.Outcome)
 	// Protocol is its name and version, for people.
 	Protocol() string
 	// AppendBeat appends what tells a client that the server is there.

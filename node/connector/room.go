@@ -103,9 +103,9 @@ type intake struct {
 	held     int64
 }
 
-// Take is that of the decoders' Room. A body whose end is not known in advance grows
+// Reserve is that of the decoders' Room. A body whose end is not known in advance grows
 // only while there is room: to wait with a part of it could be for ever.
-func (in *intake) Take(n, held int) error {
+func (in *intake) Reserve(n, held int) error {
 	need, patience := BodyCopies*int64(n), roomWait
 	if held > 0 {
 		patience = 0

@@ -16,7 +16,7 @@ func TestServesAloneAndReplicatedAgain(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	orders.Send(30)
-	c.Settled()
+	c.Converged()
 	id := c.Healthy()
 	incarnation := c.Status(id).Incarnation
 	c.StopAll()
@@ -58,7 +58,7 @@ func TestServesAloneAndReplicatedAgain(t *testing.T) {
 		}
 	}
 	require.Equal(t, id, c.Healthy(), "what it took alone makes its log the newest")
-	c.Settled()
+	c.Converged()
 	require.Equal(t, incarnation, c.Status(id).Incarnation)
 	for _, n := range c.IDs() {
 		require.EqualValues(t, 50, c.Queue(n, "orders").Depth, n)

@@ -57,7 +57,7 @@ func TestWithoutQuorumProducersAreTold(t *testing.T) {
 	c.AwaitEvent(leader, adminapi.KindQuorumBack, nil)
 	orders.Send(20)
 	c.StartNodes(gone[1])
-	c.Settled()
+	c.Converged()
 	orders.ExactlyOnce()
 }
 
@@ -109,7 +109,7 @@ func TestZooKeeperAway(t *testing.T) {
 			orders.AwaitReceipts(20)
 			stop()
 			c.StartNodes(leader)
-			c.Settled()
+			c.Converged()
 			orders.ExactlyOnce()
 		})
 	}
@@ -123,7 +123,7 @@ func TestEverySyncPolicyServes(t *testing.T) {
 			leader := c.Healthy()
 			orders := c.Traffic("orders")
 			orders.Send(50)
-			c.Settled()
+			c.Converged()
 			c.Stop(leader) // hands over: no policy loses a message by that
 			orders.Send(50)
 			orders.ExactlyOnce()
@@ -159,7 +159,7 @@ func TestOneReplicaBecomesThreeAndOneAgain(t *testing.T) {
 	c.StartNodes(c.IDs()...)
 	require.Equal(t, "n1", c.Healthy(), "the one with the messages leads")
 	orders.Send(50)
-	c.Settled()
+	c.Converged()
 	require.EqualValues(t, 100, c.Queue("n3", "orders").Depth)
 	c.StopAll()
 
@@ -187,7 +187,7 @@ func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
 	require.NotEqual(t, "n3", c.Leader())
 	orders := c.Traffic("orders")
 	orders.Send(20)
-	c.Settled() // n3 dials the others without trouble
+	c.Converged() // n3 dials the others without trouble
 	orders.ExactlyOnce()
 }
 

@@ -38,7 +38,7 @@ func TestReplacesMembers(t *testing.T) {
 	replace(c, first)
 	stop()
 	c.Healthy()
-	c.Settled()
+	c.Converged()
 	require.Greater(t, orders.Receipts(), 0)
 	for _, id := range c.Running() {
 		require.EqualValues(t, orders.Receipts(), c.Queue(id, "orders").Depth, id)

@@ -26,7 +26,7 @@ func TestClusterServes(t *testing.T) {
 
 	t.Run("a message that was receipted is on every node", func(t *testing.T) {
 		orders.Send(20)
-		c.Settled()
+		c.Converged()
 		for _, id := range c.IDs() {
 			require.EqualValues(t, 20, c.Queue(id, "orders").Depth, id)
 		}
@@ -64,11 +64,11 @@ func TestClusterServes(t *testing.T) {
 		require.NotEmpty(t, c.Events(leader, adminapi.KindTransfer))
 		require.NotEqual(t, leader, c.Leader())
 		c.StartNodes(leader)
-		c.Settled()
+		c.Converged()
 	})
 	t.Run("nothing is lost and nothing comes twice", func(t *testing.T) {
 		orders.ExactlyOnce()
-		c.Settled()
+		c.Converged()
 		t.Logf("longest time between two receipts: %v", orders.Gap())
 	})
 }

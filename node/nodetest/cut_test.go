@@ -59,7 +59,7 @@ func TestLeaderCutFromFollowersAlone(t *testing.T) {
 			c.HealLinks()
 			require.Equal(t, leader, c.Healthy(), "who comes back moves nothing")
 			stop()
-			c.Settled()
+			c.Converged()
 			orders.ExactlyOnce()
 		})
 	}
@@ -99,7 +99,7 @@ func TestLeaderCutFromEverybody(t *testing.T) {
 	c.StartZooKeeper()
 	stop()
 	require.Equal(t, leader, c.Healthy())
-	c.Settled()
+	c.Converged()
 	orders.ExactlyOnce()
 }
 
@@ -130,7 +130,7 @@ func TestOneFollowerCutFromTheLeader(t *testing.T) {
 			c.HealLinks()
 			require.Equal(t, leader, c.Healthy())
 			stop()
-			c.Settled()
+			c.Converged()
 			orders.ExactlyOnce()
 		})
 	}
@@ -176,6 +176,6 @@ func TestLinksCutAndMendedInAnyOrder(t *testing.T) {
 		orders.AwaitReceipts(20)
 	}
 	stop()
-	c.Settled()
+	c.Converged()
 	orders.ExactlyOnce()
 }

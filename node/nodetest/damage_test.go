@@ -39,7 +39,7 @@ func TestDamagedLeaderIsRepaired(t *testing.T) {
 	leader := c.Healthy()
 	orders := c.Traffic("orders")
 	orders.Send(300)
-	c.Settled()
+	c.Converged()
 	incarnation := c.Status(leader).Incarnation
 	fresh := c.Followers(leader)[0]
 	c.Stop(fresh)
@@ -52,7 +52,7 @@ func TestDamagedLeaderIsRepaired(t *testing.T) {
 	e := c.AwaitEvent(leader, adminapi.KindSnapshotFinished, nil)
 	require.Contains(t, e.Text, "installed the log of")
 	require.NotEqual(t, leader, c.Healthy(), "the others served meanwhile")
-	c.Settled()
+	c.Converged()
 	require.Equal(t, incarnation, c.Status(leader).Incarnation, "it is the same disk, and keeps its promises")
 	for _, id := range c.IDs() {
 		require.EqualValues(t, 300, c.Queue(id, "orders").Depth, id)
@@ -76,14 +76,14 @@ func TestScrubberFindsDamage(t *testing.T) {
 			leader := c.Healthy()
 			orders := c.Traffic("orders")
 			orders.Send(300)
-			c.Settled()
+			c.Converged()
 			id := whose(c, leader)
 			incarnation := c.Status(id).Incarnation
 			damage(t, c.NodeConfig(id).DataDir)
 			found := c.AwaitEvent(id, adminapi.KindDamaged, nil)
 			require.Contains(t, found.Text, "asks the leader for a whole one")
 			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
-			c.Settled()
+			c.Converged()
 			if id == leader {
 				c.AwaitEvent(id, adminapi.KindResigned, func(e nodetest.Event) bool { return contains(e.Text, "its log is damaged") })
 			}
@@ -112,7 +112,7 @@ func TestConsumerFindsDamage(t *testing.T) {
 		old := c.Healthy()
 		orders := c.Traffic("orders").Padded(1000) // what is damaged is a body
 		orders.Send(100)
-		c.Settled()
+		c.Converged()
 		id := c.Followers(old)[0]
 		require.NoError(t, c.Transfer(old, id)) // a new leader has no messages in memory
 		require.Equal(t, id, c.Healthy())
@@ -146,7 +146,7 @@ func TestNodeWithDamagedLogStartsAsNewDisk(t *testing.T) {
 	leader := c.Healthy()
 	orders := c.Traffic("orders")
 	orders.Send(300)
-	c.Settled()
+	c.Converged()
 	id := c.Followers(leader)[0]
 	incarnation := c.Status(id).Incarnation
 	c.Stop(id)
@@ -161,7 +161,7 @@ func TestNodeWithDamagedLogStartsAsNewDisk(t *testing.T) {
 
 	c.StartNodes(id)
 	c.AwaitEvent(id, adminapi.KindDamaged, nil)
-	c.Settled()
+	c.Converged()
 	require.NotEqual(t, incarnation, c.Status(id).Incarnation)
 	names, err := filepath.Glob(filepath.Join(cfg.DataDir, "damaged-1", "*.log"))
 	require.NoError(t, err)

@@ -96,7 +96,7 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 		require.ErrorContains(t, r.Ask("SEND", "answer", "destination:"+to), "its connection may have ended")
 	})
 	c.StartNodes(leader)
-	c.Settled()
+	c.Converged()
 	for _, id := range c.IDs() {
 		for _, q := range []string{"w.1", "w.2", "groups", "Consumer.X.VirtualTopic.Orders"} {
 			c.Until(q+" is empty on "+id, func() string {

@@ -42,5 +42,5 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	c.StartNodes(leader)
 	c.Healthy()
 	orders.ExactlyOnce()
-	c.Settled()
+	c.Converged()
 }

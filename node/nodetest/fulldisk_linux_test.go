@@ -86,7 +86,7 @@ func TestFullDisk(t *testing.T) {
 	require.NotEmpty(t, c.Healthy(), "a full disk is no reason to stop")
 
 	orders.Drain()
-	c.Settled()
+	c.Converged()
 	c.StopAll()
 	c.StartNodes(c.IDs()...)
 	leader := c.Healthy()
@@ -99,5 +99,5 @@ func TestFullDisk(t *testing.T) {
 	orders.AwaitReceipts(200)
 	stop()
 	orders.ExactlyOnce()
-	c.Settled()
+	c.Converged()
 }

@@ -55,7 +55,7 @@ func TestGrows(t *testing.T) {
 			}
 			cl.Healthy()
 			orders.Send(20)
-			cl.Settled()
+			cl.Converged()
 			for _, id := range cl.IDs() {
 				require.EqualValues(t, 50, cl.Queue(id, "orders").Depth, id)
 			}

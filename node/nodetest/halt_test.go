@@ -68,7 +68,7 @@ func halted(c *nodetest.Cluster, at record.Position) (leader adminapi.Status) {
 // the node from which the others got it.
 func spoilAll(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first string, at record.Position) {
 	t.Helper()
-	c.Settled()
+	c.Converged()
 	first = c.Leader()
 	c.Stop(c.Followers(first)...)
 	c.Stop(first)
@@ -139,7 +139,7 @@ func TestSkip(t *testing.T) {
 	orders.Send(10)
 	same := func() {
 		t.Helper()
-		c.Settled()
+		c.Converged()
 		for _, id := range c.IDs() {
 			require.EqualValues(t, 60, c.Queue(id, "orders").Depth, "%s: the acknowledgement is dropped as well", id)
 			require.Zero(t, c.Queue(id, "late").Depth, id)

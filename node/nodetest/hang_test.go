@@ -85,7 +85,7 @@ func TestLeaderWhoseDiskStandsStillLetsGo(t *testing.T) {
 			orders.AwaitReceipts(50)
 			release()
 			stop()
-			c.Settled()
+			c.Converged()
 			orders.ExactlyOnce()
 		})
 	}
@@ -174,7 +174,7 @@ func TestStopWhileTheDiskStandsStill(t *testing.T) {
 	c.StartNodes(old)
 	c.Healthy()
 	stop()
-	c.Settled()
+	c.Converged()
 	orders.ExactlyOnce()
 }
 

@@ -19,7 +19,7 @@ func TestAllRestartWithTheirDirectories(t *testing.T) {
 
 	c.StopAll()
 	c.StartNodes(c.IDs()...)
-	c.Settled()
+	c.Converged()
 	after := c.Status(c.Leader())
 	require.Greater(t, after.Epoch, before.Epoch, "a leader never resumes its epoch")
 	require.Equal(t, before.ClusterID, after.ClusterID)
@@ -34,14 +34,14 @@ func TestIndexIsDerivedFromTheLog(t *testing.T) {
 	orders.Send(100)
 	done.Send(30)
 	done.Drain()
-	c.Settled()
+	c.Converged()
 
 	c.StopAll()
 	for _, id := range c.IDs() {
 		c.Remove(id, "index")
 	}
 	c.StartNodes(c.IDs()...)
-	c.Settled()
+	c.Converged()
 	for _, id := range c.IDs() {
 		c.AwaitEvent(id, adminapi.KindRecovered, func(e nodetest.Event) bool { return contains(e.Text, "the index was rebuilt") })
 		require.EqualValues(t, 100, c.Queue(id, "orders").Depth, id)
@@ -62,7 +62,7 @@ func TestThirdNodeJoinsLater(t *testing.T) {
 
 	c.StartNodes("n3")
 	require.Equal(t, leader, c.Healthy(), "who comes does not move leadership")
-	c.Settled()
+	c.Converged()
 	require.EqualValues(t, 100, c.Queue("n3", "orders").Depth)
 	require.Equal(t, 3, c.Status(leader).Quorum.Have)
 
@@ -91,7 +91,7 @@ func TestWipedFollowerLearnsAndCountsAgain(t *testing.T) {
 	require.NotEqual(t, old, fresh)
 	registered := c.AwaitEvent(leader, adminapi.KindRegistered, func(e nodetest.Event) bool { return e.Fields["incarnation"] == fresh })
 	require.Equal(t, wiped, registered.Fields["member"])
-	c.Settled()
+	c.Converged()
 	require.EqualValues(t, 100, c.Queue(wiped, "orders").Depth)
 
 	c.Stop(other) // now the quorum needs the new disk
@@ -137,7 +137,7 @@ func TestThoseWhoDoNotBelongAreRefused(t *testing.T) {
 		require.Equal(t, id+" is configured for 1 replicas, the cluster for 3: start it with --replicas 3", refused(id).Reason)
 		healthyWithout(id)
 		c.StartNodes(id)
-		c.Settled()
+		c.Converged()
 	})
 	t.Run("a directory of another cluster", func(t *testing.T) {
 		id := c.Followers(c.Healthy())[0]
@@ -152,7 +152,7 @@ func TestThoseWhoDoNotBelongAreRefused(t *testing.T) {
 		require.Contains(t, refused(id).Reason, "use another --zk-path or another --data-dir")
 		healthyWithout(id)
 		c.StartNodes(id)
-		c.Settled()
+		c.Converged()
 	})
 	t.Run("a directory of another node", func(t *testing.T) {
 		id := c.Followers(c.Healthy())[0]
@@ -163,7 +163,7 @@ func TestThoseWhoDoNotBelongAreRefused(t *testing.T) {
 		require.ErrorContains(t, err, id)
 		require.ErrorContains(t, err, cfg.DataDir)
 		c.StartNodes(id)
-		c.Settled()
+		c.Converged()
 	})
 }
 
@@ -173,7 +173,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		leader = c.Healthy()
 		id, twin = c.Followers(leader)[0], c.Add()
 		c.Traffic("before").Send(20)
-		c.Settled()
+		c.Converged()
 		c.CopyData(id, twin)
 		cfg := c.NodeConfig(twin)
 		cfg.ID = id
@@ -192,7 +192,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		require.Empty(t, c.Events(id, adminapi.KindLinkLost), "the twin took its link")
 		c.Stop(twin)
 		require.Equal(t, leader, c.Healthy())
-		c.Settled()
+		c.Converged()
 	})
 	t.Run("which it cannot reach", func(t *testing.T) {
 		nowhere := closedAddress(t)
@@ -234,7 +234,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 		cfg := c.NodeConfig("n3")
 		cfg.Token = "right"
 		c.StartAs("n3", cfg)
-		c.Settled()
+		c.Converged()
 		orders.ExactlyOnce()
 	}
 	t.Run("as a follower", func(t *testing.T) {

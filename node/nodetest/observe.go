@@ -157,10 +157,10 @@ func (c *Cluster) describe() string {
 	return strings.Join(out, "; ")
 }
 
-// Settled waits until all running nodes have applied what the leader has, and
+// Converged waits until all running nodes have applied what the leader has, and
 // fails if their running hashes differ then. Nobody should write meanwhile but
 // the nodes themselves.
-func (c *Cluster) Settled() {
+func (c *Cluster) Converged() {
 	c.t.Helper()
 	leader := c.Healthy()
 	chains := map[string]adminapi.Chain{}

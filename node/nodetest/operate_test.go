@@ -63,7 +63,7 @@ func TestOperatorsWork(t *testing.T) {
 	_, err = adminOf(c, follower).Browse(ctx, "out", adminapi.Browse{})
 	require.ErrorContains(t, err, leader+" does; ask it")
 	require.NoError(t, cl.PauseQueue(ctx, "out", true))
-	c.Settled()
+	c.Converged()
 	c.Stop(leader)
 	next := c.Leader()
 	list, err := adminOf(c, next).Queues(ctx)
@@ -99,5 +99,5 @@ func TestIDsAreForgotten(t *testing.T) {
 	require.NoError(t, err)
 	bounded(c, 6*segment) // 1 of ids, 2 of followers, 2 in part, and what is put meanwhile
 	require.EqualValues(t, 1, put("first"), "it is forgotten")
-	c.Settled()
+	c.Converged()
 }

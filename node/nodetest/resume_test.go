@@ -54,7 +54,7 @@ func TestSnapshotGoesOnWhereItWas(t *testing.T) {
 	link.Heal()
 	c.StartNodes(away)
 	c.AwaitEvent(away, adminapi.KindSnapshotFinished, nil)
-	c.Settled()
+	c.Converged()
 	started := c.Events(away, adminapi.KindSnapshotStarted)
 	require.Len(t, started, 2)
 	number := func(e nodetest.Event, field string) uint64 {

@@ -108,7 +108,7 @@ func TestLogIsShortened(t *testing.T) {
 		require.LessOrEqual(t, p.Checkpoint, p.Applied, id)
 		c.AwaitEvent(id, adminapi.KindTrimmed, nil)
 	}
-	c.Settled()
+	c.Converged()
 }
 
 // A queue that fills whole segments, and that nobody reads, is moved along as
@@ -118,11 +118,11 @@ func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{Edit: small})
 	const stuck = 4 * segment
 	fill(t, c, "stuck", stuck)
-	c.Settled() // a message is committed a moment before it is in the index
+	c.Converged() // a message is committed a moment before it is in the index
 	n := c.Queue(c.Leader(), "stuck").Depth
 	pass(t, c, "busy", 80*segment)
 	bounded(c, 4*segment+5*stuck+3*segment)
-	c.Settled()
+	c.Converged()
 	for _, id := range c.IDs() {
 		require.Equal(t, n, c.Queue(id, "stuck").Depth, id)
 	}
@@ -152,7 +152,7 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 		require.NotEqual(t, leader, c.Leader())
 		pass(t, c, "busy", 2*segment)
 		c.StartNodes(leader)
-		c.Settled()
+		c.Converged()
 	})
 	t.Run("an index is made from what is left", func(t *testing.T) {
 		follower := c.Followers(c.Healthy())[0]
@@ -160,7 +160,7 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 		c.Remove(follower, "index")
 		c.StartNodes(follower)
 		leader := c.Healthy()
-		c.Settled()
+		c.Converged()
 		require.NotZero(t, c.Status(follower).Positions.Start)
 		for _, q := range []string{"stuck", "busy"} {
 			of := c.Queue(leader, q) // once: it holds an age
@@ -171,7 +171,7 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 	stuck.ExactlyOnce()
 	pass(t, c, "busy", 8*segment)
 	bounded(c, 8*segment)
-	c.Settled()
+	c.Converged()
 }
 
 // withoutConsumers takes over what a follower cannot know.
@@ -196,7 +196,7 @@ func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
 	pass(t, c, "q", 10*segment)
 	require.Greater(t, logBytes(c.Status(c.Leader())), int64(9*segment), "kept for the one that is away")
 	c.StartNodes(away)
-	c.Settled()
+	c.Converged()
 	bounded(c, 4*segment)
 
 	c.Stop(away)
@@ -204,7 +204,7 @@ func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
 	bounded(c, retain+4*segment)
 	c.StartNodes(away)
 	c.AwaitEvent(away, adminapi.KindSnapshotFinished, nil)
-	c.Settled()
+	c.Converged()
 	bounded(c, retain+4*segment)
 }
 
@@ -230,6 +230,6 @@ func TestFollowerWhoseOldLogFillsItsDisk(t *testing.T) {
 	})
 	pass(t, c, "orders", segment)
 	c.Healthy()
-	c.Settled()
+	c.Converged()
 	bounded(c, 20*segment)
 }

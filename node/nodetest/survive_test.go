@@ -108,7 +108,7 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 		require.Equal(t, []string{"short", "/queue/short"}, []string{string(f.Body), f.Get("original-destination")})
 	})
 	c.StartNodes(leader)
-	c.Settled()
+	c.Converged()
 	for _, id := range c.IDs() {
 		require.EqualValues(t, 1, c.Queue(id, "DLQ").Depth, id)
 	}

@@ -47,7 +47,7 @@ func TestPlainClusterBecomesATLSCluster(t *testing.T) {
 	orders.AwaitReceipts(10)
 	stop()
 	orders.ExactlyOnce()
-	c.Settled()
+	c.Converged()
 }
 
 func TestClusterWithTLS(t *testing.T) {

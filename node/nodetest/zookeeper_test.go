@@ -22,6 +22,6 @@ func TestOnTheRealZooKeeper(t *testing.T) {
 	stop()
 	c.StopAll()
 	c.StartNodes(c.IDs()...)
-	c.Settled()
+	c.Converged()
 	orders.ExactlyOnce()
 }

@@ -94,8 +94,8 @@ func (c *codec) fail(format string, args ...any) {
 	c.b = nil
 }
 
-// take returns the next n bytes, nil if there are fewer.
-func (c *codec) take(n int) []byte {
+// next returns the next n bytes, nil if there are fewer.
+func (c *codec) next(n int) []byte {
 	if n < 0 || n > len(c.b) {
 		c.fail("a field of %d bytes, %d are left", n, len(c.b))
 		return nil
@@ -109,7 +109,7 @@ func (c *codec) magic() {
 	const magic = "ActiveMQ"
 	if c.writing {
 		c.b = append(c.b, magic...)
-	} else if b := c.take(len(magic)); string(b) != magic {
+	} else if b := c.next(len(magic)); string(b) != magic {
 		c.fail("no WireFormatInfo")
 	}
 }
@@ -120,7 +120,7 @@ func (c *codec) bool(v *bool) {
 		if *v {
 			c.b[len(c.b)-1] = 1
 		}
-	} else if b := c.take(1); b != nil {
+	} else if b := c.next(1); b != nil {
 		if b[0] > 1 {
 			c.fail("a boolean is %d", b[0])
 		}
@@ -131,7 +131,7 @@ func (c *codec) bool(v *bool) {
 func (c *codec) int8(v *int8) {
 	if c.writing {
 		c.b = append(c.b, byte(*v))
-	} else if b := c.take(1); b != nil {
+	} else if b := c.next(1); b != nil {
 		*v = int8(b[0])
 	}
 }
@@ -139,7 +139,7 @@ func (c *codec) int8(v *int8) {
 func (c *codec) int32(v *int32) {
 	if c.writing {
 		c.b = binary.BigEndian.AppendUint32(c.b, uint32(*v))
-	} else if b := c.take(4); b != nil {
+	} else if b := c.next(4); b != nil {
 		*v = int32(binary.BigEndian.Uint32(b))
 	}
 }
@@ -147,7 +147,7 @@ func (c *codec) int32(v *int32) {
 func (c *codec) int64(v *int64) {
 	if c.writing {
 		c.b = binary.BigEndian.AppendUint64(c.b, uint64(*v))
-	} else if b := c.take(8); b != nil {
+	} else if b := c.next(8); b != nil {
 		*v = int64(binary.BigEndian.Uint64(b))
 	}
 }
@@ -165,8 +165,8 @@ func (c *codec) string(v *string) {
 	}
 	if c.writing {
 		c.b = appendString(c.b, *v)
-	} else if n := c.take(2); n != nil {
-		*v = ParseText(c.take(int(binary.BigEndian.Uint16(n))))
+	} else if n := c.next(2); n != nil {
+		*v = ParseText(c.next(int(binary.BigEndian.Uint16(n))))
 	}
 }
 
@@ -177,8 +177,8 @@ func (c *codec) text(v **string) {
 	}
 	if c.writing {
 		c.b = appendString(c.b, **v)
-	} else if n := c.take(2); n != nil {
-		s := ParseText(c.take(int(binary.BigEndian.Uint16(n))))
+	} else if n := c.next(2); n != nil {
+		s := ParseText(c.next(int(binary.BigEndian.Uint16(n))))
 		*v = &s
 	}
 }
@@ -192,7 +192,7 @@ func (c *codec) bytes(v *[]byte) {
 	if c.writing {
 		c.b = append(c.b, *v...)
 	} else if c.err == nil {
-		*v = c.take(int(n))
+		*v = c.next(int(n))
 	}
 }
 
@@ -229,7 +229,7 @@ func (c *codec) variant(t *Type, first, last Type) bool {
 		c.b = append(c.b, byte(*t))
 		return true
 	}
-	b := c.take(1)
+	b := c.next(1)
 	if b == nil {
 		return false
 	}
@@ -297,7 +297,7 @@ func (c *codec) array(v *[]Structure) {
 		}
 		return
 	}
-	b := c.take(2)
+	b := c.next(2)
 	if b == nil {
 		return
 	}

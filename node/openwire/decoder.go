@@ -23,9 +23,9 @@ const (
 // Room is memory that large frames share, whose decoders ask for it before they read
 // them. A frame of up to 64 KiB needs none.
 type Room interface {
-	// Take sets n bytes aside, beside held ones that the same frame has. It may block if
+	// Reserve sets n bytes aside, beside held ones that the same frame has. It may block if
 	// held is 0. The decoder returns its errors, and is spent.
-	Take(n, held int) error
+	Reserve(n, held int) error
 	// Give takes n bytes back.
 	Give(n int)
 }
@@ -120,7 +120,7 @@ func (d *Decoder) frame(n int) ([]byte, error) {
 		return nil, d.tooLarge(n)
 	}
 	if d.room != nil && n > bufferMax {
-		if err := d.room.Take(n, 0); err != nil {
+		if err := d.room.Reserve(n, 0); err != nil {
 			return nil, err
 		}
 		d.taken = n

@@ -126,7 +126,7 @@ func TestFrameAboveTheLimitIsPassedOver(t *testing.T) {
 // purse is room that has so many bytes.
 type purse struct{ left int }
 
-func (p *purse) Take(n, _ int) error {
+func (p *purse) Reserve(n, _ int) error {
 	if n > p.left {
 		return errors.New("no room")
 	}

@@ -148,7 +148,7 @@ func (c *codec) readList() []any {
 }
 
 func (c *codec) readString() string {
-	return c.parse(c.take(int(c.number(2))))
+	return c.parse(c.next(int(c.number(2))))
 }
 
 func (c *codec) parse(text []byte) string {
@@ -161,12 +161,12 @@ func (c *codec) parse(text []byte) string {
 func (c *codec) readBlock() []byte {
 	var n int32
 	c.int32(&n)
-	return c.take(int(n))
+	return c.next(int(n))
 }
 
 // number reads n bytes as a number.
 func (c *codec) number(n int) (x uint64) {
-	for _, b := range c.take(n) {
+	for _, b := range c.next(n) {
 		x = x<<8 | uint64(b)
 	}
 	return x

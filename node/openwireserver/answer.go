@@ -59,9 +59,9 @@ func commandOf(receipt string) *openwire.BaseCommand {
 	return &openwire.BaseCommand{CommandID: int32(binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))), ResponseRequired: true}
 }
 
-// Settled implements connector.Handler. Answers to what is committed are sent. If an operation
+// Answer implements connector.Handler. Answers to what is committed are sent. If an operation
 // may still come true, or would if it were asked again, the socket is closed.
-func (c *conn) Settled(ops []broker.Op, o broker.Outcome) {
+func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch {
 	case o.End == broker.Committed:
 	case o.End == broker.Refused && !unanswerable(o.Why):

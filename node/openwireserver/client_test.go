@@ -260,8 +260,8 @@ func (c *client) consume(from openwire.Destination, change func(*openwire.Consum
 	return &consumer{c, info}
 }
 
-// take waits for a delivery to the consumer.
-func (co *consumer) take() *openwire.MessageDispatch {
+// dispatched waits for a delivery to the consumer.
+func (co *consumer) dispatched() *openwire.MessageDispatch {
 	co.c.t.Helper()
 	d, is := co.c.next().(*openwire.MessageDispatch)
 	require.True(co.c.t, is)
@@ -273,7 +273,7 @@ func (co *consumer) take() *openwire.MessageDispatch {
 func (co *consumer) want(texts ...string) (all []*openwire.MessageDispatch) {
 	co.c.t.Helper()
 	for _, text := range texts {
-		d := co.take()
+		d := co.dispatched()
 		require.NotNil(co.c.t, d.Message, "instead of %q", text)
 		require.Equal(co.c.t, text, string(d.Message.Content[4:]))
 		all = append(all, d)

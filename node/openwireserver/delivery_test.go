@@ -127,7 +127,7 @@ func TestPull(t *testing.T) {
 	}
 	for _, timeout := range []int64{-1, 1} {
 		pull(timeout)
-		require.Nil(t, co.take().Message, "after %d ms", timeout)
+		require.Nil(t, co.dispatched().Message, "after %d ms", timeout)
 	}
 	c.send(queue("q"), "1", "2", "3")
 	pull(-1)
@@ -148,7 +148,7 @@ func TestBrowser(t *testing.T) {
 		c.send(q, "1", "2")
 		co := c.consume(q, func(x *openwire.ConsumerInfo) { x.Browser = true })
 		got := co.want("1", "2")
-		require.Nil(t, co.take().Message)
+		require.Nil(t, co.dispatched().Message)
 		co.ack(standard, got[0], got[1], nil)
 		c.consume(q, nil).want("1", "2")
 	}
@@ -183,7 +183,7 @@ func TestBrowserHasAPrefetch(t *testing.T) {
 		c.nothingComes()
 		co.ack(standard, nil, got[1], nil)
 		co.want("4")
-		require.Nil(t, co.take().Message)
+		require.Nil(t, co.dispatched().Message)
 	})
 }
 

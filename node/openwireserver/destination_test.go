@@ -16,7 +16,7 @@ func (c *client) listen() *consumer {
 
 func (co *consumer) hears(d openwire.Destination, operation int8) {
 	co.c.t.Helper()
-	m := co.take()
+	m := co.dispatched()
 	require.Equal(co.c.t, "ActiveMQ.Advisory.TempQueue", m.Destination.PhysicalName)
 	info := m.Message.DataStructure.(*openwire.DestinationInfo)
 	require.Equal(co.c.t, d, info.Destination)

@@ -4,7 +4,7 @@
 // about messages.
 //
 // A command that wants an answer gets exactly one. That to a message or to a commit is what
-// the client waits for, so it is written when the broker has settled the operation: the
+// the client waits for, so it is written when the operation has its outcome: the
 // operation's receipt is the frame of the answer. Of any other command a failure is told by
 // a ConnectionError. When a request may still come true, as without a quorum, nothing is
 // said and the socket closes: a failover client asks again.

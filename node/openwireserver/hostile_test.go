@@ -282,7 +282,7 @@ func TestBodiesAreNotLookedInto(t *testing.T) {
 		m := c.message(queue("q"), "")
 		m.Kind, m.Content, m.Compressed = kind, []byte(body), kind == openwire.ActiveMQBytesMessage
 		c.ask(m)
-		got := co.take().Message
+		got := co.dispatched().Message
 		require.Equal(t, []any{kind, body, m.Compressed}, []any{got.Kind, string(got.Content), got.Compressed})
 	}
 }

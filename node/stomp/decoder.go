@@ -17,9 +17,9 @@ const (
 // Room is memory that large bodies share, whose decoders ask for it before they
 // read them. A body of up to 64 KiB needs none.
 type Room interface {
-	// Take sets n bytes aside, beside held ones that the same body has. It may
+	// Reserve sets n bytes aside, beside held ones that the same body has. It may
 	// block if held is 0. The decoder returns its errors, and is spent.
-	Take(n, held int) error
+	Reserve(n, held int) error
 	// Give takes n bytes back.
 	Give(n int)
 	// Buffer returns an empty slice for a body of n bytes that were set aside. It may have
@@ -81,14 +81,14 @@ func (d *Decoder) Release() {
 	}
 }
 
-// take makes sure that there is room for a body of n bytes. What is not known
+// reserve makes sure that there is room for a body of n bytes. What is not known
 // in advance is asked for in steps.
-func (d *Decoder) take(n int) error {
+func (d *Decoder) reserve(n int) error {
 	if d.room == nil || n <= max(bodyKeep, d.taken) {
 		return nil
 	}
 	more := n - d.taken
-	if err := d.room.Take(more, d.taken); err != nil {
+	if err := d.room.Reserve(more, d.taken); err != nil {
 		return err
 	}
 	d.taken += more
@@ -262,7 +262,7 @@ func (d *Decoder) sizedBody(length string) error {
 	if err := d.count(n + 1); err != nil {
 		return err
 	}
-	if err := d.take(n); err != nil {
+	if err := d.reserve(n); err != nil {
 		return err
 	}
 	if d.taken > 0 {
@@ -326,7 +326,7 @@ func (d *Decoder) openBody() error {
 			return err
 		}
 		if n := len(d.body) + len(chunk); n > max(d.taken, bodyKeep) {
-			if err := d.take(min(2*n, d.limits.Body)); err != nil { // append doubles
+			if err := d.reserve(min(2*n, d.limits.Body)); err != nil { // append doubles
 				return err
 			}
 		}

@@ -2,10 +2,10 @@ package stompserver
 
 import "baton/node/broker"
 
-// Settled implements broker.Client. It sends the receipts of what is committed. What was refused, or is in
+// Answer implements broker.Client. It sends the receipts of what is committed. What was refused, or is in
 // doubt, gets an ERROR for each operation; when the leadership is over the socket
 // is closed without a word.
-func (c *conn) Settled(ops []broker.Op, o broker.Outcome) {
+func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch o.End {
 	case broker.Committed:
 	case broker.Deposed:

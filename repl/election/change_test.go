@@ -13,7 +13,7 @@ func serving(change ...func(*election.View)) *parts {
 	p := begin(three(change...), self("n1", voters))
 	p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
 	p.loop.Turn()
-	p.take()
+	p.drain()
 	return p
 }
 
@@ -21,7 +21,7 @@ func wanted(v *election.View) { v.Cluster.Wanted = []string{"n1", "n2", "n4"} }
 
 func TestAChangeKeepsItsOrder(t *testing.T) {
 	p := serving(wanted)
-	turn := func() []string { p.loop.Turn(); return p.take() }
+	turn := func() []string { p.loop.Turn(); return p.drain() }
 	require.Empty(t, turn(), "n4 has not caught up")
 	p.followers.Learners, p.followers.InSync = map[string]string{"n4": "i4"}, nil
 	require.Empty(t, turn(), "the old members lack their quorum")
@@ -58,10 +58,10 @@ func TestWhatOperatorsAskFor(t *testing.T) {
 			p.loop.Change(strings.Fields(c.join), strings.Fields(c.leave), func(_ []string, e error) { err = e })
 			if c.refused != "" {
 				require.ErrorContains(t, err, c.refused)
-				require.Empty(t, p.take())
+				require.Empty(t, p.drain())
 				return
 			}
-			if len(p.take()) > 0 {
+			if len(p.drain()) > 0 {
 				written = strings.Join(p.step.Cluster.Wanted, " ")
 				p.wrote(nil)
 			}
@@ -78,8 +78,8 @@ func TestNoCandidateAmongForgottenMembers(t *testing.T) {
 	p.sealed, p.history = 6, election.Roster{Replicas: 1, Members: map[string]string{"n1": "i1"}, Changed: 1}
 	p.later(true)
 	p.later(true)
-	p.take()
+	p.drain()
 	p.loop.Turn()
-	require.Equal(t, []string{"write start-election"}, p.take())
+	require.Equal(t, []string{"write start-election"}, p.drain())
 	require.Equal(t, p.history, p.step.Cluster.Roster())
 }

@@ -102,7 +102,7 @@ func (e *Elector) step(v View, s Self) Step {
 	if !v.Exists {
 		return e.form(v, s)
 	}
-	if st, ok := e.admit(v, s); !ok {
+	if st, ok := e.enrol(v, s); !ok {
 		return st
 	}
 	if c := v.Cluster; c.Phase == PhaseElected && c.Leader != "" && c.Epoch > e.decided.epoch {
@@ -130,8 +130,8 @@ func (e *Elector) watch(v View) {
 	}
 }
 
-// admit checks that this node belongs to the cluster and is registered.
-func (e *Elector) admit(v View, s Self) (Step, bool) {
+// enrol checks that this node belongs to the cluster and is registered.
+func (e *Elector) enrol(v View, s Self) (Step, bool) {
 	c := v.Cluster
 	if s.ClusterID != "" && s.ClusterID != c.ID {
 		return refuse("the data of %s belongs to cluster %s, but ZooKeeper shows cluster %s: use another --zk-path or another --data-dir",

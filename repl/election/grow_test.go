@@ -119,13 +119,13 @@ func TestGrown(t *testing.T) {
 	v := three(func(v *election.View) { v.Cluster.Old = old })
 	p := begin(v, self("n1", func(s *election.Self) { s.Voters, s.Old = v.Cluster.Members, old }))
 	p.loop.Turn()
-	require.Empty(t, p.take(), "nothing is committed yet")
+	require.Empty(t, p.drain(), "nothing is committed yet")
 	p.followers.Ready = true
 	p.loop.Turn()
-	require.Equal(t, []string{"count map[] of map[n1:i1 n2:i2 n3:i3]", "write register"}, p.take())
+	require.Equal(t, []string{"count map[] of map[n1:i1 n2:i2 n3:i3]", "write register"}, p.drain())
 	v.Cluster.Old = election.Configuration{}
 	p.wrote(nil)
 	p.loop.See(v)
 	p.loop.Turn()
-	require.Empty(t, p.take())
+	require.Empty(t, p.drain())
 }

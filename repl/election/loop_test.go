@@ -36,8 +36,8 @@ func begin(v election.View, s election.Self) *parts {
 
 func (p *parts) note(format string, args ...any) { p.did = append(p.did, fmt.Sprintf(format, args...)) }
 
-// take returns what was done since it was last called.
-func (p *parts) take() []string {
+// drain returns what was done since it was last called.
+func (p *parts) drain() []string {
 	did := p.did
 	p.did = nil
 	return did
@@ -84,19 +84,19 @@ func (p *parts) Publish(election.Decision) {
 func TestSealingKeepsItsOrder(t *testing.T) {
 	p := begin(three(sealing()), self("n2"))
 	p.loop.Turn()
-	require.Equal(t, []string{"seal 6"}, p.take())
+	require.Equal(t, []string{"seal 6"}, p.drain())
 	p.loop.Turn()
 	require.True(t, p.loop.Waits())
-	require.Empty(t, p.take())
+	require.Empty(t, p.drain())
 	p.sealed = 6
 	p.later(true)
-	require.Equal(t, []string{"stop following", "flush up to 120"}, p.take(), "what came while the link was being stopped counts")
+	require.Equal(t, []string{"stop following", "flush up to 120"}, p.drain(), "what came while the link was being stopped counts")
 	p.loop.Turn()
 	require.True(t, p.loop.Waits())
-	require.Empty(t, p.take())
+	require.Empty(t, p.drain())
 	p.later(true)
 	p.loop.Turn()
-	require.Equal(t, []string{"publish 120 for b6"}, p.take())
+	require.Equal(t, []string{"publish 120 for b6"}, p.drain())
 	require.False(t, p.loop.Waits())
 }
 
@@ -107,7 +107,7 @@ func TestSealThatALinkHasOvertaken(t *testing.T) {
 	p.sealed = 7
 	p.later(false)
 	require.EqualValues(t, 7, p.loop.Self.Sealed, "the next decision sees it")
-	require.Equal(t, []string{"seal 6"}, p.take(), "and every role goes on")
+	require.Equal(t, []string{"seal 6"}, p.drain(), "and every role goes on")
 }
 
 func voters(s *election.Self) {
@@ -140,7 +140,7 @@ func TestEnlist(t *testing.T) {
 				}
 				p.wrote(c.err)
 			}
-			require.Equal(t, c.want, p.take())
+			require.Equal(t, c.want, p.drain())
 		})
 	}
 }
@@ -149,7 +149,7 @@ func TestEnlist(t *testing.T) {
 func TestLeaderWithoutFollowersResigns(t *testing.T) {
 	p := begin(three(), self("n1", voters))
 	p.loop.Turn()
-	require.Empty(t, p.take())
+	require.Empty(t, p.drain())
 	p.now = t0.Add(3*time.Second + time.Millisecond)
 	p.loop.Turn()
 	require.Len(t, p.did, 2)
@@ -203,11 +203,11 @@ func TestSealIsUsedUp(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := seal(self("n2"))
-			require.Contains(t, p.take(), "publish 120 for b6")
+			require.Contains(t, p.drain(), "publish 120 for b6")
 			p.noPort = c.noPort
 			p.loop.See(c.view)
 			p.loop.Turn()
-			require.Contains(t, p.take(), c.did)
+			require.Contains(t, p.drain(), c.did)
 			if p.loop.Waits() {
 				p.later(true)
 			}
@@ -241,9 +241,9 @@ func TestUnfitNodeIsNoCandidate(t *testing.T) {
 	p := seal(self("n2")) // it was a candidate before the damage was found
 	p.loop.Damage("bytes")
 	p.loop.See(three(elected("n2")))
-	p.take()
+	p.drain()
 	p.loop.Turn()
-	require.NotContains(t, p.take(), "lead 6")
+	require.NotContains(t, p.drain(), "lead 6")
 	require.Zero(t, p.loop.Self.Leading)
 }
 
@@ -274,7 +274,7 @@ func TestNewcomersCount(t *testing.T) {
 		"another leads what this one led": {view: three(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.want, begin(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).take())
+			require.Equal(t, c.want, begin(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).drain())
 		})
 	}
 }

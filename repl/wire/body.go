@@ -182,11 +182,11 @@ func (f Frame) Parse() (Body, error) {
 	switch f.Type {
 	case TypeHello:
 		h := Hello{ClusterID: d.str(), Node: d.str(), Incarnation: d.str(), Leader: d.str()}
-		copy(h.Nonce[:], d.take(NonceSize))
+		copy(h.Nonce[:], d.next(NonceSize))
 		body = h
 	case TypeChallenge:
 		c := Challenge{ClusterID: d.str(), Node: d.str()}
-		copy(c.Nonce[:], d.take(NonceSize))
+		copy(c.Nonce[:], d.next(NonceSize))
 		body = c
 	case TypeProof:
 		body = Proof{MAC: d.mac()}
@@ -260,7 +260,7 @@ type decoder struct {
 	err error
 }
 
-func (d *decoder) take(n int) []byte {
+func (d *decoder) next(n int) []byte {
 	if d.err != nil {
 		return nil
 	}
@@ -275,7 +275,7 @@ func (d *decoder) take(n int) []byte {
 
 func (d *decoder) uint(size int) uint64 {
 	var v uint64
-	for i, c := range d.take(size) {
+	for i, c := range d.next(size) {
 		v |= uint64(c) << (8 * i)
 	}
 	return v
@@ -295,11 +295,11 @@ func (d *decoder) str() string {
 	if n > MaxString && d.err == nil {
 		d.err = fmt.Errorf("%w: string of %d bytes, at most %d", ErrTooLarge, n, MaxString)
 	}
-	return string(d.take(n))
+	return string(d.next(n))
 }
 
 func (d *decoder) mac() (m [MACSize]byte) {
-	copy(m[:], d.take(MACSize))
+	copy(m[:], d.next(MACSize))
 	return m
 }
 

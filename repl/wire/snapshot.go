@@ -88,7 +88,7 @@ func (d *decoder) snapshot() Snapshot {
 
 func (d *decoder) chunk() Chunk {
 	c := Chunk{Part: Part(d.uint(1)), At: d.position8()}
-	copy(c.Sum[:], d.take(SumSize))
+	copy(c.Sum[:], d.next(SumSize))
 	c.Data, d.b = d.b, nil
 	return c
 }

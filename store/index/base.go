@@ -163,7 +163,7 @@ func DecodeBase(data []byte) (Base, error) {
 	}
 	d := fields{b: body}
 	b := Base{Position: record.Position(d.next()), Epoch: record.Epoch(d.next()), Chain: d.next(), StartEpoch: record.Epoch(d.next())}
-	if start := d.take(d.next()); b.StartEpoch != 0 && d.err == nil {
+	if start := d.bytes(d.next()); b.StartEpoch != 0 && d.err == nil {
 		if b.Start, err = record.ParseEpochStart(start); err != nil {
 			return b, fmt.Errorf("%w: %w", ErrBase, err)
 		}
@@ -189,7 +189,7 @@ func DecodeBase(data []byte) (Base, error) {
 	}
 	if version > 3 {
 		for n := d.next(); n > 0 && d.err == nil; n-- {
-			b.Paused = append(b.Paused, string(d.take(d.next())))
+			b.Paused = append(b.Paused, string(d.bytes(d.next())))
 		}
 		if !slices.IsSorted(b.Paused) {
 			return b, fmt.Errorf("%w: paused queues out of order", ErrBase)
@@ -213,7 +213,7 @@ func (b *Base) decodeQueues(d *fields, version uint32) error {
 		if version > 1 {
 			q.Duplicates = d.next()
 		}
-		q.Name = string(d.take(d.next()))
+		q.Name = string(d.bytes(d.next()))
 		if d.err == nil && (q.ID <= last || version > 1 && q.ID > b.IDs || q.Next == 0) {
 			return fmt.Errorf("%w: queue %q has id %d of %d after %d, next sequence %d", ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
 		}
@@ -229,7 +229,7 @@ func (b *Base) decodeQueues(d *fields, version uint32) error {
 func (b *Base) decodeSubscriptions(d *fields) error {
 	for n := d.next(); n > 0 && d.err == nil; n-- {
 		s := Subscription{Position: record.Position(d.next())}
-		body := d.take(d.next())
+		body := d.bytes(d.next())
 		if d.err != nil {
 			return nil // close tells
 		}
@@ -291,8 +291,8 @@ func unframe(data []byte, magic string, newest uint32) (body []byte, version uin
 	return body[12:], version, nil
 }
 
-// take returns the next n bytes.
-func (d *fields) take(n uint64) []byte {
+// bytes returns the next n bytes.
+func (d *fields) bytes(n uint64) []byte {
 	if d.err != nil || n > uint64(len(d.b)) {
 		d.b, d.err = nil, errField
 		return nil

@@ -48,7 +48,7 @@ func decodeRememberedID(key, value []byte) (rememberedID, error) {
 	}
 	d := fields{b: value}
 	r := rememberedID{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
-	r.queue = string(d.take(d.next()))
+	r.queue = string(d.bytes(d.next()))
 	r.id, d.b = string(d.b), nil
 	return r, d.close("id")
 }

@@ -127,10 +127,10 @@ func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
 			return
 		}
 	}
-	s.mu.queues.take(st.Node, st.Now, now, queues)
+	s.mu.queues.observe(st.Node, st.Now, now, queues)
 }
 
-func (l *queueLog) take(of string, nodeNow, now time.Time, queues []adminapi.Queue) {
+func (l *queueLog) observe(of string, nodeNow, now time.Time, queues []adminapi.Queue) {
 	if l.past == nil || l.of != of { // counters of another node start anew
 		l.dropSamples()
 	}

@@ -36,16 +36,16 @@ func parseLog(l *LogLine) {
 		}
 		return
 	}
-	take := func(key string) string {
+	field := func(key string) string {
 		v, _ := fields[key].(string)
 		delete(fields, key)
 		return v
 	}
-	if at, err := time.Parse(time.RFC3339Nano, take("time")); err == nil {
+	if at, err := time.Parse(time.RFC3339Nano, field("time")); err == nil {
 		l.At = at
 	}
-	l.Level = take("level")
-	msg := take("msg")
+	l.Level = field("level")
+	msg := field("msg")
 	if _, told := fields["kind"]; told {
 		fields = nil // a node tells it in a whole sentence
 	}

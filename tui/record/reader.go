@@ -75,7 +75,7 @@ func read(from io.Reader) (*Recording, error) {
 			}
 			continue
 		}
-		if err := r.take(lines.Bytes()); err != nil {
+		if err := r.add(lines.Bytes()); err != nil {
 			if lines.Scan() { // not the last line: no writer that was killed
 				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, n+1, err)
 			}
@@ -108,7 +108,7 @@ func (r *Recording) header(b []byte) error {
 	return nil
 }
 
-func (r *Recording) take(b []byte) error {
+func (r *Recording) add(b []byte) error {
 	var l frameLine
 	if err := json.Unmarshal(b, &l); err != nil {
 		return err

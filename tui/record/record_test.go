@@ -150,7 +150,7 @@ func TestFullFileEndsTheRecordingOnly(t *testing.T) {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for i := 0; ; i++ {
-		w.Take(snaps[i%len(snaps)])
+		w.Record(snaps[i%len(snaps)])
 		select {
 		case err := <-ended:
 			require.ErrorContains(t, err, "reached its size")

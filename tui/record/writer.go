@@ -28,7 +28,7 @@ type Config struct {
 	OnEnd func(error)
 }
 
-// Writer writes one recording. Take never waits for the disk. The caller
+// Writer writes one recording. Record never waits for the disk. The caller
 // closes it.
 type Writer struct {
 	cfg   Config
@@ -93,9 +93,9 @@ func Create(cfg Config) (*Writer, error) {
 // Path of the file.
 func (w *Writer) Path() string { return w.cfg.Path }
 
-// Take records a snapshot soon. If the disk is slower than the snapshots come,
+// Record records a snapshot soon. If the disk is slower than the snapshots come,
 // some are left out; their events and lines come with the next.
-func (w *Writer) Take(s *data.Snapshot) {
+func (w *Writer) Record(s *data.Snapshot) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.mu.closed {
@@ -290,7 +290,7 @@ type Tee struct {
 // Run implements Live.
 func (t Tee) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	return t.Live.Run(ctx, func(s *data.Snapshot) {
-		t.To.Take(s)
+		t.To.Record(s)
 		publish(s)
 	})
 }

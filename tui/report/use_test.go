@@ -34,7 +34,7 @@ func TestUseOfARun(t *testing.T) {
 		if at >= 20*time.Minute {
 			s.Nodes[1].Fresh = data.Unknown
 		}
-		w.Take(s)
+		w.Record(s)
 	}
 	require.NoError(t, w.Close())
 	rec, err := record.Read(path)

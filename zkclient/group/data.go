@@ -112,7 +112,7 @@ func orEmpty(s *string) string {
 
 // Phases of an election, in ClusterData.
 const (
-	PhaseSealing = "sealing" // members promise the epoch and report their log ends
+	PhaseSealing = "sealing" // members seal the epoch and report their log ends
 	PhaseElected = "elected" // Leader leads the epoch
 )
 

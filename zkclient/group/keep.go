@@ -73,7 +73,7 @@ type leftover struct {
 func (k *keeper) run() {
 	wait := keepPauseMin
 	for {
-		err := k.settle()
+		err := k.reconcile()
 		switch {
 		case k.g.ctx.Err() != nil || errors.Is(err, zkclient.ErrSessionExpired) || errors.Is(err, zkclient.ErrClosed):
 			return
@@ -104,8 +104,8 @@ func (k *keeper) eid() string { return strings.TrimPrefix(k.name, memberPrefix) 
 
 func (k *keeper) path() string { return k.g.cfg.child(k.name) }
 
-// settle takes steps until the tree is as asked for.
-func (k *keeper) settle() error {
+// reconcile takes steps until the tree is as asked for.
+func (k *keeper) reconcile() error {
 	for {
 		now, err := k.g.cfg.Client.Session(k.g.ctx)
 		if err != nil {

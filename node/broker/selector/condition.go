@@ -156,7 +156,7 @@ func (p *parser) in(left typed) (expression, error) {
 			return nil, err
 		}
 		set[s] = true
-		if more, err = p.take(classOperator, ","); err != nil {
+		if more, err = p.accept(classOperator, ","); err != nil {
 			return nil, err
 		}
 	}

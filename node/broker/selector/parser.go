@@ -76,19 +76,19 @@ type parser struct {
 	depth int
 }
 
-// take uses up the next token if it is this keyword or operator.
-func (p *parser) take(c class, word string) (bool, error) {
+// accept uses up the next token if it is this keyword or operator.
+func (p *parser) accept(c class, word string) (bool, error) {
 	if p.next.class != c || p.next.word != word {
 		return false, nil
 	}
 	return true, p.advance()
 }
 
-func (p *parser) keyword(word string) (bool, error) { return p.take(classKeyword, word) }
+func (p *parser) keyword(word string) (bool, error) { return p.accept(classKeyword, word) }
 
 // expect is take of what must be there.
 func (p *parser) expect(c class, word string) error {
-	ok, err := p.take(c, word)
+	ok, err := p.accept(c, word)
 	if err == nil && !ok {
 		err = p.invalid(p.next.at, "expected %s", word)
 	}

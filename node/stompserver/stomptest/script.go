@@ -79,11 +79,11 @@ func (s *script) run(lines []string) {
 		}
 		verb, rest, _ := strings.Cut(step, " ")
 		if verb != "<*" {
-			s.settle(line)
+			s.matchUnordered(line)
 		}
 		s.step(c, verb, rest, line)
 	}
-	s.settle("the end of the case")
+	s.matchUnordered("the end of the case")
 }
 
 func (s *script) step(c *conn, verb, rest, line string) {
@@ -130,8 +130,8 @@ func (s *script) expect(c *conn, want, line string) {
 	require.NoError(s.t, err, "%s\ngot %s", line, f)
 }
 
-// settle finds the frames of the <* lines before.
-func (s *script) settle(until string) {
+// matchUnordered finds the frames of the <* lines before.
+func (s *script) matchUnordered(until string) {
 	for name, c := range s.conns {
 		for len(c.expected) > 0 {
 			f := s.next(c, until)

@@ -176,7 +176,7 @@ func (f *link) receive(m message) {
 	case kindAppend:
 		f.append(m)
 	case kindSnapshot:
-		f.take(m)
+		f.install(m)
 	case kindBeat:
 		f.tell(m.commit)
 		f.ack()
@@ -230,9 +230,9 @@ func (f *link) adopt(m message) {
 	f.ack()
 }
 
-// take has the leader's log in place of the own one. The link ends, and whoever
+// install has the leader's log in place of the own one. The link ends, and whoever
 // follows installs it, after the time that it takes to be flushed.
-func (f *link) take(m message) {
+func (f *link) install(m message) {
 	d := f.p.n.disk
 	v, why := accept.Whole(m.at, accept.Log{Known: min(f.commit, d.end()), Fenced: f.p.n.s.cfg.Policy.Fenced()})
 	if v != accept.Take {

@@ -19,7 +19,7 @@ func (x *told) tell(w string, e watch.Event) {
 	*x = append(*x, fmt.Sprintf("%s %d %s", w, e.Type, e.Path))
 }
 
-func (x *told) take() []string {
+func (x *told) drain() []string {
 	taken := slices.Sorted(slices.Values(*x))
 	*x = nil
 	return taken
@@ -32,9 +32,9 @@ func TestDeletedTellsEachWatcherOnce(t *testing.T) {
 	table.AddChild("/a/b", "child")
 	table.AddChild("/a", "parent")
 	table.Deleted("/a/b", "/a", heard.tell)
-	require.Equal(t, []string{"both 2 /a/b", "child 2 /a/b", "parent 4 /a"}, heard.take())
+	require.Equal(t, []string{"both 2 /a/b", "child 2 /a/b", "parent 4 /a"}, heard.drain())
 	table.Deleted("/a/b", "/a", heard.tell)
-	require.Empty(t, heard.take(), "each watch fires once")
+	require.Empty(t, heard.drain(), "each watch fires once")
 }
 
 func TestNothingIsLeftOfADroppedWatcher(t *testing.T) {
@@ -49,7 +49,7 @@ func TestNothingIsLeftOfADroppedWatcher(t *testing.T) {
 	table.DropWatcher("gone")
 	require.Zero(t, table.LenOf("gone"))
 	table.Changed("/a", heard.tell)
-	require.Equal(t, []string{"stays 3 /a"}, heard.take())
+	require.Equal(t, []string{"stays 3 /a"}, heard.drain())
 	table.DropWatcher("stays")
 	require.Zero(t, table.Len())
 }

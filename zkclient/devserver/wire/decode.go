@@ -31,7 +31,7 @@ func (d *Decoder) Err() error { return d.err }
 // Len returns the number of bytes not read yet.
 func (d *Decoder) Len() int { return len(d.rest) }
 
-func (d *Decoder) take(n int) []byte {
+func (d *Decoder) next(n int) []byte {
 	if d.err != nil {
 		return nil
 	}
@@ -53,7 +53,7 @@ func (d *Decoder) fail(err error) {
 
 // Int32 reads a 4-byte integer.
 func (d *Decoder) Int32() int32 {
-	field := d.take(4)
+	field := d.next(4)
 	if field == nil {
 		return 0
 	}
@@ -62,7 +62,7 @@ func (d *Decoder) Int32() int32 {
 
 // Int64 reads an 8-byte integer.
 func (d *Decoder) Int64() int64 {
-	field := d.take(8)
+	field := d.next(8)
 	if field == nil {
 		return 0
 	}
@@ -71,7 +71,7 @@ func (d *Decoder) Int64() int64 {
 
 // Bool reads one byte; all but zero is true, as in Java's readBoolean.
 func (d *Decoder) Bool() bool {
-	field := d.take(1)
+	field := d.next(1)
 	return field != nil && field[0] != 0
 }
 
@@ -100,7 +100,7 @@ func (d *Decoder) bytes() (field []byte, ok bool) {
 		d.fail(ErrLength)
 		return nil, false
 	}
-	return d.take(int(n)), true
+	return d.next(int(n)), true
 }
 
 // count reads the count of a vector whose items take at least itemMin bytes.

@@ -37,7 +37,7 @@ func Base(t testing.TB, n int) int {
 		if b+want > blocks {
 			continue
 		}
-		release, err := take(b, want)
+		release, err := lockRow(b, want)
 		if err != nil {
 			t.Fatalf("reserve ports: %v", err)
 		}
@@ -60,8 +60,8 @@ func Address(t testing.TB) string {
 // Loopback is the address of a port.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// take locks blocks in a row. It returns nil if one of them is not free.
-func take(from, n int) (release func(), err error) {
+// lockRow locks blocks in a row. It returns nil if one of them is not free.
+func lockRow(from, n int) (release func(), err error) {
 	var locks []*os.File
 	release = func() {
 		for _, f := range locks {

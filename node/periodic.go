@@ -2,10 +2,10 @@ package node
 
 import "time"
 
-// chore calls round every RetentionInterval, from when everything committed is
+// periodically calls round every RetentionInterval, from when everything committed is
 // in the index until the leadership ends. What keeps it from its work is said
 // once, with complaint, and again when it is something else.
-func (l *leadership) chore(complaint string, round func() error) {
+func (l *leadership) periodically(complaint string, round func() error) {
 	select {
 	case <-l.leader.Ready():
 	case <-l.ctx.Done():
