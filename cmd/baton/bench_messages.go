@@ -51,7 +51,7 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return b.run(cmd) },
 	}
 	f := c.Flags()
-	f.Var((*commaList)(&b.plan.Workloads), "workload", "workloads; empty = all")
+	f.Var((*commaList)(&b.plan.Workloads), "workload", "workloads; empty = all that have one queue")
 	f.IntSliceVar(&b.plan.Sizes, "size", []int{1024}, "bytes of a message's body, one or several")
 	f.DurationVar(&b.plan.For, "for", 3*time.Second, "length of one measurement")
 	f.IntVar(&b.plan.Rounds, "rounds", 3, "measurements of each workload; the median counts")

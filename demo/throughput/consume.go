@@ -16,7 +16,7 @@ const fillWindow = 256
 // fill puts n messages into a queue.
 func fill(ctx context.Context, t Target, queue string, body []byte, n int) error {
 	result := newTally()
-	p, err := newProducer(ctx, t, queue, body, fillWindow, func(time.Duration) {}, result.failed)
+	p, err := newProducer(ctx, t, []string{queue}, body, fillWindow, func(time.Duration) {}, result.failed)
 	if err != nil {
 		return err
 	}

@@ -57,23 +57,23 @@ func payload(size int) []byte {
 	return b
 }
 
-// producer sends to one queue over a connection of its own, with a bounded
+// producer sends to its queues in turn over a connection of its own, with a bounded
 // number of receipts outstanding.
 type producer struct {
 	c      link
-	queue  string
+	queues []string
 	body   []byte
 	window chan struct{}
 	on     func(time.Duration) // hears of each receipt
 	fail   func(error)
 }
 
-func newProducer(ctx context.Context, t Target, queue string, body []byte, window int, on func(time.Duration), fail func(error)) (*producer, error) {
+func newProducer(ctx context.Context, t Target, queues []string, body []byte, window int, on func(time.Duration), fail func(error)) (*producer, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
 		return nil, err
 	}
-	return &producer{c: c, queue: queue, body: body, window: make(chan struct{}, window), on: on, fail: fail}, nil
+	return &producer{c: c, queues: queues, body: body, window: make(chan struct{}, window), on: on, fail: fail}, nil
 }
 
 // run sends until ctx ends or limit messages are sent (0: no limit), and
@@ -89,7 +89,7 @@ func (p *producer) run(ctx context.Context, limit int) {
 		}
 		began := time.Now()
 		wg.Add(1)
-		err := p.c.send(context.WithoutCancel(ctx), p.queue, p.body, func(err error) {
+		err := p.c.send(context.WithoutCancel(ctx), p.queues[n%len(p.queues)], p.body, func(err error) {
 			defer wg.Done()
 			<-p.window
 			if err != nil {

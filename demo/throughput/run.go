@@ -77,6 +77,7 @@ func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, 
 // measure loads one broker once and leaves its queue empty.
 func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, queue string) (Sample, error) {
 	body := payload(size)
+	queues, queue := w.queues(queue)
 	if w.Producers == 0 {
 		if err := fill(ctx, t, queue, body, cfg.Backlog); err != nil {
 			return Sample{}, err
@@ -110,7 +111,7 @@ func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, qu
 		}
 		consumers = append(consumers, c)
 	}
-	s, err := publish(ctx, cfg, t, w, queue, body, result, sent)
+	s, err := publish(ctx, cfg, t, w, queues, body, result, sent)
 	if err != nil {
 		return s, err
 	}
@@ -118,12 +119,12 @@ func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, qu
 }
 
 // publish runs the producers, and the clock once they are warm.
-func publish(ctx context.Context, cfg Config, t Target, w Workload, queue string, body []byte, result *tally, sent func(time.Duration)) (Sample, error) {
+func publish(ctx context.Context, cfg Config, t Target, w Workload, queues []string, body []byte, result *tally, sent func(time.Duration)) (Sample, error) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
 	for range w.Producers {
-		p, err := newProducer(ctx, t, queue, body, w.Window, sent, result.failed)
+		p, err := newProducer(ctx, t, queues, body, w.Window, sent, result.failed)
 		if err != nil {
 			return Sample{}, err
 		}

@@ -19,6 +19,18 @@ type Workload struct {
 	Producers int
 	Window    int // receipts outstanding per producer, at most
 	Consumers int
+	Queues    int // that a producer sends to in turn; 0 for one
+}
+
+// queues are the names of those that it sends to, and a name that stands for all of them.
+func (w Workload) queues(name string) (each []string, all string) {
+	if w.Queues == 0 {
+		return []string{name}, name
+	}
+	for i := range w.Queues {
+		each = append(each, fmt.Sprintf("bench.many.%d", i)) // the same ones in each round
+	}
+	return each, "bench.many.>"
 }
 
 // workloads is what can be measured, in the order of reports.
@@ -31,6 +43,7 @@ var workloads = []Workload{
 	{Name: "consume-4", Consumers: 4},
 	{Name: "both-window-256", Producers: 1, Window: 256, Consumers: 1},
 	{Name: "both-sync-16-4", Producers: 16, Window: 1, Consumers: 4},
+	{Name: "publish-10000-queues", Producers: 1, Window: 256, Queues: 10000},
 }
 
 // Names returns the names of all workloads.
@@ -63,7 +76,7 @@ type Target struct {
 // Config is a plan. Targets are required.
 type Config struct {
 	Targets   []Target
-	Workloads []string      // names; default all
+	Workloads []string      // names; default all that have one queue
 	Sizes     []int         // of a message's body, bytes; default 1024
 	For       time.Duration // of one measurement; default 3 s
 	Rounds    int           // of each workload; default 3
@@ -84,7 +97,11 @@ const (
 
 func (c Config) withDefaults() Config {
 	if len(c.Workloads) == 0 {
-		c.Workloads = Names()
+		for _, w := range workloads {
+			if w.Queues == 0 { // nobody shall find thousands of queues in a broker who has not asked for them
+				c.Workloads = append(c.Workloads, w.Name)
+			}
+		}
 	}
 	if len(c.Sizes) == 0 {
 		c.Sizes = []int{1024}
