@@ -8,8 +8,8 @@
 // file offset 4096 + P - base. A batch never spans two segments; one that is
 // larger than the segment size has a segment of its own. All segments but the
 // last are exactly as long as their content. The last one, the active segment,
-// is filled with zeros ahead of the append position, because overwriting is
-// cheaper to sync than growing; zeros after the last batch are its clean end. A
+// is allocated ahead of the append position, so that what was accepted has its
+// space; zeros after the last batch are its clean end. A
 // file that was a segment before is overwritten as it is: behind the last batch
 // is then what that left, batches of positions other than their place.
 // *.tmp are files whose creation did not finish. Beside the segments may be
