@@ -173,7 +173,7 @@ func (q *Queue) Moved(priority uint8, s record.Sequence, at record.Position) {
 // Forget drops a level that is not in the index any more, if nothing of it is in
 // use.
 func (q *Queue) Forget(priority uint8) {
-	if l := q.find(priority); l != nil && l.removed == nil && !l.hasWork() && len(l.notWaiting) == 0 {
+	if l := q.find(priority); l != nil && l.removed == nil && len(l.waiting)+len(l.notWaiting) == 0 {
 		q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
 	}
 }
