@@ -39,14 +39,15 @@ func TestAttach(t *testing.T) {
 	acting.typed("x")
 	acting.until("hand leadership over")
 	acting.typed("t")
-	acting.until("attached cluster: type n1 to go on")
-	acting.typed("n2\r") // another name is no
+	leader := leaderOf(t, cl) // the cursor is on its card
+	acting.until("attached cluster: type " + leader + " to go on")
+	acting.typed("n9\r") // another name is no
 	acting.until("the name did not match")
 	require.Equal(t, 3, len(up(cl)), "nothing was stopped")
 	acting.typed("t") // the menu is still open
-	acting.typed("n1\r")
-	await(t, "n1 is stopped", func() bool { return len(up(cl)) == 2 })
-	acting.until("stop n1: done")
+	acting.typed(leader + "\r")
+	await(t, "it is stopped", func() bool { return len(up(cl)) == 2 })
+	acting.until("stop " + leader + ": done")
 	acting.typed("q")
 	require.Zero(t, acting.leaves())
 }

@@ -62,7 +62,6 @@ func replaceCommand() *cobra.Command {
 // changeCommand completes a command whose arguments say who joins and who leaves.
 func changeCommand(c *cobra.Command, who func(args []string) (join, leave []string)) *cobra.Command {
 	var ch memberChange
-	ch.add(c)
 	c.Args = func(_ *cobra.Command, args []string) error {
 		if ch.join, ch.leave = who(args); len(ch.join)+len(ch.leave) == 0 {
 			return usageError("name the nodes by their --id, as in: %s", strings.TrimSpace(c.Example))
@@ -70,6 +69,7 @@ func changeCommand(c *cobra.Command, who func(args []string) (join, leave []stri
 		return nil
 	}
 	c.RunE = func(cmd *cobra.Command, _ []string) error { return ch.run(cmd) }
+	ch.add(c)
 	return c
 }
 

@@ -254,7 +254,7 @@ func (p *passing) move(ctx context.Context) error {
 		done := false
 		select {
 		case d := <-p.next:
-			if err := p.pass(d); err != nil {
+			if err := p.relay(d); err != nil {
 				return err
 			}
 			if len(p.batch) < migrateMessages && p.bytes < migrateBytes {
@@ -277,8 +277,8 @@ func (p *passing) move(ctx context.Context) error {
 	}
 }
 
-// pass sends a message in the transaction, unless it was stored before.
-func (p *passing) pass(d *openwire.MessageDispatch) error {
+// relay sends a message in the transaction, unless it was stored before.
+func (p *passing) relay(d *openwire.MessageDispatch) error {
 	id := d.Message.MessageID
 	x := arrival{d.Destination.PhysicalName, d.Destination.PhysicalName + "\x00" + id.String(), openwireclient.AckOf(d)}
 	if len(p.batch) == 0 {

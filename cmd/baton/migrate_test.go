@@ -50,9 +50,13 @@ func seen(m *openwire.Message) string {
 func moveThereAndBack(t *testing.T, there string) {
 	const messages = 4000
 	log, here := openwireForTest(t)
-	dispatched := make(chan string, messages+1)
+	type arrival struct {
+		seen string
+		ack  *openwire.MessageAck
+	}
+	dispatched := make(chan arrival, messages+1)
 	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: there, Deliver: func(d *openwire.MessageDispatch) {
-		dispatched <- seen(d.Message)
+		dispatched <- arrival{seen(d.Message), openwireclient.AckOf(d)}
 	}})
 	require.NoError(t, err)
 	defer c.Close()
@@ -84,7 +88,8 @@ func moveThereAndBack(t *testing.T, there string) {
 	for range messages {
 		select {
 		case m := <-dispatched:
-			got[m]++
+			got[m.seen]++
+			require.NoError(t, c.Tell(m.ack, nil)) // else ActiveMQ reads on only twice a minute
 		case <-within(t).Done():
 			require.Fail(t, "messages are missing", "%d of %d came", len(got), messages)
 		}

@@ -70,6 +70,9 @@ func (p *place) flags() string {
 func findFlags(c *cobra.Command, p *place) {
 	clusterFlags(c, p)
 	run := c.RunE
+	if run == nil {
+		panic("findFlags: " + c.Name() + " has no RunE yet")
+	}
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		if err := p.locate(cmd.Context()); err != nil {
 			return err
