@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/repl/suspicion"
 	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
@@ -376,4 +377,26 @@ func TestSilenceAfterwards(t *testing.T) {
 		require.ErrorIs(t, err, transport.ErrSilent)
 		require.Equal(t, o.Idle, time.Since(began))
 	})
+}
+
+func TestALateFrameBuysPatience(t *testing.T) {
+	const ms = time.Millisecond
+	for silence, want := range map[time.Duration]time.Duration{100 * ms: 400 * ms, 200 * ms: 800 * ms, 350 * ms: 1000 * ms} {
+		synctest.Test(t, func(t *testing.T) {
+			a, b := net.Pipe()
+			defer a.Close()
+			defer b.Close()
+			o := options(identity("n2", ""), 1)
+			o.Patience = &suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
+			f, l := shake(socketLike{a}, socketLike{b}, o, options(identity("n1", ""), 1))
+			require.NoError(t, f.err)
+			time.AfterFunc(silence, func() { _ = l.conn.Send(1, wire.Heartbeat{}) })
+			_, _, err := f.conn.Next()
+			require.NoError(t, err)
+			began := time.Now()
+			_, _, err = f.conn.Next()
+			require.ErrorIs(t, err, transport.ErrSilent)
+			require.Equal(t, want, time.Since(began))
+		})
+	}
 }

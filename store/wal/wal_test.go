@@ -490,3 +490,27 @@ func TestValidate(t *testing.T) {
 		require.Error(t, err, name)
 	}
 }
+
+// Nothing that the log prepares is synced beside it, and zeros are written only where they pay.
+func TestZerosGoAlongWithSmallSyncs(t *testing.T) {
+	const batches = 200
+	for size, want := range map[int]struct{ least, most int }{16 << 10: {6, 13}, 64 << 10: {0, 0}} {
+		var syncs, padded atomic.Int64
+		mem := vfstest.NewMem()
+		require.NoError(t, vfs.MkdirAll(mem, "/data"))
+		l, _ := open(t, vfs.NewHook(mem, func(op vfs.Op) error {
+			switch {
+			case op.Kind == vfs.OpSync:
+				syncs.Add(1)
+			case op.Kind == vfs.OpWrite && op.Offset%4096 != 0 && (op.Offset+op.Length)%(256<<10) == 0 && op.Length < 512<<10:
+				padded.Add(1)
+			}
+			return nil
+		}), func(c *wal.Config) { c.SegmentSize = 16 << 20 })
+		syncs.Store(0)
+		fill(t, l, 1, batches, size)
+		require.EqualValues(t, batches, syncs.Load())
+		require.GreaterOrEqual(t, int(padded.Load()), want.least)
+		require.LessOrEqual(t, int(padded.Load()), want.most)
+	}
+}
