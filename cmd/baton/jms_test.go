@@ -21,6 +21,9 @@ import (
 // of each profile in a directory of that name.
 const jmsAt = "BATON_JMS"
 
+// briefJVM saves half of the processor time of a program that runs for seconds.
+const briefJVM = "-XX:TieredStopAtLevel=1"
+
 // jmsPrograms are what testdata/jms can do. The last is more than ActiveMQ can:
 // it spoils characters of four bytes on their way from STOMP.
 var jmsPrograms = []string{"text", "kinds", "compressed", "acknowledge", "redelivery", "browse", "poll", "xa",
@@ -52,7 +55,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	require.NoError(t, err)
 	made := t.TempDir()
 	classpath := filepath.Join(jars, "*")
-	args := []string{"-nowarn", "-parameters", "-d", made, "-cp", classpath}
+	args := []string{"-J" + briefJVM, "-nowarn", "-parameters", "-d", made, "-cp", classpath}
 	for _, source := range sources {
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
@@ -66,7 +69,7 @@ func javac(t *testing.T, dir, profile string) func(main string, args ...string) 
 	out, err := exec.Command("javac", args...).CombinedOutput()
 	require.NoError(t, err, "%s", out)
 	return func(main string, args ...string) *exec.Cmd {
-		return exec.Command("java", append([]string{"-Xmx512m", "-cp", made + string(filepath.ListSeparator) + classpath, main}, args...)...)
+		return exec.Command("java", append([]string{briefJVM, "-XX:+UseSerialGC", "-Xmx512m", "-cp", made + string(filepath.ListSeparator) + classpath, main}, args...)...)
 	}
 }
 
@@ -76,6 +79,7 @@ func TestProgramsOfActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
+			t.Parallel()
 			stomp, openwire := activeMQ(t)
 			runJMS(t, client, "tcp://"+openwire, stomp, func() {}, jmsPrograms[:len(jmsPrograms)-1]...)
 		})
@@ -93,6 +97,7 @@ func TestProgramsWithJMS(t *testing.T) {
 	longtest.Skip(t, "kills a leader per program")
 	for _, client := range []string{"javax", "jakarta"} {
 		t.Run(client, func(t *testing.T) {
+			t.Parallel()
 			c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--like", "activemq"} })
 			runJMS(t, client, openWire(c), uri(c), func() { failOver(t, c) }, jmsPrograms...)
 		})

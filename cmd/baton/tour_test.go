@@ -183,7 +183,7 @@ func activeMQ(t *testing.T) (stomp, openwire string) {
   </broker>
 </beans>
 `, dir, stomp, openwire), 0o600))
-	cmd := exec.Command("java", "-Xms128m", "-Xmx512m", "-Dactivemq.home="+home, "-Dactivemq.base="+dir, "-Dactivemq.conf="+dir,
+	cmd := exec.Command("java", briefJVM, "-XX:+UseSerialGC", "-Xms128m", "-Xmx512m", "-Dactivemq.home="+home, "-Dactivemq.base="+dir, "-Dactivemq.conf="+dir,
 		"-Dactivemq.data="+dir, "-Djava.io.tmpdir="+dir, "-jar", jar, "start", "xbean:file:"+config)
 	var said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &said, &said
