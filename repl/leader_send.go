@@ -156,7 +156,39 @@ func (s *session) sendAppend() (more bool, err error) {
 		return false, fmt.Errorf("send append at %d: %w", next, err)
 	}
 	s.sentCommit = commit
+	if next+record.Position(len(b)) >= written {
+		s.gather()
+	}
 	return true, nil
+}
+
+// rank notes whether an ack came in time to be of use: commit is the position before it.
+func (s *session) rank(a wire.Ack, commit record.Position) {
+	counts := a.Flushed
+	if s.l.cfg.Policy.Mem() {
+		counts = a.Received
+	}
+	surplus := counts <= commit && s.l.cfg.Policy.Fenced() // else a failover loses what was not sent
+	if s.surplus.Swap(surplus) && !surplus {
+		poke(s.needed)
+	}
+}
+
+// gather lets batches gather for a follower that nobody waits for: it then takes
+// them with one read and one sync.
+func (s *session) gather() {
+	select {
+	case <-s.needed: // of an earlier ack
+	default:
+	}
+	if !s.surplus.Load() {
+		return
+	}
+	select {
+	case <-time.After(gatherFor):
+	case <-s.needed:
+	case <-s.stop:
+	}
 }
 
 // readPatience is for how long the follower is kept waiting for one read of the

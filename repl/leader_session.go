@@ -23,6 +23,9 @@ const (
 	// travel with before it is sent alone. Followers are in no hurry: what is
 	// committed stays so, and who takes over commits it again.
 	commitDelay = 5 * time.Millisecond
+	// gatherFor is the least time between two Appends to a follower that the quorum does
+	// without. So long a commit may be late, once, when a faster follower stands still.
+	gatherFor = 2 * time.Millisecond
 	// pauseMax bounds how long a catch-up that is paced does not look up.
 	pauseMax = 50 * time.Millisecond
 )
@@ -44,6 +47,9 @@ type session struct {
 	blocked bool        // the window was full; guarded by Leader.mu
 	telling atomic.Bool // runSend looks at the commit position again by itself, soon
 
+	surplus atomic.Bool   // the quorum was complete without its last ack
+	needed  chan struct{} // that has ended
+
 	// rtt sample under way, guarded by Leader.mu
 	rttEnd record.Position
 	rttAt  time.Time
@@ -61,7 +67,7 @@ type session struct {
 // after the connection was closed or leadership ended: with a RefusedError if
 // this side would not serve the follower, otherwise nil.
 func (l *Leader) serve(conn *transport.Conn, p transport.Peer, a wire.Attach) error {
-	s := &session{l: l, node: p.Node, conn: conn, kick: make(chan struct{}, 1),
+	s := &session{l: l, node: p.Node, conn: conn, kick: make(chan struct{}, 1), needed: make(chan struct{}, 1),
 		stop: make(chan struct{}), done: make(chan struct{})}
 	defer close(s.done)
 	defer conn.Close()
@@ -296,6 +302,9 @@ func (s *session) acked(a wire.Ack) error {
 	l.mu.Unlock()
 	if wake {
 		poke(s.kick)
+	}
+	if moved {
+		s.rank(a, was)
 	}
 	if commits || changed {
 		l.answer(false)
