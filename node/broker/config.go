@@ -153,7 +153,7 @@ type Config struct {
 	Policies policy.Table
 
 	Window        int   // entries of a queue in memory; 1024
-	CacheBytes    int64 // bodies waiting for delivery, all queues; 64 MiB
+	CacheBytes    int64 // bodies waiting for delivery, all queues; 16 MiB
 	CacheQueue    int64 // the same of one queue; 8 MiB
 	PrefetchMax   int   // largest prefetch granted; 32768
 	AckWindow     int   // acks of one consumer awaiting commit; 1024
@@ -191,7 +191,7 @@ type Config struct {
 // WithDefaults fills in what is not set.
 func (c Config) WithDefaults() Config {
 	c.Window, c.PrefetchMax, c.AckWindow = cmp.Or(c.Window, 1024), cmp.Or(c.PrefetchMax, 32768), cmp.Or(c.AckWindow, 1024)
-	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 64<<20), cmp.Or(c.CacheQueue, 8<<20)
+	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
 	c.SubscriberMessages, c.Temporaries = cmp.Or(c.SubscriberMessages, 10000), cmp.Or(c.Temporaries, 1000)

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // Read returns whole, verified batches from a batch boundary up to Written: at
@@ -191,23 +192,23 @@ func (l *Log) readRecord(v view, at record.Position) (record.Record, error) {
 	}
 	defer l.files.release(f)
 	// Most messages come with the first read.
-	b := make([]byte, min(int64(v.end-at), 2<<10))
-	if err := readFull(f, v, b, at); err != nil {
+	head := reuse.Get(2 << 10)[:min(v.end-at, 2<<10)]
+	defer reuse.Put(head)
+	if err := readFull(f, v, head, at); err != nil {
 		return record.Record{}, err
 	}
-	n, err := record.RecordLength(b)
-	if err == nil && n > len(b) {
-		if int64(n) > int64(v.end-at) {
-			err = fmt.Errorf("%w: record of %d bytes reaches beyond the segment", record.ErrCorrupt, n)
-		} else {
-			b = make([]byte, n)
-			if rerr := readFull(f, v, b, at); rerr != nil {
-				return record.Record{}, rerr
-			}
-		}
+	n, err := record.RecordLength(head)
+	if err == nil && int64(n) > int64(v.end-at) {
+		err = fmt.Errorf("%w: record of %d bytes reaches beyond the segment", record.ErrCorrupt, n)
 	}
 	if err != nil {
 		return record.Record{}, damage(v, at, record.Header{}, err)
+	}
+	b := make([]byte, n) // no more: who keeps a record counts its size
+	if copy(b, head) < n {
+		if err := readFull(f, v, b, at); err != nil {
+			return record.Record{}, err
+		}
 	}
 	r, err := record.ParseRecord(b, at)
 	if err != nil {
