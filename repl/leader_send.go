@@ -168,6 +168,10 @@ func (s *session) rank(a wire.Ack, commit record.Position) {
 	if s.l.cfg.Policy.Mem() {
 		counts = a.Received
 	}
+	if counts == s.counted {
+		return
+	}
+	s.counted = counts
 	surplus := counts <= commit && s.l.cfg.Policy.Fenced() // else a failover loses what was not sent
 	if s.surplus.Swap(surplus) && !surplus {
 		poke(s.needed)

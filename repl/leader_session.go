@@ -47,8 +47,9 @@ type session struct {
 	blocked bool        // the window was full; guarded by Leader.mu
 	telling atomic.Bool // runSend looks at the commit position again by itself, soon
 
-	surplus atomic.Bool   // the quorum was complete without its last ack
-	needed  chan struct{} // that has ended
+	counted record.Position // of its last ack, by the policy; the reader's own
+	surplus atomic.Bool     // the quorum was complete without that ack
+	needed  chan struct{}   // that has ended
 
 	// rtt sample under way, guarded by Leader.mu
 	rttEnd record.Position
@@ -303,9 +304,7 @@ func (s *session) acked(a wire.Ack) error {
 	if wake {
 		poke(s.kick)
 	}
-	if moved {
-		s.rank(a, was)
-	}
+	s.rank(a, was)
 	if commits || changed {
 		l.answer(false)
 	}

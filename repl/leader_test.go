@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -501,4 +502,39 @@ func TestLeaderConfig(t *testing.T) {
 		_, err := repl.StartLeader(c)
 		require.ErrorIs(t, err, repl.ErrConfig, name)
 	}
+}
+
+type countingLog struct {
+	*repltest.Log
+	appends atomic.Int64
+}
+
+func (c *countingLog) AppendRaw(b []byte) (record.Position, error) {
+	c.appends.Add(1)
+	return c.Log.AppendRaw(b)
+}
+
+func TestWhoIsLateIsSentToLessOften(t *testing.T) {
+	a, b, c := trio(t)
+	late := &countingLog{Log: c.log}
+	c.follow(a, 1, func(cfg *repl.FollowerConfig) { cfg.Log = late })
+	a.mustCommit("attached")
+	sameLogs(t, a, b, c)
+	c.log.HoldFlush(true)
+	a.mustCommit("without it")
+	c.log.HoldFlush(false)
+	eventually(t, func() bool {
+		return !slices.ContainsFunc(a.leader.Status().Followers, func(f repl.FollowerStatus) bool { return f.Flushed < a.leader.Commit() })
+	}, "its ack has come")
+	c.log.HoldFlush(true)
+
+	began, before := time.Now(), late.appends.Load()
+	for range 500 {
+		a.mustCommit("x")
+	}
+	require.LessOrEqual(t, late.appends.Load()-before, 50+time.Since(began).Milliseconds()/2)
+
+	b.log.HoldFlush(true)
+	c.log.HoldFlush(false)
+	a.mustCommit("now it is needed")
 }
