@@ -179,6 +179,6 @@ func TestSpringBoot(t *testing.T) {
 			fmt.Fprintln(&all, "order", i)
 		}
 		require.Zero(t, baton(t, all.String(), "send", "orders", "--uri", uri(c), "--header", "amq-msg-type=text").code)
-		require.LessOrEqual(t, hear(t, 0, true), 1)
+		require.LessOrEqual(t, hear(t, 0, true), kills)
 	})
 }

@@ -27,14 +27,17 @@ func testsIn(t *testing.T, pkg string) map[string]bool {
 	return names
 }
 
-// Every row of FEATURES.md names the tests behind it, and they exist.
+// Every row of both FEATURES.md names the tests behind it, and they exist.
 func TestFeaturesAreTested(t *testing.T) {
 	b, err := os.ReadFile("FEATURES.md")
 	require.NoError(t, err)
+	jms, err := os.ReadFile(filepath.Join("..", "openwireserver", "FEATURES.md"))
+	require.NoError(t, err)
+	own, _, _ := strings.Cut(string(jms), "## ActiveMQ's own tests")
 	named := regexp.MustCompile("`([a-z/]+) (Test\\w+)`")
 	known := map[string]map[string]bool{}
 	rows := 0
-	for line := range strings.Lines(string(b)) {
+	for line := range strings.Lines(string(b) + own) {
 		cells := strings.Split(strings.Trim(strings.TrimSpace(line), "|"), " | ")
 		if !strings.HasPrefix(line, "| ") || strings.HasPrefix(line, "| feature") || strings.HasPrefix(line, "| ---") {
 			continue
