@@ -106,6 +106,9 @@ func (n *Node) followerListener(gen uint64, s election.Step) repl.FollowerListen
 			post(func(r *role) { r.LinkIsDead() })
 		},
 		Refused: func(code wire.Code, text string) {
+			if code == wire.CodeNotLeader {
+				return // as in many a change of leader: the suspicion tells of it
+			}
 			n.events.Add(adminapi.KindRefused, epoch, fmt.Sprintf("%s refuses this node: %s", s.Leader, text), "code", fmt.Sprint(code))
 		},
 		LogFailed: n.logFailed,

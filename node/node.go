@@ -189,7 +189,8 @@ func (n *Node) open() error {
 // store fails, then stops everything. The error says why it failed; nil means
 // that it was asked to stop.
 func (n *Node) Run(ctx context.Context) error {
-	ctx, cancel := context.WithCancel(ctx)
+	defer context.AfterFunc(ctx, n.Shutdown)()
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the loops are needed for the hand-over
 	defer cancel()
 	var loops sync.WaitGroup
 	loops.Go(func() { n.runApplier(ctx) })
@@ -201,7 +202,6 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.runReload(ctx) })
 	var err error
 	select {
-	case <-ctx.Done():
 	case <-n.stop:
 	case err = <-n.failed:
 		n.events.Add(adminapi.KindFailed, 0, err.Error())

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -37,7 +38,9 @@ func TestLife(t *testing.T) {
 		l.step("upgrade again", func() { l.roll(this) })
 	}
 	l.step("nothing", func() {})
+	before := l.logged("kind=" + adminapi.KindTransfer)
 	l.step("rolling restart", func() { l.roll(this) })
+	require.Greater(t, l.logged("kind="+adminapi.KindTransfer), before, "at SIGTERM a leader hands over")
 	l.step("replace a follower", func() {
 		old := l.leaderLast()[0]
 		l.change([]string{"n4"}, []string{old}, "replace", old, "--with", "n4")
@@ -141,6 +144,13 @@ func (l *life) start(id, program string) {
 		"--listen-stomp", l.address(id, "61613"), "--listen-repl", l.address(id, "61619"), "--listen-admin", l.address(id, "61611"))
 	cmd.Stderr = log
 	l.nodes[id] = startCommand(l.t, cmd)
+}
+
+// logged is how often the nodes have said something.
+func (l *life) logged(what string) int {
+	log, err := os.ReadFile(filepath.Join(l.dir, "log"))
+	require.NoError(l.t, err)
+	return strings.Count(string(log), what)
 }
 
 func (l *life) stop(id string) {
