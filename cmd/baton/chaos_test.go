@@ -129,9 +129,9 @@ func TestForecastsOfARunningCluster(t *testing.T) {
 	chaos := func(words string) outcome {
 		return baton(t, "", append([]string{"chaos", "--base-port", base}, strings.Fields(words)...)...)
 	}
-	until := func(what string, words string, fits func(o outcome) bool) (o outcome) {
+	until := func(t *testing.T, what string, words string, fits func(o outcome) bool) (o outcome) {
 		t.Helper()
-		require.Eventually(t, func() bool { o = chaos(words); return fits(o) }, 2*patience, 100*time.Millisecond, "%s: %s", what, &o)
+		require.Eventually(t, func() bool { o = chaos(words); return fits(o) }, patience, 100*time.Millisecond, "%s: %s", what, &o)
 		return o
 	}
 	state := func(o outcome) (s struct{ Health, Leader string }) {
@@ -145,30 +145,30 @@ func TestForecastsOfARunningCluster(t *testing.T) {
 		"without trouble": {"", `n\d (or n\d )?wins: `},
 	} {
 		t.Run(name, func(t *testing.T) {
-			until("healthy", "--json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
+			until(t, "healthy", "--json", func(o outcome) bool { return state(o).Health == "HEALTHY" })
 			target := ""
 			for _, step := range strings.Split(c.before, ", ") {
 				if verb, role, ok := strings.Cut(step, " "); ok {
 					if target == "" {
 						target = role
 					}
-					o := until("done", verb+" "+target, func(o outcome) bool { return o.code == 0 })
+					o := until(t, "done", verb+" "+target, func(o outcome) bool { return o.code == 0 })
 					target = regexp.MustCompile(`(?m)^` + verb + ` (n\d): done`).FindStringSubmatch(o.stdout)[1]
 				}
 			}
-			o := until("forecast", "--dry-run kill leader", func(o outcome) bool { return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout) })
+			o := until(t, "forecast", "--dry-run kill leader", func(o outcome) bool { return o.code == 0 && regexp.MustCompile(c.says).MatchString(o.stdout) })
 			leader := regexp.MustCompile(`kill (n\d): not done`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos("kill "+leader).code)
 			if !strings.Contains(o.stdout, "nobody can lead") {
-				s := state(until("another leads", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
+				s := state(until(t, "another leads", "--json", func(o outcome) bool { s := state(o); return s.Leader != "" && s.Leader != leader }))
 				require.Contains(t, o.stdout, s.Leader)
 				require.Zero(t, chaos("start "+leader).code)
 				return
 			}
-			until("nobody leads", "--json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
+			until(t, "nobody leads", "--json", func(o outcome) bool { s := state(o); return s.Health == "NO QUORUM" || s.Health == "NO LEADER" })
 			way := regexp.MustCompile(`The way out: (\w+ n\d)`).FindStringSubmatch(o.stdout)[1]
 			require.Zero(t, chaos(way).code, way)
-			until("somebody leads after "+way, "--json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
+			until(t, "somebody leads after "+way, "--json", func(o outcome) bool { s := state(o); return s.Health == "DEGRADED" || s.Health == "HEALTHY" })
 			require.Zero(t, chaos("heal").code)
 			chaos("start-all") // the way out may have started the only one
 		})

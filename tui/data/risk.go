@@ -33,6 +33,9 @@ func effectOf(action string) cluster.Effect {
 // votes says that a node can take part in an election, or, while ZooKeeper is
 // away, in a quorum.
 func (s *Snapshot) votes(n *Node) bool {
+	if disk, own := s.view().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
+		return false // without a leader it does not call itself a learner
+	}
 	return n.State.Alive() && (!s.ZooKeeperUp() || !s.away(n))
 }
 

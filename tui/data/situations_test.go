@@ -103,6 +103,9 @@ func TestForecastsComeTrue(t *testing.T) {
 			t.Logf("forecast %q, then %q leads epoch %d", text, leader, epoch)
 			if len(f.Candidates) == 0 {
 				require.Empty(t, leader)
+				if strings.Contains(text, "has no vote yet") {
+					require.False(t, seen(scene, false).Quorum.OK, "a new disk is counted")
+				}
 			} else {
 				require.Contains(t, f.Candidates, leader)
 			}
