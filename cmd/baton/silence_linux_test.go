@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -97,18 +98,19 @@ func (h *hosts) silence(c *producer, host int, what string, from, to bool) {
 // client lacks receipts for is longer: it looks for that node on one host after the other.
 func (h *hosts) served(since time.Time) time.Duration {
 	h.t.Helper()
+	var all []time.Duration // who takes over may hand over again
 	for i := 1; i <= 3; i++ {
 		b, err := os.ReadFile(filepath.Join(h.dir, fmt.Sprint("n", i, ".log")))
 		require.NoError(h.t, err)
 		for line := range strings.Lines(string(b)) {
 			stamp, ok := strings.CutPrefix(strings.Fields(line + " -")[0], "time=")
 			if at, err := time.Parse(time.RFC3339Nano, stamp); ok && err == nil && at.After(since) && strings.Contains(line, "kind=election.serving") {
-				return at.Sub(since)
+				all = append(all, at.Sub(since))
 			}
 		}
 	}
-	h.t.Fatal("nobody has taken over")
-	return 0
+	require.NotEmpty(h.t, all, "nobody has taken over")
+	return slices.Min(all)
 }
 
 // says waits until baton status says something.

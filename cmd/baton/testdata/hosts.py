@@ -22,7 +22,8 @@ class Link(stomp.ConnectionListener):
     def __init__(self, address, on_message=None):
         self.heard, self.receipts, self.up, self.down = threading.Condition(), set(), False, False
         self.take = on_message
-        self.conn = stomp.Connection12([address], heartbeats=(200, 200), timeout=SILENCE, reconnect_attempts_max=1, reconnect_sleep_initial=0.01, reconnect_sleep_increase=0, try_loopback_connect=False)
+        beat, timeout = (0, 60) if on_message else (200, SILENCE)  # nothing is cut while it consumes
+        self.conn = stomp.Connection12([address], heartbeats=(beat, beat), timeout=timeout, reconnect_attempts_max=1, reconnect_sleep_initial=0.01, reconnect_sleep_increase=0, try_loopback_connect=False)
         self.conn.set_ssl([address], ca_certs=sys.argv[5])
         self.conn.set_listener("", self)
 
@@ -92,9 +93,12 @@ def take(link, frame):
     link.conn.ack(frame.headers["ack"], receipt="a" + frame.body)
 
 
-link = connect(take)
-link.conn.subscribe(queue, id=1, ack="client-individual")
-if not link.wait(lambda: len(link.receipts) >= n, 60):
-    print("received", len(got), "of", n, flush=True)
+for _ in range(3):  # a connection that ends before the first message has cost nothing
+    link = connect(take)
+    link.conn.subscribe(queue, id=1, ack="client-individual")
+    if not link.wait(lambda: len(link.receipts) >= n, 25):
+        print("received", len(got), "of", n, "and the connection has ended" if link.down else "", file=sys.stderr)
+    if got or not link.down:
+        break
 time.sleep(0.3)  # for what comes twice
 print("done", flush=True)
