@@ -134,7 +134,7 @@ func TestSkip(t *testing.T) {
 	require.NoError(t, adminOf(c, leader.Node).Skip(ctx, h.Skip()))
 
 	c.Healthy()
-	require.Nil(t, c.Status(leader.Node).Halt)
+	require.Eventually(t, func() bool { return c.Status(leader.Node).Halt == nil }, nodetest.Patience, time.Millisecond, "another may be past it first")
 	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(ctx, h.Skip()), "can apply its whole log")
 	orders.Send(10)
 	same := func() {
