@@ -22,13 +22,13 @@ var (
 )
 
 // suitePatience is for one class: some of the tests wait for ever.
-const suitePatience = 5 * time.Minute
+const suitePatience = 3 * time.Minute
 
 // TestSuiteOfActiveMQ runs ActiveMQ's own tests, each class with a new broker. Those may fail
 // for which node/openwireserver/FEATURES.md has a reason; it also says how to run this.
 func TestSuiteOfActiveMQ(t *testing.T) {
 	if *suiteBroker == "" {
-		t.Skip("takes a quarter of an hour: runs with -suite baton")
+		t.Skip("takes minutes: runs with -suite baton")
 	}
 	require.Contains(t, []string{"baton", "activemq"}, *suiteBroker)
 	classes, err := os.ReadFile(*suiteClasses)

@@ -59,7 +59,7 @@ func TestMessagesComeBackAsTheyWere(t *testing.T) {
 			want.Content = nil
 		}
 		if len(want.Properties) == 0 {
-			want.Properties, got.Properties = nil, nil
+			want.Properties = nil
 		}
 		require.Equal(t, &want, got)
 	}

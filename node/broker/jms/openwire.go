@@ -24,6 +24,9 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	if len(m.Body) == 0 { // what is there and empty would be read as half an object
 		out.Content = nil
 	}
+	if len(b.properties) == 0 {
+		out.Properties = nil
+	}
 	out.ProducerID = out.MessageID.ProducerID
 	out.RemoteBlobURL, _ = b.rare.Get(rareURL).(string)
 	out.MimeType, _ = b.rare.Get(rareMIME).(string)

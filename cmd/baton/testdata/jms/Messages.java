@@ -34,6 +34,7 @@ class Messages extends Programs {
         same(sent.getJMSTimestamp(), got.getJMSTimestamp(), "JMSTimestamp");
         same(queue, got.getJMSDestination(), "JMSDestination");
         same(false, got.getJMSRedelivered(), "JMSRedelivered");
+        same(null, got.getStringProperty("none"), "a property of a message that has none");
     }
 
     static void kinds(boolean compressed) throws Exception {
