@@ -159,14 +159,14 @@ func TestPlainForm(t *testing.T) {
 
 func TestSelectorsSeeTypes(t *testing.T) {
 	group := "g"
-	typed := stored(t, openwire.Message{Kind: openwire.ActiveMQTextMessage, GroupID: &group, GroupSequence: 3, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"},
-		Properties: openwire.AppendMap(nil, openwire.Map{{Name: "n", Value: int32(5)}, {Name: "s", Value: "5"}, {Name: "t", Value: true}, {Name: "f", Value: float32(2.5)}, {Name: "nul", Value: nil}}, true)})
+	typed := stored(t, openwire.Message{Kind: openwire.ActiveMQTextMessage, JmsType: &group, GroupID: &group, GroupSequence: 3, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"},
+		Properties: openwire.AppendMap(nil, openwire.Map{{Name: "n", Value: int32(5)}, {Name: "s", Value: "5"}, {Name: "t", Value: true}, {Name: "f", Value: float32(2.5)}, {Name: "nul", Value: nil}, {Name: "type", Value: "own"}}, true)})
 	plain := stomp("", "n", "5", "s", "5", "t", "true", "f", "2.5", "JMSXGroupSeq", "3")
 	for text, want := range map[string][2]bool{
 		"n > 1": {true, true}, "n = 5": {true, true}, "n = '5'": {false, true}, "s = '5'": {true, true}, "s = 5": {false, true}, "s > 4": {false, true}, "s <> 5": {true, false},
 		"t": {true, true}, "t = TRUE": {true, true}, "t = 'true'": {false, true}, "f BETWEEN 2 AND 3": {true, true}, "nul IS NULL": {true, true}, "n + 1 = 6": {true, true},
 		"JMSXGroupSeq = 3": {true, true}, "JMSXGroupID = 'g'": {true, false}, "JMSReplyTo = 'topic://r'": {true, false}, "JMSDestination = 'queue://q'": {true, true},
-		"JMSDeliveryMode = 'NON_PERSISTENT'": {true, false}, "missing = 1": {false, false},
+		"JMSDeliveryMode = 'NON_PERSISTENT'": {true, false}, "missing = 1": {false, false}, "type = 'own' AND JMSType = 'g'": {true, false},
 	} {
 		s, err := selector.Parse(text)
 		require.NoError(t, err)

@@ -49,6 +49,10 @@ func (p *Properties) Property(name string) selector.Value {
 		header = headerType
 	case "JMSReplyTo":
 		header = headerReplyTo
+	case headerType, headerDestination: // to JMS they are names like any other
+		if typed := p.properties(); p.block.kind != 0 {
+			return value(typed.Get(name))
+		}
 	}
 	for i := range m.Headers {
 		if h := &m.Headers[i]; h.Name == header {
