@@ -130,7 +130,7 @@ const batchSlack = 64 << 10
 // bytes.
 type Limits struct {
 	// What is above a limit of transactions is refused, and the transaction with it.
-	Transactions       int           // open at a time in one session; 100
+	Transactions       int           // open at a time in one session; 1000
 	TransactionBytes   int64         // of one, at most TransactionMax; 64 MiB
 	TransactionMemory  int64         // of all that are open; 256 MiB
 	TransactionTimeout time.Duration // from BEGIN on; 10 minutes
@@ -196,7 +196,7 @@ func (c Config) WithDefaults() Config {
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
 	c.SubscriberMessages, c.Temporaries = cmp.Or(c.SubscriberMessages, 10000), cmp.Or(c.Temporaries, 1000)
 	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 1_000_000)
-	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 100), cmp.Or(c.TransactionBytes, 64<<20)
+	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)
 	c.MemoryBytes, c.ProposalBytes, c.WaitingBytes = cmp.Or(c.MemoryBytes, 256<<20), cmp.Or(c.ProposalBytes, 256<<20), cmp.Or(c.WaitingBytes, 256<<20)

@@ -77,13 +77,8 @@ func (s *Session) MayReplyTo(to []destination.Destination) error {
 	return nil
 }
 
-// MayManageSchedule returns an error if the client may not look into the schedule and
-// remove from it, which is done by sending to a topic. It concerns those messages alone
-// that the client may see.
-func (s *Session) MayManageSchedule(topic []destination.Destination) error { return s.MaySend(topic) }
-
-// MaySee says whether the client could receive a message wherever the schedule sends it.
-func (s *Session) MaySee(x *Scheduled) bool {
+// maySee says whether the client could receive a message wherever the schedule sends it.
+func (s *Session) maySee(x *Scheduled) bool {
 	if s.rights == nil {
 		return true
 	}
@@ -95,7 +90,7 @@ func (s *Session) MaySee(x *Scheduled) bool {
 // from a queue takes messages from others as well, but to receive from a topic does not:
 // there it needs the right to send, too.
 func (s *Session) mayUnschedule(x *Scheduled) bool {
-	if !s.MaySee(x) {
+	if !s.maySee(x) {
 		return false
 	}
 	to, _ := destination.Append(nil, x.Plan.To)

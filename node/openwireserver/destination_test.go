@@ -100,3 +100,25 @@ func TestSeveralListenToAdvisories(t *testing.T) {
 	own.hears(temporary(c, 2), 0)
 	require.Empty(t, c.early)
 }
+
+func TestScheduleIsManaged(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	send := func(to openwire.Destination, text string, properties ...openwire.Entry) {
+		m := c.message(to, text)
+		m.ReplyTo, m.Properties = queue("list"), openwire.AppendMap(nil, properties, false)
+		c.ask(m)
+	}
+	manage := func(action string, more ...openwire.Entry) {
+		send(topic("ActiveMQ.Scheduler.Management"), "", append(more, openwire.Entry{Name: "AMQ_SCHEDULER_ACTION", Value: action})...)
+	}
+	send(queue("q"), "first", openwire.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1e7)})
+	send(queue("q"), "second", openwire.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(2e7)})
+	list := c.consume(queue("list"), nil)
+	manage("BROWSE")
+	job, err := openwire.ParseMap(list.want("first", "second")[0].Message.Properties)
+	require.NoError(t, err)
+	manage("REMOVE", openwire.Entry{Name: "scheduledJobId", Value: job.Get("scheduledJobId")})
+	manage("BROWSE")
+	list.want("second")
+}

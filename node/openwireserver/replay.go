@@ -19,7 +19,7 @@ type replay struct {
 }
 
 // replayMax is as many as a connection can have open.
-const replayMax = 100
+const replayMax = 1000
 
 type replayed struct {
 	last     int32 // number of its last command

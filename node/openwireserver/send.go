@@ -9,6 +9,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/openwire"
+	"baton/store/record"
 )
 
 // destinations reads a destination. The list is scratch.
@@ -97,6 +98,9 @@ func (c *conn) post(x *openwire.Message) error {
 		return err
 	}
 	c.headers = m.Headers
+	if broker.ManagesSchedule(to) {
+		return c.manage(x, to, m.Headers)
+	}
 	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) { // it may come again
 		name := x.MessageID
 		name.TextView = "" // what applications see: others may have the same
@@ -108,6 +112,21 @@ func (c *conn) post(x *openwire.Message) error {
 		return c.Session.SendLater(to, m, plan, tx, c.receipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.receipt(x))
+}
+
+// manage handles a message that is about the schedule.
+func (c *conn) manage(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
+	headers := jms.Plain(&record.Message{Headers: stored}).Headers
+	err := c.Session.ManageSchedule(topic, func(name string) (string, bool) {
+		if i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name }); i >= 0 {
+			return headers[i].Value, true
+		}
+		return "", false
+	}, transactionName(x.TransactionID))
+	if err == nil {
+		c.writeReceipt(c.receipt(x))
+	}
+	return err
 }
 
 // messageOverhead is what a message counts in a producer's window beside its content.

@@ -81,7 +81,7 @@ func TestConnectionsJoinATransaction(t *testing.T) {
 	t.Run("not without a part that was refused", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a, b := dial(t, address, nil), dial(t, address, nil)
-		for n := range int64(100) {
+		for n := range int64(1000) {
 			begin(b, n)
 		}
 		b.tell(&openwire.TransactionInfo{TransactionID: branch})
@@ -93,7 +93,7 @@ func TestConnectionsJoinATransaction(t *testing.T) {
 	t.Run("old ones that are played back make room", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		c, old := dial(t, address, again(dial(t, address, nil))), branch
-		for old.FormatID = 1; old.FormatID < 150; old.FormatID++ {
+		for old.FormatID = 1; old.FormatID < 1500; old.FormatID++ {
 			c.ask(&openwire.TransactionInfo{TransactionID: old})
 			c.ask(&openwire.TransactionInfo{TransactionID: old, Operation: end})
 		}

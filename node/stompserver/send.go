@@ -30,7 +30,7 @@ func (c *conn) send(f *stomp.Frame) error {
 	if err != nil {
 		return err
 	}
-	if managesSchedule(to) {
+	if broker.ManagesSchedule(to) {
 		return c.manage(f, to)
 	}
 	m, err := c.message(f)
