@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"baton/store/record"
 	"baton/store/snapshot"
@@ -17,41 +19,76 @@ import (
 // may have begun since: one number must not stand for two histories.
 const restoredLeap = 1000
 
+// restoringFile is in a data directory until it is restored whole. That is done in place:
+// it may be a mount point or a link, or all that its owner can write to.
+const restoringFile = "RESTORING"
+
+// lostAndFound is in a file system that is new.
+const lostAndFound = "lost+found"
+
 // Restore makes cfg.Dir, which must not be there or be empty, the data directory of a node
 // that begins a new cluster with what a backup holds. The cluster has one replica and
 // grows when the node is started for more. Nodes of the old cluster are strangers to it.
-// If it is interrupted there is no such directory, but for one that ends in vfs.TempSuffix.
-// Errors: those of snapshot.ReadBackup, of Open, of ctx.
+// A backup that is not whole leaves the directory empty; Open refuses one in
+// which Restore was interrupted. Errors: those of snapshot.ReadBackup, of Open, of ctx.
 func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Meta, error) {
 	fsys, dir := cfg.withDefaults().FS, cfg.Dir
-	if list, err := fsys.List(dir); err == nil && len(list) > 0 {
-		return Meta{}, fmt.Errorf("restore a backup: %s is not empty", dir)
+	list, _ := fsys.List(dir) // Open makes it, or says what is wrong with it
+	if slices.ContainsFunc(list, func(e vfs.Info) bool { return e.Name != lostAndFound }) {
+		return Meta{}, fmt.Errorf("%s is not empty", dir)
 	}
-	cfg.Dir += vfs.TempSuffix
-	if list, err := fsys.List(cfg.Dir); err == nil && len(list) > 0 {
-		return Meta{}, fmt.Errorf("restore a backup: %s is there from an earlier try: remove it first", cfg.Dir)
-	}
-	m, err := restore(ctx, cfg, node, backup)
-	if err != nil {
-		return m, fmt.Errorf("restore a backup to %s: %w", cfg.Dir, err)
-	}
-	fsys.Remove(dir) // if it is there it is empty
-	if err := fsys.Rename(cfg.Dir, dir); err != nil {
-		return m, err
-	}
-	return m, fsys.SyncDir(filepath.Dir(dir))
-}
-
-func restore(ctx context.Context, cfg Config, node string, backup io.Reader) (m Meta, err error) {
 	s, err := Open(cfg)
 	if err != nil {
-		return m, err
+		return Meta{}, err
 	}
-	defer func() {
-		if cerr := s.Close(); err == nil {
-			err = cerr
+	mark := filepath.Join(dir, restoringFile)
+	if err := vfs.WriteFile(fsys, mark, nil); err != nil {
+		return Meta{}, errors.Join(err, s.Close())
+	}
+	m, err := s.restore(ctx, node, backup)
+	if err = errors.Join(err, s.Close()); err != nil {
+		if left := removeBelow(fsys, dir, restoringFile, lostAndFound); left != nil {
+			return m, errors.Join(err, left)
 		}
-	}()
+	}
+	return m, errors.Join(err, fsys.Remove(mark), fsys.SyncDir(dir))
+}
+
+func halfRestored(fsys vfs.FS, dir string) error {
+	_, err := fsys.Stat(filepath.Join(dir, restoringFile))
+	switch {
+	case err == nil:
+		return fmt.Errorf("a restore to %s has not come to its end: empty the directory, and restore again", dir)
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	}
+	return err
+}
+
+// removeBelow durably removes all that dir holds, but for some names.
+func removeBelow(fsys vfs.FS, dir string, but ...string) error {
+	list, err := fsys.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range list {
+		if slices.Contains(but, e.Name) {
+			continue
+		}
+		name := filepath.Join(dir, e.Name)
+		if e.Dir {
+			if err := removeBelow(fsys, name); err != nil {
+				return err
+			}
+		}
+		if err := fsys.Remove(name); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(dir)
+}
+
+func (s *Store) restore(ctx context.Context, node string, backup io.Reader) (m Meta, err error) {
 	var r *snapshot.Receiver
 	var from snapshot.Manifest
 	err = snapshot.ReadBackup(backup, func(m snapshot.Manifest) (snapshot.Taker, error) {

@@ -2,6 +2,9 @@ package store_test
 
 import (
 	"bytes"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -47,6 +50,7 @@ func TestRestore(t *testing.T) {
 			require.NoError(t, err)
 			_, err = store.Restore(t.Context(), cfg, "m1", bytes.NewReader(backup.Bytes()))
 			require.ErrorContains(t, err, "/new is not empty")
+			cfg.FS = cfg.FS.(*vfstest.Mem).Drop()
 			s := openStore(t, cfg)
 			require.Equal(t, m.ClusterID, s.Meta().ClusterID)
 			require.NotEqual(t, "c1", m.ClusterID)
@@ -86,4 +90,39 @@ func TestDamagedBackup(t *testing.T) {
 	}
 	require.ErrorContains(t, verifyBackup(append(bytes.Clone(whole), 0)), "behind its end")
 	require.ErrorIs(t, verifyBackup([]byte("PK\x03\x04 something else altogether")), snapshot.ErrNoBackup)
+}
+
+// The data comes to the very directory that was named, also after a try that failed.
+func TestRestoreToAVolume(t *testing.T) {
+	var backup bytes.Buffer
+	_, err := makeSnapshot(t, trimmed(t)).WriteTo(&backup)
+	require.NoError(t, err)
+	volume, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
+	require.NoError(t, os.Mkdir(filepath.Join(volume, "lost+found"), 0o700))
+	require.NoError(t, os.Symlink(volume, link))
+	cfg := store.Config{Dir: link + "/", SegmentSize: segmentSize}
+	_, err = store.Restore(t.Context(), cfg, "m1", bytes.NewReader(backup.Bytes()[:backup.Len()-1]))
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	m, err := store.Restore(t.Context(), cfg, "m1", &backup)
+	require.NoError(t, err)
+	cfg.Dir = volume
+	require.Equal(t, m.ClusterID, openStore(t, cfg).Meta().ClusterID)
+}
+
+type readerFunc func([]byte) (int, error)
+
+func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
+
+// No node begins an empty cluster where its operator believes a backup to be.
+func TestInterruptedRestore(t *testing.T) {
+	disk := vfstest.NewMem()
+	cfg := store.Config{Dir: "/new", FS: disk, SegmentSize: segmentSize}
+	after := cfg
+	_, err := store.Restore(t.Context(), cfg, "m1", readerFunc(func([]byte) (int, error) {
+		after.FS = disk.Drop()
+		return 0, io.EOF
+	}))
+	require.Error(t, err)
+	_, err = store.Open(after)
+	require.ErrorContains(t, err, "restore again")
 }

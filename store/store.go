@@ -193,6 +193,9 @@ func (s *Store) open() error {
 		return err
 	}
 	s.lock = lock
+	if err := halfRestored(s.cfg.FS, s.cfg.Dir); err != nil {
+		return err
+	}
 	if _, err := snapshot.Resume(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
