@@ -12,12 +12,20 @@ import (
 	"baton/store/wal"
 )
 
+// CheckID says why no node can have this id, nil if one can.
+func CheckID(id string) error {
+	if !idPattern.MatchString(id) {
+		return fmt.Errorf("%q cannot be the --id of a node: use letters, digits, '.', '-' and '_', as in n4", id)
+	}
+	return nil
+}
+
 // ChangeMembers asks for nodes to join the cluster and for members to leave it. It returns
 // who the members are to be, when that is written down.
 func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]string, error) {
-	for _, id := range join {
-		if !idPattern.MatchString(id) {
-			return nil, fmt.Errorf("%q cannot be the --id of a node: use letters, digits, '.', '-' and '_', as in n4", id)
+	for _, id := range slices.Concat(join, leave) {
+		if err := CheckID(id); err != nil {
+			return nil, err
 		}
 	}
 	l, _ := n.leading()

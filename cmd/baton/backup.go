@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"baton/node"
 	"baton/store"
 	"baton/store/snapshot"
 )
@@ -79,10 +80,14 @@ func verify(from io.Reader) (m snapshot.Manifest, err error) {
 		m = x
 		return snapshot.NewCheck(x), nil
 	})
+	return m, explainCut(err)
+}
+
+func explainCut(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
-		err = errors.New("it ends before it is whole: the leader has stopped sending, or the file was cut")
+		return errors.New("it ends before it is whole: the leader has stopped sending, or the file was cut")
 	}
-	return m, err
+	return err
 }
 
 func checkBackup(out io.Writer, name string) error {
@@ -104,13 +109,13 @@ func describeBackup(out io.Writer, name string, m snapshot.Manifest) {
 }
 
 func restoreCommand() *cobra.Command {
-	var dir, node string
+	var dir, id string
 	var check bool
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Make a new cluster of a backup",
-		Long: `Makes the data directory of a new cluster's first node from what backup has written. Start that node as any other, with an
-empty --zk-path. For more replicas start the others too, with empty directories of their own: they copy everything from it, and
+		Long: `Makes the data directory of a new cluster's first node from what backup has written. Start that node first, with a --zk-path
+that no cluster uses. For more replicas then start the others, with empty directories of their own: they copy everything from it, and
 nothing is served before they can. Nodes of the old cluster, and their data, do not belong to the new one.`,
 		Example: "  baton restore monday.baton --id n1 --data-dir /var/lib/baton",
 		Args:    cobra.ExactArgs(1),
@@ -121,21 +126,24 @@ nothing is served before they can. Nodes of the old cluster, and their data, do 
 			if dir == "" {
 				return usageError("say where the node is to keep its data: --data-dir")
 			}
+			if err := node.CheckID(id); err != nil {
+				return usageError("%w", err)
+			}
 			f, err := os.Open(args[0])
 			if err != nil {
 				return err
 			}
 			defer f.Close()
-			m, err := store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, node, bufio.NewReaderSize(f, 1<<20))
+			m, err := store.Restore(context.WithoutCancel(cmd.Context()), store.Config{Dir: dir}, id, bufio.NewReaderSize(f, 1<<20))
 			if err != nil {
-				return err
+				return fmt.Errorf("restore %s: %w", args[0], explainCut(err))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s is the data of %s, which begins cluster %s\nstart it first, with --id %s, --data-dir %s and a --zk-path that no cluster uses\n", dir, node, m.ClusterID, node, dir)
+			fmt.Fprintf(cmd.OutOrStdout(), "%s is the data of %s, which begins cluster %s\nstart it first, with --id %s, --data-dir %s and a --zk-path that no cluster uses\n", dir, id, m.ClusterID, id, dir)
 			return nil
 		},
 	}
 	c.Flags().StringVar(&dir, "data-dir", "", "the node's data directory; must be empty, or not there")
 	c.Flags().BoolVar(&check, "check", false, "only verify the backup")
-	c.Flags().StringVar(&node, "id", "n1", "the node's id")
+	c.Flags().StringVar(&id, "id", "n1", "the node's id")
 	return c
 }

@@ -38,6 +38,11 @@ func TestBackupAndRestore(t *testing.T) {
 	require.NoError(t, c.Close())
 
 	dir := t.TempDir()
+	baton(t, "", "restore", file, "--id", "n 1", "--data-dir", dir).refused(t, 2, "cannot be the --id")
+	whole, err := os.ReadFile(file)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(file+".cut", whole[:len(whole)-1], 0o600))
+	baton(t, "", "restore", file+".cut", "--data-dir", filepath.Join(dir, "n1")).refused(t, 1, "ends before it is whole")
 	o = baton(t, "", "restore", file, "--id", "n1", "--data-dir", filepath.Join(dir, "n1"))
 	require.Zero(t, o.code, o.stderr)
 	baton(t, "", "restore", file, "--id", "n1", "--data-dir", filepath.Join(dir, "n1")).refused(t, 1, "is not empty")

@@ -59,6 +59,7 @@ func TestLife(t *testing.T) {
 	require.Zero(t, sum.Refused)
 	baton(t, "", "replace", "n9", "--with", "n10", "--zk", l.zk).refused(t, 1, "n9 is no member")
 	baton(t, "", "grow", "n9,n10", "--zk", l.zk).refused(t, 1, "cannot be the --id")
+	baton(t, "", "shrink", "n9,n10", "--zk", l.zk).refused(t, 1, "cannot be the --id")
 	baton(t, "", "shrink", "--zk", l.zk).refused(t, 2, "baton shrink n4 n5")
 }
 
