@@ -6,9 +6,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"text/template"
 
 	"github.com/spf13/cobra"
@@ -17,6 +19,7 @@ import (
 	"baton/node"
 	"baton/zkclient"
 	"baton/zkclient/ensemble"
+	"baton/zkclient/group"
 )
 
 //go:embed deploy/*.tmpl
@@ -57,7 +60,8 @@ var deployKinds = []struct {
 
 const deployLong = `Prints files that install and watch a cluster, made for this version of Baton. How to use each stands at its beginning.
 
-Addresses are those of the folder that baton init made, if it is here, or of the cluster as it runs.`
+Addresses are those of the folder that baton init made, if it is here, or of the cluster as it runs. After baton shrink or
+replace, stop the node that has left and remove its folder: until then it is listed.`
 
 func deployCommand() *cobra.Command {
 	c := &cobra.Command{
@@ -72,6 +76,8 @@ func deployCommand() *cobra.Command {
 			d := deployment{Version: version(), Tag: imageTag(), Pace: ensemble.Advised()}
 			if err := d.find(cmd, at); err != nil && k.needs {
 				return err
+			} else if err != nil && k.name == "alerts" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "baton: the nodes' addresses are left out:", err)
 			}
 			text, err := d.file(k.name)
 			if err != nil {
@@ -138,8 +144,8 @@ func (d *deployment) find(cmd *cobra.Command, at place) error {
 		if err != nil {
 			return err
 		}
-		for _, m := range snap.Members {
-			d.Nodes = append(d.Nodes, deployedNode{m.Data.Node, m.Data.Clients, node.OpenwireBeside(m.Data.Clients), m.Data.Admin})
+		if d.Nodes, err = deployedNodes(snap); err != nil {
+			return err
 		}
 		d.Secure = at.ca != ""
 	}
@@ -149,36 +155,60 @@ func (d *deployment) find(cmd *cobra.Command, at place) error {
 	return nil
 }
 
+// deployedNodes are all that run, once each and by their ids: a load balancer has to know a
+// newcomer before it is a member. A file without one of the members would fail when that leads.
+func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
+	there := map[string]group.MemberData{}
+	for _, m := range snap.Members {
+		there[m.Data.Node] = m.Data // a killed process leaves its member node behind for a while
+	}
+	if c := snap.Cluster; c != nil {
+		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
+			if _, runs := there[id]; !runs {
+				return nil, fmt.Errorf("%s %s, so its addresses are not known: start or replace it first", id, notThere)
+			}
+		}
+	}
+	if len(there) == 0 {
+		return nil, errors.New("no node runs, so no addresses are known: start them first")
+	}
+	for _, id := range slices.Sorted(maps.Keys(there)) {
+		m := there[id]
+		all = append(all, deployedNode{id, m.Clients, node.OpenwireBeside(m.Clients), m.Admin})
+	}
+	return all, nil
+}
+
 // readFolder reads the nodes' settings below a folder with the cluster's name, and returns
 // where ZooKeeper is; nil if there is no such folder.
 func (d *deployment) readFolder() (servers []string, err error) {
 	files, _ := filepath.Glob(filepath.Join(d.Name, "*", settingsName))
 	for _, f := range files {
 		text, err := os.ReadFile(f)
-		settings := map[string]string{}
+		settings := map[string]yaml.Node{} // some are lists
 		if err = errors.Join(err, yaml.Unmarshal(text, &settings)); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)
 		}
-		if settings["id"] == "" { // the operator's
+		if settings["id"].Value == "" { // the operator's
 			continue
 		}
 		address := func(port string) string {
-			if a := settings["advertise-"+port]; a != "" {
+			if a := settings["advertise-"+port].Value; a != "" {
 				return a
 			}
-			return settings["listen-"+port]
+			return settings["listen-"+port].Value
 		}
 		openwire := node.OpenwireBeside(address("stomp"))
-		switch own := settings["listen-openwire"]; own {
+		switch own := settings["listen-openwire"].Value; own {
 		case "":
 		case node.NoOpenwire:
 			openwire = ""
 		default:
 			openwire = net.JoinHostPort(hostOf(address("stomp")), portOf(own))
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), openwire, address("admin")})
-		d.Secure = settings["tls"] != ""
-		if servers, _, err = zkclient.ParseServers(settings["zk"]); err != nil {
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"].Value, address("stomp"), openwire, address("admin")})
+		d.Secure = settings["tls"].Value != ""
+		if servers, _, err = zkclient.ParseServers(settings["zk"].Value); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)
 		}
 	}

@@ -46,6 +46,10 @@ func TestDeploy(t *testing.T) {
 	source, err := os.Getwd()
 	require.NoError(t, err)
 	dir := filepath.Dir(initializedAt(t, "10.0.0.1,10.0.0.2,10.0.0.3", "10.0.0.1", "10.0.0.2", "10.0.0.3"))
+	settings := filepath.Join(dir, "prod", "n1", "baton.yaml")
+	made, err := os.ReadFile(settings)
+	require.NoError(t, err)
+	require.NoError(t, os.WriteFile(settings, append(made, "destinations: [{match: /queue/a, alarm: {messages: 1}}]\n"...), 0o600))
 	print := func(t *testing.T, kind string) (text, path string) {
 		o := baton(t, "", "deploy", kind, "--cluster", "prod")
 		require.Zero(t, o.code, o.stderr)
