@@ -83,7 +83,12 @@ func statusCommand() *cobra.Command {
 // to do: 0, 1 or 2 is the exit code.
 func judge(d discovered) clusterStatus {
 	s := clusterStatus{Health: "no leader", Cluster: d.snap.Cluster, Nodes: []nodeStatus{}}
-	for _, n := range d.nodes {
+	for i, n := range d.nodes {
+		if m := n.member.Data; slices.ContainsFunc(d.nodes[i+1:], func(later discoveredNode) bool {
+			return later.member.Data.Node == m.Node && later.member.Data.Admin == m.Admin
+		}) {
+			continue // a killed process leaves its member node behind for a while
+		}
 		ns := nodeStatus{Node: n.member.Data.Node, Eid: n.member.Eid}
 		if n.err != nil {
 			ns.Error = "does not answer: " + data.Cause(n.err.Error())
@@ -181,12 +186,27 @@ func (s clusterStatus) print(w io.Writer) error {
 			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
 	}
 	err := t.Flush()
-	for _, note := range append(s.notes(time.Now()), s.versions(), s.Advice) {
+	for _, note := range append(s.notes(time.Now()), s.change(), s.versions(), s.Advice) {
 		if note != "" && err == nil {
 			_, err = fmt.Fprintf(w, "\n%s\n", note)
 		}
 	}
 	return err
+}
+
+// change says who the members are to be while that is not done; else "".
+func (s clusterStatus) change() string {
+	c := s.Cluster
+	if c == nil || len(c.Wanted) == 0 {
+		return ""
+	}
+	text := "the members are to be " + strings.Join(c.Wanted, ", ")
+	for _, id := range c.Wanted {
+		if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
+			text += "; " + id + " has to be started"
+		}
+	}
+	return text
 }
 
 // versions says who runs which one while they differ, as during an upgrade; else "".

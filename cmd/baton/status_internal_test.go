@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/adminapi"
+	"baton/zkclient/group"
 )
 
 // The status says who still has to be upgraded.
@@ -17,4 +18,15 @@ func TestVersions(t *testing.T) {
 	require.Empty(t, s.versions())
 	s.Nodes[2] = is("n3", "v1")
 	require.Equal(t, "not all run the same version: v1 on n3, v2 on n1 and n2", s.versions())
+}
+
+// A node that came back with a new disk is there once, and a change that waits is told.
+func TestStatusOfAChange(t *testing.T) {
+	n1 := discoveredNode{member: group.Member{Data: group.MemberData{Node: "n1", Admin: "a:1"}}}
+	c := &group.ClusterData{Members: map[string]group.Registration{"n1": {}}}
+	s := judge(discovered{snap: group.Snapshot{Cluster: c}, nodes: []discoveredNode{n1, n1}})
+	require.Len(t, s.Nodes, 1)
+	require.Empty(t, s.change())
+	c.Wanted = []string{"n1", "n2"}
+	require.Equal(t, "the members are to be n1, n2; n2 has to be started", s.change())
 }
