@@ -219,6 +219,9 @@ func (c *Client) do(ctx context.Context, method, path string, q url.Values, body
 	var e Error
 	if json.Unmarshal(b, &e) != nil || e.Message == "" {
 		e.Message = string(bytes.TrimSpace(b))
+		if resp.StatusCode == http.StatusNotFound {
+			e.Message = "it does not know this command: upgrade it, if it runs an older version"
+		}
 	}
 	if e.Code == CodeNotNow {
 		return nil, fmt.Errorf("node at %s %w: %s", c.Address, ErrNotNow, e.Message)
