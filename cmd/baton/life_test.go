@@ -80,12 +80,17 @@ func TestASecureClusterGrows(t *testing.T) {
 	run("n1")
 	healthy()
 	works("send", "orders", "--body", "kept")
+	early := start(t, "receive", "news") // which knows n1 alone
+	works("send", "news", "--body", "before")
+	require.Equal(t, "before", early.line(t))
 	for _, id := range []string{"n2", "n3"} {
 		works("cert", dir, id, "--address", l.net+id[1:])
 		run(id)
 	}
 	require.Equal(t, "the members are n1, n2, n3; a quorum is 2 of 3\n", works("grow", "n2", "n3"))
 	l.stop("n1")
+	works("send", "news", "--body", "after")
+	require.Equal(t, "after", early.line(t))
 	run("n1") // for one replica, as its settings say still
 	healthy()
 	require.Equal(t, "kept\n", works("receive", "orders", "--count", "1"))

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -121,7 +122,11 @@ func (ch *memberChange) ask(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	return admin.ChangeMembers(ctx, ch.join, ch.leave)
+	wanted, err := admin.ChangeMembers(ctx, ch.join, ch.leave)
+	if _, broke := errors.AsType[*url.Error](err); broke {
+		err = fmt.Errorf("%w: the leader may have begun it; to repeat the command does no harm", err)
+	}
+	return wanted, err
 }
 
 // progressOf says what a change waits for, "" if the wanted are the members and one of them leads.

@@ -123,8 +123,15 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			cfg.TLS = k.ToServer()
 		}
 	}
-	if f.found && !cfg.Secure && cfg.Passcode != "" && slices.ContainsFunc(cfg.Addresses, func(a string) bool { return !onLoopback(a) }) {
+	exposes := func(a string) bool { return !cfg.Secure && cfg.Passcode != "" && !onLoopback(a) }
+	if f.found && slices.ContainsFunc(cfg.Addresses, exposes) {
 		return nil, usageError("the addresses are from ZooKeeper, where they could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca, or name the brokers with --uri")
+	}
+	if f.found {
+		cfg.Discover = func(ctx context.Context) []string {
+			snap, _ := look(ctx, f.place) // it is asked again
+			return slices.DeleteFunc(brokers(snap), exposes)
+		}
 	}
 	cfg.Resend = f.resend
 	if f.login != "" {

@@ -33,6 +33,8 @@ type Client struct {
 	ended   error // why runSessions gave up
 	reason  error // why the last attempt to connect failed
 	moves   int   // connections made so far
+
+	discovered []string // by Config.Discover; guarded by mu
 }
 
 // New starts a client; it connects in the background. The caller closes it.
@@ -99,7 +101,7 @@ func (c *Client) runSessions() {
 	var next *session
 	for {
 		if next == nil {
-			s, err := c.race(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, c.Connections() == 0)
+			s, err := c.findLeader()
 			if err != nil {
 				c.end(err)
 				return

@@ -34,11 +34,15 @@ var (
 // Config of a client. Only Addresses are required.
 type Config struct {
 	Addresses []string // host:port of every node, in any order
-	Login     string
-	Passcode  string
-	VHost     string // default: the host of the address
-	ClientID  string // needed for durable subscriptions only
-	Name      string // for people who look at the connections; need not be unique
+	// Discover, if not nil, is asked for more addresses while nobody serves a client that has
+	// lost its connection: the cluster may have new members. It returns when ctx ends.
+	Discover func(ctx context.Context) []string
+
+	Login    string
+	Passcode string
+	VHost    string // default: the host of the address
+	ClientID string // needed for durable subscriptions only
+	Name     string // for people who look at the connections; need not be unique
 
 	Secure bool        // speak TLS, as stomp+ssl:// says
 	TLS    *tls.Config // for that; nil trusts whom the operating system trusts

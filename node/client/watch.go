@@ -56,7 +56,7 @@ func (s *session) suspicious(now time.Time) bool {
 // one node serves at a time, and the last to begin is the one.
 func (s *session) probe() {
 	var others []string
-	for _, a := range s.c.cfg.Addresses {
+	for _, a := range s.c.addresses() {
 		if a != s.address {
 			others = append(others, a)
 		}

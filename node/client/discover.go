@@ -1,0 +1,55 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"baton/node/pause"
+)
+
+// Config.Discover is asked when a failover should be over, and then less and less often.
+const (
+	discoverFirst = 100 * time.Millisecond
+	discoverMax   = 5 * time.Second
+)
+
+// addresses are those that were given, and those that were discovered last.
+func (c *Client) addresses() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Concat(c.cfg.Addresses, c.discovered)
+}
+
+// findLeader is a race that begins anew when there are new addresses.
+func (c *Client) findLeader() (*session, error) {
+	if first := c.Connections() == 0; first || c.cfg.Discover == nil {
+		return c.race(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, first)
+	}
+	for {
+		ctx, cancel := context.WithCancel(c.ctx)
+		known := c.addresses()
+		c.wg.Go(func() {
+			defer cancel()
+			c.discover(ctx, known)
+		})
+		s, err := c.race(ctx, known, c.cfg.MaxReconnectAttempts, false)
+		anew := s == nil && ctx.Err() != nil && c.ctx.Err() == nil
+		if cancel(); !anew {
+			return s, err
+		}
+	}
+}
+
+// discover returns when there is an address beyond the known ones, or ctx ends.
+func (c *Client) discover(ctx context.Context, known []string) {
+	for wait := discoverFirst; pause.For(ctx, wait); wait = min(2*wait, discoverMax) {
+		found := c.cfg.Discover(ctx)
+		if slices.ContainsFunc(found, func(a string) bool { return !slices.Contains(known, a) }) {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.discovered = slices.DeleteFunc(found, func(a string) bool { return slices.Contains(c.cfg.Addresses, a) })
+			return
+		}
+	}
+}
