@@ -53,9 +53,8 @@ func (r *reserve) fill() error {
 	if err != nil {
 		return fmt.Errorf("open %s: %w", r.path, err)
 	}
-	zeros := make([]byte, min(reserveChunk, r.bytes-r.has))
-	for off := r.has; off < r.bytes && err == nil; off += int64(len(zeros)) {
-		_, err = f.WriteAt(zeros[:min(int64(len(zeros)), r.bytes-off)], off)
+	for off := r.has; off < r.bytes && err == nil; off += reserveChunk {
+		_, err = vfs.Allocate(f, off, min(reserveChunk, r.bytes-off))
 	}
 	if err != nil && r.has > 0 {
 		err = errors.Join(err, f.Truncate(r.has))
