@@ -114,7 +114,7 @@ func BenchFailover(ctx context.Context, cfg BenchConfig) (BenchReport, error) {
 	}
 	cfg = cfg.withDefaults()
 	cfg.Cluster.Direct = cfg.Fault != "cut-leader"    // this process has other things to do than to carry what nodes say
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // as a node has it: clients run here for once, and take its time
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the clients that run here take the nodes' processors
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
 		return BenchReport{}, err

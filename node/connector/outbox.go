@@ -4,6 +4,7 @@ import (
 	"sync"
 
 	"baton/node/broker"
+	"baton/store/record/reuse"
 )
 
 // outbox is what waits to be written to one client. Everybody appends; only
@@ -52,7 +53,7 @@ type span struct {
 	from, to int
 }
 
-const spareMax = 256 << 10 // a larger buffer is not used again
+const spareMax = 256 << 10 // a larger buffer is not kept by its connection
 
 func newOutbox(high int, shared *budget) *outbox {
 	o := &outbox{high: high, budget: shared, wake: make(chan struct{}, 1)}
@@ -128,6 +129,10 @@ func (o *outbox) Deliver(d broker.Delivery) {
 		o.buf.bytes = o.budget.takeSpare()
 	}
 	from := len(o.buf.bytes)
+	if old := o.buf.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 { // append would copy a backlog a dozen times
+		o.buf.bytes = append(reuse.Get(2*from+d.Reserved), old...)
+		reuse.Put(old)
+	}
 	o.buf.bytes = c.Append(o.buf.bytes, &d)
 	o.messages++
 	o.buf.messages = append(o.buf.messages, span{d.Subscription, d.Tag, from, len(o.buf.bytes)})
@@ -232,6 +237,7 @@ func (o *outbox) turn() {
 	clear(o.out.messages) // they hold subscriptions
 	spare := stretch{o.out.bytes[:0], o.out.messages[:0]}
 	if cap(spare.bytes) > spareMax {
+		reuse.Put(spare.bytes)
 		spare = stretch{}
 	}
 	o.out, o.buf, o.at, o.told = o.buf, spare, 0, 0

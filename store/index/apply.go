@@ -203,7 +203,11 @@ func (c *change) queue(name string) *QueueInfo {
 }
 
 func (c *change) enqueue(r record.Record) error {
-	e, err := record.ParseEnqueue(r.Body)
+	parse := record.ParseEnqueue
+	if c.sink == nil {
+		parse = record.SkimEnqueue
+	}
+	e, err := parse(r.Body)
 	if err != nil {
 		return err
 	}
@@ -229,6 +233,7 @@ func (c *change) enqueue(r record.Record) error {
 	q.Enqueued++
 	q.Bytes += uint64(entry.Size)
 	if c.sink != nil {
+		e := e // this one alone is on the heap
 		c.events = append(c.events, func(s Sink) { s.Enqueued(e.Queue, entry.Seq, entry.Position, entry.Size, &e) })
 	}
 	return nil

@@ -88,6 +88,9 @@ func (e Enqueue) AppendTo(b []byte) []byte {
 // ParseEnqueue decodes a body of TypeEnqueue. The message body aliases b.
 func ParseEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b}).enqueue() }
 
+// SkimEnqueue is ParseEnqueue for who has no use for the headers: they are checked and left out.
+func SkimEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b, skims: true}).enqueue() }
+
 func (d *decoder) enqueue() (Enqueue, error) {
 	e := Enqueue{Queue: d.str()}
 	m := &e.Message
@@ -111,6 +114,7 @@ func (d *decoder) enqueue() (Enqueue, error) {
 	if d.err == nil && flags != m.flags() {
 		d.fail(fmt.Errorf("%w: message flags %#x announce fields that are empty", ErrCorrupt, flags))
 	}
+	d.checks = d.checks || d.skims
 	if n := d.uvarint(MaxHeaders); n > 0 && d.err == nil {
 		if !d.checks {
 			m.Headers = make([]HeaderField, 0, min(n, uint64(len(d.b))))

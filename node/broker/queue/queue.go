@@ -101,7 +101,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if content == nil || e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
 		return // it is read from the index when its turn comes
 	}
-	soon := len(q.consumers) > 0 && q.hasRoom(e.Size)
+	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4) // the rest is for queues that are read
 	if !soon && len(l.waiting) > 0 {
 		return // of ten thousand queues that nobody reads each costs one message: the oldest, for Summary
 	}
