@@ -148,7 +148,7 @@ type decoder struct {
 	// checks means that nobody wants what is read: strings are "" or "?", lists
 	// are empty.
 	checks bool
-	skims  bool // the same from the headers of a message on
+	skims  bool // nobody wants the headers of a message
 }
 
 func (d *decoder) fail(err error) { d.b, d.err = nil, err }

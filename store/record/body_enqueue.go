@@ -114,17 +114,31 @@ func (d *decoder) enqueue() (Enqueue, error) {
 	if d.err == nil && flags != m.flags() {
 		d.fail(fmt.Errorf("%w: message flags %#x announce fields that are empty", ErrCorrupt, flags))
 	}
-	d.checks = d.checks || d.skims
-	if n := d.uvarint(MaxHeaders); n > 0 && d.err == nil {
-		if !d.checks {
-			m.Headers = make([]HeaderField, 0, min(n, uint64(len(d.b))))
-		}
-		for ; n > 0 && d.err == nil; n-- {
-			if h := (HeaderField{d.str(), d.str()}); !d.checks {
-				m.Headers = append(m.Headers, h)
-			}
-		}
-	}
+	m.Headers = d.headers()
 	m.Body, d.b = d.b, nil
 	return e, d.close("enqueue")
+}
+
+// headers are those of a message. Their texts are parts of one string.
+func (d *decoder) headers() []HeaderField {
+	n := d.uvarint(MaxHeaders)
+	from, checks := d.b, d.checks
+	d.checks = true
+	for i := uint64(0); i < 2*n && d.err == nil; i++ {
+		d.str()
+	}
+	if d.checks = checks; n == 0 || d.err != nil || checks || d.skims {
+		return nil
+	}
+	all, at := string(from[:len(from)-len(d.b)]), 0
+	next := func() string {
+		size, k := binary.Uvarint(from[at:])
+		at += k + int(size)
+		return all[at-int(size) : at]
+	}
+	list := make([]HeaderField, n)
+	for i := range list {
+		list[i] = HeaderField{next(), next()}
+	}
+	return list
 }
