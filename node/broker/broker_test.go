@@ -192,7 +192,9 @@ func TestCacheBudget(t *testing.T) {
 		require.NoError(t, p.sess.Flush())
 	}
 	fill("unread")
-	require.Zero(t, b.Stats().CachedBytes, "nothing is kept for a queue without consumers")
+	fill("unread too")
+	unread := b.Stats().CachedBytes
+	require.InDelta(t, 3000/4, unread, 160, "queues without consumers have a quarter")
 	for q := range 10 {
 		busy := attach(t, b)
 		busy.subscribe(t, fmt.Sprint("q", q), broker.Individual, 1)
@@ -209,7 +211,7 @@ func TestCacheBudget(t *testing.T) {
 		c.subscribe(t, fmt.Sprint("q", q), broker.Individual, 100)
 		c.next(t, 50)
 	}
-	require.Zero(t, b.Stats().CachedBytes)
+	require.Equal(t, unread, b.Stats().CachedBytes)
 }
 
 func TestStalledConsumerIsResumed(t *testing.T) {
