@@ -263,6 +263,7 @@ func TestNobodyThere(t *testing.T) {
 }
 
 func TestCommandsOnALiveCluster(t *testing.T) {
+	longtest.Skip(t, "runs every command")
 	c := launch(t, nil)
 	at := []string{"--zk", c.ZooKeeper()[0], "--zk-path", c.ZKPath()}
 	run := func(t *testing.T, in string, args ...string) outcome {

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.yaml.in/yaml/v3"
 
+	"baton/cmd/longtest"
 	"baton/demo/cluster"
 	"baton/node"
 )
@@ -167,6 +168,7 @@ func TestNotify(t *testing.T) {
 
 // A queue over a threshold of its policy is the same to all who look.
 func TestAlarm(t *testing.T) {
+	longtest.Skip(t, "launches a cluster")
 	c := launch(t, func(cfg *cluster.Config) {
 		cfg.Policies = "destinations:\n  - match: /queue/orders.>\n    alarm: {messages: 1, no-consumer: true}\n"
 	})

@@ -15,6 +15,7 @@ import (
 // What clients count on that were written for ActiveMQ, held against a cluster
 // of processes.
 func TestConversationsOfACluster(t *testing.T) {
+	longtest.Skip(t, "launches a cluster")
 	c := launch(t, nil)
 	address := stompOf(t, c, leaderOf(t, c))
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers} {

@@ -162,6 +162,7 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 }
 
 func TestWhatADeadLeaderDeliveredIsMarked(t *testing.T) {
+	longtest.Skip(t, "kills a leader")
 	c := launch(t, nil)
 	sendAndSee := func(body string, want ...string) {
 		conn := connect(t, c)
@@ -370,6 +371,7 @@ func TestResentAfterAKilledLeaderIsStoredOnce(t *testing.T) {
 // question that was asked before is still there; its answer is refused with a
 // sentence, and whoever asked asks again.
 func TestReplyToOverAKilledLeader(t *testing.T) {
+	longtest.Skip(t, "kills a leader")
 	c := launch(t, nil)
 	asks := connect(t, c)
 	consume(t, asks, "/temp-queue/mine")

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/cmd/longtest"
 	"baton/node/client"
 	"baton/node/client/clienttest"
 )
@@ -110,6 +111,7 @@ func TestForward(t *testing.T) {
 // What baton send and baton forward have sent is there once, though a leader
 // dies under each.
 func TestSendAndForwardThroughALeaderKill(t *testing.T) {
+	longtest.Skip(t, "kills a leader")
 	const n = 600
 	c := launch(t, nil)
 	var lines strings.Builder
