@@ -96,7 +96,8 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 			if err == nil || errors.Is(err, ErrRefused) {
 				return c, err
 			}
-			if ctx.Err() == nil || last == nil {
+			end, ends := ctx.Deadline() // a dial notices it before ctx does
+			if last == nil || ctx.Err() == nil && (!ends || time.Now().Before(end)) {
 				last = err
 			}
 		}
