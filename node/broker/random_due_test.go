@@ -364,17 +364,21 @@ func (l *slowLog) end() {
 	l.mu.Unlock()
 	close(l.stop)
 	l.done.Wait()
-	for i, x := range l.open {
+	l.mu.Lock() // the broker still runs, and may catch up
+	open := l.open
+	l.open = nil
+	for i, x := range open {
+		if i > 0 && l.rng.IntN(3) == 0 {
+			break // lost, and so is all behind it
+		}
+		l.ready = append(l.ready, x.batch)
+	}
+	l.mu.Unlock()
+	for _, x := range open {
 		if x.tell != nil {
 			x.tell(errOver)
 		}
-		if i == 0 || l.rng.IntN(3) > 0 {
-			l.ready = append(l.ready, x.batch)
-		} else {
-			break // and none behind it
-		}
 	}
 	l.run.b.Close()
-	l.open = nil
 	l.catchUp()
 }
