@@ -101,11 +101,17 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 		c.setReason(err)
 		last := tries > 0 && n >= tries || fatal && final(err) || ctx.Err() != nil
 		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
-		last = last || !pause.For(ctx, time.Duration(float64(next)*(0.75+rand.Float64()/2)))
-		leave()
 		if last {
+			leave()
 			return nil, err
 		}
+		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
+		if !pause.For(ctx, time.Until(again)) {
+			// Another address serves. The next client would be refused here as this one was.
+			time.AfterFunc(min(time.Until(again), vacantMax), leave)
+			return nil, err
+		}
+		leave()
 	}
 }
 

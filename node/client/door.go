@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 )
@@ -12,6 +13,9 @@ import (
 // be elected there; and when somebody serves again, the first would be served as late as
 // the last.
 const places = 16
+
+// vacantMax is for how long a place stays empty when its client was refused and has gone.
+const vacantMax = 100 * time.Millisecond
 
 // doors are the places at each address that was ever tried, first come first served.
 var doors sync.Map // address: *semaphore.Weighted

@@ -22,15 +22,16 @@ func TestThousandsLookForAServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var open atomic.Bool
 		var tries atomic.Int64
-		dial := func(context.Context, string, string) (net.Conn, error) {
-			tries.Add(1)
-			if !open.Load() {
+		dial := func(_ context.Context, _, address string) (net.Conn, error) {
+			if !open.Load() || address != "leader:1" {
+				tries.Add(1)
 				return nil, syscall.ECONNREFUSED
 			}
 			here, there := net.Pipe()
 			go func() {
 				in := bufio.NewReader(there)
 				_, _ = in.ReadString(0)
+				<-time.After(time.Millisecond)
 				_, _ = io.WriteString(there, "CONNECTED\nversion:1.2\n\n\x00")
 				_, _ = io.Copy(io.Discard, in)
 			}()
@@ -39,24 +40,26 @@ func TestThousandsLookForAServer(t *testing.T) {
 		const many = 1000
 		var clients []*client.Client
 		for range many {
-			c, err := client.New(client.Config{Addresses: []string{"a:1"}, HeartBeat: -1, Dial: dial})
+			c, err := client.New(client.Config{Addresses: []string{"leader:1", "follower:1"}, HeartBeat: -1, Dial: dial})
 			require.NoError(t, err)
 			clients = append(clients, c)
 		}
 		<-time.After(time.Second)
 		synctest.Wait()
-		require.Less(t, tries.Load(), int64(2*many), "each alone would try a dozen times")
+		require.Less(t, tries.Swap(0), int64(4*many), "each alone would try two dozen times")
 		open.Store(true)
 		since := time.Now()
 		for _, c := range clients {
 			require.NoError(t, c.Wait(t.Context()))
 		}
 		require.Less(t, time.Since(since), 500*time.Millisecond, "of a clock that only waiting moves")
+		require.Less(t, tries.Load(), int64(many/4), "not each asks the follower")
 		for _, c := range clients {
 			go c.Close() // each waits for its goodbye
 		}
 		for _, c := range clients {
 			require.NoError(t, c.Close())
 		}
+		<-time.After(time.Second) // all places are free again
 	})
 }
