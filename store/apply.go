@@ -233,6 +233,25 @@ func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 	if err != nil {
 		return record.Enqueue{}, err
 	}
+	return messageOf(r, at)
+}
+
+// ReadAhead reads the messages at the first few positions, as many as come with one read
+// of the log. It stops in front of one that cannot be read: Enqueued says why.
+func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
+	records, _ := s.Log().ReadRecords(at)
+	list := make([]record.Enqueue, 0, len(records))
+	for i, r := range records {
+		e, err := messageOf(r, at[i])
+		if err != nil {
+			break
+		}
+		list = append(list, e)
+	}
+	return list
+}
+
+func messageOf(r record.Record, at record.Position) (record.Enqueue, error) {
 	if r.Type != record.TypeEnqueue && r.Type != record.TypeMove {
 		return record.Enqueue{}, fmt.Errorf("read message at position %d: the record is of type %s", at, r.Type)
 	}

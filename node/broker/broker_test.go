@@ -181,6 +181,8 @@ func (*counted) Enqueued(record.Position) (record.Enqueue, error) {
 	return record.Enqueue{}, errors.New("no content")
 }
 
+func (*counted) ReadAhead([]record.Position) []record.Enqueue { return nil }
+
 func TestCacheBudget(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.CacheBytes, c.CacheQueue = 3000, 1000 })

@@ -74,11 +74,14 @@ type Index interface {
 	Paused() []string
 }
 
-// Messages reads single messages from the log.
+// Messages reads messages from the log.
 type Messages interface {
 	// Enqueued reads the enqueue record at a position. The result may alias
 	// nothing that changes later.
 	Enqueued(at record.Position) (record.Enqueue, error)
+	// ReadAhead is Enqueued for the first few positions, as many as cost little more
+	// than one. It stops in front of one that cannot be read.
+	ReadAhead(at []record.Position) []record.Enqueue
 }
 
 // Errors of this package. Test with errors.Is. The text of those that clients

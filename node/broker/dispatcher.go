@@ -197,11 +197,25 @@ func (d *dispatcher) withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 
 // load reads messages that are about to be delivered: who gets one may depend on
 // what it says.
-func (d *dispatcher) load(reads []queue.Read) error {
-	for _, r := range reads {
-		e, gone, err := d.read(&r)
-		if err != nil {
-			return err
+func (d *dispatcher) load(reads []queue.Read) (err error) {
+	at := make([]record.Position, len(reads))
+	for i, r := range reads {
+		at[i] = r.Position
+	}
+	var ahead []record.Enqueue // of the next reads
+	for i, r := range reads {
+		if len(ahead) == 0 {
+			ahead = d.b.cfg.Messages.ReadAhead(at[i:])
+		}
+		var e record.Enqueue
+		if len(ahead) > 0 {
+			e, ahead = ahead[0], ahead[1:]
+		}
+		gone := false
+		if e.Queue != destination.Level(d.name, r.Priority) { // it is not where it was
+			if e, gone, err = d.read(&r); err != nil {
+				return err
+			}
 		}
 		more := true
 		d.change(func(q *queue.Queue) {

@@ -170,33 +170,75 @@ func damage(v view, at record.Position, h record.Header, cause error) error {
 // ReadRecord returns the verified record at a position that an earlier read or
 // an index gave. Errors as of Read.
 func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
+	list, err := l.ReadRecords([]record.Position{at})
+	if err != nil {
+		return record.Record{}, err
+	}
+	return list[0], nil
+}
+
+// ReadRecords is ReadRecord for the first position, and for as many of the next as lie so
+// close behind it that one read of the file has them all. An error is about the first.
+func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 	for {
-		v, err := l.view(at)
-		if err == nil && v.end == at {
-			err = fmt.Errorf("%w: %d, nothing is written there", ErrPosition, at)
+		v, err := l.view(at[0])
+		if err == nil && v.end == at[0] {
+			err = fmt.Errorf("%w: %d, nothing is written there", ErrPosition, at[0])
 		}
 		if err != nil {
-			return record.Record{}, err
+			return nil, err
 		}
-		r, err := l.readRecord(v, at)
-		if !l.changedSince(v) || err == nil && l.holds(at) {
-			return r, err
+		list, err := l.readRecords(v, adjacent(at, v.end))
+		if !l.changedSince(v) || err == nil && l.holds(at[0]) {
+			return list, err
 		}
 	}
 }
 
-func (l *Log) readRecord(v view, at record.Position) (record.Record, error) {
+// Bytes, of one read of records.
+const (
+	recordGuess = 2 << 10  // most records are no longer
+	gapMax      = 8 << 10  // from one to the next: to copy more is dearer than to read again
+	spanMax     = 62 << 10 // from the first to the last
+)
+
+// adjacent returns the first positions that are worth one read, all below end.
+func adjacent(at []record.Position, end record.Position) []record.Position {
+	n := 1
+	for n < len(at) && at[n-1] < at[n] && at[n] < end && at[n]-at[n-1] <= gapMax && at[n]-at[0] <= spanMax {
+		n++
+	}
+	return at[:n]
+}
+
+func (l *Log) readRecords(v view, at []record.Position) ([]record.Record, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
-		return record.Record{}, fmt.Errorf("open segment: %w", err)
+		return nil, fmt.Errorf("open segment: %w", err)
 	}
 	defer l.files.release(f)
-	// Most messages come with the first read.
-	head := reuse.Get(2 << 10)[:min(v.end-at, 2<<10)]
-	defer reuse.Put(head)
-	if err := readFull(f, v, head, at); err != nil {
-		return record.Record{}, err
+	n := int(min(at[len(at)-1]+recordGuess, v.end) - at[0])
+	span := reuse.Get(n)[:n]
+	defer reuse.Put(span)
+	if err := readFull(f, v, span, at[0]); err != nil {
+		return nil, err
 	}
+	list := make([]record.Record, 0, len(at))
+	for _, p := range at {
+		r, err := recordFrom(f, v, p, span[p-at[0]:])
+		if err != nil && len(list) == 0 {
+			return nil, err
+		} else if err != nil {
+			break // who asks for that one next hears why
+		}
+		list = append(list, r)
+	}
+	return list, nil
+}
+
+// recordFrom copies the record at a position out of head, what was read from there on, or
+// reads it if it is longer.
+func recordFrom(f io.ReaderAt, v view, at record.Position, head []byte) (record.Record, error) {
 	n, err := record.RecordLength(head)
 	if err == nil && int64(n) > int64(v.end-at) {
 		err = fmt.Errorf("%w: record of %d bytes reaches beyond the segment", record.ErrCorrupt, n)

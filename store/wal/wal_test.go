@@ -119,6 +119,29 @@ func TestAppendAndRead(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, "7", e.Message.ID)
 	})
+	t.Run("several records", func(t *testing.T) {
+		var want []record.Position
+		for _, p := range at[:40] {
+			want = append(want, p+record.HeaderSize)
+		}
+		reads := 0
+		for n := 0; n < len(want); reads++ {
+			list, err := l.ReadRecords(want[n:])
+			require.NoError(t, err)
+			for _, r := range list {
+				e, err := record.ParseEnqueue(r.Body)
+				require.NoError(t, err)
+				require.Equal(t, fmt.Sprint(n), e.Message.ID)
+				n++
+			}
+		}
+		require.Equal(t, 3, reads, "one for each segment")
+		for name, third := range map[string]record.Position{"backwards": want[0], "twice": want[2], "no record": at[3], "beyond the end": end + 1} {
+			list, err := l.ReadRecords([]record.Position{want[1], want[2], third, want[4]})
+			require.NoError(t, err, name)
+			require.Len(t, list, 2, name)
+		}
+	})
 	t.Run("no record there", func(t *testing.T) {
 		_, err := l.ReadRecord(at[7])
 		var damaged *wal.CorruptionError

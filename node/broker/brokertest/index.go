@@ -120,6 +120,18 @@ func (l *Log) Enqueued(at record.Position) (record.Enqueue, error) {
 	return l.read(at)
 }
 
+// ReadAhead implements broker.Messages.
+func (l *Log) ReadAhead(at []record.Position) (list []record.Enqueue) {
+	for _, p := range at[:min(len(at), 3)] {
+		e, err := l.Enqueued(p)
+		if err != nil {
+			break
+		}
+		list = append(list, e)
+	}
+	return list
+}
+
 func (l *Log) read(at record.Position) (record.Enqueue, error) {
 	l.mu.Lock()
 	r, ok := l.records[at]

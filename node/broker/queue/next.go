@@ -139,7 +139,7 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 }
 
 // unread returns the messages from the i-th on whose contents have to be read,
-// as many as may be delivered at once.
+// as many as may be kept and delivered at once.
 func (q *Queue) unread(l *level, i int) []Read {
 	room := 0
 	for _, c := range q.consumers {
@@ -148,7 +148,10 @@ func (q *Queue) unread(l *level, i int) []Read {
 		}
 	}
 	var list []Read
-	for ; i < len(l.waiting) && l.waiting[i].content == nil && len(list) < max(min(room, stepMax), 1); i++ {
+	for size := 0; i < len(l.waiting) && l.waiting[i].content == nil && len(list) < max(min(room, stepMax), 1); i++ {
+		if size += l.waiting[i].Size; len(list) > 0 && !q.hasRoom(size) {
+			break
+		}
 		list = append(list, readOf(l.waiting[i]))
 	}
 	return list
