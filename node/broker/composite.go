@@ -104,6 +104,7 @@ func (n *composite) add(d *dispatcher, x compositeSource) {
 
 // removed forgets the part of a queue that is no more.
 func (n *composite) removed(d *dispatcher) {
+	defer n.wake() // in its place, if it was woken
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.parts, d)
@@ -156,11 +157,14 @@ func (n *composite) resume() {
 	if !n.started {
 		n.started, list = true, slices.Collect(maps.Values(n.parts))
 	}
-	n.stalled = nil
+	if n.stalled = nil; n.sub.prefetch.Load() > 0 { // who pulls asks all queues at once
+		list, n.waiting = nil, append(n.waiting, list...)
+	}
 	n.mu.Unlock()
 	for _, p := range list {
 		p.unblock()
 	}
+	n.wake()
 }
 
 // settled tells that n messages of a part are not in flight any more, or are
@@ -228,15 +232,19 @@ func (n *composite) wake() {
 	}
 }
 
-// runWake unblocks as many parts with messages as there is room for. A part that
-// then takes none calls wake when its queue has nothing more to deliver.
+// wakeMax is how many parts are woken at a time. Each reads ahead for all the room that it
+// sees, and of a thousand most would do so in vain.
+const wakeMax = 2
+
+// runWake unblocks a few parts with messages, no more than there is room for. Each
+// calls wake again when its queue has nothing more to deliver.
 func (n *composite) runWake() {
-	for room := n.room(); ; {
+	for room := min(n.room(), wakeMax); ; {
 		n.mu.Lock()
 		if n.again {
-			n.again, room = false, n.room()
+			n.again, room = false, min(n.room(), wakeMax)
 		}
-		if room <= 0 || len(n.waiting) == 0 {
+		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // then resume is to come
 			n.waking = false
 			n.mu.Unlock()
 			return

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -55,6 +56,24 @@ func TestPatternOfManyQueues(t *testing.T) {
 	}
 	p.publish(t, "many.new", 7, 7)
 	require.Equal(t, "/queue/many.new", c.next(t, 1)[0].Destination)
+}
+
+// What is read for a consumer of many queues goes by its prefetch, not by their number.
+func TestPatternReadsLittleAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		first := log.Broker(t)
+		p := attach(t, first)
+		for i := range 1000 {
+			p.publish(t, fmt.Sprint("many.", i), 1, 5)
+		}
+		first.Close()
+		c := attach(t, log.Broker(t))
+		c.listen(t, broker.SubscribeOptions{From: pattern("many.*"), Mode: broker.Individual, Prefetch: 50})
+		c.next(t, 50)
+		synctest.Wait()
+		require.Less(t, log.Reads(), 1000)
+	})
 }
 
 func TestConsumersAreBounded(t *testing.T) {

@@ -24,7 +24,8 @@ type world struct {
 	last key                     // the newest
 
 	policy policy.Policy
-	asked  int // Works that were done
+	asked  int   // Works that were done
+	scans  []int // the limit of each
 	// delivered is called for each delivery at once; may be nil.
 	delivered func(queue.Delivery)
 }
@@ -64,6 +65,7 @@ func (w *world) entry(k key) queue.Entry {
 }
 
 func (w *world) scan(s queue.Scan) []queue.Entry {
+	w.scans = append(w.scans, s.Limit)
 	var found []queue.Entry
 	for k := range w.live {
 		if k.priority == s.Priority && k.seq >= s.From {

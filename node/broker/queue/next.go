@@ -93,7 +93,7 @@ func (q *Queue) assign(now int64, w *Work) {
 					break // all of the window wait for the consumers of their groups
 				}
 				if len(w.Deliveries) == 0 {
-					w.Scan = l.scan(l.next, q.cfg.Window-passed)
+					w.Scan = l.scan(l.next, min(max(q.recent.count(now), passed, scanMin), q.cfg.Window-passed))
 				}
 				return
 			}
@@ -134,8 +134,38 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 		content = kept
 	}
 	c.delivered(m, now)
+	q.recent.add(now)
 	return Delivery{Consumer: c, Tag: m.tag, Content: content, Size: m.Size, Redeliveries: m.Redeliveries,
 		Again: m.delivered, Inherited: m.Sequence <= m.level.inherited, First: first}
+}
+
+// A queue reads as far ahead in the index as it has delivered lately, up to its window:
+// ten thousand that each deliver now and then shall not hold a window each.
+const (
+	scanMin = 4   // messages
+	lately  = 128 // milliseconds, up to twice as many
+)
+
+// recent counts what happened in this period of lately and the one before.
+type recent struct {
+	period       int64
+	this, before int
+}
+
+func (r *recent) add(now int64) {
+	r.count(now)
+	r.this++
+}
+
+func (r *recent) count(now int64) int {
+	switch period := now / lately; period {
+	case r.period:
+	case r.period + 1:
+		*r = recent{period: period, before: r.this}
+	default:
+		*r = recent{period: period}
+	}
+	return r.this + r.before
 }
 
 // unread returns the messages from the i-th on whose contents have to be read,

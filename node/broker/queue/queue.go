@@ -14,7 +14,7 @@ type Config struct {
 	// DeadLetters says that it is the dead-letter queue of its policy: nothing
 	// leaves it but by an ack or an expiry.
 	DeadLetters bool
-	Window      int     // messages of one level that are read ahead
+	Window      int     // messages of one level that are read ahead, at most
 	Cache       *Budget // of contents that wait for delivery, of all queues
 	CacheMax    int64   // the same of this queue, bytes
 	Memory      *Memory // nil: its messages are in the log
@@ -44,7 +44,8 @@ type Queue struct {
 	reserved int      // bytes that senders have reserved in a queue in memory
 	used     int      // bytes of a queue in memory
 
-	cached int64 // bytes of contents
+	cached int64  // bytes of contents
+	recent recent // deliveries; if it is wrong that costs time or memory, no more
 
 	Redelivered uint64 // how often messages came back and that counted, since it was made
 }

@@ -370,3 +370,20 @@ func TestWithdrawnBeforeItIsToldOf(t *testing.T) {
 	w.q.Return(m)
 	require.Equal(t, []string{"early"}, ids(w.run(nil)))
 }
+
+func TestReadsAheadAsFarAsItDelivers(t *testing.T) {
+	w := newWorld(t, func(c *queue.Config) { c.Window, c.CacheMax = 64, 0 })
+	for range 400 {
+		w.enqueue(4, record.Message{})
+	}
+	w.consumer(300)
+	require.Len(t, w.run(nil), 300)
+	require.Equal(t, []int{4, 5, 10, 20, 40, 64, 64, 64, 64}, w.scans, "ever more, up to the window")
+	w.scans = nil
+	for range 42 {
+		w.now = w.now.Add(time.Second)
+		w.consumer(1)
+		require.Len(t, w.run(nil), 1)
+	}
+	require.Equal(t, []int{4, 4}, w.scans, "little for one message a second")
+}
