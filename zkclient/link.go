@@ -16,6 +16,7 @@ const (
 	handshakeLenMin = 20  // version, timeout, session id, empty password
 	handshakeLenMax = 256 // real ones have 36 or 37
 	replyLenMin     = 16  // xid, zxid, error code
+	zxidAt          = 8   // offset in the frame of a reply, and of a handshake's request
 	frameKeep       = 64 << 10
 	grantedMin      = 10 * time.Millisecond
 
@@ -124,6 +125,9 @@ func (l *link) Write(p []byte) (int, error) {
 	}
 	if l.shaken {
 		l.watches.request(p)
+	} else if len(p) >= zxidAt+8 {
+		p = slices.Clone(p)
+		binary.BigEndian.PutUint64(p[zxidAt:], uint64(l.s.zxid.Load()))
 	}
 	return l.Conn.Write(p)
 }
@@ -182,6 +186,12 @@ func (l *link) next() error {
 	xid, code := int32(binary.BigEndian.Uint32(l.frame[4:])), int32(binary.BigEndian.Uint32(l.frame[16:]))
 	if xid == xidAuth && code != 0 {
 		return fmt.Errorf("authenticate at %s: %w (code %d)", l.address, ErrAuth, code)
+	}
+	// The library would keep the zxid in a field that another of its goroutines reads without
+	// a lock. So it sees none, and Write puts the newest into the next handshake.
+	if zxid := int64(binary.BigEndian.Uint64(l.frame[zxidAt:])); xid >= 0 && zxid > 0 {
+		l.s.zxid.Store(zxid)
+		clear(l.frame[zxidAt:][:8])
 	}
 	l.watches.reply(xid, code, l.frame[20:])
 	l.rest = l.frame

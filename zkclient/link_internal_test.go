@@ -24,7 +24,7 @@ func answerOf(timeout int32, id int64) []byte {
 func replyOf(xid, code int32, body ...byte) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(16+len(body)))
 	b = binary.BigEndian.AppendUint32(b, uint32(xid))
-	b = binary.BigEndian.AppendUint64(b, 7)
+	b = binary.BigEndian.AppendUint64(b, 0)
 	b = binary.BigEndian.AppendUint32(b, uint32(code))
 	return append(b, body...)
 }
@@ -90,6 +90,23 @@ func TestLinkPassesFrames(t *testing.T) {
 			require.Equal(t, 4*time.Second, l.s.state.timeout)
 		})
 	}
+}
+
+func TestLinkKeepsTheZxid(t *testing.T) {
+	l, far := pipe(t)
+	reply := replyOf(1, 0)
+	binary.BigEndian.PutUint64(reply[8:], 7)
+	go feed(far, append(answerOf(4000, 0x77), reply...), 100)
+	got, _ := io.ReadAll(l)
+	require.Equal(t, append(answerOf(4000, 0x77), replyOf(1, 0)...), got, "the library sees none")
+
+	next, far := pipe(t)
+	next.s = l.s
+	go next.Write(make([]byte, 48))
+	hello := make([]byte, 48)
+	_, err := io.ReadFull(far, hello)
+	require.NoError(t, err)
+	require.EqualValues(t, 7, binary.BigEndian.Uint64(hello[8:]), "the next server hears it")
 }
 
 func TestLinkRefusesRubbish(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -40,6 +41,7 @@ type Session struct {
 	done   chan struct{} // closed when the session is over
 	slots  chan struct{} // one token per running call
 	calls  sync.WaitGroup
+	zxid   atomic.Int64 // of the newest reply: a server that is behind it must refuse the session
 
 	// state is guarded by client.mu.
 	state struct {
