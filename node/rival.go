@@ -28,6 +28,9 @@ type claim struct {
 	asking bool
 	asked  string // process id in the member node that was asked about
 	gone   bool   // nobody is there: the node is what a dead process left
+	// lost says that another process has answered with this id. That is final: it goes on
+	// to confirm what this directory lacks, so this one must never vote in its place.
+	lost   bool
 	reason string
 	at     time.Time
 }
@@ -35,6 +38,9 @@ type claim struct {
 // mayJoin says whether this process may make its member node, and otherwise
 // why not.
 func (r *role) mayJoin() (reason string, ok bool) {
+	if r.claim.lost {
+		return r.claim.reason, false
+	}
 	if !r.snap.Connected {
 		return "ZooKeeper does not answer", false
 	}
@@ -113,7 +119,9 @@ func (r *role) claimed(m group.Member, node string, err error) {
 	case err != nil:
 		c.reason = fmt.Sprintf("an earlier process of %s (admin %s) may still run: waits until its member node %s is gone from ZooKeeper", id, m.Data.Admin, m.Eid)
 	default:
-		c.reason = fmt.Sprintf("node id %s is in use by another process (admin %s): stop that one, or give this one an --id and a --data-dir of its own", id, m.Data.Admin)
+		c.lost = true
+		c.reason = fmt.Sprintf("node id %s is in use by another process (admin %s), so this one will never join: start it anew with an empty --data-dir, "+
+			"and with an --id of its own unless that one is stopped", id, m.Data.Admin)
 	}
 	if c.reason != was {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason)

@@ -2,6 +2,7 @@ package nodetest_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -190,6 +191,10 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 		require.Contains(t, told.Text, "would join as "+id+" and was refused")
 		c.Traffic("during").Send(20)
 		require.Empty(t, c.Events(id, adminapi.KindLinkLost), "the twin took its link")
+		c.Stop(id)
+		c.Traffic("without").Send(20)
+		require.Never(t, func() bool { return c.Status(twin).Role != adminapi.RoleRefused }, time.Second, 20*time.Millisecond, "it would vote with an old log")
+		c.StartAs(id, c.NodeConfig(id))
 		c.Stop(twin)
 		require.Equal(t, leader, c.Healthy())
 		c.Converged()
