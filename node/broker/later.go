@@ -1,9 +1,11 @@
 package broker
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"baton/node/broker/destination"
@@ -83,7 +85,17 @@ func (b *Broker) later(to []destination.Destination, m *record.Message, p schedu
 	}
 	m.Headers = append([]record.HeaderField{{Name: headerPlan, Value: text}}, m.Headers...)
 	m.Deadline = due.UnixMilli()
+	if m.DedupID != "" {
+		m.DedupID = dedupScope(p.To) + m.DedupID
+	}
 	return nil
+}
+
+// dedupScope begins the DedupID of a message in the schedule. That is one queue of the log, and
+// an id must suppress no message for another destination.
+func dedupScope(to string) string {
+	sum := sha256.Sum256([]byte(to))
+	return fmt.Sprintf("%x:", sum[:16])
 }
 
 // fire sends messages of the schedule that are due: in one batch with their
@@ -173,7 +185,7 @@ func (f *firing) message(b *Broker) record.Message {
 	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
 		m.Headers = append(m.Headers, f.job.Headers[1:]...)
 	}
-	m.Timestamp, m.Deadline = f.now.UnixMilli(), 0
+	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, strings.TrimPrefix(m.DedupID, dedupScope(f.plan.To))
 	if f.plan.Life > 0 {
 		m.Deadline = m.Timestamp + min(f.plan.Life, math.MaxInt64-m.Timestamp)
 	}

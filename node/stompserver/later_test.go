@@ -2,6 +2,7 @@ package stompserver_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -148,4 +149,20 @@ func TestDuplicatesAreSuppressed(t *testing.T) {
 	f := c.wantBodies("a", "b", "none", "none", "none")[0]
 	require.Equal(t, "a", f.Get("baton-dedup-id"))
 	require.Equal(t, 1, log.Depth("other"))
+}
+
+func TestScheduledDuplicatesGoByTheirDestination(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := startServer(t, log)
+	c := dial(t, address, "1.2")
+	for _, to := range []string{"a", "b", "a"} {
+		c.post("/queue/"+to, "late", "baton-dedup-id:late", "AMQ_SCHEDULED_DELAY:3600000")
+	}
+	require.Equal(t, 2, log.Depth("\x03schedule"))
+	id := strings.Repeat("x", 256)
+	for _, to := range []string{"a", "b"} {
+		c.post("/queue/"+to, "soon", "baton-dedup-id:"+id, "AMQ_SCHEDULED_DELAY:1")
+	}
+	c.subscribe("b", "auto")
+	require.Equal(t, id, c.wantBodies("soon")[0].Get("baton-dedup-id"))
 }
