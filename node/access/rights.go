@@ -27,7 +27,8 @@ const (
 )
 
 // MaySend returns a *Denial if the user may not send to a destination. Temporary
-// ones are open to whoever knows their names: those are in reply-to headers alone.
+// ones are open to whoever knows their names: those are in reply-to headers, and JMS
+// clients are told all of them, as by ActiveMQ.
 func (u *User) MaySend(to destination.Destination) error { return u.may(verbSend, to) }
 
 // MayReceive returns a *Denial if the user may not receive from a destination, or

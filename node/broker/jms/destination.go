@@ -3,6 +3,7 @@ package jms
 import (
 	"strings"
 
+	"baton/node/broker/destination"
 	"baton/node/openwire"
 )
 
@@ -66,4 +67,13 @@ func Destination(text string) (d openwire.Destination) {
 	}
 	d.PhysicalName = b.String()
 	return d
+}
+
+// replyTo is Destination for what a producer has written. Its rights were looked at only if the
+// broker can read that, and clients read more: /queue/secret?a=b is the queue secret for them.
+func replyTo(text string) openwire.Destination {
+	if _, err := destination.Append(nil, text); err != nil {
+		return openwire.Destination{}
+	}
+	return Destination(text)
 }

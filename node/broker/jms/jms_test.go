@@ -90,6 +90,7 @@ func TestMessagesOfStomp(t *testing.T) {
 		require.Equal(t, openwire.ActiveMQBytesMessage, got.Kind)
 		require.Equal(t, m.Body, got.Content)
 	}
+	require.Zero(t, jms.OpenWire(stomp("", "reply-to", "/queue/secret?a=b"), false).ReplyTo, "nobody has looked at the rights for that")
 	m = jms.OpenWire(stomp("", "reply-to", "somewhere"), false)
 	require.Zero(t, m.ReplyTo)
 	require.Equal(t, openwire.AppendMap(nil, openwire.Map{{Name: "reply-to", Value: "somewhere"}}, false), m.Properties)

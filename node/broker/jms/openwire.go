@@ -53,7 +53,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 			n, _ := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 32)
 			out.GroupSequence = int32(n)
 		case headerReplyTo:
-			if out.ReplyTo = Destination(h.Value); out.ReplyTo.Kind == 0 {
+			if out.ReplyTo = replyTo(h.Value); out.ReplyTo.Kind == 0 {
 				more = append(more, openwire.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
