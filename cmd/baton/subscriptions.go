@@ -54,7 +54,8 @@ func unsubscribeCommand() *cobra.Command {
 		Use:   "unsubscribe CLIENT NAME",
 		Short: "Remove a durable subscription whose client will not come back",
 		Long: `Removes a durable subscription, as subscriptions lists it, with the messages that wait in it. It is
-refused while a client consumes from it: that one has to leave first, or to UNSUBSCRIBE with the name itself.`,
+refused while a client consumes from it: that one has to leave first, or to UNSUBSCRIBE with the name itself.
+With - for CLIENT a virtual topic stops filling the queues of that name, which keep what they have.`,
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) != 2 {
 				return usageError("name the client id and the subscription, as in: baton unsubscribe billing invoices")

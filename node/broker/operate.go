@@ -264,11 +264,15 @@ func (b *Broker) DurableSubscriptions() []adminapi.Subscription {
 }
 
 // RemoveDurable removes a durable subscription that no consumer uses, and
-// returns when that is committed. The messages in its queue go by and by.
+// returns when that is committed. The messages in its queue go by and by. The client "-" is
+// that of a virtual topic's consumers, whose queues stay.
 // Errors: ErrNoSubscription, ErrInUse, those of a Proposer, of ctx, ErrClosed.
 func (b *Broker) RemoveDurable(ctx context.Context, client, name string) error {
 	id := durableID{client, name}
 	b.topics.Lock()
+	if client == "-" && b.topics.durables[id] == nil {
+		id.client = ""
+	}
 	is, used := b.topics.durables[id] != nil && client != "", b.topics.occupied[id] != nil
 	if is && !used {
 		b.topics.occupied[id] = &Session{} // nobody takes it up meanwhile
@@ -286,6 +290,6 @@ func (b *Broker) RemoveDurable(ctx context.Context, client, name string) error {
 		return fmt.Errorf("%w: a consumer has the subscription %q of client %q", ErrInUse, name, client)
 	}
 	p := &proposal{}
-	p.add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: client, Name: name}.AppendTo, 256)
+	p.add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: name}.AppendTo, 256)
 	return b.proposeAndWait(ctx, p).Err()
 }

@@ -61,6 +61,14 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	if err := s.MaySend(to); err != nil {
 		return s.Refuse(tx, err)
 	}
+	for _, d := range to {
+		if d.Pattern {
+			continue // it is refused below
+		}
+		if err := s.joinVirtual(d); err != nil {
+			return s.Refuse(tx, err)
+		}
+	}
 	s.message = m // of the session, so that it is not allocated anew for each frame
 	defer func() { s.message = record.Message{} }()
 	if err := s.identify(&s.message); err != nil {
@@ -138,7 +146,7 @@ func (r *router) route(to []destination.Destination, m *record.Message) (err err
 		case d.Kind == destination.Queue:
 			r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiry(p, m)})
 		case d.Kind == destination.Topic:
-			r.toTopic(d, m, original)
+			err = r.toTopic(d, m, original)
 		default:
 			err = r.toTemporary(d, m)
 		}

@@ -5,7 +5,6 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
-	"baton/store/record"
 )
 
 // SubscribeOptions say what a consumer wants.
@@ -90,12 +89,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 func (s *Session) placeOf(d destination.Destination, o *SubscribeOptions) (place, error) {
 	switch d.Kind {
 	case destination.Queue:
-		if topic := destination.VirtualTopic(d.Name); topic != "" && !d.Pattern {
-			if _, err := s.ensure(record.Subscribe{Name: d.Name, Destination: topic}); err != nil {
-				return place{}, err
-			}
-		}
-		return place{open: func() *dispatcher { return s.b.findOrAdd(d.Name) }, filters: true}, nil
+		return place{open: func() *dispatcher { return s.b.findOrAdd(d.Name) }, filters: true}, s.joinVirtual(d)
 	case destination.Topic:
 		return s.subscribeTopic(d, o), nil
 	}

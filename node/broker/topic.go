@@ -47,7 +47,7 @@ func (t *topicSubscriber) wants(p *publication) bool {
 }
 
 // toTopic finds who gets what is published to a topic.
-func (r *router) toTopic(d destination.Destination, m *record.Message, original string) {
+func (r *router) toTopic(d destination.Destination, m *record.Message, original string) error {
 	t := &r.b.topics
 	t.RLock()
 	defer t.RUnlock()
@@ -55,7 +55,9 @@ func (r *router) toTopic(d destination.Destination, m *record.Message, original 
 		switch {
 		case !x.wants(r.from, m):
 		case x.ClientID == "":
-			r.targets = append(r.targets, target{queue: x.queue, original: d.String(), deadline: unknownDeadline})
+			if err := r.toGroup(x, d); err != nil {
+				return err
+			}
 		default:
 			r.targets = append(r.targets, target{queue: x.queue, topic: d.String(), original: original, deadline: r.b.expiry(r.b.policyFor(d), m)})
 		}
@@ -64,6 +66,7 @@ func (r *router) toTopic(d destination.Destination, m *record.Message, original 
 		r.publish(publication{to: d}, m, original)
 		break
 	}
+	return nil
 }
 
 // hand gives a publication to the subscribers of its topic. One that does not

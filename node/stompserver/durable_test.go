@@ -273,3 +273,26 @@ func TestVirtualTopic(t *testing.T) {
 	require.Equal(t, 1, log.Depth("Consumer.B.VirtualTopic.Orders"))
 	require.Zero(t, log.Depth("VirtualTopic.Orders"))
 }
+
+func TestPatternsOfVirtualTopics(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := startServer(t, log)
+	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")
+	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.>")
+	p.post("/topic/VirtualTopic.x.first", "0")
+	c.wantBodies("0")
+	c.leave()
+	c = dial(t, address, "1.2")
+	c.listen("1", "/queue/Consumer.A.VirtualTopic.x.*,/queue/Consumer.A.VirtualTopic.x.y,/queue/Consumer.*.VirtualTopic.x.y")
+	c.leave()
+
+	_, address = startServer(t, log) // after a failover
+	p = dial(t, address, "1.2")
+	p.post("/queue/Consumer.B.VirtualTopic.x.y", "moved here")
+	for _, topic := range []string{"x.y", "x.z", "other"} {
+		p.post("/topic/VirtualTopic."+topic, "1")
+	}
+	for queue, n := range map[string]int{"A.VirtualTopic.x.y": 1, "A.VirtualTopic.x.z": 1, "A.VirtualTopic.other": 0, "B.VirtualTopic.x.y": 2, "*.VirtualTopic.x.y": 0} {
+		require.Equal(t, n, log.Depth("Consumer."+queue), queue)
+	}
+}
