@@ -37,6 +37,9 @@ type TooLargeError struct {
 	CommandID        int32
 	ResponseRequired bool
 	Size, Limit      int // bytes
+	// Of a message, if the limit is above LoginMax.
+	Producer    ProducerID
+	Transaction TransactionID
 }
 
 func (e *TooLargeError) Error() string {
@@ -141,11 +144,20 @@ func (d *Decoder) tooLarge(n int) error {
 		return err
 	}
 	b := d.buf[d.begin+sizeLength:]
+	e := &TooLargeError{Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit}
+	if m, is := newStructure(e.Type).(*Message); is && d.limit > LoginMax {
+		if err := d.fill(LoginMax); err != nil {
+			return err
+		}
+		m.fields(&codec{b: d.buf[d.begin:][sizeLength+1 : LoginMax]}) // as far as they are there
+		if m.MessageID == (MessageID{}) {                             // which follows the transaction
+			return fmt.Errorf("%w: a message of %d bytes without an id at its beginning", ErrMalformed, n)
+		}
+		e.Producer, e.Transaction = m.ProducerID, m.TransactionID
+	}
 	d.begin += headerLength
 	d.skip = n - (headerLength - sizeLength)
-	return &TooLargeError{
-		Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit,
-	}
+	return e
 }
 
 // pass reads over what is left of a frame above the limit.

@@ -60,7 +60,7 @@ func (c *conn) ServeClient() (polite bool) {
 		var large *openwire.TooLargeError
 		switch {
 		case errors.As(err, &large) && c.client != nil:
-			c.refuse(&openwire.BaseCommand{CommandID: large.CommandID, ResponseRequired: large.ResponseRequired}, err)
+			c.refuseLarge(large)
 			continue
 		case err != nil && c.left:
 			return true

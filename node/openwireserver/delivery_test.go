@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/connector"
 	"baton/node/openwire"
 )
 
@@ -61,6 +62,17 @@ func TestTransactions(t *testing.T) {
 	c.tell(bad)
 	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
 	require.IsType(t, &openwire.ConnectionError{}, c.early[0], "the message wanted no answer")
+}
+
+func TestMessageThatIsTooLargeToBeRead(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.BodyMax = 1000 })
+	c := dial(t, address, nil)
+	m := c.message(queue("q"), string(make([]byte, 2<<20)))
+	c.ask(&openwire.ProducerInfo{ProducerID: m.ProducerID, WindowSize: 5000})
+	m.TransactionID = begin(c, 1)
+	c.tell(m)
+	require.GreaterOrEqual(t, int(c.next().(*openwire.ProducerAck).Size), 1024+len(m.Content))
+	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
 }
 
 func TestPoison(t *testing.T) {

@@ -1,7 +1,9 @@
 package openwireserver
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 
@@ -61,6 +63,16 @@ func (c *conn) send(x *openwire.Message) error {
 		return nil
 	}
 	return c.Session.Refuse(transactionName(x.TransactionID), err)
+}
+
+// refuseLarge refuses a command that was not read. As with any message that is refused, its
+// transaction cannot be committed, and it leaves its producer's window.
+func (c *conn) refuseLarge(x *openwire.TooLargeError) {
+	if c.windows[x.Producer] && !x.ResponseRequired {
+		c.write(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
+	}
+	_ = c.Session.Refuse(transactionName(x.Transaction), errors.New(x.Error())) // its commit fails as a rollback
+	c.refuse(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
 }
 
 func (c *conn) post(x *openwire.Message) error {
