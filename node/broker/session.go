@@ -124,11 +124,14 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	return s.added(Op{OpNack, receipt, true})
 }
 
-// Expired is the cause of a message whose time is over; see Reject.
-const Expired = queue.Expired
+// Causes that are treated in their own way; see Reject.
+const (
+	Expired    = queue.Expired    // its time is over
+	Suppressed = queue.Suppressed // its client took it for a duplicate
+)
 
 // Reject makes a message a dead letter, or all of a range, for a cause that is a sentence;
-// Expired has its own policy. Errors: ErrUnknownMessage, ErrClosed.
+// Expired has its own policy, Suppressed its own queue. Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 	if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err

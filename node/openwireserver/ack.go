@@ -24,11 +24,17 @@ const (
 // the same connection object, failovers included.
 const duplicate = "Suppressing duplicate delivery"
 
-// hadBefore says that a client keeps a message from its application, which has had it before a
-// failover: it is consumed, or in a transaction that is still open.
+// suppressed says that a client keeps a message from its application for good. As a rule that has
+// consumed it, and the acknowledgement was lost. But Java's clients say the same of what a listener
+// had yet to get, after setMessageListener or a rollback: so it is not taken for consumed.
+func suppressed(x *openwire.MessageAck) bool {
+	return x.AckType == ackPoison && strings.HasPrefix(x.PoisonCause.Message, duplicate)
+}
+
+// hadBefore says that a client keeps a message from its application, for it has had it before a
+// failover: it is suppressed, or in a transaction that is still open.
 func hadBefore(x *openwire.MessageAck) bool {
-	return x.AckType == ackPoison && strings.HasPrefix(x.PoisonCause.Message, duplicate) ||
-		x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
+	return suppressed(x) || x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
 }
 
 // settle handles MessageAck. One for a consumer or a message that is not known is what a
@@ -47,9 +53,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	}
 	kind := x.AckType
 	if c.client.FailoverReconnect && hadBefore(x) {
-		if kind == ackPoison {
-			kind = ackStandard // its acknowledgement was lost
-		} else {
+		if kind == ackDelivered {
 			co.keep(x.LastMessageID)
 		}
 		if co.prefetch == 0 && co.pulled != nil { // the application still waits for the answer
@@ -69,7 +73,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		return c.answer(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		err = c.settleAs(kind, co, x)
+		err = c.settleCovered(co, x)
 	default:
 		return c.Session.Refuse(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
 	}
@@ -82,13 +86,15 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	return err
 }
 
-// settleAs settles what an acknowledgement covers. Errors: those of Session.Ack.
-func (c *conn) settleAs(kind int8, co *consumer, x *openwire.MessageAck) error {
+// settleCovered settles what an acknowledgement covers. Errors: those of Session.Ack.
+func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 	settle := func(ref broker.Ref, receipt string) error {
-		switch kind {
-		case ackPoison:
+		switch {
+		case suppressed(x) && c.client.FailoverReconnect:
+			return c.Session.Reject(co.sub, ref, broker.Suppressed, receipt)
+		case x.AckType == ackPoison:
 			return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
-		case ackExpired:
+		case x.AckType == ackExpired:
 			return c.Session.Reject(co.sub, ref, broker.Expired, receipt)
 		}
 		return c.Session.Ack(co.sub, ref, transactionName(x.TransactionID), receipt)
@@ -121,7 +127,7 @@ func (c *conn) settleLate(co *consumer, x *openwire.MessageAck) error {
 	if x.TransactionID.Kind != 0 {
 		return c.settleNothing(x)
 	}
-	if c.client.FailoverReconnect && x.MessageCount <= 1 && x.AckType != ackExpired {
+	if c.client.FailoverReconnect && x.MessageCount <= 1 && (x.AckType == ackStandard || x.AckType == ackIndividual) { // what was refused comes again
 		if err := c.Session.AckLate(co.sub, x.LastMessageID.String()); err != nil {
 			return err
 		}

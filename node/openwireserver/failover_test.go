@@ -70,14 +70,28 @@ func TestLateAcknowledgement(t *testing.T) {
 	require.Equal(t, 2, log.Depth("q"))
 	co.ack(standard, got[1], got[1], nil)
 	require.Equal(t, 2, log.Depth("q"), "it is gone, which is no error")
+	co.ack(poison, got[2], got[2], nil)
+	require.Equal(t, 2, log.Depth("q"), "what is refused late does not vanish")
 	c.tell(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
 	rest := co.want("1", "3")
 	require.EqualValues(t, 1, rest[0].RedeliveryCounter)
-	co.ack(poison, nil, rest[0], func(a *openwire.MessageAck) {
-		a.PoisonCause.Message = "Suppressing duplicate delivery on connection, consumer ID:x"
-	})
-	require.Equal(t, 1, log.Depth("q"))
-	require.Zero(t, log.Depth("DLQ"), "the application has had it")
+}
+
+// What a client takes for a duplicate its application may never have seen. It is kept, apart from
+// dead letters, and never where that client would get it again.
+func TestSuppressedMessagesAreKept(t *testing.T) {
+	for from, to := range map[string]string{"q": "DLQ.suppressed", "DLQ": "DLQ.suppressed", "DLQ.suppressed": "DLQ.suppressed.suppressed"} {
+		log := brokertest.NewLog()
+		_, address := serve(t, log)
+		c := dial(t, address, again(dial(t, address, nil)))
+		c.send(queue(from), "1")
+		co := c.consume(queue(from), nil)
+		co.ack(poison, nil, co.want("1")[0], func(a *openwire.MessageAck) {
+			a.PoisonCause.Message = "Suppressing duplicate delivery on connection, consumer ID:x"
+		})
+		require.Equal(t, queue(from), c.consume(queue(to), nil).want("1")[0].Message.OriginalDestination)
+		require.Zero(t, log.Depth(from)+log.Depth("DLQ"))
+	}
 }
 
 // A client keeps what it had from the old leader, and acknowledges that when it has come again.

@@ -15,7 +15,8 @@ const (
 )
 
 // consumerFor finds the consumer of a message, and reserves room with it. first
-// says that the message's group was given to it just now.
+// says that the message's group was given to it just now. While there is an exclusive
+// consumer (elect) no other has credit. Those with selectors choose for themselves: see Look.
 func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how choice) {
 	if m.group == 0 {
 		if c = q.nextConsumer(m.Size); c == nil {

@@ -29,6 +29,10 @@ const (
 // consumer's.
 const Expired = "the message expired"
 
+// Suppressed is the cause of a message that a client has kept from its application as a
+// duplicate. It would do so again and again, in a dead-letter queue too.
+const Suppressed = "the client took the message for a duplicate: its application may have had it before a failover, or never"
+
 // Cause is why a message is dead.
 type Cause struct {
 	Text    string // a sentence for people
@@ -252,7 +256,7 @@ func (q *Queue) verdict(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
 		return Cause{Expired, true}, true
 	}
-	if q.cfg.DeadLetters { // where should it go?
+	if q.cfg.DeadLetters && reject != Suppressed { // where should it go?
 		return Cause{}, false
 	}
 	if reject != "" {
