@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -123,14 +122,13 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			cfg.TLS = k.ToServer()
 		}
 	}
-	exposes := func(a string) bool { return !cfg.Secure && cfg.Passcode != "" && !onLoopback(a) }
-	if f.found && slices.ContainsFunc(cfg.Addresses, exposes) {
+	if f.found && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
 		return nil, usageError("the addresses are from ZooKeeper, where they could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca, or name the brokers with --uri")
 	}
 	if f.found {
 		cfg.Discover = func(ctx context.Context) []string {
 			snap, _ := look(ctx, f.place) // it is asked again
-			return slices.DeleteFunc(brokers(snap), exposes)
+			return slices.DeleteFunc(brokers(snap), cfg.Exposes)
 		}
 	}
 	cfg.Resend = f.resend
@@ -141,12 +139,6 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		cfg.Timeout = f.timeout
 	}
 	return client.New(cfg)
-}
-
-func onLoopback(address string) bool {
-	host, _, _ := net.SplitHostPort(address)
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
 // destination lets people write a queue's bare name.

@@ -88,7 +88,11 @@ const (
 // that failed.
 func Run(ctx context.Context, cfg Config) (Trace, error) {
 	t := Trace{Queue: fmt.Sprintf("baton.trace.%d", time.Now().UnixNano())}
-	c, err := client.Dial(ctx, client.Config{Name: "trace", Addresses: cfg.Stomp, Secure: cfg.TLS != nil, TLS: cfg.TLS, Login: cfg.Login, Passcode: cfg.Passcode}) // the connection is not the message's way
+	broker := client.Config{Name: "trace", Addresses: cfg.Stomp, Secure: cfg.TLS != nil, TLS: cfg.TLS, Login: cfg.Login, Passcode: cfg.Passcode}
+	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
+		return t, fmt.Errorf("a node publishes %q, which could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca", cfg.Stomp[i])
+	}
+	c, err := client.Dial(ctx, broker) // the connection is not the message's way
 	if err != nil {
 		return t, fmt.Errorf("trace a message: %w", err)
 	}

@@ -100,3 +100,10 @@ func TestANodeThatIsLateIsWaitedFor(t *testing.T) {
 	require.Equal(t, 2, strings.Count(tr.Text(), "applied to the index"))
 	require.Greater(t, deleted.Load(), int64(2), "the queue is removed")
 }
+
+func TestPasscodeStaysHereWithoutTLS(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // nobody is to be dialled
+	_, err := Run(ctx, Config{Stomp: []string{"localhost:1", "[::1]:1", "192.0.2.1:1"}, Login: "ann", Passcode: "secret"})
+	require.ErrorContains(t, err, `"192.0.2.1:1", which could be anybody's, and the passcode is not sent`)
+}

@@ -87,6 +87,13 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
+// Exposes says whether the passcode would leave this machine in clear on its way to an
+// address. Who has the address from ZooKeeper or from a node asks first: it could be anybody's.
+func (c Config) Exposes(address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return !c.Secure && c.Passcode != "" && host != "localhost" && !net.ParseIP(host).IsLoopback()
+}
+
 // Validate reports what makes the configuration unusable.
 func (c Config) Validate() error {
 	if len(c.Addresses) == 0 {
