@@ -1,7 +1,10 @@
 package certs_test
 
 import (
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"io"
 	"net"
 	"net/http"
@@ -34,6 +37,23 @@ func open(t *testing.T, dir, node string, now func() time.Time) *certs.Keys {
 }
 
 func at(d time.Duration) func() time.Time { return func() time.Time { return start.Add(d) } }
+
+// usedFor signs the certificate of a folder again, with another extended key usage.
+func usedFor(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testing.T, string) {
+	return func(t *testing.T, dir string) {
+		cert, key, err := a.PEM()
+		require.NoError(t, err)
+		ca, err := tls.X509KeyPair(cert, key)
+		require.NoError(t, err)
+		f := certs.In(dir)
+		own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+		require.NoError(t, err)
+		own.Leaf.ExtKeyUsage = usage
+		der, err := x509.CreateCertificate(rand.Reader, own.Leaf, ca.Leaf, own.Leaf.PublicKey, ca.PrivateKey)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(f.Cert, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), 0o600))
+	}
+}
 
 // TestFilesThatCannotWork: each mistake is one sentence with the file and what mends it.
 func TestFilesThatCannotWork(t *testing.T) {
@@ -75,6 +95,10 @@ func TestFilesThatCannotWork(t *testing.T) {
 		{"the CA ended", nil, "n1", certs.AuthorityLife + time.Second, "the CA's certificate ended on"},
 		{"an earlier CA ended", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
 		{"a clock that is behind", nil, "n1", -24 * time.Hour, "set this machine's clock"},
+		{"for a server alone", usedFor(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
+		{"for a client alone", usedFor(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
+		{"which is enough to dial with", usedFor(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
+		{"for whatever use", usedFor(prod), "n1", 0, ""},
 		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "there is no certificate in PEM"},
 		{"half a file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "it is to hold the certificate of the CA"},
 		{"no file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory: a folder for TLS has"},

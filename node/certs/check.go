@@ -86,6 +86,10 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 			return nil, fmt.Errorf("%s %w: copy both from the same folder, or %s", f.Cert, err, renew)
 		}
 	}
+	// With one of the two a node works until its role changes.
+	if node != "" && (h.trusts(list, now, x509.ExtKeyUsageServerAuth) != nil || h.trusts(list, now, x509.ExtKeyUsageClientAuth) != nil) {
+		return nil, fmt.Errorf("%s is not for both serverAuth and clientAuth, which a node needs to lead and to follow: have both put into its extended key usage, or %s", f.Cert, renew)
+	}
 	pair.Leaf = leaf
 	h.own, h.name = &pair, name
 	h.note(f.Cert, leaf)
