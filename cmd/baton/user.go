@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -193,36 +192,4 @@ func askPasscode(cmd *cobra.Command) (string, error) {
 		return "", usageError("the two passcodes differ: nothing was changed")
 	}
 	return typed[0], nil
-}
-
-// rewrite puts a changed file in the place of another one, or makes it: a node sees the old
-// one or the new one, and nothing between.
-func rewrite(path string, change func([]byte) ([]byte, error)) error {
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		path = real
-	}
-	mode := fs.FileMode(0o600)
-	text, err := os.ReadFile(path)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("read users: %w", err)
-	}
-	if st, err := os.Stat(path); err == nil {
-		mode = st.Mode().Perm()
-	}
-	if text, err = change(text); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	next, err := os.CreateTemp(filepath.Dir(path), ".users-*")
-	if err != nil {
-		return fmt.Errorf("write users: %w", err)
-	}
-	defer os.Remove(next.Name()) // gone already if all went well
-	_, err = next.Write(text)
-	if err = errors.Join(err, next.Chmod(mode), next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
-	}
-	if err != nil {
-		return fmt.Errorf("write users: %w", err)
-	}
-	return nil
 }

@@ -1,0 +1,84 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// rewrite changes a file of users, or makes it. Commands that run at once take turns.
+func rewrite(path string, change func([]byte) ([]byte, error)) error {
+	lock, err := lockUsers(path)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("read users: %w", err)
+	}
+	if text, err = change(text); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return writeUsers(path, text)
+}
+
+// lockUsers waits until no other command changes a file; the caller closes the lock. That is
+// on the folder, for the file is replaced, or not there yet.
+func lockUsers(path string) (*os.File, error) {
+	dir, err := os.Open(filepath.Dir(behindLinks(path)))
+	if err != nil {
+		return nil, fmt.Errorf("lock users: %w", err)
+	}
+	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
+		dir.Close()
+		return nil, fmt.Errorf("lock users in %s: %w", dir.Name(), err)
+	}
+	return dir, nil
+}
+
+func behindLinks(path string) string {
+	if real, err := filepath.EvalSymlinks(path); err == nil {
+		return real
+	}
+	return path
+}
+
+// writeUsers puts a file in the place of another one: a node sees the old one or the new
+// one, and nothing between.
+func writeUsers(path string, text []byte) error {
+	path = behindLinks(path)
+	next, err := os.CreateTemp(filepath.Dir(path), ".users-*") // 0600
+	if err != nil {
+		return fmt.Errorf("write users: %w", err)
+	}
+	defer os.Remove(next.Name()) // gone already if all went well
+	_, err = next.Write(text)
+	if err = errors.Join(err, inherit(next, path), next.Sync(), next.Close()); err == nil {
+		err = os.Rename(next.Name(), path)
+	}
+	if err != nil {
+		return fmt.Errorf("write users: %w", err)
+	}
+	return nil
+}
+
+// inherit gives a file the owner, group and mode of the one that it replaces, by which a
+// node may read it.
+func inherit(next *os.File, path string) error {
+	st, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	owner := st.Sys().(*syscall.Stat_t)
+	if err := next.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
+		return fmt.Errorf("%s would lose its owner or group (%w): run this as root", path, errors.Unwrap(err))
+	}
+	return next.Chmod(st.Mode().Perm())
+}
