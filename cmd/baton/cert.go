@@ -22,6 +22,7 @@ import (
 
 const certLong = `Makes a new certificate for a node or a user of a cluster that baton init has made, and puts it into that one's
 folder. A node takes in the new files, tls.crt and tls.key, within 10 s after they are copied to its folder, or at once by SIGHUP.
+A node's folder also gets the cluster's users.yaml as it is now.
 
 A name that has no folder is that of a new user or, with --address, of a new node. Only the folder of a user who has a role in
 users.yaml gets ZooKeeper's password, by which commands find the nodes: whoever has that can disturb elections.`
@@ -88,6 +89,8 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 		note, err = equipUser(dir, id)
 	case fresh:
 		err = equipNode(dir, id)
+	case kind == certs.Node:
+		err = refreshUsers(dir, id)
 	}
 	if err == nil && address != "" {
 		err = move(own, hosts[0])

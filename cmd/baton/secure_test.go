@@ -168,4 +168,13 @@ func TestWhatComesWithACertificate(t *testing.T) {
 	require.Equal(t, read("n1/zk.secret"), read("n4/zk.secret"))
 	_, err := certs.Open(certs.In(filepath.Join(dir, "n4")), "n4", nil)
 	require.NoError(t, err)
+
+	do("user remove app --users prod/users.yaml")
+	do("user add stranger --users prod/others.yaml")
+	require.Equal(t, read("users.yaml"), read("n1/users.yaml"), "a folder that is copied brings nobody back")
+	require.Equal(t, read("users.yaml"), read("n4/users.yaml"))
+	require.NoFileExists(t, "prod/ann/users.yaml")
+	require.NoError(t, os.WriteFile("prod/users.yaml", []byte(read("users.yaml")+"# by hand\n"), 0o600))
+	do("cert prod n1")
+	require.Equal(t, read("users.yaml"), read("n1/users.yaml"))
 }

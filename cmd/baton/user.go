@@ -22,7 +22,7 @@ and what each may do as an operator. Only what is listed is allowed. A destinati
 as /queue/orders.> of them.
 
 Give all nodes the same file. They read it again within 10 s, and at SIGHUP: a login that is gone, or has lost a right, is
-disconnected.`
+disconnected. In a folder that baton init has made, the copies in the nodes' folders are replaced as well.`
 
 func userCommand() *cobra.Command {
 	file := ""

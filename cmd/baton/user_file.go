@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"baton/node/certs"
 )
 
 // rewrite changes a file of users, or makes it. Commands that run at once take turns.
@@ -23,7 +25,51 @@ func rewrite(path string, change func([]byte) ([]byte, error)) error {
 	if text, err = change(text); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	return writeUsers(path, text)
+	if err := writeUsers(path, text); err != nil {
+		return err
+	}
+	for _, to := range copiesOf(path) {
+		if err := writeUsers(to, text); err != nil {
+			return fmt.Errorf("%s was changed, but not %s, so copy it there: %w", path, to, err)
+		}
+	}
+	return nil
+}
+
+// copiesOf lists the files of users in the nodes' folders, if path is the one that baton init
+// has put above them. A folder with an old copy would bring removed users back.
+func copiesOf(path string) (copies []string) {
+	dir := filepath.Dir(path)
+	if _, err := os.Stat(certs.In(dir).CA); err != nil || filepath.Base(path) != usersName {
+		return nil
+	}
+	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is good
+	for _, name := range found {
+		to := filepath.Join(dir, name)
+		if kind, _, _ := holder(filepath.Dir(to)); kind == certs.Node {
+			copies = append(copies, to)
+		}
+	}
+	return copies
+}
+
+// refreshUsers gives a node's folder the users of the cluster's, which may have been
+// changed by hand.
+func refreshUsers(dir, id string) error {
+	path := filepath.Join(dir, usersName)
+	lock, err := lockUsers(path)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	text, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) { // they are kept elsewhere
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read users: %w", err)
+	}
+	return writeUsers(filepath.Join(dir, id, usersName), text)
 }
 
 // lockUsers waits until no other command changes a file; the caller closes the lock. That is
