@@ -67,7 +67,8 @@ type Server struct {
 	wg     sync.WaitGroup
 
 	verifier *adminapi.Verifier // of the token, nil if there is none
-	refused  access.Quota       // of log lines
+	// Refusals are noted within two quotas, so that strangers cannot hide those of users.
+	refused struct{ known, strangers access.Quota }
 }
 
 // Start begins to serve.

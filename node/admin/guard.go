@@ -108,10 +108,18 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 		}
 		if rt.role == access.View { // a console without a login asks again and again
 			s.cfg.Logger.Debug("refused: "+rt.verb, "user", who.name, "remote", r.RemoteAddr, "outcome", out.failure)
-		} else if more, ok := s.refused.Next(time.Now()); ok {
+		} else if more, ok := s.quota(who).Next(time.Now()); ok {
 			s.audit(rt, r, out, more...)
 		}
 	}
+}
+
+// quota bounds how many refusals of a caller are noted.
+func (s *Server) quota(who caller) *access.Quota {
+	if who.user == nil && who.name == adminapi.Anybody {
+		return &s.refused.strangers
+	}
+	return &s.refused.known
 }
 
 // literal says whether a request names the node by an address, or as localhost. A web page
@@ -153,11 +161,30 @@ func (s *Server) unknown(w http.ResponseWriter, why string) {
 func (s *Server) audit(rt route, r *http.Request, o *outcome, more ...any) {
 	who := callerOf(r)
 	c := adminapi.Change{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: subject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.ChangeDone)}
+	limit := textMax
+	if who.role < rt.role {
+		limit = refusedTextMax
+	}
+	c.What, c.Outcome = clip(c.What, limit), clip(c.Outcome, textMax)
 	if who.role == access.NoRole && who.user == nil {
 		s.cfg.Audit.Tell(c, more...)
 	} else {
 		s.cfg.Audit.Add(c, more...)
 	}
+}
+
+// The audit keeps so many bytes of a text that a caller chooses, or a few long requests
+// would push all else out of its files.
+const (
+	textMax        = 4096 // room for a selector
+	refusedTextMax = 128  // of who lacks the role
+)
+
+func clip(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit], "") + "..."
 }
 
 // subject is what a request is about: the names in its path, and what it asks for of them.

@@ -192,3 +192,13 @@ func TestAudit(t *testing.T) {
 	}
 	require.Equal(t, []string{"operate", "view", "operate"}, users, "whoever has no login fills nothing but the log")
 }
+
+func TestRefusalsDoNotFloodTheAudit(t *testing.T) {
+	p := startWithUsers(t)
+	for range 40 { // more than are logged
+		p.ask(t, "POST /v1/shutdown", func(*http.Request) {})
+	}
+	p.ask(t, "POST /v1/queues/orders/purge?"+strings.Repeat("x", 5000), func(r *http.Request) { r.SetBasicAuth("none", p.passcode) })
+	require.Eventually(t, func() bool { return len(p.audit.List()) == 1 }, time.Minute, time.Millisecond, "strangers hide no user")
+	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].What)
+}
