@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -71,12 +72,19 @@ func changes(ctx context.Context, at place, warn io.Writer) ([]adminapi.Change, 
 		}
 	}
 	wg.Wait()
-	if !slices.Contains(failed, nil) {
+	if len(failed) > 0 && !slices.Contains(failed, nil) {
 		return nil, errors.Join(failed...)
 	}
 	for i, err := range failed {
 		if err != nil {
 			fmt.Fprintf(warn, "the changes of %s are missing: %v\n", d.nodes[i].member.Data.Node, err)
+		}
+	}
+	if c := d.snap.Cluster; c != nil {
+		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
+			if !slices.ContainsFunc(d.nodes, func(n discoveredNode) bool { return n.member.Data.Node == id }) {
+				fmt.Fprintf(warn, "the changes of %s are missing: it is not in ZooKeeper, so start it, or read audit.jsonl in its data directory\n", id)
+			}
 		}
 	}
 	list := slices.Concat(lists...)

@@ -461,6 +461,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		})
 		require.Equal(t, "degraded", statusJSON(t, o, 1).Health)
 		require.Regexp(t, followers[0]+` +\? +down`, run(t, "", "status").stdout, "who is missing has a name")
+		require.Contains(t, run(t, "", "audit").stderr, "the changes of "+followers[0]+" are missing")
 
 		require.NoError(t, c.Do(t.Context(), "kill", followers[1]))
 		await(t, "status knows no leader", func() bool {
