@@ -228,6 +228,9 @@ func (p *prover) ask(ctx context.Context, to *url.URL) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if string(bytes.TrimSpace(b)) == SpeaksTLS {
+		return "", fmt.Errorf("%w: %s", ErrDenied, SpeaksTLS)
+	}
 	var c Challenge
 	if json.Unmarshal(b, &c) == nil && hmac.Equal([]byte(c.MAC), []byte(mac(p.key(), "node", own, c.Nonce))) {
 		return c.Nonce, nil

@@ -114,3 +114,15 @@ func TestDifferences(t *testing.T) {
 	require.Equal(t, []string{"b", "sync settings"}, adminapi.Differences("a=1 b=2 sync-settings=x", "a=1 b=3 sync-settings=y"))
 	require.Empty(t, adminapi.Differences("", "a=1"), "an older version tells nothing")
 }
+
+func TestTokenAtAPortWithTLS(t *testing.T) {
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, adminapi.SpeaksTLS, http.StatusBadRequest)
+	}))
+	defer s.Close()
+	c := adminapi.Client{Address: s.Listener.Addr().String(), HTTP: adminapi.WithToken(s.Client(), token)}
+	_, err := c.Status(t.Context())
+	require.ErrorIs(t, err, adminapi.ErrDenied)
+	require.ErrorContains(t, err, adminapi.SpeaksTLS)
+	require.ErrorContains(t, err, c.Address)
+}
