@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -76,16 +77,26 @@ func transferCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if after.Cluster != nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "%s leads epoch %d\n", after.Cluster.Leader, after.Cluster.Epoch)
-			}
-			return nil
+			return tellSuccessor(cmd.OutOrStdout(), after.Cluster, to)
 		}),
 	}
 	o.add(c)
-	c.Flags().StringVar(&to, "to", "", "node that shall lead; empty = the best follower")
+	c.Flags().StringVar(&to, "to", "", "node that shall lead, or the command fails; empty = the best follower")
 	c.Flags().DurationVar(&wait, "timeout", 30*time.Second, "how long to wait for that node to be caught up")
 	return c
+}
+
+// tellSuccessor says who leads after a transfer. That is an election, which another node
+// than the one that was asked for can win.
+func tellSuccessor(out io.Writer, c *group.ClusterData, to string) error {
+	switch {
+	case c == nil || c.Leader == "":
+		return errors.New("leadership was handed over, but no node leads now: see baton status")
+	case to != "" && c.Leader != to:
+		return fmt.Errorf("%s was not elected, %s leads epoch %d: see baton status and the log of %[1]s", to, c.Leader, c.Epoch)
+	}
+	_, err := fmt.Fprintf(out, "%s leads epoch %d\n", c.Leader, c.Epoch)
+	return err
 }
 
 func shutdownCommand() *cobra.Command {
