@@ -40,12 +40,13 @@ func (o *operatorFlags) prove() error {
 	if err != nil {
 		return err
 	}
-	passcode, err := o.passcode()
-	if certified := o.nodes != nil; token == "" {
-		o.nodes = adminapi.WithLogin(o.nodes, certified, o.login, passcode)
-	} else {
+	if token != "" {
 		o.nodes = adminapi.WithToken(o.nodes, token)
+		return nil
 	}
+	passcode, err := o.passcode()
+	certified := o.nodes != nil
+	o.nodes = adminapi.WithLogin(o.nodes, certified, o.login, passcode)
 	return err
 }
 
@@ -57,7 +58,13 @@ func (i *identity) add(c *cobra.Command) {
 	c.Flags().StringVar(&i.passcodeFile, "passcode-file", "", "file with the passcode of --login (environment: BATON_PASSCODE_FILE)")
 }
 
-func (i *identity) passcode() (string, error) { return readSecret("passcode-file", i.passcodeFile) }
+// passcode is that of the login. Nodes take no login without one, whatever certificate comes with it.
+func (i *identity) passcode() (string, error) {
+	if i.login != "" && i.passcodeFile == "" {
+		return "", usageError("--login %s lacks its passcode: give --passcode-file, or leave --login out if a certificate says who you are", i.login)
+	}
+	return readSecret("passcode-file", i.passcodeFile)
+}
 
 func transferCommand() *cobra.Command {
 	var o operatorFlags

@@ -106,7 +106,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 	if err != nil {
 		return nil, usageError("--%s: %w", flag, err)
 	}
-	if f.passcodeFile != "" {
+	if f.passcodeFile != "" || f.found { // another broker may want none, or a URI have it
 		if cfg.Passcode, err = f.passcode(); err != nil {
 			return nil, err
 		}

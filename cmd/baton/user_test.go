@@ -53,6 +53,8 @@ func TestUserCommands(t *testing.T) {
 		return append(at, "--login", name, "--passcode-file", secret(name, passcode))
 	}
 	baton(t, "", append([]string{"status"}, at...)...).refused(t, 1, "this needs a login")
+	baton(t, "", append([]string{"status", "--login", "ann"}, at...)...).refused(t, 2, "give --passcode-file")
+	baton(t, "", append([]string{"send", "orders", "--login", "ann"}, at...)...).refused(t, 2, "give --passcode-file")
 	o = baton(t, "", append([]string{"send", "orders", "--body", "x"}, as("clerk", passcode)...)...)
 	require.Zero(t, o.code, o.stderr)
 	o = baton(t, "", append([]string{"send", "other", "--body", "x"}, as("clerk", passcode)...)...)
