@@ -74,7 +74,7 @@ func TestClientsOfOthersFailOver(t *testing.T) {
 			cmd := command(t)
 			var nodes, client []string
 			if strings.HasSuffix(name, "TLS") {
-				certificates := initialized(t, "127.0.0.1", "127.0.0.1", "127.0.0.1")
+				certificates := initialized(t, "127.0.0.1", "127.0.0.2", "127.0.0.3")
 				nodes = []string{"--tls", filepath.Join(certificates, "{node}"), "--plain", "admin"}
 				client = []string{filepath.Join(certificates, "operator")}
 			}

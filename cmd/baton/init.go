@@ -9,12 +9,14 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"baton/node"
 	"baton/node/access"
 	"baton/node/certs"
 	"baton/zkclient"
@@ -94,10 +96,16 @@ func (p *plan) members() (list []member, err error) {
 		id, address, ok := strings.Cut(x, "=")
 		bare := strings.Trim(address, "[]")
 		if !ok || id == "" || !isHost(bare) {
-			return nil, usageError("--nodes: %q is not id=address: write for example n1=10.0.0.1; the ports are in its baton.yaml", x)
+			return nil, usageError("--nodes: %q is not id=address: say where others reach the machine, as in n1=10.0.0.1; the ports are in its baton.yaml", x)
+		}
+		if err := node.CheckID(id); err != nil {
+			return nil, usageError("--nodes: %w", err)
 		}
 		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {
 			return nil, usageError("--nodes: %s cannot name a node: it is the name of another folder", id)
+		}
+		if i := slices.IndexFunc(list, func(m member) bool { return strings.EqualFold(m.address, bare) }); i >= 0 {
+			return nil, usageError("--nodes: %s and %s would have the same ports at %s: give each an address of its own, on one machine 127.0.0.1, 127.0.0.2 and so on", list[i].id, id, bare)
 		}
 		list = append(list, member{id, bare})
 	}
@@ -107,9 +115,15 @@ func (p *plan) members() (list []member, err error) {
 	return list, nil
 }
 
+// hostPattern is a machine's name. Its last part is no number, as that of a mistyped address is.
+var hostPattern = regexp.MustCompile(`^(\w[\w-]*\.)*(\w[\w-]*)?[A-Za-z][\w-]*\.?$`)
+
 // isHost says that an address names a machine, and no port.
 func isHost(address string) bool {
-	return address != "" && (!strings.Contains(address, ":") || net.ParseIP(address) != nil)
+	if ip := net.ParseIP(address); ip != nil {
+		return !ip.IsUnspecified() && !ip.IsMulticast()
+	}
+	return hostPattern.MatchString(address)
 }
 
 // run makes the folder, whole or not at all.

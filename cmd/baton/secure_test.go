@@ -109,6 +109,18 @@ func TestInitRefuses(t *testing.T) {
 	baton(t, "", "init", "test", "--nodes", "n1=10.0.0.1").refused(t, 2, "--zk is missing")
 	baton(t, "", "init", "test", "--nodes", "n1=10.0.0.1:80", "--zk", "z1").refused(t, 2, "is not id=address")
 	baton(t, "", "init", "test", "--nodes", "n1=10.0.0.1,n1=10.0.0.2", "--zk", "z1").refused(t, 2, "n1 cannot name a node")
+	for nodes, says := range map[string]string{
+		"n1=0.0.0.0":    "is not id=address",
+		"n1=a b":        "is not id=address",
+		"n1=10.0.0.256": "is not id=address",
+		"n1=db,n2=DB":   "n1 and n2 would have the same ports",
+		"a b=db":        "cannot be the --id",
+		"../x=db":       "cannot be the --id",
+		"..=db":         "cannot",
+	} {
+		baton(t, "", "init", "test", "--nodes", nodes, "--zk", "z1").refused(t, 2, says)
+	}
+	require.NoDirExists(t, "x")
 	baton(t, "", "init", "a.b", "--nodes", "n1=10.0.0.1", "--zk", "z1").refused(t, 2, "cannot name a cluster")
 	baton(t, "", "status", "--cluster", "nope").refused(t, 2, "--cluster nope: there is no")
 	baton(t, "", "cert", "nope", "n1").refused(t, 2, "nope is no folder that baton init has made")
