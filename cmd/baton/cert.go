@@ -47,7 +47,7 @@ func certCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&address, "address", "", "where others reach the node from now on")
-	c.Flags().DurationVar(&life, "valid-for", certs.Life, "how long the certificate is good")
+	c.Flags().DurationVar(&life, "valid-for", certs.Life, "how long the certificate is good, at most until the CA ends")
 	return c
 }
 
@@ -77,6 +77,8 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 		return usageError("--address %s: name the machine alone, as in 10.0.0.4; the ports are in its %s", address, settingsName)
 	case fresh:
 		kind = certs.Node
+	case kind == certs.User && id != operatorName:
+		return usageError("--address is for nodes, and %s is a user: if it was meant to be a node, remove the folder %s and run this again", id, own)
 	case kind != certs.Node:
 		return usageError("--address is for nodes, and %s is a %s", id, kind)
 	}
@@ -98,7 +100,11 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, time.Now().Add(life).Format(time.DateOnly), note)
+	ends := time.Now().Add(life)
+	if ends.After(a.Ends()) {
+		ends, note = a.Ends(), "that is less than --valid-for: the CA ends then, and with it all that it signed\n"+note
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
 	return nil
 }
 
@@ -112,7 +118,8 @@ func equipUser(dir, name string) (note string, err error) {
 	}
 	switch u := users.Find(name); {
 	case u == nil:
-		return fmt.Sprintf("nodes refuse it until they know the user: baton user add %s --users %s\n", name, file), nil
+		return fmt.Sprintf("nodes refuse it until they know the user: baton user add %s --users %s\n"+
+			"if a node was meant, remove %s and run this again with --address\n", name, file, filepath.Join(dir, name)), nil
 	case u.Role == access.NoRole:
 		return "", nil
 	}

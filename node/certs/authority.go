@@ -84,6 +84,9 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 // Cluster is whose authority it is.
 func (a *Authority) Cluster() string { return a.cluster }
 
+// Ends is when its certificate does. None that it issues is good for longer.
+func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
+
 // PEM returns the certificate, which all may see, and the key, which nobody may.
 func (a *Authority) PEM() (cert, key []byte, err error) {
 	key, err = encodeKey(a.key)
