@@ -25,7 +25,9 @@ folder. A node takes in the new files, tls.crt and tls.key, within 10 s after th
 A node's folder also gets the cluster's users.yaml as it is now.
 
 A name that has no folder is that of a new user or, with --address, of a new node. Only the folder of a user who has a role in
-users.yaml gets ZooKeeper's password, by which commands find the nodes: whoever has that can disturb elections.`
+users.yaml gets ZooKeeper's password, by which commands find the nodes: whoever has that can disturb elections.
+
+A user's certificate is good for its name until it ends: after a leak, remove the user and take another name.`
 
 func certCommand() *cobra.Command {
 	var address string

@@ -19,7 +19,7 @@ import (
 
 const userLong = `Changes the file of users that baton node --users reads: who may connect, what each may send to and receive from,
 and what each may do as an operator. Only what is listed is allowed. A destination is a queue or a topic, or a pattern
-as /queue/orders.> of them.
+as /queue/orders.> of them. The right to receive from /queue/Consumer.X.> reads every virtual topic.
 
 Give all nodes the same file. They read it again within 10 s, and at SIGHUP: a login that is gone, or has lost a right, is
 disconnected. In a folder that baton init has made, the copies in the nodes' folders are replaced as well.`
