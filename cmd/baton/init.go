@@ -104,9 +104,6 @@ func (p *plan) members() (list []member, err error) {
 		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {
 			return nil, usageError("--nodes: %s cannot name a node: it is the name of another folder", id)
 		}
-		if i := slices.IndexFunc(list, func(m member) bool { return strings.EqualFold(m.address, bare) }); i >= 0 {
-			return nil, usageError("--nodes: %s and %s would have the same ports at %s: give each an address of its own, on one machine 127.0.0.1, 127.0.0.2 and so on", list[i].id, id, bare)
-		}
 		list = append(list, member{id, bare})
 	}
 	if len(list) == 0 {

@@ -113,7 +113,6 @@ func TestInitRefuses(t *testing.T) {
 		"n1=0.0.0.0":    "is not id=address",
 		"n1=a b":        "is not id=address",
 		"n1=10.0.0.256": "is not id=address",
-		"n1=db,n2=DB":   "n1 and n2 would have the same ports",
 		"a b=db":        "cannot be the --id",
 		"../x=db":       "cannot be the --id",
 		"..=db":         "cannot",
