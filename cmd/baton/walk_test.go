@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
@@ -31,8 +32,8 @@ func TestTheWalkOfReadme(t *testing.T) {
 	require.Contains(t, section, "one key", "that says who will lead next")
 	require.Contains(t, section, map[int]string{6: "six", 7: "seven", 8: "eight"}[len(keys)-1]+" more", "keys: %v", keys)
 
-	// What each key brings to the screen.
-	brings := []string{`If n\d dies: n\d or n\d wins: the longest log`, "replication lag", "what will happen", `kill n\d\?`, `n\d serves clients on`,
+	// What each key brings to the screen. A failover can be played again only when it is over.
+	brings := []string{`If n\d dies: n\d or n\d wins: the longest log`, "replication lag", "what will happen", `kill n\d\?`, "a producer hears success again",
 		"A producer hears success again", "replication lag", `epoch 2: `}
 	require.Len(t, keys, len(brings))
 	c := openConsole(t, "demo", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
@@ -40,6 +41,8 @@ func TestTheWalkOfReadme(t *testing.T) {
 	for i, key := range keys {
 		from := len(c.text())
 		c.typed(strings.ReplaceAll(key, "esc", "\x1b"))
-		require.Eventually(t, func() bool { return regexp.MustCompile(brings[i]).MatchString(c.text()[from:]) }, patience, 100*time.Millisecond, "%s brings %s", key, brings[i])
+		if !assert.Eventually(t, func() bool { return regexp.MustCompile(brings[i]).MatchString(c.text()[from:]) }, patience, 100*time.Millisecond) {
+			t.Fatalf("%s does not bring %s; last:\n%s", key, brings[i], tail(c.text()))
+		}
 	}
 }
