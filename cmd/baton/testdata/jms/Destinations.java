@@ -9,6 +9,7 @@ import javax.jms.MessageProducer;
 import javax.jms.Session;
 import javax.jms.TextMessage;
 import org.apache.activemq.ActiveMQConnectionFactory;
+import org.apache.activemq.DestinationDoesNotExistException;
 
 /** Topics, temporary and combined destinations, and what is refused. */
 class Destinations extends Programs {
@@ -76,6 +77,9 @@ class Destinations extends Programs {
                 same(true, System.nanoTime() < until, "it is refused at last");
             } catch (InvalidDestinationException e) {
                 return;
+            } catch (DestinationDoesNotExistException e) {
+                // ActiveMQ's own answer, until the client has heard
+                same(true, System.nanoTime() < until, "the client hears of it at last");
             }
         }
     }
