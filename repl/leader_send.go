@@ -8,6 +8,7 @@ import (
 	"baton/repl/progress"
 	"baton/repl/wire"
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // runSend ships the log from where the follower is, as far as it is written.
@@ -135,7 +136,8 @@ func (s *session) sendAppend() (more bool, err error) {
 	if written-next > chunkSize { // there may be a batch that is larger
 		read = s.readAlive
 	}
-	b, err := read(s.buf, next, min(room, chunkSize))
+	defer s.buf.Reset()
+	b, err := read(&s.buf, next, min(room, chunkSize))
 	if err != nil {
 		if next < l.cfg.Log.Positions().Start {
 			return false, fmt.Errorf("the log from %d is no longer retained: %w", next, err)
@@ -144,9 +146,6 @@ func (s *session) sendAppend() (more bool, err error) {
 	}
 	if len(b) == 0 {
 		return false, nil
-	}
-	if cap(b) <= 4*chunkSize { // a larger one is rare, and not kept
-		s.buf = b
 	}
 	if !s.sending(next + record.Position(len(b))) {
 		return false, nil
@@ -202,7 +201,7 @@ const readPatience = 10 * time.Second
 // readAlive is Log.ReadInto with heartbeats meanwhile. One batch may hold large
 // messages for many queues, and the disk be slow: a follower that hears nothing
 // takes the leader for dead, comes back, and waits for the same batch again.
-func (s *session) readAlive(buf []byte, from record.Position, most int) ([]byte, error) {
+func (s *session) readAlive(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
 	every := s.l.cfg.HeartbeatInterval
 	var mu sync.Mutex // held while a heartbeat is written, which runSend does otherwise
 	left := int(readPatience / every)

@@ -14,6 +14,7 @@ import (
 	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 const (
@@ -58,7 +59,7 @@ type session struct {
 	sentCommit record.Position // runSend's own
 	stuckAt    record.Position // runSend's own: how far the follower was at the last heartbeat
 	stuck      int             // runSend's own: for how many it has been there
-	buf        []byte          // runSend's own: what it read last
+	buf        reuse.Buffer    // runSend's own: what it read last
 	pace       pace.Pacer      // of a catch-up or a snapshot; runSend's or runSendSnapshot's own
 
 	outgoing *outgoing // set before runSendSnapshot starts, nil in a session that sends the log

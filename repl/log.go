@@ -8,6 +8,7 @@ import (
 
 	"baton/repl/transport"
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // Log is the node's log as replication uses it. Safe for concurrent use. One
@@ -24,9 +25,9 @@ type Log interface {
 	// ErrFull does, which may be tried again.
 	AppendRaw(b []byte) (end record.Position, err error)
 	// ReadInto returns whole batches from a batch boundary on, up to Written: at
-	// most max bytes, but at least one batch. nil, nil at the end. The bytes may
-	// be in the memory of buf; they are not to be changed.
-	ReadInto(buf []byte, from record.Position, max int) ([]byte, error)
+	// most max bytes, but at least one batch. nil, nil at the end. The bytes are
+	// not to be changed, and valid until buf is used again.
+	ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error)
 	// Positions returns the marks; it does not wait for I/O.
 	Positions() record.Positions
 	// EpochBoundaries lists the epochs of the log, oldest first.

@@ -12,6 +12,7 @@ import (
 	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // TestBadPeers drives both sides with hand-made frames.
@@ -104,7 +105,7 @@ type slowLog struct {
 	read chan struct{}
 }
 
-func (l slowLog) ReadInto(buf []byte, from record.Position, most int) ([]byte, error) {
+func (l slowLog) ReadInto(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
 	<-l.read
 	return l.Log.ReadInto(buf, from, most)
 }

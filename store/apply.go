@@ -165,8 +165,10 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 }
 
 func (s *Store) apply(ix *index.Index, to record.Position, sink index.Sink) error {
+	defer s.applyBuf.Reset()
 	for {
 		at, _ := ix.Applied()
+		s.log.Applied(at)
 		if at >= to {
 			return nil
 		}
@@ -176,12 +178,9 @@ func (s *Store) apply(ix *index.Index, to record.Position, sink index.Sink) erro
 			}
 		}
 		s.keepBase(ix, at) // a chunk never reaches over the end of a segment
-		raw, err := s.log.ReadInto(s.applyBuf, at, int(min(to-at, applyChunk)))
+		raw, err := s.log.ReadInto(&s.applyBuf, at, int(min(to-at, applyChunk)))
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", at, err)
-		}
-		if cap(raw) <= 2*applyChunk {
-			s.applyBuf = raw
 		}
 		if raw = upTo(raw, to); len(raw) == 0 {
 			return nil

@@ -14,6 +14,7 @@ import (
 
 	"baton/store/index"
 	"baton/store/record"
+	"baton/store/record/reuse"
 	"baton/store/snapshot"
 	"baton/store/vfs"
 	"baton/store/wal"
@@ -124,7 +125,7 @@ type Store struct {
 	kept  record.Position // the base that keepBase saw last
 	halt  halt
 
-	applyBuf []byte // what Apply read last, to be used again; at most applyChunk
+	applyBuf reuse.Buffer // what Apply has read
 
 	checkpoint atomic.Uint64 // newest durable base
 

@@ -10,6 +10,7 @@ import (
 
 	"baton/repl"
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // CheckLog checks what replication relies on in a log. open returns an empty
@@ -147,7 +148,7 @@ func written(t *testing.T, l repl.Log, end record.Position) {
 
 func read(t *testing.T, l repl.Log, from record.Position, max int) []byte {
 	t.Helper()
-	b, err := l.ReadInto(nil, from, max)
+	b, err := l.ReadInto(new(reuse.Buffer), from, max)
 	require.NoError(t, err)
 	return b
 }

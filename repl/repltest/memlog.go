@@ -11,6 +11,7 @@ import (
 
 	"baton/repl"
 	"baton/store/record"
+	"baton/store/record/reuse"
 )
 
 // Errors of the log.
@@ -108,7 +109,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 }
 
 // ReadInto implements repl.Log.
-func (l *Log) ReadInto(buf []byte, from record.Position, max int) ([]byte, error) {
+func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if from < l.mu.start {
@@ -125,7 +126,7 @@ func (l *Log) ReadInto(buf []byte, from record.Position, max int) ([]byte, error
 	if to == from {
 		return nil, nil
 	}
-	return append(buf[:0], l.mu.buf[from:to]...), nil
+	return append(buf.Sized(int(to - from))[:0], l.mu.buf[from:to]...), nil
 }
 
 // Positions implements repl.Log.

@@ -12,13 +12,12 @@ import (
 // syncs it, with no other goroutine in between. What arrives while it syncs is
 // runWriter's, and part of the next sync.
 func (l *Log) runFlusher() {
-	var buf []byte
 	for l.awaitWork() {
-		buf = l.writeQueued(buf)
+		l.writeQueued()
 		// A sync takes its processor along for a while. Those who ship what was
 		// written go first; what was appended meanwhile is taken along.
 		runtime.Gosched()
-		buf = l.writeQueued(buf)
+		l.writeQueued()
 		s, from, to := l.beginFlush()
 		if s == nil {
 			continue

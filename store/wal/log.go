@@ -40,6 +40,7 @@ type Log struct {
 		queue      [][]byte // appends, of whole batches each, that are not yet taken to be written
 		queueBytes int64    // of those and of the ones being written
 		waiters    []*waiter
+		cache      cache
 
 		// Who is at the active file. exclusive keeps flusher and filler away
 		// while the writer changes segments or TruncateTo cuts.

@@ -14,11 +14,19 @@ import (
 // error. The bytes are the caller's. Errors: ErrBelowStart, ErrPosition,
 // *CorruptionError.
 func (l *Log) Read(from record.Position, max int) ([]byte, error) {
-	return l.ReadInto(nil, from, max)
+	return l.readFile(new(reuse.Buffer), from, max)
 }
 
-// ReadInto is Read into the memory of buf, if that is enough.
-func (l *Log) ReadInto(buf []byte, from record.Position, max int) ([]byte, error) {
+// ReadInto is Read for those who follow the log: what was just written does not come
+// from the file. The bytes are not to be changed, and valid until buf is used again.
+func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
+	if b := l.readCached(buf, from, max); b != nil {
+		return b, nil
+	}
+	return l.readFile(buf, from, max)
+}
+
+func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	for {
 		v, err := l.view(from)
 		if err != nil || v.end == from {
@@ -58,11 +66,15 @@ func (l *Log) view(at record.Position) (view, error) {
 		return view{end: at}, nil
 	}
 	i := segmentOf(l.mu.segments, at)
-	v := view{path: l.mu.segments[i].path, base: l.mu.segments[i].base, end: pos.Written, generation: l.mu.generation}
+	return view{path: l.mu.segments[i].path, base: l.mu.segments[i].base, end: l.segmentEnd(i), generation: l.mu.generation}, nil
+}
+
+// segmentEnd is how far a segment is written. l.mu is held.
+func (l *Log) segmentEnd(i int) record.Position {
 	if i+1 < len(l.mu.segments) {
-		v.end = l.mu.segments[i+1].base
+		return l.mu.segments[i+1].base
 	}
-	return v, nil
+	return l.mu.pos.Written
 }
 
 // segmentOf returns the last segment whose base is at or below p.
@@ -92,14 +104,14 @@ func (l *Log) holds(at record.Position) bool {
 	return at >= l.mu.pos.Start
 }
 
-func (l *Log) readBatches(buf []byte, v view, from record.Position, limit int) ([]byte, error) {
+func (l *Log) readBatches(buf *reuse.Buffer, v view, from record.Position, limit int) ([]byte, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
 		return nil, fmt.Errorf("open segment: %w", err)
 	}
 	defer l.files.release(f)
 	n := min(int64(v.end-from), max(int64(limit), record.HeaderSize))
-	b := sized(buf, int(n))
+	b := buf.Sized(int(n))
 	if err := readFull(f, v, b, from); err != nil {
 		return nil, err
 	}
@@ -114,7 +126,7 @@ func (l *Log) readBatches(buf []byte, v view, from record.Position, limit int) (
 		case whole > 0 && cutShort(err, h, len(b)-whole):
 			return b[:whole], nil
 		case cutShort(err, h, len(b)) && h.Length > 0 && h.Position == at && h.End() <= v.end:
-			b = sized(buf, int(h.Length))
+			b = buf.Sized(int(h.Length))
 			if err := readFull(f, v, b, from); err != nil {
 				return nil, err
 			}
@@ -123,14 +135,6 @@ func (l *Log) readBatches(buf []byte, v view, from record.Position, limit int) (
 		}
 	}
 	return b[:whole], nil
-}
-
-// sized returns n bytes, those of buf if it has as many.
-func sized(buf []byte, n int) []byte {
-	if cap(buf) < n {
-		return make([]byte, n)
-	}
-	return buf[:n]
 }
 
 // cutShort tells whether a batch is invalid only because more of it has to be

@@ -113,6 +113,7 @@ func (l *Log) cutPositions(to record.Position) {
 	}
 	pos.Epoch = lastEpoch(l.mu.boundaries)
 	l.mu.commit = min(l.mu.commit, to)
+	l.mu.cache = cache{}
 	l.mu.generation++
 	l.answerWaiters(to)
 	l.notify()

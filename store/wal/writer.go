@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"runtime"
-	"slices"
 	"time"
 
 	"baton/store/record"
@@ -14,10 +13,9 @@ import (
 // runWriter writes what is queued while the flusher syncs, so that readers can
 // ship it at once. What arrives during a write becomes the next group.
 func (l *Log) runWriter() {
-	var buf []byte
 	for l.awaitEarly() {
 		runtime.Gosched() // others that are about to append come first
-		buf = l.writeQueued(buf)
+		l.writeQueued()
 	}
 }
 
@@ -35,25 +33,19 @@ func (l *Log) awaitEarly() bool {
 	return false
 }
 
-// writeQueued writes all that is queued, if nobody else is at the end of the
-// log, and returns buf for the next time.
-func (l *Log) writeQueued(buf []byte) []byte {
+// writeQueued writes all that is queued, if nobody else is at the end of the log.
+func (l *Log) writeQueued() {
 	l.mu.Lock()
 	if len(l.mu.queue) == 0 || l.mu.err != nil || l.mu.busyWrite {
 		l.mu.Unlock()
-		return buf
+		return
 	}
-	group := l.mu.queue
+	group, size := l.mu.queue, l.mu.queueBytes
 	l.mu.queue, l.mu.busyWrite = nil, true
 	at := l.mu.pos.Written
 	l.mu.Unlock()
 
-	buf, err := l.writeGroup(group, at, buf)
-	var size int64
-	for _, q := range group {
-		size += int64(len(q))
-		reuse.Put(q)
-	}
+	err := l.writeGroup(group, at)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.queueBytes -= size
@@ -64,48 +56,40 @@ func (l *Log) writeQueued(buf []byte) []byte {
 	l.room.Broadcast()
 	l.idle.Broadcast()
 	l.flush.Signal()
-	if cap(buf) > bufferMax {
-		return nil // a burst must not hold its memory for ever
-	}
-	return buf
 }
 
 // writeGroup writes a group at position at, with one write for each segment
-// that it touches unless its appends are large, and returns buf for the next time.
-func (l *Log) writeGroup(group [][]byte, at record.Position, buf []byte) ([]byte, error) {
+// that it touches unless its appends are large. It takes their memory.
+func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	for len(group) > 0 {
 		s := l.active()
-		room := l.cfg.SegmentSize - int64(at-s.base)
-		var n int64
-		run := group
-		if len(run[0]) >= largeWrite && int64(len(run[0])) <= room {
-			n, group = int64(len(run[0])), run[1:]
-		} else {
-			n, group = fitting(group, room, at == s.base)
-		}
+		n := nextWrite(group, l.cfg.SegmentSize-int64(at-s.base), at == s.base)
 		if n == 0 {
 			if err := l.roll(s, at); err != nil {
-				return buf, err
+				return err
 			}
 			continue
 		}
-		off := s.offset(at)
-		data, pad := run[0], l.padding(s, off+n)
-		if int64(len(data)) < n || pad > 0 {
-			buf = append(gather(buf[:0], run, n), make([]byte, pad)...)
-			data = buf
-		}
-		err := l.patiently(func() error {
-			_, err := s.file.WriteAt(data[:n+pad], off)
-			return err
-		})
-		if err != nil {
-			return buf, fmt.Errorf("write %s at offset %d: %w", s.path, off, err)
+		var b []byte
+		b, group = gather(group, n)
+		if err := l.writeAt(s, b, s.offset(at)); err != nil {
+			return fmt.Errorf("write %s at offset %d: %w", s.path, s.offset(at), err)
 		}
 		at += record.Position(n)
-		l.written(at, n)
+		l.written(b)
 	}
-	return buf, nil
+	return nil
+}
+
+func (l *Log) writeAt(s *segment, b []byte, off int64) error {
+	if pad := int(l.padding(s, off+int64(len(b)))); pad > 0 {
+		b = append(append(reuse.Get(len(b)+pad), b...), make([]byte, pad)...)
+		defer reuse.Put(b)
+	}
+	return l.patiently(func() error {
+		_, err := s.file.WriteAt(b, off)
+		return err
+	})
 }
 
 // padding is how many zeros go along with a write that ends at an offset. The first
@@ -128,49 +112,62 @@ func (l *Log) active() *segment {
 	return l.mu.segments[len(l.mu.segments)-1]
 }
 
-// fitting returns how many bytes from the front of group fit into room, in whole
-// batches, and what is left of the group. alone takes the first batch whatever
-// its size: it gets a segment of its own.
-func fitting(group [][]byte, room int64, alone bool) (int64, [][]byte) {
-	var n int64
-	for i, q := range group {
-		if n+int64(len(q)) <= room {
-			n += int64(len(q))
-			continue
+// nextWrite returns how many bytes from the front of group are written together, of those
+// that fit as for fitting: one large append, or all small ones up to the next.
+func nextWrite(group [][]byte, room int64, alone bool) (n int) {
+	for _, q := range group {
+		if n > 0 && len(q) >= largeWrite {
+			break
 		}
-		fits := 0
-		for fits < len(q) {
-			size := int(binary.LittleEndian.Uint32(q[fits+8:]))
-			if n+int64(fits+size) > room && !(alone && n == 0 && fits == 0) {
-				break
-			}
-			fits += size
+		fits := fitting(q, room-int64(n), alone && n == 0)
+		if n += fits; fits < len(q) || fits >= largeWrite {
+			break
 		}
-		rest := slices.Clone(group[i:])
-		if rest[0] = q[fits:]; len(rest[0]) == 0 {
-			rest = rest[1:]
-		}
-		return n + int64(fits), rest
 	}
-	return n, nil
+	return n
 }
 
-func gather(buf []byte, run [][]byte, n int64) []byte {
-	buf = slices.Grow(buf, int(n))
-	for _, q := range run {
-		if left := n - int64(len(buf)); left < int64(len(q)) {
-			return append(buf, q[:left]...)
-		}
-		buf = append(buf, q...)
+// fitting returns how many bytes from the front of b fit into room, in whole batches.
+// alone takes the first batch whatever its size.
+func fitting(b []byte, room int64, alone bool) (n int) {
+	if int64(len(b)) <= room {
+		return len(b)
 	}
-	return buf
+	for n < len(b) {
+		size := int(binary.LittleEndian.Uint32(b[n+8:]))
+		if int64(n+size) > room && !(alone && n == 0) {
+			break
+		}
+		n += size
+	}
+	return n
 }
 
-func (l *Log) written(at record.Position, n int64) {
+// gather takes the first n bytes out of group, in memory that is theirs alone.
+func gather(group [][]byte, n int) (b []byte, rest [][]byte) {
+	if len(group[0]) == n {
+		return group[0], group[1:]
+	}
+	for b = reuse.Get(n); len(b) < n; group = group[1:] {
+		q := group[0]
+		if left := n - len(b); left < len(q) {
+			group[0] = q[left:]
+			return append(b, q[:left]...), group
+		}
+		b = append(b, q...)
+		reuse.Put(q)
+	}
+	return b, group
+}
+
+// written moves the written position over b, whose memory it takes.
+func (l *Log) written(b []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.pos.Written = at
-	l.writes.Passed(at, time.Now())
+	n := int64(len(b))
+	l.mu.cache.add(l.mu.pos.Written, b)
+	l.mu.pos.Written += record.Position(n)
+	l.writes.Passed(l.mu.pos.Written, time.Now())
 	l.mu.metrics.Groups++
 	l.mu.metrics.Bytes += uint64(n)
 	l.notify()
