@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/repl/groupcommit"
 	"baton/repl/progress"
 	"baton/repl/quorum"
 	"baton/repl/wire"
@@ -160,8 +161,10 @@ type Leader struct {
 		acks         []quorum.Ack // reused
 		self         quorum.Self  // as answer saw it last
 		waiting      queue
-		outstanding  int           // bytes between admission and done
-		room         chan struct{} // closed when admission should look again, nil if nobody waits for it
+		group        groupcommit.Group // the newest of them, for which the log is corked
+		groupDue     *time.Timer       // ends that; nil while it is not
+		outstanding  int               // bytes between admission and done
+		room         chan struct{}     // closed when admission should look again, nil if nobody waits for it
 		transferring bool
 		fencedBy     record.Epoch
 		quorum       quorumState
@@ -242,6 +245,7 @@ func (l *Leader) end(err error) bool {
 	if first {
 		l.mu.ended = err
 		l.wakeAdmission()
+		l.uncork()
 	}
 	l.mu.Unlock()
 	if first {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"baton/repl/groupcommit"
 	"baton/store/record"
 )
 
@@ -24,6 +25,8 @@ type queue struct {
 }
 
 func (q *queue) push(w waiter) { q.items = append(q.items, w) }
+
+func (q *queue) len() int { return len(q.items) - q.head }
 
 func (q *queue) first() *waiter {
 	if q.head == len(q.items) {
@@ -84,7 +87,7 @@ func (l *Leader) Propose(b *record.Batch, done func(error)) {
 func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.Err(); err != nil {
+	if err := l.joinGroup(w.size); err != nil {
 		return err
 	}
 	end, err := l.cfg.Log.Append(l.cfg.Epoch, l.Commit(), b)
@@ -101,10 +104,44 @@ func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
 		return fmt.Errorf("%w: %w", l.mu.ended, ErrInDoubt)
 	}
 	l.mu.waiting.push(*w)
+	if l.mu.group.Len() == 0 {
+		l.uncork()
+	}
 	if end <= l.Commit() {
 		poke(l.kick) // committed before it was queued
 	}
 	return nil
+}
+
+// joinGroup corks the log if the next batch is to wait for others. The error is why
+// leadership has ended.
+func (l *Leader) joinGroup(size int) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.ended != nil || !l.mu.group.Add(size, l.mu.waiting.len()+1) || l.mu.groupDue != nil {
+		return l.mu.ended
+	}
+	var due *time.Timer
+	due = time.AfterFunc(groupcommit.MaxDelay, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.mu.groupDue == due {
+			l.mu.group.Expire(l.mu.waiting.len())
+			l.uncork()
+		}
+	})
+	l.mu.groupDue = due
+	l.cfg.Log.Cork(true)
+	return nil
+}
+
+// uncork lets the log write what has waited. Call with mu held.
+func (l *Leader) uncork() {
+	if l.mu.groupDue != nil {
+		l.mu.groupDue.Stop()
+		l.mu.groupDue = nil
+		l.cfg.Log.Cork(false)
+	}
 }
 
 // admit waits for room and reserves it.

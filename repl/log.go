@@ -24,6 +24,9 @@ type Log interface {
 	// error of record.Verify means that nothing was appended, as one that wraps
 	// ErrFull does, which may be tried again.
 	AppendRaw(b []byte) (end record.Position, err error)
+	// Cork lets the log put off writing what is appended until it is called with false.
+	// It does not wait for I/O.
+	Cork(on bool)
 	// ReadInto returns whole batches from a batch boundary on, up to Written: at
 	// most max bytes, but at least one batch. nil, nil at the end. The bytes are
 	// not to be changed, and valid until buf is used again.

@@ -33,6 +33,7 @@ type Log struct {
 		epoch      record.Epoch
 		written    record.Position
 		flush      record.Position
+		corked     bool
 		holdWrite  bool
 		holdFlush  bool
 		full       bool
@@ -106,6 +107,14 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	}
 	l.persist()
 	return l.end(), nil
+}
+
+// Cork implements repl.Log.
+func (l *Log) Cork(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.corked = on
+	l.persist()
 }
 
 // ReadInto implements repl.Log.
@@ -284,7 +293,7 @@ func (l *Log) persist() {
 	if l.mu.failed != nil {
 		return
 	}
-	if !l.mu.holdWrite {
+	if !l.mu.holdWrite && !l.mu.corked {
 		l.mu.written = l.end()
 	}
 	if !l.mu.holdFlush {

@@ -136,9 +136,31 @@ func (l *Log) accept(epoch record.Epoch, at, commit record.Position, size int64)
 func (l *Log) enqueue(q []byte) {
 	l.mu.queue = append(l.mu.queue, q)
 	l.mu.queueBytes += int64(len(q))
-	if l.mu.busyFlush || l.mu.resting {
+	l.wakeWriter()
+}
+
+// Cork keeps what is appended from being written until it is called with false, so that
+// it takes one write and one sync. TruncateTo, and appends that find no room, wait for
+// that call; Close does not.
+func (l *Log) Cork(on bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.corked = on && !l.mu.closed
+	l.wakeWriter()
+}
+
+// writable tells whether something is queued that is to be written now. l.mu is held.
+func (l *Log) writable() bool {
+	return len(l.mu.queue) > 0 && !l.mu.corked
+}
+
+// wakeWriter wakes whose turn it is to write. l.mu is held.
+func (l *Log) wakeWriter() {
+	switch {
+	case !l.writable():
+	case l.mu.busyFlush || l.mu.resting:
 		l.work.Signal()
-	} else {
+	default:
 		l.flush.Signal()
 	}
 }

@@ -46,6 +46,7 @@ type Log struct {
 		// while the writer changes segments or TruncateTo cuts.
 		busyWrite, busyFlush bool
 		resting              bool // the flusher, between two syncs
+		corked               bool // what is queued stays there
 		exclusive            bool
 		truncating           bool // appends wait
 		generation           uint64
@@ -209,7 +210,7 @@ func (l *Log) Close() error {
 	for l.mu.truncating {
 		l.idle.Wait()
 	}
-	l.mu.closed = true
+	l.mu.closed, l.mu.corked = true, false
 	l.answerWaiters(nothingCut)
 	close(l.closing)
 	l.wakeAll()

@@ -25,7 +25,7 @@ func (l *Log) awaitEarly() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for !l.mu.closed && l.mu.err == nil {
-		if len(l.mu.queue) > 0 && !l.mu.busyWrite && (l.mu.busyFlush || l.mu.resting) {
+		if l.writable() && !l.mu.busyWrite && (l.mu.busyFlush || l.mu.resting) {
 			return true
 		}
 		l.work.Wait()
@@ -36,7 +36,7 @@ func (l *Log) awaitEarly() bool {
 // writeQueued writes all that is queued, if nobody else is at the end of the log.
 func (l *Log) writeQueued() {
 	l.mu.Lock()
-	if len(l.mu.queue) == 0 || l.mu.err != nil || l.mu.busyWrite {
+	if !l.writable() || l.mu.err != nil || l.mu.busyWrite {
 		l.mu.Unlock()
 		return
 	}
