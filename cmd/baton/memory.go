@@ -4,7 +4,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
+	"runtime/metrics"
 	"strconv"
 	"strings"
 
@@ -60,4 +62,27 @@ func limitHeap(memory int64) {
 	if _, given := os.LookupEnv("GOMEMLIMIT"); !given && memory > 0 {
 		debug.SetMemoryLimit(memory / 100 * 85)
 	}
+}
+
+// gcPercent is GOGC for a heap of which so many bytes are live. A small one may double
+// between two collections, as is Go's default. A large one is mostly queues and
+// connections, which stay, and grows by less.
+func gcPercent(live uint64) int {
+	const garbage, least = 32 << 20, 40
+	return int(min(max(10*garbage/max(live, 1)*10, least), 100))
+}
+
+// tuneCollector sets gcPercent after each collection from now on, unless GOGC is given.
+// current is what is set.
+func tuneCollector(current int) {
+	if _, given := os.LookupEnv("GOGC"); given {
+		return
+	}
+	live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	metrics.Read(live)
+	percent := gcPercent(live[0].Value.Uint64())
+	if percent != current {
+		debug.SetGCPercent(percent)
+	}
+	runtime.AddCleanup(new(*byte), tuneCollector, percent)
 }

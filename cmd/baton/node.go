@@ -84,6 +84,7 @@ func nodeCommand() *cobra.Command {
 			}
 			cfg.Version = version()
 			limitHeap(memoryLimit("/"))
+			tuneCollector(100)
 			if drill != "" {
 				cfg.FS = startDrill(ctx, drill, cfg.Logger)
 			}

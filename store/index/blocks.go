@@ -174,6 +174,8 @@ func (c *change) publishBlocks() {
 		// all of its sequences were given.
 		if b.present == 0 && !b.stored && len(b.list) == blockSize {
 			ix.blocks.drop(b)
+		} else if b.present == 0 && b.stored {
+			b.list = nil // it waits to be deleted
 		}
 	}
 	c.abandon()

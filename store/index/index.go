@@ -154,7 +154,7 @@ func openDB(storage *fileStorage) (*leveldb.DB, error) {
 	db, err := leveldb.Open(storage, &opt.Options{
 		Strict:                 opt.StrictAll,
 		WriteBuffer:            8 << 20,
-		BlockCacheCapacity:     16 << 20,
+		BlockCacheCapacity:     4 << 20, // the operating system has the files, and Apply its own blocks
 		OpenFilesCacheCapacity: 128,
 		DisableSeeksCompaction: true,
 		// Every level is one more merge for every deletion on its way to its block:

@@ -95,6 +95,9 @@ func (ix *Index) forgetChanges() {
 	for _, list := range ix.mu.unwritten {
 		for _, b := range list {
 			b.unwritten, b.stored = false, b.present != 0
+			if len(b.list) == blockSize || b.present == 0 {
+				ix.blocks.drop(b) // its acks are far off, or past
+			}
 		}
 	}
 	ix.blocks.busy = len(ix.mu.unwritten)

@@ -270,7 +270,7 @@ func (c *Consumer) delivered(m *Message, now int64) {
 	c.asked = c.asked && c.inFlight < c.Prefetch
 	c.lastTag++
 	m.state, m.consumer, m.tag, m.since = inFlight, c, c.lastTag, now
-	m.level.notWaiting[m.Sequence] = m
+	m.level.track(m)
 	c.unsettled = append(c.unsettled, slot{c.lastTag, m})
 	c.inFlight++
 	c.update()

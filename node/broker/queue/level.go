@@ -148,3 +148,18 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 		l.next = max(l.next, s.last+1)
 	}
 }
+
+// track adds a message to those that do not wait.
+func (l *level) track(m *Message) {
+	if l.notWaiting == nil {
+		l.notWaiting = map[record.Sequence]*Message{}
+	}
+	l.notWaiting[m.Sequence] = m
+}
+
+// untrack undoes track. A map never shrinks, so an empty one goes.
+func (l *level) untrack(m *Message) {
+	if delete(l.notWaiting, m.Sequence); len(l.notWaiting) == 0 {
+		l.notWaiting = nil
+	}
+}

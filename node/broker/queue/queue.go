@@ -70,7 +70,7 @@ func (q *Queue) level(priority uint8, next record.Sequence) *level {
 			return q.levels[i]
 		}
 	}
-	l := &level{priority: priority, next: next, last: next - 1, notWaiting: map[record.Sequence]*Message{}}
+	l := &level{priority: priority, next: next, last: next - 1}
 	q.levels = slices.Insert(q.levels, i, l)
 	return l
 }
@@ -159,7 +159,7 @@ func (q *Queue) forget(m *Message) {
 	} else {
 		m.state = gone
 	}
-	delete(m.level.notWaiting, m.Sequence)
+	m.level.untrack(m)
 }
 
 // Moved tells where the record of a message is from now on.

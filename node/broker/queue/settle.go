@@ -136,7 +136,7 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
 	m := newMessage(q.level(priority, e.Sequence+1), e)
 	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q} // who had it is not there
-	m.level.notWaiting[m.Sequence] = m
+	m.level.track(m)
 	return m
 }
 
@@ -206,7 +206,7 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Time) {
 	var back []*Message
 	for i, m := range list {
-		delete(m.level.notWaiting, m.Sequence)
+		m.level.untrack(m)
 		m.state, m.consumer = waiting, nil
 		m.delivered = m.delivered || why != Undelivered
 		counts := why == Refused || why == Seen || why == Lost && i == 0
@@ -284,7 +284,7 @@ func (q *Queue) deadLetter(m *Message, cause Cause) {
 func (q *Queue) retire(m *Message) {
 	q.release(m)
 	m.state = dead
-	m.level.notWaiting[m.Sequence] = m
+	m.level.track(m)
 	q.deadCount++
 }
 
@@ -344,7 +344,7 @@ func (q *Queue) HasChores() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 // deferUntil keeps a message out of delivery for a while.
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state, m.until = deferred, until
-	m.level.notWaiting[m.Sequence] = m
+	m.level.track(m)
 	i, _ := slices.BinarySearchFunc(q.deferred, m, func(x, y *Message) int {
 		return cmp.Or(x.until.Compare(y.until), cmp.Compare(x.Sequence, y.Sequence))
 	})
@@ -360,7 +360,7 @@ func (q *Queue) Tick(now time.Time) {
 	n := 0
 	for ; n < len(q.deferred) && !q.deferred[n].until.After(now); n++ {
 		m := q.deferred[n]
-		delete(m.level.notWaiting, m.Sequence)
+		m.level.untrack(m)
 		m.state = waiting
 		if cause, is := q.verdict(m, now.UnixMilli(), ""); is {
 			q.deadLetter(m, cause)
@@ -389,7 +389,7 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 		q.unqueue(m)
 	case m.state == deferred:
 		q.undefer(m)
-		delete(l.notWaiting, m.Sequence)
+		l.untrack(m)
 	default:
 		return nil, m.state == inFlight || m.state == held || m.state == heldBack || m.state == prepared
 	}
@@ -407,7 +407,7 @@ func (q *Queue) Return(m *Message) {
 	if m.state != dead {
 		return
 	}
-	delete(m.level.notWaiting, m.Sequence)
+	m.level.untrack(m)
 	q.deadCount--
 	m.state = waiting
 	if m.Sequence < m.level.next {
