@@ -109,7 +109,7 @@ type Index struct {
 		sync.RWMutex
 		db *leveldb.DB // replaced by Reopen
 		state
-		queues map[string]*QueueInfo // replaced, never changed
+		queues map[string]*QueueInfo // readers take copies
 		names  map[uint64]string     // of queues, by id
 		start  *epochStart           // nil: none applied yet
 		subs   map[subscriber]Subscription

@@ -39,7 +39,10 @@ func (c *change) deleteQueue(r record.Record) error {
 // setQueue replaces a queue, nil removes it. ix.mu is held, or the index is
 // being opened.
 func (ix *Index) setQueue(name string, q *QueueInfo) {
-	if old := ix.mu.queues[name]; old != nil {
+	if old := ix.mu.queues[name]; old != nil && q != nil && old.ID == q.ID {
+		*old = *q
+		return
+	} else if old != nil {
 		delete(ix.mu.names, old.ID)
 	}
 	if q == nil {

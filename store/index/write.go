@@ -2,6 +2,8 @@ package index
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/syndtr/goleveldb/leveldb"
 	"github.com/syndtr/goleveldb/leveldb/opt"
@@ -46,7 +48,7 @@ func (ix *Index) write() error {
 	ix.mu.pending.addTo(&kv)
 	ix.putIDs(&kv)
 	ix.putBlocks(&kv)
-	for name := range ix.changed.queues {
+	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb takes keys in order twice as fast
 		if q := ix.mu.queues[name]; q != nil {
 			kv.Put(queueKey(name), q.encode())
 		} else {
@@ -75,8 +77,8 @@ func (ix *Index) write() error {
 // putBlocks adds the blocks that are unwritten to a batch.
 func (ix *Index) putBlocks(kv *leveldb.Batch) {
 	var key, value []byte
-	for _, list := range ix.mu.unwritten {
-		for _, b := range list {
+	for _, queue := range slices.Sorted(maps.Keys(ix.mu.unwritten)) {
+		for _, b := range ix.mu.unwritten[queue] {
 			key = appendBlockKey(key[:0], b.blockID)
 			if b.present == 0 {
 				kv.Delete(key)
@@ -102,9 +104,9 @@ func (ix *Index) forgetChanges() {
 	}
 	ix.blocks.busy = len(ix.mu.unwritten)
 	ix.unwritten = 0
-	ix.mu.unwritten = map[uint64][]*block{}
+	ix.mu.unwritten = make(map[uint64][]*block, ix.blocks.busy)
 	ix.mu.pending = newPending()
 	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
-	ix.changed.queues, ix.changed.spans = map[string]struct{}{}, map[record.Position]struct{}{}
+	ix.changed.queues, ix.changed.spans = make(map[string]struct{}, ix.blocks.busy), map[record.Position]struct{}{}
 	ix.changed.ids.Reset()
 }
