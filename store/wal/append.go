@@ -140,8 +140,8 @@ func (l *Log) enqueue(q []byte) {
 }
 
 // Cork keeps what is appended from being written until it is called with false, so that
-// it takes one write and one sync. TruncateTo, and appends that find no room, wait for
-// that call; Close does not.
+// it takes one write and one sync; what was appended before does not wait. TruncateTo, and
+// appends that find no room, wait for that call; Close does not.
 func (l *Log) Cork(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,15 +149,11 @@ func (l *Log) Cork(on bool) {
 	l.wakeWriter()
 }
 
-// writable tells whether something is queued that is to be written now. l.mu is held.
-func (l *Log) writable() bool {
-	return len(l.mu.queue) > 0 && !l.mu.corked
-}
-
 // wakeWriter wakes whose turn it is to write. l.mu is held.
 func (l *Log) wakeWriter() {
+	l.mu.due = l.mu.due || len(l.mu.queue) > 0 && !l.mu.corked
 	switch {
-	case !l.writable():
+	case !l.mu.due:
 	case l.mu.busyFlush || l.mu.resting:
 		l.work.Signal()
 	default:

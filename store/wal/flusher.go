@@ -37,7 +37,7 @@ func (l *Log) awaitWork() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
-		nothing := l.mu.pos.Written == l.mu.pos.Flush && !l.writable()
+		nothing := l.mu.pos.Written == l.mu.pos.Flush && !l.mu.due
 		switch {
 		case l.mu.err != nil, nothing && l.mu.closed && !l.mu.busyWrite:
 			l.wakeAll()
@@ -66,7 +66,7 @@ func (l *Log) setResting(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.resting = on
-	if on && l.writable() {
+	if on && l.mu.due {
 		l.work.Signal()
 	}
 }
@@ -79,7 +79,7 @@ func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 		return nil, 0, 0
 	}
 	l.mu.busyFlush = true
-	if l.writable() {
+	if l.mu.due {
 		l.work.Signal()
 	}
 	return l.mu.segments[len(l.mu.segments)-1], l.mu.pos.Flush, l.mu.pos.Written

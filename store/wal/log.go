@@ -39,6 +39,8 @@ type Log struct {
 
 		queue      [][]byte // appends, of whole batches each, that are not yet taken to be written
 		queueBytes int64    // of those and of the ones being written
+		due        bool     // one of the queue is to be written now, and takes the others along
+		corked     bool     // appends are not due
 		waiters    []*waiter
 		cache      cache
 
@@ -46,7 +48,6 @@ type Log struct {
 		// while the writer changes segments or TruncateTo cuts.
 		busyWrite, busyFlush bool
 		resting              bool // the flusher, between two syncs
-		corked               bool // what is queued stays there
 		exclusive            bool
 		truncating           bool // appends wait
 		generation           uint64
@@ -211,6 +212,7 @@ func (l *Log) Close() error {
 		l.idle.Wait()
 	}
 	l.mu.closed, l.mu.corked = true, false
+	l.wakeWriter()
 	l.answerWaiters(nothingCut)
 	close(l.closing)
 	l.wakeAll()

@@ -25,7 +25,7 @@ func (l *Log) awaitEarly() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for !l.mu.closed && l.mu.err == nil {
-		if l.writable() && !l.mu.busyWrite && (l.mu.busyFlush || l.mu.resting) {
+		if l.mu.due && !l.mu.busyWrite && (l.mu.busyFlush || l.mu.resting) {
 			return true
 		}
 		l.work.Wait()
@@ -36,12 +36,12 @@ func (l *Log) awaitEarly() bool {
 // writeQueued writes all that is queued, if nobody else is at the end of the log.
 func (l *Log) writeQueued() {
 	l.mu.Lock()
-	if !l.writable() || l.mu.err != nil || l.mu.busyWrite {
+	if !l.mu.due || l.mu.err != nil || l.mu.busyWrite {
 		l.mu.Unlock()
 		return
 	}
 	group, size := l.mu.queue, l.mu.queueBytes
-	l.mu.queue, l.mu.busyWrite = nil, true
+	l.mu.queue, l.mu.due, l.mu.busyWrite = nil, false, true
 	at := l.mu.pos.Written
 	l.mu.Unlock()
 
