@@ -28,7 +28,7 @@ type Group struct {
 	groups         int // of this period
 
 	// Where waiting is in vain again and again it is tried ever more seldom.
-	backoff int // doubles when a group expires, and halves when one is filled
+	backoff int // doubles when a group expires, and shrinks when one is filled
 	skip    int // proposals that are yet to go without waiting
 }
 
@@ -47,7 +47,7 @@ func (g *Group) Add(size, outstanding int) (wait bool) {
 	case lately >= minSiblings && g.count < lately/2 && g.bytes < maxBytes:
 		return true
 	case g.count > 1:
-		g.backoff /= 2
+		g.backoff = g.backoff * 7 / 8
 	}
 	g.reset()
 	return false
@@ -57,7 +57,7 @@ func (g *Group) Add(size, outstanding int) (wait bool) {
 // from then on than are outstanding now.
 func (g *Group) Expire(outstanding int) {
 	g.peak, g.lastPeak = outstanding, 0
-	g.skip, g.backoff = g.backoff, min(2*g.backoff+1, maxBackoff)
+	g.skip, g.backoff = g.backoff, min(2*g.backoff+minSiblings, maxBackoff)
 	g.reset()
 }
 

@@ -72,24 +72,22 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 		}
 		var b []byte
 		b, group = gather(group, n)
-		if err := l.writeAt(s, b, s.offset(at)); err != nil {
-			return fmt.Errorf("write %s at offset %d: %w", s.path, s.offset(at), err)
+		data, off := b, s.offset(at)
+		if pad := int(l.padding(s, off+int64(n))); pad > 0 {
+			data = append(append(reuse.Get(n+pad), b...), make([]byte, pad)...)
+			defer reuse.Put(data)
+		}
+		err := l.patiently(func() error {
+			_, err := s.file.WriteAt(data, off)
+			return err
+		})
+		if err != nil {
+			return fmt.Errorf("write %s at offset %d: %w", s.path, off, err)
 		}
 		at += record.Position(n)
 		l.written(b)
 	}
 	return nil
-}
-
-func (l *Log) writeAt(s *segment, b []byte, off int64) error {
-	if pad := int(l.padding(s, off+int64(len(b)))); pad > 0 {
-		b = append(append(reuse.Get(len(b)+pad), b...), make([]byte, pad)...)
-		defer reuse.Put(b)
-	}
-	return l.patiently(func() error {
-		_, err := s.file.WriteAt(b, off)
-		return err
-	})
 }
 
 // padding is how many zeros go along with a write that ends at an offset. The first

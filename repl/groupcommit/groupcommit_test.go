@@ -1,0 +1,72 @@
+package groupcommit_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/groupcommit"
+)
+
+// burst adds n proposals while none is committed, and says which wait (.) and which end a
+// group (|).
+func burst(g *groupcommit.Group, n, size int) (picture string) {
+	for i := range n {
+		if g.Add(size, i+1) {
+			picture += "."
+		} else {
+			picture += "|"
+		}
+	}
+	return picture
+}
+
+// accustomed is an empty group that has seen so many proposals outstanding.
+func accustomed(outstanding int) *groupcommit.Group {
+	g := new(groupcommit.Group)
+	g.Add(1<<20, outstanding)
+	return g
+}
+
+func TestWhoWaits(t *testing.T) {
+	for name, c := range map[string]struct {
+		size int
+		want string
+	}{
+		"one producer never":            {100, "|"},
+		"nor do seven":                  {100, "|||||||"},
+		"sixteen make two groups":       {100, ".......|.......|"},
+		"bytes fill a group too":        {10 << 10, "...|...|...|...|"},
+		"large proposals go on at once": {64 << 10, "||||||||||"},
+	} {
+		g := accustomed(len(c.want))
+		for range 20 {
+			require.Equal(t, c.want, burst(g, len(c.want), c.size), name)
+			require.Zero(t, g.Len(), name)
+		}
+	}
+}
+
+func TestTheLastProducerWaitsOnce(t *testing.T) {
+	g := accustomed(1000)
+	require.True(t, g.Add(100, 1))
+	g.Expire(1)
+	for range 100 {
+		require.False(t, g.Add(100, 1))
+	}
+}
+
+// Producers that all wait for the slowest leave a group unfilled unless their number
+// happens to fit.
+func TestWaitingInVainBecomesRare(t *testing.T) {
+	for n := 1; n <= 64; n++ {
+		g, expired := new(groupcommit.Group), 0
+		for range 1000 {
+			if burst(g, n, 100); g.Len() > 0 {
+				g.Expire(g.Len())
+				expired++
+			}
+		}
+		require.Less(t, expired, 100, "of 1000 bursts of %d", n)
+	}
+}
