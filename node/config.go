@@ -111,6 +111,9 @@ type Config struct {
 	Policies policy.Table
 	Like     string
 
+	// Watchdog lets a leader start this program once more, which has to call watchdog.Main.
+	Watchdog bool
+
 	Version string // shown in the status
 	// Logger must not wait for whoever reads the log. LogDropped is how many lines
 	// it left out instead; may be nil.

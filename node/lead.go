@@ -76,6 +76,9 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	l.wg.Go(l.runMove)
 	l.wg.Go(l.runCompact)
 	l.wg.Go(l.runForget)
+	if n.cfg.Watchdog {
+		l.wg.Go(l.runWatchdog)
+	}
 	return nil
 }
 

@@ -218,7 +218,10 @@ func quickly(cfg *cluster.Config) { cfg.ElectionTimeout = 2 * time.Second }
 // that something is stored after another began to serve.
 func TestFrozenLeaderAcknowledgesNothing(t *testing.T) {
 	longtest.Skip(t, "freezes a leader for seconds")
-	c := launch(t, quickly)
+	c := launch(t, func(cfg *cluster.Config) {
+		quickly(cfg)
+		cfg.NodeArgs = []string{"--watchdog=false"} // as when its whole machine is frozen: clients stay
+	})
 	old := leaderOf(t, c)
 	stomp := map[string]string{}
 	for i, name := range c.NodeNames() {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
+
+	"baton/node/watchdog"
 )
 
 // Exit codes of all subcommands.
@@ -45,6 +47,7 @@ func usageError(format string, args ...any) error {
 }
 
 func main() {
+	watchdog.Main()
 	if forRelaxed(os.Args) {
 		relaxTimers()
 	}

@@ -145,6 +145,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout, "ZooKeeper session timeout to ask for; failover does not wait for it")
 	f.IntVar(&cfg.Replicas, "replicas", 3, "size of the cluster, until baton grow, shrink or replace changes its members; replicas/2+1 make a quorum")
 	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "what a producer waits for: local_mem, local_disk, remote_mem, remote_disk, quorum_mem, quorum_disk, or several with commas")
+	f.BoolVar(&cfg.Watchdog, "watchdog", true, "on Linux a leader has a second process, which cuts its clients off if it is stopped (SIGSTOP, a debugger) and another node serves")
 	f.IntVar(&cfg.Weight, "weight", 1, "breaks ties in an election, the highest wins")
 	f.StringVar(&cfg.Like, "like", "", "activemq: where no policy says otherwise, dead letters go to ActiveMQ.DLQ, a NACK sends a message there at once, lost consumers never do, and priorities do not change the order")
 	f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "address for STOMP clients, open only while this node leads")

@@ -32,7 +32,7 @@ func fencing() Lesson {
 				},
 				{
 					Title: "Wake it up",
-					Story: "Now there are two processes that believe they lead, for a moment. The old one has clients connected, and may try to go on.",
+					Story: "Now there are two processes that believe they lead, for a moment. The old one holds messages of clients, and may try to go on.",
 					Ask:   "What can the old leader still do?", Choices: []string{"acknowledge writes until ZooKeeper tells it", "nothing: it can gather no quorum, and steps down", "take leadership back, as its log is older"},
 					Right: func(*Seen) int { return 1 },
 					Hint:  "Every record and every acknowledgement carries the epoch. The followers have sealed a higher one on disk.",

@@ -105,9 +105,9 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	}
 	// Small segments, of which few are kept, so that logs are shortened, compacted
 	// and replaced by snapshots within minutes. But no id may be forgotten while its
-	// message can still be sent again.
+	// message can still be sent again. Clients stay with a paused leader, to hear what it says then.
 	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "4194304", "--retain-bytes", "8388608",
-		"--dedup-window", (2 * mendTimeout).String(), "--dedup-bytes", "1073741824"}, cfg.Cluster.NodeArgs...)
+		"--dedup-window", (2 * mendTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {

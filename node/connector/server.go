@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/netip"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
@@ -82,6 +84,16 @@ func (s *Server) Stats() Stats {
 	}
 }
 
+// Addresses are those of its listeners.
+func (s *Server) Addresses() (list []netip.AddrPort) {
+	for _, l := range s.doors {
+		if a, is := l.Addr().(*net.TCPAddr); is {
+			list = append(list, a.AddrPort())
+		}
+	}
+	return list
+}
+
 // Serve accepts connections until Close, then returns ErrClosed; a listener
 // that fails for good ends it earlier with that error.
 func (s *Server) Serve() error {
@@ -109,6 +121,10 @@ func (s *Server) runAccept(l *Listener) error {
 		}
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("accept client: %w", err)
+		}
+		if errors.Is(err, syscall.EINVAL) { // it does not listen any more
+			s.CutOff("the watchdog closed the port while this process was stopped")
+			return ErrClosed
 		}
 		// Out of file descriptors, or a client that was gone already.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)

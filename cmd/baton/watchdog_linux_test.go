@@ -1,0 +1,80 @@
+package main_test
+
+import (
+	"net"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/prometheus/procfs"
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+
+	"baton/cmd/longtest"
+	"baton/demo/cluster"
+)
+
+// watched launches a cluster, and connects to its leader without heart-beats.
+func watched(t *testing.T) (c *cluster.Cluster, leader, address string, held *raw, dog procfs.Proc) {
+	longtest.Skip(t, "freezes a leader")
+	if _, err := unix.PidfdGetfd(-1, 0, 0); err != unix.EBADF {
+		t.Skipf("pidfd_getfd: %v", err)
+	}
+	c = launch(t, quickly)
+	leader = leaderOf(t, c)
+	address = c.StompAddresses()[slices.Index(c.NodeNames(), leader)]
+	held = dialRaw(t, address)
+	await(t, "a watchdog at work", func() bool {
+		all, _ := procfs.AllProcs()
+		return slices.ContainsFunc(all, func(p procfs.Proc) bool {
+			dog = p
+			if s, _ := p.Stat(); s.PPID != processOf(c, leader).PID || s.Comm != "baton-watchdog" {
+				return false
+			}
+			files, _ := p.FileDescriptorTargets()
+			return slices.Contains(files, "anon_inode:[pidfd]")
+		})
+	})
+	return c, leader, address, held, dog
+}
+
+func TestClientsOfAFrozenLeaderAreCutOff(t *testing.T) {
+	c, old, address, reader, dog := watched(t)
+	writer := dialRaw(t, address)
+	require.NoError(t, c.Do(t.Context(), "pause", old))
+
+	err := writer.conn.SetWriteDeadline(time.Now().Add(time.Minute))
+	for err == nil { // until it waits for room
+		_, err = writer.conn.Write([]byte(writer.send("orders", "lost")))
+	}
+	require.ErrorIs(t, err, syscall.ECONNRESET)
+	require.NotContains(t, reader.rest(t), "ERROR")
+	_, err = net.Dial("tcp", address)
+	require.ErrorIs(t, err, syscall.ECONNREFUSED)
+
+	require.NoError(t, unix.Kill(processOf(c, old).PID, unix.SIGKILL))
+	await(t, "the watchdog ends with its node", func() bool {
+		s, err := dog.Stat()
+		return err != nil || s.State == "Z"
+	})
+}
+
+// Something else may listen where another node would: then the leader is still the leader.
+func TestLeaderServesAgainAfterItsWatchdogErred(t *testing.T) {
+	c, leader, address, held, _ := watched(t)
+	others := slices.DeleteFunc(slices.Clone(c.NodeNames()), func(n string) bool { return n == leader })
+	require.NoError(t, c.Do(t.Context(), "kill", others[0]))
+	require.NoError(t, c.Do(t.Context(), "kill", others[1])) // so that nobody is elected
+	stranger, err := net.Listen("tcp", c.StompAddresses()[slices.Index(c.NodeNames(), others[0])])
+	require.NoError(t, err)
+	defer stranger.Close()
+	require.NoError(t, c.Do(t.Context(), "pause", leader))
+	held.rest(t)
+	require.NoError(t, c.Resume(leader))
+	await(t, "it listens again", func() bool {
+		conn, err := net.Dial("tcp", address)
+		return err == nil && conn.Close() == nil
+	})
+	dialRaw(t, address)
+}

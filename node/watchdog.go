@@ -1,0 +1,63 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"baton/node/watchdog"
+)
+
+// watchdogEvery is how often a leader looks whether it needs a watchdog, or another one.
+// The first look is when a failover is over, which a new process would slow down.
+const watchdogEvery = 200 * time.Millisecond
+
+// runWatchdog keeps a watchdog on this process from its first client on.
+func (l *leadership) runWatchdog() {
+	var cfg watchdog.Config
+	var ended chan error // nil while there is none
+	stop := func() {}
+	for tick := time.Tick(watchdogEvery); ; {
+		select {
+		case <-l.ctx.Done():
+			return
+		case err := <-ended:
+			if ended = nil; errors.Is(err, watchdog.ErrUnavailable) {
+				l.n.cfg.Logger.Info("if this process is stopped, clients without heart-beats wait for it", "why", err)
+				return
+			}
+			continue
+		case <-tick:
+		}
+		if others := l.n.withClientAddresses(cfg.Others); len(others) > len(cfg.Others) {
+			cfg.Others = others
+			stop()
+		}
+		if _, s := l.service(); ended == nil && len(cfg.Others) > 0 && s != nil && s.Stats().Connections > 0 {
+			cfg.Own = s.Addresses()
+			ended, stop = l.startWatchdog(cfg)
+		}
+	}
+}
+
+func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop func()) {
+	ctx, cancel := context.WithCancel(l.ctx)
+	ended = make(chan error, 1)
+	l.wg.Go(func() {
+		defer cancel()
+		ended <- watchdog.Run(ctx, cfg)
+	})
+	return ended, cancel
+}
+
+// withClientAddresses adds those of the other nodes to a list. One that this node has too,
+// of a load balancer, does not tell who serves.
+func (n *Node) withClientAddresses(list []string) []string {
+	for _, m := range n.group.Snapshot().Members {
+		if a := m.Data.Clients; a != "" && a != n.cfg.AdvertiseStomp && m.Data.Node != n.cfg.ID && !slices.Contains(list, a) {
+			list = append(list, a)
+		}
+	}
+	return list
+}

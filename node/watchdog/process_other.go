@@ -1,0 +1,11 @@
+//go:build !linux
+
+package watchdog
+
+import "context"
+
+// Run returns ErrUnavailable.
+func Run(context.Context, Config) error { return ErrUnavailable }
+
+// Main returns at once.
+func Main() {}

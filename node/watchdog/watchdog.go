@@ -1,0 +1,59 @@
+// Package watchdog cuts off the clients of a leader whose process is stopped, by SIGSTOP,
+// ctrl+z or a debugger, once another node serves.
+//
+// The kernel keeps the connections of a stopped process alive and accepts new ones for it,
+// so a client without heart-beats would wait for ever. Only another process can help: the
+// watchdog is a child of the leader. It holds none of its sockets, so they cost nothing more
+// and close at once if the leader dies; when its time comes it borrows them with
+// pidfd_getfd(2), of Linux 5.6. No safety rests on it: a deposed leader gets no quorum.
+package watchdog
+
+import (
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+)
+
+// Config says what a watchdog looks at.
+type Config struct {
+	Own    []netip.AddrPort // where the leader listens for clients
+	Others []string         // host:port where each other node does while it serves, and only then
+}
+
+// ErrUnavailable means that this system has no watchdogs, or does not allow them.
+var ErrUnavailable = errors.New("no watchdog on this system")
+
+const (
+	lookEvery    = 100 * time.Millisecond
+	probeTimeout = 500 * time.Millisecond
+)
+
+// isOwn tells whether a socket with this local address is for clients.
+func (c Config) isOwn(local netip.AddrPort) bool {
+	return slices.ContainsFunc(c.Own, func(own netip.AddrPort) bool {
+		ip := own.Addr().Unmap().WithZone("")
+		return own.Port() == local.Port() && (ip.IsUnspecified() || ip == local.Addr().Unmap())
+	})
+}
+
+// anotherServes tells whether one of the others takes connections.
+func (c Config) anotherServes() bool {
+	open := make(chan bool, len(c.Others))
+	for _, address := range c.Others {
+		go func() {
+			conn, err := net.DialTimeout("tcp", address, probeTimeout)
+			if err == nil {
+				conn.Close()
+			}
+			open <- err == nil
+		}()
+	}
+	for range c.Others {
+		if <-open {
+			return true
+		}
+	}
+	return false
+}
