@@ -7,13 +7,12 @@ import (
 
 // escapable says whether s holds a byte that v escapes.
 func escapable(v Version, s string) bool {
-	switch v {
-	case V10:
-		return false
-	case V11:
-		return strings.ContainsAny(s, "\\\n:")
+	for i := range len(s) { // strings.ContainsAny builds a table each time
+		if c := s[i]; c == '\\' || c == '\n' || c == ':' || c == '\r' && v != V11 {
+			return v != V10
+		}
 	}
-	return strings.ContainsAny(s, "\\\n:\r")
+	return false
 }
 
 // appendEscaped appends s as a header name or value of version v. STOMP 1.0

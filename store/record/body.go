@@ -148,7 +148,7 @@ type decoder struct {
 	// checks means that nobody wants what is read: strings are "" or "?", lists
 	// are empty.
 	checks bool
-	skims  bool // nobody wants the headers of a message
+	skims  bool // nobody wants id and headers of a message
 }
 
 func (d *decoder) fail(err error) { d.b, d.err = nil, err }
@@ -183,21 +183,22 @@ func (d *decoder) uvarint(limit uint64) uint64 {
 }
 
 func (d *decoder) str() string {
-	n := d.uvarint(MaxStringSize)
-	if d.err != nil {
-		return ""
+	b := d.text()
+	if d.checks {
+		return "?"[:min(len(b), 1)]
 	}
+	return string(b)
+}
+
+// text is a string that is not copied.
+func (d *decoder) text() (b []byte) {
+	n := d.uvarint(MaxStringSize)
 	if n > uint64(len(d.b)) {
 		d.fail(ErrShort)
-		return ""
+		return nil
 	}
-	if d.checks {
-		d.b = d.b[n:]
-		return "?"[:min(n, 1)]
-	}
-	s := string(d.b[:n])
-	d.b = d.b[n:]
-	return s
+	b, d.b = d.b[:n], d.b[n:]
+	return b
 }
 
 func (d *decoder) close(what string) error {

@@ -88,13 +88,17 @@ func (e Enqueue) AppendTo(b []byte) []byte {
 // ParseEnqueue decodes a body of TypeEnqueue. The message body aliases b.
 func ParseEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b}).enqueue() }
 
-// SkimEnqueue is ParseEnqueue for who has no use for the headers: they are checked and left out.
+// SkimEnqueue is ParseEnqueue for who has no use for id and headers: they are checked and left out.
 func SkimEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b, skims: true}).enqueue() }
 
 func (d *decoder) enqueue() (Enqueue, error) {
 	e := Enqueue{Queue: d.str()}
 	m := &e.Message
-	m.ID = d.str()
+	if d.skims {
+		d.text()
+	} else {
+		m.ID = d.str()
+	}
 	flags := d.byte()
 	if flags&^flagsKnown != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: message flags %#x", ErrVersion, flags))
@@ -122,12 +126,11 @@ func (d *decoder) enqueue() (Enqueue, error) {
 // headers are those of a message. Their texts are parts of one string.
 func (d *decoder) headers() []HeaderField {
 	n := d.uvarint(MaxHeaders)
-	from, checks := d.b, d.checks
-	d.checks = true
+	from := d.b
 	for i := uint64(0); i < 2*n && d.err == nil; i++ {
-		d.str()
+		d.text()
 	}
-	if d.checks = checks; n == 0 || d.err != nil || checks || d.skims {
+	if n == 0 || d.err != nil || d.checks || d.skims {
 		return nil
 	}
 	all, at := string(from[:len(from)-len(d.b)]), 0
