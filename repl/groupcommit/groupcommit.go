@@ -42,6 +42,8 @@ func (g *Group) Add(size, outstanding int) (wait bool) {
 	g.bytes += size
 	g.peak = max(g.peak, outstanding)
 	switch lately := max(g.peak, g.lastPeak); {
+	case size >= maxBytes: // somebody makes groups of their own, and what is left of those is small
+		g.skip = max(g.skip, minSiblings)
 	case g.skip > 0:
 		g.skip--
 	case lately >= minSiblings && g.count < lately/2 && g.bytes < maxBytes:

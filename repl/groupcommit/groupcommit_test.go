@@ -24,7 +24,8 @@ func burst(g *groupcommit.Group, n, size int) (picture string) {
 // accustomed is an empty group that has seen so many proposals outstanding.
 func accustomed(outstanding int) *groupcommit.Group {
 	g := new(groupcommit.Group)
-	g.Add(1<<20, outstanding)
+	for g.Add(100, outstanding) {
+	}
 	return g
 }
 
@@ -69,4 +70,10 @@ func TestWaitingInVainBecomesRare(t *testing.T) {
 		}
 		require.Less(t, expired, 100, "of 1000 bursts of %d", n)
 	}
+}
+
+func TestNobodyWaitsBesideLargeProposals(t *testing.T) {
+	g := accustomed(16)
+	require.False(t, g.Add(64<<10, 16))
+	require.Equal(t, "||||||||.......|", burst(g, 16, 100))
 }

@@ -13,11 +13,12 @@ import (
 // runWriter's, and part of the next sync.
 func (l *Log) runFlusher() {
 	for l.awaitWork() {
-		l.writeQueued()
-		// A sync takes its processor along for a while. Those who ship what was
-		// written go first; what was appended meanwhile is taken along.
-		runtime.Gosched()
-		l.writeQueued()
+		// A sync takes its processor along for a while. Those who ship a small
+		// write go first; what was appended meanwhile is taken along.
+		if size := l.writeQueued(); 0 < size && size < largeWrite {
+			runtime.Gosched()
+			l.writeQueued()
+		}
 		s, from, to := l.beginFlush()
 		if s == nil {
 			continue

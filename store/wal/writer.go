@@ -33,12 +33,13 @@ func (l *Log) awaitEarly() bool {
 	return false
 }
 
-// writeQueued writes all that is queued, if nobody else is at the end of the log.
-func (l *Log) writeQueued() {
+// writeQueued writes all that is queued, if nobody else is at the end of the log,
+// and says how many bytes that were.
+func (l *Log) writeQueued() int64 {
 	l.mu.Lock()
 	if !l.mu.due || l.mu.err != nil || l.mu.busyWrite {
 		l.mu.Unlock()
-		return
+		return 0
 	}
 	group, size := l.mu.queue, l.mu.queueBytes
 	l.mu.queue, l.mu.due, l.mu.busyWrite = nil, false, true
@@ -56,6 +57,7 @@ func (l *Log) writeQueued() {
 	l.room.Broadcast()
 	l.idle.Broadcast()
 	l.flush.Signal()
+	return size
 }
 
 // writeGroup writes a group at position at, with one write for each segment
