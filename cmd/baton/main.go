@@ -47,7 +47,13 @@ func usageError(format string, args ...any) error {
 }
 
 func main() {
-	watchdog.Main()
+	if watchdog.Called(os.Args) {
+		if err := watchdog.Main(); err != nil {
+			fmt.Fprint(os.Stderr, err)
+			os.Exit(exitFailure)
+		}
+		return
+	}
 	if forRelaxed(os.Args) {
 		relaxTimers()
 	}

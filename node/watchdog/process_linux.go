@@ -18,11 +18,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// processName is the whole command line of a watchdog.
-const processName = "baton-watchdog"
-
 // Run keeps a watchdog on this process until ctx ends, or the watchdog does, and says why.
-// The program must call Main. One at a time.
+// The program must call Main if it is Called. One at a time.
 func Run(ctx context.Context, cfg Config) error {
 	var said strings.Builder
 	cmd := exec.CommandContext(ctx, "/proc/self/exe") // this version, also after an upgrade of the file
@@ -44,33 +41,23 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
-// Main does not return in a process that Run has started, and does nothing in others.
-func Main() {
-	if os.Args[0] != processName {
-		return
-	}
+// Main is all that a process does which is Called: it reads a Config from its standard input
+// and watches its parent until that is closed. An error is for the standard error, with
+// an exit code above 0.
+func Main() error {
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // for top, which would say "exe"
-	if err := watch(os.Getppid(), os.Stdin); err != nil {
-		fmt.Fprint(os.Stderr, err)
-		os.Exit(1)
-	}
-	os.Exit(0)
-}
-
-// watch reads a Config and watches a process until the end of that input.
-func watch(pid int, input io.Reader) error {
 	var cfg Config
-	if err := json.NewDecoder(input).Decode(&cfg); err != nil {
+	if err := json.NewDecoder(os.Stdin).Decode(&cfg); err != nil {
 		return err
 	}
-	leader, err := open(pid)
+	leader, err := open(os.Getppid())
 	if err != nil {
 		return err
 	}
 	gone := make(chan struct{})
 	go func() {
 		defer close(gone)
-		_, _ = io.Copy(io.Discard, input)
+		_, _ = io.Copy(io.Discard, os.Stdin)
 	}()
 	for tick, done := time.Tick(lookEvery), false; ; {
 		select {

@@ -7,5 +7,5 @@ import "context"
 // Run returns ErrUnavailable.
 func Run(context.Context, Config) error { return ErrUnavailable }
 
-// Main returns at once.
-func Main() {}
+// Main returns ErrUnavailable.
+func Main() error { return ErrUnavailable }

@@ -30,6 +30,12 @@ const (
 	probeTimeout = 500 * time.Millisecond
 )
 
+// processName is the whole command line of a watchdog.
+const processName = "baton-watchdog"
+
+// Called tells whether a command line is that of a process which Run has started.
+func Called(args []string) bool { return len(args) == 1 && args[0] == processName }
+
 // isOwn tells whether a socket with this local address is for clients.
 func (c Config) isOwn(local netip.AddrPort) bool {
 	return slices.ContainsFunc(c.Own, func(own netip.AddrPort) bool {
