@@ -149,7 +149,7 @@ func TestADemoTakesPortsAndAPlaceOfItsOwn(t *testing.T) {
 	start(t, "demo", "--headless", "--for", "10m", "--rate", "20")
 	status("2 demos run here: choose with --zk 127.0.0.1:").refused(t, 2, "--zk-path /baton/demo")
 
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(clustertest.FreeBase(t)))
 	require.NoError(t, err)
 	defer ln.Close()
 	_, port, _ := net.SplitHostPort(ln.Addr().String())

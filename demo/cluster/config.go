@@ -178,14 +178,16 @@ func (c Config) takePorts() (base int, claim net.Listener, err error) {
 	return 0, nil, fmt.Errorf("%w: %d (%s); choose other ports with --base-port", ErrPortTaken, taken.Number, taken.Use)
 }
 
-// claimPorts claims the ports of a base, or says which is taken.
+// claimPorts claims the ports of a base, or says which is taken. The claim comes first:
+// to try the ports of a cluster that starts would take them from its nodes for a moment.
 func (c Config) claimPorts(base int) (net.Listener, *ensemble.Port) {
-	if taken, _ := ensemble.FirstTaken(c.ports(base)); taken != nil {
-		return nil, taken
-	}
 	claim, err := net.Listen("tcp", loopback(base+2)) // which nobody uses
 	if err != nil {
-		return nil, &ensemble.Port{Number: base + 2, Use: "claimed by a cluster that starts"}
+		return nil, &ensemble.Port{Number: base + 2, Use: "claimed by a cluster"}
+	}
+	if taken, _ := ensemble.FirstTaken(c.ports(base)); taken != nil {
+		claim.Close()
+		return nil, taken
 	}
 	return claim, nil
 }
