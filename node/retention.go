@@ -14,6 +14,9 @@ const (
 	// followerKeeps is how many free segments a node keeps that does not lead:
 	// if it comes to lead, the others may be a little behind it.
 	followerKeeps = 2
+	// trimStep is about how many bytes one trim frees. Space is given back slowly, and a
+	// snapshot or the end of the node waits for a trim.
+	trimStep = 256 << 20
 	// trimEventInterval is the least time between two events of trims.
 	trimEventInterval = 5 * time.Second
 	// trimTimeout bounds a wait for the disk; the next round tries again.
@@ -48,7 +51,18 @@ func (n *Node) trim(ctx context.Context) (store.Trimmed, error) {
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
 	n.held.bound(free)
-	return n.store.Trim(ctx, n.retainFrom(free))
+	to := n.retainFrom(free)
+	for limit := n.store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
+		did, err := n.store.Trim(ctx, limit)
+		if err != nil {
+			return did, err
+		}
+		if did.Segments > 0 {
+			n.trimSoon()
+			return did, nil
+		}
+	}
+	return n.store.Trim(ctx, to)
 }
 
 // retainFrom is where the log must begin at the latest, when everything below

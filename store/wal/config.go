@@ -25,8 +25,10 @@ const (
 	largeWrite     = 64 << 10 // bytes of an append that are not worth copying to save a write
 	padBytes       = 256 << 10
 	readChunk      = 1 << 20
-	markFraction   = 64 // a flush mark is written every 1/64 of a segment
-	maxOpenFiles   = 64 // sealed segments kept open for readers
+	markFraction   = 64                   // a flush mark is written every 1/64 of a segment
+	maxOpenFiles   = 64                   // sealed segments kept open for readers
+	shrinkStep     = 2 << 20              // bytes of a freed segment that are given back at a time
+	shrinkPauseMax = 4 * time.Millisecond // after each
 	// How long a full disk is left alone before it is asked again.
 	fullPauseMin = 50 * time.Millisecond
 	fullPauseMax = time.Second

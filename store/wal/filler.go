@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path/filepath"
 	"time"
 
 	"baton/store/vfs"
@@ -95,9 +94,7 @@ func (l *Log) ahead() int64 {
 
 func (l *Log) fillOf(i int, chunk, to int64) (fillJob, bool) {
 	if i > len(l.mu.space.spares) {
-		l.mu.space.named++
-		name := fmt.Sprintf("spare-%d%s", l.mu.space.named, vfs.TempSuffix)
-		return fillJob{create: filepath.Join(l.cfg.Dir, l.cfg.Name, name), n: chunk}, true
+		return fillJob{create: l.nameSpare(), n: chunk}, true
 	}
 	if i == 0 && l.mu.exclusive {
 		return fillJob{}, false // its end wakes the filler

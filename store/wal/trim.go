@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"baton/store/record"
 	"baton/store/vfs"
@@ -81,7 +82,7 @@ func (l *Log) giveUp(s *segment) error {
 		return err
 	}
 	name, wanted := l.wantsSpare()
-	if !wanted {
+	if !wanted && (l.cfg.SegmentSize <= shrinkStep || l.Full()) {
 		if err := l.cfg.FS.Remove(s.path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -97,7 +98,28 @@ func (l *Log) giveUp(s *segment) error {
 	if err := l.cfg.FS.SyncDir(filepath.Dir(s.path)); err != nil {
 		return err
 	}
+	if !wanted {
+		return l.shrink(name)
+	}
 	return l.recycle(name)
+}
+
+// shrink removes a file piece by piece, and leaves the disk to others in between. A file
+// system that discards what is freed holds up all syncs meanwhile, for half a millisecond
+// a MiB.
+func (l *Log) shrink(name string) error {
+	f, err := l.cfg.FS.Open(name)
+	if err != nil {
+		return errors.Join(err, l.cfg.FS.Remove(name))
+	}
+	// After an error the rest goes at once.
+	for size, err := f.Size(); err == nil && size > shrinkStep; {
+		size -= shrinkStep
+		began := time.Now()
+		err = f.Truncate(size)
+		time.Sleep(min(4*time.Since(began), shrinkPauseMax))
+	}
+	return l.discardSpare(&segment{path: name, file: &handle{File: f}})
 }
 
 // recycledMax is how many spares there are at most when a segment is kept as
@@ -105,16 +127,19 @@ func (l *Log) giveUp(s *segment) error {
 const recycledMax = 2
 
 // wantsSpare tells whether a freed segment should become a spare, and its name
-// then. On a full disk its space is worth more to others.
+// outside the log. On a full disk its space is worth more to others.
 func (l *Log) wantsSpare() (string, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sp := &l.mu.space
-	if l.mu.closed || l.mu.err != nil || sp.full || sp.stuck || sp.held || sp.blocked || len(sp.spares) >= recycledMax {
-		return "", false
-	}
-	sp.named++
-	return filepath.Join(l.cfg.Dir, l.cfg.Name, fmt.Sprintf("spare-%d%s", sp.named, vfs.TempSuffix)), true
+	unwanted := l.mu.closed || l.mu.err != nil || sp.full || sp.stuck || sp.held || sp.blocked || len(sp.spares) >= recycledMax
+	return l.nameSpare(), !unwanted
+}
+
+// nameSpare returns a new path for a spare. l.mu is held.
+func (l *Log) nameSpare() string {
+	l.mu.space.named++
+	return filepath.Join(l.cfg.Dir, l.cfg.Name, fmt.Sprintf("spare-%d%s", l.mu.space.named, vfs.TempSuffix))
 }
 
 // recycle makes a file that was a segment a spare. Its bytes stay: they name

@@ -3,6 +3,7 @@ package wal_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -133,4 +134,34 @@ func TestTrimUnderReaders(t *testing.T) {
 	for range 4 {
 		require.NoError(t, <-done)
 	}
+}
+
+func TestSpaceIsGivenBackInPieces(t *testing.T) {
+	const mib = 1 << 20
+	mem := vfstest.NewMem()
+	var trims atomic.Bool
+	var freed []int64 // by each call
+	l, _, err := wal.Open(wal.Config{Dir: "/data", SegmentSize: 6 * mib, FS: vfs.NewHook(mem, func(op vfs.Op) error {
+		if trims.Load() && (op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove) {
+			require.True(t, vfs.IsTemp(op.Name), "a crash leaves no short segment")
+			if info, err := mem.Stat(op.Name); err == nil && info.Size > op.Length {
+				freed = append(freed, info.Size-op.Length)
+			}
+		}
+		return nil
+	})})
+	require.NoError(t, err)
+	defer l.Close()
+	for range 5 {
+		b := record.NewBatch(0)
+		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{Body: make([]byte, 5*mib)}}.AppendTo)
+		end, err := l.Append(1, 0, b)
+		require.NoError(t, err)
+		require.NoError(t, l.WaitFlushed(t.Context(), end))
+	}
+	trims.Store(true)
+	require.NoError(t, l.TrimTo(l.Bases()[4]))
+	trims.Store(false)
+	require.GreaterOrEqual(t, len(freed), 6, "two of four may stay, as spares")
+	require.LessOrEqual(t, slices.Max(freed), int64(2*mib))
 }
