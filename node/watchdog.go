@@ -13,7 +13,7 @@ import (
 // The first look is when a failover is over, which a new process would slow down.
 const watchdogEvery = 200 * time.Millisecond
 
-// runWatchdog keeps a watchdog on this process from its first client on.
+// runWatchdog keeps a watchdog on this process while it serves.
 func (l *leadership) runWatchdog() {
 	var cfg watchdog.Config
 	var ended chan error // nil while there is none
@@ -34,7 +34,7 @@ func (l *leadership) runWatchdog() {
 			cfg.Others = others
 			stop()
 		}
-		if _, s := l.service(); ended == nil && len(cfg.Others) > 0 && s != nil && s.Stats().Connections > 0 {
+		if _, s := l.service(); ended == nil && len(cfg.Others) > 0 && s != nil {
 			cfg.Own = s.Addresses()
 			ended, stop = l.startWatchdog(cfg)
 		}

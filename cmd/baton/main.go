@@ -50,7 +50,7 @@ func main() {
 	if watchdog.Called(os.Args) {
 		if err := watchdog.Main(); err != nil {
 			fmt.Fprint(os.Stderr, err)
-			os.Exit(exitFailure)
+			os.Exit(watchdog.ExitUnavailable)
 		}
 		return
 	}

@@ -24,23 +24,30 @@ func watched(t *testing.T) (c *cluster.Cluster, leader, address string, held *ra
 	c = launch(t, quickly)
 	leader = leaderOf(t, c)
 	address = c.StompAddresses()[slices.Index(c.NodeNames(), leader)]
-	held = dialRaw(t, address)
+	dog = watchdogOf(t, c, leader, 0) // before any client
+	return c, leader, address, dialRaw(t, address), dog
+}
+
+// watchdogOf waits for one with another process id than that.
+func watchdogOf(t *testing.T, c *cluster.Cluster, leader string, not int) (dog procfs.Proc) {
 	await(t, "a watchdog at work", func() bool {
 		all, _ := procfs.AllProcs()
 		return slices.ContainsFunc(all, func(p procfs.Proc) bool {
 			dog = p
-			if s, _ := p.Stat(); s.PPID != processOf(c, leader).PID || s.Comm != "baton-watchdog" {
+			if s, _ := p.Stat(); p.PID == not || s.PPID != processOf(c, leader).PID || s.Comm != "baton-watchdog" {
 				return false
 			}
 			files, _ := p.FileDescriptorTargets()
 			return slices.Contains(files, "anon_inode:[pidfd]")
 		})
 	})
-	return c, leader, address, held, dog
+	return dog
 }
 
 func TestClientsOfAFrozenLeaderAreCutOff(t *testing.T) {
 	c, old, address, reader, dog := watched(t)
+	require.NoError(t, unix.Kill(dog.PID, unix.SIGQUIT)) // it ends as by a panic
+	dog = watchdogOf(t, c, old, dog.PID)
 	writer := dialRaw(t, address)
 	require.NoError(t, c.Do(t.Context(), "pause", old))
 
@@ -60,7 +67,7 @@ func TestClientsOfAFrozenLeaderAreCutOff(t *testing.T) {
 	})
 }
 
-// Something else may listen where another node would: then the leader is still the leader.
+// Another broker may listen where another node would: then the leader is still the leader.
 func TestLeaderServesAgainAfterItsWatchdogErred(t *testing.T) {
 	c, leader, address, held, _ := watched(t)
 	others := slices.DeleteFunc(slices.Clone(c.NodeNames()), func(n string) bool { return n == leader })
@@ -69,6 +76,12 @@ func TestLeaderServesAgainAfterItsWatchdogErred(t *testing.T) {
 	stranger, err := net.Listen("tcp", c.StompAddresses()[slices.Index(c.NodeNames(), others[0])])
 	require.NoError(t, err)
 	defer stranger.Close()
+	go func() {
+		for conn, err := stranger.Accept(); err == nil; conn, err = stranger.Accept() {
+			defer conn.Close()
+			conn.Write([]byte("ERROR\n\n\x00"))
+		}
+	}()
 	require.NoError(t, c.Do(t.Context(), "pause", leader))
 	held.rest(t)
 	require.NoError(t, c.Resume(leader))

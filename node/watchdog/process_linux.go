@@ -35,7 +35,7 @@ func Run(ctx context.Context, cfg Config) error {
 	// For kernels with Yama. If either call fails and it matters, the watchdog says so.
 	_ = unix.Prctl(unix.PR_SET_PTRACER, uintptr(cmd.Process.Pid), 0, 0, 0)
 	_ = json.NewEncoder(stdin).Encode(cfg)
-	if err = cmd.Wait(); cmd.ProcessState.ExitCode() > 0 {
+	if err = cmd.Wait(); cmd.ProcessState.ExitCode() == ExitUnavailable {
 		return fmt.Errorf("%w: %s", ErrUnavailable, said.String())
 	}
 	return err
@@ -43,7 +43,7 @@ func Run(ctx context.Context, cfg Config) error {
 
 // Main is all that a process does which is Called: it reads a Config from its standard input
 // and watches its parent until that is closed. An error is for the standard error, with
-// an exit code above 0.
+// the exit code ExitUnavailable.
 func Main() error {
 	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // for top, which would say "exe"
 	var cfg Config

@@ -10,6 +10,7 @@ package watchdog
 
 import (
 	"errors"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -19,11 +20,15 @@ import (
 // Config says what a watchdog looks at.
 type Config struct {
 	Own    []netip.AddrPort // where the leader listens for clients
-	Others []string         // host:port where each other node does while it serves, and only then
+	Others []string         // host:port where each other node does for STOMP while it serves, and only then
 }
 
 // ErrUnavailable means that this system has no watchdogs, or does not allow them.
 var ErrUnavailable = errors.New("no watchdog on this system")
+
+// ExitUnavailable is the exit code that says so (EX_UNAVAILABLE of sysexits.h). With any
+// other a watchdog has crashed, and the next one may work.
+const ExitUnavailable = 69
 
 const (
 	lookEvery    = 100 * time.Millisecond
@@ -44,17 +49,11 @@ func (c Config) isOwn(local netip.AddrPort) bool {
 	})
 }
 
-// anotherServes tells whether one of the others takes connections.
+// anotherServes tells whether one of the others does.
 func (c Config) anotherServes() bool {
 	open := make(chan bool, len(c.Others))
 	for _, address := range c.Others {
-		go func() {
-			conn, err := net.DialTimeout("tcp", address, probeTimeout)
-			if err == nil {
-				conn.Close()
-			}
-			open <- err == nil
-		}()
+		go func() { open <- serves(address) }()
 	}
 	for range c.Others {
 		if <-open {
@@ -62,4 +61,22 @@ func (c Config) anotherServes() bool {
 		}
 	}
 	return false
+}
+
+// serves tells whether a node answers at its port for STOMP. That a connection is accepted
+// says too little: a proxy does that, and the kernel for another process that is stopped.
+// The question needs no login and no certificate, for it is refused with and without TLS.
+func serves(address string) bool {
+	const question, refusal = "DISCONNECT\n\n\x00", "ERROR\n"
+	conn, err := net.DialTimeout("tcp", address, probeTimeout)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(probeTimeout))
+	if _, err := io.WriteString(conn, question); err != nil {
+		return false
+	}
+	answer, _ := io.ReadAll(io.LimitReader(conn, int64(len(refusal))))
+	return string(answer) == refusal
 }
