@@ -89,15 +89,15 @@ func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 // applySome applies batches until they touch too much, or to the end, and
 // returns those that are left. Either all that it takes are applied or none.
 func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
-	c := &change{ix: ix, queues: map[string]*QueueInfo{}, idAts: map[string]record.Position{},
-		spans: map[int]span{}, sink: sink}
+	c := &change{ix: ix, lists: ix.lists, created: map[string]*queue{}, idAts: map[string]record.Position{},
+		spans: map[int]*span{}, sink: sink}
 	ix.mu.RLock()
 	c.state, c.start, c.forgotten, c.skips, c.paused = ix.mu.state, ix.mu.start, ix.mu.forgotten, ix.mu.skips, ix.mu.paused
 	ix.mu.RUnlock()
-	defer c.abandon()
+	defer c.end()
 	rest = raw
 	for h, b := range record.Batches(raw) {
-		if len(c.edited) >= maxEdited {
+		if len(c.editedBlocks) >= maxEdited {
 			break
 		}
 		rest = rest[len(b):]
@@ -115,9 +115,7 @@ func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
 		return rest, nil
 	}
 	c.publish()
-	for _, tell := range c.events {
-		tell(sink)
-	}
+	c.tell()
 	return rest, c.refreshHeads()
 }
 
@@ -125,25 +123,71 @@ func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
 type change struct {
 	ix *Index
 	state
-	start  *epochStart
-	skips  []Skipped                    // as Index.Skips
-	paused []string                     // as Index.Paused
-	queues map[string]*QueueInfo        // those that change, and with nil those deleted
-	edited []*block                     // those that change
-	last   *block                       // looked at last
-	subs   map[subscriber]*Subscription // those that change, and with nil those deleted
-	time   int64                        // of the batch, Unix milliseconds
-	kv     leveldb.Batch                // what is pending once it is published
-	key    [25]byte                     // scratch
-	spans  map[int]span                 // those that change, by their number in the index
-	points []Point
-	sink   Sink
-	events []func(Sink)
+	lists
+	start   *epochStart
+	skips   []Skipped                    // as Index.Skips
+	paused  []string                     // as Index.Paused
+	created map[string]*queue            // those that the index does not have yet
+	last    *block                       // looked at last
+	subs    map[subscriber]*Subscription // those that change, and with nil those deleted
+	time    int64                        // of the batch, Unix milliseconds
+	kv      leveldb.Batch                // what is pending once it is published
+	key     [25]byte                     // scratch
+	spans   map[int]*span                // those that change, by their number in the index
+	sink    Sink
 
 	forgotten record.Position            // ids of records below are gone
 	newIDs    []rememberedID             // by rising position
 	idAts     map[string]record.Position // theirs, by key
 	goneIDs   leveldb.Batch              // deletes what is written of ids that are gone
+}
+
+// lists are those of a change whose memory the next one uses again.
+type lists struct {
+	editedQueues []*queue
+	editedBlocks []*block
+	points       []Point
+	events       []func(Sink) // nil stands for the next of enqueued
+	enqueued     []enqueued
+}
+
+type enqueued struct {
+	Entry
+	record.Enqueue
+}
+
+// tell tells the sink what the change did.
+func (c *change) tell() {
+	next := c.enqueued
+	for _, event := range c.events {
+		if event != nil {
+			event(c.sink)
+			continue
+		}
+		e := &next[0]
+		next = next[1:]
+		c.sink.Enqueued(e.Queue, e.Seq, e.Position, e.Size, &e.Enqueue)
+	}
+}
+
+// end gives up the drafts. If they were not published, the index is as it was.
+func (c *change) end() {
+	for _, q := range c.editedQueues {
+		q.edited = false
+	}
+	for _, b := range c.editedBlocks {
+		b.edited, b.draft = false, places{}
+	}
+	c.ix.lists = lists{emptied(c.editedQueues), emptied(c.editedBlocks), emptied(c.points), emptied(c.events), emptied(c.enqueued)}
+}
+
+// emptied returns the memory of a list, unless it is unusually long.
+func emptied[T any](list []T) []T {
+	if len(list) > 2048 {
+		return nil
+	}
+	clear(list)
+	return list[:0]
 }
 
 func (c *change) batch(h record.Header, b []byte) error {
@@ -186,22 +230,6 @@ func (c *change) record(h record.Header, r record.Record) error {
 	return fmt.Errorf("%w: unknown type", record.ErrVersion)
 }
 
-// queue returns the copy of a queue that may be changed, or nil.
-func (c *change) queue(name string) *QueueInfo {
-	if q, ok := c.queues[name]; ok {
-		return q
-	}
-	c.ix.mu.RLock()
-	defer c.ix.mu.RUnlock()
-	q := c.ix.mu.queues[name]
-	if q == nil {
-		return nil
-	}
-	changed := *q
-	c.queues[name] = &changed
-	return &changed
-}
-
 func (c *change) enqueue(r record.Record) error {
 	parse := record.ParseEnqueue
 	if c.sink == nil {
@@ -212,7 +240,7 @@ func (c *change) enqueue(r record.Record) error {
 		return err
 	}
 	if e.Message.DedupID != "" {
-		if known, err := c.suppress(r.Position, &e); err != nil || known {
+		if known, err := c.suppress(r.Position, e); err != nil || known {
 			return err
 		}
 	}
@@ -221,7 +249,7 @@ func (c *change) enqueue(r record.Record) error {
 		q = c.newQueue(e.Queue)
 	}
 	entry := entryOf(q.Next, r, &e.Message)
-	b, err := c.freshBlock(message{q.ID, entry.Seq})
+	b, err := c.tail(q)
 	if err != nil {
 		return err
 	}
@@ -233,8 +261,7 @@ func (c *change) enqueue(r record.Record) error {
 	q.Enqueued++
 	q.Bytes += uint64(entry.Size)
 	if c.sink != nil {
-		e := e // this one alone is on the heap
-		c.events = append(c.events, func(s Sink) { s.Enqueued(e.Queue, entry.Seq, entry.Position, entry.Size, &e) })
+		c.events, c.enqueued = append(c.events, nil), append(c.enqueued, enqueued{entry, e})
 	}
 	return nil
 }
@@ -322,13 +349,10 @@ func (c *change) publish() {
 	defer ix.mu.Unlock()
 	ix.mu.state, ix.mu.start, ix.mu.paused = c.state, c.start, c.paused
 	for i, s := range c.spans {
-		ix.mu.spans[i] = s
+		ix.mu.spans[i] = *s
 		ix.changed.spans[s.start] = struct{}{}
 	}
-	for name, q := range c.queues {
-		ix.setQueue(name, q)
-		ix.changed.queues[name] = struct{}{}
-	}
+	c.publishQueues()
 	c.publishBlocks()
 	c.publishIDs()
 	c.publishSubscriptions()
@@ -344,8 +368,8 @@ func (c *change) publish() {
 // because acks came out of order. The new head is written with the queue's
 // next change; until then a restart only looks from further back.
 func (c *change) refreshHeads() error {
-	for _, q := range c.queues {
-		if q == nil || uint64(q.Next-q.Head) <= q.Depth+headSlack {
+	for _, q := range c.editedQueues {
+		if q.ID == 0 || uint64(q.Next-q.Head) <= q.Depth+headSlack {
 			continue
 		}
 		entries, err := c.ix.Scan(q.Name, q.Head, 1)
@@ -356,10 +380,8 @@ func (c *change) refreshHeads() error {
 		if len(entries) == 0 || entries[0].Seq == q.Head {
 			continue
 		}
-		changed := *q
-		changed.Head = entries[0].Seq
 		c.ix.mu.Lock()
-		c.ix.mu.queues[q.Name] = &changed
+		q.Head = entries[0].Seq
 		c.ix.mu.Unlock()
 	}
 	return nil

@@ -348,7 +348,7 @@ func (ix *Index) Begin(b Base, t Trim) error {
 	defer ix.mu.Unlock()
 	ix.mu.state, ix.mu.start, ix.mu.skips, ix.mu.paused = s, start, b.Skips, b.Paused
 	for _, q := range queues {
-		ix.setQueue(q.Name, q)
+		ix.addQueue(&queue{QueueInfo: *q})
 	}
 	for _, sub := range b.Subscriptions {
 		ix.mu.subs[sub.subscriber()] = sub

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/bits"
+	"slices"
 
 	"baton/store/record"
 )
@@ -47,6 +48,7 @@ func (p place) entry(seq record.Sequence) Entry {
 type places struct {
 	present uint64  // bit i: list[i] is an entry
 	list    []place // by offset, up to the highest that ever was an entry
+	shared  int     // so many of list are read by others, and are copied before one is changed
 }
 
 func (s *places) get(offset int) place {
@@ -57,6 +59,9 @@ func (s *places) get(offset int) place {
 }
 
 func (s *places) set(offset int, p place) {
+	if offset < s.shared {
+		s.list, s.shared = slices.Clone(s.list), 0
+	}
 	for len(s.list) <= offset {
 		s.list = append(s.list, place{})
 	}
@@ -65,11 +70,6 @@ func (s *places) set(offset int, p place) {
 }
 
 func (s *places) remove(offset int) { s.present &^= 1 << offset }
-
-// copyTo makes to a copy, in the memory that it has.
-func (s *places) copyTo(to *places) {
-	to.present, to.list = s.present, append(to.list[:0], s.list...)
-}
 
 // appendEntries appends the entries with sequences from on to out.
 func (s *places) appendEntries(out []Entry, number uint64, from record.Sequence) []Entry {

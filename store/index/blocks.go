@@ -12,9 +12,11 @@ import (
 type block struct {
 	blockID
 	places
-	stored    bool    // the key-value store has a state of it
-	unwritten bool    // that is not this one
-	draft     *places // Apply's: what the change that is being made turns it into; nil if it does not
+	stored    bool   // the key-value store has a state of it
+	unwritten bool   // that is not this one
+	edited    bool   // Apply's: by the change that is being made
+	young     bool   // Apply's: it is in that generation of the cache
+	draft     places // Apply's: what that change turns it into
 }
 
 // cacheBlocks is how many blocks a generation of the cache holds, of 2 KiB each
@@ -26,9 +28,8 @@ const cacheBlocks = 512
 // was not used since the last time goes.
 type blockCache struct {
 	young, old map[blockID]*block
-	entered    int       // into young, since it began
-	busy       int       // queues whose blocks changed between the last two writes
-	drafts     []*places // to be used again
+	entered    int // into young, since it began
+	busy       int // queues whose blocks changed between the last two writes
 }
 
 func newBlockCache() *blockCache {
@@ -49,56 +50,35 @@ func (c *blockCache) get(id blockID) *block {
 
 func (c *blockCache) put(b *block) {
 	if c.entered++; c.entered > cacheBlocks+c.busy {
+		for _, b := range c.young {
+			b.young = false
+		}
 		gone := c.old
 		c.old, c.young, c.entered = c.young, make(map[blockID]*block, cacheBlocks), 0
 		for id, b := range gone {
-			if b.unwritten || b.draft != nil {
-				c.young[id] = b
+			if b.unwritten || b.edited {
+				c.young[id], b.young = b, true
 			} else {
-				c.reuse(&places{list: b.list})
+				b.list = nil // a queue may still point at b
 			}
 		}
 	}
-	c.young[b.blockID] = b
+	c.young[b.blockID], b.young = b, true
 }
 
 func (c *blockCache) drop(b *block) {
 	delete(c.young, b.blockID)
 	delete(c.old, b.blockID)
-	c.reuse(&places{list: b.list})
-}
-
-// make makes an empty block.
-func (c *blockCache) make(id blockID) *block {
-	d := c.draft()
-	return &block{blockID: id, places: places{list: d.list[:0]}}
-}
-
-// draft returns memory for one, to be given back to reuse.
-func (c *blockCache) draft() *places {
-	n := len(c.drafts)
-	if n == 0 {
-		return new(places)
-	}
-	d := c.drafts[n-1]
-	c.drafts = c.drafts[:n-1]
-	return d
-}
-
-func (c *blockCache) reuse(d *places) {
-	if len(c.drafts) < cacheBlocks {
-		c.drafts = append(c.drafts, d)
-	}
+	b.young, b.list = false, nil
 }
 
 // edit returns the draft of a block, which it makes if there is none.
 func (c *change) edit(b *block) *places {
-	if b.draft == nil {
-		b.draft = c.ix.blocks.draft()
-		b.places.copyTo(b.draft)
-		c.edited = append(c.edited, b)
+	if !b.edited {
+		b.edited, b.draft = true, places{b.present, b.list, len(b.list)}
+		c.editedBlocks = append(c.editedBlocks, b)
 	}
-	return b.draft
+	return &b.draft
 }
 
 // block returns a block, empty if none of its messages is there.
@@ -108,7 +88,7 @@ func (c *change) block(id blockID) (*block, error) {
 	}
 	b := c.ix.blocks.get(id)
 	if b == nil {
-		b = c.ix.blocks.make(id)
+		b = &block{blockID: id}
 		value, err := c.ix.mu.db.Get(appendBlockKey(c.key[:0], id), nil)
 		if err == nil {
 			err, b.stored = b.decode(value), true
@@ -124,16 +104,22 @@ func (c *change) block(id blockID) (*block, error) {
 	return b, nil
 }
 
-// freshBlock is block for a sequence that was never given, so that no entry is
-// there if it is the first of its block.
-func (c *change) freshBlock(m message) (*block, error) {
-	if m.offset() > 0 {
-		return c.block(m.block())
+// tail is block for the next sequence of a queue.
+func (c *change) tail(q *queueDraft) (b *block, err error) {
+	switch m := (message{q.ID, q.Next}); {
+	case m.offset() == 0: // no entry can be there
+		b = &block{blockID: m.block()}
+		if q.tail != nil && q.tail.edited { // it is going to be full soon
+			b.list = make([]place, 0, blockSize)
+		}
+		c.ix.blocks.put(b)
+	case q.tail != nil && q.tail.young && q.tail.blockID == m.block():
+		b = q.tail
+	default:
+		b, err = c.block(m.block())
 	}
-	b := c.ix.blocks.make(m.block())
-	c.ix.blocks.put(b)
-	c.last = b
-	return b, nil
+	q.tail, c.last = b, b
+	return b, err
 }
 
 // place returns where an entry is, and its block, to be edited before another is
@@ -143,27 +129,17 @@ func (c *change) place(m message) (*block, place, error) {
 	if err != nil {
 		return nil, place{}, err
 	}
-	if b.draft != nil {
+	if b.edited {
 		return b, b.draft.get(m.offset()), nil
 	}
 	return b, b.get(m.offset()), nil
 }
 
-// abandon ends what the change makes of blocks; those that are not published
-// are as they were. It may be called again.
-func (c *change) abandon() {
-	for _, b := range c.edited {
-		c.ix.blocks.reuse(b.draft)
-		b.draft = nil
-	}
-	c.edited, c.last = nil, nil
-}
-
 // publishBlocks is a part of publish.
 func (c *change) publishBlocks() {
 	ix := c.ix
-	for _, b := range c.edited {
-		b.places, *b.draft = *b.draft, b.places
+	for _, b := range c.editedBlocks {
+		b.present, b.list = b.draft.present, b.draft.list
 		switch has := b.present != 0 || b.stored; {
 		case has && !b.unwritten:
 			ix.addUnwritten(b)
@@ -178,7 +154,6 @@ func (c *change) publishBlocks() {
 			b.list = nil // it waits to be deleted
 		}
 	}
-	c.abandon()
 }
 
 // findUnwritten looks for a block among those of its queue that are unwritten.

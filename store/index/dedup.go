@@ -63,7 +63,7 @@ type unwrittenIDs struct {
 // suppress tells whether a queue was given a message with the same id that is
 // not forgotten; if not, it remembers the id. In an index that was begun
 // without the start of the log that message may be below: then the trim knows.
-func (c *change) suppress(at record.Position, e *record.Enqueue) (bool, error) {
+func (c *change) suppress(at record.Position, e record.Enqueue) (bool, error) {
 	r := rememberedID{at: at, time: c.time, queue: e.Queue, id: e.Message.DedupID}
 	key := r.key()
 	first, err := c.idAt(key)
@@ -81,7 +81,8 @@ func (c *change) suppress(at record.Position, e *record.Enqueue) (bool, error) {
 		q.Duplicates++
 	}
 	if c.sink != nil {
-		c.events = append(c.events, func(s Sink) { s.Duplicate(e.Queue, e) })
+		e := e // this one alone is on the heap
+		c.events = append(c.events, func(s Sink) { s.Duplicate(e.Queue, &e) })
 	}
 	return true, nil
 }

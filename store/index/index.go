@@ -90,6 +90,7 @@ type epochStart struct {
 type Index struct {
 	storage  *fileStorage
 	blocks   *blockCache   // Apply's
+	lists    lists         // Apply's
 	filter   idFilter      // Apply's
 	trim     *Trim         // Apply's: see Begin; nil if the index saw the whole log
 	oldestID atomic.Uint64 // no record whose id is remembered is below: where to look for the oldest
@@ -99,7 +100,7 @@ type Index struct {
 	synced    record.Position // what the disk has for certain
 	unwritten int             // blocks
 	changed   struct {        // what else is unwritten, apart from mu.pending
-		queues map[string]struct{}
+		queues map[string]*queue // with ID 0: deleted
 		spans  map[record.Position]struct{}
 		ids    leveldb.Batch // deletes those that are gone
 	}
@@ -109,9 +110,9 @@ type Index struct {
 		sync.RWMutex
 		db *leveldb.DB // replaced by Reopen
 		state
-		queues map[string]*QueueInfo // readers take copies
-		names  map[uint64]string     // of queues, by id
-		start  *epochStart           // nil: none applied yet
+		queues map[string]*queue
+		names  map[uint64]string // of queues, by id
+		start  *epochStart       // nil: none applied yet
 		subs   map[subscriber]Subscription
 		skips  []Skipped // replaced, never changed
 		paused []string  // the same
@@ -251,7 +252,7 @@ func classify(err error) error {
 
 func (ix *Index) load() error {
 	m := &ix.mu
-	m.queues, m.names, m.subs = map[string]*QueueInfo{}, map[uint64]string{}, map[subscriber]Subscription{}
+	m.queues, m.names, m.subs = map[string]*queue{}, map[uint64]string{}, map[subscriber]Subscription{}
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return nil
@@ -299,7 +300,7 @@ func (ix *Index) loadQueues() error {
 			err = fmt.Errorf("%w: queue %q has id %d of %d", ErrCorrupt, q.Name, q.ID, m.state.queues)
 		}
 		if err == nil {
-			ix.setQueue(q.Name, q)
+			ix.addQueue(&queue{QueueInfo: *q})
 		}
 		return err
 	})
@@ -365,7 +366,7 @@ func (ix *Index) Queues() []QueueInfo {
 	ix.mu.RLock()
 	out := make([]QueueInfo, 0, len(ix.mu.queues))
 	for _, q := range ix.mu.queues {
-		out = append(out, *q)
+		out = append(out, q.QueueInfo)
 	}
 	ix.mu.RUnlock()
 	slices.SortFunc(out, func(a, b QueueInfo) int { return cmp.Compare(a.Name, b.Name) })
@@ -380,5 +381,5 @@ func (ix *Index) Queue(name string) (QueueInfo, bool) {
 	if q == nil {
 		return QueueInfo{}, false
 	}
-	return *q, true
+	return q.QueueInfo, true
 }

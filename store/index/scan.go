@@ -40,7 +40,7 @@ func (ix *Index) view(queue string, from record.Sequence, limit int) (QueueInfo,
 		n += len(r.entries)
 	}
 	snap, err := ix.mu.db.GetSnapshot()
-	return *q, runs, snap, err
+	return q.QueueInfo, runs, snap, err
 }
 
 // Scan returns the messages of a queue with sequences from on, ascending, at

@@ -62,9 +62,10 @@ func (c *change) count(by int, at record.Position, size uint32) error {
 	if i < 0 {
 		return fmt.Errorf("%w: position %d is below what is counted", ErrCorrupt, at)
 	}
-	s, changed := c.spans[i]
-	if !changed {
-		s = c.ix.mu.spans[i]
+	s := c.spans[i]
+	if s == nil {
+		draft := c.ix.mu.spans[i]
+		s, c.spans[i] = &draft, &draft
 	}
 	if by < 0 && (s.records == 0 || s.bytes < uint64(size)) {
 		return fmt.Errorf("%w: %d records, %d bytes live from position %d on, and one of %d bytes goes",
@@ -72,7 +73,6 @@ func (c *change) count(by int, at record.Position, size uint32) error {
 	}
 	s.records += uint64(by)
 	s.bytes += uint64(by * int(size))
-	c.spans[i] = s
 	return nil
 }
 

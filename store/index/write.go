@@ -49,7 +49,7 @@ func (ix *Index) write() error {
 	ix.putIDs(&kv)
 	ix.putBlocks(&kv)
 	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb takes keys in order twice as fast
-		if q := ix.mu.queues[name]; q != nil {
+		if q := ix.changed.queues[name]; q.ID != 0 {
 			kv.Put(queueKey(name), q.encode())
 		} else {
 			kv.Delete(queueKey(name))
@@ -102,11 +102,14 @@ func (ix *Index) forgetChanges() {
 			}
 		}
 	}
+	for _, q := range ix.changed.queues {
+		q.unwritten = false
+	}
 	ix.blocks.busy = len(ix.mu.unwritten)
 	ix.unwritten = 0
 	ix.mu.unwritten = make(map[uint64][]*block, ix.blocks.busy)
 	ix.mu.pending = newPending()
 	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
-	ix.changed.queues, ix.changed.spans = make(map[string]struct{}, ix.blocks.busy), map[record.Position]struct{}{}
+	ix.changed.queues, ix.changed.spans = make(map[string]*queue, ix.blocks.busy), map[record.Position]struct{}{}
 	ix.changed.ids.Reset()
 }

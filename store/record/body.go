@@ -192,6 +192,10 @@ func (d *decoder) str() string {
 
 // text is a string that is not copied.
 func (d *decoder) text() (b []byte) {
+	if len(d.b) > 0 && d.b[0] < 0x80 && int(d.b[0]) < len(d.b) && d.err == nil { // most are short
+		b, d.b = d.b[1:1+d.b[0]], d.b[1+d.b[0]:]
+		return b
+	}
 	n := d.uvarint(MaxStringSize)
 	if n > uint64(len(d.b)) {
 		d.fail(ErrShort)
