@@ -122,6 +122,7 @@ func (s *session) sendAppend() (more bool, err error) {
 	l.mu.Lock()
 	next, room, state := s.pe.prog.Next(), s.pe.prog.Room(), s.pe.prog.State()
 	busy := l.mu.outstanding > 0
+	manySmall := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
 	s.blocked = room == 0
 	current := s.pe.session == s
 	flight := int(next - s.pe.prog.Match())
@@ -156,7 +157,7 @@ func (s *session) sendAppend() (more bool, err error) {
 	}
 	s.sentCommit = commit
 	if next+record.Position(len(b)) >= written {
-		s.gather()
+		s.gather(manySmall)
 	}
 	return true, nil
 }
@@ -179,7 +180,7 @@ func (s *session) rank(a wire.Ack, commit record.Position) {
 
 // gather lets batches gather for a follower that nobody waits for: it then takes
 // them with one read and one sync.
-func (s *session) gather() {
+func (s *session) gather(longer bool) {
 	select {
 	case <-s.needed: // of an earlier ack
 	default:
@@ -187,8 +188,12 @@ func (s *session) gather() {
 	if !s.surplus.Load() {
 		return
 	}
+	wait := gatherFor
+	if longer {
+		wait = gatherLonger
+	}
 	select {
-	case <-time.After(gatherFor):
+	case <-time.After(wait):
 	case <-s.needed:
 	case <-s.stop:
 	}

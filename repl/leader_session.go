@@ -27,6 +27,10 @@ const (
 	// gatherFor is the least time between two Appends to a follower that the quorum does
 	// without. So long a commit may be late, once, when a faster follower stands still.
 	gatherFor = 2 * time.Millisecond
+	// gatherLonger takes its place while several proposals are outstanding that have less than
+	// smallBytes together: then it is the number of syncs that bounds producers.
+	gatherLonger = 6 * time.Millisecond
+	smallBytes   = 32 << 10
 	// pauseMax bounds how long a catch-up that is paced does not look up.
 	pauseMax = 50 * time.Millisecond
 )
