@@ -44,10 +44,10 @@ func (ix *Index) write() error {
 	if ix.mu.applied == ix.written && ix.mu.pending.Len() == 0 && len(ix.changed.spans) == 0 {
 		return nil
 	}
-	var kv leveldb.Batch
-	ix.mu.pending.addTo(&kv)
-	ix.putIDs(&kv)
-	ix.putBlocks(&kv)
+	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // a guess: by itself a long one grows in small steps
+	ix.mu.pending.addTo(kv)
+	ix.putIDs(kv)
+	ix.putBlocks(kv)
 	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb takes keys in order twice as fast
 		if q := ix.changed.queues[name]; q.ID != 0 {
 			kv.Put(queueKey(name), q.encode())
@@ -55,10 +55,10 @@ func (ix *Index) write() error {
 			kv.Delete(queueKey(name))
 		}
 	}
-	ix.putSpans(&kv)
+	ix.putSpans(kv)
 	kv.Put(stateKey, ix.mu.state.encode())
 	sync := ix.mu.applied-ix.synced >= syncLogBytes
-	err := ix.mu.db.Write(&kv, &opt.WriteOptions{Sync: sync})
+	err := ix.mu.db.Write(kv, &opt.WriteOptions{Sync: sync})
 	if err == nil {
 		err = ix.storage.flush()
 	}
