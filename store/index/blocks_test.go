@@ -78,3 +78,54 @@ func TestColdBlocks(t *testing.T) {
 	}
 	require.Equal(t, dump(t, warm), dump(t, cold))
 }
+
+// Drafts share memory with what the index says.
+func TestABatchThatFailsLeavesNoTrace(t *testing.T) {
+	var l log
+	ix, spared := open(t, vfstest.NewMem()), open(t, vfstest.NewMem())
+	feed := func(fill func(*record.Batch)) {
+		raw := l.add(1, fill)
+		require.NoError(t, ix.Apply(raw, nil))
+		require.NoError(t, spared.Apply(raw, nil))
+		require.Equal(t, dump(t, spared), dump(t, ix))
+	}
+	feed(func(b *record.Batch) {
+		put(b, "a", "1", "2", "3", "4")
+		put(b, "b", "1")
+	})
+	other := l
+	require.ErrorIs(t, ix.Apply(other.add(1, func(b *record.Batch) {
+		put(b, "a", "5")
+		move(&other, b, "a", 2, positions(t, ix, "a")[2])
+		put(b, "a", make([]string, 70)...)
+		ack(b, "a", 1)
+		ack(b, "b", 1)
+		b.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: "b"}.AppendTo)
+		put(b, "b", "again")
+		put(b, "c", "new")
+		b.Add(record.TypeAck, func(b []byte) []byte { return b })
+	}), nil), index.ErrRecord)
+	require.Equal(t, dump(t, spared), dump(t, ix))
+	feed(func(b *record.Batch) {
+		for _, q := range []string{"c", "b", "a"} {
+			put(b, q, make([]string, 80)...)
+		}
+	})
+}
+
+func TestAQueueGoesOnWhenItsLastBlockHasLeftTheCache(t *testing.T) {
+	var l log
+	ix := open(t, vfstest.NewMem())
+	feed := func(queue string, n int) {
+		require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, queue, make([]string, n)...) }), nil))
+		require.NoError(t, ix.Write())
+	}
+	feed("quiet", 1)
+	first := positions(t, ix, "quiet")[1]
+	for range 20 {
+		feed("busy", 64*100)
+	}
+	feed("quiet", 1)
+	require.Len(t, positions(t, ix, "quiet"), 2)
+	require.Equal(t, first, positions(t, ix, "quiet")[1])
+}
