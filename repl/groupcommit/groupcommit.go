@@ -3,9 +3,10 @@
 //
 // Producers that are answered together come back one by one. If the first is written at
 // once it takes a whole round for itself, which costs as much as one for all. So a group
-// waits until it has half as many proposals as were outstanding lately: one half is then
-// replicated while the other is answered and comes back. PostgreSQL's commit_delay and
-// commit_siblings are the same idea, with fixed numbers.
+// waits until it has as many proposals as were outstanding lately. Where that is in vain,
+// since not all come back in step, it waits for half as many: one half is then replicated
+// while the other is answered. Where that is in vain too, nobody waits. PostgreSQL's
+// commit_delay and commit_siblings are the same idea, with fixed numbers.
 package groupcommit
 
 import "time"
@@ -17,7 +18,7 @@ const (
 	minSiblings = 8        // outstanding proposals; fewer never wait
 	maxBytes    = 32 << 10 // of a group that waits: more is worth a round
 	period      = 8        // groups; "lately" is this period and the last
-	maxBackoff  = 1024     // proposals
+	maxBackoff  = 1024
 )
 
 // Group is the proposals that wait. The zero Group is empty and expects nobody.
@@ -27,9 +28,30 @@ type Group struct {
 	peak, lastPeak int // most outstanding proposals, in this period and the last
 	groups         int // of this period
 
-	// Where waiting is in vain again and again it is tried ever more seldom.
-	backoff int // doubles when a group expires, and shrinks when one is filled
-	skip    int // proposals that are yet to go without waiting
+	whole backoff // of waiting for all, in groups
+	half  backoff // of waiting at all, in proposals
+}
+
+// backoff has something tried ever more seldom that fails again and again.
+type backoff struct {
+	skip int // times that it is not tried
+	next int // skip after the next failure
+}
+
+func (b *backoff) failed() { b.skip, b.next = b.next, min(2*b.next+minSiblings, maxBackoff) }
+
+func (b *backoff) worked() { b.next = b.next * 7 / 8 }
+
+// aim is how many proposals fill the group, and the backoff of waiting for so many.
+func (g *Group) aim() (int, *backoff) {
+	switch lately := max(g.peak, g.lastPeak); {
+	case lately < minSiblings:
+		return 1, &g.half
+	case g.whole.skip > 0:
+		return lately / 2, &g.half
+	default:
+		return lately, &g.whole
+	}
 }
 
 // Len is how many proposals wait.
@@ -41,15 +63,16 @@ func (g *Group) Add(size, outstanding int) (wait bool) {
 	g.count++
 	g.bytes += size
 	g.peak = max(g.peak, outstanding)
-	switch lately := max(g.peak, g.lastPeak); {
+	switch full, trial := g.aim(); {
 	case size >= maxBytes: // somebody makes groups of their own, and what is left of those is small
-		g.skip = max(g.skip, minSiblings)
-	case g.skip > 0:
-		g.skip--
-	case lately >= minSiblings && g.count < lately/2 && g.bytes < maxBytes:
+		g.half.skip = max(g.half.skip, minSiblings)
+	case g.half.skip > 0:
+		g.half.skip--
+	case g.count < full && g.bytes < maxBytes:
 		return true
 	case g.count > 1:
-		g.backoff = g.backoff * 7 / 8
+		trial.worked()
+		g.whole.skip = max(g.whole.skip-1, 0)
 	}
 	g.reset()
 	return false
@@ -58,8 +81,9 @@ func (g *Group) Add(size, outstanding int) (wait bool) {
 // Expire empties a group that has waited for MaxDelay. No more proposals are expected
 // from then on than are outstanding now.
 func (g *Group) Expire(outstanding int) {
+	_, trial := g.aim()
+	trial.failed()
 	g.peak, g.lastPeak = outstanding, 0
-	g.skip, g.backoff = g.backoff, min(2*g.backoff+minSiblings, maxBackoff)
 	g.reset()
 }
 

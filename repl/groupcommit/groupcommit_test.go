@@ -36,7 +36,7 @@ func TestWhoWaits(t *testing.T) {
 	}{
 		"one producer never":            {100, "|"},
 		"nor do seven":                  {100, "|||||||"},
-		"sixteen make two groups":       {100, ".......|.......|"},
+		"sixteen make one group":        {100, "...............|"},
 		"bytes fill a group too":        {10 << 10, "...|...|...|...|"},
 		"large proposals go on at once": {64 << 10, "||||||||||"},
 	} {
@@ -75,5 +75,17 @@ func TestWaitingInVainBecomesRare(t *testing.T) {
 func TestNobodyWaitsBesideLargeProposals(t *testing.T) {
 	g := accustomed(16)
 	require.False(t, g.Add(64<<10, 16))
-	require.Equal(t, "||||||||.......|", burst(g, 16, 100))
+	require.Equal(t, "||||||||........", burst(g, 16, 100))
+}
+
+func TestWhoAreNotInStepMakeTwoGroups(t *testing.T) {
+	g := accustomed(16)
+	for range 2 {
+		burst(g, 12, 100)
+		g.Expire(16)
+	}
+	for range 4 {
+		require.Equal(t, ".......|.......|", burst(g, 16, 100))
+	}
+	require.Equal(t, "...............|", burst(g, 16, 100), "then it is tried again")
 }
