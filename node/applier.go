@@ -167,7 +167,7 @@ func (a *applier) replace(end record.Position, f func() error) error {
 // them: a round has a price of its own, on a quiet cluster many times that of
 // the record in it. It is also how much, in time, a follower is behind, and
 // has to apply before it can serve.
-const applyPause = 5 * time.Millisecond
+const applyPause = 20 * time.Millisecond
 
 // haltPause is how often a node that cannot apply a batch looks whether it is to be
 // passed over.
