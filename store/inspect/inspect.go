@@ -86,8 +86,11 @@ func (w *Walker) Walk() error {
 	}
 	for i := 0; i < len(bases); i++ {
 		sealed, err := w.segment(bases, i)
-		if errors.Is(err, fs.ErrNotExist) && i == 0 {
-			continue // freed meanwhile
+		if errors.Is(err, fs.ErrNotExist) {
+			if again, _ := w.list(); len(again) > 0 && again[0] > bases[i] { // freed meanwhile
+				bases, i, w.Segments = again, -1, 0
+				continue
+			}
 		}
 		if err != nil {
 			return err
@@ -223,14 +226,18 @@ type scan struct {
 func (s *scan) offset(p record.Position) int64 { return wal.SegmentHeaderSize + int64(p-s.base) }
 
 func (s *scan) bytes(off, n int64) ([]byte, error) {
-	n = max(0, min(n, s.size-off))
+	if n = min(n, s.size-off); n <= 0 {
+		return nil, nil
+	}
 	if off < s.off || off+n > s.off+int64(len(s.buf)) {
 		s.buf, s.off = make([]byte, min(max(n, readSize), s.size-off)), off
 		m, err := s.f.ReadAt(s.buf, off)
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("read %s: %w", s.path, err)
 		}
-		s.buf = s.buf[:m]
+		if m < len(s.buf) { // a node at work has shortened the file
+			s.buf, s.size = s.buf[:m], off+int64(m)
+		}
 	}
 	from := off - s.off
 	return s.buf[from:min(from+n, int64(len(s.buf)))], nil

@@ -368,3 +368,32 @@ func TestRecycledSegmentIsNoFinding(t *testing.T) {
 }
 
 func end(s *store.Store) record.Position { return s.Log().Positions().Append }
+
+func TestSegmentsAreFreedWhileTheyAreRead(t *testing.T) {
+	dir := t.TempDir()
+	s, err := store.Open(store.Config{Dir: dir, SegmentSize: 8 << 20})
+	require.NoError(t, err)
+	defer s.Close()
+	require.NoError(t, s.SetIdentity("c1", "n1"))
+	var end record.Position
+	for i := range 40 {
+		b := record.NewBatch(0)
+		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{Body: make([]byte, 1<<20)}}.AppendTo)
+		b.Add(record.TypeAck, record.Ack{Queue: "q", Sequences: []record.Sequence{record.Sequence(i + 1)}}.AppendTo)
+		end, err = s.Log().Append(1, 0, b)
+		require.NoError(t, err)
+	}
+	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
+	err = s.Apply(end, nil)
+	require.NoError(t, err)
+	third := s.Log().Bases()[2] // two may become spares
+	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { t.Error(f) }, Batch: func(h record.Header, _ []byte) (err error) {
+		if h.Position == third {
+			_, err = s.Trim(t.Context(), end)
+		}
+		return err
+	}}
+	require.NoError(t, w.Walk())
+	require.Equal(t, []record.Position{s.Log().Bases()[0], end}, []record.Position{w.Start, w.End})
+	require.Greater(t, w.Start, third)
+}
