@@ -102,7 +102,9 @@ func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []fini
 	l.commit.Store(uint64(commit))
 	for w := l.mu.waiting.first(); w != nil && w.end <= commit; w = l.mu.waiting.first() {
 		fin = append(fin, finished{waiter: l.mu.waiting.pop()})
-		l.mu.latency.add(now.Sub(fin[len(fin)-1].at))
+		took := now.Sub(fin[len(fin)-1].at)
+		l.mu.latency.add(took)
+		l.mu.group.Committed(took)
 	}
 	events := l.observe(p.Append, now)
 	if ticked {

@@ -87,7 +87,7 @@ func (l *Leader) Propose(b *record.Batch, done func(error)) {
 func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
-	if err := l.joinGroup(w.size); err != nil {
+	if err := l.joinGroup(w.size, w.at); err != nil {
 		return err
 	}
 	end, err := l.cfg.Log.Append(l.cfg.Epoch, l.Commit(), b)
@@ -115,10 +115,10 @@ func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
 
 // joinGroup corks the log if the next batch is to wait for others. The error is why
 // leadership has ended.
-func (l *Leader) joinGroup(size int) error {
+func (l *Leader) joinGroup(size int, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.ended != nil || !l.mu.group.Add(size, l.mu.waiting.len()+1) || l.mu.groupDue != nil {
+	if l.mu.ended != nil || !l.mu.group.Add(size, l.mu.waiting.len()+1, now) || l.mu.groupDue != nil {
 		return l.mu.ended
 	}
 	var due *time.Timer

@@ -30,6 +30,9 @@ type Group struct {
 
 	whole backoff // of waiting for all, in groups
 	half  backoff // of waiting at all, in proposals
+
+	halfFull time.Time     // when the group was
+	round    time.Duration // see Committed
 }
 
 // backoff has something tried ever more seldom that fails again and again.
@@ -59,17 +62,23 @@ func (g *Group) Len() int { return g.count }
 
 // Add takes a proposal of size bytes; outstanding is how many are not committed, with this
 // one. If it is not to wait all are to be written, and the group is empty again.
-func (g *Group) Add(size, outstanding int) (wait bool) {
+func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	g.count++
 	g.bytes += size
 	g.peak = max(g.peak, outstanding)
-	switch full, trial := g.aim(); {
+	full, trial := g.aim()
+	if g.count <= full/2 {
+		g.halfFull = now
+	}
+	switch {
 	case size >= maxBytes: // somebody makes groups of their own, and what is left of those is small
 		g.half.skip = max(g.half.skip, minSiblings)
 	case g.half.skip > 0:
 		g.half.skip--
 	case g.count < full && g.bytes < maxBytes:
 		return true
+	case trial == &g.whole && now.Sub(g.halfFull) > g.round: // the first half would be answered by now
+		trial.failed()
 	case g.count > 1:
 		trial.worked()
 		g.whole.skip = max(g.whole.skip-1, 0)
@@ -77,6 +86,10 @@ func (g *Group) Add(size, outstanding int) (wait bool) {
 	g.reset()
 	return false
 }
+
+// Committed tells how long the newest proposal that is committed has taken. The slowest
+// producer shall not hold up the others for longer than that.
+func (g *Group) Committed(took time.Duration) { g.round = took }
 
 // Expire empties a group that has waited for MaxDelay. No more proposals are expected
 // from then on than are outstanding now.

@@ -2,17 +2,20 @@ package groupcommit_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/repl/groupcommit"
 )
 
+var now = time.Unix(0, 0)
+
 // burst adds n proposals while none is committed, and says which wait (.) and which end a
 // group (|).
 func burst(g *groupcommit.Group, n, size int) (picture string) {
 	for i := range n {
-		if g.Add(size, i+1) {
+		if g.Add(size, i+1, now) {
 			picture += "."
 		} else {
 			picture += "|"
@@ -24,7 +27,7 @@ func burst(g *groupcommit.Group, n, size int) (picture string) {
 // accustomed is an empty group that has seen so many proposals outstanding.
 func accustomed(outstanding int) *groupcommit.Group {
 	g := new(groupcommit.Group)
-	for g.Add(100, outstanding) {
+	for g.Add(100, outstanding, now) {
 	}
 	return g
 }
@@ -50,10 +53,10 @@ func TestWhoWaits(t *testing.T) {
 
 func TestTheLastProducerWaitsOnce(t *testing.T) {
 	g := accustomed(1000)
-	require.True(t, g.Add(100, 1))
+	require.True(t, g.Add(100, 1, now))
 	g.Expire(1)
 	for range 100 {
-		require.False(t, g.Add(100, 1))
+		require.False(t, g.Add(100, 1, now))
 	}
 }
 
@@ -74,7 +77,7 @@ func TestWaitingInVainBecomesRare(t *testing.T) {
 
 func TestNobodyWaitsBesideLargeProposals(t *testing.T) {
 	g := accustomed(16)
-	require.False(t, g.Add(64<<10, 16))
+	require.False(t, g.Add(64<<10, 16, now))
 	require.Equal(t, "||||||||........", burst(g, 16, 100))
 }
 
@@ -88,4 +91,16 @@ func TestWhoAreNotInStepMakeTwoGroups(t *testing.T) {
 		require.Equal(t, ".......|.......|", burst(g, 16, 100))
 	}
 	require.Equal(t, "...............|", burst(g, 16, 100), "then it is tried again")
+}
+
+func TestTheSlowestDoesNotSetThePace(t *testing.T) {
+	for late, want := range map[time.Duration]string{200 * time.Microsecond: "........", time.Millisecond: ".......|"} {
+		g := accustomed(16)
+		g.Committed(300 * time.Microsecond)
+		for range 2 {
+			burst(g, 15, 100)
+			require.False(t, g.Add(100, 16, now.Add(late)))
+		}
+		require.Equal(t, want, burst(g, 8, 100), "the last one is %v late", late)
+	}
 }
