@@ -37,7 +37,7 @@ func TestDamagedLeaderIsRepaired(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Nodes: 5, Edit: smallSegments})
 	leader := c.Healthy()
-	orders := c.Traffic("orders")
+	orders := c.Traffic("orders").Padded(3000) // more than the leader keeps in memory
 	orders.Send(300)
 	c.Converged()
 	incarnation := c.Status(leader).Incarnation
