@@ -24,6 +24,18 @@ func (s *Store) Abandon() {
 // seals stays. It is for a log of which nothing is needed and that takes the room of its
 // successor. Its rules for callers, and after an error, are those of Install.
 func (s *Store) Clear() error {
+	err := s.beginEmptyLog((*Meta).becomeNewDisk, func() error { return snapshot.RemoveLog(s.cfg.FS, s.cfg.Dir) })
+	if err != nil {
+		return fmt.Errorf("remove log: %w", err)
+	}
+	s.cfg.Logger.Warn("removed the log, of which nothing was needed, to make room: this node joins as a new one", "dir", s.cfg.Dir)
+	return nil
+}
+
+// beginEmptyLog applies change to META, calls remove to take the closed log
+// away, and opens an empty log. META is saved first, so that an empty log is
+// never mistaken for everything that the node acknowledged.
+func (s *Store) beginEmptyLog(change func(*Meta), remove func() error) error {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
 	s.applying.Lock()
@@ -32,22 +44,17 @@ func (s *Store) Clear() error {
 	if ix == nil {
 		return ErrClosed
 	}
-	// First, so that no part of the old log is ever taken for all of it.
-	if err := s.updateMeta(func(m *Meta) { m.Incarnation, m.HasLog = newIncarnation(), false }); err != nil {
-		return fmt.Errorf("remove log: %w", err)
+	if err := s.updateMeta(func(m *Meta) { change(m); m.HasLog = false }); err != nil {
+		return err
 	}
 	if r := s.lastReceiver(); r != nil {
-		r.Close() // it has found no room, and is removed next
+		r.Close() // the transfer is abandoned
 	}
-	if err := s.replaceLog(ix, func() error { return snapshot.RemoveLog(s.cfg.FS, s.cfg.Dir) }); err != nil {
-		return fmt.Errorf("remove log, and begin an empty one: %w", err)
+	if err := s.replaceLog(ix, remove); err != nil {
+		return err
 	}
 	s.mu.Lock()
 	s.mu.abandoned = false
 	s.mu.Unlock()
-	if err := s.updateMeta(func(m *Meta) { m.HasLog = true }); err != nil {
-		return fmt.Errorf("begin an empty log: %w", err)
-	}
-	s.cfg.Logger.Warn("removed the log, of which nothing was needed, to make room: this node joins as a new one", "dir", s.cfg.Dir)
-	return nil
+	return s.updateMeta(func(m *Meta) { m.HasLog = true })
 }

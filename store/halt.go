@@ -99,7 +99,7 @@ func (s *Store) undo(ix *index.Index, late index.Skipped) (*index.Index, error) 
 	if start := s.log.Positions().Start; late.Position < start {
 		return ix, &wal.CorruptionError{File: filepath.Join(s.cfg.Dir, logDir), Position: late.Position,
 			Expected: "a batch that the cluster passes over, to make the index without it",
-			Found:    fmt.Sprintf("a log that begins at %d, behind it", start), Hint: hintSideFile}
+			Found:    fmt.Sprintf("a log that begins at %d, behind it", start), Hint: wal.HintRepair}
 	}
 	if there, err := s.hasBatch(late.Skip); err != nil {
 		return ix, err

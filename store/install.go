@@ -85,19 +85,24 @@ func (s *Store) Install() error {
 	if r := s.lastReceiver(); r == nil || !r.Finished() {
 		return fmt.Errorf("install snapshot: %w", snapshot.ErrIncomplete)
 	}
-	err := s.replaceLog(ix, func() error {
-		err := snapshot.Commit(s.cfg.FS, s.cfg.Dir)
-		if err == nil {
-			_, err = snapshot.Resume(s.cfg.FS, s.cfg.Dir)
-		}
-		return err
-	})
-	if err != nil {
+	if err := s.replaceLog(ix, s.installIncoming); err != nil {
 		return fmt.Errorf("install snapshot: %w", err)
 	}
 	p := s.log.Positions()
 	s.cfg.Logger.Warn("installed a snapshot", "start", p.Start, "position", p.Append)
 	return nil
+}
+
+// installIncoming puts the incoming log in the place of the closed log.
+func (s *Store) installIncoming() error {
+	if err := s.removeMarkFile(); err != nil {
+		return err
+	}
+	if err := snapshot.Commit(s.cfg.FS, s.cfg.Dir); err != nil {
+		return err
+	}
+	_, err := snapshot.Resume(s.cfg.FS, s.cfg.Dir)
+	return err
 }
 
 // lastReceiver returns the last Receiver begun, once; nil if there is none.

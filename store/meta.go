@@ -16,8 +16,10 @@ import (
 )
 
 const (
-	metaFile    = "META"
-	metaVersion = 1
+	metaFile = "META"
+	// metaVersion is the newest version. It adds Loss, and is written only while
+	// a loss is recorded: a program that ignored the loss must not vote.
+	metaVersion = 2
 	metaLimit   = 64 << 10
 )
 
@@ -34,7 +36,13 @@ type Meta struct {
 	Sealed record.Epoch `json:"sealed"`
 	// HasLog tells that the log was created: if there is none, it was lost.
 	HasLog bool `json:"hasLog"`
+	// Loss is set while the log may lack batches that this incarnation has
+	// acknowledged. Elections use it in place of the end of the log.
+	Loss record.Loss `json:"loss,omitzero"`
 }
+
+// becomeNewDisk gives the directory a new incarnation, which has acknowledged nothing.
+func (m *Meta) becomeNewDisk() { m.Incarnation, m.Loss = newIncarnation(), record.Loss{} }
 
 type metaEnvelope struct {
 	Version int             `json:"version"`
@@ -49,7 +57,11 @@ func encodeMeta(m Meta) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := json.Marshal(metaEnvelope{metaVersion, crc32.Checksum(body, castagnoli), body})
+	version := 1
+	if m.Loss != (record.Loss{}) {
+		version = metaVersion
+	}
+	b, err := json.Marshal(metaEnvelope{version, crc32.Checksum(body, castagnoli), body})
 	return append(b, '\n'), err
 }
 
@@ -60,7 +72,8 @@ func decodeMeta(b []byte) (Meta, error) {
 		return m, fmt.Errorf("%w: %w", ErrMeta, err)
 	}
 	if e.Version > metaVersion {
-		return m, fmt.Errorf("%w %d, this program knows %d", ErrVersion, e.Version, metaVersion)
+		return m, fmt.Errorf("%w %d, this program knows %d: start the version that wrote the file; if there is none, "+
+			"the file is corrupt: delete it, and the node joins as a new disk with its log", ErrVersion, e.Version, metaVersion)
 	}
 	if crc := crc32.Checksum(e.Meta, castagnoli); e.Version < 1 || crc != e.CRC {
 		return m, fmt.Errorf("%w: version %d, checksum %#x where the file says %#x", ErrMeta, e.Version, crc, e.CRC)

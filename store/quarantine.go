@@ -3,62 +3,153 @@ package store
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
+	"slices"
 
+	"baton/store/index"
+	"baton/store/record"
 	"baton/store/wal"
 )
 
-// damagedDir holds logs that could not be opened, for people to look at.
-const damagedDir = "damaged-%d"
+// quarantineDir is the name pattern of quarantined logs. The store never
+// deletes them.
+const quarantineDir = "damaged-%d"
 
-// canQuarantine tells whether the store may begin anew because of an error.
+// addLoss records in m that the log may have lost acknowledged batches. A node
+// acknowledges nothing in an epoch above its seal, which bounds an unknown epoch.
+func (m *Meta) addLoss(l record.Loss) {
+	if l.Known.Epoch == record.UnknownEpoch {
+		l.Known.Epoch = m.Sealed
+	}
+	l.Possible.Epoch = min(l.Possible.Epoch, m.Sealed)
+	l.Possible = l.Possible.Max(l.Known)
+	m.Loss = m.Loss.Merge(l)
+}
+
+// ClearLoss durably resets Meta.Loss. The caller must first have flushed a log
+// that holds every committed batch which the node ever acknowledged.
+func (s *Store) ClearLoss() error {
+	return s.updateMeta(func(m *Meta) { m.Loss = record.Loss{} })
+}
+
+// recordSuspectTail runs before Open cuts a tail that may hold acknowledged
+// batches. It records the loss, or refuses if no peer can have a copy.
+func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
+	loss := record.Loss{Possible: t.Reach}
+	if s.cfg.DurableCommits && t.Commit > t.From.Position {
+		if !s.cfg.Quarantine {
+			return &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
+				Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
+		}
+		loss.Known = record.LogEnd{Epoch: t.From.Epoch, Position: t.Commit}
+	}
+	return s.updateMeta(func(m *Meta) { m.addLoss(loss) })
+}
+
+// canQuarantine reports whether Open may continue without the log after err.
 func (s *Store) canQuarantine(err error) bool {
 	var c *wal.CorruptionError
 	return s.cfg.Quarantine && s.lock != nil && errors.As(err, &c)
 }
 
-// quarantine moves the log aside and opens the store without one, which makes
-// it a new incarnation: it cannot say what it acknowledged, so it must count in
-// no quorum until a leader has brought it up to date.
-func (s *Store) quarantine(damage error) (*Store, error) {
+// reopenWithoutLog quarantines a log that Open refused and opens the store with
+// an empty one. Meta.Loss keeps the last known end of the old log.
+func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
 	err := s.shut() // before the directory moves: the log makes spare files in it
-	var aside string
+	var moved string
 	if err == nil {
-		aside, err = s.freeName()
+		moved, err = s.quarantineUnreadable()
 	}
-	if err == nil {
-		err = s.cfg.FS.Rename(filepath.Join(s.cfg.Dir, logDir), aside)
+	if err = errors.Join(err, s.lock.Close()); err != nil {
+		return nil, errors.Join(cause, fmt.Errorf("quarantine the corrupt log: %w", err))
 	}
-	if err == nil {
-		err = s.cfg.FS.SyncDir(s.cfg.Dir)
-	}
-	if lerr := s.lock.Close(); err == nil {
-		err = lerr
-	}
-	if err != nil {
-		return nil, errors.Join(damage, fmt.Errorf("move the damaged log aside: %w", err))
-	}
-	s.cfg.Logger.Error("the log is damaged: it was moved aside, and this node joins as a new one", "to", aside, "err", damage)
+	s.cfg.Logger.Error("corrupt log quarantined", "dir", moved, "err", cause)
 	again := newStore(s.cfg)
 	if err := again.open(); err != nil {
 		return nil, errors.Join(err, again.release())
 	}
-	again.recovered.Quarantined = fmt.Sprintf("%v (moved to %s)", damage, aside)
+	again.recovered.MetaLost = s.recovered.MetaLost
+	again.recovered.Quarantined = fmt.Sprintf("%v (moved to %s)", cause, moved)
 	return again, nil
 }
 
-// freeName is where the log goes.
-func (s *Store) freeName() (string, error) {
-	infos, err := s.cfg.FS.List(s.cfg.Dir)
+func (s *Store) quarantineUnreadable() (moved string, err error) {
+	damaged, err := wal.OpenDamaged(s.mainLogConfig())
 	if err != nil {
 		return "", err
 	}
-	n := 1
+	loss, err := damaged.Loss()
+	if err != nil {
+		return "", err
+	}
+	if err := s.updateMeta(func(m *Meta) { m.addLoss(loss); m.HasLog = false }); err != nil {
+		return "", err
+	}
+	return s.moveLogAside()
+}
+
+// Quarantine moves the log into a new directory damaged-N, whose path it
+// returns, and begins an empty log. Meta.Loss records the end of the old log.
+// With newDisk the store gets a new incarnation instead, for a log whose end
+// is not a bound on what the node acknowledged. The rules for callers and for
+// errors are those of Install.
+func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
+	p := s.Log().Positions()
+	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}
+	err = s.beginEmptyLog(func(m *Meta) {
+		if m.addLoss(record.Loss{Known: end, Possible: end}); newDisk {
+			m.becomeNewDisk()
+		}
+	}, func() (err error) {
+		moved, err = s.moveLogAside()
+		return err
+	})
+	if err != nil {
+		return "", fmt.Errorf("quarantine the log: %w", err)
+	}
+	return moved, nil
+}
+
+// moveLogAside renames the closed log to the next free quarantine name, and
+// removes its index.
+func (s *Store) moveLogAside() (string, error) {
+	numbers, err := quarantineNumbers(s.cfg)
+	if err != nil {
+		return "", err
+	}
+	moved := filepath.Join(s.cfg.Dir, fmt.Sprintf(quarantineDir, slices.Max(append(numbers, 0))+1))
+	if err := index.Wipe(s.cfg.FS, s.indexPath()); err != nil {
+		return "", err
+	}
+	if err := s.cfg.FS.Rename(filepath.Join(s.cfg.Dir, logDir), moved); err != nil {
+		return "", err
+	}
+	return moved, s.cfg.FS.SyncDir(s.cfg.Dir)
+}
+
+// quarantineNumbers lists the numbers of the quarantined logs in ascending order.
+func quarantineNumbers(cfg Config) (numbers []int, err error) {
+	infos, err := cfg.FS.List(cfg.Dir)
 	for _, info := range infos {
-		var have int
-		if _, err := fmt.Sscanf(info.Name, damagedDir, &have); err == nil {
-			n = max(n, have+1)
+		var n int
+		if _, err := fmt.Sscanf(info.Name, quarantineDir, &n); err == nil && info.Dir && info.Name == fmt.Sprintf(quarantineDir, n) {
+			numbers = append(numbers, n)
 		}
 	}
-	return filepath.Join(s.cfg.Dir, fmt.Sprintf(damagedDir, n)), nil
+	slices.Sort(numbers)
+	return numbers, err
+}
+
+// removeMarkFile durably removes the flush mark of a log that is gone or about
+// to be replaced.
+func (s *Store) removeMarkFile() error {
+	err := s.cfg.FS.Remove(filepath.Join(s.cfg.Dir, MarkFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }

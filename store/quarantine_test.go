@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/store"
+	"baton/store/record"
 	"baton/store/vfs"
 )
 
@@ -42,7 +43,8 @@ func TestDamagedLogIsMovedAsideWhole(t *testing.T) {
 	})
 	cfg.Quarantine = true
 	s = openStore(t, cfg)
-	require.NotEqual(t, before, s.Meta().Incarnation)
+	require.Equal(t, before, s.Meta().Incarnation)
+	require.Equal(t, record.LogEnd{Epoch: 1, Position: end}, s.Meta().Loss.Possible)
 	require.NotEmpty(t, spare, "the log that was moved had one under way")
 	moved, err := filepath.Glob(filepath.Join(cfg.Dir, "damaged-1", "*.log"))
 	require.NoError(t, err)

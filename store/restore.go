@@ -47,7 +47,7 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 	}
 	m, err := s.restore(ctx, node, backup)
 	if err = errors.Join(err, s.Close()); err != nil {
-		if left := removeBelow(fsys, dir, restoringFile, lostAndFound); left != nil {
+		if left := vfs.RemoveBelow(fsys, dir, restoringFile, lostAndFound); left != nil {
 			return m, errors.Join(err, left)
 		}
 	}
@@ -63,29 +63,6 @@ func halfRestored(fsys vfs.FS, dir string) error {
 		return nil
 	}
 	return err
-}
-
-// removeBelow durably removes all that dir holds, but for some names.
-func removeBelow(fsys vfs.FS, dir string, but ...string) error {
-	list, err := fsys.List(dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range list {
-		if slices.Contains(but, e.Name) {
-			continue
-		}
-		name := filepath.Join(dir, e.Name)
-		if e.Dir {
-			if err := removeBelow(fsys, name); err != nil {
-				return err
-			}
-		}
-		if err := fsys.Remove(name); err != nil {
-			return err
-		}
-	}
-	return fsys.SyncDir(dir)
 }
 
 func (s *Store) restore(ctx context.Context, node string, backup io.Reader) (m Meta, err error) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 
 	"baton/store/index"
 	"baton/store/record"
@@ -20,16 +21,14 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 		return rec, err
 	}
 	if !hasLog {
-		err = s.dropSideFiles()
+		err = errors.Join(s.dropSideFiles(), s.removeMarkFile())
 	} else {
 		err = s.loadStart()
 	}
 	if err != nil {
 		return rec, err
 	}
-	cfg := s.cfg.wal()
-	cfg.Start = s.start.Base
-	log, rec, err := wal.Open(cfg)
+	log, rec, err := wal.Open(s.mainLogConfig())
 	if err != nil {
 		return rec, err
 	}
@@ -39,6 +38,14 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	}
 	rec.Start = s.log.Positions().Start
 	return rec, s.dropBases(func(base record.Position) bool { return base < s.start.Base })
+}
+
+// mainLogConfig is the configuration of the log that is in use.
+func (s *Store) mainLogConfig() wal.Config {
+	cfg := s.cfg.wal()
+	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
+	cfg.MarkFile, cfg.BeforeSuspectCut = filepath.Join(s.cfg.Dir, MarkFile), s.recordSuspectTail
+	return cfg
 }
 
 // loadStart reads START, if there is one.
@@ -52,7 +59,7 @@ func (s *Store) loadStart() error {
 		return fmt.Errorf("read %s: %w", path, err)
 	}
 	if s.start, err = index.DecodeTrim(data); err != nil {
-		return &wal.CorruptionError{File: path, Expected: "why the log begins where it does", Found: err.Error(), Hint: hintSideFile, Err: err}
+		return &wal.CorruptionError{File: path, Expected: "why the log begins where it does", Found: err.Error(), Hint: wal.HintRepair, Err: err}
 	}
 	return nil
 }

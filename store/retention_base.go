@@ -16,8 +16,6 @@ import (
 const (
 	startLimit = 64 << 20 // bytes of START
 	baseLimit  = 1 << 30  // bytes of a base
-
-	hintSideFile = "restore the file from a copy, or empty the data directory so that the node copies everything from its peers"
 )
 
 // keepBase writes down the base at a position, if a segment begins there,
@@ -56,7 +54,7 @@ func (s *Store) readBase(at record.Position) (index.Base, error) {
 	}
 	if err != nil {
 		return b, &wal.CorruptionError{File: path, Position: at, Expected: "the queues as of the start of the log",
-			Found: err.Error(), Hint: hintSideFile, Err: err}
+			Found: err.Error(), Hint: wal.HintRepair, Err: err}
 	}
 	return b, nil
 }

@@ -20,9 +20,17 @@ import (
 	"baton/store/wal"
 )
 
+// Names in a data directory.
+const (
+	// CurrentLog is the directory of the log that is in use.
+	CurrentLog = "log"
+	// MarkFile records the flush position of that log; see package wal.
+	MarkFile = "FLUSHED"
+)
+
 const (
 	lockFile   = "lock"
-	logDir     = "log"
+	logDir     = CurrentLog
 	indexDir   = "index"
 	applyChunk = 1 << 20
 )
@@ -31,8 +39,6 @@ const (
 var (
 	// ErrLocked means that another process has the directory open.
 	ErrLocked = errors.New("store: data directory is in use")
-	// ErrNoMeta means that the directory has a log, but not its META.
-	ErrNoMeta = errors.New("store: data directory has a log but no META")
 	// ErrMeta means that META is damaged.
 	ErrMeta = errors.New("store: META is damaged")
 	// ErrVersion means that a newer program wrote META.
@@ -54,11 +60,14 @@ type Config struct {
 	FS            vfs.FS        // nil: the operating system's
 	SegmentSize   int64         // see wal.Config
 	FlushInterval time.Duration // see wal.Config
-	// Quarantine lets Open move a damaged log aside and begin anew, as a new
-	// incarnation: for a node whose peers hold what it held.
+	// Quarantine lets Open move a corrupt log aside and begin an empty one. It
+	// is for a node that has peers to repair it from.
 	Quarantine bool
-	Logger     *slog.Logger // nil: silent
-	Now        func() time.Time
+	// DurableCommits states that a committed batch is on stable storage, on this
+	// node or a quorum. An invalid batch below a commit position is then a known loss.
+	DurableCommits bool
+	Logger         *slog.Logger // nil: silent
+	Now            func() time.Time
 }
 
 func (c Config) withDefaults() Config {
@@ -90,8 +99,11 @@ type Recovered struct {
 	// LogLost means that the directory had a log and it is gone: the store is
 	// empty and has a new incarnation.
 	LogLost bool
-	// Quarantined is the damage because of which the log was moved aside, ""
-	// if it was not. LogLost is set then.
+	// MetaLost is why META could not be used, "" if it could. The store keeps
+	// its log and has a new incarnation.
+	MetaLost string
+	// Quarantined is the corruption because of which the log was moved aside,
+	// "" if it was not. Meta.Loss then bounds the end of that log.
 	Quarantined string
 	// IndexRebuilt is why the index was made anew from the log, "" if it was
 	// not.
@@ -164,7 +176,7 @@ func Open(cfg Config) (*Store, error) {
 	s := newStore(cfg)
 	err := s.open()
 	if s.canQuarantine(err) {
-		if s, err = s.quarantine(err); s == nil {
+		if s, err = s.reopenWithoutLog(err); s == nil {
 			return nil, fmt.Errorf("open store %s: %w", cfg.Dir, err)
 		}
 	}
@@ -216,7 +228,10 @@ func (s *Store) open() error {
 			return err
 		}
 	}
-	return s.openIndex()
+	if err := s.openIndex(); err != nil {
+		return err
+	}
+	return s.rebuildMeta()
 }
 
 // openMeta loads META or makes it, and finds out whether it and the log belong
@@ -227,23 +242,42 @@ func (s *Store) openMeta() error {
 		return err
 	}
 	m, found, err := loadMeta(s.cfg.FS, s.cfg.Dir)
-	if err != nil {
+	switch {
+	case errors.Is(err, ErrMeta):
+		s.recovered.MetaLost = err.Error()
+	case err != nil:
 		return err
-	}
-	if !found && hasLog {
-		return fmt.Errorf("%w: restore %s from a copy, or empty the directory so that the node joins as a new one",
-			ErrNoMeta, filepath.Join(s.cfg.Dir, metaFile))
+	case !found && hasLog:
+		s.recovered.MetaLost = filepath.Join(s.cfg.Dir, metaFile) + " is missing"
 	}
 	s.meta.Meta = m
 	if found && m.HasLog && !hasLog {
 		s.recovered.LogLost = true
 		s.cfg.Logger.Warn("the log is gone: starting empty, as a new incarnation", "dir", s.cfg.Dir)
 	}
+	if s.recovered.MetaLost != "" && hasLog {
+		s.meta.HasLog, s.meta.Incarnation = true, newIncarnation() // saved by rebuildMeta
+		return nil
+	}
 	if !found || s.recovered.LogLost {
-		return s.updateMeta(func(m *Meta) { m.Incarnation, m.HasLog = newIncarnation(), false })
+		return s.updateMeta(func(m *Meta) { m.becomeNewDisk(); m.HasLog = false })
 	}
 	// The name may not be durable yet if the process was killed while saving.
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
+}
+
+// rebuildMeta replaces a missing or corrupt META with the facts that the log has.
+// The node has forgotten its seals, so it is a new incarnation.
+func (s *Store) rebuildMeta() error {
+	if s.recovered.MetaLost == "" {
+		return nil
+	}
+	s.cfg.Logger.Error("META is unusable: keeping the log and joining as a new disk", "dir", s.cfg.Dir, "err", s.recovered.MetaLost)
+	start, _, _ := s.LastEpochStart()
+	return s.updateMeta(func(m *Meta) {
+		m.becomeNewDisk()
+		m.ClusterID, m.Sealed = start.ClusterID, s.recovered.Log.Epoch
+	})
 }
 
 func (s *Store) hasSegments() (bool, error) {
@@ -252,7 +286,7 @@ func (s *Store) hasSegments() (bool, error) {
 		return false, err
 	}
 	for _, info := range infos {
-		if wal.IsSegmentName(info.Name) {
+		if wal.IsSegmentName(info.Name) && !info.Dir {
 			return true, nil
 		}
 	}

@@ -130,24 +130,6 @@ func TestMeta(t *testing.T) {
 	require.Equal(t, want, s.Meta())
 	fill(t, s, 1, 1)
 	require.NoError(t, s.Close())
-
-	t.Run("log without META is refused", func(t *testing.T) {
-		mem := mem.Crash(2)
-		require.NoError(t, mem.Remove("/data/META"))
-		_, err := store.Open(store.Config{Dir: "/data", FS: mem})
-		require.ErrorIs(t, err, store.ErrNoMeta)
-	})
-}
-
-func TestMetaDamaged(t *testing.T) {
-	mem := vfstest.NewMem()
-	require.NoError(t, openStore(t, store.Config{Dir: "/data", FS: mem}).Close())
-	require.NoError(t, vfs.WriteFile(mem, "/data/META", []byte("{}")))
-	_, err := store.Open(store.Config{Dir: "/data", FS: mem})
-	require.ErrorIs(t, err, store.ErrMeta)
-	s, err := store.Open(store.Config{Dir: "/data", FS: mem})
-	require.ErrorIs(t, err, store.ErrMeta, "the lock was released")
-	require.Nil(t, s)
 }
 
 // TestLogLost: a node that lost its log has forgotten what it acknowledged and

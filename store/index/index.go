@@ -218,6 +218,9 @@ func Wipe(fsys vfs.FS, dir string) error {
 		return cmp.Compare(entryPointLast(a.Name), entryPointLast(b.Name))
 	})
 	for _, info := range infos {
+		if info.Dir {
+			continue // not part of the index
+		}
 		if err := fsys.Remove(filepath.Join(dir, info.Name)); err != nil {
 			return fmt.Errorf("wipe index: %w", err)
 		}

@@ -35,8 +35,7 @@ func (f Finding) String() string {
 }
 
 const (
-	hintRepair  = "start the node with its peers, so that it gets the log from its leader, or restore the file from a copy"
-	hintForeign = "move it away if nothing of the log is missing"
+	hintRepair  = wal.HintRepair
 	hintUpgrade = "use the program version that wrote it, or a newer one"
 	readSize    = 1 << 20
 )
@@ -57,12 +56,15 @@ type Walker struct {
 	Segments   int
 	Start, End record.Position
 	Boundaries []record.EpochBoundary
-	TornBytes  int64 // behind End in the last segment: a start of the node would cut them
+	Ignored    []string // paths in the log directory that are not part of the log
+	TornBytes  int64    // behind End in the last segment: a start of the node would cut them
 	// PassedOver are the batches that this program does not understand, and that
 	// do nothing, as the log says further on. Filled in by Bodies.
 	PassedOver []record.Header
 
-	skips map[record.Skip]record.Position // see passedOver; nil: not looked for
+	loss   record.Loss                     // from META
+	marked record.LogEnd                   // from the mark file, read before the segments
+	skips  map[record.Skip]record.Position // see passedOver; nil: not looked for
 }
 
 func (w *Walker) find(f Finding) {
@@ -80,6 +82,8 @@ func (w *Walker) Walk() error {
 		return fmt.Errorf("%s is not a directory", w.Dir)
 	}
 	w.meta()
+	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // optional
+	w.marked = wal.ParseMarkFile(mark)
 	bases, err := w.list()
 	if err != nil {
 		return err
@@ -109,17 +113,33 @@ func (w *Walker) Walk() error {
 		}
 	}
 	w.checkStart()
+	w.checkMark()
+	if record.FlushedEnd(w.End, w.Boundaries).Before(w.loss.Known) {
+		w.find(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.loss.Known.String(), "the rest lost in a storage fault", hintRepair})
+	}
 	return nil
+}
+
+// checkMark reports a log that ends before its mark file. It is skipped if the
+// mark has changed meanwhile, because a running node may have truncated the log.
+func (w *Walker) checkMark() {
+	path := filepath.Join(w.Dir, store.MarkFile)
+	mark, _ := os.ReadFile(path)
+	if end := record.FlushedEnd(w.End, w.Boundaries); w.Segments > 0 && end.Before(w.marked) && wal.ParseMarkFile(mark) == w.marked {
+		w.find(Finding{path, w.End, "a log that reaches the flushed " + w.marked.String(), "its end", hintRepair})
+	}
 }
 
 func (w *Walker) meta() {
 	path := filepath.Join(w.Dir, "META")
 	b, err := os.ReadFile(path)
+	var m store.Meta
 	if err == nil {
-		_, err = store.ParseMeta(b)
+		m, err = store.ParseMeta(b)
 	}
+	w.loss = m.Loss
 	if err != nil {
-		hint := "restore it from a copy, or empty the directory so that the node joins as a new one"
+		hint := "start the node: it keeps its log and joins as a new disk"
 		if errors.Is(err, store.ErrVersion) {
 			hint = hintUpgrade
 		}
@@ -137,7 +157,7 @@ func (w *Walker) list() (bases []record.Position, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w.Segments = 0
+	w.Segments, w.Ignored = 0, nil
 	for _, e := range entries {
 		base, ok := wal.ParseSegmentName(e.Name())
 		switch {
@@ -145,7 +165,7 @@ func (w *Walker) list() (bases []record.Position, err error) {
 			bases = append(bases, base)
 			w.Segments++
 		case !vfs.IsTemp(e.Name()) && !wal.IsSideFile(e.Name()):
-			w.find(Finding{filepath.Join(dir, e.Name()), 0, "only segments and their side files", "a foreign file", hintForeign})
+			w.Ignored = append(w.Ignored, filepath.Join(dir, e.Name()))
 		}
 	}
 	if len(bases) == 0 {
@@ -185,7 +205,8 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 		w.find(Finding{path, w.End, fmt.Sprintf("the log to go on at %d", w.End), fmt.Sprintf("a segment that begins at %d", base), hintRepair})
 		w.End = base
 	}
-	s.recycled = head.Recycled
+	s.head = head
+	s.head.Base = base
 	s.flushed = head.Flushed
 	if !last {
 		s.flushed = bases[i+1] // the next one exists only when all of this is durable
@@ -208,19 +229,18 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 
 // scan is one segment being read.
 type scan struct {
-	w    *Walker
-	f    *os.File
-	path string
-	base record.Position
-	size int64
-	last bool
-	// recycled: what lies behind the last batch is an earlier segment's.
-	recycled bool
-	flushed  record.Position
-	found    []Finding // told when the segment is read
-	at       record.Position
-	buf      []byte
-	off      int64
+	w       *Walker
+	f       *os.File
+	path    string
+	base    record.Position
+	size    int64
+	last    bool
+	head    wal.SegmentInfo
+	flushed record.Position
+	found   []Finding // told when the segment is read
+	at      record.Position
+	buf     []byte
+	off     int64
 }
 
 func (s *scan) offset(p record.Position) int64 { return wal.SegmentHeaderSize + int64(p-s.base) }
@@ -276,7 +296,19 @@ func (s *scan) run() error {
 			continue
 		}
 		if s.last && s.at >= s.flushed {
-			return s.tail(bad)
+			corrupt, err := s.tail()
+			if err != nil {
+				return err
+			}
+			if !corrupt {
+				break
+			}
+			s.buf = nil // a running node may have completed the batch since it was read
+			if _, _, bad, err = s.batch(s.at); err != nil {
+				return err
+			} else if bad == nil {
+				continue
+			}
 		}
 		next, err := s.resync()
 		if err != nil {
@@ -292,6 +324,9 @@ func (s *scan) run() error {
 	if !s.last && s.at != s.flushed {
 		s.find(Finding{s.path, s.at, fmt.Sprintf("batches up to %d, where the next segment begins", s.flushed), "the end of the file", hintRepair})
 		s.at = s.flushed
+	}
+	if s.last && s.at < s.flushed {
+		s.find(Finding{s.path, s.at, fmt.Sprintf("batches up to the flushed position %d", s.flushed), "the end of the file", hintRepair})
 	}
 	return nil
 }
@@ -310,28 +345,21 @@ func (s *scan) visit(h record.Header, b []byte) error {
 	return s.w.Batch(h, b)
 }
 
-// tail notes what is behind the last batch: nothing, or a write that was torn or
-// is under way. Nothing are zeros, or in a recycled file what an earlier segment
-// left, which is no batch of its place.
-func (s *scan) tail(error) error {
-	if s.recycled {
-		next, err := s.resync()
-		if n := s.offset(next) - s.offset(s.at); err == nil && s.offset(next) < s.size {
-			s.w.TornBytes = n
-		}
-		return err
+// end is the end of the batches that were read so far.
+func (s *scan) end() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
+
+// tail examines the invalid bytes above the segment's flush mark and reports
+// whether they are corruption. Otherwise they are a clean end, a torn write or a
+// write in progress.
+func (s *scan) tail() (corrupt bool, err error) {
+	t, err := wal.ReadTail(s.f, s.size, s.head, s.end())
+	if errors.Is(err, io.EOF) { // a running node has shortened the file
+		return false, nil
 	}
-	for off := s.offset(s.at); off < s.size; {
-		b, err := s.bytes(off, readSize)
-		if err != nil || len(b) == 0 {
-			return err
-		}
-		if n := len(bytes.TrimRight(b, "\x00")); n > 0 {
-			s.w.TornBytes = off + int64(n) - s.offset(s.at)
-		}
-		off += int64(len(b))
+	if corrupt = t.Suspect() || t.Bytes > 0 && s.end().Before(s.w.marked); !corrupt {
+		s.w.TornBytes = t.Bytes
 	}
-	return nil
+	return corrupt, err
 }
 
 // resync looks for the next position at which a batch is that says so, or

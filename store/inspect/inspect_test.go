@@ -170,7 +170,7 @@ func TestDamagedDirectories(t *testing.T) {
 		want   []string // parts of one finding
 	}{
 		"a flipped byte in a sealed segment": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 5000, 0xff, 0xfe) },
-			[]string{".log", "expected a valid batch", "checksum", "the next valid batch is at", "from its leader"}},
+			[]string{".log", "expected a valid batch", "checksum", "the next valid batch is at", "from the leader"}},
 		"a flipped byte below the flush mark": {func(t *testing.T, dir string) { n := segments(t, dir); overwrite(t, n[len(n)-1], 4096+80, 0xff, 0xfe) },
 			[]string{"expected a valid batch"}},
 		"a header that is gone": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 0, 'X') },
@@ -181,9 +181,6 @@ func TestDamagedDirectories(t *testing.T) {
 			[]string{"the next segment", "no such file"}},
 		"a segment that is too short": {func(t *testing.T, dir string) { require.NoError(t, os.Truncate(segments(t, dir)[1], 6000)) },
 			[]string{"position"}},
-		"a foreign file": {func(t *testing.T, dir string) {
-			require.NoError(t, os.WriteFile(filepath.Join(dir, "log", "notes.txt"), nil, 0o600))
-		}, []string{"notes.txt", "foreign"}},
 		"a damaged META": {func(t *testing.T, dir string) { overwrite(t, filepath.Join(dir, "META"), 20, '#') },
 			[]string{"META", "sealed"}},
 		"no META": {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "META"))) },

@@ -3,6 +3,7 @@ package record
 import (
 	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"iter"
@@ -175,6 +176,15 @@ func (b *Batch) Seal(epoch Epoch, at, commit Position, now time.Time, bodyCRC ui
 // if there are none. Whether a batch is there is for ParseHeader to say.
 func FindHeader(b []byte) int {
 	return bytes.Index(b, []byte{batchMagic & 0xff, batchMagic >> 8 & 0xff, batchMagic >> 16 & 0xff, batchMagic >> 24})
+}
+
+// IsCorruptHeader reports whether b begins with an invalid header that still has
+// the magic or the position of a batch at the given position.
+func IsCorruptHeader(b []byte, at Position) bool {
+	if _, err := ParseHeader(b); !errors.Is(err, ErrCorrupt) {
+		return false
+	}
+	return binary.LittleEndian.Uint32(b) == batchMagic || at != 0 && Position(binary.LittleEndian.Uint64(b[24:])) == at
 }
 
 // ParseHeader decodes the header of the batch that b begins with. It does not

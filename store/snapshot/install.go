@@ -111,24 +111,16 @@ func exists(fsys vfs.FS, name string) (bool, error) {
 	return err == nil, err
 }
 
-// removeAll removes a directory that holds only files.
+// removeAll durably removes a directory with its content, if it exists.
 func removeAll(fsys vfs.FS, dir string) error {
-	infos, err := fsys.List(dir)
+	err := vfs.RemoveBelow(fsys, dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
+	if err == nil {
+		err = fsys.Remove(dir)
+	}
 	if err != nil {
-		return err
-	}
-	for _, info := range infos {
-		if err := fsys.Remove(filepath.Join(dir, info.Name)); err != nil {
-			return err
-		}
-	}
-	if err := fsys.SyncDir(dir); err != nil {
-		return err
-	}
-	if err := fsys.Remove(dir); err != nil {
 		return err
 	}
 	return fsys.SyncDir(filepath.Dir(dir))

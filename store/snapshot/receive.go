@@ -119,7 +119,7 @@ func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	if part == PartSide {
 		side, err := r.takeSide(b)
 		if err == nil && side != nil {
-			err = side.write(r.cfg.FS, r.dir, r.m.Start)
+			err = side.Write(r.cfg.FS, r.dir, r.m.Start)
 		}
 		if err != nil {
 			r.sideAt = 0

@@ -29,8 +29,8 @@ func ReadSide(fsys vfs.FS, dir string, start record.Position) (s Side, err error
 	return s, err
 }
 
-// write makes the files, durably.
-func (s Side) write(fsys vfs.FS, dir string, start record.Position) error {
+// Write durably creates the side files in dir, for a log that begins at start.
+func (s Side) Write(fsys vfs.FS, dir string, start record.Position) error {
 	if err := vfs.WriteFile(fsys, filepath.Join(dir, baseFile(start)), s.Base); err != nil {
 		return err
 	}

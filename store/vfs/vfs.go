@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -141,6 +142,30 @@ func WriteAside(fsys FS, name string, fill func(File) error) error {
 		return fmt.Errorf("rename %s: %w", name+TempSuffix, Final(err))
 	}
 	return Final(fsys.SyncDir(filepath.Dir(name)))
+}
+
+// RemoveBelow durably removes the content of dir, recursively, except for the
+// entries of dir that keep names.
+func RemoveBelow(fsys FS, dir string, keep ...string) error {
+	list, err := fsys.List(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range list {
+		if slices.Contains(keep, e.Name) {
+			continue
+		}
+		name := filepath.Join(dir, e.Name)
+		if e.Dir {
+			if err := RemoveBelow(fsys, name); err != nil {
+				return err
+			}
+		}
+		if err := fsys.Remove(name); err != nil {
+			return err
+		}
+	}
+	return fsys.SyncDir(dir)
 }
 
 // IsTemp tells whether name is that of an incomplete file.

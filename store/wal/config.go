@@ -77,10 +77,12 @@ func (e *CorruptionError) Error() string {
 
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-const (
-	hintRestore = "the node does not start with it: restore the file from a copy, or empty the data directory so that the node copies everything from its peers"
-	hintUpgrade = "start it with the program version that wrote it, or a newer one"
-)
+// HintRepair is the advice for a corrupt log. It never suggests a copy of the
+// files: an older copy lacks messages that the node has acknowledged.
+const HintRepair = "a cluster member repairs its log from the leader when it runs; " +
+	"for a single node, restore a backup into a new directory (baton restore) or keep the intact part (baton store repair DIR)"
+
+const hintUpgrade = "start it with the program version that wrote it, or a newer one"
 
 // Config says where the log is and how it behaves. Dir is required.
 type Config struct {
@@ -108,6 +110,16 @@ type Config struct {
 	// Boundaries are the epochs that began before Start, for the header of
 	// the first segment of a log that is made here.
 	Boundaries []record.EpochBoundary
+	// Flushed is a position that the caller knows to have been flushed. A log
+	// that ends below it is corrupt.
+	Flushed record.Position
+	// MarkFile is the path of the mark file; see the package comment. If it is
+	// empty, the log keeps none. The caller removes it together with the log.
+	MarkFile string
+	// BeforeSuspectCut is called before Open cuts a tail that may hold
+	// acknowledged batches. If it returns an error, Open fails with that error
+	// and leaves the segment unchanged. It may be nil.
+	BeforeSuspectCut func(segment string, t Tail) error
 
 	Logger *slog.Logger     // nil: silent
 	Now    func() time.Time // nil: time.Now; stamps the batches

@@ -14,6 +14,7 @@
 // is then what that left, batches of positions other than their place.
 // *.tmp are files whose creation did not finish. Beside the segments may be
 // side files, which are the business of package store: START and %016x.base.
+// Other files are ignored.
 //
 // # Header block
 //
@@ -50,8 +51,23 @@
 //	     8    4 flags: 1 = sealed, the next segment exists and begins there
 //	    12    4 CRC of bytes 0..12
 //
+// # Mark file
+//
+// The mark file holds the exact flush position. It is overwritten after every
+// sync of the log and before that sync is acknowledged, so it is exact after a
+// process crash. It is synced every 200 ms, so a power loss takes back at most
+// that much. As a separate file it costs no sync on the commit path, and it
+// survives the loss of a segment.
+//
+//	offset size field
+//	     0    8 magic "BTNFLU1\n"
+//	     8    8 epoch of the last flushed batch
+//	    16    8 flush position
+//	    24    4 CRC of bytes 0..24
+//
 // # Diverged tails
 //
 // TruncateTo copies what it cuts to DIR/diverged/<epoch>-<from>-<to>.log: the
 // bare batches, with epoch (decimal) of the last of them and positions (%016x).
+// Open copies a torn tail to DIR/diverged/torn-<from>-<to>.log.
 package wal

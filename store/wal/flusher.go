@@ -25,6 +25,9 @@ func (l *Log) runFlusher() {
 		}
 		began := time.Now()
 		err := l.sync(s, from)
+		if err == nil {
+			err = l.mark.advance(l.endAt(to)) // before the flush is acknowledged
+		}
 		l.endFlush(to, time.Since(began), err)
 		if l.cfg.FlushInterval > 0 {
 			l.rest()

@@ -17,6 +17,7 @@ import (
 type Log struct {
 	cfg     Config
 	files   *fileCache
+	mark    *markFile
 	reserve int64 // bytes, of Config.ReserveBytes
 
 	writes, flushes passage.Marks
@@ -82,6 +83,9 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	l.fill, l.room, l.idle = sync.NewCond(&l.mu), sync.NewCond(&l.mu), sync.NewCond(&l.mu)
 	l.mu.subs = map[chan struct{}]record.Moves{}
 	found, err := recoverLog(cfg, l.files)
+	if err == nil {
+		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: found.report.Epoch, Position: found.report.Append})
+	}
 	if err != nil {
 		l.files.close()
 		return nil, Recovery{}, err
@@ -94,12 +98,15 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	}
 	l.mu.told = l.mu.pos
 	if r := found.report; r.TornBytes > 0 {
-		cfg.Logger.Warn("cut the torn tail of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes)
+		cfg.Logger.Warn("cut the torn tail of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes, "copy", r.TornCopy)
 	}
 	l.mu.space.tail = layout{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
 	l.wg.Go(l.runWriter)
 	l.wg.Go(l.runFlusher)
 	l.wg.Go(l.runFiller)
+	if l.mark != nil {
+		l.wg.Go(l.runMarkSync)
+	}
 	return l, found.report, nil
 }
 
@@ -232,7 +239,7 @@ func (l *Log) Close() error {
 			err = derr
 		}
 	}
-	if cerr := l.files.close(); err == nil {
+	if cerr := errors.Join(l.mark.close(), l.files.close()); err == nil {
 		err = cerr
 	}
 	return err

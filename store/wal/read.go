@@ -152,7 +152,7 @@ func readFull(f io.ReaderAt, v view, b []byte, at record.Position) error {
 	if errors.Is(err, io.EOF) {
 		return &CorruptionError{
 			File: v.path, Position: at + record.Position(n), Expected: fmt.Sprintf("%d more bytes", len(b)-n),
-			Found: "the end of the file", Hint: hintRestore,
+			Found: "the end of the file", Hint: HintRepair,
 		}
 	}
 	return fmt.Errorf("read %s at offset %d: %w", v.path, v.offset(at), err)
@@ -162,7 +162,7 @@ func damage(v view, at record.Position, h record.Header, cause error) error {
 	if cause == nil {
 		cause = fmt.Errorf("%w: batch of position %d and %d bytes", record.ErrCorrupt, h.Position, h.Length)
 	}
-	hint := hintRestore
+	hint := HintRepair
 	if errors.Is(cause, record.ErrVersion) {
 		hint = hintUpgrade
 	}

@@ -1,7 +1,6 @@
 package wal
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -19,10 +18,11 @@ type Recovery struct {
 	Epoch    record.Epoch    // of the last batch
 	Segments int
 
-	// TornBytes after Append were the rest of a write that a crash cut short;
-	// they were removed from TornFile.
+	// TornBytes is the number of invalid bytes after Append that were removed
+	// from TornFile. TornCopy is the file that keeps them, "" if the disk is full.
 	TornBytes int64
 	TornFile  string
+	TornCopy  string
 
 	// Commit is the highest commit position that the last segment tells of, at
 	// most Append: everything below it was committed before the restart.
@@ -39,8 +39,7 @@ type recovered struct {
 // recoverLog brings the files to a state that can be appended to, by these
 // rules and in this order:
 //
-//  1. *.tmp are removed. Any other name that is not a segment's or a side
-//     file's is foreign: refuse.
+//  1. *.tmp are removed. Unknown files and directories are ignored.
 //  2. Each segment has a valid header block of a known version whose base is
 //     its name; else refuse. A header is synced before the segment gets its
 //     name, so no crash leaves a bad one.
@@ -51,10 +50,10 @@ type recovered struct {
 //  4. The last segment is scanned. Behind its last valid batch there may be
 //     zeros, or, in a file that was another segment before, what that left
 //     there: a clean end. What it left has lower positions than its place.
-//  5. Other bytes there are a torn tail if they are at or above the flush
-//     mark: they were never reported as flushed, so they are cut, synced and
-//     reported. Bytes that are invalid below the mark had been on stable
-//     storage and are damage: refuse. A batch of a newer version: refuse.
+//  5. Valid batches must reach the flush marks, the mark file and
+//     Config.Flushed; else flushed data is corrupt or missing: refuse. A batch
+//     of a newer version: refuse. Other invalid bytes are a Tail. It is copied
+//     to DIR/diverged and then cut.
 //  6. What is left is synced before it is called flushed.
 //
 // Refusing means a *CorruptionError or ErrVersion, and nothing changed.
@@ -99,7 +98,7 @@ func recoverLog(cfg Config, files *fileCache) (recovered, error) {
 		return recovered{}, fmt.Errorf("open segment: %w", err)
 	}
 	r.report = Recovery{Start: segments[0].base, Segments: len(segments), Commit: active.header.Commit}
-	if err := r.recoverActive(active, sizes[len(sizes)-1], last.Position); err != nil {
+	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], last.Position); err != nil {
 		return recovered{}, err
 	}
 	// A process that was killed leaves bytes that were written, not synced.
@@ -132,14 +131,8 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, t
 		case ok && !info.Dir:
 			segments = append(segments, &segment{base: base, path: path})
 			sizes = append(sizes, info.Size)
-		case IsSideFile(info.Name) && !info.Dir:
 		case vfs.IsTemp(info.Name) && !info.Dir:
 			temps = append(temps, path)
-		default:
-			return nil, nil, nil, &CorruptionError{
-				File: path, Expected: "only segments (16 hex digits and " + segmentExt + ") in the log directory",
-				Found: "a foreign file", Hint: "move it away if nothing of the log is missing",
-			}
 		}
 	}
 	return segments, sizes, temps, nil
@@ -150,7 +143,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) 
 	if first := segments[0]; first.base > cfg.Start {
 		return mark{}, &CorruptionError{
 			File: segmentPath(cfg, cfg.Start), Position: cfg.Start, Expected: "a segment that holds this position",
-			Found: fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)), Hint: hintRestore,
+			Found: fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)), Hint: HintRepair,
 		}
 	}
 	var last mark
@@ -168,14 +161,14 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) 
 			return mark{}, &CorruptionError{
 				File: before.path, Position: min(end, s.base),
 				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-before.base)+headerBlock, filepath.Base(s.path)),
-				Found:    fmt.Sprintf("%d bytes; the file is damaged or a segment is missing", sizes[i-1]), Hint: hintRestore,
+				Found:    fmt.Sprintf("%d bytes; the file is damaged or a segment is missing", sizes[i-1]), Hint: HintRepair,
 			}
 		}
 	}
 	if last.Sealed {
 		return mark{}, &CorruptionError{
 			File: segmentPath(cfg, last.Position), Position: last.Position, Expected: "the next segment",
-			Found: "no such file", Hint: hintRestore,
+			Found: "no such file", Hint: HintRepair,
 		}
 	}
 	return last, nil
@@ -202,153 +195,55 @@ func readHeader(cfg Config, s *segment) (mark, error) {
 	if err != nil {
 		return mark{}, &CorruptionError{
 			File: s.path, Position: s.base, Expected: fmt.Sprintf("a segment header with base position %d", s.base),
-			Found: err.Error(), Hint: hintRestore, Err: err,
+			Found: err.Error(), Hint: HintRepair, Err: err,
 		}
 	}
 	s.header = h
 	return decodeMarks(b), nil
 }
 
-// recoverActive applies rules 4 and 5.
-func (r *recovered) recoverActive(s *segment, size int64, flushed record.Position) error {
-	scan := scanner{f: s.file, size: size}
-	at, epoch := s.base, lastEpoch(r.boundaries)
-	var bad error
-	for {
-		h, err := scan.batch(s.offset(at))
-		if err != nil && !errors.Is(err, errNoBatch) {
-			return fmt.Errorf("scan %s: %w", s.path, err)
-		}
-		if err == nil && (h.Position != at || h.Epoch < epoch) {
-			err = fmt.Errorf("%w: batch of position %d, epoch %d", errNoBatch, h.Position, h.Epoch)
-		}
-		if err != nil {
-			bad = err
-			break
-		}
-		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: at})
+// recoverActive applies rules 4 and 5. flushed is the segment's own flush mark.
+func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed record.Position) error {
+	marked, err := readMarkFile(cfg)
+	if err != nil {
+		return err
+	}
+	scan := &scanner{f: s.file, size: size, base: s.base}
+	end, bad := scan.walk(record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}, func(h record.Header, _ []byte) error {
+		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 		r.report.Commit = max(r.report.Commit, h.Commit)
-		at, epoch = h.End(), h.Epoch
-	}
-	r.report.Append = at
-	v := view{path: s.path, base: s.base}
-	if errors.Is(bad, record.ErrVersion) {
-		return fmt.Errorf("%w: %w", ErrVersion, damage(v, at, record.Header{}, bad))
-	}
-	if at < flushed {
+		return nil
+	})
+	r.report.Append, s.filled = end.Position, size
+	switch marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)}); {
+	case !errors.Is(bad, errNoBatch):
+		return fmt.Errorf("scan %s: %w", s.path, bad)
+	case errors.Is(bad, record.ErrVersion):
+		return fmt.Errorf("%w: %w", ErrVersion, damage(view{path: s.path, base: s.base}, end.Position, record.Header{}, bad))
+	case end.Before(marked):
 		return &CorruptionError{
-			File: s.path, Position: at, Expected: fmt.Sprintf("valid batches up to position %d, where the last known flush ended", flushed),
-			Found: bad.Error(), Hint: hintRestore, Err: bad,
+			File: s.path, Position: end.Position, Expected: fmt.Sprintf("valid batches up to the flushed position %d", marked.Position),
+			Found: bad.Error(), Hint: HintRepair, Err: bad,
 		}
 	}
-	torn, err := scan.torn(s, s.offset(at))
+	tail, err := scan.tail(end, s.header.Recycled)
 	if err != nil {
 		return fmt.Errorf("scan %s: %w", s.path, err)
 	}
-	s.filled = size
-	if torn > 0 {
-		r.report.TornBytes, r.report.TornFile = torn, s.path
-		s.filled = s.offset(at)
-		if err := s.file.Truncate(s.filled); err != nil {
-			return fmt.Errorf("cut torn tail of %s: %w", s.path, err)
+	if tail.Bytes == 0 {
+		return nil
+	}
+	if tail.Suspect() && cfg.BeforeSuspectCut != nil {
+		if err := cfg.BeforeSuspectCut(s.path, tail); err != nil {
+			return err
 		}
+	}
+	if r.report.TornCopy, err = saveTail(cfg, scan, tail); err != nil {
+		return err
+	}
+	r.report.TornBytes, r.report.TornFile, s.filled = tail.Bytes, s.path, s.offset(end.Position)
+	if err := s.file.Truncate(s.filled); err != nil {
+		return fmt.Errorf("cut torn tail of %s: %w", s.path, err)
 	}
 	return nil
-}
-
-// errNoBatch means that no valid batch is there.
-var errNoBatch = errors.New("no valid batch")
-
-// scanner reads a file forward in large pieces.
-type scanner struct {
-	f    vfs.File
-	size int64
-	buf  []byte
-	off  int64 // of buf in the file
-}
-
-// bytes returns n bytes at off, or fewer at the end of the file.
-func (s *scanner) bytes(off, n int64) ([]byte, error) {
-	n = max(0, min(n, s.size-off))
-	if off < s.off || off+n > s.off+int64(len(s.buf)) {
-		s.buf = make([]byte, min(max(n, readChunk), s.size-off))
-		s.off = off
-		if m, err := s.f.ReadAt(s.buf, off); m < len(s.buf) {
-			s.buf = nil
-			return nil, err
-		}
-	}
-	return s.buf[off-s.off : off-s.off+n], nil
-}
-
-// batch verifies the batch at off. errNoBatch wraps what is wrong with it;
-// other errors are the disk's.
-func (s *scanner) batch(off int64) (record.Header, error) {
-	b, err := s.bytes(off, record.HeaderSize)
-	if err != nil {
-		return record.Header{}, err
-	}
-	h, bad := record.ParseHeader(b)
-	if bad == nil {
-		if b, err = s.bytes(off, int64(h.Length)); err != nil {
-			return h, err
-		}
-		h, bad = record.Verify(b)
-	}
-	if bad != nil {
-		return h, fmt.Errorf("%w: %w", errNoBatch, bad)
-	}
-	return h, nil
-}
-
-// torn returns how many bytes behind the last valid batch at off are the rest of
-// a write that a crash cut short.
-func (s *scanner) torn(seg *segment, off int64) (int64, error) {
-	if seg.header.Recycled {
-		return s.ownBatches(seg, off)
-	}
-	return s.nonZero(off)
-}
-
-// ownBatches returns the distance from off to the end of the last header of a
-// batch that names its own place: such a batch was written to this segment, and
-// must not be found there by a later recovery, behind others that filled the gap.
-func (s *scanner) ownBatches(seg *segment, off int64) (int64, error) {
-	var last int64
-	for at := off; at < s.size; at += readChunk - record.HeaderSize {
-		b, err := s.bytes(at, readChunk)
-		if err != nil {
-			return 0, err
-		}
-		for i := 0; ; i++ {
-			next := record.FindHeader(b[i:])
-			if next < 0 {
-				break
-			}
-			i += next
-			h, bad := record.ParseHeader(b[i:])
-			place := at + int64(i)
-			if bad == nil && seg.offset(h.Position) == place {
-				last = place + record.HeaderSize - off
-			}
-		}
-	}
-	return last, nil
-}
-
-// nonZero returns the distance from off to the end of the last byte that is
-// not zero.
-func (s *scanner) nonZero(off int64) (int64, error) {
-	var last int64
-	for at := off; at < s.size; {
-		b, err := s.bytes(at, readChunk)
-		if err != nil {
-			return 0, err
-		}
-		if n := len(bytes.TrimRight(b, "\x00")); n > 0 {
-			last = at + int64(n) - off
-		}
-		at += int64(len(b))
-	}
-	return last, nil
 }

@@ -151,9 +151,6 @@ func harms() []harm {
 		{"header of another segment", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			require.NoError(t, fs.Rename(segmentName(bases[1]), segmentName(bases[2])))
 		}, nil},
-		{"foreign file", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
-			require.NoError(t, vfs.WriteFile(fs, "/data/log/notes.txt", []byte("hello")))
-		}, nil},
 		{"newer segment version", func(t *testing.T, fs *vfstest.Mem, bases, _ []record.Position) {
 			setVersion(t, fs, segmentName(bases[1]), 3)
 		}, wal.ErrVersion},

@@ -46,6 +46,9 @@ func (l *Log) roll(old *segment, base record.Position) error {
 
 	path := segmentPath(l.cfg, base)
 	err := l.patiently(func() error { return l.replaceActive(old, next, path, h) })
+	if err == nil {
+		err = l.mark.advance(l.endAt(base))
+	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()

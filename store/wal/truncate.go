@@ -186,6 +186,9 @@ func (l *Log) copyRaw(v view, at record.Position, b []byte) error {
 // marks that speak of a later end go first, then whole segments from the last
 // one down, each durably, then the tail.
 func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error {
+	if err := l.mark.reset(l.FlushedEnd()); err != nil {
+		return err
+	}
 	for _, s := range segments[keep : len(segments)-1] {
 		if err := l.unseal(s); err != nil {
 			return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
@@ -224,6 +227,9 @@ func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error 
 	}
 	if err := s.file.Sync(); err != nil {
 		return fmt.Errorf("sync %s: %w", s.path, err)
+	}
+	if err := l.mark.advance(l.endAt(to)); err != nil {
+		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,0 +1,71 @@
+package record
+
+import (
+	"fmt"
+	"math"
+)
+
+// LogEnd identifies the end of a log: the epoch of its last batch and the
+// position after that batch. The zero value is the end of an empty log.
+type LogEnd struct {
+	Epoch    Epoch    `json:"epoch"`
+	Position Position `json:"position"`
+}
+
+// Upper bounds for the fields of a LogEnd whose true values cannot be read.
+const (
+	UnknownEpoch    Epoch    = math.MaxInt64
+	UnknownPosition Position = math.MaxInt64
+)
+
+// Before reports whether e is older than o. Epochs are compared first, as in
+// an election. A log that is not before o holds every committed batch of o.
+func (e LogEnd) Before(o LogEnd) bool {
+	return e.Epoch < o.Epoch || e.Epoch == o.Epoch && e.Position < o.Position
+}
+
+// Max returns the newer of e and o.
+func (e LogEnd) Max(o LogEnd) LogEnd {
+	if e.Before(o) {
+		return o
+	}
+	return e
+}
+
+func (e LogEnd) String() string {
+	if e.Epoch == UnknownEpoch {
+		return "an unknown position"
+	}
+	if e.Position == UnknownPosition {
+		return fmt.Sprintf("an unknown position in epoch %d", e.Epoch)
+	}
+	return fmt.Sprintf("position %d in epoch %d", e.Position, e.Epoch)
+}
+
+// Loss bounds the end that a log had before a storage fault removed or
+// corrupted part of it. The zero value means that nothing was lost.
+// Possible is never before Known.
+type Loss struct {
+	// Known is a lower bound: the log was flushed or committed up to here.
+	Known LogEnd `json:"known"`
+	// Possible is an upper bound: the node acknowledged nothing beyond it.
+	// The bytes between Known and Possible may also be a torn write.
+	Possible LogEnd `json:"possible"`
+}
+
+// Merge returns the bounds that cover both losses.
+func (l Loss) Merge(o Loss) Loss {
+	return Loss{Known: l.Known.Max(o.Known), Possible: l.Possible.Max(o.Possible)}
+}
+
+// FlushedEnd returns the end of the part of the log that is on stable storage.
+// boundaries are the log's epoch boundaries in ascending order.
+func FlushedEnd(flush Position, boundaries []EpochBoundary) LogEnd {
+	end := LogEnd{Position: flush}
+	for i := len(boundaries) - 1; i >= 0 && end.Epoch == 0; i-- {
+		if boundaries[i].Start < flush {
+			end.Epoch = boundaries[i].Epoch
+		}
+	}
+	return end
+}

@@ -1,0 +1,200 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"baton/store/index"
+	"baton/store/record"
+	"baton/store/snapshot"
+	"baton/store/vfs"
+	"baton/store/wal"
+)
+
+// LogCopy describes the current log or a quarantined log of a data directory.
+type LogCopy struct {
+	// Name is the directory of the log within the data directory.
+	Name string
+	// Usable is the end of the intact prefix, which Salvage can keep. It is
+	// zero if the prefix is too short to rebuild the queues from.
+	Usable record.LogEnd
+	// End is the last end that the log is known to have had.
+	End record.LogEnd
+}
+
+// QuarantinedLogs lists the names of the quarantined logs in cfg.Dir, oldest first.
+func QuarantinedLogs(cfg Config) (names []string, err error) {
+	numbers, err := quarantineNumbers(cfg.withDefaults())
+	for _, n := range numbers {
+		names = append(names, fmt.Sprintf(quarantineDir, n))
+	}
+	return names, err
+}
+
+// SurveyLog reads the log in the directory name of cfg.Dir, which is CurrentLog
+// or one of QuarantinedLogs. It changes nothing and needs no lock. Its time is
+// proportional to the size of the log. Errors are I/O errors and those of ctx.
+func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
+	c := LogCopy{Name: name}
+	src, err := openSalvageSource(cfg.withDefaults(), name)
+	if err != nil {
+		return c, err
+	}
+	loss, err := src.log.Loss()
+	if c.End = loss.Known; loss.Possible.Epoch != record.UnknownEpoch {
+		c.End = loss.Possible
+	}
+	if err != nil || !src.hasStart {
+		return c, err
+	}
+	end, err := src.log.ReadIntact(func([]byte) error { return ctx.Err() })
+	if end.Epoch != 0 && end.Position >= src.start.Applied {
+		c.Usable = end
+	}
+	return c, err
+}
+
+// salvageSource is a log that may be corrupt, with its side files.
+type salvageSource struct {
+	log      *wal.Damaged
+	start    index.Trim
+	side     snapshot.Side
+	hasStart bool // start and side are intact
+}
+
+func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
+	dir := filepath.Join(cfg.Dir, name)
+	data, err := vfs.ReadFile(cfg.FS, filepath.Join(dir, filepath.Base(wal.StartPath(""))), startLimit)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		src.hasStart = true // the log was never trimmed
+	case err != nil:
+		return src, err
+	default:
+		if src.start, err = index.DecodeTrim(data); err == nil {
+			src.side, err = snapshot.ReadSide(cfg.FS, dir, src.start.Base)
+		}
+		if err == nil {
+			_, err = index.DecodeBase(src.side.Base)
+		}
+		src.hasStart = err == nil
+	}
+	w := cfg.wal()
+	if w.Name, w.Start = name, src.start.Base; name == CurrentLog {
+		w.MarkFile = filepath.Join(cfg.Dir, MarkFile)
+	}
+	src.log, err = wal.OpenDamaged(w)
+	return src, err
+}
+
+// Salvage replaces the log, which must be empty, with a copy of the usable
+// prefix of the newest quarantined log. It returns that log's description, or
+// the zero LogCopy if none is usable. It leaves the quarantined logs and
+// Meta.Loss unchanged. The rules for callers and for errors are those of Install.
+func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
+	if s.Log().Positions().Append != 0 {
+		return LogCopy{}, errors.New("salvage: the current log is not empty")
+	}
+	best, err := s.BestQuarantined(ctx)
+	if err != nil || best.Name == "" {
+		return LogCopy{}, err
+	}
+	s.trimming.Lock()
+	defer s.trimming.Unlock()
+	s.applying.Lock()
+	defer s.applying.Unlock()
+	ix := s.Index()
+	if ix == nil {
+		return LogCopy{}, ErrClosed
+	}
+	if r := s.lastReceiver(); r != nil {
+		r.Close() // its files are discarded next
+	}
+	if err = s.copyIntact(ctx, best.Name); err == nil {
+		err = s.replaceLog(ix, s.installIncoming)
+	}
+	if err != nil {
+		return LogCopy{}, fmt.Errorf("salvage %s: %w", filepath.Join(s.cfg.Dir, best.Name), err)
+	}
+	s.cfg.Logger.Warn("quarantined log salvaged", "log", best.Name, "epoch", best.Usable.Epoch, "position", best.Usable.Position)
+	return best, nil
+}
+
+// BestQuarantined returns the quarantined log with the newest usable prefix, or
+// the zero LogCopy if none is usable. Errors are those of SurveyLog.
+func (s *Store) BestQuarantined(ctx context.Context) (best LogCopy, err error) {
+	names, err := QuarantinedLogs(s.cfg)
+	for _, name := range names {
+		c, err := SurveyLog(ctx, s.cfg, name)
+		if err != nil {
+			return LogCopy{}, err
+		}
+		if best.Usable.Before(c.Usable) {
+			best = c
+		}
+	}
+	return best, err
+}
+
+// copyIntact writes the intact prefix of a log to the directory for incoming logs.
+func (s *Store) copyIntact(ctx context.Context, name string) error {
+	src, err := openSalvageSource(s.cfg, name)
+	if err != nil {
+		return err
+	}
+	w := s.cfg.wal()
+	w.Name, w.Start = snapshot.IncomingDir, src.start.Base
+	if w.Boundaries, err = src.log.Boundaries(); err != nil {
+		return err
+	}
+	if err := snapshot.Discard(s.cfg.FS, s.cfg.Dir); err != nil {
+		return err
+	}
+	out, _, err := wal.Open(w)
+	if err != nil {
+		return err
+	}
+	_, err = src.log.ReadIntact(func(batch []byte) error {
+		_, err := out.AppendRaw(batch)
+		return errors.Join(err, ctx.Err())
+	})
+	if err = errors.Join(err, out.Close()); err != nil || w.Start == 0 {
+		return err
+	}
+	return src.side.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
+}
+
+// Repair quarantines the log in cfg.Dir and replaces it as Salvage does. It
+// accepts the loss only if the salvaged log names this node as the only member.
+// Otherwise Meta.Loss stays set, and a leader or a forced recovery resolves it.
+// Errors are those of Open and Salvage.
+func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
+	cfg.Quarantine = true
+	s, err := Open(cfg)
+	if err != nil {
+		return kept, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if s.Log().Positions().Append > 0 {
+		if _, err := s.Quarantine(false); err != nil {
+			return kept, err
+		}
+	}
+	if kept, err = s.Salvage(ctx); err != nil {
+		return kept, err
+	}
+	if err := s.Apply(kept.Usable.Position, nil); err != nil {
+		return kept, err
+	}
+	if start, _, _ := s.LastEpochStart(); start.Replicas != 1 || start.OldReplicas > 1 {
+		// The index must not keep batches that a leader may still truncate.
+		s.applying.Lock()
+		defer s.applying.Unlock()
+		return kept, s.discardIndex(0)
+	}
+	// The later seal tells a deliberately shortened log from a rollback.
+	return kept, s.updateMeta(func(m *Meta) { m.Loss, m.Sealed = record.Loss{}, m.Sealed+1 })
+}

@@ -1,0 +1,119 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"baton/store/record"
+)
+
+// Damaged reads a log that Open may refuse. It never changes a file.
+type Damaged struct {
+	cfg      Config
+	segments []*segment
+	sizes    []int64
+}
+
+// OpenDamaged lists the segments of the log that cfg names. The result holds no
+// open files. Errors, here and in its methods, are I/O errors.
+func OpenDamaged(cfg Config) (*Damaged, error) {
+	cfg = cfg.withDefaults()
+	segments, sizes, _, err := listSegments(cfg, filepath.Join(cfg.Dir, cfg.Name))
+	return &Damaged{cfg: cfg, segments: segments, sizes: sizes}, err
+}
+
+// header reads the header block of segment i into that segment. ok is false if
+// the block is invalid.
+func (d *Damaged) header(i int) (m mark, ok bool, err error) {
+	m, err = readHeader(d.cfg, d.segments[i])
+	if _, corrupt := errors.AsType[*CorruptionError](err); corrupt {
+		return mark{}, false, nil
+	}
+	return m, err == nil, err
+}
+
+// scan calls f with a scanner of segment i.
+func (d *Damaged) scan(i int, f func(*scanner) error) error {
+	s := d.segments[i]
+	file, err := d.cfg.FS.Open(s.path)
+	if err != nil {
+		return fmt.Errorf("open segment: %w", err)
+	}
+	defer file.Close()
+	if err := f(&scanner{f: file, size: d.sizes[i], base: s.base}); err != nil && !errors.Is(err, errNoBatch) {
+		return fmt.Errorf("scan %s: %w", s.path, err)
+	}
+	return nil
+}
+
+// Loss returns bounds for the end that the log had when it was intact. It uses
+// the mark file and the last segment. If the last batches are missing, the upper
+// bound is record.UnknownEpoch and record.UnknownPosition. Without a mark file,
+// the lower bound is then the same, because any amount of data may be missing.
+func (d *Damaged) Loss() (record.Loss, error) {
+	known, err := readMarkFile(d.cfg)
+	loss := record.Loss{Known: known, Possible: record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}}
+	if err != nil || len(d.segments) == 0 {
+		return loss, err
+	}
+	i := len(d.segments) - 1
+	m, _, err := d.header(i)
+	if err != nil {
+		return loss, err
+	}
+	var tail Tail
+	err = d.scan(i, func(s *scanner) error {
+		from := record.LogEnd{Epoch: lastEpoch(d.segments[i].header.Boundaries), Position: s.base}
+		end, err := s.walk(from, func(record.Header, []byte) error { return nil })
+		if errors.Is(err, errNoBatch) {
+			tail, err = s.tail(end, true)
+		}
+		return err
+	})
+	loss.Known = known.Max(record.LogEnd{Epoch: tail.From.Epoch, Position: max(tail.From.Position, m.Position, d.cfg.Flushed)})
+	if !m.Sealed && tail.Reach.Epoch != 0 && !tail.Reach.Before(loss.Known) {
+		if loss.Possible = tail.Reach; tail.Reach.Epoch == record.UnknownEpoch {
+			loss.Possible.Position = max(tail.Reach.Position, loss.Known.Position)
+		}
+	}
+	if known == (record.LogEnd{}) && loss.Possible.Position == record.UnknownPosition {
+		loss.Known = loss.Possible
+	}
+	return loss, err
+}
+
+// Boundaries returns the epochs that began before Config.Start, according to the
+// first valid segment header.
+func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
+	for i, s := range d.segments {
+		if s.base < d.cfg.Start {
+			continue
+		}
+		if _, ok, err := d.header(i); ok || err != nil {
+			return slices.DeleteFunc(slices.Clone(s.header.Boundaries), func(b record.EpochBoundary) bool { return b.Start >= d.cfg.Start }), err
+		}
+	}
+	return nil, nil
+}
+
+// ReadIntact passes the batches from Config.Start up to the first invalid or
+// missing one to visit, and returns their end. Invalid segment headers do not
+// stop it. A batch is valid only during the call. An error of visit is returned.
+func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, error) {
+	end := record.LogEnd{Position: d.cfg.Start}
+	for i, s := range d.segments {
+		if s.base != end.Position {
+			continue
+		}
+		err := d.scan(i, func(s *scanner) (err error) {
+			end, err = s.walk(end, func(_ record.Header, b []byte) error { return visit(b) })
+			return err
+		})
+		if err != nil {
+			return end, err
+		}
+	}
+	return end, nil
+}

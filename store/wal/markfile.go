@@ -1,0 +1,164 @@
+package wal
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"sync/atomic"
+	"time"
+
+	"baton/store/record"
+	"baton/store/vfs"
+)
+
+const (
+	markFileMagic = "BTNFLU1\n"
+	markFileSize  = 28
+	// markSyncInterval bounds how much of the mark file a power loss takes back.
+	markSyncInterval = 200 * time.Millisecond
+)
+
+// markFile is the open Config.MarkFile. A nil *markFile records nothing.
+type markFile struct {
+	file  vfs.File
+	dirty atomic.Bool // written since the last sync
+}
+
+// ParseMarkFile decodes a mark file. It returns the zero LogEnd if the content
+// is invalid, which a power loss may cause.
+func ParseMarkFile(b []byte) record.LogEnd {
+	if len(b) < markFileSize || string(b[:8]) != markFileMagic || crc32.Checksum(b[:24], castagnoli) != binary.LittleEndian.Uint32(b[24:]) {
+		return record.LogEnd{}
+	}
+	return record.LogEnd{Epoch: record.Epoch(binary.LittleEndian.Uint64(b[8:])), Position: record.Position(binary.LittleEndian.Uint64(b[16:]))}
+}
+
+// readMarkFile returns the flushed end that Config.MarkFile records, or the
+// zero LogEnd if it records none.
+func readMarkFile(cfg Config) (record.LogEnd, error) {
+	if cfg.MarkFile == "" {
+		return record.LogEnd{}, nil
+	}
+	b, err := vfs.ReadFile(cfg.FS, cfg.MarkFile, readChunk)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return record.LogEnd{}, fmt.Errorf("read flush mark: %w", err)
+	}
+	return ParseMarkFile(b), nil
+}
+
+// openMarkFile opens or creates Config.MarkFile and durably records end. It
+// returns nil if the disk has no space for a new file.
+func openMarkFile(cfg Config, end record.LogEnd) (*markFile, error) {
+	if cfg.MarkFile == "" {
+		return nil, nil
+	}
+	f, err := cfg.FS.Open(cfg.MarkFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = vfs.WriteFile(cfg.FS, cfg.MarkFile, make([]byte, markFileSize)); vfs.IsFull(err) {
+			cfg.Logger.Warn("disk full: running without a flush mark file", "file", cfg.MarkFile)
+			return nil, nil
+		} else if err == nil {
+			f, err = cfg.FS.Open(cfg.MarkFile)
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("open flush mark: %w", err)
+	}
+	m := &markFile{file: f}
+	if err := m.reset(end); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return m, nil
+}
+
+func (m *markFile) write(end record.LogEnd) error {
+	b := append(make([]byte, 0, markFileSize), markFileMagic...)
+	b = binary.LittleEndian.AppendUint64(b, uint64(end.Epoch))
+	b = binary.LittleEndian.AppendUint64(b, uint64(end.Position))
+	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	if _, err := m.file.WriteAt(b, 0); err != nil {
+		return fmt.Errorf("write flush mark: %w", err)
+	}
+	m.dirty.Store(true)
+	return nil
+}
+
+// advance records a later end without syncing. A full disk is not an error,
+// because the previous mark remains a valid lower bound.
+func (m *markFile) advance(end record.LogEnd) error {
+	if m == nil {
+		return nil
+	}
+	if err := m.write(end); !vfs.IsFull(err) {
+		return err
+	}
+	return nil
+}
+
+// reset durably records an end that may be earlier than the previous one.
+func (m *markFile) reset(end record.LogEnd) error {
+	if m == nil {
+		return nil
+	}
+	if err := m.write(end); err != nil {
+		return err
+	}
+	return m.sync()
+}
+
+func (m *markFile) sync() error {
+	m.dirty.Store(false)
+	if err := m.file.Sync(); err != nil {
+		return fmt.Errorf("sync flush mark: %w", err)
+	}
+	return nil
+}
+
+// close syncs the mark if it has changed, and closes the file.
+func (m *markFile) close() (err error) {
+	if m == nil {
+		return nil
+	}
+	if m.dirty.Load() {
+		err = m.sync()
+	}
+	return errors.Join(err, m.file.Close())
+}
+
+// runMarkSync syncs the mark file periodically, off the commit path.
+func (l *Log) runMarkSync() {
+	tick := time.NewTicker(markSyncInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-l.closing:
+			return
+		case <-tick.C:
+		}
+		if !l.mark.dirty.Load() {
+			continue
+		}
+		if err := l.mark.sync(); err != nil {
+			l.mu.Lock()
+			l.fail(err)
+			l.mu.Unlock()
+			return
+		}
+	}
+}
+
+// endAt returns the LogEnd of the log's prefix that ends at p.
+func (l *Log) endAt(p record.Position) record.LogEnd {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return record.FlushedEnd(p, l.mu.boundaries)
+}
+
+// FlushedEnd returns the end of the part of the log that is on stable storage.
+func (l *Log) FlushedEnd() record.LogEnd {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return record.FlushedEnd(l.mu.pos.Flush, l.mu.boundaries)
+}

@@ -1,0 +1,240 @@
+package wal
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"baton/store/record"
+	"baton/store/vfs"
+)
+
+const (
+	sectorSize = 512
+	// zeroSuffix is the number of trailing zero bytes that marks a batch as
+	// incompletely written.
+	zeroSuffix = 8
+)
+
+// Tail describes the bytes after the last valid batch of the last segment.
+type Tail struct {
+	// From is the end of the valid batches.
+	From record.LogEnd
+	// Bytes is the length of the tail. It is 0 if the segment ends cleanly.
+	Bytes int64
+	// Reach is the end of the last batch that the tail has a trace of, or From.
+	// Its epoch is record.UnknownEpoch if the header of that batch is invalid.
+	Reach record.LogEnd
+	// Commit is the highest commit position in the tail's batch headers. If it
+	// is above From, the first invalid batch was committed.
+	Commit record.Position
+	// Complete reports that the first invalid batch has no unwritten sector.
+	// It then looks like corruption rather than a torn write.
+	Complete bool
+}
+
+// Suspect reports whether the tail may hold batches that the node acknowledged.
+func (t Tail) Suspect() bool { return t.Complete || t.Commit > t.From.Position }
+
+// ReadTail examines a segment file of the given size, from the end of its valid
+// batches onwards. Errors are those of r.
+func ReadTail(r io.ReaderAt, size int64, info SegmentInfo, from record.LogEnd) (Tail, error) {
+	s := scanner{f: r, size: size, base: info.Base}
+	return s.tail(from, info.Recycled)
+}
+
+// errNoBatch means that no valid batch is there.
+var errNoBatch = errors.New("no valid batch")
+
+// scanner reads a segment file forward in large pieces.
+type scanner struct {
+	f    io.ReaderAt
+	size int64
+	base record.Position
+	buf  []byte
+	off  int64 // of buf in the file
+}
+
+func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
+
+// bytes returns n bytes at off, or fewer at the end of the file.
+func (s *scanner) bytes(off, n int64) ([]byte, error) {
+	if n = min(n, s.size-off); n <= 0 {
+		return nil, nil
+	}
+	if off < s.off || off+n > s.off+int64(len(s.buf)) {
+		s.buf = make([]byte, min(max(n, readChunk), s.size-off))
+		s.off = off
+		if m, err := s.f.ReadAt(s.buf, off); m < len(s.buf) {
+			s.buf = nil
+			return nil, err
+		}
+	}
+	return s.buf[off-s.off : off-s.off+n], nil
+}
+
+// batch verifies the batch that continues the log at end. An invalid batch is
+// reported as errNoBatch. Other errors are I/O errors.
+func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
+	off := s.offset(end.Position)
+	b, err := s.bytes(off, record.HeaderSize)
+	if err != nil {
+		return record.Header{}, nil, err
+	}
+	h, bad := record.ParseHeader(b)
+	if bad == nil {
+		if b, err = s.bytes(off, int64(h.Length)); err != nil {
+			return h, nil, err
+		}
+		h, bad = record.Verify(b)
+	}
+	if bad == nil && (h.Position != end.Position || h.Epoch < end.Epoch) {
+		bad = fmt.Errorf("batch of position %d, epoch %d", h.Position, h.Epoch)
+	}
+	if bad != nil {
+		return h, nil, fmt.Errorf("%w: %w", errNoBatch, bad)
+	}
+	return h, b, nil
+}
+
+// walk visits the valid batches from end onwards and returns their end. The
+// error is never nil: it wraps errNoBatch unless reading or visit failed.
+func (s *scanner) walk(end record.LogEnd, visit func(record.Header, []byte) error) (record.LogEnd, error) {
+	for {
+		h, b, err := s.batch(end)
+		if err == nil {
+			err = visit(h, b)
+		}
+		if err != nil {
+			return end, err
+		}
+		end = record.LogEnd{Epoch: h.Epoch, Position: h.End()}
+	}
+}
+
+// tail examines the bytes from the end of the valid batches onwards. In a
+// recycled file, stale bytes of the previous segment are not part of the tail.
+func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
+	t, off := Tail{From: from, Reach: from}, s.offset(from.Position)
+	var firstEnd record.Position // end of the first invalid batch, 0 if there is no trace of one
+	for next := off; ; {
+		h, found, err := s.findHeader(next)
+		if err != nil {
+			return t, err
+		}
+		if !found {
+			break
+		}
+		if firstEnd == 0 {
+			if firstEnd = h.Position; h.Position == from.Position {
+				firstEnd = h.End()
+			}
+		}
+		t.Reach, t.Commit = t.Reach.Max(record.LogEnd{Epoch: h.Epoch, Position: h.End()}), max(t.Commit, min(h.Commit, h.Position))
+		next = s.offset(h.End())
+		t.Bytes = min(next, s.size) - off
+	}
+	if firstEnd == 0 {
+		b, err := s.bytes(off, record.HeaderSize)
+		if err != nil {
+			return t, err
+		}
+		if record.IsCorruptHeader(b, from.Position) {
+			firstEnd, t.Bytes = from.Position+record.HeaderSize, record.HeaderSize
+			t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: firstEnd}
+		}
+	}
+	var err error
+	if firstEnd != 0 {
+		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))
+	}
+	if err == nil && !recycled {
+		t.Bytes, err = s.nonZero(off)
+	}
+	return t, err
+}
+
+// findHeader returns the first valid batch header at or after off that states
+// its own position. Such a batch was written to this segment.
+func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
+	for off < s.size {
+		b, err := s.bytes(off, 16*sectorSize)
+		if err != nil {
+			return record.Header{}, false, err
+		}
+		i := record.FindHeader(b)
+		if i < 0 {
+			off += max(1, int64(len(b))-record.HeaderSize)
+			continue
+		}
+		off += int64(i)
+		if b, err = s.bytes(off, record.HeaderSize); err != nil {
+			return record.Header{}, false, err
+		}
+		if h, bad := record.ParseHeader(b); bad == nil && s.offset(h.Position) == off {
+			return h, true, nil
+		}
+		off++
+	}
+	return record.Header{}, false, nil
+}
+
+// fullyWritten reports whether the file has the bytes from off to end, with no
+// zeroed sector among them and no run of zeros at their end. Space is allocated
+// as zeros, so these are the traces of an interrupted write. etcd's WAL applies
+// the same sector test.
+func (s *scanner) fullyWritten(off, end int64) (bool, error) {
+	if end > s.size {
+		return false, nil
+	}
+	for at := off; at < end; at += sectorSize - at%sectorSize {
+		b, err := s.bytes(at, min(sectorSize-at%sectorSize, end-at))
+		if err != nil || isZero(b) {
+			return false, err
+		}
+	}
+	b, err := s.bytes(end-zeroSuffix, zeroSuffix)
+	return !isZero(b), err
+}
+
+func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }
+
+// nonZero returns the distance from off to the end of the last byte that is
+// not zero.
+func (s *scanner) nonZero(off int64) (int64, error) {
+	var last int64
+	for at := off; at < s.size; {
+		b, err := s.bytes(at, readChunk)
+		if err != nil {
+			return 0, err
+		}
+		if n := len(bytes.TrimRight(b, "\x00")); n > 0 {
+			last = at + int64(n) - off
+		}
+		at += int64(len(b))
+	}
+	return last, nil
+}
+
+// saveTail copies a tail to the directory of diverged tails and returns the
+// path of the copy. It returns "" if the disk is full, so that the node starts.
+func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
+	dir, from := filepath.Join(cfg.Dir, divergedDir), t.From.Position
+	path := filepath.Join(dir, fmt.Sprintf("torn-%016x-%016x%s", uint64(from), uint64(from)+uint64(t.Bytes), segmentExt))
+	err := vfs.MkdirAll(cfg.FS, dir)
+	if err == nil {
+		err = vfs.WriteAside(cfg.FS, path, func(out vfs.File) error {
+			_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(s.f, s.offset(from), t.Bytes))
+			return err
+		})
+	}
+	if vfs.IsFull(err) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("save torn tail: %w", err)
+	}
+	return path, nil
+}
