@@ -1,10 +1,12 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
 	"baton/node/adminapi"
+	"baton/store/wal"
 )
 
 // cannotRead is told by the broker of what it cannot read in this node's index or
@@ -13,6 +15,9 @@ import (
 // goes on.
 func (l *leadership) cannotRead(err error) {
 	l.post(func(r *role) {
+		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
+			r.n.logs.setDamage(err.Error())
+		}
 		switch {
 		case r.n.repairable(err):
 			r.damage(err)

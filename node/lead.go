@@ -27,18 +27,19 @@ var errSteppedDown = errors.New("node: not the leader any more")
 // leadership is one epoch led by this node: the replicating leader, and once
 // its first record is committed, the broker and its connectors.
 type leadership struct {
-	n       *Node
-	epoch   record.Epoch
-	leader  *repl.Leader
-	ctx     context.Context
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	commits atomic.Uint64          // proposals of clients that were committed
-	gone    atomic.Pointer[string] // why clients and followers were let go for good, nil if they were not
-	away    atomic.Pointer[string] // why there are no clients for now, nil if there may be
-	back    chan struct{}          // capacity 1: away is nil again
-	handed  bool                   // it began by a hand-over to this node
-	mu      struct {
+	n        *Node
+	epoch    record.Epoch
+	leader   *repl.Leader
+	ctx      context.Context
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
+	commits  atomic.Uint64          // proposals of clients that were committed
+	gone     atomic.Pointer[string] // why clients and followers were let go for good, nil if they were not
+	away     atomic.Pointer[string] // why there are no clients for now, nil if there may be
+	back     chan struct{}          // capacity 1: away is nil again
+	draining atomic.Bool            // the log is corrupt, and the leader is about to resign
+	handed   bool                   // it began by a hand-over to this node
+	mu       struct {
 		sync.Mutex
 		broker  *broker.Broker
 		server  *connector.Server

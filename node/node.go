@@ -61,6 +61,8 @@ type Node struct {
 	trimNow     chan struct{} // capacity 1: wakes runTrim
 	refusals    refusals
 	held        heldSnapshots
+	progress    progressRecord
+	logs        logSurvey
 	rates       rates
 	clientRates rates
 
@@ -107,7 +109,7 @@ func Start(cfg Config) (*Node, error) {
 		events: events.New(cfg.ID, eventsKept, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
 	n.machine, n.settings = machineID(), cfg.settings()
-	n.refusals.n, n.held.n = n, n
+	n.refusals.n, n.held.n, n.logs.wake = n, n, make(chan struct{}, 1)
 	n.files = files{filesLimit(), cfg.Logger}
 	n.mu.role = roleStatus{role: adminapi.RoleStarting}
 	if err := n.open(); err != nil {
@@ -158,7 +160,7 @@ func (n *Node) open() error {
 	defer close(opened)
 	go n.runPatience(opened)
 	n.store, err = store.Open(store.Config{Dir: cfg.DataDir, FS: n.disk, SegmentSize: cfg.SegmentSize, FlushInterval: n.flushInterval(),
-		Quarantine: cfg.Replicas > 1, Logger: cfg.Logger})
+		Quarantine: cfg.Replicas > 1, DurableCommits: n.durableCommits(), Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -166,6 +168,7 @@ func (n *Node) open() error {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.noteRecovery()
+	n.loadProgress()
 	n.applier = newApplier(n.store)
 	n.applier.halted = n.halted
 	n.applier.commit(n.store.Recovered().Log.Commit) // more than was applied if that halted
@@ -196,6 +199,8 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.runApplier(ctx) })
 	loops.Go(func() { n.runTrim(ctx) })
 	loops.Go(func() { n.runScrub(ctx) })
+	loops.Go(func() { n.runSurvey(ctx) })
+	loops.Go(func() { n.runProgress(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.runWatch(ctx) })
 	loops.Go(func() { n.runFigures(ctx) })
@@ -236,8 +241,14 @@ func (n *Node) noteRecovery() {
 	if rec.Log.TornBytes > 0 {
 		text += fmt.Sprintf(", cut a torn tail of %d bytes", rec.Log.TornBytes)
 	}
+	if rec.Log.TornCopy != "" {
+		text += " (saved in " + rec.Log.TornCopy + ")"
+	}
+	if rec.MetaLost != "" {
+		n.events.Add(adminapi.KindDamaged, 0, "META is unusable, joining as a new disk with the existing log: "+rec.MetaLost)
+	}
 	if rec.Quarantined != "" {
-		n.events.Add(adminapi.KindDamaged, 0, "its log is damaged and was moved aside, it joins as a new disk: "+rec.Quarantined)
+		n.events.Add(adminapi.KindDamaged, 0, "corrupt log quarantined, waiting for a leader to repair it: "+rec.Quarantined)
 	}
 	if rec.LogLost {
 		text += "; its log was gone, so it begins as a new disk"
@@ -246,6 +257,12 @@ func (n *Node) noteRecovery() {
 		text += "; the index was rebuilt: " + rec.IndexRebuilt
 	}
 	n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append))
+}
+
+// durableCommits reports whether the sync policy puts every committed batch on
+// stable storage that the next election takes into account.
+func (n *Node) durableCommits() bool {
+	return n.policy&quorum.QuorumDisk != 0 || n.cfg.Replicas == 1 && n.policy&quorum.LocalDisk != 0
 }
 
 // flushInterval lets the log flush lazily when no policy waits for a disk.

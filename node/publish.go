@@ -25,6 +25,8 @@ func ViewOf(s group.Snapshot) election.View {
 		v.Cluster = election.Cluster{ID: s.Cluster.ClusterID, Replicas: s.Cluster.Replicas, Members: map[string]string{},
 			Epoch: record.Epoch(s.Cluster.Epoch), Phase: election.Phase(s.Cluster.Phase), Leader: s.Cluster.Leader, Prefer: s.Cluster.Prefer, Ballot: s.Cluster.Ballot, Restored: s.Cluster.Restored,
 			Changed: s.Cluster.Changed, Wanted: s.Cluster.Wanted}
+		f := s.Cluster.Forced
+		v.Cluster.Forced = election.Forced{Epoch: record.Epoch(f.Epoch), Incarnation: f.Incarnation, End: logEndOf(f.End), Salvage: f.Salvage}
 		for node, m := range s.Cluster.Members {
 			v.Cluster.Members[node] = m.Incarnation
 		}
@@ -45,18 +47,28 @@ func ViewOf(s group.Snapshot) election.View {
 		}
 		e := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence,
 			LastEpoch: record.Epoch(d.Epoch), Position: d.Position, Sealed: record.Epoch(d.Sealed), Ballot: d.Ballot,
-			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas}
+			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas,
+			Loss: record.Loss{Known: logEndOf(d.Loss.Known), Possible: logEndOf(d.Loss.Possible)}}
 		e.Address = strings.TrimPrefix(d.Address, addressScheme) // secureScheme stays, for Follow
 		v.Members = append(v.Members, e)
 	}
 	return v
 }
 
-// clusterData is the way back, for a write.
-func clusterData(c election.Cluster) group.ClusterData {
+func logEndOf(e group.LogEnd) record.LogEnd {
+	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
+}
+
+func logEndData(e record.LogEnd) group.LogEnd {
+	return group.LogEnd{Epoch: uint64(e.Epoch), Position: uint64(e.Position)}
+}
+
+// ClusterData converts a cluster to the form in which ZooKeeper stores it.
+func ClusterData(c election.Cluster) group.ClusterData {
 	d := group.ClusterData{ClusterID: c.ID, Replicas: c.Replicas, Members: map[string]group.Registration{},
 		Epoch: uint64(c.Epoch), Phase: string(c.Phase), Leader: c.Leader, Prefer: c.Prefer, Ballot: c.Ballot, Restored: c.Restored,
-		Changed: c.Changed, Wanted: c.Wanted}
+		Changed: c.Changed, Wanted: c.Wanted,
+		Forced: group.Forced{Epoch: uint64(c.Forced.Epoch), Incarnation: c.Forced.Incarnation, End: logEndData(c.Forced.End), Salvage: c.Forced.Salvage}}
 	for node, inc := range c.Members {
 		d.Members[node] = group.Registration{Incarnation: inc}
 	}
@@ -88,6 +100,8 @@ func (r *role) Publish(decision election.Decision) {
 		d.Trouble = r.Self.Unfit
 	}
 	d.Position, d.Ballot = r.Self.Candidacy()
+	loss := r.Self.PublishedLoss()
+	d.Loss = group.Loss{Known: logEndData(loss.Known), Possible: logEndData(loss.Possible)}
 	if r.leadership != nil {
 		if d.Address = addressScheme + r.n.replAddress(); r.n.keys != nil {
 			d.Address = secureScheme + r.n.replAddress()

@@ -44,6 +44,9 @@ func (r *role) mayJoin() (reason string, ok bool) {
 	if !r.snap.Connected {
 		return "ZooKeeper does not answer", false
 	}
+	if r.progress.reading {
+		return "checking the data directory against ZooKeeper", false
+	}
 	holder, found := r.namesake(0)
 	if !found {
 		return "", true

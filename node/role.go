@@ -35,6 +35,7 @@ type role struct {
 	astray    astray
 	own       sighting
 	tail      tail
+	progress  progressCheck
 	joined    bool
 }
 
@@ -82,7 +83,7 @@ func (r *role) see(s group.Snapshot) {
 	}
 	r.snap = s
 	r.superseded()
-	r.See(ViewOf(s))
+	r.See(r.view())
 }
 
 // turn lets the loop act, and says after how long to look again.
@@ -120,7 +121,7 @@ func (r *role) note(d election.Decision) {
 }
 
 // Now implements election.Parts, as what follows does, and the files lead.go,
-// follow.go, members.go, write.go and publish.go.
+// follow.go, members.go, repair.go, write.go and publish.go.
 func (r *role) Now() time.Time { return time.Now() }
 
 func (r *role) Resigns(why string) {

@@ -70,6 +70,7 @@ func (n *Node) scrubFound(log *wal.Log, err error) {
 		})
 		return
 	}
+	n.logs.setDamage(err.Error())
 	if n.refusals.news(err.Error(), time.Now()) {
 		n.events.Add(adminapi.KindDamaged, uint64(n.sealed()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
 	}

@@ -14,7 +14,6 @@ import (
 	"baton/store/record"
 	"baton/store/snapshot"
 	"baton/store/vfs"
-	"baton/store/wal"
 )
 
 // snapshots lets replication send and receive the store's log as a whole.
@@ -103,6 +102,7 @@ func (r *role) install(s election.Step, e repl.SnapshotEvent) {
 			return false
 		}
 		poke(n.replaced)
+		n.logs.setDamage("")
 		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch),
 			fmt.Sprintf("installed the log of %s: %s, in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
 			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
@@ -123,27 +123,11 @@ func (r *role) makeRoom(s election.Step, e repl.SnapshotEvent) {
 			n.fail(fmt.Errorf("make room for the log of %s: %w", s.Leader, err))
 			return false
 		}
-		r.Self.Incarnation = n.store.Meta().Incarnation
 		poke(n.replaced)
 		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), fmt.Sprintf("the disk is full: removed its own log, which ended at %d, for the %s of %s begins above it", end, e, s.Leader),
 			"from", "0", "to", fmt.Sprint(end))
 		return true
 	})
-}
-
-// repairable tells whether the error is damage that a leader's copy can mend.
-func (n *Node) repairable(err error) bool {
-	var c *wal.CorruptionError
-	return n.replicas() > 1 && errors.As(err, &c)
-}
-
-// damage gives up every role for good until the log was replaced by that of
-// another node.
-func (r *role) damage(err error) {
-	if r.Self.Damaged == "" {
-		r.n.events.Add(adminapi.KindDamaged, uint64(r.Self.Sealed), fmt.Sprintf("its log is damaged, it asks the leader for a whole one: %v", err))
-	}
-	r.Damage(err.Error())
 }
 
 // runApplier applies what is committed. If the log turns out to be damaged it
@@ -175,6 +159,11 @@ func (n *Node) runApplier(ctx context.Context) {
 func (n *Node) logFailed(err error) {
 	if n.repairable(err) {
 		n.mail.post(func(r *role) { r.damage(err) })
+		return
+	}
+	if errors.Is(err, repl.ErrBelowCommit) {
+		n.fail(fmt.Errorf("the leader lacks messages that were confirmed and that this node holds: %w. "+
+			"Keep %s, read it with baton store dump, and start the node with another, empty data directory", err, n.cfg.DataDir))
 		return
 	}
 	n.fail(fmt.Errorf("write the log: %w", err))

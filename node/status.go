@@ -48,7 +48,7 @@ func (r *role) status(d election.Decision) roleStatus {
 			s.state = adminapi.StateSealed
 		}
 	}
-	if !r.View.Connected {
+	if !r.View.Connected && !(r.snap.Connected && r.progress.reading) {
 		s.reason = "ZooKeeper does not answer: no failover is possible until it does"
 	}
 	return s
@@ -98,7 +98,7 @@ func (n *Node) Status() adminapi.Status {
 		Quorum:    adminapi.Quorum{Replicas: n.replicas(), Size: quorum.Size(n.replicas())},
 		ZooKeeper: n.zookeeper(rs), Process: n.processFigures(), Security: n.security(),
 	}
-	s.Users = n.describeUsers()
+	s.Users, s.Storage = n.describeUsers(), n.storage()
 	n.mu.Lock()
 	s.Alarms = n.mu.alarms
 	n.mu.Unlock()

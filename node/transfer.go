@@ -51,7 +51,7 @@ func (n *Node) writeTransfer(ctx context.Context, l *leadership, chosen string) 
 	if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
 		return errors.New("ZooKeeper does not show this leadership at the moment")
 	}
-	return n.group.WriteClusterNow(ctx, clusterData(election.Next(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
+	return n.group.WriteClusterNow(ctx, ClusterData(election.Next(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
 }
 
 // awaitSuccessor waits until another node has published that it leads.

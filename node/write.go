@@ -25,11 +25,11 @@ func (r *role) Write(s election.Step, then func(error)) {
 		var err error
 		switch {
 		case s.Kind == election.Form:
-			err = n.group.CreateCluster(timed, clusterData(s.Cluster))
+			err = n.group.CreateCluster(timed, ClusterData(s.Cluster))
 		case s.Kind.Once():
-			err = n.group.WriteClusterNow(timed, clusterData(s.Cluster), version, reads)
+			err = n.group.WriteClusterNow(timed, ClusterData(s.Cluster), version, reads)
 		default:
-			err = n.group.WriteCluster(timed, clusterData(s.Cluster), version)
+			err = n.group.WriteCluster(timed, ClusterData(s.Cluster), version)
 		}
 		n.mail.post(func(r *role) {
 			switch {

@@ -107,7 +107,7 @@ func (l *link) adopt(a wire.Position, p record.Positions) error {
 	case accept.Garbled:
 		return refuse(wire.CodeProtocol, f.cfg.Epoch, "%s", why)
 	case accept.NotBelow:
-		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s: stop this node and compare the logs",
+		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 	if a.At < p.Append {

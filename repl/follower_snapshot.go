@@ -37,7 +37,7 @@ func (l *link) receive(b wire.Snapshot) error {
 		return refuse(wire.CodeSnapshot, e, "node %s needs the whole log of node %s and cannot take it in", f.cfg.Identity.Node, f.cfg.Leader)
 	}
 	if v, why := accept.Whole(b.End, accept.Log{Known: f.known(), Fenced: f.cfg.Policy.Fenced()}); v != accept.Take {
-		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s: stop this node and compare the logs",
+		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 	alive := l.keepAlive()

@@ -160,6 +160,9 @@ func Misfits(nodes []Answer, l *Status) (list []string) {
 		if why := s.Security.Trouble; why != "" {
 			list = append(list, n.Node+": "+why)
 		}
+		if st := s.Storage; st != nil && st.Corruption != "" && s.Role == RoleLeader {
+			list = append(list, n.Node+" leads with a corrupt log: "+st.Corruption)
+		}
 		if u := s.Users; u != nil && u.Trouble != "" {
 			list = append(list, n.Node+" goes on with the users that it had: "+u.Trouble)
 		}

@@ -58,6 +58,7 @@ type Status struct {
 	Followers []Follower `json:"followers,omitempty"` // leader only
 	Link      *Link      `json:"link,omitempty"`      // follower only
 	Halt      *Halt      `json:"halt,omitempty"`      // nil while the node can apply its log
+	Storage   *Storage   `json:"storage,omitempty"`   // nil from versions that do not report it
 	Users     *Users     `json:"users,omitempty"`     // nil if anybody may connect
 	ZooKeeper ZooKeeper  `json:"zookeeper"`
 	Clients   Clients    `json:"clients"`

@@ -40,6 +40,26 @@
 //     new epoch is above every seal that is published; and no epoch is
 //     decided twice, see below.
 //
+// # Storage faults
+//
+// The argument above assumes that a voter still has what it acknowledged. A
+// voter that may have lost data publishes a record.Loss, which bounds the end
+// that its log had. The rules follow protocol-aware recovery (Alagappan et al.,
+// FAST 2018), with whole logs as the unit of repair:
+//
+//   - A seal counts towards the quorum only if the winner's log reaches the
+//     voter's Loss.Possible. The shared voter of the argument is then covered.
+//   - A voter whose log is known to lack data is a witness. It cannot win.
+//   - A torn write can look like corruption. If every registered voter has
+//     sealed, no further copy can appear, so the winner need only reach every
+//     voter's Loss.Known. A cluster thus recovers from a total power loss.
+//   - A disk that was rolled back cannot bound what it acknowledged. When
+//     View.Progress or a member node proves a rollback, the node quarantines
+//     its log and continues as a new disk.
+//
+// If no election is safe, the nodes wait. Diagnose explains why, and Force
+// computes the operator's override.
+//
 // # Other members
 //
 // An operator says who is wanted. Newcomers are served as learners, and when they

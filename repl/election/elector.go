@@ -258,9 +258,13 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	sealed := highestSealed(v, s)
 	switch {
-	case top == 0 && sealed > 0 && len(alike) < s.Replicas:
-		return wait("for all %d members: epoch %d was sealed, and who is there knows of no voters", s.Replicas, sealed)
-	case (top > 0 || e.changed) && len(s.History.Members) == 0:
+	case top == 0 && len(alike) < s.Replicas:
+		// An absent member may hold a restored backup, or the only copy of the history.
+		return call("%d of %d nodes are running and none has data; start the others, or continue without them with: %s",
+			len(alike), s.Replicas, forceCommand)
+	case top == 0 && e.changed:
+		return call("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
+	case top > 0 && len(s.History.Members) == 0:
 		return wait("for a member that knows the voters of epoch %d", top)
 	}
 	if !e.turn("form", fmt.Sprint(top), order, s) {
@@ -308,7 +312,11 @@ func (e *Elector) sealing(v View, s Self) Step {
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
-	if c.quorum(sealed) {
+	win, rule, ok := c.winner(sealed)
+	if !ok && c.quorum(sealed) && len(sealed) == len(voters) {
+		return call("%s", Diagnose(v).Reason) // a new epoch would have the same result
+	}
+	if ok {
 		if awaited(voters, sealed, c.Prefer) && !e.held("prefer", key(v), e.cfg.ElectionTimeout) {
 			return wait("for %s, to which leadership is handed over", c.Prefer)
 		}
@@ -324,7 +332,6 @@ func (e *Elector) sealing(v View, s Self) Step {
 		if !e.turn("elect", key(v), sealed, s) {
 			return wait("for %s to elect", sealed[0].Node)
 		}
-		win, rule := best(sealed, c.Prefer)
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
 		if c.changes() {
@@ -332,12 +339,12 @@ func (e *Elector) sealing(v View, s Self) Step {
 		}
 		return Step{Kind: Elect, Cluster: w, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
-	if quorumOf(c.configuration(), sealed) && !e.held("sealing", key(v), 2*e.cfg.ElectionTimeout) {
+	if quorumOf(c.configuration(), sealed) && !c.quorum(sealed) && !e.held("sealing", key(v), 2*e.cfg.ElectionTimeout) {
 		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Old.Replicas, names(c.Old.Members))
 	}
 	able := 0 // voters that are in, or can still seal
 	for _, m := range voters {
-		if m.Sealed < c.Epoch || m.Position >= 0 {
+		if m.Sealed < c.Epoch || m.Position >= 0 || m.witness() {
 			able++
 		}
 	}
@@ -347,7 +354,10 @@ func (e *Elector) sealing(v View, s Self) Step {
 	if stuck && len(voters) >= need {
 		return e.start(v, s, voters, fmt.Sprintf("epoch %d found no quorum of seals", c.Epoch))
 	}
-	return wait("epoch %d has %d of %d seals needed%s", c.Epoch, len(sealed), need, wiped(v))
+	if c.quorum(sealed) {
+		return wait("for more seals in epoch %d: %s", c.Epoch, lostData(sealed))
+	}
+	return wait("epoch %d has %d of %d seals needed%s", c.Epoch, len(sealed), need, advice(v))
 }
 
 // elected: epoch c.Epoch has a leader, or the cluster was just formed.
@@ -365,7 +375,7 @@ func (e *Elector) elected(v View, s Self) Step {
 	}
 	if c.Leader == "" {
 		if st, ok := e.gathered("first", voters, c.Replicas); !ok {
-			st.Reason += wiped(v)
+			st.Reason += advice(v)
 			return st
 		}
 		return e.start(v, s, voters, "a quorum of members is there")
@@ -405,7 +415,7 @@ func (e *Elector) follow(v View, s Self, why string) Step {
 	case s.Following != 0 && s.Following < c.Epoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
 	case why != "":
-		return wait("cannot reach %s (%s), but no quorum of members says so%s", c.Leader, why, wiped(v))
+		return wait("cannot reach %s (%s), but no quorum of members says so%s", c.Leader, why, advice(v))
 	case s.Following == c.Epoch:
 		return wait("following %s", c.Leader)
 	}

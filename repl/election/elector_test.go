@@ -381,9 +381,12 @@ func TestFirstStart(t *testing.T) {
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "alone it does not begin")
 	v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Sequence: 1, Position: -1})
 	d := e.Decide(t0, v, s)
-	require.Equal(t, election.Wait, d.Kind, "a quorum waits a moment for the third")
-	require.Equal(t, 200*time.Millisecond, d.Wake)
-	d = e.Decide(t0.Add(d.Wake), v, s)
+	require.Equal(t, election.Wait, d.Kind)
+	d = e.Decide(t0.Add(time.Hour), v, s)
+	require.Equal(t, election.Wait, d.Kind, "the third node may hold a restored backup")
+	require.Contains(t, d.Reason, "baton form --discard-history")
+	v.Members = append(v.Members, election.Member{Node: "n3", Incarnation: "i3", Sequence: 2, Position: -1})
+	d = e.Decide(t0, v, s)
 	require.Equal(t, election.Form, d.Kind)
 
 	v.Exists, v.Cluster = true, d.Cluster

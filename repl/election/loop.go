@@ -14,6 +14,7 @@ import (
 // given as then is called once, in the loop: before the call returns, or later.
 type Parts interface {
 	Disk
+	Repairer
 	Leader
 	Link
 	ZooKeeper
@@ -105,6 +106,10 @@ type Loop struct {
 	timeout time.Duration
 	name    func() string
 
+	forced  record.Epoch // of the forced recovery that this process has applied
+	inSync  bool         // the log holds all that the followed leader had when the link came up
+	clearAt time.Time    // no further ClearLoss before this, after one failed
+
 	unlogged   bool      // the roster that this node leads by is not in its log yet
 	waits      bool      // for the disk
 	changed    bool      // by the last step, so that the next decision may differ
@@ -161,13 +166,17 @@ func (l *Loop) Turn() (wake time.Duration, idle bool) {
 			l.count(nil)
 		}
 		l.checkFitness(l.parts.Now())
-		if last, _ := l.parts.Log(); last != l.Self.LastEpoch {
+		if last, end := l.parts.Log(); last != l.Self.LastEpoch {
 			l.refresh() // a link has brought the records of another epoch
+		} else {
+			l.Self.End = end
 		}
-		d := l.elector.Decide(l.parts.Now(), l.View, l.Self)
-		l.parts.Publish(d)
-		l.changed = false
-		l.do(d.Step)
+		var d Decision
+		if l.changed = false; !l.repair() {
+			d = l.elector.Decide(l.parts.Now(), l.View, l.Self)
+			l.parts.Publish(d)
+			l.do(d.Step)
+		}
 		if !l.changed && !l.waits {
 			return l.pause(l.parts.Now(), d.Wake), true
 		}
@@ -237,8 +246,8 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 
 // seal ends every role once the disk has sealed, and remembers the log's durable end. The
 // seal came first, so that a link which is being stopped tells its leader of
-// it; the end is read last, when nothing can move it. A node that must not lead
-// sealed, but is no candidate; nor is one whose link has just brought a later roster than c has.
+// it; the end is read last, when nothing can move it. A node that stands back
+// takes no part unless it is a witness; nor does one whose link has just brought a later roster than c has.
 func (l *Loop) seal(s Step, c Cluster) {
 	l.GiveUp(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
 	_, end := l.parts.Log()
@@ -252,7 +261,7 @@ func (l *Loop) seal(s Step, c Cluster) {
 		l.useUp()
 		l.Self.Sealed, l.Self.LinkDead = s.Epoch, 0
 		l.refresh()
-		if l.Self.unable() == "" && !l.Self.Outdates(c) {
+		if (l.Self.Unfit == "" || l.Self.witness()) && !l.Self.Outdates(c) {
 			l.Self.SealedHere, l.Self.SealedFor, l.Self.SealedEnd = s.Epoch, s.Ballot, end
 		}
 	})
@@ -350,7 +359,7 @@ func (l *Loop) unfollow() {
 		return
 	}
 	l.parts.StopFollowing()
-	l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp = 0, "", false
+	l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.inSync = 0, "", false, false
 	l.Self.Sealed = l.parts.SealedEpoch() // the link may have sealed its leader's epoch
 	l.refresh()
 }
@@ -392,31 +401,16 @@ func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
 		if !may || !put() {
 			return false
 		}
-		if l.Self.Damaged != "" {
-			l.Self.Damaged, l.Self.Unfit = "", ""
-		}
+		l.clearDamage()
 		return true
 	})
 	return may
 }
 
-// Damage gives up every role until the log was replaced by that of another node.
-func (l *Loop) Damage(cause string) {
-	if l.Self.Damaged != "" {
-		return
-	}
-	const why = "its log is damaged"
-	l.Self.Damaged = why + ": " + cause
-	if l.Self.Leading != 0 {
-		l.Resign(why)
-	}
-	l.StandBack(why)
-	l.unfollow()
-}
-
 // refresh copies what the elector needs to know about the log.
 func (l *Loop) refresh() {
-	l.Self.LastEpoch, _ = l.parts.Log()
+	l.Self.LastEpoch, l.Self.End = l.parts.Log()
+	l.Self.Incarnation, l.Self.Loss = l.parts.Identity()
 	if h, ok := l.parts.History(); ok {
 		l.Self.History = h
 	}

@@ -14,21 +14,23 @@ import (
 
 // parts notes what a loop does. What may take long waits in later.
 type parts struct {
-	history   election.Roster
-	now       time.Time
-	did       []string
-	later     func(ok bool)
-	wrote     func(error)
-	step      election.Step // that was written
-	sealed    record.Epoch
-	end       record.Position
-	followers election.Followers
-	noPort    error // why it cannot lead
-	loop      *election.Loop
+	history     election.Roster
+	now         time.Time
+	did         []string
+	later       func(ok bool)
+	wrote       func(error)
+	step        election.Step // that was written
+	sealed      record.Epoch
+	end, commit record.Position
+	disk        string
+	loss        record.Loss
+	followers   election.Followers
+	noPort      error // why it cannot lead
+	loop        *election.Loop
 }
 
 func begin(v election.View, s election.Self) *parts {
-	p := &parts{now: t0, sealed: s.Sealed, end: 100}
+	p := &parts{now: t0, sealed: s.Sealed, end: 100, disk: s.Incarnation, loss: s.Loss}
 	p.loop = election.NewLoop(election.Config{}, p, s)
 	p.loop.See(v)
 	return p
@@ -57,6 +59,21 @@ func (p *parts) Flush(end record.Position, then func(bool)) {
 func (p *parts) Log() (record.Epoch, record.Position) { return 5, p.end }
 func (p *parts) History() (election.Roster, bool)     { return p.history, p.history.Replicas > 0 }
 func (p *parts) Belong(string) bool                   { return true }
+func (p *parts) Identity() (string, record.Loss)      { return p.disk, p.loss }
+func (p *parts) Commit() record.Position              { return p.commit }
+func (p *parts) Salvage() bool                        { p.note("salvage"); return true }
+func (p *parts) ClearLoss(then func(bool)) {
+	p.note("clear loss")
+	p.loss = record.Loss{}
+	then(true)
+}
+func (p *parts) Quarantine(_ string, newDisk bool) bool {
+	p.note("quarantine, new disk: %v", newDisk)
+	if p.end = 0; newDisk {
+		p.disk = "new"
+	}
+	return true
+}
 func (p *parts) Lead(e record.Epoch, _ election.Roster) error {
 	p.note("lead %d", e)
 	return p.noPort

@@ -95,11 +95,11 @@ func highestSealed(v View, s Self) record.Epoch {
 }
 
 // sealedFor returns the voters that sealed the epoch of c as it was begun
-// here, and published their end.
+// here, as candidates or as witnesses.
 func sealedFor(voters []Member, c Cluster) []Member {
 	var out []Member
 	for _, m := range voters {
-		if m.Sealed == c.Epoch && m.Ballot == c.Ballot && m.Position >= 0 {
+		if m.Sealed == c.Epoch && m.Ballot == c.Ballot && (m.Position >= 0 || m.witness()) {
 			out = append(out, m)
 		}
 	}
@@ -200,21 +200,6 @@ func beats(a, b Member, prefer string) (bool, string) {
 		return a.Weight > b.Weight, rules[3]
 	}
 	return a.Sequence < b.Sequence, rules[4]
-}
-
-// wiped adds the sentence an operator needs when disks were lost.
-func wiped(v View) string {
-	var lost []string
-	for _, m := range v.nodes() {
-		if inc, ok := v.Cluster.Members[m.Node]; ok && inc != m.Incarnation {
-			lost = append(lost, m.Node)
-		}
-	}
-	if len(lost) == 0 || len(v.Cluster.Members)-len(lost) >= quorum.Size(v.Cluster.Replicas) {
-		return ""
-	}
-	return fmt.Sprintf("; the disks of %s are new, so no quorum holds the old data: "+
-		"bring back an old data directory, or run baton form --discard-history to begin without it", strings.Join(lost, ", "))
 }
 
 // MayReplace says whether a leader may register a new disk for a node: only

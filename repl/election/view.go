@@ -42,6 +42,9 @@ type Cluster struct {
 	// Restored: the cluster node was written anew from a history, because
 	// ZooKeeper had forgotten it. It may not tell of everybody who registered.
 	Restored bool
+
+	// Forced is the most recent forced recovery.
+	Forced Forced
 }
 
 // Configuration is a set of voters and how many replicas there were to be.
@@ -84,12 +87,15 @@ type Member struct {
 	Replicas    int          // it was started for; 0 = it does not say
 	Sequence    uint64       // of the member node: its place in the order of arrival
 	LastEpoch   record.Epoch // of the last record of its log
-	Position    int64        // durable end of its log since it sealed Sealed; -1 = it takes no part
+	Position    int64        // durable end of its log since it sealed Sealed; -1 = it is no candidate
 	Sealed      record.Epoch // highest epoch it sealed
 	Ballot      string       // the beginning of it that Position is for, "" = none
 	Suspect     record.Epoch // the epoch whose leader it cannot reach, 0 = none
 	Weight      int          // breaks ties only
 	Address     string       // replication address while it leads, else ""
+	// Loss bounds the end that its log had before a storage fault; zero if there
+	// was none. A member with a Loss, a Ballot and no Position is a witness.
+	Loss record.Loss
 }
 
 // View is ZooKeeper as a node sees it.
@@ -102,6 +108,8 @@ type View struct {
 	Version int32
 	Cluster Cluster
 	Members []Member
+	// Progress is the evidence against rollbacks that was read on this connection.
+	Progress Progress
 }
 
 // member returns the newest member node of a node: two of them stand there
@@ -164,6 +172,9 @@ type Self struct {
 	ClusterID   string          // in its META, "" if it never joined one
 	Replicas    int             // configured; of no meaning once the members were changed
 	LastEpoch   record.Epoch    // of the last record of its log
+	End         record.Position // of its log
+	Loss        record.Loss     // in its META
+	LastCommit  record.LogEnd   // final commit position, if it stopped leading because of Damaged
 	Sealed      record.Epoch    // durable seal
 	SealedHere  record.Epoch    // sealed by this process, and neither led nor followed since
 	SealedFor   string          // the ballot of SealedHere
@@ -209,14 +220,20 @@ func (s Self) unable() string {
 	if s.Damaged != "" {
 		return s.Damaged
 	}
+	if s.witness() {
+		return "its log has lost data"
+	}
 	return s.Unfit
 }
 
 // Candidacy is what is published of the log's end: the position that counts in
-// the election begun by ballot, or -1.
+// the election begun by ballot, or -1. A witness has a ballot and no position.
 func (s Self) Candidacy() (position int64, ballot string) {
 	if s.SealedHere == 0 {
 		return -1, ""
+	}
+	if s.witness() {
+		return -1, s.SealedFor
 	}
 	return int64(s.SealedEnd), s.SealedFor
 }

@@ -48,13 +48,22 @@ func (s *Snapshot) situation() forecast.Situation {
 func level(nodes []forecast.Node) {
 	var ends []record.Position
 	for _, n := range nodes {
-		ends = append(ends, n.End)
+		if ends = append(ends, n.End); n.Loss != (record.Loss{}) {
+			ends = append(ends, n.Loss.Known.Position, n.Loss.Possible.Position)
+		}
 	}
 	slices.Sort(ends)
 	ends = slices.Compact(ends)
+	rank := func(p *record.Position) {
+		at, _ := slices.BinarySearch(ends, *p)
+		*p = record.Position(10 * (at + 1))
+	}
 	for i := range nodes {
-		at, _ := slices.BinarySearch(ends, nodes[i].End)
-		nodes[i].End = record.Position(10 * (at + 1))
+		n := &nodes[i]
+		if rank(&n.End); n.Loss != (record.Loss{}) {
+			rank(&n.Loss.Known.Position)
+			rank(&n.Loss.Possible.Position)
+		}
 	}
 }
 
@@ -66,9 +75,10 @@ func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.No
 		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.takesPart(), Away: s.away(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper counts from 0, which means none here
-			f.Sequence, f.Weight, f.LastEpoch = m.Sequence+1, m.Weight, max(m.LastEpoch, 0)
+			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
 		}
 	}
+	f.Damaged = st.Storage != nil && st.Storage.Corruption != "" && f.Replicas > 1
 	if n.Member != nil {
 		f.Trouble = n.Member.Trouble
 	}

@@ -43,6 +43,13 @@ type MemberData struct {
 	Replicas    int    // it was started for; 0 = it does not say
 	Machine     string // id of the machine it runs on: where its loopback addresses are good; "" = it does not say
 	Format      int    // the newest kind of record that it can read; 0 = it does not say
+	Loss        Loss   // set while its log may lack data that it has acknowledged
+}
+
+// Loss bounds the end that a member's log had before a storage fault.
+type Loss struct {
+	Known    LogEnd `json:"known"`    // lower bound
+	Possible LogEnd `json:"possible"` // upper bound
 }
 
 // memberJSON is MemberData as ZooKeeper holds it; Jackson writes null for
@@ -68,6 +75,7 @@ type memberJSON struct {
 	Replicas    int     `json:"replicas,omitempty"`
 	Machine     string  `json:"machine,omitempty"`
 	Format      int     `json:"format,omitempty"`
+	Loss        Loss    `json:"loss,omitzero"`
 }
 
 // MarshalJSON writes the fields in ActiveMQ's order, then ours.
@@ -76,7 +84,7 @@ func (d MemberData) MarshalJSON() ([]byte, error) {
 		ID: d.ID, Container: orNull(d.Container), Address: orNull(d.Address), Position: d.Position,
 		Weight: d.Weight, Elected: orNull(d.Elected), Node: d.Node, Incarnation: d.Incarnation,
 		Epoch: d.Epoch, Sealed: d.Sealed, Ballot: d.Ballot, Suspect: d.Suspect, State: d.State, Clients: d.Clients, Admin: d.Admin,
-		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Format: d.Format,
+		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Format: d.Format, Loss: d.Loss,
 	})
 }
 
@@ -91,7 +99,7 @@ func (d *MemberData) UnmarshalJSON(b []byte) error {
 		ID: j.ID, Container: orEmpty(j.Container), Address: orEmpty(j.Address), Position: j.Position,
 		Weight: j.Weight, Elected: orEmpty(j.Elected), Node: j.Node, Incarnation: j.Incarnation,
 		Epoch: j.Epoch, Sealed: j.Sealed, Ballot: j.Ballot, Suspect: j.Suspect, State: j.State, Clients: j.Clients, Admin: j.Admin,
-		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Format: j.Format,
+		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Format: j.Format, Loss: j.Loss,
 	}
 	return nil
 }
@@ -141,6 +149,16 @@ type ClusterData struct {
 	Wanted []string `json:"wanted,omitempty"`
 	// Restored: written anew because ZooKeeper had forgotten it.
 	Restored bool `json:"restored,omitempty"`
+	// Forced is the most recent forced recovery.
+	Forced Forced `json:"forced,omitzero"`
+}
+
+// Forced is an operator's decision to continue from one member's log.
+type Forced struct {
+	Epoch       uint64 `json:"epoch"`             // first epoch of the new history
+	Incarnation string `json:"incarnation"`       // of the chosen disk
+	End         LogEnd `json:"end"`               // of the chosen log
+	Salvage     bool   `json:"salvage,omitempty"` // that log is corrupt or quarantined
 }
 
 // Configuration is a set of voters and how many replicas there were to be.
@@ -162,7 +180,7 @@ func (c ClusterData) Clone() ClusterData {
 func (c ClusterData) Equal(o ClusterData) bool {
 	return c.ClusterID == o.ClusterID && c.Replicas == o.Replicas && c.Epoch == o.Epoch &&
 		c.Phase == o.Phase && c.Leader == o.Leader && c.Prefer == o.Prefer && c.Ballot == o.Ballot && c.Restored == o.Restored &&
-		c.Changed == o.Changed && slices.Equal(c.Wanted, o.Wanted) && maps.Equal(c.Members, o.Members) && c.Old.equal(o.Old)
+		c.Forced == o.Forced && c.Changed == o.Changed && slices.Equal(c.Wanted, o.Wanted) && maps.Equal(c.Members, o.Members) && c.Old.equal(o.Old)
 }
 
 func (c *Configuration) equal(o *Configuration) bool {

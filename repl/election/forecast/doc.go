@@ -27,6 +27,8 @@ type Node struct {
 	LastEpoch   record.Epoch
 	End         record.Position // of its log, on disk
 	Sealed      record.Epoch
+	Loss        record.Loss // as it publishes it
+	Damaged     bool        // its log is corrupt
 
 	Leading   record.Epoch // that it believes to lead, 0 = none
 	Following record.Epoch // of a leader with whom its link works, 0 = none

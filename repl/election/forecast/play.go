@@ -124,6 +124,9 @@ func (n *node) begin() {
 		n.link = &link{to: l.ID, epoch: n.Following, up: true}
 		n.loop.Self.Following, n.loop.Self.FollowingAt, n.loop.Self.LinkUp = n.Following, l.ID, true
 	}
+	if n.Damaged {
+		n.loop.Self.Damaged = "its log is damaged"
+	}
 	if n.Trouble != "" {
 		n.loop.Trouble = n.Trouble
 		n.loop.StandBack(n.Trouble)
@@ -375,6 +378,22 @@ func (n *node) History() (election.Roster, bool) {
 	return quorum.RosterOf(c.Roster().Record(c.ID, c.Leader)), n.LastEpoch > 0 && len(c.Members) > 0
 }
 
+func (n *node) Identity() (string, record.Loss) { return n.Incarnation, n.Loss }
+func (n *node) Commit() record.Position         { return n.End }
+func (n *node) Salvage() bool                   { return true }
+
+func (n *node) ClearLoss(then func(bool)) {
+	n.Loss = record.Loss{}
+	then(true)
+}
+
+func (n *node) Quarantine(_ string, newDisk bool) bool {
+	if n.LastEpoch, n.End = 0, 0; newDisk {
+		n.Incarnation += "+"
+	}
+	return true
+}
+
 func (n *node) Belong(string) bool { return true }
 
 func (n *node) Lead(e record.Epoch, r election.Roster) error {
@@ -420,7 +439,7 @@ func (n *node) StopFollowing() { n.link = nil }
 
 func (n *node) member(d election.Decision) election.Member {
 	m := election.Member{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.loop.Self.LastEpoch,
-		Sealed: n.loop.Self.Sealed, Suspect: d.Suspect, Weight: n.Weight}
+		Sealed: n.loop.Self.Sealed, Suspect: d.Suspect, Weight: n.Weight, Loss: n.loop.Self.PublishedLoss()}
 	m.Position, m.Ballot = n.loop.Self.Candidacy()
 	if n.leads != nil {
 		m.Address = n.ID

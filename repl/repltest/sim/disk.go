@@ -39,6 +39,7 @@ type disk struct {
 	cluster     string
 	sealed      record.Epoch
 	sealing     record.Epoch // being written: may or may not survive a crash, 0 = nothing is
+	loss        record.Loss
 	log         []entry
 	flushed     int             // entries on stable storage
 	start       record.Position // what is before it is not retained; kept here for the checkers

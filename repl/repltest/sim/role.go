@@ -148,6 +148,25 @@ func (r *role) Belong(cluster string) bool {
 	return true
 }
 
+func (r *role) Identity() (string, record.Loss) { return r.p.n.disk.incarnation, r.p.n.disk.loss }
+
+func (r *role) Commit() record.Position { return min(r.p.target, r.p.n.disk.end()) }
+
+func (r *role) ClearLoss(then func(ok bool)) {
+	d := r.p.n.disk
+	d.flushed, d.loss = len(d.log), record.Loss{}
+	then(true)
+}
+
+func (r *role) Quarantine(why string, _ bool) bool {
+	if r.p.n.s.cfg.Plant != PlantWipedVotes {
+		r.p.n.s.violate("%s quarantines an intact log: %s", r.p.n.id, why)
+	}
+	return false
+}
+
+func (r *role) Salvage() bool { return true }
+
 func (r *role) Lead(e record.Epoch, roster election.Roster) (err error) {
 	r.cutLink()
 	r.lead, err = startLead(r.p, e, roster)
@@ -200,7 +219,7 @@ func (r *role) Publish(d election.Decision) {
 	}
 	r.last = d
 	m := election.Member{Node: n.id, Incarnation: r.Self.Incarnation, LastEpoch: r.Self.LastEpoch,
-		Sealed: r.Self.Sealed, Suspect: d.Suspect, Weight: n.weight, Replicas: r.Self.Replicas}
+		Sealed: r.Self.Sealed, Suspect: d.Suspect, Weight: n.weight, Replicas: r.Self.Replicas, Loss: r.Self.PublishedLoss()}
 	m.Position, m.Ballot = r.Self.Candidacy()
 	if r.lead != nil {
 		m.Address = n.id

@@ -1,0 +1,187 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"baton/repl/election"
+	"baton/store/record"
+	"baton/store/vfs"
+	"baton/zkclient"
+	"baton/zkclient/group"
+)
+
+// A data directory cannot tell that it is an older copy of itself. The evidence
+// is kept elsewhere: the leader records every member's flushed position in
+// ZooKeeper, and each node keeps a copy of that record in case ZooKeeper is wiped.
+const (
+	progressFile = "PROGRESS"
+	// progressInterval is the period of the leader's writes. A rollback to a
+	// copy younger than this can go undetected if the leader fails as well.
+	progressInterval = 250 * time.Millisecond
+	// progressCopyInterval is the period at which a node refreshes its copy.
+	progressCopyInterval = 2 * time.Second
+)
+
+// progressRecord is this node's copy of the record.
+type progressRecord struct {
+	mu    sync.Mutex
+	known election.Progress // replaced, never changed
+}
+
+// merge adds p to the record and returns the result.
+func (r *progressRecord) merge(p election.Progress) (merged election.Progress, changed bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	merged = r.known.Merge(p)
+	changed, r.known = !maps.Equal(merged, r.known), merged
+	return merged, changed
+}
+
+// loadProgress reads the local copy. A missing or corrupt copy holds no evidence.
+func (n *Node) loadProgress() {
+	b, _ := vfs.ReadFile(n.disk, filepath.Join(n.cfg.DataDir, progressFile), 1<<20)
+	if d := group.DecodeProgress(b); d.ClusterID == n.store.Meta().ClusterID {
+		n.progress.merge(ProgressOf(d))
+	}
+}
+
+func (n *Node) saveProgress(p election.Progress) error {
+	d := progressData(n.store.Meta().ClusterID, p)
+	b, err := json.Marshal(d)
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFile(n.disk, filepath.Join(n.cfg.DataDir, progressFile), b)
+}
+
+// syncProgress merges the record in ZooKeeper with the local copy, in both
+// directions, and returns the result. It fails only if the record cannot be read.
+func (n *Node) syncProgress(ctx context.Context) (election.Progress, error) {
+	ctx, cancel := context.WithTimeout(ctx, n.cfg.SessionTimeout)
+	defer cancel()
+	for {
+		stored, version, err := n.group.ReadProgress(ctx)
+		if err != nil && !errors.Is(err, zkclient.ErrAuth) {
+			return nil, err
+		}
+		id, snap := n.store.Meta().ClusterID, n.group.Snapshot()
+		if stored.ClusterID != id {
+			stored.Members = nil
+		}
+		merged, _ := n.progress.merge(ProgressOf(stored))
+		foreign := id == "" || snap.Cluster != nil && snap.Cluster.ClusterID != id
+		if err != nil || foreign || !snap.Connected || maps.Equal(merged, ProgressOf(stored)) {
+			return merged, nil
+		}
+		err = n.group.WriteProgress(ctx, progressData(id, merged), version)
+		if !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
+			return merged, nil // runProgress repeats a write that failed
+		}
+	}
+}
+
+// runProgress keeps the record up to date in ZooKeeper and on disk.
+func (n *Node) runProgress(ctx context.Context) {
+	saved, _ := n.progress.merge(nil)
+	save := func() {
+		// A failed save only makes the copy older. The store reports disk errors.
+		if known, _ := n.progress.merge(nil); !maps.Equal(known, saved) && n.saveProgress(known) == nil {
+			saved = known
+		}
+	}
+	defer save()
+	for copied := time.Now(); rest(ctx, progressInterval); {
+		_, changed := n.progress.merge(n.observeProgress())
+		due := time.Since(copied) >= progressCopyInterval
+		if (changed || due) && n.group.Snapshot().Connected {
+			_, _ = n.syncProgress(ctx) // repeated when the next copy is due
+		}
+		if due {
+			save()
+			copied = time.Now()
+		}
+	}
+}
+
+// observeProgress returns the flushed ends that this node knows as the leader.
+func (n *Node) observeProgress() election.Progress {
+	l, _ := n.leading()
+	if l == nil {
+		return nil
+	}
+	log, disk := n.store.Log(), n.store.Meta().Incarnation
+	followers := l.leader.Status().Followers
+	p, boundaries := election.Progress{n.cfg.ID: {Incarnation: disk, End: log.FlushedEnd()}}, log.EpochBoundaries()
+	for _, f := range followers {
+		p[f.Node] = election.Flushed{Incarnation: f.Incarnation, End: record.FlushedEnd(f.Flushed, boundaries)}
+	}
+	if still, _ := n.leading(); still != l {
+		return nil // the log may have been truncated or replaced meanwhile
+	}
+	return p
+}
+
+// progressCheck makes the role loop read the record before it acts on a new
+// connection to ZooKeeper or on a new cluster node. A restart and a restored VM
+// snapshot both begin with a new connection. The role loop owns it.
+type progressCheck struct {
+	reading  bool
+	done     bool
+	key      progressKey // of the snapshot for which the record was read
+	evidence election.Progress
+}
+
+type progressKey struct {
+	reads  uint64
+	exists bool
+}
+
+// view returns the election's view of the newest snapshot. The view counts as
+// disconnected until the record has been read for it.
+func (r *role) view() election.View {
+	v, c := ViewOf(r.snap), &r.progress
+	key := progressKey{v.Reads, v.Exists}
+	if v.Progress = c.evidence; !v.Connected || c.done && c.key == key {
+		return v
+	}
+	if v.Connected = false; c.reading {
+		return v
+	}
+	c.reading = true
+	n, ctx := r.n, r.ctx
+	n.wg.Go(func() {
+		evidence, err := n.syncProgress(ctx)
+		if err != nil {
+			rest(ctx, progressInterval)
+		}
+		n.mail.post(func(r *role) {
+			r.progress = progressCheck{done: err == nil, key: key, evidence: evidence}
+			r.See(r.view())
+		})
+	})
+	return v
+}
+
+// ProgressOf converts the record in ZooKeeper to the election's type.
+func ProgressOf(d group.ProgressData) election.Progress {
+	p := election.Progress{}
+	for node, f := range d.Members {
+		p[node] = election.Flushed{Incarnation: f.Incarnation, End: logEndOf(f.End)}
+	}
+	return p
+}
+
+func progressData(clusterID string, p election.Progress) group.ProgressData {
+	d := group.ProgressData{ClusterID: clusterID, Members: map[string]group.Flushed{}}
+	for node, f := range p {
+		d.Members[node] = group.Flushed{Incarnation: f.Incarnation, End: logEndData(f.End)}
+	}
+	d.Checksum = d.Sum()
+	return d
+}

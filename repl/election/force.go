@@ -1,0 +1,198 @@
+package election
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"baton/repl/quorum"
+	"baton/store/record"
+)
+
+// forceCommand is the command that performs a forced recovery.
+const forceCommand = "baton form --discard-history"
+
+// Forced is an operator's decision to continue from one log, although committed
+// records may be missing from it. Each node applies it before it seals Epoch.
+type Forced struct {
+	Epoch       record.Epoch  // first epoch of the new history; 0 if there was no forced recovery
+	Incarnation string        // of the chosen disk
+	End         record.LogEnd // of the chosen log
+	Salvage     bool          // the chosen log is corrupt or quarantined
+}
+
+// Outage is a reason why the nodes in a view cannot commit without an operator.
+type Outage struct {
+	Reason string // the cause and the remedy; "" if there is no such outage
+	// Forcible reports that the cause is lost data, and that enough nodes are
+	// running for Force.
+	Forcible bool
+}
+
+// Diagnose reports the outage of the cluster in v, if it has one. It ignores
+// causes that the view does not show, such as a partition between the nodes.
+func Diagnose(v View) Outage {
+	c, voters := v.Cluster, v.voters()
+	if !v.Exists {
+		return Outage{}
+	}
+	absent := c.absent(v.nodes())
+	var cause string
+	switch sealed := sealedFor(voters, c); {
+	case !c.quorumOfIDs(v.nodes()):
+		return Outage{Reason: v.tooFewNodes()}
+	case !c.quorum(voters):
+		cause = v.newDisks()
+	case c.Phase == PhaseSealing && len(sealed) == len(voters):
+		if _, _, ok := c.winner(sealed); !ok {
+			cause = strings.TrimSuffix(lostData(sealed)+"; "+v.newDisks(), "; ")
+		}
+	}
+	if cause == "" {
+		return Outage{}
+	}
+	remedy := "continue from the newest remaining log with: " + forceCommand
+	if len(absent) > 0 {
+		remedy = fmt.Sprintf("start %s, which may have the data, or %s", strings.Join(absent, " or "), remedy)
+	}
+	return Outage{Reason: cause + "; " + remedy + " (add --dry-run to see what would be lost)", Forcible: true}
+}
+
+// advice is the suffix that a waiting node adds to its reason when data was lost.
+func advice(v View) string {
+	if o := Diagnose(v); o.Forcible {
+		return "; " + o.Reason
+	}
+	return ""
+}
+
+// quorumOfIDs reports whether the nodes would be a quorum if their disks counted.
+func (c Cluster) quorumOfIDs(nodes []Member) bool {
+	for _, conf := range []Configuration{c.configuration(), c.Old} {
+		if conf.Replicas > 0 && len(among(conf, nodes)) < quorum.Size(conf.Replicas) {
+			return false
+		}
+	}
+	return true
+}
+
+// among returns the nodes whose ids are members of the configuration.
+func among(conf Configuration, nodes []Member) []Member {
+	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
+}
+
+func (v View) tooFewNodes() string {
+	conf := v.Cluster.configuration()
+	if len(among(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
+		conf = v.Cluster.Old
+	}
+	down := slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.member(id); return runs })
+	return fmt.Sprintf("no quorum: %d of %d members are running, %d required; start or reconnect %s, with an empty data directory if the disk is lost",
+		len(among(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas), cmp.Or(strings.Join(down, " or "), "the other nodes"))
+}
+
+// newDisks names the running members whose disks do not vote, or returns "".
+func (v View) newDisks() string {
+	var ids []string
+	for _, m := range v.nodes() {
+		if disk, is := v.Cluster.Roster().Served()[m.Node]; is && disk != m.Incarnation && !(disk == "" && v.Cluster.wants(m.Node)) {
+			ids = append(ids, m.Node)
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	slices.Sort(ids)
+	return fmt.Sprintf("%s cannot vote after a disk replacement, a rollback or the loss of META", strings.Join(ids, " and "))
+}
+
+// lostData explains why the sealed voters cannot elect a leader.
+func lostData(sealed []Member) string {
+	var have record.LogEnd
+	text := "no running voter has an intact log"
+	if able := candidates(sealed); len(able) > 0 {
+		win, _ := best(able, "")
+		have, text = win.end(), fmt.Sprintf("the newest intact log (%s) ends at %v", win.Node, win.end())
+	}
+	var lost []string
+	for _, m := range sealed {
+		if have.Before(m.Loss.Possible) {
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt and had reached %v", m.Node, m.Loss.Possible))
+		}
+	}
+	slices.Sort(lost)
+	return strings.Join(append(lost, text), "; ")
+}
+
+// Offer is the newest log that a node can contribute to a forced recovery.
+type Offer struct {
+	End     record.LogEnd
+	Salvage bool // it is the intact prefix of a corrupt or quarantined log
+}
+
+// ErrTooFewNodes means that a forced recovery needs more running members.
+var ErrTooFewNodes = errors.New("a quorum of the members must be running; start them, with empty data directories if their disks are lost")
+
+// Force returns the cluster node that begins a forced recovery from the newest
+// offer, and the id of the node that made it. offers is indexed by node id.
+// ballot must be a new name. clusterID is used if v has no cluster node.
+//
+// Exactly one quorum of disks is registered, and the chosen disk is among them,
+// so the election cannot be decided without it. The other members become
+// learners, and the leader registers them when they have caught up.
+func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
+	c, nodes, top := v.Cluster.clone(), v.nodes(), highestSealed(v, Self{})
+	if !v.Exists {
+		c.ID = clusterID
+		for _, m := range nodes {
+			c.Members[m.Node], c.Replicas = "", max(c.Replicas, m.Replicas, len(nodes))
+		}
+		if top > 0 {
+			top += aloneLeap // an absent member may have sealed more
+		}
+	}
+	if len(nodes) == 0 || !c.quorumOfIDs(nodes) {
+		return c, "", ErrTooFewNodes
+	}
+	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
+	conf := c.configuration()
+	if old := among(c.Old, nodes); len(old) > 0 && compareOffers(offers[old[0].Node], offers[among(conf, nodes)[0].Node]) > 0 {
+		conf = c.Old // the newest log is on a member that was about to leave
+	}
+	nodes = among(conf, nodes)
+	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed}), top, nodes[0].Node, ballot)
+	for id := range conf.Members {
+		w.Members[id] = ""
+	}
+	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
+		w.Members[m.Node] = m.Incarnation
+	}
+	if w.Restored = true; w.Changed > 0 {
+		w.Changed = w.nextChanged()
+	}
+	offer := offers[nodes[0].Node]
+	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.leads(offer.End.Epoch) {
+		w.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
+	}
+	return w, nodes[0].Node, nil
+}
+
+// leads reports whether a running member leads the epoch.
+func (v View) leads(epoch record.Epoch) bool {
+	m, ok := v.member(v.Cluster.Leader)
+	return ok && m.Address != "" && v.Cluster.Epoch == epoch
+}
+
+// compareOffers orders offers by their end. An intact log wins a tie.
+func compareOffers(a, b Offer) int {
+	switch {
+	case a.End.Before(b.End), a.End == b.End && a.Salvage && !b.Salvage:
+		return -1
+	case a == b:
+		return 0
+	}
+	return 1
+}

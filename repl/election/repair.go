@@ -1,0 +1,117 @@
+package election
+
+import "baton/store/record"
+
+// Repairer changes the node's disk after a storage fault. Quarantine and Salvage
+// are called only while the node neither leads nor follows.
+type Repairer interface {
+	// Identity returns the disk's incarnation and its recorded loss.
+	Identity() (incarnation string, loss record.Loss)
+	// Commit returns the position up to which the log is known to be committed.
+	Commit() record.Position
+	// ClearLoss flushes the log and then durably resets the recorded loss.
+	ClearLoss(then func(ok bool))
+	// Quarantine moves the log aside and begins an empty one. With newDisk the
+	// disk gets a new incarnation. Otherwise it records the loss of that log.
+	Quarantine(why string, newDisk bool) (ok bool)
+	// Salvage replaces the empty log with the newest intact prefix of the
+	// quarantined logs, if there is one.
+	Salvage() (ok bool)
+}
+
+// LinkIsInSync is called when the log holds everything that the leader had when
+// the link came up. That includes every committed record that this node has lost.
+func (l *Loop) LinkIsInSync() { l.inSync = true }
+
+// repair performs the pending storage repair, if there is one, and reports
+// whether it did. It runs before every decision, so that a node never seals or
+// follows with a disk that is due for repair.
+func (l *Loop) repair() bool {
+	s, c := &l.Self, l.View.Cluster
+	if l.View.Connected && (s.ClusterID == "" || !l.View.Exists || s.ClusterID == c.ID) {
+		sealed := l.parts.SealedEpoch()
+		if why := rollbackEvidence(l.View, *s, sealed); why != "" {
+			l.changed = l.quarantine("the data directory was rolled back: "+why, true)
+			return true
+		}
+		if sealed < c.Forced.Epoch && l.forced != c.Forced.Epoch {
+			l.applyForced(c.Forced)
+			return true
+		}
+	}
+	if s.Loss != (record.Loss{}) && s.Damaged == "" && (l.inSync || s.Ready) && !l.parts.Now().Before(l.clearAt) {
+		l.clearLoss(func() {})
+		return true
+	}
+	return false
+}
+
+// applyForced prepares the disk for a forced recovery. The chosen disk restores
+// its best log. Any other disk quarantines a log that the new history cannot extend.
+func (l *Loop) applyForced(f Forced) {
+	const why = "forced recovery"
+	l.GiveUp(why)
+	s := &l.Self
+	chosen := f.Incarnation == s.Incarnation
+	replace := s.Damaged != "" || !chosen && f.End.Before(s.end()) || chosen && f.Salvage
+	if replace && s.End > 0 && !l.quarantine(why, false) {
+		return
+	}
+	if chosen && replace && !l.parts.Salvage() {
+		return
+	}
+	l.clearLoss(func() { l.forced = f.Epoch })
+}
+
+func (l *Loop) quarantine(why string, newDisk bool) bool {
+	l.GiveUp(why)
+	l.useUp()
+	if !l.parts.Quarantine(why, newDisk) {
+		return false
+	}
+	l.clearDamage()
+	l.Self.History = Roster{}
+	l.refresh()
+	return true
+}
+
+// clearLoss resets the recorded loss and then calls done. After a failure, such
+// as a full disk, the loop tries again later.
+func (l *Loop) clearLoss(done func()) {
+	l.waits = true
+	l.parts.ClearLoss(func(ok bool) {
+		l.waits, l.changed = false, true
+		if ok {
+			done()
+		} else {
+			l.changed, l.clearAt = false, l.parts.Now().Add(l.timeout)
+		}
+		l.refresh()
+	})
+}
+
+// Damage gives up every role until the log is replaced by that of another node.
+// Meanwhile the node takes part in elections as a witness.
+func (l *Loop) Damage(cause string) {
+	s := &l.Self
+	if s.Damaged != "" {
+		return
+	}
+	const why = "its log is damaged"
+	s.Damaged = why + ": " + cause
+	if epoch := s.Leading; epoch != 0 {
+		ready := s.Ready
+		if l.Resign(why); ready {
+			s.LastCommit = record.LogEnd{Epoch: epoch, Position: l.parts.Commit()}
+		}
+	}
+	l.StandBack(why)
+	l.unfollow()
+}
+
+// clearDamage makes the node eligible again after its log was replaced.
+func (l *Loop) clearDamage() {
+	if s := &l.Self; s.Damaged != "" {
+		s.Damaged, s.Unfit, s.LastCommit = "", "", record.LogEnd{}
+	}
+}

@@ -1,0 +1,75 @@
+package group
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+
+	"baton/zkclient"
+)
+
+const progressName = "progress"
+
+// LogEnd is the epoch of a log's last batch and the position after that batch.
+type LogEnd struct {
+	Epoch    uint64 `json:"epoch"`
+	Position uint64 `json:"position"`
+}
+
+// Flushed is a log end that a disk has reported as durable.
+type Flushed struct {
+	Incarnation string `json:"incarnation"`
+	End         LogEnd `json:"end"`
+}
+
+// ProgressData is the content of the persistent node "progress". It records how
+// far each member has flushed its log, so that a rolled-back disk is detected.
+type ProgressData struct {
+	ClusterID string             `json:"clusterId"`
+	Members   map[string]Flushed `json:"members"` // by node id
+	Checksum  uint32             `json:"crc32"`   // the value of Sum
+}
+
+// Sum returns the checksum of the other fields. A corrupt position in the record
+// would make an intact disk look rolled back.
+func (p ProgressData) Sum() uint32 {
+	return crc32.ChecksumIEEE(fmt.Append(nil, p.ClusterID, p.Members)) // fmt sorts map keys
+}
+
+// DecodeProgress decodes and verifies a progress record. It returns the zero
+// ProgressData, which holds no evidence, if the record is malformed.
+func DecodeProgress(b []byte) ProgressData {
+	var p ProgressData
+	if decode(b, clusterBytesMax, &p) != nil || p.Checksum != p.Sum() {
+		return ProgressData{}
+	}
+	return p
+}
+
+// ReadProgress returns the progress node and its version.
+// The version is -1 if there is no such node.
+func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
+	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.child(progressName))
+	if errors.Is(err, zkclient.ErrNoNode) {
+		return ProgressData{}, -1, nil
+	}
+	return DecodeProgress(b), stat.Version, err
+}
+
+// WriteProgress replaces the progress node if it has the given version, or
+// creates it if the version is -1. It returns zkclient.ErrVersion or
+// zkclient.ErrNodeExists if another member wrote first.
+func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32) error {
+	data, err := json.Marshal(p)
+	if err != nil {
+		return fmt.Errorf("encode progress: %w", err)
+	}
+	if version >= 0 {
+		_, err = g.cfg.Client.Set(ctx, g.cfg.child(progressName), data, version)
+	} else if err = g.cfg.Client.CreateAll(ctx, g.cfg.Path); err == nil {
+		_, err = g.cfg.Client.Create(ctx, g.cfg.child(progressName), data, zkclient.Persistent)
+	}
+	return err
+}
