@@ -114,9 +114,9 @@ func restoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Make a new cluster of a backup",
-		Long: `Makes the data directory of a new cluster's first node from what backup has written. Start that node first, with a --zk-path
-that no cluster uses. For more replicas then start the others, with empty directories of their own: they copy everything from it, and
-nothing is served before they can. Nodes of the old cluster, and their data, do not belong to the new one.`,
+		Long: `Creates the data directory of one node of a new cluster from a backup. Give all nodes a --zk-path that no cluster uses, and
+give the other nodes empty data directories. They may start in any order: a new cluster waits for the restored node, and the other
+nodes copy its data before clients are served. Nodes of the old cluster cannot join the new one.`,
 		Example: "  baton restore monday.baton --id n1 --data-dir /var/lib/baton",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -138,7 +138,7 @@ nothing is served before they can. Nodes of the old cluster, and their data, do 
 			if err != nil {
 				return fmt.Errorf("restore %s: %w", args[0], explainCut(err))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s is the data of %s, which begins cluster %s\nstart it first, with --id %s, --data-dir %s and a --zk-path that no cluster uses\n", dir, id, m.ClusterID, id, dir)
+			fmt.Fprintf(cmd.OutOrStdout(), "%s is the data of %s, which begins cluster %s\nstart it with --id %s, --data-dir %s and a --zk-path that no cluster uses\n", dir, id, m.ClusterID, id, dir)
 			return nil
 		},
 	}

@@ -119,7 +119,6 @@ func TestWhatIsTypedWrong(t *testing.T) {
 		{"workshop --seats 8 --memory 1GiB", "8 seats need 1200 MiB, and --memory is 1024 MiB: there is room for --seats 6"},
 		{"workshop --seats 1 --serve 0.0.0.0:0", "file of authorized keys"},
 		{"shutdown", "say which node to stop, as in: baton shutdown n2"},
-		{"form --zk 127.0.0.1:1", "say so with --discard-history"},
 	} {
 		t.Run(c.args, func(t *testing.T) {
 			t.Parallel()
@@ -428,7 +427,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		run(t, "", "transfer", "--to", "n9").refused(t, 1, "n9")
 	})
 	t.Run("a history that works is not discarded", func(t *testing.T) {
-		run(t, "", "form", "--discard-history").refused(t, 1, "the cluster has a history that works, nothing was changed")
+		run(t, "", "form", "--discard-history").refused(t, 1, "no data is lost", "nothing was changed")
 	})
 	t.Run("a leader without ZooKeeper is named, and found", func(t *testing.T) {
 		l := leaderOf(t, c)

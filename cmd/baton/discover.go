@@ -11,7 +11,9 @@ import (
 	"syscall"
 	"time"
 
+	"baton/node"
 	"baton/node/adminapi"
+	"baton/repl/election"
 	"baton/zkclient"
 	"baton/zkclient/group"
 )
@@ -242,6 +244,19 @@ func brokers(snap group.Snapshot) (all []string) {
 		}
 	}
 	return all
+}
+
+// runningView is the election's view without the member nodes of processes that
+// do not answer. A killed process leaves its member node behind for a while.
+func (d discovered) runningView() election.View {
+	snap := d.snap
+	snap.Members = nil
+	for _, n := range d.nodes {
+		if n.err == nil && n.member.Eid != "" && n.status.Incarnation == n.member.Data.Incarnation {
+			snap.Members = append(snap.Members, n.member)
+		}
+	}
+	return node.ViewOf(snap)
 }
 
 // leader is the node that says it leads the newest epoch.

@@ -10,8 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/node/adminapi"
-	"baton/repl/election"
-	"baton/zkclient"
 	"baton/zkclient/group"
 )
 
@@ -143,69 +141,4 @@ func shutdownCommand() *cobra.Command {
 	}
 	o.add(c)
 	return c
-}
-
-func formCommand() *cobra.Command {
-	var o operatorFlags
-	var discard bool
-	c := &cobra.Command{
-		Use:   "form",
-		Short: "Begin a new history after a quorum of disks was lost",
-		Long: `When a quorum of members comes back with new disks, what was acknowledged may be gone, and the
-cluster does not start by itself. This command forgets which disks were registered, so that the nodes that
-are there now begin anew with what they have. What only the lost disks held stays lost.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if !discard {
-				return usageError("this gives up what only the lost disks held: say so with --discard-history")
-			}
-			return form(cmd.Context(), o, cmd)
-		},
-	}
-	findFlags(c, &o.place)
-	c.Flags().BoolVar(&discard, "discard-history", false, "yes, go on without what the lost disks held")
-	return c
-}
-
-func form(ctx context.Context, o operatorFlags, cmd *cobra.Command) error {
-	snap, err := look(ctx, o.place)
-	if err != nil {
-		return err
-	}
-	if snap.Cluster == nil {
-		return fmt.Errorf("there is nothing to discard at %s: the nodes form a cluster by themselves", o.path)
-	}
-	c := *snap.Cluster
-	newest := map[string]group.Member{} // a killed process leaves a member node behind for a while
-	for _, m := range snap.Members {
-		newest[m.Data.Node] = m
-	}
-	for _, m := range newest {
-		if m.Data.Address != "" {
-			return fmt.Errorf("%s leads epoch %d: the cluster has a history that works, nothing was changed", m.Data.Node, c.Epoch)
-		}
-	}
-	for _, m := range snap.Members { // the next epoch is above every seal
-		c.Epoch = max(c.Epoch, m.Data.Sealed)
-	}
-	c.Members, c.Old, c.Wanted = map[string]group.Registration{}, nil, nil
-	c.Phase, c.Leader, c.Prefer = string(election.PhaseElected), "", ""
-	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
-	defer cancel()
-	cfg, err := o.zookeeper()
-	if err != nil {
-		return err
-	}
-	zk, err := zkclient.Connect(cfg)
-	if err != nil {
-		return err
-	}
-	defer zk.Close()
-	g := group.New(group.Config{Client: zk, Path: o.path})
-	defer g.Close()
-	if err := g.WriteCluster(ctx, c, snap.ClusterVersion); err != nil {
-		return fmt.Errorf("begin a new history: %w", err)
-	}
-	fmt.Fprintf(cmd.OutOrStdout(), "the cluster begins anew above epoch %d, with the disks that are there\n", c.Epoch)
-	return nil
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/node/adminapi"
+	"baton/repl/election"
+	"baton/store"
 	"baton/tui/data"
 	"baton/zkclient/ensemble"
 	"baton/zkclient/group"
@@ -115,6 +117,9 @@ func judge(d discovered) clusterStatus {
 	if h.Leader != nil {
 		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
 	}
+	if outage := election.Diagnose(d.runningView()); outage.Forcible || outage.Reason != "" && !h.Condition.Serves() {
+		s.Reason = withOutage(h, answers, outage.Reason)
+	}
 	trouble := strings.Join(append(adminapi.Misfits(answers, h.Leader), d.trouble(s.Leader)...), "; ")
 	switch {
 	case h.Condition == adminapi.Healthy && trouble == "":
@@ -126,6 +131,21 @@ func judge(d discovered) clusterStatus {
 		s.Reason = strings.TrimPrefix(s.Reason+"; "+trouble, "; ")
 	}
 	return s
+}
+
+// withOutage adds the diagnosis of an outage to the reason of a verdict. Without
+// a leader, the diagnosis replaces the reason that a waiting node gives.
+func withOutage(h adminapi.Health, answers []adminapi.Answer, outage string) string {
+	if h.Leader != nil {
+		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")
+	}
+	silent := ""
+	for _, a := range answers {
+		if a.Status == nil {
+			silent += a.Node + " " + a.Silence + "; "
+		}
+	}
+	return silent + outage
 }
 
 // trouble is what members say in ZooKeeper of why they had better not lead: one
@@ -234,8 +254,21 @@ func (s clusterStatus) notes(now time.Time) (notes []string) {
 			continue
 		}
 		notes = append(notes, n.Status.Cautions(now)...)
+		notes = append(notes, quarantineNotes(n.Status)...)
 		if why := n.Status.Reason; n.Status.Role == adminapi.RoleRefused && !strings.Contains(s.Reason, why) {
 			notes = append(notes, why)
+		}
+	}
+	return notes
+}
+
+func quarantineNotes(s *adminapi.Status) (notes []string) {
+	if s.Storage == nil {
+		return nil
+	}
+	for _, c := range s.Storage.Logs {
+		if c.Name != store.CurrentLog {
+			notes = append(notes, fmt.Sprintf("%s has a quarantined log: %s in its data directory. Delete it when you no longer need its messages.", s.Node, c.Name))
 		}
 	}
 	return notes

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
+	"baton/store"
 	"baton/store/inspect"
 	"baton/store/record"
 )
@@ -15,15 +17,15 @@ import (
 func storeCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "store",
-		Short: "Look into a data directory, offline and read-only",
-		Long: `Look into a data directory: a copy, a damaged one, or one that is in use. Nothing is written and no lock
-is taken. Exit 0: all is well; 1: something is wrong, one line each; 2: it cannot be looked at.`,
+		Short: "Inspect or repair a data directory",
+		Long: `verify, stats and dump are read-only and take no lock, so they also work on a directory that is in use.
+Exit status: 0 if there are no findings, 1 if there are findings (one line each), 2 if the directory cannot be read.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return usageError("say what to do: verify, stats or dump (see: %s --help)", cmd.CommandPath())
+			return usageError("say what to do: verify, stats, dump or repair (see: %s --help)", cmd.CommandPath())
 		},
 	}
-	c.AddCommand(storeVerifyCommand(), storeStatsCommand(), storeDumpCommand())
+	c.AddCommand(storeVerifyCommand(), storeStatsCommand(), storeDumpCommand(), storeRepairCommand())
 	return c
 }
 
@@ -74,6 +76,13 @@ func storeVerifyCommand() *cobra.Command {
 			}
 			for _, h := range w.PassedOver {
 				fmt.Fprintf(cmd.OutOrStdout(), "note: the batch of %d records at position %d of epoch %d cannot be applied, and is passed over, as the log says further on\n", h.Count, h.Position, h.Epoch)
+			}
+			for _, path := range w.Ignored {
+				fmt.Fprintf(cmd.OutOrStdout(), "note: %s is not part of the log and is ignored\n", path)
+			}
+			quarantined, _ := store.QuarantinedLogs(store.Config{Dir: w.Dir}) // Walk reports an unreadable directory
+			for _, name := range quarantined {
+				fmt.Fprintf(cmd.OutOrStdout(), "note: %s is a quarantined log\n", filepath.Join(w.Dir, name))
 			}
 			if err == nil && w.TornBytes > 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "note: %d bytes of a write that is under way or was cut short follow position %d; the node removes them when it starts\n", w.TornBytes, w.End)

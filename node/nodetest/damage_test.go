@@ -81,7 +81,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 			incarnation := c.Status(id).Incarnation
 			damage(t, c.NodeConfig(id).DataDir)
 			found := c.AwaitEvent(id, adminapi.KindDamaged, nil)
-			require.Contains(t, found.Text, "asks the leader for a whole one")
+			require.Contains(t, found.Text, "requesting a snapshot from the leader")
 			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
 			c.Converged()
 			if id == leader {
@@ -141,7 +141,7 @@ func TestConsumerFindsDamage(t *testing.T) {
 	})
 }
 
-func TestNodeWithDamagedLogStartsAsNewDisk(t *testing.T) {
+func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 	leader := c.Healthy()
 	orders := c.Traffic("orders")
@@ -162,7 +162,7 @@ func TestNodeWithDamagedLogStartsAsNewDisk(t *testing.T) {
 	c.StartNodes(id)
 	c.AwaitEvent(id, adminapi.KindDamaged, nil)
 	c.Converged()
-	require.NotEqual(t, incarnation, c.Status(id).Incarnation)
+	require.Equal(t, incarnation, c.Status(id).Incarnation)
 	names, err := filepath.Glob(filepath.Join(cfg.DataDir, "damaged-1", "*.log"))
 	require.NoError(t, err)
 	require.NotEmpty(t, names, "the damaged log is kept")

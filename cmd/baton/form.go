@@ -1,0 +1,303 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/node"
+	"baton/node/adminapi"
+	"baton/repl/election"
+	"baton/store"
+	"baton/store/record"
+	"baton/zkclient/group"
+)
+
+func formCommand() *cobra.Command {
+	var o operatorFlags
+	var discard, dryRun bool
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use:   "form",
+		Short: "Force recovery after a quorum of disks was lost (may lose messages)",
+		Long: `Makes a cluster serve again when no election is safe, because disks were replaced, rolled back or corrupted.
+It lists the log of every node, including quarantined logs, and states what would be lost. With --discard-history
+the cluster then continues from the newest intact log. Logs that do not fit the new history are quarantined, not deleted.
+
+A quorum of the members must be running. If a node that is down may still have the data, start it instead.
+The command also starts a new cluster without waiting for all of its nodes.`,
+		Example: "  baton form --dry-run\n  baton form --discard-history",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := o.prove(); err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			r, err := planRecovery(ctx, o.place)
+			if err != nil {
+				return err
+			}
+			if err := r.print(cmd.OutOrStdout()); err != nil || dryRun {
+				return err
+			}
+			if !discard {
+				return usageError("nothing was changed; to accept this result, run the command with --discard-history")
+			}
+			return r.apply(ctx, o.place, cmd.OutOrStdout())
+		},
+	}
+	o.add(c)
+	c.Flags().BoolVar(&discard, "discard-history", false, "continue from the newest intact log, and accept the loss")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show the logs and what would be lost")
+	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "time limit for reading the logs and electing a leader")
+	return c
+}
+
+// recovery is a planned forced recovery.
+type recovery struct {
+	view     election.View
+	running  map[string]adminapi.Status // by node id
+	progress election.Progress
+	next     election.Cluster // the cluster node to write
+	chosen   string           // node id
+	offers   map[string]election.Offer
+}
+
+// planRecovery waits until every running node has described its logs, and then
+// chooses the log to continue from.
+func planRecovery(ctx context.Context, at place) (*recovery, error) {
+	d, err := discoverSettled(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	r := &recovery{view: d.runningView(), running: map[string]adminapi.Status{}, offers: map[string]election.Offer{}}
+	if err := checkForcible(d, r.view); err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", err)
+	}
+	clusterID := ""
+	for _, n := range d.nodes {
+		if n.err != nil || n.status.Role == adminapi.RoleRefused {
+			continue
+		}
+		if n.status.Storage == nil {
+			return nil, fmt.Errorf("%s runs version %s, which cannot describe its logs: upgrade it first", n.status.Node, n.status.Version)
+		}
+		if id := n.status.ClusterID; id != "" && clusterID != "" && id != clusterID {
+			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop those of the wrong cluster", clusterID, id)
+		}
+		r.running[n.status.Node], r.offers[n.status.Node] = n.status, offerOf(n.status.Storage)
+		clusterID = cmp.Or(clusterID, n.status.ClusterID)
+	}
+	if r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text()); err != nil {
+		return nil, err
+	}
+	return r, withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
+		p, _, err := g.ReadProgress(ctx)
+		if p.ClusterID == r.next.ID {
+			r.progress = node.ProgressOf(p)
+		}
+		return err
+	})
+}
+
+// settleTimeout bounds the wait for a node that is in ZooKeeper and does not
+// answer. The session of a dead node expires sooner.
+const settleTimeout = 45 * time.Second
+
+// discoverSettled repeats discover until every node in ZooKeeper answers and has
+// finished reading its quarantined logs.
+func discoverSettled(ctx context.Context, at place) (discovered, error) {
+	for began := time.Now(); ; {
+		d, err := discover(ctx, at)
+		if err != nil {
+			return d, err
+		}
+		var pending error
+		for _, n := range d.nodes {
+			id := n.member.Data.Node
+			answers := slices.ContainsFunc(d.nodes, func(o discoveredNode) bool { return o.err == nil && o.status.Node == id })
+			switch {
+			case errors.Is(n.err, adminapi.ErrNotProven):
+				return d, n.err
+			case !answers && id != "":
+				if pending = fmt.Errorf("%s is running but does not answer, so its log is unknown: %w", id, n.err); time.Since(began) > settleTimeout {
+					return d, pending
+				}
+			case n.err == nil && n.status.Storage != nil && !n.status.Storage.Surveyed:
+				pending = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
+			}
+		}
+		if pending == nil {
+			return d, nil
+		}
+		select {
+		case <-ctx.Done():
+			return d, pending
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// checkForcible refuses a forced recovery of a cluster that does not need one.
+func checkForcible(d discovered, v election.View) error {
+	outage := election.Diagnose(v)
+	l, leads := d.leader()
+	switch {
+	case leads && (!outage.Forcible || l.member.Eid == ""):
+		return fmt.Errorf("%s leads epoch %d and no data is lost: see baton status", l.status.Node, l.status.Epoch)
+	case outage.Forcible || !v.Exists:
+		return nil
+	case outage.Reason != "":
+		return errors.New(outage.Reason)
+	}
+	return errors.New("the running nodes can elect a leader without losing data: see baton status")
+}
+
+// offerOf returns the newest log that a node can continue from.
+func offerOf(s *adminapi.Storage) (o election.Offer) {
+	if s.Corruption == "" {
+		o.End = logEnd(s.End)
+	}
+	for _, c := range s.Logs {
+		if o.End.Before(logEnd(c.Usable)) {
+			o = election.Offer{End: logEnd(c.Usable), Salvage: true}
+		}
+	}
+	return o
+}
+
+func logEnd(e adminapi.LogEnd) record.LogEnd {
+	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
+}
+
+// print lists the logs of all members and states the loss.
+func (r *recovery) print(w io.Writer) error {
+	t := newTable(w)
+	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tHAD REACHED")
+	var newest record.LogEnd // that any log is known to have reached
+	var down []string
+	row := func(id, name, state, intact string, end record.LogEnd) {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", id, name, state, intact, describeEnd(end))
+		newest = newest.Max(end)
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.next.Members)) {
+		status, runs := r.running[id]
+		if !runs {
+			fmt.Fprintf(t, "%s\t?\tdown\t?\t%s\n", id, describeRecorded(r.progress[id].End))
+			newest, down = newest.Max(r.progress[id].End), append(down, id)
+			continue
+		}
+		s := status.Storage
+		if had := logEnd(s.End).Max(logEnd(s.LostEnd)).Max(r.progress[id].End); s.Corruption == "" {
+			row(id, store.CurrentLog, r.diskState(status), describeEnd(logEnd(s.End)), had)
+		}
+		for _, c := range s.Logs {
+			state := "quarantined"
+			if c.Name == store.CurrentLog {
+				state = "corrupt"
+			}
+			row(id, c.Name, state, cmp.Or(c.Error, describeEnd(logEnd(c.Usable))), logEnd(c.End))
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	end := r.offers[r.chosen].End
+	_, err := fmt.Fprintf(w, "\nForced recovery continues from the log of %s, up to: %s.\n%s\n", r.chosen, describeEnd(end), r.describeLoss(end, newest, down))
+	return err
+}
+
+func (r *recovery) diskState(s adminapi.Status) string {
+	switch {
+	case logEnd(s.Storage.End).Before(logEnd(s.Storage.LostEnd)):
+		return "incomplete"
+	case r.view.Exists && r.view.Cluster.Roster().Served()[s.Node] != s.Incarnation:
+		return "new disk"
+	}
+	return "intact"
+}
+
+// describeLoss states what is lost by continuing from end.
+func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
+	s := r.running[r.chosen]
+	switch {
+	case s.Role == adminapi.RoleLeader:
+		return "No confirmed message is lost: " + r.chosen + " is the current leader."
+	case end.Before(newest):
+		size := ""
+		if newest.Position > end.Position && newest.Position != record.UnknownPosition {
+			size = fmt.Sprintf(" (%d bytes of log)", newest.Position-end.Position)
+		}
+		return fmt.Sprintf("Messages stored after that are LOST, up to at least %v%s.\nMessages acknowledged by consumers in that range are delivered again.", newest, size)
+	case len(down) > 0:
+		return "No loss is known. A node that is down may hold later messages, and those would be LOST."
+	}
+	return "No loss is known. Messages that only a replaced disk held would be LOST."
+}
+
+func describeEnd(e record.LogEnd) string {
+	if e == (record.LogEnd{}) {
+		return "nothing"
+	}
+	return e.String()
+}
+
+func describeRecorded(e record.LogEnd) string {
+	if e == (record.LogEnd{}) {
+		return "?"
+	}
+	return "at least " + e.String()
+}
+
+// apply writes the cluster node and waits until a leader serves.
+func (r *recovery) apply(ctx context.Context, at place, out io.Writer) error {
+	err := withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
+		if !r.view.Exists {
+			return g.CreateCluster(ctx, node.ClusterData(r.next))
+		}
+		return g.WriteCluster(ctx, node.ClusterData(r.next), r.view.Version)
+	})
+	if err != nil {
+		return fmt.Errorf("start the forced recovery: %w; see baton status before you repeat the command", err)
+	}
+	for {
+		if d, err := discover(ctx, at); err == nil {
+			if l, ok := d.leader(); ok && l.status.Epoch >= uint64(r.next.Epoch) && l.status.State != adminapi.StatePromoting {
+				_, err := fmt.Fprintf(out, "\nRecovered: %s leads epoch %d.\n", l.status.Node, l.status.Epoch)
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New("the forced recovery has started, but no leader serves yet: see baton status")
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// withGroup calls f with a connection to the cluster's tree in ZooKeeper.
+func withGroup(ctx context.Context, at place, f func(context.Context, *group.Group) error) error {
+	ctx, cancel := context.WithTimeout(ctx, discoverTimeout)
+	defer cancel()
+	cfg, err := at.zookeeper()
+	if err != nil {
+		return err
+	}
+	zk, err := connect(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer zk.Close()
+	g := group.New(group.Config{Client: zk, Path: at.path})
+	defer g.Close()
+	return f(ctx, g)
+}
