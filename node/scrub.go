@@ -36,6 +36,9 @@ func (n *Node) runScrub(ctx context.Context) {
 // scrub reads what is on stable storage once, at ScrubRate. The log verifies
 // what it reads.
 func (n *Node) scrub(ctx context.Context, log *wal.Log) error {
+	if err := n.store.VerifyFiles(); err != nil {
+		return err
+	}
 	at, end := log.Positions().Start, log.Positions().Flush
 	for at < end {
 		began := time.Now()

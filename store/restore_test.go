@@ -20,9 +20,11 @@ func verifyBackup(b []byte) error {
 }
 
 // trimmed is a store whose log does not begin at 0 any more.
-func trimmed(t *testing.T) *store.Store {
+func trimmed(t *testing.T) *store.Store { return trimmedOn(t, vfstest.NewMem()) }
+
+func trimmedOn(t *testing.T, disk *vfstest.Mem) *store.Store {
 	k := newKeeper(t, seedOf(t), 1)
-	cfg := crashConfig(vfstest.NewMem())
+	cfg := crashConfig(disk)
 	cfg.Dir = "/trimmed"
 	s := openStore(t, cfg)
 	require.NoError(t, s.SetIdentity("c1", "n1"))

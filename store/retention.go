@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path/filepath"
 
 	"baton/store/index"
@@ -23,7 +22,7 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	if !hasLog {
 		err = errors.Join(s.dropSideFiles(), s.removeMarkFile())
 	} else {
-		err = s.loadStart()
+		s.start, err = s.readStart()
 	}
 	if err != nil {
 		return rec, err
@@ -46,22 +45,6 @@ func (s *Store) mainLogConfig() wal.Config {
 	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
 	cfg.MarkFile, cfg.BeforeSuspectCut = filepath.Join(s.cfg.Dir, MarkFile), s.recordSuspectTail
 	return cfg
-}
-
-// loadStart reads START, if there is one.
-func (s *Store) loadStart() error {
-	path := wal.StartPath(s.cfg.Dir)
-	data, err := vfs.ReadFile(s.cfg.FS, path, startLimit)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return fmt.Errorf("read %s: %w", path, err)
-	}
-	if s.start, err = index.DecodeTrim(data); err != nil {
-		return &wal.CorruptionError{File: path, Expected: "why the log begins where it does", Found: err.Error(), Hint: wal.HintRepair, Err: err}
-	}
-	return nil
 }
 
 // Free is the position below which no message is live, no id suppresses

@@ -34,3 +34,20 @@ func ReadSegmentInfo(r io.ReaderAt) (SegmentInfo, error) {
 	m := decodeMarks(b)
 	return SegmentInfo{h.Base, h.Commit, h.Boundaries, m.Position, m.Sealed, h.Recycled}, nil
 }
+
+// VerifyHeaders checks that the file of every segment exists and has a valid
+// header block. It reports corruption as a *CorruptionError.
+func (l *Log) VerifyHeaders() error {
+	l.mu.Lock()
+	segments, v := l.mu.segments, view{generation: l.mu.generation}
+	l.mu.Unlock()
+	for _, s := range segments {
+		if _, err := readHeader(l.cfg, &segment{base: s.base, path: s.path}); err != nil {
+			if l.changedSince(v) {
+				return nil // the segment may have been trimmed or truncated meanwhile
+			}
+			return err
+		}
+	}
+	return nil
+}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 
 	"baton/store/record"
 	"baton/store/record/reuse"
@@ -107,7 +108,7 @@ func (l *Log) holds(at record.Position) bool {
 func (l *Log) readBatches(buf *reuse.Buffer, v view, from record.Position, limit int) ([]byte, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
-		return nil, fmt.Errorf("open segment: %w", err)
+		return nil, openError(v.path, v.base, err)
 	}
 	defer l.files.release(f)
 	n := min(int64(v.end-from), max(int64(limit), record.HeaderSize))
@@ -156,6 +157,14 @@ func readFull(f io.ReaderAt, v view, b []byte, at record.Position) error {
 		}
 	}
 	return fmt.Errorf("read %s at offset %d: %w", v.path, v.offset(at), err)
+}
+
+// openError describes a failure to open a segment. A missing file is corruption.
+func openError(path string, base record.Position, err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return &CorruptionError{File: path, Position: base, Expected: "a segment", Found: "no such file", Hint: HintRepair, Err: err}
+	}
+	return fmt.Errorf("open segment: %w", err)
 }
 
 func damage(v view, at record.Position, h record.Header, cause error) error {
@@ -218,7 +227,7 @@ func adjacent(at []record.Position, end record.Position) []record.Position {
 func (l *Log) readRecords(v view, at []record.Position) ([]record.Record, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
-		return nil, fmt.Errorf("open segment: %w", err)
+		return nil, openError(v.path, v.base, err)
 	}
 	defer l.files.release(f)
 	n := int(min(at[len(at)-1]+recordGuess, v.end) - at[0])

@@ -177,7 +177,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) 
 func readHeader(cfg Config, s *segment) (mark, error) {
 	f, err := cfg.FS.Open(s.path)
 	if err != nil {
-		return mark{}, fmt.Errorf("open segment: %w", err)
+		return mark{}, openError(s.path, s.base, err)
 	}
 	defer f.Close()
 	b := make([]byte, headerBlock)
