@@ -77,6 +77,7 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	l.wg.Go(l.runMove)
 	l.wg.Go(l.runCompact)
 	l.wg.Go(l.runForget)
+	l.wg.Go(l.runProgress)
 	if n.cfg.Watchdog {
 		l.wg.Go(l.runWatchdog)
 	}

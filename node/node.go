@@ -200,7 +200,7 @@ func (n *Node) Run(ctx context.Context) error {
 	loops.Go(func() { n.runTrim(ctx) })
 	loops.Go(func() { n.runScrub(ctx) })
 	loops.Go(func() { n.runSurvey(ctx) })
-	loops.Go(func() { n.runProgress(ctx) })
+	loops.Go(func() { n.runProgressCopy(ctx) })
 	loops.Go(func() { n.runRole(ctx) })
 	loops.Go(func() { n.runWatch(ctx) })
 	loops.Go(func() { n.runFigures(ctx) })
@@ -219,6 +219,9 @@ func (n *Node) Run(ctx context.Context) error {
 	return errors.Join(err, n.finish(func() {
 		loops.Wait()
 		n.wg.Wait()
+		last, cancel := context.WithTimeout(context.Background(), progressInterval)
+		defer cancel()
+		n.copyProgress(last)
 		n.close()
 	}))
 }

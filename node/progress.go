@@ -21,15 +21,20 @@ import (
 // ZooKeeper, and each node keeps a copy of that record in case ZooKeeper is wiped.
 const (
 	progressFile = "PROGRESS"
-	// progressInterval is the period of the leader's writes. A rollback to a
-	// copy younger than this can go undetected if the leader fails as well.
-	progressInterval = 250 * time.Millisecond
+	// progressInterval is the least time between two writes of the leader. If the
+	// leader fails, the progress of about this much time goes unrecorded.
+	progressInterval = 100 * time.Millisecond
+	// progressAckDelay is the part of that interval that follows a flush. It lets
+	// the followers acknowledge the first write after an idle period.
+	progressAckDelay = 10 * time.Millisecond
 	// progressCopyInterval is the period at which a node refreshes its copy.
 	progressCopyInterval = 2 * time.Second
 )
 
 // progressRecord is this node's copy of the record.
 type progressRecord struct {
+	saved election.Progress // in the file; owned by the caller of copyProgress
+
 	mu    sync.Mutex
 	known election.Progress // replaced, never changed
 }
@@ -47,7 +52,7 @@ func (r *progressRecord) merge(p election.Progress) (merged election.Progress, c
 func (n *Node) loadProgress() {
 	b, _ := vfs.ReadFile(n.disk, filepath.Join(n.cfg.DataDir, progressFile), 1<<20)
 	if d := group.DecodeProgress(b); d.ClusterID == n.store.Meta().ClusterID {
-		n.progress.merge(ProgressOf(d))
+		n.progress.saved, _ = n.progress.merge(ProgressOf(d))
 	}
 }
 
@@ -81,48 +86,59 @@ func (n *Node) syncProgress(ctx context.Context) (election.Progress, error) {
 		}
 		err = n.group.WriteProgress(ctx, progressData(id, merged), version)
 		if !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
-			return merged, nil // runProgress repeats a write that failed
+			return merged, nil // runProgressCopy repeats a write that failed
 		}
 	}
 }
 
-// runProgress keeps the record up to date in ZooKeeper and on disk.
-func (n *Node) runProgress(ctx context.Context) {
-	saved, _ := n.progress.merge(nil)
-	save := func() {
-		// A failed save only makes the copy older. The store reports disk errors.
-		if known, _ := n.progress.merge(nil); !maps.Equal(known, saved) && n.saveProgress(known) == nil {
-			saved = known
-		}
+// runProgressCopy keeps the local copy and the record in ZooKeeper in step.
+func (n *Node) runProgressCopy(ctx context.Context) {
+	for rest(ctx, progressCopyInterval) {
+		n.copyProgress(ctx)
 	}
-	defer save()
-	for copied := time.Now(); rest(ctx, progressInterval); {
-		_, changed := n.progress.merge(n.observeProgress())
-		due := time.Since(copied) >= progressCopyInterval
-		if (changed || due) && n.group.Snapshot().Connected {
-			_, _ = n.syncProgress(ctx) // repeated when the next copy is due
+}
+
+// copyProgress synchronizes the record and saves the local copy. A failure only
+// leaves an older record in place, and the next call repeats the attempt.
+func (n *Node) copyProgress(ctx context.Context) {
+	if n.group.Snapshot().Connected {
+		_, _ = n.syncProgress(ctx)
+	}
+	if known, _ := n.progress.merge(nil); !maps.Equal(known, n.progress.saved) && n.saveProgress(known) == nil {
+		n.progress.saved = known
+	}
+}
+
+// runProgress records the flushed positions of all members while this node leads.
+func (l *leadership) runProgress() {
+	n := l.n
+	defer func() { n.progress.merge(l.progress()) }()
+	flushed, cancel := n.store.Log().Subscribe(record.MovesOfFlush)
+	defer cancel()
+	tick := time.NewTicker(5 * progressInterval) // a follower may catch up while the log is idle
+	defer tick.Stop()
+	for {
+		select {
+		case <-l.ctx.Done():
+			return
+		case <-tick.C:
+		case <-flushed:
+			rest(l.ctx, progressAckDelay)
 		}
-		if due {
-			save()
-			copied = time.Now()
+		if _, changed := n.progress.merge(l.progress()); changed && n.group.Snapshot().Connected {
+			_, _ = n.syncProgress(l.ctx) // runProgressCopy repeats a write that failed
+			rest(l.ctx, progressInterval-progressAckDelay)
 		}
 	}
 }
 
-// observeProgress returns the flushed ends that this node knows as the leader.
-func (n *Node) observeProgress() election.Progress {
-	l, _ := n.leading()
-	if l == nil {
-		return nil
-	}
-	log, disk := n.store.Log(), n.store.Meta().Incarnation
-	followers := l.leader.Status().Followers
-	p, boundaries := election.Progress{n.cfg.ID: {Incarnation: disk, End: log.FlushedEnd()}}, log.EpochBoundaries()
+// progress returns the flushed ends that the leader knows.
+func (l *leadership) progress() election.Progress {
+	log, followers := l.n.store.Log(), l.leader.Status().Followers
+	p := election.Progress{l.n.cfg.ID: {Incarnation: l.n.store.Meta().Incarnation, End: log.FlushedEnd()}}
+	boundaries := log.EpochBoundaries()
 	for _, f := range followers {
 		p[f.Node] = election.Flushed{Incarnation: f.Incarnation, End: record.FlushedEnd(f.Flushed, boundaries)}
-	}
-	if still, _ := n.leading(); still != l {
-		return nil // the log may have been truncated or replaced meanwhile
 	}
 	return p
 }

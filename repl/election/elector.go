@@ -17,8 +17,8 @@ type Config struct {
 	// address, and how long the next in line waits for the one before it.
 	// Default 1 s.
 	ElectionTimeout time.Duration
-	// JoinGrace is how long a quorum waits for the remaining members at the
-	// very first election. Default 200 ms.
+	// JoinGrace is how long a quorum waits for the remaining members before it
+	// recreates the cluster node or starts the first election. Default 200 ms.
 	JoinGrace time.Duration
 	// Name makes up a name that nobody ever made up, for a cluster or a ballot.
 	// Default: a random one.
@@ -237,6 +237,9 @@ func (e *Elector) form(v View, s Self) Step {
 	if s.bound() {
 		alike, size = nodes, s.History.Replicas
 	}
+	if len(alike) < s.Replicas && !slices.ContainsFunc(nodes, func(m Member) bool { return m.LastEpoch > 0 }) && s.LastEpoch == 0 {
+		return e.awaitBootstrap(len(alike), s.Replicas)
+	}
 	if st, ok := e.gathered("form", alike, size); !ok {
 		return st
 	}
@@ -258,10 +261,6 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	sealed := highestSealed(v, s)
 	switch {
-	case top == 0 && len(alike) < s.Replicas:
-		// An absent member may hold a restored backup, or the only copy of the history.
-		return call("%d of %d nodes are running and none has data; start the others, or continue without them with: %s",
-			len(alike), s.Replicas, forceCommand)
 	case top == 0 && e.changed:
 		return call("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
 	case top > 0 && len(s.History.Members) == 0:
@@ -287,6 +286,21 @@ func (e *Elector) form(v View, s Self) Step {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
 	return Step{Kind: Form, Cluster: c, Reason: s.Node + " forms the cluster"}
+}
+
+// bootstrapTimeouts is how long a new cluster waits for its remaining nodes before
+// it calls for an operator, in election timeouts.
+const bootstrapTimeouts = 10
+
+// awaitBootstrap is the step of a node while no running node has data. An absent
+// node may hold a restored backup or the only copy of the history.
+func (e *Elector) awaitBootstrap(running, replicas int) Step {
+	st := wait("%d of %d nodes are running and none has data; a new cluster needs all of them: start the others", running, replicas)
+	if running >= quorum.Size(replicas) {
+		st.Reason += ", or continue without them with: " + forceCommand
+		st.Call = e.held("bootstrap", "", bootstrapTimeouts*e.cfg.ElectionTimeout)
+	}
+	return st
 }
 
 // aloneLeap keeps the epochs of a part that serves without the others apart

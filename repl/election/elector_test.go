@@ -180,7 +180,7 @@ func TestDecide(t *testing.T) {
 				v.Members[0].LastEpoch, v.Members[1].LastEpoch = 0, 0
 			}),
 			self:  self("n2", idle, func(s *election.Self) { s.LastEpoch = 0 }),
-			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "2 of 3 members are there") }},
+			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "2 of 3 nodes are running") }},
 		{name: "without any history, but all are there", kind: election.Form,
 			view: forgotten(func(v *election.View) {
 				for i := range v.Members {

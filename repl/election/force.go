@@ -163,14 +163,14 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		conf = c.Old // the newest log is on a member that was about to leave
 	}
 	nodes = among(conf, nodes)
-	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed}), top, nodes[0].Node, ballot)
+	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed}), top, "", ballot)
 	for id := range conf.Members {
 		w.Members[id] = ""
 	}
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		w.Members[m.Node] = m.Incarnation
 	}
-	if w.Restored = true; w.Changed > 0 {
+	if w.Restored = v.Exists || top > 0; w.Changed > 0 {
 		w.Changed = w.nextChanged()
 	}
 	offer := offers[nodes[0].Node]

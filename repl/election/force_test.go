@@ -1,0 +1,87 @@
+package election_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/election"
+	"baton/store/record"
+)
+
+func newDisk(i int) func(*election.View) {
+	return func(v *election.View) { v.Members[i].Incarnation, v.Members[i].Address = "new"+v.Members[i].Node, "" }
+}
+
+func withoutFirst(v *election.View) { v.Members = v.Members[1:] }
+
+func TestDiagnose(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		view     election.View
+		says     string
+		forcible bool
+	}{
+		{"healthy", three(), "", false},
+		{"one new disk", three(newDisk(2)), "", false},
+		{"one node down", three(withoutFirst), "", false},
+		{"two nodes down", three(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
+		{"two new disks beside the leader", three(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
+		{"one node down and one new disk", three(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			o := election.Diagnose(c.view)
+			require.Contains(t, o.Reason, c.says)
+			require.Equal(t, c.says == "", o.Reason == "", o.Reason)
+			require.Equal(t, c.forcible, o.Forcible)
+		})
+	}
+}
+
+func TestForceRegistersOneQuorumAroundTheNewestLog(t *testing.T) {
+	offers := map[string]election.Offer{"n1": {End: end5(50)}, "n3": {End: end5(90), Salvage: true}}
+	c, chosen, err := election.Force(three(newDisk(0), newDisk(1)), offers, "", "b")
+	require.NoError(t, err)
+	require.Equal(t, "n3", chosen)
+	require.Equal(t, map[string]string{"n1": "newn1", "n2": "", "n3": "i3"}, c.Members)
+	require.Equal(t, election.Forced{Epoch: 6, Incarnation: "i3", End: end5(90), Salvage: true}, c.Forced)
+	require.Equal(t, election.PhaseSealing, c.Phase)
+
+	_, _, err = election.Force(three(withoutFirst, withoutFirst), offers, "", "b")
+	require.ErrorIs(t, err, election.ErrTooFewNodes)
+}
+
+func TestForceDuringMembershipChangeKeepsTheNewestLog(t *testing.T) {
+	v := three(func(v *election.View) {
+		v.Cluster.Old = election.Configuration{Replicas: 3, Members: v.Cluster.Members}
+		v.Cluster.Members, v.Cluster.Changed = map[string]string{"n2": "i2", "n3": "i3", "n4": "i4"}, 7
+	})
+	c, chosen, err := election.Force(v, map[string]election.Offer{"n1": {End: end5(90)}}, "", "b")
+	require.NoError(t, err)
+	require.Equal(t, "n1", chosen)
+	require.Zero(t, c.Old)
+	require.Greater(t, c.Changed, uint64(7))
+}
+
+// The node n2 has a log that ends at position 100 of epoch 5.
+func TestNodesApplyForcedRecoveryBeforeSealing(t *testing.T) {
+	const quarantine, clear, seal = "quarantine, new disk: false", "clear loss", "seal 6"
+	for _, c := range []struct {
+		name   string
+		forced election.Forced
+		want   []string
+	}{
+		{"chosen and intact", election.Forced{Incarnation: "i2", End: end5(100)}, []string{clear, seal}},
+		{"chosen for a quarantined log", election.Forced{Incarnation: "i2", End: end5(200), Salvage: true}, []string{quarantine, "salvage", clear, seal}},
+		{"behind the chosen log", election.Forced{Incarnation: "i3", End: end5(100)}, []string{clear, seal}},
+		{"ahead of the chosen log", election.Forced{Incarnation: "i3", End: end5(99)}, []string{quarantine, clear, seal}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			c.forced.Epoch = 6
+			p := begin(three(sealing(), func(v *election.View) { v.Cluster.Forced = c.forced }),
+				self("n2", func(s *election.Self) { s.Following, s.LinkUp, s.Loss = 0, false, record.Loss{Possible: end5(300)} }))
+			p.loop.Turn()
+			require.Equal(t, c.want, p.drain())
+		})
+	}
+}

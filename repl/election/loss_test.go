@@ -1,0 +1,93 @@
+package election_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/election"
+	"baton/store/record"
+)
+
+func end5(p record.Position) record.LogEnd { return record.LogEnd{Epoch: 5, Position: p} }
+
+// voter is the state in which a member seals an election. The zero value is down.
+type voter struct {
+	position        int64 // of its intact log; -1 for a witness
+	known, possible record.Position
+}
+
+func sealedBy(voters [3]voter) election.View {
+	v := three(sealing("n1", "n2", "n3"))
+	members := v.Members
+	v.Members = nil
+	for i, m := range members {
+		if x := voters[i]; x != (voter{}) {
+			if m.Address, m.Position = "", x.position; x.possible > 0 {
+				m.Loss.Possible = end5(x.possible)
+			}
+			if x.known > 0 {
+				m.Loss.Known = end5(x.known)
+			}
+			v.Members = append(v.Members, m)
+		}
+	}
+	return v
+}
+
+func TestElectionWithLostData(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		voters [3]voter
+		leader string // "" if the cluster must wait
+	}{
+		{"the intact log reaches both witnesses", [3]voter{{-1, 100, 100}, {-1, 100, 100}, {position: 100}}, "n3"},
+		{"the intact log reaches one witness", [3]voter{{-1, 200, 200}, {-1, 100, 100}, {position: 100}}, "n3"},
+		{"the intact log reaches no witness", [3]voter{{-1, 200, 200}, {-1, 101, 101}, {position: 100}}, ""},
+		{"a witness and a stale log", [3]voter{{-1, 200, 200}, {}, {position: 100}}, ""},
+		{"two intact logs outvote a witness", [3]voter{{-1, 200, 200}, {position: 100}, {position: 90}}, "n2"},
+		{"only witnesses", [3]voter{{-1, 100, 100}, {-1, 100, 100}, {-1, 100, 100}}, ""},
+		{"suspect tails on all nodes", [3]voter{{100, 0, 150}, {110, 0, 150}, {100, 0, 150}}, "n2"},
+		{"a suspect tail while a node is down", [3]voter{{100, 0, 150}, {}, {position: 100}}, ""},
+		{"a suspect tail that the winner covers", [3]voter{{100, 0, 150}, {}, {position: 150}}, "n3"},
+		{"a suspect tail beside a known loss", [3]voter{{100, 0, 150}, {-1, 150, 150}, {position: 100}}, ""},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			v, e := sealedBy(c.voters), watching()
+			s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
+			d := e.Decide(t0, v, s)
+			require.Equal(t, c.leader, d.Cluster.Leader, d.Reason)
+			require.Equal(t, c.leader == "", election.Diagnose(v).Forcible)
+			if c.leader == "" {
+				d = e.Decide(t0.Add(time.Hour), v, s)
+				require.Equal(t, election.Wait, d.Kind, "a new epoch would not help")
+				require.Contains(t, d.Reason, "the log of n1 is corrupt")
+				require.Contains(t, d.Reason, "baton form --discard-history")
+			}
+		})
+	}
+}
+
+func TestDamagedLeaderVouchesOnlyForItsCommits(t *testing.T) {
+	p := begin(three(), self("n1", func(s *election.Self) { s.Voters = three().Cluster.Members }))
+	p.followers.Ready, p.commit = true, 80
+	p.loop.Turn()
+	p.loop.Damage("checksum")
+	require.Equal(t, record.Loss{Known: end5(80), Possible: end5(80)}, p.loop.Self.PublishedLoss())
+
+	p = begin(three(), self("n2"))
+	p.commit = 80
+	p.loop.Damage("checksum")
+	require.Equal(t, end5(p.end), p.loop.Self.PublishedLoss().Known, "a follower does not know the final commit position")
+}
+
+func TestLossIsClearedOnlyAfterCatchingUp(t *testing.T) {
+	p := begin(three(), self("n2", func(s *election.Self) { s.Loss = record.Loss{Known: end5(500), Possible: end5(500)} }))
+	p.loop.Turn()
+	require.Empty(t, p.drain())
+	p.loop.LinkIsInSync()
+	p.loop.Turn()
+	require.Equal(t, []string{"clear loss"}, p.drain())
+	require.Zero(t, p.loop.Self.PublishedLoss())
+}

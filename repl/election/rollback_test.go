@@ -1,0 +1,52 @@
+package election_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/election"
+	"baton/store/record"
+)
+
+// The node n2 has sealed epoch 5, and its log ends at position 100 of epoch 5.
+func TestRollbackDetection(t *testing.T) {
+	flushed := func(disk string, epoch record.Epoch, position record.Position) func(*election.View) {
+		return func(v *election.View) {
+			v.Progress = election.Progress{"n2": {Incarnation: disk, End: record.LogEnd{Epoch: epoch, Position: position}}}
+		}
+	}
+	for _, c := range []struct {
+		name       string
+		view       election.View
+		loss       record.Position
+		rolledBack bool
+	}{
+		{"the record matches", three(flushed("i2", 5, 100)), 0, false},
+		{"more was flushed in the same epoch", three(flushed("i2", 5, 101)), 0, true},
+		{"a later epoch was flushed", three(flushed("i2", 6, 50)), 0, true},
+		{"a divergent tail was cut since", three(flushed("i2", 4, 200)), 0, false},
+		{"the record is of a previous disk", three(flushed("old", 6, 200)), 0, false},
+		{"the recorded loss covers the record", three(flushed("i2", 5, 200)), 200, false},
+		{"the record is beyond the recorded loss", three(flushed("i2", 5, 201)), 200, true},
+		{"a member node has sealed more", three(func(v *election.View) { v.Members[1].Sealed = 6 }), 0, true},
+		{"it leads a later epoch", three(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }), 0, true},
+		{"a forced recovery came later", three(flushed("i2", 5, 200), func(v *election.View) { v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100) }), 0, false},
+		{"another cluster uses the path", three(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }), 0, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			p := begin(c.view, self("n2", func(s *election.Self) {
+				if s.Following, s.LinkUp = 0, false; c.loss > 0 {
+					s.Loss.Possible = end5(c.loss)
+				}
+			}))
+			p.loop.Turn()
+			did := p.drain()
+			require.Equal(t, c.rolledBack, slices.Contains(did, "quarantine, new disk: true"), did)
+			if c.rolledBack {
+				require.Equal(t, "quarantine, new disk: true", did[0], "before it seals or follows")
+			}
+		})
+	}
+}
