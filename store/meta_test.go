@@ -24,7 +24,7 @@ func TestDecodeMeta(t *testing.T) {
 		want           error
 	}{
 		{"another sealed epoch", `"sealed":7`, `"sealed":8`, ErrMeta},
-		{"newer version", `"version":1`, `"version":2`, ErrVersion},
+		{"newer version", `"version":1`, `"version":3`, ErrVersion},
 		{"no version", `"version":1`, `"version":0`, ErrMeta},
 		{"no meta", `"meta"`, `"mta"`, ErrMeta},
 	} {

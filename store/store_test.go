@@ -305,7 +305,7 @@ func TestDamagedIndexIsReplacedAsAWhole(t *testing.T) {
 
 // cutLog truncates a closed store's log behind its back.
 func cutLog(t *testing.T, mem *vfstest.Mem, to record.Position) *wal.Log {
-	l, _, err := wal.Open(wal.Config{Dir: "/data", FS: mem})
+	l, _, err := wal.Open(wal.Config{Dir: "/data", FS: mem, MarkFile: "/data/" + store.MarkFile})
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
 	require.NoError(t, l.TruncateTo(to))

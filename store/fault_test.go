@@ -1,0 +1,333 @@
+package store_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/store"
+	"baton/store/record"
+	"baton/store/vfs"
+	"baton/store/vfs/vfstest"
+	"baton/store/wal"
+)
+
+func memberConfig(disk vfs.FS) store.Config {
+	return store.Config{Dir: "/data", FS: disk, SegmentSize: 64 << 10, Quarantine: true, DurableCommits: true}
+}
+
+// appendText appends a batch with one text message, whose commit position is its start.
+func appendText(t *testing.T, s *store.Store, size int) record.Position {
+	t.Helper()
+	b := record.NewBatch(size)
+	enqueue(b, "q", "id", bytes.Repeat([]byte("x"), size))
+	end, err := s.Log().Append(3, s.Log().Positions().Append, b)
+	require.NoError(t, err)
+	return end
+}
+
+// killedStore returns the disk of a killed process that had sealed epoch 3 and
+// flushed n batches, and the positions at which the batches begin and end.
+func killedStore(t *testing.T, n, size int) (*vfstest.Mem, []record.Position) {
+	mem := vfstest.NewMem()
+	s := openStore(t, memberConfig(mem))
+	require.NoError(t, s.Seal(3))
+	at := []record.Position{0}
+	for range n {
+		at = append(at, appendText(t, s, size))
+	}
+	require.NoError(t, s.Log().WaitFlushed(t.Context(), at[n]))
+	return mem.Kill(), at
+}
+
+func segmentPaths(t *testing.T, disk vfs.FS, dir string) (paths []string) {
+	infos, err := disk.List(dir)
+	require.NoError(t, err)
+	for _, info := range infos {
+		if wal.IsSegmentName(info.Name) {
+			paths = append(paths, dir+"/"+info.Name)
+		}
+	}
+	return paths
+}
+
+func editFile(t *testing.T, disk vfs.FS, path string, edit func([]byte) []byte) {
+	b, err := vfs.ReadFile(disk, path, 1<<30)
+	require.NoError(t, err)
+	require.NoError(t, vfs.WriteFile(disk, path, edit(b)))
+}
+
+// flipBit corrupts the log at a position.
+func flipBit(t *testing.T, disk vfs.FS, at record.Position) {
+	var path string
+	var base record.Position
+	for _, p := range segmentPaths(t, disk, "/data/log") {
+		if b, _ := wal.ParseSegmentName(strings.TrimPrefix(p, "/data/log/")); b <= at {
+			path, base = p, b
+		}
+	}
+	editFile(t, disk, path, func(b []byte) []byte { b[wal.SegmentHeaderSize+at-base] ^= 1 << (at % 8); return b })
+}
+
+func endOf(p record.Position) record.LogEnd { return record.LogEnd{Epoch: 3, Position: p} }
+
+func TestBitFlipAfterCrashIsRecordedAsLoss(t *testing.T) {
+	killed, at := killedStore(t, 3, 30)
+	for p := range at[3] {
+		disk := killed.Clone()
+		flipBit(t, disk, p)
+		single := memberConfig(disk.Clone())
+		single.Quarantine = false
+		_, err := store.Open(single)
+		require.ErrorAs(t, err, new(*wal.CorruptionError), "a single node, byte %d", p)
+
+		s := openStore(t, memberConfig(disk))
+		require.Equal(t, record.Loss{Known: endOf(at[3]), Possible: endOf(at[3])}, s.Meta().Loss, "byte %d", p)
+		require.NotEmpty(t, segmentPaths(t, disk, "/data/damaged-1"))
+		require.NoError(t, s.Close())
+	}
+}
+
+// An earlier version writes no mark file, and a power loss may leave a stale one.
+func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
+	killed, at := killedStore(t, 3, 30)
+	require.NoError(t, killed.Remove("/data/"+store.MarkFile))
+	for p := range at[3] {
+		disk := killed.Clone()
+		flipBit(t, disk, p)
+		s := openStore(t, memberConfig(disk))
+		loss, cut := s.Meta().Loss, s.Recovered().Log
+		require.True(t, endOf(at[2]).Before(loss.Possible), "byte %d: the loss %v covers the last batch", p, loss)
+		require.Equal(t, p < at[2], loss.Known == record.LogEnd{Epoch: cut.Epoch, Position: at[2]}, "byte %d: %v", p, loss)
+		saved, err := disk.Stat(cut.TornCopy)
+		require.NoError(t, err)
+		require.EqualValues(t, at[3]-cut.Append, saved.Size)
+		require.NoError(t, s.Close())
+
+		s = openStore(t, memberConfig(disk.Drop()))
+		require.Equal(t, loss, s.Meta().Loss, "the loss survives a restart")
+		require.NoError(t, s.Close())
+	}
+	flipBit(t, killed, at[1]+70)
+	single := memberConfig(killed)
+	single.Quarantine = false
+	_, err := store.Open(single)
+	require.ErrorContains(t, err, "committed position "+strconv.Itoa(int(at[2])))
+}
+
+func TestIdleMarkSurvivesPowerLoss(t *testing.T) {
+	mem := vfstest.NewMem()
+	s := openStore(t, memberConfig(mem))
+	end := appendText(t, s, 30)
+	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
+	require.Eventually(t, func() bool {
+		b, err := vfs.ReadFile(mem.Clone().Drop(), "/data/"+store.MarkFile, 100)
+		return err == nil && wal.ParseMarkFile(b) == endOf(end)
+	}, time.Minute, 10*time.Millisecond)
+}
+
+func TestTornWriteIsNoKnownLoss(t *testing.T) {
+	for seed := range uint64(200) {
+		mem := vfstest.NewMem()
+		var hold atomic.Bool
+		stopped, release := make(chan struct{}, 1), make(chan struct{})
+		s := openStore(t, memberConfig(vfs.NewHook(mem, func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && strings.Contains(op.Name, ".log") && hold.CompareAndSwap(true, false) {
+				stopped <- struct{}{}
+				<-release
+			}
+			return nil
+		})))
+		require.NoError(t, s.Seal(3))
+		flushed := appendText(t, s, 700)
+		require.NoError(t, s.Log().WaitFlushed(t.Context(), flushed))
+		hold.Store(true)
+		appendText(t, s, 3000)
+		<-stopped
+		garbled := seed%2 == 1
+		disk := map[bool]func(uint64) *vfstest.Mem{false: mem.Crash, true: mem.Tear}[garbled](seed)
+		close(release)
+		s.Close()
+
+		s = openStore(t, memberConfig(disk))
+		require.Empty(t, s.Recovered().Quarantined, "seed %d", seed)
+		require.GreaterOrEqual(t, s.Log().Positions().Append, flushed)
+		require.Zero(t, s.Meta().Loss.Known, "seed %d", seed)
+		if !garbled {
+			require.Zero(t, s.Meta().Loss, "seed %d: an unwritten sector identifies a torn write", seed)
+		}
+		require.NoError(t, s.Close())
+	}
+}
+
+func TestLostSegmentIsRecordedAsLoss(t *testing.T) {
+	killed, at := killedStore(t, 200, 1000)
+	paths, end := segmentPaths(t, killed, "/data/log"), endOf(at[200])
+	require.Len(t, paths, 4)
+	unknown := endOf(record.UnknownPosition)
+	for name, c := range map[string]struct {
+		harm func(disk vfs.FS) error
+		want record.Loss
+	}{
+		"first":  {func(d vfs.FS) error { return d.Remove(paths[0]) }, record.Loss{Known: end, Possible: end}},
+		"middle": {func(d vfs.FS) error { return d.Remove(paths[1]) }, record.Loss{Known: end, Possible: end}},
+		"last":   {func(d vfs.FS) error { return d.Remove(paths[3]) }, record.Loss{Known: end, Possible: unknown}},
+		"last, and the mark file": {func(d vfs.FS) error { return errors.Join(d.Remove(paths[3]), d.Remove("/data/"+store.MarkFile)) },
+			record.Loss{Known: unknown, Possible: unknown}},
+		"the last batch": {func(d vfs.FS) error {
+			editFile(t, d, paths[3], func(b []byte) []byte { return b[:bytes.LastIndex(b, []byte("BTN1"))] })
+			return nil
+		}, record.Loss{Known: end, Possible: unknown}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := killed.Clone()
+			require.NoError(t, c.harm(disk))
+			s := openStore(t, memberConfig(disk))
+			require.Equal(t, c.want, s.Meta().Loss)
+			require.Zero(t, s.Log().Positions().Append)
+		})
+	}
+}
+
+func TestUnknownFilesAreIgnored(t *testing.T) {
+	disk, at := killedStore(t, 5, 30)
+	for _, dir := range []string{"/data", "/data/log", "/data/index"} {
+		require.NoError(t, vfs.MkdirAll(disk, dir+"/@eaDir"))
+		for _, name := range []string{".DS_Store", "0000000000000000.log.bak", "@eaDir/thumbnail"} {
+			require.NoError(t, vfs.WriteFile(disk, dir+"/"+name, []byte("x")))
+		}
+	}
+	s := openStore(t, memberConfig(disk))
+	require.Equal(t, at[5], s.Log().Positions().Append)
+	require.Zero(t, s.Meta().Loss)
+	require.NoError(t, s.Clear(), "they do not prevent replacing the log and the index")
+}
+
+func TestUnusableMetaIsRebuiltAsNewDisk(t *testing.T) {
+	var backup bytes.Buffer
+	_, err := makeSnapshot(t, giver(t)).WriteTo(&backup)
+	require.NoError(t, err)
+	intact := vfstest.NewMem()
+	before, err := store.Restore(t.Context(), memberConfig(intact), "n1", &backup)
+	require.NoError(t, err)
+	want := openStore(t, memberConfig(intact.Clone()))
+	for name, harm := range map[string]func(vfs.FS){
+		"missing": func(d vfs.FS) { require.NoError(t, d.Remove("/data/META")) },
+		"empty":   func(d vfs.FS) { editFile(t, d, "/data/META", func([]byte) []byte { return nil }) },
+		"corrupt": func(d vfs.FS) { editFile(t, d, "/data/META", func(b []byte) []byte { b[70] ^= 1; return b }) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			disk := intact.Clone()
+			harm(disk)
+			s := openStore(t, memberConfig(disk))
+			require.NotEmpty(t, s.Recovered().MetaLost)
+			m := s.Meta()
+			require.NotEqual(t, before.Incarnation, m.Incarnation)
+			require.Equal(t, before.ClusterID, m.ClusterID)
+			require.Equal(t, want.Log().Positions().Epoch, m.Sealed)
+			require.Equal(t, messages(t, want), messages(t, s))
+			require.Equal(t, m, openStore(t, memberConfig(disk.Drop())).Meta())
+		})
+	}
+}
+
+func TestMetaWithLossIsRefusedByVersion1(t *testing.T) {
+	disk, _ := killedStore(t, 1, 30)
+	version := func() string {
+		b, err := vfs.ReadFile(disk, "/data/META", 1<<20)
+		require.NoError(t, err)
+		return string(b[:bytes.IndexByte(b, ',')])
+	}
+	flipBit(t, disk, 60)
+	s := openStore(t, memberConfig(disk))
+	require.Equal(t, `{"version":2`, version())
+	require.NoError(t, s.ClearLoss())
+	require.Equal(t, `{"version":1`, version(), "a downgrade is possible again")
+}
+
+func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
+	disk, at := killedStore(t, 200, 1000)
+	flipBit(t, disk, at[150]+100)
+	editFile(t, disk, segmentPaths(t, disk, "/data/log")[0], func(b []byte) []byte { b[0] ^= 1; return b })
+	s := openStore(t, memberConfig(disk))
+	c, err := s.Salvage(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, store.LogCopy{Name: "damaged-1", Usable: endOf(at[150]), End: endOf(at[200])}, c)
+	require.NoError(t, s.Apply(at[150], nil))
+	require.EqualValues(t, 150, s.Index().Queues()[0].Depth)
+	require.Len(t, segmentPaths(t, disk, "/data/damaged-1"), 4)
+
+	s = openStore(t, memberConfig(disk.Drop()))
+	require.Equal(t, at[150], s.Log().Positions().Append)
+	require.Equal(t, endOf(at[200]), s.Meta().Loss.Known, "only the caller accepts the loss")
+}
+
+func TestSalvageOfTrimmedLog(t *testing.T) {
+	s := trimmed(t)
+	want, end := dump(t, s), s.Log().Positions().Append
+	_, err := s.Quarantine(true)
+	require.NoError(t, err)
+	require.Empty(t, s.Index().Queues())
+	_, err = s.Salvage(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, s.Apply(end, nil))
+	require.Equal(t, want, dump(t, s))
+}
+
+// Whenever a quarantine is interrupted, the disk must not come back as the same
+// incarnation with a shorter log and no recorded loss.
+func TestCrashDuringQuarantine(t *testing.T) {
+	killed, at := killedStore(t, 5, 30)
+	incarnation := openStore(t, memberConfig(killed.Clone())).Meta().Incarnation
+	for _, marked := range []bool{true, false} {
+		disk := killed.Clone()
+		flipBit(t, disk, at[2]+70)
+		if !marked {
+			require.NoError(t, disk.Remove("/data/"+store.MarkFile))
+			require.NoError(t, disk.SyncDir("/data"))
+		}
+		crashes := make(chan *vfstest.Mem, 1000)
+		s := openStore(t, memberConfig(vfs.NewHook(disk, func(op vfs.Op) error {
+			if op.Changes() {
+				crashes <- disk.Clone()
+			}
+			return nil
+		})))
+		require.NoError(t, s.Close())
+		require.Greater(t, len(crashes), 10)
+		for i := range len(crashes) {
+			crashed := <-crashes
+			for _, d := range []*vfstest.Mem{crashed.Clone().Kill(), crashed.Crash(uint64(i))} {
+				s := openStore(t, memberConfig(d))
+				m, where := s.Meta(), fmt.Sprintf("call %d, mark file: %v", i, marked)
+				require.Equal(t, incarnation, m.Incarnation, where)
+				require.Equal(t, endOf(at[5]), m.Loss.Possible, where)
+				require.NoError(t, s.Close())
+			}
+		}
+	}
+}
+
+func TestVerifyFilesOfAnOpenStore(t *testing.T) {
+	flipFirst := func(b []byte) []byte { b[0] ^= 1; return b }
+	for name, harm := range map[string]func(disk vfs.FS, start record.Position){
+		"corrupt header":  func(d vfs.FS, _ record.Position) { editFile(t, d, segmentPaths(t, d, "/trimmed/log")[0], flipFirst) },
+		"missing segment": func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(segmentPaths(t, d, "/trimmed/log")[0])) },
+		"corrupt START":   func(d vfs.FS, _ record.Position) { editFile(t, d, wal.StartPath("/trimmed"), flipFirst) },
+		"missing START":   func(d vfs.FS, _ record.Position) { require.NoError(t, d.Remove(wal.StartPath("/trimmed"))) },
+		"corrupt base":    func(d vfs.FS, start record.Position) { editFile(t, d, wal.BasePath("/trimmed", start), flipFirst) },
+	} {
+		disk := vfstest.NewMem()
+		s := trimmedOn(t, disk)
+		require.NoError(t, s.VerifyFiles(), name)
+		harm(disk, s.Log().Positions().Start)
+		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), name)
+	}
+}
