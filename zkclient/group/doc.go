@@ -4,6 +4,8 @@
 //
 //	PATH/cluster         persistent; ClusterData as JSON; created once, then
 //	                     changed by version-checked writes only
+//	PATH/progress        persistent; ProgressData as JSON; read on request and
+//	                     not part of a Snapshot
 //	PATH/0NNNNNNNNNN     one per member, ephemeral and sequential; MemberData as
 //	                     JSON; the ten digits are the member's eid
 //
