@@ -120,6 +120,7 @@ var layers = []layer{
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
 	{dir: "node/broker", may: []string{"node/broker", "node/adminapi", "node/openwire", "store/record"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
+	{dir: "demo/storagefault", may: []string{"demo/storagefault", "store"}}, // needs the file formats
 	{dir: "demo", may: []string{"demo", "node/adminapi", "node/client", "node/openwire", "node/openwireclient", "node/pause", "node/stomp", "node/supervisor", "store/vfs", "zkclient/ensemble"}},
 	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/record", "node/adminapi", "node/client", "node/supervisor"}},
 	{dir: "cmd", may: []string{""}},

@@ -1,0 +1,186 @@
+package storagefault
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"baton/store/record"
+	"baton/store/wal"
+)
+
+const (
+	// checksummedHeader is the length of the checksummed part of a segment header.
+	// The flush marks follow it. They are redundant, so damage to one has no effect.
+	checksummedHeader = 3072
+	// tailBatches is the number of batches that count as the tail of the log.
+	tailBatches = 32
+)
+
+// segment is one file of the log.
+type segment struct {
+	path string
+	base record.Position
+}
+
+// listSegments returns the segments of a data directory, oldest first. It returns
+// ErrNoTarget if there are fewer than atLeast.
+func listSegments(dir string, atLeast int) ([]segment, error) {
+	entries, err := os.ReadDir(filepath.Join(dir, logDir))
+	if err != nil {
+		return nil, err
+	}
+	var segments []segment
+	for _, e := range entries { // sorted by name, and therefore by base position
+		if base, ok := wal.ParseSegmentName(e.Name()); ok && !e.IsDir() {
+			segments = append(segments, segment{filepath.Join(dir, logDir, e.Name()), base})
+		}
+	}
+	if len(segments) < atLeast {
+		return nil, fmt.Errorf("%w: the log has %d segments, the fault needs %d", ErrNoTarget, len(segments), atLeast)
+	}
+	return segments, nil
+}
+
+// batches returns the file ranges of the valid batches at the start of s. It stops
+// at preallocated space, at the old content of a recycled file, and at a torn write.
+func (s segment) batches() ([]span, error) {
+	f, err := os.Open(s.path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b, err := io.ReadAll(io.NewSectionReader(f, wal.SegmentHeaderSize, 1<<62))
+	if err != nil {
+		return nil, err
+	}
+	var spans []span
+	for at := int64(0); ; {
+		h, err := record.Verify(b[at:])
+		if err != nil || h.Position != s.base+record.Position(at) {
+			return spans, nil
+		}
+		spans = append(spans, span{wal.SegmentHeaderSize + at, wal.SegmentHeaderSize + at + int64(h.Length)})
+		at += int64(h.Length)
+	}
+}
+
+// pickTail returns one of the last tailBatches batches. Later ones are more likely.
+func pickTail(batches []span, rng *rand.Rand) span {
+	return batches[len(batches)-1-rng.IntN(1+rng.IntN(min(len(batches), tailBatches)))]
+}
+
+// flipBatch flips one bit in the first of segments that has a batch. The function
+// pick selects the batch. One flip in four is placed in the batch header.
+func flipBatch(segments []segment, rng *rand.Rand, pick func([]span, *rand.Rand) span) (Damage, error) {
+	for _, s := range segments {
+		batches, err := s.batches()
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // retention may have freed it
+			return Damage{}, err
+		}
+		if len(batches) == 0 {
+			continue
+		}
+		batch := pick(batches, rng)
+		target := batch
+		if rng.IntN(4) == 0 {
+			target.to = target.from + record.HeaderSize
+		}
+		return flipBit(s.path, batch, target.randomOffset(rng), rng.IntN(8))
+	}
+	return Damage{}, fmt.Errorf("%w: the log has no batches", ErrNoTarget)
+}
+
+// FlipLog flips one bit in a random batch of a random segment.
+func FlipLog(dir string, rng *rand.Rand) (Damage, error) {
+	segments, err := listSegments(dir, 1)
+	if err != nil {
+		return Damage{}, err
+	}
+	rng.Shuffle(len(segments), func(i, j int) { segments[i], segments[j] = segments[j], segments[i] })
+	return flipBatch(segments, rng, func(batches []span, rng *rand.Rand) span { return batches[rng.IntN(len(batches))] })
+}
+
+// FlipTail flips one bit in one of the last batches of the log, where damage
+// resembles a torn write.
+func FlipTail(dir string, rng *rand.Rand) (Damage, error) {
+	segments, err := listSegments(dir, 1)
+	if err != nil {
+		return Damage{}, err
+	}
+	slices.Reverse(segments)
+	return flipBatch(segments, rng, pickTail)
+}
+
+// FlipHeader flips one bit in the header of a random segment. Half of the flips
+// are placed in the fixed fields, because most of a header is padding.
+func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
+	const fixedFields = 32
+	segments, err := listSegments(dir, 1)
+	if err != nil {
+		return Damage{}, err
+	}
+	header := span{0, checksummedHeader}
+	target := header
+	if rng.IntN(2) == 0 {
+		target.to = fixedFields
+	}
+	d, err := flipBit(segments[rng.IntN(len(segments))].path, header, target.randomOffset(rng), rng.IntN(8))
+	d.StartupOnly = true
+	return d, err
+}
+
+// RemoveNewestSegment removes the last segment, even if it is the only one.
+func RemoveNewestSegment(dir string, _ *rand.Rand) (Damage, error) {
+	return removeSegment(dir, 1, func(n int) int { return n - 1 })
+}
+
+// RemoveOldestSegment removes the first segment, even if it is the only one.
+func RemoveOldestSegment(dir string, _ *rand.Rand) (Damage, error) {
+	return removeSegment(dir, 1, func(int) int { return 0 })
+}
+
+// RemoveMiddleSegment removes a segment that is neither the first nor the last.
+func RemoveMiddleSegment(dir string, rng *rand.Rand) (Damage, error) {
+	return removeSegment(dir, 3, func(n int) int { return 1 + rng.IntN(n-2) })
+}
+
+func removeSegment(dir string, atLeast int, pick func(n int) int) (Damage, error) {
+	segments, err := listSegments(dir, atLeast)
+	if err != nil {
+		return Damage{}, err
+	}
+	i := pick(len(segments))
+	path := segments[i].path
+	return Damage{Text: fmt.Sprintf("removed %s, segment %d of %d", filepath.Base(path), i+1, len(segments))}, os.Remove(path)
+}
+
+// TruncateSegment shortens the newest segment. It cuts at a batch boundary, which
+// leaves a valid but shorter log, inside a batch, or inside the segment header.
+func TruncateSegment(dir string, rng *rand.Rand) (Damage, error) {
+	segments, err := listSegments(dir, 1)
+	if err != nil {
+		return Damage{}, err
+	}
+	newest := segments[len(segments)-1]
+	batches, err := newest.batches()
+	if err != nil {
+		return Damage{}, err
+	}
+	var size int64
+	switch n := rng.IntN(8); {
+	case n == 0 || len(batches) == 0:
+		size = rng.Int64N(wal.SegmentHeaderSize)
+	case n < 3:
+		size = batches[rng.IntN(len(batches))].from
+	case n < 5:
+		size = pickTail(batches, rng).from
+	default:
+		size = pickTail(batches, rng).randomOffset(rng)
+	}
+	return Damage{Text: fmt.Sprintf("truncated %s to %d bytes", filepath.Base(newest.path), size)}, os.Truncate(newest.path, size)
+}

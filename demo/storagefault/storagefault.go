@@ -1,0 +1,141 @@
+// Package storagefault damages the files in a node's data directory: bit flips,
+// lost and truncated segments, stray files, and rollback to an earlier copy.
+//
+// The functions only change files. The caller decides whether the node may run
+// meanwhile, and how many nodes may be damaged at once.
+package storagefault
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"unicode"
+
+	"baton/store"
+)
+
+// Names in the data directory.
+const (
+	logDir   = "log"
+	metaFile = "META"
+)
+
+// ErrNoTarget means that the directory lacks the data that a fault would damage.
+var ErrNoTarget = errors.New("storagefault: nothing to damage")
+
+// Func injects one fault into the data directory dir. It takes all random choices
+// from rng.
+type Func func(dir string, rng *rand.Rand) (Damage, error)
+
+// Damage describes an injected fault.
+type Damage struct {
+	Text string // for logs, for example "flipped bit 3 of byte 4711 in META"
+	// StartupOnly is set if a node reads the damaged bytes only when it starts.
+	StartupOnly bool
+
+	present func() bool
+}
+
+// Present reports whether the flipped bit is still in its file, or FLUSHED is
+// still missing. It is false for all other faults: a node that has caught up with
+// its leader has repaired them.
+func (d Damage) Present() bool { return d.present != nil && d.present() }
+
+// span is the byte range [from, to) of a file.
+type span struct{ from, to int64 }
+
+func (s span) randomOffset(rng *rand.Rand) int64 { return s.from + rng.Int64N(s.to-s.from) }
+
+// contextBytes is the number of bytes on each side of a flipped bit that Present
+// compares. A single byte could match by chance after the file is rewritten.
+const contextBytes = 32
+
+// flipBit inverts one bit at offset, in place. The bytes in stable, which contains
+// offset, must not be rewritten by a healthy node.
+func flipBit(path string, stable span, offset int64, bit int) (Damage, error) {
+	window := span{max(stable.from, offset-contextBytes), min(stable.to, offset+contextBytes)}
+	damaged, err := readSpan(path, window)
+	if err != nil {
+		return Damage{}, err
+	}
+	target := damaged[offset-window.from:][:1]
+	target[0] ^= 1 << bit
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return Damage{}, err
+	}
+	_, err = f.WriteAt(target, offset)
+	return Damage{
+		Text: fmt.Sprintf("flipped bit %d of byte %d in %s", bit, offset, filepath.Base(path)),
+		present: func() bool {
+			current, err := readSpan(path, window)
+			return err == nil && bytes.Equal(current, damaged)
+		},
+	}, errors.Join(err, f.Close())
+}
+
+func readSpan(path string, s span) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	b := make([]byte, s.to-s.from)
+	if _, err := f.ReadAt(b, s.from); err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	return b, nil
+}
+
+// FlipMeta flips one bit in META. It never changes only the case of a letter,
+// because JSON keys are matched case-insensitively.
+func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
+	const caseBit = 5
+	path := filepath.Join(dir, metaFile)
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return Damage{}, err
+	}
+	if len(b) == 0 {
+		return Damage{}, fmt.Errorf("%w: %s is empty", ErrNoTarget, path)
+	}
+	whole := span{0, int64(len(b))}
+	offset, bit := whole.randomOffset(rng), rng.IntN(8)
+	if bit == caseBit && unicode.IsLetter(rune(b[offset])) {
+		bit = 0
+	}
+	d, err := flipBit(path, whole, offset, bit)
+	d.StartupOnly = true
+	return d, err
+}
+
+// RemoveFlushed removes FLUSHED, the file that records the flushed log position.
+func RemoveFlushed(dir string, _ *rand.Rand) (Damage, error) {
+	path := filepath.Join(dir, store.MarkFile)
+	return Damage{Text: "removed " + store.MarkFile, present: func() bool {
+		_, err := os.Stat(path)
+		return err != nil
+	}}, os.Remove(path)
+}
+
+// Names that operating systems, editors and operators leave in a directory.
+var (
+	strayFiles = []string{".DS_Store", "Thumbs.db", ".nfs000000000001", "notes.txt", "gc.log", "0000000000000000.log.bak", "START~"}
+	strayDirs  = []string{"lost+found", ".snapshot", "backup.tmp", "old.log"}
+)
+
+// AddStrayFiles creates one unrelated file and one unrelated directory in log/.
+// A node must ignore both.
+func AddStrayFiles(dir string, rng *rand.Rand) (Damage, error) {
+	file, subdir := strayFiles[rng.IntN(len(strayFiles))], strayDirs[rng.IntN(len(strayDirs))]
+	if err := os.Mkdir(filepath.Join(dir, logDir, subdir), 0o700); err != nil && !errors.Is(err, os.ErrExist) {
+		return Damage{}, err
+	}
+	content := bytes.Repeat([]byte("stray\n"), rng.IntN(2)*1000)
+	return Damage{Text: fmt.Sprintf("created %s and %s/ in %s/", file, subdir, logDir)}, errors.Join(
+		os.WriteFile(filepath.Join(dir, logDir, file), content, 0o600),
+		os.WriteFile(filepath.Join(dir, logDir, subdir, file), content, 0o600))
+}
