@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -15,6 +16,7 @@ import (
 
 	"baton/demo/failover"
 	"baton/demo/load"
+	"baton/demo/storagefault"
 	"baton/node/adminapi"
 	"baton/node/supervisor"
 )
@@ -54,8 +56,15 @@ type Cluster struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu  sync.Mutex // guards the rest
-	cut map[string]bool
+	storage struct {
+		sync.Mutex // held while a storage fault is injected
+		rng        *rand.Rand
+		damage     []storagefault.Damage // see TakeDamage
+	}
+
+	mu    sync.Mutex // guards the rest
+	cut   map[string]bool
+	exits []string // see TakeUnexpectedExits
 }
 
 // Launch starts everything and returns when a leader serves and all others
@@ -100,6 +109,7 @@ func Open(cfg Config) (*Cluster, error) {
 	}
 	cfg.BasePort = base
 	c := &Cluster{cfg: cfg, claim: claim, dir: cfg.DataDir, cut: map[string]bool{}, links: map[link]*supervisor.Proxy{}}
+	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if c.dir == "" {
 		c.dir, err = os.MkdirTemp("", "baton-demo-")
@@ -201,7 +211,7 @@ func (c *Cluster) nodeArgs(m *member) []string {
 		}
 	}
 	args := []string{
-		"node", "--id", m.name, "--data-dir", filepath.Join(c.dir, m.name),
+		"node", "--id", m.name, "--data-dir", c.NodeDir(m.name),
 		"--zk", strings.Join(zk, ","), "--zk-path", c.cfg.ZKPath,
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
 		"--listen-stomp", m.stomp, "--listen-openwire", m.openwire, "--listen-repl", m.repl, "--listen-admin", m.admin,
@@ -248,6 +258,7 @@ func (c *Cluster) processChanged(m *member, e supervisor.Event) {
 		text = fmt.Sprintf("%s ended: %s", e.Name, e.Exit)
 		if !e.Exit.Requested {
 			text += " (nobody asked for it)"
+			c.recordUnexpectedExit(e)
 		}
 	}
 	c.log.add(Entry{At: e.At, Source: e.Name, Kind: KindProcess, Text: text})
@@ -258,6 +269,27 @@ func (c *Cluster) processChanged(m *member, e supervisor.Event) {
 	case m.changed <- struct{}{}:
 	default:
 	}
+}
+
+func (c *Cluster) recordUnexpectedExit(e supervisor.Event) {
+	text := fmt.Sprintf("%s ended by itself: %s", e.Name, e.Exit)
+	if p, err := c.find(e.Name); err == nil {
+		text += p.LastWords()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.exits = append(c.exits, text)
+}
+
+// TakeUnexpectedExits describes each process exit since the previous call that no
+// fault requested, even if the process was restarted afterwards. A description
+// includes the last log lines of the process.
+func (c *Cluster) TakeUnexpectedExits() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	exits := c.exits
+	c.exits = nil
+	return exits
 }
 
 // Run starts ZooKeeper, waits until it serves, and starts the nodes.

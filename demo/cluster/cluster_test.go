@@ -80,6 +80,34 @@ func inject(t *testing.T, c *cluster.Cluster, f string) string {
 	return node
 }
 
+func TestUnexpectedExitIsReportedAfterARestart(t *testing.T) {
+	c := launch(t, config(t, ""))
+	inject(t, c, "kill:n1")
+	require.NoError(t, syscall.Kill(process(c, "n2").PID, syscall.SIGKILL))
+	require.Eventually(t, func() bool { return !process(c, "n2").State.Alive() }, patience, time.Millisecond)
+	inject(t, c, "restart")
+	exits := c.TakeUnexpectedExits()
+	require.Len(t, exits, 1)
+	require.Contains(t, exits[0], "n2 ended by itself")
+	require.Empty(t, c.TakeUnexpectedExits())
+}
+
+func TestRollbackNeedsAStoppedNode(t *testing.T) {
+	c := launch(t, config(t, ""))
+	file := filepath.Join(c.NodeDir("n1"), "file")
+	require.NoError(t, os.MkdirAll(c.NodeDir("n1"), 0o700))
+	require.NoError(t, os.WriteFile(file, []byte("old"), 0o600))
+	inject(t, c, "copy-dir:n1")
+	require.Equal(t, supervisor.StateRunning, process(c, "n1").State)
+	require.NoError(t, os.Remove(file))
+	require.ErrorIs(t, c.Do(within(t), "roll-back-dir", "n1"), supervisor.ErrRunning)
+	require.NoFileExists(t, file)
+	inject(t, c, "kill:n1")
+	inject(t, c, "roll-back-dir:n1")
+	require.FileExists(t, file)
+	require.Len(t, c.TakeDamage(), 2)
+}
+
 func TestLifeOfACluster(t *testing.T) {
 	c := launch(t, config(t, ""))
 	first := leader(t, c)

@@ -87,10 +87,8 @@ func powerLoss(ctx context.Context, c *Cluster, v Verb, name string) error {
 		return err
 	}
 	for _, m := range hit { // one that starts takes what it reads first for an old order
-		for m.proc.Status().State == supervisor.StateStarting {
-			if !pause.For(ctx, startEvery) {
-				return fmt.Errorf("%s is still starting: %w", m.name, ctx.Err())
-			}
+		if err := m.waitStarted(ctx); err != nil {
+			return err
 		}
 	}
 	text, node := "", name
@@ -103,6 +101,16 @@ func powerLoss(ctx context.Context, c *Cluster, v Verb, name string) error {
 	return together(hit, func(m *member) error {
 		return m.proc.Expect(powerWait, func() error { return c.setDrill(m, func(d *Drill) { d.PowerLoss = now }) })
 	})
+}
+
+// waitStarted waits until the process has answered its first status request or is down.
+func (m *member) waitStarted(ctx context.Context) error {
+	for m.proc.Status().State == supervisor.StateStarting {
+		if !pause.For(ctx, startEvery) {
+			return fmt.Errorf("%s is still starting: %w", m.name, ctx.Err())
+		}
+	}
+	return nil
 }
 
 // powered returns the members that can lose their power. One that is paused
@@ -154,7 +162,7 @@ func wipe(_ context.Context, c *Cluster, v Verb, name string) error {
 			return fmt.Errorf("%s was killed and does not end", name)
 		}
 	}
-	if err := os.RemoveAll(filepath.Join(c.dir, name)); err != nil {
+	if err := os.RemoveAll(c.NodeDir(name)); err != nil {
 		return err
 	}
 	return m.proc.Start()

@@ -175,16 +175,22 @@ func (c *Cluster) Inject(ctx context.Context, f Fault) (node string, err error) 
 			verb, node = s.verb, s.node
 		}
 	}
-	switch node {
-	case LeaderNode:
-		node, err = c.waitLeader(ctx)
-	case FollowerNode:
-		node, err = c.anyFollower(ctx)
-	}
-	if err != nil {
+	if node, err = c.ResolveNode(ctx, node); err != nil {
 		return "", fmt.Errorf("%s: %w", f.Name, err)
 	}
 	return node, c.Do(ctx, verb, node)
+}
+
+// ResolveNode returns the node that LeaderNode or FollowerNode currently denotes.
+// It returns any other name unchanged.
+func (c *Cluster) ResolveNode(ctx context.Context, node string) (string, error) {
+	switch node {
+	case LeaderNode:
+		return c.waitLeader(ctx)
+	case FollowerNode:
+		return c.anyFollower(ctx)
+	}
+	return node, nil
 }
 
 func (c *Cluster) waitLeader(ctx context.Context) (string, error) { return await(ctx, c.Leader) }

@@ -30,6 +30,7 @@ type Verb struct {
 	Effect   Effect
 	OrAll    bool // a plan may name no node: it suits all, or chooses
 	Unsynced bool // what no disk had synced is lost
+	Damages  bool // the node may lose synced data
 
 	Remote Remote // how it is done to a cluster of somebody else
 	do     deed
@@ -105,7 +106,7 @@ const (
 func Verbs() []Verb {
 	slow, narrow := func(p *supervisor.Proxy) { p.Delay(DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(ThrottleAmount) }
 	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
-	return []Verb{
+	return append([]Verb{
 		{Name: "kill", Key: "k", Label: "kill", Help: "SIGKILL: no goodbye, its sockets close at once", Asks: true, Undo: "start",
 			Effect: EffectClosed, do: onProcess((*supervisor.Process).Kill)},
 		{Name: "stop", Key: "t", Label: "terminate", Help: "SIGTERM: a clean stop; a leader hands over first", Asks: true, Undo: "start",
@@ -165,7 +166,7 @@ func Verbs() []Verb {
 		{Name: "start-all", Key: "A", Label: "start all", Help: "start every node that is down", Reach: ReachCluster, Needs: NeedsDown, do: startAll},
 		{Name: "heal", Key: "u", Label: "heal", Help: "end what was done to its links and its disk", Reach: ReachNode, Needs: NeedsNothing, OrAll: true, do: heal},
 		{Name: "wipe", Key: "w", Label: "wipe disk", Help: "SIGKILL, empty its data directory, start it", Reach: ReachNode, Asks: true,
-			Note: "It comes back as a learner without a vote until the leader has given it everything.", Effect: EffectClosed, do: wipe},
+			Note: "It comes back as a learner without a vote until the leader has given it everything.", Effect: EffectClosed, Damages: true, do: wipe},
 
 		{Name: "stop-producers", Key: "S", Label: "stop producers", Help: "nothing is sent any more; consumers take what is left", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
 			do: onLoad(func(_ context.Context, l *load.Load) error { l.SetRate(0); l.SlowFor(0); l.Hold(false); return nil })},
@@ -185,7 +186,7 @@ func Verbs() []Verb {
 		{Name: "drain-queue", Help: "one more consumer takes from the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing,
 			do: onLoad(func(_ context.Context, l *load.Load) error { return l.Consume(SmallQueue) })},
 		{Name: "kill-all", Help: "SIGKILL to all nodes at once", Reach: ReachCluster, Effect: EffectClosed, do: killAll},
-	}
+	}, StorageVerbs()...)
 }
 
 // FindVerb finds a verb by its name.
