@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +19,7 @@ import (
 func tortureCommand() *cobra.Command {
 	var cfg torture.Config
 	var faults string
-	var asJSON bool
+	var asJSON, storageFaults bool
 	c := &cobra.Command{
 		Use:   "torture",
 		Short: "Break a cluster at random for minutes or hours, and judge every message",
@@ -27,6 +28,13 @@ ids, transactions, schedules, durable subscriptions, NACKs, expiry, composite de
 are killed, paused, cut off, wiped, lose their power, have bad disks, and ZooKeeper comes and goes. After each
 round everything is mended and the queues are drained; then the history of every message is judged.
 
+Storage faults change the files of a node. With --fault they are written as in flip-tail:n2@5s:
+
+` + storageFaultTable() + `
+At most a minority of the nodes has an unrepaired storage fault or a wiped disk at any time. A directory is rolled
+back only after ZooKeeper has recorded later progress of its node. A fault that would break these rules is skipped,
+also with --fault. The run fails if a node exits by itself, or if damage remains at the end of a round.
+
 It ends with exit code 0 only if nothing was lost, stored twice, delivered after its ACK was confirmed, or torn, no
 schedule fired too early or too often, and all nodes hold the same. Else it prints the history of the message, the
 flags that do the round again, and where the nodes' data and logs are.`,
@@ -34,6 +42,10 @@ flags that do the round again, and where the nodes' data and logs are.`,
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			outliveReaders()
+			if cmd.Flags().Changed("storage-faults") && faults != "" {
+				return usageError("--storage-faults applies to random plans only; omit it or --fault")
+			}
+			cfg.NoStorageFaults = !storageFaults
 			if faults == "none" {
 				cfg.Faults = []cluster.Fault{}
 			} else if cfg.Faults, err = cluster.ParseFaults(faults); err != nil {
@@ -48,11 +60,26 @@ flags that do the round again, and where the nodes' data and logs are.`,
 	fl.Uint64Var(&cfg.Seed, "seed", 0, "of the first round, the next one has the next; 0 = a random one")
 	fl.Float64Var(&cfg.Rate, "rate", 100, "messages per second, about")
 	fl.StringVar(&faults, "fault", "", "NAME@TIME,... as of baton demo, in each round, in place of random ones; none = no faults")
+	fl.BoolVar(&storageFaults, "storage-faults", true, "include bit flips, lost segments and rolled-back directories in random plans")
 	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data here; empty = a temporary directory, kept if a promise was broken")
 	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first port of the cluster, as of baton demo")
 	fl.BoolVar(&asJSON, "json", false, "print the report as JSON")
 	addZKFlag(fl, &cfg.Cluster)
 	return c
+}
+
+func storageFaultTable() string {
+	var b strings.Builder
+	t := newTable(&b)
+	for _, v := range cluster.StorageVerbs() {
+		help := v.Help
+		if v.Needs == cluster.NeedsDown {
+			help += " (the node must be down)"
+		}
+		fmt.Fprintf(t, "  %s\t%s\n", v.Name, help)
+	}
+	t.Flush()
+	return b.String()
 }
 
 func runTorture(cmd *cobra.Command, cfg torture.Config, asJSON bool) error {
@@ -101,6 +128,8 @@ func printTorture(w io.Writer, r torture.Report) {
 	fmt.Fprintf(w, "deliveries: %d, of them %d redelivered, %d dead letters, %d expired\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
 	fmt.Fprintf(w, "the longest time without a receipt: %d ms\n", r.OutageMS)
 	printCounts(w, "faults", r.Faults)
+	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
+	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)
 	printCounts(w, "refusals", r.Refusals)
 	for _, p := range r.Problems {
 		fmt.Fprintln(w, "PROBLEM:", p)

@@ -37,3 +37,22 @@ func TestTorture(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, kept, "a directory that was asked for is kept")
 }
+
+// A damaged node and a stale node return before the only intact node. They must
+// wait for it, and the cluster must then repair the damaged node.
+func TestTortureWithStorageFaults(t *testing.T) {
+	baton(t, "", "torture", "--storage-faults=false", "--fault", "flip-log:n1@1s").refused(t, 2, "--storage-faults", "random plans")
+	longtest.Skip(t, "launches a cluster")
+	o := baton(t, "", "torture", "--for", "1s", "--round", "10s", "--seed", "1", "--json", "--data-dir", t.TempDir(),
+		"--fault", "stray-files@1s,stop:n3@1s,kill-all@5s,flip-tail:n1@5s,flip-tail:n2@5s,start:n1@5s,start:n3@5s,restart@8s",
+		"--base-port", strconv.Itoa(clustertest.FreeBase(t)))
+	require.Zero(t, o.code, "%s\n%s", o.stderr, o.stdout)
+	var got struct {
+		Faults, Skipped map[string]int
+		Repairs         int
+	}
+	require.NoError(t, json.Unmarshal([]byte(o.stdout), &got))
+	require.Equal(t, 1, got.Faults["flip-tail"])
+	require.Equal(t, map[string]int{"flip-tail": 1}, got.Skipped, "two damaged nodes are a majority")
+	require.Equal(t, 1, got.Repairs)
+}

@@ -7,6 +7,10 @@
 // What a round does comes from its seed: the plan of faults to the millisecond,
 // what clients do as far as the machine's timing lets it.
 //
+// Plans include storage faults. A round skips a storage fault that would exceed
+// the fault model (see budget), so the injected faults also depend on how fast
+// the nodes repair themselves.
+//
 // Threads: in a round a goroutine for each producer and each consumer, and one
 // that reads for each connection. All end with the round.
 package torture

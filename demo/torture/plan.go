@@ -1,6 +1,7 @@
 package torture
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -40,37 +41,66 @@ var mishaps = []mishap{
 	{fault: "transfer"},
 }
 
-// Plan is a random plan of faults for a round of some length. Some begin before
-// others are mended.
-func Plan(rng *rand.Rand, length time.Duration, nodes int) []cluster.Fault {
-	var plan []cluster.Fault
-	add := func(f cluster.Fault) {
-		if f.At < length {
-			plan = append(plan, f)
+// storagePercent is the share of the schedules in a plan that have a storage fault.
+const storagePercent = 40
+
+// Plan returns a random fault plan for one round. Faults may overlap. The plan
+// depends only on the arguments. It has storage faults if storage is set and the
+// cluster has at least three nodes.
+func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []cluster.Fault {
+	p := planner{rng: rng, length: length, nodes: nodes}
+	for p.wait(time.Second, 3*time.Second); p.at < length; p.wait(200*time.Millisecond, 5200*time.Millisecond) {
+		if storage && nodes >= 3 && rng.IntN(100) < storagePercent {
+			p.addStorageFault()
+		} else {
+			p.addMishap()
 		}
 	}
-	upTo := func(d time.Duration) time.Duration {
-		return time.Duration(rng.Int64N(int64(d/time.Millisecond))) * time.Millisecond
-	}
-	for at := time.Second + upTo(2*time.Second); at < length; {
-		m := mishaps[rng.IntN(len(mishaps))]
-		f := cluster.Fault{Name: m.fault, At: at}
-		if m.on {
-			f.Node = cluster.LeaderNode
-			if n := rng.IntN(2 * nodes); n < nodes {
-				f.Node = fmt.Sprintf("n%d", n+1)
-			}
-		}
-		add(f)
-		if m.mend != "" {
-			mended := at + 50*time.Millisecond + upTo(m.longest)
-			add(cluster.Fault{Name: m.mend, At: mended})
-			if rng.IntN(3) > 0 {
-				at = mended
-			}
-		}
-		at += 200*time.Millisecond + upTo(5*time.Second)
-	}
-	slices.SortStableFunc(plan, func(a, b cluster.Fault) int { return int(a.At - b.At) })
-	return plan
+	slices.SortStableFunc(p.plan, func(a, b cluster.Fault) int { return cmp.Compare(a.At, b.At) })
+	return p.plan
 }
+
+// planner builds a plan.
+type planner struct {
+	rng    *rand.Rand
+	length time.Duration
+	nodes  int
+	at     time.Duration // time of the next fault
+	plan   []cluster.Fault
+}
+
+// add appends a fault at the current time, unless the round is over. Faults with
+// the same time are injected in the order of the calls.
+func (p *planner) add(name, node string) {
+	if p.at < p.length {
+		p.plan = append(p.plan, cluster.Fault{Name: name, Node: node, At: p.at})
+	}
+}
+
+// wait advances the time by a random number of milliseconds in [from, to).
+func (p *planner) wait(from, to time.Duration) {
+	p.at += from + time.Duration(p.rng.Int64N(int64((to-from)/time.Millisecond)))*time.Millisecond
+}
+
+// addMishap adds one of the mishaps. One in three overlaps with the next schedule.
+func (p *planner) addMishap() {
+	m, node := mishaps[p.rng.IntN(len(mishaps))], ""
+	if m.on {
+		node = cluster.LeaderNode
+		if n := p.rng.IntN(2 * p.nodes); n < p.nodes {
+			node = nodeName(n)
+		}
+	}
+	p.add(m.fault, node)
+	if m.mend == "" {
+		return
+	}
+	began := p.at
+	p.wait(50*time.Millisecond, 50*time.Millisecond+m.longest)
+	p.add(m.mend, "")
+	if p.rng.IntN(3) == 0 {
+		p.at = began
+	}
+}
+
+func nodeName(index int) string { return fmt.Sprintf("n%d", index+1) }

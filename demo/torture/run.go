@@ -15,7 +15,6 @@ import (
 	"baton/demo/history"
 	"baton/node/adminapi"
 	"baton/node/pause"
-	"baton/node/supervisor"
 )
 
 // Config of a run.
@@ -26,6 +25,8 @@ type Config struct {
 	Seed    uint64          // of the first round; each further one has the next
 	Rate    float64         // messages per second; default 100
 	Faults  []cluster.Fault // of each round, in place of random ones; nil for these
+
+	NoStorageFaults bool // omit storage faults from random plans
 
 	Progress func(string) // a line for each thing that happens; may be nil
 	Logger   *slog.Logger
@@ -65,6 +66,8 @@ type Report struct {
 	Rounds     int                 `json:"rounds"`
 	ElapsedMS  int64               `json:"elapsed_ms"`
 	Faults     map[string]int      `json:"faults"`
+	Skipped    map[string]int      `json:"skipped,omitempty"` // faults that would have exceeded the fault model
+	Repairs    int                 `json:"repairs"`           // recoveries of a node from storage faults or a wipe
 	Counts     history.Counts      `json:"counts"`
 	OutageMS   int64               `json:"outage_ms"` // the longest time without a receipt for any producer
 	Refusals   map[string]int      `json:"refusals"`  // what the broker answered with an ERROR, by its text
@@ -95,7 +98,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 		return Report{}, errors.New("torture: no data directory")
 	}
 	cfg = cfg.withDefaults()
-	r := Report{Seed: cfg.Seed, Faults: map[string]int{}, Refusals: map[string]int{}}
+	r := Report{Seed: cfg.Seed, Faults: map[string]int{}, Skipped: map[string]int{}, Refusals: map[string]int{}}
 	if err := os.MkdirAll(cfg.Cluster.DataDir, 0o700); err != nil {
 		return r, fmt.Errorf("create data directory: %w", err)
 	}
@@ -106,7 +109,11 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	// Small segments, of which few are kept, so that logs are shortened, compacted
 	// and replaced by snapshots within minutes. But no id may be forgotten while its
 	// message can still be sent again. Clients stay with a paused leader, to hear what it says then.
-	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "4194304", "--retain-bytes", "8388608",
+	// A leader abandons a snapshot that pins more than --retain-bytes, so that bound
+	// must hold several of the largest messages.
+	// Frequent scrubbing finds a flipped bit within the round.
+	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "1048576", "--retain-bytes", "67108864",
+		"--scrub-rate", "67108864", "--scrub-pause", "5s",
 		"--dedup-window", (2 * mendTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
 	c, err := cluster.Launch(ctx, cfg.Cluster)
@@ -115,7 +122,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	}
 	began := time.Now()
 	for r.Rounds == 0 || time.Since(began) < cfg.For && ctx.Err() == nil && r.Err() == nil {
-		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r}
+		one := round{cfg: cfg, c: c, number: r.Rounds + 1, seed: cfg.Seed + uint64(r.Rounds), report: &r, budget: newBudget(cfg.Cluster.Nodes)}
 		one.run(ctx)
 		r.Rounds++
 	}
@@ -133,6 +140,7 @@ type round struct {
 	number int
 	seed   uint64
 	report *Report
+	budget *budget
 	w      *workers
 	began  time.Time
 }
@@ -148,8 +156,9 @@ func (r *round) run(ctx context.Context) {
 	rng := rand.New(rand.NewPCG(r.seed, 0))
 	plan := r.cfg.Faults
 	if plan == nil {
-		plan = Plan(rng, r.cfg.Round, r.cfg.Cluster.Nodes)
+		plan = Plan(rng, r.cfg.Round, r.cfg.Cluster.Nodes, !r.cfg.NoStorageFaults)
 	}
+	r.c.SeedStorageFaults(r.seed)
 	r.began = time.Now()
 	r.say("round %d, seed %d", r.number, r.seed)
 	r.w = &workers{rec: newRecorder(r.number), addresses: r.c.StompAddresses(), rng: rng, refusals: map[string]int{}}
@@ -164,9 +173,13 @@ func (r *round) run(ctx context.Context) {
 	r.mend(hard)
 	r.w.load.Wait()
 	r.drain()
+	r.reportExits()
 	r.judge(plan)
 	if err := r.w.unsubscribe(hard); err != nil && r.report.Err() == nil {
 		r.problem("remove the durable subscriptions: %v", err)
+	}
+	if r.report.Err() == nil {
+		r.removeLeftovers()
 	}
 }
 
@@ -178,51 +191,6 @@ func (r *round) problem(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	r.say("%s", text)
 	r.report.Problems = append(r.report.Problems, text)
-}
-
-// play injects the faults, each when its time has come or the one before is done.
-func (r *round) play(load context.Context, plan []cluster.Fault) {
-	for _, f := range plan {
-		if !pause.For(load, f.At-time.Since(r.began)) {
-			return
-		}
-		ctx, cancel := context.WithTimeout(load, faultTimeout)
-		if f.Name == "wipe" && !r.c.Health(ctx).OK { // two disks lost at once are a quorum
-			cancel()
-			continue
-		}
-		node, err := r.c.Inject(ctx, f)
-		cancel()
-		if err != nil { // it does not fit what others did before
-			r.say("%s %s: %v", f.Name, node, err)
-			continue
-		}
-		r.report.Faults[f.Name]++
-		r.say("%s %s", f.Name, node)
-	}
-}
-
-// mend ends all faults and waits until the cluster is healthy.
-func (r *round) mend(ctx context.Context) {
-	errs := []error{r.c.Resume(""), r.c.Heal("")}
-	if _, err := r.c.Inject(ctx, cluster.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
-		errs = append(errs, err)
-	}
-	for _, p := range r.c.Processes() {
-		if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
-			r.problem("%s ended by itself: %s", p.Name, p.Exit)
-		}
-	}
-	errs = append(errs, r.c.StartAll())
-	if err := errors.Join(errs...); err != nil {
-		r.problem("mend: %v", err)
-	}
-	began := time.Now()
-	if err := r.c.WaitHealthy(ctx); err != nil {
-		r.problem("%v after everything was mended: %v", time.Since(began).Round(time.Millisecond), err)
-		return
-	}
-	r.say("all is mended, and healthy after %v", time.Since(began).Round(time.Millisecond))
 }
 
 // drain takes everything out of the queues.

@@ -1,0 +1,186 @@
+package torture
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/demo/cluster"
+	"baton/demo/storagefault"
+	"baton/node/adminapi"
+)
+
+const (
+	// evidenceTime is how long a node must replicate after its directory was copied
+	// before a rollback is detectable. The leader records the flushed positions in
+	// ZooKeeper several times in this period.
+	evidenceTime = 2 * time.Second
+	// statusLag bounds how long the status of a node may lag behind its files.
+	statusLag = 250 * time.Millisecond
+)
+
+// budget keeps storage faults within the fault model:
+//
+//   - At most a minority of the nodes has an unrepaired storage fault or a new disk.
+//   - The loss of FLUSHED is not combined with another fault on the same node.
+//   - A directory is rolled back only if ZooKeeper has recorded later progress.
+//
+// It does no I/O apart from Damage.Present, and is not safe for concurrent use.
+type budget struct {
+	limit   int // of damaged nodes
+	damaged map[string]*damagedNode
+	copies  map[string]*dirCopy
+}
+
+// damagedNode is a node with unrepaired storage faults.
+type damagedNode struct {
+	faults  []string
+	damage  []storagefault.Damage
+	cleanAt time.Time // since when no damage is present; zero while some is
+}
+
+// dirCopy tracks the progress of a node since its directory was copied.
+type dirCopy struct {
+	since      time.Time // start of the current period in sync; zero outside of one
+	flushed    uint64    // flushed position at that time
+	advanced   bool      // the position has advanced, and since was reset then
+	detectable bool
+}
+
+// replica is the state of a leader with a quorum, or of an in-sync voting follower.
+type replica struct {
+	at       time.Time // of the oldest status that shows this state
+	flushed  uint64
+	recorded bool // the leader can record this position in ZooKeeper
+}
+
+func newBudget(nodes int) *budget {
+	return &budget{limit: (nodes - 1) / 2, damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
+}
+
+// damages reports whether a fault counts against the budget.
+func damages(fault string) bool {
+	v, _ := cluster.FindVerb(fault)
+	return v.Damages
+}
+
+// check returns the reason why a fault on node would exceed the fault model, or nil.
+func (b *budget) check(fault, node string) error {
+	d := b.damaged[node]
+	switch {
+	case fault == "copy-dir" && d != nil: // a rollback would restore damage that is no longer tracked
+		return errors.New("the node has an unrepaired storage fault")
+	case !damages(fault):
+		return nil
+	case d == nil && len(b.damaged) >= b.limit:
+		return fmt.Errorf("only a minority of the nodes may be damaged; unrepaired: %s", b)
+	case d != nil && (fault == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
+		return errors.New("the loss of FLUSHED is not combined with another storage fault")
+	case fault == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
+		return fmt.Errorf("the rollback would be undetectable: the node has not replicated for %v since copy-dir", evidenceTime)
+	}
+	return nil
+}
+
+// record accounts for an injected fault.
+func (b *budget) record(fault, node string, damage []storagefault.Damage) {
+	switch fault {
+	case "copy-dir":
+		b.copies[node] = &dirCopy{}
+	case "roll-back-dir":
+		delete(b.copies, node)
+	}
+	if !damages(fault) {
+		return
+	}
+	d := b.damaged[node]
+	if d == nil {
+		d = &damagedNode{}
+		b.damaged[node] = d
+	}
+	d.faults, d.damage, d.cleanAt = append(d.faults, fault), append(d.damage, damage...), time.Time{}
+}
+
+// update takes the current healthy replicas and returns the nodes that are now repaired.
+func (b *budget) update(now time.Time, replicas map[string]replica) (repaired []string) {
+	for node, c := range b.copies {
+		c.update(replicas[node])
+	}
+	for node, d := range b.damaged {
+		switch {
+		case slices.ContainsFunc(d.damage, storagefault.Damage.Present):
+			d.cleanAt = time.Time{}
+		case d.cleanAt.IsZero():
+			d.cleanAt = now
+		case replicas[node].at.After(d.cleanAt.Add(statusLag)):
+			delete(b.damaged, node)
+			repaired = append(repaired, node)
+		}
+	}
+	return repaired
+}
+
+func (c *dirCopy) update(r replica) {
+	switch {
+	case c.detectable:
+	case !r.recorded:
+		*c = dirCopy{}
+	case c.since.IsZero():
+		c.since, c.flushed = r.at, r.flushed
+	case !c.advanced && r.flushed > c.flushed:
+		c.since, c.advanced = r.at, true
+	case c.advanced:
+		c.detectable = r.at.Sub(c.since) >= evidenceTime
+	}
+}
+
+// needRestart returns the nodes with damage that only a restart can reveal.
+func (b *budget) needRestart() (nodes []string) {
+	for node, d := range b.damaged {
+		if slices.ContainsFunc(d.damage, func(d storagefault.Damage) bool { return d.StartupOnly && d.Present() }) {
+			nodes = append(nodes, node)
+		}
+	}
+	return nodes
+}
+
+// String lists the unrepaired faults, for example "n2 (flip-log, wipe)".
+func (b *budget) String() string {
+	var list []string
+	for _, node := range slices.Sorted(maps.Keys(b.damaged)) {
+		list = append(list, fmt.Sprintf("%s (%s)", node, strings.Join(b.damaged[node].faults, ", ")))
+	}
+	if len(list) == 0 {
+		return "none"
+	}
+	return strings.Join(list, ", ")
+}
+
+// healthyReplicas returns the serving leader and its in-sync voting followers. The
+// leader and the follower must both report that state. procs and statuses list the
+// same nodes in the same order.
+func healthyReplicas(procs []cluster.Process, statuses []cluster.NodeStatus, reachesZooKeeper func(node string) bool) map[string]replica {
+	current := map[string]cluster.NodeStatus{}
+	for i, p := range procs {
+		if s := statuses[i]; !p.OnPurpose() && s.Err == nil && s.Status.PID == p.PID {
+			current[p.Name] = s
+		}
+	}
+	leader, ok := current[cluster.Judge(procs, statuses).Leader]
+	if !ok {
+		return nil
+	}
+	recorded := leader.Status.ZooKeeper.Connected && reachesZooKeeper(leader.Node)
+	replicas := map[string]replica{leader.Node: {at: leader.At, flushed: leader.Status.Positions.Flush, recorded: recorded}}
+	for _, f := range leader.Status.Followers {
+		own := current[f.Node]
+		if f.Voter && f.Connected && f.State == adminapi.StateInSync &&
+			own.Status.Role == adminapi.RoleFollower && own.Status.State == adminapi.StateInSync && own.Status.Epoch == leader.Status.Epoch {
+			replicas[f.Node] = replica{at: slices.MinFunc([]time.Time{own.At, leader.At}, time.Time.Compare), flushed: f.Flushed, recorded: recorded}
+		}
+	}
+	return replicas
+}

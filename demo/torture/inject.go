@@ -1,0 +1,135 @@
+package torture
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"baton/demo/cluster"
+	"baton/demo/storagefault"
+	"baton/node/pause"
+	"baton/node/supervisor"
+)
+
+// observeEvery is the interval at which a round checks for repairs and exits.
+const observeEvery = 50 * time.Millisecond
+
+// play injects each fault at its time, or as soon as the previous one is done.
+// The duration of a copy postpones the rest of the plan, because a rollback needs
+// the planned interval after the copy.
+func (r *round) play(load context.Context, plan []cluster.Fault) {
+	origin := r.began
+	for _, f := range plan {
+		for r.observe(); time.Since(origin) < f.At && load.Err() == nil; r.observe() {
+			pause.For(load, min(observeEvery, f.At-time.Since(origin)))
+		}
+		if load.Err() != nil {
+			return
+		}
+		r.inject(load, f)
+		if f.Name == "copy-dir" {
+			origin = time.Now().Add(-f.At)
+		}
+	}
+}
+
+// inject injects one fault, unless it would exceed the fault model.
+func (r *round) inject(ctx context.Context, f cluster.Fault) {
+	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
+	defer cancel()
+	if damages(f.Name) || f.Name == "copy-dir" {
+		node, err := r.c.ResolveNode(ctx, f.Node)
+		if err == nil {
+			err = r.budget.check(f.Name, node)
+		}
+		if err != nil {
+			r.report.Skipped[f.Name]++
+			r.say("%s %s is skipped: %v", f.Name, f.Node, err)
+			return
+		}
+		f.Node = node
+	}
+	node, err := r.c.Inject(ctx, f)
+	damage := r.c.TakeDamage()
+	if err != nil { // an earlier fault has made this one inapplicable
+		r.say("%s %s: %v", f.Name, node, err)
+		return
+	}
+	r.budget.record(f.Name, node, damage)
+	r.report.Faults[f.Name]++
+	text := strings.TrimSpace(f.Name + " " + node)
+	for _, d := range damage {
+		text += "; " + d.Text
+	}
+	r.say("%s", text)
+}
+
+// observe reports unexpected exits and updates the budget from the cached statuses.
+func (r *round) observe() {
+	r.reportExits()
+	replicas := healthyReplicas(r.c.Nodes(), r.c.Statuses(), r.c.ReachesZooKeeper)
+	for _, node := range r.budget.update(time.Now(), replicas) {
+		r.report.Repairs++
+		r.say("%s is repaired", node)
+	}
+}
+
+func (r *round) reportExits() {
+	for _, exit := range r.c.TakeUnexpectedExits() {
+		r.problem("%s", exit)
+	}
+}
+
+// mend ends all faults and waits until the cluster is healthy and has repaired
+// every storage fault.
+func (r *round) mend(ctx context.Context) {
+	errs := []error{r.c.Resume(""), r.c.Heal("")}
+	if _, err := r.c.Inject(ctx, cluster.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
+		errs = append(errs, err)
+	}
+	for _, node := range r.budget.needRestart() {
+		if err := r.c.Do(ctx, "stop", node); !errors.Is(err, supervisor.ErrNotRunning) {
+			errs = append(errs, err)
+		}
+	}
+	errs = append(errs, r.c.StartAll())
+	if err := errors.Join(errs...); err != nil {
+		r.problem("mend: %v", err)
+	}
+	began := time.Now()
+	err := r.c.WaitHealthy(ctx)
+	for r.observe(); err == nil && len(r.budget.damaged) > 0; r.observe() {
+		if !pause.For(ctx, observeEvery) {
+			err = errors.New("the cluster is healthy, but the damage remains")
+		} else {
+			err = r.c.WaitHealthy(ctx)
+		}
+	}
+	elapsed := time.Since(began).Round(time.Millisecond)
+	if err != nil {
+		r.problem("%v after everything was mended: %v; unrepaired storage faults: %s", elapsed, err, r.budget)
+		return
+	}
+	r.say("all is mended, and healthy after %v", elapsed)
+}
+
+// removeLeftovers removes unused directory copies and quarantined logs after a
+// successful round, so that a long run does not fill the disk.
+func (r *round) removeLeftovers() {
+	for _, node := range r.c.NodeNames() {
+		dir := r.c.NodeDir(node)
+		errs := []error{os.RemoveAll(storagefault.CopyPath(dir))}
+		entries, err := os.ReadDir(dir)
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), "damaged-") {
+				errs = append(errs, os.RemoveAll(filepath.Join(dir, e.Name())))
+			}
+		}
+		if err := errors.Join(append(errs, err)...); err != nil {
+			r.say("remove the quarantined logs of %s: %v", node, err)
+		}
+	}
+}

@@ -1,0 +1,125 @@
+package torture
+
+import "time"
+
+// offlineFaults are injected while the node is down. Repeated names are more likely.
+var offlineFaults = []string{
+	"flip-tail", "flip-tail", "flip-tail", "flip-tail", "flip-log", "flip-header", "flip-meta", "lose-flushed",
+	"lose-newest-segment", "lose-newest-segment", "lose-oldest-segment", "lose-middle-segment",
+	"truncate-segment", "truncate-segment", "roll-back-dir", "roll-back-dir", "roll-back-dir", "roll-back-dir",
+}
+
+// onlineFaults are injected into a running node.
+var onlineFaults = []string{"flip-tail", "flip-tail", "flip-log", "flip-log", "flip-header"}
+
+// staleQuorumTime is the typical duration of the schedule of addStaleQuorum.
+const staleQuorumTime = 10 * time.Second
+
+// addStorageFault adds one schedule with a storage fault, and time for the repair.
+func (p *planner) addStorageFault() {
+	switch n := p.rng.IntN(10); {
+	case n < 5 && p.at+staleQuorumTime < p.length:
+		p.addStaleQuorum()
+	case n < 7:
+		p.addOfflineFault()
+	case n < 9:
+		p.addOnlineFault()
+	default:
+		p.addStrayFiles()
+	}
+	p.wait(time.Second, 2*time.Second)
+}
+
+// addStaleQuorum adds the schedule in which a storage fault can lose confirmed
+// messages. A minority is down or partitioned while the other nodes store messages.
+// These nodes crash, and one of them is damaged. The damaged node returns first,
+// together with the stale minority. They form a quorum, but must not elect a leader
+// that lacks the messages.
+func (p *planner) addStaleQuorum() {
+	nodes := p.shuffledNodes()
+	stale, current := nodes[:(p.nodes-1)/2], nodes[(p.nodes-1)/2:]
+	victim, fault := current[0], p.pick(offlineFaults...)
+	p.prepare(fault, victim)
+	absence := p.pick("stop", "kill", "power-loss", "cut")
+	for _, node := range stale {
+		p.add(absence, node)
+	}
+	p.wait(2*time.Second, 4*time.Second)
+	crash := p.pick("kill", "power-loss", "kill-all", "blackout")
+	allDown := crash == "kill-all" || crash == "blackout"
+	if allDown {
+		p.add(crash, "")
+	} else {
+		for _, i := range p.rng.Perm(len(current)) {
+			p.add(crash, current[i])
+		}
+	}
+	p.add(fault, victim)
+	p.add("start", victim)
+	for _, node := range stale {
+		if absence == "cut" {
+			p.add("heal", node)
+		}
+		if absence != "cut" || allDown {
+			p.add("start", node)
+		}
+	}
+	p.wait(3*time.Second, 6*time.Second)
+	p.add("restart", "")
+}
+
+// addOfflineFault damages one node between its crash or shutdown and its restart.
+func (p *planner) addOfflineFault() {
+	node, fault := p.randomNode(), p.pick(offlineFaults...)
+	p.prepare(fault, node)
+	switch crash := p.pick("kill", "power-loss", "stop", "blackout"); crash {
+	case "blackout":
+		p.add(crash, "")
+	default:
+		p.add(crash, node)
+	}
+	p.add(fault, node)
+	p.wait(50*time.Millisecond, 2*time.Second)
+	p.add("restart", "")
+}
+
+// addOnlineFault flips a bit in a running node. A segment header is read only at
+// startup, so that fault is followed by a restart.
+func (p *planner) addOnlineFault() {
+	node, fault := p.randomNode(), p.pick(onlineFaults...)
+	p.add(fault, node)
+	if fault == "flip-header" {
+		p.wait(0, 2*time.Second)
+		p.add("restart", node)
+	}
+}
+
+// addStrayFiles puts stray files on all nodes and restarts them.
+func (p *planner) addStrayFiles() {
+	p.add("stray-files", "")
+	p.add(p.pick("kill-all", "blackout"), "")
+	p.wait(50*time.Millisecond, time.Second)
+	p.add("restart", "")
+}
+
+// prepare adds the steps that must precede a fault on victim. A rollback needs a
+// copy, and then progress that the leader can record.
+func (p *planner) prepare(fault, victim string) {
+	if fault != "roll-back-dir" {
+		return
+	}
+	p.add("copy-dir", victim)
+	p.wait(evidenceTime+1500*time.Millisecond, evidenceTime+2500*time.Millisecond)
+}
+
+func (p *planner) pick(names ...string) string { return names[p.rng.IntN(len(names))] }
+
+func (p *planner) randomNode() string { return nodeName(p.rng.IntN(p.nodes)) }
+
+func (p *planner) shuffledNodes() []string {
+	nodes := make([]string, 0, p.nodes)
+	for _, i := range p.rng.Perm(p.nodes) {
+		nodes = append(nodes, nodeName(i))
+	}
+	return nodes
+}
