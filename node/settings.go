@@ -4,6 +4,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strings"
+
+	"baton/node/broker/policy"
 )
 
 // settings are what all nodes should have alike, as adminapi.Differences compares it.
@@ -14,7 +17,20 @@ func (c Config) settings() string {
 		return hex.EncodeToString(sum[:4])
 	}
 	l := c.Limits
-	return fmt.Sprintf("sync-settings=%s destinations=%s limits=%s", c.Sync, digest(c.policies()),
+	rules, slow := splitRules(c.policies())
+	return fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
-			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount))
+			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow))
+}
+
+// splitRules formats the rules without their slow-subscriber sections, and returns
+// those separately. Earlier versions lack the section. Their digest of the same
+// configuration must match, or a rolling upgrade would report a difference.
+func splitRules(t policy.Table) (rules string, slow []policy.SlowSubscriber) {
+	rules = fmt.Sprintf("%+v", t)
+	for _, r := range t {
+		rules = strings.Replace(rules, fmt.Sprintf(" SlowSubscriber:%+v", r.Policy.SlowSubscriber), "", 1)
+		slow = append(slow, r.Policy.SlowSubscriber)
+	}
+	return rules, slow
 }

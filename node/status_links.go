@@ -32,8 +32,9 @@ func (l *leadership) describe(s *adminapi.Status) {
 }
 
 func clients(s connector.Stats, b broker.Stats) adminapi.Clients {
-	return adminapi.Clients{Connections: s.Connections, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped, Memory: adminapi.ClientMemory{
-		Bodies: s.BodyBytes, Transactions: b.TransactionBytes, Outputs: s.OutputBytes, Topics: b.MemoryBytes, Proposals: b.ProposalBytes, Waiting: b.WaitingBytes}}
+	return adminapi.Clients{Connections: s.Connections, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped,
+		BlockedBySubscribers: b.BlockedBySubscribers, EvictedSubscribers: b.EvictedSubscribers, Memory: adminapi.ClientMemory{
+			Bodies: s.BodyBytes, Transactions: b.TransactionBytes, Outputs: s.OutputBytes, Topics: b.MemoryBytes, Proposals: b.ProposalBytes, Waiting: b.WaitingBytes}}
 }
 
 func follower(f repl.FollowerStatus) adminapi.Follower {

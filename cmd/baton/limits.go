@@ -25,7 +25,7 @@ func limitFlags(c *cobra.Command, l *node.Limits) {
 	size(&b.TransactionMemory, "transaction-memory", "memory for all open transactions")
 	f.DurationVar(&b.TransactionTimeout, "transaction-timeout", b.TransactionTimeout, "a transaction that is open for so long is rolled back")
 	size(&s.OutputMemory, "output-memory", "memory for all that waits to be written to clients, but for 16KiB of each; above it clients that do not read get no more messages")
-	size(&b.MemoryBytes, "topic-memory", "memory for messages that wait for subscribers of topics and in temporary queues; the oldest go")
+	size(&b.MemoryBytes, "topic-memory", "memory for messages that wait for subscribers of topics and in temporary queues; above it the slow-subscriber policy applies")
 	size(&b.ProposalBytes, "proposal-memory", "memory for what awaits its commit; producers wait above it")
 	size(&b.WaitingBytes, "waiting-memory", "memory for what waits for room in full queues; above it producers get an ERROR")
 }

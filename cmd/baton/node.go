@@ -30,15 +30,23 @@ and topics, as in
       alarm: {messages: 10000, oldest: 5m, no-consumer: true}
       prefetch: 100
       ignore-priority: false
+    - match: /topic/prices.>
+      slow-subscriber: {action: block, messages: 10000, timeout: 30s}
 
 The first rule that fits a destination counts; give all nodes the same. An alarm is in baton status, in the console and
-in the metrics for as long as a queue has more messages, older ones, or some and no consumer. For programs that were written for
-ActiveMQ one line is enough:
+in the metrics for as long as a queue has more messages, older ones, or some and no consumer.
+
+slow-subscriber applies when a non-durable subscriber's backlog reaches "messages" (default 10000, 0 = no limit) or its
+share of --topic-memory. The action drop-oldest (default) drops and counts messages, disconnect closes the subscriber's
+connection, and block makes producers wait. A blocked send fails after "timeout" (default 0 = no limit).
+
+For programs that were written for ActiveMQ one line is enough:
 
   like: activemq
 
 Then dead letters are in ActiveMQ.DLQ, a NACK sends a message there at once, a message comes again however often
-its consumer is lost, and queues keep the order of sending whatever the priorities, unless a rule says otherwise.
+its consumer is lost, queues keep the order of sending whatever the priorities, and a slow topic subscriber blocks
+producers when its share of --topic-memory is full, unless a rule says otherwise.
 
 What clients may cost is limited by the --max- and -memory options, whose defaults are smaller where the process
 may have less than 2GiB. A size is a number of bytes, or one with a
@@ -148,7 +156,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "what a producer waits for: local_mem, local_disk, remote_mem, remote_disk, quorum_mem, quorum_disk, or several with commas")
 	f.BoolVar(&cfg.Watchdog, "watchdog", true, "on Linux a leader has a second process, which cuts its clients off if it is stopped (SIGSTOP, a debugger) and another node serves")
 	f.IntVar(&cfg.Weight, "weight", 1, "breaks ties in an election, the highest wins")
-	f.StringVar(&cfg.Like, "like", "", "activemq: where no policy says otherwise, dead letters go to ActiveMQ.DLQ, a NACK sends a message there at once, lost consumers never do, and priorities do not change the order")
+	f.StringVar(&cfg.Like, "like", "", "activemq: where no policy says otherwise, dead letters go to ActiveMQ.DLQ, a NACK sends a message there at once, lost consumers never do, priorities do not change the order, and slow topic subscribers block producers")
 	f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "address for STOMP clients, open only while this node leads")
 	f.StringVar(&cfg.ListenOpenwire, "listen-openwire", "", "address for OpenWire clients, open only while this node leads, or none; default: as --listen-stomp, three ports above, if that is free (61616)")
 	f.StringVar(&cfg.ListenRepl, "listen-repl", "127.0.0.1:61619", "address for followers")

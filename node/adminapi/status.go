@@ -212,8 +212,14 @@ type Clients struct {
 	Refused       uint64 `json:"refused"` // connections turned away by this leadership
 	// Dropped is how many messages of subscribers of topics, and of temporary
 	// destinations, nobody got, since this leadership began.
-	Dropped uint64       `json:"dropped"`
-	Memory  ClientMemory `json:"memory"`
+	Dropped uint64 `json:"dropped"`
+	// BlockedBySubscribers is the number of senders that wait for a slow topic subscriber.
+	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
+	// EvictedSubscribers is the number of slow topic subscribers that were
+	// disconnected since this leadership began.
+	EvictedSubscribers uint64 `json:"evicted_subscribers,omitempty"`
+
+	Memory ClientMemory `json:"memory"`
 }
 
 // ClientMemory is what clients cost at the moment, in bytes, by the limit that

@@ -43,8 +43,10 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 		return nil, fmt.Errorf("%w: this connection has %d temporary destinations, which is the limit", ErrDestination, len(s.aliases))
 	}
 	t := &temporary{name: name, topic: topic, owner: s}
-	if !topic {
-		t.d = s.b.newMemoryQueue(t.name, s.b.cfg.Policies.Of(destination.Queue, t.name), &queue.Memory{Refuses: true})
+	if topic {
+		t.slow = s.b.cfg.Policies.Of(destination.Topic, name).SlowSubscriber
+	} else {
+		t.d = s.b.newMemoryQueue(t.name, s.b.cfg.Policies.Of(destination.Queue, t.name), &queue.Memory{})
 	}
 	all := &s.b.topics
 	all.Lock()

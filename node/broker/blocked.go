@@ -8,11 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/node/broker/destination"
 	"baton/store/record"
 )
 
-// blockedSends is what a session could not send yet, because a queue is full. It
-// is held aside so that the connection is read on: the acks that make room may be
+// blockedSends is what a session could not send yet, because a queue or the
+// backlog of a topic subscriber is full. It is held aside so that the connection is read on: the acks that make room may be
 // behind it. What is sent later to the same place is blocked, too, to keep the
 // order there; what goes elsewhere overtakes it.
 type blockedSends struct {
@@ -31,8 +32,12 @@ type blockedSend struct {
 	*transaction
 	op      Op
 	places  []string  // queues, and destinations in memory, that it goes to
-	until   time.Time // then it is refused
+	until   time.Time // then it is refused, if a queue or the store is full
+	since   time.Time // when it was blocked
+	waiter  *waiter   // its place in line for topic subscribers
 	blocked int       // bytes that it has
+	// needsStore is true if a full queue or a full store can block it.
+	needsStore bool
 }
 
 // blockGrace is how long a connection that has messages to acknowledge is not
@@ -64,22 +69,23 @@ func (p *blockedSends) full(cfg *Config, x *blockedSend) bool {
 // it is refused, and so it is if all sessions hold too much. Error: ErrClosed.
 func (s *Session) block(x *blockedSend) error {
 	p := &s.blocked
-	x.blocked = x.size()
-	s.mu.Lock()
-	settles := slices.ContainsFunc(s.mu.subs, func(sub *Subscription) bool { return sub.mode != Auto })
-	s.mu.Unlock()
+	x.blocked, x.since, x.waiter = x.size(), s.b.cfg.Now(), s.b.newWaiter(p.wake)
+	acks, acksTopic := s.acknowledges()
+	needsStore := func(x *blockedSend) bool { return x.needsStore }
+	x.needsStore = len(x.rooms) > 0 || x.batch != nil && s.b.cfg.StoreBytes > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for s.ctx.Err() == nil && p.full(&s.b.cfg, x) {
-		if !settles {
+		// Only the acks of a topic subscriber make room in a subscriber's backlog.
+		if !acksTopic && !(acks && (x.needsStore || slices.ContainsFunc(p.items, needsStore))) {
 			p.changed.Wait()
 		} else if !s.patience() {
-			s.refuseToHold(x, fmt.Errorf("%w: %d messages of this connection, %d bytes, wait for room already", ErrFull, len(p.items), p.bytes))
+			s.refuseToHold(x, fmt.Errorf("%w: %d messages of this connection, %d bytes, wait for room already; send synchronously, or on a connection without consumers", ErrFull, len(p.items), p.bytes))
 			return nil
 		}
 	}
 	if s.ctx.Err() != nil {
-		x.rollBack(s.b, false)
+		s.abandonBlocked(x)
 		return ErrClosed
 	}
 	if all := s.b.waiting.Add(int64(x.blocked)); all > s.b.cfg.WaitingBytes {
@@ -97,11 +103,24 @@ func (s *Session) block(x *blockedSend) error {
 	return nil
 }
 
+// acknowledges reports whether the session has a consumer that sends acks, and
+// whether such a consumer is a non-durable topic subscriber.
+func (s *Session) acknowledges() (some, topic bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, sub := range s.mu.subs {
+		if o := sub.options; sub.mode != Auto {
+			some = true
+			topic = topic || o.Durable == "" && slices.ContainsFunc(o.From, destination.Destination.Topical)
+		}
+	}
+	return some, topic
+}
+
 // refuseToHold is called with the lock, and gives it away.
 func (s *Session) refuseToHold(x *blockedSend, why error) {
 	s.blocked.mu.Unlock()
 	defer s.blocked.mu.Lock()
-	x.rollBack(s.b, true)
 	s.refuseBlocked(x, why)
 }
 
@@ -175,12 +194,13 @@ func (s *Session) sendBlocked(items []*blockedSend) (next time.Time) {
 		}
 		err := ErrClosed
 		if !dead {
-			err = s.reserveBlocked(x)
+			err = s.reserve(x.rooms, x.batch != nil, x.published, x.waiter)
 		}
-		if err != nil && !dead && x.until.After(s.b.cfg.Now()) {
+		now := s.b.cfg.Now()
+		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
 			note(waiting, x.places)
-			if next.IsZero() || x.until.Before(next) {
-				next = x.until
+			if next.IsZero() || retry.Before(next) {
+				next = retry
 			}
 			continue
 		}
@@ -196,16 +216,45 @@ func note(places map[string]struct{}, more []string) {
 	}
 }
 
-func (s *Session) reserveBlocked(x *blockedSend) error {
-	if x.batch == nil { // all of it is for queues in memory, which need no room
-		return nil
+// retryAt returns the latest time at which to retry a send that failed to reserve
+// room with err. A time that is not after now means that the send has timed out.
+func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
+	full, ok := errors.AsType[*backlogFullError](err)
+	if !ok {
+		return x.until
 	}
-	return s.b.reserve(x.rooms, s)
+	poll := now.Add(backlogPollInterval)
+	if deadline := x.since.Add(full.timeout); full.timeout > 0 && deadline.Before(poll) {
+		return deadline
+	}
+	return poll
+}
+
+// reserve reserves room in all queues and subscriber backlogs of a send, or in
+// none. stored is true if the send writes to the log. If w is not nil, a failed
+// call registers the session to be woken when there may be room. Error: ErrFull.
+func (s *Session) reserve(rooms []room, stored bool, published []publication, w *waiter) error {
+	if stored {
+		var waits *Session
+		if w != nil {
+			waits = s
+		}
+		if err := s.b.reserve(rooms, waits); err != nil {
+			w.leave() // it must not delay other senders while it waits for a queue
+			return err
+		}
+	}
+	err := s.b.reserveBacklogs(published, w)
+	if err != nil && stored {
+		unreserve(rooms)
+	}
+	return err
 }
 
 // endBlocked proposes what was blocked, or says why it cannot be sent.
 func (s *Session) endBlocked(x *blockedSend, err error) {
 	if err != nil {
+		x.waiter.leave()
 		for _, d := range x.rooms {
 			d.d.stopWaiting(s)
 		}
@@ -216,9 +265,8 @@ func (s *Session) endBlocked(x *blockedSend, err error) {
 			s.refuseBlocked(x, err)
 		}
 	case s.ctx.Err() != nil:
-		x.rollBack(s.b, false)
+		s.abandonBlocked(x)
 	default:
-		x.rollBack(s.b, true)
 		s.refuseBlocked(x, err)
 	}
 }
@@ -237,8 +285,28 @@ func (s *Session) await(timer *time.Timer, left time.Duration) {
 	}
 }
 
-// refuseBlocked tells the client why a send will not be sent.
+// countDropped counts the topic messages of a failed send as dropped if the
+// producer requested no receipt. Such a producer cannot tell which sends failed.
+func (s *Session) countDropped(x *blockedSend, why string) {
+	if x.op.Receipt != "" || s.b.closed() {
+		return
+	}
+	for i := range x.published {
+		s.b.losses.add(s.b, x.published[i].to.String(), why)
+	}
+}
+
+// abandonBlocked rolls back a send of a session that was aborted.
+func (s *Session) abandonBlocked(x *blockedSend) {
+	s.countDropped(x, "the producer's connection broke while the send was blocked")
+	x.rollBack(s.b, false)
+}
+
+// refuseBlocked rolls a send back and tells the client why.
 func (s *Session) refuseBlocked(x *blockedSend, why error) {
+	s.countDropped(x, why.Error())
+	x.rollBack(s.b, true)
+	x.op.Local = false // a local operation would be reported as successful
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() == nil {
@@ -287,11 +355,10 @@ func (r *router) places(list []string) []string {
 	return list
 }
 
-// mustWait reserves room, unless nothing is to be stored. If there is none, or
-// something waits for it already that goes to one of the places, what is to be
-// sent must wait, too.
-func (s *Session) mustWait(places []string, rooms []room, stored bool) bool {
-	return s.blocked.some() && s.blocked.behind(places) || stored && s.b.reserve(rooms, nil) != nil
+// mustWait reserves room for a send. It returns true, with nothing reserved, if
+// there is no room or an earlier send to one of the places is blocked.
+func (s *Session) mustWait(places []string, rooms []room, stored bool, published []publication) bool {
+	return s.blocked.some() && s.blocked.behind(places) || s.reserve(rooms, stored, published, nil) != nil
 }
 
 // holdAside blocks a message that was routed.

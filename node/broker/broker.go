@@ -42,6 +42,7 @@ type Broker struct {
 	purges worklist[string]      // queues to be emptied and deleted: see remove
 
 	deadlines deadlines
+	postponed postponements // owned by runDue
 	schedule  chan struct{} // a token, while nobody removes messages from the schedule: see awaitRemoval
 	proposals proposalMemory
 	storage   storage
@@ -56,6 +57,7 @@ type Broker struct {
 	inTransaction atomic.Int64 // bytes held by open transactions
 	waiting       atomic.Int64 // bytes that wait for room in queues
 	losses        losses
+	slow          slowSubscribers
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
 }
@@ -75,6 +77,7 @@ func New(cfg Config) (*Broker, error) {
 	b.prepared.byID = map[string]*preparation{}
 	b.loadDurables()
 	b.deadlines.init()
+	b.postponed = postponements{}
 	b.schedule = make(chan struct{}, 1)
 	b.schedule <- struct{}{}
 	b.proposals.init(b.cfg.ProposalBytes)
@@ -248,6 +251,9 @@ type Stats struct {
 	MemoryBytes   int64  // of messages that are not in the log: of topics and temporary queues
 	Dropped       uint64 // messages of those that nobody will get; see losses
 
+	BlockedBySubscribers int    // senders that wait for a slow topic subscriber
+	EvictedSubscribers   uint64 // slow topic subscribers that were disconnected
+
 	ProposalBytes    int64  // of proposals that await their commit
 	BlockedProposals int    // sessions that wait until there are fewer
 	TransactionBytes int64  // in open transactions
@@ -268,6 +274,9 @@ func (b *Broker) Stats() Stats {
 		CachedBytes:   b.cached.Used(),
 		MemoryBytes:   b.inMemory.Used(),
 		Dropped:       b.losses.total.Load(),
+
+		BlockedBySubscribers: int(b.slow.blocked.Load()),
+		EvictedSubscribers:   b.slow.evicted.Load(),
 	}
 }
 

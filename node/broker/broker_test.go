@@ -29,7 +29,8 @@ type consumer struct {
 	got      []broker.Delivery
 	settled  []string
 	errs     []error
-	room     int // bytes that Reserve still grants; -1: no limit
+	evicted  []string // reasons given to Evict
+	room     int      // bytes that Reserve still grants; -1: no limit
 	stalled  []*broker.Subscription
 	reserved int
 	more     chan struct{} // one token: there was a delivery
@@ -76,6 +77,12 @@ func (c *consumer) Answer(ops []broker.Op, o broker.Outcome) {
 		c.settled = append(c.settled, op.Receipt)
 		c.errs = append(c.errs, o.Err())
 	}
+}
+
+func (c *consumer) Evict(why string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.evicted = append(c.evicted, why)
 }
 
 func (c *consumer) count() int {

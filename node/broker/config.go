@@ -167,10 +167,7 @@ type Config struct {
 	StoreBytes    int64 // what all queues hold before producers wait; 0: any
 	Limits
 
-	// Messages that are not in the log: for subscribers of topics and of temporary
-	// destinations.
-	SubscriberMessages int // waiting for one of them; 10000
-	Temporaries        int // temporary destinations of one session; 1000
+	Temporaries int // temporary destinations of one session; 1000
 
 	Durables  int // durable subscriptions, and consumers of virtual topics; 10000
 	Consumers int // all of them, one to many queues counted in each; 1000000
@@ -197,7 +194,7 @@ func (c Config) WithDefaults() Config {
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
 	c.BatchBytes, c.BatchRecords = cmp.Or(c.BatchBytes, 1<<20), cmp.Or(c.BatchRecords, 256)
 	c.InFlightBytes, c.InFlight = cmp.Or(c.InFlightBytes, 8<<20), cmp.Or(c.InFlight, 2048)
-	c.SubscriberMessages, c.Temporaries = cmp.Or(c.SubscriberMessages, 10000), cmp.Or(c.Temporaries, 1000)
+	c.Temporaries = cmp.Or(c.Temporaries, 1000)
 	c.Durables, c.Consumers = cmp.Or(c.Durables, 10000), cmp.Or(c.Consumers, 1_000_000)
 	c.Transactions, c.TransactionBytes = cmp.Or(c.Transactions, 1000), cmp.Or(c.TransactionBytes, 64<<20)
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)

@@ -33,6 +33,8 @@ type dispatcher struct {
 	due       time.Time // when it ends
 	idle      []func()  // to be called, with the lock, when there is nothing to deliver for now
 	counters  counters
+	waiters   []waiting // senders that this topic subscriber blocks, by ticket
+	warned    time.Time // when blocked senders were last logged
 }
 
 // newDispatcher returns one that is in no table. memory is nil for a queue of the
@@ -67,6 +69,7 @@ func (d *dispatcher) note() {
 		for _, why := range d.queue.TakeLost() {
 			d.b.losses.add(d.b, d.name, why)
 		}
+		d.wakeWaiter()
 	}
 	if !d.listed && d.queue.HasChores() {
 		d.listed = true
@@ -391,21 +394,15 @@ func (b *Broker) newMemoryQueue(name string, p policy.Policy, m *queue.Memory) *
 	return newDispatcher(b, name, p, m)
 }
 
-// put adds a message to a queue in memory.
-func (d *dispatcher) put(p *queue.Payload) {
+// put adds a message to a queue in memory. See queue.Queue.Put.
+func (d *dispatcher) put(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.dropped {
-		d.queue.Put(p)
+		disconnect = d.queue.Put(p, limit)
 		d.follow()
 	}
-}
-
-// reserve sets room aside in a queue in memory.
-func (d *dispatcher) reserve(size int) (has bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.queue.Reserve(size)
+	return disconnect
 }
 
 // discard ends a queue in memory.
@@ -418,5 +415,8 @@ func (d *dispatcher) discard() {
 	d.dropped, d.broken = true, true
 	if d.queue.Discard(); d.timer != nil {
 		d.timer.Stop()
+	}
+	for _, w := range d.waiters {
+		poke(w.wake)
 	}
 }

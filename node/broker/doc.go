@@ -45,9 +45,8 @@
 // acknowledges stays in the queues, with nobody, until then. See prepared.
 //
 // A queue in memory is a queue like any other, so everything that consumers can
-// do works on it; but its acks are proposed to nobody, and it is bounded: a
-// subscriber that does not keep up loses its oldest messages, a full temporary
-// queue refuses new ones. A durable subscription is a record of the log. The
+// do works on it; but its acks are proposed to nobody, and it is bounded: see
+// Slow subscribers. A full temporary queue refuses new messages. A durable subscription is a record of the log. The
 // name of its queue has the position of that record, so one that is made anew
 // begins empty; what is left of the old one runPurges removes.
 //
@@ -94,6 +93,16 @@
 // that is lost leaves what is held aside where it is: it was sent.
 // Consumers are independent of each other: one that does not settle, or not
 // read, gets no more messages than its prefetch and its output buffer hold.
+//
+// # Slow subscribers
+//
+// The backlog of a non-durable topic subscriber is its queue in memory. The policy
+// of the topic that a message was sent to decides what happens when the backlog is
+// full, also for a wildcard subscriber. The actions drop-oldest and disconnect apply
+// when the message is added. With block, a send or a commit first reserves room in
+// the backlog of every matching subscriber, or in none. Without room it is held
+// aside like a send to a full queue. Blocked senders get room in the order in which
+// they were blocked. A scheduled message stays in the schedule until there is room.
 //
 // # Transactions
 //

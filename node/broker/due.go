@@ -71,12 +71,17 @@ func (b *Broker) runDue() {
 		case <-timer.C:
 		case <-b.deadlines.wake:
 		}
-		if t := b.deadlines.awake(); t != 0 && t <= after.Deadline {
-			after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}} // it came behind us
+		for _, t := range [...]int64{b.deadlines.awake(), b.postponed.resume()} {
+			if t != 0 && t <= after.Deadline {
+				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}} // it is behind us
+			}
 		}
 		wait, leading := b.doDue(&after)
 		if !leading {
 			return
+		}
+		if b.postponed.prune(); len(b.postponed) > 0 {
+			wait = min(wait, backlogPollInterval)
 		}
 		b.deadlines.sleep(b.cfg.Now().Add(wait).UnixMilli(), after.Deadline)
 		timer.Reset(wait)

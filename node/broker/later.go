@@ -113,6 +113,9 @@ func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 		}
 		f := newFiring(list[n], &e.Message, now)
 		err = b.send(p, f)
+		if errors.Is(err, ErrFull) {
+			continue // postponed
+		}
 		if err != nil && p.batch != nil {
 			break // it may fit into a batch of its own
 		}
@@ -128,6 +131,7 @@ func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 	}
 	o := b.proposeChore(p)
 	if !o.Stored() {
+		b.returnRoom(p.published)
 		return n, o.Never, o.End != Deposed
 	}
 	if o.End == Committed {
@@ -211,7 +215,7 @@ func (f *firing) leave(p *proposal, again []schedule.When) {
 // send adds to a proposal what becomes of a message that is due, or leaves that
 // as it was. An error is about the message: since it was sent, its destinations
 // have got a policy that refuses it, or more durable subscriptions than fit into
-// a batch.
+// a batch. ErrFull means that a slow subscriber has postponed the message.
 func (b *Broker) send(p *proposal, f *firing) error {
 	if f.err != nil {
 		return f.err
@@ -226,6 +230,9 @@ func (b *Broker) send(p *proposal, f *firing) error {
 	r := newRouter(b, nil)
 	if err == nil {
 		err = r.route(to, &m)
+	}
+	if err == nil {
+		err = b.reserveOrPostpone(f, r.publications)
 	}
 	if err == nil {
 		err = r.addTo(p, m, 0)

@@ -15,6 +15,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
+	"baton/node/broker/policy"
 	"baton/store/record"
 )
 
@@ -108,7 +109,7 @@ func TestSubscribersShareTheMemory(t *testing.T) {
 // Messages that a temporary queue has no room for are refused, small ones too:
 // none that was let in is dropped.
 func TestTemporaryQueueDropsNothing(t *testing.T) {
-	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.SubscriberMessages = 10 })
+	b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.SlowSubscriber.Messages = 10 }))
 	c := attach(t, b)
 	for range 100 {
 		c.tell(t, "/temp-queue/t", 1)
@@ -125,8 +126,8 @@ func TestTemporaryQueueDropsNothing(t *testing.T) {
 func TestLossesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said bytes.Buffer
-		b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
-			c.SubscriberMessages, c.Logger = 5, slog.New(slog.NewTextHandler(&said, nil))
+		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.SlowSubscriber.Messages = 5 }), func(c *broker.Config) {
+			c.Logger = slog.New(slog.NewTextHandler(&said, nil))
 		})
 		c := attach(t, b)
 		c.hear(t, "/topic/t", 1)

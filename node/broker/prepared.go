@@ -124,7 +124,7 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 		t.rollBack(s.b, true)
 		return false, nil
 	}
-	if t.batch != nil && s.mustWait(t.places, t.rooms, true) {
+	if (t.batch != nil || mayBlock(t.published)) && s.mustWait(t.places, t.rooms, t.batch != nil, t.published) {
 		err = ErrFull
 		t.rooms = nil // nothing is reserved
 	}

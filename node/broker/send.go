@@ -28,6 +28,10 @@ type publication struct {
 	from *Session
 	temp *temporary // nil: the subscribers of topic
 	to   destination.Destination
+	slow policy.SlowSubscriber // of the topic
+	// reserved lists the queues in which the message has reserved room. Both hand
+	// and returnRoom release it.
+	reserved []*dispatcher
 	*queue.Payload
 }
 
@@ -106,8 +110,8 @@ func (s *Session) gather(m record.Message, tx, receipt string) error {
 		return s.added(Op{OpSend, receipt, true})
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
-	if s.blocked.some() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 {
-		if s.placesOf = r.places(s.placesOf[:0]); s.mustWait(s.placesOf, r.rooms, !op.Local) {
+	if s.blocked.some() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.publications) {
+		if s.placesOf = r.places(s.placesOf[:0]); s.mustWait(s.placesOf, r.rooms, !op.Local, r.publications) {
 			return s.holdAside(m, op)
 		}
 	}
@@ -358,25 +362,31 @@ func (b *Broker) copyMessage(m *record.Message, to destination.Destination, orig
 	return &c
 }
 
-// hand gives publications to those who are there now.
+// hand gives publications to the current subscribers and temporary queues.
 func (b *Broker) hand(published []publication) {
 	for i := range published {
 		p := &published[i]
-		if p.temp != nil {
-			p.temp.hand(p)
+		if p.temp != nil && !p.temp.topic {
+			p.temp.d.put(p.Payload, queue.Limit{Action: policy.Block})
 		} else {
-			b.topics.hand(p)
+			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.put(p) })
 		}
+		p.unreserve()
 	}
 }
 
 // returnRoom gives back what publications that will not be made have set aside.
 func (b *Broker) returnRoom(published []publication) {
 	for i := range published {
-		if t := published[i].temp; t != nil {
-			t.returnRoom(published[i].Size)
-		}
+		published[i].unreserve()
 	}
+}
+
+func (p *publication) unreserve() {
+	for _, d := range p.reserved {
+		d.change(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
+	}
+	p.reserved = nil
 }
 
 // checkSize refuses what the log could not be read back with.

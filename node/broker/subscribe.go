@@ -31,8 +31,12 @@ type SubscribeOptions struct {
 	// Priority is for queues: who has a higher one is served first.
 	Priority int
 	// Pending is for topics: how many messages may wait for the consumer before
-	// the oldest are dropped; negative for as many as the broker allows.
+	// the oldest are dropped; negative to follow the topic's policy.
 	Pending int
+	// ClientRedelivers is for topics: the client keeps unacknowledged messages and
+	// redelivers them itself. The broker frees each message at delivery, so that a
+	// consumer that acknowledges in large batches cannot fill its own backlog.
+	ClientRedelivers bool
 }
 
 // Subscribe adds a consumer. Start makes it one of its queue's, and Resume of

@@ -33,6 +33,8 @@ type Client interface {
 	// Answer reports on operations, in the order in which the session was given
 	// them. ops must not be kept.
 	Answer(ops []Op, o Outcome)
+	// Evict sends the reason to the client and closes the connection.
+	Evict(why string)
 }
 
 // Delivery is one message for one consumer.

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -17,7 +18,8 @@ type temporary struct {
 	name  string
 	topic bool
 	owner *Session
-	d     *dispatcher // of a temporary queue
+	d     *dispatcher           // of a temporary queue
+	slow  policy.SlowSubscriber // of a temporary topic
 
 	mu          sync.Mutex
 	subscribers []*topicSubscriber // of a temporary topic
@@ -71,33 +73,21 @@ func (r *router) toTemporary(d destination.Destination, m *record.Message) error
 	if err != nil {
 		return err
 	}
-	if t.d != nil && !t.d.reserve(messageSize(m)) {
-		return fmt.Errorf("%w: the temporary queue is full; its owner must receive first", ErrDestination)
-	}
-	r.publish(publication{temp: t, to: d}, m, "")
-	return nil
-}
-
-func (t *temporary) returnRoom(size int) {
-	if t.d != nil {
-		t.d.change(func(q *queue.Queue) { q.Unreserve(size) })
-	}
-}
-
-// hand gives a publication to the owner.
-func (t *temporary) hand(p *publication) {
-	if t.d != nil {
-		t.returnRoom(p.Size) // put counts it
-		t.d.put(p.Payload)
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, sub := range t.subscribers {
-		if sub.wants(p) {
-			sub.d.put(p.Payload)
+	p := publication{temp: t, to: d}
+	if t.topic {
+		p.slow = t.slow
+	} else {
+		has := false
+		t.d.change(func(q *queue.Queue) {
+			has = q.Reserve(queue.Demand{Messages: 1, Bytes: messageSize(m), Limit: queue.Unlimited})
+		})
+		if !has {
+			return fmt.Errorf("%w: the temporary queue is full; its owner must receive first", ErrDestination)
 		}
+		p.reserved = []*dispatcher{t.d}
 	}
+	r.publish(p, m, "")
+	return nil
 }
 
 // subscribeTemporary returns what a consumer of a temporary destination

@@ -63,20 +63,30 @@ func (r *router) toTopic(d destination.Destination, m *record.Message, original 
 		}
 	}
 	for range t.subscribers.StandingFor(d.Name) {
-		r.publish(publication{to: d}, m, original)
+		r.publish(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
 		break
 	}
 	return nil
 }
 
-// hand gives a publication to the subscribers of its topic. One that does not
-// keep up loses its oldest messages; nobody waits for it.
-func (t *topics) hand(p *publication) {
-	t.RLock()
-	defer t.RUnlock()
-	for sub := range t.subscribers.StandingFor(p.to.Name) {
+// eachSubscriber calls f for each subscriber that wants a publication. It holds
+// the lock of the subscriber list meanwhile.
+func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
+	if t := p.temp; t != nil {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		for _, sub := range t.subscribers {
+			if sub.wants(p) {
+				f(sub)
+			}
+		}
+		return
+	}
+	b.topics.RLock()
+	defer b.topics.RUnlock()
+	for sub := range b.topics.subscribers.StandingFor(p.to.Name) {
 		if sub.wants(p) {
-			sub.d.put(p.Payload)
+			f(sub)
 		}
 	}
 }
@@ -92,7 +102,7 @@ func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions)
 // listen makes the queue of a subscriber, which join and leave, called with a lock,
 // make one of those of a topic.
 func (s *Session) listen(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) place {
-	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Of(destination.Topic, topic), &queue.Memory{Messages: o.pending(s.b)})
+	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Of(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
 	x := &topicSubscriber{d: q, session: s, options: o}
 	return place{
 		open: func() *dispatcher {
@@ -108,12 +118,4 @@ func (s *Session) listen(queueName, topic string, o *SubscribeOptions, lock sync
 			q.discard()
 		},
 	}
-}
-
-// pending is how many messages may wait for a subscriber of a topic.
-func (o *SubscribeOptions) pending(b *Broker) int {
-	if o.Pending < 0 || o.Pending > b.cfg.SubscriberMessages {
-		return b.cfg.SubscriberMessages
-	}
-	return o.Pending
 }

@@ -91,7 +91,7 @@ func (s *Session) Commit(name, receipt string) error {
 	op := Op{OpCommit, receipt, false}
 	if t.batch != nil || len(t.published) > 0 { // acks alone need no room
 		slices.Sort(t.places)
-		if t.places = slices.Compact(t.places); s.mustWait(t.places, t.rooms, t.batch != nil) {
+		if t.places = slices.Compact(t.places); s.mustWait(t.places, t.rooms, t.batch != nil, t.published) {
 			return s.block(&blockedSend{transaction: t, op: op, places: t.places, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}

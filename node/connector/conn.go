@@ -57,7 +57,7 @@ type Conn struct {
 
 	peer     atomic.Pointer[peer]        // what the client says of itself, set once by Enter
 	user     atomic.Pointer[access.User] // who it is, nil if there are no logins; Server.Renew replaces it
-	evicted  atomic.Bool                 // an operator ends the connection
+	evicted  atomic.Bool                 // an operator or a policy ends the connection
 	heard    bool                        // something came from the client
 	deadline time.Time                   // of Enter
 
@@ -86,7 +86,7 @@ func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 		c.nc = from.Port.Conn(steady{nc, c})
 	}
 	c.handler = from.Attach(c)
-	c.Session = s.cfg.Broker.NewSession(client{c.outbox, c.handler})
+	c.Session = s.cfg.Broker.NewSession(client{c.outbox, c.handler, c})
 	return c
 }
 
@@ -95,7 +95,11 @@ func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 type client struct {
 	*outbox
 	Handler
+	conn *Conn
 }
+
+// Evict implements broker.Client.
+func (c client) Evict(why string) { c.conn.evict(why) }
 
 // Config of the connection's server.
 func (c *Conn) Config() *Config { return &c.s.cfg }

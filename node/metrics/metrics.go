@@ -56,6 +56,8 @@ var (
 	connections = desc("stomp_connections", "Client connections.")
 	subs        = desc("stomp_subscriptions", "Subscriptions.")
 	turnedAway  = desc("stomp_connections_refused_total", "Clients turned away, for too many were there; of this leadership.")
+	slowBlocked = desc("topic_blocked_producers", "Producers that wait for a slow topic subscriber.")
+	slowEvicted = desc("topic_subscribers_disconnected_total", "Slow topic subscribers disconnected by policy since this node became leader.")
 	clientBytes = desc("client_memory_bytes", "Memory that clients cost, by the limit that bounds it.", "use")
 	counter     = desc("messages_total", "Messages by what happened to them.", "event")
 	commits     = desc("store_events_total", "Batches, flushes and commits of the log.", "event")
@@ -107,6 +109,8 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(connections, float64(s.Clients.Connections))
 	gauge(subs, float64(s.Clients.Subscriptions))
 	count(turnedAway, s.Clients.Refused)
+	gauge(slowBlocked, float64(s.Clients.BlockedBySubscribers))
+	count(slowEvicted, s.Clients.EvictedSubscribers)
 	m := s.Clients.Memory
 	for use, v := range map[string]int64{"bodies": m.Bodies, "transactions": m.Transactions, "outputs": m.Outputs, "topics": m.Topics, "proposals": m.Proposals, "waiting": m.Waiting} {
 		gauge(clientBytes, float64(v), use)

@@ -58,6 +58,7 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 		From: slices.Clone(from), Mode: broker.Individual, Prefetch: co.prefetch, Data: &co.Consumer, Durable: x.SubscriptionName,
 		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
 	}
+	o.ClientRedelivers = true
 	if x.MaximumPendingMessageLimit > 0 {
 		o.Pending = int(x.MaximumPendingMessageLimit)
 	}

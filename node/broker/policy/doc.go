@@ -33,6 +33,11 @@
 //	      no-consumer: true  # of a queue that has messages
 //	    prefetch: 100        # if the consumer names none
 //	    ignore-priority: false # true: messages stay in the order of their sending
+//	  - match: /topic/prices.>
+//	    slow-subscriber:
+//	      action: block      # or drop-oldest, or disconnect
+//	      messages: 10000    # backlog of one subscriber; 0 is no limit but topic-memory
+//	      timeout: 30s       # a blocked send is refused after this time; 0 is no limit
 //
 // The limits of messages and bytes are for those who send: no more is let in at
 // any moment. Dead letters, what the schedule sends and what an operator moves

@@ -37,6 +37,7 @@ func Parse(list *yaml.Node, base Policy) (Table, error) {
 func parseRule(item *yaml.Node, base Policy) (Rule, error) {
 	r := Rule{Policy: base}
 	p, matched := &r.Policy, false
+	var slow *yaml.Node // the slow-subscriber section, if present
 	err := Fields(item, map[string]func(*yaml.Node) error{
 		"match": func(n *yaml.Node) (err error) {
 			matched = true
@@ -54,6 +55,10 @@ func parseRule(item *yaml.Node, base Policy) (Rule, error) {
 			"messages": count(&p.Alarm.Messages), "oldest": duration(&p.Alarm.Oldest), "no-consumer": boolean(&p.Alarm.NoConsumer),
 		}),
 		"ignore-priority": boolean(&p.IgnorePriority),
+		"slow-subscriber": func(n *yaml.Node) error {
+			slow = n
+			return p.SlowSubscriber.parse(n)
+		},
 		"prefetch": func(n *yaml.Node) error {
 			var v int64
 			err := count(&v)(n)
@@ -67,7 +72,27 @@ func parseRule(item *yaml.Node, base Policy) (Rule, error) {
 	if err == nil && !matched {
 		err = At(item, "the rule has no match: say which destinations it is for, as in /queue/orders.>")
 	}
+	if err == nil && slow != nil && r.Match.Kind != destination.Topic {
+		err = At(slow, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
+	}
 	return r, err
+}
+
+func (s *SlowSubscriber) parse(n *yaml.Node) error {
+	err := Fields(n, map[string]func(*yaml.Node) error{
+		"action": func(n *yaml.Node) error {
+			if s.Action = Action(n.Value); s.Action != DropOldest && s.Action != Block && s.Action != Disconnect {
+				return At(n, "unknown action %q: use %s, %s or %s", n.Value, DropOldest, Block, Disconnect)
+			}
+			return nil
+		},
+		"messages": count(&s.Messages),
+		"timeout":  duration(&s.Timeout),
+	})
+	if err == nil && s.Timeout > 0 && s.Action != Block {
+		return At(n, "timeout has no effect with action %s: remove it, or use action %s", s.Action, Block)
+	}
+	return err
 }
 
 func (r *Redelivery) keys() map[string]func(*yaml.Node) error {

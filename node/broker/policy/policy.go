@@ -28,6 +28,26 @@ type Policy struct {
 	// IgnorePriority: messages are delivered in the order in which they were
 	// sent, whatever their priority.
 	IgnorePriority bool
+	SlowSubscriber SlowSubscriber
+}
+
+// Action is the broker's response to a topic subscriber whose backlog is full.
+type Action string
+
+// Values of SlowSubscriber.Action.
+const (
+	DropOldest Action = "drop-oldest" // drop the subscriber's oldest undelivered messages
+	Block      Action = "block"       // make producers wait until the subscriber has room
+	Disconnect Action = "disconnect"  // close the subscriber's connection
+)
+
+// SlowSubscriber limits the backlog of each non-durable subscriber of a topic.
+// The backlog is full at Messages, or when it uses its share of the broker's
+// topic memory.
+type SlowSubscriber struct {
+	Action   Action
+	Messages int64         // undelivered messages beyond the prefetch; 0 is no limit
+	Timeout  time.Duration // how long Block delays a send before refusing it; 0 is no limit
 }
 
 // Redelivery says when a message that came back is delivered again.
@@ -90,13 +110,16 @@ func Default() Policy {
 		Redelivery: Redelivery{Max: 6, Delay: time.Second, Multiplier: 1, MaxDelay: time.Minute, Nack: NackRedeliver},
 		DeadLetter: DeadLetter{Queue: "DLQ", Expired: true},
 		Limits:     Limits{Wait: 30 * time.Second},
+
+		SlowSubscriber: SlowSubscriber{Action: DropOldest, Messages: 10000},
 	}
 }
 
 // Like returns what holds where no rule says otherwise for those who want it to
 // be as with another broker, or "" for Default. Names: activemq, whose dead
 // letters are in ActiveMQ.DLQ, where a NACK sends a message at once, and where
-// lost consumers never do; its queues ignore priorities.
+// lost consumers never do; its queues ignore priorities. Its slow topic
+// subscribers block producers.
 func Like(broker string) (Policy, error) {
 	p := Default()
 	switch broker {
@@ -105,6 +128,7 @@ func Like(broker string) (Policy, error) {
 		p.DeadLetter.Queue = "ActiveMQ.DLQ"
 		p.Redelivery.Nack, p.Redelivery.Max = NackDeadLetter, -1
 		p.IgnorePriority = true
+		p.SlowSubscriber = SlowSubscriber{Action: Block}
 	default:
 		return p, fmt.Errorf("%q is no broker that Baton can be like: activemq is", broker)
 	}

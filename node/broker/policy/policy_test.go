@@ -38,7 +38,11 @@ func TestDocumentedFile(t *testing.T) {
 		Limits:     policy.Limits{Messages: 1000000, Bytes: 10 << 30, MessageSize: 1 << 20, Wait: 30 * time.Second},
 		Alarm:      policy.Alarm{Messages: 10000, Oldest: 5 * time.Minute, NoConsumer: true},
 		Prefetch:   100,
+
+		SlowSubscriber: policy.Default().SlowSubscriber,
 	}, table.Of(destination.Queue, "orders.eu"))
+	require.Equal(t, policy.SlowSubscriber{Action: policy.Block, Messages: 10000, Timeout: 30 * time.Second},
+		table.Of(destination.Topic, "prices.eu").SlowSubscriber)
 	require.Equal(t, policy.Default(), table.Of(destination.Queue, "others"))
 	require.Equal(t, policy.Default(), table.Of(destination.Topic, "orders.eu"))
 }
@@ -92,6 +96,19 @@ func TestMistakesNameTheirLine(t *testing.T) {
 	} {
 		_, err := parse(t, body)
 		require.ErrorContains(t, err, want, body)
+	}
+}
+
+func TestInvalidSlowSubscriberPolicy(t *testing.T) {
+	for rule, want := range map[string]string{
+		"match: /topic/a, slow-subscriber: {action: drop}":                    `unknown action "drop"`,
+		"match: /topic/a, slow-subscriber: {messages: -1}":                    "not a number",
+		"match: /topic/a, slow-subscriber: {timeout: 1s, action: disconnect}": "timeout has no effect",
+		"slow-subscriber: {action: block}, match: /queue/a":                   "applies to topics",
+	} {
+		_, err := parse(t, "destinations:\n  - {"+rule+"}")
+		require.ErrorContains(t, err, want)
+		require.ErrorContains(t, err, "line 2")
 	}
 }
 

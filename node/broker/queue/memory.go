@@ -3,10 +3,12 @@ package queue
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 
 	"baton/node/broker/destination"
+	"baton/node/broker/policy"
 	"baton/store/record"
 )
 
@@ -29,9 +31,26 @@ func (b *Budget) crowded(bytes int) bool { return int64(bytes) > b.Max/2-b.Used(
 // Memory makes a queue one whose messages are not in the log: those of a
 // temporary destination, or of one subscriber of a topic.
 type Memory struct {
-	Budget   *Budget // of all such queues
-	Refuses  bool    // rather than to drop, when there is too much: see Reserve
-	Messages int     // that may wait for delivery, if it does not refuse
+	Budget *Budget // of all such queues
+	// ReleaseDelivered frees a message at delivery instead of at its
+	// acknowledgement. The queue cannot redeliver such a message.
+	ReleaseDelivered bool
+}
+
+// Limit bounds the backlog of a queue in memory. The queue's share of the
+// Budget bounds it as well.
+type Limit struct {
+	Action   policy.Action // what Put does when the backlog is full
+	Messages int           // undelivered messages beyond the consumers' free prefetch
+}
+
+// Unlimited is the Limit.Messages of a backlog that only the Budget bounds.
+const Unlimited = math.MaxInt
+
+// Demand is the room that a sender requests in a queue in memory.
+type Demand struct {
+	Messages, Bytes int
+	Limit           int // see Limit.Messages
 }
 
 // Payload is a message in memory, which is there once for all queues that hold
@@ -42,23 +61,69 @@ type Payload struct {
 	users   atomic.Int32
 }
 
-// Reserve sets room aside in a queue that refuses. Unreserve must follow, before
-// Put if it comes to that.
-func (q *Queue) Reserve(size int) bool {
-	b, has := q.cfg.Memory.Budget, q.used+q.reserved
-	if has == 0 && b.Used() >= b.Max || has > 0 && b.crowded(has+size) {
+// Fits reports whether a queue in memory has room for d. A demand that exceeds
+// a limit by itself fits into an empty queue, because waiting would not help.
+func (q *Queue) Fits(d Demand) bool {
+	if n := q.undelivered() + q.reserved.messages; n > 0 && n+d.Messages-q.freePrefetch() > d.Limit {
 		return false
 	}
-	q.reserved += size
+	b, has := q.cfg.Memory.Budget, q.used+q.reserved.bytes
+	if has == 0 {
+		return b.Used() < b.Max
+	}
+	return !b.crowded(has + d.Bytes)
+}
+
+// Reserve reserves room for d if it fits. Unreserve must follow, whether or not
+// the messages are Put.
+func (q *Queue) Reserve(d Demand) bool {
+	if !q.Fits(d) {
+		return false
+	}
+	q.reserved.messages += d.Messages
+	q.reserved.bytes += d.Bytes
 	return true
 }
 
-// Unreserve undoes Reserve.
-func (q *Queue) Unreserve(size int) { q.reserved -= size }
+// Unreserve releases all or part of a reservation.
+func (q *Queue) Unreserve(messages, bytes int) {
+	q.reserved.messages -= messages
+	q.reserved.bytes -= bytes
+}
 
-// Put adds a message to a queue in memory. If that has too many it loses its
-// oldest ones, unless it is one that refuses.
-func (q *Queue) Put(p *Payload) {
+// undelivered is the number of messages that wait for delivery.
+func (q *Queue) undelivered() (n int) {
+	for _, l := range q.levels {
+		n += len(l.waiting)
+	}
+	return n
+}
+
+// freePrefetch is the number of further messages that the consumers can accept.
+func (q *Queue) freePrefetch() (n int) {
+	for _, c := range q.consumers {
+		n += c.room()
+	}
+	return n
+}
+
+// Reasons for dropping messages; see TakeLost.
+const (
+	backlogFull  = "the subscriber's backlog is full"
+	disconnected = "the subscriber was disconnected because its backlog was full"
+)
+
+// Put adds a message to a queue in memory and enforces limit.
+//
+// With policy.Block it drops nothing, because the sender has reserved room.
+// With policy.Disconnect a full backlog is dropped, and so is every later
+// message, so that the consumer sees no gap. Put then returns true, once, and
+// the caller must disconnect the consumer.
+func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
+	if q.overflowed {
+		q.lost = append(q.lost, disconnected)
+		return false
+	}
 	m := p.Content
 	priority := m.Priority
 	if q.cfg.Policy.IgnorePriority {
@@ -68,48 +133,68 @@ func (q *Queue) Put(p *Payload) {
 	l.last++
 	l.next = l.last + 1
 	x := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: m.Timestamp, Deadline: m.Deadline})
-	x.content, x.payload = m, p
+	x.content, x.payload, x.droppable = m, p, limit.Action == policy.DropOldest
 	l.waiting = append(l.waiting, x)
 	q.used += p.Size
 	if p.users.Add(1) == 1 {
 		q.cfg.Memory.Budget.used.Add(int64(p.Size))
 	}
-	if !q.cfg.Memory.Refuses {
-		q.shed(x)
-	}
-}
-
-// shed drops messages until there are no more than may wait: the oldest ones of
-// the lowest level. The newest is the last to go.
-func (q *Queue) shed(newest *Message) {
-	n := -1 // that wait, without the newest
-	for _, l := range q.levels {
-		n += len(l.waiting)
-	}
-	asked := 0 // messages that consumers have room for: they are on their way
-	for _, c := range q.consumers {
-		asked += c.room()
-	}
-	m := q.cfg.Memory
-	for ; n > 0 && (n+1-asked > m.Messages || m.Budget.crowded(q.used)); n-- {
-		q.dropOldest(newest)
-	}
-	if 1-asked > m.Messages || m.Budget.Used()-int64(newest.Size) >= m.Budget.Max {
-		q.dropOldest(nil)
-	}
-}
-
-// dropOldest drops the first message of the lowest level, but not the one to
-// keep.
-func (q *Queue) dropOldest(keep *Message) {
-	for _, l := range slices.Backward(q.levels) {
-		if len(l.waiting) > 0 && l.waiting[0] != keep {
-			m := l.waiting[0]
-			l.remove(0)
-			q.lose(m, "its subscriber does not take its messages in time")
-			return
+	switch {
+	case limit.Action == policy.DropOldest:
+		q.shed(x, limit.Messages)
+	case limit.Action == policy.Disconnect && (q.overLimit(limit.Messages) || q.excludes(x, limit.Messages)):
+		q.overflowed = true
+		for _, l := range q.levels {
+			for _, m := range l.waiting {
+				q.lose(m, disconnected)
+			}
+			l.waiting = nil
 		}
 	}
+	return q.overflowed
+}
+
+// overLimit reports whether the backlog is too large and holds more than the
+// newest message.
+func (q *Queue) overLimit(limit int) bool {
+	n := q.undelivered()
+	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.crowded(q.used))
+}
+
+// excludes reports whether the newest message would not fit even by itself.
+func (q *Queue) excludes(newest *Message, limit int) bool {
+	b := q.cfg.Memory.Budget
+	return 1-q.freePrefetch() > limit || b.Used()-int64(newest.Size) >= b.Max
+}
+
+// shed drops the oldest messages of the lowest priority until the backlog is
+// within its limits. It drops the newest message last. A wildcard subscriber
+// can hold messages of topics whose policy forbids dropping. If only those are
+// first in line, shed drops the newest message instead.
+func (q *Queue) shed(newest *Message, limit int) {
+	for q.overLimit(limit) {
+		if !q.dropOldest(newest) {
+			break
+		}
+	}
+	if q.overLimit(limit) || q.excludes(newest, limit) {
+		newest.level.remove(len(newest.level.waiting) - 1)
+		q.lose(newest, backlogFull)
+	}
+}
+
+// dropOldest drops the first message of the lowest level that starts with a
+// droppable message other than keep. It reports whether it found one.
+func (q *Queue) dropOldest(keep *Message) bool {
+	for _, l := range slices.Backward(q.levels) {
+		if len(l.waiting) > 0 && l.waiting[0] != keep && l.waiting[0].droppable {
+			m := l.waiting[0]
+			l.remove(0)
+			q.lose(m, backlogFull)
+			return true
+		}
+	}
+	return false
 }
 
 // lose drops a message of a queue in memory that waits no more.
@@ -119,12 +204,16 @@ func (q *Queue) lose(m *Message, why string) {
 	q.lost = append(q.lost, why)
 }
 
-// free forgets what a message of a queue in memory counts.
+// free releases the memory of a message of a queue in memory. It is idempotent.
 func (q *Queue) free(m *Message) {
+	if m.payload == nil {
+		return
+	}
 	q.used -= m.Size
 	if m.payload.users.Add(-1) == 0 {
 		q.cfg.Memory.Budget.used.Add(int64(-m.Size))
 	}
+	m.payload, m.content = nil, nil
 }
 
 // TakeLost returns why messages of a queue in memory were dropped, a reason each.

@@ -52,7 +52,8 @@ type Message struct {
 	tag       uint64          // of that delivery
 	since     int64           // when that was, Unix milliseconds
 	tx        uint64          // the transaction that holds it
-	payload   *Payload        // of a queue in memory
+	payload   *Payload        // of a queue in memory; nil after free
+	droppable bool            // its topic's policy is policy.DropOldest
 
 	// What its content says of groups, once that was read.
 	known bool

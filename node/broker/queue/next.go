@@ -133,6 +133,9 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 	if kept := q.release(m); kept != nil {
 		content = kept
 	}
+	if mem := q.cfg.Memory; mem != nil && mem.ReleaseDelivered {
+		q.free(m)
+	}
 	c.delivered(m, now)
 	q.recent.add(now)
 	return Delivery{Consumer: c, Tag: m.tag, Content: content, Size: m.Size, Redeliveries: m.Redeliveries,

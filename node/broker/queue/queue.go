@@ -40,9 +40,10 @@ type Queue struct {
 	dead      []Dead     // of them those that TakeDead has not returned
 	counts    []*Message // whose redeliveries TakeCounts has not returned
 
-	lost     []string // why messages of a queue in memory were dropped, see TakeLost
-	reserved int      // bytes that senders have reserved in a queue in memory
-	used     int      // bytes of a queue in memory
+	lost       []string                      // why messages of a queue in memory were dropped, see TakeLost
+	used       int                           // bytes of a queue in memory
+	reserved   struct{ messages, bytes int } // by senders, in a queue in memory
+	overflowed bool                          // the backlog was full under policy.Disconnect; see Put
 
 	cached int64  // bytes of contents
 	recent recent // deliveries; if it is wrong that costs time or memory, no more

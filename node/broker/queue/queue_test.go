@@ -277,12 +277,12 @@ func TestTransactions(t *testing.T) {
 
 func TestQueueInMemory(t *testing.T) {
 	all := &queue.Budget{Max: 200}
-	make := func(refuses bool) *world {
-		return newWorld(t, func(c *queue.Config) { c.Memory = &queue.Memory{Messages: 3, Budget: all, Refuses: refuses} })
+	make := func() *world {
+		return newWorld(t, func(c *queue.Config) { c.Memory = &queue.Memory{Budget: all} })
 	}
-	w := make(false)
+	w := make()
 	put := func(id string, size int) []string {
-		w.q.Put(&queue.Payload{Content: &record.Message{ID: id, Priority: 4}, Size: size})
+		w.q.Put(&queue.Payload{Content: &record.Message{ID: id, Priority: 4}, Size: size}, queue.Limit{Action: policy.DropOldest, Messages: 3})
 		return w.q.TakeLost()
 	}
 	require.Empty(t, put("1", 10))
@@ -301,12 +301,15 @@ func TestQueueInMemory(t *testing.T) {
 	require.Equal(t, "6", ids(c.got)[2])
 	require.EqualValues(t, 200, all.Used())
 
-	temporary := make(true)
-	require.False(t, temporary.q.Reserve(1), "there is no more memory")
+	temporary := make()
+	reserve := func(bytes int) bool {
+		return temporary.q.Reserve(queue.Demand{Messages: 1, Bytes: bytes, Limit: queue.Unlimited})
+	}
+	require.False(t, reserve(1), "there is no more memory")
 	w.q.Discard()
 	require.Zero(t, all.Used())
-	require.True(t, temporary.q.Reserve(500), "alone any message fits")
-	require.False(t, temporary.q.Reserve(1))
+	require.True(t, reserve(500), "alone any message fits")
+	require.False(t, reserve(1))
 }
 
 // What an operator could not take away after all goes also to a consumer with a

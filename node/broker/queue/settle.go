@@ -221,6 +221,12 @@ func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Tim
 			q.deadLetter(m, cause)
 			continue
 		}
+		if q.cfg.Memory != nil && m.payload == nil { // it was freed at delivery, or by Discard
+			if m.state = gone; why == Refused {
+				q.lose(m, "a consumer refused the message")
+			}
+			continue
+		}
 		q.noteDeadline(m)
 		if counts {
 			q.count(m)

@@ -1,0 +1,283 @@
+package broker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"baton/node/broker/policy"
+	"baton/node/broker/queue"
+)
+
+const (
+	// backlogPollInterval is how often a blocked sender retries without being woken.
+	// A subscriber wakes its senders, but not when another queue frees shared memory.
+	backlogPollInterval = 250 * time.Millisecond
+	// backlogWarnInterval is the minimum time between warnings about one subscriber.
+	backlogWarnInterval = time.Minute
+)
+
+// slowSubscribers holds the broker's counters for the slow-subscriber policy.
+type slowSubscribers struct {
+	tickets atomic.Uint64 // the last waiter.ticket
+	blocked atomic.Int64  // waiters that are in line
+	evicted atomic.Uint64 // subscribers that were disconnected
+}
+
+// limit returns the backlog limit of the subscriber for one publication. A
+// subscriber that sets its own limit has asked for old messages to be dropped.
+func (t *topicSubscriber) limit(p *publication) queue.Limit {
+	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
+	if n := p.slow.Messages; n > 0 {
+		l.Messages = int(min(n, queue.Unlimited))
+	}
+	if own := t.options.Pending; own >= 0 {
+		return queue.Limit{Action: policy.DropOldest, Messages: min(own, l.Messages)}
+	}
+	return l
+}
+
+// put adds a publication to the subscriber's backlog and enforces the policy.
+func (t *topicSubscriber) put(p *publication) {
+	if !t.d.put(p.Payload, t.limit(p)) {
+		return
+	}
+	t.session.b.slow.evicted.Add(1)
+	t.warn("slow subscriber disconnected")
+	t.session.client.Evict(fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to))
+}
+
+func (t *topicSubscriber) warn(message string) {
+	s := t.session
+	s.b.cfg.Logger.Warn(message, "subscription", t.d.name, "client", s.identity, "remote", s.address)
+}
+
+// mayBlock reports whether a slow subscriber can block one of the publications.
+func mayBlock(published []publication) bool {
+	for i := range published {
+		if published[i].slow.Action == policy.Block {
+			return true
+		}
+	}
+	return false
+}
+
+// backlogFullError is the ErrFull of a subscriber's backlog.
+type backlogFullError struct {
+	subscription string
+	timeout      time.Duration // see policy.SlowSubscriber
+}
+
+func (e *backlogFullError) Error() string {
+	return fmt.Sprintf("%v: the backlog of a subscriber of %s is full", ErrFull, e.subscription)
+}
+
+func (e *backlogFullError) Unwrap() error { return ErrFull }
+
+// claim is the room that one send or transaction needs in one backlog.
+type claim struct {
+	queue.Demand
+	sub          *topicSubscriber
+	timeout      time.Duration
+	publications []*publication
+}
+
+// claims returns one claim for each subscriber that can block the publications.
+func (b *Broker) claims(published []publication) (list []claim) {
+	index := map[*topicSubscriber]int{}
+	for i := range published {
+		p := &published[i]
+		if p.slow.Action != policy.Block {
+			continue
+		}
+		b.eachSubscriber(p, func(sub *topicSubscriber) {
+			limit := sub.limit(p)
+			if limit.Action != policy.Block {
+				return
+			}
+			at, known := index[sub]
+			if !known {
+				at, index[sub] = len(list), len(list)
+				list = append(list, claim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
+			}
+			c := &list[at]
+			c.Messages, c.Bytes, c.Limit = c.Messages+1, c.Bytes+p.Size, min(c.Limit, limit.Messages)
+			c.publications = append(c.publications, p)
+		})
+	}
+	return list
+}
+
+// reserveBacklogs reserves room for the publications in every backlog that can
+// block them, or in none. On failure w, unless it is nil, is in line at the full
+// backlog. On success it is in no line. Error: *backlogFullError.
+func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
+	list := b.claims(published)
+	for i := range list {
+		c := &list[i]
+		if c.reserve(w) {
+			continue
+		}
+		w.moveTo(c.sub.d)
+		for _, granted := range list[:i] {
+			granted.sub.d.change(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
+		}
+		return &backlogFullError{subscription: c.sub.d.name, timeout: c.timeout}
+	}
+	w.leave()
+	for _, c := range list {
+		for _, p := range c.publications {
+			p.reserved = append(p.reserved, c.sub.d)
+		}
+	}
+	return nil
+}
+
+// reserve reserves the claim's room, or adds w to the backlog's line.
+func (c *claim) reserve(w *waiter) bool {
+	d := c.sub.d
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.dropped || d.isNext(w) && d.queue.Reserve(c.Demand) {
+		return true
+	}
+	if w == nil {
+		return false
+	}
+	i, found := d.findWaiter(w)
+	if !found {
+		d.waiters = slices.Insert(d.waiters, i, waiting{waiter: w})
+		d.b.slow.blocked.Add(1)
+	}
+	d.waiters[i].demand = c.Demand
+	if now := d.b.cfg.Now(); now.Sub(d.warned) >= backlogWarnInterval {
+		d.warned = now
+		c.sub.warn("slow subscriber blocks producers")
+	}
+	return false
+}
+
+// waiter is a sender that waits for room in subscriber backlogs. It is in line at
+// one backlog at most. The lowest ticket is served first at every backlog, so small
+// sends cannot starve a large transaction, and waiters cannot deadlock.
+//
+// One goroutine owns a waiter. A nil waiter is a sender that does not wait.
+type waiter struct {
+	ticket uint64
+	wake   chan struct{} // receives a token when there may be room
+	at     *dispatcher   // the backlog at which it is in line, or nil
+}
+
+// waiting is an entry in the line of a backlog.
+type waiting struct {
+	*waiter
+	demand queue.Demand
+}
+
+func (b *Broker) newWaiter(wake chan struct{}) *waiter {
+	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
+}
+
+// leave removes the waiter from its line.
+func (w *waiter) leave() { w.moveTo(nil) }
+
+// moveTo records that the waiter is in line at next, and removes it from its
+// previous line.
+func (w *waiter) moveTo(next *dispatcher) {
+	if w == nil || w.at == next {
+		return
+	}
+	d := w.at
+	if w.at = next; d == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	i, _ := d.findWaiter(w)
+	d.waiters = slices.Delete(d.waiters, i, i+1)
+	d.b.slow.blocked.Add(-1)
+	d.wakeWaiter()
+}
+
+// ready reports whether a waiter that is in line should retry.
+func (w *waiter) ready() bool {
+	d := w.at
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.dropped || d.isNext(w) && d.queue.Fits(d.waiters[0].demand)
+}
+
+// findWaiter returns the position of w in the line. The caller holds d.mu.
+func (d *dispatcher) findWaiter(w *waiter) (int, bool) {
+	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x waiting, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
+}
+
+// isNext reports whether no waiter is ahead of w. The caller holds d.mu.
+func (d *dispatcher) isNext(w *waiter) bool {
+	return len(d.waiters) == 0 || w != nil && w.ticket <= d.waiters[0].ticket
+}
+
+// wakeWaiter wakes the first waiter if its demand fits. The caller holds d.mu.
+func (d *dispatcher) wakeWaiter() {
+	if len(d.waiters) > 0 && d.queue.Fits(d.waiters[0].demand) {
+		poke(d.waiters[0].wake)
+	}
+}
+
+// postponements tracks scheduled messages that are due but blocked by a slow
+// subscriber. The messages stay in the log, so they use no memory. The key is
+// schedule.Plan.To.
+type postponements map[string]*postponement
+
+type postponement struct {
+	*waiter
+	// since is the earliest deadline of the postponed messages in Unix milliseconds.
+	// It is 0 while they are retried.
+	since int64
+}
+
+// reserveOrPostpone reserves backlog room for a scheduled message. Without room, or
+// behind a postponed message to the same destination, it postpones the message.
+// Error: ErrFull.
+func (b *Broker) reserveOrPostpone(f *firing, published []publication) error {
+	x := b.postponed[f.plan.To]
+	if x != nil && x.since != 0 {
+		x.since = min(x.since, f.Deadline)
+		return ErrFull
+	}
+	if !mayBlock(published) {
+		return nil
+	}
+	if x == nil {
+		x = &postponement{waiter: b.newWaiter(b.deadlines.wake)}
+		b.postponed[f.plan.To] = x
+	}
+	err := b.reserveBacklogs(published, x.waiter)
+	if err != nil {
+		x.since = f.Deadline
+	}
+	return err
+}
+
+// resume starts a retry for each destination that has room again. It returns the
+// earliest deadline to revisit, or 0.
+func (all postponements) resume() (earliest int64) {
+	for _, x := range all {
+		if x.since != 0 && x.ready() {
+			earliest, x.since = min(cmp.Or(earliest, x.since), x.since), 0
+		}
+	}
+	return earliest
+}
+
+// prune removes the destinations that have no postponed messages.
+func (all postponements) prune() {
+	for to, x := range all {
+		if x.since == 0 {
+			x.leave()
+			delete(all, to)
+		}
+	}
+}
