@@ -390,3 +390,21 @@ func TestBlockPolicyUnderRandomLoad(t *testing.T) {
 		requireNoBacklog(t, b)
 	})
 }
+
+// A send that needs no commit gets its receipt even if its batch is refused, so
+// the message must be delivered.
+func TestTopicSendSurvivesARefusedBatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t)
+		p, c := attach(t, b), attach(t, b)
+		c.hear(t, "/topic/t", 10)
+		log.Hold()
+		for _, to := range []string{"/topic/t", "/topic/t,/queue/q"} {
+			require.NoError(t, p.sess.Send(destinations(t, to), record.Message{Priority: 4, Body: []byte(to)}, "", to))
+		}
+		require.NoError(t, p.sess.Flush())
+		log.Fail(1, broker.ErrDiskFull)
+		require.Equal(t, []string{"/topic/t"}, c.drain(t))
+	})
+}

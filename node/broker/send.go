@@ -32,6 +32,9 @@ type publication struct {
 	// reserved lists the queues in which the message has reserved room. Both hand
 	// and returnRoom release it.
 	reserved []*dispatcher
+	// local is true if the send stores nothing in the log. It succeeds even if the
+	// other operations of its batch fail; see Op.Local.
+	local bool
 	*queue.Payload
 }
 
@@ -114,6 +117,9 @@ func (s *Session) gather(m record.Message, tx, receipt string) error {
 		if s.placesOf = r.places(s.placesOf[:0]); s.mustWait(s.placesOf, r.rooms, !op.Local, r.publications) {
 			return s.holdAside(m, op)
 		}
+	}
+	for i := range r.publications {
+		r.publications[i].local = op.Local
 	}
 	if err := r.addTo(s.gathered, m, s.hint); err != nil {
 		unreserve(r.rooms)

@@ -213,8 +213,15 @@ func (r *report) end(o Outcome) {
 	s := r.s
 	s.b.proposals.release(r.held)
 	if o.End != Committed {
-		s.b.returnRoom(r.published)
-		r.published = nil
+		var local []publication
+		for _, p := range r.published {
+			if p.local {
+				local = append(local, p)
+			} else {
+				p.unreserve()
+			}
+		}
+		r.published = local
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
