@@ -15,6 +15,7 @@ import (
 type Cron struct {
 	minute, hour, day, month, weekday uint64 // bit n: n fits
 	eitherDay                         bool
+	fixedTime                         bool // it names times of day, not an interval; see Next
 }
 
 var (
@@ -46,6 +47,7 @@ func ParseCron(text string) (Cron, error) {
 	}
 	c.weekday |= c.weekday >> 7 & 1
 	c.eitherDay = f[2][0] != '*' && f[4][0] != '*'
+	c.fixedTime = f[0][0] != '*' && f[1][0] != '*' && c.hour != 1<<24-1
 	return c, nil
 }
 
@@ -99,37 +101,73 @@ func parseValue(text string, first, last int, names []string) (int, error) {
 // yearsMax is how far Next looks: every date of a calendar comes within it.
 const yearsMax = 29
 
-// Next returns the first minute after a time that fits, in its zone. Error:
-// ErrPlan if there is none, as on 30 February.
+// Next returns the first matching time strictly after a time, in that time's zone.
+//
+// Changes of the UTC offset, such as daylight saving time, follow Vixie cron(8).
+// An expression with a fixed minute and hour runs once for each time of day: a
+// repeated time runs at its first occurrence, and a skipped time runs at the
+// moment of the change. An expression whose minute or hour starts with *, or that
+// lists every hour, runs whenever the clock shows a matching time.
+//
+// Error: ErrPlan if no time matches, as on 30 February.
 func (c Cron) Next(after time.Time) (time.Time, error) {
-	t := time.Date(after.Year(), after.Month(), after.Day(), after.Hour(), after.Minute(), 0, 0, after.Location())
-	if !t.After(after) {
-		t = t.Add(time.Minute)
-	}
-	for end := t.Year() + yearsMax; t.Year() <= end; {
-		y, m, d := t.Date()
-		switch {
-		case c.month>>m&1 == 0:
-			t = later(t, time.Date(y, m+1, 1, 0, 0, 0, 0, t.Location()))
-		case !c.fitsDay(t):
-			t = later(t, time.Date(y, m, d+1, 0, 0, 0, 0, t.Location()))
-		case c.hour>>t.Hour()&1 == 0:
-			t = t.Add(time.Duration(60-t.Minute()) * time.Minute)
-		case c.minute>>t.Minute()&1 == 0:
-			t = t.Add(time.Minute)
-		default:
-			return t, nil
+	// Each iteration searches one period in which the UTC offset is constant.
+	for from := after.Add(time.Nanosecond); from.Year() <= after.Year()+yearsMax; {
+		start, end := from.ZoneBounds()
+		if !end.IsZero() && !end.After(from) { // ZoneBounds can end a leap year one day early
+			end = from.Truncate(time.Hour).Add(time.Hour)
 		}
+		earliest := wallClock(from)
+		if c.fixedTime && !start.IsZero() {
+			// The clock showed resumed just before the change. Earlier times have run.
+			resumed := start.UTC().Add(utcOffset(start.Add(-time.Second)))
+			if from.Equal(start) || resumed.After(earliest) {
+				earliest = resumed
+			}
+		}
+		wall, ok := c.firstMatch(earliest)
+		if !ok {
+			break
+		}
+		at := wall.Add(-utcOffset(from)).In(after.Location())
+		if at.Before(from) { // the change skipped this time
+			return from, nil
+		}
+		if end.IsZero() || at.Before(end) {
+			return at, nil
+		}
+		from = end
 	}
 	return time.Time{}, fmt.Errorf("%w: %s never comes true", ErrPlan, HeaderCron)
 }
 
-// later returns next, or an hour on where a zone skips that midnight.
-func later(t, next time.Time) time.Time {
-	if next.After(t) {
-		return next
+func utcOffset(t time.Time) time.Duration {
+	_, seconds := t.Zone()
+	return time.Duration(seconds) * time.Second
+}
+
+// wallClock returns the date and time that t's zone shows, as a time in UTC.
+func wallClock(t time.Time) time.Time { return t.UTC().Add(utcOffset(t)) }
+
+// firstMatch returns the first matching minute at or after t, which is in UTC.
+func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
+	t = t.Add(time.Minute - time.Nanosecond).Truncate(time.Minute)
+	for end := t.Year() + yearsMax; t.Year() <= end; {
+		y, m, d := t.Date()
+		switch {
+		case c.month>>m&1 == 0:
+			t = time.Date(y, m+1, 1, 0, 0, 0, 0, time.UTC)
+		case !c.fitsDay(t):
+			t = time.Date(y, m, d+1, 0, 0, 0, 0, time.UTC)
+		case c.hour>>t.Hour()&1 == 0:
+			t = t.Truncate(time.Hour).Add(time.Hour)
+		case c.minute>>t.Minute()&1 == 0:
+			t = t.Add(time.Minute)
+		default:
+			return t, true
+		}
 	}
-	return t.Add(time.Hour)
+	return time.Time{}, false
 }
 
 func (c Cron) fitsDay(t time.Time) bool {

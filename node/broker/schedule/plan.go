@@ -94,38 +94,40 @@ type When struct {
 	Due  time.Time
 }
 
-// Fire returns what becomes of a plan that was due at a time. now, at or after
-// that, is what the next times are counted from if the last one is long ago:
-// what was missed while nobody led is not made up for.
+// Fire returns what becomes of a plan that was due at a time. Times that were
+// missed before now are not made up for. Every returned time is after both due and
+// now, so a plan cannot fire in a loop.
 func (p *Plan) Fire(due, now time.Time) Next {
+	if now.Before(due) {
+		now = due
+	}
 	n := Next{Send: true}
-	if p.Cron != "" {
+	add := func(next Plan, at time.Time) {
+		if next.Sent = true; at.UnixMilli() > now.UnixMilli() {
+			n.Plans = append(n.Plans, When{next, at})
+		}
+	}
+	switch {
+	case p.Cron != "":
 		if at, err := nextCron(p.Cron, now); err == nil {
-			again := *p
-			again.Sent = true
-			n.Plans = append(n.Plans, When{again, at})
+			add(*p, at)
 		}
 		if p.Repeat != 0 {
 			series := *p
-			series.Cron, series.Sent = "", true
-			n.Send = false
-			n.Plans = append(n.Plans, When{series, now.Add(ms(p.wait()))})
+			series.Cron, n.Send = "", false
+			add(series, now.Add(ms(p.wait())))
 		}
-		return n
+	case p.Repeat != 0:
+		again := *p
+		if p.Repeat != Forever {
+			again.Repeat--
+		}
+		at := due.Add(ms(p.Period))
+		if !at.After(now) {
+			at = now.Add(ms(p.Period))
+		}
+		add(again, at)
 	}
-	if p.Repeat == 0 {
-		return n
-	}
-	again := *p
-	again.Sent = true
-	if p.Repeat != Forever {
-		again.Repeat--
-	}
-	next := due.Add(ms(p.Period))
-	if next.Before(now) {
-		next = now.Add(ms(p.Period))
-	}
-	n.Plans = append(n.Plans, When{again, next})
 	return n
 }
 
