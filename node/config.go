@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/broker/policy"
+	"baton/node/broker/schedule"
 	"baton/node/events"
 	"baton/repl/election"
 	"baton/repl/quorum"
@@ -110,6 +111,9 @@ type Config struct {
 	// same.
 	Policies policy.Table
 	Like     string
+	// CronTimeZone is the time zone of cron schedules that are created while this
+	// node leads, default UTC. Give all nodes the same.
+	CronTimeZone string
 
 	// Watchdog lets a leader start this program once more, which has to call watchdog.Main.
 	Watchdog bool
@@ -165,6 +169,9 @@ func (c Config) Validate() error {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if !idPattern.MatchString(c.ID) {
 		bad("--id is %q: a node id has 1 to 63 letters, digits, dots, dashes or underscores and begins with a letter or digit", c.ID)
+	}
+	if _, err := schedule.LoadZone(c.CronTimeZone); err != nil {
+		bad("--cron-time-zone: %w", err)
 	}
 	if c.DataDir == "" {
 		bad("--data-dir is missing: say where this node keeps its data")

@@ -162,6 +162,7 @@ func (l *leadership) open() (*connector.Server, error) {
 	bc := broker.Config{
 		Proposer: l, Index: brokerIndex{n.store}, Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.policies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
+		CronZone:  n.cfg.CronTimeZone,
 		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership, which says so itself
 		OnFailure: l.cannotRead,
 		OnChange:  func(c adminapi.Change) { n.audit.Add(c) },

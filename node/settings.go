@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
@@ -18,9 +19,9 @@ func (c Config) settings() string {
 	}
 	l := c.Limits
 	rules, slow := splitRules(c.policies())
-	return fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s", c.Sync, digest(rules),
+	return fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
-			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow))
+			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))
 }
 
 // splitRules formats the rules without their slow-subscriber sections, and returns

@@ -355,7 +355,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o := run(t, "", "schedules")
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +0s +every 100ms +4 +"tick"$`, o.stdout)
 		require.Regexp(t, `(?m)^\S+ +/queue/ticks +\S+ +(1h0m0s|59m\d+s) +- +5 +"later"$`, o.stdout)
-		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +at each "0 3 \* \* \*" +7 +"nightly"$`, o.stdout)
+		require.Regexp(t, `(?m)^\S+ +/queue/ticks,/queue/tocks +\S+ +\S+ +at each "0 3 \* \* \*" UTC +7 +"nightly"$`, o.stdout)
 		require.Regexp(t, `(?m)^ticks .*3 scheduled for it, next in 0s: baton schedules$`, run(t, "", "queues").stdout)
 		require.Contains(t, run(t, "", "queues", "--json").stdout, `"scheduled":3`)
 

@@ -91,6 +91,9 @@ func nodeCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if name, offset := time.Now().Zone(); offset != 0 && cfg.CronTimeZone == "" {
+				cfg.Logger.Info("cron schedules use UTC, not the local time zone; set --cron-time-zone to change this", "local", name)
+			}
 			cfg.Version = version()
 			limitHeap(memoryLimit("/"))
 			tuneCollector(100)
@@ -157,6 +160,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.BoolVar(&cfg.Watchdog, "watchdog", true, "on Linux a leader has a second process, which cuts its clients off if it is stopped (SIGSTOP, a debugger) and another node serves")
 	f.IntVar(&cfg.Weight, "weight", 1, "breaks ties in an election, the highest wins")
 	f.StringVar(&cfg.Like, "like", "", "activemq: where no policy says otherwise, dead letters go to ActiveMQ.DLQ, a NACK sends a message there at once, lost consumers never do, priorities do not change the order, and slow topic subscribers block producers")
+	f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "", "time zone of new cron schedules, such as Europe/Berlin; default UTC, whatever the machine's zone; give all nodes the same")
 	f.StringVar(&cfg.ListenStomp, "listen-stomp", "127.0.0.1:61613", "address for STOMP clients, open only while this node leads")
 	f.StringVar(&cfg.ListenOpenwire, "listen-openwire", "", "address for OpenWire clients, open only while this node leads, or none; default: as --listen-stomp, three ports above, if that is free (61616)")
 	f.StringVar(&cfg.ListenRepl, "listen-repl", "127.0.0.1:61619", "address for followers")

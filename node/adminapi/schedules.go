@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -21,6 +22,7 @@ type Schedule struct {
 	Period      int64  `json:"period_ms,omitempty"`
 	Repeat      int64  `json:"repeat,omitempty"` // how often after the next time, -1 for ever
 	Cron        string `json:"cron,omitempty"`
+	Zone        string `json:"time_zone,omitempty"` // of Cron
 	BodySize    int    `json:"body_size"`
 	// Text, Body and Cut are as those of a Message.
 	Text string `json:"text,omitempty"`
@@ -31,11 +33,12 @@ type Schedule struct {
 // Again says in a few words when it is sent after the next time, "-" for never.
 func (s Schedule) Again() string {
 	every := (time.Duration(s.Period) * time.Millisecond).String()
+	cron := strings.TrimSpace(fmt.Sprintf("%q %s", s.Cron, s.Zone))
 	switch {
 	case s.Cron != "" && s.Repeat != 0:
-		return fmt.Sprintf("a series at each %q", s.Cron)
+		return "a series at each " + cron
 	case s.Cron != "":
-		return fmt.Sprintf("at each %q", s.Cron)
+		return "at each " + cron
 	case s.Repeat < 0:
 		return "every " + every
 	case s.Repeat > 0:

@@ -154,6 +154,9 @@ type Config struct {
 	IDPrefix string
 	// Policies of destinations; nil is the default for all.
 	Policies policy.Table
+	// CronZone is the time zone that is stored with new cron schedules; see
+	// schedule.LoadZone. The default is UTC.
+	CronZone string
 
 	Window        int   // entries of a queue in memory; 1024
 	CacheBytes    int64 // bodies waiting for delivery, all queues; 16 MiB
@@ -200,6 +203,7 @@ func (c Config) WithDefaults() Config {
 	c.TransactionMemory = cmp.Or(c.TransactionMemory, 256<<20)
 	c.TransactionTimeout = cmp.Or(c.TransactionTimeout, 10*time.Minute)
 	c.MemoryBytes, c.ProposalBytes, c.WaitingBytes = cmp.Or(c.MemoryBytes, 256<<20), cmp.Or(c.ProposalBytes, 256<<20), cmp.Or(c.WaitingBytes, 256<<20)
+	c.CronZone = cmp.Or(c.CronZone, "UTC")
 	if c.CatchUp == nil {
 		c.CatchUp = func() {}
 	}

@@ -17,6 +17,9 @@ const (
 	// headerPlan is the first header of a message in the schedule. No client can
 	// send one of this name.
 	headerPlan = "\x03plan"
+	// headerZone follows headerPlan in a cron message and holds Plan.Zone. It is a
+	// separate header because leaders of earlier versions preserve unknown headers.
+	headerZone = "baton-time-zone"
 	// HeaderJob names the schedule that a message comes from: it is the id of the
 	// message that asked for it. ActiveMQ's name.
 	HeaderJob = "scheduledJobId"
@@ -71,6 +74,7 @@ func (b *Broker) later(to []destination.Destination, m *record.Message, p schedu
 	if err := p.Check(); err != nil {
 		return err
 	}
+	p.Zone = b.cfg.CronZone
 	due, err := p.First(now)
 	if err != nil {
 		return err
@@ -79,16 +83,44 @@ func (b *Broker) later(to []destination.Destination, m *record.Message, p schedu
 		p.Life = max(m.Deadline-m.Timestamp, 1)
 	}
 	p.To = compositeText(to)
-	text := p.Encode()
-	if len(text) > record.MaxStringSize-planGrowth {
+	if len(p.Encode()) > record.MaxStringSize-planGrowth {
 		return fmt.Errorf("%w: its destination is too long", schedule.ErrPlan)
 	}
-	m.Headers = append([]record.HeaderField{{Name: headerPlan, Value: text}}, m.Headers...)
+	m.Headers = withPlan(p, m.Headers)
 	m.Deadline = due.UnixMilli()
 	if m.DedupID != "" {
 		m.DedupID = dedupScope(p.To) + m.DedupID
 	}
 	return nil
+}
+
+// withPlan returns the headers of a message in the schedule.
+func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderField {
+	all := []record.HeaderField{{Name: headerPlan, Value: p.Encode()}}
+	if p.Cron != "" {
+		all = append(all, record.HeaderField{Name: headerZone, Value: p.Zone})
+	}
+	return append(all, headers...)
+}
+
+// splitPlan reverses withPlan. If the plan cannot be read, it returns the zero
+// Plan and the remaining headers with the error.
+func (b *Broker) splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
+	if len(m.Headers) == 0 || m.Headers[0].Name != headerPlan {
+		return p, m.Headers, errors.New("the message has no plan")
+	}
+	headers = m.Headers[1:]
+	if p, err = schedule.Decode(m.Headers[0].Value); err != nil {
+		return schedule.Plan{}, headers, err
+	}
+	switch {
+	case p.Cron == "":
+	case len(headers) > 0 && headers[0].Name == headerZone:
+		p.Zone, headers = headers[0].Value, headers[1:]
+	default:
+		p.Zone = p.InferZone(time.UnixMilli(m.Deadline), b.cfg.CronZone)
+	}
+	return p, headers, nil
 }
 
 // dedupScope begins the DedupID of a message in the schedule. That is one queue of the log, and
@@ -111,7 +143,7 @@ func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 		if gone || err != nil {
 			continue
 		}
-		f := newFiring(list[n], &e.Message, now)
+		f := b.newFiring(list[n], &e.Message, now)
 		err = b.send(p, f)
 		if errors.Is(err, ErrFull) {
 			continue // postponed
@@ -164,20 +196,17 @@ func (b *Broker) awaitRemoval(seq record.Sequence) bool {
 // firing is a message of the schedule that is due.
 type firing struct {
 	Due
-	now  time.Time
-	job  *record.Message
-	plan schedule.Plan
-	next schedule.Next
-	err  error // the plan cannot be read
+	now     time.Time
+	job     *record.Message
+	headers []record.HeaderField // of the producer
+	plan    schedule.Plan
+	next    schedule.Next
+	err     error // the plan cannot be read
 }
 
-func newFiring(d Due, job *record.Message, now time.Time) *firing {
+func (b *Broker) newFiring(d Due, job *record.Message, now time.Time) *firing {
 	f := &firing{Due: d, now: now, job: job}
-	if len(job.Headers) == 0 || job.Headers[0].Name != headerPlan {
-		f.err = errors.New("the message has no plan")
-		return f
-	}
-	if f.plan, f.err = schedule.Decode(job.Headers[0].Value); f.err == nil {
+	if f.plan, f.headers, f.err = b.splitPlan(job); f.err == nil {
 		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)
 	}
 	return f
@@ -187,7 +216,7 @@ func newFiring(d Due, job *record.Message, now time.Time) *firing {
 func (f *firing) message(b *Broker) record.Message {
 	m := *f.job
 	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
-		m.Headers = append(m.Headers, f.job.Headers[1:]...)
+		m.Headers = append(m.Headers, f.headers...)
 	}
 	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, strings.TrimPrefix(m.DedupID, dedupScope(f.plan.To))
 	if f.plan.Life > 0 {
@@ -206,7 +235,7 @@ func (f *firing) leave(p *proposal, again []schedule.When) {
 	p.add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
 	for _, w := range again {
 		m := *f.job
-		m.Headers = append([]record.HeaderField{{Name: headerPlan, Value: w.Plan.Encode()}}, f.job.Headers[1:]...)
+		m.Headers = withPlan(w.Plan, f.headers)
 		m.Deadline, m.DedupID = w.Due.UnixMilli(), ""
 		p.add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
 	}

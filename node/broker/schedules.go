@@ -27,14 +27,9 @@ type Scheduled struct {
 
 // newScheduled takes a message as it is in the schedule. One whose plan cannot be
 // read has none, and all of its headers.
-func newScheduled(m *record.Message) Scheduled {
+func (b *Broker) newScheduled(m *record.Message) Scheduled {
 	s := Scheduled{Message: m, Next: m.Deadline}
-	if len(m.Headers) > 0 && m.Headers[0].Name == headerPlan {
-		if p, err := schedule.Decode(m.Headers[0].Value); err == nil {
-			s.Plan = p
-		}
-		m.Headers = m.Headers[1:]
-	}
+	s.Plan, m.Headers, _ = b.splitPlan(m)
 	return s
 }
 
@@ -66,7 +61,7 @@ func (b *Broker) EachScheduled(after Due, f func(Due, Scheduled) bool) error {
 			if err != nil {
 				return err
 			}
-			if !gone && !f(d, newScheduled(&e.Message)) {
+			if !gone && !f(d, b.newScheduled(&e.Message)) {
 				return nil
 			}
 		}
@@ -92,7 +87,7 @@ func (b *Broker) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage
 		var body adminapi.Message
 		show(&body, s.Message.Body, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
-			ID: s.Message.ID, Destination: s.Plan.To, Next: s.Next, Timestamp: s.Message.Timestamp, Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron,
+			ID: s.Message.ID, Destination: s.Plan.To, Next: s.Next, Timestamp: s.Message.Timestamp, Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
 			BodySize: len(s.Message.Body), Text: body.Text, Body: body.Body, Cut: body.Cut,
 		})
 		last, bytes = d, bytes+len(body.Text)+len(body.Body)
@@ -228,7 +223,7 @@ func (b *Broker) isPicked(pick picked, e Entry) (bool, error) {
 	if err != nil || gone || pick.ID != "" && m.Message.ID != pick.ID {
 		return false, err
 	}
-	s := newScheduled(&m.Message)
+	s := b.newScheduled(&m.Message)
 	if pick.by != nil && !pick.by.mayUnschedule(&s) {
 		return false, nil
 	}

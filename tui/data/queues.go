@@ -146,7 +146,7 @@ func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (admin
 	p, err := c.Schedules(ctx, l)
 	for i := range p.Schedules {
 		x := &p.Schedules[i]
-		clean(&x.ID, &x.Destination, &x.Cron)
+		clean(&x.ID, &x.Destination, &x.Cron, &x.Zone)
 	}
 	return p, err
 }

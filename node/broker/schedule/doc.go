@@ -1,5 +1,5 @@
 // Package schedule says when a message is due that is to be sent later, once or
-// again and again. It is pure.
+// again and again. It has no clock.
 //
 // A producer asks with headers of ActiveMQ's names and meaning:
 //
@@ -12,4 +12,7 @@
 // the message is sent at every time that fits, the first time later by the
 // delay. With cron and repeat each such time begins a series of its own, of
 // delay, period and repeat.
+//
+// A cron expression is evaluated in the time zone of its plan, never in the local
+// zone of the process. Cron.Next describes daylight saving time.
 package schedule

@@ -3,7 +3,6 @@ package schedule_test
 import (
 	"testing"
 	"time"
-	_ "time/tzdata"
 
 	"github.com/stretchr/testify/require"
 
@@ -102,11 +101,33 @@ func TestFireReturnsOnlyFutureTimes(t *testing.T) {
 	} {
 		for _, late := range []time.Duration{-time.Hour, 0, time.Second, time.Hour} {
 			now := due.Add(late)
+			p.Zone = "America/New_York"
 			next := p.Fire(due, now).Plans
 			require.Equal(t, p.Check() == nil, len(next) > 0, "%+v", p)
 			for _, w := range next {
 				require.True(t, w.Due.After(now) && w.Due.After(due), "%+v at %s: next %s", p, now, w.Due)
 			}
 		}
+	}
+}
+
+func TestLoadZoneRejectsMachineDependentNames(t *testing.T) {
+	for _, name := range []string{"Local", "localtime", "/etc/localtime", "Mars/Olympus", "UTC+25"} {
+		_, err := schedule.LoadZone(name)
+		require.ErrorContains(t, err, "unknown time zone", name)
+	}
+}
+
+func TestInferZone(t *testing.T) {
+	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+	for name, want := range map[string]string{"UTC": "UTC", "Asia/Kathmandu": "UTC+05:45", "America/St_Johns": "UTC-03:30", "Pacific/Kiritimati": "UTC+14:00"} {
+		p := schedule.Plan{Cron: "0 3 * * MON", Delay: 90_000, Zone: name}
+		due, err := p.First(now)
+		require.NoError(t, err)
+		p.Zone = p.InferZone(due, "UTC")
+		require.Equal(t, want, p.Zone)
+		again, err := p.First(now)
+		require.NoError(t, err)
+		require.True(t, due.Equal(again), name)
 	}
 }

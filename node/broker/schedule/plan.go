@@ -31,6 +31,9 @@ type Plan struct {
 	Period int64  `json:"period,omitempty"`
 	Repeat int64  `json:"repeat,omitempty"` // how often again; Forever
 	Cron   string `json:"cron,omitempty"`
+	// Zone is the time zone of Cron; see LoadZone. Encode omits it, because an
+	// earlier version would drop the field when it stores the plan again.
+	Zone string `json:"-"`
 	// Life is how long each message lives that is sent, 0 for ever.
 	Life int64 `json:"life,omitempty"`
 	// Sent says that the message was sent before.
@@ -69,13 +72,13 @@ func (p *Plan) wait() int64 {
 	return p.Period
 }
 
-// First returns when a plan that is made now is due first. A cron expression is
-// understood in the zone of now. Error: ErrPlan if it never is.
+// First returns when a plan that is made now is due first.
+// Error: ErrPlan if it never is.
 func (p *Plan) First(now time.Time) (time.Time, error) {
 	if p.Cron == "" {
 		return now.Add(ms(p.wait())), nil
 	}
-	at, err := nextCron(p.Cron, now)
+	at, err := p.nextCron(now)
 	if err != nil || p.Repeat != 0 { // the series waits, and not its beginning
 		return at, err
 	}
@@ -109,12 +112,12 @@ func (p *Plan) Fire(due, now time.Time) Next {
 	}
 	switch {
 	case p.Cron != "":
-		if at, err := nextCron(p.Cron, now); err == nil {
+		if at, err := p.nextCron(now); err == nil {
 			add(*p, at)
 		}
 		if p.Repeat != 0 {
 			series := *p
-			series.Cron, n.Send = "", false
+			series.Cron, series.Zone, n.Send = "", "", false
 			add(series, now.Add(ms(p.wait())))
 		}
 	case p.Repeat != 0:
@@ -133,12 +136,12 @@ func (p *Plan) Fire(due, now time.Time) Next {
 
 func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-func nextCron(text string, after time.Time) (time.Time, error) {
-	c, err := ParseCron(text)
+func (p *Plan) nextCron(after time.Time) (time.Time, error) {
+	c, err := ParseCron(p.Cron)
 	if err != nil {
 		return time.Time{}, err
 	}
-	return c.Next(after)
+	return c.Next(after.In(p.location()))
 }
 
 // Encode returns the plan as text, for the log.

@@ -1,0 +1,76 @@
+package broker_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi"
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/node/broker/schedule"
+	"baton/store/record"
+)
+
+// leaderIn configures a broker whose machine has a local zone, and whose
+// --cron-time-zone is configured.
+func leaderIn(t *testing.T, local, configured string) func(*broker.Config) {
+	loc, err := time.LoadLocation(local)
+	require.NoError(t, err)
+	return func(c *broker.Config) {
+		c.CronZone, c.Now = configured, func() time.Time { return time.Now().In(loc) }
+	}
+}
+
+// requireDaily advances to the next run of the only schedule under each of several
+// leaders, and checks the schedule's zone and its time of day in UTC.
+func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders ...func(*broker.Config)) {
+	for i, leader := range leaders {
+		b := log.Broker(t, leader)
+		page, err := b.Schedules(adminapi.ListSchedules{Limit: 10})
+		require.NoError(t, err)
+		require.Len(t, page.Schedules, 1)
+		next := time.UnixMilli(page.Schedules[0].Next)
+		require.Equal(t, zone, page.Schedules[0].Zone)
+		require.Equal(t, utc, next.UTC().Format("15:04"))
+		<-time.After(time.Until(next) + time.Second)
+		require.Equal(t, i+1, log.Depth("q"))
+		b.Close()
+	}
+	c := attach(t, log.Broker(t))
+	c.subscribe(t, "q", broker.Individual, 1)
+	require.Len(t, c.next(t, 1)[0].Message.Headers, 1, "only the job ID, not the zone")
+}
+
+func TestCronZoneDoesNotDependOnTheLeader(t *testing.T) {
+	for configured, want := range map[string][2]string{"": {"UTC", "03:00"}, "Asia/Kolkata": {"Asia/Kolkata", "21:30"}} {
+		synctest.Test(t, func(t *testing.T) {
+			log := brokertest.NewLog()
+			b := log.Broker(t, leaderIn(t, "Asia/Tokyo", configured))
+			attach(t, b).sendLater(t, "q", "daily", schedule.Plan{Cron: "0 3 * * *"})
+			b.Close()
+			requireDaily(t, log, want[0], want[1], leaderIn(t, "America/New_York", ""), leaderIn(t, "UTC", "Europe/Berlin"), leaderIn(t, "Asia/Tokyo", ""))
+		})
+	}
+}
+
+// An earlier version stored no zone. Its leader was in Tokyo.
+func TestCronWithoutStoredZoneKeepsItsTimeOfDay(t *testing.T) {
+	for configured, want := range map[string]string{"": "UTC+09:00", "Europe/Berlin": "UTC+09:00", "Asia/Tokyo": "Asia/Tokyo"} {
+		synctest.Test(t, func(t *testing.T) {
+			log := brokertest.NewLog()
+			b := log.Broker(t)
+			batch := &record.Batch{}
+			batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{
+				ID: "job", Priority: 4, Deadline: time.Now().Truncate(24 * time.Hour).Add(18 * time.Hour).UnixMilli(),
+				Headers: []record.HeaderField{{Name: "\x03plan", Value: `{"to":"/queue/q","cron":"0 3 * * *"}`}},
+			}}.AppendTo)
+			log.Propose(batch, func(broker.Outcome) {})
+			b.Close()
+			requireDaily(t, log, want, "18:00", leaderIn(t, "America/New_York", configured), leaderIn(t, "UTC", ""), leaderIn(t, "Europe/Berlin", ""))
+		})
+	}
+}

@@ -1,0 +1,73 @@
+package schedule
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+	_ "time/tzdata" // so that every node knows every zone, also in an empty container
+)
+
+// fixedZoneLayout is the format of the name of a zone with a fixed offset.
+const fixedZoneLayout = "UTC-07:00"
+
+// zones caches the results of LoadZone by name.
+var zones sync.Map
+
+// LoadZone returns the time zone with an IANA name such as "Europe/Berlin", or with
+// a fixed offset such as "UTC+05:30". The empty name means UTC. It rejects names
+// whose meaning depends on the machine.
+func LoadZone(name string) (*time.Location, error) {
+	if loc, ok := zones.Load(name); ok {
+		return loc.(*time.Location), nil
+	}
+	var loc *time.Location
+	if t, err := time.ParseInLocation(fixedZoneLayout, name, time.UTC); err == nil {
+		loc = time.FixedZone(name, int(utcOffset(t).Seconds()))
+	} else if loc, err = time.LoadLocation(name); err != nil || name == "Local" || strings.HasSuffix(name, "localtime") {
+		return nil, fmt.Errorf("unknown time zone %q: use a name such as UTC or Europe/Berlin, or an offset such as UTC+05:30", name)
+	}
+	zones.Store(name, loc)
+	return loc, nil
+}
+
+// location returns the plan's zone. It falls back to UTC for a name that only a
+// newer zone database knows, so that the schedule keeps running.
+func (p *Plan) location() *time.Location {
+	if loc, err := LoadZone(p.Zone); err == nil {
+		return loc
+	}
+	return time.UTC
+}
+
+// InferZone returns a zone for a cron plan that an earlier version stored without
+// one. That version computed the due time in the local zone of its leader.
+//
+// The result is preferred if the due time matches the expression in that zone.
+// Otherwise it is the smallest fixed offset at which the due time matches, so that
+// a daily message keeps its time of day. If no offset matches, it is preferred.
+func (p *Plan) InferZone(due time.Time, preferred string) string {
+	c, err := ParseCron(p.Cron)
+	if err != nil {
+		return preferred
+	}
+	if !p.Sent && p.Repeat == 0 {
+		due = due.Add(-ms(p.wait())) // see First
+	}
+	matches := func(loc *time.Location) bool {
+		next, err := c.Next(due.Add(-time.Second).In(loc))
+		return err == nil && next.Equal(due)
+	}
+	if loc, err := LoadZone(preferred); err == nil && matches(loc) {
+		return preferred
+	}
+	const step, most = 15 * 60, 14 * 3600 // of real offsets, in seconds
+	for seconds := 0; seconds <= most; seconds += step {
+		for _, offset := range [...]int{seconds, -seconds} {
+			if loc := time.FixedZone("", offset); matches(loc) {
+				return due.In(loc).Format(fixedZoneLayout)
+			}
+		}
+	}
+	return preferred
+}
