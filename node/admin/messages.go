@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -140,9 +141,18 @@ func (s *Server) publish(w http.ResponseWriter, r *http.Request) {
 	}{id}, err)
 }
 
+// hasBody reports whether a request has a body of at least one byte, also if its
+// length is unknown. A read error counts as a body, so that decode reports it.
+func hasBody(r *http.Request) bool {
+	body := bufio.NewReader(r.Body)
+	_, err := body.Peek(1)
+	r.Body = io.NopCloser(body)
+	return err != io.EOF
+}
+
 func (s *Server) purge(w http.ResponseWriter, r *http.Request) {
 	var some adminapi.Purge
-	if r.ContentLength != 0 {
+	if hasBody(r) {
 		if !decode(w, r, adminapi.MoveMax, &some) {
 			return
 		}

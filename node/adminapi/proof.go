@@ -204,7 +204,10 @@ func (p *prover) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 	}
 	r = r.Clone(r.Context())
-	r.Body, r.ContentLength = io.NopCloser(bytes.NewReader(body)), int64(len(body))
+	r.Body, r.ContentLength = http.NoBody, int64(len(body))
+	if len(body) > 0 { // net/http sends any other empty reader as a body of unknown length
+		r.Body = io.NopCloser(bytes.NewReader(body))
+	}
 	sum := digest(body)
 	r.Header.Set("Authorization", strings.Join([]string{ProofScheme, nonce, sum,
 		mac(p.key(), "client", nonce, r.Method, r.URL.RequestURI(), sum)}, " "))

@@ -1,0 +1,99 @@
+package admin_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/adminapi"
+)
+
+func errorOf[T any](_ T, err error) error { return err }
+
+// clientCalls has a successful call for each method of adminapi.Client.
+func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() error {
+	const q = "a/b %?"
+	return map[string]func() error{
+		"Audit":           func() error { return errorOf(c.Audit(ctx)) },
+		"Browse":          func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
+		"ChangeMembers":   func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
+		"Claim":           func() error { return errorOf(c.Claim(ctx, "127.0.0.1:1")) },
+		"Connections":     func() error { return errorOf(c.Connections(ctx, q)) },
+		"Decide":          func() error { return errors.Join(c.Decide(ctx, "1:2", true), c.Decide(ctx, "1:2", false)) },
+		"DeleteQueue":     func() error { return c.DeleteQueue(ctx, q) },
+		"Disconnect":      func() error { return c.Disconnect(ctx, 1, 0) },
+		"Log":             func() error { return errorOf(c.Log(ctx, 0)) },
+		"MoveMessages":    func() error { return errorOf(c.MoveMessages(ctx, q, adminapi.Move{All: true}, nil)) },
+		"Passage":         func() error { return errorOf(c.Passage(ctx, 7)) },
+		"PauseQueue":      func() error { return errors.Join(c.PauseQueue(ctx, q, true), c.PauseQueue(ctx, q, false)) },
+		"Publish":         func() error { return errorOf(c.Publish(ctx, q, adminapi.Publish{Text: "x"})) },
+		"Purge":           func() error { return errorOf(c.Purge(ctx, q, nil)) },
+		"Queues":          func() error { return errorOf(c.Queues(ctx)) },
+		"Remove":          func() error { return errorOf(c.Remove(ctx, q, []string{"4-1"}, nil)) },
+		"RemoveSchedules": func() error { return errorOf(c.RemoveSchedules(ctx, adminapi.PickSchedules{Queue: q})) },
+		"Schedules":       func() error { return errorOf(c.Schedules(ctx, adminapi.ListSchedules{Queue: q})) },
+		"Shutdown":        func() error { return c.Shutdown(ctx) },
+		"Skip":            func() error { return c.Skip(ctx, adminapi.Skip{}) },
+		"Status":          func() error { return errorOf(c.Status(ctx)) },
+		"Subscriptions":   func() error { return errorOf(c.Subscriptions(ctx)) },
+		"Transactions":    func() error { return errorOf(c.Transactions(ctx)) },
+		"Transfer":        func() error { return c.Transfer(ctx, "n2") },
+		"Unsubscribe":     func() error { return c.Unsubscribe(ctx, q, q) },
+		"Backup": func() error {
+			r, err := c.Backup(ctx)
+			if err != nil {
+				return err
+			}
+			defer r.Close()
+			return errorOf(io.ReadAll(r))
+		},
+	}
+}
+
+// The commands and the console send every request through adminapi.Client.
+func TestEveryClientMethodWithEveryCredential(t *testing.T) {
+	for name, connect := range map[string]func(*testing.T) *adminapi.Client{
+		"none": func(t *testing.T) *adminapi.Client {
+			c, _ := start(t, &fakeNode{shutdown: make(chan struct{})}, "")
+			return c
+		},
+		"token": func(t *testing.T) *adminapi.Client {
+			c, _ := start(t, &fakeNode{shutdown: make(chan struct{})}, "s3cret")
+			c.HTTP = adminapi.WithToken(c.HTTP, "s3cret")
+			return c
+		},
+		"login": func(t *testing.T) *adminapi.Client {
+			s := startWithUsers(t)
+			return &adminapi.Client{Address: s.address, HTTP: adminapi.WithLogin(s.http, false, "admin", s.passcode)}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			calls := clientCalls(t.Context(), connect(t))
+			for method := range reflect.TypeFor[*adminapi.Client]().Methods() {
+				if method.Name == "Events" || method.Name == "Follow" { // endless streams
+					continue
+				}
+				require.Contains(t, calls, method.Name, "add the method to clientCalls")
+				require.NoError(t, calls[method.Name](), method.Name)
+			}
+		})
+	}
+}
+
+// Commands of earlier versions, and some proxies, send an empty body in chunked
+// encoding. Any other body must name the messages.
+func TestPurgeWithAChunkedBody(t *testing.T) {
+	c, _ := start(t, &fakeNode{}, "")
+	for body, want := range map[string]int{"": http.StatusOK, " ": http.StatusBadRequest, "{}": http.StatusBadRequest, `{"refs":["4-1"]}`: http.StatusOK} {
+		resp, err := c.HTTP.Post("http://"+c.Address+"/v1/queues/q/purge", "application/json", io.MultiReader(strings.NewReader(body)))
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		require.Equal(t, want, resp.StatusCode, "body %q", body)
+	}
+}
