@@ -122,7 +122,7 @@ var layers = []layer{
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/storagefault", may: []string{"demo/storagefault", "store"}}, // needs the file formats
 	{dir: "demo", may: []string{"demo", "node/adminapi", "node/client", "node/openwire", "node/openwireclient", "node/pause", "node/stomp", "node/supervisor", "store/vfs", "zkclient/ensemble"}},
-	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/record", "node/adminapi", "node/client", "node/supervisor"}},
+	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/adminapi", "node/client", "node/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 

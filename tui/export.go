@@ -9,6 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/store/durable"
 	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/shot"
@@ -74,7 +75,7 @@ func (m *Model) svg() []byte {
 func (m *Model) save(name string, files []file) {
 	dir := m.cfg.ExportDir
 	m.cmds = append(m.cmds, func() tea.Msg {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := durable.MkdirAll(dir); err != nil {
 			return savedMsg{err: fmt.Errorf("create %s: %w", dir, err)}
 		}
 		base := filepath.Join(dir, name)
@@ -86,7 +87,7 @@ func (m *Model) save(name string, files []file) {
 		}
 		what := ""
 		for _, f := range files {
-			if err := os.WriteFile(base+f.suffix, f.content, 0o600); err != nil {
+			if err := durable.WriteFile(base+f.suffix, f.content); err != nil {
 				return savedMsg{err: fmt.Errorf("save %s: %w", base+f.suffix, err)}
 			}
 			what += " " + f.suffix[1:]

@@ -13,6 +13,7 @@ import (
 
 	"baton/node"
 	"baton/store"
+	"baton/store/durable"
 	"baton/store/snapshot"
 )
 
@@ -49,27 +50,19 @@ restore makes a new cluster of it. It has all messages as they are: keep it wher
 	return c
 }
 
-// writeBackup writes what comes to a file of another name, until all of it is there.
+// writeBackup verifies a backup while it writes it. The file appears only when it
+// is complete.
 func writeBackup(out io.Writer, name string, from io.Reader) error {
-	partial := name + ".partial"
-	f, err := os.OpenFile(partial, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	var m snapshot.Manifest
+	err := durable.Write(name, func(f *os.File) (err error) {
+		w := bufio.NewWriterSize(f, 1<<20)
+		if m, err = verify(io.TeeReader(from, w)); err != nil {
+			return err
+		}
+		return w.Flush()
+	})
 	if err != nil {
 		return err
-	}
-	w := bufio.NewWriterSize(f, 1<<20)
-	m, err := verify(io.TeeReader(from, w))
-	if err == nil {
-		err = w.Flush()
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	err = errors.Join(err, f.Close())
-	if err == nil {
-		err = os.Rename(partial, name)
-	}
-	if err != nil {
-		return errors.Join(err, os.Remove(partial))
 	}
 	describeBackup(out, name, m)
 	return nil

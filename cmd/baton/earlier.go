@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"baton/store/durable"
 	"baton/tui/data"
 )
 
@@ -45,17 +46,6 @@ func learn(s *data.Snapshot) {
 	all := append(earlier(), fresh...) // another demo may have ended meanwhile
 	b, err := json.Marshal(all[max(0, len(all)-earlierMax):])
 	if err == nil {
-		_ = writeState(file, b) // it is a convenience: the console does without
+		_ = durable.WriteFile(file, b) // it is a convenience: the console does without
 	}
-}
-
-// writeState replaces a file of what outlives the console, as a whole or not at all.
-func writeState(file string, b []byte) error {
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
-		return err
-	}
-	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"baton/node"
 	"baton/node/access"
 	"baton/node/certs"
+	"baton/store/durable"
 	"baton/zkclient"
 )
 
@@ -151,7 +151,7 @@ func (p *plan) run(out io.Writer) (err error) {
 	if err := p.fill(made, a, members); err != nil {
 		return err
 	}
-	if err := os.Rename(made, p.name); err != nil {
+	if err := durable.Rename(made, p.name); err != nil {
 		return fmt.Errorf("make the folder: %w", err)
 	}
 	return p.tell(out, members)
@@ -294,14 +294,10 @@ func issue(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []s
 // put writes a file that only its owner reads. Whoever reads it meanwhile sees the old
 // one or the new one.
 func put(dir, name string, text []byte) error {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.WriteFile(filepath.Join(dir, name), text); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	path := filepath.Join(dir, name)
-	if err := os.WriteFile(path+".new", text, 0o600); err != nil {
-		return fmt.Errorf("write %s: %w", name, err)
-	}
-	return os.Rename(path+".new", path)
+	return nil
 }
 
 // remember copies an operator's folder to where the commands look for clusters, and
@@ -315,16 +311,14 @@ func remember(name, from string) (to string, err error) {
 	if _, err := os.Lstat(to); err == nil {
 		return to, fmt.Errorf("%s is there, of another cluster: remove it first", to)
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	files, err := os.ReadDir(from)
+	if err != nil {
 		return to, err
 	}
-	if err := os.CopyFS(to, os.DirFS(from)); err != nil {
-		return to, err
-	}
-	return to, filepath.WalkDir(to, func(path string, d fs.DirEntry, err error) error { // copies may be for others to read
-		if err != nil || d.IsDir() {
-			return errors.Join(err, os.Chmod(path, 0o700))
+	for _, f := range files {
+		if err := copyFiles(from, to, f.Name()); err != nil {
+			return to, err
 		}
-		return os.Chmod(path, 0o600)
-	})
+	}
+	return to, nil
 }

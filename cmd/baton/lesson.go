@@ -14,6 +14,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/lesson"
+	"baton/store/durable"
 	"baton/tui/record"
 )
 
@@ -102,6 +103,6 @@ func passLesson(name string) {
 		return
 	}
 	if b, err := json.Marshal(append(names, name)); err == nil {
-		_ = writeState(file, b) // it is a convenience: the tick is missing then
+		_ = durable.WriteFile(file, b) // it is a convenience: the tick is missing then
 	}
 }

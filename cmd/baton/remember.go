@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"baton/store/durable"
 	"baton/tui/data"
 )
 
@@ -61,11 +62,7 @@ func keep(at place, s *data.Snapshot) {
 	if len(k.Admin) == 0 || file == "" {
 		return
 	}
-	b, err := json.Marshal(k)
-	if err != nil || os.MkdirAll(filepath.Dir(file), 0o700) != nil {
-		return // it is a convenience: the console does without
-	}
-	if os.WriteFile(file+".new", b, 0o600) == nil {
-		_ = os.Rename(file+".new", file)
+	if b, err := json.Marshal(k); err == nil {
+		_ = durable.WriteFile(file, b) // the console works without this cache
 	}
 }

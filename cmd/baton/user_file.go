@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"baton/node/certs"
+	"baton/store/durable"
 )
 
 // rewrite changes a file of users, or makes it. Commands that run at once take turns.
@@ -97,15 +98,10 @@ func behindLinks(path string) string {
 // one, and nothing between.
 func writeUsers(path string, text []byte) error {
 	path = behindLinks(path)
-	next, err := os.CreateTemp(filepath.Dir(path), ".users-*") // 0600
-	if err != nil {
-		return fmt.Errorf("write users: %w", err)
-	}
-	defer os.Remove(next.Name()) // gone already if all went well
-	_, err = next.Write(text)
-	if err = errors.Join(err, inherit(next, path), next.Sync(), next.Close()); err == nil {
-		err = os.Rename(next.Name(), path)
-	}
+	err := durable.Write(path, func(next *os.File) error {
+		_, err := next.Write(text)
+		return errors.Join(err, inherit(next, path))
+	})
 	if err != nil {
 		return fmt.Errorf("write users: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"baton/node/adminapi"
+	"baton/store/durable"
 	"baton/tui/data"
 )
 
@@ -72,7 +73,7 @@ func Create(cfg Config) (*Writer, error) {
 		cfg.OnEnd = func(error) {}
 	}
 	cfg.Header.Magic, cfg.Header.Version = magic, Version
-	if err := os.MkdirAll(filepath.Dir(cfg.Path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(cfg.Path)); err != nil {
 		return nil, fmt.Errorf("create recording: %w", err)
 	}
 	f, err := os.OpenFile(cfg.Path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -151,6 +152,11 @@ func (w *Writer) runWrite() {
 
 func (w *Writer) end(err error) {
 	err = errors.Join(err, w.zip.Close(), w.file.Close())
+	if err == nil || errors.Is(err, errFull) {
+		if err = durable.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user has moved it
+			err = nil
+		}
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil && !errors.Is(err, errFull) {

@@ -28,6 +28,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"baton/demo/lesson"
+	"baton/store/durable"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -102,9 +103,10 @@ func Start(cfg Config) (*Server, error) {
 		cfg.IdleTimeout = 2 * time.Hour
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	if err := os.MkdirAll(filepath.Dir(cfg.KeyFile), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(cfg.KeyFile)); err != nil {
 		return nil, fmt.Errorf("make room for the host key: %w", err)
 	}
+	_, keyErr := os.Stat(cfg.KeyFile)
 	s := &Server{cfg: cfg}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	options := []ssh.Option{
@@ -120,6 +122,11 @@ func Start(cfg Config) (*Server, error) {
 	}
 	if err := checkKey(cfg.KeyFile); err != nil {
 		return nil, err
+	}
+	if errors.Is(keyErr, os.ErrNotExist) { // NewServer has generated the key
+		if err := durable.Sync(cfg.KeyFile); err != nil {
+			return nil, fmt.Errorf("sync host key: %w", err)
+		}
 	}
 	if s.fingerprint, err = fingerprintOf(cfg.KeyFile); err != nil {
 		return nil, err

@@ -1,0 +1,99 @@
+// Package durable writes files that survive a power loss once the call returns:
+// backups, keys, settings and other output of commands. It syncs the content of a
+// file, its directory, and the parent of each directory that it creates.
+//
+// New files and directories are accessible only to their owner. The files of a data
+// directory use package vfs instead.
+package durable
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"baton/store/vfs"
+)
+
+// private is the operating system's file system with owner-only directories.
+type private struct{ vfs.OS }
+
+func (private) Mkdir(name string) error {
+	if err := os.Mkdir(name, 0o700); !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return nil
+}
+
+// SyncDir ignores the error of a file system that cannot sync directories, such as
+// some network shares. PostgreSQL does the same.
+func (p private) SyncDir(dir string) error {
+	if err := p.OS.SyncDir(dir); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return nil
+}
+
+// MkdirAll creates a directory and its missing parents.
+func MkdirAll(dir string) error { return vfs.MkdirAll(private{}, filepath.Clean(dir)) }
+
+// WriteFile atomically creates or replaces a file, and creates its directory if
+// that is missing.
+func WriteFile(path string, data []byte) error {
+	if err := MkdirAll(filepath.Dir(path)); err != nil {
+		return err
+	}
+	return Write(path, func(f *os.File) error {
+		_, err := f.Write(data)
+		return err
+	})
+}
+
+// Write atomically creates or replaces a file in an existing directory. fill writes
+// the content to a temporary file, and may change its owner and mode. If fill fails,
+// path is unchanged and the temporary file is removed.
+func Write(path string, fill func(*os.File) error) error {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-*")
+	if err != nil {
+		return err
+	}
+	if err = fill(f); err == nil {
+		err = f.Sync()
+	}
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name()) // it no longer exists if only the directory sync failed
+	}
+	return err
+}
+
+// Rename renames a file or a directory within its directory.
+func Rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return syncName(to)
+}
+
+// Sync syncs a file that was written without this package, and its directory.
+func Sync(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return syncName(path)
+}
+
+func syncName(path string) error {
+	if err := (private{}).SyncDir(filepath.Dir(path)); err != nil {
+		return fmt.Errorf("%s was written but may not survive a power loss: %w", path, err)
+	}
+	return nil
+}
