@@ -1,0 +1,60 @@
+package broker_test
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
+	"baton/store/record"
+)
+
+func TestRollbackOfPreparedTransactionReleasesQueueRoom(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		c := attach(t, log.Broker(t, limited(policy.Limits{Messages: 3})))
+		require.NoError(t, c.sess.Begin("xa", ""))
+		for range 2 {
+			require.NoError(t, c.sess.Send(queueNamed("q"), record.Message{Priority: 4}, "xa", ""))
+		}
+		_, err := c.sess.Prepare("xa", "")
+		require.NoError(t, err)
+		require.NoError(t, c.sess.Decide("xa", false, ""))
+		require.NoError(t, c.sess.Drain())
+
+		c.publish(t, "q", 1, 4)
+		require.NoError(t, c.sess.Finish())
+		require.Equal(t, 3, log.Depth("q"), "the queue fills up to its limit")
+	})
+}
+
+func TestNewLeaderHoldsPreparedAcksGivenOutOfOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := brokertest.NewLog()
+		b := log.Broker(t)
+		c := attach(t, b)
+		c.publish(t, "q", 1, 5)
+		sub := c.subscribe(t, "q", broker.Individual, 5)
+		got := c.next(t, 5)
+		require.NoError(t, c.sess.Begin("xa", ""))
+		for _, i := range []int{2, 0, 3} {
+			require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: got[i].Tag}, "xa", ""))
+		}
+		_, err := c.sess.Prepare("xa", "")
+		require.NoError(t, err)
+		require.NoError(t, c.sess.Drain())
+		b.Close()
+
+		c = attach(t, log.Broker(t))
+		c.subscribe(t, "q", broker.Individual, 5)
+		synctest.Wait()
+		var bodies []string
+		for _, d := range c.next(t, c.count()) {
+			bodies = append(bodies, string(d.Message.Body))
+		}
+		require.Equal(t, []string{"2", "5"}, bodies, "the prepared transaction holds 1, 3 and 4")
+	})
+}

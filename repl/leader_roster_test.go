@@ -1,0 +1,45 @@
+package repl_test
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl"
+	"baton/repl/quorum"
+	"baton/repl/repltest"
+	"baton/store/record"
+)
+
+// exhaustedLog refuses every batch while full is set, as if the disk reserve were
+// used up as well.
+type exhaustedLog struct {
+	*repltest.Log
+	full atomic.Bool
+}
+
+func (l *exhaustedLog) Append(e record.Epoch, commit record.Position, b *record.Batch) (record.Position, error) {
+	if l.full.Load() {
+		return 0, repl.ErrFull
+	}
+	return l.Log.Append(e, commit, b)
+}
+
+func TestSetRosterIsNotAgreedUntilItsRecordIsAppended(t *testing.T) {
+	log := &exhaustedLog{}
+	a, b, c := trio(t, func(c *repl.LeaderConfig) { log.Log, c.Log = c.Log.(*repltest.Log), log })
+	agreed := func() bool { return a.leader.Status().Agreed }
+	eventually(t, agreed, "the initial roster is agreed")
+	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}
+	joint := quorum.Roster{Replicas: 1, Members: map[string]string{"n1": a.id.Incarnation}, Changed: 1,
+		Old: quorum.Configuration{Replicas: 3, Members: old}}
+
+	log.full.Store(true)
+	require.ErrorIs(t, a.leader.SetRoster(nil, joint), repl.ErrFull)
+	require.False(t, agreed(), "no log contains the new roster")
+
+	log.full.Store(false)
+	require.NoError(t, a.leader.SetRoster(nil, joint))
+	eventually(t, agreed, "the new roster is agreed")
+}
