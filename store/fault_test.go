@@ -105,10 +105,15 @@ func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
 		s := openStore(t, memberConfig(disk))
 		loss, cut := s.Meta().Loss, s.Recovered().Log
 		require.True(t, endOf(at[2]).Before(loss.Possible), "byte %d: the loss %v covers the last batch", p, loss)
-		require.Equal(t, p < at[2], loss.Known == record.LogEnd{Epoch: cut.Epoch, Position: at[2]}, "byte %d: %v", p, loss)
-		saved, err := disk.Stat(cut.TornCopy)
-		require.NoError(t, err)
-		require.EqualValues(t, at[3]-cut.Append, saved.Size)
+		if p < at[2] { // a later batch states that this one was committed
+			require.Equal(t, at[2], loss.Known.Position, "byte %d", p)
+			require.NotEmpty(t, s.Recovered().Quarantined, "byte %d", p)
+		} else {
+			require.Zero(t, loss.Known, "byte %d", p)
+			saved, err := disk.Stat(cut.TornCopy)
+			require.NoError(t, err)
+			require.EqualValues(t, at[3]-at[2], saved.Size)
+		}
 		require.NoError(t, s.Close())
 
 		s = openStore(t, memberConfig(disk.Drop()))
@@ -254,7 +259,9 @@ func TestMetaWithLossIsRefusedByVersion1(t *testing.T) {
 
 func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
 	disk, at := killedStore(t, 200, 1000)
-	flipBit(t, disk, at[150]+100)
+	for _, p := range []record.Position{at[20] + 9, at[90] + 500, at[150] + 100, at[150] + 200} { // only the last two share a batch
+		flipBit(t, disk, p)
+	}
 	editFile(t, disk, segmentPaths(t, disk, "/data/log")[0], func(b []byte) []byte { b[0] ^= 1; return b })
 	s := openStore(t, memberConfig(disk))
 	c, err := s.Salvage(t.Context())
@@ -267,6 +274,15 @@ func TestSalvageKeepsTheIntactPrefix(t *testing.T) {
 	s = openStore(t, memberConfig(disk.Drop()))
 	require.Equal(t, at[150], s.Log().Positions().Append)
 	require.Equal(t, endOf(at[200]), s.Meta().Loss.Known, "only the caller accepts the loss")
+}
+
+func TestRepairKeepsASuspectTail(t *testing.T) {
+	disk, at := killedStore(t, 3, 30)
+	require.NoError(t, disk.Remove("/data/"+store.MarkFile))
+	flipBit(t, disk, at[2]+80)
+	kept, err := store.Repair(t.Context(), memberConfig(disk))
+	require.NoError(t, err)
+	require.Equal(t, endOf(at[3]), kept.Usable)
 }
 
 func TestSalvageOfTrimmedLog(t *testing.T) {

@@ -34,17 +34,25 @@ func (s *Store) ClearLoss() error {
 }
 
 // recordSuspectTail runs before Open cuts a tail that may hold acknowledged
-// batches. It records the loss, or refuses if no peer can have a copy.
+// batches, and records the loss. It refuses the cut if the log is better kept
+// whole: no peer has a copy, or a committed batch is corrupt and not just torn.
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
-	loss := record.Loss{Possible: t.Reach}
-	if s.cfg.DurableCommits && t.Commit > t.From.Position {
+	corrupt := &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
+		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
+	loss, committed := record.Loss{Possible: t.Reach}, s.cfg.DurableCommits && t.Commit > t.From.Position
+	if committed {
 		if !s.cfg.Quarantine {
-			return &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
-				Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
+			return corrupt
 		}
 		loss.Known = record.LogEnd{Epoch: t.From.Epoch, Position: t.Commit}
 	}
-	return s.updateMeta(func(m *Meta) { m.addLoss(loss) })
+	if err := s.updateMeta(func(m *Meta) { m.addLoss(loss) }); err != nil {
+		return err
+	}
+	if committed && t.Complete || s.cfg.repairing {
+		return corrupt
+	}
+	return nil
 }
 
 // canQuarantine reports whether Open may continue without the log after err.

@@ -18,8 +18,8 @@ import (
 type LogCopy struct {
 	// Name is the directory of the log within the data directory.
 	Name string
-	// Usable is the end of the intact prefix, which Salvage can keep. It is
-	// zero if the prefix is too short to rebuild the queues from.
+	// Usable is the end of the intact prefix, which Salvage can keep. Batches
+	// with one flipped bit count as intact, because Salvage corrects them. It is zero if the prefix is too short to rebuild the queues from.
 	Usable record.LogEnd
 	// End is the last end that the log is known to have had.
 	End record.LogEnd
@@ -114,6 +114,9 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 		r.Close() // its files are discarded next
 	}
 	if err = s.copyIntact(ctx, best.Name); err == nil {
+		err = s.updateMeta(func(m *Meta) { m.Sealed = max(m.Sealed, best.Usable.Epoch) })
+	}
+	if err == nil {
 		err = s.replaceLog(ix, s.installIncoming)
 	}
 	if err != nil {
@@ -172,7 +175,7 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 // Otherwise Meta.Loss stays set, and a leader or a forced recovery resolves it.
 // Errors are those of Open and Salvage.
 func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
-	cfg.Quarantine = true
+	cfg.Quarantine, cfg.repairing = true, true
 	s, err := Open(cfg)
 	if err != nil {
 		return kept, err

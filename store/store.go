@@ -68,6 +68,8 @@ type Config struct {
 	DurableCommits bool
 	Logger         *slog.Logger // nil: silent
 	Now            func() time.Time
+
+	repairing bool // Open quarantines a log instead of cutting a suspect tail
 }
 
 func (c Config) withDefaults() Config {

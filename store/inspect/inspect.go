@@ -318,7 +318,11 @@ func (s *scan) run() error {
 		if errors.Is(bad, record.ErrVersion) {
 			hint = hintUpgrade
 		}
-		s.find(Finding{s.path, s.at, "a valid batch", fmt.Sprintf("%v; the next valid batch is at %d", bad, next), hint})
+		found := fmt.Sprintf("%v; the next valid batch is at %d", bad, next)
+		if s.last && s.offset(next) >= s.size {
+			found = fmt.Sprintf("%v; no valid batch follows", bad)
+		}
+		s.find(Finding{s.path, s.at, "a valid batch", found, hint})
 		s.at = next
 	}
 	if !s.last && s.at != s.flushed {

@@ -99,8 +99,8 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 }
 
 // ReadIntact passes the batches from Config.Start up to the first invalid or
-// missing one to visit, and returns their end. Invalid segment headers do not
-// stop it. A batch is valid only during the call. An error of visit is returned.
+// missing one to visit, and returns their end. It corrects a single flipped bit
+// in a batch, and ignores invalid segment headers. A batch is valid only during the call. An error of visit is returned.
 func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, error) {
 	end := record.LogEnd{Position: d.cfg.Start}
 	for i, s := range d.segments {
@@ -108,6 +108,7 @@ func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, err
 			continue
 		}
 		err := d.scan(i, func(s *scanner) (err error) {
+			s.correct = true
 			end, err = s.walk(end, func(_ record.Header, b []byte) error { return visit(b) })
 			return err
 		})

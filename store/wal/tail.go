@@ -53,8 +53,10 @@ type scanner struct {
 	f    io.ReaderAt
 	size int64
 	base record.Position
-	buf  []byte
-	off  int64 // of buf in the file
+	// correct makes batch revert single flipped bits, in memory.
+	correct bool
+	buf     []byte
+	off     int64 // of buf in the file
 }
 
 func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
@@ -83,12 +85,17 @@ func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
 	if err != nil {
 		return record.Header{}, nil, err
 	}
+	if s.correct {
+		record.CorrectHeader(b)
+	}
 	h, bad := record.ParseHeader(b)
 	if bad == nil {
 		if b, err = s.bytes(off, int64(h.Length)); err != nil {
 			return h, nil, err
 		}
-		h, bad = record.Verify(b)
+		if h, bad = record.Verify(b); bad != nil && s.correct && record.CorrectHeader(b) && record.CorrectBody(b) {
+			h, bad = record.Verify(b)
+		}
 	}
 	if bad == nil && (h.Position != end.Position || h.Epoch < end.Epoch) {
 		bad = fmt.Errorf("batch of position %d, epoch %d", h.Position, h.Epoch)
