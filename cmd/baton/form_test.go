@@ -54,12 +54,12 @@ func (o outageTest) send(from, to int) {
 	require.Zero(o, out.code, out.stderr)
 }
 
-// flip changes one bit of the first occurrence of text in a node's file.
-func (o outageTest) flip(node, file, text string) {
+// corrupt changes two bits, which cannot be corrected, in the first occurrence of text in a node's file.
+func (o outageTest) corrupt(node, file, text string) {
 	path := filepath.Join(o.dir(node), file)
 	b, err := os.ReadFile(path)
 	require.NoError(o, err)
-	b[bytes.Index(b, []byte(text))] ^= 1
+	b[bytes.Index(b, []byte(text))] ^= 3
 	require.NoError(o, os.WriteFile(path, b, 0o600))
 }
 
@@ -122,9 +122,9 @@ func TestFormSalvagesTheLongestIntactPrefix(t *testing.T) {
 	o.send(0, 30)
 	require.NoError(t, o.c.WaitEqual(within(t)))
 	o.do("kill-all", "")
-	o.flip("n1", firstSegment, "message-005")
-	o.flip("n2", firstSegment, "message-025")
-	o.flip("n3", firstSegment, "message-025")
+	o.corrupt("n1", firstSegment, "message-005")
+	o.corrupt("n2", firstSegment, "message-025")
+	o.corrupt("n3", firstSegment, "message-025")
 	require.Equal(t, 1, baton(t, "", "store", "verify", o.dir("n2")).code)
 	require.NoError(t, o.c.StartAll())
 	out := o.force("is corrupt")
@@ -138,7 +138,7 @@ func TestFormAfterMetaIsCorruptEverywhere(t *testing.T) {
 	o.send(0, 20)
 	o.do("kill-all", "")
 	for _, n := range o.c.NodeNames() {
-		o.flip(n, "META", "incarnation")
+		o.corrupt(n, "META", "incarnation")
 	}
 	require.NoError(t, o.c.StartAll())
 	require.Contains(t, o.force("META"), "No loss is known")
@@ -150,7 +150,7 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 	o.send(0, 30)
 	o.do("kill", "n1")
 	baton(t, "", "store", "repair", o.dir("n1"), "--discard-history").refused(t, 1, "is not corrupt")
-	o.flip("n1", firstSegment, "message-029")
+	o.corrupt("n1", firstSegment, "message-029")
 	baton(t, "", "node", "--id", "n1", "--replicas", "1", "--data-dir", o.dir("n1"), "--zk", o.c.ZooKeeper()[0], "--listen-stomp", "127.0.0.1:0",
 		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0", "--log-level", "error").refused(t, 1, "baton store repair")
 	preview := baton(t, "", "store", "repair", o.dir("n1"))

@@ -254,7 +254,7 @@ func (s clusterStatus) notes(now time.Time) (notes []string) {
 			continue
 		}
 		notes = append(notes, n.Status.Cautions(now)...)
-		notes = append(notes, quarantineNotes(n.Status)...)
+		notes = append(notes, quarantineNotes(n.Status, s.Health == "healthy")...)
 		if why := n.Status.Reason; n.Status.Role == adminapi.RoleRefused && !strings.Contains(s.Reason, why) {
 			notes = append(notes, why)
 		}
@@ -262,13 +262,17 @@ func (s clusterStatus) notes(now time.Time) (notes []string) {
 	return notes
 }
 
-func quarantineNotes(s *adminapi.Status) (notes []string) {
+func quarantineNotes(s *adminapi.Status, healthy bool) (notes []string) {
 	if s.Storage == nil {
 		return nil
 	}
+	advice := "Keep it until the cluster is healthy."
+	if healthy {
+		advice = "Delete it when you no longer need its messages."
+	}
 	for _, c := range s.Storage.Logs {
 		if c.Name != store.CurrentLog {
-			notes = append(notes, fmt.Sprintf("%s has a quarantined log: %s in its data directory. Delete it when you no longer need its messages.", s.Node, c.Name))
+			notes = append(notes, fmt.Sprintf("%s has a quarantined log: %s in its data directory. %s", s.Node, c.Name, advice))
 		}
 	}
 	return notes

@@ -14,9 +14,9 @@ func storeRepairCommand() *cobra.Command {
 	var discard bool
 	c := &cobra.Command{
 		Use:   "repair DIR",
-		Short: "Keep the intact part of a single node's corrupt log (loses messages)",
+		Short: "Keep the intact part of a single node's corrupt log (may lose messages)",
 		Long: `Shows how much of a corrupt log is intact. With --discard-history it quarantines that log and continues from a
-copy of its intact part. Stop the node first.
+copy of its intact part. A single flipped bit in a batch is corrected. Stop the node first.
 
 Use it only for a cluster of one node. A member of a larger cluster is repaired by its leader, without loss.`,
 		Example: "  baton store repair /var/lib/baton\n  baton store repair /var/lib/baton --discard-history",
@@ -37,6 +37,8 @@ Use it only for a cluster of one node. A member of a larger cluster is repaired 
 			fmt.Fprintf(out, "Intact up to: %s.\nHad reached:  %s.\n", describeEnd(c.Usable), describeEnd(c.End))
 			if c.Usable.Before(c.End) {
 				fmt.Fprintln(out, "Messages stored in between are LOST. Messages acknowledged by consumers in between are delivered again.")
+			} else {
+				fmt.Fprintln(out, "No loss is known.")
 			}
 			if !discard {
 				return usageError("nothing was changed; to accept this result, run the command with --discard-history")

@@ -261,10 +261,10 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	sealed := highestSealed(v, s)
 	switch {
-	case top == 0 && e.changed:
-		return call("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
-	case top > 0 && len(s.History.Members) == 0:
+	case top > 0 && len(s.History.Members) == 0 && s.LastEpoch < top:
 		return wait("for a member that knows the voters of epoch %d", top)
+	case (top > 0 || e.changed) && len(s.History.Members) == 0:
+		return wait("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
 	}
 	if !e.turn("form", fmt.Sprint(top), order, s) {
 		return wait("for %s to form the cluster", order[0].Node)

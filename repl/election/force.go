@@ -145,6 +145,9 @@ var ErrTooFewNodes = errors.New("a quorum of the members must be running; start 
 // learners, and the leader registers them when they have caught up.
 func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
 	c, nodes, top := v.Cluster.clone(), v.nodes(), highestSealed(v, Self{})
+	for _, o := range offers {
+		top = max(top, o.End.Epoch) // a disk that lost its META has forgotten its seals
+	}
 	if !v.Exists {
 		c.ID = clusterID
 		for _, m := range nodes {
@@ -170,8 +173,8 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		w.Members[m.Node] = m.Incarnation
 	}
-	if w.Restored = v.Exists || top > 0; w.Changed > 0 {
-		w.Changed = w.nextChanged()
+	if w.Restored = v.Exists || top > 0; w.Changed > 0 || !v.Exists && top > 0 {
+		w.Changed = w.nextChanged() // supersedes the rosters in the logs
 	}
 	offer := offers[nodes[0].Node]
 	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.leads(offer.End.Epoch) {

@@ -51,6 +51,13 @@ func TestForceRegistersOneQuorumAroundTheNewestLog(t *testing.T) {
 	require.ErrorIs(t, err, election.ErrTooFewNodes)
 }
 
+func TestForceBeginsAboveTheEpochOfEveryLog(t *testing.T) {
+	v := election.View{Members: []election.Member{{Node: "n1", Incarnation: "i1", Replicas: 1}}}
+	c, _, err := election.Force(v, map[string]election.Offer{"n1": {End: end5(90), Salvage: true}}, "c", "b")
+	require.NoError(t, err)
+	require.Greater(t, c.Epoch, record.Epoch(5))
+}
+
 func TestForceDuringMembershipChangeKeepsTheNewestLog(t *testing.T) {
 	v := three(func(v *election.View) {
 		v.Cluster.Old = election.Configuration{Replicas: 3, Members: v.Cluster.Members}

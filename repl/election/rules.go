@@ -67,7 +67,7 @@ func (e *Elector) turn(name, key string, order []Member, s Self) bool {
 func (e *Elector) gathered(name string, members []Member, replicas int) (Step, bool) {
 	need := quorum.Size(replicas)
 	if len(members) < need {
-		return wait("%d of %d members are there, %d are needed", len(members), replicas, need), false
+		return wait("%d of %d members are there, %d are needed: start the others", len(members), replicas, need), false
 	}
 	if len(members) < replicas && !e.held("gather "+name, fmt.Sprint(len(members)), e.cfg.JoinGrace) {
 		return wait("%d of %d members are there, a moment for the others", len(members), replicas), false
