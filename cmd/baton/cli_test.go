@@ -325,7 +325,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(line), &m))
 		require.Equal(t, []string{"4-3", "three"}, []string{m.Ref, m.Text})
 
-		require.Equal(t, outcome{stdout: "2 moved, 1 left: some of the messages are not there any more\n"},
+		require.Equal(t, outcome{code: 1, stdout: "2 moved, 1 left: some of the messages are not there any more\n"},
 			run(t, "", "move", "a/b", "--to", "/queue/c", "--message", "4-1,4-3", "--message", "4-9999"))
 		o = run(t, "", "queues")
 		require.Regexp(t, `(?m)^c +2 .*no consumer$`, o.stdout)
@@ -336,7 +336,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		o = run(t, "", "queues", "--json")
 		require.NotContains(t, o.stdout, `"a/b"`)
 		require.Contains(t, o.stdout, `"name":"c","depth":2`)
-		require.Equal(t, outcome{stdout: "0 moved, 2 left: some messages do not say which queue they came from: name the one to move them to\n"},
+		require.Equal(t, outcome{code: 1, stdout: "0 moved, 2 left: some messages do not say which queue they came from: name the one to move them to\n"},
 			run(t, "", "move", "c", "--back"))
 		require.Equal(t, outcome{stdout: "2 purged\n"}, run(t, "", "purge", "c", "--yes"))
 	})

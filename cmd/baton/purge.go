@@ -134,7 +134,8 @@ func moveCommand() *cobra.Command {
 		Use:   "move QUEUE",
 		Short: "Move messages to another queue, or dead letters back to where they came from",
 		Long: `Moves all messages of a queue that no consumer has, or those that --message names, as browse shows them.
-A message is moved as a whole or not at all, and is a new one in the other queue.`,
+Each message is moved atomically. It keeps its ID, original destination, failure cause and redelivered flag.
+Its redelivery count starts again. If any message is left behind, the exit code is 1.`,
 		Example: "  baton move DLQ --back\n  baton move orders --to orders.old --message 4-17,4-19",
 		Args:    oneArgument("queue to move messages from"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -148,7 +149,10 @@ A message is moved as a whole or not at all, and is a new one in the other queue
 			}
 			p := newProgress(cmd, "moved", asJSON)
 			last, err := admin.MoveMessages(cmd.Context(), queueName(args[0]), m, p.tell)
-			return p.end(last, err)
+			if err := p.end(last, err); err != nil || last.Kept == 0 {
+				return err
+			}
+			return exitError{code: exitFailure} // the output has the number and the reason
 		},
 	}
 	o.add(c)

@@ -167,10 +167,10 @@ func (b *Broker) isPending(name string, priority uint8, seq record.Sequence) boo
 }
 
 // withoutDeadLetter returns the headers that a message had before it became a
-// dead letter, and not which topic it was published to.
+// dead letter, without its topic and its redelivered flag.
 func withoutDeadLetter(headers []record.HeaderField) (out []record.HeaderField) {
 	for _, h := range headers {
-		if h.Name != headerDestination && !slices.Contains(deadLetterHeaders, h.Name) {
+		if h.Name != headerDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {
 			out = append(out, h)
 		}
 	}

@@ -170,8 +170,9 @@ func (w *browser) show(m *record.Message, e Entry) bool {
 		return false
 	}
 	w.shown++
+	redelivered, _ := redeliveryFlags(m)
 	w.sub.client.Deliver(Delivery{
-		Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0, Redeliveries: int(e.Redeliveries), Reserved: e.Size,
+		Subscription: w.sub, Message: m, Tag: w.shown, Redelivered: e.Redeliveries > 0 || redelivered, Redeliveries: int(e.Redeliveries), Reserved: e.Size,
 	})
 	return true
 }

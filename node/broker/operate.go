@@ -190,7 +190,8 @@ func (b *Broker) Remove(ctx context.Context, name string, refs []string, tell fu
 // Move puts messages of a queue into another one, or, with to "", to where they
 // came from before they became dead letters. refs names them, nil means all
 // that are there when it begins. Each is moved as a whole or not at all; the
-// limits of the other queue do not hold it up. Errors are as of Purge, and
+// limits of the other queue do not hold it up. A message keeps its ID, original
+// destination, failure cause and redelivered flag. Errors are as of Purge, and
 // ErrRef, ErrDestination.
 func (b *Broker) Move(ctx context.Context, name, to string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
@@ -222,11 +223,18 @@ func (b *Broker) moveOne(w *operation, to string, r ref, e Entry) error {
 			return nil
 		}
 	}
-	m.Headers = withoutDeadLetter(m.Headers)
-	if !w.remove(r, e) {
+	removed, ok := w.remove(r, e)
+	if !ok {
 		return nil
 	}
-	// A message that is moved is a new one in the other queue.
+	if i := headerIndex(m.Headers, headerDestination); i >= 0 { // a topic's copy becomes a queue message
+		topic := m.Headers[i].Value
+		if m.Headers = withoutHeader(m.Headers, headerDestination); headerIndex(m.Headers, HeaderOriginalDestination) < 0 {
+			m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: topic})
+		}
+	}
+	addRedeliveryFlags(&m, removed.redelivered, removed.inherited)
+	// The redelivery count starts again, so the other queue grants its full number of attempts.
 	m.Deadline, m.Redeliveries, m.DedupID = b.expiry(b.policyFor(queueOf(to)), &m), 0, ""
 	w.enqueue(to, m)
 	return nil

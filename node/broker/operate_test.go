@@ -195,7 +195,8 @@ func TestMove(t *testing.T) {
 	require.Equal(t, uint64(2), p.Done)
 	require.Equal(t, uint64(1), p.Kept, "of those named, one is not there")
 	require.Equal(t, []string{"1"}, texts(browse(t, b, "a", 10)))
-	require.Equal(t, []adminapi.Header{{Name: "color", Value: "red"}}, browse(t, b, "a", 10)[0].Headers, "as it was before")
+	require.Equal(t, []adminapi.Header{{Name: "color", Value: "red"}, {Name: broker.HeaderOriginalDestination, Value: "/queue/a"},
+		{Name: broker.HeaderDeadLetterCause, Value: "why"}}, browse(t, b, "a", 10)[0].Headers)
 	require.Equal(t, []string{"2"}, texts(browse(t, b, "b", 10)))
 	p, err = b.Move(context.Background(), "DLQ", "", nil, nil)
 	require.NoError(t, err)
@@ -218,6 +219,37 @@ func TestMove(t *testing.T) {
 	for to, refs := range map[string][]string{"a": nil, "x\x01": nil, "c": {"nine"}} {
 		_, err = b.Move(context.Background(), "a", to, refs, nil)
 		require.Error(t, err, to)
+	}
+}
+
+func TestMovePreservesMetadata(t *testing.T) {
+	log := brokertest.NewLog()
+	b := log.Broker(t, func(c *broker.Config) {
+		c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = 0 }) // any count would dead-letter the message
+	})
+	headers := []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/orders"}, {Name: broker.HeaderDeadLetterCause, Value: "why"}}
+	var ids []string
+	for range 2 {
+		id, err := b.Publish(t.Context(), "failed", record.Message{Priority: 4, Headers: headers})
+		require.NoError(t, err)
+		ids = append(ids, id)
+	}
+	c := attach(t, b)
+	sub := c.subscribe(t, "failed", broker.Individual, 1)
+	c.next(t, 1)
+	c.sess.Unsubscribe(sub)
+
+	for _, move := range [][2]string{{"failed", "parked"}, {"parked", ""}} {
+		p, err := b.Move(t.Context(), move[0], move[1], nil, nil)
+		require.NoError(t, err)
+		require.EqualValues(t, 2, p.Done)
+	}
+	c.subscribe(t, "orders", broker.Individual, 2)
+	for i, d := range c.next(t, 2) {
+		require.Equal(t, ids[i], d.Message.ID)
+		require.Subset(t, d.Message.Headers, headers)
+		require.Equal(t, i == 0, d.Redelivered, "only the first message was delivered before")
+		require.Zero(t, d.Redeliveries)
 	}
 }
 

@@ -25,19 +25,25 @@ type operation struct {
 
 func (w *operation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
 
+// removal describes a message that leaves its queue. The flags are those of [Delivery].
+type removal struct{ redelivered, inherited bool }
+
 // remove makes a message leave the queue, if no consumer has it.
-func (w *operation) remove(r ref, e Entry) bool {
+func (w *operation) remove(r ref, e Entry) (removed removal, ok bool) {
+	removed.redelivered = e.Redeliveries > 0
 	if d := w.b.find(w.name); d != nil {
 		inUse := false
 		m := d.withdraw(func(q *queue.Queue) (m *queue.Message) {
-			m, inUse = q.Withdraw(r.priority, e)
+			if m, inUse = q.Withdraw(r.priority, e); m != nil {
+				removed.redelivered, removed.inherited = m.Delivered()
+			}
 			return m
 		})
 		if inUse {
 			w.keep("consumers have some of the messages")
 		}
 		if m == nil {
-			return false
+			return removed, false
 		}
 		w.p.hold(endFunc(func(o Outcome) {
 			if o.End == Refused {
@@ -47,7 +53,7 @@ func (w *operation) remove(r ref, e Entry) bool {
 	}
 	w.acks[r.priority] = append(w.acks[r.priority], e.Sequence)
 	w.count++
-	return true
+	return removed, true
 }
 
 func (w *operation) keep(why string) {

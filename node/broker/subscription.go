@@ -247,8 +247,9 @@ func (p *part) Settled(_ *queue.Consumer, n int) {
 
 func (p *part) deliver(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
+	redelivered, inherited := redeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Destination: p.origin, Tag: x.Tag,
-		First: x.First, Redelivered: x.Again, Inherited: x.Inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
+		First: x.First, Redelivered: x.Again || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
 	if p.of != nil {
 		p.of.deliver(p, d)
 		return

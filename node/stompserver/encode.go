@@ -95,6 +95,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 		switch h.Name {
 		case contentLength:
 			sized = true
+		case jms.HeaderRedelivered: // part of d.Redelivered and d.Inherited
 		case replyTo:
 			b = stomp.AppendHeader(b, v, h.Name, c.own.of(h.Value))
 		default:

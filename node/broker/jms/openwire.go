@@ -36,7 +36,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	for i := range m.Headers {
 		h := &m.Headers[i]
 		switch h.Name {
-		case Header, headerPersistent, headerKind:
+		case Header, HeaderRedelivered, headerPersistent, headerKind:
 		case headerLength:
 			sized = true
 		case headerDestination:

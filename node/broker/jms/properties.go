@@ -1,6 +1,7 @@
 package jms
 
 import (
+	"slices"
 	"strconv"
 
 	"baton/node/broker/selector"
@@ -33,7 +34,7 @@ func (p *Properties) Property(name string) selector.Value {
 	case "JMSMessageID":
 		return selector.String(m.ID)
 	case "JMSRedelivered":
-		return selector.Bool(p.Redeliveries > 0)
+		return selector.Bool(p.Redeliveries > 0 || slices.Contains(m.Headers, record.HeaderField{Name: HeaderRedelivered, Value: "true"}))
 	case "JMSXDeliveryCount":
 		return selector.Int(int64(p.Redeliveries) + 1)
 	case "JMSDeliveryMode":

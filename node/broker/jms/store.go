@@ -14,6 +14,10 @@ import (
 // Header is the one that holds what STOMP has no header for.
 const Header = "baton-openwire"
 
+// HeaderRedelivered stores the redelivered flag of a message that came from another queue. Only
+// the broker writes it. Consumers see the flag of their protocol instead of this header.
+const HeaderRedelivered = "redelivered"
+
 // Headers of STOMP that stand for fields of OpenWire's messages.
 const (
 	headerDestination   = "destination" // the topic that a copy was published to

@@ -65,6 +65,12 @@ func newMessage(l *level, e Entry) *Message {
 	return &Message{Entry: e, Priority: l.priority, level: l, delivered: e.Redeliveries > 0}
 }
 
+// Delivered reports whether a consumer has had the message, and whether an earlier leader may
+// have delivered it. The caller holds the lock of the queue.
+func (m *Message) Delivered() (again, inherited bool) {
+	return m.delivered, m.Sequence <= m.level.inherited
+}
+
 // Headers of message groups; the names are JMS's.
 const (
 	headerGroup         = "JMSXGroupID"

@@ -138,8 +138,9 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 	}
 	c.delivered(m, now)
 	q.recent.add(now)
+	again, inherited := m.Delivered()
 	return Delivery{Consumer: c, Tag: m.tag, Content: content, Size: m.Size, Redeliveries: m.Redeliveries,
-		Again: m.delivered, Inherited: m.Sequence <= m.level.inherited, First: first}
+		Again: again, Inherited: inherited, First: first}
 }
 
 // A queue reads as far ahead in the index as it has delivered lately, up to its window:
