@@ -163,6 +163,7 @@ func (l *leadership) open() (*connector.Server, error) {
 		Proposer: l, Index: brokerIndex{n.store}, Messages: n.store,
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.policies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:  n.cfg.CronTimeZone,
+		ClusterID: n.store.Meta().ClusterID,
 		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership, which says so itself
 		OnFailure: l.cannotRead,
 		OnChange:  func(c adminapi.Change) { n.audit.Add(c) },

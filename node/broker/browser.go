@@ -38,6 +38,9 @@ const browsePage = 100
 // browse returns a browser of the one queue that a client wants. Error:
 // ErrDestination.
 func (s *Session) browse(sub *Subscription, o *SubscribeOptions) (*browser, error) {
+	if o.Backlog {
+		return &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}, nil
+	}
 	if len(o.From) != 1 || o.From[0].Topical() || o.From[0].Pattern || o.Durable != "" {
 		return nil, fmt.Errorf("%w: only one queue by its name can be browsed", ErrDestination)
 	}
@@ -94,10 +97,15 @@ func (w *browser) queues() []*dispatcher { return nil }
 
 // runBrowse shows all messages and then the end.
 func (w *browser) runBrowse() {
-	if w.memory != nil && w.showMemory() || w.memory == nil && w.showLog() {
-		if w.reserve(endSize, 0) {
-			w.sub.client.Deliver(Delivery{Subscription: w.sub, End: true, Reserved: endSize})
-		}
+	show := w.showLog
+	switch {
+	case w.sub.options.Backlog:
+		show = w.showBacklog
+	case w.memory != nil:
+		show = w.showMemory
+	}
+	if show() && w.reserve(endSize, 0) {
+		w.sub.client.Deliver(Delivery{Subscription: w.sub, End: true, Reserved: endSize})
 	}
 }
 

@@ -152,6 +152,8 @@ type Config struct {
 	// to this leadership: node id and epoch are in it. It may hold letters, digits
 	// and dashes only: some clients escape other signs.
 	IDPrefix string
+	// ClusterID distinguishes this log from those of other clusters. It is part of [Delivery.CopyID].
+	ClusterID string
 	// Policies of destinations; nil is the default for all.
 	Policies policy.Table
 	// CronZone is the time zone that is stored with new cron schedules; see

@@ -332,7 +332,7 @@ func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.He
 	if t.topic != "" {
 		r.fields = append(r.fields, record.HeaderField{Name: headerDestination, Value: t.topic})
 	}
-	if t.original != "" {
+	if t.original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 { // a shovel's message keeps its own
 		r.fields = append(r.fields, record.HeaderField{Name: HeaderOriginalDestination, Value: t.original})
 	}
 	r.fields = append(r.fields, headers...)
@@ -361,7 +361,7 @@ func (b *Broker) copyMessage(m *record.Message, to destination.Destination, orig
 	if to.Kind == destination.Topic {
 		c.Headers = append(c.Headers, record.HeaderField{Name: headerDestination, Value: to.String()})
 	}
-	if original != "" {
+	if original != "" && headerIndex(m.Headers, HeaderOriginalDestination) < 0 {
 		c.Headers = append(c.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: original})
 	}
 	c.Headers = append(c.Headers, m.Headers...)

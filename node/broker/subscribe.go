@@ -24,6 +24,12 @@ type SubscribeOptions struct {
 	// BrowseAhead is how many messages a browser is shown behind the last one that it has
 	// acknowledged, 0 for as many as its client reads.
 	BrowseAhead int
+	// Backlog changes Browse: the consumer is shown one message, a JSON array of
+	// adminapi.Backlog for the queues in From, which may be several or patterns.
+	Backlog bool
+	// Relay declares that the consumer passes messages to another broker. Messages that it
+	// leaves unacknowledged are not marked as redelivered.
+	Relay bool
 	// NoLocal is for topics: nothing that this session has sent.
 	NoLocal bool
 	// Exclusive is for queues: while the consumer is there others get nothing.

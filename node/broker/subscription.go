@@ -41,14 +41,15 @@ type Client interface {
 type Delivery struct {
 	Subscription *Subscription
 	Message      *record.Message
-	Destination  string // where it comes from; "" if that is what was subscribed to
-	Tag          uint64 // names the delivery on this subscription, rising from 1
-	End          bool   // no message: a browser has seen all
-	First        bool   // of its group for this consumer
-	Redelivered  bool   // the message was delivered before
-	Inherited    bool   // an earlier leader had it, and may have delivered it
-	Redeliveries int    // how often it came back and that counted
-	Reserved     int    // the size that was given to Reserve
+	Position     record.Position // of its record in the log; 0 if it has none, and for browsers
+	Destination  string          // where it comes from; "" if that is what was subscribed to
+	Tag          uint64          // names the delivery on this subscription, rising from 1
+	End          bool            // no message: a browser has seen all
+	First        bool            // of its group for this consumer
+	Redelivered  bool            // the message was delivered before
+	Inherited    bool            // an earlier leader had it, and may have delivered it
+	Redeliveries int             // how often it came back and that counted
+	Reserved     int             // the size that was given to Reserve
 }
 
 // Ref names a delivered message by its tag or, if that is 0, by its id. Copies of
@@ -161,12 +162,12 @@ func (p *part) attach() bool {
 }
 
 // stop ends the consumer; what it has not settled goes back. In mode Auto its
-// client has nothing of that.
+// client has nothing of that, and a relay has passed it to no application.
 func (p *part) stop(why queue.Reason, upTo uint64) {
 	if p.d == nil {
 		return
 	}
-	if p.sub.mode == Auto {
+	if p.sub.mode == Auto || p.sub.options.Relay {
 		why = queue.Undelivered
 	}
 	here := false
@@ -248,7 +249,7 @@ func (p *part) Settled(_ *queue.Consumer, n int) {
 func (p *part) deliver(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	redelivered, inherited := redeliveryFlags(x.Content)
-	d := Delivery{Subscription: p.sub, Message: x.Content, Destination: p.origin, Tag: x.Tag,
+	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag,
 		First: x.First, Redelivered: x.Again || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
 	if p.of != nil {
 		p.of.deliver(p, d)

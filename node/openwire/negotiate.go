@@ -24,8 +24,9 @@ const (
 // Answer is the server's WireFormatInfo. Each side takes the lower of both versions and of
 // both durations, and what both can: so this puts every client on loose encoding without
 // a cache and without stack traces. Name and version are those of the server's program.
-func Answer(name, version string) *WireFormatInfo {
-	return &WireFormatInfo{Version: VersionMax, Properties: AppendMap(nil, Map{
+// The entries of extra are added to its properties.
+func Answer(name, version string, extra ...Entry) *WireFormatInfo {
+	return &WireFormatInfo{Version: VersionMax, Properties: AppendMap(nil, append(Map{
 		{"TightEncodingEnabled", false},
 		{"CacheEnabled", false},
 		{"SizePrefixDisabled", false},
@@ -37,7 +38,7 @@ func Answer(name, version string) *WireFormatInfo {
 		{"MaxInactivityDurationInitialDelay", inactivityDelay.Milliseconds()},
 		{"ProviderName", name},
 		{"ProviderVersion", version},
-	}, true)}
+	}, extra...), true)}
 }
 
 // Agreement is what both sides do after their WireFormatInfos.
@@ -48,6 +49,10 @@ type Agreement struct {
 	Inactivity time.Duration
 	// Jakarta tells that the client's exceptions are those of jakarta.jms.
 	Jakarta bool
+	// Baton tells that the peer is a Baton node.
+	Baton bool
+	// Shovel tells that the peer has set [ShovelProperty].
+	Shovel bool
 }
 
 // Agree returns what a client's WireFormatInfo and Answer come to. Errors: ErrVersion,
@@ -66,6 +71,8 @@ func Agree(client *WireFormatInfo) (Agreement, error) {
 	}
 	major, _, _ := strings.Cut(fmt.Sprint(m.Get("ProviderVersion")), ".")
 	name, _ := m.Get("ProviderName").(string)
+	a.Baton = name == "Baton"
 	a.Jakarta = name == "ActiveMQ" && (len(major) > 1 || major >= "6")
+	a.Shovel, _ = m.Get(ShovelProperty).(bool)
 	return a, nil
 }

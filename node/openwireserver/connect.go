@@ -48,7 +48,11 @@ func (c *conn) negotiate(x *openwire.WireFormatInfo) error {
 	c.agreed = agreed
 	c.Pace.Store(int64(agreed.Inactivity / keepAlives))
 	c.dec.Limit(openwire.LoginMax)
-	c.write(openwire.Answer("Baton", c.p.cfg.Version))
+	var extensions []openwire.Entry
+	if agreed.Shovel {
+		extensions = append(extensions, openwire.Entry{Name: openwire.ShovelProperty, Value: true})
+	}
+	c.write(openwire.Answer("Baton", c.p.cfg.Version, extensions...))
 	id := c.p.cfg.BrokerID
 	c.write(&openwire.BrokerInfo{BrokerID: openwire.BrokerID{Value: id}, BrokerName: id})
 	return nil

@@ -59,6 +59,9 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
 	}
 	o.ClientRedelivers = true
+	if c.agreed.Shovel {
+		o.Backlog, o.Relay = x.Browser, true
+	}
 	if x.MaximumPendingMessageLimit > 0 {
 		o.Pending = int(x.MaximumPendingMessageLimit)
 	}
@@ -119,6 +122,9 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 		out.RedeliveryCounter = max(out.RedeliveryCounter, 1)
 	}
 	m.RedeliveryCounter, m.GroupFirstForConsumer = out.RedeliveryCounter, d.First
+	if co.conn.agreed.Shovel {
+		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited})
+	}
 	out.Destination, out.Message = m.Destination, m
 	return openwire.Append(b, &out)
 }

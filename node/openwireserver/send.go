@@ -106,6 +106,9 @@ func (c *conn) post(x *openwire.Message) error {
 		return err
 	}
 	m, err := jms.Store(x, c.headers[:0])
+	if err == nil && c.agreed.Shovel {
+		err = c.restoreHistory(x, to, &m)
+	}
 	if err != nil {
 		return err
 	}
@@ -120,7 +123,7 @@ func (c *conn) post(x *openwire.Message) error {
 	}
 	c.Sent.Add(1)
 	tx := transactionName(x.TransactionID)
-	if plan.Later() {
+	if plan.Later() && !c.agreed.Shovel { // a message that was in a queue is already due
 		return c.Session.SendLater(to, m, plan, tx, c.receipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.receipt(x))

@@ -18,6 +18,7 @@ type conn struct {
 
 	version   atomic.Uint32 // stomp.Version, set once by CONNECT
 	connected bool
+	shovel    bool // the client uses the shovel extension
 
 	consumers []*consumer          // by rising number
 	byID      map[string]*consumer // those that the client gave an id

@@ -24,6 +24,7 @@ type consumer struct {
 	prefix             []byte // of its MESSAGE frames: command and subscription
 	from               []byte // destination header, if a delivery says no other
 	own                *ownNames
+	shovel             bool // its connection uses the shovel extension
 	sub                *broker.Subscription
 	// durable is the name of its durable subscription, "" if it has none.
 	durable string
@@ -38,7 +39,7 @@ func (c *conn) newConsumer(id string, places []destination.Destination) *consume
 		prefix = stomp.AppendHeader(prefix, c.v(), "subscription", id)
 	}
 	co := &consumer{
-		number: c.lastSub, places: places, version: c.v(), prefix: prefix, own: &c.own,
+		number: c.lastSub, places: places, version: c.v(), prefix: prefix, own: &c.own, shovel: c.shovel,
 		from: stomp.AppendHeader(nil, c.v(), "destination", places[0].String()),
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
@@ -70,6 +71,9 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 		b = append(b, '-')
 		b = strconv.AppendUint(b, d.Tag, 10)
 		b = append(b, '\n')
+	}
+	if c.shovel {
+		b = appendShovelHeaders(b, v, d)
 	}
 	if d.Redelivered || d.Inherited {
 		b = append(b, "redelivered:true\n"...)

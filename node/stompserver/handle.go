@@ -117,6 +117,9 @@ func (c *conn) connect(f *stomp.Frame) error {
 		{Name: "server", Value: c.Config().ServerName},
 		{Name: "heart-beat", Value: answer.String()},
 	}}
+	if c.shovel = f.Get(stomp.HeaderShovel) == "true"; c.shovel {
+		reply.Set(stomp.HeaderShovel, "true")
+	}
 	id, ok := f.Lookup("request-id")
 	if !ok {
 		id, ok = f.Lookup("receipt")

@@ -42,6 +42,9 @@ func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err 
 			return o, err
 		}
 	}
+	if c.shovel {
+		o.Backlog, o.Relay = o.Browse, f.Get(stomp.HeaderRelay) == "true"
+	}
 	if o.NoLocal && !onTopics {
 		return o, refuse("activemq.noLocal is for topics")
 	}

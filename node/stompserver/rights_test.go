@@ -214,6 +214,25 @@ func TestOriginCannotBeForged(t *testing.T) {
 	require.Empty(t, f.Get("original-destination"))
 }
 
+// The shovel extension accepts an original queue only from a login that may send to it, and
+// reports only the backlog that the login may receive.
+func TestShovelExtensionRespectsRights(t *testing.T) {
+	all := []string{"/queue/>", "/topic/>"}
+	u := newUsers(t, access.Entry{Name: "root", Send: all}, access.Entry{Name: "u", Send: []string{"/queue/DLQ", "/queue/orders"}, Receive: []string{"/queue/>"}})
+	log := brokertest.NewLog()
+	_, address := startServer(t, log, u.serve)
+	root, c := dial(t, address, "1.2", u.login("root")...), dial(t, address, "1.2", u.login("u", "baton-shovel:true")...)
+	c.frame("SEND", "destination:/queue/DLQ", "original-destination:/queue/secret", "receipt:r")
+	require.Contains(t, c.want("ERROR").Get("message"), "cannot keep the original destination")
+	c.frame("SEND", "destination:/queue/DLQ", "original-destination:/queue/orders", "receipt:r")
+	c.wantReceipt("r")
+
+	root.frame("SEND", "destination:/topic/secret", "AMQ_SCHEDULED_DELAY:3600000", "receipt:r")
+	root.wantReceipt("r")
+	c.frame("SUBSCRIBE", "id:1", "destination:/queue/>", "browser:true", "baton-relay:true")
+	require.JSONEq(t, `[{"place":"queue DLQ","messages":1}]`, string(c.want("MESSAGE").Body))
+}
+
 // A login sees those messages of the schedule that it could receive. It removes them unless
 // that takes them from others.
 func TestScheduleOfALogin(t *testing.T) {

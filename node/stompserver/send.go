@@ -34,6 +34,9 @@ func (c *conn) send(f *stomp.Frame) error {
 		return c.manage(f, to)
 	}
 	m, err := c.message(f)
+	if err == nil && c.shovel {
+		err = c.restoreHistory(f, to, &m)
+	}
 	if err != nil {
 		return err
 	}
@@ -130,6 +133,7 @@ func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 		}
 		switch h.Name {
 		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "JMSXUserID", "transaction", deliveryCount, broker.HeaderJob, jms.Header,
+			stomp.HeaderInherited,
 			broker.HeaderOriginalDestination: // by which an operator moves dead letters back, wherever the client may not send
 		case contentLength:
 			sized = true

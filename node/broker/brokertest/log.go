@@ -4,6 +4,7 @@
 package brokertest
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,6 +24,8 @@ import (
 // interfaces of the broker. By default a proposal commits at once, on the
 // proposer's goroutine.
 type Log struct {
+	clusterID string
+
 	index *index.Index
 
 	mu       sync.Mutex
@@ -58,7 +61,7 @@ type proposal struct {
 // NewLog returns an empty log, which is closed when the tests of all of its
 // brokers have ended.
 func NewLog() *Log {
-	return &Log{index: openIndex(), records: map[record.Position]record.Record{}}
+	return &Log{clusterID: rand.Text(), index: openIndex(), records: map[record.Position]record.Record{}}
 }
 
 // Policies returns a table in which everything is the default but for what
@@ -78,7 +81,7 @@ func Policies(change func(*policy.Policy)) policy.Table {
 func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broker {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	cfg := broker.Config{Proposer: l, Index: l, Messages: l, IDPrefix: fmt.Sprintf("ID-test-%019d-", epochs.Add(1))}
+	cfg := broker.Config{Proposer: l, Index: l, Messages: l, IDPrefix: fmt.Sprintf("ID-test-%019d-", epochs.Add(1)), ClusterID: l.clusterID}
 	cfg.Policies = Policies(func(p *policy.Policy) { p.Redelivery.Delay = 0 })
 	for _, f := range change {
 		f(&cfg)

@@ -27,6 +27,9 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	if len(b.properties) == 0 {
 		out.Properties = nil
 	}
+	if b.kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) { // its ID may also be that of another message here
+		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
+	}
 	out.ProducerID = out.MessageID.ProducerID
 	out.RemoteBlobURL, _ = b.rare.Get(rareURL).(string)
 	out.MimeType, _ = b.rare.Get(rareMIME).(string)

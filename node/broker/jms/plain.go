@@ -62,6 +62,18 @@ func Plain(m *record.Message) *record.Message {
 	return &out
 }
 
+// Opaque reports whether [Plain] omits the content of m. That is so for an ObjectMessage, a
+// BlobMessage, and a MapMessage or StreamMessage that cannot be parsed.
+func Opaque(m *record.Message) bool {
+	switch blockOf(m.Headers).kind {
+	case 0, openwire.ActiveMQTextMessage, openwire.ActiveMQBytesMessage:
+		return false
+	case openwire.ActiveMQBlobMessage:
+		return true
+	}
+	return len(m.Body) > 0 && len(Plain(m).Body) == 0
+}
+
 // plainBody returns what is shown of a body, and whether it is text.
 func plainBody(kind openwire.Type, body []byte) (text bool, shown []byte) {
 	switch kind {

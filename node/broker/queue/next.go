@@ -27,6 +27,7 @@ type Delivery struct {
 	Consumer     *Consumer
 	Tag          uint64
 	Content      *record.Message // not to be changed
+	Position     record.Position // of its record; 0 in a queue in memory
 	Size         int             // what was reserved for it
 	Redeliveries uint32          // how often it came back and that counted
 	Again        bool            // it was delivered before
@@ -139,7 +140,7 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 	c.delivered(m, now)
 	q.recent.add(now)
 	again, inherited := m.Delivered()
-	return Delivery{Consumer: c, Tag: m.tag, Content: content, Size: m.Size, Redeliveries: m.Redeliveries,
+	return Delivery{Consumer: c, Tag: m.tag, Content: content, Position: m.Position, Size: m.Size, Redeliveries: m.Redeliveries,
 		Again: again, Inherited: inherited, First: first}
 }
 

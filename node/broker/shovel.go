@@ -1,0 +1,144 @@
+package broker
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/store/record"
+)
+
+// This file is the broker's part of the shovel extension, which package shovel documents.
+
+// CopyID identifies the stored copy that d delivers. Two copies never share it, even with equal
+// message IDs or in different clusters. It survives a failover, but changes when compaction
+// rewrites the record. It is "" for a message that is not in the log.
+func (d *Delivery) CopyID() string {
+	if d.Position == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s-%d", d.Subscription.b.cfg.ClusterID, d.Position)
+}
+
+// History is the state that a message had at the broker from which a shovel took it.
+type History struct {
+	OriginalDestination    string // in STOMP's notation; "" if there is none
+	Redelivered, Inherited bool   // as in [Delivery]
+	Redeliveries           uint32
+}
+
+// RestoreHistory adds h to m, which the caller then sends to the destinations in to.
+//
+// The redelivery count is reduced to what the destination's policy allows, so the message is
+// delivered at least once. An original destination that [Broker.Move] would use requires the
+// right to send to it. Error: ErrDestination, which wraps that of [Rights].
+func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
+	if h.OriginalDestination != "" {
+		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
+	}
+	if queue, why := origin(m); why == "" {
+		if err := s.MaySend([]destination.Destination{queueOf(queue)}); err != nil {
+			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
+		}
+	}
+	m.Redeliveries = h.Redeliveries
+	for _, d := range to {
+		if d.Kind != destination.Queue { // the queues of a topic have policies of their own
+			m.Redeliveries = 0
+		} else if limit := s.b.policyFor(d).Redelivery; limit.Spent(m.Redeliveries) {
+			m.Redeliveries = uint32(limit.Max)
+		}
+	}
+	if m.Redeliveries == 0 {
+		addRedeliveryFlags(m, h.Redelivered || h.Redeliveries > 0, h.Inherited)
+	}
+	return nil
+}
+
+// showBacklog delivers the backlog as one message with a JSON body. It reports whether the
+// browser is still open.
+func (w *browser) showBacklog() bool {
+	backlog, err := w.sub.session.backlog(w.sub.options)
+	if err != nil {
+		w.sub.b.fail(fmt.Errorf("count the backlog: %w", err))
+		return false
+	}
+	body, _ := json.Marshal(backlog) // strings and numbers always marshal
+	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: headerContentLength}}}
+	return w.show(m, Entry{Size: messageSize(m)})
+}
+
+// backlog counts the messages in the queues that o.From names. With o.Relay it includes the
+// messages that are scheduled for those queues. With o.Relay and the pattern ">" it also includes
+// durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
+// the client has no right to receive are omitted.
+func (s *Session) backlog(o *SubscribeOptions) ([]adminapi.Backlog, error) {
+	selected := func(d destination.Destination) bool {
+		return d.Kind == destination.Queue && slices.ContainsFunc(o.From, func(from destination.Destination) bool {
+			return from.Kind == destination.Queue && destination.Matches(from.Name, d.Name)
+		})
+	}
+	s.b.cfg.CatchUp()
+	var backlog []adminapi.Backlog
+	for _, q := range Sorted(Rows(s.b.cfg.Index)) {
+		if q.Depth > 0 && !destination.Internal(q.Name) && selected(queueOf(q.Name)) {
+			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: s.b.backlogReason(q)})
+		}
+	}
+	if !o.Relay {
+		return backlog, nil
+	}
+	all := slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
+	scheduled := map[string]uint64{}
+	err := s.b.EachScheduled(Due{}, func(_ Due, x Scheduled) bool {
+		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && s.maySee(&x) {
+			scheduled[x.Plan.To]++
+		}
+		return true
+	})
+	for _, to := range slices.Sorted(maps.Keys(scheduled)) {
+		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
+	}
+	if all {
+		backlog = append(backlog, s.backlogOutsideQueues()...)
+	}
+	return backlog, err
+}
+
+// backlogReason explains why the messages of q are not delivered, or returns "".
+func (b *Broker) backlogReason(q adminapi.Queue) string {
+	if d := b.find(q.Name); d != nil {
+		d.summary(&q)
+	}
+	switch {
+	case q.Paused:
+		return "the queue is paused"
+	case q.Pending > 0:
+		return fmt.Sprintf("%d unacknowledged by consumers", q.Pending)
+	case q.Delayed > 0:
+		return fmt.Sprintf("%d waiting for redelivery", q.Delayed)
+	}
+	return ""
+}
+
+// backlogOutsideQueues counts the messages of durable subscriptions and prepared transactions.
+func (s *Session) backlogOutsideQueues() (backlog []adminapi.Backlog) {
+	for _, d := range s.b.DurableSubscriptions() {
+		topic, _ := destination.Append(nil, d.Destination)
+		if d.ClientID != "" && d.Depth > 0 && s.mayReceive(topic) == nil {
+			backlog = append(backlog, adminapi.Backlog{Place: fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
+				Messages: d.Depth, Reason: "only its subscriber can receive them"})
+		}
+	}
+	var sends uint64
+	for _, t := range s.b.Prepared() {
+		sends += uint64(t.Sends)
+	}
+	if sends > 0 {
+		backlog = append(backlog, adminapi.Backlog{Place: "prepared transactions", Messages: sends, Reason: "not committed yet"})
+	}
+	return backlog
+}

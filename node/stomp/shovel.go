@@ -1,0 +1,17 @@
+package stomp
+
+// Headers of Baton's shovel extension, which package shovel documents.
+const (
+	// HeaderShovel with the value "true" requests the extension in CONNECT and confirms it in CONNECTED.
+	HeaderShovel = "baton-shovel"
+	// HeaderRelay with the value "true" in SUBSCRIBE declares that the consumer passes messages
+	// to another broker and not to an application.
+	HeaderRelay = "baton-relay"
+	// HeaderCopyID in MESSAGE identifies the stored copy. It is empty if the message is not stored.
+	HeaderCopyID = "baton-copy-id"
+	// HeaderInherited in MESSAGE and SEND is "true" if the only reason for the redelivered
+	// header is that an earlier leader may have delivered the message.
+	HeaderInherited = "baton-inherited"
+	// HeaderOpaque in MESSAGE is "true" if the frame omits a body that STOMP cannot represent.
+	HeaderOpaque = "baton-opaque"
+)
