@@ -68,6 +68,25 @@ func (c *Client) Wait(ctx context.Context) error {
 	return err
 }
 
+// Peer describes the server at the other end of a connection.
+type Peer struct {
+	Address    string
+	Software   string // the server header of CONNECTED
+	Shovel     bool   // the server has confirmed [Config.Shovel]
+	Connection int    // number of the connection, from 1
+}
+
+// Peer waits for a connection, like Wait, and describes its server.
+func (c *Client) Peer(ctx context.Context) (Peer, error) {
+	s, err := c.session(ctx)
+	if err != nil {
+		return Peer{}, err
+	}
+	return s.peer(), nil
+}
+
+func (s *session) peer() Peer { return Peer{s.address, s.software, s.shovel, s.num} }
+
 // Server returns the address that serves now, "" if none does.
 func (c *Client) Server() string {
 	c.mu.Lock()

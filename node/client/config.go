@@ -44,6 +44,9 @@ type Config struct {
 	ClientID string // needed for durable subscriptions only
 	Name     string // for people who look at the connections; need not be unique
 
+	// Shovel requests Baton's shovel extension. See package shovel.
+	Shovel bool
+
 	Secure bool        // speak TLS, as stomp+ssl:// says
 	TLS    *tls.Config // for that; nil trusts whom the operating system trusts
 

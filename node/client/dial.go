@@ -226,6 +226,9 @@ func (c *Client) connectFrame(address string) []byte {
 			f.Headers = append(f.Headers, h)
 		}
 	}
+	if c.cfg.Shovel {
+		f.Set(stomp.HeaderShovel, "true")
+	}
 	return stomp.AppendFrame(nil, stomp.V10, f)
 }
 

@@ -39,6 +39,7 @@ type session struct {
 	at      time.Time // CONNECTED arrived
 	// software is what the server calls itself.
 	software string
+	shovel   bool // the server has confirmed the shovel extension
 	version  stomp.Version
 	beatOut  time.Duration // we owe a heart-beat so often, 0 = never
 	beatIn   time.Duration // the server owes one so often, 0 = never
@@ -61,6 +62,7 @@ func newSession(c *Client, conn *heardConn, frames *stomp.Decoder, address strin
 		c: c, conn: conn, frames: frames, address: address, at: time.Now(), software: connected.Get("server"),
 		out: make(chan *stomp.Frame, outMax), done: make(chan struct{}), pending: map[string]waiter{},
 	}
+	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	s.lastFrame.Store(s.at.UnixNano())
 	s.version, _ = stomp.Negotiate(connected.Get("version")) // one that is unknown is taken for 1.0

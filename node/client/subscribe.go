@@ -38,6 +38,9 @@ type Message struct {
 	s   *session
 }
 
+// Peer describes the server that delivered the message.
+func (m *Message) Peer() Peer { return m.s.peer() }
+
 // Subscription lasts until it is closed, over any number of connections.
 type Subscription struct {
 	c       *Client

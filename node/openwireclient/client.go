@@ -20,6 +20,7 @@ import (
 const (
 	frameMax     = 256 << 20        // bytes that a broker may send at once
 	leaveTimeout = 10 * time.Second // for a broker that does not let its client go
+	dialTimeout  = 5 * time.Second  // for one of several addresses, so that a frozen node does not hide the others
 	dialPause    = time.Second      // when no address has taken a connection
 )
 
@@ -32,6 +33,8 @@ type Config struct {
 	Address         string
 	TLS             *tls.Config // nil: none
 	Login, Passcode string
+	// Shovel requests Baton's shovel extension. See package shovel.
+	Shovel bool
 	// Deliver gets what consumers of the client are sent, one after the other; its blocks of
 	// bytes are valid until it returns. Until then no answers are heard either.
 	Deliver func(*openwire.MessageDispatch)
@@ -43,7 +46,8 @@ type Client struct {
 	id   openwire.ConnectionID
 	nc   net.Conn
 	dec  *openwire.Decoder
-	done chan struct{} // closed when the connection has ended
+	done chan struct{}      // closed when the connection has ended
+	peer openwire.Agreement // fixed by Dial
 
 	mu      sync.Mutex // guards what follows, and writing
 	out     []byte
@@ -92,7 +96,12 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 	var last error
 	for {
 		for _, cfg.Address = range addresses {
-			c, err := Dial(ctx, cfg)
+			attempt, cancel := ctx, func() {}
+			if len(addresses) > 1 {
+				attempt, cancel = context.WithTimeout(ctx, dialTimeout)
+			}
+			c, err := Dial(attempt, cfg)
+			cancel()
 			if err == nil || errors.Is(err, ErrRefused) {
 				return c, err
 			}
@@ -116,8 +125,11 @@ func AckOf(d *openwire.MessageDispatch) *openwire.MessageAck {
 
 // greet exchanges what both can. Nobody watches for silence: TCP does.
 func (c *Client) greet() error {
-	hello := &openwire.WireFormatInfo{Version: openwire.VersionMax, Properties: openwire.AppendMap(nil, openwire.Map{
-		{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}, true)}
+	properties := openwire.Map{{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}
+	if c.cfg.Shovel {
+		properties = append(properties, openwire.Entry{Name: openwire.ShovelProperty, Value: true})
+	}
+	hello := &openwire.WireFormatInfo{Version: openwire.VersionMax, Properties: openwire.AppendMap(nil, properties, true)}
 	if _, err := c.nc.Write(openwire.Append(nil, hello)); err != nil {
 		return err
 	}
@@ -129,9 +141,18 @@ func (c *Client) greet() error {
 	if !ok {
 		return fmt.Errorf("%w: no WireFormatInfo comes first", openwire.ErrMalformed)
 	}
-	_, err = openwire.Agree(info)
+	c.peer, err = openwire.Agree(info)
 	return err
 }
+
+// Shovel reports whether the broker has confirmed [Config.Shovel].
+func (c *Client) Shovel() bool { return c.peer.Shovel }
+
+// Baton reports whether the broker is a Baton node.
+func (c *Client) Baton() bool { return c.peer.Baton }
+
+// Abort ends the connection at once, which unblocks all calls. The caller still calls Close.
+func (c *Client) Abort() { c.nc.Close() }
 
 // ID names the connection.
 func (c *Client) ID() openwire.ConnectionID { return c.id }

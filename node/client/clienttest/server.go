@@ -24,6 +24,7 @@ type Config struct {
 	Listener net.Listener // required; Close closes it
 	Passcode string       // "" accepts any
 	Journal  io.Writer    // gets a line per change before its receipt; may be nil
+	Plain    bool         // behave like a broker without the shovel extension
 }
 
 // entry is one line of the journal.
@@ -295,7 +296,7 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 			return
 		}
 		s.stats.Connects++
-		c.send(answer(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0"))
+		c.send(answer(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0", stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
 	case stomp.CmdSend:
 		if s.doubt {
 			s.store(f)
@@ -310,6 +311,10 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 		if !strings.HasPrefix(dest, "/queue/") {
 			fail("unknown destination " + dest)
 			return
+		}
+		if f.Get("browser") == "true" {
+			c.send(s.backlog(f.Get("id"), dest))
+			break
 		}
 		n, _ := strconv.Atoi(f.Get("activemq.prefetchSize"))
 		c.subs[f.Get("id")] = &subscription{c: c, id: f.Get("id"), dest: dest, auto: f.Get("ack") == "auto", prefetch: max(1, n)}
@@ -327,6 +332,15 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 	for q := range s.queues {
 		s.dispatch(q)
 	}
+}
+
+// backlog is the shovel extension's answer to a browser.
+func (s *Server) backlog(subscription, queue string) *stomp.Frame {
+	f := answer(stomp.CmdMessage, "subscription", subscription)
+	if f.Body = []byte("[]"); len(s.queues[queue]) > 0 {
+		f.Body = fmt.Appendf(nil, `[{"place":%q,"messages":%d}]`, queue, len(s.queues[queue]))
+	}
+	return f
 }
 
 func answer(command string, headers ...string) *stomp.Frame {
@@ -414,6 +428,9 @@ func (s *Server) dispatch(queue string) {
 		}
 		for k, v := range e.Headers {
 			f.Set(k, v)
+		}
+		if !s.cfg.Plain {
+			f.Set(stomp.HeaderCopyID, s.Addr()+"-"+id)
 		}
 		f.Body = e.Body
 		s.stats.Delivered++
