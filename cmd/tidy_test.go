@@ -115,6 +115,7 @@ var layers = []layer{
 	{dir: "node/stomp", may: []string{"node/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/stompserver"}},
 	{dir: "node/openwire", may: []string{"node/openwire"}, maynot: []string{"node/openwireserver"}},
 	{dir: "node/events", may: []string{"node/adminapi"}},
+	{dir: "node/client/shovel", may: []string{"node/adminapi", "node/broker/destination", "node/client", "node/openwire", "node/openwireclient", "node/pause", "node/stomp"}},
 	{dir: "node/client", may: []string{"node/client", "node/pause", "node/stomp"}},
 	{dir: "node/supervisor", may: []string{"node/pause", "node/supervisor"}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},

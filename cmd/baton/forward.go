@@ -1,166 +1,103 @@
 package main
 
 import (
-	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"baton/node/client"
+	"baton/node/client/shovel"
 )
 
 func forwardCommand() *cobra.Command {
-	var f, target clientFlags
-	var to []string
+	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
+	var uris []string
 	var toQueue string
-	w := forwarder{mover: newMover("forwarded")}
+	opts := shovel.Options{CheckOnCancel: true}
 	c := &cobra.Command{
 		Use:   "forward QUEUE",
 		Short: "Move messages from a queue to other brokers",
-		Long: `Takes the messages of a queue of one broker, sends each to every --to with its headers, and acknowledges it
-once all of them have confirmed it. Whatever breaks in between, the message is still in its queue; it is
-forwarded again under the same baton-dedup-id, so that a queue of a Baton cluster stores it once. It ends
-after --count messages, when nothing came for --idle, or with ctrl+c.`,
+		Long: `Sends the messages of a queue to every --to over STOMP. A message is acknowledged at the source after all
+targets have confirmed it, so a failure cannot lose it. A Baton target stores each message once, also through
+its own failover. If the source is Baton too, the target also recognizes messages that are sent again within its
+--dedup-window after a source failover or a restart of the command. Other failures can produce duplicates.
+
+A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
+strings, and map and stream messages become JSON. To keep JMS types, use baton migrate.
+
+The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. Unless it has
+reached --count, it then reports the messages that are left for the queue and exits with 1 if there are any.`,
 		Example: "  baton forward orders --to stomp://backup:61613\n" +
 			"  baton forward DLQ --to 'failover:(stomp://a:61613,stomp://b:61613)' --to-queue orders --idle 1s",
 		Args: oneArgument("queue to take from"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			outliveReaders()
-			w.from, w.to = destination(args[0]), destination(args[0])
-			if toQueue != "" {
-				w.to = destination(toQueue)
-			}
-			if len(to) == 0 {
-				return usageError("--to is missing: name at least one broker to send to, as in --to stomp://backup:61613")
-			}
-			target.timeout, target.resend, target.trust = f.timeout, true, f.trust
-			err := w.dial(cmd, f, target, to)
-			defer w.close()
-			if err != nil {
+			source := &shovel.STOMPSource{Destination: destination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout}
+			target := &shovel.STOMPTarget{Destination: destination(cmp.Or(toQueue, args[0])), Warn: warnOn(cmd)}
+			if err := checkLimits(opts); err != nil {
 				return err
 			}
-			w.pass = w.forward
-			w.showOn(cmd, nil)
-			err = w.run(cmd.Context())
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d forwarded from %s to %s of %d brokers\n", w.done, w.from, w.to, len(to))
-			return outcome(err)
+			if err := checkTargets(cmd, &from, uris, source.Destination == target.Destination); err != nil {
+				return err
+			}
+			to.timeout, to.trust = from.timeout, from.trust
+			for _, uri := range uris {
+				broker, err := to.dialTo("to", uri)
+				if err != nil {
+					return err
+				}
+				defer broker.Close()
+				target.Clients = append(target.Clients, broker)
+			}
+			if source.Client, err = from.dial(cmd); err != nil {
+				return err
+			}
+			defer source.Client.Close()
+			defer source.Close()
+			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d forwarded from %s to %s of %d brokers\n", result.Stored, source.Destination, target.Destination, len(uris))
+			return shovelOutcome(cmd, result.Backlog, err)
 		},
 	}
-	f.add(c)
-	c.Flags().StringArrayVar(&to, "to", nil, "broker to send to, in the forms of --uri; may be given several times")
+	from.add(c)
+	c.Flags().StringArrayVar(&uris, "to", nil, "broker to send to, in the forms of --uri; may be given several times")
 	c.Flags().StringVar(&toQueue, "to-queue", "", "queue to send to; default: the name it has here")
-	c.Flags().StringVar(&target.login, "to-login", "", "login name at the brokers to send to")
-	c.Flags().StringVar(&target.passcodeFile, "to-passcode-file", "", "file with the passcode for the brokers to send to")
-	w.addFlags(c)
+	c.Flags().StringVar(&to.login, "to-login", "", "login name at the brokers to send to")
+	c.Flags().StringVar(&to.passcodeFile, "to-passcode-file", "", "file with the passcode for the brokers to send to")
+	addLimitFlags(c, &opts)
 	return c
 }
 
-// forwarder sends messages to other brokers.
-type forwarder struct {
-	*mover
-	targets []*client.Client
-	to      string
-}
-
-func (w *forwarder) dial(cmd *cobra.Command, from, to clientFlags, uris []string) (err error) {
-	for _, uri := range uris {
-		if _, err := client.ParseURI(uri); err != nil {
+// checkTargets validates the values of --to and resolves the address of the source. sameQueue
+// tells that the source and the targets use the same queue name.
+func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, sameQueue bool) error {
+	if len(uris) == 0 {
+		return usageError("--to is missing: name at least one broker to send to, as in --to stomp://backup:61613")
+	}
+	targets := make([]client.Config, len(uris))
+	for i, uri := range uris {
+		var err error
+		if targets[i], err = client.ParseURI(uri); err != nil {
 			return usageError("--to: %w", err)
 		}
 	}
 	if err := from.find(cmd); err != nil {
 		return err
 	}
-	here, err := client.ParseURI(from.uri)
+	source, err := client.ParseURI(from.uri)
 	if err != nil {
 		return usageError("--uri: %w", err)
 	}
-	for _, uri := range uris {
-		there, _ := client.ParseURI(uri) // it can be understood
-		same := func(a string) bool { return slices.Contains(here.Addresses, a) }
-		if w.from == w.to && slices.ContainsFunc(there.Addresses, same) {
-			return usageError("--to %s is where the messages come from: name another broker, or another --to-queue", uri)
-		}
-		c, err := to.dialTo("to", uri)
-		if err != nil {
-			return err
-		}
-		w.targets = append(w.targets, c)
-	}
-	w.source, err = from.dial(cmd)
-	return err
-}
-
-func (w *forwarder) close() {
-	for _, c := range w.targets {
-		c.Close()
-	}
-	if w.source != nil {
-		w.source.Close()
-	}
-}
-
-// forward sends a message to all targets.
-func (w *forwarder) forward(ctx, sending context.Context, m *client.Message) error {
-	receipts := make(chan error, len(w.targets))
-	headers := forwardHeaders(m)
-	for _, c := range w.targets {
-		err := c.SendStart(ctx, w.to, m.Get("content-type"), m.Body, headers, func(err error) {
-			if !errors.Is(err, client.ErrInDoubt) {
-				receipts <- err
-				return
-			}
-			go func() { // ends with sending; the same id, so it is stored once
-				_, err := c.Send(sending, w.to, m.Get("content-type"), m.Body, headers)
-				receipts <- err
-			}()
-		})
-		if err != nil {
-			if ctx.Err() != nil {
-				w.underWay--
-				return nil
-			}
-			return fmt.Errorf("forward message %s, which stays in the queue: %w", m.ID, err)
+	for i, target := range targets {
+		if sameQueue && shareAddress(source.Addresses, target.Addresses) {
+			return usageError("--to %s is where the messages come from: name another broker, or another --to-queue", uris[i])
 		}
 	}
-	go func() { // ends when every target has answered or is closed
-		var err error
-		for range w.targets {
-			if e := <-receipts; e != nil && err == nil {
-				err = fmt.Errorf("forward message %s, which stays in the queue: %w", m.ID, e)
-			}
-		}
-		w.heard <- news{m.ID, stored, err}
-	}()
 	return nil
 }
 
-// ofDelivery are the headers that belong to one delivery and not to the message.
-var ofDelivery = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "content-length",
-	"content-type", "JMSXDeliveryCount", "transaction"}
-
-// forwardHeaders are the headers of a message with an id by which its next
-// broker knows it again.
-func forwardHeaders(m *client.Message) map[string]string {
-	headers := map[string]string{}
-	if _, said := m.Lookup("persistent"); !said { // some brokers must be told
-		headers["persistent"] = "true"
-	}
-	for _, h := range m.Headers {
-		name, value := h.Name, h.Value
-		_, known := headers[name]
-		if known || slices.Contains(ofDelivery, name) || name == "expires" && strings.TrimSpace(value) == "0" {
-			continue
-		}
-		headers[name] = value
-	}
-	// Message ids differ within a cluster; with the time they do between clusters.
-	sum := sha256.Sum256([]byte(m.ID + "\x00" + headers["timestamp"] + "\x00" + m.Destination))
-	headers[client.DedupHeader] = "forward-" + hex.EncodeToString(sum[:16])
-	return headers
+func shareAddress(a, b []string) bool {
+	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
 }

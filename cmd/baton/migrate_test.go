@@ -2,7 +2,6 @@ package main_test
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"testing"
@@ -12,23 +11,16 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/node/broker/brokertest"
-	"baton/node/connector"
+	"baton/node/client"
 	"baton/node/openwire"
 	"baton/node/openwireclient"
-	"baton/node/openwireserver"
 )
 
 // openwireForTest is a broker in this process that speaks OpenWire.
 func openwireForTest(t *testing.T) (*brokertest.Log, string) {
 	t.Helper()
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	log := brokertest.NewLog()
-	s, err := connector.New(connector.Config{Broker: log.Broker(t)}, &connector.Listener{Listener: ln, Protocol: openwireserver.New(openwireserver.Config{BrokerID: "test"})})
-	require.NoError(t, err)
-	go s.Serve()
-	t.Cleanup(func() { s.Close("end of test") })
-	return log, ln.Addr().String()
+	b := startBroker(t)
+	return b.log, b.openwire
 }
 
 // migrated is a message of each kind, with what a migration must not lose.
@@ -40,9 +32,10 @@ func migrated(i int, id openwire.MessageID) *openwire.Message {
 		ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "answers"}, Content: []byte{0, 0, 0, 1, byte(i)}}
 }
 
-// seen is what applications see of a message.
+// seen is what applications see of a message. It omits the redelivered flag, which ActiveMQ
+// sets on the messages that a killed migration had received.
 func seen(m *openwire.Message) string {
-	return fmt.Sprint(m.MessageID, m.Kind, m.Destination, m.Persistent, m.Priority, m.Timestamp, *m.CorrelationID, *m.JmsType, m.ReplyTo, m.RedeliveryCounter, m.Properties, m.Content)
+	return fmt.Sprint(m.MessageID, m.Kind, m.Destination, m.Persistent, m.Priority, m.Timestamp, *m.CorrelationID, *m.JmsType, m.ReplyTo, m.Properties, m.Content)
 }
 
 // moveThereAndBack fills a broker with messages, moves them to one of ours and back, and
@@ -107,6 +100,41 @@ func TestMigrateActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	_, there := activeMQ(t)
 	moveThereAndBack(t, there)
+}
+
+func TestMigrateActiveMQEdgeCases(t *testing.T) {
+	longtest.Skip(t, "starts ActiveMQ")
+	stomp, there := activeMQ(t)
+	here := startBroker(t)
+	migrate := func(from, to string, queues ...string) outcome {
+		return baton(t, "", append([]string{"migrate", "--from", from, "--to", to, "--idle", "1s"}, queues...)...)
+	}
+	here.fillWithTwins(t, "twins", 5)
+	want := here.contents(t, "twins")
+	for range 2 {
+		require.Zero(t, migrate(here.openwire, there).code)
+		require.Equal(t, outcome{stdout: "twins  10\nmoved  10\n"}, migrate(there, here.openwire))
+		require.Equal(t, want, here.contents(t, "twins"))
+	}
+
+	const wildcard = "Consumer.A.VirtualTopic.orders.>"
+	c := dialSTOMP(t, client.Config{Addresses: []string{stomp}})
+	sub, err := c.Subscribe(within(t), "/queue/"+wildcard, client.AckIndividual, 1, func(*client.Message) {})
+	require.NoError(t, err)
+	require.NoError(t, sub.Close())
+	_, err = c.Subscribe(within(t), "/queue/held", client.AckIndividual, 1, func(*client.Message) {})
+	require.NoError(t, err)
+	for destination, headers := range map[string]map[string]string{"/topic/VirtualTopic.orders.new": nil, "/queue/held": nil, "/queue/later": {"AMQ_SCHEDULED_DELAY": "3600000"}} {
+		_, err := c.Send(within(t), destination, "", []byte("x"), headers)
+		require.NoError(t, err)
+	}
+	o := migrate(there, here.openwire)
+	require.Equal(t, 1, o.code)
+	for _, want := range []string{"1 in queue held", "1 in the schedule for queue://later", "wildcard consumers of VirtualTopic.orders.new"} {
+		require.Contains(t, o.stderr, want)
+	}
+	require.Zero(t, migrate(there, here.openwire, wildcard).code)
+	require.Equal(t, 1, here.log.Depth("Consumer.A.VirtualTopic.orders.new"))
 }
 
 func TestMigrateSaysWhatIsWrong(t *testing.T) {

@@ -1,16 +1,17 @@
 package main
 
 import (
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
-	"io"
+	"slices"
 	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
 	"baton/node/client"
+	"baton/node/client/shovel"
+	"baton/node/stomp"
 )
 
 // received is one line of baton receive --json. Body holds text; a body that
@@ -25,59 +26,58 @@ type received struct {
 }
 
 func receiveCommand() *cobra.Command {
-	var f clientFlags
-	r := receiver{mover: newMover("received")}
+	f := clientFlags{shovel: true}
+	var opts shovel.Options
+	var asJSON bool
 	c := &cobra.Command{
 		Use:   "receive QUEUE",
 		Short: "Receive messages from a queue and acknowledge them",
-		Long: `Prints the body of each message on a line of its own, or with --json an object a line, and acknowledges
-it after it was printed. A message that comes again because its acknowledgement was lost, as in a failover, is
-not printed again. It ends after --count messages, when nothing came for --idle, or with ctrl+c.`,
+		Long: `Prints the body of each message on a line of its own, or with --json one object per line. A message is
+acknowledged after it is written. If the output fails, the remaining messages stay in the queue. A message
+that Baton redelivers after a failover is not printed again.
+
+The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. If it ends
+because of --idle and the queue still holds messages, it reports them and exits with 1.`,
 		Example: "  baton receive orders --count 10\n  baton receive orders --json --idle 1s | jq .body",
 		Args:    oneArgument("queue to receive from"),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if r.source, err = f.dial(cmd); err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			outliveReaders() // so that printed messages are acknowledged when the pipe closes
+			if err := checkLimits(opts); err != nil {
 				return err
 			}
-			defer r.source.Close()
-			r.from, r.out, r.pass = destination(args[0]), cmd.OutOrStdout(), r.passToPerson
-			r.showOn(cmd, r.out)
-			err = r.run(cmd.Context())
-			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", r.done, r.from)
-			return outcome(err)
+			broker, err := f.dial(cmd)
+			if err != nil {
+				return err
+			}
+			defer broker.Close()
+			source := &shovel.STOMPSource{Client: broker, Destination: destination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout}
+			defer source.Close()
+			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
+			if asJSON {
+				target.Format = formatJSON
+			}
+			result, err := runShovel(cmd, source, target, opts, "received", target.Out)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, source.Destination)
+			return shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err)
 		},
 	}
 	f.add(c)
-	r.addFlags(c)
-	c.Flags().BoolVar(&r.json, "json", false, "print an object a line")
+	addLimitFlags(c, &opts)
+	c.Flags().BoolVar(&asJSON, "json", false, "print an object a line")
 	return c
 }
 
-type receiver struct {
-	*mover
-	out  io.Writer
-	json bool
-}
+func formatBody(m *client.Message) ([]byte, error) { return append(slices.Clip(m.Body), '\n'), nil }
 
-// passToPerson prints a message, which is acknowledged then.
-func (r *receiver) passToPerson(_, _ context.Context, m *client.Message) error {
-	if err := r.print(m); err != nil {
-		return fmt.Errorf("print message %s, which stays in the queue: %w", m.ID, err)
-	}
-	r.hear(news{m.ID, stored, nil})
-	return nil
-}
-
-func (r *receiver) print(m *client.Message) error {
-	if !r.json {
-		_, err := fmt.Fprintf(r.out, "%s\n", m.Body)
-		return err
-	}
+func formatJSON(m *client.Message) ([]byte, error) {
 	line := received{ID: m.ID, Destination: m.Destination, Redelivered: m.Redelivered, Headers: map[string]string{}}
 	for _, h := range m.Headers {
 		if _, dup := line.Headers[h.Name]; !dup {
 			line.Headers[h.Name] = h.Value
 		}
+	}
+	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // other consumers do not see these
+		delete(line.Headers, name)
 	}
 	if utf8.Valid(m.Body) {
 		s := string(m.Body)
@@ -85,5 +85,6 @@ func (r *receiver) print(m *client.Message) error {
 	} else {
 		line.BodyBase64 = base64.StdEncoding.EncodeToString(m.Body)
 	}
-	return json.NewEncoder(r.out).Encode(line)
+	b, err := json.Marshal(line)
+	return append(b, '\n'), err
 }

@@ -32,6 +32,7 @@ type clientFlags struct {
 	uri     string
 	timeout time.Duration
 	resend  bool
+	shovel  bool // request the shovel extension
 	found   bool // uri is that of a cluster's members in ZooKeeper
 }
 
@@ -131,7 +132,7 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 			return slices.DeleteFunc(brokers(snap), cfg.Exposes)
 		}
 	}
-	cfg.Resend = f.resend
+	cfg.Resend, cfg.Shovel = f.resend, f.shovel
 	if f.login != "" {
 		cfg.Login = f.login
 	}

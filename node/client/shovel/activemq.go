@@ -1,0 +1,217 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"baton/node/adminapi"
+	"baton/node/broker/destination"
+	"baton/node/openwire"
+	"baton/node/openwireclient"
+)
+
+// This file finds the messages that ActiveMQ holds.
+//
+// A consumer of a pattern such as Consumer.A.VirtualTopic.orders.> makes ActiveMQ create a queue
+// with that literal name, called a wildcard queue here. Only a consumer of exactly that name
+// receives from it, and advisories do not announce it. Only the statistics plugin lists it.
+
+// ActiveMQ's system topics.
+const (
+	systemPrefix         = "ActiveMQ."
+	queueAdvisories      = "ActiveMQ.Advisory.Queue"
+	topicAdvisories      = "ActiveMQ.Advisory.Topic"
+	connectionAdvisories = "ActiveMQ.Advisory.Connection"
+	schedulerTopic       = "ActiveMQ.Scheduler.Management"
+	brokerStatistics     = "ActiveMQ.Statistics.Broker"
+	queueStatistics      = "ActiveMQ.Statistics.Destinationqueue://>" // older versions accept no dot after the prefix
+	topicStatistics      = "ActiveMQ.Statistics.Destinationtopic://>"
+)
+
+var errNoQueueList = errors.New("the source does not list its queues; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue")
+
+// catalog lists the destinations of a broker.
+type catalog struct {
+	queues []string // only the selected ones
+	topics []string // without system topics, and without topics that are known to have no subscriber
+	// complete tells that the statistics plugin has answered, so queues includes wildcard queues.
+	complete bool
+}
+
+// listDestinations returns the catalog. Error: errNoQueueList, among others.
+func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error) {
+	selected := in.source.Queues
+	if slices.ContainsFunc(selected, isPattern) {
+		if c, err = in.listByStatistics(ctx); !c.complete && (err == nil || errors.Is(err, openwireclient.ErrRefused)) {
+			c, err = in.listByAdvisories(ctx)
+		}
+	}
+	for _, name := range selected {
+		if !isPattern(name) || isWildcardQueue(name) {
+			c.queues = append(c.queues, name)
+		}
+	}
+	c.queues = slices.DeleteFunc(c.queues, func(name string) bool { return !in.source.selects(name) })
+	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
+	slices.Sort(c.queues)
+	slices.Sort(c.topics)
+	c.queues = slices.Compact(c.queues)
+	return c, err
+}
+
+// isWildcardQueue reports whether name is a pattern for the virtual topics of one consumer group.
+func isWildcardQueue(name string) bool {
+	topic := destination.VirtualTopic(name)
+	return isPattern(topic) && !isPattern(strings.TrimSuffix(name, topic))
+}
+
+// listByStatistics returns the zero catalog if the broker has no statistics plugin.
+func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error) {
+	installed := false
+	if err := in.request(ctx, brokerStatistics, nil, func(*openwire.Message) { installed = true }); err != nil || !installed {
+		return c, err
+	}
+	for _, topic := range []string{queueStatistics, topicStatistics} {
+		err := in.request(ctx, topic, nil, func(m *openwire.Message) {
+			fields, _ := openwire.ParseMap(m.Content)
+			name, _ := fields.Get("destinationName").(string)
+			if queue, ok := strings.CutPrefix(name, "queue://"); ok {
+				c.queues = append(c.queues, queue)
+			} else if topic, ok := strings.CutPrefix(name, "topic://"); ok && fields.Get("consumerCount") != int64(0) { // counts offline subscribers too
+				c.topics = append(c.topics, topic)
+			}
+		})
+		if err != nil {
+			return catalog{}, err
+		}
+	}
+	c.complete = true
+	return c, nil
+}
+
+// listByAdvisories relies on the advisories for existing objects that a new consumer receives.
+func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
+	enabled := false // there is at least an advisory for this connection
+	for topic, names := range map[string]*[]string{connectionAdvisories: nil, queueAdvisories: &c.queues, topicAdvisories: &c.topics} {
+		err := in.run(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
+			const added = 0
+			if enabled = true; d.Message != nil && names != nil {
+				if info, ok := d.Message.DataStructure.(*openwire.DestinationInfo); ok && info.OperationType == added {
+					*names = append(*names, info.Destination.PhysicalName)
+				}
+			}
+			return false
+		}})
+		if errors.Is(err, openwireclient.ErrRefused) {
+			return c, fmt.Errorf("%w (%w)", errNoQueueList, err)
+		}
+		if err != nil {
+			return c, err
+		}
+	}
+	if !enabled {
+		return c, errNoQueueList
+	}
+	return c, nil
+}
+
+// findWildcardQueues returns the selected wildcard queues that the source reveals. It ignores
+// errors, because the backlog check reports them.
+func (s *OpenWireSource) findWildcardQueues(ctx context.Context) []string {
+	if !slices.ContainsFunc(s.Queues, isPattern) {
+		return nil
+	}
+	in, err := s.newInspector(ctx)
+	if err != nil {
+		return nil
+	}
+	defer in.client.Close()
+	c, _ := in.listDestinations(ctx)
+	return slices.DeleteFunc(c.queues, func(name string) bool { return !isWildcardQueue(name) })
+}
+
+// activeMQBacklog also works with a Baton that lacks the shovel extension, if no pattern is selected.
+func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err error) {
+	c, err := in.listDestinations(ctx)
+	if err != nil {
+		return backlog, err
+	}
+	for _, queue := range c.queues {
+		count, err := in.countQueue(ctx, queue)
+		if err != nil {
+			return backlog, fmt.Errorf("browse %s: %w", queue, err)
+		}
+		backlog.Left = append(backlog.Left, browsedBacklog(queue, count)...)
+	}
+	scheduled, err := in.countScheduled(ctx)
+	if errors.Is(err, openwireclient.ErrRefused) {
+		backlog.Unchecked, err = []string{fmt.Sprintf("Scheduled messages were not checked: %v.", err)}, nil
+	}
+	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountable(c, in.source.Queues))
+	return backlog, err
+}
+
+// uncountable returns the places that may hold selected messages, but that no client can count.
+func uncountable(c catalog, selected []string) (left []adminapi.Backlog) {
+	if len(c.topics) > 0 && slices.Contains(selected, ">") {
+		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarize(c.topics), Unknown: true,
+			Reason: "ActiveMQ does not report them; let their subscribers finish, or name the queues to migrate"})
+	}
+	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(name string) bool { return !strings.HasPrefix(name, "VirtualTopic.") })
+	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
+		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarize(virtual), Unknown: true,
+			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; name each as its consumer does, such as 'Consumer.A.VirtualTopic.>'"})
+	}
+	return left
+}
+
+// coversConsumerGroups reports whether a pattern may select wildcard queues that it does not name.
+func coversConsumerGroups(pattern string) bool {
+	first, _, _ := strings.Cut(pattern, ".")
+	return isPattern(pattern) && !isWildcardQueue(pattern) && (first == "Consumer" || isPattern(first))
+}
+
+// summarize lists the first few names.
+func summarize(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// countQueue counts the messages of a queue, up to browseLimit.
+func (in *inspector) countQueue(ctx context.Context, queue string) (count int, err error) {
+	seen := 0
+	err = in.run(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
+		if d.Message == nil {
+			return true
+		}
+		if d.Destination.PhysicalName == queue { // the name of a wildcard queue also matches other queues
+			count++
+		}
+		seen++
+		return seen == browseLimit
+	}})
+	return count, err
+}
+
+// countScheduled counts the messages that are scheduled for the selected queues, or for any
+// destination if all queues are selected.
+func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlog, err error) {
+	counts, all := map[string]uint64{}, slices.Contains(in.source.Queues, ">")
+	err = in.request(ctx, schedulerTopic, openwire.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
+		to := m.OriginalDestination
+		if all || to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(strings.Split(to.PhysicalName, ","), in.source.selects) {
+			counts[to.String()]++
+		}
+	})
+	for _, to := range slices.Sorted(maps.Keys(counts)) {
+		left = append(left, adminapi.Backlog{Place: "the schedule for " + to, Messages: counts[to], Reason: "not due yet"})
+	}
+	return left, err
+}

@@ -1,0 +1,33 @@
+package shovel
+
+import "time"
+
+const (
+	batchBytes  = 8 << 20              // a batch is complete when its messages reach this size
+	batchLinger = 2 * time.Millisecond // or when no message arrives for this long
+)
+
+// collectBatch returns first and the deliveries that follow it without a pause, at most limit.
+func collectBatch[D any](first D, deliveries <-chan D, limit int, size func(D) int) []D {
+	batch, bytes := []D{first}, size(first)
+	linger := time.NewTimer(batchLinger)
+	defer linger.Stop()
+	for len(batch) < limit && bytes < batchBytes {
+		select {
+		case d := <-deliveries:
+			batch, bytes = append(batch, d), bytes+size(d)
+			linger.Reset(batchLinger)
+		case <-linger.C:
+			return batch
+		}
+	}
+	return batch
+}
+
+// after is like [time.After], but its channel never receives if d is 0.
+func after(d time.Duration) <-chan time.Time {
+	if d == 0 {
+		return nil
+	}
+	return time.After(d)
+}

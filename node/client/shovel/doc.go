@@ -1,0 +1,29 @@
+// Package shovel transfers messages from a [Source] to a [Target]. It is the engine of the
+// commands receive, forward and migrate.
+//
+// # Contract
+//
+//   - [Run] acknowledges a copy at the source only after the target has stored that copy. A crash
+//     at any step can therefore duplicate a message, but cannot lose one.
+//   - A message ID does not identify a copy. Composite destinations, virtual topics and
+//     dead-letter queues produce copies with equal IDs, headers and bodies. Each copy therefore
+//     has a key, which the target uses as the deduplication ID. Different copies never share a key.
+//   - A copy keeps its key while the shovel retries. A Baton target thus stores it once, also
+//     during a failover.
+//   - If the source identifies its copies, the key also survives redelivery and a restart of the
+//     shovel. Baton does so over both protocols, and ActiveMQ over OpenWire. With any other source
+//     the key is random, and a lost acknowledgement produces a duplicate. It also does if Baton
+//     compacts the log between two deliveries of the copy.
+//   - When the source has no more messages to deliver, Run asks it which messages it still holds.
+//
+// # The shovel extension
+//
+// STOMP and OpenWire cannot express all of this, so Baton has an extension that a client requests
+// when it connects ([stomp.HeaderShovel], [openwire.ShovelProperty]). On such a connection:
+//
+//   - Each delivery has a copy ID, made of the cluster ID and the log position of the message.
+//   - A send keeps its message ID, original destination, redelivered flag and redelivery count.
+//   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
+//     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].
+//   - A queue browser receives one message, a JSON array of [adminapi.Backlog].
+package shovel

@@ -1,0 +1,120 @@
+package shovel
+
+import (
+	"context"
+	"math"
+	"sync"
+
+	"baton/node/openwire"
+	"baton/node/openwireclient"
+)
+
+// inspector queries an OpenWire broker without consuming its messages. It has a connection of its own.
+type inspector struct {
+	source *OpenWireSource
+	client *openwireclient.Client
+	lastID int64 // number of the latest consumer or producer
+
+	mu     sync.Mutex // guards the fields below, and is held during handle
+	active openwire.ConsumerID
+	handle func(*openwire.MessageDispatch) // nil: deliveries are discarded
+}
+
+// newInspector connects to the source. The caller closes the inspector's client.
+func (s *OpenWireSource) newInspector(ctx context.Context) (in *inspector, err error) {
+	in = &inspector{source: s}
+	in.client, err = s.dial(ctx, in.deliver)
+	return in, err
+}
+
+func (in *inspector) nextID() int64 {
+	in.lastID++
+	return in.lastID
+}
+
+func (in *inspector) deliver(d *openwire.MessageDispatch) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.handle != nil && d.ConsumerID == in.active {
+		in.handle(d)
+	}
+}
+
+func (in *inspector) setHandler(id openwire.ConsumerID, handle func(*openwire.MessageDispatch)) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.active, in.handle = id, handle
+}
+
+// query describes a temporary consumer.
+type query struct {
+	from   openwire.Destination
+	browse bool
+	// requests are sent after the consumer exists.
+	requests []openwire.Command
+	// visit receives each delivery and reports whether it was the last one that is needed.
+	visit func(*openwire.MessageDispatch) (last bool)
+	// synchronous means that the broker makes all deliveries before it confirms the consumer.
+	synchronous bool
+}
+
+// run performs a query. It does not call q.visit after it has returned.
+func (in *inspector) run(ctx context.Context, q query) error {
+	id, done, finished := in.client.ConsumerID(in.nextID()), make(chan struct{}), false
+	in.setHandler(id, func(d *openwire.MessageDispatch) {
+		if !finished && q.visit(d) {
+			finished = true
+			close(done)
+		}
+	})
+	defer in.setHandler(id, nil)
+	info := &openwire.ConsumerInfo{ConsumerID: id, Destination: q.from, Browser: q.browse, PrefetchSize: math.MaxInt32}
+	if q.browse {
+		info.PrefetchSize = browseLimit + 1 // room for the end marker
+	}
+	return in.source.withDeadline(ctx, in.client, func(ctx context.Context) (err error) {
+		if err := in.client.Ask(ctx, info); err != nil {
+			return err
+		}
+		for i := 0; i < len(q.requests) && err == nil; i++ {
+			err = in.client.Ask(ctx, q.requests[i])
+		}
+		if err == nil && !q.synchronous {
+			select {
+			case <-done:
+			case <-in.client.Done():
+				return in.client.Err()
+			}
+		}
+		if removeErr := in.client.Ask(ctx, &openwire.RemoveInfo{ObjectID: &id}); err == nil {
+			err = removeErr
+		}
+		return err
+	})
+}
+
+// request sends a message to a management topic and passes each reply to visit. The broker
+// replies before it confirms the send. A message that the inspector then sends to its own reply
+// queue therefore marks the end. There are no replies if the broker does not serve the topic.
+func (in *inspector) request(ctx context.Context, topic string, properties openwire.Map, visit func(*openwire.Message)) error {
+	c, producer := in.client, in.client.ProducerID(in.nextID())
+	// Replies are never acknowledged, so each request needs a new queue.
+	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
+	if err := c.Tell(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil { // a refusal shows below
+		return err
+	}
+	message := func(sequence int64, to openwire.Destination) *openwire.Message {
+		return &openwire.Message{Kind: openwire.ActiveMQMessage, Destination: to, ProducerID: producer, Priority: 4,
+			MessageID: openwire.MessageID{ProducerID: producer, ProducerSequenceID: sequence}}
+	}
+	request, end := message(1, topicNamed(topic)), message(2, replyTo)
+	request.ReplyTo, request.Properties = replyTo, openwire.AppendMap(nil, properties, false)
+	return in.run(ctx, query{from: replyTo, requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
+		visit: func(d *openwire.MessageDispatch) bool {
+			if d.Message == nil || d.Message.MessageID.String() == end.MessageID.String() {
+				return true
+			}
+			visit(d.Message)
+			return false
+		}})
+}

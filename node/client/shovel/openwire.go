@@ -1,0 +1,117 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"baton/node/openwire"
+	"baton/node/openwireclient"
+	"baton/node/pause"
+)
+
+const (
+	reconnectDelay = 200 * time.Millisecond
+	// reconnectLimit is the number of consecutive failed connections after which the shovel gives
+	// up. It ends the loop that a message causes if a broker closes the connection because of it.
+	reconnectLimit = 10
+)
+
+// ErrUnreachable means that no OpenWire broker accepted a connection within [Endpoint.Timeout].
+var ErrUnreachable = errors.New("cannot connect")
+
+// OpenWireCopy is a copy that was delivered over OpenWire. Its Queue is the name of the queue in
+// which the target stores it.
+type OpenWireCopy = Copy[*openwire.MessageDispatch]
+
+// Endpoint describes an OpenWire broker, or the nodes of a cluster.
+type Endpoint struct {
+	Addresses []string              // host:port
+	Config    openwireclient.Config // only TLS, Login and Passcode are used
+	Timeout   time.Duration         // bounds a connection attempt and the wait for an answer; must be positive
+	Warn      func(text string)     // receives warnings for the user; may be nil
+}
+
+func (e *Endpoint) String() string { return strings.Join(e.Addresses, ",") }
+
+func (e *Endpoint) warnf(format string, args ...any) {
+	if e.Warn != nil {
+		e.Warn(fmt.Sprintf(format, args...))
+	}
+}
+
+// dial connects with the shovel extension if the broker has it. Error: ErrUnreachable.
+func (e *Endpoint) dial(ctx context.Context, deliver func(*openwire.MessageDispatch)) (*openwireclient.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	cfg := e.Config
+	cfg.Deliver, cfg.Shovel = deliver, true
+	c, err := openwireclient.DialAny(ctx, e.Addresses, cfg)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnreachable, err)
+	}
+	return c, nil
+}
+
+// withDeadline runs f and aborts the connection if ctx ends or Timeout passes first.
+func (e *Endpoint) withDeadline(ctx context.Context, c *openwireclient.Client, f func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, e.Timeout)
+	defer cancel()
+	defer context.AfterFunc(ctx, c.Abort)()
+	err := f(ctx)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("no answer from %s in time", e)
+	}
+	return err
+}
+
+// retryAfter returns nil, after a pause, if the caller should reconnect after err. Otherwise it
+// returns the error to report. failures counts the consecutive failures, including this one.
+func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) error {
+	switch {
+	case errors.Is(err, openwireclient.ErrRefused) || errors.Is(err, ErrUnreachable) || ctx.Err() != nil:
+		return err
+	case failures >= reconnectLimit:
+		return fmt.Errorf("%d connections in a row have failed: %w", failures, err)
+	}
+	e.warnf("%v; reconnecting", err)
+	if !pause.For(ctx, reconnectDelay) {
+		return err
+	}
+	return nil
+}
+
+// refusals holds the first refusal of a command that was sent without waiting for its answer.
+type refusals chan error
+
+// watch returns the callback for the answer to a command.
+func (r refusals) watch(action string) func(error) {
+	return func(err error) {
+		if errors.Is(err, openwireclient.ErrRefused) {
+			select {
+			case r <- fmt.Errorf("%s: %w", action, err):
+			default:
+			}
+		}
+	}
+}
+
+// first returns the first refusal, or nil.
+func (r refusals) first() error {
+	select {
+	case err := <-r:
+		return err
+	default:
+		return nil
+	}
+}
+
+func queueNamed(name string) openwire.Destination {
+	return openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: name}
+}
+
+func topicNamed(name string) openwire.Destination {
+	return openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: name}
+}

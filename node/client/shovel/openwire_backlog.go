@@ -1,0 +1,63 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"baton/node/adminapi"
+	"baton/node/openwire"
+)
+
+// Backlog implements [Source].
+func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
+	s.Close()
+	for failures := 1; ; failures++ {
+		backlog, err := s.inspect(ctx)
+		if err == nil || errors.Is(err, errNoQueueList) {
+			return backlog, err
+		}
+		if err := s.retryAfter(ctx, err, failures); err != nil {
+			return Backlog{}, err
+		}
+	}
+}
+
+func (s *OpenWireSource) inspect(ctx context.Context) (Backlog, error) {
+	in, err := s.newInspector(ctx)
+	if err != nil {
+		return Backlog{}, err
+	}
+	defer in.client.Close()
+	if in.client.Shovel() {
+		return in.batonBacklog(ctx)
+	}
+	return in.activeMQBacklog(ctx)
+}
+
+// batonBacklog uses the shovel extension. It asks for each name separately, because the length
+// of a composite destination is limited.
+func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err error) {
+	for _, queue := range in.source.Queues {
+		var body []byte
+		err := in.run(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
+			if d.Message != nil {
+				body = slices.Clone(d.Message.Content)
+			}
+			return true
+		}})
+		if err != nil {
+			return backlog, err
+		}
+		left, err := parseBacklog(body)
+		if err != nil {
+			return backlog, err
+		}
+		for _, b := range left {
+			if !slices.ContainsFunc(backlog.Left, func(known adminapi.Backlog) bool { return known.Place == b.Place }) { // patterns may overlap
+				backlog.Left = append(backlog.Left, b)
+			}
+		}
+	}
+	return backlog, nil
+}

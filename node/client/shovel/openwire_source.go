@@ -1,0 +1,193 @@
+package shovel
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/openwire"
+	"baton/node/openwireclient"
+)
+
+const (
+	// openwireBatch is the largest batch, in messages. The prefetch is twice as large.
+	openwireBatch = 500
+	// stableConnection is the age at which a connection no longer counts towards reconnectLimit.
+	stableConnection = 5 * time.Second
+)
+
+// OpenWireSource is a [Source] that consumes queues over OpenWire. Set the exported fields before
+// the first call. It is not safe for concurrent use.
+type OpenWireSource struct {
+	Endpoint
+	Queues []string // names or patterns
+
+	conn     *sourceConn // nil while disconnected
+	failures int         // consecutive connections that have failed early
+}
+
+// sourceConn is one connection of an OpenWireSource.
+type sourceConn struct {
+	*openwireclient.Client
+	since      time.Time
+	deliveries chan *openwire.MessageDispatch // unbuffered, so TCP flow control bounds memory
+	closing    chan struct{}                  // once closed, deliveries are discarded
+	refused    refusals
+}
+
+// connect connects and subscribes.
+func (s *OpenWireSource) connect(ctx context.Context) (err error) {
+	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(refusals, 1)}
+	if c.Client, err = s.dial(ctx, c.deliver); err != nil {
+		return err
+	}
+	s.conn, c.since = c, time.Now()
+	queues := slices.Clone(s.Queues)
+	if !c.Baton() {
+		queues = append(queues, s.findWildcardQueues(ctx)...)
+	}
+	slices.Sort(queues)
+	for i, queue := range slices.Compact(queues) {
+		err := c.Tell(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(int64(i + 1)), PrefetchSize: 2 * openwireBatch, DispatchAsync: true,
+			Destination: queueNamed(queue)}, c.refused.watch("consume from "+queue))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *sourceConn) deliver(d *openwire.MessageDispatch) {
+	if d.Message == nil {
+		return
+	}
+	d.Message.Content, d.Message.Properties = bytes.Clone(d.Message.Content), bytes.Clone(d.Message.Properties)
+	select {
+	case c.deliveries <- d:
+	case <-c.closing:
+	}
+}
+
+// Close ends the connection after the broker has processed all acknowledgements. The broker takes
+// back the other deliveries.
+func (s *OpenWireSource) Close() {
+	if s.conn != nil {
+		close(s.conn.closing)
+		_ = s.conn.Close() // a lost acknowledgement shows in the backlog
+		s.conn = nil
+	}
+}
+
+// Receive implements [Source].
+func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
+	for {
+		if s.conn == nil {
+			err = s.connect(ctx)
+		}
+		if err == nil {
+			batch, err = s.awaitBatch(ctx, wait)
+		}
+		if err == nil || errors.Is(err, context.Canceled) {
+			return batch, err
+		}
+		if s.failures++; s.conn != nil && time.Since(s.conn.since) > stableConnection {
+			s.failures = 1
+		}
+		s.Close()
+		if err = s.retryAfter(ctx, err, s.failures); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
+	c := s.conn
+	size := func(d *openwire.MessageDispatch) int { return len(d.Message.Content) + len(d.Message.Properties) }
+	for idle := after(wait); len(batch) == 0; {
+		select {
+		case d := <-c.deliveries:
+			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
+				if queue, ok := targetQueue(d); ok { // any other message stays and shows in the backlog
+					batch = append(batch, c.newCopy(d, queue))
+				}
+			}
+		case <-idle:
+			return nil, nil
+		case err = <-c.refused:
+		case <-c.Done():
+			err = c.Err()
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return batch, nil
+}
+
+// selects reports whether Queues includes the named queue.
+func (s *OpenWireSource) selects(name string) bool {
+	return slices.ContainsFunc(s.Queues, func(pattern string) bool { return destination.Matches(pattern, name) })
+}
+
+func isPattern(name string) bool {
+	return slices.ContainsFunc(strings.Split(name, "."), func(level string) bool { return level == "*" || level == ">" })
+}
+
+// targetQueue returns the queue in which the target stores a delivery. No broker accepts a send
+// to a pattern. A message from the wildcard queue Consumer.A.VirtualTopic.orders.> therefore goes
+// to the queue for its topic, such as Consumer.A.VirtualTopic.orders.new, where the same consumer
+// receives it. The result is false if there is no such queue.
+func targetQueue(d *openwire.MessageDispatch) (string, bool) {
+	queue, origin := d.Destination.PhysicalName, d.Message.OriginalDestination
+	if topic := destination.VirtualTopic(queue); isPattern(topic) && origin.Kind == openwire.ActiveMQTopic && destination.Matches(topic, origin.PhysicalName) {
+		queue = strings.TrimSuffix(queue, topic) + origin.PhysicalName
+	}
+	return queue, !isPattern(queue)
+}
+
+func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWireCopy {
+	m, id := d.Message, d.Message.MessageID
+	if c.Shovel() {
+		return OpenWireCopy{Key: batonKey(m.ShovelInfo().CopyID, id.String()), Queue: queue, Message: d}
+	}
+	m.SetShovelInfo(openwire.ShovelInfo{})
+	// ActiveMQ stores a broker sequence number and an arrival time with each copy. A Baton without
+	// the extension numbers the deliveries of each consumer and has no arrival time of its own, so
+	// the consumer is part of the key there, and a redelivery produces a duplicate.
+	var consumer openwire.ConsumerID
+	if c.Baton() {
+		consumer = d.ConsumerID
+	}
+	key := keyOf(d.Destination, id.TextView, id.ProducerID, id.ProducerSequenceID, id.BrokerSequenceID, m.BrokerInTime, consumer)
+	return OpenWireCopy{Key: key, Queue: queue, Message: d}
+}
+
+// Ack implements [Source]. It does not wait for the broker, whose answer arrives behind further
+// deliveries. Receive reports a refusal.
+func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
+	c := s.conn
+	err := s.withDeadline(ctx, c.Client, func(context.Context) error {
+		for i, x := range copies {
+			var answered func(error)
+			if i == len(copies)-1 { // ActiveMQ syncs its journal for each answer
+				answered = c.refused.watch("acknowledge messages that the target has stored")
+			}
+			if err := c.Tell(openwireclient.AckOf(x.Message), answered); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		s.warnf("%v; reconnecting", err)
+		s.Close()
+		return ErrAckInDoubt
+	}
+	return nil
+}

@@ -1,0 +1,110 @@
+package shovel
+
+import (
+	"context"
+	"fmt"
+
+	"baton/node/openwire"
+	"baton/node/openwireclient"
+)
+
+// Operations of a TransactionInfo.
+const (
+	txBegin  = 0
+	txCommit = 2 // in one phase
+	txEnd    = 7 // answered after all earlier commands
+)
+
+// OpenWireTarget is a [Target] that stores each batch in one transaction, each copy in the queue
+// [Copy.Queue]. Set Endpoint before the first call. It is not safe for concurrent use.
+type OpenWireTarget struct {
+	Endpoint
+
+	client          *openwireclient.Client // nil while disconnected
+	lastTransaction int64
+}
+
+// Connect connects unless there is a connection. Store calls it as needed.
+func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
+	if t.client != nil {
+		return nil
+	}
+	if t.client, err = t.dial(ctx, nil); err != nil {
+		return err
+	}
+	if t.client.Baton() && !t.client.Shovel() {
+		t.warnf("%s runs an older Baton, which does not keep the original destination and the redelivered flag of a message", t)
+	}
+	err = t.withDeadline(ctx, t.client, func(ctx context.Context) error {
+		return t.client.Ask(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(1)})
+	})
+	if err != nil {
+		t.Close()
+	}
+	return err
+}
+
+// Close ends the connection. The broker rolls back an open transaction.
+func (t *OpenWireTarget) Close() {
+	if t.client != nil {
+		_ = t.client.Close() // every commit was confirmed separately
+		t.client = nil
+	}
+}
+
+// Store implements [Target]. If the connection fails, it sends the batch again with the same keys.
+func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int, error) {
+	for failures := 1; ; failures++ {
+		err := t.Connect(ctx)
+		if err == nil {
+			err = t.withDeadline(ctx, t.client, func(ctx context.Context) error { return t.commit(ctx, copies) })
+		}
+		if err == nil {
+			return len(copies), nil
+		}
+		t.Close()
+		if err := t.retryAfter(ctx, err, failures); err != nil {
+			return 0, fmt.Errorf("cannot store messages at %s, so they stay at the source: %w", t, err)
+		}
+	}
+}
+
+// commit sends copies in one transaction and commits it.
+func (t *OpenWireTarget) commit(ctx context.Context, copies []OpenWireCopy) error {
+	t.lastTransaction++
+	c, refused := t.client, make(refusals, 1)
+	id := openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.ID(), Value: t.lastTransaction}
+	operation := func(op int8) *openwire.TransactionInfo {
+		return &openwire.TransactionInfo{ConnectionID: c.ID(), TransactionID: id, Operation: op}
+	}
+	if err := c.Tell(operation(txBegin), refused.watch("begin a transaction")); err != nil {
+		return err
+	}
+	for _, x := range copies {
+		m := t.outgoing(x, id)
+		if err := c.Tell(m, refused.watch(fmt.Sprintf("send message %s to %s", m.MessageID, x.Queue))); err != nil {
+			return err
+		}
+	}
+	for _, op := range []int8{txEnd, txCommit} { // ActiveMQ would commit a transaction in which it has refused a send
+		err := c.Ask(ctx, operation(op))
+		if refusal := refused.first(); refusal != nil {
+			return refusal
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// outgoing returns the message to send for a copy.
+func (t *OpenWireTarget) outgoing(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
+	m := *x.Message.Message
+	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())
+	m.Destination, m.ProducerID, m.TransactionID = queueNamed(x.Queue), t.client.ProducerID(1), tx
+	m.RedeliveryCounter = max(m.RedeliveryCounter, x.Message.RedeliveryCounter)
+	m.OriginalTransactionID, m.TargetConsumerID, m.Cluster, m.GroupFirstForConsumer = openwire.TransactionID{}, openwire.ConsumerID{}, nil, false
+	m.SetShovelInfo(openwire.ShovelInfo{Inherited: t.client.Shovel() && m.ShovelInfo().Inherited})
+	return &m
+}

@@ -1,0 +1,200 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/node/adminapi"
+)
+
+const (
+	// After an interruption, shutdownGrace bounds the current batch and checkGrace the backlog check.
+	shutdownGrace = 5 * time.Second
+	checkGrace    = 10 * time.Second
+	// finalWait is how long Run waits for messages that it expects before it ends.
+	finalWait = 500 * time.Millisecond
+)
+
+// ErrAckInDoubt is returned by [Source.Ack] if the source may not have processed the
+// acknowledgements. The source then redelivers the copies that it still holds.
+var ErrAckInDoubt = errors.New("acknowledgement in doubt")
+
+// Copy is one delivery of one stored copy of a message. M is the protocol's message type.
+type Copy[M any] struct {
+	Key     string // never equal for different copies; see the package comment
+	Queue   string // the queue that it is counted under
+	Message M
+	// Err is set if the delivery does not contain the whole message. Run stops at such a copy
+	// and leaves it at the source.
+	Err error
+}
+
+// Source delivers copies and removes those that are acknowledged.
+type Source[M any] interface {
+	// Receive returns the next batch. It reconnects as needed. It returns an empty batch if it
+	// was connected for the duration wait and no message arrived. A wait of 0 means no limit.
+	Receive(ctx context.Context, wait time.Duration) ([]Copy[M], error)
+	// Ack acknowledges copies of the latest batch. It may return ErrAckInDoubt.
+	Ack(ctx context.Context, copies []Copy[M]) error
+	// Backlog returns all unacknowledged deliveries to the source, and then counts the messages
+	// that it holds. Receive may be called again afterwards.
+	Backlog(ctx context.Context) (Backlog, error)
+}
+
+// Target stores copies.
+type Target[M any] interface {
+	// Store stores copies in order and returns how many of the first are confirmed. It returns
+	// an error if that is not all of them. The others may or may not be stored.
+	Store(ctx context.Context, copies []Copy[M]) (int, error)
+}
+
+// Backlog describes the messages that a source still holds.
+type Backlog struct {
+	Left []adminapi.Backlog
+	// Unchecked has one sentence for each kind of message that this source cannot count.
+	Unchecked []string
+}
+
+// Options control when [Run] ends. The zero value runs until the context ends.
+type Options struct {
+	Count int           // end after this many copies; 0 means no limit
+	Idle  time.Duration // end when no message arrives for this long; 0 means no limit
+	// CheckOnCancel makes Run check the backlog also when the context ends.
+	CheckOnCancel bool
+	// Progress, if not nil, is called after each batch with the number of copies stored so far.
+	Progress func(stored int)
+}
+
+// Result is the outcome of [Run].
+type Result struct {
+	Stored  int            // number of copies that the target has confirmed
+	ByQueue map[string]int // the same by [Copy.Queue]
+	// Backlog is empty if Run failed or reached [Options.Count].
+	Backlog Backlog
+}
+
+// Run transfers copies from source to target until opts or ctx end it. The end of ctx is not an
+// error, and the current batch gets a few seconds to complete. The result is valid also after an
+// error. The caller closes source and target.
+func Run[M any](ctx context.Context, source Source[M], target Target[M], opts Options) (Result, error) {
+	s := &shovel[M]{source: source, target: target, opts: opts, result: Result{ByQueue: map[string]int{}}}
+	err := s.run(ctx)
+	if err == nil && ctx.Err() != nil && opts.CheckOnCancel && !s.countReached() {
+		check, cancel := context.WithTimeout(context.WithoutCancel(ctx), checkGrace)
+		defer cancel()
+		s.result.Backlog, err = s.checkBacklog(check)
+	}
+	return s.result, err
+}
+
+// shovel is the state of one call of Run.
+type shovel[M any] struct {
+	source Source[M]
+	target Target[M]
+	opts   Options
+
+	result     Result
+	stored     recentKeys // a redelivery of one of these copies is only acknowledged
+	ackInDoubt bool       // at least one acknowledgement may have been lost
+}
+
+func (s *shovel[M]) countReached() bool { return s.opts.Count > 0 && s.result.Stored >= s.opts.Count }
+
+func (s *shovel[M]) run(ctx context.Context) error {
+	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(shutdownGrace, cancel) })()
+	for ctx.Err() == nil {
+		batch, err := s.nextBatch(ctx)
+		if ctx.Err() != nil {
+			return nil
+		}
+		if err != nil || len(batch) == 0 {
+			return err
+		}
+		if err := s.transfer(work, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// nextBatch returns an empty batch when the work is complete.
+func (s *shovel[M]) nextBatch(ctx context.Context) ([]Copy[M], error) {
+	if s.countReached() {
+		if !s.ackInDoubt {
+			return nil, nil
+		}
+		return s.source.Receive(ctx, finalWait)
+	}
+	batch, err := s.source.Receive(ctx, s.opts.Idle)
+	if err != nil || len(batch) > 0 {
+		return batch, err
+	}
+	backlog, err := s.checkBacklog(ctx)
+	if err == nil && len(backlog.Left) > 0 { // they may have arrived or been released just now
+		batch, err = s.source.Receive(ctx, finalWait)
+	}
+	if err == nil && len(batch) == 0 {
+		s.result.Backlog = backlog
+	}
+	return batch, err
+}
+
+func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
+	backlog, err := s.source.Backlog(ctx)
+	if err != nil {
+		return Backlog{}, fmt.Errorf("cannot check whether messages are left at the source: %w", err)
+	}
+	return backlog, nil
+}
+
+// transfer stores the new copies of a batch, and then acknowledges all copies that are stored.
+func (s *shovel[M]) transfer(ctx context.Context, batch []Copy[M]) error {
+	fresh, failure := s.selectFresh(batch)
+	if len(fresh) > 0 {
+		n, err := s.target.Store(ctx, fresh)
+		for _, c := range fresh[:n] {
+			s.stored.add(c.Key)
+			s.result.Stored++
+			s.result.ByQueue[c.Queue]++
+		}
+		if err != nil {
+			failure = err
+		}
+	}
+	if s.opts.Progress != nil {
+		s.opts.Progress(s.result.Stored)
+	}
+	stored := slices.DeleteFunc(batch, func(c Copy[M]) bool { return !s.stored.has(c.Key) })
+	if len(stored) == 0 {
+		return failure
+	}
+	err := s.source.Ack(ctx, stored)
+	if errors.Is(err, ErrAckInDoubt) {
+		s.ackInDoubt, err = true, nil
+	}
+	return errors.Join(failure, err)
+}
+
+// selectFresh returns the copies of a batch that have to be stored. It stops at [Options.Count],
+// and at a copy with an error, which it returns.
+func (s *shovel[M]) selectFresh(batch []Copy[M]) (fresh []Copy[M], err error) {
+	selected := map[string]bool{} // a batch that spans a reconnect can contain a copy twice
+	for _, c := range batch {
+		switch {
+		case s.stored.has(c.Key) || selected[c.Key]:
+		case s.opts.Count > 0 && s.result.Stored+len(fresh) == s.opts.Count:
+			return fresh, nil
+		case c.Err != nil:
+			return fresh, c.Err
+		default:
+			selected[c.Key] = true
+			fresh = append(fresh, c)
+		}
+	}
+	return fresh, nil
+}

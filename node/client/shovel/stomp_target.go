@@ -1,0 +1,111 @@
+package shovel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"baton/node/client"
+	"baton/node/stomp"
+)
+
+// STOMPTarget is a [Target] that sends each copy to one destination on several brokers. A copy
+// is stored when all of them have confirmed it. Set the exported fields before the first call.
+type STOMPTarget struct {
+	Clients     []*client.Client // created with [client.Config.Shovel]; the caller closes them
+	Destination string
+	Warn        func(text string) // receives warnings for the user; may be nil
+
+	warned sync.Once
+}
+
+// Store implements [Target].
+func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error) {
+	counts, errs := make([]int, len(t.Clients)), make([]error, len(t.Clients))
+	var wg sync.WaitGroup
+	for i, c := range t.Clients {
+		wg.Go(func() { counts[i], errs[i] = t.send(ctx, c, copies) })
+	}
+	wg.Wait()
+	n := slices.Min(counts)
+	if n == len(copies) {
+		return n, nil
+	}
+	return n, fmt.Errorf("forward message %s, which stays in the queue: %w", copies[n].Message.ID, errors.Join(errs...))
+}
+
+// send sends copies to one broker. The stream keeps their order and resends those in doubt.
+func (t *STOMPTarget) send(ctx context.Context, c *client.Client, copies []STOMPCopy) (int, error) {
+	peer, err := c.Peer(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if !peer.Shovel && t.Warn != nil {
+		t.warned.Do(func() {
+			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. baton migrate keeps both.",
+				peer.Address, headerOriginalID, headerOriginalRedelivered))
+		})
+	}
+	stream := c.NewStream(len(copies) + 1) // so that only Flush waits
+	for _, x := range copies {
+		if err := stream.Send(ctx, t.Destination, x.Message.Get("content-type"), x.Message.Body, sendHeaders(x, peer.Shovel)); err != nil {
+			return stream.Sent(), err
+		}
+	}
+	err = stream.Flush(ctx)
+	return stream.Sent(), err
+}
+
+// Substitutes for headers that a broker without the shovel extension ignores in SEND.
+const (
+	headerOriginalID          = "original-message-id"
+	headerOriginalRedelivered = "original-redelivered"
+)
+
+var (
+	// deliveryHeaders describe one delivery or one frame, and not the message.
+	deliveryHeaders = []string{"destination", "subscription", "ack", "receipt", "transaction", "content-length", "content-type",
+		"JMSXGroupFirstForConsumer", stomp.HeaderCopyID, stomp.HeaderOpaque}
+	// historyHeaders are accepted in SEND only with the shovel extension.
+	historyHeaders = []string{"message-id", "redelivered", "JMSXDeliveryCount", stomp.HeaderInherited}
+)
+
+// sendHeaders returns the headers for a broker that has, or does not have, the shovel extension.
+func sendHeaders(c STOMPCopy, extension bool) map[string]string {
+	m, headers := c.Message, map[string]string{}
+	setDefault := func(name, value string) {
+		if _, ok := headers[name]; !ok {
+			headers[name] = value
+		}
+	}
+	for _, h := range m.Headers {
+		switch {
+		case slices.Contains(deliveryHeaders, h.Name):
+		case slices.Contains(historyHeaders, h.Name) && !extension:
+		case strings.HasPrefix(h.Name, "AMQ_SCHEDULED_"): // a message that was in a queue is already due
+		default:
+			setDefault(h.Name, h.Value)
+		}
+	}
+	if strings.TrimSpace(headers["expires"]) == "0" {
+		delete(headers, "expires")
+	}
+	if !m.Peer().Shovel || headers[stomp.HeaderInherited] != "true" {
+		delete(headers, stomp.HeaderInherited)
+	}
+	if !extension {
+		setDefault(headerOriginalID, m.ID)
+		if m.Redelivered {
+			headers[headerOriginalRedelivered] = "true"
+		}
+	}
+	if _, sized := m.Lookup("content-length"); !sized { // the client adds a length, which would make it a JMS bytes message
+		setDefault("amq-msg-type", "text")
+	}
+	setDefault("persistent", "true") // ActiveMQ's default is false
+	headers[client.DedupHeader] = c.Key
+	return headers
+}

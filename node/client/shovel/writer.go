@@ -1,0 +1,64 @@
+package shovel
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+)
+
+// WriterTarget is a [Target] that writes each copy to Out. If Out is a regular file, a copy
+// counts as stored only after the file is synced.
+type WriterTarget[M any] struct {
+	Out    io.Writer
+	Format func(M) ([]byte, error) // returns the bytes to write for a message
+}
+
+// Store implements [Target]. If ctx ends during a write that blocks, Store returns without
+// waiting for it, and the target must not be used again.
+func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, error) {
+	type outcome struct {
+		n   int
+		err error
+	}
+	done := make(chan outcome, 1)
+	go func() {
+		n, err := t.write(copies)
+		if syncErr := syncRegularFile(t.Out); syncErr != nil {
+			n, err = 0, syncErr
+		}
+		done <- outcome{n, err}
+	}()
+	var o outcome
+	select {
+	case o = <-done:
+	case <-ctx.Done():
+		o.err = fmt.Errorf("the output is blocked: %w", ctx.Err())
+	}
+	if o.err != nil {
+		o.err = fmt.Errorf("print a message, which stays in the queue: %w", o.err)
+	}
+	return o.n, o.err
+}
+
+func (t WriterTarget[M]) write(copies []Copy[M]) (int, error) {
+	for i, c := range copies {
+		b, err := t.Format(c.Message)
+		if err == nil {
+			_, err = t.Out.Write(b)
+		}
+		if err != nil {
+			return i, err
+		}
+	}
+	return len(copies), nil
+}
+
+func syncRegularFile(w io.Writer) error {
+	if f, ok := w.(*os.File); ok {
+		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+			return f.Sync()
+		}
+	}
+	return nil
+}
