@@ -127,6 +127,41 @@ func TestBitFlipWithoutMarkFileIsRecordedAsLoss(t *testing.T) {
 	require.ErrorContains(t, err, "committed position "+strconv.Itoa(int(at[2])))
 }
 
+// The mark file lags after a power loss. The segment must then show the loss itself.
+func TestDamageAboveAStaleMarkIsRecordedAsLoss(t *testing.T) {
+	mem := vfstest.NewMem()
+	s := openStore(t, memberConfig(mem))
+	require.NoError(t, s.Seal(3))
+	marked := appendText(t, s, 30)
+	require.NoError(t, s.Log().WaitFlushed(t.Context(), marked))
+	stale, err := vfs.ReadFile(mem, "/data/"+store.MarkFile, 100)
+	require.NoError(t, err)
+	appendText(t, s, 30)
+	last := appendText(t, s, 30)
+	b := record.NewBatch(2000)
+	enqueue(b, "q", "zeros", make([]byte, 2000))
+	end, err := s.Log().Append(3, last, b)
+	require.NoError(t, err)
+	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
+	killed := mem.Kill()
+	require.NoError(t, vfs.WriteFile(killed, "/data/"+store.MarkFile, stale))
+	path := segmentPaths(t, killed, "/data/log")[0]
+	editFile(t, killed, path, func(b []byte) []byte { clear(b[3072:wal.SegmentHeaderSize]); return b }) // its flush marks lag too
+	requireLoss := func(disk *vfstest.Mem, what string, p record.Position) {
+		s := openStore(t, memberConfig(disk))
+		require.True(t, endOf(last).Before(s.Meta().Loss.Possible), "%s at %d", what, p)
+		require.NoError(t, s.Close())
+	}
+	for _, p := range []record.Position{marked + 1, marked + 60, last - 1, last, last + 10, last + 1000, end - 1} {
+		disk := killed.Clone()
+		editFile(t, disk, path, func(b []byte) []byte { return b[:wal.SegmentHeaderSize+p] })
+		requireLoss(disk, "truncated", p)
+		disk = killed.Clone()
+		flipBit(t, disk, p)
+		requireLoss(disk, "bit flipped", p)
+	}
+}
+
 func TestIdleMarkSurvivesPowerLoss(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := openStore(t, memberConfig(mem))

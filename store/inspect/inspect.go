@@ -360,7 +360,7 @@ func (s *scan) tail() (corrupt bool, err error) {
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
 		return false, nil
 	}
-	if corrupt = t.Suspect() || t.Bytes > 0 && s.end().Before(s.w.marked); !corrupt {
+	if corrupt = t.Corrupt() || t.Bytes > 0 && s.end().Before(s.w.marked); !corrupt {
 		s.w.TornBytes = t.Bytes
 	}
 	return corrupt, err

@@ -215,7 +215,8 @@ func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed re
 		return nil
 	})
 	r.report.Append, s.filled = end.Position, size
-	switch marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)}); {
+	marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
+	switch {
 	case !errors.Is(bad, errNoBatch):
 		return fmt.Errorf("scan %s: %w", s.path, bad)
 	case errors.Is(bad, record.ErrVersion):
@@ -230,13 +231,15 @@ func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed re
 	if err != nil {
 		return fmt.Errorf("scan %s: %w", s.path, err)
 	}
-	if tail.Bytes == 0 {
-		return nil
-	}
-	if tail.Suspect() && cfg.BeforeSuspectCut != nil {
+	// A truncation or a roll also ends the file at the last batch, but marks that end.
+	suspect := tail.Corrupt() || tail.Truncated && (tail.Bytes > 0 || marked != end)
+	if suspect && cfg.BeforeSuspectCut != nil {
 		if err := cfg.BeforeSuspectCut(s.path, tail); err != nil {
 			return err
 		}
+	}
+	if tail.Bytes == 0 {
+		return nil
 	}
 	if r.report.TornCopy, err = saveTail(cfg, scan, tail); err != nil {
 		return err

@@ -26,17 +26,21 @@ type Tail struct {
 	Bytes int64
 	// Reach is the end of the last batch that the tail has a trace of, or From.
 	// Its epoch is record.UnknownEpoch if the header of that batch is invalid.
+	// Both of its fields are unknown if Truncated is set.
 	Reach record.LogEnd
 	// Commit is the highest commit position in the tail's batch headers. If it
 	// is above From, the first invalid batch was committed.
 	Commit record.Position
-	// Complete reports that the first invalid batch has no unwritten sector.
-	// It then looks like corruption rather than a torn write.
+	// Complete reports that the first invalid batch has no unwritten sector, or
+	// has exactly one flipped bit. It then looks like corruption, not a torn write.
 	Complete bool
+	// Truncated reports that the file ends inside or directly after its last
+	// batch. Space is allocated ahead of the batches, so later ones may be gone.
+	Truncated bool
 }
 
-// Suspect reports whether the tail may hold batches that the node acknowledged.
-func (t Tail) Suspect() bool { return t.Complete || t.Commit > t.From.Position }
+// Corrupt reports whether the first invalid batch was complete or committed.
+func (t Tail) Corrupt() bool { return t.Complete || t.Commit > t.From.Position }
 
 // ReadTail examines a segment file of the given size, from the end of its valid
 // batches onwards. Errors are those of r.
@@ -157,6 +161,9 @@ func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
 	if firstEnd != 0 {
 		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))
 	}
+	if t.Truncated = s.offset(t.Reach.Position)+record.HeaderSize > s.size; t.Truncated {
+		t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
+	}
 	if err == nil && !recycled {
 		t.Bytes, err = s.nonZero(off)
 	}
@@ -191,10 +198,17 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 // fullyWritten reports whether the file has the bytes from off to end, with no
 // zeroed sector among them and no run of zeros at their end. Space is allocated
 // as zeros, so these are the traces of an interrupted write. etcd's WAL applies
-// the same sector test.
+// the same sector test. Zeros in a batch that has just one flipped bit are data.
 func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 	if end > s.size {
 		return false, nil
+	}
+	whole, err := s.bytes(off, end-off)
+	if err != nil {
+		return false, err
+	}
+	if _, bad := record.ParseHeader(whole); bad == nil && record.CorrectBody(bytes.Clone(whole)) || bad != nil && record.CorrectHeader(bytes.Clone(whole)) {
+		return true, nil
 	}
 	for at := off; at < end; at += sectorSize - at%sectorSize {
 		b, err := s.bytes(at, min(sectorSize-at%sectorSize, end-at))
