@@ -340,7 +340,7 @@ func TestCommittedRecordsAreNeverCut(t *testing.T) {
 		b.follow(a, 2, func(c *repl.FollowerConfig) { c.Commit = b.log.Positions().Append }, change)
 		return b
 	}
-	t.Run("under a quorum policy the follower stops", func(t *testing.T) {
+	t.Run("under quorum_disk the follower stops", func(t *testing.T) {
 		b := scene(t, func(*repl.FollowerConfig) {})
 		end := b.log.Positions().Append
 		b.journal.wait(t, "log failed")
@@ -349,6 +349,11 @@ func TestCommittedRecordsAreNeverCut(t *testing.T) {
 		require.ErrorIs(t, b.follower.Status().Err, repl.ErrBelowCommit)
 		require.Equal(t, end, b.log.Positions().Append)
 		require.Empty(t, b.log.Cuts())
+	})
+	t.Run("under quorum_mem a power loss may have taken them", func(t *testing.T) {
+		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.QuorumMem })
+		b.journal.wait(t, "truncated")
+		b.journal.wait(t, "in sync")
 	})
 	t.Run("under a local policy that is the price", func(t *testing.T) {
 		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.LocalDisk })

@@ -102,7 +102,7 @@ func (l *link) attach(peer transport.Peer) error {
 // adopt brings the log to where the leader says that it goes on.
 func (l *link) adopt(a wire.Position, p record.Positions) error {
 	f := l.f
-	v, why := accept.Position(a.At, a.Truncate, accept.Log{Start: p.Start, End: p.Append, Known: f.known(), Fenced: f.cfg.Policy.Fenced()})
+	v, why := accept.Position(a.At, a.Truncate, accept.Log{Start: p.Start, End: p.Append, Known: f.known(), Durable: f.cfg.Policy.Durable()})
 	switch v {
 	case accept.Garbled:
 		return refuse(wire.CodeProtocol, f.cfg.Epoch, "%s", why)

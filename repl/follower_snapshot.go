@@ -36,7 +36,7 @@ func (l *link) receive(b wire.Snapshot) error {
 	if f.cfg.Snapshots == nil {
 		return refuse(wire.CodeSnapshot, e, "node %s needs the whole log of node %s and cannot take it in", f.cfg.Identity.Node, f.cfg.Leader)
 	}
-	if v, why := accept.Whole(b.End, accept.Log{Known: f.known(), Fenced: f.cfg.Policy.Fenced()}); v != accept.Take {
+	if v, why := accept.Whole(b.End, accept.Log{Known: f.known(), Durable: f.cfg.Policy.Durable()}); v != accept.Take {
 		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}

@@ -37,10 +37,10 @@ func Epoch(said, followed, sealed record.Epoch) (v Verdict, by record.Epoch) {
 
 // Log is what is known of the follower's log.
 type Log struct {
-	Start  record.Position
-	End    record.Position
-	Known  record.Position // known to be committed, at most End
-	Fenced bool            // the policy is one whose commits survive every failover
+	Start   record.Position
+	End     record.Position
+	Known   record.Position // known to be committed, at most End
+	Durable bool            // commits survive every failover and every power loss
 }
 
 // Position judges where the leader says that the log goes on. The log has to be
@@ -49,7 +49,7 @@ func Position(at record.Position, truncate bool, l Log) (Verdict, string) {
 	switch {
 	case at > l.End || at < l.Start || !truncate && at != l.End:
 		return Garbled, fmt.Sprintf("the leader answered %d, truncate %v, for a log from %d to %d", at, truncate, l.Start, l.End)
-	case at < l.Known && l.Fenced:
+	case at < l.Known && l.Durable:
 		return NotBelow, fmt.Sprintf("this log, which ends at %d, cut at %d, but it is committed up to %d", l.End, at, l.Known)
 	}
 	return Take, ""
@@ -58,7 +58,7 @@ func Position(at record.Position, truncate bool, l Log) (Verdict, string) {
 // Whole judges a log that is to take the place of the follower's own, and ends at
 // end.
 func Whole(end record.Position, l Log) (Verdict, string) {
-	if end < l.Known && l.Fenced {
+	if end < l.Known && l.Durable {
 		return NotBelow, fmt.Sprintf("this log replaced by one that ends at %d, but it is committed up to %d", end, l.Known)
 	}
 	return Take, ""

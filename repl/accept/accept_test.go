@@ -33,7 +33,7 @@ func TestEpoch(t *testing.T) {
 }
 
 func TestPosition(t *testing.T) {
-	l := accept.Log{Start: 10, End: 100, Known: 60, Fenced: true}
+	l := accept.Log{Start: 10, End: 100, Known: 60, Durable: true}
 	for _, c := range []struct {
 		name     string
 		at       record.Position
@@ -53,7 +53,7 @@ func TestPosition(t *testing.T) {
 			require.Equal(t, c.verdict == accept.Take, why == "")
 		})
 	}
-	l.Fenced = false
+	l.Durable = false
 	v, _ := accept.Position(59, true, l)
 	require.Equal(t, accept.Take, v, "a policy that does not survive failovers may lose what it committed")
 }

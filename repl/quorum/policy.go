@@ -75,8 +75,12 @@ func (p Policy) Mem() bool { return p&(RemoteMem|QuorumMem) != 0 }
 func (p Policy) OwnWrite() bool { return p&(LocalMem|QuorumMem) != 0 }
 
 // Fenced reports whether p names a quorum of all replicas. Only then does a
-// commit survive every failover, so only then is cutting it off an error.
+// commit survive every failover.
 func (p Policy) Fenced() bool { return p&(QuorumMem|QuorumDisk) != 0 }
+
+// Durable reports whether a commit also survives a power loss of all replicas.
+// Only then is it an error to truncate a committed record.
+func (p Policy) Durable() bool { return p&QuorumDisk != 0 }
 
 // Followers is how many followers p needs besides the leader.
 func (p Policy) Followers(replicas int) int {

@@ -210,7 +210,7 @@ func (f *link) welcome() {
 // adopt brings the log to where the leader says that it goes on.
 func (f *link) adopt(m message) {
 	d := f.p.n.disk
-	v, why := accept.Position(m.at, m.truncate, accept.Log{Start: d.start, End: d.end(), Known: min(f.commit, d.end()), Fenced: f.p.n.s.cfg.Policy.Fenced()})
+	v, why := accept.Position(m.at, m.truncate, accept.Log{Start: d.start, End: d.end(), Known: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
 	switch v {
 	case accept.Garbled:
 		f.lost(f.try, suspicion.Refused, why)
@@ -234,7 +234,7 @@ func (f *link) adopt(m message) {
 // follows installs it, after the time that it takes to be flushed.
 func (f *link) install(m message) {
 	d := f.p.n.disk
-	v, why := accept.Whole(m.at, accept.Log{Known: min(f.commit, d.end()), Fenced: f.p.n.s.cfg.Policy.Fenced()})
+	v, why := accept.Whole(m.at, accept.Log{Known: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
 	if v != accept.Take {
 		f.p.fails(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
