@@ -261,6 +261,9 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	sealed := highestSealed(v, s)
 	switch {
+	case top == 0 && slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} }):
+		// An empty node would form a new cluster, which refuses the nodes of the old one.
+		return call("no running node has an intact log; continue from a quarantined log with: %s", forceCommand)
 	case top > 0 && len(s.History.Members) == 0 && s.LastEpoch < top:
 		return wait("for a member that knows the voters of epoch %d", top)
 	case (top > 0 || e.changed) && len(s.History.Members) == 0:
@@ -379,6 +382,10 @@ func (e *Elector) elected(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch && !s.LinkUp {
+		if s.Sealed > c.Epoch && !s.registered(c) {
+			// A learner cannot follow below its seal, and voters with a link start no election.
+			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
+		}
 		return e.start(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
 	}
 	if s.Sealed < c.Epoch && !s.LinkUp {
