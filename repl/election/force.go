@@ -161,19 +161,16 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		return c, "", ErrTooFewNodes
 	}
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
-	conf := c.configuration()
-	if old := among(c.Old, nodes); len(old) > 0 && compareOffers(offers[old[0].Node], offers[among(conf, nodes)[0].Node]) > 0 {
-		conf = c.Old // the newest log is on a member that was about to leave
-	}
+	conf, wanted := c.forcedConfiguration(nodes, offers)
 	nodes = among(conf, nodes)
-	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed}), top, "", ballot)
+	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed, Wanted: wanted}), top, "", ballot)
 	for id := range conf.Members {
 		w.Members[id] = ""
 	}
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		w.Members[m.Node] = m.Incarnation
 	}
-	if w.Restored = v.Exists || top > 0; w.Changed > 0 || !v.Exists && top > 0 {
+	if w.Restored = v.Exists || top > 0; w.Changed > 0 || wanted != nil || !v.Exists && top > 0 {
 		w.Changed = w.nextChanged() // supersedes the rosters in the logs
 	}
 	offer := offers[nodes[0].Node]
@@ -181,6 +178,28 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		w.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
 	}
 	return w, nodes[0].Node, nil
+}
+
+// forcedConfiguration returns the members after a forced recovery, which include
+// the node with the newest offer. nodes are sorted by offer, newest first. wanted
+// is the membership change that remains to be completed, nil if there is none.
+func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (conf Configuration, wanted []string) {
+	conf = c.configuration()
+	newest := offers[among(conf, nodes)[0].Node]
+	for _, m := range nodes {
+		_, leaves := c.Old.Members[m.Node]
+		switch {
+		case compareOffers(offers[m.Node], newest) <= 0:
+			return conf, nil
+		case leaves:
+			return c.Old, nil
+		case c.wants(m.Node): // a learner that was about to join
+			conf = Configuration{Replicas: c.Replicas + 1, Members: maps.Clone(c.Members)}
+			conf.Members[m.Node] = ""
+			return conf, c.Wanted
+		}
+	}
+	return conf, nil
 }
 
 // leads reports whether a running member leads the epoch.
