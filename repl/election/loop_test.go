@@ -61,7 +61,11 @@ func (p *parts) History() (election.Roster, bool)     { return p.history, p.hist
 func (p *parts) Belong(string) bool                   { return true }
 func (p *parts) Identity() (string, record.Loss)      { return p.disk, p.loss }
 func (p *parts) Commit() record.Position              { return p.commit }
-func (p *parts) Salvage() bool                        { p.note("salvage"); return true }
+func (p *parts) Salvage() bool {
+	p.note("salvage")
+	p.end = p.loop.View.Cluster.Forced.End.Position
+	return true
+}
 func (p *parts) ClearLoss(then func(bool)) {
 	p.note("clear loss")
 	p.loss = record.Loss{}

@@ -47,17 +47,29 @@ func (l *Loop) repair() bool {
 }
 
 // applyForced prepares the disk for a forced recovery. The chosen disk restores
-// its best log. Any other disk quarantines a log that the new history cannot extend.
+// its best log. Any other disk quarantines its log unless that is provably a prefix
+// of the chosen one.
 func (l *Loop) applyForced(f Forced) {
 	const why = "forced recovery"
 	l.GiveUp(why)
 	s := &l.Self
 	chosen := f.Incarnation == s.Incarnation
-	replace := s.Damaged != "" || !chosen && f.End.Before(s.end()) || chosen && f.Salvage
+	// A log that ends in an earlier epoch may hold commits of a discarded history.
+	prefix := s.LastEpoch == f.End.Epoch && s.End <= f.End.Position
+	replace := s.Damaged != "" || !chosen && !prefix || chosen && f.Salvage
 	if replace && s.End > 0 && !l.quarantine(why, false) {
 		return
 	}
-	if chosen && replace && !l.parts.Salvage() {
+	if chosen && replace {
+		if !l.parts.Salvage() {
+			return
+		}
+		l.refresh()
+	}
+	if chosen && s.end().Before(f.End) {
+		// The operator has accepted no loss below f.End. If a fault has shortened
+		// the log since, the recorded loss keeps it from being elected.
+		l.forced, l.changed = f.Epoch, true
 		return
 	}
 	l.clearLoss(func() { l.forced = f.Epoch })
