@@ -18,7 +18,7 @@ func (s *Sim) change() {
 	}
 	s.after(s.around(time.Second), s.change)
 	l := s.leader()
-	if l == nil || s.hurt(nil) > 0 || !s.changing && !s.founded() {
+	if l == nil || !s.changing && !s.founded() {
 		return
 	}
 	s.changing = true

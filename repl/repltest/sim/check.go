@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 
 	"baton/repl/election"
 	"baton/repl/quorum"
@@ -23,6 +24,21 @@ type checker struct {
 	begun   int
 	changed uint64 // of the newest roster that ended a change
 	changes int
+
+	copies       map[uint64]int  // size of the committing quorum, by chain, of every entry that was ever committed
+	mayLose      map[uint64]bool // chains of the entries that may be lost undetectably
+	forced       forcedRecovery  // the newest
+	forcedEpochs []record.Epoch  // of all forced recoveries, ascending
+	history      record.Epoch    // first epoch after the newest forced recovery that has committed
+	undetectable int
+}
+
+// forcedRecovery is what an operator was promised.
+type forcedRecovery struct {
+	epoch record.Epoch
+	log   []entry // intact entries of the chosen offer
+	node  *node   // that made the offer
+	hits  int     // storage faults of that node until then
 }
 
 type place struct {
@@ -32,7 +48,7 @@ type place struct {
 
 func newChecker(s *Sim) *checker {
 	return &checker{s: s, content: map[place]uint64{}, leaders: map[record.Epoch]*process{},
-		commits: map[record.Epoch]*process{}, seals: map[string]record.Epoch{}}
+		commits: map[record.Epoch]*process{}, seals: map[string]record.Epoch{}, copies: map[uint64]int{}, mayLose: map[uint64]bool{}}
 }
 
 // violate notes the first broken invariant, which ends the run.
@@ -77,6 +93,29 @@ func (c *checker) started(n *node) {
 	}
 }
 
+// quarantined: only a rollback or a forced recovery takes a running node's log.
+// A corrupt batch header above the flush mark can look like a rollback by one batch.
+func (c *checker) quarantined(n *node, why string, newDisk bool) {
+	justified := n.disk.rolledBack != 0 || n.disk.headerLost || c.s.cfg.Plant == PlantWipedVotes
+	if !newDisk {
+		justified = n.disk.sealed < c.forced.epoch
+	}
+	if !justified {
+		c.s.violate("%s quarantines its log without cause: %s", n.id, why)
+	}
+}
+
+// published: a disk that was rolled back never joins under its old incarnation,
+// unless a forced recovery has invalidated the evidence.
+func (c *checker) published(n *node) {
+	if n.disk.rolledBack == 0 || c.s.cfg.Plant == PlantRollbackIgnored {
+		return
+	}
+	if n.disk.rolledBack >= c.forced.epoch {
+		c.s.violate("%s joins with a data directory that was rolled back", n.id)
+	}
+}
+
 // promoted: an epoch is led once, by one who holds all that is committed.
 func (c *checker) promoted(p *process, e record.Epoch) {
 	c.begun++
@@ -85,20 +124,80 @@ func (c *checker) promoted(p *process, e record.Epoch) {
 		c.s.violate("epoch %d is led by %s and again by %s", e, old.n.id, p.n.id)
 	}
 	c.leaders[e] = p
+	if f := c.forced; e >= f.epoch && c.history < f.epoch && f.hits == f.node.hits && len(f.log) > 0 {
+		last, log := len(f.log)-1, p.n.disk.log
+		if last >= len(log) || log[last].chain != f.log[last].chain {
+			c.s.violate("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
+		}
+	}
 	if c.strict() {
 		c.holds(p, "the leader of epoch %d, %s, lacks committed position %d", e)
 	}
 }
 
+// historyOf returns the epoch of the last forced recovery up to e, or 0.
+func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
+	for _, forced := range c.forcedEpochs {
+		if forced <= e {
+			h = forced
+		}
+	}
+	return h
+}
+
+// forget drops the committed entries from index i on.
+func (c *checker) forget(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
+
+// lost notes the entries that corruption has taken from a disk above known, the
+// bound that the node can prove. If a quorum of disks loses a committed entry in
+// this way, the loss looks exactly like torn writes, and the fault model allows it.
+func (c *checker) lost(d *disk, entries []entry, known record.LogEnd) {
+	for _, e := range entries {
+		if !known.Before(record.LogEnd{Epoch: e.epoch, Position: e.end}) {
+			continue
+		}
+		d.unproven = append(d.unproven, e.chain)
+		disks := 0
+		for _, n := range c.s.nodes {
+			if slices.Contains(n.disk.unproven, e.chain) {
+				disks++
+			}
+		}
+		if copies, ok := c.copies[e.chain]; ok && disks >= smallestQuorum(c.s.zk.tree.cluster.Roster(), copies) {
+			c.mayLose[e.chain] = true
+		}
+	}
+}
+
+// smallestQuorum returns the size of the roster's smaller quorum, at most limit.
+func smallestQuorum(r election.Roster, limit int) int {
+	for _, replicas := range []int{r.Replicas, r.Old.Replicas} {
+		if replicas > 0 {
+			limit = min(limit, quorum.Size(replicas))
+		}
+	}
+	return limit
+}
+
 // holds looks for what earlier epochs committed in the log of a leader. What
 // later ones did is no concern of one that was elected long ago and wakes up.
 func (c *checker) holds(p *process, format string, e record.Epoch) {
+	if c.historyOf(e) != c.history {
+		return // a forced recovery lies between this leader and the committed entries
+	}
 	log := p.n.disk.log
 	for i := range c.log {
-		if c.in[i] < e && (i >= len(log) || log[i].chain != c.log[i]) {
-			c.s.violate(format, e, p.n.id, c.ends[i])
-			return
+		if c.in[i] >= e || i < len(log) && log[i].chain == c.log[i] {
+			continue
 		}
+		if c.mayLose[c.log[i]] {
+			c.s.tracef("position %d is lost undetectably", c.ends[i])
+			c.undetectable++
+			c.forget(i)
+		} else {
+			c.s.violate(format, e, p.n.id, c.ends[i])
+		}
+		return
 	}
 }
 
@@ -110,10 +209,17 @@ func (c *checker) committed(l *lead, to record.Position) {
 	}
 	c.commits[e] = p
 	c.placed(p, e, max(l.roster.Replicas, l.roster.Old.Replicas), to)
-	if !c.strict() {
-		return
+	if h := c.historyOf(e); h > c.history {
+		c.history = h
+		c.forget(0) // the history continues from the chosen log
 	}
 	log := p.n.disk.log
+	for i := p.n.disk.count(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
+		c.copies[log[i].chain] = smallestQuorum(l.roster, l.roster.Replicas)
+	}
+	if !c.strict() || e < c.history {
+		return
+	}
 	for i, entry := range log {
 		if entry.end > to {
 			break
@@ -139,7 +245,7 @@ func (c *checker) committed(l *lead, to record.Position) {
 // what this one had counted.
 func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Position) {
 	w := c.s.swarm
-	if w.wipe || w.power || w.damage || c.epoch > e || c.s.cfg.Plant != PlantNone {
+	if w.wipe || w.power || w.blackout || c.s.cfg.Storage || c.epoch > e || c.s.cfg.Plant != PlantNone {
 		return
 	}
 	last := p.n.disk.log[p.n.disk.count(to)-1]
@@ -176,11 +282,7 @@ func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Pos
 
 // applied: nothing is applied that is not committed.
 func (c *checker) applied(n *node, e entry) {
-	if !c.strict() {
-		return
-	}
-	i := n.proc.seen
-	if i >= len(c.log) || c.log[i] != e.chain {
+	if c.strict() && c.copies[e.chain] == 0 {
 		c.s.violate("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
 	}
 }
@@ -223,14 +325,16 @@ func (s *Sim) healthy() string {
 	if c := s.zk.tree.cluster; len(c.Wanted) > 0 || c.Old.Replicas > 0 {
 		return "the members have not changed"
 	}
+	for _, n := range s.members() {
+		if !n.disk.whole() || n.disk.loss != (record.Loss{}) || n.proc != nil && n.proc.role.Self.Damaged != "" {
+			return n.id + " has a damaged log"
+		}
+	}
 	for _, id := range top.order {
 		pe := top.peers[id]
 		n := s.byID[id]
 		if n == nil || n.outside() {
 			continue
-		}
-		if n.proc != nil && n.proc.role.Self.Damaged != "" {
-			return id + " has a damaged log"
 		}
 		if pe.session == nil || pe.Prog.Flushed() < top.epochEnd || !top.counts(id, pe) {
 			return fmt.Sprintf("%s is not in sync with %s", id, top.p.n.id)
@@ -239,25 +343,13 @@ func (s *Sim) healthy() string {
 	return ""
 }
 
-// doomed says why no leader can be demanded: disks were replaced, and the
-// registry that came back with an old ZooKeeper knows too few of those that
-// are there; or a disk is of another cluster. An operator has to decide then.
-func (s *Sim) doomed() string {
-	c := s.zk.tree.cluster
-	if !s.zk.tree.exists {
-		return ""
-	}
-	known := 0
+// foreignDisk returns why no leader is required, or "". The only accepted reason
+// is a disk of another cluster.
+func (s *Sim) foreignDisk() string {
 	for _, n := range s.nodes {
-		if n.disk.cluster != "" && n.disk.cluster != c.ID {
+		if t := s.zk.tree; t.exists && n.disk.cluster != "" && n.disk.cluster != t.cluster.ID {
 			return n.id + " belongs to a cluster that had committed nothing when ZooKeeper forgot it"
 		}
-		if n.proc != nil && c.Members[n.id] == n.disk.incarnation && n.proc.role.Self.Damaged == "" {
-			known++
-		}
-	}
-	if known*2 <= c.Replicas {
-		return fmt.Sprintf("only %d of %d registered disks exist and are whole", known, c.Replicas)
 	}
 	return ""
 }

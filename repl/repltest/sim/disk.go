@@ -11,15 +11,17 @@ import (
 
 // entry is one batch of the log.
 type entry struct {
-	epoch  record.Epoch
-	at     record.Position
-	end    record.Position
-	id     uint64          // content
-	chain  uint64          // of this and all before it
-	commit record.Position // the leader's, when it appended this
-	start  election.Roster // without members: it is no epoch-start record
+	epoch   record.Epoch
+	at      record.Position
+	end     record.Position
+	id      uint64          // content
+	chain   uint64          // of this and all before it
+	commit  record.Position // the leader's, when it appended this
+	start   election.Roster // without members: it is no epoch-start record
+	cluster string          // id of the leader's cluster
 
 	damaged bool // its bytes on this disk are not what was written
+	torn    bool // a power loss interrupted its write
 }
 
 // chainOf folds an entry into the running hash.
@@ -43,6 +45,23 @@ type disk struct {
 	log         []entry
 	flushed     int             // entries on stable storage
 	start       record.Position // what is before it is not retained; kept here for the checkers
+	mark        flushMark
+	progress    progressRecord
+	quarantined salvageable // the newest quarantined log
+
+	gap        *gap         // nil if no segment is missing
+	metaLost   bool         // META is missing or corrupt
+	rolledBack record.Epoch // epoch of the evidence that this is an older copy; 0 if it is none
+	headerLost bool         // loss.Possible may be short of the end of the last lost entry
+	unproven   []uint64     // chains of entries lost to corruption above loss.Known
+}
+
+// endOf returns the end of the first n entries.
+func (d *disk) endOf(n int) record.LogEnd {
+	if n == 0 {
+		return record.LogEnd{}
+	}
+	return record.LogEnd{Epoch: d.log[n-1].epoch, Position: d.log[n-1].end}
 }
 
 func (d *disk) end() record.Position {
@@ -105,6 +124,7 @@ func (d *disk) truncate(p record.Position) {
 	n := d.count(p)
 	d.log = slices.Clip(d.log[:n])
 	d.flushed = min(d.flushed, n)
+	d.mark.reset(d.flushed)
 }
 
 // whole says that nothing that is retained is damaged.
@@ -115,6 +135,7 @@ func (d *disk) whole() bool {
 // install puts another log in the place of this one.
 func (d *disk) install(log []entry, start record.Position) {
 	d.log, d.flushed, d.start = slices.Clone(log), len(log), start
+	d.mark.reset(len(log))
 }
 
 // flush makes everything durable after a while, again until all is. The
@@ -132,6 +153,9 @@ func (n *node) flush() {
 		n.flushing = false
 		if n.cuts == cuts { // else it was of another log
 			n.disk.flushed = max(n.disk.flushed, to)
+			if n.proc != nil {
+				n.disk.mark.advance(n.disk.flushed, n.s.now)
+			}
 		}
 		n.flush()
 		n.wake(func(p *process) { p.flushed() })
@@ -144,17 +168,4 @@ func (n *node) flushTime() time.Duration {
 		return n.s.around(300 * time.Millisecond)
 	}
 	return n.s.around(n.s.swarm.flush)
-}
-
-// lose takes what power loss takes: some of what was not flushed, and either
-// version of what was being written to META.
-func (n *node) lose() {
-	d := n.disk
-	keep := d.flushed + n.s.rng.IntN(len(d.log)-d.flushed+1)
-	n.s.tracef("%s loses power: %d of %d entries stay, %d were flushed", n.id, keep, len(d.log), d.flushed)
-	d.log = slices.Clip(d.log[:keep])
-	d.flushed = keep
-	n.boot++
-	n.cuts++
-	n.flushing = false
 }

@@ -22,7 +22,9 @@ func (s *Sim) strike() {
 		{w.pause, s.pause}, {w.wipe, s.wipe}, {w.cut, s.cut}, {w.oneway, s.oneway}, {w.breakLinks, s.breakLinks},
 		{w.zkCut, s.zkCut}, {w.zkDown, s.zkDown}, {w.zkWipe, s.zkWipe}, {w.zkRollback, s.zkRollback}, {w.expire, s.expire},
 		{w.slowDisk, s.slowDisk}, {w.unfit, s.unfit}, {w.transfer, s.transfer}, {w.stranger, s.stranger},
-		{w.damage, s.damage}, {w.trim, s.trim},
+		{w.damage, s.damage}, {w.trim, s.trim}, {w.damage, func(n *node) { n.scrub() }}, {w.damageTails, s.damageTails},
+		{w.loseSegment, s.loseSegment}, {w.loseMeta, s.loseMeta}, {w.rollBack, s.rollBack}, {w.rollBack, s.rollBack},
+		{w.blackout, s.blackout}, {w.longOutage, s.longOutage},
 	}
 	all = slices.DeleteFunc(all, func(f struct {
 		on bool
@@ -61,13 +63,8 @@ func (s *Sim) crash(n *node, power bool) {
 	s.tracef("FAULT %s is killed, power lost: %v", n.id, power)
 	n.stop(power)
 	s.after(s.hold(), func() { n.start() })
-	if power && s.chance(1, 8) { // all of them
-		for _, m := range s.nodes {
-			if m.proc != nil {
-				m.stop(true)
-				s.after(s.hold(), func() { m.start() })
-			}
-		}
+	if power && s.chance(1, 8) {
+		s.blackout(n)
 	}
 }
 
@@ -108,56 +105,15 @@ func (s *Sim) resume(p *process) {
 	}
 }
 
-// wipe replaces a disk, as long as the others can answer for it: of the
-// registered disks a quorum must remain, and all of them must be in place.
+// wipe replaces a disk by an empty one.
 func (s *Sim) wipe(n *node) {
-	t := s.zk.tree
-	if n.replicas == 0 || s.cfg.Changes && !s.changing || !s.grown() || !t.exists || t.cluster.Epoch == 0 || s.now-s.forgot < 15*time.Second && s.forgot != 0 {
+	if !s.mayReplaceDisk(n) {
 		return
 	}
-	strange := 0
-	for _, m := range s.members() {
-		if m != n && !m.disk.whole() || m != n && s.counted[m.id] != m.disk.incarnation && s.counted[m.id] != "" || t.cluster.Members[m.id] != m.disk.incarnation && m != n {
-			strange++
-		}
-	}
-	if strange+1 > s.spare() {
-		return
-	}
-	s.tracef("FAULT %s gets a new disk", n.id)
+	s.hit(n, "the disk is replaced")
 	n.stop(true)
 	n.newDisk()
 	s.after(s.hold(), func() { n.start() })
-}
-
-// damage flips bits in one entry that is on a disk, as long as a quorum of disks
-// is whole.
-func (s *Sim) damage(n *node) {
-	d := n.disk
-	from := d.count(d.start)
-	unregistered := 0
-	for _, m := range s.members() {
-		if m != n && s.zk.tree.cluster.Members[m.id] != m.disk.incarnation {
-			unregistered++
-		}
-	}
-	if !s.grown() || 1+s.hurt(n)+unregistered > s.spare() || d.flushed <= from {
-		return
-	}
-	i := from + s.rng.IntN(d.flushed-from)
-	s.tracef("FAULT %s: the entry at %d is damaged", n.id, d.log[i].at)
-	d.log[i].damaged = true
-}
-
-// hurt counts the members with a damaged log, except one. A quorum of the others
-// must be there to repair them: so ZooKeeper keeps what it knows meanwhile.
-func (s *Sim) hurt(except *node) (n int) {
-	for _, m := range s.members() {
-		if m != except && (!m.disk.whole() || m.proc != nil && m.proc.role.Self.Damaged != "") {
-			n++
-		}
-	}
-	return n
 }
 
 // trim lets a node retain less: nothing that it has not applied or flushed.
@@ -234,7 +190,7 @@ func (s *Sim) zkDown(*node) {
 }
 
 func (s *Sim) zkWipe(*node) {
-	if !s.chance(1, 2) || !s.zk.tree.exists || !s.informed() || s.hurt(nil) > 0 {
+	if !s.chance(1, 2) || !s.zk.tree.exists || !s.informed() || !s.zkMayForget() {
 		return
 	}
 	s.tracef("FAULT ZooKeeper is wiped")
@@ -251,7 +207,7 @@ func (s *Sim) informed() bool {
 	}
 	unaware := 0
 	for _, n := range s.members() {
-		if n.disk.sealed == 0 {
+		if n.disk.sealed == 0 || n.disk.metaLost {
 			unaware++
 		}
 	}
@@ -271,7 +227,7 @@ func (s *Sim) zkRollback(*node) {
 			}
 		}
 	}
-	if !s.remembers(s.zk.past[i]) || s.hurt(nil) > 0 {
+	if !s.remembers(s.zk.past[i]) || !s.zkMayForget() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
 		return
 	}
 	s.tracef("FAULT ZooKeeper goes back")
@@ -282,10 +238,13 @@ func (s *Sim) zkRollback(*node) {
 // remembers says that a copy of ZooKeeper shows who is a member. It need not
 // as long as disks stay and there are no strangers: see the package comment.
 func (s *Sim) remembers(t tree) bool {
-	if s.cfg.GrowFrom > 0 && (t.cluster.Replicas < s.cfg.Replicas || t.cluster.Old.Replicas > 0) && (s.swarm.wipe || s.swarm.damage) {
+	if s.cfg.GrowFrom > 0 && (t.cluster.Replicas < s.cfg.Replicas || t.cluster.Old.Replicas > 0) && s.swarm.replacesDisks() {
 		return false // it asks for disks that may be gone
 	}
-	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.wipe && !s.swarm.stranger && !s.cfg.Changes)
+	if s.cfg.GrowFrom > 0 && len(t.cluster.Members) < s.cfg.GrowFrom {
+		return false // nodes that were started for more replicas cannot register in it
+	}
+	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.replacesDisks() && !s.swarm.stranger && !s.cfg.Changes)
 }
 
 func (s *Sim) expire(n *node) {

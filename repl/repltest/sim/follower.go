@@ -24,6 +24,7 @@ type link struct {
 	commit record.Position // the leader's, as last told
 	whole  bool            // the own log is damaged: the leader's is asked for
 	try    int
+	syncAt record.Position // the leader's end when the link came up; 0 once the log has reached it
 
 	suspicion *suspicion.Suspicion
 	heard     time.Duration
@@ -226,6 +227,8 @@ func (f *link) adopt(m message) {
 	f.up, f.began, f.heard = true, f.p.n.s.now, f.p.n.s.now
 	f.suspicion.LinkUp(f.p.n.clock())
 	f.post(func(r *role) { r.LinkIsUp() })
+	f.syncAt = m.leaderEnd
+	f.checkSync()
 	f.tell(m.commit)
 	f.ack()
 }
@@ -275,6 +278,15 @@ func (f *link) append(m message) {
 	f.tell(m.commit)
 	f.p.n.flush()
 	f.ack()
+	f.checkSync()
+}
+
+// checkSync reports, once per connection, that the log has caught up.
+func (f *link) checkSync() {
+	if f.syncAt != 0 && f.p.n.disk.end() >= f.syncAt {
+		f.syncAt = 0
+		f.post(func(r *role) { r.LinkIsInSync() })
+	}
 }
 
 // ack tells what the log holds.

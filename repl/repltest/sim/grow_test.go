@@ -15,7 +15,7 @@ func TestGrow(t *testing.T) {
 	var sum total
 	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(4)) {
 		for _, size := range growths {
-			sum.add(t, sim.Run(sim.Config{Seed: n, GrowFrom: size[0], Replicas: size[1]}))
+			sum.add(t, sim.Run(sim.Config{Seed: n, GrowFrom: size[0], Replicas: size[1], Storage: *storageFlag}))
 		}
 	}
 	sum.log(t)
@@ -25,7 +25,7 @@ func TestGrow(t *testing.T) {
 func TestChanges(t *testing.T) {
 	var sum total
 	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(4)) {
-		sum.add(t, sim.Run(sim.Config{Seed: n, Changes: true}))
+		sum.add(t, sim.Run(sim.Config{Seed: n, Changes: true, Storage: *storageFlag}))
 	}
 	sum.log(t)
 	if sum.changes < sum.runs {

@@ -31,6 +31,7 @@ type lead struct {
 	waiting   []proposal
 	ended     bool
 	serving   bool
+	draining  bool   // its log is corrupt, and it is about to resign
 	handing   string // who leadership is handed to, "" if it is not
 	writing   bool   // the hand-over is being written
 }
@@ -97,13 +98,13 @@ func (l *lead) append(start election.Roster) record.Position {
 	s.ids++
 	at := l.p.n.disk.end()
 	end := at + record.Position(10+s.rng.IntN(30))
-	l.p.append(entry{epoch: l.epoch, at: at, end: end, id: s.ids, commit: l.commit, start: start})
+	l.p.append(entry{epoch: l.epoch, at: at, end: end, id: s.ids, commit: l.commit, start: start, cluster: l.p.n.disk.cluster})
 	return end
 }
 
 // propose appends and ships; done hears whether it was committed in time.
 func (l *lead) propose(done func(bool)) {
-	if l.ended || l.handing != "" {
+	if l.ended || l.draining || l.handing != "" {
 		if done != nil {
 			done(false)
 		}
@@ -294,6 +295,7 @@ func (l *lead) tick() {
 	l.ship()
 	l.advance()
 	l.handOver()
+	l.recordProgress()
 	l.p.after(heartbeat, l.tick)
 }
 

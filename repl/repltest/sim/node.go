@@ -23,7 +23,9 @@ type node struct {
 	dark      bool // without power: nobody answers for it
 	slowUntil time.Duration
 	noPort    time.Duration // it cannot open its port for clients until then
-	born      int           // disks it had
+	born      int           // incarnations it had
+	hits      int           // storage faults it had
+	backup    *disk         // an older copy of its data directory
 	zkCut     time.Duration
 	offset    time.Duration // of its clock
 	speed     float64       // of its clock
@@ -31,15 +33,18 @@ type node struct {
 
 // newDisk puts an empty disk in.
 func (n *node) newDisk() {
-	n.born++
-	inc := fmt.Sprintf("%s-disk%d", n.id, n.born)
+	n.disk = &disk{incarnation: n.nextIncarnation()}
 	if n.s.cfg.Plant == PlantWipedVotes {
-		inc = n.id + "-disk1"
+		n.disk.incarnation = n.id + "-disk1"
 	}
-	n.disk = &disk{incarnation: inc}
 	n.cuts++
 	n.boot++
 	n.flushing = false
+}
+
+func (n *node) nextIncarnation() string {
+	n.born++
+	return fmt.Sprintf("%s-disk%d", n.id, n.born)
 }
 
 // process is one run of the program on a node.
@@ -49,11 +54,13 @@ type process struct {
 	paused bool
 	held   []func() // what happened to it while it was paused
 
-	role    *role
-	zk      *client
-	target  record.Position // known to be committed
-	seen    int             // entries that are applied
-	highest record.Position // end of all that was ever received
+	role     *role
+	zk       *client
+	target   record.Position // known to be committed
+	seen     int             // entries that are applied
+	highest  record.Position // end of all that was ever received
+	logs     int             // times that its log was replaced
+	progress election.Progress
 }
 
 // start runs the program. It recovers its disk and joins.
@@ -65,12 +72,8 @@ func (n *node) start() {
 	p := &process{n: n}
 	n.proc = p
 	d := n.disk
-	if d.sealing != 0 && n.s.chance(1, 2) {
-		d.sealed = max(d.sealed, d.sealing)
-	}
-	d.sealing = 0
+	n.openStore()
 	n.s.check.started(n)
-	d.flushed = len(d.log) // recovery flushes what it accepts
 	n.cuts++
 	n.flushing = false
 	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.epoch(), d.end(), d.incarnation)
@@ -78,7 +81,12 @@ func (n *node) start() {
 	for _, e := range d.log {
 		told = max(told, e.commit)
 	}
+	if n.s.cfg.Storage { // the index has a checkpoint, and the entries below it are not read
+		p.seen = n.s.rng.IntN(d.count(told) + 1)
+	}
+	p.progress = d.progress.of(d.cluster)
 	p.commit(min(told, d.end()))
+	p.copyProgress()
 	p.role = newRole(p)
 	p.zk = newClient(p)
 	p.role.turn()
@@ -95,14 +103,27 @@ func (n *node) stop(power bool) {
 	p.zk.abandon()
 	if power {
 		n.dark = true
-		n.lose()
+		n.losePower()
 	}
 }
 
 // fails ends a process that cannot go on, as the node ends itself.
 func (p *process) fails(why string) {
 	p.n.s.tracef("%s ends itself: %s", p.n.id, why)
-	p.n.s.violate("%s ended itself: %s", p.n.id, why)
+	n, s := p.n, p.n.s
+	if s.check.undetectable == 0 {
+		s.violate("%s ended itself: %s", n.id, why)
+		return
+	}
+	// The node holds an entry that the voters have lost. The operator follows the
+	// advice of the error, and starts it with an empty data directory.
+	s.after(0, func() {
+		if n.proc == p {
+			n.stop(false)
+			n.newDisk()
+			n.start()
+		}
+	})
 }
 
 // do runs f now, or when a paused process goes on, or never if it is dead.
@@ -181,11 +202,6 @@ func (p *process) commit(to record.Position) {
 		p.n.s.check.applied(p.n, d.log[p.seen])
 		p.seen++
 	}
-}
-
-// damaged is called by whoever reads what is not what was written.
-func (p *process) damaged() {
-	p.after(time.Microsecond, func() { p.role.post(func(r *role) { r.Damage("an entry of it") }) })
 }
 
 // truncate cuts the log and, under weak policies, what was applied.

@@ -16,9 +16,10 @@ const seedsPlanted = 400
 // of the moment takes 18 steps in just one order: that fault is left to the
 // exhaustive search of package explore.
 func TestPlantedFaultsAreFound(t *testing.T) {
-	found := map[sim.Plant]uint64{sim.PlantNoEpoch: 6, sim.PlantAckEarly: 103, sim.PlantMemoryPosition: 3, sim.PlantWipedVotes: 1,
-		sim.PlantResume: 7, sim.PlantNoRefusal: 9, sim.PlantCommitOld: 57, sim.PlantTwice: 459, sim.PlantAckTwice: 98,
-		sim.PlantOneQuorum: 7, sim.PlantHasty: 4, sim.PlantTrusting: 9}
+	found := map[sim.Plant]uint64{sim.PlantNoEpoch: 5, sim.PlantAckEarly: 359, sim.PlantMemoryPosition: 69, sim.PlantWipedVotes: 34,
+		sim.PlantResume: 7, sim.PlantNoRefusal: 7, sim.PlantCommitOld: 778, sim.PlantTwice: 325, sim.PlantAckTwice: 6,
+		sim.PlantOneQuorum: 2, sim.PlantHasty: 3, sim.PlantTrusting: 4,
+		sim.PlantLossForgotten: 1, sim.PlantRollbackIgnored: 2}
 	for _, p := range sim.Plants() {
 		if p == sim.PlantRegistryNow {
 			continue

@@ -3,15 +3,35 @@ package sim_test
 import (
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/longtest"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 )
 
+var policies = []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "quorum_disk",
+	"local_disk,remote_mem", "local_disk,remote_disk", "local_disk,quorum_mem"}
+
+// TestBlackoutNeedsNoOperator cuts the power of all nodes repeatedly. Torn tails
+// may look like corruption, but the cluster must recover under every policy.
+func TestBlackoutNeedsNoOperator(t *testing.T) {
+	var sum total
+	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(100)) {
+		for _, name := range policies {
+			policy, err := quorum.Parse(name)
+			require.NoError(t, err)
+			sum.add(t, sim.Run(sim.Config{Seed: n, Policy: policy, Blackouts: true}))
+		}
+	}
+	sum.log(t)
+	require.Zero(t, sum.forced+sum.undetectable+sum.stuck)
+}
+
 // TestEveryPolicyAndSize leaves neither to what seeds happen to draw. What a
 // policy wants is looked for on the disks at each commit.
 func TestEveryPolicyAndSize(t *testing.T) {
-	for _, name := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "quorum_disk",
-		"local_disk,remote_mem", "local_disk,remote_disk", "local_disk,quorum_mem"} {
+	for _, name := range policies {
 		policy, err := quorum.Parse(name)
 		if err != nil {
 			t.Fatal(err)

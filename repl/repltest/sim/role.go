@@ -17,6 +17,10 @@ type role struct {
 	want election.Member // to be published
 	last election.Decision
 
+	snapshot election.View // the newest view of the client
+	progress progressCheck
+	joined   bool // it has published a member node
+
 	lead *lead
 	link *link
 	gen  int // counts links, so that the last words of an old one are known
@@ -48,7 +52,8 @@ func (r *role) see(v election.View) {
 	if r.p.n.s.cfg.Plant == PlantResume && r.Self.SealedFor == "" {
 		r.Self.SealedFor = v.Cluster.Ballot
 	}
-	r.See(v)
+	r.snapshot = v
+	r.See(r.checkedView())
 }
 
 // turn takes what has come and lets the loop act, until there is nothing more.
@@ -109,17 +114,23 @@ func (r *role) Seal(e record.Epoch, then func(ok bool)) {
 func (r *role) SealedEpoch() record.Epoch { return r.p.n.disk.sealed }
 
 func (r *role) Flush(end record.Position, then func(ok bool)) {
-	r.p.n.flush()
-	r.flush = func() {
-		if r.p.n.disk.flushEnd() < end {
-			return
-		}
-		r.flush = nil
+	r.awaitFlush(end, func() {
 		then(true)
 		if r.p.n.s.cfg.Plant == PlantMemoryPosition {
 			r.Self.SealedEnd = max(end, r.p.highest)
 		}
 		r.p.n.s.tracef("%s: sealed %d at (%d, %d)", r.p.n.id, r.Self.Sealed, r.Self.LastEpoch, end)
+	})
+}
+
+// awaitFlush calls done when the log is on disk up to end.
+func (r *role) awaitFlush(end record.Position, done func()) {
+	r.p.n.flush()
+	r.flush = func() {
+		if r.p.n.disk.flushEnd() >= end {
+			r.flush = nil
+			done()
+		}
 	}
 	r.flush()
 }
@@ -147,25 +158,6 @@ func (r *role) Belong(cluster string) bool {
 	r.p.n.disk.cluster = cluster
 	return true
 }
-
-func (r *role) Identity() (string, record.Loss) { return r.p.n.disk.incarnation, r.p.n.disk.loss }
-
-func (r *role) Commit() record.Position { return min(r.p.target, r.p.n.disk.end()) }
-
-func (r *role) ClearLoss(then func(ok bool)) {
-	d := r.p.n.disk
-	d.flushed, d.loss = len(d.log), record.Loss{}
-	then(true)
-}
-
-func (r *role) Quarantine(why string, _ bool) bool {
-	if r.p.n.s.cfg.Plant != PlantWipedVotes {
-		r.p.n.s.violate("%s quarantines an intact log: %s", r.p.n.id, why)
-	}
-	return false
-}
-
-func (r *role) Salvage() bool { return true }
 
 func (r *role) Lead(e record.Epoch, roster election.Roster) (err error) {
 	r.cutLink()
@@ -208,6 +200,7 @@ func (r *role) cutLink() {
 	if r.link != nil {
 		r.link.stop()
 		r.link = nil
+		r.p.target = r.Commit() // after a forced recovery, other entries may follow this log
 		r.gen++
 	}
 }
@@ -218,6 +211,10 @@ func (r *role) Publish(d election.Decision) {
 		n.s.tracef("%s: %s epoch %d suspect %d: %s", n.id, d.Kind, max(d.Epoch, d.Cluster.Epoch), d.Suspect, d.Reason)
 	}
 	r.last = d
+	if r.joined = r.joined || r.View.Connected || !n.s.swarm.progress; !r.joined {
+		return
+	}
+	n.s.check.published(n)
 	m := election.Member{Node: n.id, Incarnation: r.Self.Incarnation, LastEpoch: r.Self.LastEpoch,
 		Sealed: r.Self.Sealed, Suspect: d.Suspect, Weight: n.weight, Replicas: r.Self.Replicas, Loss: r.Self.PublishedLoss()}
 	m.Position, m.Ballot = r.Self.Candidacy()
@@ -257,12 +254,11 @@ func (r *role) install(epoch record.Epoch, m message) {
 	p, d := r.p, r.p.n.disk
 	r.Install(epoch, func() bool {
 		p.n.s.tracef("%s: installs the log of its leader, (%d to %d)", p.n.id, m.start, m.at)
-		p.n.cuts++
 		d.install(m.entries, m.start)
 		for _, e := range d.log {
 			p.n.s.check.appended(p.n, e)
 		}
-		p.seen, p.target = 0, min(p.target, d.end())
+		p.logReplaced(d.end())
 		p.commit(m.commit)
 		return true
 	})

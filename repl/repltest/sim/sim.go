@@ -28,6 +28,8 @@ type Sim struct {
 	ids    uint64
 	faults int
 
+	storageFaults int // faults of disks, other than a power loss
+
 	forgot  time.Duration     // when ZooKeeper last lost something, 0 = never
 	counted map[string]string // newest incarnation of each node that was registered
 
@@ -45,10 +47,14 @@ func Run(cfg Config) Result {
 	s.build()
 	s.after(s.swarm.produce, s.produce)
 	s.after(s.around(s.swarm.every), s.strike)
+	if s.swarm.forceEarly {
+		s.after(time.Second, s.forceEarly)
+	}
 	s.run(s.cfg.Faulty)
 	stuck := s.heal()
 	return Result{Config: s.cfg, Violation: s.violation, At: s.now, Events: s.events, Epoch: s.check.epoch, Committed: len(s.check.log),
-		Acknowledged: s.check.acked, Elections: s.check.begun, Changed: s.check.changes, FaultsApplied: s.faults, Stuck: stuck}
+		Acknowledged: s.check.acked, Elections: s.check.begun, Changed: s.check.changes, FaultsApplied: s.faults,
+		Forced: len(s.check.forcedEpochs), Undetectable: s.check.undetectable, Stuck: stuck}
 }
 
 // draw fills in what the configuration leaves open.
@@ -74,26 +80,30 @@ func (s *Sim) draw() {
 		every: time.Duration(pick(200, 500, 1000, 2000)) * ms, delay: time.Duration(pick(1, 1, 5, 50)) * ms,
 		zkDelay: time.Duration(pick(2, 2, 20, 150)) * ms, flush: time.Duration(pick(1, 5, 50)) * ms,
 		produce: time.Duration(pick(30, 100, 300)) * ms, heldTight: time.Duration(pick(300, 1000, 3000)) * ms,
-		weights: s.chance(1, 4),
+		weights: s.chance(1, 4), progress: true,
 	}
 	for _, f := range []*bool{&w.kill, &w.power, &w.pause, &w.wipe, &w.cut, &w.oneway, &w.breakLinks, &w.zkCut, &w.zkDown, &w.zkWipe,
-		&w.zkRollback, &w.expire, &w.duplicate, &w.slowDisk, &w.unfit, &w.transfer, &w.stranger, &w.staleReads, &w.damage, &w.trim, &w.clocks} {
+		&w.zkRollback, &w.expire, &w.duplicate, &w.slowDisk, &w.unfit, &w.transfer, &w.stranger, &w.staleReads, &w.trim, &w.clocks} {
 		*f = s.chance(2, 5)
+	}
+	w.blackout = s.chance(1, 8)
+	if s.cfg.Storage = s.chance(1, 4) && s.cfg.Plant == PlantNone || s.cfg.Storage; s.cfg.Storage {
+		for _, f := range []*bool{&w.damage, &w.damageTails, &w.loseSegment, &w.loseMeta, &w.rollBack, &w.longOutage, &w.forceEarly} {
+			*f = s.chance(1, 2)
+		}
 	}
 	w.stranger = w.stranger && !w.zkWipe && s.cfg.GrowFrom == 0 // nobody could tell it from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
-	if s.cfg.Changes {
-		forgets := w.zkWipe || w.zkRollback // and then asks for disks that may be gone
-		w.stranger, w.wipe, w.damage = false, w.wipe && !forgets, w.damage && !forgets
-	}
-	if s.cfg.GrowFrom > 0 { // who comes late is known to ZooKeeper alone for a while
-		w.wipe, w.damage = w.wipe && !w.zkWipe, w.damage && !w.zkWipe
-	}
-	w.damage = w.damage && s.cfg.Policy.Disk() && s.cfg.Policy.Fenced() // else no quorum of disks holds what is committed
+	w.stranger = w.stranger && !s.cfg.Changes
 	if !s.cfg.Policy.Fenced() {
 		w.wipe = w.wipe && s.chance(1, 2)
-	} else if s.cfg.Policy&quorum.QuorumDisk == 0 {
+	} else if s.commitsInMemory() {
 		w.power, w.wipe = false, false // memory of a quorum survives processes only
+	}
+	if s.cfg.Blackouts {
+		s.cfg.Storage = false
+		w = swarm{blackout: true, progress: true, window: 2000, every: 3 * time.Second, delay: w.delay, zkDelay: w.zkDelay, flush: w.flush,
+			produce: 10 * ms, heldTight: w.heldTight}
 	}
 	if s.cfg.Plant != PlantNone {
 		w = s.hunt(w)
@@ -104,7 +114,8 @@ func (s *Sim) draw() {
 }
 
 // hunt is a swarm in which planted faults show soon: leaders change often,
-// leave tails behind, and ZooKeeper does its duty.
+// leave tails behind, and ZooKeeper does its duty. The progress record is off,
+// because it would compensate for some planted faults.
 func (s *Sim) hunt(w swarm) swarm {
 	s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty = 3, quorum.QuorumDisk, 30*time.Second
 	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
@@ -115,6 +126,10 @@ func (s *Sim) hunt(w swarm) swarm {
 		s.cfg.Replicas = 5 // of three, one other is a quorum already
 	case PlantOneQuorum, PlantHasty, PlantTrusting:
 		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Plant == PlantTrusting
+	case PlantLossForgotten:
+		s.cfg.Storage, h.wipe, h.damageTails, h.loseSegment = true, false, true, true
+	case PlantRollbackIgnored:
+		s.cfg.Storage, h.wipe, h.rollBack, h.kill, h.progress = true, false, true, true, true
 	case PlantTwice: // members that do not hear of outcomes
 		h.zkRollback, h.zkCut, h.pause, h.zkDelay = true, true, true, 50*time.Millisecond
 	case PlantCommitOld: // leaders with long tails, which take several rounds to ship
@@ -184,9 +199,23 @@ func (s *Sim) heal() string {
 	s.tracef("faults are over")
 	s.quiet = true
 	s.calm()
-	began, acked := s.now, 0
+	began, acked, forces, outageFrom := s.now, 0, 0, s.now
 	for s.violation == "" {
 		s.run(s.now + 100*time.Millisecond)
+		if s.cfg.Storage && s.chance(1, 5) {
+			s.nodes[s.rng.IntN(len(s.nodes))].scrub()
+		}
+		if !s.forcible() {
+			outageFrom = s.now
+		} else if s.now-outageFrom > operatorPatience && s.foreignDisk() == "" {
+			if why := s.needlessOutage(); why != "" {
+				s.violate("the cluster waits for an operator, although %s", why)
+			} else if forces++; forces > len(s.nodes) { // latent corruption can spoil one attempt per node
+				s.violate("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
+			}
+			s.force()
+			began, outageFrom = s.now, s.now
+		}
 		missing := s.healthy()
 		if missing != "" {
 			acked = 0
@@ -197,13 +226,13 @@ func (s *Sim) heal() string {
 			return "" // and producers hear of success again
 		}
 		if s.now-began > liveBound {
-			if why := s.doomed(); why != "" {
+			if why := s.foreignDisk(); why != "" {
 				return why
 			}
 			if missing == "" {
 				missing = "producers hear nothing"
 			}
-			s.violate("not whole %s after the last fault: %s", liveBound, missing)
+			s.violate("not whole %s after the last fault, and no forced recovery is offered: %s", liveBound, missing)
 		}
 	}
 	return ""

@@ -12,17 +12,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 )
 
 var (
-	seedFlag    = flag.Uint64("seed", 0, "run this seed alone, with its trace")
-	plantFlag   = flag.Int("plant", 0, "with this planted fault")
-	growFlag    = flag.String("grow", "", "with a cluster that grows, as in 1-3")
-	changesFlag = flag.Bool("changes", false, "with members that join and leave")
-	fromFlag    = flag.Uint64("from", 1, "the first of the seeds to run")
-	countFlag   = flag.Uint64("count", 200, "how many seeds to run")
+	seedFlag      = flag.Uint64("seed", 0, "run this seed alone, with its trace")
+	plantFlag     = flag.Int("plant", 0, "with this planted fault")
+	growFlag      = flag.String("grow", "", "with a cluster that grows, as in 1-3")
+	changesFlag   = flag.Bool("changes", false, "with members that join and leave")
+	storageFlag   = flag.Bool("storage", false, "with storage faults in every seed")
+	blackoutsFlag = flag.String("blackouts", "", "with power losses of all nodes only, under this sync policy")
+	fromFlag      = flag.Uint64("from", 1, "the first of the seeds to run")
+	countFlag     = flag.Uint64("count", 200, "how many seeds to run")
 )
+
+func TestMain(m *testing.M) {
+	debug.SetGCPercent(400) // a run is short and allocates a lot
+	os.Exit(m.Run())
+}
 
 // seed is the one to reproduce, 0 if none was asked for.
 func seed(t *testing.T) uint64 {
@@ -43,17 +51,27 @@ func again(r sim.Result) string {
 	if r.Changes {
 		text += " -changes"
 	}
+	if r.Storage {
+		text += " -storage"
+	}
+	if r.Blackouts {
+		text += fmt.Sprintf(" -blackouts %s", r.Policy)
+	}
 	return text
 }
 
 // TestSim runs some seeds, always the same ones, then, if BATON_SIM_SECONDS
 // is set, fresh ones for that long.
 func TestSim(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // a run is short and makes a lot of garbage
 	if n := seed(t); n != 0 {
-		cfg := sim.Config{Seed: n, Changes: *changesFlag, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
+		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
 		if *growFlag != "" {
 			_, err := fmt.Sscanf(*growFlag, "%d-%d", &cfg.GrowFrom, &cfg.Replicas)
+			require.NoError(t, err)
+		}
+		if cfg.Blackouts = *blackoutsFlag != ""; cfg.Blackouts {
+			var err error
+			cfg.Policy, err = quorum.Parse(*blackoutsFlag)
 			require.NoError(t, err)
 		}
 		r := sim.Run(cfg)
@@ -63,7 +81,7 @@ func TestSim(t *testing.T) {
 	}
 	var sum total
 	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n++ {
-		sum.add(t, sim.Run(sim.Config{Seed: n}))
+		sum.add(t, sim.Run(sim.Config{Seed: n, Storage: *storageFlag}))
 	}
 	sum.log(t)
 	if v := os.Getenv("BATON_SIM_SECONDS"); v != "" {
@@ -79,7 +97,7 @@ func fresh(t *testing.T, d time.Duration) {
 	var sum total
 	began := time.Now()
 	for n := from; time.Since(began) < d && sum.bad < 5; n++ {
-		cfg := sim.Config{Seed: n}
+		cfg := sim.Config{Seed: n, Storage: *storageFlag}
 		if n%5 == 0 {
 			size := growths[n/5%uint64(len(growths))]
 			cfg.GrowFrom, cfg.Replicas = size[0], size[1]
@@ -91,11 +109,13 @@ func fresh(t *testing.T, d time.Duration) {
 }
 
 type total struct {
-	runs, bad, stuck, events, elections, faults, acked, changes int
+	runs, bad, stuck, events, elections, faults, acked, changes, forced, undetectable int
 }
 
 func (s *total) add(t *testing.T, r sim.Result) {
 	s.runs++
+	s.forced += r.Forced
+	s.undetectable += r.Undetectable
 	s.changes += r.Changed
 	s.events += r.Events
 	s.elections += r.Elections
@@ -111,6 +131,7 @@ func (s *total) add(t *testing.T, r sim.Result) {
 }
 
 func (s *total) log(t *testing.T) {
-	t.Logf("%d seeds: %d leaderships, %d changes of the members, %d faults, %d proposals acknowledged, %d events; %d ended with too few disks to demand a leader",
-		s.runs, s.elections, s.changes, s.faults, s.acked, s.events, s.stuck)
+	t.Logf("%d seeds: %d leaderships, %d changes of the members, %d faults, %d proposals acknowledged, %d events; "+
+		"%d forced recoveries, %d undetectable losses, %d ended with a disk of another cluster",
+		s.runs, s.elections, s.changes, s.faults, s.acked, s.events, s.forced, s.undetectable, s.stuck)
 }

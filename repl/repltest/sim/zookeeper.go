@@ -19,6 +19,8 @@ type tree struct {
 	order   []uint64         // of members
 	next    uint64           // next sequence
 	at      time.Duration
+
+	progress progressRecord
 }
 
 // znode is a member node.

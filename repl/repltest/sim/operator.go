@@ -1,0 +1,122 @@
+package sim
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/repl/election"
+	"baton/repl/quorum"
+	"baton/store/record"
+)
+
+// operatorPatience is how long an outage lasts before the operator forces a
+// recovery at the end of a run.
+const operatorPatience = 8 * time.Second
+
+// operatorView returns ZooKeeper as baton form sees it: without the member nodes of
+// processes that do not answer. ok is false while the command would wait for a node.
+func (s *Sim) operatorView() (v election.View, ok bool) {
+	t := s.zk.tree
+	v = election.View{Connected: true, Exists: t.exists, Version: t.version, Cluster: t.cluster}
+	for _, q := range t.order {
+		m := t.members[q].data
+		n := s.byID[m.Node]
+		if n.proc == nil || n.proc.paused {
+			return v, false
+		}
+		if m.Incarnation == n.disk.incarnation {
+			v.Members = append(v.Members, m)
+		}
+	}
+	return v, s.now >= s.zk.downUntil
+}
+
+// forcible reports whether the cluster asks the operator for a forced recovery.
+// Without a cluster node, the nodes ask in their status.
+func (s *Sim) forcible() bool {
+	v, ok := s.operatorView()
+	if !v.Exists {
+		asks := func(n *node) bool { return n.proc != nil && strings.Contains(n.proc.role.last.Reason, "baton form") }
+		return ok && slices.ContainsFunc(s.nodes, asks)
+	}
+	return ok && election.Diagnose(v).Forcible
+}
+
+// forceEarly is an operator who does not wait for the faults to end.
+func (s *Sim) forceEarly() {
+	if s.quiet {
+		return
+	}
+	if s.zk.tree.exists && s.forcible() {
+		s.force()
+	}
+	s.after(s.around(time.Second), s.forceEarly)
+}
+
+// force runs baton form --discard-history.
+func (s *Sim) force() {
+	v, _ := s.operatorView()
+	offers, logs, clusterID := map[string]election.Offer{}, map[string][]entry{}, s.name()
+	for _, m := range v.Members {
+		if n := s.byID[m.Node]; n.proc.role.last.Kind != election.Refuse {
+			if offers[n.id], logs[n.id] = n.offer(); n.disk.cluster != "" {
+				clusterID = n.disk.cluster
+			}
+		}
+	}
+	c, chosen, err := election.Force(v, offers, clusterID, s.name())
+	if err != nil {
+		s.violate("the outage is forcible, but Force fails: %v", err)
+		return
+	}
+	for _, id := range slices.Sorted(maps.Keys(offers)) {
+		if _, member := v.Cluster.Roster().Served()[id]; (member || !v.Exists) && offers[chosen].End.Before(offers[id].End) {
+			s.violate("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
+		}
+	}
+	n, life := s.byID[chosen], s.zk.life
+	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.hits}
+	s.after(s.around(s.swarm.zkDelay), func() {
+		if life == s.zk.life && (v.Exists && s.zk.set(c, v.Version) || !v.Exists && s.zk.create(c)) {
+			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v).Reason)
+			s.check.forced, s.check.forcedEpochs = plan, append(s.check.forcedEpochs, c.Epoch)
+		}
+	})
+}
+
+// needlessOutage returns why the cluster must recover without an operator, or "".
+// It is called when all nodes run, and it reads their disks rather than ZooKeeper.
+func (s *Sim) needlessOutage() string {
+	t := s.zk.tree
+	if !t.exists {
+		return ""
+	}
+	if s.storageFaults == 0 {
+		return "no disk had a fault other than a power loss"
+	}
+	for _, intact := range s.nodes {
+		d := intact.disk
+		end := d.endOf(len(d.log))
+		if intact.proc == nil || t.cluster.Roster().Served()[intact.id] != d.incarnation || intact.proc.role.Self.Damaged != "" || end.Before(d.loss.Known) {
+			continue
+		}
+		if s.quorumReached(t.cluster.Members, t.cluster.Replicas, end) && s.quorumReached(t.cluster.Old.Members, t.cluster.Old.Replicas, end) {
+			return fmt.Sprintf("the log of %s is intact and reaches the positions of a quorum", intact.id)
+		}
+	}
+	return ""
+}
+
+// quorumReached reports whether a quorum of the registered disks never went past end.
+func (s *Sim) quorumReached(members map[string]string, replicas int, end record.LogEnd) bool {
+	reached := 0
+	for _, n := range s.nodes {
+		if d := n.disk; n.proc != nil && members[n.id] == d.incarnation && !end.Before(d.endOf(len(d.log)).Max(d.loss.Possible)) {
+			reached++
+		}
+	}
+	return replicas == 0 || reached >= quorum.Size(replicas)
+}

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"maps"
+	"time"
+
+	"baton/repl/election"
+	"baton/store/record"
+)
+
+// progressCopyInterval is the period at which a node refreshes its copy of the
+// progress record. The leader writes the record with every heartbeat.
+const progressCopyInterval = 2 * time.Second
+
+// progressRecord is the evidence against rollbacks, in ZooKeeper or on a disk.
+// Its map is replaced and never changed.
+type progressRecord struct {
+	cluster string
+	members election.Progress
+}
+
+// of returns the entries if the record belongs to the cluster.
+func (r progressRecord) of(cluster string) election.Progress {
+	if r.cluster != cluster {
+		return nil
+	}
+	return r.members
+}
+
+// syncProgress merges the record in ZooKeeper with that of the process, in both
+// directions. It calls done with false if the record could not be read.
+func (p *process) syncProgress(done func(ok bool)) {
+	c, z := p.zk, p.n.s.zk
+	p.after(c.delay(), func() {
+		if !c.up || !c.reachable() || c.life != z.life {
+			done(false)
+			return
+		}
+		id := p.n.disk.cluster
+		p.progress = p.progress.Merge(z.tree.progress.of(id))
+		if id != "" && (!c.view.Exists || c.view.Cluster.ID == id) {
+			z.tree.progress = progressRecord{id, p.progress} // the record has no watches
+		}
+		done(true)
+	})
+}
+
+// copyProgress periodically reads the record and saves it on the disk.
+func (p *process) copyProgress() {
+	if !p.n.s.swarm.progress {
+		return
+	}
+	p.after(progressCopyInterval, func() {
+		p.syncProgress(func(bool) { p.n.disk.progress = progressRecord{p.n.disk.cluster, p.progress} })
+		p.copyProgress()
+	})
+}
+
+// recordProgress writes the flushed ends that the leader knows.
+func (l *lead) recordProgress() {
+	p, d := l.p, l.p.n.disk
+	if !p.n.s.swarm.progress {
+		return
+	}
+	seen := election.Progress{p.n.id: {Incarnation: d.incarnation, End: d.endOf(d.flushed)}}
+	for id, pe := range l.peers {
+		end := record.LogEnd{Epoch: d.endOf(d.count(pe.Prog.Flushed())).Epoch, Position: pe.Prog.Flushed()}
+		seen[id] = election.Flushed{Incarnation: pe.Incarnation, End: end}
+	}
+	if merged := p.progress.Merge(seen); !maps.Equal(merged, p.progress) {
+		p.progress = merged
+		p.syncProgress(func(bool) {})
+	}
+}
+
+// progressCheck makes the role loop read the record before it acts on a new
+// connection or on a new cluster node, as the node's type of the same name does.
+type progressCheck struct {
+	reading  bool
+	done     bool
+	reads    uint64
+	exists   bool
+	evidence election.Progress
+}
+
+// checkedView returns the newest view. It counts as disconnected until the record
+// has been read for it.
+func (r *role) checkedView() election.View {
+	v, c := r.snapshot, &r.progress
+	if v.Progress = c.evidence; !r.p.n.s.swarm.progress || !v.Connected || c.done && c.reads == v.Reads && c.exists == v.Exists {
+		return v
+	}
+	if v.Connected = false; c.reading {
+		return v
+	}
+	c.reading = true
+	r.p.syncProgress(func(ok bool) {
+		next := progressCheck{done: ok, reads: v.Reads, exists: v.Exists, evidence: r.p.progress}
+		if r.p.n.s.cfg.Plant == PlantRollbackIgnored {
+			next.evidence = nil
+		}
+		pause := heartbeat
+		if ok {
+			pause = 0
+		}
+		r.p.after(pause, func() {
+			r.post(func(r *role) {
+				r.progress = next
+				r.See(r.checkedView())
+			})
+		})
+	})
+	return v
+}

@@ -1,0 +1,197 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"baton/store/record"
+)
+
+// markSyncInterval is how much of the flush mark a power loss can take back.
+const markSyncInterval = 200 * time.Millisecond
+
+// flushMark models the mark file of package wal. Its values count entries.
+type flushMark struct {
+	written int // survives a process crash
+	synced  int // survives a power loss
+	syncAt  time.Duration
+}
+
+// sync makes the mark durable if the periodic sync is due.
+func (m *flushMark) sync(now time.Duration) {
+	if now >= m.syncAt {
+		m.synced, m.syncAt = m.written, now+markSyncInterval
+	}
+}
+
+func (m *flushMark) advance(entries int, now time.Duration) {
+	m.sync(now)
+	m.written = entries
+}
+
+// reset durably sets the mark.
+func (m *flushMark) reset(entries int) { m.written, m.synced = entries, entries }
+
+// losePower drops or tears unflushed entries, and makes the flush mark stale.
+func (n *node) losePower() {
+	s, d := n.s, n.disk
+	keep := d.flushed + s.rng.IntN(len(d.log)-d.flushed+1)
+	d.log = slices.Clip(d.log[:keep])
+	if keep > d.flushed && s.chance(1, 2) {
+		d.log[d.flushed+s.rng.IntN(keep-d.flushed)].torn = true
+	}
+	d.mark.sync(s.now)
+	d.mark.reset(d.mark.synced + s.rng.IntN(d.mark.written-d.mark.synced+1))
+	if s.chance(1, 16) { // the mark file itself is torn
+		d.mark.reset(0)
+	}
+	s.tracef("%s loses power: %d entries stay, %d were flushed, the mark is at %d", n.id, keep, d.flushed, d.mark.written)
+	d.flushed = keep
+	n.boot++
+	n.cuts++
+	n.flushing = false
+}
+
+// openStore models store.Open. It verifies only the last segment, so corruption
+// in earlier segments remains latent.
+func (n *node) openStore() {
+	s, d := n.s, n.disk
+	if d.sealing != 0 && s.chance(1, 2) {
+		d.sealed = max(d.sealed, d.sealing)
+	}
+	if d.sealing = 0; d.metaLost {
+		d.sealed, d.cluster, d.loss = 0, "", record.Loss{}
+	}
+	base := min(d.count(d.start), d.mark.written) // first entry of the last segment
+	if !d.whole() {
+		base += s.rng.IntN(d.mark.written - base + 1)
+	}
+	valid := len(d.log)
+	if i := slices.IndexFunc(d.log[base:], func(e entry) bool { return e.damaged && e.at >= d.start || e.torn }); i >= 0 {
+		valid = base + i
+	}
+	refused := d.gap != nil || valid < d.mark.written || valid < len(d.log) && !n.cutTail(valid)
+	if refused {
+		n.quarantineAtStart(valid)
+	}
+	if d.metaLost {
+		loss := d.loss
+		if n.newIncarnation(); refused {
+			d.loss = loss
+		} else if len(d.log) > 0 {
+			d.sealed, d.cluster = d.epoch(), d.log[len(d.log)-1].cluster
+		}
+	}
+	if s.cfg.Plant == PlantLossForgotten {
+		d.loss = record.Loss{}
+	}
+	d.metaLost, d.flushed = false, len(d.log)
+	d.mark.reset(len(d.log))
+}
+
+// reach is wal.Tail.Reach for a log whose entries from valid on are invalid.
+func (n *node) reach(valid int) record.LogEnd {
+	d := n.disk
+	if valid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
+		d.headerLost = true
+		return record.LogEnd{Epoch: record.UnknownEpoch, Position: d.log[valid].at + 1}
+	}
+	return d.endOf(len(d.log))
+}
+
+// cutTail removes the invalid entries above the flush mark. It records a loss if
+// the tail is suspect, as store.recordSuspectTail does. It returns false and cuts
+// nothing if a committed entry looks corrupt.
+func (n *node) cutTail(valid int) bool {
+	s, d := n.s, n.disk
+	from, commit := d.endOf(valid), record.Position(0)
+	for _, e := range d.log[valid:] {
+		commit = max(commit, e.commit)
+	}
+	corrupt := !d.log[valid].torn
+	complete := corrupt || s.chance(1, 2) // a torn batch may have no zeroed sector
+	if complete || commit > from.Position {
+		loss, committed := record.Loss{Possible: n.reach(valid)}, s.cfg.Policy.Durable() && commit > from.Position
+		if committed {
+			loss.Known = record.LogEnd{Epoch: from.Epoch, Position: commit}
+		}
+		if d.addLoss(loss); committed && complete {
+			return false
+		}
+		if corrupt {
+			s.check.lost(d, d.log[valid:], d.loss.Known)
+		}
+	}
+	s.tracef("%s cuts its tail at %v, corrupt: %v, loss %+v", n.id, from, corrupt, d.loss)
+	d.truncate(from.Position)
+	return true
+}
+
+// quarantineAtStart moves a log aside that cannot be opened. The bounds are those
+// of wal.Damaged.Loss.
+func (n *node) quarantineAtStart(valid int) {
+	d := n.disk
+	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.reach(valid)}
+	if g := d.gap; g != nil && g.last {
+		loss.Known = d.endOf(max(g.from, d.mark.written))
+		loss.Possible = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
+		if d.mark.written == 0 {
+			loss.Known = loss.Possible
+		}
+	}
+	if loss.Possible.Epoch == record.UnknownEpoch {
+		loss.Possible.Position = max(loss.Possible.Position, loss.Known.Position)
+	}
+	d.addLoss(loss)
+	if d.gap != nil || !d.whole() {
+		n.s.check.lost(d, d.log, d.loss.Known)
+	}
+	if d.gap != nil {
+		d.log = d.log[:d.gap.from]
+	}
+	n.s.tracef("%s quarantines its log at start, loss %+v", n.id, d.loss)
+	d.moveLogAside()
+}
+
+// addLoss mirrors store.Meta.addLoss.
+func (d *disk) addLoss(l record.Loss) {
+	if l.Known.Epoch == record.UnknownEpoch {
+		l.Known.Epoch = d.sealed
+	}
+	l.Possible.Epoch = min(l.Possible.Epoch, d.sealed)
+	l.Possible = l.Possible.Max(l.Known)
+	d.loss = d.loss.Merge(l)
+}
+
+func (d *disk) clearLoss() { d.loss, d.unproven, d.headerLost = record.Loss{}, nil, false }
+
+// salvageable is the intact prefix of a corrupt or quarantined log.
+type salvageable struct {
+	log   []entry
+	start record.Position
+}
+
+func (c salvageable) end() record.LogEnd { return (&disk{log: c.log}).endOf(len(c.log)) }
+
+// intactPrefix returns the zero value if no retained entry is usable.
+func (d *disk) intactPrefix() salvageable {
+	first := d.count(d.start)
+	i := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })
+	if i < 0 {
+		i = len(d.log) - first
+	}
+	if i == 0 {
+		return salvageable{}
+	}
+	return salvageable{slices.Clone(d.log[:first+i]), d.start}
+}
+
+// moveLogAside quarantines the log and begins an empty one. Only the newest
+// quarantined log is kept, because Salvage uses no other.
+func (d *disk) moveLogAside() {
+	if c := d.intactPrefix(); d.quarantined.end().Before(c.end()) {
+		d.quarantined = c
+	}
+	d.gap = nil
+	d.install(nil, 0)
+}

@@ -1,0 +1,112 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"baton/repl/election"
+	"baton/store/record"
+)
+
+// Identity implements election.Repairer, as do the next four methods.
+func (r *role) Identity() (string, record.Loss) { return r.p.n.disk.incarnation, r.p.n.disk.loss }
+
+func (r *role) Commit() record.Position { return min(r.p.target, r.p.n.disk.end()) }
+
+func (r *role) ClearLoss(then func(ok bool)) {
+	n := r.p.n
+	r.awaitFlush(n.disk.end(), func() {
+		r.p.after(n.flushTime(), func() {
+			n.s.tracef("%s: clears its loss at %v", n.id, n.disk.endOf(len(n.disk.log)))
+			n.disk.clearLoss()
+			then(true)
+			r.turn()
+		})
+	})
+}
+
+func (r *role) Quarantine(why string, newDisk bool) bool {
+	n, d := r.p.n, r.p.n.disk
+	n.s.tracef("%s: quarantines its log: %s", n.id, why)
+	n.s.check.quarantined(n, why, newDisk)
+	end := d.endOf(len(d.log))
+	if d.addLoss(record.Loss{Known: end, Possible: end}); newDisk {
+		n.newIncarnation()
+	}
+	d.moveLogAside()
+	r.p.logReplaced(0)
+	return true
+}
+
+func (r *role) Salvage() bool {
+	n, d := r.p.n, r.p.n.disk
+	if len(d.log) > 0 {
+		r.p.fails("salvage: the current log is not empty")
+		return false
+	}
+	n.s.tracef("%s: salvages its log up to %v", n.id, d.quarantined.end())
+	d.install(d.quarantined.log, d.quarantined.start)
+	r.p.logReplaced(0)
+	return true
+}
+
+// logReplaced restarts the applier on a new log. At most the entries up to
+// commit remain known to be committed.
+func (p *process) logReplaced(commit record.Position) {
+	p.n.cuts++
+	p.logs++
+	p.seen, p.target = 0, min(p.target, commit)
+}
+
+// damaged reports that the process has read a corrupt entry. A leader first lets
+// its followers catch up, as the node does.
+func (p *process) damaged() {
+	logs := p.logs
+	mark := func() {
+		p.role.post(func(r *role) {
+			if p.logs == logs {
+				r.Damage("an entry is corrupt")
+			}
+		})
+	}
+	p.after(time.Microsecond, func() {
+		if l := p.role.lead; l == nil {
+			mark()
+		} else if !l.draining {
+			l.draining = true
+			l.drain(l.followers().InSync, p.n.s.now+electionTimeout, mark)
+		}
+	})
+}
+
+// drain calls done when the followers have flushed the whole log, or at the deadline.
+func (l *lead) drain(followers []string, deadline time.Duration, done func()) {
+	behind := func(id string) bool { pe := l.peers[id]; return pe != nil && pe.Prog.Flushed() < l.p.n.disk.end() }
+	if l.ended || l.p.n.s.now >= deadline || !slices.ContainsFunc(followers, behind) {
+		done()
+		return
+	}
+	l.p.after(20*time.Millisecond, func() { l.drain(followers, deadline, done) })
+}
+
+// scrub reads the whole log of a running node.
+func (n *node) scrub() {
+	if p := n.proc; p != nil && p.role.Self.Damaged == "" && !n.disk.whole() {
+		p.damaged()
+	}
+}
+
+// offer returns the newest log that the node can contribute to a forced recovery,
+// and the entries of that log which are really intact.
+func (n *node) offer() (election.Offer, []entry) {
+	d := n.disk
+	best := d.intactPrefix()
+	o := election.Offer{End: d.endOf(len(d.log))}
+	if n.proc.role.Self.Damaged != "" {
+		o = election.Offer{End: best.end(), Salvage: len(best.log) > 0}
+	}
+	if q := d.quarantined; o.End.Before(q.end()) {
+		return election.Offer{End: q.end(), Salvage: true}, q.log
+	}
+	return o, best.log
+}

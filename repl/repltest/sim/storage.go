@@ -1,0 +1,185 @@
+package sim
+
+import (
+	"slices"
+	"time"
+)
+
+// gap is a lost segment. It makes the next start fail.
+type gap struct {
+	from int  // index of the first missing entry
+	last bool // no later segment exists
+}
+
+// hit notes a storage fault on the node's disk.
+func (s *Sim) hit(n *node, format string, args ...any) {
+	s.tracef("FAULT "+n.id+": "+format, args...)
+	s.storageFaults++
+	n.hits++
+}
+
+// mayCorrupt reports whether the log of the node may be corrupted now. A single
+// replica has no peer to be repaired from. Corruption of a disk that was rolled
+// back could hide the evidence.
+func (s *Sim) mayCorrupt(n *node) bool {
+	return s.cfg.Replicas > 1 && n.replicas > 1 && n.disk.rolledBack == 0 && n.disk.gap == nil
+}
+
+// damage flips a bit in a flushed entry. The node notices when it reads the entry.
+func (s *Sim) damage(n *node) { s.flipBit(n, n.disk.flushed) }
+
+// flipBit corrupts one of the last few flushed entries.
+func (s *Sim) flipBit(n *node, last int) {
+	d := n.disk
+	if last = min(last, d.flushed-d.count(d.start)); last <= 0 || !s.mayCorrupt(n) {
+		return
+	}
+	e := &d.log[d.flushed-1-s.rng.IntN(last)]
+	s.hit(n, "a bit of the entry at %d flips", e.at)
+	e.damaged = true
+}
+
+// damageTails crashes the node and some others, and flips a bit near the end of
+// their logs. After a power loss that bit is often above the flush mark.
+func (s *Sim) damageTails(first *node) {
+	for _, n := range s.nodes {
+		if n.proc != nil && (n == first || s.chance(1, 3)) {
+			s.interrupt(n)
+			s.flipBit(n, 4)
+		}
+	}
+}
+
+// interrupt crashes the node for a while. It loses power only if the sync policy
+// promises to survive that, or promises nothing.
+func (s *Sim) interrupt(n *node) {
+	n.stop(s.chance(2, 3) && !s.commitsInMemory())
+	s.after(s.hold(), n.start)
+}
+
+// longOutage keeps one node down while the others go through several elections,
+// repairs or forced recoveries.
+func (s *Sim) longOutage(n *node) {
+	if n.proc == nil || slices.ContainsFunc(s.members(), func(m *node) bool { return m.proc == nil }) {
+		return
+	}
+	s.tracef("FAULT %s is killed and stays down", n.id)
+	n.stop(false)
+	s.after(s.upTo(s.cfg.Faulty), n.start)
+}
+
+// commitsInMemory reports whether the policy's guarantee ends with a power loss.
+func (s *Sim) commitsInMemory() bool {
+	return s.cfg.Policy.Fenced() && !s.cfg.Policy.Durable()
+}
+
+// blackout cuts the power of all nodes, under any sync policy.
+func (s *Sim) blackout(*node) {
+	s.tracef("FAULT all nodes lose power")
+	s.strict = s.strict && !s.commitsInMemory()
+	for _, n := range s.nodes {
+		if n.proc != nil {
+			n.stop(true)
+			s.after(s.hold(), n.start)
+		}
+	}
+}
+
+// loseSegment deletes a segment file other than the first.
+func (s *Sim) loseSegment(n *node) {
+	d := n.disk
+	first := d.count(d.start) + 1
+	if n.proc == nil || d.flushed <= first || !s.mayCorrupt(n) {
+		return
+	}
+	d.gap = &gap{from: first + s.rng.IntN(d.flushed-first), last: s.chance(2, 3)}
+	s.interrupt(n)
+	s.hit(n, "the segment at %d is lost, last: %v", d.log[d.gap.from].at, d.gap.last)
+}
+
+// loseMeta deletes META and keeps the log.
+func (s *Sim) loseMeta(n *node) {
+	if n.proc == nil || !s.mayReplaceDisk(n) {
+		return
+	}
+	s.interrupt(n)
+	s.hit(n, "META is lost")
+	n.disk.metaLost = true
+}
+
+// rollBack takes a copy of the data directory, or restores the copy that was
+// taken earlier. It restores only a copy that the progress record in ZooKeeper
+// contradicts.
+func (s *Sim) rollBack(n *node) {
+	d, t := n.disk, s.zk.tree
+	if n.proc == nil || d.rolledBack != 0 {
+		return
+	}
+	old := n.backup
+	if old == nil || old.incarnation != d.incarnation || s.chance(1, 8) {
+		if d.whole() {
+			s.tracef("%s: its data directory is copied", n.id)
+			n.backup = d.clone()
+		}
+		return
+	}
+	f := t.progress.of(old.cluster)[n.id]
+	contradicts := f.Incarnation == old.incarnation && f.End.Epoch >= max(old.sealed, t.cluster.Forced.Epoch) &&
+		old.endOf(len(old.log)).Max(old.loss.Possible).Before(f.End)
+	if !contradicts || !s.mayReplaceDisk(n) {
+		return
+	}
+	s.hit(n, "the data directory is rolled back to %v", old.endOf(len(old.log)))
+	n.stop(true)
+	n.disk, n.backup = old, nil
+	old.rolledBack = f.End.Epoch
+	s.check.seals[old.incarnation] = old.sealed
+	s.after(s.hold(), n.start)
+}
+
+// clone returns a crash-consistent copy of the data directory.
+func (d *disk) clone() *disk {
+	c := *d
+	c.log, c.unproven, c.sealing = slices.Clone(d.log), slices.Clone(d.unproven), 0
+	return &c
+}
+
+// mayReplaceDisk reports whether the node may lose its incarnation now. Any number
+// of disks may in a run with storage faults, unless ZooKeeper can lose the
+// registry too. Otherwise a quorum of registered disks must remain.
+func (s *Sim) mayReplaceDisk(n *node) bool {
+	t := s.zk.tree
+	if n.replicas == 0 || s.cfg.Changes && !s.changing || !t.exists || t.cluster.Epoch == 0 {
+		return false
+	}
+	forgets := s.swarm.zkWipe || s.swarm.zkRollback
+	if s.cfg.Storage && !forgets {
+		return true
+	}
+	if !s.grown() || s.forgot != 0 && s.now-s.forgot < 15*time.Second || forgets && (s.cfg.Changes || s.cfg.GrowFrom > 0 && s.swarm.zkWipe) {
+		return false
+	}
+	lost := 1
+	for _, m := range s.members() {
+		d := m.disk
+		if m != n && (d.metaLost || d.rolledBack != 0 || t.cluster.Members[m.id] != d.incarnation || s.counted[m.id] != d.incarnation && s.counted[m.id] != "") {
+			lost++
+		}
+	}
+	return lost <= s.spare()
+}
+
+// zkMayForget reports whether ZooKeeper may lose data now. It must keep the only
+// evidence of a rollback, and a forced recovery that some node has yet to apply.
+func (s *Sim) zkMayForget() bool {
+	return !slices.ContainsFunc(s.nodes, func(n *node) bool {
+		return n.disk.rolledBack != 0 || n.disk.cluster != "" && n.disk.endOf(n.disk.flushed).Epoch < s.check.forced.epoch
+	})
+}
+
+// newIncarnation makes the disk a new one, which has acknowledged nothing.
+func (n *node) newIncarnation() {
+	d := n.disk
+	d.incarnation, d.rolledBack = n.nextIncarnation(), 0
+	d.clearLoss()
+}
