@@ -144,10 +144,16 @@ func (a *applier) wait(ctx context.Context, p record.Position) error {
 func (a *applier) truncate(to record.Position) error {
 	a.run.Lock()
 	defer a.run.Unlock()
-	a.mu.Lock()
-	a.mu.target = min(a.mu.target, to)
-	a.mu.Unlock()
+	a.limit(to)
 	return a.store.Truncate(to)
+}
+
+// limit forgets a commit position above end. A later leader may fill that range
+// with other records, after a forced recovery.
+func (a *applier) limit(end record.Position) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.target = min(a.mu.target, end)
 }
 
 // replace lets f replace the log, which then ends at end, while nothing is

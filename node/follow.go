@@ -46,6 +46,7 @@ func (r *role) StopFollowing() {
 		return // it could not begin, which ends the node
 	}
 	r.follower.Stop()
+	r.n.applier.limit(r.n.store.Log().Positions().Append)
 	r.follower = nil
 	r.followGen++
 	r.n.setFollower(nil, adminapi.Addresses{})
