@@ -170,10 +170,9 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	return src.side.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
 }
 
-// Repair quarantines the log in cfg.Dir and replaces it as Salvage does. It
-// accepts the loss only if the salvaged log names this node as the only member.
-// Otherwise Meta.Loss stays set, and a leader or a forced recovery resolves it.
-// Errors are those of Open and Salvage.
+// Repair quarantines the log in cfg.Dir and replaces it as Salvage does, so that a
+// node without peers can start. Meta.Loss stays set: if data is missing, only a
+// forced recovery accepts that. Errors are those of Open and Salvage.
 func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
 	cfg.Quarantine, cfg.repairing = true, true
 	s, err := Open(cfg)
@@ -186,18 +185,5 @@ func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
 			return kept, err
 		}
 	}
-	if kept, err = s.Salvage(ctx); err != nil {
-		return kept, err
-	}
-	if err := s.Apply(kept.Usable.Position, nil); err != nil {
-		return kept, err
-	}
-	if start, _, _ := s.LastEpochStart(); start.Replicas != 1 || start.OldReplicas > 1 {
-		// The index must not keep batches that a leader may still truncate.
-		s.applying.Lock()
-		defer s.applying.Unlock()
-		return kept, s.discardIndex(0)
-	}
-	// The later seal tells a deliberately shortened log from a rollback.
-	return kept, s.updateMeta(func(m *Meta) { m.Loss, m.Sealed = record.Loss{}, m.Sealed+1 })
+	return s.Salvage(ctx)
 }

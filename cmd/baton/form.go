@@ -103,7 +103,7 @@ func planRecovery(ctx context.Context, at place) (*recovery, error) {
 	}
 	return r, withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
 		p, _, err := g.ReadProgress(ctx)
-		if p.ClusterID == r.next.ID {
+		if p.ClusterID == r.next.ID || clusterID == "" {
 			r.progress = node.ProgressOf(p)
 		}
 		return err
@@ -190,7 +190,7 @@ func (r *recovery) print(w io.Writer) error {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", id, name, state, intact, describeEnd(end))
 		newest = newest.Max(end)
 	}
-	for _, id := range slices.Sorted(maps.Keys(r.next.Members)) {
+	for _, id := range r.memberIDs() {
 		status, runs := r.running[id]
 		if !runs {
 			fmt.Fprintf(t, "%s\t?\tdown\t?\t%s\n", id, describeRecorded(r.progress[id].End))
@@ -217,11 +217,23 @@ func (r *recovery) print(w io.Writer) error {
 	return err
 }
 
+// memberIDs lists the members. If ZooKeeper has lost the cluster node, the
+// progress record may name members that are down.
+func (r *recovery) memberIDs() []string {
+	ids := slices.Collect(maps.Keys(r.next.Members))
+	if !r.view.Exists {
+		ids = slices.AppendSeq(ids, maps.Keys(r.progress))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
 func (r *recovery) diskState(s adminapi.Status) string {
 	switch {
 	case logEnd(s.Storage.End).Before(logEnd(s.Storage.LostEnd)):
 		return "incomplete"
-	case r.view.Exists && r.view.Cluster.Roster().Served()[s.Node] != s.Incarnation:
+	case r.view.Exists && r.view.Cluster.Roster().Served()[s.Node] != s.Incarnation,
+		!r.view.Exists && cmp.Or(r.progress[s.Node].Incarnation, s.Incarnation) != s.Incarnation:
 		return "new disk"
 	}
 	return "intact"

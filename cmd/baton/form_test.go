@@ -149,17 +149,17 @@ func TestStoreRepairOfASingleNode(t *testing.T) {
 	o := newOutageTest(t, 1)
 	o.send(0, 30)
 	o.do("kill", "n1")
-	baton(t, "", "store", "repair", o.dir("n1"), "--discard-history").refused(t, 1, "is not corrupt")
+	baton(t, "", "store", "repair", o.dir("n1")).refused(t, 1, "is not corrupt")
 	o.corrupt("n1", firstSegment, "message-029")
 	baton(t, "", "node", "--id", "n1", "--replicas", "1", "--data-dir", o.dir("n1"), "--zk", o.c.ZooKeeper()[0], "--listen-stomp", "127.0.0.1:0",
 		"--listen-openwire", "none", "--listen-repl", "127.0.0.1:0", "--listen-admin", "127.0.0.1:0", "--log-level", "error").refused(t, 1, "baton store repair")
-	preview := baton(t, "", "store", "repair", o.dir("n1"))
-	require.Equal(t, 2, preview.code)
-	require.Contains(t, preview.stdout, "are LOST")
+	require.Zero(t, baton(t, "", "store", "repair", o.dir("n1"), "--dry-run").code)
 	require.NoDirExists(t, filepath.Join(o.dir("n1"), "damaged-1"))
-	out := baton(t, "", "store", "repair", o.dir("n1"), "--discard-history")
+	out := baton(t, "", "store", "repair", o.dir("n1"))
 	require.Zero(t, out.code, out.stderr)
+	require.Contains(t, out.stdout, "Later messages are missing")
 	o.do("start", "n1")
+	require.Contains(t, o.force("is corrupt"), "are LOST")
 	o.requireMessages(29)
 }
 

@@ -156,6 +156,9 @@ func (d discovered) trouble(leader string) (list []string) {
 			list = append(list, n.err.Error())
 		}
 		if why := n.member.Data.Trouble; why != "" {
+			if id := n.member.Data.Node; !strings.Contains(why, id) {
+				why = id + ": " + why
+			}
 			list = append(list, why)
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -11,15 +12,16 @@ import (
 )
 
 func storeRepairCommand() *cobra.Command {
-	var discard bool
+	var dryRun bool
 	c := &cobra.Command{
 		Use:   "repair DIR",
-		Short: "Keep the intact part of a single node's corrupt log (may lose messages)",
-		Long: `Shows how much of a corrupt log is intact. With --discard-history it quarantines that log and continues from a
-copy of its intact part. A single flipped bit in a batch is corrected. Stop the node first.
+		Short: "Let a single node start with the intact part of its corrupt log",
+		Long: `Quarantines a corrupt log and replaces it with a copy of its intact part. A single flipped bit in a batch is
+corrected. Nothing is deleted. Stop the node first. If messages are missing afterwards, the node starts but does not
+serve until you accept the loss with baton form.
 
-Use it only for a cluster of one node. A member of a larger cluster is repaired by its leader, without loss.`,
-		Example: "  baton store repair /var/lib/baton\n  baton store repair /var/lib/baton --discard-history",
+A member of a larger cluster does not need this command: its leader repairs it.`,
+		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
 		Args:    oneDir,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out, cfg := cmd.OutOrStdout(), store.Config{Dir: args[0], DurableCommits: true}
@@ -35,22 +37,32 @@ Use it only for a cluster of one node. A member of a larger cluster is repaired 
 				return fmt.Errorf("the log in %s is not corrupt; nothing was changed", cfg.Dir)
 			}
 			fmt.Fprintf(out, "Intact up to: %s.\nHad reached:  %s.\n", describeEnd(c.Usable), describeEnd(c.End))
-			if c.Usable.Before(c.End) {
-				fmt.Fprintln(out, "Messages stored in between are LOST. Messages acknowledged by consumers in between are delivered again.")
-			} else {
-				fmt.Fprintln(out, "No loss is known.")
-			}
-			if !discard {
-				return usageError("nothing was changed; to accept this result, run the command with --discard-history")
+			if dryRun {
+				return nil
 			}
 			kept, err := store.Repair(cmd.Context(), cfg)
 			if err != nil {
 				return err
 			}
-			_, err = fmt.Fprintf(out, "Repaired: the log holds the data up to: %s. The corrupt log is quarantined in %s.\n", describeEnd(kept.Usable), cfg.Dir)
-			return err
+			return printRepair(out, cfg, kept.Usable.Before(c.End))
 		},
 	}
-	c.Flags().BoolVar(&discard, "discard-history", false, "continue from the intact part, and accept the loss")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show how much of the log is intact")
 	return c
+}
+
+func printRepair(out io.Writer, cfg store.Config, incomplete bool) error {
+	names, err := store.QuarantinedLogs(cfg)
+	if err != nil {
+		return err
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(out, "The corrupt log is quarantined in %s.\n", filepath.Join(cfg.Dir, names[len(names)-1]))
+	}
+	next := "No loss is known. Start the node, and check it with baton status."
+	if incomplete {
+		next = "Later messages are missing. Start the node. It serves after you accept the loss with: baton form --discard-history"
+	}
+	_, err = fmt.Fprintln(out, next)
+	return err
 }
