@@ -54,10 +54,14 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
 	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, back: make(chan struct{}, 1), handed: r.handed == epoch}
+	var source repl.SnapshotSource = snapshots{n}
+	if r.Self.Donor {
+		source = nil // a snapshot would read the corrupt part of the log
+	}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
 		Identity: n.identity(), Epoch: epoch, Log: n.replLog(), Roster: roster, Policy: n.policy,
 		Commit:            n.knownCommit(),
-		Snapshots:         snapshots{n},
+		Snapshots:         source,
 		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
 		QuorumTimeout:     n.cfg.QuorumTimeout,
 		HandOverTimeout:   n.cfg.ElectionTimeout,
@@ -72,12 +76,16 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	r.leadership = l
 	n.server.SetLeader(leader)
 	n.setLeadership(l)
+	l.wg.Go(l.runProgress)
+	if r.Self.Donor {
+		n.events.Add(adminapi.KindDamaged, uint64(epoch), "leading without clients, so that an intact log can copy the end of this one")
+		return nil
+	}
 	l.wg.Go(l.runServe)
 	l.wg.Go(l.runYield)
 	l.wg.Go(l.runMove)
 	l.wg.Go(l.runCompact)
 	l.wg.Go(l.runForget)
-	l.wg.Go(l.runProgress)
 	if n.cfg.Watchdog {
 		l.wg.Go(l.runWatchdog)
 	}
@@ -309,7 +317,10 @@ func (l *leadership) listener() repl.LeaderListener {
 			}
 			n.events.Add(adminapi.KindSnapshotFinished, epoch, text, "follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
 		},
-		LogFailed: n.logFailed,
+		LogFailed: func(err error) {
+			n.logFailed(err)
+			l.post(func(r *role) { r.LeaderFailed() })
+		},
 	}
 }
 
@@ -324,12 +335,16 @@ func (r *role) Followers() election.Followers { return r.leadership.followers() 
 func (l *leadership) followers() election.Followers {
 	st := l.leader.Status()
 	f := election.Followers{Ready: st.Ready, Agreed: st.Agreed, Learners: map[string]string{}}
+	end := l.n.store.Log().Positions().Append
 	for _, peer := range st.Followers {
 		if !peer.Voter && peer.Connected && peer.State == progress.InSync {
 			f.Learners[peer.Node] = peer.Incarnation
 		}
 		if peer.Voter && peer.Connected {
 			f.Attached++
+			if f.Flushed += peer.Flushed; peer.Flushed >= end {
+				f.Complete++
+			}
 			if peer.State == progress.InSync {
 				f.InSync = append(f.InSync, peer.Node)
 			}

@@ -160,7 +160,7 @@ func (n *Node) open() error {
 	defer close(opened)
 	go n.runPatience(opened)
 	n.store, err = store.Open(store.Config{Dir: cfg.DataDir, FS: n.disk, SegmentSize: cfg.SegmentSize, FlushInterval: n.flushInterval(),
-		Quarantine: cfg.Replicas > 1, DurableCommits: n.durableCommits(), Logger: cfg.Logger})
+		Quarantine: n.hasPeers(), DurableCommits: n.durableCommits(), Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -265,7 +265,7 @@ func (n *Node) noteRecovery() {
 // durableCommits reports whether the sync policy puts every committed batch on
 // stable storage that the next election takes into account.
 func (n *Node) durableCommits() bool {
-	return n.policy&quorum.QuorumDisk != 0 || n.cfg.Replicas == 1 && n.policy&quorum.LocalDisk != 0
+	return n.policy&quorum.QuorumDisk != 0 || n.policy&quorum.LocalDisk != 0 && !n.hasPeers()
 }
 
 // flushInterval lets the log flush lazily when no policy waits for a disk.

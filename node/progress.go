@@ -48,10 +48,18 @@ func (r *progressRecord) merge(p election.Progress) (merged election.Progress, c
 	return merged, changed
 }
 
-// loadProgress reads the local copy. A missing or corrupt copy holds no evidence.
-func (n *Node) loadProgress() {
+// readProgress reads the local copy. A missing or corrupt copy holds no evidence.
+func (n *Node) readProgress() group.ProgressData {
 	b, _ := vfs.ReadFile(n.disk, filepath.Join(n.cfg.DataDir, progressFile), 1<<20)
-	if d := group.DecodeProgress(b); d.ClusterID == n.store.Meta().ClusterID {
+	return group.DecodeProgress(b)
+}
+
+// hasPeers reports whether the node is, or recently was, one of several members.
+// After a membership change, --replicas no longer tells.
+func (n *Node) hasPeers() bool { return n.cfg.Replicas > 1 || len(n.readProgress().Members) > 1 }
+
+func (n *Node) loadProgress() {
+	if d := n.readProgress(); d.ClusterID == n.store.Meta().ClusterID {
 		n.progress.saved, _ = n.progress.merge(ProgressOf(d))
 	}
 }
@@ -75,12 +83,18 @@ func (n *Node) syncProgress(ctx context.Context) (election.Progress, error) {
 		if err != nil && !errors.Is(err, zkclient.ErrAuth) {
 			return nil, err
 		}
+		if err != nil && n.refusals.news(err.Error(), time.Now()) {
+			n.cfg.Logger.Warn("cannot read the progress record: a rollback of the data directory may go undetected", "err", err)
+		}
 		id, snap := n.store.Meta().ClusterID, n.group.Snapshot()
+		if id == "" {
+			return ProgressOf(stored), nil // the directory may be a copy from before the node first joined
+		}
 		if stored.ClusterID != id {
 			stored.Members = nil
 		}
 		merged, _ := n.progress.merge(ProgressOf(stored))
-		foreign := id == "" || snap.Cluster != nil && snap.Cluster.ClusterID != id
+		foreign := snap.Cluster != nil && snap.Cluster.ClusterID != id
 		if err != nil || foreign || !snap.Connected || maps.Equal(merged, ProgressOf(stored)) {
 			return merged, nil
 		}
@@ -95,6 +109,15 @@ func (n *Node) syncProgress(ctx context.Context) (election.Progress, error) {
 func (n *Node) runProgressCopy(ctx context.Context) {
 	for rest(ctx, progressCopyInterval) {
 		n.copyProgress(ctx)
+		n.mail.post((*role).noteOwnProgress)
+	}
+}
+
+// noteOwnProgress adds a follower's own position to the record, because a leader
+// of an earlier version records none.
+func (r *role) noteOwnProgress() {
+	if r.Self.LinkUp {
+		r.n.progress.merge(election.Progress{r.Self.Node: {Incarnation: r.Self.Incarnation, End: r.n.store.Log().FlushedEnd()}})
 	}
 }
 
@@ -143,9 +166,9 @@ func (l *leadership) progress() election.Progress {
 	return p
 }
 
-// progressCheck makes the role loop read the record before it acts on a new
-// connection to ZooKeeper or on a new cluster node. A restart and a restored VM
-// snapshot both begin with a new connection. The role loop owns it.
+// progressCheck makes the role loop read the record before it acts on a snapshot
+// that may come with new evidence. A restart and a restored VM snapshot both begin
+// with a new connection, and a peer merges its copy before it joins.
 type progressCheck struct {
 	reading  bool
 	done     bool
@@ -156,18 +179,31 @@ type progressCheck struct {
 type progressKey struct {
 	reads  uint64
 	exists bool
+	newest uint64 // highest sequence of a member node so far on this connection
 }
 
-// view returns the election's view of the newest snapshot. The view counts as
-// disconnected until the record has been read for it.
-func (r *role) view() election.View {
+// showSnapshot passes the newest snapshot to the loop once the record has been read
+// for it. Until then the loop keeps its previous view, or waits if that view is of
+// an earlier connection.
+func (r *role) showSnapshot() {
 	v, c := ViewOf(r.snap), &r.progress
-	key := progressKey{v.Reads, v.Exists}
-	if v.Progress = c.evidence; !v.Connected || c.done && c.key == key {
-		return v
+	key := progressKey{reads: v.Reads, exists: v.Exists}
+	if c.key.reads == key.reads {
+		key.newest = c.key.newest
 	}
-	if v.Connected = false; c.reading {
-		return v
+	for _, m := range v.Members {
+		key.newest = max(key.newest, m.Sequence)
+	}
+	if v.Progress = c.evidence; !v.Connected || c.done && c.key == key {
+		r.See(v)
+		return
+	}
+	if v.Reads != r.View.Reads {
+		v.Connected = false
+		r.See(v)
+	}
+	if c.reading {
+		return
 	}
 	c.reading = true
 	n, ctx := r.n, r.ctx
@@ -178,10 +214,9 @@ func (r *role) view() election.View {
 		}
 		n.mail.post(func(r *role) {
 			r.progress = progressCheck{done: err == nil, key: key, evidence: evidence}
-			r.See(r.view())
+			r.showSnapshot()
 		})
 	})
-	return v
 }
 
 // ProgressOf converts the record in ZooKeeper to the election's type.

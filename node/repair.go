@@ -82,7 +82,7 @@ func (n *Node) repairable(err error) bool {
 // first lets its followers catch up, so that an intact log can be elected.
 func (r *role) damage(err error) {
 	l := r.leadership
-	if l == nil {
+	if l == nil || r.Self.Donor {
 		r.markDamaged(err)
 		return
 	}
@@ -105,7 +105,11 @@ func (r *role) markDamaged(err error) {
 		r.n.events.Add(adminapi.KindDamaged, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected, requesting a snapshot from the leader: %v", err))
 		r.n.logs.setDamage(err.Error())
 	}
-	r.Damage(err.Error())
+	var after record.Position
+	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
+		after = c.Position + 1
+	}
+	r.Damage(err.Error(), after)
 }
 
 // drain stops proposals and waits, for at most one election timeout, until every

@@ -83,7 +83,7 @@ func (r *role) see(s group.Snapshot) {
 	}
 	r.snap = s
 	r.superseded()
-	r.See(r.view())
+	r.showSnapshot()
 }
 
 // turn lets the loop act, and says after how long to look again.

@@ -163,7 +163,7 @@ func (n *Node) logFailed(err error) {
 	}
 	if errors.Is(err, repl.ErrBelowCommit) {
 		n.fail(fmt.Errorf("the leader lacks messages that were confirmed and that this node holds: %w. "+
-			"Keep %s, read it with baton store dump, and start the node with another, empty data directory", err, n.cfg.DataDir))
+			"Keep %s to recover them (README, \"Storage faults\"), and start the node with another, empty data directory", err, n.cfg.DataDir))
 		return
 	}
 	n.fail(fmt.Errorf("write the log: %w", err))

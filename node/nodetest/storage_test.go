@@ -209,3 +209,25 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 	c.StartNodes("n1")
 	require.EqualValues(t, 1, c.Queue(c.Healthy(), "orders").Depth)
 }
+
+// The corrupt logs are newer than the intact one, but their tails are readable.
+func TestCorruptLogDonatesItsTail(t *testing.T) {
+	beyondShort(t)
+	t.Parallel()
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
+	}})
+	leader := c.Healthy()
+	second, intact := c.Followers(leader)[0], c.Followers(leader)[1]
+	orders := c.Traffic("orders")
+	orders.Send(300)
+	c.Converged()
+	c.Stop(intact)
+	orders.Send(50)
+	damage(t, c.NodeConfig(leader).DataDir)
+	damage(t, c.NodeConfig(second).DataDir)
+	awaitReason(c, second, "no running voter has an intact log")
+	c.StartNodes(intact)
+	require.Equal(t, intact, c.Healthy())
+	orders.ExactlyOnce()
+}

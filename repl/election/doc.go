@@ -50,6 +50,8 @@
 //   - A seal counts towards the quorum only if the winner's log reaches the
 //     voter's Loss.Possible. The shared voter of the argument is then covered.
 //   - A voter whose log is known to lack data is a witness. It cannot win.
+//   - A witness whose corrupt log is complete may lead briefly as a donor, without
+//     clients, so that an intact log can copy its tail and then be elected.
 //   - A torn write can look like corruption. If every registered voter has
 //     sealed, no further copy can appear, so the winner need only reach every
 //     voter's Loss.Known. A cluster thus recovers from a total power loss.

@@ -261,9 +261,9 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	sealed := highestSealed(v, s)
 	switch {
-	case top == 0 && slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} }):
-		// An empty node would form a new cluster, which refuses the nodes of the old one.
-		return call("no running node has an intact log; continue from a quarantined log with: %s", forceCommand)
+	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
+		// The cluster had data. Forming it again would serve empty queues.
+		return call("the cluster had data, but no running node has an intact log; continue with: %s", forceCommand)
 	case top > 0 && len(s.History.Members) == 0 && s.LastEpoch < top:
 		return wait("for a member that knows the voters of epoch %d", top)
 	case (top > 0 || e.changed) && len(s.History.Members) == 0:

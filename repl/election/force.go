@@ -37,7 +37,7 @@ type Outage struct {
 func Diagnose(v View) Outage {
 	c, voters := v.Cluster, v.voters()
 	if !v.Exists {
-		return Outage{}
+		return diagnoseWiped(v)
 	}
 	absent := c.absent(v.nodes())
 	var cause string
@@ -59,6 +59,22 @@ func Diagnose(v View) Outage {
 		remedy = fmt.Sprintf("start %s, which may have the data, or %s", strings.Join(absent, " or "), remedy)
 	}
 	return Outage{Reason: cause + "; " + remedy + " (add --dry-run to see what would be lost)", Forcible: true}
+}
+
+// diagnoseWiped is Diagnose for a view without a cluster node. A running leader
+// recreates that node only with a quorum of its voters.
+func diagnoseWiped(v View) Outage {
+	nodes := v.nodes()
+	i := slices.IndexFunc(nodes, func(m Member) bool { return m.Address != "" })
+	if i < 0 {
+		return Outage{}
+	}
+	need := quorum.Size(nodes[i].Replicas)
+	if withData := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.LastEpoch == 0 }); len(withData) >= need || len(nodes) < need {
+		return Outage{}
+	}
+	return Outage{Forcible: true, Reason: fmt.Sprintf("ZooKeeper has lost the cluster's state, and too few nodes still have their data; "+
+		"continue from the log of %s with: %s", nodes[i].Node, forceCommand)}
 }
 
 // advice is the suffix that a waiting node adds to its reason when data was lost.
@@ -115,12 +131,15 @@ func lostData(sealed []Member) string {
 	text := "no running voter has an intact log"
 	if able := candidates(sealed); len(able) > 0 {
 		win, _ := best(able, "")
-		have, text = win.end(), fmt.Sprintf("the newest intact log (%s) ends at %v", win.Node, win.end())
+		have, text = win.end(), fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.end())
 	}
 	var lost []string
 	for _, m := range sealed {
-		if have.Before(m.Loss.Possible) {
-			lost = append(lost, fmt.Sprintf("the log of %s is corrupt and had reached %v", m.Node, m.Loss.Possible))
+		switch {
+		case have.Before(m.Loss.Known):
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt and had reached %v", m.Node, m.Loss.Known))
+		case have.Before(m.Loss.Possible):
+			lost = append(lost, fmt.Sprintf("the log of %s is corrupt or torn at its end and may have reached %v", m.Node, m.Loss.Possible))
 		}
 	}
 	slices.Sort(lost)
@@ -204,8 +223,7 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 
 // leads reports whether a running member leads the epoch.
 func (v View) leads(epoch record.Epoch) bool {
-	m, ok := v.member(v.Cluster.Leader)
-	return ok && m.Address != "" && v.Cluster.Epoch == epoch
+	return slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Address != "" && m.Sealed == epoch })
 }
 
 // compareOffers orders offers by their end. An intact log wins a tie.

@@ -27,6 +27,9 @@ func TestDiagnose(t *testing.T) {
 		{"one node down", three(withoutFirst), "", false},
 		{"two nodes down", three(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
 		{"two new disks beside the leader", three(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
+		{"two new disks and no cluster node", three(newDisk(1), newDisk(2), func(v *election.View) {
+			v.Exists, v.Members[0].Replicas, v.Members[1].LastEpoch, v.Members[2].LastEpoch = false, 3, 0, 0
+		}), "continue from the log of n1", true},
 		{"one node down and one new disk", three(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -60,6 +60,8 @@ type Followers struct {
 	Attached int               // how many have a link
 	InSync   []string          // which of these hold what the leader writes
 	Learners map[string]string // the disks that hold it too and do not count, by node id
+	Complete int               // how many have flushed the whole log
+	Flushed  record.Position   // the sum of their flush positions
 	Agreed   bool              // the newest roster is on the disks of a quorum
 }
 
@@ -106,9 +108,11 @@ type Loop struct {
 	timeout time.Duration
 	name    func() string
 
-	forced  record.Epoch // of the forced recovery that this process has applied
-	inSync  bool         // the log holds all that the followed leader had when the link came up
-	clearAt time.Time    // no further ClearLoss before this, after one failed
+	forced   record.Epoch // of the forced recovery that this process has applied
+	inSync   bool         // the log holds all that the followed leader had when the link came up
+	donation donation
+	baseline baseline
+	clearAt  time.Time // no further ClearLoss before this, after one failed
 
 	unlogged   bool      // the roster that this node leads by is not in its log yet
 	waits      bool      // for the disk
@@ -195,6 +199,9 @@ func (l *Loop) pause(now time.Time, wake time.Duration) time.Duration {
 		if left := at.Sub(now); left > 0 {
 			d = min(d, left)
 		}
+	}
+	if l.Self.Donor {
+		d = min(d, l.timeout/20) // no event reports that its followers have caught up
 	}
 	return d + time.Millisecond
 }
@@ -317,6 +324,7 @@ func (l *Loop) follow(s Step) {
 	l.GiveUp("another node leads")
 	if l.belong() {
 		l.useUp()
+		l.Self.Donor = false
 		l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.Self.LinkDead = s.Epoch, s.Address, false, 0
 		l.changed = l.parts.Follow(s)
 	}
@@ -349,7 +357,7 @@ func (l *Loop) StepDown(why string) {
 		l.StandBack(fmt.Sprintf("%s was elected for epoch %d and the others could not attach to it", l.Self.Node, l.Self.Leading))
 	}
 	l.parts.StopLeading(why)
-	l.Self.Leading = 0
+	l.Self.Leading, l.Self.Donor = 0, false
 	l.Self.countBy(Roster{})
 	l.refresh()
 }

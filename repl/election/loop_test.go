@@ -260,7 +260,7 @@ func TestUnfitNodeIsNoCandidate(t *testing.T) {
 		})
 	}
 	p := seal(self("n2")) // it was a candidate before the damage was found
-	p.loop.Damage("bytes")
+	p.loop.Damage("bytes", 0)
 	p.loop.See(three(elected("n2")))
 	p.drain()
 	p.loop.Turn()
@@ -272,7 +272,7 @@ func TestUnfitNodeIsNoCandidate(t *testing.T) {
 // meanwhile: the end of the old log may have been published.
 func TestInstall(t *testing.T) {
 	p := begin(three(), self("n2"))
-	p.loop.Damage("bytes")
+	p.loop.Damage("bytes", 0)
 	p.sealed = 6
 	require.False(t, p.loop.Install(5, func() bool { t.Error("installed"); return true }))
 	require.NotEmpty(t, p.loop.Self.Damaged)

@@ -11,11 +11,11 @@ func (s Self) end() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, Pos
 
 // witness reports that the log is known to lack data. A witness votes with the
 // end that its log had, and cannot be elected.
-func (s Self) witness() bool { return s.Damaged != "" || s.end().Before(s.Loss.Known) }
+func (s Self) witness() bool { return s.Damaged != "" && !s.Donor || s.end().Before(s.Loss.Known) }
 
 // PublishedLoss is the value of Member.Loss for this node.
 func (s Self) PublishedLoss() record.Loss {
-	if s.Damaged == "" {
+	if s.Damaged == "" || s.Donor {
 		return s.Loss
 	}
 	end := s.end()

@@ -73,12 +73,12 @@ func TestDamagedLeaderVouchesOnlyForItsCommits(t *testing.T) {
 	p := begin(three(), self("n1", func(s *election.Self) { s.Voters = three().Cluster.Members }))
 	p.followers.Ready, p.commit = true, 80
 	p.loop.Turn()
-	p.loop.Damage("checksum")
+	p.loop.Damage("checksum", 0)
 	require.Equal(t, record.Loss{Known: end5(80), Possible: end5(80)}, p.loop.Self.PublishedLoss())
 
 	p = begin(three(), self("n2"))
 	p.commit = 80
-	p.loop.Damage("checksum")
+	p.loop.Damage("checksum", 0)
 	require.Equal(t, end5(p.end), p.loop.Self.PublishedLoss().Known, "a follower does not know the final commit position")
 }
 

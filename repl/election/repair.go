@@ -28,9 +28,14 @@ func (l *Loop) LinkIsInSync() { l.inSync = true }
 // follows with a disk that is due for repair.
 func (l *Loop) repair() bool {
 	s, c := &l.Self, l.View.Cluster
+	l.baseline.update(*s, l.parts.SealedEpoch())
+	if l.offerTail() || l.endDonation() {
+		l.changed = true
+		return true
+	}
 	if l.View.Connected && (s.ClusterID == "" || !l.View.Exists || s.ClusterID == c.ID) {
 		sealed := l.parts.SealedEpoch()
-		if why := rollbackEvidence(l.View, *s, sealed); why != "" {
+		if why := rollbackEvidence(l.View, *s, sealed, l.baseline.sealed); why != "" {
 			l.changed = l.quarantine("the data directory was rolled back: "+why, true)
 			return true
 		}
@@ -103,27 +108,42 @@ func (l *Loop) clearLoss(done func()) {
 }
 
 // Damage gives up every role until the log is replaced by that of another node.
-// Meanwhile the node takes part in elections as a witness.
-func (l *Loop) Damage(cause string) {
+// Meanwhile the node takes part in elections as a witness. after is a position
+// just after the start of the corruption, or 0 if that is unknown.
+func (l *Loop) Damage(cause string, after record.Position) {
 	s := &l.Self
-	if s.Damaged != "" {
-		return
+	s.DamagedAt = max(s.DamagedAt, after)
+	if s.Damaged == "" {
+		s.Damaged = damagedLog + ": " + cause
+		l.resignDamaged()
 	}
-	const why = "its log is damaged"
-	s.Damaged = why + ": " + cause
+}
+
+// LeaderFailed is called when the leadership has ended because it could not read
+// its log. A donor then resigns at once.
+func (l *Loop) LeaderFailed() {
+	if l.Self.Donor && l.Self.Leading != 0 {
+		l.resignDamaged()
+	}
+}
+
+const damagedLog = "its log is damaged"
+
+func (l *Loop) resignDamaged() {
+	s := &l.Self
 	if epoch := s.Leading; epoch != 0 {
 		ready := s.Ready
-		if l.Resign(why); ready {
+		if l.Resign(damagedLog); ready {
 			s.LastCommit = record.LogEnd{Epoch: epoch, Position: l.parts.Commit()}
 		}
 	}
-	l.StandBack(why)
+	l.StandBack(damagedLog)
 	l.unfollow()
 }
 
 // clearDamage makes the node eligible again after its log was replaced.
 func (l *Loop) clearDamage() {
 	if s := &l.Self; s.Damaged != "" {
-		s.Damaged, s.Unfit, s.LastCommit = "", "", record.LogEnd{}
+		s.Damaged, s.DamagedAt, s.Donor, s.Unfit, s.LastCommit = "", 0, false, "", record.LogEnd{}
 	}
 }

@@ -29,15 +29,30 @@ func (p Progress) Merge(o Progress) Progress {
 	return merged
 }
 
+// baseline is the node's seal at the time when its log last changed. Later seals
+// cannot explain a missing tail, so evidence that arrives after them still counts.
+type baseline struct {
+	set    bool
+	end    record.LogEnd
+	sealed record.Epoch
+}
+
+func (b *baseline) update(s Self, sealed record.Epoch) {
+	if !b.set || b.end != s.end() {
+		*b = baseline{true, s.end(), sealed}
+	}
+}
+
 // rollbackEvidence returns why the node's data directory must be an older copy
-// of itself, or "" if the view has no such evidence. sealed is its durable seal.
+// of itself, or "" if the view has no such evidence. sealed is its durable seal,
+// and base the seal of its baseline.
 //
 // A seal never decreases. A log becomes shorter only after its node has sealed a
 // later epoch, by a storage fault, which Self.Loss accounts for, or by a forced
 // recovery, which invalidates the evidence of earlier epochs.
-func rollbackEvidence(v View, s Self, sealed record.Epoch) string {
+func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
 	if f := v.Progress[s.Node]; f.Incarnation == s.Incarnation && f.End.Epoch >= v.Cluster.Forced.Epoch {
-		if sealed < f.End.Epoch || sealed == f.End.Epoch && s.end().Max(s.Loss.Possible).Before(f.End) {
+		if base <= f.End.Epoch && s.end().Max(s.Loss.Possible).Before(f.End) {
 			return fmt.Sprintf("%s had flushed %v, but its log ends at %v", s.Node, f.End, s.end())
 		}
 	}

@@ -50,3 +50,20 @@ func TestRollbackDetection(t *testing.T) {
 		})
 	}
 }
+
+func TestEvidenceThatArrivesAfterASealStillCounts(t *testing.T) {
+	p := begin(three(), self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }))
+	p.loop.Turn()
+	p.sealed, p.loop.Self.Sealed = 6, 6
+	p.loop.See(three(func(v *election.View) { v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}} }))
+	p.loop.Turn()
+	require.Contains(t, p.drain(), "quarantine, new disk: true")
+}
+
+func TestClusterThatHadDataIsNotFormedEmpty(t *testing.T) {
+	v := election.View{Connected: true, Members: []election.Member{{Node: "n1", Incarnation: "new", Sealed: 5, Position: -1}},
+		Progress: election.Progress{"n1": {Incarnation: "old", End: end5(900)}}}
+	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "new", Replicas: 1, Sealed: 5})
+	require.Equal(t, election.Wait, d.Kind)
+	require.Contains(t, d.Reason, "baton form --discard-history")
+}

@@ -186,6 +186,8 @@ type Self struct {
 	LinkDead    record.Epoch    // epoch of the leader whose link is dead, 0 = none
 	Unfit       string          // why this node stands back for a while (taken port), "" if it does not
 	Damaged     string          // why its log has to be replaced before it may stand for an election, "" if it need not
+	DamagedAt   record.Position // just after the start of the corruption, 0 if that is unknown
+	Donor       bool            // it may lead despite Damaged, without serving clients; see donor.go
 	History     Roster          // in its newest epoch-start record, zero if there is none
 
 	// While leading: the roster of the epoch as this leader changed it, should ZooKeeper
@@ -217,7 +219,7 @@ func (s Self) registered(c Cluster) bool { return c.disk(s.Node) == s.Incarnatio
 
 // unable is why this node must not lead, "" if it may.
 func (s Self) unable() string {
-	if s.Damaged != "" {
+	if s.Damaged != "" && !s.Donor {
 		return s.Damaged
 	}
 	if s.witness() {

@@ -31,6 +31,7 @@ type lead struct {
 	waiting   []proposal
 	ended     bool
 	serving   bool
+	donor     bool   // it serves no clients and sends no snapshots
 	draining  bool   // its log is corrupt, and it is about to resign
 	handing   string // who leadership is handed to, "" if it is not
 	writing   bool   // the hand-over is being written
@@ -192,6 +193,9 @@ func (l *lead) followers() election.Followers {
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.counts(id, pe) && pe.session != nil {
 			f.Attached++
+			if f.Flushed += pe.Prog.Flushed(); pe.Prog.Flushed() >= l.p.n.disk.end() {
+				f.Complete++
+			}
 			if pe.InSync() {
 				f.InSync = append(f.InSync, id)
 			}
@@ -255,7 +259,7 @@ func (l *lead) advance() {
 func (l *lead) open() {
 	s := l.p.n.s
 	switch {
-	case l.ended:
+	case l.ended, l.donor:
 	case s.now < l.p.n.noPort:
 		l.post(func(r *role) { r.Resign("cannot serve clients: the port is taken") })
 	default:
@@ -388,7 +392,7 @@ func (l *lead) serve(c *conn, node, incarnation string, m message) {
 		pe.session = c
 		pe.Prog.Lost()
 		v = diverge.Decide(d.view(), m.log, l.epoch)
-		if whole = m.whole || v.Kind == diverge.Snapshot; !whole && v.Kind == diverge.Refuse {
+		if whole = (m.whole || v.Kind == diverge.Snapshot) && !l.donor; !whole && (v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot) {
 			s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, v.Reason)
 			refuse = refusedDiverged
 			pe.session = nil
@@ -476,6 +480,7 @@ func (l *lead) unreadable(pe *peer) {
 	c := pe.session
 	if pe.Prog.Next() >= l.p.n.disk.start {
 		l.p.damaged()
+		l.post(func(r *role) { r.LeaderFailed() })
 	}
 	l.unclaim(pe, c)
 	c.close()

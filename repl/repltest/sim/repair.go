@@ -61,16 +61,20 @@ func (p *process) logReplaced(commit record.Position) {
 // damaged reports that the process has read a corrupt entry. A leader first lets
 // its followers catch up, as the node does.
 func (p *process) damaged() {
-	logs := p.logs
+	logs, d := p.logs, p.n.disk
+	var after record.Position
+	if i := slices.IndexFunc(d.log, func(e entry) bool { return e.damaged && e.at >= d.start }); i >= 0 {
+		after = d.log[i].at + 1
+	}
 	mark := func() {
 		p.role.post(func(r *role) {
 			if p.logs == logs {
-				r.Damage("an entry is corrupt")
+				r.Damage("an entry is corrupt", after)
 			}
 		})
 	}
 	p.after(time.Microsecond, func() {
-		if l := p.role.lead; l == nil {
+		if l := p.role.lead; l == nil || l.donor {
 			mark()
 		} else if !l.draining {
 			l.draining = true

@@ -161,7 +161,9 @@ func (r *role) Belong(cluster string) bool {
 
 func (r *role) Lead(e record.Epoch, roster election.Roster) (err error) {
 	r.cutLink()
-	r.lead, err = startLead(r.p, e, roster)
+	if r.lead, err = startLead(r.p, e, roster); err == nil {
+		r.lead.donor = r.Self.Donor
+	}
 	return err
 }
 
