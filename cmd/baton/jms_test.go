@@ -27,7 +27,7 @@ const briefJVM = "-XX:TieredStopAtLevel=1"
 // jmsPrograms are what testdata/jms can do. The last is more than ActiveMQ can:
 // it spoils characters of four bytes on their way from STOMP.
 var jmsPrograms = []string{"text", "kinds", "compressed", "acknowledge", "redelivery", "browse", "poll", "xa",
-	"durable", "reply", "refusals", "composite", "produce", "consume", "stomp", "emoji"}
+	"durable", "reply", "refusals", "composite", "produce", "consume", "backlog", "stomp", "emoji"}
 
 // runJMS lets programs do their work, and loses their broker in the midst of each.
 func runJMS(t *testing.T, client, uri, stomp string, lose func(), programs ...string) {
@@ -107,15 +107,19 @@ func TestProgramsWithJMS(t *testing.T) {
 // orders are what an application has heard, each how often, and what else it said.
 type orders struct {
 	sync.Mutex
-	heard map[string]int
-	rest  []string
+	heard     map[string]int
+	unflagged int // duplicates without JMSRedelivered
+	rest      []string
 }
 
 func (o *orders) note(line string) {
 	o.Lock()
 	defer o.Unlock()
 	if order, is := strings.CutPrefix(line, "heard "); is {
-		o.heard[order]++
+		order, flagged := strings.CutSuffix(order, " (redelivered)")
+		if o.heard[order]++; o.heard[order] > 1 && !flagged {
+			o.unflagged++
+		}
 	} else {
 		o.rest = append(o.rest, line)
 	}
@@ -128,13 +132,14 @@ func (o *orders) count() int {
 }
 
 // TestSpringBoot runs an application as Spring Boot's starter makes it. Of Baton it
-// knows the address. The leader dies three times, and each order is heard once.
+// knows the address. The leader dies three times, and every order arrives. A lost
+// acknowledgement causes a duplicate, which has JMSRedelivered set.
 func TestSpringBoot(t *testing.T) {
 	longtest.Skip(t, "kills leaders of an application")
 	const count, kills = 3000, 3
 	java := javac(t, filepath.Join("jms", "spring"), "spring")
 	c := launch(t, nil)
-	hear := func(t *testing.T, own int, transacted bool) (again int) {
+	hear := func(t *testing.T, own int, transacted bool) (again, unflagged int) {
 		cmd := java("shop.Application", strconv.Itoa(own))
 		cmd.Env = append(os.Environ(), "SPRING_ACTIVEMQ_BROKER_URL="+openWire(c), "SPRING_JMS_LISTENER_SESSION_TRANSACTED="+strconv.FormatBool(transacted))
 		out, err := cmd.StdoutPipe()
@@ -168,9 +173,12 @@ func TestSpringBoot(t *testing.T) {
 		for _, times := range o.heard {
 			again += times - 1
 		}
-		return again
+		return again, o.unflagged
 	}
-	t.Run("acknowledged", func(t *testing.T) { require.Zero(t, hear(t, count, false)) })
+	t.Run("acknowledged", func(t *testing.T) {
+		_, unflagged := hear(t, count, false)
+		require.Zero(t, unflagged)
+	})
 	// By default the listener has a transaction for each order. A commit that the
 	// leader takes with it is one that never was, so its order comes again.
 	t.Run("transacted", func(t *testing.T) {
@@ -179,6 +187,7 @@ func TestSpringBoot(t *testing.T) {
 			fmt.Fprintln(&all, "order", i)
 		}
 		require.Zero(t, baton(t, all.String(), "send", "orders", "--uri", uri(c), "--header", "amq-msg-type=text").code)
-		require.LessOrEqual(t, hear(t, 0, true), kills)
+		again, _ := hear(t, 0, true)
+		require.LessOrEqual(t, again, kills)
 	})
 }

@@ -315,16 +315,6 @@ func (n *composite) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*ack
 			}
 			ref.Tag = last.number
 		}
-		if ref.From == 0 && ref.FromID != "" {
-			first, err := n.find(Ref{ID: ref.FromID})
-			if err != nil {
-				return sets, err
-			}
-			ref.From = first.number
-		}
-		if ref.Most > 0 && ref.Tag >= ref.From+uint64(ref.Most) {
-			return sets, ErrUnknownMessage
-		}
 		return n.settleRange(sets, ref, how), nil
 	}
 	named, err := n.find(ref)

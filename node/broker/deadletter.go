@@ -95,9 +95,6 @@ func (b *Broker) addDead(p *proposal, x *deadMessage) {
 		return
 	}
 	policy := &d.policy.DeadLetter
-	if x.Text == Suppressed {
-		policy = suppressedFrom(d.name, *policy)
-	}
 	x.discarded = !policy.Keeps(x.Expired, !e.Message.Transient) || d.name == policy.Queue
 	if !x.discarded {
 		from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
@@ -118,18 +115,6 @@ func (b *Broker) addDead(p *proposal, x *deadMessage) {
 	name := destination.Level(d.name, r.Priority)
 	p.add(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{r.Sequence}}.AppendTo, 64+len(name))
 	p.hold(x)
-}
-
-// suppressedFrom is the policy for what a client took for a duplicate. Most of that was consumed,
-// so it is not mixed with dead letters, which people send back; some was not, so it is kept.
-func suppressedFrom(name string, p policy.DeadLetter) *policy.DeadLetter {
-	const suffix = ".suppressed"
-	if len(p.Queue)+2*len(suffix) <= destination.NameMax {
-		if p.Queue += suffix; p.Queue == name {
-			p.Queue += suffix
-		}
-	}
-	return &p
 }
 
 // deadLetter is a message as it goes into the dead-letter queue, with its id. from

@@ -11,44 +11,57 @@ import (
 // failover is among the first of its queue.
 const lateMax = 2048
 
-// AckLate acknowledges a message that a consumer had from the leader before this one, if it
-// lies in one of the subscription's queues and nobody has it: else it would be handled twice.
-// It waits until that is committed. Errors: those of index and log, and the proposer's.
-func (s *Session) AckLate(sub *Subscription, id string) error {
+// AckLate acknowledges a message that a consumer received on an earlier connection. match
+// identifies the message among the first messages of the subscription's queues. AckLate does
+// nothing if several messages match, or if a consumer holds the message. It waits for the commit.
+// Errors: those of index and log, and the proposer's.
+func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
 	s.b.cfg.CatchUp()
+	var found []storedMessage
 	for _, d := range sub.from.queues() {
 		if d.inMemory {
 			continue
 		}
-		w := &operation{b: s.b, name: d.name, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
 		levels, err := s.b.indexLevels(d.name)
 		if err != nil {
 			continue // it never had a message
 		}
 		for _, l := range levels {
-			if found, err := s.b.findID(w, l, id); found || err != nil {
+			if found, err = s.b.appendMatches(found, d.name, l, match); err != nil {
 				return err
 			}
 		}
 	}
-	return nil
+	if len(found) != 1 {
+		return nil
+	}
+	m := found[0]
+	w := &operation{b: s.b, name: m.queue, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
+	w.remove(ref{m.priority, m.Sequence}, m.Entry)
+	return w.commit(s.b.ctx)
 }
 
-// findID takes a message out of its queue, by its id.
-func (b *Broker) findID(w *operation, l indexLevel, id string) (found bool, err error) {
-	list, err := b.cfg.Index.Scan(destination.Level(w.name, l.priority), l.FirstSequence, lateMax)
+// storedMessage locates a message in the index.
+type storedMessage struct {
+	Entry
+	queue    string
+	priority uint8
+}
+
+// appendMatches appends the matches among the first lateMax messages of a priority level.
+func (b *Broker) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
+	list, err := b.cfg.Index.Scan(destination.Level(queue, l.priority), l.FirstSequence, lateMax)
 	if err != nil {
-		return false, fmt.Errorf("read queue %q: %w", w.name, err)
+		return nil, fmt.Errorf("read queue %q: %w", queue, err)
 	}
 	for _, e := range list {
 		m, gone, err := b.read(l.Name, e.Sequence, e.Position)
 		if err != nil {
-			return false, err
+			return nil, err
 		}
-		if !gone && m.Message.ID == id {
-			w.remove(ref{l.priority, e.Sequence}, e)
-			return true, w.commit(b.ctx)
+		if !gone && match(queue, &m.Message) {
+			found = append(found, storedMessage{e, queue, l.priority})
 		}
 	}
-	return false, nil
+	return found, nil
 }

@@ -99,7 +99,7 @@ func (b *Broker) NewSession(c Client) *Session {
 // when that commits. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error) {
 	if tx != "" {
-		if err = s.settleIn(tx, sub, ref, false); err != nil {
+		if _, err = s.settleIn(tx, sub, ref, false); err != nil {
 			return err
 		}
 		return s.added(Op{OpAck, receipt, true})
@@ -110,12 +110,18 @@ func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error
 	return s.added(Op{OpAck, receipt, false})
 }
 
+// AckCounted is Ack in a transaction, without a receipt. It returns the number of messages
+// that it added to the transaction, so that the caller can compare it with the client's count.
+func (s *Session) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
+	return s.settleIn(tx, sub, ref, false)
+}
+
 // Nack gives a message back to its queue, or all up to it in mode Cumulative;
 // in a transaction, when that commits. Errors: ErrUnknownMessage,
 // ErrTransaction, ErrClosed.
 func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	if tx != "" {
-		if err := s.settleIn(tx, sub, ref, true); err != nil {
+		if _, err := s.settleIn(tx, sub, ref, true); err != nil {
 			return err
 		}
 	} else if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
@@ -124,14 +130,22 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	return s.added(Op{OpNack, receipt, true})
 }
 
-// Causes that are treated in their own way; see Reject.
-const (
-	Expired    = queue.Expired    // its time is over
-	Suppressed = queue.Suppressed // its client took it for a duplicate
-)
+// Release requeues messages at their original positions and marks them as redelivered. Unlike
+// Nack, it does not count a failed delivery and applies no delay. failures is the number of
+// failed deliveries that the client has counted; lower redelivery counts are raised to it.
+// Errors: ErrUnknownMessage, ErrClosed.
+func (s *Session) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
+	if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
+		return err
+	}
+	return s.added(Op{OpNack, receipt, true})
+}
+
+// Expired is the cause for Reject of a message whose time to live has ended.
+const Expired = queue.Expired
 
 // Reject makes a message a dead letter, or all of a range, for a cause that is a sentence;
-// Expired has its own policy, Suppressed its own queue. Errors: ErrUnknownMessage, ErrClosed.
+// Expired has its own policy. Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 	if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err

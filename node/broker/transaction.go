@@ -222,9 +222,9 @@ func (s *Session) sendIn(name string, m record.Message) error {
 }
 
 // settleIn adds what an ack or nack covers to a transaction. What that has
-// settled in the same way before adds nothing.
-func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) error {
-	return s.in(name, func(t *transaction) error {
+// settled in the same way before adds nothing. It returns the number of messages added.
+func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
+	err = s.in(name, func(t *transaction) error {
 		sets := &t.acks
 		if nack {
 			sets = &t.nacks
@@ -235,8 +235,10 @@ func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) e
 		if err != nil {
 			return err
 		}
-		return t.grow(s.b, settledBytes*(4+countOf(all)-before))
+		added = countOf(all) - before
+		return t.grow(s.b, settledBytes*(4+added))
 	})
+	return added, err
 }
 
 // grow reserves memory for what comes into the transaction.

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	"baton/node/broker"
+	"baton/node/broker/jms"
 	"baton/node/openwire"
+	"baton/store/record"
 )
 
 // Kinds of acknowledgements.
@@ -20,21 +22,22 @@ const (
 	ackExpired     = 6
 )
 
-// duplicate begins the cause of a client that was given a message which it has had before on
-// the same connection object, failovers included.
-const duplicate = "Suppressing duplicate delivery"
-
-// suppressed says that a client keeps a message from its application for good. As a rule that has
-// consumed it, and the acknowledgement was lost. But Java's clients say the same of what a listener
-// had yet to get, after setMessageListener or a rollback: so it is not taken for consumed.
+// suppressed reports whether the client withheld a delivery from the application as a duplicate.
+// The second text comes from the sessions of application servers.
 func suppressed(x *openwire.MessageAck) bool {
-	return x.AckType == ackPoison && strings.HasPrefix(x.PoisonCause.Message, duplicate)
+	cause := x.PoisonCause.Message
+	return x.AckType == ackPoison && (strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to "))
 }
 
-// hadBefore says that a client keeps a message from its application, for it has had it before a
-// failover: it is suppressed, or in a transaction that is still open.
-func hadBefore(x *openwire.MessageAck) bool {
-	return suppressed(x) || x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
+// recognized reports whether the client withheld a delivery from the application because a
+// transaction has had the same message before.
+func recognized(x *openwire.MessageAck) bool {
+	return x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
+}
+
+// isPositive reports whether an acknowledgement says that the application consumed the messages.
+func isPositive(x *openwire.MessageAck) bool {
+	return x.AckType == ackStandard || x.AckType == ackIndividual
 }
 
 // settle handles MessageAck. One for a consumer or a message that is not known is what a
@@ -43,7 +46,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	co := c.consumers[x.ConsumerID]
 	tx := transactionName(x.TransactionID)
 	if co == nil && tx != "" {
-		return c.settleNothing(x)
+		return c.refuseTransaction(x)
 	}
 	if co == nil || c.isPrepared(x.TransactionID) {
 		return c.answer(&x.BaseCommand)
@@ -51,61 +54,80 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	if co.browser { // whatever it says, it has seen them and has room for more
 		return c.Session.Ack(co.sub, broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
-	kind := x.AckType
-	if c.client.FailoverReconnect && hadBefore(x) {
-		if kind == ackDelivered {
-			co.keep(x.LastMessageID)
-		}
-		if co.prefetch == 0 && co.pulled != nil { // the application still waits for the answer
-			if err := c.pull(co.pulled); err != nil {
-				return err
-			}
-		}
+	if co.mayHaveWithheld(x) {
+		c.p.transacted.add(c.hashID())
+		return c.resync()
 	}
-	if kind != ackDelivered && kind != ackRedelivered { // first: else what is settled makes room twice
-		co.extend(-int(max(x.MessageCount, 1)))
-	}
+	co.observe(x)
 	var err error
-	switch kind {
+	switch x.AckType {
 	case ackDelivered:
 		co.extend(int(max(x.MessageCount, 0)))
-		return c.answer(&x.BaseCommand)
+		err = c.answer(&x.BaseCommand)
 	case ackRedelivered:
-		return c.answer(&x.BaseCommand)
+		err = c.answer(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		err = c.settleCovered(co, x)
+		co.extend(-int(max(x.MessageCount, 1))) // first: else what is settled makes room twice
+		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
+			err = c.settleUnmatched(co, x)
+		}
 	default:
 		return c.Session.Refuse(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
-	}
-	if errors.Is(err, broker.ErrUnknownMessage) {
-		return c.settleLate(co, x)
 	}
 	if broker.ToldBefore(err) && !x.ResponseRequired {
 		return nil
 	}
+	if err == nil && suppressed(x) && co.prefetch == 0 && co.pulled != nil { // the application still waits for a message
+		return c.pull(co.pulled)
+	}
 	return err
 }
 
-// settleCovered settles what an acknowledgement covers. Errors: those of Session.Ack.
+// settleCovered settles the deliveries that an acknowledgement covers. It returns
+// broker.ErrUnknownMessage if it cannot prove which they are. Other errors: those of Session.Ack.
 func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
-	settle := func(ref broker.Ref, receipt string) error {
-		switch {
-		case suppressed(x) && c.client.FailoverReconnect:
-			return c.Session.Reject(co.sub, ref, broker.Suppressed, receipt)
-		case x.AckType == ackPoison:
-			return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
-		case x.AckType == ackExpired:
-			return c.Session.Reject(co.sub, ref, broker.Expired, receipt)
-		}
-		return c.Session.Ack(co.sub, ref, transactionName(x.TransactionID), receipt)
+	ref, ok := co.covered(x)
+	if !ok {
+		return broker.ErrUnknownMessage
 	}
-	before, ref := co.covered(x)
-	for _, k := range before {
-		if err := settle(broker.Ref{Tag: k.tag}, ""); err != nil && !errors.Is(err, broker.ErrUnknownMessage) {
+	if tx := transactionName(x.TransactionID); tx != "" && isPositive(x) {
+		n, err := c.Session.AckCounted(co.sub, ref, tx)
+		if err != nil {
 			return err
 		}
+		if c.miscounted(x, n) {
+			return broker.ErrUnknownMessage
+		}
+		return c.answer(&x.BaseCommand)
 	}
-	return settle(ref, responseTo(&x.BaseCommand))
+	receipt := responseTo(&x.BaseCommand)
+	switch {
+	case suppressed(x):
+		return c.Session.Release(co.sub, ref, 0, receipt)
+	case x.AckType == ackPoison:
+		if failures, early := co.redelivery.rejectedEarly(x); early {
+			return c.Session.Release(co.sub, ref, failures, receipt)
+		}
+		return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
+	case x.AckType == ackExpired:
+		return c.Session.Reject(co.sub, ref, broker.Expired, receipt)
+	}
+	return c.Session.Ack(co.sub, ref, "", receipt)
+}
+
+// miscounted reports whether a failover client's range differs from the n deliveries that it added
+// to a transaction. The client can discard a delivery inside a range, or retry out of order.
+func (c *conn) miscounted(x *openwire.MessageAck, n int) bool {
+	count := int(x.MessageCount)
+	switch {
+	case !c.client.FaultTolerant || x.FirstMessageID == openwire.MessageID{}:
+		return false
+	case x.FirstMessageID.BrokerSequenceID > x.LastMessageID.BrokerSequenceID:
+		return true
+	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed branch repeats its range
+		return c.client.FailoverReconnect && n > count
+	}
+	return c.client.FailoverReconnect && n != count
 }
 
 // causeMax bounds a cause in bytes: with one that is too long for a header the message could
@@ -121,41 +143,56 @@ func causeOf(x openwire.Throwable) string {
 	return strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "?")
 }
 
-// settleLate is for an acknowledgement of what this connection has not delivered: of a
-// listener that was at work during a failover. It comes before the consumer gets anything.
-func (c *conn) settleLate(co *consumer, x *openwire.MessageAck) error {
-	if x.TransactionID.Kind != 0 {
-		return c.settleNothing(x)
+var errResync = errors.New("the client holds stale copies of messages")
+
+// resync requeues the connection's messages and returns the error that closes its socket. A
+// failover client then rolls back, discards its copies and reconnects.
+func (c *conn) resync() error {
+	c.Left() // so that the disconnection does not count as a failed delivery
+	return errResync
+}
+
+// settleUnmatched handles an acknowledgement that matches no set of pending deliveries.
+func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
+	if !c.client.FaultTolerant {
+		return c.refuseTransaction(x)
 	}
-	if c.client.FailoverReconnect && x.MessageCount <= 1 && (x.AckType == ackStandard || x.AckType == ackIndividual) { // what was refused comes again
-		if err := c.Session.AckLate(co.sub, x.LastMessageID.String()); err != nil {
+	// A client retries a transaction with the same stale copies until its redelivery policy
+	// gives up. It then discards the whole range, including deliveries of this socket.
+	retried := x.TransactionID.Kind != 0 && co.noteRefusal(x)
+	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !suppressed(x) && co.hasStaleEnd(x)
+	switch {
+	case retried, discarded:
+		return c.resync()
+	case x.TransactionID.Kind != 0:
+		return c.refuseTransaction(x)
+	case c.client.FailoverReconnect && isPositive(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
+		// A late acknowledgement: the application finished this message during the failover.
+		if err := c.Session.AckLate(co.sub, func(queue string, m *record.Message) bool { return names(x, queue, m) }); err != nil {
 			return err
 		}
 	}
 	return c.answer(&x.BaseCommand)
 }
 
-// settleNothing is for an acknowledgement in a transaction of what its consumer has not got
-// from this leader. Others may get the message, so what was made of it must not be committed.
-func (c *conn) settleNothing(x *openwire.MessageAck) error {
-	if !c.isPrepared(x.TransactionID) {
-		_ = c.Session.Refuse(transactionName(x.TransactionID), errors.New("a message that it has consumed was given back in a failover"))
+// names reports whether a late acknowledgement names a stored message of a queue. The text of the
+// ID is not enough: a composite send stores it in several queues, and producers can choose it.
+func names(x *openwire.MessageAck, queue string, stored *record.Message) bool {
+	if stored.ID != x.LastMessageID.String() {
+		return false
 	}
-	return c.answer(&x.BaseCommand)
+	m := jms.OpenWire(stored, false)
+	if m.Destination.Kind == 0 {
+		m.Destination = openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}
+	}
+	return m.Destination == x.Destination && sameMessage(x.LastMessageID, m.MessageID)
 }
 
-// rangeOf is what an acknowledgement covers. Messages that the client has from an earlier
-// connection, and from this one again, it still calls by their old numbers. Without a first
-// message what is acknowledged is all up to the last one; what is refused is that one alone.
-func (c *conn) rangeOf(x *openwire.MessageAck) broker.Ref {
-	ref := broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID), ID: x.LastMessageID.String()}
-	first := x.FirstMessageID
-	if named := first != (openwire.MessageID{}); named || x.AckType == ackStandard {
-		if ref.UpTo = true; named {
-			if ref.From = c.tag(first.BrokerSequenceID); ref.From == 0 {
-				ref.FromID = first.String()
-			}
-		}
+// refuseTransaction answers an unmatched acknowledgement and marks its transaction, if any, for
+// rollback. Other consumers may receive the messages, so the results must not be committed.
+func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
+	if !c.isPrepared(x.TransactionID) {
+		_ = c.Session.Refuse(transactionName(x.TransactionID), errors.New("it acknowledges messages that were requeued, typically by a failover"))
 	}
-	return ref
+	return c.answer(&x.BaseCommand)
 }

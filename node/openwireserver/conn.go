@@ -3,6 +3,8 @@ package openwireserver
 import (
 	"errors"
 	"strconv"
+	"sync/atomic"
+	"time"
 
 	"baton/node/broker/destination"
 	"baton/node/connector"
@@ -19,6 +21,9 @@ type conn struct {
 	client *openwire.ConnectionInfo // nil before there is one, and when the client has removed it; fixed while anything goes on
 	left   bool                     // it has removed one
 	base   int64                    // fixed: added to the tags of deliveries, so that a client which comes again has no number twice
+
+	connected     time.Time   // when the client sent its ConnectionInfo
+	transactional atomic.Bool // it has used a transaction on this socket; dispatchers read it
 
 	consumers map[openwire.ConsumerID]*consumer
 	watchers  map[openwire.ConsumerID]func() // consumers that hear of temporary destinations, and what ends each

@@ -2,6 +2,7 @@ package openwireserver
 
 import (
 	"errors"
+	"time"
 
 	"baton/node/connector"
 	"baton/node/openwire"
@@ -65,9 +66,9 @@ func (c *conn) connect(x *openwire.ConnectionInfo) error {
 		return err
 	}
 	x.Password = ""
-	c.client, c.replay, c.work = x, replay{}, work{}
+	c.client, c.connected, c.replay, c.work = x, time.Now(), replay{}, work{}
 	if x.FailoverReconnect {
-		c.replay = replay{room: replayMax, open: map[openwire.TransactionID]*replayed{}}
+		c.replay = replay{room: replayMax, open: map[openwire.TransactionID]*replayed{}, numbers: map[int32]bool{}}
 	}
 	c.Session.OnExpiry(c.Cut) // the client holds messages that are another's, and would take them for dead ones when they come again
 	c.Silence = 2 * c.agreed.Inactivity

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -25,13 +26,18 @@ type consumer struct {
 	browser bool                 // fixed
 	sub     *broker.Subscription
 
-	prefetch int                   // as the client has set it
-	extended int                   // messages that it has reported as delivered and not yet settled
+	credit   sync.Mutex // the reader holds it to change the next three fields, expireProbe to read them
+	prefetch int        // as the client has set it
+	extended int        // messages that it has reported as delivered and not yet settled
+	dropped  bool
+
+	redelivery redelivery
+
 	patience *time.Timer           // ends its newest pull; nil if none had an end
 	pulled   *openwire.MessagePull // that pull; nil if there was none
 
-	kept    []kept        // by rising tags
-	lastTag atomic.Uint64 // of its deliveries, which anybody may make
+	refusals map[int64]uint64 // broker sequence of an unmatched acknowledgement -> hash of its transaction
+	lastTag  atomic.Uint64    // of its deliveries, which anybody may make
 }
 
 // subscribe handles ConsumerInfo. One that is there already comes again after a failover.
@@ -54,6 +60,9 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	}
 	co := &consumer{conn: c, id: x.ConsumerID, from: x.Destination, browser: x.Browser, prefetch: max(int(x.PrefetchSize), 0)}
 	co.Consumer = connector.Consumer{ID: x.ConsumerID.String(), Append: co.appendDelivery}
+	if c.client.FailoverReconnect && !x.Browser {
+		co.startProbing()
+	}
 	o := broker.SubscribeOptions{
 		From: slices.Clone(from), Mode: broker.Individual, Prefetch: co.prefetch, Data: &co.Consumer, Durable: x.SubscriptionName,
 		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
@@ -78,7 +87,8 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	}
 	c.consumers[co.id] = co
 	c.Session.Start(co.sub)
-	if x.Browser { // it wants to see what was sent before
+	co.setPrefetch(co.prefetch) // probing lowers it
+	if x.Browser {              // it wants to see what was sent before
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
@@ -91,6 +101,9 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 // drop ends a consumer. last is the number of the last message that the application saw.
 func (c *conn) drop(co *consumer, last int64) {
 	delete(c.consumers, co.id)
+	co.credit.Lock()
+	co.dropped = true
+	co.credit.Unlock()
 	co.wait(0, 0)
 	c.End(&co.Consumer)
 	if last == lastUnknown {
@@ -118,10 +131,8 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	co.lastTag.Store(d.Tag)
 	m.MessageID.BrokerSequenceID = co.conn.base + int64(d.Tag)
 	m.BrokerInTime, m.BrokerOutTime = m.Timestamp, time.Now().UnixMilli()
-	if out.RedeliveryCounter = int32(d.Redeliveries); d.Redelivered {
-		out.RedeliveryCounter = max(out.RedeliveryCounter, 1)
-	}
-	m.RedeliveryCounter, m.GroupFirstForConsumer = out.RedeliveryCounter, d.First
+	co.label(m, d)
+	out.RedeliveryCounter = m.RedeliveryCounter
 	if co.conn.agreed.Shovel {
 		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited})
 	}
@@ -132,19 +143,27 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 // control handles ConsumerControl: another prefetch.
 func (c *conn) control(x *openwire.ConsumerControl) error {
 	if co := c.consumers[x.ConsumerID]; co != nil {
-		co.prefetch = max(int(x.Prefetch), 0)
-		co.grant()
+		co.setPrefetch(max(int(x.Prefetch), 0))
 	}
 	return c.answer(&x.BaseCommand)
 }
 
-// grant lets the broker deliver as much as the consumer can take.
-func (co *consumer) grant() { co.sub.SetPrefetch(co.prefetch + co.extended) }
+func (co *consumer) setPrefetch(n int) {
+	co.credit.Lock()
+	defer co.credit.Unlock()
+	co.prefetch = n
+	co.grant()
+}
+
+// grant lets the broker deliver as much as the consumer can take. The caller holds co.credit.
+func (co *consumer) grant() { co.sub.SetPrefetch(co.redelivery.limit(co.prefetch, co.extended)) }
 
 // extend lets the consumer have n more messages than its prefetch says, or fewer again. One
 // that pulls gets none but those that it asks for.
 func (co *consumer) extend(n int) {
 	if n = max(n, -co.extended); n < 0 || n > 0 && co.prefetch > 0 {
+		co.credit.Lock()
+		defer co.credit.Unlock()
 		co.extended += n
 		co.grant()
 	}

@@ -13,4 +13,8 @@
 // count what they send. A consumer is a subscription; the number that a message gets on its
 // way out, its broker's sequence, is the tag of the delivery, by which the client's
 // acknowledgement finds it.
+//
+// Two files handle the consumers of reconnected clients. stale.go decides which deliveries an
+// acknowledgement of older copies covers. redelivery.go delivers messages again that the client
+// suppresses as duplicates.
 package openwireserver

@@ -15,7 +15,8 @@ import (
 // unanswerable says of an error that the client is to find out by itself: a request that may
 // still come true is asked again by who has another node to ask.
 func unanswerable(err error) bool {
-	return errors.Is(err, errUnexpected) || errors.Is(err, broker.ErrClosed) || errors.Is(err, broker.ErrNoQuorum) || errors.Is(err, broker.ErrBusy)
+	return errors.Is(err, errUnexpected) || errors.Is(err, errResync) ||
+		errors.Is(err, broker.ErrClosed) || errors.Is(err, broker.ErrNoQuorum) || errors.Is(err, broker.ErrBusy)
 }
 
 // classes are the exceptions that clients know, of package jms.

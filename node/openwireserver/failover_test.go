@@ -70,100 +70,9 @@ func TestLateAcknowledgement(t *testing.T) {
 	require.Equal(t, 2, log.Depth("q"))
 	co.ack(standard, got[1], got[1], nil)
 	require.Equal(t, 2, log.Depth("q"), "it is gone, which is no error")
-	co.ack(poison, got[2], got[2], nil)
-	require.Equal(t, 2, log.Depth("q"), "what is refused late does not vanish")
 	c.tell(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
 	rest := co.want("1", "3")
 	require.EqualValues(t, 1, rest[0].RedeliveryCounter)
-}
-
-// What a client takes for a duplicate its application may never have seen. It is kept, apart from
-// dead letters, and never where that client would get it again.
-func TestSuppressedMessagesAreKept(t *testing.T) {
-	for from, to := range map[string]string{"q": "DLQ.suppressed", "DLQ": "DLQ.suppressed", "DLQ.suppressed": "DLQ.suppressed.suppressed"} {
-		log := brokertest.NewLog()
-		_, address := serve(t, log)
-		c := dial(t, address, again(dial(t, address, nil)))
-		c.send(queue(from), "1")
-		co := c.consume(queue(from), nil)
-		co.ack(poison, nil, co.want("1")[0], func(a *openwire.MessageAck) {
-			a.PoisonCause.Message = "Suppressing duplicate delivery on connection, consumer ID:x"
-		})
-		require.Equal(t, queue(from), c.consume(queue(to), nil).want("1")[0].Message.OriginalDestination)
-		require.Zero(t, log.Depth(from)+log.Depth("DLQ"))
-	}
-}
-
-// A client keeps what it had from the old leader, and acknowledges that when it has come again.
-func TestTransactionThroughAFailover(t *testing.T) {
-	for name, from := range map[string]openwire.Destination{"a queue": queue("in"), "several": queue("in,other")} {
-		t.Run(name, func(t *testing.T) {
-			log := brokertest.NewLog()
-			_, address := serve(t, log)
-			c := dial(t, address, nil)
-			c.send(queue("in"), "0", "1", "2", "3")
-			old := c.consume(from, nil)
-			got := old.want("0", "1", "2", "3")
-			old.ack(standard, nil, got[0], nil)
-			c.nc.Close()
-
-			c = dial(t, address, again(c))
-			co := c.consume(from, func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
-			consumed := func(number int64) openwire.TransactionID {
-				tx := begin(c, number)
-				m := c.message(queue("out"), "made of it")
-				m.TransactionID = tx
-				c.tell(m)
-				co.ack(standard, got[1], got[3], func(a *openwire.MessageAck) { a.TransactionID = tx })
-				return tx
-			}
-			c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: consumed(1), Operation: onePhase})
-			require.Zero(t, log.Depth("out"), "others may get the messages")
-			c.tell(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
-			co.want("1", "2", "3")
-			require.IsType(t, &openwire.Response{}, finish(c, consumed(2), onePhase))
-			require.Zero(t, log.Depth("in"))
-			require.Equal(t, 1, log.Depth("out"))
-		})
-	}
-}
-
-// A consumer had 1 and 3 in a transaction, and another one 2. Now it is given all.
-func TestRangeWithStrangersInIt(t *testing.T) {
-	for name, x := range map[string]struct {
-		recognised, more bool
-		left             []string
-	}{
-		"what it had":                {true, false, []string{"2", "4"}},
-		"and the next":               {true, true, []string{"4"}},
-		"it does not say what it is": {false, false, []string{"1", "2", "3", "4"}},
-	} {
-		for _, from := range []string{"in", "in,other"} {
-			t.Run(name+"/"+from, func(t *testing.T) {
-				log := brokertest.NewLog()
-				_, address := serve(t, log)
-				c := dial(t, address, again(dial(t, address, nil)))
-				c.send(queue("in"), "1", "2", "3", "4")
-				co := c.consume(queue(from), nil)
-				got := co.want("1", "2", "3", "4")
-				for _, d := range []*openwire.MessageDispatch{got[0], got[2]} {
-					if x.recognised {
-						co.ack(delivered, nil, d, nil)
-					}
-					d.Message.MessageID.BrokerSequenceID = 1 // of the leader before
-				}
-				tx, last, count := begin(c, 1), got[2], int32(2)
-				if x.more {
-					last, count = got[1], 3
-				}
-				co.ack(standard, got[0], last, func(a *openwire.MessageAck) { a.TransactionID, a.MessageCount = tx, count })
-				finish(c, tx, onePhase)
-				co.leave(0)
-				require.Equal(t, len(x.left), log.Depth("in"))
-				c.consume(queue("in"), nil).want(x.left...)
-			})
-		}
-	}
 }
 
 // A client plays a transaction back without its acknowledgement, whose number is missing then.
@@ -204,6 +113,30 @@ func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
 	}
 }
 
+// With transactedIndividualAck, the lost acknowledgement precedes the transaction's messages.
+func TestLostAcknowledgementAtTheStartOfATransaction(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.consume(queue("in"), nil)
+	m := c.message(queue("out"), "result")
+	m.TransactionID = begin(c, 1)
+	c.last++
+	c.tell(m)
+	c.last-- // a repeated command does not fill the gap
+	c.tell(m)
+	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+}
+
+// A commit must not succeed without its acknowledgement, or the committed message is redelivered.
+func TestLostAcknowledgementOfAConsumeOnlyTransaction(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.consume(queue("in"), nil)
+	tx := begin(c, 1)
+	c.last++
+	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+}
+
 // A transaction that only consumed was committed, and the answer lost: nothing of it comes again.
 func TestCommitThatIsPlayedBack(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
@@ -215,16 +148,15 @@ func TestCommitThatIsPlayedBack(t *testing.T) {
 	c.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
 }
 
-// A message that the application has had is no answer to its pull.
+// A delivery that the client withholds from the application does not answer a pull.
 func TestPullThroughAFailover(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, again(dial(t, address, nil)))
-	c.send(queue("q"), "consumed", "in a transaction", "new")
+	c.send(queue("q"), "suppressed", "new")
 	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 	c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
-	co.ack(poison, nil, co.want("consumed")[0], func(a *openwire.MessageAck) { a.PoisonCause.Message = "Suppressing duplicate delivery on connection" })
-	co.ack(delivered, nil, co.want("in a transaction")[0], nil)
-	co.want("new")
+	co.ack(poison, nil, co.want("suppressed")[0], suppress)
+	co.want("suppressed")
 }
 
 // What a client sends after a failover for no reason is not answered, and does no harm.

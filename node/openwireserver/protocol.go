@@ -21,6 +21,8 @@ type Config struct {
 type Protocol struct {
 	cfg  Config
 	seed maphash.Seed
+
+	transacted connectionSet // connections whose consumers must not probe
 }
 
 // New returns a protocol for a connector.Listener.

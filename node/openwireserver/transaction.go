@@ -58,6 +58,7 @@ func (c *conn) transact(x *openwire.TransactionInfo) error {
 	if err := checkID("transaction", name); err != nil {
 		return err
 	}
+	c.transactional.Store(true)
 	if id.Kind == openwire.XATransactionID || x.Operation == txRecover {
 		return xaError(c.coordinate(x, name))
 	}

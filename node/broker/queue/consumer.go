@@ -70,11 +70,9 @@ type Ref struct {
 	ID  string
 	New bool // with ID: only what is in flight, not what a transaction holds
 	// UpTo: whatever is in flight up to Tag, which need not be, or up to ID; and not
-	// before From or, if that is 0, FromID, if there is one.
-	UpTo   bool
-	From   uint64
-	FromID string
-	Most   int // with UpTo: a range of more deliveries names nothing; 0 for any
+	// before From.
+	UpTo bool
+	From uint64
 }
 
 // Settlement is a consumer's last word on messages.
@@ -83,6 +81,10 @@ type Settlement struct {
 	// Reject says why they are not to be delivered again, with Requeue; "" if they
 	// are, unless the policy says something else.
 	Reject string
+	// Release, with Requeue and outside a transaction, means that this delivery does not count
+	// as failed. Redelivery counts below Failures are raised to it.
+	Release  bool
+	Failures uint32
 	// Tx is the transaction with whose commit it counts, of a number that no other
 	// one of the broker has; 0: it counts now.
 	Tx uint64
@@ -174,17 +176,11 @@ func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
 			i, found = c.locate(Ref{Tag: ref.Tag, ID: ref.ID}), true
 		}
 		first, _ := c.search(ref.From)
-		if ref.From == 0 && ref.FromID != "" {
-			first = c.locate(Ref{ID: ref.FromID})
-		}
-		if i < 0 || first < 0 {
+		if i < 0 {
 			return 0, 0, ErrUnknown
 		}
 		if found {
 			i++
-		}
-		if ref.Most > 0 && i-first > ref.Most {
-			return 0, 0, ErrUnknown
 		}
 		return min(first, i), i, nil
 	}

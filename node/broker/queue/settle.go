@@ -19,7 +19,7 @@ type Reason uint8
 
 const (
 	Undelivered Reason = iota // it was never handed over
-	Left                      // its consumer left, or its ack was refused
+	Left                      // its consumer left or released it, or its ack was refused
 	Seen                      // the same, and an application has seen it
 	Lost                      // its consumer's connection broke
 	Refused                   // its consumer gave it back
@@ -28,10 +28,6 @@ const (
 // Expired is the cause of a message whose time is over, by the queue's clock or its
 // consumer's.
 const Expired = "the message expired"
-
-// Suppressed is the cause of a message that a client has kept from its application as a
-// duplicate. It would do so again and again, in a dead-letter queue too.
-const Suppressed = "the client took the message for a duplicate: its application may have had it before a failover, or never"
 
 // Cause is why a message is dead.
 type Cause struct {
@@ -57,6 +53,14 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	list := c.settle(from, to, how)
 	switch {
 	case how.Tx != 0:
+	case how.Release:
+		for _, m := range list {
+			if m.Redeliveries < how.Failures {
+				m.Redeliveries = how.Failures
+				q.count(m)
+			}
+		}
+		q.requeue(list, Left, "", now)
 	case how.Requeue:
 		q.requeue(list, Refused, how.Reject, now)
 	default:
@@ -262,7 +266,7 @@ func (q *Queue) verdict(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
 		return Cause{Expired, true}, true
 	}
-	if q.cfg.DeadLetters && reject != Suppressed { // where should it go?
+	if q.cfg.DeadLetters { // where should it go?
 		return Cause{}, false
 	}
 	if reject != "" {

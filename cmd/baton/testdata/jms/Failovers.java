@@ -4,17 +4,22 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.IntStream;
 import javax.jms.JMSException;
 import javax.jms.Message;
 import javax.jms.Session;
 import javax.jms.TextMessage;
 import javax.jms.TransactionRolledBackException;
+import org.apache.activemq.ActiveMQMessageConsumer;
 
-/** Programs that go on while the broker is lost three times. */
+/** Programs that go on while the broker is lost several times. */
 class Failovers extends Programs {
     static void list(Map<String, Program> all) {
         all.put("produce", Failovers::produce);
         all.put("consume", Failovers::consume);
+        all.put("backlog", Failovers::backlog);
     }
 
     static final int TIMES = 3;
@@ -48,7 +53,8 @@ class Failovers extends Programs {
     }
 
     /**
-     * A listener that acknowledges by itself sees each message once; a transacted
+     * A listener that acknowledges by itself sees each message in order, and again
+     * only with JMSRedelivered set; a transacted
      * consumer that sends two for each message has sent both or none of them,
      * whatever became of a commit that was on its way.
      */
@@ -66,7 +72,8 @@ class Failovers extends Programs {
         List<String> seen = Collections.synchronizedList(new ArrayList<>());
         session(connect()).createConsumer(heard).setMessageListener(m -> {
             try {
-                seen.add(((TextMessage) m).getText());
+                String text = ((TextMessage) m).getText();
+                if (!m.getJMSRedelivered() || !seen.contains(text)) seen.add(text);
                 Thread.sleep(1);
             } catch (Exception e) {
                 throw new RuntimeException(e);
@@ -100,6 +107,37 @@ class Failovers extends Programs {
         while (seen.size() < count && System.nanoTime() < until) Thread.sleep(10);
         none(s.createConsumer(heard));
         same(List.of(texts), List.copyOf(seen), "what the listener saw");
+        empty(System.getProperty("dlq", "ActiveMQ.DLQ"));
+    }
+
+    /**
+     * A transacted listener without retries has a backlog that its client counts as delivered.
+     * After two failovers it has committed each message in order, and none is a dead letter.
+     */
+    static void backlog() throws Exception {
+        int count = 600;
+        Session s = session(connect());
+        var queue = s.createQueue("jms.backlog");
+        List<String> texts = IntStream.range(0, count).mapToObj(Integer::toString).toList();
+        send(s, queue, texts.toArray(String[]::new));
+        var factory = factory();
+        factory.getPrefetchPolicy().setAll(count / 2);
+        factory.getRedeliveryPolicy().setMaximumRedeliveries(0);
+        Session transacted = connect(factory).createSession(true, Session.SESSION_TRANSACTED);
+        var consumer = (ActiveMQMessageConsumer) transacted.createConsumer(queue);
+        while (consumer.getMessageSize() < count / 2) Thread.sleep(10);
+        var seen = new LinkedBlockingQueue<String>();
+        consumer.setMessageListener(m -> {
+            try {
+                String text = ((TextMessage) m).getText();
+                transacted.commit();
+                if (text.equals("10") || text.equals("20")) failOver();
+                seen.add(text);
+            } catch (Exception e) {
+                seen.add(e.toString());
+            }
+        });
+        for (String text : texts) same(text, seen.poll(PATIENCE, TimeUnit.MILLISECONDS), "message");
         empty(System.getProperty("dlq", "ActiveMQ.DLQ"));
     }
 }

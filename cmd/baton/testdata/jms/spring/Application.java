@@ -6,6 +6,8 @@ import org.springframework.boot.autoconfigure.SpringBootApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.jms.annotation.JmsListener;
 import org.springframework.jms.core.JmsTemplate;
+import org.springframework.jms.support.JmsHeaders;
+import org.springframework.messaging.handler.annotation.Header;
 
 /**
  * An application as Spring Boot's starter makes it: it sends orders and hears
@@ -27,7 +29,7 @@ public class Application {
     }
 
     @JmsListener(destination = "orders")
-    void hear(String order) {
-        System.out.println("heard " + order);
+    void hear(String order, @Header(JmsHeaders.REDELIVERED) boolean redelivered) {
+        System.out.println("heard " + order + (redelivered ? " (redelivered)" : ""));
     }
 }
