@@ -1,6 +1,7 @@
 package main_test
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,6 +11,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -102,6 +104,28 @@ func TestProgramsWithJMS(t *testing.T) {
 			runJMS(t, client, openWire(c), uri(c), func() { failOver(t, c) }, jmsPrograms...)
 		})
 	}
+}
+
+var jmsKills = flag.Int("jms-kills", 4, "number of leader kills in TestRandomJMSWorkload")
+
+// TestRandomJMSWorkload kills leaders under competing consumers, batches, rollbacks and listeners
+// that throw. testdata/jms/Workload.java checks for loss, reordering and repeated commits.
+// BATON_SEED repeats the random choices of a run, and selects the client version.
+func TestRandomJMSWorkload(t *testing.T) {
+	longtest.Skip(t, "kills leaders under a JMS workload")
+	t.Parallel()
+	seed := time.Now().UnixNano()
+	if s := os.Getenv("BATON_SEED"); s != "" {
+		var err error
+		seed, err = strconv.ParseInt(s, 10, 64)
+		require.NoError(t, err, "BATON_SEED")
+	}
+	client := []string{"javax", "jakarta"}[seed&1]
+	t.Logf("BATON_SEED=%d (%s client), %d kills", seed, client, *jmsKills)
+	java := javac(t, "jms", client)
+	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--like", "activemq"} })
+	cmd := java("Workload", openWire(c), uri(c), strconv.FormatInt(seed, 10), strconv.Itoa(*jmsKills))
+	t.Log("\n" + strings.Join(walk(t, cmd, func() { failOver(t, c) }), "\n"))
 }
 
 // orders are what an application has heard, each how often, and what else it said.

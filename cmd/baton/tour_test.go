@@ -93,6 +93,7 @@ func walk(t *testing.T, cmd *exec.Cmd, kill func()) []string {
 			continue
 		}
 		kill()
+		stuck.Reset(4 * patience)
 		_, err := io.WriteString(in, "go on\n")
 		require.NoError(t, err)
 	}
