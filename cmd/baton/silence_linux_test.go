@@ -53,7 +53,7 @@ func TestThreeHosts(t *testing.T) {
 	require.NoError(t, nodes[other].cmd.Process.Signal(syscall.SIGTERM))
 	require.NoError(t, nodes[other].cmd.Wait())
 	h.node(other, "--like", "activemq")
-	h.says(fmt.Sprintf("degraded: n%d has other destinations than n", other))
+	h.says(fmt.Sprintf("degraded: n%d has other destinations and slow subscriber policies than n", other))
 }
 
 // apart waits until clients are served on another host than the one that leads ZooKeeper:

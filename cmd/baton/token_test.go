@@ -79,6 +79,7 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		{"audit", "", 0, "purge"},
 		{"backup", filepath.Join(dir, "backup"), 0, "backup"},
 		{"skip", "", 0, ""},
+		{"form", "--dry-run", 1, "no data is lost"},
 		{"transfer", "--to n9", 1, "n9"},
 		{"grow", "n1", 0, "n1"},
 		{"shrink", "n1", 1, "member"},
