@@ -152,13 +152,41 @@ func TestDamageAboveAStaleMarkIsRecordedAsLoss(t *testing.T) {
 		require.True(t, endOf(last).Before(s.Meta().Loss.Possible), "%s at %d", what, p)
 		require.NoError(t, s.Close())
 	}
-	for _, p := range []record.Position{marked + 1, marked + 60, last - 1, last, last + 10, last + 1000, end - 1} {
+	for _, p := range []record.Position{marked + 1, marked + 60, last - 1, last + 10, last + 1000, end - 1} {
 		disk := killed.Clone()
 		editFile(t, disk, path, func(b []byte) []byte { return b[:wal.SegmentHeaderSize+p] })
 		requireLoss(disk, "truncated", p)
 		disk = killed.Clone()
 		flipBit(t, disk, p)
 		requireLoss(disk, "bit flipped", p)
+	}
+}
+
+func TestKillAtAnyCallIsNoLoss(t *testing.T) {
+	mem := vfstest.NewMem()
+	kills := make(chan *vfstest.Mem, 1000)
+	cfg := memberConfig(mem)
+	cfg.SegmentSize = 4 << 10
+	var armed atomic.Bool
+	cfg.FS = vfs.NewHook(mem, func(op vfs.Op) error {
+		if armed.Load() && op.Changes() {
+			kills <- mem.Clone()
+		}
+		return nil
+	})
+	s := openStore(t, cfg)
+	require.NoError(t, s.Seal(3))
+	armed.Store(true)
+	for range 4 { // the second batch of each pair rolls the segment
+		appendText(t, s, 1000)
+		require.NoError(t, s.Log().WaitFlushed(t.Context(), appendText(t, s, 3000)))
+	}
+	armed.Store(false)
+	for i := range len(kills) {
+		cfg.FS = (<-kills).Kill()
+		s := openStore(t, cfg)
+		require.Zero(t, s.Meta().Loss, "call %d", i)
+		require.NoError(t, s.Close())
 	}
 }
 

@@ -116,8 +116,8 @@ type Config struct {
 	// MarkFile is the path of the mark file; see the package comment. If it is
 	// empty, the log keeps none. The caller removes it together with the log.
 	MarkFile string
-	// BeforeSuspectCut is called before Open accepts a log end after which
-	// acknowledged batches may be corrupt or missing. If it returns an error, Open fails with that error
+	// BeforeSuspectCut is called before Open cuts a tail that may hold
+	// acknowledged batches. If it returns an error, Open fails with that error
 	// and leaves the segment unchanged. It may be nil.
 	BeforeSuspectCut func(segment string, t Tail) error
 

@@ -231,15 +231,13 @@ func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed re
 	if err != nil {
 		return fmt.Errorf("scan %s: %w", s.path, err)
 	}
-	// A truncation or a roll also ends the file at the last batch, but marks that end.
-	suspect := tail.Corrupt() || tail.Truncated && (tail.Bytes > 0 || marked != end)
-	if suspect && cfg.BeforeSuspectCut != nil {
+	if tail.Bytes == 0 {
+		return nil
+	}
+	if (tail.Corrupt() || tail.Truncated) && cfg.BeforeSuspectCut != nil {
 		if err := cfg.BeforeSuspectCut(s.path, tail); err != nil {
 			return err
 		}
-	}
-	if tail.Bytes == 0 {
-		return nil
 	}
 	if r.report.TornCopy, err = saveTail(cfg, scan, tail); err != nil {
 		return err

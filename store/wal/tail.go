@@ -34,8 +34,8 @@ type Tail struct {
 	// Complete reports that the first invalid batch has no unwritten sector, or
 	// has exactly one flipped bit. It then looks like corruption, not a torn write.
 	Complete bool
-	// Truncated reports that the file ends inside or directly after its last
-	// batch. Space is allocated ahead of the batches, so later ones may be gone.
+	// Truncated reports that the file ends inside a batch. Space is allocated
+	// before a batch is written, so this batch and later ones may have been lost.
 	Truncated bool
 }
 
@@ -161,13 +161,24 @@ func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
 	if firstEnd != 0 {
 		t.Complete, err = s.fullyWritten(off, s.offset(firstEnd))
 	}
-	if t.Truncated = s.offset(t.Reach.Position)+record.HeaderSize > s.size; t.Truncated {
-		t.Reach = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
-	}
 	if err == nil && !recycled {
 		t.Bytes, err = s.nonZero(off)
 	}
+	if err == nil {
+		t.Truncated, err = s.endsInsideBatch(s.offset(t.Reach.Position))
+	}
+	if t.Truncated {
+		t.Bytes, t.Reach = s.size-off, record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
+	}
 	return t, err
+}
+
+// endsInsideBatch reports whether the file ends before end, where its last batch
+// should end, or inside a header that begins there. A file that ends exactly
+// there is normal: a segment roll and a truncation of the log leave it so.
+func (s *scanner) endsInsideBatch(end int64) (bool, error) {
+	b, err := s.bytes(end, record.HeaderSize)
+	return end > s.size || len(b) < record.HeaderSize && !isZero(b), err
 }
 
 // findHeader returns the first valid batch header at or after off that states
