@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	rules "baton/repl/election"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"
@@ -320,7 +321,9 @@ func (v view) side(all []row, w, h int) []string {
 		lines = append(lines, "", " rule: "+v.t.Paint(style.Accent, data.Rule(rule)))
 	}
 	why := "A quorum sealed, so its longest log holds every committed record."
-	if data.Rule(rule) == "arrived first" {
+	if slices.ContainsFunc(v.s.Tree.View.Members, func(m rules.Member) bool { return m.Loss.Possible.Epoch > 0 }) {
+		why = "A node has lost data. Its seal counts only for a log that reaches its old end."
+	} else if data.Rule(rule) == "arrived first" {
 		why = "No log was longer, so the lowest znode wins: who arrived first."
 	}
 	for _, l := range page.Wrap(why, w-4) {
