@@ -28,12 +28,17 @@ func formCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "form",
 		Short: "Force recovery after a quorum of disks was lost (may lose messages)",
-		Long: `Makes a cluster serve again when no election is safe, because disks were replaced, rolled back or corrupted.
-It lists the log of every node, including quarantined logs, and states what would be lost. With --discard-history
-the cluster then continues from the newest intact log. A single flipped bit in a batch is corrected.
-Logs that do not fit the new history are quarantined, not deleted.
+		Long: `Makes a cluster serve again when no election is safe, because disks were
+replaced, rolled back or corrupted.
 
-A quorum of the members must be running. If a node that is down may still have the data, start it instead.
+The command lists the log of every node, including quarantined logs, and states
+what would be lost. With --discard-history, the cluster then continues from the
+newest intact log. A single flipped bit in a batch is corrected. Logs that do
+not fit the new history are quarantined, not deleted.
+
+A quorum of the members must be running. If a node that is down may still have
+the data, start that node instead.
+
 The command also starts a new cluster without waiting for all of its nodes.`,
 		Example: "  baton form --dry-run\n  baton form --discard-history",
 		Args:    cobra.NoArgs,

@@ -16,11 +16,13 @@ func storeRepairCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "repair DIR",
 		Short: "Let a single node start with the intact part of its corrupt log",
-		Long: `Quarantines a corrupt log and replaces it with a copy of its intact part. A single flipped bit in a batch is
-corrected. Nothing is deleted. Stop the node first. If messages are missing afterwards, the node starts but does not
-serve until you accept the loss with baton form.
+		Long: `Quarantines a corrupt log and replaces it with a copy of its intact part. A
+single flipped bit in a batch is corrected. Nothing is deleted.
 
-A member of a larger cluster does not need this command: its leader repairs it.`,
+Stop the node first. If messages are missing afterwards, the node starts but
+does not serve until you accept the loss with baton form.
+
+A member of a larger cluster does not need this command. Its leader repairs it.`,
 		Example: "  baton store repair /var/lib/baton --dry-run\n  baton store repair /var/lib/baton",
 		Args:    oneDir,
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -11,8 +11,9 @@ type Repairer interface {
 	Commit() record.Position
 	// ClearLoss flushes the log and then durably resets the recorded loss.
 	ClearLoss(then func(ok bool))
-	// Quarantine moves the log aside and begins an empty one. With newDisk the
-	// disk gets a new incarnation. Otherwise it records the loss of that log.
+	// Quarantine moves the log aside and begins an empty one. If newDisk is true,
+	// the disk gets a new incarnation. If it is false, the disk keeps its
+	// incarnation and records the end of the old log as its Loss.
 	Quarantine(why string, newDisk bool) (ok bool)
 	// Salvage replaces the empty log with the newest intact prefix of the
 	// quarantined logs, if there is one.

@@ -93,8 +93,9 @@ type Member struct {
 	Suspect     record.Epoch // the epoch whose leader it cannot reach, 0 = none
 	Weight      int          // breaks ties only
 	Address     string       // replication address while it leads, else ""
-	// Loss bounds the end that its log had before a storage fault; zero if there
-	// was none. A member with a Loss, a Ballot and no Position is a witness.
+	// Loss is set if a storage fault has hit the member's log. It holds a lower and
+	// an upper bound for where that log ended. A member with a Loss, a Ballot and
+	// no Position is a witness.
 	Loss record.Loss
 }
 

@@ -42,8 +42,8 @@ func (e LogEnd) String() string {
 	return fmt.Sprintf("position %d in epoch %d", e.Position, e.Epoch)
 }
 
-// Loss bounds the end that a log had before a storage fault removed or
-// corrupted part of it. The zero value means that nothing was lost.
+// Loss holds a lower and an upper bound for where a log ended before a storage
+// fault removed or corrupted part of it. The zero value means that nothing was lost.
 // Possible is never before Known.
 type Loss struct {
 	// Known is a lower bound: the log was flushed or committed up to here.

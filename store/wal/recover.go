@@ -50,10 +50,10 @@ type recovered struct {
 //  4. The last segment is scanned. Behind its last valid batch there may be
 //     zeros, or, in a file that was another segment before, what that left
 //     there: a clean end. What it left has lower positions than its place.
-//  5. Valid batches must reach the flush marks, the mark file and
-//     Config.Flushed; else flushed data is corrupt or missing: refuse. A batch
-//     of a newer version: refuse. Other invalid bytes are a Tail. It is copied
-//     to DIR/diverged and then cut.
+//  5. The valid batches must reach the flush marks, the mark file and
+//     Config.Flushed. If they do not, flushed data is corrupt or missing, and
+//     recovery refuses the log. It also refuses a batch of a newer version.
+//     Any other invalid bytes are a Tail, which is saved and then cut.
 //  6. What is left is synced before it is called flushed.
 //
 // Refusing means a *CorruptionError or ErrVersion, and nothing changed.

@@ -46,7 +46,7 @@ type MemberData struct {
 	Loss        Loss   // set while its log may lack data that it has acknowledged
 }
 
-// Loss bounds the end that a member's log had before a storage fault.
+// Loss holds bounds for where a member's log ended before a storage fault.
 type Loss struct {
 	Known    LogEnd `json:"known"`    // lower bound
 	Possible LogEnd `json:"possible"` // upper bound
