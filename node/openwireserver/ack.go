@@ -105,7 +105,7 @@ func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 	case suppressed(x):
 		return c.Session.Release(co.sub, ref, 0, receipt)
 	case x.AckType == ackPoison:
-		if failures, early := co.redelivery.rejectedEarly(x); early {
+		if failures, early := co.redelivery.rejectedEarly(x, ref.Tag); early {
 			return c.Session.Release(co.sub, ref, failures, receipt)
 		}
 		return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)

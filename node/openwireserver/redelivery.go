@@ -6,6 +6,7 @@ import (
 	"hash/maphash"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -58,12 +59,37 @@ type redelivery struct {
 	suppressed  bool        // the client has suppressed a delivery
 	transacted  bool        // the consumer works in transactions
 	noRetries   bool        // the client rejects every message that has JMSRedelivered set
+	padded      tagSet      // deliveries whose counter of 1 only stands for JMSRedelivered
 	nonce       uint32      // distinguishes aliases from earlier ones for the same message
 	probe       uint64      // tag of the latest probe: an inherited message sent with its original ID
 	groupStart  string      // ID of the latest probe that started a message group
 	periodEnd   time.Time   // end of probePeriod
 	timeoutAt   time.Time   // when the timer expires
 	timer       *time.Timer // nil if the consumer never probed
+}
+
+// tagSet holds delivery tags as ranges. It drops the oldest range when it is full.
+type tagSet []tagRange
+
+type tagRange struct{ first, last uint64 }
+
+// tagSetMax exceeds the largest prefetch.
+const tagSetMax = 1 << 15
+
+func (s *tagSet) add(tag uint64) {
+	n := len(*s)
+	if n > 0 && (*s)[n-1].last+1 == tag {
+		(*s)[n-1].last = tag
+		return
+	}
+	if n == tagSetMax {
+		*s = (*s)[1:]
+	}
+	*s = append(*s, tagRange{tag, tag})
+}
+
+func (s tagSet) contains(tag uint64) bool {
+	return slices.ContainsFunc(s, func(r tagRange) bool { return r.first <= tag && tag <= r.last })
 }
 
 // connectionSet holds hashes of connection IDs. It starts again when it is full.
@@ -199,13 +225,14 @@ func (co *consumer) label(m *openwire.Message, d *broker.Delivery) {
 	padded := flag && d.Redeliveries == 0 && !r.noRetries
 	if m.RedeliveryCounter = int32(d.Redeliveries); padded {
 		m.RedeliveryCounter = 1
+		r.padded.add(d.Tag)
 	}
 	m.GroupFirstForConsumer = d.First
 	if alias {
 		if r.groupStart != "" && r.groupStart == d.Message.ID {
 			m.GroupFirstForConsumer, r.groupStart = true, ""
 		}
-		m.MessageID = aliasOf(m.MessageID, r.nonce, padded)
+		m.MessageID = aliasOf(m.MessageID, r.nonce)
 		m.ProducerID = m.MessageID.ProducerID
 	}
 	switch {
@@ -223,21 +250,14 @@ func (co *consumer) label(m *openwire.Message, d *broker.Delivery) {
 	}
 }
 
-// The connection ID of an alias consists of aliasPrefix, a nonce, paddedMark if the redelivery
-// counter is one too high, and a hash of the original connection ID. The numbers of the original
-// ID are kept, because the client's record is a sliding window per producer.
-const (
-	aliasPrefix = "ID:baton-redelivery-"
-	paddedMark  = "-padded"
-)
+// The connection ID of an alias consists of aliasPrefix, a nonce and a hash of the original
+// connection ID. The numbers of the original ID are kept, because the client's record is a sliding
+// window per producer.
+const aliasPrefix = "ID:baton-redelivery-"
 
-func aliasOf(id openwire.MessageID, nonce uint32, padded bool) openwire.MessageID {
-	mark := ""
-	if padded {
-		mark = paddedMark
-	}
+func aliasOf(id openwire.MessageID, nonce uint32) openwire.MessageID {
 	id.TextView = id.String()
-	id.ProducerID.ConnectionID = fmt.Sprintf("%s%08x%s%s", aliasPrefix, nonce, mark, aliasSuffix(id))
+	id.ProducerID.ConnectionID = fmt.Sprintf("%s%08x%s", aliasPrefix, nonce, aliasSuffix(id))
 	return id
 }
 
@@ -265,13 +285,13 @@ func sameMessage(acked, id openwire.MessageID) bool {
 var policyLimit = regexp.MustCompile(`redelivery policy limit:.*?\bmaximumRedeliveries = (\d{1,9})\b`)
 
 // rejectedEarly reports whether a poison acknowledgement came one attempt too early because the
-// counter of an alias was padded. failures is the number of attempts that the application made.
-func (r *redelivery) rejectedEarly(x *openwire.MessageAck) (failures uint32, early bool) {
-	if !isAlias(x.LastMessageID) || !strings.Contains(x.LastMessageID.ProducerID.ConnectionID, paddedMark) {
-		return 0, false
-	}
+// counter was padded. tag is the last delivery that x covers; the client judges a range by its
+// counter. failures is the number of attempts that the application made.
+func (r *redelivery) rejectedEarly(x *openwire.MessageAck, tag uint64) (failures uint32, early bool) {
 	match := policyLimit.FindStringSubmatch(x.PoisonCause.Message)
-	if match == nil {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if match == nil || !r.padded.contains(tag) {
 		return 0, false
 	}
 	if limit, _ := strconv.Atoi(match[1]); limit > 0 {
@@ -281,8 +301,6 @@ func (r *redelivery) rejectedEarly(x *openwire.MessageAck) (failures uint32, ear
 	if stage, _, _ := strings.Cut(x.PoisonCause.Message, "["); !strings.HasSuffix(strings.ToLower(stage), "dispatch") {
 		return 0, false
 	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
 	r.noRetries = true
 	return 0, true
 }

@@ -26,6 +26,7 @@ func suppress(a *openwire.MessageAck) {
 type failoverClient struct {
 	*client
 	log    *brokertest.Log
+	broker *broker.Broker
 	server *connector.Server
 	pipes  *pipes
 	audit  map[string]bool
@@ -46,6 +47,7 @@ func (f *failoverClient) lead(t testing.TB, change func(*openwire.ConnectionInfo
 		cfg.Broker = f.log.Broker(t, func(c *broker.Config) {
 			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = 1 })
 		})
+		f.broker = cfg.Broker
 	})
 	f.connect(t, change)
 }
@@ -240,38 +242,85 @@ func TestSuppressionsDoNotCount(t *testing.T) {
 	})
 }
 
+// exhausted gives a poison acknowledgement the cause of an exhausted redelivery policy.
+func exhausted(stage string, limit int) func(*openwire.MessageAck) {
+	return func(a *openwire.MessageAck) {
+		a.PoisonCause.Message = fmt.Sprintf("%s exceeds redelivery policy limit:RedeliveryPolicy {destination = null, maximumRedeliveries = %d, preDispatchCheck = true}", stage, limit)
+	}
+}
+
 // JMSRedelivered needs a counter of 1, which costs one attempt of the client's policy.
 func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
-	for name, x := range map[string]struct {
-		stage   string
-		limit   int
-		counter int32 // of the additional delivery; -1 for none
-	}{
-		"rejected before the first attempt": {"listener dispatch[1] to ID:x", 0, 0},
-		"one of two attempts made":          {"Delivery[2]", 1, 1},
-		"the only attempt made":             {"Delivery[2]", 0, -1},
+	// Each function leaves a message in q that has the redelivered flag and a count of 0.
+	for origin, prepare := range map[string]func(*failoverClient){
+		"suppressed": func(f *failoverClient) {
+			f.send(queue("q"), "1")
+			f.receive(f.consume(queue("q"), nil), "1")
+			f.failOver()
+		},
+		"moved": func(f *failoverClient) {
+			f.send(queue("old"), "1")
+			co := f.consume(queue("old"), nil)
+			co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
+			_, err := f.broker.Move(f.t.Context(), "old", "q", nil, nil)
+			require.NoError(f.t, err)
+		},
+		"prefetched by a lost connection": func(f *failoverClient) {
+			f.send(queue("q"), "0", "1")
+			f.consume(queue("q"), nil).want("0", "1")
+			f.nc.Close()
+			synctest.Wait()
+			f.connect(f.t, func(x *openwire.ConnectionInfo) { x.ClientID = "other" })
+			co := f.consume(queue("q"), func(i *openwire.ConsumerInfo) { i.PrefetchSize = 2 })
+			d := co.want("0", "1")[0]
+			co.ack(individual, nil, d, nil)
+			co.leave(d.Message.MessageID.BrokerSequenceID)
+		},
 	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				f := newFailoverClient(t)
-				f.send(queue("q"), "1")
-				f.receive(f.consume(queue("q"), nil), "1")
-				f.failOver()
-				co := f.consume(queue("q"), nil)
-				exhausted := func(a *openwire.MessageAck) {
-					a.PoisonCause.Message = fmt.Sprintf("%s exceeds redelivery policy limit:RedeliveryPolicy {destination = null, maximumRedeliveries = %d, preDispatchCheck = true}", x.stage, x.limit)
-				}
-				co.ack(poison, nil, f.receive(co, "1")[0], exhausted)
-				if x.counter >= 0 {
+		for name, x := range map[string]struct {
+			stage   string
+			limit   int
+			counter int32 // of the additional delivery; -1 for none
+		}{
+			"rejected before the first attempt": {"listener dispatch[1] to ID:x", 0, 0},
+			"one of two attempts made":          {"Delivery[2]", 1, 1},
+			"the only attempt made":             {"Delivery[2]", 0, -1},
+		} {
+			t.Run(origin+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					f := newFailoverClient(t)
+					prepare(f)
+					co := f.consume(queue("q"), nil)
 					d := f.receive(co, "1")[0]
-					require.Equal(t, x.counter, d.RedeliveryCounter)
-					co.ack(poison, nil, d, exhausted)
-				}
-				synctest.Wait()
-				require.Equal(t, 1, f.log.Depth("DLQ"))
+					require.EqualValues(t, 1, d.RedeliveryCounter)
+					co.ack(poison, nil, d, exhausted(x.stage, x.limit))
+					if x.counter >= 0 {
+						synctest.Wait()
+						require.Zero(t, f.log.Depth("DLQ"), "dead-lettered one attempt early")
+						d = f.receive(co, "1")[0]
+						require.Equal(t, x.counter, d.RedeliveryCounter)
+						co.ack(poison, nil, d, exhausted(x.stage, x.limit))
+					}
+					synctest.Wait()
+					require.Equal(t, 1, f.log.Depth("DLQ"))
+				})
 			})
-		})
+		}
 	}
+}
+
+// A delivery that the application left unacknowledged counts as an attempt.
+func TestFailedDeliveryCostsAnAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailoverClient(t)
+		f.send(queue("q"), "1")
+		co := f.consume(queue("q"), nil)
+		co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
+		co = f.consume(queue("q"), nil)
+		co.ack(poison, nil, co.want("1")[0], exhausted("Dispatch[1] to ID:x", 0))
+		synctest.Wait()
+		require.Equal(t, 1, f.log.Depth("DLQ"))
+	})
 }
 
 // Messages with one ID, such as the dead letters of a composite send, are suppressed without
