@@ -190,6 +190,23 @@ func TestShovelPreservesMetadata(t *testing.T) {
 			require.NotEmpty(t, m.Get("dlqDeliveryFailureCause"))
 			require.False(t, m.Redelivered)
 		})
+		t.Run(name+" of a redelivered message with a count of 0", func(t *testing.T) {
+			t.Parallel()
+			from, to := startBroker(t), startBroker(t)
+			c := from.dial(t)
+			_, err := c.Send(within(t), "/queue/old", "", []byte("x"), nil)
+			require.NoError(t, err)
+			require.NoError(t, next(t, c, "/queue/old").Nack(within(t)))
+			c.Close()
+			await(t, "the message is moved", func() bool {
+				_, err := from.Move(within(t), "old", "q", nil, nil)
+				return err == nil && from.log.Depth("q") == 1
+			})
+			succeeds(t, command("q", from, to)...)
+			m := next(t, to.dial(t), "/queue/q")
+			require.True(t, m.Redelivered)
+			require.Empty(t, m.Get("JMSXDeliveryCount"), "the flag must not become a failed delivery")
+		})
 		for limit, wantCount := range map[int]string{6: "2", 0: ""} { // the target does not dead-letter the message on arrival
 			t.Run(fmt.Sprintf("%s of a redelivered message to a limit of %d", name, limit), func(t *testing.T) {
 				t.Parallel()

@@ -19,11 +19,12 @@ func ShovelMessageID(key, text string) MessageID {
 type ShovelInfo struct {
 	CopyID    string // identifies the stored copy; "" if the message is not stored
 	Inherited bool   // an earlier leader may have delivered the message
+	Padded    bool   // the redelivery counter of 1 only stands for the redelivered flag
 }
 
 // SetShovelInfo adds info to m. The zero value removes it.
 func (m *Message) SetShovelInfo(info ShovelInfo) {
-	m.BrokerPath, m.ReceivedByBridge = nil, info.Inherited
+	m.BrokerPath, m.ReceivedByBridge, m.Droppable = nil, info.Inherited, info.Padded
 	if info.CopyID != "" {
 		m.BrokerPath = []Structure{&BrokerID{Value: info.CopyID}}
 	}
@@ -32,7 +33,7 @@ func (m *Message) SetShovelInfo(info ShovelInfo) {
 // ShovelInfo returns what [Message.SetShovelInfo] added. The result is meaningful only on a
 // connection that uses the extension.
 func (m *Message) ShovelInfo() ShovelInfo {
-	info := ShovelInfo{Inherited: m.ReceivedByBridge}
+	info := ShovelInfo{Inherited: m.ReceivedByBridge, Padded: m.Droppable}
 	if len(m.BrokerPath) == 1 {
 		if id, ok := m.BrokerPath[0].(*BrokerID); ok {
 			info.CopyID = id.Value

@@ -134,7 +134,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	co.label(m, d)
 	out.RedeliveryCounter = m.RedeliveryCounter
 	if co.conn.agreed.Shovel {
-		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited})
+		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited, Padded: int(m.RedeliveryCounter) > d.Redeliveries})
 	}
 	out.Destination, out.Message = m.Destination, m
 	return openwire.Append(b, &out)

@@ -10,7 +10,11 @@ import (
 
 // restoreHistory applies those fields of a shovel's message that are ignored for other clients.
 func (c *conn) restoreHistory(x *openwire.Message, to []destination.Destination, m *record.Message) error {
-	h := broker.History{Inherited: x.ShovelInfo().Inherited, Redeliveries: uint32(max(x.RedeliveryCounter, 0))}
+	info := x.ShovelInfo()
+	h := broker.History{Redelivered: info.Padded, Inherited: info.Inherited}
+	if !info.Padded {
+		h.Redeliveries = uint32(max(x.RedeliveryCounter, 0))
+	}
 	if x.OriginalDestination.Kind != 0 {
 		h.OriginalDestination = jms.Text(x.OriginalDestination)
 	}

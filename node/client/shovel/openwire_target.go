@@ -105,6 +105,11 @@ func (t *OpenWireTarget) outgoing(x OpenWireCopy, tx openwire.TransactionID) *op
 	m.Destination, m.ProducerID, m.TransactionID = queueNamed(x.Queue), t.client.ProducerID(1), tx
 	m.RedeliveryCounter = max(m.RedeliveryCounter, x.Message.RedeliveryCounter)
 	m.OriginalTransactionID, m.TargetConsumerID, m.Cluster, m.GroupFirstForConsumer = openwire.TransactionID{}, openwire.ConsumerID{}, nil, false
-	m.SetShovelInfo(openwire.ShovelInfo{Inherited: t.client.Shovel() && m.ShovelInfo().Inherited})
+	var info openwire.ShovelInfo
+	if t.client.Shovel() {
+		info = m.ShovelInfo()
+		info.CopyID = ""
+	}
+	m.SetShovelInfo(info)
 	return &m
 }
