@@ -27,6 +27,10 @@ its own failover. If the source is Baton too, the target also recognizes message
 A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
 strings, and map and stream messages become JSON. To keep JMS types, use baton migrate.
 
+--to-queue can be a topic, such as /topic/news. A Baton target refuses a message that no queue or subscriber
+would receive, so the message stays at the source and the command fails. Another broker or an older Baton
+confirms and discards such a message. No broker stores messages for a non-durable subscriber.
+
 The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. Unless it has
 reached --count, it then reports the messages that are left for the queue and exits with 1 if there are any.`,
 		Example: "  baton forward orders --to stomp://backup:61613\n" +

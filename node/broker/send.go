@@ -84,6 +84,10 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	if err := s.router.route(to, &s.message); err != nil {
 		return s.Refuse(tx, err)
 	}
+	if s.mandatory && !s.router.hasReceiver() {
+		s.router.drop()
+		return s.Refuse(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, compositeText(to)))
+	}
 	return s.gather(s.message, tx, receipt)
 }
 

@@ -57,6 +57,8 @@ type Session struct {
 	address  string // of the client, for the audit
 	rights   Rights // nil: it may do everything
 
+	mandatory bool // see RequireReceiver
+
 	open     openTransactions
 	onExpiry func() // may be nil
 	blocked  blockedSends

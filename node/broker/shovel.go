@@ -23,6 +23,23 @@ func (d *Delivery) CopyID() string {
 	return fmt.Sprintf("%s-%d", d.Subscription.b.cfg.ClusterID, d.Position)
 }
 
+// RequireReceiver makes [Session.Send] refuse, with ErrDestination, a message that no queue,
+// durable subscription or connected subscriber would receive.
+func (s *Session) RequireReceiver() { s.mandatory = true }
+
+// hasReceiver reports whether the routed message goes to at least one queue or subscriber.
+func (r *router) hasReceiver() bool {
+	found := len(r.targets) > 0
+	for i := 0; i < len(r.publications) && !found; i++ {
+		if p := &r.publications[i]; p.temp != nil && !p.temp.topic {
+			found = true
+		} else {
+			r.b.eachSubscriber(p, func(*topicSubscriber) { found = true })
+		}
+	}
+	return found
+}
+
 // History is the state that a message had at the broker from which a shovel took it.
 type History struct {
 	OriginalDestination    string // in STOMP's notation; "" if there is none

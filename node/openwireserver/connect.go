@@ -65,6 +65,9 @@ func (c *conn) connect(x *openwire.ConnectionInfo) error {
 	if err != nil {
 		return err
 	}
+	if c.agreed.Shovel {
+		c.Session.RequireReceiver()
+	}
 	x.Password = ""
 	c.client, c.connected, c.replay, c.work = x, time.Now(), replay{}, work{}
 	if x.FailoverReconnect {

@@ -118,6 +118,7 @@ func (c *conn) connect(f *stomp.Frame) error {
 		{Name: "heart-beat", Value: answer.String()},
 	}}
 	if c.shovel = f.Get(stomp.HeaderShovel) == "true"; c.shovel {
+		c.Session.RequireReceiver()
 		reply.Set(stomp.HeaderShovel, "true")
 	}
 	id, ok := f.Lookup("request-id")

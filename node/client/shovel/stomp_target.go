@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/stomp"
 )
@@ -19,7 +20,7 @@ type STOMPTarget struct {
 	Destination string
 	Warn        func(text string) // receives warnings for the user; may be nil
 
-	warned sync.Once
+	warnedIDs, warnedTopic sync.Once
 }
 
 // Store implements [Target].
@@ -44,10 +45,13 @@ func (t *STOMPTarget) send(ctx context.Context, c *client.Client, copies []STOMP
 		return 0, err
 	}
 	if !peer.Shovel && t.Warn != nil {
-		t.warned.Do(func() {
+		t.warnedIDs.Do(func() {
 			t.Warn(fmt.Sprintf("%s assigns new message IDs over STOMP. The old ID and redelivered flag are sent as the headers %s and %s. baton migrate keeps both.",
 				peer.Address, headerOriginalID, headerOriginalRedelivered))
 		})
+	}
+	if hasTopic(t.Destination) && t.Warn != nil {
+		t.warnedTopic.Do(func() { t.Warn(t.topicWarning(ctx)) })
 	}
 	stream := c.NewStream(len(copies) + 1) // so that only Flush waits
 	for _, x := range copies {
@@ -57,6 +61,22 @@ func (t *STOMPTarget) send(ctx context.Context, c *client.Client, copies []STOMP
 	}
 	err = stream.Flush(ctx)
 	return stream.Sent(), err
+}
+
+// topicWarning explains how the targets can lose a confirmed message to a topic.
+func (t *STOMPTarget) topicWarning(ctx context.Context) string {
+	for _, c := range t.Clients {
+		if peer, err := c.Peer(ctx); err == nil && !peer.Shovel {
+			return fmt.Sprintf("%s confirms messages to %s even if the topic has no subscriber. Messages are lost unless a subscriber receives them.", peer.Address, t.Destination)
+		}
+	}
+	return fmt.Sprintf("Messages to %s are not stored for non-durable subscribers. Such a subscriber loses them if it is slow or disconnects.", t.Destination)
+}
+
+// hasTopic reports whether a STOMP destination is a topic or a composite that includes one.
+func hasTopic(text string) bool {
+	parts, _ := destination.Append(nil, text) // the broker reports an invalid destination
+	return slices.ContainsFunc(parts, destination.Destination.Topical)
 }
 
 // Substitutes for headers that a broker without the shovel extension ignores in SEND.
