@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -20,12 +21,15 @@ func forwardCommand() *cobra.Command {
 		Use:   "forward QUEUE",
 		Short: "Move messages from a queue to other brokers",
 		Long: `Sends the messages of a queue to every --to over STOMP. A message is acknowledged at the source after all
-targets have confirmed it, so a failure cannot lose it. A Baton target stores each message once, also through
-its own failover. If the source is Baton too, the target also recognizes messages that are sent again within its
---dedup-window after a source failover or a restart of the command. Other failures can produce duplicates.
+targets have confirmed it, so a failure cannot lose a persistent message between two queues. A Baton target
+stores each message once, also through its own failover. If the source is Baton too, the target also recognizes
+messages that are sent again within its --dedup-window after a source failover or a restart of the command.
+Other failures can produce duplicates.
 
 A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
 strings, and map and stream messages become JSON. To keep JMS types, use baton migrate.
+
+` + topicSourceHelp + `
 
 --to-queue can be a topic, such as /topic/news. A Baton target refuses a message that no queue or subscriber
 would receive, so the message stays at the source and the command fails. Another broker or an older Baton
@@ -38,7 +42,7 @@ reached --count, it then reports the messages that are left for the queue and ex
 		Args: oneArgument("queue to take from"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			outliveReaders()
-			source := &shovel.STOMPSource{Destination: destination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout}
+			source := &shovel.STOMPSource{Destination: destination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: warnOn(cmd)}
 			target := &shovel.STOMPTarget{Destination: destination(cmp.Or(toQueue, args[0])), Warn: warnOn(cmd)}
 			if err := checkLimits(opts); err != nil {
 				return err
@@ -62,7 +66,7 @@ reached --count, it then reports the messages that are left for the queue and ex
 			defer source.Close()
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
 			fmt.Fprintf(cmd.ErrOrStderr(), "%d forwarded from %s to %s of %d brokers\n", result.Stored, source.Destination, target.Destination, len(uris))
-			return shovelOutcome(cmd, result.Backlog, err)
+			return errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
 		},
 	}
 	from.add(c)

@@ -3,6 +3,7 @@ package main
 import (
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"unicode/utf8"
@@ -36,6 +37,8 @@ func receiveCommand() *cobra.Command {
 acknowledged after it is written. If the output fails, the remaining messages stay in the queue. A message
 that Baton redelivers after a failover is not printed again.
 
+` + topicSourceHelp + `
+
 The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. If it ends
 because of --idle and the queue still holds messages, it reports them and exits with 1.`,
 		Example: "  baton receive orders --count 10\n  baton receive orders --json --idle 1s | jq .body",
@@ -50,7 +53,7 @@ because of --idle and the queue still holds messages, it reports them and exits 
 				return err
 			}
 			defer broker.Close()
-			source := &shovel.STOMPSource{Client: broker, Destination: destination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout}
+			source := &shovel.STOMPSource{Client: broker, Destination: destination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: warnOn(cmd)}
 			defer source.Close()
 			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
 			if asJSON {
@@ -58,7 +61,7 @@ because of --idle and the queue still holds messages, it reports them and exits 
 			}
 			result, err := runShovel(cmd, source, target, opts, "received", target.Out)
 			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, source.Destination)
-			return shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err)
+			return errors.Join(shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err), source.Loss())
 		},
 	}
 	f.add(c)

@@ -12,6 +12,12 @@ import (
 	"baton/node/client/shovel"
 )
 
+// topicSourceHelp is the paragraph about topics in the help of receive and forward.
+const topicSourceHelp = `QUEUE can be a topic, such as /topic/news. A topic keeps messages only in memory and only while the command
+is connected, so a failure can lose them. Baton disconnects the command if its backlog exhausts the topic
+memory. After any disconnection the command warns, continues, and exits with 1 at the end. Another broker or
+an older Baton can drop messages without notice.`
+
 // addLimitFlags adds the flags that end receive and forward.
 func addLimitFlags(c *cobra.Command, opts *shovel.Options) {
 	c.Flags().IntVar(&opts.Count, "count", 0, "end after so many messages, 0 = no limit")

@@ -2,12 +2,19 @@ package main_test
 
 import (
 	"fmt"
+	"io"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
 	"baton/node/client"
+	"baton/node/client/shovel"
 )
 
 func (b *testBroker) send(t *testing.T, to string, n int) {
@@ -47,4 +54,80 @@ func TestForwardToTopicNeedsASubscriber(t *testing.T) {
 			require.Equal(t, 1, strings.Count(o.stderr, "warning:"), o.stderr)
 		})
 	}
+}
+
+// topicShovel is a running shovel command with a subscription to /topic/t.
+type topicShovel struct {
+	*exec.Cmd
+	stdout io.Reader
+	stderr strings.Builder
+}
+
+// startTopicShovel returns when the command has subscribed. The source then has delivered one message.
+func startTopicShovel(t *testing.T, source *testBroker, args ...string) *topicShovel {
+	t.Helper()
+	p := &topicShovel{Cmd: exec.CommandContext(within(t), os.Getenv(builtAs), args...)}
+	p.Env, p.Stderr = cleanEnv(), &p.stderr
+	var err error
+	p.stdout, err = p.StdoutPipe()
+	require.NoError(t, err)
+	require.NoError(t, p.Start())
+	probe := dialSTOMP(t, client.Config{Addresses: []string{source.stomp}, Shovel: true})
+	await(t, "the command has subscribed", func() bool {
+		_, err := probe.Send(within(t), "/topic/t", "", []byte("first"), nil)
+		return err == nil
+	})
+	return p
+}
+
+// The output is not read until all messages are published, so the backlog exceeds the limit.
+func TestReceiveFromTopicReportsOrAvoidsDrops(t *testing.T) {
+	const messages = 500
+	for action, complete := range map[policy.Action]bool{policy.DropOldest: true, policy.Disconnect: false} {
+		t.Run(string(action), func(t *testing.T) {
+			t.Parallel()
+			b := startBroker(t, func(c *broker.Config) {
+				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.SlowSubscriber = policy.SlowSubscriber{Action: action, Messages: 2} })
+			})
+			p := startTopicShovel(t, b, "receive", "/topic/t", "--uri", b.stomp, "--idle", "2s")
+			producer := b.dial(t)
+			for range messages {
+				_, err := producer.Send(within(t), "/topic/t", "", make([]byte, 4096), nil)
+				require.NoError(t, err)
+			}
+			out, err := io.ReadAll(p.stdout)
+			require.NoError(t, err)
+			if err := p.Wait(); complete {
+				require.NoError(t, err, p.stderr.String())
+				require.Equal(t, 1+messages, strings.Count(string(out), "\n"))
+			} else {
+				require.Equal(t, 1, p.ProcessState.ExitCode())
+				require.Contains(t, p.stderr.String(), "messages of /topic/t may be lost")
+			}
+		})
+	}
+}
+
+func TestForwardFromTopicDoesNotClaimThatARefusedMessageStays(t *testing.T) {
+	t.Parallel()
+	from, to := startBroker(t), startBroker(t)
+	p := startTopicShovel(t, from, "forward", "/topic/t", "--uri", from.stomp, "--to", to.stomp)
+	require.Error(t, p.Wait())
+	require.Contains(t, p.stderr.String(), "which is lost")
+}
+
+// An interrupted forward calls Backlog, which ends the subscription.
+func TestTopicSourceReportsADiscardedBacklog(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	source := &shovel.STOMPSource{Client: dialSTOMP(t, client.Config{Addresses: []string{b.stomp}, Shovel: true}), Destination: "/topic/t"}
+	_, err := source.Receive(within(t), 1) // subscribes
+	require.NoError(t, err)
+	b.send(t, "/topic/t", 1)
+	_, err = source.Receive(within(t), 0)
+	require.NoError(t, err)
+	require.NoError(t, source.Loss())
+	_, err = source.Backlog(within(t))
+	require.NoError(t, err)
+	require.ErrorContains(t, source.Loss(), "before its backlog was transferred")
 }

@@ -36,6 +36,9 @@ func (t *topicSubscriber) limit(p *publication) queue.Limit {
 	if own := t.options.Pending; own >= 0 {
 		return queue.Limit{Action: policy.DropOldest, Messages: min(own, l.Messages)}
 	}
+	if t.options.NoSilentDrops && l.Action == policy.DropOldest {
+		return queue.Limit{Action: policy.Disconnect, Messages: queue.Unlimited}
+	}
 	return l
 }
 

@@ -39,6 +39,9 @@ type SubscribeOptions struct {
 	// Pending is for topics: how many messages may wait for the consumer before
 	// the oldest are dropped; negative to follow the topic's policy.
 	Pending int
+	// NoSilentDrops is for topics and replaces the action drop-oldest. The backlog may grow
+	// to its share of the topic memory, and then the consumer is disconnected.
+	NoSilentDrops bool
 	// ClientRedelivers is for topics: the client keeps unacknowledged messages and
 	// redelivers them itself. The broker frees each message at delivery, so that a
 	// consumer that acknowledges in large batches cannot fill its own backlog.

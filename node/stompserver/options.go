@@ -44,6 +44,7 @@ func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err 
 	}
 	if c.shovel {
 		o.Backlog, o.Relay = o.Browse, f.Get(stomp.HeaderRelay) == "true"
+		o.NoSilentDrops = true
 	}
 	if o.NoLocal && !onTopics {
 		return o, refuse("activemq.noLocal is for topics")

@@ -15,6 +15,8 @@
 //     the key is random, and a lost acknowledgement produces a duplicate. It also does if Baton
 //     compacts the log between two deliveries of the copy.
 //   - When the source has no more messages to deliver, Run asks it which messages it still holds.
+//   - A topic does not redeliver messages, so a failure can lose messages from a topic source.
+//     [STOMPSource.Loss] reports this.
 //
 // # The shovel extension
 //
@@ -26,5 +28,6 @@
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.
 //   - Messages that a relay leaves unacknowledged are not marked as redelivered. A relay is any
 //     OpenWire consumer, or a STOMP subscription with [stomp.HeaderRelay].
+//   - A slow topic subscriber is disconnected instead of losing messages without notice.
 //   - A queue browser receives one message, a JSON array of [adminapi.Backlog].
 package shovel

@@ -32,6 +32,14 @@ type Copy[M any] struct {
 	Err error
 }
 
+// afterFailure describes the state of a copy that was not transferred, for an error message.
+func (c Copy[M]) afterFailure() string {
+	if hasTopic(c.Queue) {
+		return "is lost with the rest of the subscription's backlog"
+	}
+	return "stays in the queue"
+}
+
 // Source delivers copies and removes those that are acknowledged.
 type Source[M any] interface {
 	// Receive returns the next batch. It reconnects as needed. It returns an empty batch if it

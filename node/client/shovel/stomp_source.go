@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"baton/node/adminapi"
@@ -31,11 +32,15 @@ type STOMPCopy = Copy[*client.Message]
 type STOMPSource struct {
 	Client      *client.Client // created with [client.Config.Shovel]; the caller closes it
 	Destination string
-	Relay       bool          // the target is another broker; see [stomp.HeaderRelay]
-	MaxPrefetch int           // lowers the prefetch if it is not 0
-	Timeout     time.Duration // for the answer to a backlog check; 0 means no limit
+	Relay       bool              // the target is another broker; see [stomp.HeaderRelay]
+	MaxPrefetch int               // lowers the prefetch if it is not 0
+	Timeout     time.Duration     // for the answer to a backlog check; 0 means no limit
+	Warn        func(text string) // receives warnings for the user; may be nil
 
 	sub *subscription // nil before Receive and after Backlog
+
+	topicConnection int   // the connection that has the topic subscription; 0 if there is none
+	loss            error // see Loss
 }
 
 // subscription passes the messages of a client subscription to a channel.
@@ -43,11 +48,16 @@ type subscription struct {
 	*client.Subscription
 	messages chan *client.Message
 	closed   chan struct{}
+	// unacked counts the topic messages that have arrived and were not passed to Ack.
+	unacked atomic.Int64
 }
 
 func (s *STOMPSource) subscribe(ctx context.Context, to string, mode client.AckMode, prefetch int, opts ...client.Option) (_ *subscription, err error) {
 	sub := &subscription{messages: make(chan *client.Message), closed: make(chan struct{})}
 	sub.Subscription, err = s.Client.Subscribe(ctx, to, mode, prefetch, func(m *client.Message) {
+		if hasTopic(m.Destination) {
+			sub.unacked.Add(1)
+		}
 		select {
 		case sub.messages <- m:
 		case <-sub.closed:
@@ -69,24 +79,69 @@ func (sub *subscription) close() {
 func (s *STOMPSource) Close() {
 	if s.sub != nil {
 		s.sub.close()
-		s.sub = nil
+		s.sub, s.topicConnection = nil, 0
 	}
 }
 
-// Receive implements [Source].
-func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) (_ []STOMPCopy, err error) {
-	if s.sub == nil {
-		prefetch := 2 * stompBatch
-		if s.MaxPrefetch > 0 {
-			prefetch = min(prefetch, s.MaxPrefetch)
+// Loss returns an error if the subscription may have missed messages of a topic. Call it after
+// [Run] and before Close.
+func (s *STOMPSource) Loss() error {
+	if s.topicConnection != 0 && (s.Client.Server() == "" || s.Client.Connections() != s.topicConnection) {
+		s.recordLoss("the connection to the source was interrupted, for example by a failover or because this subscriber was too slow")
+	}
+	return s.loss
+}
+
+func (s *STOMPSource) recordLoss(reason string) {
+	s.loss = fmt.Errorf("messages of %s may be lost: %s; a queue or a virtual topic would keep them", s.Destination, reason)
+}
+
+// checkReconnect records and announces the gap that a reconnect leaves in a topic subscription.
+func (s *STOMPSource) checkReconnect() {
+	if connection := s.Client.Connections(); s.topicConnection != 0 && connection != s.topicConnection {
+		s.warn(s.Loss().Error())
+		s.topicConnection = connection
+	}
+}
+
+func (s *STOMPSource) warn(text string) {
+	if s.Warn != nil {
+		s.Warn(text)
+	}
+}
+
+// open subscribes to Destination.
+func (s *STOMPSource) open(ctx context.Context) (err error) {
+	var peer client.Peer
+	if hasTopic(s.Destination) {
+		if peer, err = s.Client.Peer(ctx); err != nil {
+			return err
 		}
-		if s.sub, err = s.subscribe(ctx, s.Destination, client.AckIndividual, prefetch); err != nil {
+		if !peer.Shovel {
+			s.warn(fmt.Sprintf("%s may drop messages of %s without notice if this subscriber is too slow.", peer.Address, s.Destination))
+		}
+	}
+	prefetch := 2 * stompBatch
+	if s.MaxPrefetch > 0 {
+		prefetch = min(prefetch, s.MaxPrefetch)
+	}
+	if s.sub, err = s.subscribe(ctx, s.Destination, client.AckIndividual, prefetch); err == nil {
+		s.topicConnection = peer.Connection
+	}
+	return err
+}
+
+// Receive implements [Source].
+func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPCopy, error) {
+	if s.sub == nil {
+		if err := s.open(ctx); err != nil {
 			return nil, err
 		}
 	}
 	for connection := s.Client.Connections(); ; {
 		select {
 		case m := <-s.sub.messages:
+			s.checkReconnect()
 			var batch []STOMPCopy
 			for _, m := range collectBatch(m, s.sub.messages, stompBatch, func(m *client.Message) int { return len(m.Body) }) {
 				batch = append(batch, stompCopy(m))
@@ -111,8 +166,8 @@ func stompCopy(m *client.Message) STOMPCopy {
 	if m.Peer().Shovel { // otherwise a producer could have set these headers
 		copyID = m.Get(stomp.HeaderCopyID)
 		if m.Get(stomp.HeaderOpaque) == "true" {
-			c.Err = fmt.Errorf("message %s stays in %s: STOMP cannot carry the body of a JMS object or blob message; use baton migrate or baton move",
-				m.ID, m.Destination)
+			c.Err = fmt.Errorf("message %s of %s %s: STOMP cannot carry the body of a JMS object or blob message; use baton migrate or baton move",
+				m.ID, m.Destination, c.afterFailure())
 		}
 	}
 	c.Key = batonKey(copyID, m.ID)
@@ -123,6 +178,9 @@ func stompCopy(m *client.Message) STOMPCopy {
 func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 	receipts := make(chan error, len(copies))
 	for _, c := range copies {
+		if hasTopic(c.Queue) {
+			s.sub.unacked.Add(-1)
+		}
 		if err := c.Message.AckStart(func(err error) { receipts <- err }); err != nil {
 			receipts <- err
 		}
@@ -146,6 +204,9 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 // Backlog implements [Source]. Only Baton and ActiveMQ can be checked, because another broker
 // would treat the browser as a consumer.
 func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
+	if s.Loss() == nil && s.sub != nil && s.sub.unacked.Load() > 0 {
+		s.recordLoss("the subscription ended before its backlog was transferred")
+	}
 	s.Close()
 	queues, _ := destination.Append(nil, s.Destination)
 	queues = slices.DeleteFunc(queues, func(d destination.Destination) bool { return d.Kind != destination.Queue })
