@@ -3,9 +3,11 @@ package main_test
 import (
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,6 +17,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/client"
 	"baton/node/client/shovel"
+	"baton/node/stomp"
 )
 
 func (b *testBroker) send(t *testing.T, to string, n int) {
@@ -130,4 +133,50 @@ func TestTopicSourceReportsADiscardedBacklog(t *testing.T) {
 	_, err = source.Backlog(within(t))
 	require.NoError(t, err)
 	require.ErrorContains(t, source.Loss(), "before its backlog was transferred")
+}
+
+// startAckRejectingBroker returns the address of a STOMP broker that delivers one message to each
+// subscription. It closes the first rejections connections that send an ACK.
+func startAckRejectingBroker(t *testing.T, rejections int) string {
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	t.Cleanup(func() { ln.Close() })
+	var acks atomic.Int64
+	serve := func(c net.Conn) {
+		defer c.Close()
+		for frames := stomp.NewDecoder(c, stomp.Limits{HeaderLine: 1024, Headers: 64, HeaderBytes: 4096, Body: 1024}); ; {
+			f, err := frames.Next()
+			switch {
+			case err != nil:
+				return
+			case f.Command == stomp.CmdConnect:
+				fmt.Fprint(c, "CONNECTED\nversion:1.2\n\n\x00")
+			case f.Command == stomp.CmdSubscribe && acks.Load() <= int64(rejections):
+				fmt.Fprintf(c, "MESSAGE\nsubscription:%s\nmessage-id:1\ndestination:/queue/q\n\nx\x00", f.Get("id"))
+			case f.Command == stomp.CmdAck && acks.Add(1) <= int64(rejections):
+				fmt.Fprint(c, "ERROR\nmessage:unexpected ACK\n\n\x00")
+				return
+			}
+			if id, ok := f.Lookup("receipt"); ok {
+				fmt.Fprintf(c, "RECEIPT\nreceipt-id:%s\n\n\x00", id)
+			}
+		}
+	}
+	go func() {
+		for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+			go serve(c)
+		}
+	}()
+	return ln.Addr().String()
+}
+
+func TestSTOMPCommandsStopAfterRepeatedAckFailures(t *testing.T) {
+	t.Parallel()
+	for _, command := range [][]string{{"receive"}, {"forward", "--to", startBroker(t).stomp}} {
+		succeeds(t, append(command, "q", "--idle", "500ms", "--uri", startAckRejectingBroker(t, 3))...)
+		o := baton(t, "", append(command, "q", "--idle", "500ms", "--uri", startAckRejectingBroker(t, 20))...)
+		require.Equal(t, 1, o.code, o.stderr)
+		require.Contains(t, o.stderr, "confirmed no acknowledgement")
+		require.Contains(t, o.stderr, "unexpected ACK")
+	}
 }

@@ -94,14 +94,19 @@ func (s *OpenWireSource) Receive(ctx context.Context, wait time.Duration) (batch
 		if err == nil || errors.Is(err, context.Canceled) {
 			return batch, err
 		}
-		if s.failures++; s.conn != nil && time.Since(s.conn.since) > stableConnection {
-			s.failures = 1
-		}
-		s.Close()
-		if err = s.retryAfter(ctx, err, s.failures); err != nil {
+		if err = s.handleFailure(ctx, err); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// handleFailure closes the connection after err. It returns nil if the source should reconnect.
+func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
+	if s.failures++; s.conn != nil && time.Since(s.conn.since) > stableConnection {
+		s.failures = 1
+	}
+	s.Close()
+	return s.retryAfter(ctx, err, s.failures)
 }
 
 func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
@@ -184,10 +189,11 @@ func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 		}
 		return nil
 	})
-	if err != nil {
-		s.warnf("%v; reconnecting", err)
-		s.Close()
-		return ErrAckInDoubt
+	if err == nil {
+		return nil
 	}
-	return nil
+	if err := s.handleFailure(ctx, err); err != nil && ctx.Err() == nil {
+		return err
+	}
+	return ErrAckInDoubt
 }

@@ -1,6 +1,7 @@
 package shovel
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -22,6 +23,9 @@ const (
 	stompBatch = 64
 	// browseLimit is where a browser stops counting. It is ActiveMQ's default maxBrowsePageSize.
 	browseLimit = 400
+	// ackFailureLimit is the number of consecutive connections that may end without a confirmed
+	// acknowledgement. A failover ends one. A source that rejects an ACK ends all of them.
+	ackFailureLimit = 5
 )
 
 // STOMPCopy is a copy that was delivered over STOMP.
@@ -41,6 +45,10 @@ type STOMPSource struct {
 
 	topicConnection int   // the connection that has the topic subscription; 0 if there is none
 	loss            error // see Loss
+
+	ackFailures      int   // connections that have lost an acknowledgement since the last confirmed one
+	failedConnection int   // the latest of these connections
+	ackError         error // the latest reason for such a failure
 }
 
 // subscription passes the messages of a client subscription to a channel.
@@ -174,7 +182,8 @@ func stompCopy(m *client.Message) STOMPCopy {
 	return c
 }
 
-// Ack implements [Source]. It waits for the receipts.
+// Ack implements [Source]. It waits for the receipts. It fails if the source has confirmed no
+// acknowledgement on several consecutive connections.
 func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 	receipts := make(chan error, len(copies))
 	for _, c := range copies {
@@ -189,16 +198,37 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 	for range copies {
 		select {
 		case err := <-receipts:
-			if errors.Is(err, client.ErrStale) || errors.Is(err, client.ErrInDoubt) {
-				doubt = ErrAckInDoubt
-			} else if err != nil {
+			switch {
+			case err == nil:
+				s.ackFailures, s.ackError = 0, nil
+			case errors.Is(err, client.ErrInDoubt):
+				doubt, s.ackError = ErrAckInDoubt, err
+			case errors.Is(err, client.ErrStale): // this error does not tell why the connection ended
+				doubt, s.ackError = ErrAckInDoubt, cmp.Or(s.ackError, err)
+			default:
 				return fmt.Errorf("the message was passed on, but also stays in the queue: %w", err)
 			}
 		case <-ctx.Done():
 			return ErrAckInDoubt
 		}
 	}
-	return doubt
+	if doubt == nil {
+		return nil
+	}
+	return s.countAckFailure(copies[len(copies)-1].Message.Connection)
+}
+
+// countAckFailure counts each connection once. It returns ErrAckInDoubt below ackFailureLimit.
+func (s *STOMPSource) countAckFailure(connection int) error {
+	if connection != s.failedConnection {
+		s.failedConnection = connection
+		s.ackFailures++
+	}
+	if s.ackFailures < ackFailureLimit {
+		return ErrAckInDoubt
+	}
+	return fmt.Errorf("the source has confirmed no acknowledgement on %d connections in a row, so messages stay there and may have been transferred repeatedly; check its log, or use baton migrate: %w",
+		s.ackFailures, s.ackError)
 }
 
 // Backlog implements [Source]. Only Baton and ActiveMQ can be checked, because another broker
