@@ -180,7 +180,7 @@ func (l *leadership) open() (*connector.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frames()}), Port: n.port(portStomp)}}
+	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frames(), BrokerID: n.brokerID()}), Port: n.port(portStomp)}}
 	switch door, err := n.openwireDoor(); {
 	case err != nil:
 		ln.Close()

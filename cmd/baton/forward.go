@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -47,7 +48,8 @@ reached --count, it then reports the messages that are left for the queue and ex
 			if err := checkLimits(opts); err != nil {
 				return err
 			}
-			if err := checkTargets(cmd, &from, uris, source.Destination == target.Destination); err != nil {
+			overlap := shovel.Feeds(target.Destination, source.Destination)
+			if err := checkTargets(cmd, &from, uris, overlap); err != nil {
 				return err
 			}
 			to.timeout, to.trust = from.timeout, from.trust
@@ -64,6 +66,9 @@ reached --count, it then reports the messages that are left for the queue and ex
 			}
 			defer source.Client.Close()
 			defer source.Close()
+			if err := awaitTargets(cmd.Context(), source.Client, target.Clients, uris, overlap); err != nil && cmd.Context().Err() == nil {
+				return outcome(err)
+			}
 			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
 			fmt.Fprintf(cmd.ErrOrStderr(), "%d forwarded from %s to %s of %d brokers\n", result.Stored, source.Destination, target.Destination, len(uris))
 			return errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
@@ -78,9 +83,9 @@ reached --count, it then reports the messages that are left for the queue and ex
 	return c
 }
 
-// checkTargets validates the values of --to and resolves the address of the source. sameQueue
-// tells that the source and the targets use the same queue name.
-func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, sameQueue bool) error {
+// checkTargets validates the values of --to and resolves the address of the source. overlap
+// tells that the source destination includes the target destination.
+func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap bool) error {
 	if len(uris) == 0 {
 		return usageError("--to is missing: name at least one broker to send to, as in --to stomp://backup:61613")
 	}
@@ -99,11 +104,37 @@ func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, sameQueu
 		return usageError("--uri: %w", err)
 	}
 	for i, target := range targets {
-		if sameQueue && shareAddress(source.Addresses, target.Addresses) {
-			return usageError("--to %s is where the messages come from: name another broker, or another --to-queue", uris[i])
+		if overlap && shareAddress(source.Addresses, target.Addresses) {
+			return loopError(uris[i])
 		}
 	}
 	return nil
+}
+
+// awaitTargets waits until each target is connected. With overlap it refuses a target that is the
+// source under another address. uris has the address of each target.
+func awaitTargets(ctx context.Context, source *client.Client, targets []*client.Client, uris []string, overlap bool) error {
+	for i, target := range targets {
+		to, err := target.Peer(ctx)
+		if err != nil {
+			return fmt.Errorf("connect to --to %s over STOMP: %w", uris[i], err)
+		}
+		if !overlap {
+			continue
+		}
+		from, err := source.Peer(ctx)
+		if err != nil {
+			return err
+		}
+		if shovel.SameSTOMPBroker(from, to) {
+			return loopError(uris[i])
+		}
+	}
+	return nil
+}
+
+func loopError(uri string) error {
+	return usageError("--to %s is where the messages come from, so they would be forwarded in a loop: name another broker, or a --to-queue that QUEUE does not match", uri)
 }
 
 func shareAddress(a, b []string) bool {

@@ -16,6 +16,8 @@ import (
 	"baton/node/client/shovel"
 )
 
+var errSameBroker = usageError("--from and --to are the same broker")
+
 func migrateCommand() *cobra.Command {
 	var from, to migrateEnd
 	var t trust
@@ -50,14 +52,17 @@ Examples are scheduled messages, messages in a paused queue, and messages that a
 				return err
 			}
 			if shareAddress(from.Addresses, to.Addresses) {
-				return usageError("--from and --to are the same broker")
+				return errSameBroker
 			}
 			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: migrateQueues(args)}
 			defer source.Close()
 			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
 			defer target.Close()
 			var result shovel.Result
-			err := target.Connect(cmd.Context())
+			same, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
+			if same {
+				return errSameBroker
+			}
 			if err == nil {
 				result, err = runShovel(cmd, source, target, opts, "moved", nil)
 			}

@@ -3,6 +3,7 @@ package main_test
 import (
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -179,4 +180,31 @@ func TestSTOMPCommandsStopAfterRepeatedAckFailures(t *testing.T) {
 		require.Contains(t, o.stderr, "confirmed no acknowledgement")
 		require.Contains(t, o.stderr, "unexpected ACK")
 	}
+}
+
+func TestShovelRefusesLoops(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.send(t, "/queue/o.a", 3)
+	proxy := &faultProxy{remaining: math.MaxInt} // gives the broker a second address
+	alias := &testBroker{stomp: proxy.listen(t, b.stomp), openwire: proxy.listen(t, b.openwire)}
+	forward := func(from, to string) []string {
+		return append(shovelCommands["forward"](from, b, alias), "--to-queue", to, "--count", "10")
+	}
+	for from, to := range map[string]string{"o.a": "/queue/o.a", "o.>": "o.all", "x,o.*": "y,o.b", "/topic/t.>": "/topic/t.x",
+		"Consumer.A.VirtualTopic.t": "/topic/VirtualTopic.t", "Consumer.>": "/topic/VirtualTopic.t"} {
+		baton(t, "", forward(from, to)...).refused(t, 2, "is where the messages come from")
+	}
+	baton(t, "", shovelCommands["migrate"]("empty", b, alias)...).refused(t, 2, "the same broker")
+	succeeds(t, forward("/topic/o.>", "o.all")...)
+	succeeds(t, forward("o.>", "p.all")...)
+	require.Equal(t, 3, b.log.Depth("p.all"))
+}
+
+func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	o := baton(t, "", "forward", "q", "--uri", b.stomp, "--to", b.openwire, "--timeout", "1s", "--idle", "3s")
+	require.NotZero(t, o.code)
+	require.Contains(t, o.stderr, "over STOMP")
 }

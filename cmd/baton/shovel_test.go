@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"os"
@@ -45,8 +46,9 @@ func startBroker(t *testing.T, change ...func(*broker.Config)) *testBroker {
 		*address = ln.Addr().String()
 		return &connector.Listener{Listener: ln, Protocol: p}
 	}
-	s, err := connector.New(connector.Config{Broker: b.Broker}, listen(&b.stomp, stompserver.New(stompserver.Config{})),
-		listen(&b.openwire, openwireserver.New(openwireserver.Config{BrokerID: "test"})))
+	id := rand.Text()
+	s, err := connector.New(connector.Config{Broker: b.Broker}, listen(&b.stomp, stompserver.New(stompserver.Config{BrokerID: id})),
+		listen(&b.openwire, openwireserver.New(openwireserver.Config{BrokerID: id})))
 	require.NoError(t, err)
 	go s.Serve()
 	t.Cleanup(func() { s.Close("end of test") })

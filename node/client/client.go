@@ -71,6 +71,8 @@ func (c *Client) Wait(ctx context.Context) error {
 // Peer describes the server at the other end of a connection.
 type Peer struct {
 	Address    string
+	Remote     string // Address after name resolution; "" with TLS, where one endpoint can route to several servers
+	BrokerID   string // identifies the cluster if Shovel is true; "" if it is unknown
 	Software   string // the server header of CONNECTED
 	Shovel     bool   // the server has confirmed [Config.Shovel]
 	Connection int    // number of the connection, from 1
@@ -85,7 +87,9 @@ func (c *Client) Peer(ctx context.Context) (Peer, error) {
 	return s.peer(), nil
 }
 
-func (s *session) peer() Peer { return Peer{s.address, s.software, s.shovel, s.num} }
+func (s *session) peer() Peer {
+	return Peer{Address: s.address, Remote: s.remote, BrokerID: s.brokerID, Software: s.software, Shovel: s.shovel, Connection: s.num}
+}
 
 // Server returns the address that serves now, "" if none does.
 func (c *Client) Server() string {

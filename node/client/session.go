@@ -39,7 +39,9 @@ type session struct {
 	at      time.Time // CONNECTED arrived
 	// software is what the server calls itself.
 	software string
-	shovel   bool // the server has confirmed the shovel extension
+	shovel   bool   // the server has confirmed the shovel extension
+	brokerID string // see Peer
+	remote   string // see Peer
 	version  stomp.Version
 	beatOut  time.Duration // we owe a heart-beat so often, 0 = never
 	beatIn   time.Duration // the server owes one so often, 0 = never
@@ -63,6 +65,10 @@ func newSession(c *Client, conn *heardConn, frames *stomp.Decoder, address strin
 		out: make(chan *stomp.Frame, outMax), done: make(chan struct{}), pending: map[string]waiter{},
 	}
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
+	s.brokerID = connected.Get(stomp.HeaderBrokerID)
+	if !c.cfg.Secure {
+		s.remote = conn.RemoteAddr().String()
+	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	s.lastFrame.Store(s.at.UnixNano())
 	s.version, _ = stomp.Negotiate(connected.Get("version")) // one that is unknown is taken for 1.0

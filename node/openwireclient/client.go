@@ -49,6 +49,9 @@ type Client struct {
 	done chan struct{}      // closed when the connection has ended
 	peer openwire.Agreement // fixed by Dial
 
+	brokerID  string        // from the first BrokerInfo
+	announced chan struct{} // closed when brokerID is set
+
 	mu      sync.Mutex // guards what follows, and writing
 	out     []byte
 	last    int32                 // command's number
@@ -71,7 +74,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		nc = tls.Client(nc, t)
 	}
 	c := &Client{cfg: cfg, id: openwire.ConnectionID{Value: "ID:baton-" + rand.Text() + ":1"}, nc: nc, dec: openwire.NewDecoder(nc),
-		done: make(chan struct{}), waiting: map[int32]func(error){}}
+		done: make(chan struct{}), announced: make(chan struct{}), waiting: map[int32]func(error){}}
 	c.dec.Limit(frameMax)
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
 	if err := c.greet(); err != nil {
@@ -150,6 +153,17 @@ func (c *Client) Shovel() bool { return c.peer.Shovel }
 
 // Baton reports whether the broker is a Baton node.
 func (c *Client) Baton() bool { return c.peer.Baton }
+
+// BrokerID waits for the ID of the broker, which all nodes of a cluster share. ActiveMQ can announce
+// it after Dial has returned. The result is "" if ctx ends first.
+func (c *Client) BrokerID(ctx context.Context) string {
+	select {
+	case <-c.announced:
+		return c.brokerID
+	case <-ctx.Done():
+		return ""
+	}
+}
 
 // Abort ends the connection at once, which unblocks all calls. The caller still calls Close.
 func (c *Client) Abort() { c.nc.Close() }
@@ -257,6 +271,13 @@ func (c *Client) hear(cmd openwire.Command) error {
 	case *openwire.MessageDispatch:
 		if c.cfg.Deliver != nil {
 			c.cfg.Deliver(x)
+		}
+	case *openwire.BrokerInfo:
+		select {
+		case <-c.announced:
+		default:
+			c.brokerID = x.BrokerID.Value
+			close(c.announced)
 		}
 	case *openwire.Response:
 		c.answered(x.CorrelationID, nil)

@@ -4,6 +4,8 @@ package stomp
 const (
 	// HeaderShovel with the value "true" requests the extension in CONNECT and confirms it in CONNECTED.
 	HeaderShovel = "baton-shovel"
+	// HeaderBrokerID in CONNECTED identifies the cluster. It equals the broker ID of OpenWire.
+	HeaderBrokerID = "baton-broker-id"
 	// HeaderRelay with the value "true" in SUBSCRIBE declares that the consumer passes messages
 	// to another broker and not to an application.
 	HeaderRelay = "baton-relay"

@@ -13,6 +13,7 @@ type Config struct {
 	HeartBeatFloor time.Duration // never more often than this; 100 ms
 	HeartBeatGrace float64       // silence is a fault after interval times this, which is at least 1; 2
 	Prefetch       int           // if the client names none; 1000
+	BrokerID       string        // the value of [stomp.HeaderBrokerID]; "" means unknown
 }
 
 // Protocol implements connector.Protocol.

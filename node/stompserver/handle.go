@@ -120,6 +120,7 @@ func (c *conn) connect(f *stomp.Frame) error {
 	if c.shovel = f.Get(stomp.HeaderShovel) == "true"; c.shovel {
 		c.Session.RequireReceiver()
 		reply.Set(stomp.HeaderShovel, "true")
+		reply.Set(stomp.HeaderBrokerID, c.cfg.BrokerID)
 	}
 	id, ok := f.Lookup("request-id")
 	if !ok {

@@ -23,6 +23,7 @@
 // STOMP and OpenWire cannot express all of this, so Baton has an extension that a client requests
 // when it connects ([stomp.HeaderShovel], [openwire.ShovelProperty]). On such a connection:
 //
+//   - The broker announces its ID also over STOMP, so that the commands can refuse a loop.
 //   - Each delivery has a copy ID, made of the cluster ID and the log position of the message.
 //   - A send keeps its message ID, original destination, redelivered flag and redelivery count.
 //   - A send is refused if no queue, durable subscription or connected subscriber would receive it.

@@ -1,0 +1,64 @@
+package shovel
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/node/broker/destination"
+	"baton/node/client"
+)
+
+// brokerIDWait bounds the wait for a broker that does not announce its ID.
+const brokerIDWait = 5 * time.Second
+
+// Feeds reports whether, on one broker, a message for the STOMP destination to can
+// reach a consumer of from. It considers composites, patterns and virtual topics.
+func Feeds(to, from string) bool {
+	targets, _ := destination.Append(nil, to) // the broker reports an invalid destination
+	sources, _ := destination.Append(nil, from)
+	return to == from || slices.ContainsFunc(targets, func(target destination.Destination) bool {
+		return slices.ContainsFunc(sources, func(source destination.Destination) bool { return feeds(target, source) })
+	})
+}
+
+func feeds(target, source destination.Destination) bool {
+	name := target.Name
+	if target.Kind == destination.Topic && source.Kind == destination.Queue {
+		group := "any"
+		if levels := strings.Split(source.Name, "."); len(levels) > 1 && !isPattern(levels[1]) {
+			group = levels[1]
+		}
+		name = "Consumer." + group + "." + name
+		return destination.VirtualTopic(name) != "" && destination.Matches(source.Name, name)
+	}
+	return target.Kind == source.Kind && destination.Matches(source.Name, name)
+}
+
+// SameSTOMPBroker reports whether two peers have the same broker ID or, without IDs, the same
+// resolved address.
+func SameSTOMPBroker(a, b client.Peer) bool {
+	if a.BrokerID != "" && b.BrokerID != "" {
+		return a.BrokerID == b.BrokerID
+	}
+	return a.Remote != "" && a.Remote == b.Remote
+}
+
+// SameOpenWireBroker connects to both brokers and reports whether they have the same ID.
+// It fails if either connection fails.
+func SameOpenWireBroker(ctx context.Context, source *OpenWireSource, target *OpenWireTarget) (bool, error) {
+	if err := target.Connect(ctx); err != nil {
+		return false, err
+	}
+	c, err := source.dial(ctx, nil)
+	if err != nil {
+		return false, err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, brokerIDWait)
+	defer cancel()
+	id := c.BrokerID(ctx)
+	unique := c.Baton() || strings.HasPrefix(id, "ID:") // other ActiveMQ IDs come from a configuration file, which may be a copy
+	return unique && id != "" && id == target.client.BrokerID(ctx), nil
+}
