@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	places "baton/node/broker/destination"
 	"baton/node/client"
 	"baton/node/client/shovel"
 )
@@ -54,7 +55,11 @@ Examples are scheduled messages, messages in a paused queue, and messages that a
 			if shareAddress(from.Addresses, to.Addresses) {
 				return errSameBroker
 			}
-			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: migrateQueues(args)}
+			queues, err := migrateQueues(args)
+			if err != nil {
+				return err
+			}
+			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: queues}
 			defer source.Close()
 			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
 			defer target.Close()
@@ -68,6 +73,9 @@ Examples are scheduled messages, messages in a paused queue, and messages that a
 			}
 			if printErr := printMoved(cmd.OutOrStdout(), result); err == nil {
 				err = printErr
+			}
+			if err == nil && len(result.Backlog.Left) == 0 {
+				warnOfEmptyQueues(warnOn(cmd), queues, result)
 			}
 			return shovelOutcome(cmd, result.Backlog, err)
 		},
@@ -123,16 +131,36 @@ func (e *migrateEnd) parse(flag string, t trust) error {
 }
 
 // migrateQueues returns the names and patterns that the arguments select.
-func migrateQueues(args []string) (queues []string) {
+func migrateQueues(args []string) (queues []string, err error) {
 	for _, arg := range args {
 		for name := range strings.SplitSeq(arg, ",") {
-			queues = append(queues, queueName(strings.TrimSpace(name)))
+			name = strings.TrimSpace(name)
+			parsed, _ := places.Append(nil, name) // ActiveMQ accepts more names than Baton
+			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != places.Queue {
+				return nil, usageError("%q is not a queue that can be migrated: name a queue or a pattern; baton forward can subscribe to a topic", name)
+			}
+			queues = append(queues, queueName(name))
 		}
 	}
 	if len(queues) == 0 {
-		return []string{">"}
+		return []string{">"}, nil
 	}
-	return queues
+	return queues, nil
+}
+
+// warnOfEmptyQueues warns of each name or pattern for which no message was moved. This is not an
+// error, because a repeated migration finds empty queues.
+func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result) {
+	moved := slices.Collect(maps.Keys(result.ByQueue))
+	for _, queue := range queues {
+		switch pattern, _ := places.CheckName(queue); {
+		case slices.ContainsFunc(moved, func(name string) bool { return places.Matches(queue, name) }):
+		case pattern:
+			warn(fmt.Sprintf("no queue that matches %s has messages at the source", queue))
+		default:
+			warn(fmt.Sprintf("queue %s is empty or does not exist at the source", queue))
+		}
+	}
 }
 
 // printMoved prints the number of moved messages for each queue, and the total.

@@ -208,3 +208,15 @@ func TestForwardReportsAnUnreachableTargetWhileIdle(t *testing.T) {
 	require.NotZero(t, o.code)
 	require.Contains(t, o.stderr, "over STOMP")
 }
+
+func TestMigrateExplainsWhyNothingMoved(t *testing.T) {
+	t.Parallel()
+	from, to := startBroker(t), startBroker(t)
+	for _, name := range []string{"/topic/t", "q,/topic/t", "topic://t", "/temp-queue/x", ""} {
+		baton(t, "", shovelCommands["migrate"](name, from, to)...).refused(t, 2, "is not a queue")
+	}
+	from.send(t, "/queue/q", 1)
+	o := succeeds(t, shovelCommands["migrate"]("q,nosuch,no.>", from, to)...)
+	require.Equal(t, "warning: queue nosuch is empty or does not exist at the source\n"+
+		"warning: no queue that matches no.> has messages at the source\n", o.stderr)
+}

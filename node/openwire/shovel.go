@@ -7,11 +7,11 @@ const ShovelProperty = "BatonShovel"
 // ShovelKeyPrefix begins the deduplication ID of every copy that a shovel sends.
 const ShovelKeyPrefix = "forward-"
 
-// ShovelMessageID returns the ID of the copy that a shovel sends under key. Applications see
-// text. Brokers and Java clients detect duplicates by producer and sequence, which derive from
-// key alone, so they tell apart copies that have the same text.
-func ShovelMessageID(key, text string) MessageID {
-	return MessageID{TextView: text, ProducerID: ProducerID{ConnectionID: "ID:" + key, SessionID: 1, Value: 1}, ProducerSequenceID: 1}
+// ShovelMessageID returns the message ID for the copy with the given key. Applications read
+// originalID as its JMSMessageID. Brokers and Java clients detect duplicates by producer ID and
+// sequence number, which depend only on key. Copies with the same originalID thus stay distinct.
+func ShovelMessageID(key, originalID string) MessageID {
+	return MessageID{TextView: originalID, ProducerID: ProducerID{ConnectionID: "ID:" + key, SessionID: 1, Value: 1}, ProducerSequenceID: 1}
 }
 
 // ShovelInfo is the data that the extension adds to a message. It is sent in the fields for

@@ -32,7 +32,15 @@ const (
 	topicStatistics      = "ActiveMQ.Statistics.Destinationtopic://>"
 )
 
-var errNoQueueList = errors.New("the source does not list its queues; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue")
+var errNoQueueList = errors.New("the source does not list its queues")
+
+// noQueueListError returns errNoQueueList with advice for the kind of broker.
+func noQueueListError(baton bool) error {
+	if baton {
+		return fmt.Errorf("%w because it runs an older Baton; check it with baton queues, or name each queue", errNoQueueList)
+	}
+	return fmt.Errorf("%w; enable ActiveMQ's advisories or its statisticsBrokerPlugin, or name each queue", errNoQueueList)
+}
 
 // catalog lists the destinations of a broker.
 type catalog struct {
@@ -107,14 +115,14 @@ func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error
 			return false
 		}})
 		if errors.Is(err, openwireclient.ErrRefused) {
-			return c, fmt.Errorf("%w (%w)", errNoQueueList, err)
+			return c, fmt.Errorf("%w (%w)", noQueueListError(in.client.Baton()), err)
 		}
 		if err != nil {
 			return c, err
 		}
 	}
 	if !enabled {
-		return c, errNoQueueList
+		return c, noQueueListError(in.client.Baton())
 	}
 	return c, nil
 }

@@ -43,3 +43,9 @@ func TestUncountablePlaces(t *testing.T) {
 		require.Len(t, uncountable(x.catalog, []string{x.selected}), x.places, x)
 	}
 }
+
+func TestQueueListAdviceFitsTheBroker(t *testing.T) {
+	require.ErrorContains(t, noQueueListError(false), "statisticsBrokerPlugin")
+	require.ErrorIs(t, noQueueListError(true), errNoQueueList)
+	require.NotContains(t, noQueueListError(true).Error(), "ActiveMQ")
+}
