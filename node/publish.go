@@ -91,7 +91,7 @@ func (r *role) Publish(decision election.Decision) {
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.published(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.wonFor,
 		Process: r.n.process, Machine: r.n.machine, Trouble: r.n.trouble(), Replicas: cfg.Replicas,
-		Format: int(record.Newest),
+		Format: int(record.Newest), Restored: r.restoredEnd(),
 	}
 	if r.n.halt() != nil { // it could not serve: whoever can wins a tie
 		d.Weight = math.MinInt32

@@ -99,6 +99,8 @@ func (r *role) turn() time.Duration {
 		return claimInterval / 10
 	}
 	r.Trouble = r.n.trouble()
+	r.yieldToRestored()
+	r.adoptCluster()
 	wake, idle := r.Turn()
 	r.n.size.Store(int32(r.Replicas()))
 	if !idle {
@@ -110,6 +112,10 @@ func (r *role) turn() time.Duration {
 
 // note reports what changed since the last decision.
 func (r *role) note(d election.Decision) {
+	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
+		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing and has room for it; "+
+			"otherwise start it under another --zk-path and move its messages with baton migrate", r.Self.Node, r.n.cfg.ZKPath)
+	}
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {
 		r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect),
 			fmt.Sprintf("%s suspects the leader of epoch %d: %s", r.Self.Node, d.Suspect, d.Reason))

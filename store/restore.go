@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"baton/store/record"
 	"baton/store/snapshot"
@@ -54,6 +55,18 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 	return m, errors.Join(err, fsys.Remove(mark), fsys.SyncDir(dir))
 }
 
+// restoredPrefix begins the id of a cluster that Restore has created.
+const restoredPrefix = "restored-"
+
+// Restored reports whether the directory's cluster began with a backup.
+func (m Meta) Restored() bool { return strings.HasPrefix(m.ClusterID, restoredPrefix) }
+
+// AdoptCluster durably replaces the cluster id of a restored directory. It is for
+// a cluster that has decided to continue from this directory's log.
+func (s *Store) AdoptCluster(id string) error {
+	return s.updateMeta(func(m *Meta) { m.ClusterID = id })
+}
+
 func halfRestored(fsys vfs.FS, dir string) error {
 	_, err := fsys.Stat(filepath.Join(dir, restoringFile))
 	switch {
@@ -88,7 +101,7 @@ func (s *Store) restore(ctx context.Context, node string, backup io.Reader) (m M
 	if err := s.Install(); err != nil {
 		return m, err
 	}
-	if err := s.updateMeta(func(m *Meta) { m.ClusterID = rand.Text() }); err != nil {
+	if err := s.updateMeta(func(m *Meta) { m.ClusterID = restoredPrefix + rand.Text() }); err != nil {
 		return m, err
 	}
 	return s.Meta(), s.begin(ctx, from.Epoch+restoredLeap)

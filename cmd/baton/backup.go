@@ -108,8 +108,9 @@ func restoreCommand() *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Make a new cluster of a backup",
 		Long: `Creates the data directory of one node of a new cluster from a backup. Give all nodes a --zk-path that no cluster uses, and
-give the other nodes empty data directories. They may start in any order: a new cluster waits for the restored node, and the other
-nodes copy its data before clients are served. Nodes of the old cluster cannot join the new one.`,
+give the other nodes empty data directories. They may start in any order, and they copy the data of the restored node. If
+empty nodes form a cluster first, that cluster takes the backup over, unless clients have already stored something in it.
+Nodes of the old cluster cannot join the new one.`,
 		Example: "  baton restore monday.baton --id n1 --data-dir /var/lib/baton",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -37,9 +37,7 @@ newest intact log. A single flipped bit in a batch is corrected. Logs that do
 not fit the new history are quarantined, not deleted.
 
 A quorum of the members must be running. If a node that is down may still have
-the data, start that node instead.
-
-The command also starts a new cluster without waiting for all of its nodes.`,
+the data, start that node instead.`,
 		Example: "  baton form --dry-run\n  baton form --discard-history",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -181,7 +181,7 @@ func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
 			cfg.AdvertiseRepl = nowhere
 		}
 	}})
-	c.Bootstrap("n3", "n1")
+	c.StartNodes("n3", "n1")
 	c.AwaitEvent("n3", adminapi.KindElected, nil)
 	c.StartNodes("n2")
 	require.NotEqual(t, "n3", c.Leader())

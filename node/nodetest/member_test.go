@@ -55,7 +55,7 @@ func TestIndexIsDerivedFromTheLog(t *testing.T) {
 func TestThirdNodeJoinsLater(t *testing.T) {
 	beyondShort(t)
 	c := nodetest.New(t, nodetest.Config{})
-	c.Bootstrap("n1", "n2")
+	c.StartNodes("n1", "n2")
 	leader := c.Healthy()
 	require.Equal(t, 2, c.Status(leader).Quorum.Have)
 	orders := c.Traffic("orders")
@@ -244,7 +244,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	}
 	t.Run("as a follower", func(t *testing.T) {
 		c := setup(t, 1)
-		c.Bootstrap("n1", "n2")
+		c.StartNodes("n1", "n2")
 		c.Healthy()
 		c.StartNodes("n3")
 		heard := c.AwaitEvent("n3", adminapi.KindRefused, nil)
@@ -257,7 +257,7 @@ func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
 	})
 	t.Run("as the one that is elected", func(t *testing.T) {
 		c := setup(t, 9)
-		c.Bootstrap("n3", "n1")
+		c.StartNodes("n3", "n1")
 		heard := c.AwaitEvent("n1", adminapi.KindRefused, nil)
 		require.Contains(t, heard.Text, refusal)
 		c.StartNodes("n2")

@@ -185,7 +185,6 @@ func TestSuspectTailsOnAllNodesNeedNoOperator(t *testing.T) {
 
 func TestRestoredNodeMayStartLast(t *testing.T) {
 	beyondShort(t)
-	t.Parallel()
 	source, err := store.Open(store.Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer source.Close()
@@ -201,13 +200,38 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 	_, err = snap.WriteTo(&backup)
 	require.NoError(t, err)
 
-	c := nodetest.New(t, nodetest.Config{})
-	c.StartNodes("n2", "n3")
-	awaitReason(c, "n2", "2 of 3 nodes are running and none has data")
-	_, err = store.Restore(t.Context(), store.Config{Dir: c.NodeConfig("n1").DataDir}, "n1", strings.NewReader(backup.String()))
-	require.NoError(t, err)
-	c.StartNodes("n1")
-	require.EqualValues(t, 1, c.Queue(c.Healthy(), "orders").Depth)
+	startRestored := func(t *testing.T, c *nodetest.Cluster) {
+		_, err := store.Restore(t.Context(), store.Config{Dir: c.NodeConfig("n1").DataDir}, "n1", strings.NewReader(backup.String()))
+		require.NoError(t, err)
+		c.StartNodes("n1")
+	}
+	for name, await := range map[string]func(*nodetest.Cluster){
+		"while the empty nodes wait":  func(c *nodetest.Cluster) { awaitReason(c, "n2", "2 of 3 nodes are running and none has data") },
+		"after they formed a cluster": func(c *nodetest.Cluster) { c.Healthy() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := nodetest.New(t, nodetest.Config{})
+			c.StartNodes("n2", "n3")
+			await(c)
+			startRestored(t, c)
+			require.EqualValues(t, 1, c.Queue(c.Healthy(), "orders").Depth)
+			c.StopAll()
+			c.StartNodes(c.IDs()...)
+			require.EqualValues(t, 1, c.Queue(c.Healthy(), "orders").Depth)
+		})
+	}
+	t.Run("after they stored a message", func(t *testing.T) {
+		t.Parallel()
+		c := nodetest.New(t, nodetest.Config{})
+		c.StartNodes("n2", "n3")
+		others := c.Traffic("others")
+		others.Send(1)
+		startRestored(t, c)
+		awaitReason(c, "n1", "holds a restored backup")
+		others.Send(20)
+		others.ExactlyOnce()
+	})
 }
 
 // The corrupt logs are newer than the intact one, but their tails are readable.

@@ -238,7 +238,9 @@ func (e *Elector) form(v View, s Self) Step {
 		alike, size = nodes, s.History.Replicas
 	}
 	if len(alike) < s.Replicas && !slices.ContainsFunc(nodes, func(m Member) bool { return m.LastEpoch > 0 }) && s.LastEpoch == 0 {
-		return e.awaitBootstrap(len(alike), s.Replicas)
+		if st, ok := e.awaitBootstrap(len(alike), s.Replicas, highestSealed(v, s) > 0); !ok {
+			return st
+		}
 	}
 	if st, ok := e.gathered("form", alike, size); !ok {
 		return st
@@ -291,19 +293,22 @@ func (e *Elector) form(v View, s Self) Step {
 	return Step{Kind: Form, Cluster: c, Reason: s.Node + " forms the cluster"}
 }
 
-// bootstrapTimeouts is how long a new cluster waits for its remaining nodes before
-// it calls for an operator, in election timeouts.
-const bootstrapTimeouts = 10
+// bootstrapGrace is how long a quorum of empty nodes waits for the other nodes,
+// one of which may hold a restored backup.
+const bootstrapGrace = 5 * time.Second
 
-// awaitBootstrap is the step of a node while no running node has data. An absent
-// node may hold a restored backup or the only copy of the history.
-func (e *Elector) awaitBootstrap(running, replicas int) Step {
-	st := wait("%d of %d nodes are running and none has data; a new cluster needs all of them: start the others", running, replicas)
-	if running >= quorum.Size(replicas) {
-		st.Reason += ", or continue without them with: " + forceCommand
-		st.Call = e.held("bootstrap", "", bootstrapTimeouts*e.cfg.ElectionTimeout)
+// awaitBootstrap reports whether nodes without data may form a cluster although
+// others are absent. They may not if they have sealed an epoch, because an absent
+// node may then hold the only copy of the history.
+func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool) {
+	st := wait("%d of %d nodes are running and none has data: start the others", running, replicas)
+	switch {
+	case running < quorum.Size(replicas):
+		return st, false
+	case sealed:
+		return call("%s, or continue without them with: %s", st.Reason, forceCommand), false
 	}
-	return st
+	return st, e.held("bootstrap", "", bootstrapGrace)
 }
 
 // aloneLeap keeps the epochs of a part that serves without the others apart

@@ -382,11 +382,9 @@ func TestFirstStart(t *testing.T) {
 	v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Sequence: 1, Position: -1})
 	d := e.Decide(t0, v, s)
 	require.Equal(t, election.Wait, d.Kind)
-	d = e.Decide(t0.Add(time.Hour), v, s)
-	require.Equal(t, election.Wait, d.Kind, "the third node may hold a restored backup")
-	require.Contains(t, d.Reason, "baton form --discard-history")
-	v.Members = append(v.Members, election.Member{Node: "n3", Incarnation: "i3", Sequence: 2, Position: -1})
-	d = e.Decide(t0, v, s)
+	require.Equal(t, 5*time.Second, d.Wake, "the third node may hold a restored backup")
+	d = e.Decide(t0.Add(5*time.Second), v, s)
+	d = e.Decide(t0.Add(5*time.Second+d.Wake), v, s)
 	require.Equal(t, election.Form, d.Kind)
 
 	v.Exists, v.Cluster = true, d.Cluster
@@ -395,8 +393,8 @@ func TestFirstStart(t *testing.T) {
 	require.Equal(t, election.Register, d2.Kind)
 	require.Len(t, d2.Cluster.Members, 2)
 	v.Cluster = d2.Cluster
-	e.Decide(t0.Add(time.Second), v, s)
-	d = e.Decide(t0.Add(2*time.Second), v, s)
+	e.Decide(t0.Add(6*time.Second), v, s)
+	d = e.Decide(t0.Add(7*time.Second), v, s)
 	require.Equal(t, election.StartElection, d.Kind)
 	require.Equal(t, record.Epoch(1), d.Cluster.Epoch)
 }

@@ -199,6 +199,22 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	return w, nodes[0].Node, nil
 }
 
+// Restore returns the cluster node that makes the cluster in v continue from the
+// restored log of m, which ends at end. The caller must ensure that the cluster has
+// stored nothing. ok is false if the cluster has no place for m.
+func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok bool) {
+	v.Cluster = v.Cluster.clone()
+	if _, is := v.Cluster.Members[m.Node]; !is {
+		v.Cluster.Members[m.Node] = ""
+	}
+	if len(v.Cluster.Members) > v.Cluster.Replicas || m.Replicas != v.Cluster.Replicas {
+		return c, false
+	}
+	v.Members = append(slices.DeleteFunc(slices.Clone(v.Members), func(o Member) bool { return o.Node == m.Node }), m)
+	c, _, err := Force(v, map[string]Offer{m.Node: {End: end}}, "", ballot)
+	return c, err == nil
+}
+
 // forcedConfiguration returns the members after a forced recovery, which include
 // the node with the newest offer. nodes are sorted by offer, newest first. wanted
 // is the membership change that remains to be completed, nil if there is none.

@@ -44,6 +44,7 @@ type MemberData struct {
 	Machine     string // id of the machine it runs on: where its loopback addresses are good; "" = it does not say
 	Format      int    // the newest kind of record that it can read; 0 = it does not say
 	Loss        Loss   // set while its log may lack data that it has acknowledged
+	Restored    LogEnd // end of its log, while it waits to join with a restored backup
 }
 
 // Loss holds bounds for where a member's log ended before a storage fault.
@@ -76,6 +77,7 @@ type memberJSON struct {
 	Machine     string  `json:"machine,omitempty"`
 	Format      int     `json:"format,omitempty"`
 	Loss        Loss    `json:"loss,omitzero"`
+	Restored    LogEnd  `json:"restored,omitzero"`
 }
 
 // MarshalJSON writes the fields in ActiveMQ's order, then ours.
@@ -84,7 +86,7 @@ func (d MemberData) MarshalJSON() ([]byte, error) {
 		ID: d.ID, Container: orNull(d.Container), Address: orNull(d.Address), Position: d.Position,
 		Weight: d.Weight, Elected: orNull(d.Elected), Node: d.Node, Incarnation: d.Incarnation,
 		Epoch: d.Epoch, Sealed: d.Sealed, Ballot: d.Ballot, Suspect: d.Suspect, State: d.State, Clients: d.Clients, Admin: d.Admin,
-		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Format: d.Format, Loss: d.Loss,
+		Process: d.Process, Trouble: d.Trouble, Replicas: d.Replicas, Machine: d.Machine, Format: d.Format, Loss: d.Loss, Restored: d.Restored,
 	})
 }
 
@@ -99,7 +101,7 @@ func (d *MemberData) UnmarshalJSON(b []byte) error {
 		ID: j.ID, Container: orEmpty(j.Container), Address: orEmpty(j.Address), Position: j.Position,
 		Weight: j.Weight, Elected: orEmpty(j.Elected), Node: j.Node, Incarnation: j.Incarnation,
 		Epoch: j.Epoch, Sealed: j.Sealed, Ballot: j.Ballot, Suspect: j.Suspect, State: j.State, Clients: j.Clients, Admin: j.Admin,
-		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Format: j.Format, Loss: j.Loss,
+		Process: j.Process, Trouble: j.Trouble, Replicas: j.Replicas, Machine: j.Machine, Format: j.Format, Loss: j.Loss, Restored: j.Restored,
 	}
 	return nil
 }

@@ -1,0 +1,85 @@
+package node
+
+import (
+	"crypto/rand"
+	"fmt"
+
+	"baton/node/adminapi"
+	"baton/repl/election"
+	"baton/store/record"
+	"baton/zkclient/group"
+)
+
+// Empty nodes may form a cluster before a restored node has started. As long as
+// that cluster has stored nothing, its leader hands it over to the restored log,
+// by the mechanism of a forced recovery. The restored node then adopts its id.
+
+// restoredEnd is the value of MemberData.Restored: the end of this node's log if
+// it is a restored backup that no other node has joined yet.
+func (r *role) restoredEnd() group.LogEnd {
+	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.History.Replicas != 1 {
+		return group.LogEnd{}
+	}
+	return logEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})
+}
+
+// yieldToRestored starts the hand-over if this node leads an unused cluster and a
+// restored node is waiting.
+func (r *role) yieldToRestored() {
+	if r.leadership == nil || !r.View.Connected || r.View.Cluster.Epoch != r.Self.Leading {
+		return
+	}
+	for _, m := range r.snap.Members {
+		d := m.Data
+		if d.Restored == (group.LogEnd{}) || !r.n.logIsUnused() {
+			continue
+		}
+		restored := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence, Replicas: d.Replicas, Sealed: record.Epoch(d.Sealed)}
+		next, ok := election.Restore(r.View, restored, logEndOf(d.Restored), rand.Text())
+		if !ok {
+			continue
+		}
+		why := d.Node + " has a restored backup, and the cluster has stored nothing"
+		// The log is final only after the step-down. If another node is elected
+		// before the write, the write fails.
+		if r.StepDown(why); r.n.logIsUnused() {
+			r.Write(election.Step{Kind: election.StartElection, Cluster: next, Reason: why}, func(error) {})
+		}
+		return
+	}
+}
+
+// adoptCluster makes a restored node a member of the cluster that has chosen its log.
+func (r *role) adoptCluster() {
+	c := r.View.Cluster
+	if !r.View.Connected || c.Forced.Incarnation != r.Self.Incarnation || c.ID == r.Self.ClusterID || !r.n.store.Meta().Restored() {
+		return
+	}
+	if err := r.n.store.AdoptCluster(c.ID); err != nil {
+		r.n.fail(fmt.Errorf("join cluster %s with the restored backup: %w", c.ID, err))
+		return
+	}
+	r.Self.ClusterID = c.ID
+	r.n.events.Add(adminapi.KindRegistered, uint64(c.Epoch), "the empty cluster continues from this node's restored backup", "member", r.Self.Node)
+}
+
+// logIsUnused reports whether the log has never held anything but epoch-start records.
+func (n *Node) logIsUnused() bool {
+	log := n.store.Log()
+	p := log.Positions()
+	for at := p.Start; at < p.Append; {
+		raw, err := log.Read(at, 4<<10)
+		if p.Start > 0 || err != nil || len(raw) == 0 {
+			return false
+		}
+		for _, batch := range record.Batches(raw) {
+			for rec := range record.Records(batch) {
+				if rec.Type != record.TypeEpochStart {
+					return false
+				}
+			}
+		}
+		at += record.Position(len(raw))
+	}
+	return true
+}
