@@ -61,7 +61,9 @@ func (c *client) consumeAll(t *testing.T, queue string, n int) {
 	}
 }
 
+// heap returns the live heap in bytes. A sync.Pool releases its buffers in the second collection.
 func heap() int64 {
+	runtime.GC()
 	runtime.GC()
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
