@@ -127,7 +127,7 @@ func (c *conn) miscounted(x *openwire.MessageAck, n int) bool {
 	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed branch repeats its range
 		return c.client.FailoverReconnect && n > count
 	}
-	return c.client.FailoverReconnect && n != count
+	return n != count
 }
 
 // causeMax bounds a cause in bytes: with one that is too long for a header the message could

@@ -119,6 +119,31 @@ func TestRangeWithStrangersInIt(t *testing.T) {
 	}
 }
 
+// After a rollback, a race in the client can reorder the deliveries of a listener. The range then
+// names other messages than the transaction consumed, even if the client has never reconnected.
+func TestReorderedRangeBeforeTheFirstFailover(t *testing.T) {
+	for name, x := range map[string]struct {
+		first, last int
+		count       int32
+	}{
+		"consumed 2, 1, 3": {2, 3, 3},
+		"consumed 1, 3":    {1, 3, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
+			c.send(queue("in"), "1", "2", "3")
+			co := c.consume(queue("in"), nil)
+			got := co.want("1", "2", "3")
+			tx := begin(c, 1)
+			co.ack(standard, got[x.first-1], got[x.last-1], inTransaction(tx, x.count))
+			require.IsType(t, &openwire.ExceptionResponse{}, finish(c, tx, onePhase))
+			require.Equal(t, 3, log.Depth("in"))
+		})
+	}
+}
+
 // A client that gives up on a range with stale copies also discards the new deliveries in it.
 func TestStalePoisonRangeIsRedelivered(t *testing.T) {
 	log := brokertest.NewLog()
