@@ -100,7 +100,7 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 // Quarantine moves the log into a new directory damaged-N, whose path it
 // returns, and begins an empty log. Meta.Loss records the end of the old log.
 // With newDisk the store gets a new incarnation instead, for a log whose end
-// is not a bound on what the node acknowledged. The rules for callers and for
+// is not a bound on the acknowledged position. The rules for callers and for
 // errors are those of Install.
 func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	p := s.Log().Positions()

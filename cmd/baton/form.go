@@ -242,7 +242,7 @@ func (r *recovery) diskState(s adminapi.Status) string {
 	return "intact"
 }
 
-// describeLoss states what is lost by continuing from end.
+// describeLoss describes the data loss of a forced recovery from end.
 func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
 	s := r.running[r.chosen]
 	switch {

@@ -84,7 +84,7 @@ reached --count, it then reports the messages that are left for the queue and ex
 }
 
 // checkTargets validates the values of --to and resolves the address of the source. overlap
-// tells that the source destination includes the target destination.
+// means that the source destination includes the target destination.
 func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap bool) error {
 	if len(uris) == 0 {
 		return usageError("--to is missing: name at least one broker to send to, as in --to stomp://backup:61613")

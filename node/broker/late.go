@@ -14,7 +14,7 @@ const lateMax = 2048
 // AckLate acknowledges a message that a consumer received on an earlier connection. match
 // identifies the message among the first messages of the subscription's queues. AckLate does
 // nothing if several messages match, or if a consumer holds the message. It waits for the commit.
-// Errors: those of index and log, and the proposer's.
+// It returns errors from the index, the log and the proposer.
 func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
 	s.b.cfg.CatchUp()
 	var found []storedMessage

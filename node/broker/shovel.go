@@ -49,7 +49,7 @@ type History struct {
 
 // RestoreHistory adds h to m, which the caller then sends to the destinations in to.
 //
-// The redelivery count is reduced to what the destination's policy allows, so the message is
+// The redelivery count is reduced to the limit of the destination's policy, so the message is
 // delivered at least once. An original destination that [Broker.Move] would use requires the
 // right to send to it. Error: ErrDestination, which wraps that of [Rights].
 func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {

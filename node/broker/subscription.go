@@ -42,7 +42,7 @@ type Delivery struct {
 	Subscription *Subscription
 	Message      *record.Message
 	Position     record.Position // of its record in the log; 0 if it has none, and for browsers
-	Destination  string          // where it comes from; "" if that is what was subscribed to
+	Destination  string          // source destination; "" if it equals the subscribed destination
 	Tag          uint64          // names the delivery on this subscription, rising from 1
 	End          bool            // no message: a browser has seen all
 	First        bool            // of its group for this consumer

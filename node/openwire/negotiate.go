@@ -49,9 +49,9 @@ type Agreement struct {
 	Inactivity time.Duration
 	// Jakarta tells that the client's exceptions are those of jakarta.jms.
 	Jakarta bool
-	// Baton tells that the peer is a Baton node.
+	// Baton is true if the peer is a Baton node.
 	Baton bool
-	// Shovel tells that the peer has set [ShovelProperty].
+	// Shovel is true if the peer has set [ShovelProperty].
 	Shovel bool
 }
 

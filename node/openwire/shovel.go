@@ -30,7 +30,7 @@ func (m *Message) SetShovelInfo(info ShovelInfo) {
 	}
 }
 
-// ShovelInfo returns what [Message.SetShovelInfo] added. The result is meaningful only on a
+// ShovelInfo returns the values set by [Message.SetShovelInfo]. The result is meaningful only on a
 // connection that uses the extension.
 func (m *Message) ShovelInfo() ShovelInfo {
 	info := ShovelInfo{Inherited: m.ReceivedByBridge, Padded: m.Droppable}

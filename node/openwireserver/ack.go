@@ -67,7 +67,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		err = c.answer(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extend(-int(max(x.MessageCount, 1))) // first: else what is settled makes room twice
+		co.extend(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window grows twice
 		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}

@@ -37,7 +37,7 @@ type consumer struct {
 	pulled   *openwire.MessagePull // that pull; nil if there was none
 
 	refusals map[int64]uint64 // broker sequence of an unmatched acknowledgement -> hash of its transaction
-	lastTag  atomic.Uint64    // of its deliveries, which anybody may make
+	lastTag  atomic.Uint64    // tag of the latest delivery; written by any goroutine
 }
 
 // subscribe handles ConsumerInfo. One that is there already comes again after a failover.
@@ -88,7 +88,7 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	c.consumers[co.id] = co
 	c.Session.Start(co.sub)
 	co.setPrefetch(co.prefetch) // probing lowers it
-	if x.Browser {              // it wants to see what was sent before
+	if x.Browser {              // a browser must see earlier sends
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}

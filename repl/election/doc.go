@@ -42,7 +42,7 @@
 //
 // # Storage faults
 //
-// The argument above assumes that a voter still has what it acknowledged. A
+// The argument above assumes that a voter still has its acknowledged data. A
 // voter that may have lost data publishes a record.Loss, which bounds the end
 // that its log had. The rules follow protocol-aware recovery (Alagappan et al.,
 // FAST 2018), with whole logs as the unit of repair:
@@ -55,7 +55,7 @@
 //   - A torn write can look like corruption. If every registered voter has
 //     sealed, no further copy can appear, so the winner need only reach every
 //     voter's Loss.Known. A cluster thus recovers from a total power loss.
-//   - A disk that was rolled back cannot bound what it acknowledged. When
+//   - A disk that was rolled back cannot bound its acknowledged position. When
 //     View.Progress or a member node proves a rollback, the node quarantines
 //     its log and continues as a new disk.
 //

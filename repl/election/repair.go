@@ -108,7 +108,7 @@ func (l *Loop) clearLoss(done func()) {
 	})
 }
 
-// Damage gives up every role until the log is replaced by that of another node.
+// Damage gives up every role until the log is replaced by another node's log.
 // Meanwhile the node takes part in elections as a witness. after is a position
 // just after the start of the corruption, or 0 if that is unknown.
 func (l *Loop) Damage(cause string, after record.Position) {

@@ -237,7 +237,7 @@ type scan struct {
 	last    bool
 	head    wal.SegmentInfo
 	flushed record.Position
-	found   []Finding // told when the segment is read
+	found   []Finding // reported when the segment is read
 	at      record.Position
 	buf     []byte
 	off     int64

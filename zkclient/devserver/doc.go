@@ -42,12 +42,12 @@
 // full timeout afresh; without one they are unknown and their clients are told
 // that they have expired.
 //
-// # Not served
+// # Unsupported features
 //
-// What ZooKeeper 3.5 and later versions added and nothing here needs: containers,
-// times to live, watches that stay, reconfiguration, and questions about many
-// nodes at once. Who asks for it is told that it is not implemented, and the
-// connection closed, as by an older server. Nor are there quotas, SASL, the super
-// user, read-only mode or TLS. Of the four-letter words ruok, isro, srvr and mntr are
-// answered. A real server has all of it: baton zk --ensemble 1.
+// Baton does not use these features of ZooKeeper 3.5 and later: container znodes,
+// TTL znodes, persistent watches, dynamic reconfiguration and multi-znode reads.
+// Like an older ZooKeeper, the server answers such a request with the error code
+// UNIMPLEMENTED and closes the connection. The server also has no quotas, SASL,
+// super user, read-only mode or TLS. It answers the four-letter commands ruok, isro,
+// srvr and mntr. For the other features, run a real ZooKeeper: baton zk --ensemble 1.
 package devserver

@@ -27,7 +27,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	if len(b.properties) == 0 {
 		out.Properties = nil
 	}
-	if b.kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) { // its ID may also be that of another message here
+	if b.kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) { // another stored message may have the same ID
 		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID

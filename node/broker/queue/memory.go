@@ -40,7 +40,7 @@ type Memory struct {
 // Limit bounds the backlog of a queue in memory. The queue's share of the
 // Budget bounds it as well.
 type Limit struct {
-	Action   policy.Action // what Put does when the backlog is full
+	Action   policy.Action // behaviour of Put when the backlog is full
 	Messages int           // undelivered messages beyond the consumers' free prefetch
 }
 

@@ -46,7 +46,7 @@ func noQueueListError(baton bool) error {
 type catalog struct {
 	queues []string // only the selected ones
 	topics []string // without system topics, and without topics that are known to have no subscriber
-	// complete tells that the statistics plugin has answered, so queues includes wildcard queues.
+	// complete is true if the statistics plugin has answered, so queues includes wildcard queues.
 	complete bool
 }
 

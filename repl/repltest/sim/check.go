@@ -33,7 +33,7 @@ type checker struct {
 	undetectable int
 }
 
-// forcedRecovery is what an operator was promised.
+// forcedRecovery is the result that the preview of a forced recovery promised.
 type forcedRecovery struct {
 	epoch record.Epoch
 	log   []entry // intact entries of the chosen offer

@@ -28,18 +28,18 @@ const (
 	PlantNone            Plant = iota
 	PlantNoEpoch               // elections compare positions only
 	PlantAckEarly              // a follower acknowledges a flush before it
-	PlantMemoryPosition        // the published end is what was received, not what is on disk
+	PlantMemoryPosition        // a node publishes its received position instead of its durable position
 	PlantWipedVotes            // a replaced disk keeps its incarnation, so it counts as before
 	PlantRegistryNow           // a leader counts by the registry as it is now
 	PlantResume                // a restarted leader goes on leading its epoch
-	PlantNoRefusal             // followers take frames below what they sealed
+	PlantNoRefusal             // followers accept frames from epochs below their sealed epoch
 	PlantCommitOld             // records of earlier epochs are committed by counting
 	PlantTwice                 // an election may be decided on seals of before ZooKeeper went back
 	PlantAckTwice              // an ack counts once more when its node comes back
 	PlantOneQuorum             // while the members change, any disks make a quorum of the new number
 	PlantHasty                 // the old members go before both quorums have the change
 	PlantTrusting              // ZooKeeper is believed although the log knows of later members
-	PlantLossForgotten         // a node that starts with a damaged log votes with what is left of it
+	PlantLossForgotten         // a node that starts with a damaged log votes with the remaining part
 	PlantRollbackIgnored       // the progress record is not read
 	plants
 )

@@ -45,7 +45,7 @@ func (s *Sim) forcible() bool {
 	return ok && election.Diagnose(v).Forcible
 }
 
-// forceEarly is an operator who does not wait for the faults to end.
+// forceEarly forces a recovery while faults are still active.
 func (s *Sim) forceEarly() {
 	if s.quiet {
 		return

@@ -27,7 +27,7 @@ func (r progressRecord) of(cluster string) election.Progress {
 	return r.members
 }
 
-// syncProgress merges the record in ZooKeeper with that of the process, in both
+// syncProgress merges the record in ZooKeeper with the process's record, in both
 // directions. It calls done with false if the record could not be read.
 func (p *process) syncProgress(done func(ok bool)) {
 	c, z := p.zk, p.n.s.zk
