@@ -70,9 +70,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 		"on the leader": func(_ *nodetest.Cluster, leader string) string { return leader },
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-				cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
-			}})
+			c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 			leader := c.Healthy()
 			orders := c.Traffic("orders")
 			orders.Send(300)
@@ -93,9 +91,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 		})
 	}
 	t.Run("of a node alone", func(t *testing.T) {
-		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) {
-			cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
-		}})
+		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: scrubQuickly})
 		orders := c.Traffic("orders")
 		orders.Send(300)
 		damage(t, c.NodeConfig("n1").DataDir)
@@ -166,4 +162,9 @@ func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 	require.NotEmpty(t, names, "the damaged log is kept")
 	orders.Send(20)
 	orders.ExactlyOnce()
+}
+
+// scrubQuickly configures small segments and a scrubber that finds corruption within milliseconds.
+func scrubQuickly(cfg *node.Config) {
+	cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
 }

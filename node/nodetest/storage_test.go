@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node"
 	"baton/node/adminapi"
 	"baton/node/nodetest"
 	"baton/store"
@@ -85,9 +84,7 @@ func TestRolledBackDiskDoesNotVote(t *testing.T) {
 func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 	beyondShort(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
-	}})
+	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
 	second, intact := c.Followers(leader)[0], c.Followers(leader)[1]
 	orders := c.Traffic("orders")
@@ -106,9 +103,7 @@ func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 func TestCorruptLeaderUnderLoadWithOneFollower(t *testing.T) {
 	beyondShort(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
-	}})
+	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
 	follower := c.Followers(leader)[0]
 	c.Stop(c.Followers(leader)[1])
@@ -238,9 +233,7 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 func TestCorruptLogDonatesItsTail(t *testing.T) {
 	beyondShort(t)
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
-	}})
+	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
 	second, intact := c.Followers(leader)[0], c.Followers(leader)[1]
 	orders := c.Traffic("orders")
