@@ -109,21 +109,24 @@ type layer struct {
 var layers = []layer{
 	{dir: "store", may: []string{"store"}},
 	{dir: "repl", may: []string{"repl", "store/record"}},
-	{dir: "zkclient/ensemble", may: []string{"zkclient", "node/pause", "node/supervisor"}}, // runs ZooKeeper's own processes
+	{dir: "zkclient/zktest", may: []string{"zkclient", "demo/ensemble"}}, // starts real ZooKeeper servers
 	{dir: "zkclient", may: []string{"zkclient"}},
-	{dir: "node/adminapi", may: []string{}},
-	{dir: "node/stomp", may: []string{"node/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/stompserver"}},
-	{dir: "node/openwire", may: []string{"node/openwire"}, maynot: []string{"node/openwireserver"}},
-	{dir: "node/events", may: []string{"node/adminapi"}},
-	{dir: "node/client/shovel", may: []string{"node/adminapi", "node/broker/destination", "node/client", "node/openwire", "node/openwireclient", "node/pause", "node/stomp"}},
-	{dir: "node/client", may: []string{"node/client", "node/pause", "node/stomp"}},
-	{dir: "node/supervisor", may: []string{"node/pause", "node/supervisor"}},
+	{dir: "node/admin/adminapi", may: []string{}},
+	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
+	{dir: "node/protocol/openwire", may: []string{"node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
+	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
+	{dir: "node/client/shovel", may: []string{"node/admin/adminapi", "node/broker/destination", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
+	{dir: "node/client/openwireclient", may: []string{"node/protocol/openwire", "node/sleep"}},
+	{dir: "node/client", may: []string{"node/client", "node/sleep", "node/protocol/stomp"}},
+	{dir: "demo/supervisor", may: []string{"node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
-	{dir: "node/broker", may: []string{"node/broker", "node/adminapi", "node/openwire", "store/record"}},
+	{dir: "node/broker", may: []string{"node/broker", "node/admin/adminapi", "node/protocol/openwire", "store/record"}},
+	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
+	{dir: "demo/ensemble", may: []string{"demo/supervisor", "node/sleep", "zkclient"}},
 	{dir: "demo/storagefault", may: []string{"demo/storagefault", "store"}}, // needs the file formats
-	{dir: "demo", may: []string{"demo", "node/adminapi", "node/client", "node/openwire", "node/openwireclient", "node/pause", "node/stomp", "node/supervisor", "store/vfs", "zkclient/ensemble"}},
-	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/adminapi", "node/client", "node/supervisor"}},
+	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/vfs", "demo/ensemble"}},
+	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 
@@ -156,7 +159,7 @@ func below(dir, top string) bool { return dir == top || strings.HasPrefix(dir, t
 
 // pure packages decide what may be lost: they have no clock, goroutines, files
 // or sockets.
-var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/stomp", "node/openwire", "node/broker/destination", "node/broker/jms", "node/broker/selector", "demo/history"}
+var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/selector", "demo/history"}
 
 func TestPurePackagesStayPure(t *testing.T) {
 	_, files := load(t)
@@ -241,7 +244,7 @@ func TestBannedCalls(t *testing.T) {
 					if !strings.HasPrefix(name, "log.") || importsStdLog(f.ast) {
 						t.Errorf("%s calls %s: return an error, or use the injected logger", fset.Position(n.Pos()), name)
 					}
-				case library && name == "os.Exit" && f.dir != "node/panics": // after a panic there is nobody to return to
+				case library && name == "os.Exit" && f.dir != "node/internal/panics": // after a panic there is nobody to return to
 					t.Errorf("%s exits the process: return an error", fset.Position(n.Pos()))
 				}
 			case *ast.FuncDecl:

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/demo/failover"
 	"baton/demo/load"
+	"baton/node/admin/failover"
 	"baton/node/client"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // BenchConfig is a plan of many failovers, one after the other.
@@ -184,7 +184,7 @@ func benchOnce(ctx context.Context, cfg BenchConfig, c *cluster.Cluster, others 
 		if r := newest(c); r.ID > before {
 			run = r
 		}
-		if !pause.For(ctx, 5*time.Millisecond) {
+		if !sleep.For(ctx, 5*time.Millisecond) {
 			return run, 0, errors.New("no producer heard success again in time")
 		}
 	}

@@ -12,9 +12,9 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/client"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // CatchUpConfig is a plan in which one follower is killed, the log grows by
@@ -156,7 +156,7 @@ func (b *catchUpBench) run(ctx context.Context) error {
 // rate is how fast producers are, over a while.
 func (b *catchUpBench) rate(ctx context.Context, what string) (float64, error) {
 	m := b.begin()
-	if !pause.For(ctx, b.cfg.Measure) {
+	if !sleep.For(ctx, b.cfg.Measure) {
 		return 0, ctx.Err()
 	}
 	r := m.rate(b.l)
@@ -177,7 +177,7 @@ func (m mark) rate(l *load.Load) float64 {
 }
 
 func (b *catchUpBench) before(ctx context.Context) (err error) {
-	if !pause.For(ctx, time.Second) { // connections are made, caches are warm
+	if !sleep.For(ctx, time.Second) { // connections are made, caches are warm
 		return ctx.Err()
 	}
 	b.r.Before, err = b.rate(ctx, "with all in sync")
@@ -272,7 +272,7 @@ func (b *catchUpBench) catchUp(ctx context.Context) error {
 					mega(float64(f.CatchUp.To-from)), mega(f.CatchUp.Rate), f.CatchUp.ETASecs))
 			}
 		}
-		if !pause.For(ctx, 50*time.Millisecond) {
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("%s did not catch up in time: it is %s, %d bytes behind", b.r.Follower, f.State, f.LagBytes)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // Config of a headless run.
@@ -147,13 +147,13 @@ func play(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) 
 	started := 0
 	var injecting sync.WaitGroup
 	for i, f := range cfg.Faults {
-		if !pause.For(ctx, time.Until(began.Add(f.At))) {
+		if !sleep.For(ctx, time.Until(began.Add(f.At))) {
 			break
 		}
 		started++
 		injecting.Go(func() { results[i] = inject(ctx, cfg, c, f, began) })
 	}
-	pause.For(ctx, time.Until(began.Add(cfg.For)))
+	sleep.For(ctx, time.Until(began.Add(cfg.For)))
 	injecting.Wait()
 	return results[:started]
 }

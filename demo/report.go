@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/demo/failover"
 	"baton/demo/ledger"
 	"baton/demo/load"
+	"baton/node/admin/failover"
 )
 
 // Report is the outcome of a run; as JSON it is what scripts read. Times of

@@ -8,8 +8,8 @@ import (
 
 	"baton/store"
 	"baton/store/index"
-	"baton/store/passage"
 	"baton/store/record"
+	"baton/store/timeline"
 )
 
 // machine is the part of the store that the applier drives.
@@ -34,7 +34,7 @@ type applier struct {
 	// else is taken under it but mu.
 	run sync.Mutex
 
-	committed, applied passage.Marks
+	committed, applied timeline.Marks
 
 	mu struct {
 		sync.Mutex

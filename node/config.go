@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"baton/node/admin/events"
 	"baton/node/broker/policy"
 	"baton/node/broker/schedule"
-	"baton/node/events"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/vfs"

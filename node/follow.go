@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/wire"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl"
 	"baton/repl/progress"
 	"baton/store"

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Members of a cluster find each other by the addresses that they publish. One of

@@ -9,10 +9,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker"
-	"baton/node/connector"
-	"baton/node/stompserver"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/stompserver"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/progress"

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"baton/node/broker"
-	"baton/node/connector"
-	"baton/node/stomp"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/stomp"
 	"baton/store/record"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
-	"baton/node/connector"
+	"baton/node/protocol/connector"
 )
 
 func TestLimitsAreChecked(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/zkclient/ensemble"
+	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
 
@@ -37,12 +37,12 @@ func (l *leadership) runMove() {
 		if !l.serving() || !snap.Connected || snap.Reads == asked {
 			continue // when ZooKeeper gets another leader, all its clients are disconnected
 		}
-		switch ensemble.ModeOf(l.ctx, own) {
-		case ensemble.ModeLeader:
+		switch fourletter.ModeOf(l.ctx, own) {
+		case fourletter.ModeLeader:
 			if to := l.elsewhere(snap); !wanted && (to == "" || !l.moveTo(to)) {
 				continue
 			}
-		case ensemble.ModeFollower, ensemble.ModeStandalone:
+		case fourletter.ModeFollower, fourletter.ModeStandalone:
 			wanted = false
 		default:
 			continue

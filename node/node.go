@@ -11,13 +11,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/access"
 	"baton/node/admin"
-	"baton/node/adminapi"
-	"baton/node/audit"
-	"baton/node/certs"
-	"baton/node/events"
-	"baton/node/metrics"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/audit"
+	"baton/node/admin/events"
+	"baton/node/admin/metrics"
+	"baton/node/auth"
+	"baton/node/auth/certs"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store"
@@ -42,7 +42,7 @@ type Node struct {
 	mail     *mailbox
 
 	disk    *vfs.Watch // all that the store does
-	health  health
+	health  healthState
 	store   *store.Store
 	applier *applier
 	server  *repl.Server
@@ -52,7 +52,7 @@ type Node struct {
 	size    atomic.Int32 // of the cluster, as the role loop saw it last
 
 	keys   *certs.Keys   // nil without TLS
-	users  *access.Gate  // nil: anybody may connect
+	users  *auth.Gate    // nil: anybody may connect
 	reload chan struct{} // capacity 1: wakes runReload
 
 	adminAddr, replAddr string

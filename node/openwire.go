@@ -5,8 +5,8 @@ import (
 	"net"
 	"strconv"
 
-	"baton/node/connector"
-	"baton/node/openwireserver"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwireserver"
 )
 
 // NoOpenwire is for Config.ListenOpenwire.

@@ -9,12 +9,12 @@ import (
 	"time"
 
 	"baton/node/admin"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/selector"
-	"baton/node/connector"
+	"baton/node/protocol/connector"
 	"baton/store/record"
 	"baton/store/snapshot"
 )

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // processFigures reads what the operating system says about this process and

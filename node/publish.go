@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/store/record"
 	"baton/zkclient/group"

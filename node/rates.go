@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // rateInterval is the least time over which a rate is taken.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl"
 )
 

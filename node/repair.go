@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl"
 	"baton/store"
 	"baton/store/record"

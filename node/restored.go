@@ -4,7 +4,7 @@ import (
 	"crypto/rand"
 	"fmt"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/store/record"
 	"baton/zkclient/group"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/store"
 	"baton/store/record"
 )

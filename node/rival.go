@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/zkclient/group"
 )
 

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl"
 	"baton/repl/election"
 	"baton/repl/suspicion"

@@ -7,8 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
-	"baton/node/events"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
 	"baton/repl/election"
 	"baton/store"
 	"baton/zkclient/group"

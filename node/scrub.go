@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/store/record"
 	"baton/store/wal"
 )

@@ -3,9 +3,9 @@ package node
 import (
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker"
-	"baton/node/connector"
+	"baton/node/protocol/connector"
 	"baton/repl"
 )
 

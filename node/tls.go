@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/adminapi"
-	"baton/node/certs"
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
 	"baton/repl"
 	"baton/repl/wire"
 )

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/repl/quorum"
 )

@@ -3,8 +3,8 @@ package node
 import (
 	"fmt"
 
-	"baton/node/access"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
 )
 
 // openUsers reads who may do what, if the node has logins.
@@ -12,7 +12,7 @@ func (n *Node) openUsers() (err error) {
 	if n.cfg.Users == "" {
 		return nil
 	}
-	if n.users, err = access.Open(n.cfg.Users, n.cfg.Logger); err != nil {
+	if n.users, err = auth.Open(n.cfg.Users, n.cfg.Logger); err != nil {
 		return configError{fmt.Errorf("--users: %w", err)}
 	}
 	return nil

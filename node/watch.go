@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/adminapi"
-	"baton/node/fitness"
+	"baton/node/admin/adminapi"
+	"baton/node/internal/health"
 	"baton/repl/quorum"
 	"baton/store/vfs"
 )
@@ -16,9 +16,9 @@ import (
 // how long none is tried after it has begun, in election timeouts.
 const handOverTimeouts = 5
 
-// health is what runWatch has found out about this node. Its parts are set by
+// healthState is what runWatch has found out about this node. Its parts are set by
 // that goroutine and read by any.
-type health struct {
+type healthState struct {
 	trouble   atomic.Pointer[string] // why it had better not lead, nil if it may
 	confirmed atomic.Int64           // when ZooKeeper was last asked and took a write, Unix nanoseconds
 	asking    atomic.Bool
@@ -30,7 +30,7 @@ type health struct {
 // cannot and others could. Nothing that it does waits for the disk, for a lock
 // that is held over I/O, or for the role loop, which may be waiting for them.
 func (n *Node) runWatch(ctx context.Context) {
-	j := fitness.New(fitness.Config{ElectionTimeout: n.cfg.ElectionTimeout})
+	j := health.New(health.Config{ElectionTimeout: n.cfg.ElectionTimeout})
 	tick := time.NewTicker(j.Every())
 	defer tick.Stop()
 	for {
@@ -50,9 +50,9 @@ func (n *Node) runWatch(ctx context.Context) {
 }
 
 // sight gathers what the judge wants to see.
-func (n *Node) sight(l *leadership, call vfs.Call) fitness.Sight {
+func (n *Node) sight(l *leadership, call vfs.Call) health.Sight {
 	log := n.store.Log()
-	s := fitness.Sight{Call: call.Number, Full: log.Full()}
+	s := health.Sight{Call: call.Number, Full: log.Full()}
 	if l == nil || l.gone.Load() != nil {
 		return s
 	}
@@ -67,13 +67,13 @@ func (n *Node) sight(l *leadership, call vfs.Call) fitness.Sight {
 	s.Quorum = quorum.Size(n.replicas())
 	s.Confirmed = time.Unix(0, n.health.confirmed.Load())
 	for _, f := range l.leader.Status().Followers {
-		s.Others = append(s.Others, fitness.Other{Node: f.Node, Fit: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})
+		s.Others = append(s.Others, health.Other{Node: f.Node, Fit: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})
 	}
 	return s
 }
 
 // troubleOf is a verdict in words, "" if the disk is well.
-func (n *Node) troubleOf(v fitness.Verdict, call vfs.Call) string {
+func (n *Node) troubleOf(v health.Verdict, call vfs.Call) string {
 	switch {
 	case v.Still >= n.cfg.ElectionTimeout:
 		return fmt.Sprintf("the disk of %s stands still: a %s of %s does not end", n.cfg.ID, call.Kind, call.Name)
@@ -105,7 +105,7 @@ func (n *Node) trouble() string {
 }
 
 // act does what the judge says of this leadership.
-func (n *Node) act(ctx context.Context, l *leadership, v fitness.Verdict) {
+func (n *Node) act(ctx context.Context, l *leadership, v health.Verdict) {
 	if v.Resign {
 		l.letGo(fmt.Sprintf("%s (%s)", n.trouble(), max(v.Still, n.cfg.ElectionTimeout).Round(time.Millisecond)))
 		return

@@ -3,15 +3,30 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 	"slices"
 	"time"
 
-	"baton/node/watchdog"
+	"baton/node/internal/watchdog"
 )
 
 // watchdogEvery is how often a leader looks whether it needs a watchdog, or another one.
 // The first look is when a failover is over, which a new process would slow down.
 const watchdogEvery = 200 * time.Millisecond
+
+// RunWatchdogProcess runs the watchdog if args show that a leader started this process as its
+// watchdog. It then returns the exit code and true. Otherwise it returns false at once.
+func RunWatchdogProcess(args []string, stderr io.Writer) (exitCode int, ran bool) {
+	if !watchdog.Called(args) {
+		return 0, false
+	}
+	if err := watchdog.Main(); err != nil {
+		fmt.Fprint(stderr, err)
+		return watchdog.ExitUnavailable, true
+	}
+	return 0, true
+}
 
 // runWatchdog keeps a watchdog on this process while it serves.
 func (l *leadership) runWatchdog() {

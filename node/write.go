@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/zkclient"
 )

@@ -6,7 +6,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/demo/failover"
+	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/record"

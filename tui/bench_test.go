@@ -15,7 +15,7 @@ import (
 	"github.com/creack/pty"
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/data"
 	"baton/tui/style"
 	"baton/tui/tuitest"

@@ -9,7 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/trace"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // shelf is a queue made of words.

@@ -15,9 +15,9 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/zkclient"
-	"baton/zkclient/ensemble"
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/fourletter"
 	"baton/zkclient/internal/faultproxy"
+	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
 
@@ -42,7 +42,7 @@ func real(t testing.TB) string {
 func follower(t testing.TB) string {
 	longtest.Skip(t, "starts three Java processes")
 	for _, s := range zktest.Ensemble(t, 3).Servers() {
-		if s.Mode() == ensemble.ModeFollower {
+		if s.Mode() == fourletter.ModeFollower {
 			return s.Address
 		}
 	}

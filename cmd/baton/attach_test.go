@@ -12,7 +12,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
 	"baton/zkclient"
 	"baton/zkclient/devserver"
 )

@@ -12,7 +12,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // A backup that is made under load has everything that was receipted before. Restored, it is a

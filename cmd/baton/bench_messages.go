@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/demo/cluster"
+	"baton/demo/supervisor"
 	"baton/demo/throughput"
 	"baton/node/client"
-	"baton/node/supervisor"
 )
 
 // benchMessages are the flags of baton bench messages.

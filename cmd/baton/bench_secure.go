@@ -9,7 +9,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
-	"baton/node/certs"
+	"baton/node/auth/certs"
 )
 
 // secure gives a cluster that is to be measured what baton init makes: certificates for

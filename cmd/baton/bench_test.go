@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/porttest"
 )
 
 // TestBenchWithTLS measures little. What it shows is that clients with logins are served

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // leader finds the node that leads.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/access"
-	"baton/node/certs"
+	"baton/node/auth"
+	"baton/node/auth/certs"
 )
 
 const certLong = `Makes a new certificate for a node or a user of a cluster that baton init has made, and puts it into that one's
@@ -114,7 +114,7 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 // with ZooKeeper's password it could stop the cluster. It returns what is left to do.
 func equipUser(dir, name string) (note string, err error) {
 	file := filepath.Join(dir, usersName)
-	users, err := access.Load(file)
+	users, err := auth.Load(file)
 	if err != nil {
 		return fmt.Sprintf("what %s may do is not known here: %v\n", name, err), nil
 	}
@@ -122,7 +122,7 @@ func equipUser(dir, name string) (note string, err error) {
 	case u == nil:
 		return fmt.Sprintf("nodes refuse it until they know the user: baton user add %s --users %s\n"+
 			"if a node was meant, remove %s and run this again with --address\n", name, file, filepath.Join(dir, name)), nil
-	case u.Role == access.NoRole:
+	case u.Role == auth.NoRole:
 		return "", nil
 	}
 	return "commands use it once the folder is copied to where baton init put that of the operator\n",

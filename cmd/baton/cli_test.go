@@ -19,7 +19,7 @@ import (
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // commands lists the subcommands, as the help shows them.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func clientsCommand() *cobra.Command {

@@ -15,9 +15,9 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 	"baton/node/client"
-	"baton/node/supervisor"
 )
 
 // tally is what producers know of what they sent.

@@ -18,7 +18,7 @@ import (
 
 	"baton/node"
 	"baton/zkclient"
-	"baton/zkclient/ensemble"
+	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
 
@@ -73,7 +73,7 @@ func deployCommand() *cobra.Command {
 	for _, k := range deployKinds {
 		var at place
 		sub := &cobra.Command{Use: k.name, Short: k.short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-			d := deployment{Version: version(), Tag: imageTag(), Pace: ensemble.Advised()}
+			d := deployment{Version: version(), Tag: imageTag(), Pace: fourletter.Advised()}
 			if err := d.find(cmd, at); err != nil && k.needs {
 				return err
 			} else if err != nil && k.name == "alerts" {

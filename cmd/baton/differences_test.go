@@ -9,7 +9,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/stompserver/stomptest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // What clients count on that were written for ActiveMQ, held against a cluster

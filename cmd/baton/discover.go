@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"baton/node"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/zkclient"
 	"baton/zkclient/group"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/node/pause"
+	"baton/node/sleep"
 	"baton/store/vfs"
 )
 
@@ -40,7 +40,7 @@ func startDrill(ctx context.Context, file string, logger *slog.Logger) *diskDril
 }
 
 func (d *diskDrill) runWatch(ctx context.Context, file string, logger *slog.Logger) {
-	for pause.For(ctx, drillEvery) {
+	for sleep.For(ctx, drillEvery) {
 		if p := d.read(file, logger).PowerLoss; p != "" && p != d.powerLoss {
 			d.losePower(logger)
 		}

@@ -12,7 +12,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster/clustertest"
-	"baton/zkclient/ensemble"
+	"baton/demo/ensemble"
 	"baton/zkclient/zktest"
 )
 

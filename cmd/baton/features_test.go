@@ -13,10 +13,10 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/client"
 	"baton/node/nodetest"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // failOver kills the process of the leader, waits until another serves and

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/node"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/store"
 	"baton/store/record"

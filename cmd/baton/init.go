@@ -16,8 +16,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/node"
-	"baton/node/access"
-	"baton/node/certs"
+	"baton/node/auth"
+	"baton/node/auth/certs"
 	"baton/store/durable"
 	"baton/zkclient"
 )
@@ -186,11 +186,11 @@ func (p *plan) fill(dir string, a *certs.Authority, members []member) error {
 // passcode. Both may send and receive everything.
 func (p *plan) users() (text []byte, err error) {
 	all := []string{"/queue/>", "/topic/>"}
-	text, err = access.Add(nil, access.Entry{Name: operatorName, Role: access.Admin.String(), Send: all, Receive: all})
+	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
 	if err == nil {
 		var kept string
-		p.passcode, kept = access.NewPasscode()
-		text, err = access.Add(text, access.Entry{Name: firstUser, Passcode: kept, Send: all, Receive: all})
+		p.passcode, kept = auth.NewPasscode()
+		text, err = auth.Add(text, auth.Entry{Name: firstUser, Passcode: kept, Send: all, Receive: all})
 	}
 	return text, err
 }

@@ -18,7 +18,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/load"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // TestLife does to one cluster what operators do over the years, under 2,000 messages a second

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/demo/failover"
 	"baton/demo/ledger"
 	"baton/demo/load"
-	"baton/node/adminapi"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 	"baton/tui/data"
 )
 

@@ -15,7 +15,7 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
 
-	"baton/node/watchdog"
+	"baton/node"
 )
 
 // Exit codes of all subcommands.
@@ -47,12 +47,8 @@ func usageError(format string, args ...any) error {
 }
 
 func main() {
-	if watchdog.Called(os.Args) {
-		if err := watchdog.Main(); err != nil {
-			fmt.Fprint(os.Stderr, err)
-			os.Exit(watchdog.ExitUnavailable)
-		}
-		return
+	if code, ok := node.RunWatchdogProcess(os.Args, os.Stderr); ok {
+		os.Exit(code)
 	}
 	if forRelaxed(os.Args) {
 		relaxTimers()

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/zkclient/group"
 )
 

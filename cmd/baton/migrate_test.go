@@ -12,8 +12,8 @@ import (
 	"baton/cmd/longtest"
 	"baton/node/broker/brokertest"
 	"baton/node/client"
-	"baton/node/openwire"
-	"baton/node/openwireclient"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
 )
 
 // openwireForTest is a broker in this process that speaks OpenWire.

@@ -12,8 +12,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/node"
+	"baton/node/admin/events"
 	"baton/node/broker/policy"
-	"baton/node/events"
 )
 
 const nodeLong = `Runs one node of a cluster. It joins in ZooKeeper, leads or follows, and serves STOMP and OpenWire

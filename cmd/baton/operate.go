@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/zkclient/group"
 )
 

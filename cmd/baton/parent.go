@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
 )
 
 // addParentFlag adds the flag that a supervisor gives its children.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // confirm asks a person, and wants --yes of a script.

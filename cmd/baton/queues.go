@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // queueOrders are the columns by which queues can be sorted, the highest first.

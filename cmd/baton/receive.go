@@ -12,7 +12,7 @@ import (
 
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // received is one line of baton receive --json. Body holds text; a body that

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // scheduleBody is how much of each body is asked for, in bytes.

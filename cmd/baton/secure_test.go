@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/certs"
+	"baton/node/auth/certs"
 )
 
 // initialized is the folder of a cluster "prod" that baton init has made, with a node for

@@ -18,7 +18,7 @@ import (
 	"baton/node/broker/policy"
 	"baton/node/client"
 	"baton/node/client/shovel"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 func (b *testBroker) send(t *testing.T, to string, n int) {

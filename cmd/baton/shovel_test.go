@@ -15,18 +15,18 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/policy"
 	"baton/node/client"
 	"baton/node/client/clienttest"
+	"baton/node/client/openwireclient"
 	"baton/node/client/shovel"
-	"baton/node/connector"
-	"baton/node/openwire"
-	"baton/node/openwireclient"
-	"baton/node/openwireserver"
-	"baton/node/stompserver"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver"
+	"baton/node/protocol/stompserver"
 )
 
 // testBroker is a Baton broker in this process that serves STOMP and OpenWire.

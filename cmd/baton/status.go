@@ -11,11 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/store"
 	"baton/tui/data"
-	"baton/zkclient/ensemble"
+	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
 
@@ -57,7 +57,7 @@ func statusCommand() *cobra.Command {
 				return err
 			}
 			s := judge(d)
-			if pace, ok := ensemble.PaceOf(cmd.Context(), at.talkative()); ok {
+			if pace, ok := fourletter.PaceOf(cmd.Context(), at.talkative()); ok {
 				s.Advice = pace.Advice()
 			}
 			if asJSON {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/zkclient/group"
 )
 

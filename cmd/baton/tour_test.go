@@ -143,7 +143,7 @@ func plain(r rune) rune {
 }
 
 // TestTourOfActiveMQ shows that the same programs see the same from ActiveMQ,
-// except for what is listed among the differences in node/stompserver.
+// except for what is listed among the differences in node/protocol/stompserver.
 func TestTourOfActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	address, _ := activeMQ(t)

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/demo/trace"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func traceCommand() *cobra.Command {

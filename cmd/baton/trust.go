@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"baton/node/certs"
+	"baton/node/auth/certs"
 )
 
 // trust is whom a command believes to be a node or a broker, and the certificate that it

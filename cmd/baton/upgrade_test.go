@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
-	"baton/node/certs"
+	"baton/node/auth/certs"
 	"baton/node/client"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/charmbracelet/x/term"
 	"github.com/spf13/cobra"
 
-	"baton/node/access"
+	"baton/node/auth"
 	places "baton/node/broker/destination"
 )
 
@@ -38,19 +38,19 @@ func userCommand() *cobra.Command {
 }
 
 func userAdd(file *string) *cobra.Command {
-	e := access.Entry{}
+	e := auth.Entry{}
 	own := false
 	c := &cobra.Command{
 		Use: "add NAME", Short: "Add a user, and print the passcode once", Args: oneUser,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if e.Name = args[0]; access.CheckName(e.Name) != nil {
-				return usageError("%w", access.CheckName(e.Name))
+			if e.Name = args[0]; auth.CheckName(e.Name) != nil {
+				return usageError("%w", auth.CheckName(e.Name))
 			}
 			if other := usersOfInit(*file); other != "" && !cmd.Flags().Changed("users") {
 				return usageError("there is no %s here, and a new one would lack the cluster's users: say --users %s, or --users %[1]s to begin another", *file, other)
 			}
 			if e.Role != "" {
-				if _, err := access.ParseRole(e.Role); err != nil {
+				if _, err := auth.ParseRole(e.Role); err != nil {
 					return usageError("--role: %w", err)
 				}
 			}
@@ -65,7 +65,7 @@ func userAdd(file *string) *cobra.Command {
 			}
 			return changeUsers(cmd, *file, own, func(text []byte, kept string) ([]byte, error) {
 				e.Passcode = kept
-				return access.Add(text, e)
+				return auth.Add(text, e)
 			})
 		},
 	}
@@ -87,7 +87,7 @@ func usersOfInit(file string) string {
 }
 
 func ownFlag(c *cobra.Command, own *bool) {
-	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("ask for a passcode of at least %d characters, or read it from standard input, in place of making one", access.OwnPasscodeMin))
+	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("ask for a passcode of at least %d characters, or read it from standard input, in place of making one", auth.OwnPasscodeMin))
 }
 
 func oneUser(cmd *cobra.Command, args []string) error {
@@ -101,7 +101,7 @@ func userRemove(file *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "remove NAME", Short: "Remove a user, whose connections end within 10 s", Args: oneUser,
 		RunE: func(_ *cobra.Command, args []string) error {
-			return rewrite(*file, func(text []byte) ([]byte, error) { return access.Remove(text, args[0]) })
+			return rewrite(*file, func(text []byte) ([]byte, error) { return auth.Remove(text, args[0]) })
 		},
 	}
 }
@@ -111,7 +111,7 @@ func userPasscode(file *string) *cobra.Command {
 	c := &cobra.Command{
 		Use: "passcode NAME", Short: "Give a user another passcode, and print it once", Args: oneUser,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return changeUsers(cmd, *file, own, func(text []byte, kept string) ([]byte, error) { return access.SetPasscode(text, args[0], kept) })
+			return changeUsers(cmd, *file, own, func(text []byte, kept string) ([]byte, error) { return auth.SetPasscode(text, args[0], kept) })
 		},
 	}
 	ownFlag(c, &own)
@@ -122,7 +122,7 @@ func userList(file *string) *cobra.Command {
 	return &cobra.Command{
 		Use: "list", Short: "List the users and their rights", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			users, err := access.Load(*file)
+			users, err := auth.Load(*file)
 			if err != nil {
 				return err
 			}
@@ -149,13 +149,13 @@ func listed(list []places.Destination) string {
 
 // changeUsers changes a file with a passcode that is made, and printed once, or read.
 func changeUsers(cmd *cobra.Command, file string, own bool, change func(text []byte, kept string) ([]byte, error)) error {
-	passcode, kept := access.NewPasscode()
+	passcode, kept := auth.NewPasscode()
 	if own {
 		chosen, err := askPasscode(cmd)
 		if err != nil {
 			return err
 		}
-		if kept, err = access.KeepOwn(chosen); err != nil {
+		if kept, err = auth.KeepOwn(chosen); err != nil {
 			return usageError("%w", err)
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"baton/node/certs"
+	"baton/node/auth/certs"
 	"baton/store/durable"
 )
 

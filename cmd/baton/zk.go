@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"baton/demo/ensemble"
 	"baton/zkclient/devserver"
-	"baton/zkclient/ensemble"
 )
 
 func zkCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/node"
-	"baton/node/certs"
+	"baton/node/auth/certs"
 	"baton/tui/control"
 	"baton/zkclient"
 )

@@ -14,11 +14,11 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"baton/demo/failover"
 	"baton/demo/load"
 	"baton/demo/storagefault"
-	"baton/node/adminapi"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 )
 
 // member is one node.

@@ -16,8 +16,8 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
-	"baton/node/adminapi"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 )
 
 func TestMain(m *testing.M) {

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"time"
 
-	"baton/zkclient/ensemble"
+	"baton/demo/ensemble"
 )
 
 var (

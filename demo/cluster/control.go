@@ -8,7 +8,7 @@ import (
 	"strings"
 	"sync"
 
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
 )
 
 // Process kinds.

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/pause"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/sleep"
 )
 
 // ErrNoDrill says that the disks are used directly here.
@@ -106,7 +106,7 @@ func powerLoss(ctx context.Context, c *Cluster, v Verb, name string) error {
 // waitStarted waits until the process has answered its first status request or is down.
 func (m *member) waitStarted(ctx context.Context) error {
 	for m.proc.Status().State == supervisor.StateStarting {
-		if !pause.For(ctx, startEvery) {
+		if !sleep.For(ctx, startEvery) {
 			return fmt.Errorf("%s is still starting: %w", m.name, ctx.Err())
 		}
 	}
@@ -158,7 +158,7 @@ func wipe(_ context.Context, c *Cluster, v Verb, name string) error {
 	}
 	deadline := time.Now().Add(c.cfg.StopTimeout)
 	for m.proc.Status().State.Alive() { // the kernel closes its files with it
-		if time.Now().After(deadline) || !pause.For(c.ctx, time.Millisecond) {
+		if time.Now().After(deadline) || !sleep.For(c.ctx, time.Millisecond) {
 			return fmt.Errorf("%s was killed and does not end", name)
 		}
 	}

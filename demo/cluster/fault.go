@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/pause"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/sleep"
 )
 
 // ErrFault says that a fault cannot be understood.
@@ -201,7 +201,7 @@ func await[T any](ctx context.Context, leader func(context.Context) (T, error)) 
 	defer cancel()
 	for {
 		l, err := leader(ctx)
-		if err == nil || !pause.For(ctx, 20*time.Millisecond) {
+		if err == nil || !sleep.For(ctx, 20*time.Millisecond) {
 			return l, err
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/adminapi"
-	"baton/node/pause"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 )
 
 // Health is the verdict on a cluster.
@@ -114,7 +114,7 @@ func (c *Cluster) WaitEqual(ctx context.Context) error {
 		case got.Replicas > 0 && got.Replicas == len(chains):
 			return nil
 		}
-		if !pause.For(ctx, 50*time.Millisecond) {
+		if !sleep.For(ctx, 50*time.Millisecond) {
 			return errors.New("the nodes' logs share no position to compare")
 		}
 	}

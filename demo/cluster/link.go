@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
 )
 
 // ErrNoClientProxy says that clients dial the nodes directly here.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Kinds of entries that no node wrote.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"baton/demo/storagefault"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
 )
 
 // StorageVerbs returns the verbs that change the files of a node. They have no

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"baton/demo/load"
-	"baton/node/adminapi"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 )
 
 // Verb is one thing that can be done to a cluster. The table of verbs is the

@@ -7,10 +7,10 @@ import (
 	"sync"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
-	"baton/node/pause"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
+	"baton/node/sleep"
 )
 
 const (
@@ -38,7 +38,7 @@ func (c *Cluster) runStatus(m *member) {
 		case supervisor.StateRunning:
 			c.ask(c.ctx, m)
 		}
-		pause.For(c.ctx, every)
+		sleep.For(c.ctx, every)
 	}
 }
 
@@ -191,7 +191,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 				return fmt.Errorf("%w: %s ended by itself: %s%s", ErrNotReady, p.Name, p.Exit, proc.LastWords())
 			}
 		}
-		if !pause.For(ctx, 10*time.Millisecond) {
+		if !sleep.For(ctx, 10*time.Millisecond) {
 			return fmt.Errorf("%w: %s", ErrNotReady, h.Problem)
 		}
 	}

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/pause"
-	"baton/node/supervisor"
-	"baton/zkclient/ensemble"
+	"baton/demo/ensemble"
+	"baton/demo/supervisor"
+	"baton/node/sleep"
+	"baton/zkclient/fourletter"
 )
 
 // ZooKeeperName is the name of the embedded ZooKeeper among the processes. The
@@ -56,7 +57,7 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 type zkServer struct {
 	name string
 	proc *supervisor.Process
-	mode ensemble.Mode
+	mode fourletter.Mode
 }
 
 // servers lists our servers; none if ZooKeeper is external.
@@ -117,7 +118,7 @@ func (z *zooKeeper) awaitEmbedded(ctx context.Context) error {
 		if s := z.embedded.Status(); s.State == supervisor.StateExited {
 			return fmt.Errorf("%w: zookeeper ended at once: %s%s", ErrNotReady, s.Exit, z.embedded.LastWords())
 		}
-		if !pause.For(ctx, 2*time.Millisecond) {
+		if !sleep.For(ctx, 2*time.Millisecond) {
 			return fmt.Errorf("%w: zookeeper does not listen at %s: %w", ErrNotReady, z.addresses[0], err)
 		}
 	}

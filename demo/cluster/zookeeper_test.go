@@ -12,8 +12,8 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/supervisor"
-	"baton/zkclient/ensemble"
+	"baton/demo/ensemble"
+	"baton/demo/supervisor"
 	"baton/zkclient/zktest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Book is all lessons, in the order in which to take them.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // The lessons on what consumers and queues do to messages.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func fencing() Lesson {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func divergentTail() Lesson {

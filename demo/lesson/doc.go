@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/demo/failover"
 	"baton/demo/ledger"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 )
 
 // Errors of lessons.

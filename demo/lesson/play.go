@@ -9,7 +9,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // Config of a lesson that nobody leads.
@@ -142,7 +142,7 @@ func play(ctx context.Context, l Lesson, cfg Config, c *cluster.Cluster) (Outcom
 			cfg.Progress(fmt.Sprintf("step %d of %d: %s", shown+1, len(v.Steps), v.Steps[shown].Title))
 		}
 		s.Watch(ctx)
-		if !pause.For(ctx, watchEvery) {
+		if !sleep.For(ctx, watchEvery) {
 			return outcome(l, s), ctx.Err()
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // View is a lesson under way, for a screen.
@@ -94,7 +94,7 @@ const watchEvery = 50 * time.Millisecond
 
 // Run watches the cluster until the lesson is over or ctx ends.
 func (s *Session) Run(ctx context.Context) {
-	for ok := true; ok && !s.Over(); ok = pause.For(ctx, watchEvery) {
+	for ok := true; ok && !s.Over(); ok = sleep.For(ctx, watchEvery) {
 		s.Watch(ctx)
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
-	"baton/node/adminapi"
-	"baton/node/pause"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 )
 
 // Live is a World made of a launched cluster and its load.
@@ -117,7 +117,7 @@ func (w *Live) poisonTwice(ctx context.Context) error {
 		return err
 	}
 	for l.Refused() < before+2 {
-		if !pause.For(ctx, watchEvery) {
+		if !sleep.For(ctx, watchEvery) {
 			return fmt.Errorf("wait until the message has come twice: %w", ctx.Err())
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 	"baton/demo/ledger"
 	"baton/node/client"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // KeyHeader carries the id by which the ledger knows a message.
@@ -131,14 +131,14 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 			return
 		}
 		l.cfg.Logger.Warn("subscribe", "queue", dest, "err", err)
-		pause.For(l.ctx, 100*time.Millisecond)
+		sleep.For(l.ctx, 100*time.Millisecond)
 	}
 }
 
 // receive enters a delivery and acknowledges it. Consumers and their
 // connections get numbers that do not meet.
 func (l *Load) receive(number int, m *client.Message) {
-	if !l.passGate() || !pause.For(l.ctx, time.Duration(l.slow.Load())) || l.refuse(m) {
+	if !l.passGate() || !sleep.For(l.ctx, time.Duration(l.slow.Load())) || l.refuse(m) {
 		return
 	}
 	if of := m.Get(runHeader); of != "" && of != l.name {
@@ -181,7 +181,7 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, d
 		if next.IsZero() || now.Sub(next) > interval+catchUpMax {
 			next = now
 		}
-		if !pause.For(ctx, next.Sub(now)) {
+		if !sleep.For(ctx, next.Sub(now)) {
 			return
 		}
 		next = next.Add(interval)

@@ -12,7 +12,7 @@ import (
 
 	"baton/demo/load"
 	"baton/node/client/clienttest"
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/porttest"
 )
 
 // patience bounds every wait: the machine may be busy.

@@ -7,7 +7,7 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"baton/demo/ledger"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // sampleEvery is the resolution of the rates, samples how many make up one.
@@ -76,7 +76,7 @@ func (l *Load) lull(at time.Time) {
 }
 
 func (l *Load) runSample() {
-	for pause.For(l.ctx, sampleEvery) {
+	for sleep.For(l.ctx, sampleEvery) {
 		s := l.book.Summary()
 		l.mu.Lock()
 		i := l.gauge.n % samples

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // fillWindow is how many receipts are outstanding while a queue is filled.
@@ -105,7 +105,7 @@ func drain(ctx context.Context, t Target, queue string, left *atomic.Int64, cons
 		defer c.Close()
 	}
 	for left.Load() > 0 && result.failure() == nil {
-		if !pause.For(ctx, 5*time.Millisecond) {
+		if !sleep.For(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("empty queue %s: %d messages are left: %w", queue, left.Load(), ctx.Err())
 		}
 	}

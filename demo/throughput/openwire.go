@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"baton/node/client"
-	"baton/node/openwire"
-	"baton/node/openwireclient"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
 )
 
 // openWireLink says what a JMS client with a failover: URI says, so its messages have names

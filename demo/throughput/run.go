@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // Sample is one measurement.
@@ -135,7 +135,7 @@ func publish(ctx context.Context, cfg Config, t Target, w Workload, queues []str
 	}
 	defer wg.Wait()
 	defer stop()
-	if !pause.For(ctx, min(warmUpMax, cfg.For)) {
+	if !sleep.For(ctx, min(warmUpMax, cfg.For)) {
 		return Sample{}, ctx.Err()
 	}
 	return clock(ctx, cfg.For, t, result)
@@ -149,7 +149,7 @@ func clock(ctx context.Context, d time.Duration, t Target, result *tally) (Sampl
 	}
 	began := time.Now()
 	result.running.Store(true)
-	ok := pause.For(ctx, d)
+	ok := sleep.For(ctx, d)
 	result.running.Store(false)
 	took := time.Since(began)
 	after, err := processorTime(t.PIDs)

@@ -14,7 +14,7 @@ import (
 
 	"baton/demo/throughput"
 	"baton/node/client/clienttest"
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/porttest"
 )
 
 // rawEnv makes this program a process of the raw limit.

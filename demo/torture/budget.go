@@ -10,7 +10,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/storagefault"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"baton/demo/history"
 	"baton/node/client"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"baton/demo/history"
-	"baton/node/pause"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
+	"baton/node/sleep"
 )
 
 // consumer takes messages from one place, over many connections. It is for one
@@ -46,7 +46,7 @@ func (c *consumer) runConsume(load context.Context) {
 		c.live(load, life, false)
 		cancel()
 		if c.rng.IntN(3) == 0 {
-			pause.For(load, time.Duration(c.rng.IntN(2000))*time.Millisecond)
+			sleep.For(load, time.Duration(c.rng.IntN(2000))*time.Millisecond)
 		}
 	}
 }
@@ -93,7 +93,7 @@ func (c *consumer) live(patient, life context.Context, calm bool) {
 	if !c.subscribe(cn, mode, calm) {
 		cn.Close()
 		c.w.rec.lost(place)
-		pause.For(patient, dialEvery)
+		sleep.For(patient, dialEvery)
 		return
 	}
 	for settling := true; settling; {

@@ -10,8 +10,8 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/storagefault"
-	"baton/node/pause"
-	"baton/node/supervisor"
+	"baton/demo/supervisor"
+	"baton/node/sleep"
 )
 
 // observeEvery is the interval at which a round checks for repairs and exits.
@@ -24,7 +24,7 @@ func (r *round) play(load context.Context, plan []cluster.Fault) {
 	origin := r.began
 	for _, f := range plan {
 		for r.observe(); time.Since(origin) < f.At && load.Err() == nil; r.observe() {
-			pause.For(load, min(observeEvery, f.At-time.Since(origin)))
+			sleep.For(load, min(observeEvery, f.At-time.Since(origin)))
 		}
 		if load.Err() != nil {
 			return
@@ -102,7 +102,7 @@ func (r *round) mend(ctx context.Context) {
 	began := time.Now()
 	err := r.c.WaitHealthy(ctx)
 	for r.observe(); err == nil && len(r.budget.damaged) > 0; r.observe() {
-		if !pause.For(ctx, observeEvery) {
+		if !sleep.For(ctx, observeEvery) {
 			err = errors.New("the cluster is healthy, but the damage remains")
 		} else {
 			err = r.c.WaitHealthy(ctx)

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"baton/demo/history"
-	"baton/node/pause"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
+	"baton/node/sleep"
 )
 
 // producer sends messages of all kinds. It is for one goroutine.
@@ -38,7 +38,7 @@ func (p *producer) runProduce(load, hard context.Context, every time.Duration, n
 			p.conn.Close()
 		}
 	}()
-	for pause.For(load, time.Duration(float64(every)*(0.5+p.rng.Float64()))) {
+	for sleep.For(load, time.Duration(float64(every)*(0.5+p.rng.Float64()))) {
 		if !p.connect(load) {
 			return
 		}

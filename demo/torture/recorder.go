@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/history"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // Headers by which a message is known again.

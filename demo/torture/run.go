@@ -13,8 +13,8 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/history"
-	"baton/node/adminapi"
-	"baton/node/pause"
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 )
 
 // Config of a run.
@@ -200,7 +200,7 @@ func (r *round) drain() {
 	defer cancel()
 	r.w.finish(ctx)
 	began := time.Now()
-	for pause.For(ctx, 100*time.Millisecond) {
+	for sleep.For(ctx, 100*time.Millisecond) {
 		quiet := min(r.w.rec.quiet(), time.Since(began))
 		missing, left := r.w.rec.missing(), r.left(ctx)
 		switch {

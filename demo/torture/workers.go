@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"baton/demo/history"
-	"baton/node/pause"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
+	"baton/node/sleep"
 )
 
 // Where messages go. Those of queues and the attic are dead after
@@ -87,7 +87,7 @@ func (w *workers) start(load, hard context.Context, rate float64) {
 	w.load.Go(func() { // some come later
 		rng := rand.New(rand.NewPCG(uint64(w.rec.round), 1))
 		for range 2 {
-			if pause.For(load, time.Duration(rng.IntN(10000))*time.Millisecond) {
+			if sleep.For(load, time.Duration(rng.IntN(10000))*time.Millisecond) {
 				w.subscribe(load, true)
 			}
 		}

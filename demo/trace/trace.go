@@ -18,9 +18,9 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/client"
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // ErrNotSeen says that a step was not seen in time.
@@ -165,7 +165,7 @@ func (t *Trace) tidy(ctx context.Context, cfg Config) error {
 			}
 			_, _ = api.Purge(ctx, t.Queue, nil)
 		}
-		if !pause.For(ctx, 5*askEvery) {
+		if !sleep.For(ctx, 5*askEvery) {
 			return fmt.Errorf("trace: the queue %s could not be removed: %w", t.Queue, last)
 		}
 	}
@@ -185,7 +185,7 @@ func (t *Trace) find(ctx context.Context, cfg Config) error {
 				last = err
 			}
 		}
-		if !pause.For(ctx, askEvery) {
+		if !sleep.For(ctx, askEvery) {
 			return fmt.Errorf("%w: the message in its queue: %w", ErrNotSeen, errors.Join(last, ctx.Err()))
 		}
 	}
@@ -211,7 +211,7 @@ func ask(ctx context.Context, id string, api *adminapi.Client, position uint64) 
 			s.Passage = p
 			s.ahead, s.within = ahead(asked, p.Now, time.Now())
 		}
-		if !s.Applied.IsZero() && !s.Flushed.IsZero() || !pause.For(ctx, askEvery) {
+		if !s.Applied.IsZero() && !s.Flushed.IsZero() || !sleep.For(ctx, askEvery) {
 			return s
 		}
 	}

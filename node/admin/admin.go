@@ -19,10 +19,10 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/access"
-	"baton/node/adminapi"
-	"baton/node/audit"
-	"baton/node/events"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/audit"
+	"baton/node/admin/events"
+	"baton/node/auth"
 	"baton/repl/election"
 )
 
@@ -51,7 +51,7 @@ type Config struct {
 	Audit    *audit.Log    // what was changed, and by whom; may be nil
 	Metrics  http.Handler  // of GET /metrics
 	Token    string        // bearer token, which is as good as the role admin; "" = there is none
-	Users    *access.Gate  // nil: without the token everybody may do what needs the role view, and all if there is no token
+	Users    *auth.Gate    // nil: without the token everybody may do what needs the role view, and all if there is no token
 	Process  string        // random id of this process
 	// Claimed hears that a process at another admin address would join with this
 	// node's id. It must not block; may be nil.
@@ -68,7 +68,7 @@ type Server struct {
 
 	verifier *adminapi.Verifier // of the token, nil if there is none
 	// Refusals are noted within two quotas, so that strangers cannot hide those of users.
-	refused struct{ known, strangers access.Quota }
+	refused struct{ known, strangers auth.Quota }
 }
 
 // Start begins to serve.

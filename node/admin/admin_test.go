@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/adminapi"
-	"baton/node/events"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
 )
 
 type fakeNode struct {

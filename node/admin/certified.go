@@ -5,7 +5,7 @@ import (
 	"net"
 	"net/http"
 
-	"baton/node/certs"
+	"baton/node/auth/certs"
 )
 
 // connKey is the connection of a request in its context.

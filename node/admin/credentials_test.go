@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func errorOf[T any](_ T, err error) error { return err }

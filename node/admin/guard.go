@@ -11,17 +11,17 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/access"
-	"baton/node/adminapi"
-	"baton/node/certs"
-	"baton/node/panics"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/internal/panics"
 )
 
 // caller is who asks.
 type caller struct {
 	name string // for the log
-	role access.Role
-	user *access.User // nil if it is none of the file
+	role auth.Role
+	user *auth.User // nil if it is none of the file
 }
 
 type callerKey struct{}
@@ -30,7 +30,7 @@ type callerKey struct{}
 func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(caller) }
 
 // identify finds out who asks: by the token, a login, or the certificate of a node or
-// a user. Errors: those of access.Gate, and of a proof.
+// a user. Errors: those of auth.Gate, and of a proof.
 func (s *Server) identify(r *http.Request) (caller, error) {
 	anybody := caller{name: adminapi.Anybody}
 	name, certified, tls := secure(r)
@@ -39,20 +39,20 @@ func (s *Server) identify(r *http.Request) (caller, error) {
 	case err != nil:
 		return anybody, err
 	case proves:
-		return caller{name: "token", role: access.Admin}, nil
+		return caller{name: "token", role: auth.Admin}, nil
 	case s.hasToken(r):
-		return caller{name: "token", role: access.Admin}, nil
+		return caller{name: "token", role: auth.Admin}, nil
 	case certified && (s.cfg.Users == nil || name.Kind == certs.Node):
-		return caller{name: string(name.Kind) + " " + name.ID, role: access.Admin}, nil
+		return caller{name: string(name.Kind) + " " + name.ID, role: auth.Admin}, nil
 	case s.cfg.Users == nil && tls:
 		return anybody, nil
 	case s.cfg.Users == nil:
-		if anybody.role = access.View; s.cfg.Token == "" {
-			anybody.role = access.Admin
+		if anybody.role = auth.View; s.cfg.Token == "" {
+			anybody.role = auth.Admin
 		}
 		return anybody, nil
 	}
-	who := access.Credentials{}
+	who := auth.Credentials{}
 	who.Address, _, _ = net.SplitHostPort(r.RemoteAddr)
 	var ok bool
 	if who.Login, who.Passcode, ok = r.BasicAuth(); !ok {
@@ -78,16 +78,16 @@ func (s *Server) hasToken(r *http.Request) bool {
 // looks.
 func (s *Server) guard(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if rt.role == access.NoRole {
+		if rt.role == auth.NoRole {
 			rt.do(w, r)
 			return
 		}
 		out := &outcome{ResponseWriter: w}
 		who, err := s.identify(r)
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
-		changes := !strings.HasPrefix(rt.pattern, "GET ") && rt.role > access.View
+		changes := !strings.HasPrefix(rt.pattern, "GET ") && rt.role > auth.View
 		switch {
-		case rt.role > access.View && (r.Header.Get("Origin") != "" || who.name == adminapi.Anybody && who.role == access.Admin && !literal(r.Host)):
+		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.name == adminapi.Anybody && who.role == auth.Admin && !literal(r.Host)):
 			fail(out, http.StatusForbidden, "cross_origin", "control verbs are not for web pages: ask by address, or as localhost")
 		case err != nil:
 			s.unknown(out, err.Error())
@@ -106,7 +106,7 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 			}
 			return
 		}
-		if rt.role == access.View { // a console without a login asks again and again
+		if rt.role == auth.View { // a console without a login asks again and again
 			s.cfg.Logger.Debug("refused: "+rt.verb, "user", who.name, "remote", r.RemoteAddr, "outcome", out.failure)
 		} else if more, ok := s.quota(who).Next(time.Now()); ok {
 			s.audit(rt, r, out, more...)
@@ -115,7 +115,7 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 }
 
 // quota bounds how many refusals of a caller are noted.
-func (s *Server) quota(who caller) *access.Quota {
+func (s *Server) quota(who caller) *auth.Quota {
 	if who.user == nil && who.name == adminapi.Anybody {
 		return &s.refused.strangers
 	}
@@ -133,7 +133,7 @@ func literal(host string) bool {
 
 // allowed says whether a request may have what needs a role, or answers that it may
 // not.
-func (s *Server) allowed(w http.ResponseWriter, r *http.Request, need access.Role) bool {
+func (s *Server) allowed(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
 	who := callerOf(r)
 	_, _, tls := secure(r)
 	switch {
@@ -166,7 +166,7 @@ func (s *Server) audit(rt route, r *http.Request, o *outcome, more ...any) {
 		limit = refusedTextMax
 	}
 	c.What, c.Outcome = clip(c.What, limit), clip(c.Outcome, textMax)
-	if who.role == access.NoRole && who.user == nil {
+	if who.role == auth.NoRole && who.user == nil {
 		s.cfg.Audit.Tell(c, more...)
 	} else {
 		s.cfg.Audit.Add(c, more...)

@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Operator is what the server does with messages. Queues and messages are

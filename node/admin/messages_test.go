@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // fakeOperator notes what it is asked.

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // challenge answers a client that wants to know whether this node has the token, and

@@ -14,54 +14,54 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/access"
 	"baton/node/admin"
-	"baton/node/audit"
-	"baton/node/events"
+	"baton/node/admin/audit"
+	"baton/node/admin/events"
+	"baton/node/auth"
 )
 
 // needs is the least role for each route. A new route has to be entered here.
-var needs = map[string]access.Role{
-	"GET /healthz":                             access.NoRole,
-	"GET /readyz":                              access.NoRole,
-	"GET /leaderz":                             access.NoRole,
-	"GET /v1/challenge":                        access.NoRole,
-	"GET /v1/identity":                         access.NoRole,
-	"GET /v1/status":                           access.View,
-	"GET /v1/queues":                           access.View,
-	"GET /v1/passage":                          access.View,
-	"GET /v1/events":                           access.View,
-	"GET /metrics":                             access.View,
-	"GET /v1/clients":                          access.View,
-	"GET /v1/subscriptions":                    access.View,
-	"GET /v1/schedules":                        access.View,
-	"GET /v1/transactions":                     access.View,
-	"GET /admin/xml/queues.jsp":                access.View,
-	"GET /admin/xml/topics.jsp":                access.View,
-	"GET /admin/xml/subscribers.jsp":           access.View,
-	"GET /api/jolokia":                         access.View,
-	"GET /api/jolokia/{path...}":               access.View,
-	"POST /api/jolokia":                        access.View,
-	"POST /api/jolokia/{path...}":              access.View,
-	"POST /v1/transactions/{id}/commit":        access.Operate,
-	"POST /v1/transactions/{id}/rollback":      access.Operate,
-	"GET /v1/audit":                            access.Operate,
-	"GET /v1/log":                              access.Operate,
-	"GET /v1/queues/{queue}/messages":          access.Operate,
-	"POST /v1/queues/{queue}/messages":         access.Operate,
-	"POST /v1/queues/{queue}/purge":            access.Operate,
-	"POST /v1/queues/{queue}/move":             access.Operate,
-	"POST /v1/queues/{queue}/pause":            access.Operate,
-	"POST /v1/queues/{queue}/resume":           access.Operate,
-	"DELETE /v1/clients/{id}":                  access.Operate,
-	"DELETE /v1/schedules":                     access.Operate,
-	"POST /v1/transfer":                        access.Operate,
-	"GET /v1/backup":                           access.Admin,
-	"DELETE /v1/queues/{queue}":                access.Admin,
-	"DELETE /v1/subscriptions/{client}/{name}": access.Admin,
-	"POST /v1/skip":                            access.Admin,
-	"POST /v1/members":                         access.Admin,
-	"POST /v1/shutdown":                        access.Admin,
+var needs = map[string]auth.Role{
+	"GET /healthz":                             auth.NoRole,
+	"GET /readyz":                              auth.NoRole,
+	"GET /leaderz":                             auth.NoRole,
+	"GET /v1/challenge":                        auth.NoRole,
+	"GET /v1/identity":                         auth.NoRole,
+	"GET /v1/status":                           auth.View,
+	"GET /v1/queues":                           auth.View,
+	"GET /v1/passage":                          auth.View,
+	"GET /v1/events":                           auth.View,
+	"GET /metrics":                             auth.View,
+	"GET /v1/clients":                          auth.View,
+	"GET /v1/subscriptions":                    auth.View,
+	"GET /v1/schedules":                        auth.View,
+	"GET /v1/transactions":                     auth.View,
+	"GET /admin/xml/queues.jsp":                auth.View,
+	"GET /admin/xml/topics.jsp":                auth.View,
+	"GET /admin/xml/subscribers.jsp":           auth.View,
+	"GET /api/jolokia":                         auth.View,
+	"GET /api/jolokia/{path...}":               auth.View,
+	"POST /api/jolokia":                        auth.View,
+	"POST /api/jolokia/{path...}":              auth.View,
+	"POST /v1/transactions/{id}/commit":        auth.Operate,
+	"POST /v1/transactions/{id}/rollback":      auth.Operate,
+	"GET /v1/audit":                            auth.Operate,
+	"GET /v1/log":                              auth.Operate,
+	"GET /v1/queues/{queue}/messages":          auth.Operate,
+	"POST /v1/queues/{queue}/messages":         auth.Operate,
+	"POST /v1/queues/{queue}/purge":            auth.Operate,
+	"POST /v1/queues/{queue}/move":             auth.Operate,
+	"POST /v1/queues/{queue}/pause":            auth.Operate,
+	"POST /v1/queues/{queue}/resume":           auth.Operate,
+	"DELETE /v1/clients/{id}":                  auth.Operate,
+	"DELETE /v1/schedules":                     auth.Operate,
+	"POST /v1/transfer":                        auth.Operate,
+	"GET /v1/backup":                           auth.Admin,
+	"DELETE /v1/queues/{queue}":                auth.Admin,
+	"DELETE /v1/subscriptions/{client}/{name}": auth.Admin,
+	"POST /v1/skip":                            auth.Admin,
+	"POST /v1/members":                         auth.Admin,
+	"POST /v1/shutdown":                        auth.Admin,
 }
 
 // lockedLog is a log that a test reads while it is written.
@@ -91,16 +91,16 @@ type ported struct {
 }
 
 func startWithUsers(t *testing.T) ported {
-	passcode, kept := access.NewPasscode()
+	passcode, kept := auth.NewPasscode()
 	var text []byte
 	for _, role := range []string{"none", "view", "operate", "admin"} {
 		var err error
-		text, err = access.Add(text, access.Entry{Name: role, Passcode: kept, Role: role})
+		text, err = auth.Add(text, auth.Entry{Name: role, Passcode: kept, Role: role})
 		require.NoError(t, err)
 	}
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	require.NoError(t, os.WriteFile(path, text, 0o600))
-	users, err := access.Open(path, nil)
+	users, err := auth.Open(path, nil)
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -137,17 +137,17 @@ func TestRoles(t *testing.T) {
 		p := startWithUsers(t)
 		for _, c := range []struct {
 			name string
-			role access.Role
+			role auth.Role
 			as   func(*http.Request)
 			no   int
 		}{
-			{"nobody", access.NoRole, func(*http.Request) {}, http.StatusUnauthorized},
-			{"a wrong passcode", access.NoRole, func(r *http.Request) { r.SetBasicAuth("admin", "wrong") }, http.StatusUnauthorized},
-			{"a wrong token", access.NoRole, func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+p.passcode) }, http.StatusUnauthorized},
-			{"none", access.NoRole, func(r *http.Request) { r.SetBasicAuth("none", p.passcode) }, http.StatusForbidden},
-			{"view", access.View, func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }, http.StatusForbidden},
-			{"operate", access.Operate, func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }, http.StatusForbidden},
-			{"admin", access.Admin, func(r *http.Request) { r.SetBasicAuth("admin", p.passcode) }, 0},
+			{"nobody", auth.NoRole, func(*http.Request) {}, http.StatusUnauthorized},
+			{"a wrong passcode", auth.NoRole, func(r *http.Request) { r.SetBasicAuth("admin", "wrong") }, http.StatusUnauthorized},
+			{"a wrong token", auth.NoRole, func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+p.passcode) }, http.StatusUnauthorized},
+			{"none", auth.NoRole, func(r *http.Request) { r.SetBasicAuth("none", p.passcode) }, http.StatusForbidden},
+			{"view", auth.View, func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }, http.StatusForbidden},
+			{"operate", auth.Operate, func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }, http.StatusForbidden},
+			{"admin", auth.Admin, func(r *http.Request) { r.SetBasicAuth("admin", p.passcode) }, 0},
 		} {
 			got := p.ask(t, pattern, c.as)
 			if c.role < need {

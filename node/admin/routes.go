@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"net/http"
 
-	"baton/node/access"
 	"baton/node/admin/activemq"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
 )
 
 // route is something that can be asked for, and the role that it needs. What needs
@@ -15,7 +15,7 @@ import (
 type route struct {
 	verb    string // in the log
 	pattern string // of http.ServeMux
-	role    access.Role
+	role    auth.Role
 	do      http.HandlerFunc
 }
 
@@ -26,49 +26,49 @@ func (s *Server) routes() []route {
 		Subscriptions: func() ([]adminapi.Subscription, error) { return s.cfg.Operator.Subscriptions() },
 	}
 	return []route{
-		{"health", "GET /healthz", access.NoRole, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }},
-		{"ready", "GET /readyz", access.NoRole, s.ready},
-		{"leader", "GET /leaderz", access.NoRole, s.leads},
-		{"identity", "GET /v1/identity", access.NoRole, s.identity}, // nodes ask each other
-		{"challenge", "GET " + adminapi.ChallengePath, access.NoRole, s.challenge},
+		{"health", "GET /healthz", auth.NoRole, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }},
+		{"ready", "GET /readyz", auth.NoRole, s.ready},
+		{"leader", "GET /leaderz", auth.NoRole, s.leads},
+		{"identity", "GET /v1/identity", auth.NoRole, s.identity}, // nodes ask each other
+		{"challenge", "GET " + adminapi.ChallengePath, auth.NoRole, s.challenge},
 
-		{"status", "GET /v1/status", access.View, s.status},
-		{"queues", "GET /v1/queues", access.View, s.queues},
-		{"passage", "GET /v1/passage", access.View, s.passage},
-		{"events", "GET /v1/events", access.View, s.events},
-		{"metrics", "GET /metrics", access.View, s.cfg.Metrics.ServeHTTP},
-		{"clients", "GET /v1/clients", access.View, s.clients},
-		{"subscriptions", "GET /v1/subscriptions", access.View, s.subscriptions},
-		{"schedules", "GET /v1/schedules", access.View, s.schedules}, // bodies need more, see there
-		{"transactions", "GET /v1/transactions", access.View, s.transactions},
+		{"status", "GET /v1/status", auth.View, s.status},
+		{"queues", "GET /v1/queues", auth.View, s.queues},
+		{"passage", "GET /v1/passage", auth.View, s.passage},
+		{"events", "GET /v1/events", auth.View, s.events},
+		{"metrics", "GET /metrics", auth.View, s.cfg.Metrics.ServeHTTP},
+		{"clients", "GET /v1/clients", auth.View, s.clients},
+		{"subscriptions", "GET /v1/subscriptions", auth.View, s.subscriptions},
+		{"schedules", "GET /v1/schedules", auth.View, s.schedules}, // bodies need more, see there
+		{"transactions", "GET /v1/transactions", auth.View, s.transactions},
 
-		{"queues", "GET /admin/xml/queues.jsp", access.View, watch.QueuePage},
-		{"topics", "GET /admin/xml/topics.jsp", access.View, watch.TopicPage},
-		{"subscribers", "GET /admin/xml/subscribers.jsp", access.View, watch.SubscriberPage},
-		{"jolokia", "GET /api/jolokia", access.View, watch.Jolokia},
-		{"jolokia", "GET /api/jolokia/{path...}", access.View, watch.Jolokia},
-		{"jolokia", "POST /api/jolokia", access.View, watch.Jolokia}, // reads, too
-		{"jolokia", "POST /api/jolokia/{path...}", access.View, watch.Jolokia},
+		{"queues", "GET /admin/xml/queues.jsp", auth.View, watch.QueuePage},
+		{"topics", "GET /admin/xml/topics.jsp", auth.View, watch.TopicPage},
+		{"subscribers", "GET /admin/xml/subscribers.jsp", auth.View, watch.SubscriberPage},
+		{"jolokia", "GET /api/jolokia", auth.View, watch.Jolokia},
+		{"jolokia", "GET /api/jolokia/{path...}", auth.View, watch.Jolokia},
+		{"jolokia", "POST /api/jolokia", auth.View, watch.Jolokia}, // reads, too
+		{"jolokia", "POST /api/jolokia/{path...}", auth.View, watch.Jolokia},
 
-		{"audit", "GET /v1/audit", access.Operate, s.changes},
-		{"log", "GET /v1/log", access.Operate, s.log},
-		{"browse", "GET /v1/queues/{queue}/messages", access.Operate, s.browse},
-		{"publish", "POST /v1/queues/{queue}/messages", access.Operate, s.publish},
-		{"purge", "POST /v1/queues/{queue}/purge", access.Operate, s.purge},
-		{"move", "POST /v1/queues/{queue}/move", access.Operate, s.move},
-		{"pause", "POST /v1/queues/{queue}/pause", access.Operate, s.pause(true)},
-		{"resume", "POST /v1/queues/{queue}/resume", access.Operate, s.pause(false)},
-		{"disconnect", "DELETE /v1/clients/{id}", access.Operate, s.disconnect},
-		{"unschedule", "DELETE /v1/schedules", access.Operate, s.removeSchedules},
-		{"commit", "POST /v1/transactions/{id}/commit", access.Operate, s.decide(true)},
-		{"rollback", "POST /v1/transactions/{id}/rollback", access.Operate, s.decide(false)},
-		{"transfer", "POST /v1/transfer", access.Operate, s.transfer},
+		{"audit", "GET /v1/audit", auth.Operate, s.changes},
+		{"log", "GET /v1/log", auth.Operate, s.log},
+		{"browse", "GET /v1/queues/{queue}/messages", auth.Operate, s.browse},
+		{"publish", "POST /v1/queues/{queue}/messages", auth.Operate, s.publish},
+		{"purge", "POST /v1/queues/{queue}/purge", auth.Operate, s.purge},
+		{"move", "POST /v1/queues/{queue}/move", auth.Operate, s.move},
+		{"pause", "POST /v1/queues/{queue}/pause", auth.Operate, s.pause(true)},
+		{"resume", "POST /v1/queues/{queue}/resume", auth.Operate, s.pause(false)},
+		{"disconnect", "DELETE /v1/clients/{id}", auth.Operate, s.disconnect},
+		{"unschedule", "DELETE /v1/schedules", auth.Operate, s.removeSchedules},
+		{"commit", "POST /v1/transactions/{id}/commit", auth.Operate, s.decide(true)},
+		{"rollback", "POST /v1/transactions/{id}/rollback", auth.Operate, s.decide(false)},
+		{"transfer", "POST /v1/transfer", auth.Operate, s.transfer},
 
-		{"backup", "GET /v1/backup", access.Admin, s.backup}, // with all messages
-		{"delete queue", "DELETE /v1/queues/{queue}", access.Admin, s.deleteQueue},
-		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", access.Admin, s.unsubscribe},
-		{"skip", "POST /v1/skip", access.Admin, s.skip},
-		{"members", "POST /v1/members", access.Admin, s.changeMembers},
-		{"shutdown", "POST /v1/shutdown", access.Admin, s.shutdown},
+		{"backup", "GET /v1/backup", auth.Admin, s.backup}, // with all messages
+		{"delete queue", "DELETE /v1/queues/{queue}", auth.Admin, s.deleteQueue},
+		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.unsubscribe},
+		{"skip", "POST /v1/skip", auth.Admin, s.skip},
+		{"members", "POST /v1/members", auth.Admin, s.changeMembers},
+		{"shutdown", "POST /v1/shutdown", auth.Admin, s.shutdown},
 	}
 }

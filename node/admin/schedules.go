@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strconv"
 
-	"baton/node/access"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
 )
 
 // schedules lists what is scheduled. Bodies need the role that those in a queue do.
@@ -21,7 +21,7 @@ func (s *Server) schedules(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "%v", err)
 		return
 	}
-	if body > 0 && !s.allowed(w, r, access.Operate) {
+	if body > 0 && !s.allowed(w, r, auth.Operate) {
 		return
 	}
 	q := r.URL.Query()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/jms"
 	"baton/node/broker/selector"
 	"baton/store/record"

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/policy"
 	"baton/node/broker/queue"
 	"baton/store/record"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/store/record"

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/store/record"
 )

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
 	"baton/store/record"

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/store/record"

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/store/record"
 )

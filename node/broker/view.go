@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func (m Mode) String() string { return [...]string{"auto", "cumulative", "individual"}[m] }

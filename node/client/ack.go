@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // Ack settles the message and waits until the server confirmed it. ErrStale:

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // closeWait bounds the goodbye of Close.

@@ -15,7 +15,7 @@ import (
 
 	"baton/node/client"
 	"baton/node/client/clienttest"
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/porttest"
 )
 
 // patience bounds every wait: the machine may be busy.

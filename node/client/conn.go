@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // Conn is one connection to whoever serves, for programs that want to see it end

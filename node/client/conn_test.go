@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/client"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 func TestOneConnection(t *testing.T) {

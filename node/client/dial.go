@@ -13,8 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/pause"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
+	"baton/node/sleep"
 )
 
 // frameLimits let in whatever a broker may pass on, and end a connection to what
@@ -106,7 +106,7 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 			return nil, err
 		}
 		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
-		if !pause.For(ctx, time.Until(again)) {
+		if !sleep.For(ctx, time.Until(again)) {
 			// Another address serves. The next client would be refused here as this one was.
 			time.AfterFunc(min(time.Until(again), vacantMax), leave)
 			return nil, err

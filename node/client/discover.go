@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/pause"
+	"baton/node/sleep"
 )
 
 // Config.Discover is asked when a failover should be over, and then less and less often.
@@ -43,7 +43,7 @@ func (c *Client) findLeader() (*session, error) {
 
 // discover returns when there is an address beyond the known ones, or ctx ends.
 func (c *Client) discover(ctx context.Context, known []string) {
-	for wait := discoverFirst; pause.For(ctx, wait); wait = min(2*wait, discoverMax) {
+	for wait := discoverFirst; sleep.For(ctx, wait); wait = min(2*wait, discoverMax) {
 		found := c.cfg.Discover(ctx)
 		if slices.ContainsFunc(found, func(a string) bool { return !slices.Contains(known, a) }) {
 			c.mu.Lock()

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // DedupHeader names a message for good: a queue of a Baton cluster that has

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"sync"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // AckMode of a subscription.

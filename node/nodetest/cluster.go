@@ -9,10 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"baton/demo/supervisor"
 	"baton/node"
-	"baton/node/supervisor"
 	"baton/zkclient/devserver"
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
 

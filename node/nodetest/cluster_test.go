@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
 )
 

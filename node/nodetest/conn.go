@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // Conn is a bare STOMP 1.2 connection to whichever node serves, for what

@@ -7,9 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
-	"baton/node/supervisor"
 )
 
 // cuts are clusters in which the network between nodes can be cut while

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // IDs lists the nodes, running or not, in their order.

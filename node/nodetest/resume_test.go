@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/supervisor"
 	"baton/node"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
-	"baton/node/supervisor"
 )
 
 // TestSnapshotGoesOnWhereItWas cuts the link in the middle of a snapshot, and

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/nodetest"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // dialLeader connects to whoever serves, and closes at the end of the test.

@@ -10,9 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/adminapi"
-	"baton/node/certs"
-	"baton/node/certs/certstest"
+	"baton/node/admin/adminapi"
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
 	"baton/node/client"
 	"baton/node/nodetest"
 )

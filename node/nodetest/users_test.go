@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node"
-	"baton/node/access"
-	"baton/node/adminapi"
-	"baton/node/certs"
-	"baton/node/certs/certstest"
+	"baton/node/admin/adminapi"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
 	"baton/node/client"
 	"baton/node/nodetest"
 )
@@ -22,20 +22,20 @@ import (
 // TestUsers: a cluster with logins fails over like any other, takes in another file
 // while it runs, and leaves a bad one aside.
 func TestUsers(t *testing.T) {
-	passcode, kept := access.NewPasscode()
+	passcode, kept := auth.NewPasscode()
 	path := filepath.Join(t.TempDir(), "users.yaml")
-	write := func(list ...access.Entry) {
+	write := func(list ...auth.Entry) {
 		text := []byte{}
-		for _, e := range append(list, access.Entry{Name: "ann", Role: "view"}) {
+		for _, e := range append(list, auth.Entry{Name: "ann", Role: "view"}) {
 			e.Passcode = kept
 			var err error
-			text, err = access.Add(text, e)
+			text, err = auth.Add(text, e)
 			require.NoError(t, err)
 		}
 		require.NoError(t, os.WriteFile(path, text, 0o600))
 	}
 	orders := []string{"/queue/orders"}
-	write(access.Entry{Name: "a", Send: orders}, access.Entry{Name: "b", Receive: orders})
+	write(auth.Entry{Name: "a", Send: orders}, auth.Entry{Name: "b", Receive: orders})
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Users = path }})
 	dial := func(login string) (*nodetest.Conn, error) {
 		return nodetest.Dial([]string{c.Stomp(c.Healthy())}, "login:"+login, "passcode:"+passcode)
@@ -75,7 +75,7 @@ func TestUsers(t *testing.T) {
 	require.Contains(t, c.Status(leader).Users.Trouble, "users.yaml, line 1")
 	require.NoError(t, b.Ask("SEND", "", "destination:/temp-queue/x"), "it goes on")
 
-	write(access.Entry{Name: "a", Send: orders})
+	write(auth.Entry{Name: "a", Send: orders})
 	c.Reload(leader)
 	_, err = b.Await("RECEIPT")
 	require.ErrorContains(t, err, "connect again")
@@ -86,7 +86,7 @@ func TestUsers(t *testing.T) {
 // somebody is to brokers and to the admin port.
 func TestUsersWithCertificates(t *testing.T) {
 	a, dirs := folders(t)
-	text, err := access.Add(nil, access.Entry{Name: "ann", Role: "view", Send: []string{"/queue/orders"}})
+	text, err := auth.Add(nil, auth.Entry{Name: "ann", Role: "view", Send: []string{"/queue/orders"}})
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	require.NoError(t, os.WriteFile(path, text, 0o600))

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/store/passage"
 	"baton/store/record"
+	"baton/store/timeline"
 )
 
 // Log is an open log. All methods may be called from several goroutines,
@@ -20,7 +20,7 @@ type Log struct {
 	mark    *markFile
 	reserve int64 // bytes, of Config.ReserveBytes
 
-	writes, flushes passage.Marks
+	writes, flushes timeline.Marks
 
 	closing chan struct{} // closed by Close
 	wg      sync.WaitGroup

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Can says whether an action is possible on this cluster at all, and if not, why.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 )
 
 // Snapshot puts together what is known now. Run calls it for every

@@ -2,7 +2,7 @@ package data
 
 import (
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Chains is what comparing the running hashes of the replicas gave.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // CheckState is how far one condition of having a leader is.

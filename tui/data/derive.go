@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 )
 
 // receiptPatience is how long a promoted leader may lack a first receipt

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Epoch is one leadership, as far as it was seen.

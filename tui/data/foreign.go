@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // An ActiveMQ store of versions 5.9 to 5.16 keeps the same member nodes in

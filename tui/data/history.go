@@ -5,8 +5,8 @@ import (
 	"sort"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 )
 
 // seriesMax is how many values a series keeps: two minutes at 4 Hz.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Limits of what is kept of the processes' output.

@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // poller asks one node. Its fields below mu are guarded by Source.mu.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 func TestManyQueuesAreAskedForLessOften(t *testing.T) {

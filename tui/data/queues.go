@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"baton/demo/trace"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // errNoLeader says that nobody can be asked about messages.

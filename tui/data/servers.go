@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/zkclient/ensemble"
+	"baton/zkclient/fourletter"
 )
 
 // serversEvery is how often the ZooKeeper servers are asked. They are not the
@@ -48,7 +48,7 @@ var errSilent = errors.New("it does not answer srvr: allow it with 4lw.commands.
 // srvr, which servers answer by default.
 func AskServer(ctx context.Context, address string, timeout time.Duration) (Server, error) {
 	begun := time.Now()
-	answer, err := ensemble.Ask(ctx, address, "srvr", timeout)
+	answer, err := fourletter.Ask(ctx, address, "srvr", timeout)
 	if err != nil {
 		return Server{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
 	}

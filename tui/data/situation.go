@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/repl/election/forecast"
 	"baton/repl/quorum"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/repl/quorum"
 	"baton/repl/repltest/sim"
 	"baton/tui/data"

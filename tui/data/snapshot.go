@@ -8,8 +8,8 @@ package data
 import (
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 	"baton/repl/election"
 )
 

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 )
 
 // Errors of a Source.

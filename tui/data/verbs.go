@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"baton/demo/cluster"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // Everything is the target of what is done to the whole cluster.

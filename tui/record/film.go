@@ -5,7 +5,7 @@ import (
 	"sort"
 	"time"
 
-	"baton/demo/failover"
+	"baton/node/admin/failover"
 	"baton/tui/data"
 )
 

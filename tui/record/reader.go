@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/data"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/store/durable"
 	"baton/tui/data"
 )

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/failover"
+	"baton/node/admin/failover"
 	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/tuitest"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/data"
 	"baton/tui/record"
 	"baton/tui/report"

@@ -6,7 +6,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/lesson"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/data"
 )
 

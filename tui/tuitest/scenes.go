@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 	"baton/tui/data"
 )
 

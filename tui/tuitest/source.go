@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 	"baton/tui/data"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/zkclient"
-	"baton/zkclient/ensemble/porttest"
 	"baton/zkclient/group"
 	"baton/zkclient/internal/faultproxy"
+	"baton/zkclient/porttest"
 	"baton/zkclient/zktest"
 )
 

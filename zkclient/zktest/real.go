@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"baton/zkclient/ensemble"
-	"baton/zkclient/ensemble/porttest"
+	"baton/demo/ensemble"
+	"baton/zkclient/fourletter"
+	"baton/zkclient/porttest"
 )
 
 // RequireEnv is the environment variable that, set to 1, makes Real and
@@ -68,5 +69,5 @@ func FreeBase(t testing.TB, servers int) int {
 // Word asks a server a four-letter word and returns what it says until it
 // closes the connection. timeout bounds the whole exchange.
 func Word(address, word string, timeout time.Duration) (string, error) {
-	return ensemble.Ask(context.Background(), address, word, timeout)
+	return fourletter.Ask(context.Background(), address, word, timeout)
 }

@@ -29,9 +29,9 @@ import (
 	"syscall"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 	"baton/node/client/clienttest"
-	"baton/node/supervisor"
 )
 
 // Env makes a test binary play: TestMain calls Main if it is set. Its value is

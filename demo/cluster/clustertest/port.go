@@ -3,7 +3,7 @@ package clustertest
 import (
 	"testing"
 
-	"baton/zkclient/ensemble/porttest"
+	"baton/zkclient/porttest"
 )
 
 // FreeBase returns a base port for a cluster of up to six processes of a kind:

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/admin/activemq"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 var queues = []adminapi.Queue{

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 const (

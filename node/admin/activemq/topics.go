@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // subscriber is a durable subscription with the figures of its queue.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"baton/node/broker/destination"
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 )
 
 // forms are the ways to write a destination: STOMP's, and OpenWire's in a list.

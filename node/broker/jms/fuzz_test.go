@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/broker/jms"
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 )
 
 // Whatever is stored can be shown to everybody. That happens far from the sender's connection,

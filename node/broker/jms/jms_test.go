@@ -14,13 +14,13 @@ import (
 	"baton/node/broker/jms"
 	"baton/node/broker/schedule"
 	"baton/node/broker/selector"
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 	"baton/store/record"
 )
 
 // captured returns the messages that clients sent to ActiveMQ.
 func captured(t *testing.T) (all []*openwire.Message) {
-	text, err := os.ReadFile("../../openwire/testdata/frames.txt")
+	text, err := os.ReadFile("../../protocol/openwire/testdata/frames.txt")
 	require.NoError(t, err)
 	for line := range strings.Lines(string(text)) {
 		f := strings.Fields(line)

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 	"baton/store/record"
 )
 

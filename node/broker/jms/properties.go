@@ -5,7 +5,7 @@ import (
 	"strconv"
 
 	"baton/node/broker/selector"
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 	"baton/store/record"
 )
 

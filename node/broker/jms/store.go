@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 	"baton/store/record"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"baton/node/broker/schedule"
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 )
 
 // propertyUser is where applications look for whom the broker knows the sender as.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 )
 

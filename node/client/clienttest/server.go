@@ -16,7 +16,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // Config of a server.

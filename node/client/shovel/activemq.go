@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
-	"baton/node/openwire"
-	"baton/node/openwireclient"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
 )
 
 // This file finds the messages that ActiveMQ holds.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 )
 
 func TestTargetQueue(t *testing.T) {

@@ -5,8 +5,8 @@ import (
 	"math"
 	"sync"
 
-	"baton/node/openwire"
-	"baton/node/openwireclient"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
 )
 
 // inspector queries an OpenWire broker without consuming its messages. It has a connection of its own.

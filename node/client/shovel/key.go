@@ -5,7 +5,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 
-	"baton/node/openwire"
+	"baton/node/protocol/openwire"
 )
 
 // keyOf returns the key of the copy that the values identify. It is the same in every process.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/openwire"
-	"baton/node/openwireclient"
-	"baton/node/pause"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
+	"baton/node/sleep"
 )
 
 const (
@@ -77,7 +77,7 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 		return fmt.Errorf("%d connections in a row have failed: %w", failures, err)
 	}
 	e.warnf("%v; reconnecting", err)
-	if !pause.For(ctx, reconnectDelay) {
+	if !sleep.For(ctx, reconnectDelay) {
 		return err
 	}
 	return nil

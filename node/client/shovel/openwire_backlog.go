@@ -5,8 +5,8 @@ import (
 	"errors"
 	"slices"
 
-	"baton/node/adminapi"
-	"baton/node/openwire"
+	"baton/node/admin/adminapi"
+	"baton/node/protocol/openwire"
 )
 
 // Backlog implements [Source].

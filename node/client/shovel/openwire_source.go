@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
-	"baton/node/openwire"
-	"baton/node/openwireclient"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
 )
 
 const (

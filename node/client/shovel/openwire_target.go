@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"baton/node/openwire"
-	"baton/node/openwireclient"
+	"baton/node/client/openwireclient"
+	"baton/node/protocol/openwire"
 )
 
 // Operations of a TransactionInfo.

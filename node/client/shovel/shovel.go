@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 )
 
 // modelCopy is a stored copy. Only serial tells apart the copies of one message.

@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/client"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 const (

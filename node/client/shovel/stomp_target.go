@@ -10,7 +10,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/client"
-	"baton/node/stomp"
+	"baton/node/protocol/stomp"
 )
 
 // STOMPTarget is a [Target] that sends each copy to one destination on several brokers. A copy

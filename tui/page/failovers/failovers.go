@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/failover"
+	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -6,7 +6,7 @@ package lesson
 import (
 	"fmt"
 
-	"baton/demo/failover"
+	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

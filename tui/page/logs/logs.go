@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/demo/failover"
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/failover"
+	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/page"
 	"baton/tui/style"

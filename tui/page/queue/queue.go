@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/node/adminapi"
+	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/page"

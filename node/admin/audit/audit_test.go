@@ -1,0 +1,71 @@
+package audit_test
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/adminapi"
+	"baton/node/admin/audit"
+)
+
+func TestChangesOutliveTheProcess(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "audit.jsonl")
+	var log strings.Builder
+	l := audit.Open(path, "n1", slog.New(slog.NewTextHandler(&log, nil)))
+	require.Empty(t, l.List())
+	n := uint64(7)
+	l.Add(adminapi.Change{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.ChangeDone}, "more", 1)
+	l.Tell(adminapi.Change{User: "anybody", Verb: "purge", Outcome: "no"})
+	require.Contains(t, log.String(), `msg="audit: purge" user=ann remote=10.0.0.9:5 what=orders messages=7 outcome=done more=1`)
+	require.Contains(t, log.String(), "user=anybody")
+	l.Close()
+
+	f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
+	require.NoError(t, err)
+	_, err = f.WriteString(`{"at":"2026-`) // the process was killed
+	require.NoError(t, err)
+	require.NoError(t, f.Close())
+	l = audit.Open(path, "n1", nil)
+	l.Add(adminapi.Change{User: "bob"})
+	l.Close()
+	l = audit.Open(path, "n1", nil)
+	defer l.Close()
+	list := l.List()
+	require.Len(t, list, 2)
+	require.Equal(t, []string{"ann", "n1", "orders"}, []string{list[0].User, list[0].Node, list[0].What})
+	require.EqualValues(t, 7, *list[0].Messages)
+	require.False(t, list[0].At.IsZero())
+	require.Equal(t, "bob", list[1].User)
+	st, err := os.Stat(path)
+	require.NoError(t, err)
+	require.EqualValues(t, 0o600, st.Mode().Perm())
+}
+
+// Whatever is changed, the files and what is in memory stay small, and the newest is there.
+func TestChangesAreBounded(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "audit.jsonl")
+	const rounds, each = 4, 900
+	for i := range rounds {
+		l := audit.Open(path, "n1", nil)
+		for j := range each {
+			l.Add(adminapi.Change{What: strings.Repeat("x", 1000), Verb: fmt.Sprint(i*each + j)})
+		}
+		l.Close()
+	}
+	l := audit.Open(path, "n1", nil)
+	defer l.Close()
+	list := l.List()
+	require.Len(t, list, 1000)
+	require.Equal(t, fmt.Sprint(rounds*each-1), list[999].Verb)
+	for _, p := range []string{path, path + ".1"} {
+		st, err := os.Stat(p)
+		require.NoError(t, err)
+		require.LessOrEqual(t, st.Size(), int64(1<<20))
+	}
+}

@@ -1,0 +1,39 @@
+package certs_test
+
+import (
+	"crypto/tls"
+	"net"
+	"testing"
+
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
+)
+
+// BenchmarkHandshake is what each client costs that comes back after a failover, both
+// sides together.
+func BenchmarkHandshake(b *testing.B) {
+	a := certstest.Authority(b, "prod", start)
+	n1, ann := certstest.Keys(b, a, certs.Node, "n1"), certstest.Keys(b, a, certs.User, "ann")
+	nobody, err := certs.Open(certs.Files{CA: certs.In(certstest.Folder(b, a, certs.User, "x", start, certs.Life)).CA}, "", nil)
+	if err != nil {
+		b.Fatal(err)
+	}
+	for name, k := range map[string]*certs.Keys{"with a certificate": ann, "with a passcode": nobody} {
+		b.Run(name, func(b *testing.B) {
+			p := &certs.Port{TLS: n1.Server(certs.AskNothing)}
+			for b.Loop() {
+				x, y := net.Pipe()
+				go func() {
+					if tls.Client(x, k.ToNode("n1")).Handshake() != nil {
+						x.Close()
+					}
+				}()
+				if p.Conn(y).State() == nil {
+					b.Fatal("no TLS")
+				}
+				x.Close()
+				y.Close()
+			}
+		})
+	}
+}

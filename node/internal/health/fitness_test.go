@@ -1,0 +1,229 @@
+package health_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/internal/health"
+	"baton/store/record"
+)
+
+const timeout = time.Second
+
+// watcher shows a judge one thing again and again.
+type watcher struct {
+	*health.Judge
+	now time.Time
+}
+
+func watch() *watcher {
+	return &watcher{health.New(health.Config{ElectionTimeout: timeout}), time.Unix(1, 0)}
+}
+
+// until returns after how long the judge says what is wanted, and what it says;
+// 0 if it does not within a minute.
+func (w *watcher) until(want func(health.Verdict) bool, see func(passed time.Duration) health.Sight) (time.Duration, health.Verdict) {
+	began := w.now
+	for passed := time.Duration(0); passed < time.Minute; passed = w.now.Sub(began) {
+		if v := w.Look(w.now, see(passed)); want(v) {
+			return passed, v
+		}
+		w.now = w.now.Add(w.Every())
+	}
+	return 0, health.Verdict{}
+}
+
+func resigns(v health.Verdict) bool   { return v.Resign }
+func handsOver(v health.Verdict) bool { return v.HandOver != "" }
+func closes(v health.Verdict) bool    { return v.Close }
+
+func always(s health.Sight) func(time.Duration) health.Sight {
+	return func(time.Duration) health.Sight { return s }
+}
+
+// leading is a leader with two followers that have all that it has written.
+func leading() health.Sight {
+	return health.Sight{Leads: true, Quorum: 2, Commit: 100, Append: 100, Others: []health.Other{attached("n2", 100, 100), attached("n3", 100, 100)}}
+}
+
+func attached(node string, sent, flushed record.Position) health.Other {
+	return health.Other{Node: node, Fit: true, Attached: true, Sent: sent, Flushed: flushed}
+}
+
+func TestDiskThatStandsStill(t *testing.T) {
+	call := leading()
+	call.Call = 7
+	for _, row := range []struct {
+		name   string
+		see    func(passed time.Duration) health.Sight
+		within time.Duration // 0: never
+	}{
+		{"nothing is under way", always(leading()), 0},
+		{"a call does not end", always(call), timeout + timeout/8},
+		{"calls end", func(passed time.Duration) health.Sight {
+			s := call
+			s.Call = uint64(passed / (timeout * 3 / 4))
+			return s
+		}, 0},
+		{"commits go on without it", func(passed time.Duration) health.Sight {
+			s := call
+			s.Commit += record.Position(passed / time.Millisecond)
+			return s
+		}, 3*timeout + timeout/8},
+		{"one follower is gone", func(time.Duration) health.Sight {
+			s := call
+			s.Others = s.Others[:1]
+			return s
+		}, 0},
+		{"the disk of a follower is as still", func(time.Duration) health.Sight {
+			s := call
+			s.Others = []health.Other{s.Others[0], attached("n3", 100, 50)}
+			return s
+		}, 0},
+		{"a follower catches up", func(passed time.Duration) health.Sight {
+			s := call
+			s.Others = []health.Other{s.Others[0], attached("n3", 1<<20, record.Position(passed/time.Millisecond))}
+			return s
+		}, timeout + timeout/8},
+		{"a follower had to stand back itself", func(time.Duration) health.Sight {
+			s := call
+			s.Others = []health.Other{s.Others[0], {Node: "n3", Attached: true, Sent: 100, Flushed: 100}}
+			return s
+		}, 0},
+		{"a follower is cut off by it", func(time.Duration) health.Sight {
+			s := call
+			s.Others = []health.Other{s.Others[0], {Node: "n3", Fit: true}}
+			return s
+		}, timeout + timeout/8},
+		{"a follower is cut off by it after commits went on for a while", func(passed time.Duration) health.Sight {
+			s := call
+			s.Commit += record.Position(min(passed, timeout/2) / time.Millisecond)
+			if passed > timeout/2 {
+				s.Others = []health.Other{s.Others[0], {Node: "n3", Fit: true}}
+			}
+			return s
+		}, timeout*3/2 + timeout/8},
+		{"the disk of a follower stands still a little later", func(passed time.Duration) health.Sight {
+			s := call
+			flushed := record.Position(min(passed, timeout/2) / time.Millisecond)
+			s.Commit += flushed
+			s.Others = []health.Other{s.Others[0], attached("n3", 1000, flushed)}
+			return s
+		}, 0},
+		{"followers come back again and again, with disks as still", func(passed time.Duration) health.Sight {
+			s, flushed := call, record.Position(50)
+			if passed/(timeout/2)%2 == 1 {
+				flushed = 0 // it has not told yet
+			}
+			s.Others = []health.Other{s.Others[0], attached("n3", 100, flushed)}
+			return s
+		}, 0},
+		{"another was elected, and the others are gone", func(time.Duration) health.Sight {
+			s := call
+			s.Others, s.Succeeded = nil, true
+			return s
+		}, timeout + timeout/8},
+		{"it does not lead", always(health.Sight{Call: 7}), 0},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			took, _ := watch().until(resigns, row.see)
+			require.Equal(t, row.within > 0, took > 0, "after %v", took)
+			require.LessOrEqual(t, took, row.within)
+		})
+	}
+}
+
+// A process that was stopped, or got no processor, finds an old call when it runs
+// again. That says nothing about the disk.
+func TestPausedProcessDoesNotBlameItsDisk(t *testing.T) {
+	w, s := watch(), leading()
+	s.Call = 7
+	w.Look(w.now, s)
+	for range 3 {
+		w.now = w.now.Add(time.Hour)
+		require.False(t, w.Look(w.now, s).Resign)
+	}
+}
+
+func TestFullDisk(t *testing.T) {
+	full := leading()
+	full.Full = true
+	took, v := watch().until(handsOver, always(full))
+	require.Equal(t, timeout+timeout/8, took+timeout/8)
+	require.Equal(t, "n2", v.HandOver)
+	require.False(t, v.Resign)
+
+	full.Others[0].Fit = false
+	took, _ = watch().until(handsOver, always(full))
+	require.Zero(t, took, "one with room is no quorum")
+
+	stuck := leading()
+	stuck.Full, stuck.Append = true, 200
+	took, _ = watch().until(resigns, always(stuck))
+	require.Equal(t, timeout, took, "what it has accepted cannot be written, so it cannot be handed over")
+
+	took, _ = watch().until(resigns, func(passed time.Duration) health.Sight {
+		s := stuck
+		s.Commit += record.Position(min(passed, timeout/2) / (timeout / 8))
+		return s
+	})
+	require.Equal(t, timeout*3/2, took, "a part of it could be written")
+}
+
+// Full is said of a node long after there was room for a moment: else leadership
+// would go back and forth between two disks that are nearly full.
+func TestRoomForAMomentIsNoRoom(t *testing.T) {
+	w := watch()
+	see := func(full bool) health.Verdict {
+		w.now = w.now.Add(w.Every())
+		return w.Look(w.now, health.Sight{Full: full})
+	}
+	for range 5 {
+		require.False(t, see(true).Full && w.now.Before(time.Unix(1, 0).Add(timeout/2)))
+	}
+	require.True(t, see(true).Full)
+	for range 5 {
+		for range 79 {
+			require.True(t, see(false).Full)
+		}
+		require.True(t, see(true).Full)
+	}
+	for range 80 {
+		see(false)
+	}
+	require.False(t, see(false).Full)
+}
+
+func TestCutOff(t *testing.T) {
+	alone := leading()
+	alone.Others = nil
+	took, v := watch().until(closes, always(alone))
+	require.Equal(t, timeout/2, took)
+	require.True(t, v.Ask)
+
+	// ZooKeeper takes writes: nobody leads whom this node would not hear of.
+	w := watch()
+	took, _ = w.until(closes, func(passed time.Duration) health.Sight {
+		s := alone
+		s.Confirmed = w.now.Add(-timeout / 4)
+		return s
+	})
+	require.Zero(t, took)
+
+	// Then it is cut off from that as well.
+	last := w.now
+	took, _ = w.until(closes, func(time.Duration) health.Sight {
+		s := alone
+		s.Confirmed = last
+		return s
+	})
+	require.Equal(t, 3*timeout/2, took)
+
+	one := leading()
+	one.Others = one.Others[:1]
+	took, v = watch().until(closes, always(one))
+	require.Zero(t, took)
+	require.False(t, v.Ask, "it hears a quorum")
+}

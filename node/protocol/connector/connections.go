@@ -1,0 +1,127 @@
+package connector
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"baton/node/admin/adminapi"
+)
+
+// ErrNoClient means that no connection has a number, or not any more.
+var ErrNoClient = errors.New("no such client: see baton clients")
+
+// peer is who a client says that it is, and where it comes from. The name is for
+// people alone.
+type peer struct{ clientID, login, name, host string }
+
+// Connections describes the clients that are connected, by their numbers: all of
+// them, or those that consume a queue, with what they have of it.
+func (s *Server) Connections(queue string) []adminapi.Connection {
+	s.mu.Lock()
+	conns := make([]*Conn, 0, len(s.mu.conns))
+	for c := range s.mu.conns {
+		conns = append(conns, c)
+	}
+	s.mu.Unlock()
+	slices.SortFunc(conns, func(x, y *Conn) int { return cmp.Compare(x.number, y.number) })
+	var list []adminapi.Connection
+	for _, c := range conns {
+		if who := c.peer.Load(); who != nil {
+			if v := c.view(who, queue); queue == "" || v.Subscriptions > 0 {
+				list = append(list, v)
+			}
+		}
+	}
+	return list
+}
+
+func (c *Conn) view(who *peer, queue string) adminapi.Connection {
+	v := adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: who.clientID, Login: who.login, Name: who.name,
+		Protocol: c.handler.Protocol(), Since: c.since, Sent: c.Sent.Load()}
+	v.Delivered, v.Unread = c.figures()
+	consumers, data := c.Session.Consumers(queue)
+	for i := range consumers {
+		x := &consumers[i]
+		x.ID = data[i].(*Consumer).ID
+		v.Unsettled += x.Unsettled
+		v.UnsettledMS = max(v.UnsettledMS, x.UnsettledMS)
+	}
+	v.Subscriptions = len(consumers)
+	v.Consumers = consumers[:min(len(consumers), adminapi.ConsumersMax)]
+	return v
+}
+
+// evictGrace is how long a client has to read why it is disconnected.
+const evictGrace = 200 * time.Millisecond
+
+// Disconnect ends a client's connection as an operator wants it, and refuses the
+// client for a while if it comes again. Error: ErrNoClient.
+func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
+	s.mu.Lock()
+	var c *Conn
+	for x := range s.mu.conns {
+		if x.number == number {
+			c = x
+		}
+	}
+	s.mu.Unlock()
+	if c == nil || c.peer.Load() == nil {
+		return ErrNoClient
+	}
+	who := *c.peer.Load()
+	s.exiles.add(&who, time.Now().Add(keepOut))
+	s.cfg.Logger.Info("an operator disconnects a client", "remote", c.nc.RemoteAddr(), "client", who.clientID, "login", who.login, "keep_out", keepOut)
+	c.evict("disconnected by an operator")
+	return nil
+}
+
+// evict ends a connection from outside, and says why.
+func (c *Conn) evict(why string) {
+	if !c.evicted.Swap(true) {
+		c.Write(func(b []byte) []byte { return c.handler.AppendFarewell(b, why) })
+		time.AfterFunc(evictGrace, c.Abort)
+	}
+}
+
+// exiles are clients that an operator keeps out.
+type exiles struct {
+	mu    sync.Mutex
+	until map[peer]time.Time
+}
+
+// key is what a client is known by when it comes again: its client id if it gives
+// one, which another login may have as well.
+func (p *peer) key() peer {
+	if p.clientID != "" {
+		return peer{clientID: p.clientID, login: p.login}
+	}
+	return *p
+}
+
+func (e *exiles) add(who *peer, until time.Time) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.until == nil {
+		e.until = map[peer]time.Time{}
+	}
+	for other, t := range e.until {
+		if time.Now().After(t) {
+			delete(e.until, other)
+		}
+	}
+	e.until[who.key()] = until
+}
+
+// left is for how long a client is kept out yet, 0 or less if it is not.
+func (e *exiles) left(who *peer, now time.Time) time.Duration {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	until, is := e.until[who.key()]
+	if !is {
+		return 0
+	}
+	return until.Sub(now)
+}

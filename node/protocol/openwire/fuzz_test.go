@@ -1,0 +1,87 @@
+package openwire_test
+
+import (
+	"bytes"
+	"io"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/protocol/openwire"
+)
+
+func FuzzDecode(f *testing.F) {
+	for _, x := range frames(f) {
+		f.Add(x.frame[4:])
+	}
+	f.Fuzz(func(t *testing.T, frame []byte) {
+		cmd, err := openwire.Decode(frame)
+		if err != nil {
+			return
+		}
+		out := openwire.Append(nil, cmd)
+		again, err := openwire.Decode(out[4:])
+		require.NoError(t, err)
+		require.Equal(t, out, openwire.Append(nil, again))
+	})
+}
+
+// FuzzDecoder looks for streams that are understood in another way when they come in pieces.
+func FuzzDecoder(f *testing.F) {
+	for _, x := range frames(f) {
+		f.Add(append(x.frame, 0, 0, 0, 1, 0), 200)
+	}
+	f.Add([]byte{0, 0, 0, 1, 0, 0, 0, 0, 6, 11, 0, 0, 0, 1, 0}, 1)
+	f.Fuzz(func(t *testing.T, stream []byte, limit int) {
+		read := func(r io.Reader) (out []byte) {
+			d := openwire.NewDecoder(r)
+			d.Limit(limit)
+			for {
+				cmd, err := d.Next()
+				if _, large := err.(*openwire.TooLargeError); large {
+					out = append(out, err.Error()...)
+				} else if err != nil {
+					return append(out, err.Error()...)
+				} else {
+					out = openwire.Append(out, cmd)
+				}
+			}
+		}
+		require.Equal(t, read(bytes.NewReader(stream)), read(iotest.OneByteReader(bytes.NewReader(stream))))
+	})
+}
+
+func FuzzParseMap(f *testing.F) {
+	for _, x := range frames(f) {
+		if cmd, err := openwire.Decode(x.frame[4:]); err == nil {
+			if m, ok := cmd.(*openwire.Message); ok {
+				f.Add(m.Properties)
+				f.Add(m.Content)
+			}
+		}
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		openwire.ParseStream(b)
+		m, err := openwire.ParseMap(b)
+		require.Equal(t, err == nil, openwire.CheckMap(b) == nil)
+		if err != nil {
+			return
+		}
+		out := openwire.AppendMap(nil, m, true)
+		again, err := openwire.ParseMap(out)
+		require.NoError(t, err)
+		require.Equal(t, out, openwire.AppendMap(nil, again, true)) // not the maps: there is NaN
+	})
+}
+
+func FuzzText(f *testing.F) {
+	f.Add([]byte("a\xed\xa0\xbd\xed\xb8\x80\xc0\x80"))
+	f.Add([]byte("\xed\xa0\xbd😀\xff"))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		s := openwire.ParseText(b)
+		modified := openwire.AppendText(nil, s)
+		require.Equal(t, s, openwire.ParseText(modified))
+		require.Equal(t, string(modified) == s, openwire.IsPlain([]byte(s)))
+	})
+}

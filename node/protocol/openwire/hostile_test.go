@@ -1,0 +1,159 @@
+package openwire_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"math"
+	"runtime"
+	"strings"
+	"testing"
+	"testing/iotest"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/protocol/openwire"
+)
+
+// A frame that lies about a length, a count or a type is refused, whatever it claims.
+func TestFramesThatLie(t *testing.T) {
+	command := "\x00\x00\x00\x01\x00" // id, no response
+	for name, c := range map[string]struct {
+		frame string
+		is    error
+	}{
+		"no type":                      {"", openwire.ErrMalformed},
+		"no command":                   {"\x64", openwire.ErrType},
+		"of a broker's store":          {"\x32\x00", openwire.ErrType},
+		"part of a command":            {"\x3c\x00", openwire.ErrType},
+		"cut off":                      {"\x04\x00\x00", openwire.ErrMalformed},
+		"longer than its fields":       {"\x0b" + command + "\x00", openwire.ErrMalformed},
+		"boolean of 2":                 {"\x0b\x00\x00\x00\x01\x02", openwire.ErrMalformed},
+		"string longer than frame":     {"\x0e" + command + "\x01\xff\xffab", openwire.ErrMalformed},
+		"block longer than frame":      {"\x01ActiveMQ\x00\x00\x00\x0c\x01\x7f\xff\xff\xff", openwire.ErrMalformed},
+		"block of negative length":     {"\x01ActiveMQ\x00\x00\x00\x0c\x01\xff\xff\xff\xff", openwire.ErrMalformed},
+		"other magic":                  {"\x01ActiveMX\x00\x00\x00\x0c\x00", openwire.ErrMalformed},
+		"array longer than frame":      {"\x21" + command + "\x00\x00\x00\x01\x01\x7f\xff", openwire.ErrMalformed},
+		"array of negative length":     {"\x21" + command + "\x00\x00\x00\x01\x01\xff\xff", openwire.ErrMalformed},
+		"a queue as a connection's id": {"\x10" + command + "\x00\x01\x64\x00", openwire.ErrMalformed},
+		"unknown structure":            {"\x0c" + command + "\x01\x63", openwire.ErrMalformed},
+		"structures within each other": {"\x0c" + command + strings.Repeat("\x01\x0c"+command, 100), openwire.ErrMalformed},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cmd, err := openwire.Decode([]byte(c.frame))
+			require.ErrorIs(t, err, c.is)
+			require.Nil(t, cmd)
+		})
+	}
+}
+
+// The class of an exception was looked up and instantiated by others: here it is text.
+func TestExceptionsAreText(t *testing.T) {
+	evil := openwire.Throwable{Class: "org.springframework.context.support.ClassPathXmlApplicationContext", Message: "http://evil/x.xml"}
+	cmd, err := openwire.Decode(openwire.Append(nil, &openwire.ExceptionResponse{Exception: evil})[4:])
+	require.NoError(t, err)
+	require.Equal(t, evil, cmd.(*openwire.ExceptionResponse).Exception)
+}
+
+func TestMapsThatLie(t *testing.T) {
+	deep := openwire.Map{}
+	for range 9 {
+		deep = openwire.Map{{Name: "a", Value: []any{deep}}}
+	}
+	for name, b := range map[string][]byte{
+		"more entries than bytes": {0x7f, 0xff, 0xff, 0xff},
+		"a third too many":        {0, 0, 0, 2, 0, 0, 0, 0},
+		"negative count":          {0xff, 0xff, 0xff, 0xfe},
+		"unknown value":           {0, 0, 0, 1, 0, 0, 14},
+		"list":                    {0, 0, 0, 1, 0, 0, 12, 0x7f, 0xff, 0xff, 0xff},
+		"block":                   {0, 0, 0, 1, 0, 0, 10, 0xff, 0xff, 0xff, 0xff},
+		"big string":              {0, 0, 0, 1, 0, 0, 13, 0x7f, 0xff, 0xff, 0xff},
+		"behind the end":          {0, 0, 0, 0, 0},
+		"too deep":                openwire.AppendMap(nil, deep, true),
+		"too many values":         openwire.AppendMap(nil, make(openwire.Map, 50_001), true),
+	} {
+		_, err := openwire.ParseMap(b)
+		require.ErrorIs(t, err, openwire.ErrMalformed, name)
+		require.ErrorIs(t, openwire.CheckMap(b), openwire.ErrMalformed, name)
+	}
+	none, err := openwire.ParseMap([]byte{0xff, 0xff, 0xff, 0xff})
+	require.NoError(t, err)
+	require.Empty(t, none)
+}
+
+// claims is a stream that begins a frame of n bytes and ends after a few of them.
+func claims(n uint32) io.Reader {
+	return bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 1000)...))
+}
+
+func TestALengthIsNotBelievedBeforeItsBytesCome(t *testing.T) {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	d := openwire.NewDecoder(claims(100 << 20))
+	d.Limit(100 << 20)
+	_, err := d.Next()
+	require.Equal(t, io.ErrUnexpectedEOF, err)
+	runtime.ReadMemStats(&after)
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
+	for _, n := range []uint32{0, 1 << 31, math.MaxUint32} {
+		_, err := openwire.NewDecoder(claims(n)).Next()
+		require.ErrorIs(t, err, openwire.ErrMalformed, "%d", n)
+	}
+}
+
+func TestFrameAboveTheLimitIsPassedOver(t *testing.T) {
+	large := openwire.Append(nil, &openwire.Message{BaseCommand: openwire.BaseCommand{CommandID: 77, ResponseRequired: true}, Kind: openwire.ActiveMQBytesMessage, Content: make([]byte, 300_000)})
+	next := openwire.Append(nil, &openwire.ShutdownInfo{BaseCommand: openwire.BaseCommand{CommandID: 78}})
+	stream := append(append([]byte(nil), large...), next...)
+	for _, r := range []io.Reader{bytes.NewReader(stream), iotest.OneByteReader(bytes.NewReader(stream))} {
+		d := openwire.NewDecoder(r)
+		_, err := d.Next()
+		var no *openwire.TooLargeError
+		require.ErrorAs(t, err, &no)
+		require.Equal(t, &openwire.TooLargeError{Type: openwire.ActiveMQBytesMessage, CommandID: 77, ResponseRequired: true, Size: len(large) - 4, Limit: openwire.NegotiationMax}, no)
+		cmd, err := d.Next()
+		require.NoError(t, err)
+		require.EqualValues(t, 78, cmd.Base().CommandID)
+	}
+	d := openwire.NewDecoder(bytes.NewReader(large[:1000]))
+	_, err := d.Next()
+	require.Error(t, err)
+	_, err = d.Next()
+	require.Equal(t, io.ErrUnexpectedEOF, err)
+}
+
+// purse is room that has so many bytes.
+type purse struct{ left int }
+
+func (p *purse) Reserve(n, _ int) error {
+	if n > p.left {
+		return errors.New("no room")
+	}
+	p.left -= n
+	return nil
+}
+
+func (p *purse) Give(n int) { p.left += n }
+
+func TestLargeFramesShareRoom(t *testing.T) {
+	frame := openwire.Append(nil, &openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: bytes.Repeat([]byte("x"), 100_000)})
+	d := openwire.NewDecoder(bytes.NewReader(append(append([]byte(nil), frame...), frame...)))
+	p := &purse{150_000}
+	d.Limit(1 << 20)
+	d.Share(p)
+	for range 2 {
+		cmd, err := d.Next()
+		require.NoError(t, err)
+		require.Len(t, cmd.(*openwire.Message).Content, 100_000)
+		require.Less(t, p.left, 50_000)
+	}
+	d.Release()
+	require.Equal(t, 150_000, p.left)
+	p.left = 10
+	d = openwire.NewDecoder(bytes.NewReader(frame))
+	d.Limit(1 << 20)
+	d.Share(p)
+	_, err := d.Next()
+	require.ErrorContains(t, err, "no room")
+}

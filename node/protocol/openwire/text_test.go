@@ -1,0 +1,97 @@
+package openwire_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/protocol/openwire"
+)
+
+func TestModifiedUTF8(t *testing.T) {
+	for plain, modified := range map[string]string{
+		"": "", "a": "a", "a\x00b": "a\xc0\x80b", "ä€": "ä€", "😀": "\xed\xa0\xbd\xed\xb8\x80", "x\U0010FFFFy": "x\xed\xaf\xbf\xed\xbf\xbfy", "\u07ff\u0800": "\u07ff\u0800",
+	} {
+		require.Equal(t, modified, string(openwire.AppendText(nil, plain)), "%q", plain)
+		require.Equal(t, plain, openwire.ParseText([]byte(modified)), "%q", modified)
+		require.Equal(t, plain, openwire.ParseText([]byte(plain)), "%q", plain)
+		require.Equal(t, plain == modified, openwire.IsPlain([]byte(plain)), "%q", plain)
+		require.Equal(t, plain == modified, openwire.IsPlain([]byte(modified)), "%q", modified)
+	}
+	require.Equal(t, "a\uFFFD", string(openwire.AppendText(nil, "a\xff")))
+	for _, half := range []string{"\xed\xa0\xbd", "\xed\xb8\x80", "\xed\xa0\xbdx", "\xed\xa0", "\xc0", "\xff"} {
+		got := openwire.ParseText([]byte(half))
+		require.Contains(t, got, "\uFFFD", "%q", half)
+		require.Equal(t, strings.HasSuffix(half, "x"), strings.HasSuffix(got, "x"), "%q", half)
+	}
+}
+
+// A string is cut between two characters, or the client that gets it would not go on.
+func TestLongStringsAreCut(t *testing.T) {
+	for _, char := range []string{"a", "ä", "€", "😀"} {
+		for shift := range 7 {
+			long := strings.Repeat("a", shift) + strings.Repeat(char, 70_000)
+			cmd, err := openwire.Decode(openwire.Append(nil, &openwire.ControlCommand{Command: long})[4:])
+			require.NoError(t, err)
+			got := cmd.(*openwire.ControlCommand).Command
+			require.True(t, strings.HasPrefix(long, got), "%s after %d", char, shift)
+			require.Greater(t, len(openwire.AppendText(nil, got)), 65535-6)
+		}
+	}
+}
+
+func TestNames(t *testing.T) {
+	producer := openwire.ProducerID{ConnectionID: "ID:vm-1-2-3:4", SessionID: -1, Value: 5}
+	id := openwire.MessageID{ProducerID: producer, ProducerSequenceID: 6}
+	require.Equal(t, "ID:vm-1-2-3:4:-1:5", producer.String())
+	require.Equal(t, "ID:vm-1-2-3:4:-1:5:6", id.String())
+	got, ok := openwire.ParseMessageID(id.String())
+	require.True(t, ok)
+	require.Equal(t, id, got)
+	for _, text := range []string{"a", "a:1:2", ":1:2:3", "a:1:2:03", "a:1:2:+3", "a:1:x:3", "a:1:2:99999999999999999999"} {
+		got, ok := openwire.ParseMessageID(text)
+		require.False(t, ok, text)
+		require.Equal(t, text, got.String())
+	}
+}
+
+func TestAgree(t *testing.T) {
+	client := func(version int32, m openwire.Map) *openwire.WireFormatInfo {
+		return &openwire.WireFormatInfo{Version: version, Properties: openwire.AppendMap(nil, m, true)}
+	}
+	for _, c := range []struct {
+		info *openwire.WireFormatInfo
+		want openwire.Agreement
+	}{
+		{client(12, openwire.Map{{Name: "MaxInactivityDuration", Value: int64(90000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "5.17.2"}}), openwire.Agreement{Version: 12, Inactivity: 30 * time.Second}},
+		{client(13, openwire.Map{{Name: "MaxInactivityDuration", Value: int64(500)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "6.3.3"}}), openwire.Agreement{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true}},
+		{client(12, openwire.Map{{Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "10.0"}}), openwire.Agreement{Version: 12, Jakarta: true}},
+		{client(10, openwire.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.Agreement{Version: 10}},
+		{&openwire.WireFormatInfo{Version: 11}, openwire.Agreement{Version: 11}},
+	} {
+		got, err := openwire.Agree(c.info)
+		require.NoError(t, err)
+		require.Equal(t, c.want, got)
+	}
+	_, err := openwire.Agree(client(9, nil))
+	require.ErrorIs(t, err, openwire.ErrVersion)
+	_, err = openwire.Agree(&openwire.WireFormatInfo{Version: 12, Properties: []byte{1}})
+	require.ErrorIs(t, err, openwire.ErrMalformed)
+
+	for _, f := range frames(t) { // what real clients say
+		if cmd, err := openwire.Decode(f.frame[4:]); err == nil && cmd.Type() == 1 {
+			a, err := openwire.Agree(cmd.(*openwire.WireFormatInfo))
+			require.NoError(t, err)
+			require.Equal(t, 30*time.Second, a.Inactivity)
+		}
+	}
+	answer, err := openwire.ParseMap(openwire.Answer("Baton", "1").Properties)
+	require.NoError(t, err)
+	for name, want := range map[string]any{ // by its type, too: clients cast them
+		"TightEncodingEnabled": false, "CacheEnabled": false, "StackTraceEnabled": false, "TcpNoDelayEnabled": true, "CacheSize": int32(0), "MaxInactivityDuration": int64(30000),
+	} {
+		require.Equal(t, want, answer.Get(name), name)
+	}
+}

@@ -1,0 +1,198 @@
+package openwireserver
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"strings"
+
+	"baton/node/broker"
+	"baton/node/broker/jms"
+	"baton/node/protocol/openwire"
+	"baton/store/record"
+)
+
+// Kinds of acknowledgements.
+const (
+	ackDelivered   = 0 // the application has them, and is at work
+	ackPoison      = 1
+	ackStandard    = 2
+	ackRedelivered = 3 // the client gives them to the application again
+	ackIndividual  = 4
+	ackExpired     = 6
+)
+
+// suppressed reports whether the client withheld a delivery from the application as a duplicate.
+// The second text comes from the sessions of application servers.
+func suppressed(x *openwire.MessageAck) bool {
+	cause := x.PoisonCause.Message
+	return x.AckType == ackPoison && (strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to "))
+}
+
+// recognized reports whether the client withheld a delivery from the application because a
+// transaction has had the same message before.
+func recognized(x *openwire.MessageAck) bool {
+	return x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
+}
+
+// isPositive reports whether an acknowledgement says that the application consumed the messages.
+func isPositive(x *openwire.MessageAck) bool {
+	return x.AckType == ackStandard || x.AckType == ackIndividual
+}
+
+// settle handles MessageAck. One for a consumer or a message that is not known is what a
+// failover leaves behind, and no error.
+func (c *conn) settle(x *openwire.MessageAck) error {
+	co := c.consumers[x.ConsumerID]
+	tx := transactionName(x.TransactionID)
+	if co == nil && tx != "" {
+		return c.refuseTransaction(x)
+	}
+	if co == nil || c.isPrepared(x.TransactionID) {
+		return c.answer(&x.BaseCommand)
+	}
+	if co.browser { // whatever it says, it has seen them and has room for more
+		return c.Session.Ack(co.sub, broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
+	}
+	if co.mayHaveWithheld(x) {
+		c.p.transacted.add(c.hashID())
+		return c.resync()
+	}
+	co.observe(x)
+	var err error
+	switch x.AckType {
+	case ackDelivered:
+		co.extend(int(max(x.MessageCount, 0)))
+		err = c.answer(&x.BaseCommand)
+	case ackRedelivered:
+		err = c.answer(&x.BaseCommand)
+	case ackStandard, ackIndividual, ackPoison, ackExpired:
+		co.extend(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window grows twice
+		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
+			err = c.settleUnmatched(co, x)
+		}
+	default:
+		return c.Session.Refuse(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
+	}
+	if broker.ToldBefore(err) && !x.ResponseRequired {
+		return nil
+	}
+	if err == nil && suppressed(x) && co.prefetch == 0 && co.pulled != nil { // the application still waits for a message
+		return c.pull(co.pulled)
+	}
+	return err
+}
+
+// settleCovered settles the deliveries that an acknowledgement covers. It returns
+// broker.ErrUnknownMessage if it cannot prove which they are. Other errors: those of Session.Ack.
+func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
+	ref, ok := co.covered(x)
+	if !ok {
+		return broker.ErrUnknownMessage
+	}
+	if tx := transactionName(x.TransactionID); tx != "" && isPositive(x) {
+		n, err := c.Session.AckCounted(co.sub, ref, tx)
+		if err != nil {
+			return err
+		}
+		if c.miscounted(x, n) {
+			return broker.ErrUnknownMessage
+		}
+		return c.answer(&x.BaseCommand)
+	}
+	receipt := responseTo(&x.BaseCommand)
+	switch {
+	case suppressed(x):
+		return c.Session.Release(co.sub, ref, 0, receipt)
+	case x.AckType == ackPoison:
+		if failures, early := co.redelivery.rejectedEarly(x, ref.Tag); early {
+			return c.Session.Release(co.sub, ref, failures, receipt)
+		}
+		return c.Session.Reject(co.sub, ref, causeOf(x.PoisonCause), receipt)
+	case x.AckType == ackExpired:
+		return c.Session.Reject(co.sub, ref, broker.Expired, receipt)
+	}
+	return c.Session.Ack(co.sub, ref, "", receipt)
+}
+
+// miscounted reports whether a failover client's range differs from the n deliveries that it added
+// to a transaction. The client can discard a delivery inside a range, or retry out of order.
+func (c *conn) miscounted(x *openwire.MessageAck, n int) bool {
+	count := int(x.MessageCount)
+	switch {
+	case !c.client.FaultTolerant || x.FirstMessageID == openwire.MessageID{}:
+		return false
+	case x.FirstMessageID.BrokerSequenceID > x.LastMessageID.BrokerSequenceID:
+		return true
+	case x.TransactionID.Kind == openwire.XATransactionID: // a resumed branch repeats its range
+		return c.client.FailoverReconnect && n > count
+	}
+	return n != count
+}
+
+// causeMax bounds a cause in bytes: with one that is too long for a header the message could
+// not become a dead letter.
+const causeMax = 8 << 10
+
+// causeOf is what a dead letter says: the exception as Java writes it, as from ActiveMQ.
+func causeOf(x openwire.Throwable) string {
+	cause := cmp.Or(x.Class+x.Message, "a consumer refused the message")
+	if x.Class != "" && x.Message != "" {
+		cause = x.Class + ": " + x.Message
+	}
+	return strings.ToValidUTF8(cause[:min(len(cause), causeMax)], "?")
+}
+
+var errResync = errors.New("the client holds stale copies of messages")
+
+// resync requeues the connection's messages and returns the error that closes its socket. A
+// failover client then rolls back, discards its copies and reconnects.
+func (c *conn) resync() error {
+	c.Left() // so that the disconnection does not count as a failed delivery
+	return errResync
+}
+
+// settleUnmatched handles an acknowledgement that matches no set of pending deliveries.
+func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
+	if !c.client.FaultTolerant {
+		return c.refuseTransaction(x)
+	}
+	// A client retries a transaction with the same stale copies until its redelivery policy
+	// gives up. It then discards the whole range, including deliveries of this socket.
+	retried := x.TransactionID.Kind != 0 && co.noteRefusal(x)
+	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !suppressed(x) && co.hasStaleEnd(x)
+	switch {
+	case retried, discarded:
+		return c.resync()
+	case x.TransactionID.Kind != 0:
+		return c.refuseTransaction(x)
+	case c.client.FailoverReconnect && isPositive(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
+		// A late acknowledgement: the application finished this message during the failover.
+		if err := c.Session.AckLate(co.sub, func(queue string, m *record.Message) bool { return names(x, queue, m) }); err != nil {
+			return err
+		}
+	}
+	return c.answer(&x.BaseCommand)
+}
+
+// names reports whether a late acknowledgement names a stored message of a queue. The text of the
+// ID is not enough: a composite send stores it in several queues, and producers can choose it.
+func names(x *openwire.MessageAck, queue string, stored *record.Message) bool {
+	if stored.ID != x.LastMessageID.String() {
+		return false
+	}
+	m := jms.OpenWire(stored, false)
+	if m.Destination.Kind == 0 {
+		m.Destination = openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}
+	}
+	return m.Destination == x.Destination && sameMessage(x.LastMessageID, m.MessageID)
+}
+
+// refuseTransaction answers an unmatched acknowledgement and marks its transaction, if any, for
+// rollback. Other consumers may receive the messages, so the results must not be committed.
+func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
+	if !c.isPrepared(x.TransactionID) {
+		_ = c.Session.Refuse(transactionName(x.TransactionID), errors.New("it acknowledges messages that were requeued, typically by a failover"))
+	}
+	return c.answer(&x.BaseCommand)
+}

@@ -1,0 +1,124 @@
+package openwireserver_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/openwire"
+)
+
+// listen makes the consumer by which a client hears of temporary destinations.
+func (c *client) listen() *consumer {
+	return c.consume(topic("ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"), func(x *openwire.ConsumerInfo) { x.ConsumerID.SessionID = -1 })
+}
+
+func (co *consumer) hears(d openwire.Destination, operation int8) {
+	co.c.t.Helper()
+	m := co.dispatched()
+	require.Equal(co.c.t, "ActiveMQ.Advisory.TempQueue", m.Destination.PhysicalName)
+	info := m.Message.DataStructure.(*openwire.DestinationInfo)
+	require.Equal(co.c.t, d, info.Destination)
+	require.Equal(co.c.t, operation, info.OperationType)
+}
+
+func TestRequestAndReply(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	asks, answers := dial(t, address, nil), dial(t, address, nil)
+	reply, second := temporary(asks, 1), temporary(asks, 2)
+	asks.ask(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: reply})
+	news, requests := answers.listen(), answers.consume(queue("requests"), nil)
+	news.hears(reply, 0)
+
+	asks.ask(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second})
+	m := asks.message(queue("requests"), "question")
+	m.ReplyTo = second
+	asks.ask(m)
+	news.hears(second, 0)
+	require.Equal(t, second, requests.want("question")[0].Message.ReplyTo, "and no sooner")
+
+	co := asks.consume(second, nil)
+	answers.send(second, "answer")
+	require.Equal(t, second, co.want("answer")[0].Destination)
+	answers.refused("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: answers.id.Value, Value: 99}, Destination: second, PrefetchSize: 1})
+
+	asks.ask(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second, OperationType: 1})
+	news.hears(second, 1)
+	asks.nc.Close()
+	news.hears(reply, 1)
+}
+
+func TestDurables(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	named := func(x *openwire.ConnectionInfo) { x.ClientID = "me" }
+	selective := func(x *openwire.ConsumerInfo) {
+		x.SubscriptionName, x.Selector, x.NoLocal = "d", "JMSPriority = 4", true
+	}
+	c, p := dial(t, address, named), dial(t, address, nil)
+	co := c.consume(topic("t"), selective)
+	c.refused("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
+	co.leave(0)
+	c.send(topic("t"), "own")
+	p.send(topic("t"), "other's")
+	c.ask(&openwire.RemoveInfo{ObjectID: &c.id})
+
+	c = dial(t, address, named)
+	co = c.consume(topic("t"), selective)
+	require.Equal(t, topic("t"), co.want("other's")[0].Destination)
+	co.leave(0)
+	c.ask(&openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
+	c.refused("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
+}
+
+func TestCompositesAndPatterns(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	onTopics := c.consume(topic("w.>"), nil)
+	onQueues := c.consume(queue("m.*,other"), nil)
+	c.send(queue("m.1,topic://w.a"), "x")
+	seen := map[string]openwire.Destination{}
+	for range 2 {
+		d := c.next().(*openwire.MessageDispatch)
+		seen[d.ConsumerID.String()] = d.Destination
+		require.Equal(t, queue("m.1,topic://w.a"), d.Message.OriginalDestination)
+	}
+	require.Equal(t, map[string]openwire.Destination{onTopics.info.ConsumerID.String(): topic("w.a"), onQueues.info.ConsumerID.String(): queue("m.1")}, seen)
+}
+
+// An application that lists destinations listens beside its client, which must go on hearing.
+func TestSeveralListenToAdvisories(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	own, queues := c.listen(), c.consume(topic("ActiveMQ.Advisory.TempQueue"), nil)
+	c.consume(topic("ActiveMQ.Advisory.TempTopic"), nil)
+	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+	own.hears(temporary(c, 1), 0)
+	queues.hears(temporary(c, 1), 0)
+	queues.leave(0)
+	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 2)})
+	own.hears(temporary(c, 2), 0)
+	require.Empty(t, c.early)
+}
+
+func TestScheduleIsManaged(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	send := func(to openwire.Destination, text string, properties ...openwire.Entry) {
+		m := c.message(to, text)
+		m.ReplyTo, m.Properties = queue("list"), openwire.AppendMap(nil, properties, false)
+		c.ask(m)
+	}
+	manage := func(action string, more ...openwire.Entry) {
+		send(topic("ActiveMQ.Scheduler.Management"), "", append(more, openwire.Entry{Name: "AMQ_SCHEDULER_ACTION", Value: action})...)
+	}
+	send(queue("q"), "first", openwire.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1e7)})
+	send(queue("q"), "second", openwire.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(2e7)})
+	list := c.consume(queue("list"), nil)
+	manage("BROWSE")
+	job, err := openwire.ParseMap(list.want("first", "second")[0].Message.Properties)
+	require.NoError(t, err)
+	manage("REMOVE", openwire.Entry{Name: "scheduledJobId", Value: job.Get("scheduledJobId")})
+	manage("BROWSE")
+	list.want("second")
+}

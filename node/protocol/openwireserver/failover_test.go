@@ -1,0 +1,178 @@
+package openwireserver_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/openwire"
+)
+
+// again is what a failover client says on a new socket.
+func again(c *client) func(*openwire.ConnectionInfo) {
+	return func(x *openwire.ConnectionInfo) {
+		x.ConnectionID, x.ClientID, x.FaultTolerant, x.FailoverReconnect = c.id, c.id.Value+"-client", true, true
+	}
+}
+
+func TestMessagesThatComeAgain(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
+	c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
+	m, transient := c.message(queue("q"), "1"), c.message(queue("q"), "2")
+	transient.Persistent = false
+	for range 2 {
+		c.ask(m)
+		c.ask(transient)
+		c = dial(t, address, again(c))
+	}
+	require.Equal(t, 2, log.Depth("q"))
+}
+
+// A client is back before the server knows that its socket is dead.
+func TestTheSameConnectionOnAnotherSocket(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	old := dial(t, address, nil)
+	old.ask(&openwire.DestinationInfo{ConnectionID: old.id, Destination: temporary(old, 1)})
+	durable := func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }
+	old.consume(topic("t"), durable)
+	old.consume(queue("q"), nil)
+
+	c := dialRaw(t, address)
+	c.greet("5.17.2")
+	c.refused("InvalidClientIDException", &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: old.id.Value + "-client"})
+	c.closed()
+
+	c = dial(t, address, again(old))
+	old.closed()
+	c.ask(&openwire.DestinationInfo{ConnectionID: c.id, Destination: temporary(c, 1)})
+	co := c.consume(topic("t"), durable)
+	c.send(topic("t"), "1")
+	co.want("1")
+	p := dial(t, address, nil)
+	p.send(queue("q"), "2")
+	c.consume(queue("q"), nil).want("2")
+}
+
+// A listener was at work while its leader died, and acknowledges on the new socket.
+func TestLateAcknowledgement(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
+	c := dial(t, address, nil)
+	c.send(queue("q"), "1", "2", "3")
+	got := c.consume(queue("q"), nil).want("1", "2", "3")
+	c.nc.Close()
+
+	c = dial(t, address, again(c))
+	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+	co.ack(standard, got[1], got[1], nil)
+	require.Equal(t, 2, log.Depth("q"))
+	co.ack(standard, got[1], got[1], nil)
+	require.Equal(t, 2, log.Depth("q"), "it is gone, which is no error")
+	c.tell(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
+	rest := co.want("1", "3")
+	require.EqualValues(t, 1, rest[0].RedeliveryCounter)
+}
+
+// A client plays a transaction back without its acknowledgement, whose number is missing then.
+func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
+	for name, x := range map[string]struct {
+		xa, lost bool
+		session  int64 // of the consumer; the producer's is 1
+		stored   int
+	}{
+		"lost":                        {false, true, 1, 0},
+		"nothing is lost":             {false, false, 1, 1},
+		"another session's":           {false, true, 2, 1},
+		"of a coordinator":            {true, true, 2, 0},
+		"of a coordinator, and whole": {true, false, 1, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, again(dial(t, address, nil)))
+			c.consume(queue("in"), func(info *openwire.ConsumerInfo) { info.ConsumerID.SessionID = x.session })
+			m := c.message(queue("out"), "made of it")
+			if m.TransactionID = branch; !x.xa {
+				m.TransactionID = openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.id}
+			}
+			c.tell(&openwire.TransactionInfo{TransactionID: m.TransactionID})
+			c.tell(m)
+			if x.lost {
+				c.last++
+			}
+			c.tell(&openwire.RemoveInfo{ObjectID: &m.ProducerID})
+			if x.xa {
+				c.ask(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
+			}
+			_, refused := finish(c, m.TransactionID, onePhase).(*openwire.ExceptionResponse)
+			require.Equal(t, x.stored == 0, refused)
+			require.Equal(t, x.stored, log.Depth("out"))
+		})
+	}
+}
+
+// With transactedIndividualAck, the lost acknowledgement precedes the transaction's messages.
+func TestLostAcknowledgementAtTheStartOfATransaction(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.consume(queue("in"), nil)
+	m := c.message(queue("out"), "result")
+	m.TransactionID = begin(c, 1)
+	c.last++
+	c.tell(m)
+	c.last-- // a repeated command does not fill the gap
+	c.tell(m)
+	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+}
+
+// A commit must not succeed without its acknowledgement, or the committed message is redelivered.
+func TestLostAcknowledgementOfAConsumeOnlyTransaction(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.consume(queue("in"), nil)
+	tx := begin(c, 1)
+	c.last++
+	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+}
+
+// A transaction that only consumed was committed, and the answer lost: nothing of it comes again.
+func TestCommitThatIsPlayedBack(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	for _, operation := range []int8{0, end, prepare} {
+		finish(c, branch, operation)
+	}
+	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
+	c.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
+}
+
+// A delivery that the client withholds from the application does not answer a pull.
+func TestPullThroughAFailover(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.send(queue("q"), "suppressed", "new")
+	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+	c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
+	co.ack(poison, nil, co.want("suppressed")[0], suppress)
+	co.want("suppressed")
+}
+
+// What a client sends after a failover for no reason is not answered, and does no harm.
+func TestSlipsOfAFailover(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dialRaw(t, address)
+	c.greet("5.17.2")
+	c.tell(&openwire.ConnectionControl{FaultTolerant: true})
+	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "x", FailoverReconnect: true})
+	c.tell(&openwire.Response{})
+	c.tell(&openwire.KeepAliveInfo{})
+	c.ask(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: -1}})
+	c.ask(&openwire.MessageAck{ConsumerID: openwire.ConsumerID{ConnectionID: "gone"}, AckType: standard})
+	require.Empty(t, c.early)
+}
+
+func temporary(c *client, number int) openwire.Destination {
+	return openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + string(rune('0'+number))}
+}

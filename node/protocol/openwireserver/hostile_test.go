@@ -1,0 +1,365 @@
+package openwireserver_test
+
+import (
+	"bytes"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/auth"
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwire"
+)
+
+// What nobody says who means well ends a connection without a word, and no other one.
+func TestStrangersAreCutOff(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	hello := &openwire.WireFormatInfo{Version: 12}
+	named := &openwire.ConnectionInfo{ConnectionID: openwire.ConnectionID{Value: "ID:x"}, ClientID: "x"}
+	for name, say := range map[string][]openwire.Command{
+		"who does not say hello":                  {named},
+		"who says it twice":                       {hello, hello},
+		"an old version":                          {&openwire.WireFormatInfo{Version: 9}},
+		"a hello of more than 4 KiB":              {&openwire.WireFormatInfo{Version: 12, Properties: make([]byte, 5000)}},
+		"a broker before its login":               {hello, &openwire.BrokerInfo{BrokerName: "b"}},
+		"a broker":                                {hello, named, &openwire.BrokerInfo{BrokerName: "b"}},
+		"shutdown before a login":                 {hello, &openwire.ControlCommand{Command: "shutdown"}},
+		"shutdown":                                {hello, named, &openwire.ControlCommand{Command: "shutdown"}},
+		"a message before a login":                {hello, &openwire.Message{Kind: openwire.ActiveMQTextMessage, Destination: queue("q")}},
+		"a consumer before a login":               {hello, &openwire.ConsumerInfo{Destination: queue("q")}},
+		"a login of more than 64 KiB":             {hello, &openwire.ConnectionInfo{ClientID: strings.Repeat("x", 65000), UserName: strings.Repeat("x", 65000)}},
+		"the end of what it cannot have":          {hello, named, &openwire.RemoveInfo{ObjectID: &openwire.BrokerID{Value: "b"}}},
+		"an exception with a class that is to be": {hello, named, &openwire.ExceptionResponse{Exception: openwire.Throwable{Class: "org.x.ClassPathXmlApplicationContext", Message: "http://x"}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := dialRaw(t, address)
+			for _, cmd := range say {
+				c.nc.Write(openwire.Append(nil, cmd)) // it may be closed before the last
+			}
+			for {
+				cmd, err := c.read()
+				if err != nil {
+					require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
+					break
+				}
+				_, told := cmd.(*openwire.ExceptionResponse)
+				require.False(t, told)
+			}
+		})
+	}
+	dial(t, address, nil).send(queue("q"), "the server is there")
+}
+
+// What is refused leaves the connection as it was.
+func TestRefusals(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
+		c.BodyMax, c.MaxSubscriptions = 100_000, 4
+	})
+	c := dial(t, address, nil)
+	id := func(n int64) openwire.ConsumerID {
+		return openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 9, Value: n}
+	}
+	consumer := func(change func(*openwire.ConsumerInfo)) openwire.Command {
+		x := &openwire.ConsumerInfo{ConsumerID: id(1), Destination: queue("q")}
+		change(x)
+		return x
+	}
+	message := func(change func(*openwire.Message)) openwire.Command {
+		m := c.message(queue("q"), "x")
+		change(m)
+		return m
+	}
+	temp := func(kind openwire.Type, name string) openwire.Destination {
+		return openwire.Destination{Kind: kind, PhysicalName: name}
+	}
+	other, long := dial(t, address, nil), strings.Repeat("x", 60_000)
+	for name, x := range map[string]struct {
+		class string
+		cmd   openwire.Command
+	}{
+		"XPATH": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) { x.Selector = "XPATH '//a'" })},
+		"a selector that does not end": {"InvalidSelectorException", consumer(func(x *openwire.ConsumerInfo) {
+			x.Selector = strings.Repeat("(", 60_000)
+		})},
+		"a long id of a consumer": {"JMSException", consumer(func(x *openwire.ConsumerInfo) { x.ConsumerID.ConnectionID = long })},
+		"a long id of a producer": {"JMSException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: long}, WindowSize: 1}},
+		"a long id of a transaction": {"JMSException", &openwire.TransactionInfo{
+			TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: long}}},
+		"no destination": {"InvalidDestinationException", consumer(func(x *openwire.ConsumerInfo) { x.Destination = openwire.Destination{} })},
+		"a temporary queue of another": {"InvalidDestinationException", &openwire.DestinationInfo{
+			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1")}},
+		"several in a temporary name": {"InvalidDestinationException", &openwire.DestinationInfo{
+			Destination: temp(openwire.ActiveMQTempQueue, c.id.Value+":1,queue://secret")}},
+		"to delete a queue": {"InvalidDestinationException", &openwire.DestinationInfo{Destination: queue("q"), OperationType: 1}},
+		"to delete a temporary queue of another": {"InvalidDestinationException", &openwire.DestinationInfo{
+			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1"), OperationType: 1}},
+		"too many properties": {"JMSException", message(func(m *openwire.Message) {
+			m.Properties = openwire.AppendMap(nil, make(openwire.Map, 1001), false)
+		})},
+		"an advisory": {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = topic("ActiveMQ.Advisory.Connection") })},
+		"an advisory among others": {"InvalidDestinationException", message(func(m *openwire.Message) {
+			m.Destination = queue("q,topic://ActiveMQ.Advisory.TempQueue")
+		})},
+		"a message above the limit": {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 3_000_000) })},
+		"a body above the limit":    {"ResourceAllocationException", message(func(m *openwire.Message) { m.Content = make([]byte, 200_000) })},
+		"more properties than bytes": {"JMSException", message(func(m *openwire.Message) {
+			m.Properties = []byte{0x7f, 0xff, 0xff, 0xff}
+		})},
+		"a name above the limit":                {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = queue(strings.Repeat("x", 5000)) })},
+		"an acknowledgement of an unknown kind": {"JMSException", &openwire.MessageAck{ConsumerID: c.consume(queue("other"), nil).info.ConsumerID, AckType: 5}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c.t = t
+			require.Less(t, len(c.refused(x.class, x.cmd).Message), 2000)
+		})
+	}
+	c.t = t
+	for n := range int64(3) {
+		c.ask(&openwire.ConsumerInfo{ConsumerID: id(n), Destination: queue("other")})
+	}
+	c.refused("ResourceAllocationException", &openwire.ConsumerInfo{ConsumerID: id(4), Destination: queue("other")})
+	for n := range int64(4) {
+		c.ask(&openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: n}, WindowSize: 1})
+	}
+	c.refused("ResourceAllocationException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: 4}, WindowSize: 1})
+	require.Zero(t, log.Depth("q"))
+	c.send(queue("q"), "it goes on")
+}
+
+// A client may open so many transactions and temporary destinations, and no more.
+func TestLimitsOfAConnection(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	for name, open := range map[string]func(*client, int64) openwire.Command{
+		"transactions": func(c *client, n int64) openwire.Command {
+			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: n, ConnectionID: c.id}}
+		},
+		"two-phase transactions": func(c *client, n int64) openwire.Command {
+			return &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(n)}}
+		},
+		"consumers of advisories": func(c *client, n int64) openwire.Command {
+			return &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: n + 1}, Destination: topic("ActiveMQ.Advisory.TempTopic")}
+		},
+		"temporary destinations": func(c *client, n int64) openwire.Command {
+			return &openwire.DestinationInfo{Destination: openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":" + strconv.FormatInt(n, 10)}}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, n := dial(t, address, nil), int64(0)
+			for ; n < 20_000; n++ {
+				if _, refused := c.request(open(c, n)).(*openwire.ExceptionResponse); refused {
+					break
+				}
+			}
+			require.Less(t, n, int64(20_000))
+			c.send(queue("q"), "it goes on")
+		})
+	}
+}
+
+// journal is a log that several may write and read.
+type journal struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (j *journal) Write(p []byte) (int, error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.b.Write(p)
+}
+
+func (j *journal) String() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.b.String()
+}
+
+// Rights are held against each part of a list, and passcodes are not told.
+func TestLogins(t *testing.T) {
+	var written journal
+	logger := slog.New(slog.NewTextHandler(&written, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	passcode, kept := auth.NewPasscode()
+	path := filepath.Join(t.TempDir(), "users.yaml")
+	var users []byte
+	for _, e := range []auth.Entry{{Name: "u", Send: []string{"/queue/mine.>"}, Receive: []string{"/queue/mine.>"}}, {Name: "v", Send: []string{"/queue/>"}}} {
+		var err error
+		e.Passcode = kept
+		users, err = auth.Add(users, e)
+		require.NoError(t, err)
+	}
+	require.NoError(t, os.WriteFile(path, users, 0o600))
+	gate, err := auth.Open(path, logger)
+	require.NoError(t, err)
+	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.Users, c.Logger = gate, logger })
+	as := func(name string) func(*openwire.ConnectionInfo) {
+		return func(x *openwire.ConnectionInfo) { x.UserName, x.Password = name, passcode }
+	}
+
+	for _, wrong := range []string{"u", "nobody"} {
+		c := dialRaw(t, address)
+		c.greet("6.1.0")
+		require.Equal(t, "java.lang.SecurityException", c.refused("SecurityException", &openwire.ConnectionInfo{
+			ConnectionID: c.id, ClientID: "x", UserName: wrong, Password: "wr0ng-passcode"}).Class)
+		c.closed()
+	}
+	c := dial(t, address, as("u"))
+	c.send(queue("mine.a"), "x")
+	temporary := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":1"}
+	c.ask(&openwire.DestinationInfo{Destination: temporary})
+	for _, to := range []openwire.Destination{queue("theirs"), queue("mine.a,theirs"), queue("mine.a,topic://t"),
+		{Kind: openwire.ActiveMQTempQueue, PhysicalName: temporary.PhysicalName + ",queue://theirs"}} {
+		c.refused("SecurityException", c.message(to, "x"))
+		c.refused("SecurityException", &openwire.ProducerInfo{Destination: to})
+		c.refused("SecurityException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: to})
+	}
+
+	// Whoever knows the name of a connection does not get it.
+	thief := dial(t, address, func(x *openwire.ConnectionInfo) {
+		as("v")(x)
+		x.ConnectionID, x.ClientID, x.FailoverReconnect = c.id, c.id.Value+"-client", true
+	})
+	thief.refused("InvalidDestinationException", &openwire.DestinationInfo{Destination: temporary})
+	thief.refused("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
+	c.send(temporary, "it is still there")
+
+	// Nor does who knows that of a transaction.
+	c.work(queue("mine.a"), "x")
+	for _, operation := range []int8{prepare, commit} {
+		thief.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: rollback})
+		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, operation))
+	}
+	require.NotContains(t, written.String(), passcode)
+	require.NotContains(t, written.String(), "wr0ng")
+}
+
+// A text of a client comes to others as it is, and to the log as one line.
+func TestPoisonWithATale(t *testing.T) {
+	var written journal
+	log := brokertest.NewLog()
+	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
+		c.Logger = slog.New(slog.NewTextHandler(&written, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	})
+	c := dial(t, address, nil)
+	c.send(queue("q"), "1")
+	co := c.consume(queue("q"), nil)
+	co.ack(poison, nil, co.want("1")[0], func(a *openwire.MessageAck) {
+		a.PoisonCause = openwire.Throwable{Class: strings.Repeat("java.lang.Runtime", 3000), Message: "\x1b[2J\nlevel=ERROR" + strings.Repeat("x", 60_000)}
+	})
+	c.consume(queue("DLQ"), nil).want("1")
+	require.NotContains(t, written.String(), "\nlevel=ERROR")
+}
+
+func TestNobodySaysWhoHeIs(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	m, rest := c.message(queue("q"), "1"), openwire.Entry{Name: "n", Value: int32(1)}
+	m.UserID, m.Properties = "root", openwire.AppendMap(nil, openwire.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
+	c.ask(m)
+	got := c.consume(queue("q"), nil).want("1")[0].Message
+	require.Empty(t, got.UserID)
+	require.Equal(t, openwire.AppendMap(nil, openwire.Map{rest}, false), got.Properties)
+}
+
+// Objects are not read on their way, and nothing is inflated: these could not be.
+func TestBodiesAreNotLookedInto(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dial(t, address, nil)
+	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Selector = "n IS NULL" })
+	for kind, body := range map[openwire.Type]string{
+		openwire.ActiveMQObjectMessage: "\xac\xed\x00\x05sr\xff\xff", openwire.ActiveMQBytesMessage: "\x7f\xff\xff\xff\x78\x9c",
+	} {
+		m := c.message(queue("q"), "")
+		m.Kind, m.Content, m.Compressed = kind, []byte(body), kind == openwire.ActiveMQBytesMessage
+		c.ask(m)
+		got := co.dispatched().Message
+		require.Equal(t, []any{kind, body, m.Compressed}, []any{got.Kind, string(got.Content), got.Compressed})
+	}
+}
+
+// A server says no more of itself than its name.
+func TestWhatTheServerTells(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c := dialRaw(t, address)
+	c.tell(&openwire.WireFormatInfo{Version: 12})
+	properties, err := openwire.ParseMap(c.next().(*openwire.WireFormatInfo).Properties)
+	require.NoError(t, err)
+	for _, e := range properties {
+		require.NotContains(t, []string{"PlatformDetails", "Host"}, e.Name)
+	}
+	require.Empty(t, c.next().(*openwire.BrokerInfo).BrokerURL)
+}
+
+// pipes accepts one end of pipes, for a bubble of fake time.
+type pipes struct {
+	conns chan net.Conn
+	end   chan struct{}
+}
+
+func (l *pipes) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.end:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipes) Close() error   { close(l.end); return nil }
+func (l *pipes) Addr() net.Addr { return &net.TCPAddr{} }
+
+func TestSilence(t *testing.T) {
+	for name, x := range map[string]struct {
+		say  []openwire.Command
+		ends time.Duration
+	}{
+		"before the hello":        {nil, 30 * time.Second},
+		"before the login":        {[]openwire.Command{&openwire.WireFormatInfo{Version: 12}}, 30 * time.Second},
+		"of a client that is let": {[]openwire.Command{hello(9000), &openwire.ConnectionInfo{ClientID: "x"}}, 18 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := &pipes{make(chan net.Conn), make(chan struct{})}
+				serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
+				a, b := net.Pipe()
+				l.conns <- b
+				began, beats := time.Now(), 0
+				go func() {
+					for _, cmd := range x.say {
+						a.Write(openwire.Append(nil, cmd))
+					}
+				}()
+				dec := openwire.NewDecoder(a)
+				for {
+					cmd, err := dec.Next()
+					if err != nil {
+						break
+					}
+					if k, is := cmd.(*openwire.KeepAliveInfo); is {
+						require.False(t, k.ResponseRequired)
+						beats++
+					}
+				}
+				require.Equal(t, x.ends, time.Since(began))
+				if len(x.say) == 2 {
+					require.InDelta(t, 6, beats, 1, "one each third of the time")
+				}
+			})
+		})
+	}
+}
+
+// hello is that of a client which gives up after so many milliseconds of silence.
+func hello(silence int64) *openwire.WireFormatInfo {
+	return &openwire.WireFormatInfo{Version: 12, Properties: openwire.AppendMap(nil, openwire.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
+}

@@ -1,0 +1,400 @@
+package openwireserver_test
+
+import (
+	"fmt"
+	"net"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwire"
+)
+
+func suppress(a *openwire.MessageAck) {
+	a.PoisonCause.Message = "Suppressing duplicate delivery on connection, consumer ID:x"
+}
+
+// failoverClient keeps the Java client's record of deliveries while leaders change. It needs a
+// synctest bubble. The broker allows one redelivery.
+type failoverClient struct {
+	*client
+	log    *brokertest.Log
+	broker *broker.Broker
+	server *connector.Server
+	pipes  *pipes
+	audit  map[string]bool
+}
+
+func newFailoverClient(t *testing.T) *failoverClient {
+	f := &failoverClient{log: brokertest.NewLog(), audit: map[string]bool{}}
+	f.lead(t, func(x *openwire.ConnectionInfo) { x.ClientID = x.ConnectionID.Value + "-client" })
+	return f
+}
+
+// lead starts a leader and connects to it.
+func (f *failoverClient) lead(t testing.TB, change func(*openwire.ConnectionInfo)) {
+	f.pipes = &pipes{make(chan net.Conn), make(chan struct{})}
+	f.server, _ = serve(t, f.log, func(cfg *connector.Config, x *connector.Listener) {
+		x.Listener.Close()
+		x.Listener = f.pipes
+		cfg.Broker = f.log.Broker(t, func(c *broker.Config) {
+			c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max = 1 })
+		})
+		f.broker = cfg.Broker
+	})
+	f.connect(t, change)
+}
+
+func (f *failoverClient) connect(t testing.TB, change func(*openwire.ConnectionInfo)) {
+	own, other := net.Pipe()
+	f.pipes.conns <- other
+	f.client = newClient(t, own)
+	f.greet("5.17.2")
+	info := &openwire.ConnectionInfo{ConnectionID: f.id}
+	change(info)
+	f.id = info.ConnectionID
+	f.ask(info)
+}
+
+func (f *failoverClient) failOver() {
+	f.server.Close("failover")
+	synctest.Wait()
+	f.lead(f.t, again(f.client))
+}
+
+// receive returns the next deliveries that pass the duplicate check, and suppresses the others.
+func (f *failoverClient) receive(co *consumer, texts ...string) (all []*openwire.MessageDispatch) {
+	f.t.Helper()
+	for len(all) < len(texts) {
+		d := co.dispatched()
+		id := d.Message.MessageID
+		key := fmt.Sprint(id.ProducerID, id.ProducerSequenceID)
+		if f.audit[key] {
+			co.ack(poison, d, d, suppress)
+			continue
+		}
+		f.audit[key] = true
+		require.Equal(f.t, texts[len(all)], string(d.Message.Content[4:]))
+		all = append(all, d)
+	}
+	return all
+}
+
+// advanceClock moves the fake clock of a synctest bubble. It takes no real time.
+func advanceClock(d time.Duration) { <-time.After(d) }
+
+func numbers(n int) (texts []string) {
+	for i := range n {
+		texts = append(texts, strconv.Itoa(i))
+	}
+	return texts
+}
+
+// The client's record covers a part of the backlog. The messages after that part must not
+// overtake it, whatever the consumer's acknowledgement pattern is.
+func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
+	for _, x := range []struct {
+		name       string
+		batch      int
+		transacted bool
+		work       time.Duration
+	}{
+		{"auto", 1, false, 0}, {"slow", 1, false, time.Second}, {"longer than the probe period", 1, false, 400 * time.Millisecond},
+		{"client batch", 8, false, 0}, {"transacted", 1, true, 0}, {"transacted batch", 8, true, 0},
+	} {
+		for _, from := range []string{"queue", "composite", "durable"} {
+			for _, rolledBack := range []int{0, 3, 29} {
+				t.Run(fmt.Sprint(x.name, "/", from, "/", rolledBack), func(t *testing.T) {
+					synctest.Test(t, func(t *testing.T) {
+						f, texts := newFailoverClient(t), numbers(64)
+						to, source, subscription := queue("q"), queue("q"), ""
+						switch from {
+						case "composite":
+							source = queue("q,other")
+						case "durable":
+							to, source, subscription = topic("t"), topic("t"), "d"
+						}
+						options := func(i *openwire.ConsumerInfo) { i.PrefetchSize, i.SubscriptionName = 32, subscription }
+						co := f.consume(source, options)
+						for i, text := range texts {
+							m := f.message(to, text)
+							m.GroupID = new(strconv.Itoa(i % 3))
+							f.ask(m)
+						}
+						old := f.receive(co, texts[:32]...)
+						for _, d := range old[:rolledBack] { // the client removes some discarded messages from its record
+							delete(f.audit, fmt.Sprint(d.Message.MessageID.ProducerID, d.Message.MessageID.ProducerSequenceID))
+						}
+						f.failOver()
+						co = f.consume(source, options)
+						for i := 0; i < len(texts); i += x.batch {
+							got := f.receive(co, texts[i:i+x.batch]...)
+							if i < len(old) {
+								require.Equal(t, old[i].Message.MessageID.String(), got[0].Message.MessageID.String())
+							}
+							require.Equal(t, i < 3, got[0].Message.GroupFirstForConsumer)
+							if i < len(old) && rolledBack == 0 && !x.transacted {
+								require.EqualValues(t, 1, got[0].RedeliveryCounter, "it may be a duplicate")
+							}
+							advanceClock(x.work)
+							var tx openwire.TransactionID
+							if x.transacted {
+								tx = begin(f.client, int64(i))
+							}
+							co.ack(standard, got[0], got[x.batch-1], inTransaction(tx, int32(x.batch)))
+							if x.transacted {
+								require.IsType(t, &openwire.Response{}, finish(f.client, tx, onePhase))
+							}
+						}
+						f.failOver()
+						f.consume(source, options)
+						f.consume(queue("DLQ.suppressed,DLQ"), nil)
+						f.nothingComes()
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestProbingEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailoverClient(t)
+		f.send(queue("q"), numbers(40)...)
+		f.failOver()
+		co := f.consume(queue("q"), nil)
+		for _, text := range numbers(26) {
+			d := co.want(text)[0]
+			f.nothingComes()
+			advanceClock(400 * time.Millisecond)
+			co.ack(standard, d, d, nil)
+		}
+		start := time.Now()
+		co.want(numbers(40)[26:]...)
+		require.Zero(t, time.Since(start))
+	})
+}
+
+// The client cannot detect that an alias is a duplicate.
+func TestAliasesAreFlaggedOutsideTransactions(t *testing.T) {
+	for transacted, counter := range map[bool]int32{false: 1, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFailoverClient(t)
+			f.send(queue("q"), "1", "2")
+			f.failOver()
+			co := f.consume(queue("q"), nil)
+			require.Zero(t, f.receive(co, "1")[0].RedeliveryCounter)
+			if transacted {
+				begin(f.client, 1)
+			}
+			require.Equal(t, counter, f.receive(co, "2")[0].RedeliveryCounter)
+		})
+	}
+}
+
+// A transacted consumer can withhold a message although it no longer has a copy. The message must
+// be neither committed nor left unacknowledged with that consumer.
+func TestWithheldProbeIsRedelivered(t *testing.T) {
+	for _, kind := range []int8{delivered, individual} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFailoverClient(t)
+			f.send(queue("q"), "1", "2")
+			f.failOver()
+			co := f.consume(queue("q"), nil)
+			ack := &openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: kind, MessageCount: 1, LastMessageID: f.receive(co, "1")[0].Message.MessageID}
+			if kind == individual {
+				ack.TransactionID = begin(f.client, 1)
+			}
+			f.tell(ack)
+			f.closed()
+
+			f.connect(t, again(f.client))
+			co = f.consume(queue("q"), nil)
+			for i, d := range co.want("1", "2") {
+				require.NotEqual(t, ack.LastMessageID.ProducerID, d.Message.MessageID.ProducerID)
+				tx := begin(f.client, int64(2+i))
+				co.ack(individual, nil, d, inTransaction(tx, 1))
+				require.IsType(t, &openwire.Response{}, finish(f.client, tx, onePhase))
+			}
+			require.Zero(t, f.log.Depth("q"))
+		})
+	}
+}
+
+func TestSuppressionsDoNotCount(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailoverClient(t)
+		f.send(queue("q"), "1")
+		f.receive(f.consume(queue("q"), nil), "1")
+		for range 10 {
+			f.failOver()
+			require.EqualValues(t, 1, f.receive(f.consume(queue("q"), nil), "1")[0].RedeliveryCounter)
+		}
+		require.Equal(t, 1, f.log.Depth("q"))
+		require.Zero(t, f.log.Depth("DLQ")+f.log.Depth("DLQ.suppressed"))
+	})
+}
+
+// exhausted gives a poison acknowledgement the cause of an exhausted redelivery policy.
+func exhausted(stage string, limit int) func(*openwire.MessageAck) {
+	return func(a *openwire.MessageAck) {
+		a.PoisonCause.Message = fmt.Sprintf("%s exceeds redelivery policy limit:RedeliveryPolicy {destination = null, maximumRedeliveries = %d, preDispatchCheck = true}", stage, limit)
+	}
+}
+
+// JMSRedelivered needs a counter of 1, which costs one attempt of the client's policy.
+func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
+	// Each function leaves a message in q that has the redelivered flag and a count of 0.
+	for origin, prepare := range map[string]func(*failoverClient){
+		"suppressed": func(f *failoverClient) {
+			f.send(queue("q"), "1")
+			f.receive(f.consume(queue("q"), nil), "1")
+			f.failOver()
+		},
+		"moved": func(f *failoverClient) {
+			f.send(queue("old"), "1")
+			co := f.consume(queue("old"), nil)
+			co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
+			_, err := f.broker.Move(f.t.Context(), "old", "q", nil, nil)
+			require.NoError(f.t, err)
+		},
+		"prefetched by a lost connection": func(f *failoverClient) {
+			f.send(queue("q"), "0", "1")
+			f.consume(queue("q"), nil).want("0", "1")
+			f.nc.Close()
+			synctest.Wait()
+			f.connect(f.t, func(x *openwire.ConnectionInfo) { x.ClientID = "other" })
+			co := f.consume(queue("q"), func(i *openwire.ConsumerInfo) { i.PrefetchSize = 2 })
+			d := co.want("0", "1")[0]
+			co.ack(individual, nil, d, nil)
+			co.leave(d.Message.MessageID.BrokerSequenceID)
+		},
+	} {
+		for name, x := range map[string]struct {
+			stage   string
+			limit   int
+			counter int32 // of the additional delivery; -1 for none
+		}{
+			"rejected before the first attempt": {"listener dispatch[1] to ID:x", 0, 0},
+			"one of two attempts made":          {"Delivery[2]", 1, 1},
+			"the only attempt made":             {"Delivery[2]", 0, -1},
+		} {
+			t.Run(origin+"/"+name, func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					f := newFailoverClient(t)
+					prepare(f)
+					co := f.consume(queue("q"), nil)
+					d := f.receive(co, "1")[0]
+					require.EqualValues(t, 1, d.RedeliveryCounter)
+					co.ack(poison, nil, d, exhausted(x.stage, x.limit))
+					if x.counter >= 0 {
+						synctest.Wait()
+						require.Zero(t, f.log.Depth("DLQ"), "dead-lettered one attempt early")
+						d = f.receive(co, "1")[0]
+						require.Equal(t, x.counter, d.RedeliveryCounter)
+						co.ack(poison, nil, d, exhausted(x.stage, x.limit))
+					}
+					synctest.Wait()
+					require.Equal(t, 1, f.log.Depth("DLQ"))
+				})
+			})
+		}
+	}
+}
+
+// A delivery that the application left unacknowledged counts as an attempt.
+func TestFailedDeliveryCostsAnAttempt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailoverClient(t)
+		f.send(queue("q"), "1")
+		co := f.consume(queue("q"), nil)
+		co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
+		co = f.consume(queue("q"), nil)
+		co.ack(poison, nil, co.want("1")[0], exhausted("Dispatch[1] to ID:x", 0))
+		synctest.Wait()
+		require.Equal(t, 1, f.log.Depth("DLQ"))
+	})
+}
+
+// Messages with one ID, such as the dead letters of a composite send, are suppressed without
+// any failover.
+func TestCopiesWithOneIDAreDelivered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFailoverClient(t)
+		m := f.message(queue("q"), "copy")
+		for range 4 {
+			f.ask(m)
+		}
+		co := f.consume(queue("q"), nil)
+		for _, d := range f.receive(co, "copy", "copy", "copy", "copy") {
+			require.Equal(t, m.MessageID.String(), d.Message.MessageID.String())
+			co.ack(individual, nil, d, nil)
+		}
+		require.Zero(t, f.log.Depth("q"))
+	})
+}
+
+// The client receives 1 and 2 under aliases from the second leader, and acknowledges to the third.
+func TestAliasesAcrossTwoFailovers(t *testing.T) {
+	idle := func(i *openwire.ConsumerInfo) { i.PrefetchSize = 0 }
+	xa := func(f *failoverClient, co *consumer, got []*openwire.MessageDispatch) openwire.Command {
+		f.tell(&openwire.TransactionInfo{TransactionID: branch})
+		co.ack(standard, got[0], got[1], inTransaction(branch, 2))
+		finish(f.client, branch, end)
+		return finish(f.client, branch, prepare)
+	}
+	for name, x := range map[string]struct {
+		run  func(*testing.T, *failoverClient, *consumer, []*openwire.MessageDispatch)
+		left []string
+	}{
+		"late": {func(_ *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
+			f.failOver()
+			f.consume(queue("q"), idle).ack(individual, nil, got[1], nil)
+		}, []string{"1", "3"}},
+		"range": {func(_ *testing.T, f *failoverClient, co *consumer, got []*openwire.MessageDispatch) {
+			co.ack(standard, got[0], got[1], nil)
+		}, []string{"3"}},
+		"stale range": {func(t *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
+			f.failOver()
+			co := f.consume(queue("q"), nil)
+			f.receive(co, "1", "2", "3")
+			tx := begin(f.client, 1)
+			co.ack(standard, got[0], got[1], inTransaction(tx, 2))
+			require.IsType(t, &openwire.ExceptionResponse{}, finish(f.client, tx, onePhase))
+		}, []string{"1", "2", "3"}},
+		"XA, prepared": {func(t *testing.T, f *failoverClient, co *consumer, got []*openwire.MessageDispatch) {
+			require.IsType(t, &openwire.IntegerResponse{}, xa(f, co, got))
+			f.failOver()
+			f.receive(f.consume(queue("q"), nil), "3")
+			require.IsType(t, &openwire.IntegerResponse{}, finish(f.client, branch, commit))
+		}, []string{"3"}},
+		"XA, stale": {func(t *testing.T, f *failoverClient, _ *consumer, got []*openwire.MessageDispatch) {
+			f.failOver()
+			co := f.consume(queue("q"), nil)
+			f.receive(co, "1", "2", "3")
+			require.IsType(t, &openwire.ExceptionResponse{}, xa(f, co, got))
+		}, []string{"1", "2", "3"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFailoverClient(t)
+				f.send(queue("q"), "1", "2", "3")
+				f.receive(f.consume(queue("q"), nil), "1", "2", "3")
+				advanceClock(time.Second) // broker sequences come from the clock
+				f.failOver()
+				co := f.consume(queue("q"), nil)
+				x.run(t, f, co, f.receive(co, "1", "2", "3"))
+				f.failOver()
+				require.Equal(t, len(x.left), f.log.Depth("q"))
+				f.receive(f.consume(queue("q"), nil), x.left...)
+			})
+		})
+	}
+}

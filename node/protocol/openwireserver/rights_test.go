@@ -1,0 +1,147 @@
+package openwireserver_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/auth"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/destination"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/openwire"
+)
+
+// Every way to name a destination is held against the rights of the login.
+func TestRights(t *testing.T) {
+	passcode, kept := auth.NewPasscode()
+	everything := []string{"/queue/>", "/topic/>"}
+	text, err := auth.Add(nil, auth.Entry{Name: "root", Passcode: kept, Send: everything, Receive: everything})
+	require.NoError(t, err)
+	text, err = auth.Add(text, auth.Entry{Name: "u", Passcode: kept, Send: []string{"/queue/out.>", "/topic/VirtualTopic.ok"}, Receive: []string{"/queue/in.*", "/topic/t.>"}})
+	require.NoError(t, err)
+	path := filepath.Join(t.TempDir(), "users.yaml")
+	require.NoError(t, os.WriteFile(path, text, 0o600))
+	gate, err := auth.Open(path, nil)
+	require.NoError(t, err)
+	log := brokertest.NewLog()
+	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) { c.Users = gate })
+	root := dial(t, address, func(x *openwire.ConnectionInfo) { x.UserName, x.Password, x.ClientID = "root", passcode, "shared" })
+	temporary := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: root.id.Value + ":1"}
+	announce := func(d openwire.Destination, operation int8) *openwire.DestinationInfo {
+		return &openwire.DestinationInfo{Destination: d, OperationType: operation}
+	}
+	root.ask(announce(temporary, 0))
+	root.consume(temporary, nil)
+	root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).leave(0)
+	c := dial(t, address, func(x *openwire.ConnectionInfo) { // the ids of another login are no one's but theirs
+		x.UserName, x.Password, x.ClientID, x.ConnectionID = "u", passcode, "shared", root.id
+	})
+
+	tx := openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 1, ConnectionID: c.id}
+	send := func(to openwire.Destination, change func(*openwire.Message)) openwire.Command {
+		m := c.message(to, "x")
+		if change != nil {
+			change(m)
+		}
+		return m
+	}
+	replyTo := func(d openwire.Destination) func(*openwire.Message) {
+		return func(m *openwire.Message) { m.ReplyTo = d }
+	}
+	later := func(m *openwire.Message) {
+		m.Properties = openwire.AppendMap(nil, openwire.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: int64(3600000)}}, false)
+	}
+	consumers := int64(100)
+	receive := func(from openwire.Destination, change func(*openwire.ConsumerInfo)) openwire.Command {
+		consumers++
+		x := &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 1, Value: consumers}, Destination: from}
+		if change != nil {
+			change(x)
+		}
+		return x
+	}
+	produce := func(to openwire.Destination) openwire.Command {
+		return &openwire.ProducerInfo{ProducerID: openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: 1}, Destination: to}
+	}
+	const noSend, noReceive = "u may not send to ", "u may not receive from "
+	for i, x := range []struct {
+		cmd  openwire.Command
+		want string // part of the exception, "" for none
+	}{
+		{produce(queue("out")), ""},
+		{produce(openwire.Destination{}), ""}, // each message names its own
+		{produce(queue("secret")), noSend + "/queue/secret"},
+		{produce(queue("out,secret")), noSend + "/queue/secret"},
+
+		{send(queue("out"), nil), ""},
+		{send(queue("out.a,topic://VirtualTopic.ok"), nil), ""},
+		{send(queue("secret"), nil), noSend + "/queue/secret"},
+		{send(queue(" secret"), nil), noSend + "/queue/"},
+		{send(topic("out"), nil), noSend + "/topic/out"},
+		{send(topic("queue://secret"), nil), noSend + "/queue/secret"},
+		{send(queue("out,queue://secret"), nil), noSend + "/queue/secret"},
+		{send(queue("out, queue://secret"), nil), noSend + "/queue/secret"},
+		{send(topic("VirtualTopic.ok,queue://out,secret"), nil), noSend + "/topic/secret"},
+		{send(queue("Consumer.a.VirtualTopic.ok"), nil), noSend + "/queue/Consumer.a.VirtualTopic.ok"},
+		{send(queue("DLQ"), nil), noSend + "/queue/DLQ"},
+		{send(queue("out.*"), nil), "wildcards"},
+		{send(queue("secret"), func(m *openwire.Message) { m.Persistent = false }), noSend + "/queue/secret"},
+		{send(queue("secret"), func(m *openwire.Message) { m.OriginalDestination = queue("out") }), noSend + "/queue/secret"},
+		{send(queue("secret"), later), noSend + "/queue/secret"},
+		{send(queue("out"), replyTo(queue("secret"))), noReceive + "/queue/secret"},
+		{send(queue("out"), replyTo(queue("out,secret"))), noReceive + "/queue/secret"},
+		{send(queue("out"), replyTo(queue("in.a"))), ""},
+		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx}, ""},
+		{send(queue("out.transacted"), func(m *openwire.Message) { m.TransactionID = tx }), ""},
+		{send(queue("secret"), func(m *openwire.Message) { m.TransactionID = tx }), noSend + "/queue/secret"},
+		{&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: tx, Operation: 2}, "rolled back: " + noSend + "/queue/secret"},
+
+		{receive(queue("in.a"), nil), ""},
+		{receive(queue("in.*"), nil), ""},
+		{receive(topic("t.>"), nil), ""},
+		{receive(queue("in.>"), nil), noReceive + "/queue/in.>"},
+		{receive(queue("*.a"), nil), noReceive + "/queue/*.a"},
+		{receive(queue(">"), nil), noReceive + "/queue/>"},
+		{receive(topic(">"), nil), noReceive + "/topic/>"},
+		{receive(queue("out"), nil), noReceive + "/queue/out"},
+		{receive(queue("in.a,secret"), nil), noReceive + "/queue/secret"},
+		{receive(queue("in.a,topic://secret"), nil), noReceive + "/topic/secret"},
+		{receive(topic("queue://secret"), nil), noReceive + "/queue/secret"},
+		{receive(queue("Consumer.a.>"), nil), noReceive + "/queue/Consumer.a.>"},
+		{receive(queue("DLQ"), nil), noReceive + "/queue/DLQ"},
+		{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Browser = true }), noReceive + "/queue/secret"},
+		{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Selector = "a = 'b'" }), noReceive + "/queue/secret"},
+		{receive(queue("secret"), func(x *openwire.ConsumerInfo) { x.Exclusive = true }), noReceive + "/queue/secret"},
+		{receive(topic("secret"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "mine" }), noReceive + "/topic/secret"},
+		{receive(topic("t.mine"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "mine" }), ""},
+
+		{send(temporary, nil), ""},
+		{send(queue("out"), replyTo(temporary)), ""},
+		{receive(temporary, nil), "belongs to"},
+		{receive(queue("in.a,temp-queue://"+temporary.PhysicalName), nil), "belongs to"},
+		{announce(temporary, 0), "another connection has"},
+		{announce(temporary, 1), ""}, // which does nothing
+		{receive(temporary, nil), "belongs to"},
+		{announce(queue("secret"), 0), ""}, // nor does this
+		{announce(queue("secret"), 1), "only temporary destinations"},
+		{&openwire.RemoveSubscriptionInfo{ConnectionID: root.id, ClientID: "shared", SubscriptionName: "d"}, "belongs to another login"},
+		{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another login"},
+	} {
+		got, refused := c.request(x.cmd).(*openwire.ExceptionResponse)
+		require.Equal(t, x.want != "", refused, "%d: %#v", i, x.cmd)
+		if refused {
+			require.Contains(t, got.Exception.Message, x.want, "%d: %#v", i, x.cmd)
+		}
+	}
+	for _, q := range []string{"secret", " secret", "DLQ", "out.transacted", "in.a", "Consumer.a.VirtualTopic.ok", destination.Schedule} {
+		require.Zero(t, log.Depth(q), "nothing was done of what was refused: %q", q)
+	}
+	require.Equal(t, 3, log.Depth("out"))
+
+	raw := dialRaw(t, address)
+	raw.greet("5.17.2")
+	require.Equal(t, "java.lang.SecurityException", raw.refused("SecurityException", &openwire.ConnectionInfo{ConnectionID: raw.id, UserName: "u", Password: "wrong"}).Class)
+}

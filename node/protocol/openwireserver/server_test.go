@@ -1,0 +1,68 @@
+package openwireserver_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/openwire"
+)
+
+var errDeadline = os.ErrDeadlineExceeded
+
+// Kinds of acknowledgements.
+const (
+	delivered  = 0
+	poison     = 1
+	standard   = 2
+	individual = 4
+	expired    = 6
+)
+
+func TestSendAndReceive(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
+	p, c := dial(t, address, nil), dial(t, address, nil)
+	p.send(queue("a"), "1", "2", "3", "4", "5")
+	require.Equal(t, 5, log.Depth("a"), "answered when it is stored")
+
+	co := c.consume(queue("a"), nil)
+	got := co.want("1", "2", "3", "4", "5")
+	require.Equal(t, p.id.Value+":1:1:1", got[0].Message.MessageID.String(), "the client's id")
+	require.Equal(t, queue("a"), got[0].Destination)
+	co.ack(standard, nil, got[0], nil)
+	co.ack(individual, nil, got[2], nil)
+	co.ack(standard, got[3], got[4], nil)
+	require.Equal(t, 1, log.Depth("a"))
+	stale := *got[1]
+	stale.Message.MessageID.ProducerSequenceID = 77
+	co.ack(individual, nil, &stale, nil)
+	require.Equal(t, 1, log.Depth("a"), "what is acknowledged is not what has the number now")
+	co.leave(got[4].Message.MessageID.BrokerSequenceID)
+	d := c.consume(queue("a"), nil).want("2")[0]
+	require.EqualValues(t, 1, d.RedeliveryCounter)
+	require.EqualValues(t, 1, d.Message.RedeliveryCounter)
+
+	c.ask(&openwire.RemoveInfo{ObjectID: &c.id})
+	c.tell(&openwire.ShutdownInfo{})
+	c.closed()
+}
+
+// A pool takes a connection back and hands it to somebody else, on the same socket.
+func TestAConnectionThatBeginsAnew(t *testing.T) {
+	_, address := serve(t, brokertest.NewLog())
+	c, other := dial(t, address, nil), dial(t, address, nil)
+	news := other.listen()
+	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+	news.hears(temporary(c, 1), 0)
+	c.send(queue("q"), "1")
+	c.consume(queue("q"), nil).want("1")
+	c.ask(&openwire.RemoveInfo{ObjectID: &c.id, LastDeliveredSequenceID: -1})
+	news.hears(temporary(c, 1), 1)
+
+	dial(t, address, func(x *openwire.ConnectionInfo) { x.ClientID = c.id.Value + "-client" }) // which is free
+	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "new"})
+	require.Zero(t, c.consume(queue("q"), nil).want("1")[0].RedeliveryCounter, "no application has seen it")
+}

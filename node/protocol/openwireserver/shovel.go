@@ -1,0 +1,22 @@
+package openwireserver
+
+import (
+	"baton/node/broker"
+	"baton/node/broker/destination"
+	"baton/node/broker/jms"
+	"baton/node/protocol/openwire"
+	"baton/store/record"
+)
+
+// restoreHistory applies those fields of a shovel's message that are ignored for other clients.
+func (c *conn) restoreHistory(x *openwire.Message, to []destination.Destination, m *record.Message) error {
+	info := x.ShovelInfo()
+	h := broker.History{Redelivered: info.Padded, Inherited: info.Inherited}
+	if !info.Padded {
+		h.Redeliveries = uint32(max(x.RedeliveryCounter, 0))
+	}
+	if x.OriginalDestination.Kind != 0 {
+		h.OriginalDestination = jms.Text(x.OriginalDestination)
+	}
+	return c.Session.RestoreHistory(to, m, h)
+}

@@ -1,0 +1,62 @@
+package openwireserver
+
+import (
+	"hash/maphash"
+
+	"baton/node/broker"
+	"baton/node/protocol/openwire"
+)
+
+// A stale copy is a message that a failover client received on an earlier socket and still holds,
+// in an open transaction or for a retry after a rollback. The client passes stale copies to the
+// application before new deliveries, and acknowledges them with their old broker sequences.
+//
+// A range acknowledgement has only a first ID, a last ID and a count. The order of an earlier
+// socket is unknown, so "from 1 to 3, three messages" may mean 1, 2, 3 or 1, 7, 3. The client may
+// also hold a new delivery of the same message, which the application would receive after the
+// commit. A transaction that acknowledges a stale copy is therefore rolled back.
+
+// refusalsMax bounds the refusals that a consumer remembers.
+const refusalsMax = 4096
+
+// isStale reports whether an ID belongs to a delivery of an earlier socket. Its broker sequence
+// can be too high as well as too low, because the clocks of leaders differ.
+func (co *consumer) isStale(id openwire.MessageID) bool {
+	tag := co.conn.tag(id.BrokerSequenceID)
+	return tag == 0 || tag > co.lastTag.Load()
+}
+
+// hasStaleEnd reports whether the first or last ID of an acknowledgement is stale.
+func (co *consumer) hasStaleEnd(x *openwire.MessageAck) bool {
+	return co.isStale(x.LastMessageID) || x.FirstMessageID != openwire.MessageID{} && co.isStale(x.FirstMessageID)
+}
+
+// covered returns the deliveries that an acknowledgement covers; ok is false if they are unknown.
+func (co *consumer) covered(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
+	first, last := x.FirstMessageID, x.LastMessageID
+	// Without a first ID, a standard acknowledgement is cumulative and the others cover one message.
+	ref = broker.Ref{Tag: co.conn.tag(last.BrokerSequenceID), ID: last.String(), UpTo: first != openwire.MessageID{} || x.AckType == ackStandard}
+	if !co.hasStaleEnd(x) {
+		ref.From = co.conn.tag(first.BrokerSequenceID)
+		return ref, true
+	}
+	// Outside a transaction, the application has consumed the deliveries of this socket up to the
+	// last one. The stale part of the range is redelivered.
+	return ref, x.TransactionID.Kind == 0 && isPositive(x) && !co.isStale(last)
+}
+
+// noteRefusal records an unmatched acknowledgement in a transaction. It reports whether another
+// transaction was refused for the same copy.
+func (co *consumer) noteRefusal(x *openwire.MessageAck) (retried bool) {
+	id := x.FirstMessageID
+	if id == (openwire.MessageID{}) {
+		id = x.LastMessageID
+	}
+	if co.refusals == nil || len(co.refusals) >= refusalsMax {
+		co.refusals = map[int64]uint64{}
+	}
+	tx := maphash.String(co.conn.p.seed, transactionName(x.TransactionID))
+	earlier, seen := co.refusals[id.BrokerSequenceID]
+	co.refusals[id.BrokerSequenceID] = tx
+	return seen && earlier != tx
+}

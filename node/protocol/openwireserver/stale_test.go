@@ -1,0 +1,206 @@
+package openwireserver_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/openwire"
+)
+
+// staleCopy returns a delivery as an earlier socket would have numbered it.
+func staleCopy(d *openwire.MessageDispatch, sequence int64) *openwire.MessageDispatch {
+	out := detach(d).(*openwire.MessageDispatch)
+	out.Message.MessageID.BrokerSequenceID = sequence
+	return out
+}
+
+// inTransaction puts an acknowledgement of count messages into a transaction.
+func inTransaction(tx openwire.TransactionID, count int32) func(*openwire.MessageAck) {
+	return func(a *openwire.MessageAck) { a.TransactionID, a.MessageCount = tx, count }
+}
+
+func counting(count int32) func(*openwire.MessageAck) {
+	return inTransaction(openwire.TransactionID{}, count)
+}
+
+// A consumer rolled back 0, 2 and 3, and receives 0, 1 and 3 after a reconnect. Its retry
+// acknowledges "from 0 to 3, three messages", which must not delete 1.
+func TestTransactionThroughAFailover(t *testing.T) {
+	for name, from := range map[string]openwire.Destination{"a queue": queue("in"), "several": queue("in,other")} {
+		t.Run(name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, again(dial(t, address, nil)))
+			c.send(queue("in"), "0", "1", "3")
+			co := c.consume(from, nil)
+			got := co.want("0", "1", "3")
+			first, last := staleCopy(got[0], 1), staleCopy(got[2], 3)
+
+			tx := begin(c, 1)
+			m := c.message(queue("out"), "result")
+			m.TransactionID = tx
+			c.tell(m)
+			co.ack(standard, first, last, inTransaction(tx, 3))
+			c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+			require.Equal(t, 3, log.Depth("in"))
+			require.Zero(t, log.Depth("out"))
+
+			// The client would retry for as long as its policy allows. A reconnect ends that.
+			c.tell(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, TransactionID: begin(c, 2), AckType: standard, MessageCount: 3,
+				FirstMessageID: first.Message.MessageID, LastMessageID: last.Message.MessageID})
+			c.closed()
+			c = dial(t, address, again(c))
+			co = c.consume(from, nil)
+			got = co.want("0", "1", "3")
+			tx = begin(c, 3)
+			co.ack(standard, got[0], got[2], inTransaction(tx, 3))
+			require.IsType(t, &openwire.Response{}, finish(c, tx, onePhase))
+			require.Zero(t, log.Depth("in"))
+		})
+	}
+}
+
+// The broker has delivered 1 to 4. Negative numbers in the table are stale copies.
+func TestRangeWithStrangersInIt(t *testing.T) {
+	all := []string{"1", "2", "3", "4"}
+	for name, x := range map[string]struct {
+		first, last int
+		count       int32
+		left        []string
+	}{
+		"new deliveries":             {1, 3, 3, []string{"4"}},
+		"one copy":                   {-1, -1, 1, all},
+		"two copies":                 {-1, -2, 2, all},
+		"an unnamed copy":            {-1, -3, 3, all},
+		"a copy and new deliveries":  {-1, 3, 3, all},
+		"new delivery before a copy": {1, -3, 3, all},
+		"a copy between new ones":    {1, 2, 3, all},
+		"reversed":                   {3, 1, 2, all},
+		"discarded between new ones": {1, 3, 2, all},
+	} {
+		for variant, v := range map[string]struct {
+			from  string
+			xa    bool
+			clock int64 // base of the earlier socket's sequences
+		}{"queue": {"in", false, 0}, "composite": {"in,other", false, 0}, "XA": {"in", true, 0}, "clock skew": {"in", false, math.MaxInt64 / 2}} {
+			t.Run(name+"/"+variant, func(t *testing.T) {
+				if v.xa && name == "a copy between new ones" {
+					t.Skip("the count of an XA range may include an earlier range")
+				}
+				log := brokertest.NewLog()
+				_, address := serve(t, log)
+				c := dial(t, address, again(dial(t, address, nil)))
+				c.send(queue("in"), all...)
+				co := c.consume(queue(v.from), nil)
+				got := co.want(all...)
+				pick := func(n int) *openwire.MessageDispatch {
+					if n < 0 {
+						return staleCopy(got[-n-1], v.clock-int64(n))
+					}
+					return got[n-1]
+				}
+				tx := branch
+				if v.xa {
+					c.tell(&openwire.TransactionInfo{TransactionID: tx})
+				} else {
+					tx = begin(c, 1)
+				}
+				co.ack(standard, pick(x.first), pick(x.last), inTransaction(tx, x.count))
+				_, refused := finish(c, tx, onePhase).(*openwire.ExceptionResponse)
+				require.Equal(t, len(x.left) == len(all), refused)
+				co.leave(0)
+				require.Equal(t, len(x.left), log.Depth("in"))
+				c.consume(queue("in"), nil).want(x.left...)
+			})
+		}
+	}
+}
+
+// After a rollback, a race in the client can reorder the deliveries of a listener. The range then
+// names other messages than the transaction consumed, even if the client has never reconnected.
+func TestReorderedRangeBeforeTheFirstFailover(t *testing.T) {
+	for name, x := range map[string]struct {
+		first, last int
+		count       int32
+	}{
+		"consumed 2, 1, 3": {2, 3, 3},
+		"consumed 1, 3":    {1, 3, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
+			c.send(queue("in"), "1", "2", "3")
+			co := c.consume(queue("in"), nil)
+			got := co.want("1", "2", "3")
+			tx := begin(c, 1)
+			co.ack(standard, got[x.first-1], got[x.last-1], inTransaction(tx, x.count))
+			require.IsType(t, &openwire.ExceptionResponse{}, finish(c, tx, onePhase))
+			require.Equal(t, 3, log.Depth("in"))
+		})
+	}
+}
+
+// A client that gives up on a range with stale copies also discards the new deliveries in it.
+func TestStalePoisonRangeIsRedelivered(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.send(queue("q"), "1", "2", "3")
+	co := c.consume(queue("q"), nil)
+	got := co.want("1", "2", "3")
+	c.tell(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: poison, MessageCount: 3,
+		FirstMessageID: staleCopy(got[0], 1).Message.MessageID, LastMessageID: got[2].Message.MessageID})
+	c.closed()
+	dial(t, address, again(c)).consume(queue("q"), nil).want("1", "2", "3")
+	require.Zero(t, log.Depth("DLQ"))
+}
+
+// Client-acknowledge and dups-ok sessions have no transaction to roll back.
+func TestStaleRangeOutsideATransaction(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := serve(t, log)
+	c := dial(t, address, again(dial(t, address, nil)))
+	c.send(queue("q"), "1", "2", "3", "4")
+	co := c.consume(queue("q"), nil)
+	got := co.want("1", "2", "3", "4")
+	co.ack(standard, staleCopy(got[0], 1), staleCopy(got[2], 3), counting(3))
+	require.Equal(t, 4, log.Depth("q"))
+	co.ack(standard, staleCopy(got[3], 1), got[1], counting(3))
+	co.leave(0)
+	c.consume(queue("q"), nil).want("3", "4")
+}
+
+// Several stored messages can have the same JMSMessageID.
+func TestLateAcknowledgementAmongCopies(t *testing.T) {
+	for name, x := range map[string]struct {
+		to        [2]string
+		sameID    bool // else only the text view is equal
+		remaining []string
+	}{
+		"in another queue":    {[2]string{"a", "b"}, true, []string{"first"}},
+		"of another producer": {[2]string{"a", "a"}, false, []string{"first"}},
+		"indistinguishable":   {[2]string{"a", "a"}, true, []string{"first", "second"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			log := brokertest.NewLog()
+			_, address := serve(t, log)
+			c := dial(t, address, nil)
+			first, second := c.message(queue(x.to[0]), "first"), c.message(queue(x.to[1]), "second")
+			first.MessageID.TextView, second.MessageID.TextView = "ID:order", "ID:order"
+			if x.sameID {
+				second.MessageID = first.MessageID
+			}
+			c.ask(first)
+			c.ask(second)
+			c = dial(t, address, again(c))
+			co := c.consume(queue("a,b"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
+			co.ack(standard, nil, &openwire.MessageDispatch{Destination: second.Destination, Message: second}, nil)
+			require.Equal(t, len(x.remaining), log.Depth("a")+log.Depth("b"))
+			dial(t, address, nil).consume(queue("a"), nil).want(x.remaining...)
+		})
+	}
+}

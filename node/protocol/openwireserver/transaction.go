@@ -1,0 +1,185 @@
+package openwireserver
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"baton/node/broker"
+	"baton/node/protocol/openwire"
+)
+
+// What a TransactionInfo wants.
+const (
+	txBegin = iota
+	txPrepare
+	txCommitOnePhase
+	txCommit
+	txRollback
+	txRecover
+	txForget
+	txEnd
+)
+
+// transactionName is what the broker knows a transaction by, "" for none.
+func transactionName(id openwire.TransactionID) string {
+	switch id.Kind {
+	case 0:
+		return ""
+	case openwire.LocalTransactionID:
+		return id.ConnectionID.Value + ":" + strconv.FormatInt(id.Value, 10)
+	}
+	return fmt.Sprintf("%d:%x:%x", id.FormatID, id.GlobalTransactionID, id.BranchQualifier)
+}
+
+// parseXA is the way back, for those of a coordinator.
+func parseXA(name string) (*openwire.TransactionID, bool) {
+	parts := strings.Split(name, ":")
+	if len(parts) != 3 {
+		return nil, false
+	}
+	format, err := strconv.ParseInt(parts[0], 10, 32)
+	global, gerr := hex.DecodeString(parts[1])
+	branch, berr := hex.DecodeString(parts[2])
+	return &openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(format), GlobalTransactionID: string(global), BranchQualifier: string(branch)},
+		errors.Join(err, gerr, berr) == nil
+}
+
+// isPrepared says whether a client repeats what belongs to a transaction that is prepared.
+func (c *conn) isPrepared(id openwire.TransactionID) bool {
+	return id.Kind == openwire.XATransactionID && c.Session.IsPrepared(transactionName(id))
+}
+
+// transact handles TransactionInfo.
+func (c *conn) transact(x *openwire.TransactionInfo) error {
+	id, name := x.TransactionID, transactionName(x.TransactionID)
+	if err := checkID("transaction", name); err != nil {
+		return err
+	}
+	c.transactional.Store(true)
+	if id.Kind == openwire.XATransactionID || x.Operation == txRecover {
+		return xaError(c.coordinate(x, name))
+	}
+	switch x.Operation {
+	case txBegin:
+		if c.Session.IsOpen(name) { // a failover client repeats itself
+			return c.answer(&x.BaseCommand)
+		}
+		return c.Session.Begin(name, responseTo(&x.BaseCommand))
+	case txCommitOnePhase, txCommit, txRollback, txForget:
+		c.replay.end(id)
+		if !c.Session.IsOpen(name) {
+			return fmt.Errorf("transaction %s has not been started", name)
+		}
+		if x.Operation == txRollback || x.Operation == txForget {
+			return c.Session.Rollback(name, responseTo(&x.BaseCommand))
+		}
+		return c.Session.Commit(name, responseTo(&x.BaseCommand))
+	case txEnd:
+		return c.answer(&x.BaseCommand)
+	}
+	return fmt.Errorf("operation %d of a local transaction is unknown", x.Operation)
+}
+
+// readOnly is the answer to a prepare when there is nothing to commit: XA_RDONLY.
+const readOnly = 3
+
+// coordinate does what a transaction manager wants.
+func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
+	receipt := ""
+	if x.ResponseRequired {
+		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
+	}
+	open, prepared := c.Session.IsOpen(name), c.Session.IsPrepared(name)
+	switch x.Operation {
+	case txRecover:
+		list := []openwire.Structure{}
+		for _, name := range c.Session.Prepared() {
+			if id, ok := parseXA(name); ok {
+				list = append(list, id)
+			}
+		}
+		c.write(&openwire.DataArrayResponse{CorrelationID: x.CommandID, Data: list})
+		return nil
+	case txBegin, txEnd:
+		switch {
+		case prepared:
+			return c.answer(&x.BaseCommand)
+		case x.Operation == txBegin:
+			return c.beginWork(x, name)
+		}
+		return c.endWork(x, name)
+	case txPrepare:
+		if !open && !prepared {
+			return &xaException{xaUnknown, "there is no such transaction"}
+		}
+		work, err := c.Session.Prepare(name, receipt)
+		if err == nil && !work && receipt != "" {
+			c.write(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: readOnly})
+		}
+		return err
+	case txCommitOnePhase, txCommit, txRollback, txForget:
+		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
+		switch voted := c.replay.end(x.TransactionID); {
+		case prepared:
+			return c.decide(name, commit, receipt)
+		case voted && !open && x.Operation != txCommitOnePhase: // the leader before has done it, and its answer was lost
+			c.writeReceipt(receipt)
+			return nil
+		case !open:
+			return &xaException{xaUnknown, "there is no such transaction"}
+		case x.Operation == txCommit:
+			return &xaException{xaOrder, "the transaction is not prepared"}
+		}
+		if commit {
+			return c.Session.Commit(name, receipt)
+		}
+		return c.Session.Rollback(name, receipt)
+	}
+	return &xaException{xaInvalid, fmt.Sprintf("operation %d is unknown", x.Operation)}
+}
+
+// decide ends a prepared transaction. A coordinator that hears "rolled back" never asks again,
+// so no failure is told as that.
+func (c *conn) decide(name string, commit bool, receipt string) error {
+	switch err := c.Session.Decide(name, commit, receipt); {
+	case err == nil, unanswerable(err):
+		return err
+	case c.Session.IsPrepared(name):
+		return &xaException{xaLater, err.Error()}
+	default:
+		return &xaException{xaUnknown, err.Error()}
+	}
+}
+
+// Codes of XA.
+const (
+	xaRolledBack = 100
+	xaFailed     = -3
+	xaUnknown    = -4
+	xaInvalid    = -5
+	xaOrder      = -6
+	xaLater      = -7 // XAER_RMFAIL: nothing has changed, the coordinator tries again
+)
+
+// xaException is a refusal that a transaction manager reads: the code is part of the text.
+type xaException struct {
+	code int
+	text string
+}
+
+func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.text, x.code) }
+
+// xaError makes an error one that a transaction manager reads, if it can be answered.
+func xaError(err error) error {
+	var x *xaException
+	switch {
+	case err == nil, unanswerable(err), errors.As(err, &x):
+		return err
+	case errors.Is(err, broker.ErrTransaction):
+		return &xaException{xaRolledBack, err.Error()}
+	}
+	return &xaException{xaFailed, err.Error()}
+}

@@ -1,0 +1,37 @@
+package stompserver_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/broker/policy"
+	"baton/node/protocol/stompserver/stomptest"
+)
+
+// What clients that were written for ActiveMQ count on.
+func TestClientsOfActiveMQ(t *testing.T) {
+	t.Parallel()
+	_, address := startServer(t, brokertest.NewLog())
+	stomptest.Run(t, stomptest.Baton, address, stomptest.Plain)
+	stomptest.Run(t, stomptest.Baton, address, stomptest.Consumers)
+}
+
+// The same with the one line of configuration that is for them.
+func TestLikeActiveMQ(t *testing.T) {
+	t.Parallel()
+	log := brokertest.NewLog()
+	_, address := startServer(t, log, func(c *config) {
+		c.Broker.Close()
+		c.Broker = log.Broker(t, func(b *broker.Config) {
+			like, err := policy.Like("activemq")
+			require.NoError(t, err)
+			b.Policies = policy.Table(nil).Otherwise(like)
+		})
+	})
+	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Like} {
+		stomptest.Run(t, stomptest.Baton, address, file)
+	}
+}

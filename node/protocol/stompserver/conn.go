@@ -1,0 +1,97 @@
+package stompserver
+
+import (
+	"errors"
+	"sync/atomic"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/schedule"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/stomp"
+)
+
+// conn is one client. Fields without a comment of their own belong to its reader.
+type conn struct {
+	*connector.Conn
+	cfg *Config
+	dec *stomp.Decoder
+
+	version   atomic.Uint32 // stomp.Version, set once by CONNECT
+	connected bool
+	shovel    bool // the client uses the shovel extension
+
+	consumers []*consumer          // by rising number
+	byID      map[string]*consumer // those that the client gave an id
+	lastSub   uint64
+	own       ownNames                  // shared
+	headers   []headerField             // scratch of SEND
+	to        []destination.Destination // scratch of SEND and SUBSCRIBE
+	plan      schedule.Plan             // of the last SEND
+}
+
+// Attach implements connector.Protocol.
+func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
+	c := &conn{Conn: shared, cfg: &p.cfg, byID: map[string]*consumer{}}
+	c.dec = stomp.NewDecoder(c, stomp.ConnectLimits())
+	c.dec.Share(c.Room())
+	return c
+}
+
+// Refusal implements connector.Protocol.
+func (p *Protocol) Refusal(why string) []byte { return appendError(nil, stomp.V10, why, "") }
+
+func (c *conn) v() stomp.Version { return stomp.Version(c.version.Load()) }
+
+// Protocol implements connector.Handler.
+func (c *conn) Protocol() string { return "STOMP " + c.v().String() }
+
+// AppendBeat implements connector.Handler.
+func (c *conn) AppendBeat(b []byte) []byte { return append(b, '\n') }
+
+// AppendFarewell implements connector.Handler.
+func (c *conn) AppendFarewell(b []byte, why string) []byte { return appendError(b, c.v(), why, "") }
+
+// ServeClient implements connector.Handler.
+func (c *conn) ServeClient() (polite bool) {
+	defer c.dec.Release()
+	for {
+		f, err := c.dec.Next()
+		if err == nil {
+			err = c.handle(f)
+		} else if errors.Is(err, stomp.ErrMalformed) || errors.Is(err, stomp.ErrTooLarge) {
+			f, err = nil, refuseFatally("%s", err)
+		}
+		if err == nil {
+			continue
+		}
+		if r, ok := errors.AsType[*connector.Refused](err); ok {
+			err = refuseFatally("%s", r)
+		}
+		var no *refusal
+		if !errors.As(err, &no) {
+			return errors.Is(err, connector.ErrGone)
+		}
+		receipt := ""
+		if f != nil {
+			receipt = f.Get("receipt")
+		}
+		c.sendRefusal(no, receipt)
+		if no.fatal {
+			c.Config().Logger.Debug("client refused", "remote", c.Host, "error", no.text)
+			return true
+		}
+	}
+}
+
+func (c *conn) sendRefusal(no *refusal, receipt string) {
+	c.Denied(no.denial)
+	c.Write(func(b []byte) []byte { return appendRefusal(b, c.v(), no, receipt) })
+}
+
+func (c *conn) sendReceipt(id string) {
+	if id == "" {
+		return
+	}
+	c.Confirmed(1, false)
+	c.Write(func(b []byte) []byte { return appendReceipt(b, c.v(), id) })
+}

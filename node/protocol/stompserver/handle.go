@@ -1,0 +1,146 @@
+package stompserver
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"baton/node/auth"
+	"baton/node/broker"
+	"baton/node/broker/destination"
+	"baton/node/broker/schedule"
+	"baton/node/broker/selector"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/stomp"
+)
+
+// handle does what one frame asks for. A *refusal is answered by an ERROR; any
+// other error ends the connection.
+func (c *conn) handle(f *stomp.Frame) error {
+	if !c.connected {
+		if f.Command == stomp.CmdConnect || f.Command == stomp.CmdStomp {
+			return c.connect(f)
+		}
+		return refuseFatally("the first frame must be CONNECT")
+	}
+	switch f.Command {
+	case stomp.CmdSend:
+		return c.partOf(f, c.send(f))
+	case stomp.CmdAck, stomp.CmdNack:
+		return c.partOf(f, c.settle(f))
+	case stomp.CmdSubscribe:
+		return clientError(c.subscribe(f))
+	case stomp.CmdUnsubscribe:
+		return clientError(c.unsubscribe(f))
+	case stomp.CmdDisconnect:
+		return c.disconnect(f)
+	case stomp.CmdBegin, stomp.CmdCommit, stomp.CmdAbort:
+		return clientError(c.transact(f))
+	case stomp.CmdConnect, stomp.CmdStomp:
+		return refuse("already connected")
+	}
+	return refuseFatally("unknown command")
+}
+
+// partOf makes the refusal of a frame that of its transaction, too. What comes
+// after it there is answered if it wants a receipt, and COMMIT is.
+func (c *conn) partOf(f *stomp.Frame, err error) error {
+	if err == nil || broker.ToldBefore(err) && f.Get("receipt") == "" {
+		return nil
+	}
+	err = clientError(err)
+	if no := (*refusal)(nil); errors.As(err, &no) {
+		return c.Session.Refuse(f.Get("transaction"), no)
+	}
+	return err
+}
+
+// clientErrors are the broker's errors that a client causes.
+var clientErrors = []error{destination.ErrInvalid, selector.ErrInvalid, broker.ErrDestination, broker.ErrUnknownMessage, broker.ErrMessageSize, broker.ErrTransaction, schedule.ErrPlan}
+
+// clientError turns them into refusals.
+func clientError(err error) error {
+	if broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
+		return refuse("%s", err)
+	}
+	if no, ok := errors.AsType[*auth.Denial](err); ok {
+		return &refusal{text: no.Error(), denial: no}
+	}
+	return err
+}
+
+// transact handles BEGIN, COMMIT and ABORT.
+func (c *conn) transact(f *stomp.Frame) error {
+	name := f.Get("transaction")
+	if name == "" {
+		return refuse("%s needs a transaction header", f.Command)
+	}
+	do := c.Session.Begin
+	switch f.Command {
+	case stomp.CmdCommit:
+		do = c.Session.Commit
+	case stomp.CmdAbort:
+		do = c.Session.Rollback
+	}
+	return do(name, f.Get("receipt"))
+}
+
+// connect handles CONNECT: version, login, heart-beats.
+func (c *conn) connect(f *stomp.Frame) error {
+	version, err := stomp.Negotiate(f.Get("accept-version"))
+	if err != nil {
+		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
+	}
+	c.version.Store(uint32(version))
+	wish, err := stomp.ParseHeartBeat(f.Get("heart-beat"))
+	if err != nil {
+		return refuseFatally("%s", err)
+	}
+	answer, pace := stomp.AnswerHeartBeat(wish, c.cfg.HeartBeatFloor)
+	c.Pace.Store(int64(pace.Send))
+	c.Silence = time.Duration(float64(pace.Receive) * c.cfg.HeartBeatGrace)
+	client := f.Get("client-id")
+	switch err := c.Enter(connector.Client{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode")}); {
+	case errors.Is(err, connector.ErrGone):
+		return err
+	case err != nil:
+		return refuseFatally("%s", err)
+	}
+	c.connected = true
+	c.dec.Configure(version, c.cfg.Limits)
+	if client == "" {
+		client = c.NextSession()
+	}
+	reply := stomp.Frame{Command: stomp.CmdConnected, Headers: []stomp.Header{
+		{Name: "version", Value: version.String()},
+		{Name: "session", Value: client},
+		{Name: "server", Value: c.Config().ServerName},
+		{Name: "heart-beat", Value: answer.String()},
+	}}
+	if c.shovel = f.Get(stomp.HeaderShovel) == "true"; c.shovel {
+		c.Session.RequireReceiver()
+		reply.Set(stomp.HeaderShovel, "true")
+		reply.Set(stomp.HeaderBrokerID, c.cfg.BrokerID)
+	}
+	id, ok := f.Lookup("request-id")
+	if !ok {
+		id, ok = f.Lookup("receipt")
+	}
+	if ok { // as ActiveMQ: a client that wants a receipt for its CONNECT gets it here
+		reply.Headers = append(reply.Headers, stomp.Header{Name: "response-id", Value: id}, stomp.Header{Name: "receipt-id", Value: id})
+	}
+	c.Write(func(b []byte) []byte { return stomp.AppendFrame(b, version, &reply) })
+	return nil
+}
+
+// disconnect handles DISCONNECT. Its receipt comes when all is done that the
+// client has asked for, and when its client id and its durable subscriptions
+// are free for its next connection.
+func (c *conn) disconnect(f *stomp.Frame) error {
+	c.Left()
+	if err := c.Leave(); err != nil {
+		return err
+	}
+	c.sendReceipt(f.Get("receipt"))
+	return connector.ErrGone
+}

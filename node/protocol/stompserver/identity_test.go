@@ -1,0 +1,103 @@
+package stompserver_test
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/broker"
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/connector"
+)
+
+// refusedAs connects with a client id that another connection has.
+func refusedAs(t *testing.T, address, id string) {
+	t.Helper()
+	c := dialRaw(t, address)
+	c.frame("CONNECT", "client-id:"+id)
+	c.wantError("client " + id + " already connected from 127.0.0.1:")
+	c.wantClosed()
+}
+
+func TestClientIDIsTheSession(t *testing.T) {
+	t.Parallel()
+	_, address := startServer(t, brokertest.NewLog())
+	a := dialRaw(t, address)
+	require.Equal(t, "me", a.connect("1.1", "client-id:me").Get("session"))
+	require.Equal(t, "you", dialRaw(t, address).connect("1.2", "client-id:you").Get("session"))
+	for range 2 { // none is nobody's
+		require.Regexp(t, `^ID:baton-\d+$`, dialRaw(t, address).connect("1.2", "client-id:").Get("session"))
+	}
+	refusedAs(t, address, "me")
+	a.publish("q", "still there")
+}
+
+// A client is let in again at once, however it left, and finds its durable
+// subscription free.
+func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
+	for name, leave := range map[string]func(*client){
+		"with a receipt":     func(c *client) { c.frame("DISCONNECT", "receipt:d"); c.wantReceipt("d") },
+		"without one":        func(c *client) { c.frame("DISCONNECT") },
+		"without a word":     func(c *client) { c.nc.Close() },
+		"by a reset":         func(c *client) { c.nc.(*net.TCPConn).SetLinger(0); c.nc.Close() },
+		"by a fatal mistake": func(c *client) { c.raw("NONSENSE\n\n\x00") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			_, address := startServer(t, brokertest.NewLog())
+			for range 20 {
+				c := dial(t, address, "1.2", "client-id:me")
+				c.durably("/topic/t")
+				leave(c)
+			}
+		})
+	}
+}
+
+// What a client sent before it left may take its time; it does not lose that by
+// coming back.
+func TestClientIDWhileTheLastFramesAreStored(t *testing.T) {
+	log := brokertest.NewLog()
+	_, address := startServer(t, log, func(c *config) { c.HolderTimeout = 100 * time.Millisecond })
+	c := dial(t, address, "1.2", "client-id:me")
+	log.Hold()
+	c.send("q", "1")
+	c.frame("DISCONNECT", "receipt:d")
+	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
+	refusedAs(t, address, "me")
+	log.Release()
+	c.wantReceipt("d")
+	dial(t, address, "1.2", "client-id:me")
+	require.Equal(t, 1, log.Depth("q"))
+}
+
+// A connection whose other end is gone without a word makes way for the same
+// client, and what it had not settled is delivered again.
+func TestClientIsBackBeforeItsConnectionIsMissed(t *testing.T) {
+	log := brokertest.NewLog()
+	var cut atomic.Bool // the client's machine is off
+	var br *broker.Broker
+	_, address := startServer(t, log, func(c *config) {
+		c.HolderTimeout, br = 50*time.Millisecond, c.Broker
+		began := time.Now()
+		c.Peer = func(net.Conn) (connector.Peer, bool) {
+			if cut.Load() {
+				return connector.Peer{Silence: time.Since(began)}, true
+			}
+			return connector.Peer{}, true
+		}
+	})
+	a := dial(t, address, "1.2", "client-id:me")
+	a.durably("/topic/t", "ack:client")
+	dial(t, address, "1.2").post("/topic/t", "1")
+	a.wantBodies("1")
+	refusedAs(t, address, "me")
+	cut.Store(true)
+	b := dial(t, address, "1.2", "client-id:me")
+	a.wantClosed()
+	b.durably("/topic/t", "ack:client")
+	require.Equal(t, "true", b.wantBodies("1")[0].Get("redelivered"))
+	require.Equal(t, 1, br.Stats().Subscriptions)
+}

@@ -1,0 +1,21 @@
+package stompserver
+
+import (
+	"errors"
+
+	"baton/node/broker"
+	"baton/node/broker/destination"
+	"baton/node/protocol/stomp"
+)
+
+// manage handles a SEND that is about the schedule.
+func (c *conn) manage(f *stomp.Frame, topic []destination.Destination) error {
+	err := c.Session.ManageSchedule(topic, f.Lookup, f.Get("transaction"))
+	if errors.Is(err, broker.ErrNoQuorum) {
+		return &refusal{text: err.Error(), inDoubt: true}
+	}
+	if err == nil {
+		c.sendReceipt(f.Get("receipt"))
+	}
+	return err
+}

@@ -1,0 +1,114 @@
+package stompserver
+
+import (
+	"math"
+	"slices"
+	"strings"
+
+	"baton/node/broker"
+	"baton/node/broker/destination"
+	"baton/node/broker/selector"
+	"baton/node/protocol/stomp"
+)
+
+// topicPrefetch is for consumers of topics that name none: what they have no
+// room for is dropped in the end.
+const topicPrefetch = 32766
+
+// subscribeOptions reads what a SUBSCRIBE asks for.
+func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err error) {
+	from, err := c.destinations(f)
+	if err != nil {
+		return o, err
+	}
+	durable, err := durableName(f)
+	if err != nil {
+		return o, err
+	}
+	o.From, o.Durable, o.Pending, o.Prefetch = slices.Clone(from), durable, -1, c.cfg.Prefetch
+	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.Topical() })
+	if onTopics && durable == "" {
+		o.Prefetch = topicPrefetch
+	}
+	if n := c.Config().Broker.Prefetch(from); n > 0 {
+		o.Prefetch = n
+	}
+	first := firsts(f.Headers)
+	for i, h := range f.Headers {
+		if !first(i) {
+			continue
+		}
+		if err := c.subscribeOption(&o, h.Name, strings.TrimSpace(h.Value)); err != nil {
+			return o, err
+		}
+	}
+	if c.shovel {
+		o.Backlog, o.Relay = o.Browse, f.Get(stomp.HeaderRelay) == "true"
+		o.NoSilentDrops = true
+	}
+	if o.NoLocal && !onTopics {
+		return o, refuse("activemq.noLocal is for topics")
+	}
+	return o, nil
+}
+
+// subscribeOption reads one header. Options that do not exist mean nothing, as
+// to ActiveMQ; activemq.retroactive means nothing there, either, unless topics
+// are configured to keep messages.
+func (c *conn) subscribeOption(o *broker.SubscribeOptions, name, value string) (err error) {
+	switch name {
+	case "ack":
+		o.Mode, err = ackMode(value)
+	case "selector":
+		if value != "" {
+			o.Selector, err = selector.Parse(value)
+		}
+	case "activemq.prefetchSize":
+		o.Prefetch, err = number(name, value, 1, math.MaxInt32)
+	case "activemq.maximumPendingMessageLimit":
+		o.Pending, err = number(name, value, -1, math.MaxInt32)
+	case "activemq.noLocal", "no-local":
+		o.NoLocal, err = truth(name, value)
+	case "activemq.dispatchAsync":
+		_, err = truth(name, value) // deliveries never wait for their consumer
+	case "activemq.exclusive":
+		o.Exclusive, err = truth(name, value)
+	case "activemq.priority":
+		o.Priority, err = number(name, value, math.MinInt8, math.MaxInt8)
+	case "browser":
+		if o.Browse, err = truth(name, value); o.Browse && c.v() == stomp.V10 {
+			err = refuse("STOMP 1.0 has no queue browser")
+		}
+	}
+	return err
+}
+
+func ackMode(value string) (broker.Mode, error) {
+	switch value {
+	case "", "auto":
+		return broker.Auto, nil
+	case "client":
+		return broker.Cumulative, nil
+	case "client-individual":
+		return broker.Individual, nil
+	}
+	return broker.Auto, refuse("ack must be auto, client or client-individual")
+}
+
+// number reads a header that is a whole number.
+func number(name, value string, least, most int64) (n int, err error) {
+	var v int64
+	err = bounded(&stomp.Header{Name: name, Value: value}, &v, least, most)
+	return int(v), err
+}
+
+// truth reads a header that is true or false.
+func truth(name, value string) (bool, error) {
+	switch strings.ToLower(value) {
+	case "true":
+		return true, nil
+	case "false":
+		return false, nil
+	}
+	return false, refuse("%s must be true or false", name)
+}

@@ -1,0 +1,98 @@
+package stompserver_test
+
+import (
+	"fmt"
+	"net"
+	"sync"
+	"testing"
+	"time"
+
+	"baton/node/auth"
+	"baton/node/broker/brokertest"
+	"baton/node/protocol/stomp"
+)
+
+// BenchmarkReconnect is how long it takes until a thousand clients are served by a new
+// leader, each with the receipt for a message: without logins, with passcodes that
+// Baton made, and with one that a person chose. They take turns, and the best of each
+// counts, so that the ratios hold on a machine that is busy.
+func BenchmarkReconnect(b *testing.B) {
+	own, err := auth.KeepOwn("a passcode of my own")
+	if err != nil {
+		b.Fatal(err)
+	}
+	made := newUsers(b, auth.Entry{Name: "a", Send: []string{"/queue/>"}})
+	chosen := newUsers(b, auth.Entry{Name: "a"})
+	chosen.kept, chosen.passcode = own, "a passcode of my own"
+	chosen.write(auth.Entry{Name: "a", Send: []string{"/queue/>"}})
+	best := [3]time.Duration{time.Hour, time.Hour, time.Hour}
+	for b.Loop() {
+		for i, u := range []*users{nil, made, chosen} {
+			best[i] = min(best[i], comeBack(b, u))
+		}
+	}
+	b.ReportMetric(float64(best[0].Milliseconds()), "ms-open")
+	b.ReportMetric(float64(best[1])/float64(best[0]), "logins/open")
+	b.ReportMetric(float64(best[2])/float64(best[0]), "chosen/open")
+}
+
+// comeBack has all clients connect at once to a server that has just begun.
+func comeBack(b *testing.B, u *users) time.Duration {
+	b.StopTimer()
+	defer b.StartTimer()
+	var headers string
+	change := func(*config) {}
+	if u != nil {
+		gate, err := auth.Open(u.path, nil) // which remembers nothing
+		if err != nil {
+			b.Fatal(err)
+		}
+		change = func(c *config) { c.Users = gate }
+		headers = "login:a\npasscode:" + u.passcode + "\n"
+	}
+	s, address := startServer(b, brokertest.NewLog(), change)
+	defer s.Close("end of the round")
+	var all sync.WaitGroup
+	failed := make(chan error, 1)
+	begin := time.Now()
+	for range 1000 {
+		all.Go(func() {
+			if err := sendOne(address, headers); err != nil {
+				select {
+				case failed <- err:
+				default:
+				}
+			}
+		})
+	}
+	all.Wait()
+	took := time.Since(begin)
+	select {
+	case err := <-failed:
+		b.Fatal(err)
+	default:
+	}
+	return took
+}
+
+func sendOne(address, headers string) error {
+	nc, err := net.Dial("tcp", address)
+	if err != nil {
+		return err
+	}
+	defer nc.Close()
+	dec := stomp.NewDecoder(nc, stomp.Limits{})
+	for _, frame := range []string{"CONNECT\naccept-version:1.2\nhost:x\n" + headers + "\n\x00", "SEND\ndestination:/queue/q\nreceipt:r\n\nhello\x00"} {
+		if _, err := nc.Write([]byte(frame)); err != nil {
+			return err
+		}
+		f, err := dec.Next()
+		if err != nil {
+			return err
+		}
+		if f.Command == stomp.CmdError {
+			return fmt.Errorf("the server says: %s", f.Get("message"))
+		}
+	}
+	return nil
+}

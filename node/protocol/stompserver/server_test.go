@@ -1,0 +1,26 @@
+package stompserver_test
+
+import (
+	"net"
+
+	"baton/node/auth/certs"
+	"baton/node/protocol/connector"
+	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver"
+)
+
+// config is all that tests change of a server for STOMP.
+type config struct {
+	connector.Config
+	Listener net.Listener
+	Port     *certs.Port
+	Limits   stomp.Limits
+
+	HeartBeatGrace float64
+}
+
+func newServer(c config) (*connector.Server, error) {
+	p := stompserver.New(stompserver.Config{Limits: c.Limits, HeartBeatGrace: c.HeartBeatGrace})
+	c.BodyMax = int64(c.Limits.Body)
+	return connector.New(c.Config, &connector.Listener{Listener: c.Listener, Protocol: p, Port: c.Port})
+}

@@ -1,0 +1,191 @@
+package stompserver
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"baton/node/broker"
+	"baton/node/protocol/stomp"
+)
+
+// subscribe handles SUBSCRIBE. Its receipt is out before the first message.
+func (c *conn) subscribe(f *stomp.Frame) error {
+	o, err := c.subscribeOptions(f)
+	if err != nil {
+		return err
+	}
+	id := f.Get("id")
+	switch {
+	case id == "" && c.v() != stomp.V10:
+		return refuse("SUBSCRIBE needs an id header")
+	case c.byID[id] != nil:
+		return refuse("a subscription with this id exists already")
+	case len(c.consumers) >= c.Config().MaxSubscriptions:
+		return refuse("too many subscriptions on this connection, at most %d", c.Config().MaxSubscriptions)
+	}
+	receipt := f.Get("receipt")
+	co := c.newConsumer(id, o.From)
+	o.Data, co.durable = &co.Consumer, o.Durable
+	if co.sub, err = c.Session.Subscribe(o); err != nil {
+		return err
+	}
+	c.consumers = append(c.consumers, co)
+	if id != "" {
+		c.byID[id] = co
+	}
+	c.Session.Start(co.sub)
+	// In order after the receipts of earlier frames; and who browses wants to see
+	// what those frames have sent.
+	if receipt != "" || o.Browse {
+		if err := c.Session.Drain(); err != nil {
+			return err
+		}
+		if receipt != "" {
+			c.sendReceipt(receipt)
+		}
+	}
+	co.sub.Resume()
+	return nil
+}
+
+// meant returns the subscription that an UNSUBSCRIBE is about: that of its id
+// or, in STOMP 1.0 where it may have none, the oldest one to its destination.
+func (c *conn) meant(f *stomp.Frame) (*consumer, error) {
+	if id := f.Get("id"); id != "" {
+		if co := c.byID[id]; co != nil {
+			return co, nil
+		}
+		return nil, refuse("there is no subscription with this id")
+	}
+	if c.v() != stomp.V10 {
+		return nil, refuse("UNSUBSCRIBE needs an id header")
+	}
+	places, err := c.destinations(f)
+	if err != nil {
+		return nil, err
+	}
+	for _, co := range c.consumers {
+		if slices.Equal(co.places, places) {
+			return co, nil
+		}
+	}
+	return nil, refuse("there is no subscription to this destination")
+}
+
+// unsubscribe handles UNSUBSCRIBE. No message follows its receipt. With the
+// name of a durable subscription it removes that.
+func (c *conn) unsubscribe(f *stomp.Frame) error {
+	durable, err := durableName(f)
+	if err != nil {
+		return err
+	}
+	co, err := c.meant(f)
+	if err != nil && durable == "" {
+		return err
+	}
+	if co != nil && (durable == "" || co.durable == durable) {
+		c.drop(co)
+	}
+	if durable != "" {
+		if err := c.Session.Forget(durable); err != nil {
+			return err
+		}
+	}
+	if receipt := f.Get("receipt"); receipt != "" {
+		if err := c.Session.Drain(); err != nil {
+			return err
+		}
+		c.sendReceipt(receipt)
+	}
+	return nil
+}
+
+// durableName is the durable subscription that a frame is about, "" if
+// none.
+func durableName(f *stomp.Frame) (string, error) {
+	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
+		if name, ok := f.Lookup(header); ok {
+			if name = strings.TrimSpace(name); name == "" {
+				return "", refuse("%s is empty", header)
+			}
+			return name, nil
+		}
+	}
+	return "", nil
+}
+
+// drop ends a consumer.
+func (c *conn) drop(co *consumer) {
+	c.consumers = slices.DeleteFunc(c.consumers, func(x *consumer) bool { return x == co })
+	delete(c.byID, co.ID)
+	c.End(&co.Consumer)
+	c.Session.Unsubscribe(co.sub)
+}
+
+// Left implements connector.Handler.
+func (c *conn) Left() {
+	for len(c.consumers) > 0 {
+		c.drop(c.consumers[0])
+	}
+}
+
+// settle handles ACK and NACK.
+func (c *conn) settle(f *stomp.Frame) error {
+	tx, err := transactionOf(f)
+	if err != nil {
+		return err
+	}
+	do := c.Session.Ack
+	if f.Command == stomp.CmdNack {
+		if c.v() == stomp.V10 {
+			return refuse("STOMP 1.0 has no NACK")
+		}
+		do = c.Session.Nack
+	}
+	receipt := f.Get("receipt")
+	if c.v() == stomp.V12 {
+		co, tag, err := c.ackID(f)
+		if err != nil {
+			return err
+		}
+		return do(co.sub, broker.Ref{Tag: tag}, tx, receipt)
+	}
+	ref := broker.Ref{ID: f.Get("message-id")}
+	if ref.ID == "" {
+		return refuse("%s needs a message-id header", f.Command)
+	}
+	if id := f.Get("subscription"); id != "" || c.v() == stomp.V11 {
+		co := c.byID[id]
+		if co == nil {
+			return refuse("there is no subscription with this id")
+		}
+		return do(co.sub, ref, tx, receipt)
+	}
+	for _, ref.New = range []bool{true, false} { // STOMP 1.0 names the message alone, of which several may have a copy
+		for _, co := range c.consumers {
+			if err := do(co.sub, ref, tx, receipt); !errors.Is(err, broker.ErrUnknownMessage) {
+				return err
+			}
+		}
+	}
+	return refuse("%s", broker.ErrUnknownMessage)
+}
+
+// ackID finds what the id header of a STOMP 1.2 ACK means.
+func (c *conn) ackID(f *stomp.Frame) (*consumer, uint64, error) {
+	id, ok := f.Lookup("id")
+	if !ok {
+		return nil, 0, refuse("%s needs an id header", f.Command)
+	}
+	a, b, _ := strings.Cut(id, "-")
+	number, errA := strconv.ParseUint(a, 10, 64)
+	tag, errB := strconv.ParseUint(b, 10, 64)
+	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int { return cmp.Compare(co.number, n) })
+	if errA != nil || errB != nil || tag == 0 || !found {
+		return nil, 0, refuse("%s", broker.ErrUnknownMessage)
+	}
+	return c.consumers[i], tag, nil
+}

@@ -1,0 +1,202 @@
+package stompserver_test
+
+import (
+	"bytes"
+	"crypto/tls"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/node/auth/certs/certstest"
+	"baton/node/broker/brokertest"
+)
+
+// secure puts TLS on a server's port, and returns what clients dial with.
+func secure(t *testing.T, plain bool) (func(*config), *tls.Config) {
+	a := certstest.Authority(t, "prod", time.Now())
+	n1, ann := certstest.Keys(t, a, certs.Node, "n1"), certstest.Keys(t, a, certs.User, "ann")
+	return func(c *config) {
+		c.Port = &certs.Port{TLS: n1.Server(certs.AskNothing), Plain: plain, Hint: []byte("ERROR\nmessage:this port speaks TLS\n\n\x00")}
+	}, ann.ToNode("n1")
+}
+
+func dialTLS(t *testing.T, address string, c *tls.Config) *client {
+	nc, err := tls.Dial("tcp", address, c)
+	require.NoError(t, err)
+	return newClient(t, nc)
+}
+
+func TestTLS(t *testing.T) {
+	port, dialer := secure(t, false)
+	_, address := startServer(t, brokertest.NewLog(), port)
+
+	t.Run("messages of all sizes go both ways", func(t *testing.T) {
+		c := dialTLS(t, address, dialer)
+		c.connect("1.2")
+		bodies := []string{"small", strings.Repeat("x", 16<<10), strings.Repeat("y", 3<<20)}
+		for _, b := range bodies {
+			c.send("q", b, "receipt:r")
+			c.want("RECEIPT")
+		}
+		c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+		for _, b := range bodies {
+			require.Equal(t, b, string(c.want("MESSAGE").Body))
+		}
+		c.frame("DISCONNECT", "receipt:bye")
+		require.Equal(t, "bye", c.want("RECEIPT").Get("receipt-id"))
+		_, err := c.next()
+		require.Equal(t, io.EOF, err, "the end is no cut")
+	})
+	t.Run("a refusal arrives before the end", func(t *testing.T) {
+		c := dialTLS(t, address, dialer)
+		c.frame("SEND", "destination:/queue/q")
+		require.Contains(t, c.want("ERROR").Get("message"), "first frame must be CONNECT")
+		_, err := c.next()
+		require.Equal(t, io.EOF, err)
+	})
+	t.Run("who speaks none is told", func(t *testing.T) {
+		c := dialRaw(t, address)
+		c.frame("CONNECT", "accept-version:1.2", "host:x")
+		require.Equal(t, "this port speaks TLS", c.want("ERROR").Get("message"))
+	})
+}
+
+func TestTLSAndPlainAtOnePort(t *testing.T) {
+	port, dialer := secure(t, true)
+	_, address := startServer(t, brokertest.NewLog(), port)
+	a, b := dial(t, address, "1.2"), dialTLS(t, address, dialer)
+	b.connect("1.2")
+	a.publish("q", "plain")
+	b.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+	require.Equal(t, "plain", string(b.want("MESSAGE").Body))
+}
+
+// lockedBuffer is a log that may be read while it is written.
+type lockedBuffer struct {
+	mu sync.Mutex
+	b  bytes.Buffer
+}
+
+func (l *lockedBuffer) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.Write(p)
+}
+
+func (l *lockedBuffer) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.b.String()
+}
+
+func TestTLSAtAPlainPort(t *testing.T) {
+	var log lockedBuffer
+	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	_, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
+	require.Error(t, err)
+	require.Contains(t, log.String(), "start it with --tls")
+}
+
+// TestFullServerWithTLS: whoever is one too many, and says nothing, holds up nobody.
+func TestFullServerWithTLS(t *testing.T) {
+	t.Parallel()
+	port, dialer := secure(t, false)
+	s, address := startServer(t, brokertest.NewLog(), port, func(c *config) { c.MaxConnections = 1 })
+	first := dialTLS(t, address, dialer)
+	first.connect("1.2")
+	for range 100 { // more than are told
+		dialRaw(t, address)
+	}
+	require.Eventually(t, func() bool { return s.Stats().Refused == 100 }, patience, time.Millisecond, "all were accepted and refused")
+	first.frame("DISCONNECT", "receipt:bye")
+	first.want("RECEIPT")
+	require.Eventually(t, func() bool { return s.Stats().Connections == 0 }, patience, time.Millisecond)
+	next := dialTLS(t, address, dialer)
+	next.connect("1.2")
+
+	turned := dialTLS(t, address, dialer)
+	require.Contains(t, turned.want("ERROR").Get("message"), "too many connections")
+}
+
+// countedConn counts what is written to it.
+type countedConn struct {
+	net.Conn
+	writes *atomic.Int64
+}
+
+func (c countedConn) Write(b []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(b)
+}
+
+// TestTLSClientThatDoesNotRead: it is tried once a second and not without a pause,
+// is served on when it reads again, and else ends after the write timeout.
+func TestTLSClientThatDoesNotRead(t *testing.T) {
+	for _, reads := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			port, dialer := secure(t, false)
+			s, l := serveOnPipes(t, port, func(c *config) { c.WriteTimeout = 30 * time.Second })
+			var writes atomic.Int64
+			a, b := net.Pipe()
+			l.conns <- countedConn{b, &writes}
+			c := newClient(t, tls.Client(a, dialer))
+			c.connect("1.2")
+			body := strings.Repeat("x", 100<<10)
+			for range 5 {
+				c.send("q", body, "receipt:r")
+				c.want("RECEIPT")
+			}
+			before := writes.Load()
+			c.frame("SUBSCRIBE", "destination:/queue/q", "id:1")
+			<-time.After(20 * time.Second)
+			require.Less(t, writes.Load()-before, int64(30))
+			if reads {
+				for range 5 {
+					require.Equal(t, body, string(c.want("MESSAGE").Body))
+				}
+				return
+			}
+			<-time.After(11 * time.Second)
+			require.Zero(t, s.Stats().Connections)
+		})
+	}
+}
+
+// TestCertificateAsLogin: it stands for a passcode if nobody else is named, and only one
+// of this cluster does.
+func TestCertificateAsLogin(t *testing.T) {
+	prod := certstest.Authority(t, "prod", time.Now())
+	n1 := certstest.Keys(t, prod, certs.Node, "n1")
+	u := newUsers(t, auth.Entry{Name: "ann", Send: []string{"/queue/q"}}, auth.Entry{Name: "bob"})
+	_, address := startServer(t, brokertest.NewLog(), u.serve, func(c *config) {
+		c.Port = &certs.Port{TLS: n1.Server(certs.AskNothing), Cluster: "prod"}
+	})
+	try := func(as *certs.Keys, headers ...string) *client {
+		c := dialTLS(t, address, as.ToNode("n1"))
+		c.frame("CONNECT", append([]string{"accept-version:1.2", "host:x"}, headers...)...)
+		return c
+	}
+	ann := try(certstest.Keys(t, prod, certs.User, "ann"))
+	ann.want("CONNECTED")
+	ann.publish("q", "hello")
+	ann.send("other", "x")
+	require.Contains(t, ann.want("ERROR").Get("message"), "ann may not send to /queue/other")
+
+	bob := try(certstest.Keys(t, prod, certs.User, "ann"), "login:bob", "passcode:"+u.passcode)
+	bob.want("CONNECTED")
+	bob.send("q", "x")
+	require.Contains(t, bob.want("ERROR").Get("message"), "bob may not send")
+
+	require.Contains(t, try(certstest.Keys(t, prod, certs.User, "eve")).want("ERROR").Get("message"), "not accepted")
+	require.Contains(t, try(certstest.Keys(t, prod, certs.Node, "n2")).want("ERROR").Get("message"), "not accepted", "a node is no user")
+}

@@ -1,0 +1,22 @@
+// Package sleep waits for a time that a context can cut short.
+package sleep
+
+import (
+	"context"
+	"time"
+)
+
+// For returns after d; it is false if ctx ended first.
+func For(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

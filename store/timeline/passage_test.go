@@ -1,0 +1,47 @@
+package timeline_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/store/record"
+	"baton/store/timeline"
+)
+
+func at(ms int) time.Time { return time.Unix(1000, int64(ms)*1e6) }
+
+func TestWhen(t *testing.T) {
+	var m timeline.Marks
+	require.Zero(t, m.When(0))
+	for i := range 3 {
+		m.Passed(record.Position(100*i), at(i))
+	}
+	require.Equal(t, at(1), m.When(0))
+	require.Equal(t, at(1), m.When(99))
+	require.Equal(t, at(2), m.When(100))
+	require.Zero(t, m.When(200), "not yet")
+
+	m.Passed(50, at(3)) // it was cut, and goes on
+	require.Zero(t, m.When(50))
+	m.Passed(200, at(4))
+	require.Equal(t, at(4), m.When(60), "what stood there before was another record")
+}
+
+// TestForgets: what is too old is not known, rather than wrong.
+func TestForgets(t *testing.T) {
+	var m timeline.Marks
+	for i := range 10_000 {
+		m.Passed(record.Position(i), at(i))
+	}
+	require.Zero(t, m.When(10))
+	require.Equal(t, at(9000), m.When(8999))
+}
+
+func BenchmarkPassed(b *testing.B) {
+	var m timeline.Marks
+	for i := 0; b.Loop(); i++ {
+		m.Passed(record.Position(i), time.Now())
+	}
+}

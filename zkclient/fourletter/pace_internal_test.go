@@ -1,0 +1,32 @@
+package fourletter
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestPaceOfConfiguration(t *testing.T) {
+	for name, row := range map[string]struct {
+		conf   string
+		pace   Pace
+		advice string
+	}{
+		"Debian's":       {"clientPort=2181\ntickTime=2000\ninitLimit=10\nsyncLimit=5\n", Pace{2 * time.Second, 5}, "takes 10s and more"},
+		"advised":        {"tickTime=200\r\nsyncLimit=10\n", Pace{200 * time.Millisecond, 10}, ""},
+		"not allowed":    {"conf is not executed because it is not in the whitelist.\n", Pace{}, ""},
+		"only the tick":  {"tickTime=2000\n", Pace{Tick: 2 * time.Second}, "takes 10s and more"},
+		"no such number": {"tickTime=-5\nsyncLimit=99999999999999999999\n", Pace{}, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := parseConf(row.conf)
+			require.Equal(t, row.pace, p)
+			if row.advice == "" {
+				require.Empty(t, p.Advice())
+			} else {
+				require.Contains(t, p.Advice(), row.advice)
+			}
+		})
+	}
+}
