@@ -113,14 +113,15 @@ var layers = []layer{
 	{dir: "zkclient", may: []string{"zkclient"}},
 	{dir: "node/admin/adminapi", may: []string{}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
-	{dir: "node/protocol/openwire", may: []string{"node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
+	{dir: "node/protocol/openwire", may: []string{"node/broker/jms/primitive", "node/protocol/openwire"}, maynot: []string{"node/protocol/openwireserver"}},
 	{dir: "node/admin/events", may: []string{"node/admin/adminapi"}},
-	{dir: "node/client/shovel", may: []string{"node/admin/adminapi", "node/broker/destination", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
-	{dir: "node/client/openwireclient", may: []string{"node/protocol/openwire", "node/sleep"}},
+	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
+	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "node/sleep"}},
 	{dir: "node/client", may: []string{"node/client", "node/sleep", "node/protocol/stomp"}},
 	{dir: "demo/supervisor", may: []string{"node/sleep", "demo/supervisor"}},
+	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
-	{dir: "node/broker", may: []string{"node/broker", "node/admin/adminapi", "node/protocol/openwire", "store/record"}},
+	{dir: "node/broker", may: []string{"node/broker", "node/admin/adminapi", "store/record"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/supervisor", "node/sleep", "zkclient"}},
@@ -159,7 +160,7 @@ func below(dir, top string) bool { return dir == top || strings.HasPrefix(dir, t
 
 // pure packages decide what may be lost: they have no clock, goroutines, files
 // or sockets.
-var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/selector", "demo/history"}
+var pure = []string{"store/record", "repl/quorum", "repl/progress", "repl/election", "repl/election/forecast", "node/protocol/stomp", "node/protocol/openwire", "node/broker/destination", "node/broker/jms", "node/broker/jms/primitive", "node/protocol/openwireserver/convert", "node/broker/selector", "demo/history"}
 
 func TestPurePackagesStayPure(t *testing.T) {
 	_, files := load(t)

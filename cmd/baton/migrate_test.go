@@ -11,6 +11,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
 	"baton/node/client"
 	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
@@ -25,10 +26,10 @@ func openwireForTest(t *testing.T) (*brokertest.Log, string) {
 
 // migrated is a message of each kind, with what a migration must not lose.
 func migrated(i int, id openwire.MessageID) *openwire.Message {
-	properties := openwire.Map{{Name: "int", Value: int32(i)}, {Name: "double", Value: 1.5}, {Name: "text", Value: "ä 😀"}, {Name: "yes", Value: true}}
+	properties := primitive.Map{{Name: "int", Value: int32(i)}, {Name: "double", Value: 1.5}, {Name: "text", Value: "ä 😀"}, {Name: "yes", Value: true}}
 	text := fmt.Sprint(i)
 	return &openwire.Message{Kind: openwire.ActiveMQMessage + openwire.Type(i%6), Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: fmt.Sprintf("q.%d", i%2)},
-		MessageID: id, ProducerID: id.ProducerID, Persistent: true, Priority: 4, Timestamp: 1000 + int64(i), CorrelationID: &text, JmsType: &text, Properties: openwire.AppendMap(nil, properties, false),
+		MessageID: id, ProducerID: id.ProducerID, Persistent: true, Priority: 4, Timestamp: 1000 + int64(i), CorrelationID: &text, JmsType: &text, Properties: primitive.AppendMap(nil, properties, false),
 		ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "answers"}, Content: []byte{0, 0, 0, 1, byte(i)}}
 }
 

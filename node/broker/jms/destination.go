@@ -1,79 +1,77 @@
 package jms
 
-import (
-	"strings"
+import "strings"
 
-	"baton/node/broker/destination"
-	"baton/node/protocol/openwire"
+// DestinationKind distinguishes queues, topics and their temporary variants.
+type DestinationKind uint8
+
+// Kinds of JMS destinations. The zero value means no destination.
+const (
+	Queue DestinationKind = 1 + iota
+	Topic
+	TempQueue
+	TempTopic
 )
 
-// forms are the ways to write a destination: STOMP's, and OpenWire's in a list.
-var forms = []struct {
-	kind           openwire.Type
-	prefix, inList string
-}{
-	{openwire.ActiveMQQueue, "/queue/", "queue://"},
-	{openwire.ActiveMQTopic, "/topic/", "topic://"},
-	{openwire.ActiveMQTempQueue, "/remote-temp-queue/", "temp-queue://"},
-	{openwire.ActiveMQTempTopic, "/remote-temp-topic/", "temp-topic://"},
+// A Destination is a queue or topic as JMS applications see it. The Name of a composite
+// destination is a comma-separated list. Parts of another kind carry their scheme, as in
+// "a,topic://b".
+type Destination struct {
+	Kind DestinationKind
+	Name string
 }
 
-// Text returns a destination of OpenWire as STOMP writes it. Each part of a list has its own
-// kind. destination.Append reads it, and refuses what is no name.
-func Text(d openwire.Destination) string {
+// notations holds the STOMP prefix and the JMS scheme of each DestinationKind.
+var notations = [...]struct{ prefix, scheme string }{
+	Queue:     {"/queue/", "queue://"},
+	Topic:     {"/topic/", "topic://"},
+	TempQueue: {"/remote-temp-queue/", "temp-queue://"},
+	TempTopic: {"/remote-temp-topic/", "temp-topic://"},
+}
+
+// String returns d in JMS notation, as in "queue://a".
+func (d Destination) String() string { return notations[d.Kind].scheme + d.Name }
+
+// Text returns d in STOMP notation, as in "/queue/a,/topic/b". It does not validate names.
+func (d Destination) Text() string {
 	var b strings.Builder
-	for i, part := range strings.Split(d.PhysicalName, ",") {
+	for i, part := range strings.Split(d.Name, ",") {
 		if i > 0 {
 			b.WriteByte(',')
 		}
-		kind, name := d.Kind, part
-		for _, f := range forms {
-			if rest, ok := strings.CutPrefix(strings.TrimLeft(part, " "), f.inList); ok {
-				kind, name = f.kind, rest
+		prefix, name := notations[d.Kind].prefix, part
+		for _, n := range notations[Queue:] {
+			if rest, ok := strings.CutPrefix(strings.TrimLeft(part, " "), n.scheme); ok {
+				prefix, name = n.prefix, rest
 			}
 		}
-		for _, f := range forms {
-			if f.kind == kind {
-				b.WriteString(f.prefix)
-			}
-		}
+		b.WriteString(prefix)
 		b.WriteString(name)
 	}
 	return b.String()
 }
 
-// Destination returns what STOMP's text of a destination, or of several, is in OpenWire; the
-// zero value if it is none.
-func Destination(text string) (d openwire.Destination) {
+// ParseDestination parses a single or composite destination in STOMP notation. It returns the
+// zero Destination if a part has an unknown prefix.
+func ParseDestination(text string) (d Destination) {
 	var b strings.Builder
 	for i, part := range strings.Split(text, ",") {
-		at := 0
-		for at < len(forms) && !strings.HasPrefix(part, forms[at].prefix) {
-			at++
+		kind := Queue
+		for kind <= TempTopic && !strings.HasPrefix(part, notations[kind].prefix) {
+			kind++
 		}
-		if at == len(forms) {
-			return openwire.Destination{}
-		}
-		f := forms[at]
 		switch {
+		case kind > TempTopic:
+			return Destination{}
 		case i == 0:
-			d.Kind = f.kind
-		case f.kind != d.Kind:
-			b.WriteString("," + f.inList)
+			d.Kind = kind
+		case kind != d.Kind:
+			b.WriteString("," + notations[kind].scheme)
 		default:
 			b.WriteByte(',')
 		}
-		b.WriteString(part[len(f.prefix):])
+		b.WriteString(part[len(notations[kind].prefix):])
 	}
-	d.PhysicalName = b.String()
+	d.Name = b.String()
 	return d
-}
-
-// replyTo is Destination for what a producer has written. Its rights were looked at only if the
-// broker can read that, and clients read more: /queue/secret?a=b is the queue secret for them.
-func replyTo(text string) openwire.Destination {
-	if _, err := destination.Append(nil, text); err != nil {
-		return openwire.Destination{}
-	}
-	return Destination(text)
 }

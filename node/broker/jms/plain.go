@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"baton/node/protocol/openwire"
+	"baton/node/broker/jms/primitive"
 	"baton/store/record"
 )
 
@@ -20,7 +20,7 @@ const inflatedMax = 16 << 20
 // own are headers that the broker gives a message, or a frame. A property of such a name
 // would be taken for one of them.
 var own = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction", "expires", "timestamp", "priority",
-	propertyUser, "JMSXDeliveryCount", headerLength, headerPersistent, headerReplyTo, headerOriginal, Header}
+	PropertyUser, "JMSXDeliveryCount", HeaderLength, HeaderPersistent, HeaderReplyTo, HeaderOriginal, Header}
 
 // Plain returns a stored message with nothing but headers and a body, as STOMP and the
 // operators' views show it; m itself if it has no more than that. Properties become headers,
@@ -31,7 +31,7 @@ func Plain(m *record.Message) *record.Message {
 	if !slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return h.Name == Header }) {
 		return m
 	}
-	b := blockOf(m.Headers)
+	b := EnvelopeOf(m.Headers)
 	out := *m
 	out.Headers = make([]record.HeaderField, 0, len(m.Headers)+4)
 	add := func(name, value string) {
@@ -44,20 +44,20 @@ func Plain(m *record.Message) *record.Message {
 	}
 	fields := len(out.Headers)
 	if !m.Transient {
-		add(headerPersistent, "true") // as ActiveMQ does
+		add(HeaderPersistent, "true") // as ActiveMQ does
 	}
-	properties, _ := openwire.ParseMap(b.properties)
+	properties, _ := primitive.ParseMap(b.Properties)
 	for _, e := range properties {
 		if !slices.Contains(own, e.Name) && !slices.ContainsFunc(out.Headers[:fields], func(h record.HeaderField) bool { return h.Name == e.Name }) {
-			add(e.Name, text(e.Value))
+			add(e.Name, FormatValue(e.Value))
 		}
 	}
 	body, is := inflate(m.Body, b)
 	if is {
-		is, body = plainBody(b.kind, body)
+		is, body = plainBody(b.Kind, body)
 	}
 	if out.Body = body; !is {
-		add(headerLength, "")
+		add(HeaderLength, "")
 	}
 	return &out
 }
@@ -65,34 +65,34 @@ func Plain(m *record.Message) *record.Message {
 // Opaque reports whether [Plain] omits the content of m. That is so for an ObjectMessage, a
 // BlobMessage, and a MapMessage or StreamMessage that cannot be parsed.
 func Opaque(m *record.Message) bool {
-	switch blockOf(m.Headers).kind {
-	case 0, openwire.ActiveMQTextMessage, openwire.ActiveMQBytesMessage:
+	switch EnvelopeOf(m.Headers).Kind {
+	case 0, TextMessage, BytesMessage:
 		return false
-	case openwire.ActiveMQBlobMessage:
+	case BlobMessage:
 		return true
 	}
 	return len(m.Body) > 0 && len(Plain(m).Body) == 0
 }
 
 // plainBody returns what is shown of a body, and whether it is text.
-func plainBody(kind openwire.Type, body []byte) (text bool, shown []byte) {
+func plainBody(kind Kind, body []byte) (text bool, shown []byte) {
 	switch kind {
-	case openwire.ActiveMQTextMessage:
+	case TextMessage:
 		if len(body) < 4 {
 			return true, nil
 		}
-		if body = body[4:]; openwire.IsPlain(body) {
+		if body = body[4:]; primitive.IsPlain(body) {
 			return true, body
 		}
-		return true, []byte(openwire.ParseText(body))
-	case openwire.ActiveMQBytesMessage:
+		return true, []byte(primitive.ParseText(body))
+	case BytesMessage:
 		return false, body
-	case openwire.ActiveMQMapMessage:
-		if m, err := openwire.ParseMap(body); err == nil {
+	case MapMessage:
+		if m, err := primitive.ParseMap(body); err == nil {
 			return true, appendJSON(nil, m)
 		}
-	case openwire.ActiveMQStreamMessage:
-		if all, err := openwire.ParseStream(body); err == nil {
+	case StreamMessage:
+		if all, err := primitive.ParseStream(body); err == nil {
 			return true, appendJSON(nil, all)
 		}
 	}
@@ -101,12 +101,12 @@ func plainBody(kind openwire.Type, body []byte) (text bool, shown []byte) {
 
 // inflate returns a body as it was before it was compressed; not ok if that has more than
 // inflatedMax bytes, or is none.
-func inflate(body []byte, b block) (plain []byte, ok bool) {
-	if !b.compressed || len(body) == 0 {
+func inflate(body []byte, b Envelope) (plain []byte, ok bool) {
+	if !b.Compressed || len(body) == 0 {
 		return body, true
 	}
 	packed := body
-	if b.kind == openwire.ActiveMQBytesMessage { // begins with the length, which nobody has to believe
+	if b.Kind == BytesMessage { // begins with the length, which nobody has to believe
 		packed = packed[min(4, len(packed)):]
 	}
 	r, err := zlib.NewReader(bytes.NewReader(packed))
@@ -120,8 +120,8 @@ func inflate(body []byte, b block) (plain []byte, ok bool) {
 	return plain, true
 }
 
-// text returns a value as Java writes it.
-func text(v any) string {
+// FormatValue returns a value as Java writes it.
+func FormatValue(v any) string {
 	switch v := v.(type) {
 	case nil:
 		return "null"
@@ -129,7 +129,7 @@ func text(v any) string {
 		return v
 	case bool:
 		return strconv.FormatBool(v)
-	case openwire.Char:
+	case primitive.Char:
 		return string(rune(v))
 	case int8:
 		return strconv.Itoa(int(v))
@@ -175,7 +175,7 @@ func floating(f float64, bits int) string {
 // a string.
 func appendJSON(b []byte, v any) []byte {
 	switch v := v.(type) {
-	case openwire.Map:
+	case primitive.Map:
 		b = append(b, '{')
 		for i, e := range v {
 			if i > 0 {
@@ -193,12 +193,12 @@ func appendJSON(b []byte, v any) []byte {
 			b = appendJSON(b, x)
 		}
 		return append(b, ']')
-	case openwire.Char:
+	case primitive.Char:
 		return appendJSON(b, string(rune(v)))
 	}
 	out, err := json.Marshal(v)
 	if err != nil {
-		out, _ = json.Marshal(text(v))
+		out, _ = json.Marshal(FormatValue(v))
 	}
 	return append(b, out...)
 }

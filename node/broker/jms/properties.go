@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strconv"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/broker/selector"
-	"baton/node/protocol/openwire"
 	"baton/store/record"
 )
 
@@ -16,8 +16,8 @@ type Properties struct {
 	Queue        string // that it is in, "" = none
 
 	read  bool
-	block block
-	typed openwire.Map
+	block Envelope
+	typed primitive.Map
 }
 
 // Property implements selector.Properties.
@@ -43,15 +43,15 @@ func (p *Properties) Property(name string) selector.Value {
 		}
 		return selector.String("PERSISTENT")
 	case "JMSDestination":
-		header = headerDestination
+		header = HeaderDestination
 	case "JMSCorrelationID":
-		header = headerCorrelation
+		header = HeaderCorrelation
 	case "JMSType":
-		header = headerType
+		header = HeaderType
 	case "JMSReplyTo":
-		header = headerReplyTo
-	case headerType, headerDestination: // to JMS they are names like any other
-		if typed := p.properties(); p.block.kind != 0 {
+		header = HeaderReplyTo
+	case HeaderType, HeaderDestination: // to JMS they are names like any other
+		if typed := p.properties(); p.block.Kind != 0 {
 			return value(typed.Get(name))
 		}
 	}
@@ -71,25 +71,25 @@ func (p *Properties) header(name, text string) selector.Value {
 	p.properties()
 	switch name {
 	case "JMSDestination", "JMSReplyTo":
-		if d := Destination(text); d.Kind != 0 && (p.block.kind != 0 || name == "JMSDestination") {
+		if d := ParseDestination(text); d.Kind != 0 && (p.block.Kind != 0 || name == "JMSDestination") {
 			return selector.String(d.String())
 		}
-	case headerGroupSequence:
+	case HeaderGroupSequence:
 		if n, err := strconv.Atoi(text); err == nil {
 			return selector.Int(int64(n))
 		}
 	}
-	if p.block.kind != 0 {
+	if p.block.Kind != 0 {
 		return selector.Typed(selector.String(text))
 	}
 	return selector.String(text)
 }
 
 // properties reads those that have types, once.
-func (p *Properties) properties() openwire.Map {
+func (p *Properties) properties() primitive.Map {
 	if !p.read {
-		p.read, p.block = true, blockOf(p.Message.Headers)
-		p.typed, _ = openwire.ParseMap(p.block.properties)
+		p.read, p.block = true, EnvelopeOf(p.Message.Headers)
+		p.typed, _ = primitive.ParseMap(p.block.Properties)
 	}
 	return p.typed
 }
@@ -100,7 +100,7 @@ func value(v any) selector.Value {
 	switch v := v.(type) {
 	case string:
 		return selector.Typed(selector.String(v))
-	case openwire.Char:
+	case primitive.Char:
 		return selector.Typed(selector.String(string(rune(v))))
 	case bool:
 		return selector.Typed(selector.Bool(v))

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 	"baton/node/sleep"
 )
@@ -128,11 +129,11 @@ func AckOf(d *openwire.MessageDispatch) *openwire.MessageAck {
 
 // greet exchanges what both can. Nobody watches for silence: TCP does.
 func (c *Client) greet() error {
-	properties := openwire.Map{{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}
+	properties := primitive.Map{{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}
 	if c.cfg.Shovel {
-		properties = append(properties, openwire.Entry{Name: openwire.ShovelProperty, Value: true})
+		properties = append(properties, primitive.Entry{Name: openwire.ShovelProperty, Value: true})
 	}
-	hello := &openwire.WireFormatInfo{Version: openwire.VersionMax, Properties: openwire.AppendMap(nil, properties, true)}
+	hello := &openwire.WireFormatInfo{Version: openwire.VersionMax, Properties: primitive.AppendMap(nil, properties, true)}
 	if _, err := c.nc.Write(openwire.Append(nil, hello)); err != nil {
 		return err
 	}

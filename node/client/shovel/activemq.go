@@ -10,6 +10,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
+	"baton/node/broker/jms/primitive"
 	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
 )
@@ -85,7 +86,7 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 	}
 	for _, topic := range []string{queueStatistics, topicStatistics} {
 		err := in.request(ctx, topic, nil, func(m *openwire.Message) {
-			fields, _ := openwire.ParseMap(m.Content)
+			fields, _ := primitive.ParseMap(m.Content)
 			name, _ := fields.Get("destinationName").(string)
 			if queue, ok := strings.CutPrefix(name, "queue://"); ok {
 				c.queues = append(c.queues, queue)
@@ -212,7 +213,7 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 // destination if all queues are selected.
 func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlog, err error) {
 	counts, all := map[string]uint64{}, slices.Contains(in.source.Queues, ">")
-	err = in.request(ctx, schedulerTopic, openwire.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
+	err = in.request(ctx, schedulerTopic, primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
 		to := m.OriginalDestination
 		if all || to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(strings.Split(to.PhysicalName, ","), in.source.selects) {
 			counts[to.String()]++

@@ -5,6 +5,7 @@ import (
 	"math"
 	"sync"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/client/openwireclient"
 	"baton/node/protocol/openwire"
 )
@@ -96,7 +97,7 @@ func (in *inspector) run(ctx context.Context, q query) error {
 // request sends a message to a management topic and passes each reply to visit. The broker
 // replies before it confirms the send. A message that the inspector then sends to its own reply
 // queue therefore marks the end. There are no replies if the broker does not serve the topic.
-func (in *inspector) request(ctx context.Context, topic string, properties openwire.Map, visit func(*openwire.Message)) error {
+func (in *inspector) request(ctx context.Context, topic string, properties primitive.Map, visit func(*openwire.Message)) error {
 	c, producer := in.client, in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
@@ -108,7 +109,7 @@ func (in *inspector) request(ctx context.Context, topic string, properties openw
 			MessageID: openwire.MessageID{ProducerID: producer, ProducerSequenceID: sequence}}
 	}
 	request, end := message(1, topicNamed(topic)), message(2, replyTo)
-	request.ReplyTo, request.Properties = replyTo, openwire.AppendMap(nil, properties, false)
+	request.ReplyTo, request.Properties = replyTo, primitive.AppendMap(nil, properties, false)
 	return in.run(ctx, query{from: replyTo, requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
 		visit: func(d *openwire.MessageDispatch) bool {
 			if d.Message == nil || d.Message.MessageID.String() == end.MessageID.String() {

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"baton/node/broker/jms/primitive"
 )
 
 //go:generate go run ./generate
@@ -13,13 +15,10 @@ import (
 var (
 	// ErrMalformed means that bytes are not what they should be. A stream has lost its
 	// framing: nothing after it can be understood.
-	ErrMalformed = errors.New("malformed OpenWire data")
+	ErrMalformed = primitive.ErrMalformed
 	// ErrType means that a frame has a structure that clients and this server do not exchange.
 	ErrType = errors.New("unexpected OpenWire type")
 )
-
-// depthMax is how deep structures, maps and lists may be nested.
-const depthMax = 8
 
 // Type is the number of a structure on the wire.
 type Type uint8
@@ -57,9 +56,9 @@ func Decode(frame []byte) (Command, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: %d is no command", ErrType, frame[0])
 	}
-	c := codec{b: frame[1:]}
+	c := codec{Cursor: primitive.Cursor{Buf: frame[1:]}}
 	cmd.fields(&c)
-	if err := c.end(); err != nil {
+	if err := c.End(); err != nil {
 		return nil, fmt.Errorf("command of type %d: %w", frame[0], err)
 	}
 	return cmd, nil
@@ -69,60 +68,37 @@ func Decode(frame []byte) (Command, error) {
 // cannot hold is cut: strings after 65535 bytes, arrays after 32767 elements.
 func Append(dst []byte, cmd Command) []byte {
 	at := len(dst)
-	c := codec{b: append(dst, 0, 0, 0, 0, byte(cmd.Type())), writing: true}
+	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true}
 	cmd.fields(&c)
-	binary.BigEndian.PutUint32(c.b[at:], uint32(len(c.b)-at-4))
-	return c.b
+	binary.BigEndian.PutUint32(c.Buf[at:], uint32(len(c.Buf)-at-4))
+	return c.Buf
 }
 
-// A codec reads or writes the fields of a structure: there is one list of them, and it is
-// gone through in both directions. Each method takes the address of a field, which it
-// fills in or only reads.
+// A codec reads or writes the fields of a structure, so that one list of fields serves both
+// directions. Each method takes the address of a field. When writing, Buf is the output.
 type codec struct {
-	b        []byte // what is left to read, or what was written
-	writing  bool
-	checking bool  // nothing is made of what is read
-	values   int   // of maps and lists, so far
-	depth    int   // of structures that hold any structure
-	err      error // why reading ended; then b is empty and fields keep their zero value
-}
-
-func (c *codec) fail(format string, args ...any) {
-	if c.err == nil {
-		c.err = fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
-	}
-	c.b = nil
-}
-
-// next returns the next n bytes, nil if there are fewer.
-func (c *codec) next(n int) []byte {
-	if n < 0 || n > len(c.b) {
-		c.fail("a field of %d bytes, %d are left", n, len(c.b))
-		return nil
-	}
-	b := c.b[:n:n]
-	c.b = c.b[n:]
-	return b
+	primitive.Cursor
+	writing bool
 }
 
 func (c *codec) magic() {
 	const magic = "ActiveMQ"
 	if c.writing {
-		c.b = append(c.b, magic...)
-	} else if b := c.next(len(magic)); string(b) != magic {
-		c.fail("no WireFormatInfo")
+		c.Buf = append(c.Buf, magic...)
+	} else if b := c.Next(len(magic)); string(b) != magic {
+		c.Fail("no WireFormatInfo")
 	}
 }
 
 func (c *codec) bool(v *bool) {
 	if c.writing {
-		c.b = append(c.b, 0)
+		c.Buf = append(c.Buf, 0)
 		if *v {
-			c.b[len(c.b)-1] = 1
+			c.Buf[len(c.Buf)-1] = 1
 		}
-	} else if b := c.next(1); b != nil {
+	} else if b := c.Next(1); b != nil {
 		if b[0] > 1 {
-			c.fail("a boolean is %d", b[0])
+			c.Fail("a boolean is %d", b[0])
 		}
 		*v = b[0] == 1
 	}
@@ -130,24 +106,24 @@ func (c *codec) bool(v *bool) {
 
 func (c *codec) int8(v *int8) {
 	if c.writing {
-		c.b = append(c.b, byte(*v))
-	} else if b := c.next(1); b != nil {
+		c.Buf = append(c.Buf, byte(*v))
+	} else if b := c.Next(1); b != nil {
 		*v = int8(b[0])
 	}
 }
 
 func (c *codec) int32(v *int32) {
 	if c.writing {
-		c.b = binary.BigEndian.AppendUint32(c.b, uint32(*v))
-	} else if b := c.next(4); b != nil {
+		c.Buf = binary.BigEndian.AppendUint32(c.Buf, uint32(*v))
+	} else if b := c.Next(4); b != nil {
 		*v = int32(binary.BigEndian.Uint32(b))
 	}
 }
 
 func (c *codec) int64(v *int64) {
 	if c.writing {
-		c.b = binary.BigEndian.AppendUint64(c.b, uint64(*v))
-	} else if b := c.next(8); b != nil {
+		c.Buf = binary.BigEndian.AppendUint64(c.Buf, uint64(*v))
+	} else if b := c.Next(8); b != nil {
 		*v = int64(binary.BigEndian.Uint64(b))
 	}
 }
@@ -164,9 +140,9 @@ func (c *codec) string(v *string) {
 		return
 	}
 	if c.writing {
-		c.b = appendString(c.b, *v)
-	} else if n := c.next(2); n != nil {
-		*v = ParseText(c.next(int(binary.BigEndian.Uint16(n))))
+		c.Buf = primitive.AppendString(c.Buf, *v)
+	} else if n := c.Next(2); n != nil {
+		*v = primitive.ParseText(c.Next(int(binary.BigEndian.Uint16(n))))
 	}
 }
 
@@ -176,9 +152,9 @@ func (c *codec) text(v **string) {
 		return
 	}
 	if c.writing {
-		c.b = appendString(c.b, **v)
-	} else if n := c.next(2); n != nil {
-		s := ParseText(c.next(int(binary.BigEndian.Uint16(n))))
+		c.Buf = primitive.AppendString(c.Buf, **v)
+	} else if n := c.Next(2); n != nil {
+		s := primitive.ParseText(c.Next(int(binary.BigEndian.Uint16(n))))
 		*v = &s
 	}
 }
@@ -190,9 +166,9 @@ func (c *codec) bytes(v *[]byte) {
 	n := int32(len(*v))
 	c.int32(&n)
 	if c.writing {
-		c.b = append(c.b, *v...)
-	} else if c.err == nil {
-		*v = c.next(int(n))
+		c.Buf = append(c.Buf, *v...)
+	} else if c.Err == nil {
+		*v = c.Next(int(n))
 	}
 }
 
@@ -226,15 +202,15 @@ func (c *codec) variant(t *Type, first, last Type) bool {
 		return false
 	}
 	if c.writing {
-		c.b = append(c.b, byte(*t))
+		c.Buf = append(c.Buf, byte(*t))
 		return true
 	}
-	b := c.next(1)
+	b := c.Next(1)
 	if b == nil {
 		return false
 	}
 	if *t = Type(b[0]); *t < first || *t > last {
-		c.fail("a field of type %d where %d is due", *t, first)
+		c.Fail("a field of type %d where %d is due", *t, first)
 		return false
 	}
 	return true
@@ -250,26 +226,15 @@ func (c *codec) any(v *Structure) {
 	}
 	if !c.writing {
 		if *v = newStructure(t); *v == nil {
-			c.fail("a field of type %d", t)
+			c.Fail("a field of type %d", t)
 			return
 		}
 	}
-	if c.deeper() {
+	if c.Enter() {
 		(*v).fields(c)
-		c.higher()
+		c.Leave()
 	}
 }
-
-// deeper goes into something that can hold its like. It fails if that is too deep.
-func (c *codec) deeper() bool {
-	if c.depth++; c.depth > depthMax {
-		c.fail("more than %d structures within each other", depthMax)
-		return false
-	}
-	return true
-}
-
-func (c *codec) higher() { c.depth-- }
 
 func (c *codec) message(v **Message) {
 	var s Structure
@@ -280,7 +245,7 @@ func (c *codec) message(v **Message) {
 	if m, ok := s.(*Message); ok {
 		*v = m
 	} else if s != nil {
-		c.fail("a field of type %d where a message is due", s.Type())
+		c.Fail("a field of type %d where a message is due", s.Type())
 	}
 }
 
@@ -291,23 +256,23 @@ func (c *codec) array(v *[]Structure) {
 	}
 	if c.writing {
 		all := (*v)[:min(len(*v), math.MaxInt16)]
-		c.b = binary.BigEndian.AppendUint16(c.b, uint16(len(all)))
+		c.Buf = binary.BigEndian.AppendUint16(c.Buf, uint16(len(all)))
 		for i := range all {
 			c.any(&all[i])
 		}
 		return
 	}
-	b := c.next(2)
+	b := c.Next(2)
 	if b == nil {
 		return
 	}
 	n := int(int16(binary.BigEndian.Uint16(b)))
-	if n < 0 || n > len(c.b) {
-		c.fail("an array of %d elements in %d bytes", n, len(c.b))
+	if n < 0 || n > len(c.Buf) {
+		c.Fail("an array of %d elements in %d bytes", n, len(c.Buf))
 		return
 	}
 	*v = []Structure{}
-	for ; n > 0 && c.err == nil; n-- {
+	for ; n > 0 && c.Err == nil; n-- {
 		var s Structure
 		c.any(&s)
 		*v = append(*v, s)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 )
 
@@ -78,13 +79,13 @@ func TestFieldsOfAMessage(t *testing.T) {
 		require.Equal(t, openwire.MessageID{ProducerID: producer, ProducerSequenceID: 1}, m.MessageID)
 		require.Equal(t, []any{"g1", int32(5), "corr", "ty"}, []any{*m.GroupID, m.GroupSequence, *m.CorrelationID, *m.JmsType})
 		require.Equal(t, []any{true, int64(1797521537828), int8(6), int64(1797521477828)}, []any{m.Persistent, m.Expiration, m.Priority, m.Timestamp})
-		require.Equal(t, "a\x00ä€😀", openwire.ParseText(m.Content[4:]))
-		properties, err := openwire.ParseMap(m.Properties)
+		require.Equal(t, "a\x00ä€😀", primitive.ParseText(m.Content[4:]))
+		properties, err := primitive.ParseMap(m.Properties)
 		require.NoError(t, err)
-		require.Equal(t, openwire.Map{
+		require.Equal(t, primitive.Map{
 			{"b", true}, {"s", "ä€😀"}, {"d", 1.5}, {"nul", nil}, {"sh", int16(4)}, {"f", float32(2.5)}, {"by", int8(3)}, {"i", int32(7)}, {"l", int64(8)},
 		}, properties)
-		require.Equal(t, m.Properties, openwire.AppendMap(nil, properties, true))
+		require.Equal(t, m.Properties, primitive.AppendMap(nil, properties, true))
 		return
 	}
 	t.Fatal("the message is missing in testdata")

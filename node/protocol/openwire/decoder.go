@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+
+	"baton/node/broker/jms/primitive"
 )
 
 const (
@@ -149,8 +151,8 @@ func (d *Decoder) tooLarge(n int) error {
 		if err := d.fill(LoginMax); err != nil {
 			return err
 		}
-		m.fields(&codec{b: d.buf[d.begin:][sizeLength+1 : LoginMax]}) // as far as they are there
-		if m.MessageID == (MessageID{}) {                             // which follows the transaction
+		m.fields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}}) // as far as they are there
+		if m.MessageID == (MessageID{}) {                                                         // which follows the transaction
 			return fmt.Errorf("%w: a message of %d bytes without an id at its beginning", ErrMalformed, n)
 		}
 		e.Producer, e.Transaction = m.ProducerID, m.TransactionID

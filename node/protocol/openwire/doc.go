@@ -13,7 +13,7 @@
 //	structure   00 for null, or 01, its type number, its fields
 //	array       00 for null, or 01, count in two bytes, structures
 //	exception   00 for null, or 01, class and message as strings
-//	map         count in four bytes, then name and value of each; see Map
+//	map         count in four bytes, then name and value of each; see primitive.Map
 //
 // Names of exceptions are text here, and serialised objects are bytes: nothing is ever
 // looked up or made by what a client says.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 )
 
@@ -62,16 +63,16 @@ func FuzzParseMap(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		openwire.ParseStream(b)
-		m, err := openwire.ParseMap(b)
-		require.Equal(t, err == nil, openwire.CheckMap(b) == nil)
+		primitive.ParseStream(b)
+		m, err := primitive.ParseMap(b)
+		require.Equal(t, err == nil, primitive.CheckMap(b) == nil)
 		if err != nil {
 			return
 		}
-		out := openwire.AppendMap(nil, m, true)
-		again, err := openwire.ParseMap(out)
+		out := primitive.AppendMap(nil, m, true)
+		again, err := primitive.ParseMap(out)
 		require.NoError(t, err)
-		require.Equal(t, out, openwire.AppendMap(nil, again, true)) // not the maps: there is NaN
+		require.Equal(t, out, primitive.AppendMap(nil, again, true)) // not the maps: there is NaN
 	})
 }
 
@@ -79,9 +80,9 @@ func FuzzText(f *testing.F) {
 	f.Add([]byte("a\xed\xa0\xbd\xed\xb8\x80\xc0\x80"))
 	f.Add([]byte("\xed\xa0\xbd😀\xff"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s := openwire.ParseText(b)
-		modified := openwire.AppendText(nil, s)
-		require.Equal(t, s, openwire.ParseText(modified))
-		require.Equal(t, string(modified) == s, openwire.IsPlain([]byte(s)))
+		s := primitive.ParseText(b)
+		modified := primitive.AppendText(nil, s)
+		require.Equal(t, s, primitive.ParseText(modified))
+		require.Equal(t, string(modified) == s, primitive.IsPlain([]byte(s)))
 	})
 }

@@ -56,32 +56,6 @@ func TestExceptionsAreText(t *testing.T) {
 	require.Equal(t, evil, cmd.(*openwire.ExceptionResponse).Exception)
 }
 
-func TestMapsThatLie(t *testing.T) {
-	deep := openwire.Map{}
-	for range 9 {
-		deep = openwire.Map{{Name: "a", Value: []any{deep}}}
-	}
-	for name, b := range map[string][]byte{
-		"more entries than bytes": {0x7f, 0xff, 0xff, 0xff},
-		"a third too many":        {0, 0, 0, 2, 0, 0, 0, 0},
-		"negative count":          {0xff, 0xff, 0xff, 0xfe},
-		"unknown value":           {0, 0, 0, 1, 0, 0, 14},
-		"list":                    {0, 0, 0, 1, 0, 0, 12, 0x7f, 0xff, 0xff, 0xff},
-		"block":                   {0, 0, 0, 1, 0, 0, 10, 0xff, 0xff, 0xff, 0xff},
-		"big string":              {0, 0, 0, 1, 0, 0, 13, 0x7f, 0xff, 0xff, 0xff},
-		"behind the end":          {0, 0, 0, 0, 0},
-		"too deep":                openwire.AppendMap(nil, deep, true),
-		"too many values":         openwire.AppendMap(nil, make(openwire.Map, 50_001), true),
-	} {
-		_, err := openwire.ParseMap(b)
-		require.ErrorIs(t, err, openwire.ErrMalformed, name)
-		require.ErrorIs(t, openwire.CheckMap(b), openwire.ErrMalformed, name)
-	}
-	none, err := openwire.ParseMap([]byte{0xff, 0xff, 0xff, 0xff})
-	require.NoError(t, err)
-	require.Empty(t, none)
-}
-
 // claims is a stream that begins a frame of n bytes and ends after a few of them.
 func claims(n uint32) io.Reader {
 	return bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 1000)...))

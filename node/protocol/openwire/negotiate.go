@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"baton/node/broker/jms/primitive"
 )
 
 // Versions that this package speaks; they have the same fields.
@@ -25,8 +27,8 @@ const (
 // both durations, and what both can: so this puts every client on loose encoding without
 // a cache and without stack traces. Name and version are those of the server's program.
 // The entries of extra are added to its properties.
-func Answer(name, version string, extra ...Entry) *WireFormatInfo {
-	return &WireFormatInfo{Version: VersionMax, Properties: AppendMap(nil, append(Map{
+func Answer(name, version string, extra ...primitive.Entry) *WireFormatInfo {
+	return &WireFormatInfo{Version: VersionMax, Properties: primitive.AppendMap(nil, append(primitive.Map{
 		{"TightEncodingEnabled", false},
 		{"CacheEnabled", false},
 		{"SizePrefixDisabled", false},
@@ -62,7 +64,7 @@ func Agree(client *WireFormatInfo) (Agreement, error) {
 	if a.Version < VersionMin {
 		return a, fmt.Errorf("%w: %d, at least %d is needed, as since ActiveMQ 5.9", ErrVersion, client.Version, VersionMin)
 	}
-	m, err := ParseMap(client.Properties)
+	m, err := primitive.ParseMap(client.Properties)
 	if err != nil {
 		return a, err
 	}

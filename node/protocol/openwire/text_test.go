@@ -7,26 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 )
-
-func TestModifiedUTF8(t *testing.T) {
-	for plain, modified := range map[string]string{
-		"": "", "a": "a", "a\x00b": "a\xc0\x80b", "ä€": "ä€", "😀": "\xed\xa0\xbd\xed\xb8\x80", "x\U0010FFFFy": "x\xed\xaf\xbf\xed\xbf\xbfy", "\u07ff\u0800": "\u07ff\u0800",
-	} {
-		require.Equal(t, modified, string(openwire.AppendText(nil, plain)), "%q", plain)
-		require.Equal(t, plain, openwire.ParseText([]byte(modified)), "%q", modified)
-		require.Equal(t, plain, openwire.ParseText([]byte(plain)), "%q", plain)
-		require.Equal(t, plain == modified, openwire.IsPlain([]byte(plain)), "%q", plain)
-		require.Equal(t, plain == modified, openwire.IsPlain([]byte(modified)), "%q", modified)
-	}
-	require.Equal(t, "a\uFFFD", string(openwire.AppendText(nil, "a\xff")))
-	for _, half := range []string{"\xed\xa0\xbd", "\xed\xb8\x80", "\xed\xa0\xbdx", "\xed\xa0", "\xc0", "\xff"} {
-		got := openwire.ParseText([]byte(half))
-		require.Contains(t, got, "\uFFFD", "%q", half)
-		require.Equal(t, strings.HasSuffix(half, "x"), strings.HasSuffix(got, "x"), "%q", half)
-	}
-}
 
 // A string is cut between two characters, or the client that gets it would not go on.
 func TestLongStringsAreCut(t *testing.T) {
@@ -37,7 +20,7 @@ func TestLongStringsAreCut(t *testing.T) {
 			require.NoError(t, err)
 			got := cmd.(*openwire.ControlCommand).Command
 			require.True(t, strings.HasPrefix(long, got), "%s after %d", char, shift)
-			require.Greater(t, len(openwire.AppendText(nil, got)), 65535-6)
+			require.Greater(t, len(primitive.AppendText(nil, got)), 65535-6)
 		}
 	}
 }
@@ -58,17 +41,17 @@ func TestNames(t *testing.T) {
 }
 
 func TestAgree(t *testing.T) {
-	client := func(version int32, m openwire.Map) *openwire.WireFormatInfo {
-		return &openwire.WireFormatInfo{Version: version, Properties: openwire.AppendMap(nil, m, true)}
+	client := func(version int32, m primitive.Map) *openwire.WireFormatInfo {
+		return &openwire.WireFormatInfo{Version: version, Properties: primitive.AppendMap(nil, m, true)}
 	}
 	for _, c := range []struct {
 		info *openwire.WireFormatInfo
 		want openwire.Agreement
 	}{
-		{client(12, openwire.Map{{Name: "MaxInactivityDuration", Value: int64(90000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "5.17.2"}}), openwire.Agreement{Version: 12, Inactivity: 30 * time.Second}},
-		{client(13, openwire.Map{{Name: "MaxInactivityDuration", Value: int64(500)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "6.3.3"}}), openwire.Agreement{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true}},
-		{client(12, openwire.Map{{Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "10.0"}}), openwire.Agreement{Version: 12, Jakarta: true}},
-		{client(10, openwire.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.Agreement{Version: 10}},
+		{client(12, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(90000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "5.17.2"}}), openwire.Agreement{Version: 12, Inactivity: 30 * time.Second}},
+		{client(13, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(500)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "6.3.3"}}), openwire.Agreement{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true}},
+		{client(12, primitive.Map{{Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "10.0"}}), openwire.Agreement{Version: 12, Jakarta: true}},
+		{client(10, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.Agreement{Version: 10}},
 		{&openwire.WireFormatInfo{Version: 11}, openwire.Agreement{Version: 11}},
 	} {
 		got, err := openwire.Agree(c.info)
@@ -87,7 +70,7 @@ func TestAgree(t *testing.T) {
 			require.Equal(t, 30*time.Second, a.Inactivity)
 		}
 	}
-	answer, err := openwire.ParseMap(openwire.Answer("Baton", "1").Properties)
+	answer, err := primitive.ParseMap(openwire.Answer("Baton", "1").Properties)
 	require.NoError(t, err)
 	for name, want := range map[string]any{ // by its type, too: clients cast them
 		"TightEncodingEnabled": false, "CacheEnabled": false, "StackTraceEnabled": false, "TcpNoDelayEnabled": true, "CacheSize": int32(0), "MaxInactivityDuration": int64(30000),

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"baton/node/broker"
-	"baton/node/broker/jms"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 	"baton/store/record"
 )
 
@@ -181,7 +181,7 @@ func names(x *openwire.MessageAck, queue string, stored *record.Message) bool {
 	if stored.ID != x.LastMessageID.String() {
 		return false
 	}
-	m := jms.OpenWire(stored, false)
+	m := convert.OpenWire(stored, false)
 	if m.Destination.Kind == 0 {
 		m.Destination = openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver"
@@ -106,7 +107,7 @@ func (c *client) nothingComes() {
 // greet exchanges WireFormatInfos as a client of a version.
 func (c *client) greet(version string) {
 	c.t.Helper()
-	c.tell(&openwire.WireFormatInfo{Version: 12, Properties: openwire.AppendMap(nil, openwire.Map{
+	c.tell(&openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{
 		{Name: "MaxInactivityDuration", Value: int64(30000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: version}}, false)})
 	require.IsType(c.t, &openwire.WireFormatInfo{}, c.next())
 	require.Equal(c.t, "prod", c.next().(*openwire.BrokerInfo).BrokerID.Value)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
@@ -49,9 +50,9 @@ func (c *conn) negotiate(x *openwire.WireFormatInfo) error {
 	c.agreed = agreed
 	c.Pace.Store(int64(agreed.Inactivity / keepAlives))
 	c.dec.Limit(openwire.LoginMax)
-	var extensions []openwire.Entry
+	var extensions []primitive.Entry
 	if agreed.Shovel {
-		extensions = append(extensions, openwire.Entry{Name: openwire.ShovelProperty, Value: true})
+		extensions = append(extensions, primitive.Entry{Name: openwire.ShovelProperty, Value: true})
 	}
 	c.write(openwire.Answer("Baton", c.p.cfg.Version, extensions...))
 	id := c.p.cfg.BrokerID

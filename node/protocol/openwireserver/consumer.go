@@ -10,10 +10,10 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
-	"baton/node/broker/jms"
 	"baton/node/broker/selector"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 )
 
 // consumer is a subscription as its connection knows it. Its fields belong to the reader, but
@@ -120,11 +120,11 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	if d.End {
 		return openwire.Append(b, &out)
 	}
-	m := jms.OpenWire(d.Message, co.conn.modified())
+	m := convert.OpenWire(d.Message, co.conn.modified())
 	switch {
 	case m.Destination.Kind != 0:
 	case d.Destination != "":
-		m.Destination = jms.Destination(d.Destination)
+		m.Destination = convert.Destination(d.Destination)
 	default:
 		m.Destination = co.from
 	}

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
@@ -89,7 +90,7 @@ func TestPoison(t *testing.T) {
 	require.Eventually(t, func() bool { return log.Depth("q") == 1 }, patience, time.Millisecond, "the third is at work")
 	dead := c.consume(queue("DLQ"), nil).want("1", "2")
 	for _, d := range dead {
-		properties, err := openwire.ParseMap(d.Message.Properties)
+		properties, err := primitive.ParseMap(d.Message.Properties)
 		require.NoError(t, err)
 		require.Contains(t, properties.Get("dlqDeliveryFailureCause"), "java.lang.Throwable: Delivery[2] exceeds redelivery policy limit")
 		require.Equal(t, queue("q"), d.Message.OriginalDestination)

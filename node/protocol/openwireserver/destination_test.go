@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 )
 
@@ -104,21 +105,21 @@ func TestSeveralListenToAdvisories(t *testing.T) {
 func TestScheduleIsManaged(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
-	send := func(to openwire.Destination, text string, properties ...openwire.Entry) {
+	send := func(to openwire.Destination, text string, properties ...primitive.Entry) {
 		m := c.message(to, text)
-		m.ReplyTo, m.Properties = queue("list"), openwire.AppendMap(nil, properties, false)
+		m.ReplyTo, m.Properties = queue("list"), primitive.AppendMap(nil, properties, false)
 		c.ask(m)
 	}
-	manage := func(action string, more ...openwire.Entry) {
-		send(topic("ActiveMQ.Scheduler.Management"), "", append(more, openwire.Entry{Name: "AMQ_SCHEDULER_ACTION", Value: action})...)
+	manage := func(action string, more ...primitive.Entry) {
+		send(topic("ActiveMQ.Scheduler.Management"), "", append(more, primitive.Entry{Name: "AMQ_SCHEDULER_ACTION", Value: action})...)
 	}
-	send(queue("q"), "first", openwire.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1e7)})
-	send(queue("q"), "second", openwire.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(2e7)})
+	send(queue("q"), "first", primitive.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(1e7)})
+	send(queue("q"), "second", primitive.Entry{Name: "AMQ_SCHEDULED_DELAY", Value: int64(2e7)})
 	list := c.consume(queue("list"), nil)
 	manage("BROWSE")
-	job, err := openwire.ParseMap(list.want("first", "second")[0].Message.Properties)
+	job, err := primitive.ParseMap(list.want("first", "second")[0].Message.Properties)
 	require.NoError(t, err)
-	manage("REMOVE", openwire.Entry{Name: "scheduledJobId", Value: job.Get("scheduledJobId")})
+	manage("REMOVE", primitive.Entry{Name: "scheduledJobId", Value: job.Get("scheduledJobId")})
 	manage("BROWSE")
 	list.want("second")
 }

@@ -17,6 +17,7 @@ import (
 
 	"baton/node/auth"
 	"baton/node/broker/brokertest"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
@@ -105,7 +106,7 @@ func TestRefusals(t *testing.T) {
 		"to delete a temporary queue of another": {"InvalidDestinationException", &openwire.DestinationInfo{
 			Destination: temp(openwire.ActiveMQTempQueue, other.id.Value+":1"), OperationType: 1}},
 		"too many properties": {"JMSException", message(func(m *openwire.Message) {
-			m.Properties = openwire.AppendMap(nil, make(openwire.Map, 1001), false)
+			m.Properties = primitive.AppendMap(nil, make(primitive.Map, 1001), false)
 		})},
 		"an advisory": {"InvalidDestinationException", message(func(m *openwire.Message) { m.Destination = topic("ActiveMQ.Advisory.Connection") })},
 		"an advisory among others": {"InvalidDestinationException", message(func(m *openwire.Message) {
@@ -263,12 +264,12 @@ func TestPoisonWithATale(t *testing.T) {
 func TestNobodySaysWhoHeIs(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
-	m, rest := c.message(queue("q"), "1"), openwire.Entry{Name: "n", Value: int32(1)}
-	m.UserID, m.Properties = "root", openwire.AppendMap(nil, openwire.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
+	m, rest := c.message(queue("q"), "1"), primitive.Entry{Name: "n", Value: int32(1)}
+	m.UserID, m.Properties = "root", primitive.AppendMap(nil, primitive.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
 	c.ask(m)
 	got := c.consume(queue("q"), nil).want("1")[0].Message
 	require.Empty(t, got.UserID)
-	require.Equal(t, openwire.AppendMap(nil, openwire.Map{rest}, false), got.Properties)
+	require.Equal(t, primitive.AppendMap(nil, primitive.Map{rest}, false), got.Properties)
 }
 
 // Objects are not read on their way, and nothing is inflated: these could not be.
@@ -292,7 +293,7 @@ func TestWhatTheServerTells(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dialRaw(t, address)
 	c.tell(&openwire.WireFormatInfo{Version: 12})
-	properties, err := openwire.ParseMap(c.next().(*openwire.WireFormatInfo).Properties)
+	properties, err := primitive.ParseMap(c.next().(*openwire.WireFormatInfo).Properties)
 	require.NoError(t, err)
 	for _, e := range properties {
 		require.NotContains(t, []string{"PlatformDetails", "Host"}, e.Name)
@@ -361,5 +362,5 @@ func TestSilence(t *testing.T) {
 
 // hello is that of a client which gives up after so many milliseconds of silence.
 func hello(silence int64) *openwire.WireFormatInfo {
-	return &openwire.WireFormatInfo{Version: 12, Properties: openwire.AppendMap(nil, openwire.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
+	return &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
 }

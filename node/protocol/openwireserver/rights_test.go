@@ -10,6 +10,7 @@ import (
 	"baton/node/auth"
 	"baton/node/broker/brokertest"
 	"baton/node/broker/destination"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
@@ -52,7 +53,7 @@ func TestRights(t *testing.T) {
 		return func(m *openwire.Message) { m.ReplyTo = d }
 	}
 	later := func(m *openwire.Message) {
-		m.Properties = openwire.AppendMap(nil, openwire.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: int64(3600000)}}, false)
+		m.Properties = primitive.AppendMap(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: int64(3600000)}}, false)
 	}
 	consumers := int64(100)
 	receive := func(from openwire.Destination, change func(*openwire.ConsumerInfo)) openwire.Command {

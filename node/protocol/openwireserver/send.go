@@ -11,12 +11,13 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 	"baton/store/record"
 )
 
 // destinations reads a destination. The list is scratch.
 func (c *conn) destinations(d openwire.Destination) (_ []destination.Destination, err error) {
-	c.to, err = destination.Append(c.to[:0], jms.Text(d))
+	c.to, err = destination.Append(c.to[:0], convert.Text(d))
 	return c.to, err
 }
 
@@ -90,7 +91,7 @@ func (c *conn) post(x *openwire.Message) error {
 		return fmt.Errorf("%w: nobody can send to %s", broker.ErrDestination, x.Destination)
 	}
 	if x.ReplyTo.Kind != 0 {
-		reply, err := destination.Append(nil, jms.Text(x.ReplyTo))
+		reply, err := destination.Append(nil, convert.Text(x.ReplyTo))
 		if err == nil {
 			err = c.Session.MayReplyTo(reply)
 		}
@@ -98,14 +99,14 @@ func (c *conn) post(x *openwire.Message) error {
 			return err
 		}
 	}
-	if err := jms.DropUser(x, c.modified()); err != nil {
+	if err := convert.DropUser(x, c.modified()); err != nil {
 		return err
 	}
-	plan, err := jms.TakePlan(x, c.modified())
+	plan, err := convert.TakePlan(x, c.modified())
 	if err != nil {
 		return err
 	}
-	m, err := jms.Store(x, c.headers[:0])
+	m, err := convert.Store(x, c.headers[:0])
 	if err == nil && c.agreed.Shovel {
 		err = c.restoreHistory(x, to, &m)
 	}

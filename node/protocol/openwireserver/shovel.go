@@ -3,8 +3,8 @@ package openwireserver
 import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
-	"baton/node/broker/jms"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 	"baton/store/record"
 )
 
@@ -16,7 +16,7 @@ func (c *conn) restoreHistory(x *openwire.Message, to []destination.Destination,
 		h.Redeliveries = uint32(max(x.RedeliveryCounter, 0))
 	}
 	if x.OriginalDestination.Kind != 0 {
-		h.OriginalDestination = jms.Text(x.OriginalDestination)
+		h.OriginalDestination = convert.Text(x.OriginalDestination)
 	}
 	return c.Session.RestoreHistory(to, m, h)
 }

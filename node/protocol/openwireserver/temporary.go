@@ -6,8 +6,8 @@ import (
 
 	"baton/node/broker"
 	"baton/node/broker/destination"
-	"baton/node/broker/jms"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 )
 
 // What a DestinationInfo says.
@@ -69,7 +69,7 @@ func (c *conn) watch(x *openwire.ConsumerInfo) error {
 		wants[kind] = strings.Contains(x.Destination.PhysicalName, topic)
 	}
 	c.watchers[id] = c.Session.WatchTemporaries(func(d destination.Destination, gone bool) {
-		about := jms.Destination(d.String())
+		about := convert.Destination(d.String())
 		if !wants[about.Kind] {
 			return
 		}

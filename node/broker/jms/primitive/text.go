@@ -1,4 +1,4 @@
-package openwire
+package primitive
 
 import (
 	"encoding/binary"
@@ -83,9 +83,9 @@ func ParseText(b []byte) string {
 	return s.String()
 }
 
-// appendString appends the length of s and its text. A string that is too long for its
+// AppendString appends the length of s and its text. A string that is too long for its
 // length is cut between two characters.
-func appendString(dst []byte, s string) []byte {
+func AppendString(dst []byte, s string) []byte {
 	at := len(dst)
 	dst = AppendText(append(dst, 0, 0), s)
 	if n := len(dst) - at - 2; n > math.MaxUint16 {

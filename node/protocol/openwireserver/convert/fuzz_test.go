@@ -1,4 +1,4 @@
-package jms_test
+package convert_test
 
 import (
 	"testing"
@@ -6,25 +6,27 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/broker/jms"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 )
 
 // Whatever is stored can be shown to everybody. That happens far from the sender's connection,
 // where a panic would end the node.
 func FuzzStored(f *testing.F) {
-	values := openwire.AppendMap(nil, openwire.Map{{Name: "n", Value: 1e10}, {Name: "l", Value: []any{"x", nil}}}, true)
+	values := primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: 1e10}, {Name: "l", Value: []any{"x", nil}}}, true)
 	for kind := range uint8(7) {
 		f.Add(kind, kind == 1, values, values, "a,topic://b")
 	}
 	f.Fuzz(func(t *testing.T, kind uint8, compressed bool, body, properties []byte, name string) {
-		m, err := jms.Store(&openwire.Message{Kind: openwire.ActiveMQMessage + openwire.Type(kind%7), Compressed: compressed, Content: body, Properties: properties,
+		m, err := convert.Store(&openwire.Message{Kind: openwire.ActiveMQMessage + openwire.Type(kind%7), Compressed: compressed, Content: body, Properties: properties,
 			MessageID: openwire.MessageID{TextView: name}, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: name}}, nil)
 		if err != nil {
 			return
 		}
 		jms.Plain(&m)
 		(&jms.Properties{Message: &m}).Property("n")
-		back, err := openwire.Decode(openwire.Append(nil, jms.OpenWire(&m, false))[4:])
+		back, err := openwire.Decode(openwire.Append(nil, convert.OpenWire(&m, false))[4:])
 		require.NoError(t, err)
 		require.Equal(t, string(body), string(back.(*openwire.Message).Content))
 	})

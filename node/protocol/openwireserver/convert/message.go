@@ -1,4 +1,4 @@
-package jms
+package convert
 
 import (
 	"encoding/binary"
@@ -6,6 +6,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"baton/node/broker/jms"
+	"baton/node/broker/jms/primitive"
 	"baton/node/protocol/openwire"
 	"baton/store/record"
 )
@@ -13,78 +15,78 @@ import (
 // OpenWire returns a stored message as a consumer gets it by OpenWire: one that came so as
 // it came, one of STOMP as a TextMessage, or as a BytesMessage if it had a content-length or
 // is no text, with its other headers as string properties. modified is how its maps are
-// written; see openwire.AppendMap. The body may be that of m. The caller adds what belongs to
+// written; see primitive.AppendMap. The body may be that of m. The caller adds what belongs to
 // the delivery: Destination, unless it is that of a topic's copy, and the counters.
 func OpenWire(m *record.Message, modified bool) *openwire.Message {
-	b := blockOf(m.Headers)
+	b := jms.EnvelopeOf(m.Headers)
 	out := &openwire.Message{
-		Kind: b.kind, MessageID: messageID(m.ID, b.rare), Persistent: !m.Transient, Expiration: m.Deadline, Priority: int8(m.Priority),
-		Timestamp: m.Timestamp, Content: m.Body, Compressed: b.compressed, Properties: b.properties,
+		Kind: openwire.Type(b.Kind), MessageID: messageID(m.ID, b.Extra), Persistent: !m.Transient, Expiration: m.Deadline, Priority: int8(m.Priority),
+		Timestamp: m.Timestamp, Content: m.Body, Compressed: b.Compressed, Properties: b.Properties,
 	}
 	if len(m.Body) == 0 { // what is there and empty would be read as half an object
 		out.Content = nil
 	}
-	if len(b.properties) == 0 {
+	if len(b.Properties) == 0 {
 		out.Properties = nil
 	}
-	if b.kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) { // another stored message may have the same ID
+	if b.Kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) { // another stored message may have the same ID
 		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID
-	out.RemoteBlobURL, _ = b.rare.Get(rareURL).(string)
-	out.MimeType, _ = b.rare.Get(rareMIME).(string)
-	out.DeletedByBroker, _ = b.rare.Get(rareDeleted).(bool)
-	var more openwire.Map
+	out.RemoteBlobURL, _ = b.Extra.Get(rareURL).(string)
+	out.MimeType, _ = b.Extra.Get(rareMIME).(string)
+	out.DeletedByBroker, _ = b.Extra.Get(rareDeleted).(bool)
+	var more primitive.Map
 	sized := false
 	for i := range m.Headers {
 		h := &m.Headers[i]
 		switch h.Name {
-		case Header, HeaderRedelivered, headerPersistent, headerKind:
-		case headerLength:
+		case jms.Header, jms.HeaderRedelivered, jms.HeaderPersistent, jms.HeaderKind:
+		case jms.HeaderLength:
 			sized = true
-		case headerDestination:
+		case jms.HeaderDestination:
 			out.Destination = Destination(h.Value)
-		case headerOriginal:
+		case jms.HeaderOriginal:
 			out.OriginalDestination = Destination(h.Value)
-		case headerCorrelation:
+		case jms.HeaderCorrelation:
 			out.CorrelationID = &h.Value
-		case headerType:
+		case jms.HeaderType:
 			out.JmsType = &h.Value
-		case headerGroup:
+		case jms.HeaderGroup:
 			out.GroupID = &h.Value
-		case headerGroupSequence:
+		case jms.HeaderGroupSequence:
 			n, _ := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 32)
 			out.GroupSequence = int32(n)
-		case headerReplyTo:
+		case jms.HeaderReplyTo:
 			if out.ReplyTo = replyTo(h.Value); out.ReplyTo.Kind == 0 {
-				more = append(more, openwire.Entry{Name: h.Name, Value: h.Value})
+				more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
-			more = append(more, openwire.Entry{Name: h.Name, Value: h.Value})
+			more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
 		}
 	}
 	if len(more) > 0 {
-		out.Properties = merge(b.properties, more, modified)
+		out.Properties = merge(b.Properties, more, modified)
 	}
-	if b.kind == 0 {
+	if b.Kind == 0 {
 		out.Kind, out.Content = content(m.Body, sized)
 	}
 	return out
 }
 
 // merge adds entries to a map, in place of those that have their names.
-func merge(properties []byte, more openwire.Map, modified bool) []byte {
-	all, err := openwire.ParseMap(properties)
+func merge(properties []byte, more primitive.Map, modified bool) []byte {
+	all, err := primitive.ParseMap(properties)
 	if err != nil {
 		return properties
 	}
-	kept := make(openwire.Map, 0, len(all)+len(more))
+	kept := make(primitive.Map, 0, len(all)+len(more))
 	for _, e := range all {
 		if more.Get(e.Name) == nil {
 			kept = append(kept, e)
 		}
 	}
-	return openwire.AppendMap(nil, append(kept, more...), modified)
+	return primitive.AppendMap(nil, append(kept, more...), modified)
 }
 
 // content is the body of a message of STOMP.
@@ -92,8 +94,8 @@ func content(body []byte, sized bool) (openwire.Type, []byte) {
 	if sized || !utf8.Valid(body) {
 		return openwire.ActiveMQBytesMessage, body
 	}
-	if !openwire.IsPlain(body) {
-		body = openwire.AppendText(nil, string(body))
+	if !primitive.IsPlain(body) {
+		body = primitive.AppendText(nil, string(body))
 	}
 	text := binary.BigEndian.AppendUint32(make([]byte, 0, 4+len(body)), uint32(len(body)))
 	return openwire.ActiveMQTextMessage, append(text, body...)
@@ -102,7 +104,7 @@ func content(body []byte, sized bool) (openwire.Type, []byte) {
 // messageID returns what OpenWire calls the message of an id. Those that brokers and other
 // providers give are texts: applications see them as they are, and acknowledgements name the
 // number at their end.
-func messageID(id string, rare openwire.Map) openwire.MessageID {
+func messageID(id string, rare primitive.Map) openwire.MessageID {
 	if connection, ok := rare.Get(rareConnection).(string); ok {
 		out := openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: connection}}
 		out.ProducerID.SessionID, _ = rare.Get(rareSession).(int64)

@@ -1,39 +1,39 @@
-package jms
+package convert
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
+	"baton/node/broker/jms"
+	"baton/node/broker/jms/primitive"
 	"baton/node/broker/schedule"
 	"baton/node/protocol/openwire"
 )
 
-// propertyUser is where applications look for whom the broker knows the sender as.
-const propertyUser = "JMSXUserID"
-
 // DropUser takes that property out of a message: no client says who it is. Error:
 // openwire.ErrMalformed.
 func DropUser(m *openwire.Message, modified bool) error {
-	if !bytes.Contains(m.Properties, []byte(propertyUser)) {
+	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) {
 		return nil
 	}
 	all, err := parseChecked(m.Properties)
 	if err != nil {
 		return err
 	}
-	m.Properties = openwire.AppendMap(nil, slices.DeleteFunc(all, func(e openwire.Entry) bool { return e.Name == propertyUser }), modified)
+	m.Properties = primitive.AppendMap(nil, slices.DeleteFunc(all, func(e primitive.Entry) bool { return e.Name == jms.PropertyUser }), modified)
 	return nil
 }
 
 // parseChecked reads the properties of a client, if they are within the limits.
-func parseChecked(properties []byte) (openwire.Map, error) {
+func parseChecked(properties []byte) (primitive.Map, error) {
 	if err := checkProperties(properties); err != nil {
 		return nil, err
 	}
-	return openwire.ParseMap(properties)
+	return primitive.ParseMap(properties)
 }
 
 // TakePlan takes the properties that schedule a message out of it, as ActiveMQ does, and
@@ -53,15 +53,37 @@ func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error
 		to := numbers[e.Name]
 		switch {
 		case e.Name == schedule.HeaderCron:
-			plan.Cron = strings.TrimSpace(text(e.Value))
+			plan.Cron = strings.TrimSpace(jms.FormatValue(e.Value))
 		case to != nil:
-			if *to, err = strconv.ParseInt(text(e.Value), 10, 64); err != nil {
+			if *to, err = strconv.ParseInt(jms.FormatValue(e.Value), 10, 64); err != nil {
 				return plan, fmt.Errorf("%w: %s is no number", schedule.ErrPlan, e.Name)
 			}
 		default:
 			kept = append(kept, e)
 		}
 	}
-	m.Properties = openwire.AppendMap(nil, kept, modified)
+	m.Properties = primitive.AppendMap(nil, kept, modified)
 	return plan, nil
+}
+
+// Limits of properties. Selectors look through all of them again and again.
+const (
+	propertiesMax     = 1000
+	propertiesSizeMax = 1 << 20 // bytes
+)
+
+func checkProperties(b []byte) error {
+	if len(b) > propertiesSizeMax {
+		return fmt.Errorf("%w: properties of %d bytes, at most %d are allowed", openwire.ErrMalformed, len(b), propertiesSizeMax)
+	}
+	if err := primitive.CheckMap(b); err != nil {
+		return fmt.Errorf("properties: %w", err)
+	}
+	if len(b) == 0 {
+		return nil
+	}
+	if n := int32(binary.BigEndian.Uint32(b)); n > propertiesMax {
+		return fmt.Errorf("%w: %d properties, at most %d are allowed", openwire.ErrMalformed, n, propertiesMax)
+	}
+	return nil
 }

@@ -1,4 +1,4 @@
-package openwire
+package primitive
 
 import (
 	"encoding/binary"
@@ -62,17 +62,17 @@ func ParseMap(b []byte) (Map, error) {
 	if len(b) == 0 {
 		return nil, nil
 	}
-	c := codec{b: b}
+	c := decoder{Cursor: Cursor{Buf: b}}
 	m := c.readMap()
-	return m, c.end()
+	return m, c.End()
 }
 
 // CutMap reads a map at the beginning of b, and returns what is behind it too. Error:
 // ErrMalformed.
 func CutMap(b []byte) (m Map, rest []byte, err error) {
-	c := codec{b: b}
+	c := decoder{Cursor: Cursor{Buf: b}}
 	m = c.readMap()
-	return m, c.b, c.err
+	return m, c.Buf, c.Err
 }
 
 // CheckMap tells whether ParseMap could read b, and makes nothing of it. Error:
@@ -81,45 +81,44 @@ func CheckMap(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
-	c := codec{b: b, checking: true}
+	c := decoder{Cursor: Cursor{Buf: b}, checking: true}
 	c.readMap()
-	return c.end()
+	return c.End()
 }
 
 // ParseStream reads the body of a StreamMessage: values one after the other. Blocks of
 // bytes alias b. Error: ErrMalformed.
 func ParseStream(b []byte) ([]any, error) {
-	c := codec{b: b}
+	c := decoder{Cursor: Cursor{Buf: b}}
 	var all []any
-	for len(c.b) > 0 {
+	for len(c.Buf) > 0 {
 		all = append(all, c.readValue())
 	}
-	return all, c.err
+	return all, c.Err
 }
 
-func (c *codec) end() error {
-	if c.err == nil && len(c.b) > 0 {
-		c.fail("%d bytes behind the end", len(c.b))
-	}
-	return c.err
+// A decoder reads maps, lists and their values.
+type decoder struct {
+	Cursor
+	checking bool // validate the input without building values
+	values   int  // number of values read so far
 }
 
-func (c *codec) readMap() Map {
-	var n int32
-	c.int32(&n)
+func (c *decoder) readMap() Map {
+	n := int32(c.number(4))
 	if n == -1 { // null
 		return nil
 	}
-	if n < 0 || int(n) > len(c.b)/entryMin {
-		c.fail("a map of %d entries in %d bytes", n, len(c.b))
+	if n < 0 || int(n) > len(c.Buf)/entryMin {
+		c.Fail("a map of %d entries in %d bytes", n, len(c.Buf))
 		return nil
 	}
-	if !c.deeper() {
+	if !c.Enter() {
 		return nil
 	}
-	defer c.higher()
+	defer c.Leave()
 	var m Map
-	for ; n > 0 && c.err == nil; n-- {
+	for ; n > 0 && c.Err == nil; n-- {
 		if e := (Entry{c.readString(), c.readValue()}); !c.checking {
 			m = append(m, e)
 		}
@@ -127,19 +126,18 @@ func (c *codec) readMap() Map {
 	return m
 }
 
-func (c *codec) readList() []any {
-	var n int32
-	c.int32(&n)
-	if n < 0 || int(n) > len(c.b) {
-		c.fail("a list of %d values in %d bytes", n, len(c.b))
+func (c *decoder) readList() []any {
+	n := int32(c.number(4))
+	if n < 0 || int(n) > len(c.Buf) {
+		c.Fail("a list of %d values in %d bytes", n, len(c.Buf))
 		return nil
 	}
-	if !c.deeper() {
+	if !c.Enter() {
 		return nil
 	}
-	defer c.higher()
+	defer c.Leave()
 	var all []any
-	for ; n > 0 && c.err == nil; n-- {
+	for ; n > 0 && c.Err == nil; n-- {
 		if v := c.readValue(); !c.checking {
 			all = append(all, v)
 		}
@@ -147,34 +145,33 @@ func (c *codec) readList() []any {
 	return all
 }
 
-func (c *codec) readString() string {
-	return c.parse(c.next(int(c.number(2))))
+func (c *decoder) readString() string {
+	return c.parse(c.Next(int(c.number(2))))
 }
 
-func (c *codec) parse(text []byte) string {
+func (c *decoder) parse(text []byte) string {
 	if c.checking {
 		return ""
 	}
 	return ParseText(text)
 }
 
-func (c *codec) readBlock() []byte {
-	var n int32
-	c.int32(&n)
-	return c.next(int(n))
+func (c *decoder) readBlock() []byte {
+	n := int32(c.number(4))
+	return c.Next(int(n))
 }
 
 // number reads n bytes as a number.
-func (c *codec) number(n int) (x uint64) {
-	for _, b := range c.next(n) {
+func (c *decoder) number(n int) (x uint64) {
+	for _, b := range c.Next(n) {
 		x = x<<8 | uint64(b)
 	}
 	return x
 }
 
-func (c *codec) readValue() any {
+func (c *decoder) readValue() any {
 	if c.values++; c.values > valuesMax {
-		c.fail("more than %d values", valuesMax)
+		c.Fail("more than %d values", valuesMax)
 	}
 	switch code := c.number(1); code {
 	case codeNull:
@@ -206,7 +203,7 @@ func (c *codec) readValue() any {
 	case codeBigString:
 		return c.parse(c.readBlock())
 	default:
-		c.fail("a value with the code %d", code)
+		c.Fail("a value with the code %d", code)
 		return nil
 	}
 }
@@ -224,7 +221,7 @@ func AppendMap(dst []byte, m Map, modified bool) []byte {
 
 func appendName(dst []byte, s string, modified bool) []byte {
 	if modified || len(s) > math.MaxUint16 {
-		return appendString(dst, s)
+		return AppendString(dst, s)
 	}
 	dst = binary.BigEndian.AppendUint16(dst, uint16(len(s)))
 	return append(dst, s...)
@@ -273,6 +270,6 @@ func appendValue(dst []byte, v any, modified bool) []byte {
 		}
 		return dst
 	default:
-		panic(fmt.Sprintf("openwire: a value of type %T", v))
+		panic(fmt.Sprintf("primitive: a value of type %T", v))
 	}
 }

@@ -1,4 +1,4 @@
-package jms_test
+package convert_test
 
 import (
 	"bytes"
@@ -12,15 +12,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/broker/jms"
+	"baton/node/broker/jms/primitive"
 	"baton/node/broker/schedule"
 	"baton/node/broker/selector"
 	"baton/node/protocol/openwire"
+	"baton/node/protocol/openwireserver/convert"
 	"baton/store/record"
 )
 
 // captured returns the messages that clients sent to ActiveMQ.
 func captured(t *testing.T) (all []*openwire.Message) {
-	text, err := os.ReadFile("../../protocol/openwire/testdata/frames.txt")
+	text, err := os.ReadFile("../../openwire/testdata/frames.txt")
 	require.NoError(t, err)
 	for line := range strings.Lines(string(text)) {
 		f := strings.Fields(line)
@@ -43,15 +45,15 @@ func TestMessagesComeBackAsTheyWere(t *testing.T) {
 	big := &openwire.Message{Kind: openwire.ActiveMQBlobMessage, RemoteBlobURL: "http://x", MimeType: "a/b", DeletedByBroker: true, Persistent: true,
 		MessageID:  openwire.MessageID{TextView: "foreign", ProducerID: openwire.ProducerID{ConnectionID: "c", SessionID: 1, Value: 2}, ProducerSequenceID: 3},
 		ReplyTo:    openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:a-1:2:3"},
-		Properties: openwire.AppendMap(nil, openwire.Map{{Name: "long", Value: strings.Repeat("ä", 200_000)}, {Name: "n", Value: nil}}, true)}
+		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "long", Value: strings.Repeat("ä", 200_000)}, {Name: "n", Value: nil}}, true)}
 	big.ProducerID = big.MessageID.ProducerID
 	for _, m := range append(captured(t), big) {
-		stored, err := jms.Store(m, nil)
+		stored, err := convert.Store(m, nil)
 		require.NoError(t, err)
 		body := record.Enqueue{Queue: "q", Message: stored}.AppendTo(nil)
 		read, err := record.ParseEnqueue(body)
 		require.NoError(t, err)
-		got := jms.OpenWire(&read.Message, true)
+		got := convert.OpenWire(&read.Message, true)
 
 		want := *m
 		want.BaseCommand, want.Destination, want.TransactionID = openwire.BaseCommand{}, openwire.Destination{}, openwire.TransactionID{}
@@ -74,33 +76,33 @@ func stomp(body string, headers ...string) *record.Message {
 }
 
 func TestMessagesOfStomp(t *testing.T) {
-	m := jms.OpenWire(stomp("ä😀", "correlation-id", "c", "type", "", "reply-to", "/topic/r", "JMSXGroupID", "g", "JMSXGroupSeq", " -1", "n", "1", "persistent", "true",
+	m := convert.OpenWire(stomp("ä😀", "correlation-id", "c", "type", "", "reply-to", "/topic/r", "JMSXGroupID", "g", "JMSXGroupSeq", " -1", "n", "1", "persistent", "true",
 		"amq-msg-type", "text", "original-destination", "/queue/a,/topic/b,/queue/c"), false)
 	require.Equal(t, openwire.ActiveMQTextMessage, m.Kind)
 	require.Equal(t, "\x00\x00\x00\x08ä\xed\xa0\xbd\xed\xb8\x80", string(m.Content))
 	require.Equal(t, []any{"c", "", "g", int32(-1)}, []any{*m.CorrelationID, *m.JmsType, *m.GroupID, m.GroupSequence})
 	require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"}, m.ReplyTo)
 	require.Equal(t, openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "a,topic://b,c"}, m.OriginalDestination)
-	require.Equal(t, openwire.AppendMap(nil, openwire.Map{{Name: "n", Value: "1"}}, false), m.Properties)
+	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: "1"}}, false), m.Properties)
 	require.Equal(t, openwire.MessageID{TextView: "ID-n1-5-42", ProducerID: openwire.ProducerID{ConnectionID: "ID:ID-n1-5-"}, ProducerSequenceID: 42}, m.MessageID)
-	require.Nil(t, jms.OpenWire(stomp(""), false).CorrelationID)
+	require.Nil(t, convert.OpenWire(stomp(""), false).CorrelationID)
 
 	for _, m := range []*record.Message{stomp("ab", "content-length", ""), stomp("\xff\x00")} {
-		got := jms.OpenWire(m, false)
+		got := convert.OpenWire(m, false)
 		require.Equal(t, openwire.ActiveMQBytesMessage, got.Kind)
 		require.Equal(t, m.Body, got.Content)
 	}
-	require.Zero(t, jms.OpenWire(stomp("", "reply-to", "/queue/secret?a=b"), false).ReplyTo, "nobody has looked at the rights for that")
-	m = jms.OpenWire(stomp("", "reply-to", "somewhere"), false)
+	require.Zero(t, convert.OpenWire(stomp("", "reply-to", "/queue/secret?a=b"), false).ReplyTo, "nobody has looked at the rights for that")
+	m = convert.OpenWire(stomp("", "reply-to", "somewhere"), false)
 	require.Zero(t, m.ReplyTo)
-	require.Equal(t, openwire.AppendMap(nil, openwire.Map{{Name: "reply-to", Value: "somewhere"}}, false), m.Properties)
+	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "reply-to", Value: "somewhere"}}, false), m.Properties)
 	plain := stomp("x", "a", "b")
 	require.Same(t, plain, jms.Plain(plain))
 }
 
 // stored returns what is stored of a message.
 func stored(t *testing.T, m openwire.Message) *record.Message {
-	out, err := jms.Store(&m, nil)
+	out, err := convert.Store(&m, nil)
 	require.NoError(t, err)
 	return &out
 }
@@ -124,8 +126,8 @@ func packed(t *testing.T, b []byte) []byte {
 
 func TestPlainForm(t *testing.T) {
 	text := []byte("\x00\x00\x00\x07a\xed\xa0\xbd\xed\xb8\x80")
-	values := openwire.Map{
-		{Name: "b", Value: true}, {Name: "by", Value: int8(-3)}, {Name: "c", Value: openwire.Char('x')}, {Name: "f", Value: float32(2.5)}, {Name: "d", Value: 1e10},
+	values := primitive.Map{
+		{Name: "b", Value: true}, {Name: "by", Value: int8(-3)}, {Name: "c", Value: primitive.Char('x')}, {Name: "f", Value: float32(2.5)}, {Name: "d", Value: 1e10},
 		{Name: "whole", Value: 3.0}, {Name: "small", Value: 0.0001}, {Name: "inf", Value: math.Inf(-1)}, {Name: "nan", Value: math.NaN()}, {Name: "nul", Value: nil}, {Name: "l", Value: int64(1 << 40)},
 	}
 	corr := "k"
@@ -144,10 +146,10 @@ func TestPlainForm(t *testing.T) {
 		"not compressed": {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: []byte("ab"), Compressed: true}, "ab", map[string]string{"content-length": ""}},
 		"a bomb":         {openwire.Message{Kind: openwire.ActiveMQTextMessage, Content: packed(t, make([]byte, 17<<20)), Compressed: true}, string(packed(t, make([]byte, 17<<20))), map[string]string{"content-length": ""}},
 		"object":         {openwire.Message{Kind: openwire.ActiveMQObjectMessage, Content: []byte("\xac\xed\x00\x05")}, "", map[string]string{}},
-		"map":            {openwire.Message{Kind: openwire.ActiveMQMapMessage, Content: openwire.AppendMap(nil, openwire.Map{{Name: "n", Value: int32(1)}, {Name: `"`, Value: []any{"x", nil, math.NaN(), openwire.Map{}}}}, true)}, `{"n":1,"\"":["x",null,"NaN",{}]}`, map[string]string{}},
+		"map":            {openwire.Message{Kind: openwire.ActiveMQMapMessage, Content: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(1)}, {Name: `"`, Value: []any{"x", nil, math.NaN(), primitive.Map{}}}}, true)}, `{"n":1,"\"":["x",null,"NaN",{}]}`, map[string]string{}},
 		"stream":         {openwire.Message{Kind: openwire.ActiveMQStreamMessage, Content: []byte{5, 0, 0, 0, 1, 9, 0, 1, 'a'}}, `[1,"a"]`, map[string]string{}},
-		"properties":     {openwire.Message{Properties: openwire.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage}, "", map[string]string{"b": "true", "by": "-3", "c": "x", "f": "2.5", "d": "1.0E10", "whole": "3.0", "small": "1.0E-4", "inf": "-Infinity", "nan": "NaN", "nul": "null", "l": "1099511627776"}},
-		"forged": {openwire.Message{Kind: openwire.ActiveMQMessage, Properties: openwire.AppendMap(nil, openwire.Map{
+		"properties":     {openwire.Message{Properties: primitive.AppendMap(nil, values, true), Kind: openwire.ActiveMQMessage}, "", map[string]string{"b": "true", "by": "-3", "c": "x", "f": "2.5", "d": "1.0E10", "whole": "3.0", "small": "1.0E-4", "inf": "-Infinity", "nan": "NaN", "nul": "null", "l": "1099511627776"}},
+		"forged": {openwire.Message{Kind: openwire.ActiveMQMessage, Properties: primitive.AppendMap(nil, primitive.Map{
 			{Name: "destination", Value: "/queue/x"}, {Name: "content-length", Value: int32(9)}, {Name: "JMSXUserID", Value: "root"}, {Name: "a", Value: "b"}}, true)}, "", map[string]string{"a": "b"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -161,7 +163,7 @@ func TestPlainForm(t *testing.T) {
 func TestSelectorsSeeTypes(t *testing.T) {
 	group := "g"
 	typed := stored(t, openwire.Message{Kind: openwire.ActiveMQTextMessage, JmsType: &group, GroupID: &group, GroupSequence: 3, ReplyTo: openwire.Destination{Kind: openwire.ActiveMQTopic, PhysicalName: "r"},
-		Properties: openwire.AppendMap(nil, openwire.Map{{Name: "n", Value: int32(5)}, {Name: "s", Value: "5"}, {Name: "t", Value: true}, {Name: "f", Value: float32(2.5)}, {Name: "nul", Value: nil}, {Name: "type", Value: "own"}}, true)})
+		Properties: primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: int32(5)}, {Name: "s", Value: "5"}, {Name: "t", Value: true}, {Name: "f", Value: float32(2.5)}, {Name: "nul", Value: nil}, {Name: "type", Value: "own"}}, true)})
 	plain := stomp("", "n", "5", "s", "5", "t", "true", "f", "2.5", "JMSXGroupSeq", "3")
 	for text, want := range map[string][2]bool{
 		"n > 1": {true, true}, "n = 5": {true, true}, "n = '5'": {false, true}, "s = '5'": {true, true}, "s = 5": {false, true}, "s > 4": {false, true}, "s <> 5": {true, false},
@@ -177,24 +179,24 @@ func TestSelectorsSeeTypes(t *testing.T) {
 }
 
 func TestMalformedPropertiesAreRefused(t *testing.T) {
-	_, err := jms.Store(&openwire.Message{Kind: openwire.ActiveMQTextMessage, Properties: []byte{0, 0, 0, 9}}, nil)
+	_, err := convert.Store(&openwire.Message{Kind: openwire.ActiveMQTextMessage, Properties: []byte{0, 0, 0, 9}}, nil)
 	require.ErrorIs(t, err, openwire.ErrMalformed)
 	for _, block := range []string{"", "\x1c", "\x00\x00", "\x1c\x02\x7f\xff\xff\xff", "\xff\xff\xff"} { // nobody stores such
 		m := stomp("body", jms.Header, block)
 		jms.Plain(m)
-		require.Equal(t, "\x00\x00\x00\x04body", string(jms.OpenWire(m, true).Content), "%q", block)
+		require.Equal(t, "\x00\x00\x00\x04body", string(convert.OpenWire(m, true).Content), "%q", block)
 	}
 }
 
 func TestTakePlan(t *testing.T) {
-	m := openwire.Message{Properties: openwire.AppendMap(nil, openwire.Map{
+	m := openwire.Message{Properties: primitive.AppendMap(nil, primitive.Map{
 		{Name: "AMQ_SCHEDULED_DELAY", Value: int64(5)}, {Name: "a", Value: "b"}, {Name: "AMQ_SCHEDULED_REPEAT", Value: int32(2)}, {Name: "AMQ_SCHEDULED_PERIOD", Value: "7"},
 		{Name: "AMQ_SCHEDULED_CRON", Value: "* * * * *"}}, true)}
-	plan, err := jms.TakePlan(&m, true)
+	plan, err := convert.TakePlan(&m, true)
 	require.NoError(t, err)
 	require.Equal(t, schedule.Plan{Delay: 5, Repeat: 2, Period: 7, Cron: "* * * * *"}, plan)
-	require.Equal(t, openwire.AppendMap(nil, openwire.Map{{Name: "a", Value: "b"}}, true), m.Properties)
-	m.Properties = openwire.AppendMap(nil, openwire.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: "soon"}}, true)
-	_, err = jms.TakePlan(&m, true)
+	require.Equal(t, primitive.AppendMap(nil, primitive.Map{{Name: "a", Value: "b"}}, true), m.Properties)
+	m.Properties = primitive.AppendMap(nil, primitive.Map{{Name: "AMQ_SCHEDULED_DELAY", Value: "soon"}}, true)
+	_, err = convert.TakePlan(&m, true)
 	require.ErrorIs(t, err, schedule.ErrPlan)
 }

@@ -1,0 +1,115 @@
+package jms
+
+import (
+	"slices"
+	"strings"
+
+	"baton/node/broker/jms/primitive"
+	"baton/store/record"
+)
+
+// Header is the one that holds what STOMP has no header for.
+const Header = "baton-openwire"
+
+// HeaderRedelivered stores the redelivered flag of a message that came from another queue. Only
+// the broker writes it. Consumers see the flag of their protocol instead of this header.
+const HeaderRedelivered = "redelivered"
+
+// Headers of STOMP that stand for fields of OpenWire's messages.
+const (
+	HeaderDestination   = "destination" // the topic that a copy was published to
+	HeaderOriginal      = "original-destination"
+	HeaderCorrelation   = "correlation-id"
+	HeaderType          = "type"
+	HeaderReplyTo       = "reply-to"
+	HeaderGroup         = "JMSXGroupID"
+	HeaderGroupSequence = "JMSXGroupSeq"
+	HeaderLength        = "content-length" // a mark that the body is no text
+	HeaderPersistent    = "persistent"
+	HeaderKind          = "amq-msg-type"
+)
+
+const (
+	flagCompressed = 1
+	flagRare       = 2
+)
+
+// headerText joins the parts of Header.
+func headerText(headers []record.HeaderField) string {
+	first := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == Header })
+	if first < 0 {
+		return ""
+	}
+	if len(headers[first].Value) < record.MaxStringSize {
+		return headers[first].Value
+	}
+	var all strings.Builder
+	for _, h := range headers[first:] {
+		if h.Name == Header {
+			all.WriteString(h.Value)
+		}
+	}
+	return all.String()
+}
+
+// Kind is the JMS message type. Its values are stored, and equal ActiveMQ's type numbers.
+type Kind uint8
+
+// JMS message types. The zero Kind marks a message without an envelope.
+const (
+	Message Kind = 23 + iota
+	BytesMessage
+	MapMessage
+	ObjectMessage
+	StreamMessage
+	TextMessage
+	BlobMessage
+)
+
+// An Envelope holds the parts of a JMS message that have no STOMP header. It is stored in
+// [Header]. Messages sent over STOMP have the zero Envelope.
+type Envelope struct {
+	Kind       Kind
+	Compressed bool          // the body is compressed with zlib
+	Extra      primitive.Map // rarely used message fields, by name
+	Properties []byte        // encoded primitive.Map, as the producer sent it
+}
+
+// AppendHeaders appends the encoded envelope to dst as one or more headers named [Header].
+func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
+	b := append(make([]byte, 0, 2+len(e.Properties)), byte(e.Kind), 0)
+	if e.Compressed {
+		b[1] |= flagCompressed
+	}
+	if len(e.Extra) > 0 {
+		b[1] |= flagRare
+		b = primitive.AppendMap(b, e.Extra, false)
+	}
+	for part := range slices.Chunk(append(b, e.Properties...), record.MaxStringSize) {
+		dst = append(dst, record.HeaderField{Name: Header, Value: string(part)})
+	}
+	return dst
+}
+
+// EnvelopeOf returns the block of a stored message. One that cannot be read, which nobody has
+// written, is as none.
+func EnvelopeOf(headers []record.HeaderField) Envelope {
+	text := headerText(headers)
+	if len(text) < 2 {
+		return Envelope{}
+	}
+	b := Envelope{Kind: Kind(text[0]), Compressed: text[1]&flagCompressed != 0, Properties: []byte(text[2:])}
+	if b.Kind < Message || b.Kind > BlobMessage {
+		return Envelope{}
+	}
+	if text[1]&flagRare != 0 {
+		var err error
+		if b.Extra, b.Properties, err = primitive.CutMap(b.Properties); err != nil {
+			return Envelope{}
+		}
+	}
+	return b
+}
+
+// PropertyUser is the JMS property that names the authenticated sender.
+const PropertyUser = "JMSXUserID"

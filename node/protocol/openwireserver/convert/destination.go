@@ -1,0 +1,37 @@
+package convert
+
+import (
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/jms"
+	"baton/node/protocol/openwire"
+)
+
+// destinationTypes maps each jms.DestinationKind to its OpenWire type.
+var destinationTypes = []openwire.Type{
+	jms.Queue: openwire.ActiveMQQueue, jms.Topic: openwire.ActiveMQTopic,
+	jms.TempQueue: openwire.ActiveMQTempQueue, jms.TempTopic: openwire.ActiveMQTempTopic,
+}
+
+// Text returns d in STOMP notation. It does not validate names; destination.Append does.
+func Text(d openwire.Destination) string {
+	kind := max(slices.Index(destinationTypes, d.Kind), 0)
+	return jms.Destination{Kind: jms.DestinationKind(kind), Name: d.PhysicalName}.Text()
+}
+
+// Destination converts a destination from STOMP notation. It returns the zero value if a
+// prefix is unknown.
+func Destination(text string) openwire.Destination {
+	d := jms.ParseDestination(text)
+	return openwire.Destination{Kind: destinationTypes[d.Kind], PhysicalName: d.Name}
+}
+
+// replyTo is Destination for what a producer has written. Its rights were looked at only if the
+// broker can read that, and clients read more: /queue/secret?a=b is the queue secret for them.
+func replyTo(text string) openwire.Destination {
+	if _, err := destination.Append(nil, text); err != nil {
+		return openwire.Destination{}
+	}
+	return Destination(text)
+}
