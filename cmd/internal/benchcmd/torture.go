@@ -1,0 +1,160 @@
+package benchcmd
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/demo/cluster"
+	"baton/demo/torture"
+)
+
+func TortureCommand() *cobra.Command {
+	var cfg torture.Config
+	var faults string
+	var asJSON, storageFaults bool
+	c := &cobra.Command{
+		Use:   "torture",
+		Short: "Break a cluster at random for minutes or hours, and judge every message",
+		Long: `Starts three nodes on this machine and uses them in rounds, as clients of all kinds do: sends with and without
+ids, transactions, schedules, durable subscriptions, NACKs, expiry, composite destinations. Meanwhile nodes
+are killed, paused, cut off, wiped, lose their power, have bad disks, and ZooKeeper comes and goes. After each
+round everything is mended and the queues are drained; then the history of every message is judged.
+
+Storage faults change the files of a node. With --fault they are written as in flip-tail:n2@5s:
+
+` + storageFaultTable() + `
+At most a minority of the nodes has an unrepaired storage fault or a wiped disk at any time. A directory is rolled
+back only after ZooKeeper has recorded later progress of its node. A fault that would break these rules is skipped,
+also with --fault. The run fails if a node exits by itself, or if damage remains at the end of a round.
+
+It ends with exit code 0 only if nothing was lost, stored twice, delivered after its ACK was confirmed, or torn, no
+schedule fired too early or too often, and all nodes hold the same. Else it prints the history of the message, the
+flags that do the round again, and where the nodes' data and logs are.`,
+		Example: "  baton torture --for 10m\n  baton torture --seed 17 --round 30s --for 1s",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			cli.IgnoreSIGPIPE()
+			if cmd.Flags().Changed("storage-faults") && faults != "" {
+				return cli.UsageError("--storage-faults applies to random plans only; omit it or --fault")
+			}
+			cfg.NoStorageFaults = !storageFaults
+			if faults == "none" {
+				cfg.Faults = []cluster.Fault{}
+			} else if cfg.Faults, err = cluster.ParseFaults(faults); err != nil {
+				return cli.UsageError("--fault: %w", err)
+			}
+			return runTorture(cmd, cfg, asJSON)
+		},
+	}
+	fl := c.Flags()
+	fl.DurationVar(&cfg.For, "for", time.Minute, "no round begins after this time")
+	fl.DurationVar(&cfg.Round, "round", 30*time.Second, "how long clients send in a round")
+	fl.Uint64Var(&cfg.Seed, "seed", 0, "of the first round, the next one has the next; 0 = a random one")
+	fl.Float64Var(&cfg.Rate, "rate", 100, "messages per second, about")
+	fl.StringVar(&faults, "fault", "", "NAME@TIME,... as of baton demo, in each round, in place of random ones; none = no faults")
+	fl.BoolVar(&storageFaults, "storage-faults", true, "include bit flips, lost segments and rolled-back directories in random plans")
+	fl.StringVar(&cfg.Cluster.DataDir, "data-dir", "", "keep the nodes' data here; empty = a temporary directory, kept if a promise was broken")
+	fl.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first port of the cluster, as of baton demo")
+	fl.BoolVar(&asJSON, "json", false, "print the report as JSON")
+	cli.AddLaunchZKFlag(fl, &cfg.Cluster)
+	return c
+}
+
+func storageFaultTable() string {
+	var b strings.Builder
+	t := cli.NewTable(&b)
+	for _, v := range cluster.StorageVerbs() {
+		help := v.Help
+		if v.Needs == cluster.NeedsDown {
+			help += " (the node must be down)"
+		}
+		fmt.Fprintf(t, "  %s\t%s\n", v.Name, help)
+	}
+	t.Flush()
+	return b.String()
+}
+
+func runTorture(cmd *cobra.Command, cfg torture.Config, asJSON bool) error {
+	if err := cfg.Validate(); err != nil {
+		return cli.Exit(cli.ExitUsage, err)
+	}
+	for cfg.Seed == 0 {
+		cfg.Seed = uint64(rand.Uint32())
+	}
+	temporary := cfg.Cluster.DataDir == ""
+	if temporary {
+		dir, err := os.MkdirTemp("", "baton-torture-")
+		if err != nil {
+			return fmt.Errorf("create data directory: %w", err)
+		}
+		cfg.Cluster.DataDir = dir
+	}
+	cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
+	r, err := torture.Run(cmd.Context(), cfg)
+	if temporary && r.Err() == nil && err == nil {
+		err = os.RemoveAll(cfg.Cluster.DataDir)
+	} else {
+		fmt.Fprintf(cmd.ErrOrStderr(), "data and logs are kept in %s\n", cfg.Cluster.DataDir)
+	}
+	if err != nil {
+		return cli.LaunchFailure(err)
+	}
+	if asJSON {
+		if err := cli.PrintJSON(cmd.OutOrStdout(), r); err != nil {
+			return err
+		}
+	} else {
+		printTorture(cmd.OutOrStdout(), r)
+	}
+	return r.Err()
+}
+
+// storiesMax bounds how many histories are printed.
+const storiesMax = 10
+
+func printTorture(w io.Writer, r torture.Report) {
+	c := r.Counts
+	fmt.Fprintf(w, "seed %d, %d rounds in %v\n", r.Seed, r.Rounds, (time.Duration(r.ElapsedMS) * time.Millisecond).Round(time.Second))
+	fmt.Fprintf(w, "messages: %d, of them %d confirmed, %d in doubt, %d refused or aborted; %d scheduled; %d transactions\n",
+		c.Messages, c.Confirmed, c.InDoubt, c.Refused, c.Scheduled, c.Transactions)
+	fmt.Fprintf(w, "deliveries: %d, of them %d redelivered, %d dead letters, %d expired\n", c.Deliveries, c.Redelivered, c.DeadLetters, c.Expired)
+	fmt.Fprintf(w, "the longest time without a receipt: %d ms\n", r.OutageMS)
+	printCounts(w, "faults", r.Faults)
+	printCounts(w, "faults skipped to stay within the fault model", r.Skipped)
+	fmt.Fprintf(w, "repairs after storage faults and wipes: %d\n", r.Repairs)
+	printCounts(w, "refusals", r.Refusals)
+	for _, p := range r.Problems {
+		fmt.Fprintln(w, "PROBLEM:", p)
+	}
+	for i, v := range r.Violations {
+		if i == storiesMax {
+			fmt.Fprintf(w, "and %d more (--json has all)\n", len(r.Violations)-i)
+			break
+		}
+		fmt.Fprintf(w, "VIOLATION %s", v)
+	}
+	if r.Again != "" {
+		fmt.Fprintf(w, "again: baton torture --for 1s %s\n", r.Again)
+		return
+	}
+	fmt.Fprintln(w, "every promise was kept")
+}
+
+func printCounts(w io.Writer, what string, counts map[string]int) {
+	if len(counts) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "%s:\n", what)
+	for _, text := range slices.Sorted(maps.Keys(counts)) {
+		fmt.Fprintf(w, "  %6d  %s\n", counts[text], text)
+	}
+}

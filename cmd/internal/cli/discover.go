@@ -1,0 +1,275 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/repl/election"
+	"baton/zkclient"
+	"baton/zkclient/group"
+)
+
+// Cluster is a cluster as ZooKeeper shows it, with what each node says.
+type Cluster struct {
+	Snapshot group.Snapshot
+	Nodes    []Node // in the order of arrival
+}
+
+type Node struct {
+	Member      group.Member
+	Status      adminapi.Status
+	Err         error         // the node did not answer
+	ClockOffset time.Duration // of this machine's clock is the node's
+}
+
+// DiscoverTimeout bounds finding a cluster and asking its nodes.
+const DiscoverTimeout = 5 * time.Second
+
+// ConnectZooKeeper returns a client that has a session. The caller closes it.
+func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
+	servers := cfg.Servers
+	if _, err := zkclient.Resolve(ctx, servers); err != nil {
+		return nil, Exit(ExitUnreachable, fmt.Errorf("--zk: %w", err))
+	}
+	if why, all := refusals(ctx, servers, true); all {
+		return nil, silentZooKeeper(why)
+	}
+	zk, err := zkclient.Connect(cfg)
+	if err != nil {
+		return nil, UsageError("%w", err)
+	}
+	if _, err := zk.Session(ctx); err != nil {
+		zk.Close()
+		why, _ := refusals(context.WithoutCancel(ctx), servers, false)
+		return nil, silentZooKeeper(why)
+	}
+	return zk, nil
+}
+
+func silentZooKeeper(tried string) error {
+	return Exit(ExitUnreachable, fmt.Errorf("ZooKeeper does not answer (%s): check --zk, or start one for development with: baton zk", tried))
+}
+
+// refusals says what came of a connection to each server, and whether all of
+// them refused it, so that there is nobody to wait for. With one it returns as
+// soon as one of them takes it, and says nothing of the others.
+func refusals(ctx context.Context, servers []string, one bool) (tried string, all bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	said, refused := make([]string, len(servers)), make([]bool, len(servers))
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		wg.Go(func() {
+			c, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", s)
+			refused[i] = errors.Is(err, syscall.ECONNREFUSED)
+			switch {
+			case err == nil:
+				c.Close()
+				if one {
+					cancel()
+				}
+				said[i] = s + ": connected, but it does not speak as ZooKeeper does, or serves nobody"
+			case refused[i]:
+				said[i] = s + ": nothing listens there"
+			default:
+				said[i] = s + ": no connection within a second"
+			}
+		})
+	}
+	wg.Wait()
+	return strings.Join(said, "; "), !slices.Contains(refused, false)
+}
+
+// CheckZooKeeper says whether the servers that a local cluster was told to use
+// answer; without any it starts its own.
+func CheckZooKeeper(ctx context.Context, servers []string) error {
+	if len(servers) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
+	defer cancel()
+	zk, err := ConnectZooKeeper(ctx, zkclient.Config{Servers: servers})
+	if err != nil {
+		return err
+	}
+	return zk.Close()
+}
+
+// ReadTree reads the cluster's tree once. It needs nobody but ZooKeeper.
+func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
+	defer cancel()
+	cfg, err := at.ZKConfig()
+	if err != nil {
+		return group.Snapshot{}, err
+	}
+	zk, err := ConnectZooKeeper(ctx, cfg)
+	if err != nil {
+		return group.Snapshot{}, err
+	}
+	defer zk.Close()
+	o := group.Observe(group.Config{Client: zk, Path: at.Path})
+	defer o.Close()
+	for {
+		select {
+		case s := <-o.Updates():
+			if s.Connected && s.Cluster == nil && len(s.Members) == 0 && s.Err == nil {
+				return s, noCluster(at)
+			}
+			if errors.Is(s.Err, zkclient.ErrAuth) {
+				return s, ZKAuthError(at)
+			}
+			if s.Connected {
+				return s, s.Err
+			}
+		case <-ctx.Done():
+			s := o.Snapshot()
+			if s.Err != nil {
+				return s, s.Err
+			}
+			return s, noCluster(at)
+		}
+	}
+}
+
+func noCluster(at Target) error {
+	return Exit(ExitUnreachable, fmt.Errorf("there is no cluster at %s on %s: check --zk-path", at.Path, strings.Join(at.Servers, ",")))
+}
+
+// ZKAuthError says that ZooKeeper does not show the cluster to this user.
+func ZKAuthError(at Target) error {
+	if at.ZKPasswordFile == "" {
+		return UsageError("%s in ZooKeeper is protected by a password: give the file that the nodes have with --zk-password-file", at.Path)
+	}
+	return UsageError("%s in ZooKeeper is not for the user and password in --zk-password-file %s: give the file that the nodes have", at.Path, at.ZKPasswordFile)
+}
+
+// Discover reads the tree and asks every node.
+func Discover(ctx context.Context, at Target) (Cluster, error) {
+	snap, err := ReadTree(ctx, at)
+	if err != nil {
+		return Cluster{Snapshot: snap}, err
+	}
+	return QueryNodes(ctx, at, snap)
+}
+
+// QueryNodes asks every node of a tree, and a leader that is missing there.
+func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	d := Cluster{Snapshot: snap, Nodes: make([]Node, len(snap.Members))}
+	var wg sync.WaitGroup
+	for i, m := range snap.Members {
+		d.Nodes[i].Member = m
+		wg.Go(func() { d.Nodes[i].ask(ctx, at) })
+	}
+	wg.Wait()
+	if l, ok := d.Unlisted(); ok {
+		l.ask(ctx, at)
+		d.Nodes = append(d.Nodes, l)
+	}
+	return d, d.denied()
+}
+
+// ask asks a node at the address that it has published.
+func (n *Node) ask(ctx context.Context, at Target) {
+	m := n.Member.Data
+	if m.Admin == "" {
+		n.Err = errors.New("publishes no admin address")
+		return
+	}
+	n.Status, n.Err = (&adminapi.Client{Address: m.Admin, HTTP: at.Nodes}).Status(ctx)
+	n.ClockOffset = time.Until(n.Status.Now)
+	if n.Err == nil && n.Status.Node != m.Node {
+		n.Err = fmt.Errorf("%w: %s publishes %s, and there is %s: start %s with an address in --listen-admin that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
+	}
+}
+
+// Unlisted is a leader that has lost its session in ZooKeeper. It may well serve, and
+// those that follow it know where.
+func (d Cluster) Unlisted() (l Node, ok bool) {
+	for _, n := range d.Nodes {
+		at := n.Status.Link
+		if n.Err != nil || at == nil || !at.Connected || at.Admin == "" || slices.ContainsFunc(d.Snapshot.Members, func(m group.Member) bool { return m.Data.Node == at.Leader }) {
+			continue
+		}
+		l.Member.Data = group.MemberData{Node: at.Leader, Admin: at.Admin, Clients: at.Stomp}
+		return l, true
+	}
+	return l, false
+}
+
+// denied is why no node tells anything to whoever asks, nil if one does.
+func (d Cluster) denied() (why error) {
+	for _, n := range d.Nodes {
+		if n.Err == nil {
+			return nil
+		}
+		if errors.Is(n.Err, adminapi.ErrDenied) {
+			why = n.Err
+		}
+	}
+	return why
+}
+
+// errSomebodyElse: another node is at the address that a member publishes.
+var ErrWrongNode = errors.New("wrong address")
+
+// unproven names the addresses of members that did not prove that they have the
+// token.
+func (d Cluster) unproven() error {
+	var errs []error
+	for _, n := range d.Nodes {
+		if errors.Is(n.Err, adminapi.ErrNotProven) {
+			errs = append(errs, n.Err)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// ClientAddresses are where the members of a cluster serve clients.
+func ClientAddresses(snap group.Snapshot) (all []string) {
+	for _, m := range snap.Members {
+		if at := m.Data.Clients; at != "" && !slices.Contains(all, at) { // a killed process leaves its member node behind for a while
+			all = append(all, at)
+		}
+	}
+	return all
+}
+
+// RunningView is the election's view without the member nodes of processes that
+// do not answer. A killed process leaves its member node behind for a while.
+func (d Cluster) RunningView() election.View {
+	snap := d.Snapshot
+	snap.Members = nil
+	for _, n := range d.Nodes {
+		if n.Err == nil && n.Member.Eid != "" && n.Status.Incarnation == n.Member.Data.Incarnation {
+			snap.Members = append(snap.Members, n.Member)
+		}
+	}
+	return node.ViewOf(snap)
+}
+
+// Leader is the node that says it leads the newest epoch.
+func (d Cluster) Leader() (Node, bool) {
+	var found Node
+	ok := false
+	for _, n := range d.Nodes {
+		if n.Err == nil && n.Status.Role == adminapi.RoleLeader && (!ok || n.Status.Epoch > found.Status.Epoch) {
+			found, ok = n, true
+		}
+	}
+	return found, ok
+}
+
+// MemberDown is said of a member of the cluster that has no session in ZooKeeper.
+const MemberDown = "is down or cut off"

@@ -1,0 +1,3 @@
+// Package cli holds the code that all commands share: flags, settings, cluster discovery, output
+// and exit codes.
+package cli

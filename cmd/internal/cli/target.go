@@ -1,0 +1,200 @@
+package cli
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"baton/demo/cluster"
+	"baton/node"
+	"baton/node/auth/certs"
+	"baton/zkclient"
+)
+
+// Target is where a cluster is found: --zk, which may end in a path as in any
+// connection string of ZooKeeper, and --zk-path, which is below that. servers and
+// path are kept up to date, whichever comes first.
+type Target struct {
+	Servers        []string
+	Path           string // of the cluster, in ZooKeeper
+	ZKPasswordFile string
+	ZKTLSDir       string // of certificates for ZooKeeper, "" = no TLS
+	root, below    string
+	Nodes          *http.Client // speaks to the nodes that are found; nil = http.DefaultClient
+	TLSFlags
+}
+
+// ZKConfig says how to speak to the servers.
+func (p *Target) ZKConfig() (zkclient.Config, error) {
+	password, err := ReadSecret("zk-password-file", p.ZKPasswordFile)
+	if err != nil {
+		return zkclient.Config{}, err
+	}
+	dial, err := certs.DialZooKeeper(p.ZKTLSDir, p.Servers)
+	if err != nil {
+		return zkclient.Config{}, UsageError("--zk-tls: %w", err)
+	}
+	return zkclient.Config{Servers: p.Servers, Password: password, Dial: dial}, nil
+}
+
+// PlaintextServers are the servers that tell about themselves: the port for TLS does not.
+func (p *Target) PlaintextServers() []string {
+	if p.ZKTLSDir != "" {
+		return nil
+	}
+	return p.Servers
+}
+
+// Args are those that lead another command to the same cluster.
+func (p *Target) Args() string {
+	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + p.Path
+	if p.ZKPasswordFile != "" {
+		s += " --zk-password-file " + p.ZKPasswordFile
+	}
+	if p.ZKTLSDir != "" {
+		s += " --zk-tls " + p.ZKTLSDir
+	}
+	return s + p.TLSFlags.flags()
+}
+
+// AddDiscoveryFlags adds the flags by which every command finds a cluster that runs. If
+// none of them is given it is the demo that runs on this machine. They stand
+// after RunE, which learns where the cluster is.
+func AddDiscoveryFlags(c *cobra.Command, p *Target) {
+	AddClusterFlags(c, p)
+	run := c.RunE
+	if run == nil {
+		panic("findFlags: " + c.Name() + " has no RunE yet")
+	}
+	c.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := p.Locate(cmd.Context()); err != nil {
+			return err
+		}
+		return run(cmd, args)
+	}
+}
+
+// AddClusterFlags adds the flags that name a cluster, and say who its nodes are.
+func AddClusterFlags(c *cobra.Command, p *Target) {
+	AddZKFlags(c, p)
+	p.TLSFlags.AddFlags(c)
+	addClusterFlag(c)
+}
+
+// Locate fills in where the demo is, unless a cluster was named, and how its nodes are
+// spoken to.
+func (p *Target) Locate(ctx context.Context) (err error) {
+	if len(p.Servers) > 0 {
+		p.Nodes, err = p.TLSFlags.HTTPClient()
+		return err
+	}
+	at, err := findDemo(ctx)
+	p.Servers, p.Path = at.ZooKeeper, at.Path
+	return err
+}
+
+// AddTargetFlags adds the flags by which a cluster is named.
+func AddTargetFlags(c *cobra.Command, p *Target) {
+	p.below = node.DefaultZKPath
+	p.join()
+	c.Flags().Var(placeServers{p}, "zk", "ZooKeeper servers, host:port,...; with a path behind them, --zk-path is below it (environment: BATON_ZK)")
+	c.Flags().Var(placePath{p}, "zk-path", "ZooKeeper path of the cluster (environment: BATON_ZK_PATH)")
+}
+
+// AddZKFlags adds those, and the flags that say how to speak to ZooKeeper.
+func AddZKFlags(c *cobra.Command, p *Target) {
+	AddTargetFlags(c, p)
+	c.Flags().StringVar(&p.ZKTLSDir, "zk-tls", "", "folder with tls.crt, tls.key and ca.crt: TLS to ZooKeeper, whose secureClientPort --zk names (environment: BATON_ZK_TLS)")
+	c.Flags().StringVar(&p.ZKPasswordFile, "zk-password-file", "", "file with user:password for ZooKeeper, the same for nodes and commands (environment: BATON_ZK_PASSWORD_FILE)")
+}
+
+func (p *Target) join() {
+	p.Path = p.below
+	if p.root != "" && strings.HasPrefix(p.below, "/") {
+		p.Path = p.root + strings.TrimSuffix(p.below, "/")
+	}
+}
+
+type placeServers struct{ *Target }
+
+func (p placeServers) Type() string { return "host:port,..." }
+func (p placeServers) String() string {
+	if p.Target == nil {
+		return ""
+	}
+	return strings.Join(p.Servers, ",") + p.root
+}
+
+func (p placeServers) Set(s string) (err error) {
+	p.Servers, p.root, err = zkclient.ParseServers(s)
+	p.join()
+	return err
+}
+
+type placePath struct{ *Target }
+
+func (p placePath) Type() string { return "string" }
+func (p placePath) String() string {
+	if p.Target == nil {
+		return ""
+	}
+	return p.below
+}
+
+func (p placePath) Set(s string) error {
+	p.below = s
+	p.join()
+	return nil
+}
+
+// ensembleWord is the value of --zk that starts real servers.
+const ensembleWord = "ensemble"
+
+// zkFlag is --zk of the commands that start a cluster: the connection string of
+// servers that run already, "ensemble" for three real ones of the demo's own, or
+// "ensemble:N" for another number of them.
+type zkFlag struct{ cfg *cluster.Config }
+
+func AddLaunchZKFlag(fs *pflag.FlagSet, cfg *cluster.Config) {
+	fs.Var(zkFlag{cfg}, "zk", `"ensemble" starts three real ZooKeeper servers (ensemble:1 one) if Debian's packages are installed; `+
+		`host:port,... uses servers that run already; empty = the embedded one, whatever BATON_ZK says`)
+	_ = fs.SetAnnotation("zk", CommandLineOnly, nil) // it is there
+}
+
+func (f zkFlag) String() string {
+	switch {
+	case f.cfg == nil:
+		return ""
+	case f.cfg.Ensemble > 0:
+		return ensembleWord + ":" + strconv.Itoa(f.cfg.Ensemble)
+	}
+	return strings.Join(f.cfg.ZooKeeper, ",") + f.cfg.ZKRoot
+}
+
+func (f zkFlag) Type() string { return "ensemble|host:port,..." }
+
+func (f zkFlag) Set(s string) (err error) {
+	f.cfg.Ensemble = 0
+	word, number, counted := strings.Cut(s, ":")
+	if strings.Contains(s, ensembleWord+",") {
+		return UsageError("%q starts servers: it stands alone", ensembleWord)
+	}
+	if word != ensembleWord {
+		f.cfg.ZooKeeper, f.cfg.ZKRoot, err = zkclient.ParseServers(s)
+		return err
+	}
+	f.cfg.ZooKeeper, f.cfg.ZKRoot, f.cfg.Ensemble = nil, "", 3
+	if !counted {
+		return nil
+	}
+	n, err := strconv.Atoi(number)
+	if err != nil || n < 1 {
+		return UsageError("%q is no number of servers; write for example ensemble:1", number)
+	}
+	f.cfg.Ensemble = n
+	return nil
+}

@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"cmp"
+	"fmt"
+	"runtime"
+	"runtime/debug"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// build is what the Go toolchain knows of the source it built.
+type build struct{ version, commit string }
+
+func thisBuild() (b build) {
+	info, ok := debug.ReadBuildInfo()
+	if !ok {
+		return build{"unknown", "unknown"}
+	}
+	b.version = info.Main.Version
+	changed := ""
+	for _, s := range info.Settings {
+		switch {
+		case s.Key == "vcs.revision":
+			b.commit = s.Value
+		case s.Key == "vcs.modified" && s.Value == "true":
+			changed = ", changed since"
+		}
+	}
+	if b.version == "(devel)" && len(b.commit) >= 12 {
+		b.version = "devel-" + b.commit[:12]
+	}
+	b.commit = cmp.Or(b.commit, "unknown") + changed
+	return b
+}
+
+func Version() string { return thisBuild().version }
+
+// ImageTag is the version as a container image can have it.
+func ImageTag() string { return strings.NewReplacer("+", "-", "(", "", ")", "").Replace(Version()) }
+
+func VersionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "version", Short: "Print the version, the commit and the Go release of this program", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			b := thisBuild()
+			_, err := fmt.Fprintf(cmd.OutOrStdout(), "baton %s\ncommit %s\n%s %s/%s\n", b.version, b.commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			return err
+		},
+	}
+}

@@ -1,0 +1,109 @@
+package clustercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+)
+
+func AuditCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	var match string
+	var since time.Duration
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "audit",
+		Short: "List who changed what: purges, moves, deletions, transfers, durable subscriptions",
+		Long: `Lists what was changed by operators, and by clients beside sending and receiving, the newest last. Each node keeps its
+newest thousand changes, and some more in audit.jsonl in its data directory. The log has each of them as well, and what was refused.`,
+		Example: "  baton audit --since 24h\n  baton audit --match purge --json",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if since < 0 {
+				return cli.UsageError("--since is %s: it cannot be negative", since)
+			}
+			if err := o.Authenticate(); err != nil {
+				return err
+			}
+			list, err := changes(cmd.Context(), o.Target, cmd.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			list = slices.DeleteFunc(list, func(c adminapi.Change) bool {
+				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
+				return since > 0 && time.Since(c.At) > since || !strings.Contains(strings.ToLower(text), strings.ToLower(match))
+			})
+			return cli.PrintList(cmd.OutOrStdout(), list, asJSON, printChanges)
+		},
+	}
+	o.AddFlags(c)
+	c.Flags().StringVar(&match, "match", "", "only changes with this text, in whatever case: a user, a queue, a verb")
+	c.Flags().DurationVar(&since, "since", 0, "only those of so long ago, 0 = all that are kept")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
+	return c
+}
+
+// changes are those of all nodes, by time. A node that does not answer is named.
+func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.Change, error) {
+	d, err := cli.Discover(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
+	defer cancel()
+	lists, failed := make([][]adminapi.Change, len(d.Nodes)), make([]error, len(d.Nodes))
+	var wg sync.WaitGroup
+	for i, n := range d.Nodes {
+		if failed[i] = n.Err; n.Err == nil {
+			wg.Go(func() {
+				lists[i], failed[i] = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}).Audit(ctx)
+			})
+		}
+	}
+	wg.Wait()
+	if len(failed) > 0 && !slices.Contains(failed, nil) {
+		return nil, errors.Join(failed...)
+	}
+	for i, err := range failed {
+		if err != nil {
+			fmt.Fprintf(warn, "the changes of %s are missing: %v\n", d.Nodes[i].Member.Data.Node, err)
+		}
+	}
+	if c := d.Snapshot.Cluster; c != nil {
+		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
+			if !slices.ContainsFunc(d.Nodes, func(n cli.Node) bool { return n.Member.Data.Node == id }) {
+				fmt.Fprintf(warn, "the changes of %s are missing: it is not in ZooKeeper, so start it, or read audit.jsonl in its data directory\n", id)
+			}
+		}
+	}
+	list := slices.Concat(lists...)
+	slices.SortStableFunc(list, func(a, b adminapi.Change) int { return a.At.Compare(b.At) })
+	return list, nil
+}
+
+// printChanges quotes what clients have chosen.
+func printChanges(out io.Writer, list []adminapi.Change) error {
+	w := cli.NewTable(out)
+	fmt.Fprintln(w, "AT\tNODE\tUSER\tFROM\tVERB\tWHAT\tMESSAGES\tOUTCOME")
+	for _, c := range list {
+		messages := "-"
+		if c.Messages != nil {
+			messages = strconv.FormatUint(*c.Messages, 10)
+		}
+		what := strings.Trim(strconv.Quote(c.What), `"`)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.At.Local().Format(time.DateTime), c.Node, c.User, c.Remote, c.Verb, what, messages, c.Outcome)
+	}
+	return w.Flush()
+}

@@ -1,0 +1,3 @@
+// Package clustercmd implements the commands that operate a cluster: status, membership, recovery,
+// backups and data directories.
+package clustercmd

@@ -1,0 +1,18 @@
+package clustercmd
+
+import (
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/zkclient/group"
+)
+
+func TestTransferThatAnotherNodeWins(t *testing.T) {
+	c := &group.ClusterData{Leader: "n2", Epoch: 7}
+	require.NoError(t, tellSuccessor(io.Discard, c, ""))
+	require.NoError(t, tellSuccessor(io.Discard, c, "n2"))
+	require.ErrorContains(t, tellSuccessor(io.Discard, c, "n1"), "n1 was not elected, n2 leads epoch 7")
+	require.ErrorContains(t, tellSuccessor(io.Discard, &group.ClusterData{}, "n1"), "no node leads now")
+}

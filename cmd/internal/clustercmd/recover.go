@@ -1,0 +1,320 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node"
+	"baton/node/admin/adminapi"
+	"baton/repl/election"
+	"baton/store"
+	"baton/store/record"
+	"baton/zkclient/group"
+)
+
+func FormCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	var discard, dryRun bool
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use:   "form",
+		Short: "Force recovery after a quorum of disks was lost (may lose messages)",
+		Long: `Makes a cluster serve again when no election is safe, because disks were
+replaced, rolled back or corrupted.
+
+The command lists the log of every node, including quarantined logs, and states
+what would be lost. With --discard-history, the cluster then continues from the
+newest intact log. A single flipped bit in a batch is corrected. Logs that do
+not fit the new history are quarantined, not deleted.
+
+A quorum of the members must be running. If a node that is down may still have
+the data, start that node instead.`,
+		Example: "  baton form --dry-run\n  baton form --discard-history",
+		Args:    cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := o.Authenticate(); err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+			defer cancel()
+			r, err := planRecovery(ctx, o.Target)
+			if err != nil {
+				return err
+			}
+			if err := r.print(cmd.OutOrStdout()); err != nil || dryRun {
+				return err
+			}
+			if !discard {
+				return cli.UsageError("nothing was changed; to accept this result, run the command with --discard-history")
+			}
+			return r.apply(ctx, o.Target, cmd.OutOrStdout())
+		},
+	}
+	o.AddFlags(c)
+	c.Flags().BoolVar(&discard, "discard-history", false, "continue from the newest intact log, and accept the loss")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show the logs and what would be lost")
+	c.Flags().DurationVar(&timeout, "timeout", 10*time.Minute, "time limit for reading the logs and electing a leader")
+	return c
+}
+
+// recovery is a planned forced recovery.
+type recovery struct {
+	view     election.View
+	running  map[string]adminapi.Status // by node id
+	progress election.Progress
+	next     election.Cluster // the cluster node to write
+	chosen   string           // node id
+	offers   map[string]election.Offer
+}
+
+// planRecovery waits until every running node has described its logs, and then
+// chooses the log to continue from.
+func planRecovery(ctx context.Context, at cli.Target) (*recovery, error) {
+	d, err := discoverSettled(ctx, at)
+	if err != nil {
+		return nil, err
+	}
+	r := &recovery{view: d.RunningView(), running: map[string]adminapi.Status{}, offers: map[string]election.Offer{}}
+	if err := checkForcible(d, r.view); err != nil {
+		return nil, fmt.Errorf("%w; nothing was changed", err)
+	}
+	clusterID := ""
+	for _, n := range d.Nodes {
+		if n.Err != nil || n.Status.Role == adminapi.RoleRefused {
+			continue
+		}
+		if n.Status.Storage == nil {
+			return nil, fmt.Errorf("%s runs version %s, which cannot describe its logs: upgrade it first", n.Status.Node, n.Status.Version)
+		}
+		if id := n.Status.ClusterID; id != "" && clusterID != "" && id != clusterID {
+			return nil, fmt.Errorf("the running nodes belong to different clusters (%s, %s): stop those of the wrong cluster", clusterID, id)
+		}
+		r.running[n.Status.Node], r.offers[n.Status.Node] = n.Status, offerOf(n.Status.Storage)
+		clusterID = cmp.Or(clusterID, n.Status.ClusterID)
+	}
+	if r.next, r.chosen, err = election.Force(r.view, r.offers, cmp.Or(clusterID, rand.Text()), rand.Text()); err != nil {
+		return nil, err
+	}
+	return r, withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
+		p, _, err := g.ReadProgress(ctx)
+		if p.ClusterID == r.next.ID || clusterID == "" {
+			r.progress = node.ProgressOf(p)
+		}
+		return err
+	})
+}
+
+// settleTimeout bounds the wait for a node that is in ZooKeeper and does not
+// answer. The session of a dead node expires sooner.
+const settleTimeout = 45 * time.Second
+
+// discoverSettled repeats discover until every node in ZooKeeper answers and has
+// finished reading its quarantined logs.
+func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
+	for began := time.Now(); ; {
+		d, err := cli.Discover(ctx, at)
+		if err != nil {
+			return d, err
+		}
+		var pending error
+		for _, n := range d.Nodes {
+			id := n.Member.Data.Node
+			answers := slices.ContainsFunc(d.Nodes, func(o cli.Node) bool { return o.Err == nil && o.Status.Node == id })
+			switch {
+			case errors.Is(n.Err, adminapi.ErrNotProven):
+				return d, n.Err
+			case !answers && id != "":
+				if pending = fmt.Errorf("%s is running but does not answer, so its log is unknown: %w", id, n.Err); time.Since(began) > settleTimeout {
+					return d, pending
+				}
+			case n.Err == nil && n.Status.Storage != nil && !n.Status.Storage.Surveyed:
+				pending = fmt.Errorf("%s is still reading its logs: use a longer --timeout", id)
+			}
+		}
+		if pending == nil {
+			return d, nil
+		}
+		select {
+		case <-ctx.Done():
+			return d, pending
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// checkForcible refuses a forced recovery of a cluster that does not need one.
+func checkForcible(d cli.Cluster, v election.View) error {
+	outage := election.Diagnose(v)
+	l, leads := d.Leader()
+	switch {
+	case leads && (!outage.Forcible || l.Member.Eid == ""):
+		return fmt.Errorf("%s leads epoch %d and no data is lost: see baton status", l.Status.Node, l.Status.Epoch)
+	case outage.Forcible || !v.Exists:
+		return nil
+	case outage.Reason != "":
+		return errors.New(outage.Reason)
+	}
+	return errors.New("the running nodes can elect a leader without losing data: see baton status")
+}
+
+// offerOf returns the newest log that a node can continue from.
+func offerOf(s *adminapi.Storage) (o election.Offer) {
+	if s.Corruption == "" {
+		o.End = logEnd(s.End)
+	}
+	for _, c := range s.Logs {
+		if o.End.Before(logEnd(c.Usable)) {
+			o = election.Offer{End: logEnd(c.Usable), Salvage: true}
+		}
+	}
+	return o
+}
+
+func logEnd(e adminapi.LogEnd) record.LogEnd {
+	return record.LogEnd{Epoch: record.Epoch(e.Epoch), Position: record.Position(e.Position)}
+}
+
+// print lists the logs of all members and states the loss.
+func (r *recovery) print(w io.Writer) error {
+	t := cli.NewTable(w)
+	fmt.Fprintln(t, "NODE\tLOG\tSTATE\tINTACT UP TO\tHAD REACHED")
+	var newest record.LogEnd // that any log is known to have reached
+	var down []string
+	row := func(id, name, state, intact string, end record.LogEnd) {
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", id, name, state, intact, describeEnd(end))
+		newest = newest.Max(end)
+	}
+	for _, id := range r.memberIDs() {
+		status, runs := r.running[id]
+		if !runs {
+			fmt.Fprintf(t, "%s\t?\tdown\t?\t%s\n", id, describeRecorded(r.progress[id].End))
+			newest, down = newest.Max(r.progress[id].End), append(down, id)
+			continue
+		}
+		s := status.Storage
+		if had := logEnd(s.End).Max(logEnd(s.LostEnd)).Max(r.progress[id].End); s.Corruption == "" {
+			row(id, store.CurrentLog, r.diskState(status), describeEnd(logEnd(s.End)), had)
+		}
+		for _, c := range s.Logs {
+			state := "quarantined"
+			if c.Name == store.CurrentLog {
+				state = "corrupt"
+			}
+			row(id, c.Name, state, cmp.Or(c.Error, describeEnd(logEnd(c.Usable))), logEnd(c.End))
+		}
+	}
+	if err := t.Flush(); err != nil {
+		return err
+	}
+	end := r.offers[r.chosen].End
+	_, err := fmt.Fprintf(w, "\nForced recovery continues from the log of %s, up to: %s.\n%s\n", r.chosen, describeEnd(end), r.describeLoss(end, newest, down))
+	return err
+}
+
+// memberIDs lists the members. If ZooKeeper has lost the cluster node, the
+// progress record may name members that are down.
+func (r *recovery) memberIDs() []string {
+	ids := slices.Collect(maps.Keys(r.next.Members))
+	if !r.view.Exists {
+		ids = slices.AppendSeq(ids, maps.Keys(r.progress))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
+
+func (r *recovery) diskState(s adminapi.Status) string {
+	switch {
+	case logEnd(s.Storage.End).Before(logEnd(s.Storage.LostEnd)):
+		return "incomplete"
+	case r.view.Exists && r.view.Cluster.Roster().Served()[s.Node] != s.Incarnation,
+		!r.view.Exists && cmp.Or(r.progress[s.Node].Incarnation, s.Incarnation) != s.Incarnation:
+		return "new disk"
+	}
+	return "intact"
+}
+
+// describeLoss describes the data loss of a forced recovery from end.
+func (r *recovery) describeLoss(end, newest record.LogEnd, down []string) string {
+	s := r.running[r.chosen]
+	switch {
+	case s.Role == adminapi.RoleLeader:
+		return "No confirmed message is lost: " + r.chosen + " is the current leader."
+	case end.Before(newest):
+		size := ""
+		if newest.Position > end.Position && newest.Position != record.UnknownPosition {
+			size = fmt.Sprintf(" (%d bytes of log)", newest.Position-end.Position)
+		}
+		return fmt.Sprintf("Messages stored after that are LOST, up to at least %v%s.\nMessages acknowledged by consumers in that range are delivered again.", newest, size)
+	case len(down) > 0:
+		return "No loss is known. A node that is down may hold later messages, and those would be LOST."
+	}
+	return "No loss is known. Messages that only a replaced disk held would be LOST."
+}
+
+func describeEnd(e record.LogEnd) string {
+	if e == (record.LogEnd{}) {
+		return "nothing"
+	}
+	return e.String()
+}
+
+func describeRecorded(e record.LogEnd) string {
+	if e == (record.LogEnd{}) {
+		return "?"
+	}
+	return "at least " + e.String()
+}
+
+// apply writes the cluster node and waits until a leader serves.
+func (r *recovery) apply(ctx context.Context, at cli.Target, out io.Writer) error {
+	err := withGroup(ctx, at, func(ctx context.Context, g *group.Group) error {
+		if !r.view.Exists {
+			return g.CreateCluster(ctx, node.ClusterData(r.next))
+		}
+		return g.WriteCluster(ctx, node.ClusterData(r.next), r.view.Version)
+	})
+	if err != nil {
+		return fmt.Errorf("start the forced recovery: %w; see baton status before you repeat the command", err)
+	}
+	for {
+		if d, err := cli.Discover(ctx, at); err == nil {
+			if l, ok := d.Leader(); ok && l.Status.Epoch >= uint64(r.next.Epoch) && l.Status.State != adminapi.StatePromoting {
+				_, err := fmt.Fprintf(out, "\nRecovered: %s leads epoch %d.\n", l.Status.Node, l.Status.Epoch)
+				return err
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return errors.New("the forced recovery has started, but no leader serves yet: see baton status")
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// withGroup calls f with a connection to the cluster's tree in ZooKeeper.
+func withGroup(ctx context.Context, at cli.Target, f func(context.Context, *group.Group) error) error {
+	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
+	defer cancel()
+	cfg, err := at.ZKConfig()
+	if err != nil {
+		return err
+	}
+	zk, err := cli.ConnectZooKeeper(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	defer zk.Close()
+	g := group.New(group.Config{Client: zk, Path: at.Path})
+	defer g.Close()
+	return f(ctx, g)
+}

@@ -1,0 +1,280 @@
+package clustercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+	"baton/repl/election"
+	"baton/store"
+	"baton/tui/data"
+	"baton/zkclient/fourletter"
+	"baton/zkclient/group"
+)
+
+// clusterStatus is what baton status --json prints.
+type clusterStatus struct {
+	Health  string             `json:"health"` // healthy, degraded or no leader
+	Reason  string             `json:"reason,omitempty"`
+	Leader  string             `json:"leader,omitempty"`
+	Epoch   uint64             `json:"epoch"`
+	Cluster *group.ClusterData `json:"cluster,omitempty"`
+	Nodes   []nodeStatus       `json:"nodes"`
+	// Advice is what would make the next failover slow, "" if nothing is known.
+	Advice string `json:"advice,omitempty"`
+}
+
+type nodeStatus struct {
+	Node   string           `json:"node"`
+	Eid    string           `json:"eid"`
+	Error  string           `json:"error,omitempty"`
+	Status *adminapi.Status `json:"status,omitempty"`
+}
+
+func StatusCommand() *cobra.Command {
+	var at cli.OperatorFlags
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show a cluster's health: exit 0 healthy, 1 degraded, 2 no leader",
+		Args:  cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := at.Authenticate(); err != nil {
+				return err
+			}
+			d, err := cli.Discover(cmd.Context(), at.Target)
+			if err != nil {
+				return err
+			}
+			s := judge(d)
+			if pace, ok := fourletter.PaceOf(cmd.Context(), at.PlaintextServers()); ok {
+				s.Advice = pace.Advice()
+			}
+			if asJSON {
+				if err := cli.PrintJSON(cmd.OutOrStdout(), s); err != nil {
+					return err
+				}
+			} else if err := s.print(cmd.OutOrStdout()); err != nil {
+				return err
+			}
+			switch s.Health {
+			case "healthy":
+				return nil
+			case "degraded":
+				return cli.Exit(cli.ExitFailure, nil)
+			}
+			return cli.Exit(cli.ExitUsage, nil)
+		},
+	}
+	at.AddFlags(c)
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// judge derives the health. What the conditions are called here is a matter of what
+// to do: 0, 1 or 2 is the exit code.
+func judge(d cli.Cluster) clusterStatus {
+	s := clusterStatus{Health: "no leader", Cluster: d.Snapshot.Cluster, Nodes: []nodeStatus{}}
+	for i, n := range d.Nodes {
+		if m := n.Member.Data; slices.ContainsFunc(d.Nodes[i+1:], func(later cli.Node) bool {
+			return later.Member.Data.Node == m.Node && later.Member.Data.Admin == m.Admin
+		}) {
+			continue // a killed process leaves its member node behind for a while
+		}
+		ns := nodeStatus{Node: n.Member.Data.Node, Eid: n.Member.Eid}
+		if n.Err != nil {
+			ns.Error = "does not answer: " + data.Cause(n.Err.Error())
+		} else {
+			ns.Status = &n.Status
+		}
+		s.Nodes = append(s.Nodes, ns)
+	}
+	var members []string
+	if s.Cluster != nil {
+		members = slices.Sorted(maps.Keys(s.Cluster.Members))
+		for _, id := range members {
+			if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
+				s.Nodes = append(s.Nodes, nodeStatus{Node: id, Error: cli.MemberDown})
+			}
+		}
+	}
+	var answers []adminapi.Answer
+	for _, n := range s.Nodes {
+		answers = append(answers, adminapi.Answer{Node: n.Node, Status: n.Status, Silence: n.Error})
+	}
+	h := adminapi.Judge(members, answers)
+	s.Reason = h.Reason
+	if h.Leader != nil {
+		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
+	}
+	if outage := election.Diagnose(d.RunningView()); outage.Forcible || outage.Reason != "" && !h.Condition.Serves() {
+		s.Reason = withOutage(h, answers, outage.Reason)
+	}
+	trouble := strings.Join(append(adminapi.Misfits(answers, h.Leader), troubleReports(d, s.Leader)...), "; ")
+	switch {
+	case h.Condition == adminapi.Healthy && trouble == "":
+		s.Health = "healthy"
+	case h.Condition.Serves():
+		s.Health = "degraded"
+	}
+	if trouble != "" && !strings.Contains(s.Reason, trouble) {
+		s.Reason = strings.TrimPrefix(s.Reason+"; "+trouble, "; ")
+	}
+	return s
+}
+
+// withOutage adds the diagnosis of an outage to the reason of a verdict. Without
+// a leader, the diagnosis replaces the reason that a waiting node gives.
+func withOutage(h adminapi.Health, answers []adminapi.Answer, outage string) string {
+	if h.Leader != nil {
+		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")
+	}
+	silent := ""
+	for _, a := range answers {
+		if a.Status == nil {
+			silent += a.Node + " " + a.Silence + "; "
+		}
+	}
+	return silent + outage
+}
+
+// troubleReports is what members say in ZooKeeper of why they had better not lead: one
+// whose disk stands still may not answer for itself.
+func troubleReports(d cli.Cluster, leader string) (list []string) {
+	for _, n := range d.Nodes {
+		if errors.Is(n.Err, cli.ErrWrongNode) {
+			list = append(list, n.Err.Error())
+		}
+		if why := n.Member.Data.Trouble; why != "" {
+			if id := n.Member.Data.Node; !strings.Contains(why, id) {
+				why = id + ": " + why
+			}
+			list = append(list, why)
+		}
+	}
+	return append(list, clockWarnings(d, leader)...)
+}
+
+// clockSlack is by how much clocks may differ. It is more than an answer takes.
+const clockSlack = 2 * time.Second
+
+// clockWarnings says which nodes' clocks are not that of the leader, by which messages expire and
+// schedules go.
+func clockWarnings(d cli.Cluster, leader string) (list []string) {
+	i := slices.IndexFunc(d.Nodes, func(n cli.Node) bool { return n.Err == nil && n.Status.Node == leader })
+	if i < 0 {
+		return nil
+	}
+	for _, n := range d.Nodes {
+		if off := n.ClockOffset - d.Nodes[i].ClockOffset; n.Err == nil && off.Abs() > clockSlack {
+			list = append(list, fmt.Sprintf("the clocks of %s and %s differ by %s", n.Status.Node, leader, off.Abs().Round(time.Second)))
+		}
+	}
+	return list
+}
+
+func (s clusterStatus) print(w io.Writer) error {
+	fmt.Fprintf(w, "%s", s.Health)
+	if s.Reason != "" {
+		fmt.Fprintf(w, ": %s", s.Reason)
+	}
+	fmt.Fprintf(w, "\n\n")
+	t := cli.NewTable(w)
+	fmt.Fprintln(t, "NODE\tROLE\tSTATE\tEPOCH\tAPPEND\tCOMMIT\tLAG\tCLIENTS\tADMIN")
+	for _, n := range s.Nodes {
+		if n.Status == nil {
+			state := "does not answer"
+			if n.Error == cli.MemberDown {
+				state = "down"
+			}
+			fmt.Fprintf(t, "%s\t?\t%s\n", n.Node, state)
+			continue
+		}
+		st := n.Status
+		lag := "-"
+		if st.Link != nil {
+			lag = fmt.Sprintf("%d B", st.Link.LagBytes)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%d\t%d\t%d\t%s\t%s\t%s\n", st.Node, st.Role, st.State, st.Epoch,
+			st.Positions.Append, st.Positions.Commit, lag, st.Addresses.Stomp, st.Addresses.Admin)
+	}
+	err := t.Flush()
+	for _, note := range append(s.notes(time.Now()), s.change(), s.versions(), s.Advice) {
+		if note != "" && err == nil {
+			_, err = fmt.Fprintf(w, "\n%s\n", note)
+		}
+	}
+	return err
+}
+
+// change says who the members are to be while that is not done; else "".
+func (s clusterStatus) change() string {
+	c := s.Cluster
+	if c == nil || len(c.Wanted) == 0 {
+		return ""
+	}
+	text := "the members are to be " + strings.Join(c.Wanted, ", ")
+	for _, id := range c.Wanted {
+		if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
+			text += "; " + id + " has to be started"
+		}
+	}
+	return text
+}
+
+// versions says who runs which one while they differ, as during an upgrade; else "".
+func (s clusterStatus) versions() string {
+	nodes := map[string][]string{}
+	for _, n := range s.Nodes {
+		if n.Status != nil {
+			nodes[n.Status.Version] = append(nodes[n.Status.Version], n.Node)
+		}
+	}
+	if len(nodes) < 2 {
+		return ""
+	}
+	var list []string
+	for _, v := range slices.Sorted(maps.Keys(nodes)) {
+		list = append(list, v+" on "+strings.Join(nodes[v], " and "))
+	}
+	return "not all run the same version: " + strings.Join(list, ", ")
+}
+
+// notes are what an operator should know of nodes, whatever the cluster's health.
+func (s clusterStatus) notes(now time.Time) (notes []string) {
+	for _, n := range s.Nodes {
+		if n.Status == nil {
+			continue
+		}
+		notes = append(notes, n.Status.Cautions(now)...)
+		notes = append(notes, quarantineNotes(n.Status, s.Health == "healthy")...)
+		if why := n.Status.Reason; n.Status.Role == adminapi.RoleRefused && !strings.Contains(s.Reason, why) {
+			notes = append(notes, why)
+		}
+	}
+	return notes
+}
+
+func quarantineNotes(s *adminapi.Status, healthy bool) (notes []string) {
+	if s.Storage == nil {
+		return nil
+	}
+	advice := "Keep it until the cluster is healthy."
+	if healthy {
+		advice = "Delete it when you no longer need its messages."
+	}
+	for _, c := range s.Storage.Logs {
+		if c.Name != store.CurrentLog {
+			notes = append(notes, fmt.Sprintf("%s has a quarantined log: %s in its data directory. %s", s.Node, c.Name, advice))
+		}
+	}
+	return notes
+}

@@ -1,0 +1,146 @@
+package consolecmd
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/tui"
+	"baton/tui/data"
+	"baton/tui/record"
+	"baton/tui/style"
+)
+
+// consoleFlags are the flags of everything with a console.
+type consoleFlags struct {
+	style   style.Options
+	noMouse bool
+}
+
+func (f *consoleFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.style.Theme, "theme", "auto", "auto, dark, light or mono")
+	c.Flags().StringVar(&f.style.Color, "color", "auto", "auto, always or never; NO_COLOR is honoured")
+	c.Flags().BoolVar(&f.style.ASCII, "ascii", false, "draw with ASCII characters only; a locale that is not UTF-8 does the same")
+	c.Flags().BoolVar(&f.noMouse, "no-mouse", false, "leave the mouse to the terminal")
+}
+
+func (f *consoleFlags) theme() (style.Theme, error) {
+	t, err := style.Detect(f.style, os.Getenv)
+	if err != nil {
+		return t, cli.Exit(cli.ExitUsage, err)
+	}
+	return t, nil
+}
+
+// attachFlags are the flags of baton attach.
+type attachFlags struct {
+	console consoleFlags
+	record  recordFlags
+	serve   serveFlags
+	cli.Target
+	tokenFile string
+	cli.LoginFlags
+	actions bool
+}
+
+func AttachCommand() *cobra.Command {
+	var f attachFlags
+	c := &cobra.Command{
+		Use:   "attach",
+		Short: "Open the console on a live cluster, read-only",
+		Long: `Opens the console on a cluster that runs already. Its nodes are found in ZooKeeper, and remembered,
+so that they are found again while ZooKeeper is away. Nothing can be changed unless --allow-actions is given
+with the token of the nodes; what takes a node out of service then asks for the node's name. If several
+clusters are below --zk-path, you choose one. The tree of an ActiveMQ replicated store is shown as it is.`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	cli.AddDiscoveryFlags(c, &f.Target)
+	c.Flags().StringVar(&f.tokenFile, "token-file", "", "file with the bearer token of the nodes' control verbs")
+	f.LoginFlags.AddFlags(c)
+	c.Flags().BoolVar(&f.actions, "allow-actions", false, "allow what the nodes' control verbs can do; needs --token-file, --login or --cert")
+	f.console.add(c)
+	f.record.add(c)
+	f.serve.add(c)
+	return c
+}
+
+func (f *attachFlags) run(cmd *cobra.Command) error {
+	if f.actions && f.tokenFile == "" && f.Login == "" && f.Cert == "" {
+		return cli.UsageError("--allow-actions needs --token-file, --login or --cert: a cluster of somebody else is changed only by who has the right to")
+	}
+	token, err := cli.ReadSecret("token-file", f.tokenFile)
+	if err != nil {
+		return err
+	}
+	theme, err := f.console.theme()
+	if err != nil {
+		return err
+	}
+	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
+		return cli.Exit(tui.ExitCode(err), err)
+	}
+	all, err := findClusters(cmd.Context(), f.Target)
+	if e, ok := errors.AsType[cli.ExitError](err); ok {
+		return e
+	} // any other error: ZooKeeper is away, and the console says so
+	if f.Path, err = choose(all, f.Path, os.Stdin, os.Stdout); err != nil {
+		return err
+	}
+	return f.show(cmd, token, theme)
+}
+
+// show opens the console on the cluster that was chosen.
+func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) error {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
+	defer cancel()
+	logger := slog.New(slog.DiscardHandler)
+	tree, err := watchTree(f.Target, logger)
+	if err != nil {
+		return err
+	}
+	defer tree.close()
+	go tree.runWatch(ctx)
+	command := data.CLI{Flags: f.Args()}
+	if f.tokenFile != "" {
+		command.Flags += " --token-file " + f.tokenFile
+	}
+	if f.Login != "" {
+		command.Flags += " --login " + f.Login + " --passcode-file " + f.PasscodeFile
+	}
+	clients, err := f.NodeTLS()
+	if err != nil {
+		return err
+	}
+	passcode, err := f.Passcode()
+	if err != nil {
+		return err
+	}
+	src, err := data.New(data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, Nodes: recall(f.Target), Token: token, CLI: command, Tree: tree.read, TreeChanged: tree.changed,
+		ZKServers: f.PlaintextServers(), Logger: logger})
+	if err != nil {
+		return err
+	}
+	rec, err := f.record.open(record.Header{Cluster: f.Path}, cmd.ErrOrStderr())
+	if err != nil {
+		return err
+	}
+	defer f.record.end(rec, true, cmd.ErrOrStderr())
+	cfg := tui.Config{Cluster: f.Path, CLI: command, ReadOnly: !f.actions, Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: src, Logger: logger}
+	shown, stop, err := f.serve.start(tee(src, rec), nil, cfg, cmd.ErrOrStderr(), logger)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	cfg.Source = shown
+	err = tui.Run(ctx, cfg)
+	keep(f.Target, src.Snapshot())
+	if err != nil {
+		return cli.Exit(tui.ExitCode(err), err)
+	}
+	return nil
+}

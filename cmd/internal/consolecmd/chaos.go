@@ -1,0 +1,186 @@
+package consolecmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/demo/cluster"
+	"baton/tui/control"
+	"baton/tui/data"
+)
+
+func ChaosCommand() *cobra.Command {
+	var base int
+	var at cli.Target
+	var dry, asJSON bool
+	c := &cobra.Command{
+		Use:   "chaos [VERB [TARGET]]",
+		Short: "Do something to a demo that runs in another terminal: kill, pause, cut, fill a disk, ...",
+		Long: `Does to a running baton demo what its menu of actions (x) does, by the same table of verbs and with the
+same forecast, which is printed first. TARGET is a node, a ZooKeeper server, leader or follower. Without a
+verb it lists them all, and what can be the target now.
+
+` + verbTable(),
+		Example: "  baton chaos kill leader\n  baton chaos --dry-run power-loss n2\n  baton chaos blackout && baton chaos start-all",
+		Args:    cobra.MaximumNArgs(2),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if base == 0 {
+				if base, err = demoAt(cmd.Context(), at, cmd.Flags().Changed("zk-path")); err != nil {
+					return err
+				}
+			}
+			path, err := controlPath(base)
+			if err != nil {
+				return err
+			}
+			client, out := control.Client{Path: path}, cmd.OutOrStdout()
+			if len(args) == 0 {
+				return chaosState(cmd, client, asJSON)
+			}
+			req := control.Request{Verb: args[0], DryRun: dry}
+			if len(args) > 1 {
+				req.Target = args[1]
+			}
+			a, err := client.Do(cmd.Context(), req)
+			if err != nil {
+				return controlError(err)
+			}
+			if asJSON {
+				return json.NewEncoder(out).Encode(a)
+			}
+			printAnswer(out, a, chaosFlags(base))
+			return nil
+		},
+	}
+	c.Flags().IntVar(&base, "base-port", 0, "of the demo, if several run here; --zk names one as well")
+	cli.AddTargetFlags(c, &at)
+	c.Flags().BoolVar(&dry, "dry-run", false, "say what will happen, and do nothing")
+	c.Flags().BoolVar(&asJSON, "json", false, "for scripts")
+	return c
+}
+
+// demoAt is the base port of the one demo that runs here at a place, as far as that is
+// named. If none runs at all it is the usual one.
+func demoAt(ctx context.Context, at cli.Target, byPath bool) (base int, err error) {
+	all, names := cli.RunningDemos(ctx)
+	if len(all) == 0 {
+		return cluster.DefaultBasePort, nil
+	}
+	// Commands that the demo on the usual ports prints do not name it.
+	if len(at.Servers) == 0 && !byPath && slices.ContainsFunc(all, func(d cli.RunningDemo) bool { return d.BasePort == cluster.DefaultBasePort }) {
+		return cluster.DefaultBasePort, nil
+	}
+	all = slices.DeleteFunc(all, func(d cli.RunningDemo) bool {
+		return len(at.Servers) > 0 && !slices.Contains(d.ZooKeeper, at.Servers[0]) || byPath && d.Path != at.Path
+	})
+	if len(all) != 1 {
+		return 0, cli.UsageError("say which demo of this machine is meant: %s", strings.Join(names, ", or "))
+	}
+	return all[0].BasePort, nil
+}
+
+func verbTable() string {
+	var b strings.Builder
+	t := cli.NewTable(&b)
+	for _, v := range data.Verbs() {
+		target := ""
+		if v.Reach != data.ReachCluster {
+			target = "TARGET"
+		}
+		fmt.Fprintf(t, "  %s %s\t%s\n", v.Name, target, v.Help)
+	}
+	t.Flush()
+	return b.String()
+}
+
+func printAnswer(w io.Writer, a control.Answer, flags string) {
+	for _, line := range a.Forecast {
+		fmt.Fprintln(w, "  "+line)
+	}
+	if len(a.Forecast) == 0 {
+		fmt.Fprintln(w, "  nothing is put at risk")
+	}
+	what := strings.TrimSpace(a.Verb + " " + a.Target)
+	if a.Target == data.Everything {
+		what = a.Verb
+	}
+	if !a.Done {
+		fmt.Fprintf(w, "%s: not done, this was the forecast\n", what)
+		return
+	}
+	fmt.Fprintf(w, "%s: done in %d ms", what, a.TookMS)
+	if v, ok := data.VerbByName(a.Undo); ok {
+		fmt.Fprintf(w, "; %s takes it back", v.Command(data.CLI{Launched: true, Flags: flags}, a.Target, ""))
+	}
+	fmt.Fprintln(w)
+}
+
+func chaosState(cmd *cobra.Command, client control.Client, asJSON bool) error {
+	s, err := client.State(cmd.Context())
+	if asJSON && err == nil {
+		return json.NewEncoder(cmd.OutOrStdout()).Encode(s)
+	}
+	if err == nil {
+		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s; targets: leader, follower, %s\n\n", s.Cluster, s.Health, strings.Join(s.Targets, ", "))
+	}
+	fmt.Fprint(cmd.OutOrStdout(), verbTable())
+	return controlError(err)
+}
+
+// controlError gives what went wrong its exit code.
+func controlError(err error) error {
+	switch {
+	case errors.Is(err, control.ErrVerb):
+		return cli.Exit(cli.ExitUsage, errors.New(strings.TrimPrefix(err.Error(), "control: ")))
+	case errors.Is(err, control.ErrNoCluster):
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; start one with: baton demo", err))
+	}
+	return err
+}
+
+// controlPath is the socket of the demo with a base port.
+func controlPath(base int) (string, error) {
+	dir, err := cli.StateDir()
+	if err != nil {
+		return "", err
+	}
+	return filepath.Join(dir, "run", "demo-"+strconv.Itoa(base)+".sock"), nil
+}
+
+// chaosFlags are the flags of baton chaos that find a demo.
+func chaosFlags(base int) string {
+	if base == cluster.DefaultBasePort {
+		return ""
+	}
+	return "--base-port " + strconv.Itoa(base)
+}
+
+// serveControl lets other terminals act on a launched cluster, if there is a
+// place for a socket; without one the run goes on, and its log says why.
+func serveControl(c *cluster.Cluster, src control.Source, logger *slog.Logger) (stop func()) {
+	path, err := controlPath(c.BasePort())
+	var s *control.Server
+	if err == nil {
+		s, err = control.Listen(path, src, control.Place{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
+	}
+	if err != nil {
+		logger.Warn("no commands from other terminals", "err", err)
+		return func() {}
+	}
+	return func() {
+		if err := s.Close(); err != nil {
+			logger.Warn("no commands from other terminals", "err", err)
+		}
+	}
+}

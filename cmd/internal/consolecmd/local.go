@@ -1,0 +1,171 @@
+package consolecmd
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"time"
+
+	"baton/demo/cluster"
+	"baton/demo/ledger"
+	"baton/demo/load"
+	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
+	"baton/node/admin/failover"
+	"baton/tui/data"
+)
+
+// localCluster shows a launched cluster to the console.
+type localCluster struct {
+	c     *cluster.Cluster
+	begun time.Time // of the run, from which plans of faults count
+	cli   data.CLI
+
+	mu  sync.Mutex            // guards the rest
+	due map[ledger.Key]uint64 // outstanding messages: received count by which each should have come
+	at  time.Time             // when due was last looked after
+}
+
+// overdueAfter is how many messages must be received after all that stood
+// before an outstanding one, before it is called lost. Queues are first in,
+// first out and prefetch is bounded, so that is far more than can overtake it.
+const overdueAfter = 2000
+
+// Processes implements data.Local.
+func (l *localCluster) Processes() []data.Process {
+	var out []data.Process
+	for _, p := range l.c.Processes() {
+		d := data.Process{Name: p.Name, Kind: p.Kind, State: string(p.State), PID: p.PID, Since: p.Since, Mode: p.Mode}
+		if p.State == supervisor.StateIdle {
+			d.State = data.ProcessStarting
+		}
+		if p.Exit != nil && p.State == supervisor.StateExited {
+			d.Exit = p.Exit.String()
+		}
+		out = append(out, d)
+	}
+	return out
+}
+
+// Supports implements data.Local.
+func (l *localCluster) Supports(action string) (bool, string) {
+	if cluster.OnClients(action) && !l.c.ProxiesClients() {
+		return false, cluster.ErrNoClientProxy.Error()
+	}
+	return true, ""
+}
+
+// Do implements data.Local.
+func (l *localCluster) Do(ctx context.Context, action, node string) error {
+	return l.c.Do(ctx, action, node)
+}
+
+// Ledger implements data.Local.
+func (l *localCluster) Ledger() data.Ledger {
+	ld := l.c.Load()
+	if ld == nil {
+		return data.Ledger{}
+	}
+	s, r := ld.Summary(), ld.Rates()
+	return data.Ledger{OK: true, Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: l.overdue(ld, s),
+		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent, Rate: r.Sent}
+}
+
+// overdue counts receipted messages that can no longer be on their way. What
+// is outstanding while no leader serves is not lost: then nothing is received,
+// and nothing becomes due.
+func (l *localCluster) overdue(ld *load.Load, s ledger.Summary) uint64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if time.Since(l.at) >= time.Second {
+		l.at = time.Now()
+		due := map[ledger.Key]uint64{}
+		for _, k := range ld.Missing(missingMax) {
+			due[k] = s.Received + s.Outstanding + overdueAfter
+			if known, ok := l.due[k]; ok {
+				due[k] = known
+			}
+		}
+		l.due = due
+	}
+	lost := uint64(0)
+	for _, by := range l.due {
+		if s.Received > by {
+			lost++
+		}
+	}
+	return lost
+}
+
+// missingMax bounds how many outstanding messages are watched.
+const missingMax = 1000
+
+// Failovers implements data.Local.
+func (l *localCluster) Failovers() []failover.Run { return l.c.Tracker().Runs() }
+
+// ProcessLogs implements data.Watcher.
+func (l *localCluster) ProcessLogs(name string, after uint64) ([]data.LogLine, uint64) {
+	lines, dropped, err := l.c.Logs(name, after)
+	if err != nil {
+		return nil, 0
+	}
+	out := make([]data.LogLine, len(lines))
+	for i, line := range lines {
+		out[i] = data.LogLine{Seq: line.Seq, At: line.At, Text: line.Text}
+	}
+	return out, dropped
+}
+
+// Status implements data.Watcher.
+func (l *localCluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
+	return l.c.Status(ctx, admin)
+}
+
+// Events implements data.Watcher: what was done to the cluster comes with the
+// command that does the same and the form in which a plan would do it again.
+func (l *localCluster) Events(after uint64) ([]adminapi.Event, uint64) {
+	entries, _ := l.c.Events(after)
+	var out []adminapi.Event
+	for _, e := range entries {
+		after = e.Seq
+		switch {
+		case e.Kind == cluster.KindFault:
+			out = append(out, l.note(e))
+		case e.Event != nil:
+			out = append(out, *e.Event)
+		}
+	}
+	return out, after
+}
+
+func (l *localCluster) note(e cluster.Entry) adminapi.Event {
+	f := e.Fault
+	ev := adminapi.Event{At: e.At, Kind: data.KindConsole, Text: "you: " + e.Text, Seq: e.Seq, Fields: map[string]string{}}
+	if l.c.Has(f.Node) {
+		ev.Node = f.Node
+	}
+	v, ok := data.VerbByName(f.Name)
+	if whole := v.Reach == data.ReachCluster; ok && (whole || ev.Node != "") {
+		ev.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
+	}
+	f.At = max(0, e.At.Sub(l.begun)).Round(100 * time.Millisecond)
+	ev.Fields[data.FieldPlan] = "--fault " + f.String()
+	return ev
+}
+
+// Links implements data.Local.
+func (l *localCluster) Links() []data.Link {
+	var out []data.Link
+	for _, p := range l.c.Links() {
+		from, to, _ := strings.Cut(p.Name, "->")
+		kind := data.LinkReplication
+		switch {
+		case from == "clients":
+			kind = data.LinkClient
+		case strings.HasPrefix(to, cluster.ZooKeeperName):
+			kind = data.LinkZooKeeper
+		}
+		out = append(out, data.Link{Kind: kind, From: from, To: to, Cut: p.Cut, Delay: p.Delay, Rate: p.Rate, Connections: p.Connections, Bytes: p.Bytes})
+	}
+	return out
+}

@@ -1,0 +1,175 @@
+package consolecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/demo/cluster"
+	"baton/tui"
+	"baton/tui/serve"
+	"baton/tui/workshop"
+	"baton/zkclient/devserver"
+)
+
+// What a seat may cost: three nodes that do little, and their console.
+const (
+	seatMemory    = 150 << 20 // bytes, of which the nodes' limits are the most
+	nodeMemory    = 32 << 20  // bytes of Go's own memory in a node, a soft limit
+	seatProcessor = 0.1       // of one processor, while nobody does anything
+	seatsMax      = 50
+)
+
+// workshopFlags are the flags of baton workshop.
+type workshopFlags struct {
+	seats        int
+	rate         float64
+	memory       cli.ByteSize
+	listen, keys string
+	console      consoleFlags
+}
+
+func WorkshopCommand() *cobra.Command {
+	f := workshopFlags{}
+	c := &cobra.Command{
+		Use:   "workshop",
+		Short: "Give everybody who logs in over SSH a cluster and a console of their own",
+		Long: `Listens for SSH. Each login gets three nodes on this machine, a load that keeps account of every message, and a
+console that may do anything to them, lessons included. Who comes back under the same name finds the cluster as it was.
+You see all seats in one table and can send each of them the same fault. Without a terminal it only serves.
+
+All clusters share one embedded ZooKeeper. What the seats need is compared with what this machine has before anything
+starts. Nobody gets a shell. Beyond loopback name those who may log in with --serve-keys.`,
+		Example: "  baton workshop --seats 10\n  baton workshop --seats 20 --serve 0.0.0.0:2222 --serve-keys participants.pub",
+		Args:    cobra.NoArgs,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return f.run(cmd) },
+	}
+	fl := c.Flags()
+	fl.IntVar(&f.seats, "seats", 10, "how many clusters there may be")
+	fl.Var(&f.memory, "memory", "memory for all seats together; 0 = three quarters of what is free")
+	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
+	fl.StringVar(&f.listen, "serve", "127.0.0.1:2222", "address for SSH")
+	fl.StringVar(&f.keys, "serve-keys", "", "file of authorized keys of those who may log in; needed beyond loopback")
+	f.console.add(c)
+	return c
+}
+
+// budget compares what the seats need with what there is, and says both.
+func (f *workshopFlags) budget(free int64, processors int) (string, error) {
+	if f.seats < 1 || f.seats > seatsMax {
+		return "", cli.UsageError("--seats is %d: 1 to %d", f.seats, seatsMax)
+	}
+	need, limit, of := int64(f.seats)*seatMemory, int64(f.memory), "--memory"
+	if limit == 0 {
+		limit, of = free/4*3, "three quarters of the free memory"
+	}
+	if limit > 0 && need > limit {
+		return "", cli.UsageError("%d seats need %s, and %s is %s: there is room for --seats %d", f.seats, mebibytes(need), of, mebibytes(limit), limit/seatMemory)
+	}
+	if busy := float64(f.seats) * seatProcessor; busy > float64(processors) {
+		return "", cli.UsageError("%d seats keep %.1f processors busy while nobody does anything, and there are %d: there is room for --seats %d",
+			f.seats, busy, processors, int(float64(processors)/seatProcessor))
+	}
+	have := "of " + mebibytes(limit)
+	if limit == 0 {
+		have = "(what is free is not known here)"
+	}
+	return fmt.Sprintf("%d seats: up to %s %s, %.1f of %d processors", f.seats, mebibytes(need), have, float64(f.seats)*seatProcessor, processors), nil
+}
+
+func mebibytes(n int64) string { return fmt.Sprintf("%d MiB", n>>20) }
+
+// freeMemory is what programs can still get, in bytes; 0 if the system does not say.
+func freeMemory() int64 {
+	b, err := os.ReadFile("/proc/meminfo")
+	if err != nil {
+		return 0
+	}
+	for line := range strings.Lines(string(b)) {
+		if f := strings.Fields(line); len(f) > 1 && f[0] == "MemAvailable:" {
+			kib, _ := strconv.ParseInt(f[1], 10, 64)
+			return kib << 10
+		}
+	}
+	return 0
+}
+
+func (f *workshopFlags) run(cmd *cobra.Command) error {
+	budget, err := f.budget(freeMemory(), runtime.GOMAXPROCS(0))
+	if err != nil {
+		return err
+	}
+	theme, err := f.console.theme()
+	if err != nil {
+		return err
+	}
+	state, err := cli.StateDir()
+	if err != nil {
+		return err
+	}
+	cli.IgnoreSIGPIPE() // the nodes end with this process
+	zk, err := devserver.Start(devserver.Config{Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		return cli.LaunchFailure(err)
+	}
+	defer zk.Close()
+	room := newRoom(f, zk.Addr())
+	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(state, "ssh_host_ed25519"), Own: room.enter, ViewersMax: 3 * f.seats})
+	if err != nil {
+		return cli.Exit(cli.ExitUsage, fmt.Errorf("--serve: %w", err))
+	}
+	out, at := cmd.OutOrStdout(), s.Served()
+	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget, at.Command, at.Fingerprint)
+	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
+		err = workshop.Run(cmd.Context(), workshop.Config{Seats: room.list, Send: room.send, Served: s.Served, Budget: budget, Theme: theme})
+	} else {
+		<-cmd.Context().Done()
+	}
+	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
+	err = errors.Join(err, s.Close(), room.close())
+	room.farewell(out)
+	if err != nil {
+		return cli.Exit(tui.ExitCode(err), err)
+	}
+	return nil
+}
+
+// farewell says what each seat has seen.
+func (r *room) farewell(w io.Writer) {
+	for _, s := range r.list() {
+		if s.Snap != nil {
+			fmt.Fprintf(w, "seat %d  %s: %d failovers, epoch %d, lost %d\n", s.Number, s.Who, len(s.Snap.Failovers), s.Snap.Epoch, s.Snap.Ledger.Lost)
+		}
+	}
+}
+
+// seatConfig is a cluster of small nodes that bear a machine which is busy with
+// others: a leader that is killed is noticed at once all the same.
+func (f *workshopFlags) seatConfig(number int, zk string) cluster.Config {
+	return cluster.Config{
+		ZooKeeper: []string{zk}, ZKPath: "/workshop/seat-" + strconv.Itoa(number), NextPorts: true,
+		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
+		ElectionTimeout: seatSilence, ZKSessionTimeout: 5 * seatSilence, ClientProxies: true, Policies: cluster.SmallPolicy,
+		NodeArgs:     []string{"--segment-size", strconv.Itoa(4 << 20), "--retain-bytes", strconv.Itoa(16 << 20)},
+		StartTimeout: seatPatience,
+	}
+}
+
+// launch brings a seat up; what keeps it down is shown in the trainer's table.
+func (s *seat) launch(ctx context.Context, c *cluster.Cluster, f *workshopFlags) error {
+	if err := c.Run(ctx); err != nil {
+		return err
+	}
+	_, err := c.StartLoad(f.load())
+	return err
+}

@@ -1,0 +1,127 @@
+package queuecmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
+)
+
+// queueName is the queue that an argument names: its name, or /queue/ and that.
+func queueName(arg string) string { return strings.TrimPrefix(arg, "/queue/") }
+
+func BrowseCommand() *cobra.Command {
+	var o cli.OperatorFlags
+	var b adminapi.Browse
+	var count int
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "browse QUEUE",
+		Short: "Show the messages of a queue without taking them",
+		Long: `Shows messages in the order of delivery: a name that move takes, when it was sent, its size, what is
+known of it, and the beginning of its body. What consumers have at the moment is shown, too. --selector and --text search.`,
+		Example: "  baton browse orders --selector " + `"customer = '4711' AND priority > 4"` + "\n  baton browse DLQ --text timeout --count 0 --json",
+		Args:    oneArgument("queue to browse"),
+		RunE: o.OnLeader(func(cmd *cobra.Command, admin *adminapi.Client, args []string) error {
+			show := printMessage
+			if asJSON {
+				enc := json.NewEncoder(cmd.OutOrStdout())
+				show = func(_ io.Writer, m adminapi.Message) error { return enc.Encode(m) }
+			}
+			return browse(cmd, admin, queueName(args[0]), b, count, show)
+		}),
+	}
+	o.AddFlags(c)
+	c.Flags().IntVar(&count, "count", 100, "messages to show, 0 = all")
+	c.Flags().IntVar(&b.Body, "body", adminapi.BrowseBody, fmt.Sprintf("bytes of each body to show, at most %d; -1 = none", adminapi.BrowseBodyMax))
+	c.Flags().StringVar(&b.Selector, "selector", "", "only messages that a consumer with this selector would get")
+	c.Flags().StringVar(&b.Text, "text", "", "only messages with this text in their id, a header or the body")
+	c.Flags().StringVar(&b.After, "after", "", "begin behind the message of this name")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, one object a line")
+	return c
+}
+
+func browse(cmd *cobra.Command, admin *adminapi.Client, queue string, b adminapi.Browse, count int, show func(io.Writer, adminapi.Message) error) error {
+	for shown := 0; count == 0 || shown < count; {
+		if b.Limit = 200; count > 0 {
+			b.Limit = min(b.Limit, count-shown)
+		}
+		page, err := admin.Browse(cmd.Context(), queue, b)
+		if err != nil {
+			return err
+		}
+		for _, m := range page.Messages {
+			if err := show(cmd.OutOrStdout(), m); err != nil {
+				return err
+			}
+		}
+		shown += len(page.Messages)
+		if b.After = page.Next; b.After == "" {
+			return nil
+		}
+		if count > 0 && shown >= count {
+			fmt.Fprintf(cmd.ErrOrStderr(), "there are more: --after %s\n", b.After)
+		}
+	}
+	return nil
+}
+
+// printMessage shows a message as it was written; what could play tricks with a
+// terminal is escaped.
+func printMessage(out io.Writer, m adminapi.Message) error {
+	notes := []string{fmt.Sprintf("%d bytes", m.BodySize)}
+	if m.Pending {
+		notes = append(notes, "a consumer has it")
+	}
+	if m.Redeliveries > 0 {
+		notes = append(notes, fmt.Sprintf("came back %d times", m.Redeliveries))
+	}
+	if m.Expires > 0 {
+		notes = append(notes, "expires "+time.UnixMilli(m.Expires).UTC().Format(time.RFC3339))
+	}
+	if _, err := fmt.Fprintf(out, "%s\t%s\t%s\t%s\n", m.Ref, time.UnixMilli(m.Timestamp).UTC().Format(time.RFC3339), escaped(m.ID), strings.Join(notes, ", ")); err != nil {
+		return err
+	}
+	for _, h := range m.Headers {
+		if _, err := fmt.Fprintf(out, "\t%s: %s\n", escaped(h.Name), escaped(h.Value)); err != nil {
+			return err
+		}
+	}
+	body := m.Text
+	if m.Body != nil {
+		body = fmt.Sprintf("% x", m.Body)
+	}
+	if m.Cut {
+		body += " ..."
+	}
+	for line := range strings.Lines(body) {
+		if _, err := fmt.Fprintf(out, "\t%s\n", escaped(strings.TrimSuffix(line, "\n"))); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// escaped writes what is not printable as Go does: \x1b, \u202e.
+func escaped(s string) string {
+	if !strings.ContainsFunc(s, func(r rune) bool { return !strconv.IsPrint(r) }) {
+		return s
+	}
+	var b strings.Builder
+	for _, r := range s {
+		if strconv.IsPrint(r) {
+			b.WriteRune(r)
+			continue
+		}
+		q := strconv.QuoteRune(r)
+		b.WriteString(q[1 : len(q)-1])
+	}
+	return b.String()
+}

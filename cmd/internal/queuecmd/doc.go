@@ -1,0 +1,3 @@
+// Package queuecmd implements the commands for messages, queues, clients, subscriptions, schedules
+// and transactions.
+package queuecmd

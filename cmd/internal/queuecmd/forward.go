@@ -1,0 +1,143 @@
+package queuecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/client"
+	"baton/node/client/shovel"
+)
+
+func ForwardCommand() *cobra.Command {
+	from, to := clientFlags{shovel: true}, clientFlags{shovel: true}
+	var uris []string
+	var toQueue string
+	opts := shovel.Options{CheckOnCancel: true}
+	c := &cobra.Command{
+		Use:   "forward QUEUE",
+		Short: "Move messages from a queue to other brokers",
+		Long: `Sends the messages of a queue to every --to over STOMP. A message is acknowledged at the source after all
+targets have confirmed it, so a failure cannot lose a persistent message between two queues. A Baton target
+stores each message once, also through its own failover. If the source is Baton too, the target also recognizes
+messages that are sent again within its --dedup-window after a source failover or a restart of the command.
+Other failures can produce duplicates.
+
+A Baton target keeps the message ID, headers, original destination and redelivered flag. JMS properties become
+strings, and map and stream messages become JSON. To keep JMS types, use baton migrate.
+
+` + topicSourceHelp + `
+
+--to-queue can be a topic, such as /topic/news. A Baton target refuses a message that no queue or subscriber
+would receive, so the message stays at the source and the command fails. Another broker or an older Baton
+confirms and discards such a message. No broker stores messages for a non-durable subscriber.
+
+The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. Unless it has
+reached --count, it then reports the messages that are left for the queue and exits with 1 if there are any.`,
+		Example: "  baton forward orders --to stomp://backup:61613\n" +
+			"  baton forward DLQ --to 'failover:(stomp://a:61613,stomp://b:61613)' --to-queue orders --idle 1s",
+		Args: oneArgument("queue to take from"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			cli.IgnoreSIGPIPE()
+			source := &shovel.STOMPSource{Destination: destination(args[0]), Relay: true, MaxPrefetch: opts.Count, Timeout: from.timeout, Warn: warnOn(cmd)}
+			target := &shovel.STOMPTarget{Destination: destination(cmp.Or(toQueue, args[0])), Warn: warnOn(cmd)}
+			if err := checkLimits(opts); err != nil {
+				return err
+			}
+			overlap := shovel.Feeds(target.Destination, source.Destination)
+			if err := checkTargets(cmd, &from, uris, overlap); err != nil {
+				return err
+			}
+			to.timeout, to.TLSFlags = from.timeout, from.TLSFlags
+			for _, uri := range uris {
+				broker, err := to.dialTo("to", uri)
+				if err != nil {
+					return err
+				}
+				defer broker.Close()
+				target.Clients = append(target.Clients, broker)
+			}
+			if source.Client, err = from.dial(cmd); err != nil {
+				return err
+			}
+			defer source.Client.Close()
+			defer source.Close()
+			if err := awaitTargets(cmd.Context(), source.Client, target.Clients, uris, overlap); err != nil && cmd.Context().Err() == nil {
+				return outcome(err)
+			}
+			result, err := runShovel(cmd, source, target, opts, "forwarded", nil)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d forwarded from %s to %s of %d brokers\n", result.Stored, source.Destination, target.Destination, len(uris))
+			return errors.Join(shovelOutcome(cmd, result.Backlog, err), source.Loss())
+		},
+	}
+	from.add(c)
+	c.Flags().StringArrayVar(&uris, "to", nil, "broker to send to, in the forms of --uri; may be given several times")
+	c.Flags().StringVar(&toQueue, "to-queue", "", "queue to send to; default: the name it has here")
+	c.Flags().StringVar(&to.Login, "to-login", "", "login name at the brokers to send to")
+	c.Flags().StringVar(&to.PasscodeFile, "to-passcode-file", "", "file with the passcode for the brokers to send to")
+	addLimitFlags(c, &opts)
+	return c
+}
+
+// checkTargets validates the values of --to and resolves the address of the source. overlap
+// means that the source destination includes the target destination.
+func checkTargets(cmd *cobra.Command, from *clientFlags, uris []string, overlap bool) error {
+	if len(uris) == 0 {
+		return cli.UsageError("--to is missing: name at least one broker to send to, as in --to stomp://backup:61613")
+	}
+	targets := make([]client.Config, len(uris))
+	for i, uri := range uris {
+		var err error
+		if targets[i], err = client.ParseURI(uri); err != nil {
+			return cli.UsageError("--to: %w", err)
+		}
+	}
+	if err := from.find(cmd); err != nil {
+		return err
+	}
+	source, err := client.ParseURI(from.uri)
+	if err != nil {
+		return cli.UsageError("--uri: %w", err)
+	}
+	for i, target := range targets {
+		if overlap && shareAddress(source.Addresses, target.Addresses) {
+			return loopError(uris[i])
+		}
+	}
+	return nil
+}
+
+// awaitTargets waits until each target is connected. With overlap it refuses a target that is the
+// source under another address. uris has the address of each target.
+func awaitTargets(ctx context.Context, source *client.Client, targets []*client.Client, uris []string, overlap bool) error {
+	for i, target := range targets {
+		to, err := target.Peer(ctx)
+		if err != nil {
+			return fmt.Errorf("connect to --to %s over STOMP: %w", uris[i], err)
+		}
+		if !overlap {
+			continue
+		}
+		from, err := source.Peer(ctx)
+		if err != nil {
+			return err
+		}
+		if shovel.SameSTOMPBroker(from, to) {
+			return loopError(uris[i])
+		}
+	}
+	return nil
+}
+
+func loopError(uri string) error {
+	return cli.UsageError("--to %s is where the messages come from, so they would be forwarded in a loop: name another broker, or a --to-queue that QUEUE does not match", uri)
+}
+
+func shareAddress(a, b []string) bool {
+	return slices.ContainsFunc(a, func(address string) bool { return slices.Contains(b, address) })
+}

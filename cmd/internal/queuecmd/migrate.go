@@ -1,0 +1,175 @@
+package queuecmd
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	places "baton/node/broker/destination"
+	"baton/node/client"
+	"baton/node/client/shovel"
+)
+
+var errSameBroker = cli.UsageError("--from and --to are the same broker")
+
+func MigrateCommand() *cobra.Command {
+	var from, to migrateEnd
+	var t cli.TLSFlags
+	var timeout time.Duration
+	opts := shovel.Options{CheckOnCancel: true}
+	c := &cobra.Command{
+		Use:   "migrate [QUEUE...]",
+		Short: "Move the queues of an ActiveMQ broker to a cluster, or back",
+		Long: `Moves the messages in the queues of one broker to the queues of the same names on another, and prints the
+number for each queue. QUEUE is a name or a pattern such as orders.>. Without one, all queues are moved.
+The command uses OpenWire, so a message keeps its ID, type, properties, original destination, failure cause
+and redelivered flag.
+
+A message is acknowledged at the source after the target has stored it. The command reconnects after a
+failure, and you can run it again after it was stopped or killed. Baton stores a repeated message once within
+its --dedup-window. ActiveMQ does so while it still holds the first.
+
+At the end, the command reports the messages that are left at the source and exits with 1 if there are any.
+Examples are scheduled messages, messages in a paused queue, and messages that another consumer holds.`,
+		Example: "  baton migrate --from tcp://activemq:61616 --to 'failover:(tcp://n1:61616,tcp://n2:61616,tcp://n3:61616)'\n" +
+			"  baton migrate 'orders.>' --from tcp://n1:61616 --to tcp://activemq:61616 --idle 0",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cli.IgnoreSIGPIPE()
+			if opts.Idle < 0 || timeout <= 0 {
+				return cli.UsageError("--idle cannot be negative, and --timeout must be positive")
+			}
+			from.Timeout, from.Warn, to.Timeout, to.Warn = timeout, warnOn(cmd), timeout, warnOn(cmd)
+			if err := from.parse("from", t); err != nil {
+				return err
+			}
+			if err := to.parse("to", t); err != nil {
+				return err
+			}
+			if shareAddress(from.Addresses, to.Addresses) {
+				return errSameBroker
+			}
+			queues, err := migrateQueues(args)
+			if err != nil {
+				return err
+			}
+			source := &shovel.OpenWireSource{Endpoint: from.Endpoint, Queues: queues}
+			defer source.Close()
+			target := &shovel.OpenWireTarget{Endpoint: to.Endpoint}
+			defer target.Close()
+			var result shovel.Result
+			same, err := shovel.SameOpenWireBroker(cmd.Context(), source, target)
+			if same {
+				return errSameBroker
+			}
+			if err == nil {
+				result, err = runShovel(cmd, source, target, opts, "moved", nil)
+			}
+			if printErr := printMoved(cmd.OutOrStdout(), result); err == nil {
+				err = printErr
+			}
+			if err == nil && len(result.Backlog.Left) == 0 {
+				warnOfEmptyQueues(warnOn(cmd), queues, result)
+			}
+			return shovelOutcome(cmd, result.Backlog, err)
+		},
+	}
+	from.add(c, "from", "broker to take messages from")
+	to.add(c, "to", "broker to put them into")
+	t.AddFlags(c)
+	c.Flags().DurationVar(&opts.Idle, "idle", 5*time.Second, "end when no message came for so long, 0 = wait for ever, while producers move")
+	c.Flags().DurationVar(&timeout, "timeout", 30*time.Second, "how long to look for a broker that serves")
+	return c
+}
+
+// migrateEnd is a broker.
+type migrateEnd struct {
+	uri, login, passcodeFile string
+	shovel.Endpoint
+}
+
+func (e *migrateEnd) add(c *cobra.Command, name, what string) {
+	c.Flags().StringVar(&e.uri, name, "", what+": tcp://host:port, ssl://host:port or failover:(tcp://host:port,...)")
+	c.Flags().StringVar(&e.login, name+"-login", "", "who you are there")
+	c.Flags().StringVar(&e.passcodeFile, name+"-passcode-file", "", "file with the passcode")
+}
+
+// parse fills in the addresses, the credentials and the TLS configuration from the flags.
+func (e *migrateEnd) parse(flag string, t cli.TLSFlags) error {
+	if e.uri == "" {
+		return cli.UsageError("--%s is missing: name a broker, as in --%s tcp://host:61616", flag, flag)
+	}
+	uri, err := client.ParseURI(e.uri)
+	if err != nil {
+		return cli.UsageError("--%s: %w", flag, err)
+	}
+	e.Addresses, e.Config.Login, e.Config.Passcode = uri.Addresses, uri.Login, uri.Passcode
+	if e.login != "" {
+		e.Config.Login = e.login
+	}
+	if e.passcodeFile != "" {
+		if e.Config.Passcode, err = cli.ReadSecret(flag+"-passcode-file", e.passcodeFile); err != nil {
+			return err
+		}
+	}
+	if uri.Secure {
+		k, err := t.Keys()
+		if err != nil {
+			return err
+		}
+		if e.Config.TLS = (&tls.Config{}); k != nil {
+			e.Config.TLS = k.ToServer()
+		}
+	}
+	return nil
+}
+
+// migrateQueues returns the names and patterns that the arguments select.
+func migrateQueues(args []string) (queues []string, err error) {
+	for _, arg := range args {
+		for name := range strings.SplitSeq(arg, ",") {
+			name = strings.TrimSpace(name)
+			parsed, _ := places.Append(nil, name) // ActiveMQ accepts more names than Baton
+			if queueName(name) == "" || strings.HasPrefix(name, "topic://") || len(parsed) == 1 && parsed[0].Kind != places.Queue {
+				return nil, cli.UsageError("%q is not a queue that can be migrated: name a queue or a pattern; baton forward can subscribe to a topic", name)
+			}
+			queues = append(queues, queueName(name))
+		}
+	}
+	if len(queues) == 0 {
+		return []string{">"}, nil
+	}
+	return queues, nil
+}
+
+// warnOfEmptyQueues warns of each name or pattern for which no message was moved. This is not an
+// error, because a repeated migration finds empty queues.
+func warnOfEmptyQueues(warn func(string), queues []string, result shovel.Result) {
+	moved := slices.Collect(maps.Keys(result.ByQueue))
+	for _, queue := range queues {
+		switch pattern, _ := places.CheckName(queue); {
+		case slices.ContainsFunc(moved, func(name string) bool { return places.Matches(queue, name) }):
+		case pattern:
+			warn(fmt.Sprintf("no queue that matches %s has messages at the source", queue))
+		default:
+			warn(fmt.Sprintf("queue %s is empty or does not exist at the source", queue))
+		}
+	}
+}
+
+// printMoved prints the number of moved messages for each queue, and the total.
+func printMoved(out io.Writer, result shovel.Result) error {
+	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	for _, name := range slices.Sorted(maps.Keys(result.ByQueue)) {
+		fmt.Fprintf(w, "%s\t%d\n", escaped(name), result.ByQueue[name])
+	}
+	fmt.Fprintf(w, "moved\t%d\n", result.Stored)
+	return w.Flush()
+}

@@ -1,0 +1,94 @@
+package queuecmd
+
+import (
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/client"
+	"baton/node/client/shovel"
+	"baton/node/protocol/stomp"
+)
+
+// received is one line of baton receive --json. Body holds text; a body that
+// is not UTF-8 stands in body_base64 instead.
+type received struct {
+	ID          string            `json:"id"`
+	Destination string            `json:"destination"`
+	Redelivered bool              `json:"redelivered"`
+	Headers     map[string]string `json:"headers"`
+	Body        *string           `json:"body,omitempty"`
+	BodyBase64  string            `json:"body_base64,omitempty"`
+}
+
+func ReceiveCommand() *cobra.Command {
+	f := clientFlags{shovel: true}
+	var opts shovel.Options
+	var asJSON bool
+	c := &cobra.Command{
+		Use:   "receive QUEUE",
+		Short: "Receive messages from a queue and acknowledge them",
+		Long: `Prints the body of each message on a line of its own, or with --json one object per line. A message is
+acknowledged after it is written. If the output fails, the remaining messages stay in the queue. A message
+that Baton redelivers after a failover is not printed again.
+
+` + topicSourceHelp + `
+
+The command ends after --count messages, when no message arrives for --idle, or with ctrl+c. If it ends
+because of --idle and the queue still holds messages, it reports them and exits with 1.`,
+		Example: "  baton receive orders --count 10\n  baton receive orders --json --idle 1s | jq .body",
+		Args:    oneArgument("queue to receive from"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			cli.IgnoreSIGPIPE() // so that printed messages are acknowledged when the pipe closes
+			if err := checkLimits(opts); err != nil {
+				return err
+			}
+			broker, err := f.dial(cmd)
+			if err != nil {
+				return err
+			}
+			defer broker.Close()
+			source := &shovel.STOMPSource{Client: broker, Destination: destination(args[0]), MaxPrefetch: opts.Count, Timeout: f.timeout, Warn: warnOn(cmd)}
+			defer source.Close()
+			target := shovel.WriterTarget[*client.Message]{Out: cmd.OutOrStdout(), Format: formatBody}
+			if asJSON {
+				target.Format = formatJSON
+			}
+			result, err := runShovel(cmd, source, target, opts, "received", target.Out)
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d received from %s\n", result.Stored, source.Destination)
+			return errors.Join(shovelOutcome(cmd, shovel.Backlog{Left: result.Backlog.Left}, err), source.Loss())
+		},
+	}
+	f.add(c)
+	addLimitFlags(c, &opts)
+	c.Flags().BoolVar(&asJSON, "json", false, "print an object a line")
+	return c
+}
+
+func formatBody(m *client.Message) ([]byte, error) { return append(slices.Clip(m.Body), '\n'), nil }
+
+func formatJSON(m *client.Message) ([]byte, error) {
+	line := received{ID: m.ID, Destination: m.Destination, Redelivered: m.Redelivered, Headers: map[string]string{}}
+	for _, h := range m.Headers {
+		if _, dup := line.Headers[h.Name]; !dup {
+			line.Headers[h.Name] = h.Value
+		}
+	}
+	for _, name := range []string{stomp.HeaderCopyID, stomp.HeaderInherited, stomp.HeaderOpaque} { // other consumers do not see these
+		delete(line.Headers, name)
+	}
+	if utf8.Valid(m.Body) {
+		s := string(m.Body)
+		line.Body = &s
+	} else {
+		line.BodyBase64 = base64.StdEncoding.EncodeToString(m.Body)
+	}
+	b, err := json.Marshal(line)
+	return append(b, '\n'), err
+}

@@ -1,0 +1,257 @@
+package queuecmd
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/client"
+	"baton/zkclient/group"
+)
+
+// windowMax bounds the messages that await their receipts; the stream bounds
+// their bytes.
+const windowMax = 10000
+
+// lineMax bounds one line of standard input, which becomes one message.
+const lineMax = 16 << 20
+
+// clientFlags say which broker to talk to: a cluster by its ZooKeeper, or any by
+// its address. resend is set by commands that send.
+type clientFlags struct {
+	cli.Target
+	cli.LoginFlags
+	uri     string
+	timeout time.Duration
+	resend  bool
+	shovel  bool // request the shovel extension
+	found   bool // uri is that of a cluster's members in ZooKeeper
+}
+
+func (f *clientFlags) add(c *cobra.Command) {
+	cli.AddClusterFlags(c, &f.Target)
+	c.Flags().StringVar(&f.uri, "uri", "", "instead of --zk, any broker: failover:(stomp://host:port,...), stomp://host:port, or host:port,...; stomp+ssl:// for TLS")
+	f.LoginFlags.AddFlags(c)
+	c.Flags().DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to look for a node that serves")
+}
+
+// dial starts a client. It says so if nobody serves yet: the first message may
+// wait for as long as --timeout.
+func (f *clientFlags) dial(cmd *cobra.Command) (*client.Client, error) {
+	if err := f.find(cmd); err != nil {
+		return nil, err
+	}
+	c, err := f.dialTo("uri", f.uri)
+	if err != nil {
+		return nil, err
+	}
+	time.AfterFunc(2*time.Second, func() {
+		if c.Connections() == 0 && cmd.Context().Err() == nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "nobody serves at %s yet; waiting for up to %v\n", f.uri, f.timeout)
+		}
+	})
+	return c, nil
+}
+
+// find fills in the address of a cluster that is named by its ZooKeeper.
+func (f *clientFlags) find(cmd *cobra.Command) error {
+	ctx, flags := cmd.Context(), cmd.Flags()
+	for _, name := range []string{"zk", "zk-path"} {
+		switch {
+		case !cli.OnCommandLine(flags, name) || f.found:
+		case cli.OnCommandLine(flags, "uri"):
+			return cli.UsageError("--uri and --%s name two places: leave one of them out", name)
+		default:
+			f.uri = "" // which is the environment's
+		}
+	}
+	if f.uri != "" {
+		return nil
+	}
+	if err := f.Locate(ctx); err != nil {
+		return err
+	}
+	snap, err := cli.ReadTree(ctx, f.Target) // who may only send sees no status of nodes
+	if err != nil {
+		return err
+	}
+	f.found = true
+	all := cli.ClientAddresses(snap)
+	if c := snap.Cluster; c != nil && !slices.ContainsFunc(snap.Members, func(m group.Member) bool { return m.Data.Node == c.Leader }) {
+		if d, err := cli.QueryNodes(ctx, f.Target, snap); err == nil { // it may serve without ZooKeeper
+			if l, ok := d.Unlisted(); ok {
+				all = append(all, l.Member.Data.Clients)
+			}
+		}
+	}
+	if f.uri = strings.Join(all, ","); f.uri == "" {
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node of the cluster at %s answers: see baton status", f.Path))
+	}
+	if f.Nodes != nil { // they have certificates
+		f.uri = "stomp+ssl://" + f.uri
+	}
+	return nil
+}
+
+// dialTo dials the address that a flag names.
+func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
+	cfg, err := client.ParseURI(uri)
+	if err != nil {
+		return nil, cli.UsageError("--%s: %w", flag, err)
+	}
+	if f.PasscodeFile != "" || f.found { // another broker may want none, or a URI have it
+		if cfg.Passcode, err = f.Passcode(); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.Secure {
+		k, err := f.Keys()
+		switch {
+		case err != nil:
+			return nil, err
+		case f.found:
+			cfg.TLS = k.ToNode("")
+		case k != nil:
+			cfg.TLS = k.ToServer()
+		}
+	}
+	if f.found && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {
+		return nil, cli.UsageError("the addresses are from ZooKeeper, where they could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca, or name the brokers with --uri")
+	}
+	if f.found {
+		cfg.Discover = func(ctx context.Context) []string {
+			snap, _ := cli.ReadTree(ctx, f.Target) // it is asked again
+			return slices.DeleteFunc(cli.ClientAddresses(snap), cfg.Exposes)
+		}
+	}
+	cfg.Resend, cfg.Shovel = f.resend, f.shovel
+	if f.Login != "" {
+		cfg.Login = f.Login
+	}
+	if cfg.Timeout == 0 {
+		cfg.Timeout = f.timeout
+	}
+	return client.New(cfg)
+}
+
+// destination lets people write a queue's bare name.
+func destination(s string) string {
+	if strings.HasPrefix(s, "/") {
+		return s
+	}
+	return "/queue/" + s
+}
+
+// outcome gives an error of the client its exit code.
+func outcome(err error) error {
+	if errors.Is(err, client.ErrNoServer) {
+		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node serves: %w (see baton status)", err))
+	}
+	return err
+}
+
+func SendCommand() *cobra.Command {
+	f := clientFlags{resend: true}
+	var body, contentType string
+	var headers map[string]string
+	var count, window int
+	var transient bool
+	c := &cobra.Command{
+		Use:   "send QUEUE",
+		Short: "Send messages to a queue and wait for the receipts",
+		Long: `Sends --body, --count times, or every line of standard input as a message. A message counts as sent
+when the broker has said that a quorum has it. A message whose receipt was lost, as in a failover, is sent
+again under the same baton-dedup-id, so that the queue stores it once. QUEUE is a name or a destination such
+as /queue/orders.
+
+With --window N up to N messages await their receipts, which is many times faster. They are stored in their
+order, in a failover too. If the broker refuses one, some behind it may have been stored: the error says how many.`,
+		Example: "  baton send orders --body hello\n  seq 1 1000 | baton send orders",
+		Args:    oneArgument("queue to send to"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if window < 1 || window > windowMax {
+				return cli.UsageError("--window %d: want 1 to %d", window, windowMax)
+			}
+			if transient {
+				if headers == nil {
+					headers = map[string]string{}
+				}
+				headers["persistent"] = "false"
+			}
+			c, err := f.dial(cmd)
+			if err != nil {
+				return err
+			}
+			defer c.Close()
+			s := sender{stream: c.NewStream(window), to: destination(args[0]), contentType: contentType, headers: headers}
+			if cmd.Flags().Changed("body") {
+				err = s.repeat(cmd.Context(), body, count)
+			} else {
+				if cli.IsTerminal(cmd.InOrStdin()) {
+					fmt.Fprintln(cmd.ErrOrStderr(), "each line is a message, ctrl+d ends")
+				}
+				err = s.lines(cmd.Context(), cmd.InOrStdin())
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "%d sent to %s\n", s.stream.Sent(), s.to)
+			return outcome(err)
+		},
+	}
+	f.add(c)
+	c.Flags().StringVar(&body, "body", "", "body of the message; without it standard input is read")
+	c.Flags().IntVar(&count, "count", 1, "how often to send --body")
+	c.Flags().StringVar(&contentType, "content-type", "text/plain", "content type of the messages")
+	c.Flags().StringToStringVar(&headers, "header", nil, "header of the messages, name=value, may be given several times")
+	c.Flags().IntVar(&window, "window", 1, "how many messages may await their receipts")
+	c.Flags().BoolVar(&transient, "transient", false, "send persistent:false")
+	return c
+}
+
+func oneArgument(what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) != 1 {
+			return cli.UsageError("name the %s, as in: %s orders", what, cmd.CommandPath())
+		}
+		return nil
+	}
+}
+
+type sender struct {
+	stream          *client.Stream
+	to, contentType string
+	headers         map[string]string
+}
+
+func (s *sender) repeat(ctx context.Context, body string, count int) error {
+	for range count {
+		if err := s.stream.Send(ctx, s.to, s.contentType, []byte(body), s.headers); err != nil {
+			return err
+		}
+	}
+	return s.stream.Flush(ctx)
+}
+
+func (s *sender) lines(ctx context.Context, in io.Reader) error {
+	sc := bufio.NewScanner(in)
+	sc.Buffer(make([]byte, 0, 64<<10), lineMax)
+	for sc.Scan() {
+		if err := s.stream.Send(ctx, s.to, s.contentType, bytes.Clone(sc.Bytes()), s.headers); err != nil {
+			return err
+		}
+	}
+	if err := s.stream.Flush(ctx); err != nil {
+		return err
+	}
+	if err := sc.Err(); err != nil {
+		return fmt.Errorf("read standard input after %d messages: %w", s.stream.Sent(), err)
+	}
+	return nil
+}

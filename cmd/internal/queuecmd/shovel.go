@@ -1,0 +1,91 @@
+package queuecmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/client/shovel"
+)
+
+// topicSourceHelp is the paragraph about topics in the help of receive and forward.
+const topicSourceHelp = `QUEUE can be a topic, such as /topic/news. A topic keeps messages only in memory and only while the command
+is connected, so a failure can lose them. Baton disconnects the command if its backlog exhausts the topic
+memory. After any disconnection the command warns, continues, and exits with 1 at the end. Another broker or
+an older Baton can drop messages without notice.`
+
+// addLimitFlags adds the flags that end receive and forward.
+func addLimitFlags(c *cobra.Command, opts *shovel.Options) {
+	c.Flags().IntVar(&opts.Count, "count", 0, "end after so many messages, 0 = no limit")
+	c.Flags().DurationVar(&opts.Idle, "idle", 0, "end when no message came for so long, 0 = wait for ever")
+}
+
+// checkLimits validates the flags that end a shovel.
+func checkLimits(opts shovel.Options) error {
+	if opts.Count < 0 || opts.Idle < 0 {
+		return cli.UsageError("--count and --idle cannot be negative; 0 means no limit")
+	}
+	return nil
+}
+
+// runShovel runs a shovel and shows its progress if standard error is a terminal and messages is
+// not. verb describes a transferred message, as in "forwarded".
+func runShovel[M any](cmd *cobra.Command, source shovel.Source[M], target shovel.Target[M], opts shovel.Options, verb string, messages io.Writer) (shovel.Result, error) {
+	if w := cmd.ErrOrStderr(); cli.IsTerminal(w) && !cli.IsTerminal(messages) {
+		const clearLine = "\r\x1b[K"
+		defer fmt.Fprint(w, clearLine)
+		var shown time.Time
+		opts.Progress = func(stored int) {
+			if time.Since(shown) > 200*time.Millisecond {
+				shown = time.Now()
+				fmt.Fprintf(w, "%s%d %s", clearLine, stored, verb)
+			}
+		}
+	}
+	return shovel.Run(cmd.Context(), source, target, opts)
+}
+
+// warnOn returns a function that prints a warning on the command's standard error.
+func warnOn(cmd *cobra.Command) func(string) {
+	return func(text string) { fmt.Fprintln(cmd.ErrOrStderr(), "warning:", escaped(text)) }
+}
+
+// shovelOutcome returns the error with which a shovel command ends: err with its exit code, or
+// an error that lists the messages that were left behind.
+func shovelOutcome(cmd *cobra.Command, backlog shovel.Backlog, err error) error {
+	if errors.Is(err, shovel.ErrUnreachable) {
+		return cli.Exit(cli.ExitUnreachable, err)
+	}
+	if err != nil {
+		return outcome(err)
+	}
+	for _, text := range backlog.Unchecked {
+		warnOn(cmd)(text)
+	}
+	if len(backlog.Left) == 0 {
+		return nil
+	}
+	var list strings.Builder
+	verb := "may be"
+	for _, b := range backlog.Left {
+		count := fmt.Sprint(b.Messages)
+		if b.AtLeast {
+			count = "at least " + count
+		}
+		if b.Unknown {
+			count = "an unknown number"
+		} else {
+			verb = "are"
+		}
+		fmt.Fprintf(&list, "\n  %s in %s", count, escaped(b.Place))
+		if b.Reason != "" {
+			fmt.Fprintf(&list, " (%s)", escaped(b.Reason))
+		}
+	}
+	return fmt.Errorf("messages %s left at the source:%s", verb, list.String())
+}

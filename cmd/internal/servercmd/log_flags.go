@@ -1,0 +1,48 @@
+package servercmd
+
+import (
+	"bytes"
+	"io"
+	"log/slog"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+)
+
+// logFlags are the flags of commands that log.
+type logFlags struct{ level, format string }
+
+func (l *logFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&l.level, "log-level", "info", "debug, info, warn or error")
+	c.Flags().StringVar(&l.format, "log-format", "text", "text or json")
+}
+
+// logger returns a log that never makes its callers wait for w, and what
+// writes it, for the caller to close. also gets the same, and must not wait either.
+func (l *logFlags) logger(w io.Writer, also ...io.Writer) (*slog.Logger, *lines, error) {
+	var level slog.Level
+	if err := level.UnmarshalText([]byte(l.level)); err != nil {
+		return nil, nil, cli.UsageError("--log-level is %q: use debug, info, warn or error", l.level)
+	}
+	options := &slog.HandlerOptions{Level: level, ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
+		if a.Value.Kind() == slog.KindDuration { // JSON would have nanoseconds without a unit
+			a.Value = slog.StringValue(a.Value.Duration().String())
+		}
+		return a
+	}}
+	handler := func(w io.Writer) slog.Handler { return slog.NewTextHandler(w, options) }
+	switch l.format {
+	case "text":
+	case "json":
+		handler = func(w io.Writer) slog.Handler { return slog.NewJSONHandler(w, options) }
+	default:
+		return nil, nil, cli.UsageError("--log-format is %q: use text or json", l.format)
+	}
+	out := newLines(w, func(dropped uint64) []byte {
+		var b bytes.Buffer
+		slog.New(handler(&b)).Error("lines of this log are missing: it could not be written as fast as they came", "lines", dropped)
+		return b.Bytes()
+	})
+	return slog.New(handler(io.MultiWriter(append(also, out)...))), out, nil
+}

@@ -1,0 +1,90 @@
+package servercmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/cmd/internal/cli"
+)
+
+// A log into a pipe that nobody reads: no caller waits, what has no room is
+// dropped and counted, and the log tells how many there were when somebody reads
+// it again.
+func TestLogThatNobodyReads(t *testing.T) {
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	defer r.Close()
+	log, out, err := (&logFlags{level: "info", format: "json"}).logger(w)
+	require.NoError(t, err)
+	sent := 0
+	for text := strings.Repeat("x", 1000); out.Dropped() < 10; sent++ {
+		log.Info("line", "text", text)
+	}
+	read := make(chan string)
+	go func() {
+		b, err := io.ReadAll(r)
+		read <- string(b)
+		if err != nil {
+			t.Error(err)
+		}
+	}()
+	out.Close()
+	<-out.done
+	w.Close()
+	text := <-read
+	require.Contains(t, text, fmt.Sprintf(`"lines":%d`, out.Dropped()))
+	require.Equal(t, sent, strings.Count(text, `"msg":"line"`)+int(out.Dropped()))
+}
+
+// full is a file on a disk that is full until room is set.
+type full struct {
+	room bool
+	text strings.Builder
+	next chan struct{} // gets a value after each write
+}
+
+func (f *full) Write(p []byte) (int, error) {
+	defer func() { f.next <- struct{}{} }()
+	if !f.room {
+		return 0, errors.New("no space left on device")
+	}
+	return f.text.Write(p)
+}
+
+func TestLogOnAFullDisk(t *testing.T) {
+	f := &full{next: make(chan struct{})}
+	log, out, err := (&logFlags{level: "info", format: "text"}).logger(f)
+	require.NoError(t, err)
+	for range 3 {
+		log.Info("lost")
+		<-f.next
+	}
+	f.room = true
+	log.Info("kept")
+	<-f.next
+	out.Close()
+	require.EqualValues(t, 3, out.Dropped())
+	require.NotContains(t, f.text.String(), "msg=lost")
+	require.Contains(t, f.text.String(), "msg=kept\n")
+	require.Contains(t, f.text.String(), "lines=3\n")
+}
+
+// A process whose log is not read can end all the same.
+func TestClosingALogThatNobodyReads(t *testing.T) {
+	_, w := io.Pipe()
+	log, out, err := (&logFlags{level: "info", format: "text"}).logger(w)
+	require.NoError(t, err)
+	log.Log(t.Context(), slog.LevelError, "nobody reads this")
+	out.Close()
+	began := time.Now()
+	cli.PrintFinal(w, "nor this")
+	require.GreaterOrEqual(t, time.Since(began), cli.FlushTimeout)
+}

@@ -1,0 +1,49 @@
+package setupcmd
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"baton/demo/cluster"
+	"baton/demo/load"
+	"baton/node/auth/certs"
+)
+
+// SecureBenchCluster gives a cluster that is to be measured what baton init makes: certificates for
+// its nodes, and a user with a passcode. It returns how that one connects.
+func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err error) {
+	a, err := certs.NewAuthority("bench", time.Now())
+	if err != nil {
+		return who, err
+	}
+	p := &plan{}
+	users, err := p.users()
+	if err != nil {
+		return who, err
+	}
+	folder := func(name string) string { return filepath.Join(dir, name) }
+	err = errors.Join(put(dir, usersName, users), issue(folder(operatorName), a, certs.User, operatorName, nil, certs.Life))
+	for i := range cfg.Nodes {
+		id := fmt.Sprintf("n%d", i+1)
+		err = errors.Join(err, issue(folder(id), a, certs.Node, id, nil, certs.Life))
+	}
+	if err != nil {
+		return who, err
+	}
+	operator, err := certs.Open(certs.In(folder(operatorName)), "", nil)
+	if err != nil {
+		return who, err
+	}
+	anybody, err := certs.Open(certs.Files{CA: certs.In(folder(operatorName)).CA}, "", nil)
+	if err != nil {
+		return who, err
+	}
+	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", folder("{node}"), "--users", folder(usersName))
+	cfg.Admin = certs.HTTP(operator.ToNode(""))
+	others := anybody.ToNode("")
+	others.CurvePreferences = []tls.CurveID{tls.X25519} // as programs in Java and with OpenSSL 3.0 have it
+	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: others}, nil
+}

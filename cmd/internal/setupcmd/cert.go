@@ -1,0 +1,205 @@
+package setupcmd
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+)
+
+const certLong = `Makes a new certificate for a node or a user of a cluster that baton init has made, and puts it into that one's
+folder. A node takes in the new files, tls.crt and tls.key, within 10 s after they are copied to its folder, or at once by SIGHUP.
+A node's folder also gets the cluster's users.yaml as it is now.
+
+A name that has no folder is that of a new user or, with --address, of a new node. Only the folder of a user who has a role in
+users.yaml gets ZooKeeper's password, by which commands find the nodes: whoever has that can disturb elections.
+
+A user's certificate is good for its name until it ends: after a leak, remove the user and take another name.`
+
+func CertCommand() *cobra.Command {
+	var address string
+	var life time.Duration
+	c := &cobra.Command{
+		Use: "cert NAME NODE", Short: "Renew the certificate of a node, or make one for a user", Long: certLong,
+		Example: "  baton cert prod n1\n  baton cert prod n3 --address 10.0.0.9    # n3 is another machine now\n  baton cert prod n4 --address 10.0.0.4    # one more, for baton replace\n  baton cert prod billing                  # a user",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 2 {
+				return cli.UsageError("name the folder of the cluster, and whom the certificate is for, as in: baton cert prod n1")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if life <= 0 {
+				return cli.UsageError("--valid-for is %s: a certificate is good for some time", life)
+			}
+			return renew(cmd, args[0], args[1], address, life)
+		},
+	}
+	c.Flags().StringVar(&address, "address", "", "where others reach the node from now on")
+	c.Flags().DurationVar(&life, "valid-for", certs.Life, "how long the certificate is good, at most until the CA ends")
+	return c
+}
+
+func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) error {
+	cert, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
+	key, err2 := os.ReadFile(filepath.Join(dir, authorityKey))
+	if err := cmp.Or(err, err2); err != nil {
+		return cli.UsageError("%s is no folder that baton init has made, or has lost its %s: %w", dir, authorityKey, err)
+	}
+	a, err := certs.ParseAuthority(cert, key)
+	if err != nil {
+		return fmt.Errorf("%s: %w", dir, err)
+	}
+	own := filepath.Join(dir, id)
+	kind, hosts, err := holder(own)
+	if err != nil {
+		return err
+	}
+	if address != "" {
+		hosts = []string{strings.Trim(address, "[]")}
+	}
+	fresh := kind == ""
+	switch {
+	case address == "":
+		kind = cmp.Or(kind, certs.User)
+	case !isHost(hosts[0]):
+		return cli.UsageError("--address %s: name the machine alone, as in 10.0.0.4; the ports are in its %s", address, cli.SettingsName)
+	case fresh:
+		kind = certs.Node
+	case kind == certs.User && id != operatorName:
+		return cli.UsageError("--address is for nodes, and %s is a user: if it was meant to be a node, remove the folder %s and run this again", id, own)
+	case kind != certs.Node:
+		return cli.UsageError("--address is for nodes, and %s is a %s", id, kind)
+	}
+	if err := issue(own, a, kind, id, hosts, life); err != nil {
+		return err
+	}
+	note := ""
+	switch {
+	case kind == certs.User:
+		note, err = equipUser(dir, id)
+	case fresh:
+		err = equipNode(dir, id)
+	case kind == certs.Node:
+		err = refreshUsers(dir, id)
+	}
+	if err == nil && address != "" {
+		err = move(own, hosts[0])
+	}
+	if err != nil {
+		return err
+	}
+	ends := time.Now().Add(life)
+	if ends.After(a.Ends()) {
+		ends, note = a.Ends(), "that is less than --valid-for: the CA ends then, and with it all that it signed\n"+note
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
+	return nil
+}
+
+// equipUser gives an operator what commands need to find the cluster, and a program nothing:
+// with ZooKeeper's password it could stop the cluster. It returns what is left to do.
+func equipUser(dir, name string) (note string, err error) {
+	file := filepath.Join(dir, usersName)
+	users, err := auth.Load(file)
+	if err != nil {
+		return fmt.Sprintf("what %s may do is not known here: %v\n", name, err), nil
+	}
+	switch u := users.Find(name); {
+	case u == nil:
+		return fmt.Sprintf("nodes refuse it until they know the user: baton user add %s --users %s\n"+
+			"if a node was meant, remove %s and run this again with --address\n", name, file, filepath.Join(dir, name)), nil
+	case u.Role == auth.NoRole:
+		return "", nil
+	}
+	return "commands use it once the folder is copied to where baton init put that of the operator\n",
+		copyFiles(filepath.Join(dir, operatorName), filepath.Join(dir, name), cli.SettingsName, zkSecretName)
+}
+
+// equipNode gives a new node the settings of another one, and the users.
+func equipNode(dir, id string) error {
+	folders, err := os.ReadDir(dir)
+	if err != nil {
+		return fmt.Errorf("look for another node: %w", err)
+	}
+	own, idLine := filepath.Join(dir, id), regexp.MustCompile(`(?m)^id:.*$`)
+	for _, f := range folders {
+		other := filepath.Join(dir, f.Name())
+		if text, err := os.ReadFile(filepath.Join(other, cli.SettingsName)); err == nil && idLine.Match(text) {
+			return errors.Join(put(own, cli.SettingsName, idLine.ReplaceAllLiteral(text, []byte("id: "+id))),
+				copyFiles(other, own, zkSecretName), copyFiles(dir, own, usersName))
+		}
+	}
+	return fmt.Errorf("%s has its certificate, but %s has no other node to take settings from: copy %s, %s and %s from one that runs", own, dir, cli.SettingsName, zkSecretName, usersName)
+}
+
+func copyFiles(from, to string, names ...string) error {
+	for _, name := range names {
+		text, err := os.ReadFile(filepath.Join(from, name))
+		if err != nil {
+			return fmt.Errorf("copy to %s: %w", to, err)
+		}
+		if err := put(to, name, text); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// move writes another address into a node's settings.
+func move(dir, address string) error {
+	text, err := os.ReadFile(filepath.Join(dir, cli.SettingsName))
+	if err != nil {
+		return fmt.Errorf("read the node's settings: %w", err)
+	}
+	var kept strings.Builder
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, "listen-") && !strings.HasPrefix(line, "advertise-") {
+			kept.WriteString(line)
+		}
+	}
+	return put(dir, cli.SettingsName, []byte(kept.String()+portSettings(address)))
+}
+
+// holder is whom the certificate in a folder is for, and its addresses; no kind if there
+// is none.
+func holder(dir string) (kind certs.Kind, hosts []string, err error) {
+	text, err := os.ReadFile(filepath.Join(dir, "tls.crt"))
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil, nil
+	}
+	if err != nil {
+		return "", nil, fmt.Errorf("read the old certificate: %w", err)
+	}
+	block, _ := pem.Decode(text)
+	if block == nil {
+		return "", nil, fmt.Errorf("%s holds no certificate: remove it first", filepath.Join(dir, "tls.crt"))
+	}
+	c, err := x509.ParseCertificate(block.Bytes)
+	if err != nil {
+		return "", nil, fmt.Errorf("read the old certificate: %w", err)
+	}
+	name, ok := certs.NameOf(c)
+	if !ok {
+		return "", nil, fmt.Errorf("%s is for nobody of a cluster: remove it first", filepath.Join(dir, "tls.crt"))
+	}
+	hosts = c.DNSNames
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, net.IP.String(ip))
+	}
+	return name.Kind, hosts, nil
+}

@@ -1,0 +1,263 @@
+package setupcmd
+
+import (
+	"bytes"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"text/template"
+
+	"github.com/spf13/cobra"
+	"go.yaml.in/yaml/v3"
+
+	"baton/cmd/internal/cli"
+	"baton/node"
+	"baton/zkclient"
+	"baton/zkclient/fourletter"
+	"baton/zkclient/group"
+)
+
+//go:embed deploy/*.tmpl
+var deployFiles embed.FS
+
+// deployment is what the files of baton deploy are filled with.
+type deployment struct {
+	Version, Tag string
+	Name         string // of the cluster
+	Secure       bool   // its nodes speak TLS
+	Nodes        []deployedNode
+	ZooKeeper    []deployedServer
+	Pace         []string // lines for zoo.cfg
+}
+
+type deployedNode struct{ ID, Stomp, OpenWire, Admin string } // host:port; OpenWire may be ""
+
+type deployedServer struct {
+	ID         string // zk1, zk2, ...
+	Number     int
+	Host, Port string
+}
+
+// deployKinds are the files that there are. Those that are of no use without addresses
+// need a cluster.
+var deployKinds = []struct {
+	name, short string
+	needs       bool
+}{
+	{"systemd", "Print the unit of a node, for each machine", false},
+	{"zookeeper", "Print zoo.cfg for ZooKeeper's servers", true},
+	{"compose", "Print a compose file: nodes and ZooKeeper in containers", true},
+	{"k8s", "Print the objects of nodes and ZooKeeper for Kubernetes", false},
+	{"haproxy", "Print a configuration that leads clients to the node that serves", true},
+	{"alerts", "Print Prometheus' alert rules, and how it finds the nodes", false},
+	{"grafana", "Print a dashboard for Grafana", false},
+}
+
+const deployLong = `Prints files that install and watch a cluster, made for this version of Baton. How to use each stands at its beginning.
+
+Addresses are those of the folder that baton init made, if it is here, or of the cluster as it runs. After baton shrink or
+replace, stop the node that has left and remove its folder: until then it is listed.`
+
+func DeployCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "deploy", Short: "Print files for systemd, containers, Kubernetes, HAProxy, Prometheus and Grafana", Long: deployLong,
+		Example: "  baton deploy systemd >/etc/systemd/system/baton.service\n  baton deploy alerts --cluster prod >baton.rules.yml",
+		Args:    cli.NoSuchCommand,
+		RunE:    func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	for _, k := range deployKinds {
+		var at cli.Target
+		sub := &cobra.Command{Use: k.name, Short: k.short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
+			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.Advised()}
+			if err := d.find(cmd, at); err != nil && k.needs {
+				return err
+			} else if err != nil && k.name == "alerts" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "baton: the nodes' addresses are left out:", err)
+			}
+			text, err := d.file(k.name)
+			if err != nil {
+				return err
+			}
+			_, err = cmd.OutOrStdout().Write(text)
+			return err
+		}}
+		cli.AddClusterFlags(sub, &at)
+		c.AddCommand(sub)
+	}
+	return c
+}
+
+// file is the text of one kind.
+func (d *deployment) file(kind string) ([]byte, error) {
+	if kind == "grafana" {
+		return json.MarshalIndent(dashboard(d.Version), "", "  ")
+	}
+	name := kind + ".tmpl"
+	t, err := template.New(name).Delims("<%", "%>").Funcs(template.FuncMap{"host": hostOf, "port": portOf}).ParseFS(deployFiles, "deploy/"+name)
+	if err != nil {
+		return nil, err
+	}
+	var b bytes.Buffer
+	err = t.Execute(&b, d)
+	return b.Bytes(), err
+}
+
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return host
+}
+
+func portOf(address string) string {
+	_, port, _ := net.SplitHostPort(address)
+	return port
+}
+
+// find learns the addresses: from the folder that baton init made, or from the cluster.
+// The error says what to do if there is neither.
+func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
+	d.Name = cmd.Flag(cli.ClusterFlag).Value.String()
+	if known := cli.KnownClusters(); d.Name == "" && len(known) == 1 {
+		d.Name = known[0]
+	}
+	named := d.Name != ""
+	if !named {
+		d.Name = "baton"
+	}
+	folder, err := d.readFolder()
+	switch {
+	case err != nil:
+		return err
+	case len(folder) > 0:
+		at.Servers = folder
+	case len(at.Servers) == 0:
+		return cli.UsageError("say which cluster, with --cluster or --zk, or make one first: baton init %s", d.Name)
+	default:
+		if at.Nodes, err = at.TLSFlags.HTTPClient(); err != nil {
+			return err
+		}
+		snap, err := cli.ReadTree(cmd.Context(), at)
+		if err != nil {
+			return err
+		}
+		if d.Nodes, err = deployedNodes(snap); err != nil {
+			return err
+		}
+		d.Secure = at.CA != ""
+	}
+	for i, s := range at.Servers {
+		d.ZooKeeper = append(d.ZooKeeper, deployedServer{fmt.Sprintf("zk%d", i+1), i + 1, hostOf(s), portOf(s)})
+	}
+	return nil
+}
+
+// deployedNodes are all that run, once each and by their ids: a load balancer has to know a
+// newcomer before it is a member. A file without one of the members would fail when that leads.
+func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
+	there := map[string]group.MemberData{}
+	for _, m := range snap.Members {
+		there[m.Data.Node] = m.Data // a killed process leaves its member node behind for a while
+	}
+	if c := snap.Cluster; c != nil {
+		for _, id := range slices.Sorted(maps.Keys(c.Members)) {
+			if _, runs := there[id]; !runs {
+				return nil, fmt.Errorf("%s %s, so its addresses are not known: start or replace it first", id, cli.MemberDown)
+			}
+		}
+	}
+	if len(there) == 0 {
+		return nil, errors.New("no node runs, so no addresses are known: start them first")
+	}
+	for _, id := range slices.Sorted(maps.Keys(there)) {
+		m := there[id]
+		all = append(all, deployedNode{id, m.Clients, node.OpenwireBeside(m.Clients), m.Admin})
+	}
+	return all, nil
+}
+
+// readFolder reads the nodes' settings below a folder with the cluster's name, and returns
+// where ZooKeeper is; nil if there is no such folder.
+func (d *deployment) readFolder() (servers []string, err error) {
+	files, _ := filepath.Glob(filepath.Join(d.Name, "*", cli.SettingsName))
+	for _, f := range files {
+		text, err := os.ReadFile(f)
+		settings := map[string]yaml.Node{} // some are lists
+		if err = errors.Join(err, yaml.Unmarshal(text, &settings)); err != nil {
+			return nil, fmt.Errorf("%s: %w", f, err)
+		}
+		if settings["id"].Value == "" { // the operator's
+			continue
+		}
+		address := func(port string) string {
+			if a := settings["advertise-"+port].Value; a != "" {
+				return a
+			}
+			return settings["listen-"+port].Value
+		}
+		openwire := node.OpenwireBeside(address("stomp"))
+		switch own := settings["listen-openwire"].Value; own {
+		case "":
+		case node.NoOpenwire:
+			openwire = ""
+		default:
+			openwire = net.JoinHostPort(hostOf(address("stomp")), portOf(own))
+		}
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"].Value, address("stomp"), openwire, address("admin")})
+		d.Secure = settings["tls"].Value != ""
+		if servers, _, err = zkclient.ParseServers(settings["zk"].Value); err != nil {
+			return nil, fmt.Errorf("%s: %w", f, err)
+		}
+	}
+	return servers, nil
+}
+
+// panel is one diagram of the dashboard.
+type panel struct {
+	title, unit string
+	queries     [][2]string // expression, legend
+}
+
+const (
+	ofNode  = "{{instance}}"
+	ofQueue = "{{queue}}"
+)
+
+var panels = []panel{
+	{"Leader", "short", [][2]string{{"baton_leader", ofNode}}},
+	{"Replicas in sync", "short", [][2]string{{"max(baton_replicas_in_sync and baton_leader == 1)", "in sync"}, {"max(baton_replicas)", "configured"}}},
+	{"Messages", "ops", [][2]string{{"sum(rate(baton_messages_total{event=\"enqueued\"}[1m]))", "sent"}, {"sum(rate(baton_messages_total{event=\"acked\"}[1m]))", "acknowledged"}}},
+	{"From proposal to commit", "s", [][2]string{{"max by (quantile) (baton_commit_seconds)", "{{quantile}}"}}},
+	{"Deepest queues", "short", [][2]string{{"topk(10, max by (queue) (baton_queue_depth))", ofQueue}}},
+	{"Oldest message", "s", [][2]string{{"topk(10, max by (queue) (baton_queue_oldest_seconds))", ofQueue}}},
+	{"Queues over their threshold", "short", [][2]string{{"max by (queue, alarm) (baton_queue_alarm)", "{{queue}}: {{alarm}}"}}},
+	{"Dead letters", "ops", [][2]string{{"sum by (queue) (rate(baton_queue_dead_lettered_total[5m])) > 0", ofQueue}}},
+	{"Followers behind", "bytes", [][2]string{{"baton_follower_lag_bytes", "{{follower}}"}}},
+	{"Clients", "short", [][2]string{{"sum(baton_stomp_connections)", "connections"}, {"sum(baton_stomp_subscriptions)", "subscriptions"}}},
+	{"Store", "bytes", [][2]string{{"baton_store_bytes", ofNode}}},
+	{"Free on disk", "bytes", [][2]string{{"baton_disk_free_bytes", ofNode}}},
+	{"Memory", "bytes", [][2]string{{"process_resident_memory_bytes and on (instance) baton_build_info", ofNode}}},
+	{"Certificates end in", "s", [][2]string{{"baton_certificate_expiry_seconds - time()", ofNode}}},
+}
+
+// dashboard is Grafana's model of the panels, two in a row.
+func dashboard(version string) map[string]any {
+	source := map[string]string{"type": "prometheus", "uid": "${source}"}
+	var all []any
+	for i, p := range panels {
+		var targets []any
+		for j, q := range p.queries {
+			targets = append(targets, map[string]any{"refId": string(rune('A' + j)), "datasource": source, "expr": q[0], "legendFormat": q[1]})
+		}
+		all = append(all, map[string]any{"id": i + 1, "type": "timeseries", "title": p.title, "datasource": source, "targets": targets,
+			"gridPos":     map[string]int{"h": 8, "w": 12, "x": 12 * (i % 2), "y": 8 * (i / 2)},
+			"fieldConfig": map[string]any{"defaults": map[string]any{"unit": p.unit, "min": 0}, "overrides": []any{}}})
+	}
+	return map[string]any{"uid": "baton", "title": "Baton", "description": "Made by Baton " + version, "tags": []string{"baton"}, "schemaVersion": 39, "refresh": "5s",
+		"time": map[string]string{"from": "now-1h", "to": "now"}, "panels": all,
+		"templating": map[string]any{"list": []any{map[string]string{"name": "source", "label": "Prometheus", "type": "datasource", "query": "prometheus"}}}}
+}

@@ -1,0 +1,324 @@
+package setupcmd
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"baton/cmd/internal/cli"
+	"baton/node"
+	"baton/node/auth"
+	"baton/node/auth/certs"
+	"baton/store/durable"
+	"baton/zkclient"
+)
+
+// Files of a folder for a node or an operator, beside those of package certs.
+const (
+	zkSecretName = "zk.secret"
+	usersName    = "users.yaml"
+	authorityKey = "ca.key"
+	operatorName = "operator" // who has certificate and role admin
+	firstUser    = "app"
+
+	zooKeeperName = "zookeeper" // what its servers need for TLS, the same for all
+)
+
+// zooKeeperSettings are lines for zoo.cfg.
+const zooKeeperSettings = `secureClientPort=2281
+serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory
+ssl.keyStore.location=/etc/zookeeper/tls/server.pem
+ssl.keyStore.type=PEM
+ssl.trustStore.location=/etc/zookeeper/tls/ca.crt
+ssl.trustStore.type=PEM
+`
+
+// plan is a cluster to be made.
+type plan struct {
+	name    string
+	nodes   cli.CommaList // id=address
+	zk      string
+	zkPath  string
+	dataDir string
+	zkTLS   bool
+
+	passcode string // of firstUser
+}
+
+const initLong = `Makes a folder NAME with all that a secure cluster needs: a folder for each node, with its certificate and
+its settings, and one for operators. Copy each node's folder to its machine and start it there; what to type is printed.
+
+ca.key in the folder makes certificates: whoever has it can make a node. It is needed by baton cert only, so keep it
+where the cluster does not run.`
+
+func InitCommand() *cobra.Command {
+	var p plan
+	c := &cobra.Command{
+		Use: "init NAME", Short: "Make the certificates and settings of a cluster on several machines", Long: initLong,
+		Example: "  baton init prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3 --zk 10.0.0.1,10.0.0.2,10.0.0.3",
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return cli.UsageError("name the cluster, as in: baton init prod --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3 --zk 10.0.0.1")
+			}
+			return nil
+		},
+		RunE: func(cmd *cobra.Command, args []string) error {
+			p.name = args[0]
+			return p.run(cmd.OutOrStdout())
+		},
+	}
+	c.Flags().Var(&p.nodes, "nodes", "the nodes and where the others and clients reach them, id=address,...")
+	c.Flags().StringVar(&p.zk, "zk", "", "ZooKeeper servers as the nodes reach them, host:port,...")
+	c.Flags().StringVar(&p.zkPath, "zk-path", "/baton", "ZooKeeper path of the cluster")
+	c.Flags().BoolVar(&p.zkTLS, "zk-tls", false, "speak TLS to ZooKeeper, too, at the secureClientPort that --zk names; what its servers need is made as well")
+	c.Flags().StringVar(&p.dataDir, "data-dir", "/var/lib/baton", "where each node keeps its data")
+	for _, name := range []string{"nodes", "zk", "zk-path", "zk-tls", "data-dir"} {
+		_ = c.Flags().SetAnnotation(name, cli.CommandLineOnly, nil) // the environment names a cluster that is there
+	}
+	return c
+}
+
+// member is one node of a plan.
+type member struct{ id, address string }
+
+func (p *plan) members() (list []member, err error) {
+	for _, x := range p.nodes {
+		id, address, ok := strings.Cut(x, "=")
+		bare := strings.Trim(address, "[]")
+		if !ok || id == "" || !isHost(bare) {
+			return nil, cli.UsageError("--nodes: %q is not id=address: say where others reach the machine, as in n1=10.0.0.1; the ports are in its baton.yaml", x)
+		}
+		if err := node.CheckID(id); err != nil {
+			return nil, cli.UsageError("--nodes: %w", err)
+		}
+		if slices.ContainsFunc(list, func(m member) bool { return m.id == id }) || id == operatorName || id == zooKeeperName {
+			return nil, cli.UsageError("--nodes: %s cannot name a node: it is the name of another folder", id)
+		}
+		list = append(list, member{id, bare})
+	}
+	if len(list) == 0 {
+		return nil, cli.UsageError("--nodes is missing: name them and their addresses, as in --nodes n1=10.0.0.1,n2=10.0.0.2,n3=10.0.0.3")
+	}
+	return list, nil
+}
+
+// hostPattern is a machine's name. Its last part is no number, as that of a mistyped address is.
+var hostPattern = regexp.MustCompile(`^(\w[\w-]*\.)*(\w[\w-]*)?[A-Za-z][\w-]*\.?$`)
+
+// isHost says that an address names a machine, and no port.
+func isHost(address string) bool {
+	if ip := net.ParseIP(address); ip != nil {
+		return !ip.IsUnspecified() && !ip.IsMulticast()
+	}
+	return hostPattern.MatchString(address)
+}
+
+// run makes the folder, whole or not at all.
+func (p *plan) run(out io.Writer) (err error) {
+	members, err := p.members()
+	if err != nil {
+		return err
+	}
+	servers, _, err := zkclient.ParseServers(p.zk)
+	if err != nil {
+		return cli.UsageError("--zk: %w", err)
+	}
+	if len(servers) == 0 {
+		return cli.UsageError("--zk is missing: say where ZooKeeper is, as in --zk 10.0.0.1,10.0.0.2,10.0.0.3")
+	}
+	if _, err := os.Lstat(p.name); err == nil {
+		return cli.UsageError("%s is there already, and nothing was changed: choose another name, or renew certificates with baton cert", p.name)
+	}
+	a, err := certs.NewAuthority(p.name, time.Now())
+	if err != nil {
+		return cli.UsageError("%w", err)
+	}
+	made, err := os.MkdirTemp(".", "."+p.name+"-") // 0700
+	if err != nil {
+		return fmt.Errorf("make the folder: %w", err)
+	}
+	defer os.RemoveAll(made) // gone already if all went well
+	if err := p.fill(made, a, members); err != nil {
+		return err
+	}
+	if err := durable.Rename(made, p.name); err != nil {
+		return fmt.Errorf("make the folder: %w", err)
+	}
+	return p.tell(out, members)
+}
+
+// fill writes all files below a folder.
+func (p *plan) fill(dir string, a *certs.Authority, members []member) error {
+	cert, key, err := a.PEM()
+	if err != nil {
+		return err
+	}
+	secret := []byte("baton:" + rand.Text() + "\n")
+	users, err := p.users()
+	err = errors.Join(err, put(dir, "ca.crt", cert), put(dir, authorityKey, key), put(dir, usersName, users))
+	for _, m := range members {
+		own := filepath.Join(dir, m.id)
+		if err = errors.Join(err, issue(own, a, certs.Node, m.id, []string{m.address}, certs.Life),
+			put(own, zkSecretName, secret), put(own, usersName, users), put(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members))))); err != nil {
+			return err
+		}
+	}
+	if p.zkTLS {
+		own := filepath.Join(dir, zooKeeperName)
+		err = errors.Join(err, issue(own, a, certs.Server, zooKeeperName, p.zkHosts(), certs.Life), put(own, "tls.cfg", []byte(zooKeeperSettings)))
+	}
+	own := filepath.Join(dir, operatorName)
+	return errors.Join(err, issue(own, a, certs.User, operatorName, nil, certs.Life),
+		put(own, zkSecretName, secret), put(own, cli.SettingsName, []byte(p.operatorSettings())))
+}
+
+// users are the operator, known by a certificate, and somebody to begin with, known by a
+// passcode. Both may send and receive everything.
+func (p *plan) users() (text []byte, err error) {
+	all := []string{"/queue/>", "/topic/>"}
+	text, err = auth.Add(nil, auth.Entry{Name: operatorName, Role: auth.Admin.String(), Send: all, Receive: all})
+	if err == nil {
+		var kept string
+		p.passcode, kept = auth.NewPasscode()
+		text, err = auth.Add(text, auth.Entry{Name: firstUser, Passcode: kept, Send: all, Receive: all})
+	}
+	return text, err
+}
+
+// nodeSettings is a node's baton.yaml. Files without a folder are those beside it.
+func (p *plan) nodeSettings(m member, replicas int) string {
+	return fmt.Sprintf("id: %s\nreplicas: %d\ndata-dir: %s\nzk: %s\nzk-path: %s\nzk-password-file: %s\ntls: .\nusers: %s\n%s",
+		m.id, replicas, p.dataDir, p.zk, p.zkPath, zkSecretName, usersName, p.zkSettings()) + portSettings(m.address)
+}
+
+// portSettings has a node listen where others reach it. A name may stand for a loopback
+// address on its own machine, so it is only published.
+func portSettings(address string) (text string) {
+	listen := address
+	if net.ParseIP(address) == nil {
+		listen = "0.0.0.0"
+	}
+	for _, port := range []struct{ name, number string }{{"stomp", "61613"}, {"repl", "61619"}, {"admin", "61611"}} {
+		text += fmt.Sprintf("listen-%s: %q\n", port.name, net.JoinHostPort(listen, port.number))
+		if listen != address {
+			text += fmt.Sprintf("advertise-%s: %q\n", port.name, net.JoinHostPort(address, port.number))
+		}
+	}
+	return text
+}
+
+func (p *plan) operatorSettings() string {
+	return fmt.Sprintf("zk: %s\nzk-path: %s\nzk-password-file: %s\nca: ca.crt\ncert: tls.crt\n%s", p.zk, p.zkPath, zkSecretName, p.zkSettings())
+}
+
+func (p *plan) zkSettings() string {
+	if p.zkTLS {
+		return "zk-tls: .\n"
+	}
+	return ""
+}
+
+// zkHosts are the names and addresses of ZooKeeper's servers, which are valid.
+func (p *plan) zkHosts() (hosts []string) {
+	servers, _, _ := zkclient.ParseServers(p.zk)
+	for _, s := range servers {
+		host, _, _ := net.SplitHostPort(s)
+		hosts = append(hosts, host)
+	}
+	return hosts
+}
+
+// tell says what is to be done now.
+func (p *plan) tell(out io.Writer, members []member) error {
+	fmt.Fprintf(out, "%s holds the certificates. Keep %s to yourself: it can make nodes.\n\nCopy each node's folder to its machine, and start it there:\n\n",
+		p.name, filepath.Join(p.name, authorityKey))
+	for _, m := range members {
+		host := m.address
+		if strings.Contains(host, ":") {
+			host = "[" + host + "]"
+		}
+		fmt.Fprintf(out, "  scp -r %s %s:/etc/baton        # there: baton node --config /etc/baton/%s\n", filepath.Join(p.name, m.id), host, cli.SettingsName)
+	}
+	fmt.Fprintf(out, "\nClients connect to stomp+ssl://%s and the others, with %s, as the user %s with this passcode, which is shown only now:\n\n  %s\n\nbaton user --users %s makes others; copy the file to all nodes.\n",
+		net.JoinHostPort(members[0].address, "61613"), filepath.Join(p.name, "ca.crt"), firstUser, p.passcode, filepath.Join(p.name, usersName))
+	var uris []string
+	for _, m := range members {
+		uris = append(uris, "ssl://"+net.JoinHostPort(m.address, "61616"))
+	}
+	fmt.Fprintf(out, "\nPrograms with JMS connect to failover:(%s). Java trusts the nodes after\n\n"+
+		"  keytool -importcert -noprompt -file %s -keystore trust.p12 -storepass changeit\n\n"+
+		"with -Djavax.net.ssl.trustStore=trust.p12 -Djavax.net.ssl.trustStorePassword=changeit.\n", strings.Join(uris, ","), filepath.Join(p.name, "ca.crt"))
+	if p.zkTLS {
+		fmt.Fprintf(out, "\nCopy %s to /etc/zookeeper/tls on ZooKeeper's servers, and add its tls.cfg to their zoo.cfg.\n", filepath.Join(p.name, zooKeeperName))
+	}
+	known, err := remember(p.name, filepath.Join(p.name, operatorName))
+	if err != nil {
+		fmt.Fprintf(out, "\nThe commands do not know the cluster yet (%v).\nCopy %s to %s\n", err, filepath.Join(p.name, operatorName), known)
+		return nil
+	}
+	_, err = fmt.Fprintf(out, "\nHere, and wherever %s is copied to %s:\n\n  baton status --cluster %s\n", filepath.Join(p.name, operatorName), known, p.name)
+	return err
+}
+
+// issue writes a new certificate and its key, and the authority's, into a folder that
+// it makes if need be.
+func issue(dir string, a *certs.Authority, kind certs.Kind, id string, hosts []string, life time.Duration) error {
+	if kind == certs.Node {
+		for _, h := range []string{"localhost", "127.0.0.1", "::1"} {
+			if !slices.Contains(hosts, h) {
+				hosts = append(hosts, h)
+			}
+		}
+	}
+	cert, key, err := a.Issue(kind, id, hosts, time.Now(), life)
+	if err != nil {
+		return cli.UsageError("%w", err)
+	}
+	ca, _, err := a.PEM()
+	if kind == certs.Server { // as Java reads it
+		err = errors.Join(err, put(dir, "server.pem", slices.Concat(key, cert)))
+	}
+	return errors.Join(err, put(dir, "ca.crt", ca), put(dir, "tls.key", key), put(dir, "tls.crt", cert))
+}
+
+// put writes a file that only its owner reads. Whoever reads it meanwhile sees the old
+// one or the new one.
+func put(dir, name string, text []byte) error {
+	if err := durable.WriteFile(filepath.Join(dir, name), text); err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	return nil
+}
+
+// remember copies an operator's folder to where the commands look for clusters, and
+// returns that place. It does not replace one.
+func remember(name, from string) (to string, err error) {
+	dir, err := cli.ClustersDir()
+	if err != nil {
+		return "~/.config/baton/" + name, err
+	}
+	to = filepath.Join(dir, name)
+	if _, err := os.Lstat(to); err == nil {
+		return to, fmt.Errorf("%s is there, of another cluster: remove it first", to)
+	}
+	files, err := os.ReadDir(from)
+	if err != nil {
+		return to, err
+	}
+	for _, f := range files {
+		if err := copyFiles(from, to, f.Name()); err != nil {
+			return to, err
+		}
+	}
+	return to, nil
+}
