@@ -86,30 +86,6 @@ func TestEveryVerbFromAnotherTerminal(t *testing.T) {
 	require.Contains(t, got.Actions[0].Fault, "--fault kill:n2@")
 }
 
-// TestForecastFromEarlierRuns: what a run measured is what the next one expects.
-func TestForecastFromEarlierRuns(t *testing.T) {
-	longtest.Skip(t, "launches two clusters")
-	dir, base := t.TempDir(), strconv.Itoa(clustertest.FreeBase(t))
-	env := []string{"XDG_STATE_HOME=" + dir}
-	o := batonWith(t, env, "", "demo", "--headless", "--for", "6s", "--fault", "kill-leader@1s,restart@2s", "--base-port", base)
-	require.Zero(t, o.code, o.stderr)
-	demo := exec.Command(os.Getenv(builtAs), "demo", "--headless", "--for", "10m", "--base-port", base)
-	demo.Env = append(cleanEnv(), env...)
-	require.NoError(t, demo.Start())
-	t.Cleanup(func() {
-		_ = demo.Process.Signal(os.Interrupt) // it takes its directory away
-		_ = demo.Wait()
-	})
-	require.Eventually(t, func() bool {
-		o := batonWith(t, env, "", "chaos", "--base-port", base, "--dry-run", "kill", "leader")
-		return strings.Contains(o.stdout, "Producers usually wait") && strings.Contains(o.stdout, "(1 run)")
-	}, 2*patience, 50*time.Millisecond)
-	require.Eventually(t, func() bool {
-		o := batonWith(t, env, "", "chaos", "--base-port", base, "--dry-run", "pause", "leader")
-		return strings.Contains(o.stdout, "election timeout")
-	}, 2*patience, 50*time.Millisecond, "of a pause nothing was measured")
-}
-
 func TestChaosListsItsVerbs(t *testing.T) {
 	o := baton(t, "", "chaos", "--help")
 	require.Zero(t, o.code)

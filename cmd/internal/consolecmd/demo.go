@@ -243,9 +243,7 @@ func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Less
 	stopControl := serveControl(c, src, logger)
 	return func() {
 		stopControl()
-		last := src.Snapshot()
-		take(last)
-		learn(last)
+		take(src.Snapshot())
 		cancel()
 		<-done
 		stopTree()
@@ -298,7 +296,6 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 		stopControl := serveControl(c, src, logger)
 		err = f.show(ctx, cmd, c, tee(src, rec), src, course, theme, logger)
 		stopControl()
-		learn(src.Snapshot())
 		stopTree()
 	}
 	cancel()
@@ -371,7 +368,7 @@ func localSource(ctx context.Context, c *cluster.Cluster, local data.Local, view
 	if err != nil {
 		return nil, nil, err
 	}
-	cfg := data.Config{Cluster: "demo", Local: local, Earlier: earlier(), Tree: tree.read, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, Logger: logger}
+	cfg := data.Config{Cluster: "demo", Local: local, Tree: tree.read, TreeChanged: tree.changed, ZKServers: c.ZooKeeper(), Lesson: view, Logger: logger}
 	for _, name := range c.NodeNames() {
 		cfg.Nodes = append(cfg.Nodes, data.Endpoint{ID: name, Admin: c.AdminAddresses()[name]})
 	}
