@@ -73,7 +73,6 @@ type Viewer struct {
 	Sees func(*data.Lesson) *data.Lesson
 	hub  *Hub
 	box  mailbox[*data.Snapshot]
-	once sync.Once
 }
 
 // Viewer returns a new one. It holds nothing until it runs.
