@@ -11,7 +11,6 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/tui/component"
-	"baton/tui/data"
 	"baton/tui/page"
 	"baton/tui/style"
 )
@@ -124,7 +123,7 @@ func (d *clients) ask(m *Model, c adminapi.Connection) {
 }
 
 // whoIs names a client for people.
-func whoIs(c adminapi.Connection) string { return data.Clean(cmp.Or(c.Who(), c.Address)) }
+func whoIs(c adminapi.Connection) string { return component.Clean(cmp.Or(c.Who(), c.Address)) }
 
 func (d *clients) render(_ *Model, f page.Frame) []string {
 	t, w := f.Theme, min(140, f.W)
@@ -136,7 +135,7 @@ func (d *clients) render(_ *Model, f page.Frame) []string {
 	case d.asked && len(d.list) == 0 && d.err == nil:
 		return box.Render(t, []string{"", "  asking the leader" + t.Glyphs.Ellipsis, ""}, w, min(f.H, 5))
 	case d.err != nil:
-		lines := append([]string{""}, page.Wrap(t.Glyphs.Down+" "+component.Clean(d.err.Error()), w-4)...)
+		lines := append([]string{""}, component.Wrap(t.Glyphs.Down+" "+component.Clean(d.err.Error()), w-4)...)
 		return box.Render(t, lines, w, min(f.H, len(lines)+2))
 	case len(d.list) == 0:
 		return box.Render(t, []string{"", t.Paint(style.Dim, "  nobody"), ""}, w, min(f.H, 5))

@@ -3,7 +3,6 @@ package tui
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 
@@ -92,7 +91,7 @@ func (c *confirm) render(_ *Model, f page.Frame) []string {
 	w := min(70, f.W)
 	lines := []string{""}
 	for _, s := range c.text {
-		for i, l := range page.Wrap(s, w-8) {
+		for i, l := range component.Wrap(s, w-8) {
 			lead := "  " + t.Glyphs.Dot + " "
 			if i > 0 || len(c.text) == 1 {
 				lead = "    "
@@ -266,5 +265,3 @@ func (m *Model) typed(msg tea.KeyMsg) {
 		p.SetFilter(m.input.text())
 	}
 }
-
-func span(d time.Duration) string { return component.Span(d) }

@@ -93,12 +93,12 @@ func (*explained) render(m *Model, f page.Frame) []string {
 	name := m.panel()
 	e := explanations[name]
 	lines := []string{""}
-	for _, l := range page.Wrap(e.text, w-6) {
+	for _, l := range component.Wrap(e.text, w-6) {
 		lines = append(lines, "  "+l)
 	}
 	lines = append(lines, "")
 	for _, word := range e.words {
-		for i, l := range page.Wrap(words[word], w-19) {
+		for i, l := range component.Wrap(words[word], w-19) {
 			head := ""
 			if i == 0 {
 				head = word

@@ -10,6 +10,7 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/store/durable"
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/report"
 	"baton/tui/shot"
@@ -68,7 +69,7 @@ func (m *Model) svg() []byte {
 	clean := *m
 	clean.dialogs, clean.flash, clean.input = nil, flash{}, nil
 	clean.cfg.Theme = style.New(style.Colour, m.cfg.Theme.Light, m.cfg.Theme.ASCII)
-	return shot.SVG(clean.View(), shot.Options{Title: m.cfg.Product + ": " + m.page().Name() + " of " + data.Clean(m.snap().Cluster), Cols: m.w, Rows: m.h, Light: m.cfg.Theme.Light})
+	return shot.SVG(clean.View(), shot.Options{Title: m.cfg.Product + ": " + m.page().Name() + " of " + component.Clean(m.snap().Cluster), Cols: m.w, Rows: m.h, Light: m.cfg.Theme.Light})
 }
 
 // save writes files of one name outside Update; nothing is overwritten.

@@ -83,7 +83,7 @@ func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 		wide = max(wide, component.Width(l.Keys)+2)
 	}
 	for _, l := range topic.Lines {
-		for i, text := range page.Wrap(l.Help, w-wide-2) {
+		for i, text := range component.Wrap(l.Help, w-wide-2) {
 			keys := ""
 			if i == 0 {
 				keys = l.Keys

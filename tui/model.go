@@ -9,6 +9,7 @@ import (
 
 	tea "github.com/charmbracelet/bubbletea"
 
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/keymap"
 	"baton/tui/page"
@@ -320,7 +321,7 @@ func (m *Model) confirmWord(target string) string {
 
 // say shows a line; an error stays until a key is pressed.
 func (m *Model) say(text string, bad bool) {
-	m.flash = flash{text: data.Clean(text), bad: bad, until: m.flash.until + 1}
+	m.flash = flash{text: component.Clean(text), bad: bad, until: m.flash.until + 1}
 	generation := m.flash.until
 	if !bad {
 		m.cmds = append(m.cmds, tea.Tick(6*time.Second, func(time.Time) tea.Msg { return flashMsg{generation} }))
@@ -368,7 +369,7 @@ func (m *Model) done(msg doneMsg) {
 		m.say(msg.err.Error(), true)
 		return
 	}
-	text := did(msg.action, msg.node) + ": done in " + span(msg.took)
+	text := did(msg.action, msg.node) + ": done in " + component.Span(msg.took)
 	m.undo = undoable{}
 	if v, ok := data.VerbByName(msg.action); ok && v.Undo != "" {
 		m.undo = undoable{v.Undo, msg.node}

@@ -240,7 +240,7 @@ func (a *ask) key(m *Model, msg tea.KeyMsg) {
 func (a *ask) render(_ *Model, f page.Frame) []string {
 	t, w := f.Theme, min(70, f.W)
 	lines := []string{""}
-	for _, l := range page.Wrap(a.text, w-6) {
+	for _, l := range component.Wrap(a.text, w-6) {
 		lines = append(lines, "  "+l)
 	}
 	lines = append(lines, "", "  > "+a.input.render(t), "", "  "+t.Paint(style.Strong, "enter")+" do it    "+t.Paint(style.Strong, "esc")+" cancel")

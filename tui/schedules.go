@@ -105,7 +105,7 @@ func (d *schedules) render(m *Model, f page.Frame) []string {
 	case d.asked && len(d.page.Schedules) == 0:
 		return box.Render(t, []string{"", "  asking the leader" + t.Glyphs.Ellipsis, ""}, w, min(f.H, 5))
 	case d.err != nil:
-		lines := append([]string{""}, page.Wrap(t.Glyphs.Down+" "+component.Clean(d.err.Error()), w-4)...)
+		lines := append([]string{""}, component.Wrap(t.Glyphs.Down+" "+component.Clean(d.err.Error()), w-4)...)
 		return box.Render(t, lines, w, min(f.H, len(lines)+2))
 	case len(d.page.Schedules) == 0:
 		return box.Render(t, []string{"", t.Paint(style.Dim, "  nothing is scheduled"), ""}, w, min(f.H, 5))

@@ -151,7 +151,7 @@ func (m *Model) rateTexts() (long, short string) {
 	s, t := m.snap(), m.cfg.Theme
 	if r := s.FailoverNow(); r != nil {
 		now := m.frame().Now
-		text := t.Paint(style.Bad, "failover "+span(max(0, now.Sub(r.Fault))))
+		text := t.Paint(style.Bad, "failover "+component.Span(max(0, now.Sub(r.Fault))))
 		return text, text
 	}
 	l := s.LeaderNode()

@@ -220,3 +220,40 @@ func unsafeFormat(r rune) bool {
 	}
 	return false
 }
+
+// Wrap breaks text at white space into lines of at most w cells. A word wider than w gets a line of
+// its own. Unlike ansi.Wordwrap, it never breaks at a hyphen, so flags and host names stay intact.
+func Wrap(text string, w int) []string {
+	var out []string
+	line := ""
+	for _, word := range strings.Fields(text) {
+		switch {
+		case line == "":
+			line = word
+		case Width(line)+1+Width(word) <= w:
+			line += " " + word
+		default:
+			out = append(out, line)
+			line = word
+		}
+	}
+	if line != "" {
+		out = append(out, line)
+	}
+	return out
+}
+
+// Hang wraps text to w cells with a hanging indent. The first line starts with head.
+func Hang(head, text string, w int) (out []string) {
+	left := Width(head)
+	for i, l := range Wrap(text, max(8, w-left)) {
+		if i > 0 {
+			head = Fill("", left)
+		}
+		out = append(out, head+l)
+	}
+	if len(out) == 0 {
+		out = []string{head}
+	}
+	return out
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"baton/node/admin/adminapi"
+	"baton/tui/component"
 )
 
 // Can says whether an action is possible on this cluster at all, and if not, why.
@@ -40,7 +41,7 @@ func (s *Source) Do(ctx context.Context, action, node string) error {
 
 func (s *Source) noteAction(action, node string) {
 	leader := s.Snapshot().Leader
-	e := adminapi.Event{At: s.cfg.Now(), Node: Clean(node), Kind: KindConsole, Text: Clean("you: " + action + " " + node)}
+	e := adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: KindConsole, Text: component.Clean("you: " + action + " " + node)}
 	if v, ok := VerbByName(action); ok {
 		if twin := v.Command(s.cfg.CLI, node, leader); twin != "" {
 			e.Fields = map[string]string{FieldCommand: twin}

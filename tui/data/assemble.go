@@ -8,6 +8,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/tui/component"
 )
 
 // Snapshot puts together what is known now. Run calls it for every
@@ -48,7 +49,7 @@ func (s *Source) collect() *Snapshot {
 	defer s.mu.Unlock()
 	s.mu.seq++
 	snap := &Snapshot{
-		At: now, Seq: s.mu.seq, Cluster: Clean(s.cfg.Cluster),
+		At: now, Seq: s.mu.seq, Cluster: component.Clean(s.cfg.Cluster),
 		Queues: s.mu.queues.rows, QueuesOf: s.mu.queues.of, QueuesAt: s.mu.queues.at,
 		Events: s.mu.events.list(), EventsAll: s.mu.events.total,
 		Logs: s.mu.logs.list(), LogsAll: s.mu.logs.all, Servers: s.mu.servers,
@@ -179,7 +180,7 @@ func derivedTree(nodes []Node, now time.Time) Tree {
 // all snapshots share what the tracker gave.
 func cleanRuns(runs []failover.Run) []failover.Run {
 	for i := range runs {
-		if r := &runs[i]; Clean(r.Cause) != r.Cause || Clean(r.LeaderBefore) != r.LeaderBefore || Clean(r.LeaderAfter) != r.LeaderAfter {
+		if r := &runs[i]; component.Clean(r.Cause) != r.Cause || component.Clean(r.LeaderBefore) != r.LeaderBefore || component.Clean(r.LeaderAfter) != r.LeaderAfter {
 			return Cleaned(runs)
 		}
 	}

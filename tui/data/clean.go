@@ -6,13 +6,9 @@ import (
 	"baton/tui/component"
 )
 
-// Clean removes from text of the outside all that could move the cursor, hide
-// or reorder what is drawn. Every string that a Source publishes went through it.
-func Clean(s string) string { return component.Clean(s) }
-
 func clean(fields ...*string) {
 	for _, f := range fields {
-		*f = Clean(*f)
+		*f = component.Clean(*f)
 	}
 }
 
@@ -26,7 +22,7 @@ func Cleaned[T any](v T) T {
 func cleanValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
-		v.SetString(Clean(v.String()))
+		v.SetString(component.Clean(v.String()))
 	case reflect.Struct:
 		for i := range v.NumField() {
 			if f := v.Field(i); f.CanSet() { // a time, for one, has no field that it shows

@@ -7,6 +7,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/tui/component"
 )
 
 // seriesMax is how many values a series keeps: two minutes at 4 Hz.
@@ -117,7 +118,7 @@ const trendMax = 60
 // not listened to.
 func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
 	for i := range queues {
-		queues[i].Name = Clean(queues[i].Name)
+		queues[i].Name = component.Clean(queues[i].Name)
 	}
 	now := s.cfg.Now()
 	s.mu.Lock()

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"baton/tui/component"
 )
 
 // parseLog takes a line apart that slog wrote, as JSON or as text, or a real
@@ -19,7 +21,7 @@ func parseLog(l *LogLine) {
 	if len(text) > logText {
 		text = text[:logText]
 	}
-	l.Text = Clean(text)
+	l.Text = component.Clean(text)
 	var fields map[string]any
 	switch {
 	case strings.HasPrefix(text, "{"):

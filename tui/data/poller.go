@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/tui/component"
 )
 
 // poller asks one node. Its fields below mu are guarded by Source.mu.
@@ -41,7 +42,7 @@ type sample struct {
 func newPoller(s *Source, e Endpoint) *poller {
 	id := cmp.Or(e.ID, e.Admin)
 	return &poller{
-		source: s, id: Clean(id), stream: make(chan struct{}, 1),
+		source: s, id: component.Clean(id), stream: make(chan struct{}, 1),
 		client: adminapi.Client{Address: e.Admin, HTTP: s.cfg.HTTP},
 	}
 }
@@ -94,7 +95,7 @@ func (s *Source) status(ctx context.Context, c adminapi.Client) (adminapi.Status
 func (p *poller) failed(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
-	p.err = Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // its card says who was asked
+	p.err = component.Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // its card says who was asked
 	p.refused = errors.Is(err, syscall.ECONNREFUSED)
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"baton/demo/trace"
 	"baton/node/admin/adminapi"
+	"baton/tui/component"
 )
 
 // errNoLeader says that nobody can be asked about messages.
@@ -50,7 +51,7 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 	}
 	id, err := c.Publish(ctx, queue, adminapi.Publish{Text: text})
 	s.noteMessages(err, fmt.Sprintf("publish %d bytes to %s", len(text), queue))
-	return Clean(id), err
+	return component.Clean(id), err
 }
 
 // Browser reads parts of queues.
@@ -186,6 +187,6 @@ func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	}
 	s.Note(KindConsole, "", "you: trace a message")
 	t, err := trace.Run(ctx, cfg)
-	t.ID = Clean(t.ID)
+	t.ID = component.Clean(t.ID)
 	return t, err
 }

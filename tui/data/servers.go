@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/tui/component"
 	"baton/zkclient/fourletter"
 )
 
@@ -30,7 +31,7 @@ func (s *Source) runServers(ctx context.Context, address string) {
 				continue
 			}
 			if err != nil {
-				servers[i].Error = Clean(err.Error())
+				servers[i].Error = component.Clean(err.Error())
 			} else {
 				got.At = s.cfg.Now()
 				servers[i] = got
@@ -62,7 +63,7 @@ func AskServer(ctx context.Context, address string, timeout time.Duration) (Serv
 
 func parseSrvr(answer string) (out Server, err error) {
 	for line := range strings.Lines(answer) {
-		key, value, ok := strings.Cut(Clean(strings.TrimSpace(line)), ": ")
+		key, value, ok := strings.Cut(component.Clean(strings.TrimSpace(line)), ": ")
 		if !ok {
 			if strings.Contains(line, "not currently serving") {
 				return out, errors.New("it runs, but its ensemble has no quorum")

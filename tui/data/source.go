@@ -13,6 +13,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
+	"baton/tui/component"
 )
 
 // Errors of a Source.
@@ -179,7 +180,7 @@ func New(cfg Config) (*Source, error) {
 	s.mu.events.limit = s.cfg.EventsMax
 	s.mu.logs.seen, s.mu.logs.lost = map[string]uint64{}, map[string]uint64{}
 	for _, a := range s.cfg.ZKServers {
-		s.mu.servers = append(s.mu.servers, Server{Address: Clean(a)})
+		s.mu.servers = append(s.mu.servers, Server{Address: component.Clean(a)})
 	}
 	return s, nil
 }
@@ -296,7 +297,7 @@ func (s *Source) readTree(ctx context.Context) {
 	}
 	if err != nil {
 		s.mu.Lock()
-		s.mu.tree.Error = Cause(Clean(err.Error()))
+		s.mu.tree.Error = Cause(component.Clean(err.Error()))
 		s.mu.Unlock()
 		return
 	}
@@ -314,5 +315,5 @@ func (s *Source) readTree(ctx context.Context) {
 
 // Note adds a line of the console's own to the timeline.
 func (s *Source) Note(kind, node, text string) {
-	s.addNote(adminapi.Event{At: s.cfg.Now(), Node: Clean(node), Kind: kind, Text: Clean(text)})
+	s.addNote(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: kind, Text: component.Clean(text)})
 }

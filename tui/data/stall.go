@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
+	"baton/tui/component"
 )
 
 // measuredStalls returns the sorted producer stalls of the completed failovers that the action alone
@@ -33,7 +34,7 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 		if f.Runs == 1 {
 			runs = "1 run"
 		}
-		f.StallText = fmt.Sprintf("producers usually wait %s (%s), %s to %s", span(f.Stall), runs, span(stalls[0]), span(stalls[len(stalls)-1]))
+		f.StallText = fmt.Sprintf("producers usually wait %s (%s), %s to %s", component.Span(f.Stall), runs, component.Span(stalls[0]), component.Span(stalls[len(stalls)-1]))
 		return
 	}
 	switch effectOf(action) {
@@ -44,13 +45,6 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 	default:
 		f.StallText = "producers wait about a tenth of a second: closed sockets are noticed at once"
 	}
-}
-
-func span(d time.Duration) string {
-	if d < time.Second {
-		return fmt.Sprintf("%d ms", d.Milliseconds())
-	}
-	return fmt.Sprintf("%.1f s", d.Seconds())
 }
 
 // syncPolicy returns the leader's sync policy, or that of any node if there is no leader.

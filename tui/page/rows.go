@@ -1,8 +1,6 @@
 package page
 
 import (
-	"strings"
-
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -22,7 +20,7 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 		case data.CheckUnknown:
 			mark, role = t.Glyphs.Unknown, style.Warn
 		}
-		for i, text := range Wrap(c.Text, max(8, w-13)) {
+		for i, text := range component.Wrap(c.Text, max(8, w-13)) {
 			head := t.Paint(role, mark+" "+component.Pad(c.Name, 10)) + " "
 			if i > 0 {
 				head = component.Fill("", 13)
@@ -32,42 +30,6 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 			}
 			out = append(out, head+text)
 		}
-	}
-	return out
-}
-
-// Wrap breaks text at blanks into lines of at most w cells.
-func Wrap(text string, w int) []string {
-	var out []string
-	line := ""
-	for _, word := range strings.Fields(text) {
-		switch {
-		case line == "":
-			line = word
-		case component.Width(line)+1+component.Width(word) <= w:
-			line += " " + word
-		default:
-			out = append(out, line)
-			line = word
-		}
-	}
-	if line != "" {
-		out = append(out, line)
-	}
-	return out
-}
-
-// Hang wraps text behind a head: what goes on stands below its beginning.
-func Hang(head, text string, w int) (out []string) {
-	left := component.Width(head)
-	for i, l := range Wrap(text, max(8, w-left)) {
-		if i > 0 {
-			head = component.Fill("", left)
-		}
-		out = append(out, head+l)
-	}
-	if len(out) == 0 {
-		out = []string{head}
 	}
 	return out
 }

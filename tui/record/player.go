@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"baton/tui/component"
 	"baton/tui/data"
 )
 
@@ -27,7 +28,7 @@ type Player struct {
 func NewPlayer(r *Recording) *Player {
 	p := &Player{rec: r, wake: make(chan struct{}, 1)}
 	p.mu.film, p.mu.since = NewFilm(r), time.Now()
-	p.mu.film.file, p.mu.film.torn = data.Clean(filepath.Base(r.Path)), r.Torn
+	p.mu.film.file, p.mu.film.torn = component.Clean(filepath.Base(r.Path)), r.Torn
 	return p
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/tui/component"
 	"baton/tui/data"
 )
 
@@ -104,7 +105,7 @@ func (r *Recording) header(b []byte) error {
 	if r.Header.Version != Version {
 		return fmt.Errorf("%w: %d, this program reads %d", ErrVersion, r.Header.Version, Version)
 	}
-	r.Header.Cluster, r.Header.Product, r.Header.Command = data.Clean(r.Header.Cluster), data.Clean(r.Header.Product), data.Clean(r.Header.Command)
+	r.Header.Cluster, r.Header.Product, r.Header.Command = component.Clean(r.Header.Cluster), component.Clean(r.Header.Product), component.Clean(r.Header.Command)
 	return nil
 }
 
@@ -121,7 +122,7 @@ func (r *Recording) add(b []byte) error {
 	}
 	l.Events = data.Cleaned(l.Events)
 	for i := range l.Logs {
-		l.Logs[i].Text, l.Logs[i].Source = data.Clean(l.Logs[i].Text), data.Clean(l.Logs[i].Source)
+		l.Logs[i].Text, l.Logs[i].Source = component.Clean(l.Logs[i].Text), component.Clean(l.Logs[i].Source)
 	}
 	r.events, r.logs = append(r.events, l.Events...), append(r.logs, l.Logs...)
 	r.frames = append(r.frames, frame{t: time.Duration(l.T), key: l.Key, parts: l.Parts, events: len(r.events), logs: len(r.logs)})
@@ -205,7 +206,7 @@ func (r *Recording) build() (*data.Snapshot, error) {
 			}
 		}
 	}
-	s.Seq, s.EventsAll, s.LogsAll, s.QueuesOf, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, data.Clean(c.QueuesOf), c.QueuesAt, c.Launched
+	s.Seq, s.EventsAll, s.LogsAll, s.QueuesOf, s.QueuesAt, s.Launched = c.Seq, c.EventsAll, c.LogsAll, component.Clean(c.QueuesOf), c.QueuesAt, c.Launched
 	for name, raw := range r.parts {
 		if !strings.HasPrefix(name, "node/") {
 			continue

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/tui/component"
 	"baton/tui/data"
 )
 
@@ -61,7 +62,7 @@ func useOf(parts map[string]json.RawMessage) (Use, error) {
 				return u, err
 			}
 			if n.Fresh == data.Fresh {
-				u.Nodes[data.Clean(id)] = n.Status.Process
+				u.Nodes[component.Clean(id)] = n.Status.Process
 			}
 		}
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"baton/tui/component"
 	"baton/tui/data"
-	"baton/tui/page"
 )
 
 // Lesson is what somebody learned in a run, as a handout: the questions, what was
@@ -111,7 +111,7 @@ const handoutWidth = 100
 
 // fold writes a text behind an indent, broken where it has to be.
 func fold(b *strings.Builder, indent, text string) {
-	for _, l := range page.Wrap(text, handoutWidth-len(indent)) {
+	for _, l := range component.Wrap(text, handoutWidth-len(indent)) {
 		b.WriteString(indent + l + "\n")
 		indent = strings.Repeat(" ", len(indent))
 	}

@@ -30,6 +30,7 @@ import (
 	"baton/demo/lesson"
 	"baton/store/durable"
 	"baton/tui"
+	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
 )
@@ -262,7 +263,7 @@ func (s *Server) voter(sess ssh.Session) *lesson.Voter {
 
 // LoginName is the name of a login as it can be shown.
 func LoginName(user string) string {
-	name := []rune(data.Clean(user))
+	name := []rune(component.Clean(user))
 	return string(name[:min(len(name), nameMax)])
 }
 

@@ -59,7 +59,7 @@ func (o Outlook) render(t style.Theme, what string, w int) []string {
 		out = append(out, "   "+t.Paint(style.Dim, "nothing is put at risk: it happens at once"))
 	}
 	for _, s := range o.Lines {
-		for _, l := range page.Wrap(s, w-5) {
+		for _, l := range component.Wrap(s, w-5) {
 			out = append(out, "   "+l)
 		}
 	}

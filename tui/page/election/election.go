@@ -267,7 +267,7 @@ func (v view) next(w int) (out []string) {
 	if bad {
 		role = style.Warn
 	}
-	for _, l := range page.Wrap(text, w) {
+	for _, l := range component.Wrap(text, w) {
 		out = append(out, v.t.Paint(style.Strong, v.t.Paint(role, l)))
 	}
 	return out
@@ -284,7 +284,7 @@ func (v view) side(all []row, w, h int) []string {
 			"The member with the lowest number is the elector.", "While nobody serves, every member publishes where its store ends; the elector writes the number of the highest into its own node.",
 			"The chosen one publishes its address when it serves. A position of -1 says nothing: it is not published while somebody serves.",
 			"There is no epoch: nothing tells a master that was replaced from one that was not."} {
-			lines = append(lines, page.Wrap(p, w-3)...)
+			lines = append(lines, component.Wrap(p, w-3)...)
 		}
 		return component.Box{Title: v.title("how ActiveMQ elects"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
 	}
@@ -294,10 +294,10 @@ func (v view) side(all []row, w, h int) []string {
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		var lines []string
-		for _, l := range page.Wrap("It was made before this console looked.", w-3) {
+		for _, l := range component.Wrap("It was made before this console looked.", w-3) {
 			lines = append(lines, v.t.Paint(style.Dim, l))
 		}
-		for _, l := range page.Wrap("The rule: among the members that sealed the epoch, a quorum of them, the highest (epoch, position) wins, then the weight, then who arrived first.", w-3) {
+		for _, l := range component.Wrap("The rule: among the members that sealed the epoch, a quorum of them, the highest (epoch, position) wins, then the weight, then who arrived first.", w-3) {
 			lines = append(lines, l)
 		}
 		return box.Render(v.t, lines, w, h)
@@ -326,7 +326,7 @@ func (v view) side(all []row, w, h int) []string {
 	} else if data.Rule(rule) == "arrived first" {
 		why = "No log was longer, so the lowest znode wins: who arrived first."
 	}
-	for _, l := range page.Wrap(why, w-4) {
+	for _, l := range component.Wrap(why, w-4) {
 		lines = append(lines, v.t.Paint(style.Dim, " "+l))
 	}
 	return box.Render(v.t, lines, w, h)
@@ -386,7 +386,7 @@ func (v view) events(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events {
 		if strings.HasPrefix(e.Kind, "zk.") || strings.HasPrefix(e.Kind, "election.") || e.Kind == data.KindConsole {
-			lines = append(lines, page.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.Cause(e.Text), w-2)...)
+			lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.Cause(e.Text), w-2)...)
 		}
 	}
 	return component.Box{Title: v.title("events") + v.t.Paint(style.Dim, "  of ZooKeeper, elections and yours")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)

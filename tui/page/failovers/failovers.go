@@ -283,7 +283,7 @@ func (v view) compared(w, h int) []string {
 func (v view) reasons(w int) []string {
 	var lines []string
 	explain := func(i int, text string) {
-		lines = append(lines, page.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
+		lines = append(lines, component.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
 	}
 	running, waits := -1, ""
 	if v.newest() && v.r.Running() >= 0 { // what everybody waits for comes first
@@ -324,7 +324,7 @@ func (v view) timeline(w, h int) []string {
 			sign, d = "-", -d
 		}
 		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, float64(d.Microseconds())/1000), 12)) + "  " + component.Pad(e.Node, 9) + " "
-		lines = append(lines, page.Hang(head, data.Cause(e.Text), w-2)...)
+		lines = append(lines, component.Hang(head, data.Cause(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
 }

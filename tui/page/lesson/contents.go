@@ -95,12 +95,12 @@ func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
 	lines = append(lines, "")
 	inner := f.W - 4
 	if !whole || e.Why != "" {
-		for _, w := range page.Wrap(e.About+".", inner) {
+		for _, w := range component.Wrap(e.About+".", inner) {
 			lines = append(lines, t.Paint(style.Text, w))
 		}
 	}
 	if e.Why != "" {
-		for _, w := range page.Wrap("Not here: "+e.Why, inner) {
+		for _, w := range component.Wrap("Not here: "+e.Why, inner) {
 			lines = append(lines, t.Paint(style.Warn, w))
 		}
 	} else if l != nil && !l.Watched {

@@ -197,7 +197,7 @@ func (v view) steps(w, h int) []string {
 func (v view) events(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
-		lines = append(lines, page.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.Cause(e.Text), w-2)...)
+		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.Cause(e.Text), w-2)...)
 	}
 	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }

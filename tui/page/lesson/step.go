@@ -5,7 +5,6 @@ import (
 
 	"baton/tui/component"
 	"baton/tui/data"
-	"baton/tui/page"
 	"baton/tui/style"
 )
 
@@ -26,7 +25,7 @@ type paper struct {
 
 // para adds a text, broken where it has to be.
 func (p *paper) para(role style.Role, text string) {
-	for _, l := range page.Wrap(text, p.w) {
+	for _, l := range component.Wrap(text, p.w) {
 		p.lines = append(p.lines, p.t.Paint(role, l))
 	}
 }
@@ -34,7 +33,7 @@ func (p *paper) para(role style.Role, text string) {
 // item adds a text behind a mark; its further lines begin below its first.
 func (p *paper) item(mark string, role style.Role, text string) {
 	in := component.Width(mark) + 1
-	for i, l := range page.Wrap(text, p.w-in) {
+	for i, l := range component.Wrap(text, p.w-in) {
 		if i > 0 {
 			mark = component.Fill("", in-1)
 		}

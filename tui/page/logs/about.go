@@ -20,12 +20,12 @@ func about(f page.Frame, n *data.Node) []string {
 	w := f.W - 4
 	var lines []string
 	for _, why := range []string{st.Reason, n.Error} {
-		for _, l := range page.Wrap(why, w) {
+		for _, l := range component.Wrap(why, w) {
 			lines = append(lines, " "+t.Paint(style.Warn, l))
 		}
 	}
 	for _, fact := range facts(f, n) {
-		parts := page.Wrap(fact[1], w-12) // its own blanks are gone: parts are joined by commas
+		parts := component.Wrap(fact[1], w-12) // its own blanks are gone: parts are joined by commas
 		for i, l := range parts {
 			name := ""
 			if i == 0 {

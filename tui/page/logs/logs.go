@@ -375,7 +375,7 @@ func (p *Page) rows(f page.Frame, l line, names, w int) []string {
 		return []string{head + p.paint(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
 	}
 	var out []string
-	for i, part := range page.Wrap(l.text, room) {
+	for i, part := range component.Wrap(l.text, room) {
 		if i > 0 {
 			head = component.Fill("", w-room)
 		}

@@ -241,7 +241,7 @@ func (v view) whyLines(n *data.Node, w, room int) (out []string) {
 
 // wrapped breaks a text into lines, of which the last is cut if there is no room.
 func (v view) wrapped(text string, w, room int) []string {
-	lines := page.Wrap(text, w)
+	lines := component.Wrap(text, w)
 	if len(lines) > room {
 		lines = append(lines[:room-1:room-1], component.Cut(strings.Join(lines[room-1:], " "), w, v.t.Glyphs.Ellipsis))
 	}

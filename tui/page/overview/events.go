@@ -9,7 +9,6 @@ import (
 	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
-	"baton/tui/page"
 	"baton/tui/style"
 )
 
@@ -69,7 +68,7 @@ func (v view) event(e adminapi.Event, names, w, h int) []string {
 	}
 	text := data.Cause(strings.TrimPrefix(e.Text, "you: "))
 	head := v.t.Paint(style.Dim, e.At.Format("15:04:05.000")) + " " + component.Pad(e.Node, names) + " " + v.t.Paint(role, component.Pad(group, 8)) + " "
-	lines := page.Hang(head, text, w)
+	lines := component.Hang(head, text, w)
 	if len(lines) > h {
 		lines = append(lines[:h-1], component.Cut(lines[h-1]+" "+strings.TrimSpace(lines[h]), w, v.t.Glyphs.Ellipsis))
 	}

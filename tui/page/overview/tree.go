@@ -59,7 +59,7 @@ func (v view) treeLines(w, h int) []string {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("  and %d more", rest)))
 	}
 	for _, text := range v.rules() {
-		part := page.Wrap(text, w)
+		part := component.Wrap(text, w)
 		if !v.tall || len(lines)+len(part) > h {
 			break
 		}

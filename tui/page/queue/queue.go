@@ -155,7 +155,7 @@ func (p *Page) Took(queue string, got adminapi.Page, later adminapi.SchedulePage
 	}
 	p.looking, p.asked, p.at, p.err, p.later = false, false, at, "", later
 	if err != nil {
-		p.err = data.Clean(err.Error())
+		p.err = component.Clean(err.Error())
 		return
 	}
 	was, _ := p.Message()
@@ -358,7 +358,7 @@ func (v view) messages(w, h int) []string {
 	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
 	switch {
 	case v.err != "":
-		return box.Render(v.t, append([]string{""}, page.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
+		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
 	case len(v.page.Messages) == 0 && v.page.Next != "" && !v.asked:
 		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  nothing among the messages of this part: n looks further")}, w, h)
 	case len(v.page.Messages) == 0 && v.search != "" && !v.asked:
