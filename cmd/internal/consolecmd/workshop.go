@@ -11,11 +11,14 @@ import (
 	"runtime"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
+	"baton/demo/lesson"
+	"baton/demo/load"
 	"baton/tui"
 	"baton/tui/serve"
 	"baton/tui/workshop"
@@ -28,6 +31,13 @@ const (
 	nodeMemory    = 32 << 20  // bytes of Go's own memory in a node, a soft limit
 	seatProcessor = 0.1       // of one processor, while nobody does anything
 	seatsMax      = 50
+)
+
+const (
+	// seatElectionTimeout is long because participants may load the machine with compilers.
+	seatElectionTimeout = 3 * time.Second
+	// seatStartTimeout limits the time for starting the nodes of a seat.
+	seatStartTimeout = 2 * time.Minute
 )
 
 // workshopFlags are the flags of baton workshop.
@@ -123,30 +133,31 @@ func (f *workshopFlags) run(cmd *cobra.Command) error {
 		return cli.LaunchFailure(err)
 	}
 	defer zk.Close()
-	room := newRoom(f, zk.Addr())
-	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(state, "ssh_host_ed25519"), Own: room.enter, ViewersMax: 3 * f.seats})
+	room := workshop.NewRoom(f.seats, func(ctx context.Context, seat int) (*workshop.Cluster, error) {
+		return f.openCluster(ctx, f.seatConfig(seat, zk.Addr()))
+	})
+	s, err := serve.Start(serve.Config{Listen: f.listen, AuthorizedKeys: f.keys, KeyFile: filepath.Join(state, "ssh_host_ed25519"), Own: room.Enter, ViewersMax: 3 * f.seats})
 	if err != nil {
 		return cli.Exit(cli.ExitUsage, fmt.Errorf("--serve: %w", err))
 	}
 	out, at := cmd.OutOrStdout(), s.Served()
 	fmt.Fprintf(out, "%s\n%s\nhost key %s\n", budget, at.Command, at.Fingerprint)
 	if cli.IsTerminal(os.Stdout) && cli.IsTerminal(os.Stdin) {
-		err = workshop.Run(cmd.Context(), workshop.Config{Seats: room.list, Send: room.send, Served: s.Served, Budget: budget, Theme: theme})
+		err = workshop.Run(cmd.Context(), workshop.Config{Seats: room.Seats, Send: room.Send, Served: s.Served, Budget: budget, Theme: theme})
 	} else {
 		<-cmd.Context().Done()
 	}
 	fmt.Fprintln(cmd.ErrOrStderr(), "stopping all clusters")
-	err = errors.Join(err, s.Close(), room.close())
-	room.farewell(out)
+	err = errors.Join(err, s.Close(), room.Close())
+	printSeatSummaries(out, room.Seats())
 	if err != nil {
 		return cli.Exit(tui.ExitCode(err), err)
 	}
 	return nil
 }
 
-// farewell says what each seat has seen.
-func (r *room) farewell(w io.Writer) {
-	for _, s := range r.list() {
+func printSeatSummaries(w io.Writer, seats []workshop.Seat) {
+	for _, s := range seats {
 		if s.Snap != nil {
 			fmt.Fprintf(w, "seat %d  %s: %d failovers, epoch %d, lost %d\n", s.Number, s.Who, len(s.Snap.Failovers), s.Snap.Epoch, s.Snap.Ledger.Lost)
 		}
@@ -159,17 +170,42 @@ func (f *workshopFlags) seatConfig(number int, zk string) cluster.Config {
 	return cluster.Config{
 		ZooKeeper: []string{zk}, ZKPath: "/workshop/seat-" + strconv.Itoa(number), NextPorts: true,
 		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
-		ElectionTimeout: seatSilence, ZKSessionTimeout: 5 * seatSilence, ClientProxies: true, Policies: cluster.SmallPolicy,
+		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: cluster.SmallPolicy,
 		NodeArgs:     []string{"--segment-size", strconv.Itoa(4 << 20), "--retain-bytes", strconv.Itoa(16 << 20)},
-		StartTimeout: seatPatience,
+		StartTimeout: seatStartTimeout,
 	}
 }
 
-// launch brings a seat up; what keeps it down is shown in the trainer's table.
-func (s *seat) launch(ctx context.Context, c *cluster.Cluster, f *workshopFlags) error {
-	if err := c.Run(ctx); err != nil {
-		return err
+// openCluster prepares the cluster of a seat, with its data source, lessons and control server.
+func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*workshop.Cluster, error) {
+	c, err := cluster.Open(cfg)
+	if err != nil {
+		return nil, err
 	}
-	_, err := c.StartLoad(f.load())
-	return err
+	ctx, cancel := context.WithCancel(ctx)
+	logger := slog.New(slog.DiscardHandler)
+	traffic := load.Config{Rate: f.rate, Producers: 2, Consumers: 2, Queues: []string{"orders", "payments"}}
+	course := lesson.NewCourse(ctx, lesson.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
+	src, stopTree, err := localSource(ctx, c, &localCluster{c: c, begun: time.Now(), cli: cliOf(c)}, course.View, logger)
+	if err != nil {
+		cancel()
+		return nil, errors.Join(err, c.Close())
+	}
+	stopControl := serveControl(c, src, logger)
+	return &workshop.Cluster{
+		Source: src, Course: course, CLI: cliOf(c), BasePort: c.BasePort(),
+		Start: func() error {
+			if err := c.Run(ctx); err != nil {
+				return err
+			}
+			_, err := c.StartLoad(traffic)
+			return err
+		},
+		Close: func() error {
+			stopControl()
+			cancel()
+			stopTree()
+			return c.Close()
+		},
+	}, nil
 }

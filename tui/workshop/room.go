@@ -1,0 +1,167 @@
+package workshop
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+
+	"baton/demo/lesson"
+	"baton/tui"
+	"baton/tui/control"
+	"baton/tui/data"
+)
+
+// Cluster is the demo cluster of one seat.
+type Cluster struct {
+	Source   *data.Source
+	Course   *lesson.Course
+	CLI      data.CLI
+	BasePort int
+	// Start starts the nodes and the load. The trainer's table shows its error.
+	Start func() error
+	// Close stops the cluster and releases its resources.
+	Close func() error
+}
+
+// Room assigns seats to SSH logins and owns their clusters. It is safe for concurrent use.
+type Room struct {
+	open   func(ctx context.Context, seat int) (*Cluster, error)
+	ctx    context.Context // canceled by Close
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
+
+	mu    sync.Mutex // guards the fields of all seats
+	seats []*seat
+}
+
+// seat is the state of one seat. The cluster and hub fields do not change once they are set.
+type seat struct {
+	Seat
+	cluster *Cluster
+	hub     *tui.Hub
+}
+
+// NewRoom returns a room with n free seats, numbered from 1. The room calls open on the first login
+// to a seat. The calls are serialized, so open may search for free ports. Close cancels its context.
+func NewRoom(n int, open func(ctx context.Context, seat int) (*Cluster, error)) *Room {
+	r := &Room{open: open}
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	for i := range n {
+		r.seats = append(r.seats, &seat{Seat: Seat{Number: i + 1}})
+	}
+	return r
+}
+
+// Enter assigns a seat to the login and returns the configuration of its console. A returning login
+// gets its previous seat, unless a console is still open there. The caller must call leave when the
+// console closes.
+func (r *Room) Enter(_ context.Context, login string) (cfg tui.Config, leave func(), err error) {
+	login = cmp.Or(login, "guest")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var s *seat
+	for _, c := range r.seats {
+		if c.Who == login && c.Consoles == 0 {
+			s = c
+			break
+		}
+		if c.Who == "" && s == nil {
+			s = c
+		}
+	}
+	if s == nil {
+		return tui.Config{}, nil, fmt.Errorf("all %d seats are taken: ask the trainer for one more (--seats)", len(r.seats))
+	}
+	if s.cluster == nil {
+		if err := r.startClusterLocked(s); err != nil {
+			return tui.Config{}, nil, fmt.Errorf("there is no cluster for you: %w", err)
+		}
+	}
+	s.Who = login
+	s.Consoles++
+	c := s.cluster
+	cfg = tui.Config{Source: s.hub.Console(), Cluster: fmt.Sprintf("seat %d", s.Number), Launched: true, Stays: true, CLI: c.CLI, Queues: c.Source, Lesson: c.Course}
+	return cfg, func() {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		s.Consoles--
+	}, nil
+}
+
+func (r *Room) startClusterLocked(s *seat) error {
+	c, err := r.open(r.ctx, s.Number)
+	if err != nil {
+		return err
+	}
+	s.cluster, s.hub, s.BasePort = c, tui.NewHub(c.Source), c.BasePort
+	r.wg.Go(func() { _ = s.hub.Run(r.ctx, func(*data.Snapshot) {}) })
+	r.wg.Go(func() {
+		if err := c.Start(); err != nil && r.ctx.Err() == nil {
+			r.mu.Lock()
+			s.Problem = err.Error()
+			r.mu.Unlock()
+		}
+	})
+	return nil
+}
+
+// Seats returns the current state of all seats, ordered by number.
+func (r *Room) Seats() []Seat {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var out []Seat
+	for _, s := range r.seats {
+		state := s.Seat
+		if s.cluster != nil {
+			state.Snap = s.hub.Last()
+		}
+		out = append(out, state)
+	}
+	return out
+}
+
+// forEachCluster calls f concurrently for every seat that has a cluster. It returns those seats and
+// the result for each.
+func (r *Room) forEachCluster(f func(*Cluster) error) ([]*seat, []error) {
+	r.mu.Lock()
+	var taken []*seat
+	for _, s := range r.seats {
+		if s.cluster != nil {
+			taken = append(taken, s)
+		}
+	}
+	r.mu.Unlock()
+	errs := make([]error, len(taken))
+	var wg sync.WaitGroup
+	for i, s := range taken {
+		wg.Go(func() { errs[i] = f(s.cluster) })
+	}
+	wg.Wait()
+	return taken, errs
+}
+
+// Send injects the same fault into every cluster concurrently and returns a one-line summary.
+func (r *Room) Send(ctx context.Context, verb, target string) string {
+	taken, errs := r.forEachCluster(func(c *Cluster) error {
+		_, err := control.Do(ctx, c.Source, control.Request{Verb: verb, Target: target})
+		return err
+	})
+	var failures []string
+	for i, err := range errs {
+		if err != nil {
+			failures = append(failures, fmt.Sprintf("; seat %d: %v", taken[i].Number, err))
+		}
+	}
+	return fmt.Sprintf("%s %s: done at %d of %d seats", verb, target, len(taken)-len(failures), len(taken)) + strings.Join(failures, "")
+}
+
+// Close stops all clusters concurrently and waits for them.
+func (r *Room) Close() error {
+	r.cancel()
+	_, errs := r.forEachCluster(func(c *Cluster) error { return c.Close() })
+	r.wg.Wait()
+	return errors.Join(errs...)
+}
