@@ -16,7 +16,6 @@ import (
 	"baton/node/broker/selector"
 	"baton/node/protocol/connector"
 	"baton/store/record"
-	"baton/store/snapshot"
 )
 
 // operator does what operators ask for with messages. Only a leader can.
@@ -24,7 +23,7 @@ type operator struct{ n *Node }
 
 // lead returns the leadership and what serves its clients, or says who leads.
 func (o operator) lead() (*leadership, *broker.Broker, *connector.Server, error) {
-	l, leader := o.n.leading()
+	l, leader := o.n.state.leading()
 	if l != nil {
 		if b, s := l.service(); b != nil {
 			return l, b, s, nil
@@ -128,12 +127,11 @@ func (o operator) PauseQueue(ctx context.Context, queue string, paused bool) err
 
 // Backup is that of a leader: its log has everything that any client was told is stored.
 func (o operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
-	snap, err := ask(o, false, func(*broker.Broker) (*snapshot.Snapshot, error) { return o.n.store.Snapshot(ctx) })
-	if err != nil {
-		return nil, nil, err
+	if _, _, _, err := o.lead(); err != nil {
+		return nil, nil, refusal(err)
 	}
-	o.n.held.begin(snap)
-	return snap, func() { o.n.held.drop(snap) }, nil
+	backup, release, err := o.n.snapshots.Backup(ctx)
+	return backup, release, refusal(err)
 }
 
 func (o operator) Transactions() ([]adminapi.Transaction, error) {
@@ -150,7 +148,7 @@ func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
 		return nil, refusal(err)
 	}
 	list := s.Connections(queue)
-	o.n.clientRates.fillConnections(list, queue == "", time.Now())
+	o.n.clientRates.FillConnections(list, queue == "", time.Now())
 	return list, nil
 }
 

@@ -54,7 +54,7 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
 	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, back: make(chan struct{}, 1), handed: r.handed == epoch}
-	var source repl.SnapshotSource = snapshots{n}
+	var source repl.SnapshotSource = n.snapshots
 	if r.Self.Donor {
 		source = nil // a snapshot would read the corrupt part of the log
 	}
@@ -75,7 +75,7 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	l.leader = leader
 	r.leadership = l
 	n.server.SetLeader(leader)
-	n.setLeadership(l)
+	n.state.setLeadership(l)
 	l.wg.Go(l.runProgress)
 	if r.Self.Donor {
 		n.events.Add(adminapi.KindDamaged, uint64(epoch), "leading without clients, so that an intact log can copy the end of this one")
@@ -97,8 +97,8 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 func (r *role) StopLeading(why string) {
 	l := r.leadership
 	r.leadership = nil
-	r.n.setRoleStatus(r.outside(why)) // the disk may hold up what follows
-	r.n.setLeadership(nil)
+	r.n.state.setStatus(r.outside(why)) // the disk may hold up what follows
+	r.n.state.setLeadership(nil)
 	r.n.server.SetLeader(nil)
 	l.stop()
 	r.n.events.Add(adminapi.KindSteppedDown, uint64(l.epoch), fmt.Sprintf("no longer leads epoch %d: %s", l.epoch, why))
@@ -114,7 +114,7 @@ func (l *leadership) stop() {
 	if s != nil {
 		s.Close("this node does not lead any more")
 	}
-	l.n.applier.setSink(nil)
+	l.n.applier.SetSink(nil)
 	if b != nil {
 		b.Close()
 	}
@@ -129,11 +129,11 @@ func (l *leadership) runServe() {
 	case <-l.ctx.Done():
 		return
 	}
-	l.n.applier.commit(l.leader.Commit())
+	l.n.applier.Commit(l.leader.Commit())
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
 		// What was proposed for clients that were let go is in doubt until it is
 		// applied; the next broker must not deliver what they have acknowledged.
-		if l.awaitDoor() != nil || l.n.applier.wait(l.ctx, upTo) != nil {
+		if l.awaitDoor() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
 			return // stepping down, or the node is failing and says why itself
 		}
 		s, err := l.open()
@@ -155,7 +155,7 @@ func (l *leadership) runServe() {
 func (l *leadership) closeService() {
 	b, s := l.service()
 	s.Close("this node does not serve at the moment")
-	l.n.applier.setSink(nil)
+	l.n.applier.SetSink(nil)
 	b.Close()
 	figures, receipts, _ := l.figures()
 	l.mu.Lock()
@@ -180,7 +180,7 @@ func (l *leadership) open() (*connector.Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frames(), BrokerID: n.brokerID()}), Port: n.port(portStomp)}}
+	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frames(), BrokerID: n.brokerID()}), Port: n.certs.port(portStomp)}}
 	switch door, err := n.openwireDoor(); {
 	case err != nil:
 		ln.Close()
@@ -194,7 +194,7 @@ func (l *leadership) open() (*connector.Server, error) {
 		}
 	}
 	var b *broker.Broker
-	if err := n.applier.makeSink(func() (index.Sink, error) {
+	if err := n.applier.BuildSink(func() (index.Sink, error) {
 		var err error
 		b, err = broker.New(bc)
 		return b, err
@@ -205,14 +205,14 @@ func (l *leadership) open() (*connector.Server, error) {
 	epoch := uint64(l.epoch)
 	sc := connector.Config{
 		Broker: b, Limits: n.cfg.Limits.Server, BodyMax: n.cfg.Limits.Body,
-		Users: n.users, Admit: n.files.admit, Logger: n.cfg.Logger, ServerName: "baton-" + name,
+		Users: n.users.auth, Admit: n.fdLimit.AdmitClient, Logger: n.cfg.Logger, ServerName: "baton-" + name,
 		OnFirstReceipt: func() {
 			n.events.Add(adminapi.KindFirstReceipt, epoch, "the first producer heard success", "leader", n.cfg.ID)
 		},
 	}
 	s, err := connector.New(sc, doors...)
 	if err != nil {
-		n.applier.setSink(nil)
+		n.applier.SetSink(nil)
 		b.Close()
 		closeDoors()
 		return nil, err
@@ -281,7 +281,7 @@ func (l *leadership) post(f func(*role)) {
 func (l *leadership) listener() repl.LeaderListener {
 	n, epoch := l.n, uint64(l.epoch)
 	return repl.LeaderListener{
-		Commit: n.applier.commit,
+		Commit: n.applier.Commit,
 		FollowerAttached: func(f repl.FollowerAttached) {
 			n.events.Add(adminapi.KindAttached, epoch, f.Node+" attached", "follower", f.Node, "from", fmt.Sprint(f.From))
 		},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"baton/node/sleep"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
@@ -46,7 +47,7 @@ func (l *leadership) compact() error {
 		if err := l.awaitApplied(); err != nil {
 			return err
 		}
-		l.n.trimSoon()
+		l.n.trimmer.trimSoon()
 		l.n.cfg.Logger.Debug("emptied the oldest segment", "position", seg.From, "bytes", moved)
 	}
 	return nil
@@ -56,8 +57,8 @@ func (l *leadership) compact() error {
 // twice, and who has a receipt finds the message.
 func (l *leadership) awaitApplied() error {
 	at := l.leader.Commit()
-	l.n.applier.commit(at)
-	return l.n.applier.wait(l.ctx, at)
+	l.n.applier.Commit(at)
+	return l.n.applier.Wait(l.ctx, at)
 }
 
 // sparseSegment says whether the oldest segment is to be emptied. It is if it is
@@ -116,7 +117,7 @@ func (l *leadership) proposeMoves(b *record.Batch) error {
 	if err := l.proposeAndWait(b); err != nil {
 		return err
 	}
-	if !rest(l.ctx, time.Duration(size)*time.Second/moveRate) {
+	if !sleep.For(l.ctx, time.Duration(size)*time.Second/moveRate) {
 		return l.ctx.Err()
 	}
 	return nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/node/internal/host"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
 )
@@ -20,7 +21,7 @@ const (
 // who hands over to that machine all the same is not contradicted.
 func (l *leadership) runMove() {
 	n := l.n
-	own := beside(n.cfg.ZK)
+	own := host.LocalServer(n.cfg.ZK)
 	if own == "" || n.cfg.ZKTLS != "" { // the port for TLS does not say who leads
 		return
 	}
@@ -55,7 +56,7 @@ func (l *leadership) runMove() {
 func (l *leadership) elsewhere(snap group.Snapshot) string {
 	ready := l.followers().InSync
 	for _, m := range snap.Members {
-		if d := m.Data; d.Machine != "" && d.Machine != l.n.machine && d.Trouble == "" && slices.Contains(ready, d.Node) {
+		if d := m.Data; d.Machine != "" && d.Machine != l.n.host.Machine && d.Trouble == "" && slices.Contains(ready, d.Node) {
 			return d.Node
 		}
 	}

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"baton/node/admin/adminapi"
 	"baton/store/wal"
@@ -23,7 +22,7 @@ func (l *leadership) cannotRead(err error) {
 			r.damage(err)
 		case len(l.followers().InSync) > 0:
 			r.Resign(err.Error())
-		case r.n.refusals.news(err.Error(), time.Now()):
+		case r.n.repeats.allow(err.Error()):
 			r.n.events.Add(adminapi.KindDamaged, uint64(l.epoch), fmt.Sprintf("%s goes on without what it cannot read, for no other node could lead: %v", r.n.cfg.ID, err))
 		}
 	})

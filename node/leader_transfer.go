@@ -23,8 +23,8 @@ const handOverTimeout = 2 * time.Second
 // the new leader has published its address. A follower that is not caught up
 // is waited for until ctx ends; if it fails this node goes on leading.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	l, leader := n.leading()
-	if l == nil || !l.serving() && n.halt() == nil {
+	l, leader := n.state.leading()
+	if l == nil || !l.serving() && n.halt.current.Load() == nil {
 		return n.notLeader(leader)
 	}
 	if to == n.cfg.ID {
@@ -35,16 +35,17 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 		return fmt.Errorf("hand over: %w", err)
 	}
 	n.events.Add(adminapi.KindTransfer, uint64(l.epoch), fmt.Sprintf("hands over to %s", chosen), "to", chosen)
-	if err := n.writeTransfer(ctx, l, chosen); err != nil {
+	if err := l.writeTransfer(ctx, chosen); err != nil {
 		l.leader.Resume()
 		return fmt.Errorf("hand over to %s: %w", chosen, err)
 	}
-	return n.awaitSuccessor(ctx, l)
+	return l.awaitSuccessor(ctx)
 }
 
 // writeTransfer begins the next epoch with chosen as the winner of a tie. It
 // runs the write from here, for the role loop must stay free to see it.
-func (n *Node) writeTransfer(ctx context.Context, l *leadership, chosen string) error {
+func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
+	n := l.n
 	snap := n.group.Snapshot()
 	view := ViewOf(snap)
 	c := view.Cluster
@@ -55,7 +56,8 @@ func (n *Node) writeTransfer(ctx context.Context, l *leadership, chosen string) 
 }
 
 // awaitSuccessor waits until another node has published that it leads.
-func (n *Node) awaitSuccessor(ctx context.Context, l *leadership) error {
+func (l *leadership) awaitSuccessor(ctx context.Context) error {
+	n := l.n
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -78,7 +80,7 @@ func (n *Node) awaitSuccessor(ctx context.Context, l *leadership) error {
 
 // handOver gives leadership away before a clean stop, if somebody can take it.
 func (n *Node) handOver() {
-	l, _ := n.leading()
+	l, _ := n.state.leading()
 	if l == nil || !l.serving() || len(l.followers().InSync) == 0 {
 		return
 	}

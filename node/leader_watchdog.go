@@ -45,7 +45,7 @@ func (l *leadership) runWatchdog() {
 			continue
 		case <-tick:
 		}
-		if others := l.n.withClientAddresses(cfg.Others); len(others) > len(cfg.Others) {
+		if others := l.withClientAddresses(cfg.Others); len(others) > len(cfg.Others) {
 			cfg.Others = others
 			stop()
 		}
@@ -68,7 +68,8 @@ func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop 
 
 // withClientAddresses adds those of the other nodes to a list. One that this node has too,
 // of a load balancer, does not tell who serves.
-func (n *Node) withClientAddresses(list []string) []string {
+func (l *leadership) withClientAddresses(list []string) []string {
+	n := l.n
 	for _, m := range n.group.Snapshot().Members {
 		if a := m.Data.Clients; a != "" && a != n.cfg.AdvertiseStomp && m.Data.Node != n.cfg.ID && !slices.Contains(list, a) {
 			list = append(list, a)

@@ -5,12 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
 	"baton/repl"
-	"baton/store"
 	"baton/store/record"
 	"baton/store/wal"
 )
@@ -60,14 +59,14 @@ func (r *role) Salvage() bool {
 // replaceLog runs replace while nothing is applied. An error ends the node.
 func (r *role) replaceLog(replace func() error) bool {
 	n := r.n
-	if err := n.applier.replace(0, replace); err != nil {
+	if err := n.applier.ReplaceLog(0, replace); err != nil {
 		if r.ctx.Err() == nil {
 			n.fail(err)
 		}
 		return false
 	}
 	r.tail = tail{}
-	poke(n.replaced)
+	sleep.Wake(n.replaced)
 	n.logs.setDamage("")
 	return true
 }
@@ -126,92 +125,37 @@ func (l *leadership) drain() {
 	}
 	end := l.n.store.Log().Positions().Append
 	behind := func(f repl.FollowerStatus) bool { return f.Flushed < end && slices.Contains(inSync, f.Node) }
-	for slices.ContainsFunc(l.leader.Status().Followers, behind) && rest(ctx, time.Millisecond) {
+	for slices.ContainsFunc(l.leader.Status().Followers, behind) && sleep.For(ctx, time.Millisecond) {
 	}
 }
 
-// logSurvey describes the corrupt and quarantined logs for the status. runSurvey
-// reads them in the background, because that takes time.
-type logSurvey struct {
-	wake chan struct{} // capacity 1
-
-	mu      sync.Mutex
-	damage  string // corruption in the current log, "" if none is known
-	changes int    // calls of setDamage
-	current bool   // logs reflects the last change
-	logs    []adminapi.LogCopy
-}
-
-// setDamage records the state of the current log and requests a new survey.
-func (s *logSurvey) setDamage(why string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if why != "" && s.damage != "" {
+// logFailed ends the node, or only its role if another node's log can help.
+func (n *Node) logFailed(err error) {
+	if n.repairable(err) {
+		n.mail.post(func(r *role) { r.damage(err) })
 		return
 	}
-	s.damage, s.current = why, false
-	s.changes++
-	poke(s.wake)
-}
-
-// surveyInterval is how soon the status stops listing a deleted quarantined log.
-const surveyInterval = 5 * time.Second
-
-func (n *Node) runSurvey(ctx context.Context) {
-	s, cfg := &n.logs, store.Config{Dir: n.cfg.DataDir, FS: n.cfg.FS}
-	tick := time.NewTicker(surveyInterval)
-	defer tick.Stop()
-	for {
-		s.mu.Lock()
-		damaged, changes, known := s.damage != "", s.changes, s.logs
-		if !s.current {
-			known = nil
-		}
-		s.mu.Unlock()
-		names, _ := store.QuarantinedLogs(cfg) // the store reports an unreadable directory
-		if damaged {
-			names = append(names, store.CurrentLog)
-		}
-		logs := surveyLogs(ctx, cfg, names, known)
-		s.mu.Lock()
-		s.logs, s.current = logs, s.changes == changes
-		s.mu.Unlock()
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wake:
-		case <-tick.C:
-		}
+	if errors.Is(err, repl.ErrBelowCommit) {
+		n.fail(fmt.Errorf("the leader lacks messages that were confirmed and that this node holds: %w. "+
+			"Keep %s to recover them (README, \"Storage faults\"), and start the node with another, empty data directory", err, n.cfg.DataDir))
+		return
 	}
+	n.fail(fmt.Errorf("write the log: %w", err))
 }
 
-// surveyLogs describes the named logs. It reads only those that are not known.
-func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
-	for _, name := range names {
-		if i := slices.IndexFunc(known, func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }); i >= 0 {
-			logs = append(logs, known[i])
-			continue
-		}
-		c, err := store.SurveyLog(ctx, cfg, name)
-		described := adminapi.LogCopy{Name: name, Usable: apiLogEnd(c.Usable), End: apiLogEnd(c.End)}
-		if err != nil {
-			described.Error = err.Error()
-		}
-		logs = append(logs, described)
+// scrubFound has damage of a log repaired if another node can help, and
+// otherwise says what an operator can do.
+func (n *Node) scrubFound(log *wal.Log, err error) {
+	if n.repairable(err) {
+		n.mail.post(func(r *role) {
+			if n.store.Log() == log { // not repaired meanwhile
+				r.damage(err)
+			}
+		})
+		return
 	}
-	return logs
-}
-
-// storage is the value of Status.Storage.
-func (n *Node) storage() *adminapi.Storage {
-	p, loss := n.store.Log().Positions(), n.store.Meta().Loss
-	s := &n.logs
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return &adminapi.Storage{End: apiLogEnd(record.LogEnd{Epoch: p.Epoch, Position: p.Append}), LostEnd: apiLogEnd(loss.Possible),
-		Corruption: s.damage, Surveyed: s.current, Logs: s.logs}
-}
-
-func apiLogEnd(e record.LogEnd) adminapi.LogEnd {
-	return adminapi.LogEnd{Epoch: uint64(e.Epoch), Position: uint64(e.Position)}
+	n.logs.setDamage(err.Error())
+	if n.repeats.allow(err.Error()) {
+		n.events.Add(adminapi.KindDamaged, uint64(n.sealed()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
+	}
 }

@@ -3,9 +3,13 @@ package node
 import (
 	"context"
 	"fmt"
+	"math"
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/admin/events"
+	"baton/node/internal/snapshots"
+	"baton/node/sleep"
 	"baton/store"
 	"baton/store/record"
 )
@@ -23,64 +27,71 @@ const (
 	trimTimeout = 10 * time.Second
 )
 
+// trimmer enforces retention: it deletes the log segments that no queue and no follower needs. Each
+// node decides by its own index.
+type trimmer struct {
+	cfg       *Config
+	store     *store.Store
+	snapshots *snapshots.Service
+	events    *events.Ring
+	// followerNeed returns the lowest position that a follower still needs. The result leading is
+	// false if this node is not the leader.
+	followerNeed func() (need record.Position, leading bool)
+
+	wake    chan struct{} // capacity 1; starts a round early
+	pending trimReport    // owned by run
+}
+
 // runTrim frees what no queue needs any more, on every node by its own index.
-func (n *Node) runTrim(ctx context.Context) {
-	tick := time.NewTicker(n.cfg.RetentionInterval)
+func (t *trimmer) run(ctx context.Context) {
+	tick := time.NewTicker(t.cfg.RetentionInterval)
 	defer tick.Stop()
-	var told trimReport
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-		case <-n.trimNow:
+		case <-t.wake:
 		}
-		did, err := n.trim(ctx)
+		did, err := t.trim(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		told.add(n, did, err)
+		t.report(did, err)
 	}
 }
 
-func (n *Node) trim(ctx context.Context) (store.Trimmed, error) {
-	free, err := n.store.Free()
+func (t *trimmer) trim(ctx context.Context) (store.Trimmed, error) {
+	free, err := t.store.Free()
 	if err != nil {
 		return store.Trimmed{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
-	n.held.bound(free)
-	to := n.retainFrom(free)
-	for limit := n.store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
-		did, err := n.store.Trim(ctx, limit)
+	t.limitPins(free)
+	to := t.retainFrom(free)
+	for limit := t.store.Log().Positions().Start + trimStep; limit < to; limit += trimStep {
+		did, err := t.store.Trim(ctx, limit)
 		if err != nil {
 			return did, err
 		}
 		if did.Segments > 0 {
-			n.trimSoon()
+			t.trimSoon()
 			return did, nil
 		}
 	}
-	return n.store.Trim(ctx, to)
+	return t.store.Trim(ctx, to)
 }
 
 // retainFrom is where the log must begin at the latest, when everything below
 // free could go. A leader keeps what a member still lacks, up to a bound: a
 // member that is behind it needs a copy of everything.
-func (n *Node) retainFrom(free record.Position) record.Position {
-	l, _ := n.leading()
-	if l == nil {
-		return below(free, followerKeeps*n.cfg.SegmentSize)
+func (t *trimmer) retainFrom(free record.Position) record.Position {
+	need, leading := t.followerNeed()
+	if !leading {
+		return below(free, followerKeeps*t.cfg.SegmentSize)
 	}
-	need, followers := free, l.leader.Status().Followers
-	if len(followers)+1 < n.replicas() {
-		need = 0 // a member that never came lacks everything
-	}
-	for _, f := range followers {
-		need = min(need, f.Flushed)
-	}
-	return max(need, below(free, n.cfg.RetainBytes))
+	return max(min(need, free), below(free, t.cfg.RetainBytes))
 }
 
 func below(p record.Position, bytes int64) record.Position {
@@ -88,7 +99,7 @@ func below(p record.Position, bytes int64) record.Position {
 }
 
 // trimSoon lets runTrim look again.
-func (n *Node) trimSoon() { poke(n.trimNow) }
+func (t *trimmer) trimSoon() { sleep.Wake(t.wake) }
 
 // trimReport gathers trims into few events, and says an error once.
 type trimReport struct {
@@ -98,9 +109,10 @@ type trimReport struct {
 	err      string
 }
 
-func (r *trimReport) add(n *Node, did store.Trimmed, err error) {
+func (t *trimmer) report(did store.Trimmed, err error) {
+	r := &t.pending
 	if err != nil && err.Error() != r.err {
-		n.cfg.Logger.Warn("could not shorten the log; trying again", "err", err)
+		t.cfg.Logger.Warn("could not shorten the log; trying again", "err", err)
 	}
 	r.err = ""
 	if err != nil {
@@ -115,8 +127,38 @@ func (r *trimReport) add(n *Node, did store.Trimmed, err error) {
 	if r.segments == 0 || time.Since(r.at) < trimEventInterval {
 		return
 	}
-	n.events.Add(adminapi.KindTrimmed, 0,
+	t.events.Add(adminapi.KindTrimmed, 0,
 		fmt.Sprintf("freed %d segments, %d bytes: the log begins at %d", r.segments, r.to-r.from, r.to),
 		"from", fmt.Sprint(r.from), "to", fmt.Sprint(r.to))
 	r.segments, r.at = 0, time.Now()
+}
+
+// limitPins releases all snapshot pins if they retain too much log below free. Otherwise a follower
+// that reads its snapshot more slowly than the log grows would fill the leader's disk.
+func (t *trimmer) limitPins(free record.Position) {
+	start := t.store.Log().Positions().Start
+	if free < start || int64(free-start) <= 2*(t.cfg.RetainBytes+t.cfg.SegmentSize) {
+		return
+	}
+	if released := t.snapshots.UnpinAll(); released > 0 {
+		t.cfg.Logger.Warn(fmt.Sprintf("gave up %d snapshots that kept %d bytes of log which no queue needs: give --retain-bytes more, or the follower a faster link",
+			released, free-start))
+	}
+}
+
+// followerNeed implements trimmer.followerNeed.
+func (n *Node) followerNeed() (need record.Position, leading bool) {
+	l, _ := n.state.leading()
+	if l == nil {
+		return 0, false
+	}
+	followers := l.leader.Status().Followers
+	if len(followers)+1 < n.replicas() {
+		return 0, true // a member that has never connected needs the whole log
+	}
+	need = math.MaxUint64
+	for _, f := range followers {
+		need = min(need, f.Flushed)
+	}
+	return need, true
 }

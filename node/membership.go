@@ -28,7 +28,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 			return nil, err
 		}
 	}
-	l, _ := n.leading()
+	l, _ := n.state.leading()
 	if l == nil {
 		return nil, fmt.Errorf("%w (%w)", election.ErrNotNow, ErrNotLeader)
 	}

@@ -16,8 +16,13 @@ import (
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/admin/metrics"
-	"baton/node/auth"
 	"baton/node/auth/certs"
+	"baton/node/internal/applier"
+	"baton/node/internal/fdlimit"
+	"baton/node/internal/host"
+	"baton/node/internal/rates"
+	"baton/node/internal/scrubber"
+	"baton/node/internal/snapshots"
 	"baton/repl"
 	"baton/repl/quorum"
 	"baton/store"
@@ -28,65 +33,52 @@ import (
 	"baton/zkclient/group"
 )
 
-// Node is one running broker node. Start it, then Run it.
+// Node is one broker node. Create it with [Start], then call [Node.Run].
 type Node struct {
 	cfg      Config
 	policy   quorum.Policy
-	process  string // random, tells this process's member nodes from another's
-	machine  string // as machineID has it
-	host     string // as ownHost has it
-	settings string // see there
+	process  string // random ID of this process, published in its member znode
+	host     host.Identity
+	settings string // cached result of Config.settings
 	started  time.Time
+	fdLimit  fdlimit.Limit
 	events   *events.Ring
-	audit    *audit.Log
+	repeats  repeatFilter
 	mail     *mailbox
+	state    roleState
 
-	disk    *vfs.Watch // all that the store does
-	health  healthState
-	store   *store.Store
-	applier *applier
-	server  *repl.Server
-	admin   *admin.Server
-	zk      *zkclient.Client
-	group   *group.Group
-	size    atomic.Int32 // of the cluster, as the role loop saw it last
+	certs certificates
+	users userFile
 
-	keys   *certs.Keys   // nil without TLS
-	users  *auth.Gate    // nil: anybody may connect
-	reload chan struct{} // capacity 1: wakes runReload
+	disk      *vfs.Watch // observes every file operation of the store
+	store     *store.Store
+	applier   *applier.Applier
+	snapshots *snapshots.Service
+	trimmer   *trimmer
+	halt      *haltTracker
+	logs      *logSurvey
 
-	adminAddr, replAddr string
-	files               files
+	server   *repl.Server
+	admin    *admin.Server
+	audit    *audit.Log
+	zk       *zkclient.Client
+	group    *group.Group
+	progress *progressRecord
 
-	trimNow     chan struct{} // capacity 1: wakes runTrim
-	refusals    refusals
-	held        heldSnapshots
-	progress    progressRecord
-	logs        logSurvey
-	rates       rates
-	clientRates rates
+	health                  healthMonitor
+	sampler                 *sampler
+	queueRates, clientRates rates.Tracker
 
-	wg     sync.WaitGroup // writes to ZooKeeper under way
-	failed chan error     // capacity 1: the first error that ends the node
-	stop   chan struct{}  // closed by Shutdown
-	// The log was replaced, both of capacity 1: for kickOnWrites and runApplier.
-	replaced chan struct{}
-	once     sync.Once
-	unplug   sync.Once // closes what others reach
+	adminAddr, replAddr string       // local addresses of the listeners
+	size                atomic.Int32 // cluster size as last seen by the role loop
 
-	mu struct { // a leaf: nothing is called while it is held
-		sync.Mutex
-		role       roleStatus
-		leadership *leadership
-		follower   *repl.Follower
-		leaderAt   adminapi.Addresses // of whom follower follows
-		process    adminapi.Process   // by runFigures
-		alarms     []string           // by runFigures as well
-		totals     totals
-		halt       *adminapi.Halt // nil while all can be applied
-		keysError  string         // why the certificates that are there now are not in use
-		usersError string         // why the file of users as it is now is not in use
-	}
+	wg       sync.WaitGroup // background calls started by the role loop
+	failed   chan error     // capacity 1; holds the first fatal error
+	stop     chan struct{}  // closed by Shutdown
+	reload   chan struct{}  // capacity 1; wakes runReload
+	replaced chan struct{}  // capacity 1; wakes runApplier after the log was replaced
+	once     sync.Once      // closes the stop channel
+	unplug   sync.Once      // closes the listeners and the ZooKeeper session
 }
 
 // eventsKept is how many events a node remembers for consoles that come late.
@@ -105,13 +97,13 @@ func Start(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), trimNow: make(chan struct{}, 1),
+	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.settings(), fdLimit: fdlimit.Current(),
 		events: events.New(cfg.ID, eventsKept, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
-	n.machine, n.settings = machineID(), cfg.settings()
-	n.refusals.n, n.held.n, n.logs.wake = n, n, make(chan struct{}, 1)
-	n.files = files{filesLimit(), cfg.Logger}
-	n.mu.role = roleStatus{role: adminapi.RoleStarting}
+	n.certs = certificates{cfg: &n.cfg, events: n.events}
+	n.users = userFile{cfg: &n.cfg, events: n.events}
+	n.health.n = n
+	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
 	if err := n.open(); err != nil {
 		n.close()
 		return nil, err
@@ -122,20 +114,20 @@ func Start(cfg Config) (*Node, error) {
 // open starts the parts in their order. What it opened is closed by close.
 func (n *Node) open() error {
 	cfg := n.cfg
-	if err := errors.Join(n.openKeys(), n.openUsers()); err != nil {
+	if err := errors.Join(n.certs.load(), n.users.load()); err != nil {
 		return err
 	}
 	dialZK, err := certs.DialZooKeeper(cfg.ZKTLS, cfg.ZK)
 	if err != nil {
 		return configError{fmt.Errorf("--zk-tls: %w", err)}
 	}
-	if err := n.files.check(cfg.Limits.Server.MaxConnections); err != nil {
+	if err := n.fdLimit.Check(cfg.Limits.Server.MaxConnections, cfg.Logger); err != nil {
 		return err
 	}
 	if err := resolveZooKeeper(cfg); err != nil {
 		return err
 	}
-	n.host = ownHost(cfg.ZK)
+	n.host = host.Detect(cfg.ZK)
 	if err := cfg.clientPortsFree(); err != nil {
 		return err
 	}
@@ -159,32 +151,49 @@ func (n *Node) open() error {
 	opened := make(chan struct{})
 	defer close(opened)
 	go n.runPatience(opened)
-	n.store, err = store.Open(store.Config{Dir: cfg.DataDir, FS: n.disk, SegmentSize: cfg.SegmentSize, FlushInterval: n.flushInterval(),
-		Quarantine: n.hasPeers(), DurableCommits: n.durableCommits(), Logger: cfg.Logger})
-	if err != nil {
+	progress := progressFile{n.disk, filepath.Join(cfg.DataDir, progressFileName)}
+	// After a membership change, only the progress record shows the size of the cluster.
+	if err := n.openStore(cfg.Replicas > 1 || len(progress.read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
-	if err := n.store.SetIdentity("", cfg.ID); err != nil {
-		return errors.Join(err, replLn.Close(), adminLn.Close())
-	}
-	n.noteRecovery()
-	n.loadProgress()
-	n.applier = newApplier(n.store)
-	n.applier.halted = n.halted
-	n.applier.commit(n.store.Recovered().Log.Commit) // more than was applied if that halted
-	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.secured(portRepl, replLn), Vouch: n.vouch, Identity: n.identity,
-		Sealed: n.sealed, DeadAfter: cfg.ElectionTimeout, Refused: n.refusals.add, Logger: cfg.Logger})
+	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.secured(portRepl, replLn), Vouch: n.certs.vouch, Identity: n.identity,
+		Sealed: n.sealed, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.secured(portAdmin, guarded{adminLn, n.files}), Node: n, Operator: operator{n}, Events: n.events,
-		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users, Audit: n.audit, Claimed: n.claimedBy, Logger: cfg.Logger})
-	n.zk, err = zkclient.Connect(zkclient.Config{Servers: cfg.ZK, First: beside(cfg.ZK), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
+	n.admin = admin.Start(admin.Config{Listener: n.certs.secured(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Events: n.events,
+		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.claimedBy, Logger: cfg.Logger})
+	n.zk, err = zkclient.Connect(zkclient.Config{Servers: cfg.ZK, First: host.LocalServer(cfg.ZK), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
 	if err != nil {
 		return err
 	}
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
+	n.progress = &progressRecord{cfg: &n.cfg, file: progress, store: n.store, group: n.group}
+	n.progress.load()
+	return nil
+}
+
+// openStore recovers the store and creates the components that work on it. If the node has peers,
+// a corrupt log is quarantined, because a leader can replace it.
+func (n *Node) openStore(hasPeers bool) (err error) {
+	cfg := &n.cfg
+	n.store, err = store.Open(store.Config{Dir: cfg.DataDir, FS: n.disk, SegmentSize: cfg.SegmentSize, FlushInterval: n.flushInterval(),
+		Quarantine: hasPeers, DurableCommits: n.durableCommits(hasPeers), Logger: cfg.Logger})
+	if err != nil {
+		return err
+	}
+	n.snapshots = snapshots.New(n.store)
+	if err := n.store.SetIdentity("", cfg.ID); err != nil {
+		return err
+	}
+	n.noteRecovery()
+	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
+	n.applier = applier.New(n.store, n.halt.update)
+	n.applier.Commit(n.store.Recovered().Log.Commit) // exceeds the applied position if recovery halted
+	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, followerNeed: n.followerNeed, wake: make(chan struct{}, 1)}
+	n.logs = &logSurvey{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
+	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.alarms}
 	return nil
 }
 
@@ -195,15 +204,16 @@ func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.Shutdown)()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the loops are needed for the hand-over
 	defer cancel()
+	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubPause, Logger: n.cfg.Logger, OnCorruption: n.scrubFound}
 	var loops sync.WaitGroup
 	loops.Go(func() { n.runApplier(ctx) })
-	loops.Go(func() { n.runTrim(ctx) })
-	loops.Go(func() { n.runScrub(ctx) })
-	loops.Go(func() { n.runSurvey(ctx) })
-	loops.Go(func() { n.runProgressCopy(ctx) })
+	loops.Go(func() { n.trimmer.run(ctx) })
+	loops.Go(func() { scrub.Run(ctx) })
+	loops.Go(func() { n.logs.run(ctx) })
+	loops.Go(func() { n.progress.run(ctx, func() { n.mail.post((*role).noteOwnProgress) }) })
 	loops.Go(func() { n.runRole(ctx) })
-	loops.Go(func() { n.runWatch(ctx) })
-	loops.Go(func() { n.runFigures(ctx) })
+	loops.Go(func() { n.health.run(ctx) })
+	loops.Go(func() { n.sampler.run(ctx) })
 	loops.Go(func() { n.runReload(ctx) })
 	var err error
 	select {
@@ -221,7 +231,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.wg.Wait()
 		last, cancel := context.WithTimeout(context.Background(), progressInterval)
 		defer cancel()
-		n.copyProgress(last)
+		n.progress.save(last)
 		n.close()
 	}))
 }
@@ -237,35 +247,10 @@ func (n *Node) fail(err error) {
 	}
 }
 
-func (n *Node) noteRecovery() {
-	rec := n.store.Recovered()
-	p := n.store.Log().Positions()
-	text := fmt.Sprintf("recovered a log of %d bytes in %s", p.Append-p.Start, rec.Took.Round(time.Millisecond))
-	if rec.Log.TornBytes > 0 {
-		text += fmt.Sprintf(", cut a torn tail of %d bytes", rec.Log.TornBytes)
-	}
-	if rec.Log.TornCopy != "" {
-		text += " (saved in " + rec.Log.TornCopy + ")"
-	}
-	if rec.MetaLost != "" {
-		n.events.Add(adminapi.KindDamaged, 0, "META is unusable, joining as a new disk with the existing log: "+rec.MetaLost)
-	}
-	if rec.Quarantined != "" {
-		n.events.Add(adminapi.KindDamaged, 0, "corrupt log quarantined, waiting for a leader to repair it: "+rec.Quarantined)
-	}
-	if rec.LogLost {
-		text += "; its log was gone, so it begins as a new disk"
-	}
-	if rec.IndexRebuilt != "" {
-		text += "; the index was rebuilt: " + rec.IndexRebuilt
-	}
-	n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append))
-}
-
 // durableCommits reports whether the sync policy puts every committed batch on
 // stable storage that the next election takes into account.
-func (n *Node) durableCommits() bool {
-	return n.policy&quorum.QuorumDisk != 0 || n.policy&quorum.LocalDisk != 0 && !n.hasPeers()
+func (n *Node) durableCommits(hasPeers bool) bool {
+	return n.policy&quorum.QuorumDisk != 0 || n.policy&quorum.LocalDisk != 0 && !hasPeers
 }
 
 // flushInterval lets the log flush lazily when no policy waits for a disk.
@@ -286,7 +271,7 @@ func (n *Node) sealed() record.Epoch { return n.store.Meta().Sealed }
 
 // knownCommit is how much of the own log is known to be committed.
 func (n *Node) knownCommit() record.Position {
-	return min(n.applier.position(), n.store.Log().Positions().Append)
+	return min(n.applier.Committed(), n.store.Log().Positions().Append)
 }
 
 // replLog is the log as replication may use it: a truncation goes through the
@@ -295,28 +280,11 @@ func (n *Node) replLog() repl.Log { return truncatingLog{n.store.Log(), n.applie
 
 type truncatingLog struct {
 	*wal.Log
-	applier *applier
+	applier *applier.Applier
 }
 
 func (l truncatingLog) TruncateTo(to record.Position) error {
-	return l.applier.truncate(to)
-}
-
-func (n *Node) setLeadership(l *leadership) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if l == nil && n.mu.leadership != nil {
-		n.mu.totals.add(n.mu.leadership)
-	}
-	n.mu.leadership = l
-}
-
-// leading returns the leadership of this node, nil if it has none, and who leads as
-// far as it knows.
-func (n *Node) leading() (l *leadership, leader string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return n.mu.leadership, n.mu.role.leader
+	return l.applier.Truncate(to)
 }
 
 // notLeader is ErrNotLeader for people.
@@ -325,12 +293,6 @@ func (n *Node) notLeader(leader string) error {
 		return fmt.Errorf("%w: %s does; ask it", ErrNotLeader, leader)
 	}
 	return ErrNotLeader
-}
-
-func (n *Node) setFollower(f *repl.Follower, leader adminapi.Addresses) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.mu.follower, n.mu.leaderAt = f, leader
 }
 
 func listen(flag, addr string) (net.Listener, error) {
@@ -349,4 +311,29 @@ func portFree(flag, addr string) error {
 		return err
 	}
 	return ln.Close()
+}
+
+// runApplier applies what is committed. If the log turns out to be damaged it
+// waits for another one.
+func (n *Node) runApplier(ctx context.Context) {
+	for {
+		err := n.applier.Run(ctx)
+		if err == nil {
+			return
+		}
+		abandoned := errors.Is(err, store.ErrAbandoned)
+		if !abandoned && !n.repairable(err) {
+			n.fail(fmt.Errorf("apply the log to the index: %w", err))
+			return
+		}
+		if !abandoned {
+			n.mail.post(func(r *role) { r.damage(err) })
+		}
+		select {
+		case <-n.replaced:
+			n.applier.Wake()
+		case <-ctx.Done():
+			return
+		}
+	}
 }

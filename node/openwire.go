@@ -63,7 +63,7 @@ func (n *Node) openwireDoor() (*connector.Listener, error) {
 		return nil, nil
 	}
 	p := openwireserver.New(openwireserver.Config{BrokerID: n.brokerID(), Version: n.cfg.Version})
-	return &connector.Listener{Listener: ln, Protocol: p, Port: n.port(portOpenwire)}, nil
+	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.port(portOpenwire)}, nil
 }
 
 // brokerID is the cluster's name for clients, which stays the same whoever leads.

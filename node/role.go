@@ -90,15 +90,15 @@ func (r *role) see(s group.Snapshot) {
 func (r *role) turn() time.Duration {
 	if !r.joined {
 		if why, ok := r.mayJoin(); !ok {
-			r.n.setRoleStatus(r.outside(why))
+			r.n.state.setStatus(r.outside(why))
 			return claimInterval / 10
 		}
 	}
 	if why, ok := r.placed(); !ok && !r.joined {
-		r.n.setRoleStatus(r.outside(why))
+		r.n.state.setStatus(r.outside(why))
 		return claimInterval / 10
 	}
-	r.Trouble = r.n.trouble()
+	r.Trouble = r.n.health.trouble()
 	r.yieldToRestored()
 	r.adoptCluster()
 	wake, idle := r.Turn()
@@ -106,7 +106,7 @@ func (r *role) turn() time.Duration {
 	if !idle {
 		r.n.cfg.Logger.Error("the role loop does not come to rest, trying again", "step", r.last.Kind.String(), "reason", r.last.Reason)
 	}
-	r.n.setRoleStatus(r.status(r.last))
+	r.n.state.setStatus(r.status(r.last))
 	return wake
 }
 

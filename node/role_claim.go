@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/internal/host"
 	"baton/zkclient/group"
 )
 
@@ -90,14 +91,14 @@ func (r *role) ask(m group.Member) {
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
 		id, err := adminapi.Identity{}, error(syscall.ECONNREFUSED)
-		away := m.Data.Machine != "" && m.Data.Machine != n.machine
+		away := m.Data.Machine != "" && m.Data.Machine != n.host.Machine
 		switch {
-		case away && onLoopback(m.Data.Admin):
+		case away && host.IsLoopback(m.Data.Admin):
 			err = errElsewhere
 		case away || m.Data.Admin != n.adminAddress():
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
-			id, err = (&adminapi.Client{Address: m.Data.Admin, HTTP: n.peerHTTP()}).Claim(ctx, n.adminAddress())
+			id, err = (&adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.peerHTTP()}).Claim(ctx, n.adminAddress())
 			if err == nil && id.Process == n.process {
 				err = errElsewhere
 			}
@@ -128,14 +129,6 @@ func (r *role) claimed(m group.Member, node string, err error) {
 	}
 	if c.reason != was {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), c.reason)
-	}
-}
-
-// claimedBy notes that another process asked for this node's id.
-func (n *Node) claimedBy(by string) {
-	if n.refusals.news("claim "+by, time.Now()) {
-		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealed()),
-			fmt.Sprintf("another process (admin %s) would join as %s and was refused: give it an --id and a --data-dir of its own", by, n.cfg.ID), "peer", n.cfg.ID)
 	}
 }
 

@@ -24,11 +24,11 @@ func (r *role) Follow(s election.Step) bool {
 		Identity: r.n.identity(), Leader: s.Leader, Address: address, Epoch: s.Epoch,
 		Log: r.n.replLog(), Policy: r.n.policy, Commit: r.n.knownCommit(),
 		Applied:   func() record.Position { p, _ := r.n.store.Applied(); return p },
-		Snapshots: snapshots{r.n}, Whole: r.Self.Damaged != "",
+		Snapshots: r.n.snapshots, Whole: r.Self.Damaged != "",
 		Seal: r.n.store.Seal, Sealed: r.n.sealed,
 		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, Patience: &r.patience,
-		Dial:     r.n.dialLeader(s.Leader, secure),
-		Listener: r.n.followerListener(r.followGen, s),
+		Dial:     r.n.certs.dialLeader(s.Leader, secure),
+		Listener: r.followerListener(s),
 		Logger:   r.n.cfg.Logger,
 	})
 	if err != nil {
@@ -36,7 +36,7 @@ func (r *role) Follow(s election.Step) bool {
 		return false
 	}
 	r.follower = f
-	r.n.setFollower(f, r.addressesOf(s.Leader))
+	r.n.state.setFollower(f, r.addressesOf(s.Leader))
 	return true
 }
 
@@ -46,10 +46,10 @@ func (r *role) StopFollowing() {
 		return // it could not begin, which ends the node
 	}
 	r.follower.Stop()
-	r.n.applier.limit(r.n.store.Log().Positions().Append)
+	r.n.applier.LimitCommit(r.n.store.Log().Positions().Append)
 	r.follower = nil
 	r.followGen++
-	r.n.setFollower(nil, adminapi.Addresses{})
+	r.n.state.setFollower(nil, adminapi.Addresses{})
 }
 
 // addressesOf are those that a member has published.
@@ -64,7 +64,8 @@ func (r *role) addressesOf(node string) (a adminapi.Addresses) {
 
 // followerListener turns the link's callbacks into events and posts to the
 // role loop. gen guards against the last words of a link that was replaced.
-func (n *Node) followerListener(gen uint64, s election.Step) repl.FollowerListener {
+func (r *role) followerListener(s election.Step) repl.FollowerListener {
+	n, gen := r.n, r.followGen
 	post := func(f func(*role)) {
 		n.mail.post(func(r *role) {
 			if r.followGen == gen {
@@ -86,7 +87,7 @@ func (n *Node) followerListener(gen uint64, s election.Step) repl.FollowerListen
 			post(func(r *role) { r.LinkIsDead() })
 			go n.verifyZooKeeper()
 		},
-		Commit: n.applier.commit,
+		Commit: n.applier.Commit,
 		Truncated: func(from, to record.Position, tail record.Epoch) {
 			n.events.Add(adminapi.KindTruncated, epoch,
 				fmt.Sprintf("moved a divergent tail of epoch %d aside: bytes %d to %d were never committed", tail, from, to),

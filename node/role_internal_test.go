@@ -9,6 +9,7 @@ import (
 
 	"baton/node/admin/adminapi"
 	"baton/node/admin/events"
+	"baton/node/internal/host"
 	"baton/repl/election"
 	"baton/store"
 	"baton/zkclient/group"
@@ -85,7 +86,7 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 		"neither, as with the defaults": {"[::1]:1", on("there", "127.0.0.1:1"), "n2 runs on another machine and cannot reach n1 at [::1]:1", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, machine: "here", host: "10.0.0.1", adminAddr: c.admin, replAddr: "10.0.0.1:9",
+			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, adminAddr: c.admin, replAddr: "10.0.0.1:9",
 				events: events.New("n1", 8, nil), failed: make(chan error, 1)}
 			r := &role{Loop: &election.Loop{}, n: n, snap: group.Snapshot{Connected: true, Members: []group.Member{c.member}}}
 			why, ok := r.placed()
@@ -95,11 +96,6 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 			require.Len(t, n.failed, map[bool]int{true: 1}[c.own])
 		})
 	}
-	n := &Node{host: "10.0.0.1"}
-	require.Equal(t, "10.0.0.1:7", n.published("", "[::]:7"))
-	require.Equal(t, "10.0.0.1:7", n.published("", ":7"))
-	require.Equal(t, "127.0.0.1:7", n.published("", "127.0.0.1:7"))
-	require.Equal(t, "baton.example:7", n.published("baton.example:7", "0.0.0.0:7"))
 }
 
 // A twin that removed the member node of a process has joined after it: the

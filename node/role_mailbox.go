@@ -1,6 +1,10 @@
 package node
 
-import "sync"
+import (
+	"sync"
+
+	"baton/node/sleep"
+)
 
 // mailbox carries what happened elsewhere into the role loop. Posting never
 // blocks, for the posters are goroutines of the replication and ZooKeeper
@@ -18,7 +22,7 @@ func (m *mailbox) post(f func(*role)) {
 	m.mu.Lock()
 	m.list = append(m.list, f)
 	m.mu.Unlock()
-	poke(m.signal)
+	sleep.Wake(m.signal)
 }
 
 func (m *mailbox) drain() []func(*role) {

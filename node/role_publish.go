@@ -89,11 +89,11 @@ func (r *role) Publish(decision election.Decision) {
 		ID: cfg.Group, Position: -1, Weight: cfg.Weight,
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
-		State: r.roleName(), Clients: r.n.published(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.wonFor,
-		Process: r.n.process, Machine: r.n.machine, Trouble: r.n.trouble(), Replicas: cfg.Replicas,
+		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.wonFor,
+		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.trouble(), Replicas: cfg.Replicas,
 		Format: int(record.Newest), Restored: r.restoredEnd(),
 	}
-	if r.n.halt() != nil { // it could not serve: whoever can wins a tie
+	if r.n.halt.current.Load() != nil { // it could not serve: whoever can wins a tie
 		d.Weight = math.MinInt32
 	}
 	if d.Trouble == "" {
@@ -103,7 +103,7 @@ func (r *role) Publish(decision election.Decision) {
 	loss := r.Self.PublishedLoss()
 	d.Loss = group.Loss{Known: logEndData(loss.Known), Possible: logEndData(loss.Possible)}
 	if r.leadership != nil {
-		if d.Address = addressScheme + r.n.replAddress(); r.n.keys != nil {
+		if d.Address = addressScheme + r.n.replAddress(); r.n.certs.keys != nil {
 			d.Address = secureScheme + r.n.replAddress()
 		}
 	}

@@ -36,7 +36,7 @@ func (n *Node) finish(closeAll func()) error {
 
 // abandon closes what others reach, without waiting for those who serve them.
 func (n *Node) abandon() {
-	l, _ := n.leading()
+	l, _ := n.state.leading()
 	if l != nil {
 		l.cutOff()
 		l.leader.End(errSteppedDown)
@@ -55,9 +55,9 @@ func (n *Node) abandon() {
 // close stops what open started, in the opposite order.
 func (n *Node) close() {
 	n.disconnect()
-	n.held.close()
 	n.audit.Close()
 	if n.store != nil {
+		n.snapshots.Close()
 		n.logClosed("store", n.store.Close())
 	}
 }

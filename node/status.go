@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -22,12 +21,6 @@ type roleStatus struct {
 	epoch, sealed       uint64
 	eid                 string
 	registered          []string
-}
-
-func (n *Node) setRoleStatus(s roleStatus) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.mu.role = s
 }
 
 // status describes the role after a decision.
@@ -81,11 +74,9 @@ func (r *role) roleName() string {
 
 // Status answers GET /v1/status.
 func (n *Node) Status() adminapi.Status {
-	n.mu.Lock()
-	rs, l, f, leaderAt := n.mu.role, n.mu.leadership, n.mu.follower, n.mu.leaderAt
-	n.mu.Unlock()
-	rs, l = n.soon(rs, l)
-	if why := n.trouble(); why != "" && (l == nil || rs.reason == "") {
+	v := n.state.currentView()
+	rs, l, f := v.status, v.leadership, v.follower
+	if why := n.health.trouble(); why != "" && (l == nil || rs.reason == "") {
 		rs.reason = why // whatever else there is waits for it
 	}
 	meta := n.store.Meta()
@@ -93,26 +84,24 @@ func (n *Node) Status() adminapi.Status {
 		Node: n.cfg.ID, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: n.cfg.Version,
 		PID: processID, StartedAt: n.started, Now: time.Now(),
 		Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
-		Addresses: adminapi.Addresses{Stomp: n.published(n.cfg.AdvertiseStomp, n.cfg.ListenStomp), Repl: n.replAddress(), Admin: n.adminAddress()},
-		Sync:      n.policy.String(), Settings: n.sharedSettings(),
+		Addresses: adminapi.Addresses{Stomp: n.host.Advertise(n.cfg.AdvertiseStomp, n.cfg.ListenStomp), Repl: n.replAddress(), Admin: n.adminAddress()},
+		Sync:      n.policy.String(), Settings: n.settings + " users=" + n.users.digest(),
 		Quorum:    adminapi.Quorum{Replicas: n.replicas(), Size: quorum.Size(n.replicas())},
-		ZooKeeper: n.zookeeper(rs), Process: n.processFigures(), Security: n.security(),
+		ZooKeeper: n.zookeeper(rs), Security: n.certs.describe(),
 	}
-	s.Users, s.Storage = n.describeUsers(), n.storage()
-	n.mu.Lock()
-	s.Alarms = n.mu.alarms
-	n.mu.Unlock()
+	s.Users, s.Storage = n.users.describe(), n.logs.describe()
+	s.Process, s.Alarms = n.sampler.latestSample()
 	n.positions(&s)
-	n.counters(&s, l)
+	n.counters(&s, v.totals, l)
 	switch {
 	case l != nil:
 		l.describe(&s)
 	case f != nil:
 		describeLink(&s, f)
-		s.Link.Stomp, s.Link.Admin = leaderAt.Stomp, leaderAt.Admin
+		s.Link.Stomp, s.Link.Admin = v.leaderAt.Stomp, v.leaderAt.Admin
 	}
 	s.Usage = n.usage(&s)
-	n.showHalt(&s)
+	n.addHalt(&s)
 	return s
 }
 
@@ -137,28 +126,12 @@ func (n *Node) usage(s *adminapi.Status) (u adminapi.Usage) {
 	return u
 }
 
-// soon is what the role loop will say as soon as the disk lets it.
-func (n *Node) soon(rs roleStatus, l *leadership) (roleStatus, *leadership) {
-	if l == nil {
-		return rs, nil
-	}
-	if why := l.gone.Load(); why != nil {
-		rs.role, rs.state, rs.reason, rs.leader = adminapi.RoleElecting, adminapi.StateWaiting, *why, ""
-		return rs, nil
-	}
-	if why := l.away.Load(); why != nil {
-		rs.state, rs.reason = adminapi.StateNoQuorum, *why
-	}
-	return rs, l
-}
-
 // Passage answers GET /v1/passage.
 func (n *Node) Passage(position uint64) adminapi.Passage {
 	p := record.Position(position)
-	n.mu.Lock()
-	leads := n.mu.leadership != nil
-	n.mu.Unlock()
-	out := adminapi.Passage{Leads: leads, Committed: n.applier.committed.When(p), Applied: n.applier.applied.When(p)}
+	l, _ := n.state.leading()
+	out := adminapi.Passage{Leads: l != nil}
+	out.Committed, out.Applied = n.applier.Times(p)
 	out.Written, out.Flushed = n.store.Log().Passed(p)
 	out.Now = time.Now()
 	return out
@@ -207,10 +180,7 @@ func (l *leadership) figures() (b broker.Stats, receipts, commits uint64) {
 	return b, receipts, l.commits.Load()
 }
 
-func (n *Node) counters(s *adminapi.Status, l *leadership) {
-	n.mu.Lock()
-	t := n.mu.totals
-	n.mu.Unlock()
+func (n *Node) counters(s *adminapi.Status, t totals, l *leadership) {
 	w := n.store.Log().Metrics()
 	s.Counters = adminapi.Counters{Batches: w.Batches, Flushes: w.Flushes,
 		Delivered: t.delivered, Receipts: t.receipts, Commits: t.commits}
@@ -234,26 +204,23 @@ func (n *Node) Queues() []adminapi.Queue {
 	} else {
 		list = broker.Sorted(broker.Rows(brokerIndex{n.store}))
 	}
-	n.rates.fill(list, time.Now())
+	n.queueRates.FillQueues(list, time.Now())
 	return list
 }
 
-// runFigures keeps the figures of the process up to date. Nobody who asks for them
-// waits for a disk that stands still.
-func (n *Node) runFigures(ctx context.Context) {
-	for {
-		began := time.Now()
-		p := processFigures(n.cfg.DataDir)
-		if b, err := n.store.DiskBytes(); err == nil {
-			p.StoreBytes = uint64(b)
-		}
-		alarms := n.alarms()
-		n.mu.Lock()
-		n.mu.process, n.mu.alarms = p, alarms
-		n.mu.Unlock()
-		if !rest(ctx, max(time.Second, 100*time.Since(began))) { // a large store has many files
-			return
-		}
+func (n *Node) replAddress() string  { return n.host.Advertise(n.cfg.AdvertiseRepl, n.replAddr) }
+func (n *Node) adminAddress() string { return n.host.Advertise(n.cfg.AdvertiseAdmin, n.adminAddr) }
+
+// showHalt adds to a status that the node stands in front of a batch.
+func (n *Node) addHalt(s *adminapi.Status) {
+	h := n.halt.current.Load()
+	if h == nil {
+		return
+	}
+	s.Halt, s.Reason = h, h.String()
+	s.Positions.Commit = max(s.Positions.Commit, uint64(n.knownCommit()))
+	if s.Role == adminapi.RoleLeader && s.State == adminapi.StatePromoting {
+		s.State = adminapi.StateHalted
 	}
 }
 
@@ -263,7 +230,7 @@ const alarmsShown = 5
 // alarms says which queues are over the thresholds of their policies, nil unless this node
 // leads.
 func (n *Node) alarms() (list []string) {
-	if l, _ := n.leading(); l == nil || !slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm != policy.Alarm{} }) {
+	if l, _ := n.state.leading(); l == nil || !slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm != policy.Alarm{} }) {
 		return nil
 	}
 	more := 0
@@ -281,16 +248,3 @@ func (n *Node) alarms() (list []string) {
 	}
 	return list
 }
-
-func (n *Node) processFigures() adminapi.Process {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	p := n.mu.process
-	if n.cfg.LogDropped != nil {
-		p.LogDropped = n.cfg.LogDropped()
-	}
-	return p
-}
-
-func (n *Node) replAddress() string  { return n.published(n.cfg.AdvertiseRepl, n.replAddr) }
-func (n *Node) adminAddress() string { return n.published(n.cfg.AdvertiseAdmin, n.adminAddr) }

@@ -1,13 +1,59 @@
 package node
 
 import (
+	"context"
 	"runtime"
+	"sync"
+	"time"
 
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
 	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+	"baton/store"
 )
+
+// sampler collects in the background the parts of the status that are slow to compute. A status
+// request therefore never waits for a stalled disk.
+type sampler struct {
+	cfg    *Config
+	store  *store.Store
+	alarms func() []string
+
+	mu         sync.Mutex
+	process    adminapi.Process
+	lastAlarms []string
+}
+
+// run takes a sample at most once a second until ctx ends.
+func (s *sampler) run(ctx context.Context) {
+	for {
+		began := time.Now()
+		p := processFigures(s.cfg.DataDir)
+		if b, err := s.store.DiskBytes(); err == nil {
+			p.StoreBytes = uint64(b)
+		}
+		alarms := s.alarms()
+		s.mu.Lock()
+		s.process, s.lastAlarms = p, alarms
+		s.mu.Unlock()
+		// Measuring a large store is slow. Spend at most 1% of the time on it.
+		if !sleep.For(ctx, max(time.Second, 100*time.Since(began))) {
+			return
+		}
+	}
+}
+
+func (s *sampler) latestSample() (p adminapi.Process, alarms []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	p = s.process
+	if s.cfg.LogDropped != nil {
+		p.LogDropped = s.cfg.LogDropped()
+	}
+	return p, s.lastAlarms
+}
 
 // processFigures reads what the operating system says about this process and
 // about the file system below dir. Figures that cannot be read stay 0.

@@ -20,3 +20,12 @@ func For(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+// Wake signals the goroutine that waits on c, and never blocks. The channel must have capacity 1, so
+// that repeated signals collapse into one.
+func Wake(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

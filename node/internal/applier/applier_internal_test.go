@@ -1,4 +1,4 @@
-package node
+package applier
 
 import (
 	"context"
@@ -14,34 +14,34 @@ import (
 	"baton/store/record"
 )
 
-// fakeMachine applies up to the end of its log at once.
-type fakeMachine struct {
+// fakeStore applies up to the end of its log at once.
+type fakeStore struct {
 	mu           sync.Mutex
 	end, applied record.Position
 	err          error
 }
 
-func (m *fakeMachine) Apply(to record.Position, _ index.Sink) error {
+func (m *fakeStore) Apply(to record.Position, _ index.Sink) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.applied = max(m.applied, min(to, m.end))
 	return m.err
 }
 
-func (m *fakeMachine) Applied() (record.Position, uint64) {
+func (m *fakeStore) Applied() (record.Position, uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.applied, 0
 }
 
-func (m *fakeMachine) Truncate(to record.Position) error {
+func (m *fakeStore) Truncate(to record.Position) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.end, m.applied = min(m.end, to), min(m.applied, to)
 	return nil
 }
 
-func (m *fakeMachine) grow(to record.Position) {
+func (m *fakeStore) grow(to record.Position) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.end = to
@@ -50,33 +50,33 @@ func (m *fakeMachine) grow(to record.Position) {
 func TestApplier(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	m := &fakeMachine{end: 100}
-	a := newApplier(m)
+	m := &fakeStore{end: 100}
+	a := New(m, nil)
 	ended := make(chan error, 1)
-	go func() { ended <- a.runApply(ctx) }()
+	go func() { ended <- a.Run(ctx) }()
 
-	a.commit(40)
-	require.NoError(t, a.wait(ctx, 40))
-	a.commit(30)
-	require.EqualValues(t, 40, a.position(), "what is committed stays so")
+	a.Commit(40)
+	require.NoError(t, a.Wait(ctx, 40))
+	a.Commit(30)
+	require.EqualValues(t, 40, a.Committed(), "what is committed stays so")
 
-	a.commit(150) // known before the records are there
-	require.NoError(t, a.wait(ctx, 100))
+	a.Commit(150) // known before the records are there
+	require.NoError(t, a.Wait(ctx, 100))
 	short, stop := context.WithCancel(ctx)
 	stop()
-	require.ErrorIs(t, a.wait(short, 150), context.Canceled)
+	require.ErrorIs(t, a.Wait(short, 150), context.Canceled)
 	m.grow(200) // and it finds them by itself
-	require.NoError(t, a.wait(ctx, 150))
+	require.NoError(t, a.Wait(ctx, 150))
 
-	require.NoError(t, a.truncate(120))
-	require.EqualValues(t, 120, a.position(), "what is cut is not committed")
+	require.NoError(t, a.Truncate(120))
+	require.EqualValues(t, 120, a.Committed(), "what is cut is not committed")
 
 	m.mu.Lock()
 	m.err = errors.New("disk gone")
 	m.mu.Unlock()
-	a.commit(180)
+	a.Commit(180)
 	require.ErrorContains(t, <-ended, "disk gone")
-	require.ErrorContains(t, a.wait(ctx, 180), "disk gone", "who waits is told")
+	require.ErrorContains(t, a.Wait(ctx, 180), "disk gone", "who waits is told")
 }
 
 // TestApplierGathers shows who has to wait for the index, in virtual time:
@@ -84,10 +84,10 @@ func TestApplier(t *testing.T) {
 func TestApplierGathers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		m := &fakeMachine{end: 1000}
-		a := newApplier(m)
+		m := &fakeStore{end: 1000}
+		a := New(m, nil)
 		ended := make(chan error, 1)
-		go func() { ended <- a.runApply(ctx) }()
+		go func() { ended <- a.Run(ctx) }()
 		took := func(f func()) time.Duration {
 			began := time.Now()
 			f()
@@ -99,20 +99,20 @@ func TestApplierGathers(t *testing.T) {
 			return at
 		}
 
-		a.commit(10)
+		a.Commit(10)
 		require.EqualValues(t, 0, applied(), "a follower gathers what is committed")
-		pause := time.NewTimer(applyPause)
+		pause := time.NewTimer(followerDelay)
 		<-pause.C
 		require.EqualValues(t, 10, applied())
 
-		a.commit(20)
+		a.Commit(20)
 		require.EqualValues(t, 10, applied())
-		require.Zero(t, took(func() { require.NoError(t, a.wait(ctx, 20)) }), "who waits does not wait for more")
-		a.commit(30)
-		require.Zero(t, took(func() { require.NoError(t, a.wait(ctx, 30)) }))
+		require.Zero(t, took(func() { require.NoError(t, a.Wait(ctx, 20)) }), "who waits does not wait for more")
+		a.Commit(30)
+		require.Zero(t, took(func() { require.NoError(t, a.Wait(ctx, 30)) }))
 
-		a.setSink(noSink{})
-		a.commit(40)
+		a.SetSink(noSink{})
+		a.Commit(40)
 		require.EqualValues(t, 40, applied(), "a broker hears at once")
 
 		cancel()
@@ -125,19 +125,19 @@ func TestApplierGathers(t *testing.T) {
 func TestApplierAppliesAReplacedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		m := &fakeMachine{end: 100}
-		a := newApplier(m)
+		m := &fakeStore{end: 100}
+		a := New(m, nil)
 		ended := make(chan error, 1)
-		go func() { ended <- a.runApply(ctx) }()
-		a.commit(100)
-		require.NoError(t, a.wait(ctx, 100))
-		require.NoError(t, a.replace(100, func() error {
+		go func() { ended <- a.Run(ctx) }()
+		a.Commit(100)
+		require.NoError(t, a.Wait(ctx, 100))
+		require.NoError(t, a.ReplaceLog(100, func() error {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.applied = 0
 			return nil
 		}))
-		a.commit(100) // as the leader repeats it
+		a.Commit(100) // as the leader repeats it
 		<-time.After(time.Minute)
 		applied, _ := m.Applied()
 		require.EqualValues(t, 100, applied)
@@ -154,19 +154,19 @@ type noSink struct{ index.Sink }
 func TestNothingIsAppliedWhileASinkIsMade(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	m := &fakeMachine{end: 100}
-	a := newApplier(m)
+	m := &fakeStore{end: 100}
+	a := New(m, nil)
 	ended := make(chan error, 1)
-	go func() { ended <- a.runApply(ctx) }()
-	require.NoError(t, a.makeSink(func() (index.Sink, error) {
-		a.commit(100)
-		require.False(t, a.run.TryLock(), "a round could run")
+	go func() { ended <- a.Run(ctx) }()
+	require.NoError(t, a.BuildSink(func() (index.Sink, error) {
+		a.Commit(100)
+		require.False(t, a.applying.TryLock(), "a round could run")
 		at, _ := m.Applied()
 		require.Zero(t, at)
 		return noSink{}, nil
 	}))
-	require.NoError(t, a.wait(ctx, 100))
-	require.ErrorIs(t, a.makeSink(func() (index.Sink, error) { return nil, errors.ErrUnsupported }), errors.ErrUnsupported)
+	require.NoError(t, a.Wait(ctx, 100))
+	require.ErrorIs(t, a.BuildSink(func() (index.Sink, error) { return nil, errors.ErrUnsupported }), errors.ErrUnsupported)
 	require.Equal(t, noSink{}, a.mu.sink)
 	cancel()
 	require.NoError(t, <-ended)

@@ -1,4 +1,5 @@
-package node
+// Package rates converts the message counters of queues and connections to messages per second.
+package rates
 
 import (
 	"strconv"
@@ -13,7 +14,7 @@ const rateInterval = time.Second
 
 // rates turns counters of queues, or of clients, into messages per second, from one
 // look to another that is some time later. It knows of no more than there are.
-type rates struct {
+type Tracker struct {
 	mu sync.Mutex
 	of map[string]rate
 }
@@ -38,7 +39,7 @@ func (r rate) since(was rate, known bool) rate {
 }
 
 // fill sets the rates of queues as they are at a time.
-func (r *rates) fill(queues []adminapi.Queue, now time.Time) {
+func (r *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	r.look(len(queues), true, func(i int, next func(string, rate, rate) rate) {
 		q := &queues[i]
 		x := next(q.Name, rate{}, rate{at: now, came: q.Enqueued, went: q.Acked})
@@ -47,7 +48,7 @@ func (r *rates) fill(queues []adminapi.Queue, now time.Time) {
 }
 
 // fillConnections does the same for clients, of which there may be more than these.
-func (r *rates) fillConnections(list []adminapi.Connection, all bool, now time.Time) {
+func (r *Tracker) FillConnections(list []adminapi.Connection, all bool, now time.Time) {
 	r.look(len(list), all, func(i int, next func(string, rate, rate) rate) {
 		c := &list[i]
 		x := next(strconv.FormatUint(c.ID, 10), rate{at: c.Since}, rate{at: now, came: c.Sent, went: c.Delivered})
@@ -58,7 +59,7 @@ func (r *rates) fillConnections(list []adminapi.Connection, all bool, now time.T
 // look calls each for those of which there are counters, which may be all that
 // there are. next gives the new rate of one, whose counters began as first says if
 // that has a time.
-func (r *rates) look(n int, all bool, each func(i int, next func(name string, first, now rate) rate)) {
+func (r *Tracker) look(n int, all bool, each func(i int, next func(name string, first, now rate) rate)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	of := r.of

@@ -1,4 +1,4 @@
-package node
+package rates
 
 import (
 	"testing"
@@ -10,11 +10,11 @@ import (
 )
 
 func TestRates(t *testing.T) {
-	var r rates
+	var r Tracker
 	begin := time.Unix(1700000000, 0)
 	look := func(after time.Duration, enqueued, acked uint64) []float64 {
 		list := []adminapi.Queue{{Name: "q", Enqueued: enqueued, Acked: acked}}
-		r.fill(list, begin.Add(after))
+		r.FillQueues(list, begin.Add(after))
 		return []float64{list[0].InRate, list[0].OutRate}
 	}
 	require.Equal(t, []float64{0, 0}, look(0, 1000, 900), "one look is none")
@@ -24,6 +24,6 @@ func TestRates(t *testing.T) {
 	require.Equal(t, []float64{0, 20}, look(12*time.Second, 1200, 1200))
 	require.Equal(t, []float64{0, 0}, look(14*time.Second, 3, 0), "a new queue of the same name")
 	require.Equal(t, []float64{1, 1}, look(16*time.Second, 5, 2))
-	r.fill(nil, begin)
+	r.FillQueues(nil, begin)
 	require.Empty(t, r.of)
 }

@@ -1,4 +1,8 @@
-package node
+// Package applier applies committed log records to the index in the background.
+//
+// Leaders and followers use the same code, so a follower can be promoted without a replay. On a
+// leader the applier also passes each applied record to the broker.
+package applier
 
 import (
 	"context"
@@ -6,33 +10,34 @@ import (
 	"sync"
 	"time"
 
+	"baton/node/sleep"
 	"baton/store"
 	"baton/store/index"
 	"baton/store/record"
 	"baton/store/timeline"
 )
 
-// machine is the part of the store that the applier drives.
-type machine interface {
+// Store is the part of the store that the applier drives.
+type Store interface {
 	Apply(to record.Position, sink index.Sink) error
 	Applied() (record.Position, uint64)
 	Truncate(to record.Position) error
 }
 
-// applier moves committed records into the index: on a leader and on
+// Applier moves committed records into the index: on a leader and on
 // followers, by the same code, so a follower is ready to lead without replay.
 // On a leader the broker is told of each record as it is applied.
-type applier struct {
-	store machine
+type Applier struct {
+	store Store
 	wake  chan struct{} // there is more to apply; capacity 1
 	hurry chan struct{} // somebody waits for it; capacity 1
-	// halted hears of the batch that cannot be applied when it is another one, nil
+	// onHalt hears of the batch that cannot be applied when it is another one, nil
 	// when there is none any more. Set before the first round; called with no lock.
-	halted func(*store.HaltError)
+	onHalt func(*store.HaltError)
 
-	// run excludes applying and truncating. It is held across I/O; nothing
+	// applying excludes applying and truncating. It is held across I/O; nothing
 	// else is taken under it but mu.
-	run sync.Mutex
+	applying sync.Mutex
 
 	committed, applied timeline.Marks
 
@@ -47,14 +52,16 @@ type applier struct {
 	}
 }
 
-func newApplier(s machine) *applier {
-	a := &applier{store: s, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), halted: func(*store.HaltError) {}}
+// New returns an applier for s. It calls onHalt when it stops at a batch that cannot be applied, and
+// again with nil when it has passed that batch. The callback runs with no lock held.
+func New(s Store, onHalt func(*store.HaltError)) *Applier {
+	a := &Applier{store: s, wake: make(chan struct{}, 1), hurry: make(chan struct{}, 1), onHalt: onHalt}
 	a.mu.target, _ = s.Applied()
 	return a
 }
 
-// commit raises the position up to which records may be applied.
-func (a *applier) commit(p record.Position) {
+// Commit raises the position up to which records may be applied.
+func (a *Applier) Commit(p record.Position) {
 	a.mu.Lock()
 	more := p > a.mu.target
 	if more {
@@ -63,40 +70,33 @@ func (a *applier) commit(p record.Position) {
 	a.mu.target = max(a.mu.target, p)
 	a.mu.Unlock()
 	if more {
-		a.kick()
+		a.Wake()
 	}
 }
 
-// position is what is known to be committed.
-func (a *applier) position() record.Position {
+// Committed is what is known to be committed.
+func (a *Applier) Committed() record.Position {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.mu.target
 }
 
-// kick makes the applier look again.
-func (a *applier) kick() { poke(a.wake) }
+// Wake makes the applier look again.
+func (a *Applier) Wake() { sleep.Wake(a.wake) }
 
-func poke(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
-// setSink sends what is applied from now on to s, nil = to nobody. When it
+// SetSink sends what is applied from now on to s, nil = to nobody. When it
 // returns no call of the old sink is under way.
-func (a *applier) setSink(s index.Sink) {
-	_ = a.makeSink(func() (index.Sink, error) { return s, nil })
+func (a *Applier) SetSink(s index.Sink) {
+	_ = a.BuildSink(func() (index.Sink, error) { return s, nil })
 }
 
-// makeSink sends what is applied from now on to the sink that build returns.
+// BuildSink sends what is applied from now on to the sink that build returns.
 // Nothing is applied while it does, so a sink that begins with what the
 // index has is told of everything else, also of what it proposes itself at
 // once.
-func (a *applier) makeSink(build func() (index.Sink, error)) error {
-	a.run.Lock()
-	defer a.run.Unlock()
+func (a *Applier) BuildSink(build func() (index.Sink, error)) error {
+	a.applying.Lock()
+	defer a.applying.Unlock()
 	s, err := build()
 	if err != nil {
 		return err
@@ -107,8 +107,8 @@ func (a *applier) makeSink(build func() (index.Sink, error)) error {
 	return nil
 }
 
-// wait returns when everything below p is applied.
-func (a *applier) wait(ctx context.Context, p record.Position) error {
+// Wait returns when everything below p is applied.
+func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 	a.mu.Lock()
 	a.mu.waiting++
 	a.mu.Unlock()
@@ -117,7 +117,7 @@ func (a *applier) wait(ctx context.Context, p record.Position) error {
 		defer a.mu.Unlock()
 		a.mu.waiting--
 	}()
-	poke(a.hurry)
+	sleep.Wake(a.hurry)
 	for {
 		a.mu.Lock()
 		if a.mu.moved == nil {
@@ -139,50 +139,50 @@ func (a *applier) wait(ctx context.Context, p record.Position) error {
 	}
 }
 
-// truncate cuts the log while nothing is applied. What was believed committed
+// Truncate cuts the log while nothing is applied. What was believed committed
 // above the cut is not: that happens under local_* policies only.
-func (a *applier) truncate(to record.Position) error {
-	a.run.Lock()
-	defer a.run.Unlock()
-	a.limit(to)
+func (a *Applier) Truncate(to record.Position) error {
+	a.applying.Lock()
+	defer a.applying.Unlock()
+	a.LimitCommit(to)
 	return a.store.Truncate(to)
 }
 
-// limit forgets a commit position above end. A later leader may fill that range
+// LimitCommit forgets a commit position above end. A later leader may fill that range
 // with other records, after a forced recovery.
-func (a *applier) limit(end record.Position) {
+func (a *Applier) LimitCommit(end record.Position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.target = min(a.mu.target, end)
 }
 
-// replace lets f replace the log, which then ends at end, while nothing is
+// ReplaceLog lets f replace the log, which then ends at end, while nothing is
 // applied. What is known to be committed is applied from the new log without
 // being told again.
-func (a *applier) replace(end record.Position, f func() error) error {
-	a.run.Lock()
-	defer a.run.Unlock()
+func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
+	a.applying.Lock()
+	defer a.applying.Unlock()
 	a.mu.Lock()
 	a.mu.target, a.mu.err = min(a.mu.target, end), nil
 	a.mu.Unlock()
-	defer a.kick()
+	defer a.Wake()
 	return f()
 }
 
-// applyPause is how long commits gather for one round while nobody is told of
+// followerDelay is how long commits gather for one round while nobody is told of
 // them: a round has a price of its own, on a quiet cluster many times that of
 // the record in it. It is also how much, in time, a follower is behind, and
 // has to apply before it can serve.
-const applyPause = 20 * time.Millisecond
+const followerDelay = 20 * time.Millisecond
 
-// haltPause is how often a node that cannot apply a batch looks whether it is to be
+// haltRetryDelay is how often a node that cannot apply a batch looks whether it is to be
 // passed over.
-const haltPause = 100 * time.Millisecond
+const haltRetryDelay = 100 * time.Millisecond
 
-// runApply applies until ctx ends. An error is final: an index that could not
+// Run applies until ctx ends. An error is final: an index that could not
 // be written must not be served from.
-func (a *applier) runApply(ctx context.Context) error {
-	pause := time.NewTimer(applyPause)
+func (a *Applier) Run(ctx context.Context) error {
+	pause := time.NewTimer(followerDelay)
 	defer pause.Stop()
 	behind := false
 	for {
@@ -195,8 +195,8 @@ func (a *applier) runApply(ctx context.Context) error {
 		}
 		// One that is behind waits for records that are known to be committed
 		// and not yet in the log.
-		if wait := a.pause(); behind || wait > 0 {
-			pause.Reset(max(wait, applyPause))
+		if wait := a.batchDelay(); behind || wait > 0 {
+			pause.Reset(max(wait, followerDelay))
 			select {
 			case <-ctx.Done():
 				return nil
@@ -205,36 +205,36 @@ func (a *applier) runApply(ctx context.Context) error {
 			}
 		}
 		var err error
-		if behind, err = a.round(); err != nil {
+		if behind, err = a.applyCommitted(); err != nil {
 			return err
 		}
 	}
 }
 
-// pause is how long commits may gather: not at all if somebody waits for what is
+// batchDelay is how long commits may gather: not at all if somebody waits for what is
 // applied.
-func (a *applier) pause() time.Duration {
+func (a *Applier) batchDelay() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	switch {
 	case a.mu.halt != nil:
-		return haltPause
+		return haltRetryDelay
 	case a.mu.sink == nil && a.mu.waiting == 0:
-		return applyPause
+		return followerDelay
 	}
 	return 0
 }
 
-// round applies once. behind says that there is more that is committed.
-func (a *applier) round() (behind bool, err error) {
-	a.run.Lock()
+// applyCommitted applies once. behind says that there is more that is committed.
+func (a *Applier) applyCommitted() (behind bool, err error) {
+	a.applying.Lock()
 	a.mu.Lock()
 	target, sink := a.mu.target, a.mu.sink
 	a.mu.Unlock()
 	err = a.store.Apply(target, sink)
 	at, _ := a.store.Applied()
 	a.applied.Passed(at, time.Now())
-	a.run.Unlock()
+	a.applying.Unlock()
 
 	var halt *store.HaltError
 	if errors.As(err, &halt) {
@@ -249,7 +249,13 @@ func (a *applier) round() (behind bool, err error) {
 	}
 	a.mu.Unlock()
 	if (was == nil) != (halt == nil) || halt != nil && was.Header != halt.Header {
-		a.halted(halt)
+		a.onHalt(halt)
 	}
 	return at < target, err
+}
+
+// Times returns when this node learned that position p was committed, and when it applied p. A time
+// is zero if the event has not happened or is no longer recorded.
+func (a *Applier) Times(p record.Position) (committed, applied time.Time) {
+	return a.committed.When(p), a.applied.When(p)
 }

@@ -1,5 +1,0 @@
-//go:build !unix
-
-package node
-
-func filesLimit() int { return 0 }

@@ -1,0 +1,82 @@
+// Package fdlimit reserves file descriptors for a node's own use.
+//
+// Each client connection takes a descriptor. The log, the index, replication and ZooKeeper must be
+// able to open files and sockets at any time. New clients are therefore rejected when few
+// descriptors are left, and admin connections when even fewer are left.
+package fdlimit
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"syscall"
+)
+
+const (
+	clientReserve = 256 // descriptors that clients cannot use; the index opens up to 128 tables
+	adminReserve  = 128 // descriptors that admin connections cannot use either
+	minLimit      = clientReserve + 64
+)
+
+// Limit is the maximum number of open files of a process. Zero means unknown and rejects nothing.
+type Limit int
+
+// Check returns an error if the limit is too low to run a node. It logs a warning if the limit allows
+// fewer clients than maxConnections.
+func (l Limit) Check(maxConnections int, log *slog.Logger) error {
+	if l == 0 {
+		return nil
+	}
+	if l < minLimit {
+		return fmt.Errorf("this process may have %d files open at a time, and a node needs at least %d: raise the limit (ulimit -n)", l, minLimit)
+	}
+	if most := int(l) - clientReserve; most < maxConnections {
+		log.Warn("the limit of open files allows fewer clients than --max-connections: raise it (ulimit -n)", "clients", most, "files", int(l))
+	}
+	return nil
+}
+
+// AdmitClient returns an error if the new client connection nc uses a reserved descriptor.
+func (l Limit) AdmitClient(nc net.Conn) error {
+	if l.leavesFree(nc, clientReserve) {
+		return nil
+	}
+	return errors.New("too many connections: the server can open only a few more files, which it needs itself; try again later")
+}
+
+// leavesFree reports whether reserve descriptors remain after the new connection nc. The kernel
+// assigns the lowest free number, so the number of nc shows how many descriptors are in use.
+func (l Limit) leavesFree(nc net.Conn, reserve int) bool {
+	sc, ok := nc.(syscall.Conn)
+	if l == 0 || !ok {
+		return true
+	}
+	raw, err := sc.SyscallConn()
+	if err != nil {
+		return true
+	}
+	newest := 0
+	if err := raw.Control(func(fd uintptr) { newest = int(fd) }); err != nil {
+		return true
+	}
+	return newest < int(l)-reserve
+}
+
+// AdminListener wraps ln so that it closes new connections that use a reserved descriptor.
+func (l Limit) AdminListener(ln net.Listener) net.Listener { return adminListener{ln, l} }
+
+type adminListener struct {
+	net.Listener
+	limit Limit
+}
+
+func (a adminListener) Accept() (net.Conn, error) {
+	for {
+		nc, err := a.Listener.Accept()
+		if err != nil || a.limit.leavesFree(nc, adminReserve) {
+			return nc, err
+		}
+		nc.Close()
+	}
+}

@@ -1,0 +1,15 @@
+//go:build unix
+
+package fdlimit
+
+import "syscall"
+
+// Current returns the limit of this process, or 0 if it is unknown. The Go runtime raises the soft
+// limit to the hard limit at startup.
+func Current() Limit {
+	var l syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil || uint64(l.Cur) > 1<<30 {
+		return 0
+	}
+	return Limit(l.Cur)
+}

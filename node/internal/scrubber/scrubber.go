@@ -1,0 +1,78 @@
+// Package scrubber reads the log slowly in the background to detect corruption.
+//
+// Corruption shows only when a record is read. Without a scrubber, a damaged old record could go
+// unnoticed until no intact replica is left.
+package scrubber
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"baton/node/sleep"
+	"baton/store"
+	"baton/store/record"
+	"baton/store/wal"
+)
+
+const scrubChunk = 256 << 10
+
+// Scrubber verifies the log of a store repeatedly. All fields are required.
+type Scrubber struct {
+	Store    *store.Store
+	Rate     int64         // read rate in bytes per second
+	Interval time.Duration // minimum time between the starts of two passes
+	Logger   *slog.Logger
+	// OnCorruption is called once in each pass that finds a [wal.CorruptionError] in log.
+	OnCorruption func(log *wal.Log, err error)
+}
+
+// runScrub reads the whole log again and again, slowly, for damage shows only
+// when somebody reads, and cold records may be needed when no other copy is left.
+// A damaged node stands for no election and gets a whole log from its leader.
+func (s Scrubber) Run(ctx context.Context) {
+	for {
+		began := time.Now()
+		log := s.Store.Log()
+		err := s.verifyLog(ctx, log)
+		var damage *wal.CorruptionError
+		if errors.As(err, &damage) {
+			s.OnCorruption(log, err)
+		} else if err != nil && ctx.Err() == nil {
+			s.Logger.Warn("could not read the log to check it; trying again", "err", err)
+		}
+		if !sleep.For(ctx, max(s.Interval/10, s.Interval-time.Since(began))) {
+			return
+		}
+	}
+}
+
+// scrub reads what is on stable storage once, at ScrubRate. The log verifies
+// what it reads.
+func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
+	if err := s.Store.VerifyFiles(); err != nil {
+		return err
+	}
+	at, end := log.Positions().Start, log.Positions().Flush
+	for at < end {
+		began := time.Now()
+		b, err := log.Read(at, scrubChunk)
+		switch {
+		case s.Store.Log() != log:
+			return nil // another log was installed meanwhile
+		case errors.Is(err, wal.ErrBelowStart):
+			at = log.Positions().Start // trimmed meanwhile
+			continue
+		case errors.Is(err, wal.ErrPosition) || err == nil && len(b) == 0:
+			return nil // cut off meanwhile
+		case err != nil:
+			return err
+		}
+		at += record.Position(len(b))
+		if !sleep.For(ctx, time.Duration(float64(len(b))/float64(s.Rate)*float64(time.Second))-time.Since(began)) {
+			return ctx.Err()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package snapshots
+
+import (
+	"sync"
+	"time"
+
+	"baton/store/snapshot"
+)
+
+// gracePeriod is how long a snapshot pins the log after its transfer has ended. A follower that
+// reconnects within this time can resume the transfer, or fetch the records after the snapshot.
+const gracePeriod = 2 * time.Minute
+
+// pinSet tracks the snapshots that pin the log.
+type pinSet struct {
+	mu     sync.Mutex
+	timers map[*snapshot.Snapshot]*time.Timer // grace period timers; nil during a transfer
+}
+
+func (p *pinSet) add(s *snapshot.Snapshot) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timers[s] = nil
+}
+
+// startGrace starts the grace period of s and ends all earlier grace periods. One pin is enough,
+// because each covers the whole log from its start position.
+func (p *pinSet) startGrace(s *snapshot.Snapshot) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.releaseLocked(false)
+	p.timers[s] = time.AfterFunc(gracePeriod, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if _, pinned := p.timers[s]; pinned {
+			delete(p.timers, s)
+			s.Release()
+		}
+	})
+}
+
+// remove releases s without a grace period.
+func (p *pinSet) remove(s *snapshot.Snapshot) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.timers, s)
+	s.Release()
+}
+
+// releaseLocked releases the snapshots in their grace period, or all snapshots, and returns their
+// number. A snapshot that is being sent keeps its entry until the transfer ends.
+func (p *pinSet) releaseLocked(all bool) (n int) {
+	for s, grace := range p.timers {
+		if grace != nil {
+			grace.Stop()
+			delete(p.timers, s)
+		}
+		if grace != nil || all {
+			s.Release()
+			n++
+		}
+	}
+	return n
+}

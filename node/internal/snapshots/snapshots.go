@@ -1,0 +1,128 @@
+// Package snapshots sends and receives snapshots of a node's log, for replication and for backups.
+//
+// An outgoing snapshot pins the log, so that retention does not delete the segments that it covers.
+package snapshots
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"baton/repl"
+	"baton/repl/wire"
+	"baton/store"
+	"baton/store/record"
+	"baton/store/snapshot"
+	"baton/store/vfs"
+)
+
+// Service implements [repl.SnapshotSource] and [repl.SnapshotSink] for a store. It is safe for
+// concurrent use.
+type Service struct {
+	store *store.Store
+	pins  pinSet
+}
+
+// New returns a service for s. Call Close before closing s.
+func New(s *store.Store) *Service {
+	return &Service{store: s, pins: pinSet{timers: map[*snapshot.Snapshot]*time.Timer{}}}
+}
+
+// Backup returns a snapshot in the backup file format. The log stays pinned until the caller calls
+// release.
+func (s *Service) Backup(ctx context.Context) (backup io.WriterTo, release func(), err error) {
+	snap, err := s.store.Snapshot(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	s.pins.add(snap)
+	return snap, func() { s.pins.remove(snap) }, nil
+}
+
+// UnpinAll releases all pins and returns their number. Transfers in progress fail, and their
+// followers request a new snapshot.
+func (s *Service) UnpinAll() int {
+	s.pins.mu.Lock()
+	defer s.pins.mu.Unlock()
+	return s.pins.releaseLocked(true)
+}
+
+// Close releases the pins of finished transfers.
+func (s *Service) Close() {
+	s.pins.mu.Lock()
+	defer s.pins.mu.Unlock()
+	s.pins.releaseLocked(false)
+}
+
+// Snapshot implements repl.SnapshotSource.
+func (s *Service) Snapshot(ctx context.Context) (repl.OutgoingSnapshot, error) {
+	snap, err := s.store.Snapshot(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.pins.add(snap)
+	return outgoing{snap, &s.pins}, nil
+}
+
+// Receive implements repl.SnapshotSink.
+func (s *Service) Receive(manifest []byte) (repl.IncomingSnapshot, error) {
+	m, err := snapshot.Decode(manifest)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.store.Receive(m)
+	if err != nil {
+		return nil, mapDiskFull(err)
+	}
+	return incoming{r}, nil
+}
+
+type outgoing struct {
+	*snapshot.Snapshot
+	pins *pinSet
+}
+
+// Release implements repl.OutgoingSnapshot.
+func (g outgoing) Release() { g.pins.startGrace(g.Snapshot) }
+
+func (g outgoing) Describe() (start, end record.Position, manifest []byte) {
+	m := g.Manifest()
+	return m.Start, m.End, m.Encode()
+}
+
+func (g outgoing) Next(w wire.Want, limit int) (wire.Chunk, wire.Want, error) {
+	m := g.Manifest()
+	b, sum, err := g.Chunk(snapshot.Part(w.Part), w.At, limit)
+	next := wire.Want{Part: w.Part, At: w.At + record.Position(len(b))}
+	if snapshot.Part(w.Part) == snapshot.PartSide && int64(next.At) == m.SideSize {
+		next = wire.Want{Part: wire.Part(snapshot.PartLog), At: m.Start}
+	}
+	return wire.Chunk{Part: w.Part, At: w.At, Sum: sum, Data: b}, next, err
+}
+
+type incoming struct{ *snapshot.Receiver }
+
+func (t incoming) Want() (wire.Want, record.Position, bool) {
+	part, at := t.Next()
+	end := at
+	if part == snapshot.PartSide {
+		end = 0
+	}
+	return wire.Want{Part: wire.Part(part), At: at}, end, t.Complete()
+}
+
+func (t incoming) Write(c wire.Chunk) error {
+	return mapDiskFull(t.Receiver.Write(snapshot.Part(c.Part), c.At, c.Data, c.Sum))
+}
+
+func (t incoming) Finish(ctx context.Context) error { return mapDiskFull(t.Receiver.Finish(ctx)) }
+
+// noRoomError is the word of replication for a snapshot that finds the disk full.
+// Other than in the log in use, a file that could not be written does no harm here.
+func mapDiskFull(err error) error {
+	if vfs.IsFull(err) {
+		return fmt.Errorf("%w: %w", repl.ErrFull, err)
+	}
+	return err
+}

@@ -1,0 +1,88 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"baton/node/admin"
+	"baton/node/admin/adminapi"
+	"baton/repl"
+	"baton/repl/progress"
+	"baton/store/record"
+)
+
+// runYield hands leadership over, while this node cannot serve, to a follower
+// that was able to apply what this one was not: another program runs there.
+func (l *leadership) runYield() {
+	tick := time.NewTicker(l.n.cfg.ElectionTimeout)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-l.ctx.Done():
+			return
+		}
+		if l.serving() {
+			return
+		}
+		h := l.n.halt.current.Load()
+		if h == nil {
+			continue
+		}
+		if to, ok := l.ahead(h); ok {
+			if err := l.n.Transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
+				l.n.cfg.Logger.Warn("could not hand over to a node that can serve; trying again", "to", to, "err", err)
+			}
+		}
+	}
+}
+
+// ahead finds a follower that is past the batch.
+func (l *leadership) ahead(h *adminapi.Halt) (string, bool) {
+	for _, f := range l.leader.Status().Followers {
+		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {
+			return f.Node, true
+		}
+	}
+	return "", false
+}
+
+// errNotHalted means that an operator named a batch at which the leader does not
+// stand.
+var errNotHalted = errors.New("node: nothing is to be passed over")
+
+// Skip has a quorum decide that the batch in front of which this leader stands
+// does nothing. It returns when the leader is past it.
+func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
+	l, leader := o.n.state.leading()
+	h := o.n.halt.current.Load()
+	refuse := func(code string, err error) error {
+		return &admin.Refusal{Status: http.StatusConflict, Code: code, Err: err}
+	}
+	switch {
+	case l == nil:
+		return refuse("not_leader", o.n.notLeader(leader))
+	case h == nil:
+		return refuse("not_halted", fmt.Errorf("%w: %s can apply its whole log", errNotHalted, o.n.cfg.ID))
+	case h.Skip() != s:
+		return refuse("not_halted", fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s stands at position %d of epoch %d with checksum %08x",
+			errNotHalted, s.Position, s.Epoch, s.Checksum, o.n.cfg.ID, h.Position, h.Epoch, h.Checksum))
+	}
+	if to, ok := l.ahead(h); ok {
+		return refuse("not_halted", fmt.Errorf("%w: %s could apply the batch, and takes over; upgrade the others to its version", errNotHalted, to))
+	}
+	batch := record.NewBatch(32)
+	batch.Add(record.TypeSkip, record.Skip{Position: record.Position(s.Position), Epoch: record.Epoch(s.Epoch), BodyCRC: s.Checksum}.AppendTo)
+	err := l.proposeAndWait(batch)
+	if errors.Is(err, repl.ErrNoQuorum) {
+		return &admin.Refusal{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}
+	}
+	if err != nil {
+		return refusal(err)
+	}
+	o.n.applier.Commit(l.leader.Commit())
+	return refusal(o.n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes)))
+}

@@ -1,0 +1,58 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"baton/node/sleep"
+)
+
+// reloadInterval is the polling interval for the certificate and user files. File notifications
+// would miss the symlink swaps with which Kubernetes updates a volume.
+const reloadInterval = 5 * time.Second
+
+// Reload asks the node to check its certificate and user files now. It does not wait for the result.
+func (n *Node) Reload() { sleep.Wake(n.reload) }
+
+// runReload reloads changed certificate and user files until ctx ends.
+func (n *Node) runReload(ctx context.Context) {
+	tick := time.NewTicker(reloadInterval)
+	defer tick.Stop()
+	for {
+		n.certs.warnOfExpiry()
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.reload:
+		case <-tick.C:
+		}
+		n.certs.reload()
+		if !n.users.reload() {
+			continue
+		}
+		if l, _ := n.state.leading(); l != nil {
+			if _, s := l.service(); s != nil {
+				s.Renew() // applies the new permissions to connected clients
+			}
+		}
+	}
+}
+
+// reloadError holds the error text of the latest reload, or "" if it succeeded. It is safe for
+// concurrent use.
+type reloadError struct{ text atomic.Value }
+
+// set records the result of a reload and reports whether it is a new error.
+func (e *reloadError) set(err error) (isNew bool) {
+	if err == nil {
+		e.text.Store("")
+		return false
+	}
+	return e.text.Swap(err.Error()) != err.Error()
+}
+
+func (e *reloadError) get() string {
+	text, _ := e.text.Load().(string)
+	return text
+}

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"fmt"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/node/sleep"
+	"baton/repl"
+	"baton/repl/election"
+)
+
+// install replaces the log by the one that the link has received, and lets the
+// role loop follow again.
+func (r *role) install(s election.Step, e repl.SnapshotEvent) {
+	n := r.n
+	if !r.Install(s.Epoch, func() bool {
+		began := time.Now()
+		if err := n.applier.ReplaceLog(e.End, n.store.Install); err != nil {
+			n.fail(fmt.Errorf("install the log of %s: %w", s.Leader, err))
+			return false
+		}
+		sleep.Wake(n.replaced)
+		n.logs.setDamage("")
+		n.events.Add(adminapi.KindSnapshotFinished, uint64(s.Epoch),
+			fmt.Sprintf("installed the log of %s: %s, in %s", s.Leader, e, time.Since(began).Round(time.Millisecond)),
+			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
+		return true
+	}) {
+		n.cfg.Logger.Info("not installing a snapshot: another epoch was sealed", "epoch", s.Epoch, "sealed", n.sealed())
+	}
+}
+
+// makeRoom removes a log of which nothing is needed, for that of the leader finds
+// no room beside it.
+func (r *role) makeRoom(s election.Step, e repl.SnapshotEvent) {
+	n := r.n
+	r.Replace(func() bool {
+		end := n.store.Log().Positions().Append
+		n.store.Abandon()
+		if err := n.applier.ReplaceLog(0, n.store.Clear); err != nil {
+			n.fail(fmt.Errorf("make room for the log of %s: %w", s.Leader, err))
+			return false
+		}
+		sleep.Wake(n.replaced)
+		n.events.Add(adminapi.KindTruncated, uint64(s.Epoch), fmt.Sprintf("the disk is full: removed its own log, which ended at %d, for the %s of %s begins above it", end, e, s.Leader),
+			"from", "0", "to", fmt.Sprint(end))
+		return true
+	})
+}
