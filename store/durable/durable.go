@@ -14,6 +14,8 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/google/renameio/v2"
+
 	"baton/store/vfs"
 )
 
@@ -55,20 +57,18 @@ func WriteFile(path string, data []byte) error {
 // the content to a temporary file, and may change its owner and mode. If fill fails,
 // path is unchanged and the temporary file is removed.
 func Write(path string, fill func(*os.File) error) error {
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-*")
+	f, err := renameio.TempFile(filepath.Dir(path), path)
 	if err != nil {
 		return err
 	}
-	if err = fill(f); err == nil {
-		err = f.Sync()
+	defer f.Cleanup()
+	if err := fill(f.File); err != nil {
+		return err
 	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = Rename(f.Name(), path)
+	if err := f.CloseAtomicallyReplace(); err != nil {
+		return err
 	}
-	if err != nil {
-		_ = os.Remove(f.Name()) // it no longer exists if only the directory sync failed
-	}
-	return err
+	return syncName(path)
 }
 
 // Rename renames a file or a directory within its directory.
