@@ -9,6 +9,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo"
 	"baton/demo/cluster"
+	"baton/store/bytesize"
 )
 
 func benchCatchUpCommand() *cobra.Command {
@@ -36,14 +37,13 @@ away, while it caught up, and afterwards.`,
 			return errors.Join(printReport(cmd.OutOrStdout(), r, asJSON), r.Err())
 		},
 	}
-	cfg.Bytes = 2 << 30
 	f := c.Flags()
-	f.Var((*cli.ByteSize)(&cfg.Bytes), "bytes", "how much the follower lacks, as 2GiB or 500MiB")
+	f.Var(bytesize.Flag(&cfg.Bytes, 2<<30), "bytes", "how much the follower lacks, as 2GiB or 500MiB")
 	f.DurationVar(&cfg.Measure, "measure", 0, "how long each rate of the producers is measured; 0 = 5s")
 	f.DurationVar(&cfg.Settle, "timeout", 0, "bound of letting the log grow, and of catching up; 0 = 2m")
 	f.BoolVar(&asJSON, "json", false, "print JSON")
 	f.IntVar(&cfg.Load.Producers, "producers", 16, "producers, each waits for its receipts")
-	f.IntVar(&cfg.Load.BodySize, "size", 1024, "bytes of a producer's message")
+	f.Var(bytesize.Flag(&cfg.Load.BodySize, 1024), "size", "bytes of a producer's message")
 	f.IntVar(&cfg.Cluster.BasePort, "base-port", cluster.DefaultBasePort, "first port of the cluster")
 	f.IntVar(&cfg.Cluster.Nodes, "nodes", 3, "number of nodes")
 	f.StringVar(&cfg.Cluster.Sync, "sync", "quorum_disk", "sync policy of the nodes")

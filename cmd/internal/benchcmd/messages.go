@@ -54,7 +54,8 @@ Workloads: ` + strings.Join(throughput.Names(), ", ") + `.`,
 	}
 	f := c.Flags()
 	f.Var((*cli.CommaList)(&b.plan.Workloads), "workload", "workloads; empty = all that have one queue")
-	f.IntSliceVar(&b.plan.Sizes, "size", []int{1024}, "bytes of a message's body, one or several")
+	b.plan.Sizes = []int{1024}
+	f.Var(&sizeList{sizes: &b.plan.Sizes}, "size", "bytes of a message's body, one or several")
 	f.DurationVar(&b.plan.For, "for", 3*time.Second, "length of one measurement")
 	f.IntVar(&b.plan.Rounds, "rounds", 3, "measurements of each workload; the median counts")
 	f.IntVar(&b.plan.Backlog, "backlog", 20000, "messages that consumers find in their queue")

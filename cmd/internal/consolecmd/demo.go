@@ -23,6 +23,7 @@ import (
 	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/repl/quorum"
+	"baton/store/bytesize"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/record"
@@ -91,7 +92,7 @@ summary, and with exit code 0 only if nothing that was acknowledged was lost.`,
 	fl.Float64Var(&f.load.Rate, "rate", 300, "messages per second of all producers together, 0 = no load")
 	fl.IntVar(&f.load.Producers, "producers", 4, "producers, each waits for its receipts")
 	fl.IntVar(&f.load.Consumers, "consumers", 2, "consumers, each acknowledges every message")
-	fl.IntVar(&f.load.BodySize, "body-size", 256, "bytes of a message's body")
+	fl.Var(bytesize.Flag(&f.load.BodySize, 256), "body-size", "bytes of a message's body")
 	fl.Var((*cli.CommaList)(&f.load.Queues), "queues", "queues to use")
 	_ = fl.Set("queues", "orders,payments")
 	fl.Lookup("queues").Changed = false

@@ -19,6 +19,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/lesson"
 	"baton/demo/load"
+	"baton/store/bytesize"
 	"baton/tui"
 	"baton/tui/serve"
 	"baton/tui/workshop"
@@ -44,7 +45,7 @@ const (
 type workshopFlags struct {
 	seats        int
 	rate         float64
-	memory       cli.ByteSize
+	memory       int64
 	listen, keys string
 	console      consoleFlags
 }
@@ -66,7 +67,7 @@ starts. Nobody gets a shell. Beyond loopback name those who may log in with --se
 	}
 	fl := c.Flags()
 	fl.IntVar(&f.seats, "seats", 10, "how many clusters there may be")
-	fl.Var(&f.memory, "memory", "memory for all seats together; 0 = three quarters of what is free")
+	fl.Var(bytesize.Flag(&f.memory, 0), "memory", "memory for all seats together; 0 = three quarters of what is free")
 	fl.Float64Var(&f.rate, "rate", 10, "messages per second in each cluster")
 	fl.StringVar(&f.listen, "serve", "127.0.0.1:2222", "address for SSH")
 	fl.StringVar(&f.keys, "serve-keys", "", "file of authorized keys of those who may log in; needed beyond loopback")
@@ -79,7 +80,7 @@ func (f *workshopFlags) budget(free int64, processors int) (string, error) {
 	if f.seats < 1 || f.seats > seatsMax {
 		return "", cli.UsageError("--seats is %d: 1 to %d", f.seats, seatsMax)
 	}
-	need, limit, of := int64(f.seats)*seatMemory, int64(f.memory), "--memory"
+	need, limit, of := int64(f.seats)*seatMemory, f.memory, "--memory"
 	if limit == 0 {
 		limit, of = free/4*3, "three quarters of the free memory"
 	}

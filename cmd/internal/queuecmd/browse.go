@@ -12,6 +12,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node/admin/adminapi"
+	"baton/store/bytesize"
 )
 
 // queueName is the queue that an argument names: its name, or /queue/ and that.
@@ -40,7 +41,7 @@ known of it, and the beginning of its body. What consumers have at the moment is
 	}
 	o.AddFlags(c)
 	c.Flags().IntVar(&count, "count", 100, "messages to show, 0 = all")
-	c.Flags().IntVar(&b.Body, "body", adminapi.BrowseBody, fmt.Sprintf("bytes of each body to show, at most %d; -1 = none", adminapi.BrowseBodyMax))
+	c.Flags().Var(bodyLimit{bytesize.Flag(&b.Body, adminapi.BrowseBody), &b.Body}, "body", fmt.Sprintf("bytes of each body to show, at most %d; -1 = none", adminapi.BrowseBodyMax))
 	c.Flags().StringVar(&b.Selector, "selector", "", "only messages that a consumer with this selector would get")
 	c.Flags().StringVar(&b.Text, "text", "", "only messages with this text in their id, a header or the body")
 	c.Flags().StringVar(&b.After, "after", "", "begin behind the message of this name")
@@ -124,4 +125,18 @@ func escaped(s string) string {
 		b.WriteString(q[1 : len(q)-1])
 	}
 	return b.String()
+}
+
+// bodyLimit is a size flag that also accepts -1, which omits message bodies.
+type bodyLimit struct {
+	bytesize.Value[int]
+	limit *int
+}
+
+func (b bodyLimit) Set(text string) error {
+	if text == "-1" {
+		*b.limit = -1
+		return nil
+	}
+	return b.Value.Set(text)
 }

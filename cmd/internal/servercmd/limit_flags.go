@@ -3,15 +3,15 @@ package servercmd
 import (
 	"github.com/spf13/cobra"
 
-	"baton/cmd/internal/cli"
 	"baton/node"
+	"baton/store/bytesize"
 )
 
 // limitFlags adds what clients may cost.
 func limitFlags(c *cobra.Command, l *node.Limits) {
 	*l = node.DefaultLimits().Within(memoryLimit("/"))
 	f, s, b := c.Flags(), &l.Server, &l.Broker
-	size := func(p *int64, name, usage string) { f.Var((*cli.ByteSize)(p), name, usage) }
+	size := func(p *int64, name, usage string) { f.Var(bytesize.Flag(p, *p), name, usage) }
 	f.IntVar(&s.MaxConnections, "max-connections", s.MaxConnections, "STOMP connections at most; those above get an ERROR")
 	f.IntVar(&s.MaxConnectionsPerAddress, "max-connections-per-address", 0, "the same from one address; 0 = no limit of its own")
 	f.IntVar(&s.MaxSubscriptions, "max-subscriptions", s.MaxSubscriptions, "subscriptions of one connection at most")
