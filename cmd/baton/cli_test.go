@@ -168,18 +168,21 @@ func TestConfigFile(t *testing.T) {
 		return batonWith(t, env, "", append([]string{"node", "--config", file}, args...)...)
 	}
 	for name, c := range map[string]struct{ text, says string }{
-		"a key that is no option":          {"id: n1\nidd: n2\n", `line 2: there is no option "idd"`},
-		"the file within the file":         {"config: x\n", `line 1: there is no option "config"`},
-		"a key that stands there twice":    {"id: n1\n\nid: n2\n", `line 3: "id" stands there twice`},
+		"a key that is no option":          {"id: n1\nidd: n2\n", `line 2: unknown key "idd"`},
+		"the file within the file":         {"config: x\n", `line 1: unknown key "config"`},
+		"a key that stands there twice":    {"id: n1\n\nid: n2\n", `line 3: duplicate key "id"`},
 		"a value of the wrong type":        {"id: n1\nreplicas: many\n", "line 2: "},
 		"a duration without a unit":        {"quorum-timeout: 5\n", "line 1: "},
-		"a list in a list":                 {"zk:\n  - [a]\n", "line 2: zk: a list holds plain values only"},
+		"a list in a list":                 {"zk:\n  - [a]\n", "line 2: expected a single value"},
 		"something that is no key: value":  {"- id\n", "line 1: expected lines of key: value"},
-		"something that is not even YAML":  {"id: [\n", "read --config " + file},
-		"destinations that are no list":    {"id: n1\ndestinations: 5\n", "--config " + file + ", line 2: destinations is a list"},
-		"destinations twice":               {"destinations: []\ndestinations: []\n", `line 2: "destinations" stands there twice`},
+		"something that is not even YAML":  {"id: [\n", "--config " + file + ", line 1"},
+		"destinations that are no list":    {"id: n1\ndestinations: 5\n", "--config " + file + ", line 2: expected a list"},
+		"empty destinations":               {"id: n1\ndestinations:\n", `line 2: "destinations" has no value`},
+		"a second document":                {"id: n1\n---\nreplicas: 5\n", "line 2: the file must contain only one YAML document"},
+		"a size with a comma":              {"store-limit: 1,5GB\n", "commas are not allowed"},
+		"destinations twice":               {"destinations: []\ndestinations: []\n", `line 2: duplicate key "destinations"`},
 		"a mistake deep in a policy":       {"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: soon\n", `line 4: "soon" is not a time`},
-		"an option of the command, nested": {"id: {a: {b: c}}\n", "line 1: id: a map holds plain values only"},
+		"an option of the command, nested": {"id: {a: {b: c}}\n", "line 1: expected a single value"},
 	} {
 		t.Run(name, func(t *testing.T) { run(t, c.text, nil).refused(t, 2, c.says) })
 	}
@@ -192,6 +195,9 @@ func TestConfigFile(t *testing.T) {
 	taken := func(id string) string { return fmt.Sprintf("--id is %q", id) }
 	t.Run("the file counts", func(t *testing.T) {
 		run(t, rest+"id: file/\n", nil).refused(t, 2, taken("file/"))
+	})
+	t.Run("aliases and merge keys are resolved", func(t *testing.T) {
+		run(t, rest+"group: &name alias/\nsegment-size: 64MiB\n<<: {id: *name}\n", nil).refused(t, 2, taken("alias/"))
 	})
 	t.Run("the environment wins over the file", func(t *testing.T) {
 		run(t, rest+"id: file/\n", []string{"BATON_ID=env/"}).refused(t, 2, taken("env/"))

@@ -47,7 +47,7 @@ func TestLimitsAreSettings(t *testing.T) {
 		"\n\nmax-body: plenty":      "line 3",
 		"\nbody-memory: 1MiB":       "--body-memory is 1048576, which is less than 33554432",
 		"max-transactions: -1":      "--max-transactions is negative",
-		"max-bodies: 1KiB":          `there is no option "max-bodies"`,
+		"max-bodies: 1KiB":          `unknown key "max-bodies"`,
 		"connect-timeout: 1 minute": "line 1",
 	} {
 		bad := filepath.Join(t.TempDir(), "bad.yaml")

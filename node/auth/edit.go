@@ -4,8 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
+	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"baton/store/strictyaml"
 )
 
 // Entry is a user to be written into a file.
@@ -20,90 +25,154 @@ type Entry struct {
 // ErrNoUser means that a file has no user of a name.
 var ErrNoUser = errors.New("there is no such user")
 
-// Add returns the text of a file with one more user. An empty text begins a file.
-// Comments stay. Errors: what would make the file one that Parse refuses.
+var errSideEffect = errors.New("the change would affect other users through YAML aliases: edit the file by hand")
+
+// Add returns the content of a users file with e appended. If text is blank, Add starts a new
+// file. It keeps comments, and fails if [Parse] would reject the result.
 func Add(text []byte, e Entry) ([]byte, error) {
-	if len(bytes.TrimSpace(text)) == 0 {
-		text = []byte("users: []\n")
+	if isBlank(text) {
+		text = slices.Concat(bytes.TrimSpace(text), []byte("\nusers:\n"))
 	}
-	return edit(text, func(list *yaml.Node) error {
-		var item yaml.Node
-		if err := item.Encode(e); err != nil {
-			return err
-		}
-		if len(list.Content) == 0 { // "[]", or nothing at all
+	return editUser(text, e.Name, func(key, list *yaml.Node, _ int) error {
+		if len(list.Content) == 0 { // turn "[]" or an empty value into a block list
+			key.LineComment += list.LineComment
 			*list = yaml.Node{Kind: yaml.SequenceNode}
 		}
-		list.Content = append(list.Content, &item)
-		return nil
+		item := new(yaml.Node)
+		list.Content = append(list.Content, item)
+		return item.Encode(e)
 	})
 }
 
-// Remove returns the text of a file without a user. Error: ErrNoUser.
+// Remove returns the content of a users file without the named user, or [ErrNoUser]. It keeps all
+// comments except those inside the user's entry and directly above it.
 func Remove(text []byte, name string) ([]byte, error) {
-	return edit(text, func(list *yaml.Node) error {
-		i, _, err := find(list, name)
-		if err == nil {
-			list.Content = append(list.Content[:i], list.Content[i+1:]...)
+	return editUser(text, name, func(key, list *yaml.Node, i int) error {
+		if i < 0 {
+			return fmt.Errorf("%w: %s", ErrNoUser, name)
 		}
-		return err
-	})
-}
-
-// SetPasscode returns the text of a file in which a user has another passcode.
-// Error: ErrNoUser.
-func SetPasscode(text []byte, name, kept string) ([]byte, error) {
-	return edit(text, func(list *yaml.Node) error {
-		_, item, err := find(list, name)
-		if err != nil {
-			return err
+		comments := detachComments(list.Content[i])
+		if list.Content = slices.Delete(list.Content, i, i+1); i < len(list.Content) && comments != "" {
+			list.Content[i].HeadComment = comments + "\n\n" + list.Content[i].HeadComment
+		} else {
+			key.FootComment = strings.TrimSpace(comments + "\n" + key.FootComment)
 		}
-		value := &yaml.Node{Kind: yaml.ScalarNode, Value: kept}
-		for i := 0; i < len(item.Content); i += 2 {
-			if item.Content[i].Value == "passcode" {
-				value.LineComment = item.Content[i+1].LineComment
-				item.Content[i+1] = value
-				return nil
-			}
+		if len(list.Content) == 0 { // yaml/v3 misplaces "[]" after a key with a comment
+			list.Style, list.LineComment, key.LineComment = yaml.FlowStyle, key.LineComment+list.LineComment, ""
 		}
-		item.Content = append(item.Content, &yaml.Node{Kind: yaml.ScalarNode, Value: "passcode"}, value)
 		return nil
 	})
 }
 
-func find(list *yaml.Node, name string) (int, *yaml.Node, error) {
-	for i, item := range list.Content {
-		for j := 0; j < len(item.Content); j += 2 {
-			if item.Content[j].Value == "name" && item.Content[j+1].Value == name {
-				return i, item, nil
-			}
-		}
+// detachComments removes and returns the free-standing comments in the tree at n, which are those
+// followed by a blank line. yaml/v3 attaches them to a nearby node.
+func detachComments(n *yaml.Node) string {
+	head := n.HeadComment + "\n"
+	comments := []string{head[:max(strings.LastIndex(head, "\n\n"), 0)]}
+	for _, child := range n.Content {
+		comments = append(comments, detachComments(child))
 	}
-	return 0, nil, fmt.Errorf("%w: %s", ErrNoUser, name)
+	comments = append(comments, n.FootComment)
+	n.HeadComment, n.FootComment = "", ""
+	return strings.Join(slices.DeleteFunc(comments, func(c string) bool { return c == "" }), "\n")
 }
 
-// edit changes the list of a file that is right, and sees to it that it stays so.
-func edit(text []byte, change func(list *yaml.Node) error) ([]byte, error) {
-	if _, err := Parse(text); err != nil {
+// SetPasscode returns the content of a users file in which the named user has a new passcode hash,
+// or [ErrNoUser]. It keeps comments. Users that shared the old hash through an alias keep it.
+func SetPasscode(text []byte, name, hash string) ([]byte, error) {
+	key, value := &yaml.Node{Kind: yaml.ScalarNode, Value: "passcode"}, &yaml.Node{Kind: yaml.ScalarNode, Value: hash}
+	out, err := editUser(text, name, func(_, list *yaml.Node, i int) error {
+		if i < 0 {
+			return fmt.Errorf("%w: %s", ErrNoUser, name)
+		}
+		item := list.Content[i]
+		if item.Kind == yaml.AliasNode {
+			return errSideEffect
+		}
+		if k := keyIndex(item, key.Value); k >= 0 {
+			value.LineComment, item.Content[k+1].LineComment = item.Content[k+1].LineComment, ""
+			item.Content[k+1] = value
+		} else {
+			item.Content = append(item.Content, key, value)
+		}
+		return nil
+	})
+	if !errors.Is(err, errSideEffect) {
+		return out, err
+	}
+	// Other users merge this entry. Leave it unchanged and override the passcode in a wrapper.
+	return editUser(text, name, func(_, list *yaml.Node, i int) error {
+		item, merge := list.Content[i], &yaml.Node{Kind: yaml.ScalarNode, Value: "<<"}
+		list.Content[i] = &yaml.Node{Kind: yaml.MappingNode, HeadComment: item.HeadComment, Content: []*yaml.Node{key, value, merge, item}}
+		item.HeadComment, value.LineComment = "", ""
+		return nil
+	})
+}
+
+// keyIndex returns the index of a key in mapping.Content, or -1.
+func keyIndex(mapping *yaml.Node, key string) int {
+	for i := 0; i < len(mapping.Content); i += 2 {
+		if mapping.Content[i].Value == key {
+			return i
+		}
+	}
+	return -1
+}
+
+// editUser applies change to the syntax tree of a users file, which preserves comments and aliases.
+// change receives the "users" key, its list, and the index of the named user or -1. editUser
+// verifies that the result is valid and that all other users are unchanged.
+func editUser(text []byte, name string, change func(key, list *yaml.Node, i int) error) ([]byte, error) {
+	before, err := Parse(text)
+	if err != nil {
 		return nil, err
 	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(text, &doc); err != nil {
-		return nil, err
-	}
-	top := doc.Content[0]
-	if len(top.Content) < 2 {
+	doc, _ := strictyaml.Parse(text) // validated above
+	top, isNamed := doc.Content[0], func(u *User) bool { return u.Name == name }
+	k := keyIndex(top, "users")
+	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
 		return nil, errors.New("line 1: users: is missing")
 	}
-	if err := change(top.Content[1]); err != nil {
+	if err := change(top.Content[k], top.Content[k+1], slices.IndexFunc(before.List, isNamed)); err != nil {
 		return nil, err
 	}
+	repairAliases(doc, map[*yaml.Node]bool{})
 	var out bytes.Buffer
 	e := yaml.NewEncoder(&out)
 	e.SetIndent(2)
-	if err := errors.Join(e.Encode(&doc), e.Close()); err != nil {
+	if err := errors.Join(e.Encode(doc), e.Close()); err != nil {
 		return nil, err
 	}
-	_, err := Parse(out.Bytes())
-	return out.Bytes(), err
+	after, err := Parse(out.Bytes())
+	if err != nil {
+		return nil, err
+	}
+	equal := func(a, b *User) bool { return reflect.DeepEqual(a, b) }
+	if !slices.EqualFunc(slices.DeleteFunc(before.List, isNamed), slices.DeleteFunc(after.List, isNamed), equal) {
+		return nil, errSideEffect
+	}
+	return out.Bytes(), nil
+}
+
+// repairAliases moves each anchored value that an edit removed to the place of its first alias.
+// seen holds the nodes that precede n in the output.
+func repairAliases(n *yaml.Node, seen map[*yaml.Node]bool) {
+	seen[n] = true
+	if n.Tag == "!!merge" {
+		n.Tag = "" // yaml/v3 would write "!!merge <<"
+	}
+	for i, child := range n.Content {
+		switch target := child.Alias; {
+		case target != nil && !seen[target]:
+			n.Content[i], target.LineComment = target, ""
+			if target.Kind == yaml.ScalarNode || target.Style&yaml.FlowStyle != 0 {
+				target.LineComment = child.LineComment
+			} else {
+				target.Content[0].HeadComment = strings.TrimSpace(child.LineComment + "\n" + target.Content[0].HeadComment)
+			}
+		case seen[child]: // moved earlier, out of the value that is being moved now
+			n.Content[i] = &yaml.Node{Kind: yaml.AliasNode, Value: child.Anchor, Alias: child}
+		}
+		repairAliases(n.Content[i], seen)
+	}
 }

@@ -1,16 +1,16 @@
 package auth
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
 
-	"go.yaml.in/yaml/v3"
-
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
+	"baton/store/strictyaml"
 )
 
 // Role is what a user may do as an operator. Each includes those before it.
@@ -94,38 +94,45 @@ func digest(text []byte) string {
 	return fmt.Sprintf("%x", sum[:8])
 }
 
-// Parse reads the text of a file. What is unknown, stands twice or cannot work is an
-// error that names its line.
-func Parse(text []byte) (*Users, error) {
-	var doc yaml.Node
-	if err := yaml.Unmarshal(text, &doc); err != nil {
-		return nil, err
-	}
-	u := &Users{Digest: digest(text), byName: map[string]*User{}}
-	if len(doc.Content) == 0 {
-		return nil, errors.New("line 1: it is empty: it begins with users:, and baton user add writes it")
-	}
-	err := policy.Fields(doc.Content[0], map[string]func(*yaml.Node) error{"users": u.parse})
-	return u, err
+// userYAML is one item of the "users" list.
+type userYAML struct {
+	Name, Passcode, Role strictyaml.Scalar
+	Send, Receive        []strictyaml.Scalar
 }
 
-func (u *Users) parse(list *yaml.Node) error {
-	if list.Kind != yaml.SequenceNode && list.Tag != "!!null" {
-		return policy.At(list, "users is a list: each item begins with \"- name:\"")
+// Parse parses the content of a users file. Errors start with the line number.
+func Parse(text []byte) (*Users, error) {
+	var file struct {
+		Users []strictyaml.Mapping[userYAML]
 	}
-	for _, item := range list.Content {
-		x, err := parseUser(item)
-		if err != nil {
-			return err
-		}
-		if u.byName[x.Name] != nil {
-			return policy.At(item, "there is a user %s before this one", x.Name)
+	if err := strictyaml.Unmarshal(text, &file); err != nil {
+		return nil, err
+	}
+	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users
+		return nil, errors.New("line 1: it is empty: it begins with users:, and baton user add writes it")
+	}
+	u := &Users{Digest: digest(text), byName: map[string]*User{}}
+	for _, item := range file.Users {
+		x, err := parseUser(item.Fields)
+		switch {
+		case err != nil:
+			return nil, err
+		case x.Name == "":
+			return nil, strictyaml.Errorf(item.Line, "the user has no name")
+		case u.byName[x.Name] != nil:
+			return nil, strictyaml.Errorf(item.Line, "there is a user %s before this one", x.Name)
 		}
 		u.byName[x.Name] = x
 		u.List = append(u.List, x)
 		u.rounds = max(u.rounds, x.passcode.rounds)
 	}
-	return nil
+	return u, nil
+}
+
+// isBlank reports whether a file has only comments and blank lines.
+func isBlank(text []byte) bool {
+	doc, err := strictyaml.Parse(text)
+	return doc == nil && err == nil
 }
 
 // namePattern has no colon, which ends the name in a Basic login, and nothing that
@@ -140,51 +147,26 @@ func CheckName(name string) error {
 	return nil
 }
 
-func parseUser(item *yaml.Node) (*User, error) {
+func parseUser(y userYAML) (*User, error) {
 	x := &User{}
-	err := policy.Fields(item, map[string]func(*yaml.Node) error{
-		"name": func(n *yaml.Node) error {
-			x.Name = n.Value
-			if err := CheckName(x.Name); err != nil {
-				return policy.At(n, "%w", err)
-			}
-			return nil
-		},
-		"passcode": func(n *yaml.Node) (err error) {
-			if x.passcode, err = parseSecret(n.Value); err != nil {
-				return policy.At(n, "%w", err)
-			}
-			return nil
-		},
-		"role": func(n *yaml.Node) (err error) {
-			if x.Role, err = ParseRole(n.Value); err != nil {
-				return policy.At(n, "%w", err)
-			}
-			return nil
-		},
-		"send":    rules(&x.Send),
-		"receive": rules(&x.Receive),
-	})
-	if err == nil && x.Name == "" {
-		err = policy.At(item, "the user has no name")
-	}
-	return x, err
+	return x, cmp.Or(
+		strictyaml.Set(&x.Name, y.Name, func(name string) (string, error) { return name, CheckName(name) }),
+		strictyaml.Set(&x.passcode, y.Passcode, parseSecret),
+		strictyaml.Set(&x.Role, y.Role, ParseRole),
+		parseRules(&x.Send, y.Send),
+		parseRules(&x.Receive, y.Receive),
+	)
 }
 
-func rules(to *[]destination.Destination) func(*yaml.Node) error {
-	return func(n *yaml.Node) error {
-		if n.Kind != yaml.SequenceNode {
-			return policy.At(n, "expected a list, as in [/queue/orders.>, /topic/prices]")
+func parseRules(dst *[]destination.Destination, items []strictyaml.Scalar) error {
+	for _, item := range items {
+		var d destination.Destination
+		if err := strictyaml.Set(&d, item, policy.ParseMatch); err != nil {
+			return err
 		}
-		for _, item := range n.Content {
-			d, err := policy.Match(item)
-			if err != nil {
-				return err
-			}
-			*to = append(*to, d)
-		}
-		return nil
+		*dst = append(*dst, d)
 	}
+	return nil
 }
 
 // Find returns a user, nil if there is none of this name.

@@ -25,11 +25,13 @@ func TestParse(t *testing.T) {
 
 	for text, why := range map[string]string{
 		"":                                    "line 1: it is empty",
-		"users: 3":                            "line 1: users is a list",
-		"user: []":                            `line 1: there is no option "user"`,
-		"users:\n  - name: a\n    sends: []":  `line 3: there is no option "sends"`,
+		"users:\n  - name: a\n    role:":      `line 3: "role" has no value`,
+		"users: []\n---\nusers: [{name: a}]":  "line 2: the file must contain only one YAML document",
+		"users: 3":                            "line 1: expected a list",
+		"user: []":                            `line 1: unknown key "user"`,
+		"users:\n  - name: a\n    sends: []":  `line 3: unknown key "sends"`,
 		"users:\n  - name: a\n  - name: a":    "line 3: there is a user a before this one",
-		"users:\n  - name: a\n    name: b":    `line 3: "name" stands there twice`,
+		"users:\n  - name: a\n    name: b":    `line 3: duplicate key "name"`,
 		"users:\n  - role: view":              "line 2: the user has no name",
 		"users:\n  - name: a:b":               "line 2: \"a:b\" is no name",
 		"users:\n  - name: a\n    role: root": "line 3: \"root\" is no role",

@@ -9,7 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.yaml.in/yaml/v3"
+
+	"baton/store/strictyaml"
 )
 
 // BindSettings makes every flag of a command an environment variable
@@ -77,7 +78,7 @@ func applySettings(fs *pflag.FlagSet) error {
 // no flags: what is below them is more than a command line can say.
 type ConfigFile struct {
 	path     string
-	Sections map[string]func(*yaml.Node) error
+	Sections map[string]func(file []byte) error
 }
 
 func (c *ConfigFile) String() string     { return c.path }
@@ -94,80 +95,51 @@ func applyFile(fs *pflag.FlagSet, file *ConfigFile, given map[string]bool) error
 	if err != nil {
 		return fmt.Errorf("read --config: %w", err)
 	}
-	var doc yaml.Node
-	if err := yaml.Unmarshal(b, &doc); err != nil {
-		return fmt.Errorf("read --config %s: %w", path, err)
-	}
-	if len(doc.Content) == 0 {
-		return nil
-	}
-	top := doc.Content[0]
-	if top.Kind != yaml.MappingNode {
-		return fmt.Errorf("--config %s, line %d: expected lines of key: value", path, top.Line)
-	}
-	seen, sections := map[string]bool{}, []func() error{}
-	for i := 0; i < len(top.Content); i += 2 {
-		key, val := top.Content[i], top.Content[i+1]
-		f, section := fs.Lookup(key.Value), file.Sections[key.Value]
-		switch {
-		case seen[key.Value]:
-			return fmt.Errorf("--config %s, line %d: %q stands there twice", path, key.Line, key.Value)
-		case section != nil:
-			seen[key.Value] = true
-			sections = append(sections, func() error { return section(val) })
-			continue
-		case f == nil || slices.Contains([]string{"config", "help"}, key.Value):
-			return fmt.Errorf("--config %s, line %d: there is no option %q", path, key.Line, key.Value)
-		case given[key.Value]:
-			seen[key.Value] = true
-			continue
-		}
-		seen[key.Value] = true
-		text, err := scalar(val)
-		if err != nil {
-			return fmt.Errorf("--config %s, line %d: %s: %w", path, val.Line, key.Value, err)
-		}
-		if slices.Contains(besideFile, key.Value) && text != "" && !filepath.IsAbs(text) {
-			text = filepath.Join(filepath.Dir(path), text)
-		}
-		if err := fs.Set(key.Value, text); err != nil {
-			return fmt.Errorf("--config %s, line %d: %w", path, val.Line, err)
-		}
-	}
-	for _, read := range sections { // the options may say how
-		if err := read(); err != nil {
-			return fmt.Errorf("--config %s, %w", path, err)
-		}
+	if err := file.apply(fs, b, given); err != nil {
+		return fmt.Errorf("--config %s, %w", path, err)
 	}
 	return nil
 }
 
-// scalar turns a YAML value into what would stand on the command line: lists
-// are joined by commas.
-func scalar(n *yaml.Node) (string, error) {
-	switch n.Kind {
-	case yaml.ScalarNode:
-		return n.Value, nil
-	case yaml.SequenceNode:
-		var parts []string
-		for _, e := range n.Content {
-			if e.Kind != yaml.ScalarNode {
-				return "", fmt.Errorf("a list holds plain values only")
-			}
-			parts = append(parts, e.Value)
-		}
-		return strings.Join(parts, ","), nil
-	case yaml.MappingNode:
-		var parts []string
-		for i := 0; i < len(n.Content); i += 2 {
-			if n.Content[i+1].Kind != yaml.ScalarNode {
-				return "", fmt.Errorf("a map holds plain values only")
-			}
-			parts = append(parts, n.Content[i].Value+"="+n.Content[i+1].Value)
-		}
-		return strings.Join(parts, ","), nil
+// apply sets the flags that are not in given from the content of the file, and then parses its
+// sections, which may depend on those flags.
+func (c *ConfigFile) apply(fs *pflag.FlagSet, text []byte, given map[string]bool) error {
+	settings, err := strictyaml.Settings(text)
+	if err != nil {
+		return err
 	}
-	return "", fmt.Errorf("expected a value, a list or a map")
+	var sections []func([]byte) error
+	for _, s := range settings {
+		if section := c.Sections[s.Key]; section != nil {
+			if s.Empty() {
+				return strictyaml.Errorf(s.Line, "%q has no value", s.Key)
+			}
+			sections = append(sections, section)
+			continue
+		}
+		if fs.Lookup(s.Key) == nil || s.Key == "config" || s.Key == "help" {
+			return strictyaml.Errorf(s.Line, "unknown key %q", s.Key)
+		}
+		value, err := s.Text()
+		if err != nil {
+			return err
+		}
+		if given[s.Key] {
+			continue
+		}
+		if slices.Contains(besideFile, s.Key) && value != "" && !filepath.IsAbs(value) {
+			value = filepath.Join(filepath.Dir(c.path), value)
+		}
+		if err := fs.Set(s.Key, value); err != nil {
+			return strictyaml.Errorf(s.Line, "%w", err)
+		}
+	}
+	for _, parse := range sections {
+		if err := parse(text); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // ReadSecret reads a token file; "" gives "". A file that others can read is

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"baton/cmd/internal/cli"
 	"baton/node"
 	"baton/node/admin/events"
 	"baton/node/broker/policy"
+	"baton/store/bytesize"
 )
 
 const nodeLong = `Runs one node of a cluster. It joins in ZooKeeper, leads or follows, and serves STOMP and OpenWire
@@ -141,13 +141,13 @@ func runNode(ctx context.Context, cfg node.Config) error {
 // nodeFlags adds the flags that stand for fields of the configuration.
 func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f := c.Flags()
-	f.Var(&cli.ConfigFile{Sections: map[string]func(*yaml.Node) error{
-		"destinations": func(n *yaml.Node) error {
+	f.Var(&cli.ConfigFile{Sections: map[string]func([]byte) error{
+		"destinations": func(file []byte) error {
 			base, err := policy.Like(cfg.Like)
 			if err != nil {
 				return fmt.Errorf("like: %w", err)
 			}
-			cfg.Policies, err = policy.Parse(n, base)
+			cfg.Policies, err = policy.Parse(file, base)
 			return err
 		},
 	}}, "config", "YAML file with any of these options as keys, and with the policies of destinations")
@@ -181,13 +181,13 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 // retentionFlags adds how much log a node keeps.
 func retentionFlags(c *cobra.Command, cfg *node.Config) {
 	f := c.Flags()
-	f.Int64Var(&cfg.SegmentSize, "segment-size", node.DefaultSegmentSize, "bytes of one log segment")
-	f.Int64Var(&cfg.ScrubRate, "scrub-rate", node.DefaultScrubRate, "bytes per second at which the log is read to find damage")
+	f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size", "bytes of one log segment")
+	f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the log is read to find damage")
 	f.DurationVar(&cfg.ScrubPause, "scrub-pause", time.Minute, "minimum time between the starts of two scans of the log for damage")
-	f.Int64Var(&cfg.RetainBytes, "retain-bytes", node.DefaultRetainBytes, "bytes of log that no queue needs which a leader keeps for members that lack them")
+	f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes", "bytes of log that no queue needs which a leader keeps for members that lack them")
 	f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow, "how long the id that a producer gave to a message suppresses another one of the same id")
 	f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount, "of how many messages at most the id is remembered")
-	f.Int64Var(&cfg.DedupBytes, "dedup-bytes", 0, "bytes of log that remembered ids may keep behind them; 0 = as --compact-bytes")
-	f.Int64Var(&cfg.StoreLimit, "store-limit", 0, "bytes that all queues may hold before producers wait; 0 = any number")
-	f.Int64Var(&cfg.CompactBytes, "compact-bytes", 0, "bytes of log that old messages may keep behind them before they are moved up; 0 = 8 segments")
+	f.Var(bytesize.Flag(&cfg.DedupBytes, 0), "dedup-bytes", "bytes of log that remembered ids may keep behind them; 0 = as --compact-bytes")
+	f.Var(bytesize.Flag(&cfg.StoreLimit, 0), "store-limit", "bytes that all queues may hold before producers wait; 0 = any number")
+	f.Var(bytesize.Flag(&cfg.CompactBytes, 0), "compact-bytes", "bytes of log that old messages may keep behind them before they are moved up; 0 = 8 segments")
 }

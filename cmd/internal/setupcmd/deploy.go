@@ -14,10 +14,10 @@ import (
 	"text/template"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"baton/cmd/internal/cli"
 	"baton/node"
+	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/group"
@@ -180,36 +180,51 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 	return all, nil
 }
 
+// readSettings returns the flag values in a node configuration file.
+func readSettings(path string) (map[string]string, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	settings, err := strictyaml.Settings(text)
+	values := map[string]string{}
+	for _, s := range settings {
+		if value, err := s.Text(); err == nil { // nested sections such as destinations are not flags
+			values[s.Key] = value
+		}
+	}
+	return values, err
+}
+
 // readFolder reads the nodes' settings below a folder with the cluster's name, and returns
 // where ZooKeeper is; nil if there is no such folder.
 func (d *deployment) readFolder() (servers []string, err error) {
 	files, _ := filepath.Glob(filepath.Join(d.Name, "*", cli.SettingsName))
 	for _, f := range files {
-		text, err := os.ReadFile(f)
-		settings := map[string]yaml.Node{} // some are lists
-		if err = errors.Join(err, yaml.Unmarshal(text, &settings)); err != nil {
+		settings, err := readSettings(f)
+		if err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)
 		}
-		if settings["id"].Value == "" { // the operator's
+		if settings["id"] == "" { // the operator's
 			continue
 		}
 		address := func(port string) string {
-			if a := settings["advertise-"+port].Value; a != "" {
+			if a := settings["advertise-"+port]; a != "" {
 				return a
 			}
-			return settings["listen-"+port].Value
+			return settings["listen-"+port]
 		}
 		openwire := node.OpenwireBeside(address("stomp"))
-		switch own := settings["listen-openwire"].Value; own {
+		switch own := settings["listen-openwire"]; own {
 		case "":
 		case node.NoOpenwire:
 			openwire = ""
 		default:
 			openwire = net.JoinHostPort(hostOf(address("stomp")), portOf(own))
 		}
-		d.Nodes = append(d.Nodes, deployedNode{settings["id"].Value, address("stomp"), openwire, address("admin")})
-		d.Secure = settings["tls"].Value != ""
-		if servers, _, err = zkclient.ParseServers(settings["zk"].Value); err != nil {
+		d.Nodes = append(d.Nodes, deployedNode{settings["id"], address("stomp"), openwire, address("admin")})
+		d.Secure = settings["tls"] != ""
+		if servers, _, err = zkclient.ParseServers(settings["zk"]); err != nil {
 			return nil, fmt.Errorf("%s: %w", f, err)
 		}
 	}

@@ -1,8 +1,10 @@
 package policy
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -10,232 +12,158 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"baton/node/broker/destination"
+	"baton/store/bytesize"
+	"baton/store/strictyaml"
 )
 
-// Parse reads the list under "destinations" of a configuration file. What a rule
-// does not say is as in base. An error names the line. What is unknown, stands twice or cannot work is an error.
-func Parse(list *yaml.Node, base Policy) (Table, error) {
-	if list.Kind != yaml.SequenceNode {
-		return nil, At(list, "destinations is a list: each item begins with \"- match:\"")
+// ruleYAML is one item of the "destinations" list. The package comment describes its keys.
+type ruleYAML struct {
+	Match, Prefetch strictyaml.Scalar
+	IgnorePriority  strictyaml.Scalar `yaml:"ignore-priority"`
+	Redelivery      struct {
+		Max, Delay, Multiplier, Nack strictyaml.Scalar
+		MaxDelay                     strictyaml.Scalar `yaml:"max-delay"`
+	}
+	DeadLetter struct {
+		Queue, Expired, Discard strictyaml.Scalar
+		NonPersistent           strictyaml.Scalar `yaml:"non-persistent"`
+	} `yaml:"dead-letter"`
+	Expiry struct{ Default, Max strictyaml.Scalar }
+	Limits struct {
+		Messages, Bytes, Wait strictyaml.Scalar
+		MessageSize           strictyaml.Scalar `yaml:"message-size"`
+	}
+	Alarm struct {
+		Messages, Oldest strictyaml.Scalar
+		NoConsumer       strictyaml.Scalar `yaml:"no-consumer"`
+	}
+	SlowSubscriber strictyaml.Mapping[struct{ Action, Messages, Timeout strictyaml.Scalar }] `yaml:"slow-subscriber"`
+}
+
+// Parse returns the rules under the "destinations" key of a node configuration file. The caller
+// checks the other top-level keys. Settings that a rule omits are taken from base. Errors start
+// with the line number.
+func Parse(text []byte, base Policy) (Table, error) {
+	var file struct {
+		Destinations []strictyaml.Mapping[ruleYAML]
+		Other        map[string]yaml.Node `yaml:",inline"`
+	}
+	if err := strictyaml.Unmarshal(text, &file); err != nil {
+		return nil, err
 	}
 	var t Table
-	for _, item := range list.Content {
-		r, err := parseRule(item, base)
-		if err != nil {
+	for _, item := range file.Destinations {
+		r, slowLine := Rule{Policy: base}, item.Fields.SlowSubscriber.Line
+		err := item.Fields.applyTo(&r)
+		switch slow := r.Policy.SlowSubscriber; {
+		case err != nil:
 			return nil, err
-		}
-		for _, earlier := range t {
-			if earlier.Match == r.Match {
-				return nil, At(item, "there is a rule for %s before this one, which it would never reach", r.Match)
-			}
+		case item.Fields.Match.Line == 0:
+			return nil, strictyaml.Errorf(item.Line, "the rule has no match: say which destinations it is for, as in /queue/orders.>")
+		case slices.ContainsFunc(t, func(earlier Rule) bool { return earlier.Match == r.Match }):
+			return nil, strictyaml.Errorf(item.Line, "there is a rule for %s before this one, which it would never reach", r.Match)
+		case slowLine > 0 && r.Match.Kind != destination.Topic:
+			return nil, strictyaml.Errorf(slowLine, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
+		case slowLine > 0 && slow.Timeout > 0 && slow.Action != Block:
+			return nil, strictyaml.Errorf(slowLine, "timeout has no effect with action %s: remove it, or use action %s", slow.Action, Block)
 		}
 		t = append(t, r)
 	}
 	return t, nil
 }
 
-func parseRule(item *yaml.Node, base Policy) (Rule, error) {
-	r := Rule{Policy: base}
-	p, matched := &r.Policy, false
-	var slow *yaml.Node // the slow-subscriber section, if present
-	err := Fields(item, map[string]func(*yaml.Node) error{
-		"match": func(n *yaml.Node) (err error) {
-			matched = true
-			r.Match, err = Match(n)
-			return err
-		},
-		"redelivery":  section(p.Redelivery.keys()),
-		"dead-letter": section(p.DeadLetter.keys()),
-		"expiry":      section(map[string]func(*yaml.Node) error{"default": duration(&p.Expiry.Default), "max": duration(&p.Expiry.Max)}),
-		"limits": section(map[string]func(*yaml.Node) error{
-			"messages": count(&p.Limits.Messages), "bytes": size(&p.Limits.Bytes),
-			"message-size": size(&p.Limits.MessageSize), "wait": duration(&p.Limits.Wait),
-		}),
-		"alarm": section(map[string]func(*yaml.Node) error{
-			"messages": count(&p.Alarm.Messages), "oldest": duration(&p.Alarm.Oldest), "no-consumer": boolean(&p.Alarm.NoConsumer),
-		}),
-		"ignore-priority": boolean(&p.IgnorePriority),
-		"slow-subscriber": func(n *yaml.Node) error {
-			slow = n
-			return p.SlowSubscriber.parse(n)
-		},
-		"prefetch": func(n *yaml.Node) error {
-			var v int64
-			err := count(&v)(n)
-			if err == nil && (v == 0 || v > math.MaxInt32) {
-				err = At(n, "prefetch is %d: it is a number from 1 up", v)
-			}
-			p.Prefetch = int(v)
-			return err
-		},
-	})
-	if err == nil && !matched {
-		err = At(item, "the rule has no match: say which destinations it is for, as in /queue/orders.>")
-	}
-	if err == nil && slow != nil && r.Match.Kind != destination.Topic {
-		err = At(slow, "slow-subscriber applies to topics, but the rule matches %s: use limits for queues", r.Match)
-	}
-	return r, err
+// applyTo overwrites the settings of r that y contains. It returns the first error.
+func (y *ruleYAML) applyTo(r *Rule) error {
+	p, slow := &r.Policy, &y.SlowSubscriber.Fields
+	return cmp.Or(
+		strictyaml.Set(&r.Match, y.Match, ParseMatch),
+		strictyaml.Set(&p.Prefetch, y.Prefetch, intParser("prefetch", 1)),
+		strictyaml.Set(&p.IgnorePriority, y.IgnorePriority, parseBool),
+		strictyaml.Set(&p.Redelivery.Max, y.Redelivery.Max, intParser("max", -1)),
+		strictyaml.Set(&p.Redelivery.Delay, y.Redelivery.Delay, parseDuration),
+		strictyaml.Set(&p.Redelivery.Multiplier, y.Redelivery.Multiplier, parseMultiplier),
+		strictyaml.Set(&p.Redelivery.MaxDelay, y.Redelivery.MaxDelay, parseDuration),
+		strictyaml.Set(&p.Redelivery.Nack, y.Redelivery.Nack, enumParser("nack", NackRedeliver, NackDeadLetter)),
+		strictyaml.Set(&p.DeadLetter.Queue, y.DeadLetter.Queue, parseQueueName),
+		strictyaml.Set(&p.DeadLetter.Expired, y.DeadLetter.Expired, parseBool),
+		strictyaml.Set(&p.DeadLetter.NonPersistent, y.DeadLetter.NonPersistent, parseBool),
+		strictyaml.Set(&p.DeadLetter.Discard, y.DeadLetter.Discard, parseBool),
+		strictyaml.Set(&p.Expiry.Default, y.Expiry.Default, parseDuration),
+		strictyaml.Set(&p.Expiry.Max, y.Expiry.Max, parseDuration),
+		strictyaml.Set(&p.Limits.Messages, y.Limits.Messages, parseCount),
+		strictyaml.Set(&p.Limits.Bytes, y.Limits.Bytes, bytesize.Parse),
+		strictyaml.Set(&p.Limits.MessageSize, y.Limits.MessageSize, bytesize.Parse),
+		strictyaml.Set(&p.Limits.Wait, y.Limits.Wait, parseDuration),
+		strictyaml.Set(&p.Alarm.Messages, y.Alarm.Messages, parseCount),
+		strictyaml.Set(&p.Alarm.Oldest, y.Alarm.Oldest, parseDuration),
+		strictyaml.Set(&p.Alarm.NoConsumer, y.Alarm.NoConsumer, parseBool),
+		strictyaml.Set(&p.SlowSubscriber.Action, slow.Action, enumParser("action", DropOldest, Block, Disconnect)),
+		strictyaml.Set(&p.SlowSubscriber.Messages, slow.Messages, parseCount),
+		strictyaml.Set(&p.SlowSubscriber.Timeout, slow.Timeout, parseDuration),
+	)
 }
 
-func (s *SlowSubscriber) parse(n *yaml.Node) error {
-	err := Fields(n, map[string]func(*yaml.Node) error{
-		"action": func(n *yaml.Node) error {
-			if s.Action = Action(n.Value); s.Action != DropOldest && s.Action != Block && s.Action != Disconnect {
-				return At(n, "unknown action %q: use %s, %s or %s", n.Value, DropOldest, Block, Disconnect)
-			}
-			return nil
-		},
-		"messages": count(&s.Messages),
-		"timeout":  duration(&s.Timeout),
-	})
-	if err == nil && s.Timeout > 0 && s.Action != Block {
-		return At(n, "timeout has no effect with action %s: remove it, or use action %s", s.Action, Block)
-	}
-	return err
-}
-
-func (r *Redelivery) keys() map[string]func(*yaml.Node) error {
-	return map[string]func(*yaml.Node) error{
-		"max": func(n *yaml.Node) error {
-			v, err := strconv.ParseInt(n.Value, 10, 32)
-			if err != nil || v < -1 {
-				return At(n, "max is %q: it is how often a message is delivered again, or -1 for any number", n.Value)
-			}
-			r.Max = int(v)
-			return nil
-		},
-		"delay":     duration(&r.Delay),
-		"max-delay": duration(&r.MaxDelay),
-		"multiplier": func(n *yaml.Node) error {
-			v, err := strconv.ParseFloat(n.Value, 64)
-			if err != nil || !(v >= 1 && v <= 1000) {
-				return At(n, "multiplier is %q: it is a number from 1 to 1000", n.Value)
-			}
-			r.Multiplier = v
-			return nil
-		},
-		"nack": func(n *yaml.Node) error {
-			if n.Value != NackRedeliver && n.Value != NackDeadLetter {
-				return At(n, "nack is %q: it is %s or %s", n.Value, NackRedeliver, NackDeadLetter)
-			}
-			r.Nack = n.Value
-			return nil
-		},
-	}
-}
-
-func (d *DeadLetter) keys() map[string]func(*yaml.Node) error {
-	return map[string]func(*yaml.Node) error{
-		"queue": func(n *yaml.Node) error {
-			if pattern, err := destination.CheckName(n.Value); err != nil || pattern {
-				return At(n, "queue is %q: it is the name of one queue", n.Value)
-			}
-			d.Queue = n.Value
-			return nil
-		},
-		"expired":        boolean(&d.Expired),
-		"non-persistent": boolean(&d.NonPersistent),
-		"discard":        boolean(&d.Discard),
-	}
-}
-
-// Match reads what a rule is for: one queue or topic, or a pattern of them.
-func Match(n *yaml.Node) (destination.Destination, error) {
-	list, err := destination.Append(nil, n.Value)
+// ParseMatch parses one queue or topic, such as /queue/orders.>. The name may contain wildcards.
+func ParseMatch(text string) (destination.Destination, error) {
+	list, err := destination.Append(nil, text)
 	switch {
 	case err != nil:
-		return destination.Destination{}, At(n, "match: %w", err)
-	case n.Value[0] != '/' || len(list) != 1 || list[0].Kind != destination.Queue && list[0].Kind != destination.Topic:
-		return destination.Destination{}, At(n, "%q does not fit: it is one /queue/ or /topic/, which may have wildcards", n.Value)
+		return destination.Destination{}, fmt.Errorf("match: %w", err)
+	case text[0] != '/' || len(list) != 1 || list[0].Kind != destination.Queue && list[0].Kind != destination.Topic:
+		return destination.Destination{}, fmt.Errorf("%q does not fit: it is one /queue/ or /topic/, which may have wildcards", text)
 	}
 	return list[0], nil
 }
 
-// At is an error that names the line of a value.
-func At(n *yaml.Node, format string, args ...any) error {
-	return fmt.Errorf("line %d: "+format, append([]any{n.Line}, args...)...)
-}
-
-// Fields gives each value of a mapping to the function of its key. What is unknown or
-// stands twice is an error.
-func Fields(n *yaml.Node, known map[string]func(*yaml.Node) error) error {
-	if n.Kind != yaml.MappingNode {
-		return At(n, "expected lines of key: value")
+func parseQueueName(text string) (string, error) {
+	if pattern, err := destination.CheckName(text); err != nil || pattern {
+		return "", fmt.Errorf("queue is %q: it is the name of one queue", text)
 	}
-	seen := map[string]bool{}
-	for i := 0; i < len(n.Content); i += 2 {
-		key, value := n.Content[i], n.Content[i+1]
-		set := known[key.Value]
-		switch {
-		case set == nil:
-			return At(key, "there is no option %q here", key.Value)
-		case seen[key.Value]:
-			return At(key, "%q stands there twice", key.Value)
-		}
-		seen[key.Value] = true
-		if err := set(value); err != nil {
-			return err
-		}
+	return text, nil
+}
+
+func parseMultiplier(text string) (float64, error) {
+	if v, err := strconv.ParseFloat(text, 64); err == nil && v >= 1 && v <= 1000 {
+		return v, nil
 	}
-	return nil
+	return 0, fmt.Errorf("multiplier is %q: it is a number from 1 to 1000", text)
 }
 
-func section(known map[string]func(*yaml.Node) error) func(*yaml.Node) error {
-	return func(n *yaml.Node) error { return Fields(n, known) }
-}
-
-func duration(to *time.Duration) func(*yaml.Node) error {
-	return func(n *yaml.Node) error {
-		d, err := time.ParseDuration(n.Value)
-		if err != nil || d < 0 {
-			return At(n, "%q is not a time: write 500ms, 10s, 5m or 24h", n.Value)
-		}
-		*to = d
-		return nil
+func parseDuration(text string) (time.Duration, error) {
+	if d, err := time.ParseDuration(text); err == nil && d >= 0 {
+		return d, nil
 	}
+	return 0, fmt.Errorf("%q is not a time: write 500ms, 10s, 5m or 24h", text)
 }
 
-func boolean(to *bool) func(*yaml.Node) error {
-	return func(n *yaml.Node) error {
-		if n.Value != "true" && n.Value != "false" {
-			return At(n, "%q is neither true nor false", n.Value)
+func parseBool(text string) (bool, error) {
+	if text != "true" && text != "false" {
+		return false, fmt.Errorf("%q is neither true nor false", text)
+	}
+	return text == "true", nil
+}
+
+func parseCount(text string) (int64, error) {
+	if v, err := strconv.ParseInt(text, 10, 64); err == nil && v >= 0 {
+		return v, nil
+	}
+	return 0, fmt.Errorf("%q is not a number from 0 up", text)
+}
+
+func intParser(key string, lowest int64) func(string) (int, error) {
+	return func(text string) (int, error) {
+		if v, err := strconv.ParseInt(text, 10, 32); err == nil && v >= lowest {
+			return int(v), nil
 		}
-		*to = n.Value == "true"
-		return nil
+		return 0, fmt.Errorf("%s is %q: use an integer from %d to %d", key, text, lowest, math.MaxInt32)
 	}
 }
 
-func count(to *int64) func(*yaml.Node) error {
-	return func(n *yaml.Node) error {
-		v, err := strconv.ParseInt(n.Value, 10, 64)
-		if err != nil || v < 0 {
-			return At(n, "%q is not a number from 0 up", n.Value)
+func enumParser[T ~string](key string, values ...T) func(string) (T, error) {
+	return func(text string) (T, error) {
+		if slices.Contains(values, T(text)) {
+			return T(text), nil
 		}
-		*to = v
-		return nil
-	}
-}
-
-var units = []struct {
-	suffix string
-	bytes  int64
-}{{"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}, {"", 1}}
-
-func size(to *int64) func(*yaml.Node) error {
-	return func(n *yaml.Node) error {
-		for _, u := range units {
-			digits, ok := strings.CutSuffix(n.Value, u.suffix)
-			if !ok {
-				continue
-			}
-			v, err := strconv.ParseInt(strings.TrimSpace(digits), 10, 64)
-			if err != nil || v < 0 || v > math.MaxInt64/u.bytes {
-				break
-			}
-			*to = v * u.bytes
-			return nil
-		}
-		return At(n, "%q is not a size: write a number of bytes, or one with KiB, MiB, GiB or TiB", n.Value)
+		return "", fmt.Errorf("unknown %s %q: use one of %s", key, text, strings.Trim(fmt.Sprintf("%q", values), "[]"))
 	}
 }

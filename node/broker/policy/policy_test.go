@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.yaml.in/yaml/v3"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/policy"
@@ -16,9 +15,7 @@ import (
 
 func parse(t *testing.T, text string) (policy.Table, error) {
 	t.Helper()
-	var doc yaml.Node
-	require.NoError(t, yaml.Unmarshal([]byte(text), &doc))
-	return policy.Parse(doc.Content[0].Content[1], policy.Default())
+	return policy.Parse([]byte(text), policy.Default())
 }
 
 // The example of the package comment is a file that works.
@@ -68,34 +65,57 @@ destinations:
 
 func TestMistakesNameTheirLine(t *testing.T) {
 	for body, want := range map[string]string{
-		"destinations: 5":                                                                  "line 1: destinations is a list",
+		"destinations: 5":                                                                  "line 1: expected a list",
 		"destinations:\n  - a":                                                             "line 2: expected lines",
 		"destinations:\n  - prefetch: 5":                                                   "line 2: the rule has no match",
 		"destinations:\n  - match: orders":                                                 "line 2: ",
 		"destinations:\n  - match: /queue/a,/queue/b":                                      "line 2: ",
 		"destinations:\n  - match: /temp-queue/a":                                          "line 2: ",
-		"destinations:\n  - match: /queue/a\n    prefetch: 0":                              "line 3: prefetch is 0",
+		"destinations:\n  - match: /queue/a\n    prefetch: 0":                              "line 3: prefetch",
 		"destinations:\n  - match: /queue/a\n    prefetch: 99999999999":                    "line 3: prefetch",
-		"destinations:\n  - match: /queue/a\n    colour: red":                              `line 3: there is no option "colour"`,
-		"destinations:\n  - match: /queue/a\n    match: /queue/b":                          `line 3: "match" stands there twice`,
+		"destinations:\n  - match: /queue/a\n    colour: red":                              `line 3: unknown key "colour"`,
+		"destinations:\n  - match: /queue/a\n    match: /queue/b":                          `line 3: duplicate key "match"`,
 		"destinations:\n  - match: /queue/a\n  - match: /queue/a":                          "line 3: there is a rule for /queue/a before",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      max: -2":               "line 4: max",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: 5":              "line 4: \"5\" is not a time",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      delay: -5s":            "line 4",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: 0.5":       "line 4: multiplier",
 		"destinations:\n  - match: /queue/a\n    redelivery:\n      multiplier: NaN":       "line 4: multiplier",
-		"destinations:\n  - match: /queue/a\n    redelivery:\n      nack: drop":            "line 4: nack",
-		"destinations:\n  - match: /queue/a\n    redelivery:\n      nock: redeliver":       `line 4: there is no option "nock"`,
+		"destinations:\n  - match: /queue/a\n    redelivery:\n      nack: drop":            "line 4: unknown nack",
+		"destinations:\n  - match: /queue/a\n    redelivery:\n      nock: redeliver":       `line 4: unknown key "nock"`,
 		"destinations:\n  - match: /queue/a\n    redelivery: 5":                            "line 3: expected lines",
 		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: a.>":           "line 4: queue is",
-		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: [a]":           "line 4: queue is",
+		"destinations:\n  - match: /queue/a\n    dead-letter:\n      queue: [a]":           "line 4: expected a single value",
 		"destinations:\n  - match: /queue/a\n    dead-letter:\n      expired: yes":         "line 4: \"yes\" is neither",
 		"destinations:\n  - match: /queue/a\n    limits:\n      messages: -1":              "line 4: \"-1\" is not a number",
-		"destinations:\n  - match: /queue/a\n    limits:\n      bytes: 5MB":                "line 4: \"5MB\" is not a size",
+		"destinations:\n  - match: /queue/a\n    limits:\n      bytes: 1,5MB":              "line 4: \"1,5MB\" is not a size",
 		"destinations:\n  - match: /queue/a\n    limits:\n      bytes: 99999999999999 TiB": "line 4",
 	} {
 		_, err := parse(t, body)
 		require.ErrorContains(t, err, want, body)
+	}
+}
+
+func TestParseResolvesAliasesAndMerges(t *testing.T) {
+	table, err := parse(t, `
+id: &node n1
+destinations:
+  - &first
+    match: /queue/a
+    dead-letter: {queue: &dead orders.failed}
+    limits: &limits {messages: 010, bytes: 500MB}
+  - match: /queue/b
+    dead-letter: {queue: *dead}
+    limits: {<<: *limits, messages: 7}
+  - {<<: *first, match: /queue/c, dead-letter: {queue: *node}}`)
+	require.NoError(t, err)
+	for name, want := range map[string]struct {
+		queue    string
+		messages int64
+	}{"a": {"orders.failed", 10}, "b": {"orders.failed", 7}, "c": {"n1", 10}} {
+		p := table.Of(destination.Queue, name)
+		require.Equal(t, want.queue, p.DeadLetter.Queue, name)
+		require.Equal(t, policy.Limits{Messages: want.messages, Bytes: 500e6, Wait: 30 * time.Second}, p.Limits, name)
 	}
 }
 
@@ -162,9 +182,7 @@ func TestLike(t *testing.T) {
 	_, err = policy.Like("ActiveMQ")
 	require.ErrorContains(t, err, "no broker that Baton can be like")
 
-	var doc yaml.Node
-	require.NoError(t, yaml.Unmarshal([]byte("- match: /queue/a\n  dead-letter: {queue: mine}\n"), &doc))
-	rules, err := policy.Parse(doc.Content[0], like)
+	rules, err := policy.Parse([]byte("destinations:\n- match: /queue/a\n  dead-letter: {queue: mine}\n"), like)
 	require.NoError(t, err)
 	table := rules.Otherwise(like)
 	require.Len(t, rules, 1)

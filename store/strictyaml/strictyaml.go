@@ -1,0 +1,174 @@
+// Package strictyaml decodes configuration files with yaml/v3 and rejects the input that the
+// library would ignore: unknown keys, null values, custom tags and additional documents.
+//
+// Anchors, aliases and merge keys have their standard meaning. Errors start with the line number,
+// if it is known, and contain no Go type names.
+package strictyaml
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Unmarshal decodes a file into the struct that v points to. An empty file, or a top-level key
+// with nothing after its colon, leaves the fields at their zero values.
+func Unmarshal(text []byte, v any) error {
+	if doc, err := Parse(text); doc == nil {
+		return err
+	}
+	d := yaml.NewDecoder(bytes.NewReader(text))
+	d.KnownFields(true)
+	return translateError(d.Decode(v), text)
+}
+
+// Parse returns the document node of a file, or nil if the file has only comments and blank lines.
+func Parse(text []byte) (*yaml.Node, error) {
+	var first *yaml.Node
+	for d, count := yaml.NewDecoder(bytes.NewReader(text)), 0; ; count++ {
+		doc := new(yaml.Node)
+		switch err := d.Decode(doc); {
+		case errors.Is(err, io.EOF):
+			return first, nil
+		case err != nil:
+			return nil, translateError(err, text)
+		case isEmpty(doc.Content[0]): // for example after a trailing "---"
+		case count > 0:
+			return nil, Errorf(doc.Line, "the file must contain only one YAML document")
+		default:
+			if err := checkNode(doc.Content[0], "the document", true); err != nil {
+				return nil, err
+			}
+			first = doc
+		}
+	}
+}
+
+func isEmpty(n *yaml.Node) bool { return n.ShortTag() == "!!null" && n.Value == "" }
+
+// checkNode rejects null values, custom tags, complex keys and invalid merges in the tree at n.
+// name describes n in errors. If top is true, the values of n may be empty.
+func checkNode(n *yaml.Node, name string, top bool) error {
+	switch tag := n.ShortTag(); {
+	case tag == "!!null":
+		return Errorf(n.Line, "%s has no value", name)
+	case !strings.HasPrefix(tag, "!!"), tag == "!!binary":
+		return Errorf(n.Line, "the YAML tag %s is not supported", tag)
+	}
+	for i, child := range n.Content {
+		var err error
+		switch {
+		case n.Kind == yaml.SequenceNode:
+			err = checkNode(child, "a list item", false)
+		case i%2 == 0 && child.Kind != yaml.ScalarNode:
+			err = Errorf(child.Line, "a key must be plain text")
+		case i%2 == 0:
+			err = checkNode(child, "a key", false)
+		case n.Content[i-1].ShortTag() == "!!merge" && !isMergeable(child):
+			err = Errorf(child.Line, "<< needs a mapping or a list of mappings")
+		case !top || !isEmpty(child):
+			err = checkNode(child, fmt.Sprintf("%q", n.Content[i-1].Value), false)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isMergeable(n *yaml.Node) bool {
+	notMapping := func(n *yaml.Node) bool { return cmp.Or(n.Alias, n).Kind != yaml.MappingNode }
+	return !notMapping(n) || n.Kind == yaml.SequenceNode && !slices.ContainsFunc(n.Content, notMapping)
+}
+
+// translations replace the messages of yaml/v3 that name Go types. They also drop the quoted
+// value, which could be a secret.
+var translations = []struct {
+	pattern *regexp.Regexp
+	text    string
+}{
+	{regexp.MustCompile(`(?s)field (.*) not found in type .*`), `unknown key "$1"`},
+	{regexp.MustCompile(`(?s)mapping key (.*) already defined at (.*)`), `duplicate key $1, first used on $2`},
+	{regexp.MustCompile(`(?s)cannot unmarshal .* into \[\].*`), `expected a list`},
+	{regexp.MustCompile(`(?s)cannot unmarshal .*`), `expected lines of key: value`},
+}
+
+var anchorError = regexp.MustCompile(`anchor '(.*)'`)
+
+// translateError rewrites an error of yaml/v3 for users. text is the file.
+func translateError(err error, text []byte) error {
+	if err == nil {
+		return nil
+	}
+	message := strings.TrimPrefix(err.Error(), "yaml: ")
+	if m := anchorError.FindStringSubmatch(message); m != nil { // yaml/v3 reports these without a line
+		if before, _, found := bytes.Cut(text, []byte("*"+m[1])); found {
+			return Errorf(1+bytes.Count(before, []byte("\n")), "%s", message)
+		}
+	}
+	if typeErr, ok := errors.AsType[*yaml.TypeError](err); ok {
+		message = typeErr.Errors[0]
+		for _, t := range translations {
+			message = t.pattern.ReplaceAllString(message, t.text)
+		}
+	}
+	return errors.New(message)
+}
+
+// Errorf returns an error that starts with a line number.
+func Errorf(line int, format string, args ...any) error {
+	return fmt.Errorf("line %d: %w", line, fmt.Errorf(format, args...))
+}
+
+// Scalar is the text of a single value. Callers parse the text themselves, because yaml/v3 would
+// truncate 1.5 to an integer and read 010 as octal.
+type Scalar struct {
+	Text string
+	Line int // line in the file; 0 if the key is absent
+}
+
+// UnmarshalYAML implements [yaml.Unmarshaler].
+func (s *Scalar) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind != yaml.ScalarNode {
+		return Errorf(n.Line, "expected a single value, not a list or a mapping")
+	}
+	*s = Scalar{n.Value, n.Line}
+	return nil
+}
+
+// Set parses s and stores the result in dst. It leaves dst unchanged if the key is absent.
+func Set[T any](dst *T, s Scalar, parse func(string) (T, error)) (err error) {
+	if s.Line == 0 {
+		return nil
+	}
+	if *dst, err = parse(s.Text); err != nil {
+		return Errorf(s.Line, "%w", err)
+	}
+	return nil
+}
+
+// Mapping is a decoded struct together with its position in the file.
+type Mapping[T any] struct {
+	Fields T
+	Line   int // first line of the mapping; 0 if the key is absent
+}
+
+// UnmarshalYAML decodes the mapping. It has the callback signature because [yaml.Node.Decode]
+// would accept unknown keys.
+func (m *Mapping[T]) UnmarshalYAML(decode func(any) error) error {
+	return cmp.Or(decode((*lineNumber)(&m.Line)), decode(&m.Fields))
+}
+
+type lineNumber int
+
+func (l *lineNumber) UnmarshalYAML(n *yaml.Node) error {
+	*l = lineNumber(n.Line)
+	return nil
+}
