@@ -81,9 +81,6 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 	return a, nil
 }
 
-// Cluster is whose authority it is.
-func (a *Authority) Cluster() string { return a.cluster }
-
 // Ends is when its certificate does. None that it issues is good for longer.
 func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
 
