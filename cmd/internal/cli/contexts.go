@@ -43,7 +43,7 @@ func applyCluster(ctx context.Context, fs *pflag.FlagSet) error {
 		return nil
 	}
 	elsewhere := false // somebody has said which cluster it is
-	for _, name := range []string{"zk", "uri"} {
+	for _, name := range []string{"zk", "uri", "endpoints"} {
 		if x := fs.Lookup(name); x != nil {
 			elsewhere = elsewhere || OnCommandLine(fs, name) || x.Changed && !f.Changed
 		}

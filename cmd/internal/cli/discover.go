@@ -22,6 +22,8 @@ import (
 type Cluster struct {
 	Snapshot group.Snapshot
 	Nodes    []Node // in the order of arrival
+	// WithoutZooKeeper is set if the view comes from --endpoints. Nodes may then lack running members.
+	WithoutZooKeeper bool
 }
 
 type Node struct {
@@ -33,6 +35,9 @@ type Node struct {
 
 // DiscoverTimeout bounds finding a cluster and asking its nodes.
 const DiscoverTimeout = 5 * time.Second
+
+// nodeTimeout bounds one status request.
+const nodeTimeout = 2 * time.Second
 
 // ConnectZooKeeper returns a client that has a session. The caller closes it.
 func ConnectZooKeeper(ctx context.Context, cfg zkclient.Config) (*zkclient.Client, error) {
@@ -104,8 +109,13 @@ func CheckZooKeeper(ctx context.Context, servers []string) error {
 	return zk.Close()
 }
 
-// ReadTree reads the cluster's tree once. It needs nobody but ZooKeeper.
+// ReadTree reads the cluster's tree from ZooKeeper once. With --endpoints it derives the tree from
+// the status of those nodes instead.
 func ReadTree(ctx context.Context, at Target) (group.Snapshot, error) {
+	if len(at.Endpoints) > 0 {
+		d, err := queryEndpoints(ctx, at)
+		return d.Snapshot, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, DiscoverTimeout)
 	defer cancel()
 	cfg, err := at.ZKConfig()
@@ -155,6 +165,9 @@ func ZKAuthError(at Target) error {
 
 // Discover reads the tree and asks every node.
 func Discover(ctx context.Context, at Target) (Cluster, error) {
+	if len(at.Endpoints) > 0 {
+		return queryEndpoints(ctx, at)
+	}
 	snap, err := ReadTree(ctx, at)
 	if err != nil {
 		return Cluster{Snapshot: snap}, err
@@ -164,7 +177,7 @@ func Discover(ctx context.Context, at Target) (Cluster, error) {
 
 // QueryNodes asks every node of a tree, and a leader that is missing there.
 func QueryNodes(ctx context.Context, at Target, snap group.Snapshot) (Cluster, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	d := Cluster{Snapshot: snap, Nodes: make([]Node, len(snap.Members))}
 	var wg sync.WaitGroup
@@ -187,11 +200,15 @@ func (n *Node) ask(ctx context.Context, at Target) {
 		n.Err = errors.New("publishes no admin address")
 		return
 	}
-	n.Status, n.Err = (&adminapi.Client{Address: m.Admin, HTTP: at.Nodes}).Status(ctx)
-	n.ClockOffset = time.Until(n.Status.Now)
+	n.requestStatus(ctx, at)
 	if n.Err == nil && n.Status.Node != m.Node {
 		n.Err = fmt.Errorf("%w: %s publishes %s, and there is %s: start %s with an address in --listen-admin that other machines can reach", ErrWrongNode, m.Node, m.Admin, n.Status.Node, m.Node)
 	}
+}
+
+func (n *Node) requestStatus(ctx context.Context, at Target) {
+	n.Status, n.Err = (&adminapi.Client{Address: n.Member.Data.Admin, HTTP: at.Nodes}).Status(ctx)
+	n.ClockOffset = time.Until(n.Status.Now)
 }
 
 // Unlisted is a leader that has lost its session in ZooKeeper. It may well serve, and

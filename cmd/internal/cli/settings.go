@@ -25,6 +25,9 @@ func BindSettings(c *cobra.Command) {
 	c.RunE = func(cmd *cobra.Command, args []string) error {
 		err := applySettings(cmd.Flags())
 		if err == nil {
+			err = checkEndpoints(cmd.Flags())
+		}
+		if err == nil {
 			err = applyCluster(cmd.Context(), cmd.Flags())
 		}
 		if err != nil {

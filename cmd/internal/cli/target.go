@@ -19,6 +19,7 @@ import (
 // connection string of ZooKeeper, and --zk-path, which is below that. servers and
 // path are kept up to date, whichever comes first.
 type Target struct {
+	Endpoints      []string // admin addresses from --endpoints, as host:port; if set, ZooKeeper is not used
 	Servers        []string
 	Path           string // of the cluster, in ZooKeeper
 	ZKPasswordFile string
@@ -43,7 +44,7 @@ func (p *Target) ZKConfig() (zkclient.Config, error) {
 
 // PlaintextServers are the servers that tell about themselves: the port for TLS does not.
 func (p *Target) PlaintextServers() []string {
-	if p.ZKTLSDir != "" {
+	if p.ZKTLSDir != "" || len(p.Endpoints) > 0 {
 		return nil
 	}
 	return p.Servers
@@ -51,6 +52,9 @@ func (p *Target) PlaintextServers() []string {
 
 // Args are those that lead another command to the same cluster.
 func (p *Target) Args() string {
+	if len(p.Endpoints) > 0 {
+		return "--endpoints " + strings.Join(p.Endpoints, ",") + p.TLSFlags.flags()
+	}
 	s := "--zk " + strings.Join(p.Servers, ",") + " --zk-path " + p.Path
 	if p.ZKPasswordFile != "" {
 		s += " --zk-password-file " + p.ZKPasswordFile
@@ -83,12 +87,13 @@ func AddClusterFlags(c *cobra.Command, p *Target) {
 	AddZKFlags(c, p)
 	p.TLSFlags.AddFlags(c)
 	addClusterFlag(c)
+	c.Flags().Var((*endpointList)(&p.Endpoints), "endpoints", "admin addresses of nodes to use instead of ZooKeeper")
 }
 
 // Locate fills in where the demo is, unless a cluster was named, and how its nodes are
 // spoken to.
 func (p *Target) Locate(ctx context.Context) (err error) {
-	if len(p.Servers) > 0 {
+	if len(p.Servers) > 0 || len(p.Endpoints) > 0 {
 		p.Nodes, err = p.TLSFlags.HTTPClient()
 		return err
 	}

@@ -42,6 +42,9 @@ the data, start that node instead.`,
 		Example: "  baton form --dry-run\n  baton form --discard-history",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(o.Endpoints) > 0 {
+				return cli.UsageError("forced recovery writes to ZooKeeper: use --zk instead of --endpoints")
+			}
 			if err := o.Authenticate(); err != nil {
 				return err
 			}

@@ -98,7 +98,7 @@ func judge(d cli.Cluster) clusterStatus {
 		s.Nodes = append(s.Nodes, ns)
 	}
 	var members []string
-	if s.Cluster != nil {
+	if s.Cluster != nil && !d.WithoutZooKeeper {
 		members = slices.Sorted(maps.Keys(s.Cluster.Members))
 		for _, id := range members {
 			if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
@@ -115,7 +115,7 @@ func judge(d cli.Cluster) clusterStatus {
 	if h.Leader != nil {
 		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
 	}
-	if outage := election.Diagnose(d.RunningView()); outage.Forcible || outage.Reason != "" && !h.Condition.Serves() {
+	if outage := election.Diagnose(d.RunningView()); !d.WithoutZooKeeper && (outage.Forcible || outage.Reason != "" && !h.Condition.Serves()) {
 		s.Reason = withOutage(h, answers, outage.Reason)
 	}
 	trouble := strings.Join(append(adminapi.Misfits(answers, h.Leader), troubleReports(d, s.Leader)...), "; ")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -84,6 +85,10 @@ func (f *attachFlags) run(cmd *cobra.Command) error {
 	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
 		return cli.Exit(tui.ExitCode(err), err)
 	}
+	if len(f.Endpoints) > 0 {
+		f.Path = strings.Join(f.Endpoints, ",") // the console shows it as the cluster's name
+		return f.show(cmd, token, theme)
+	}
 	all, err := findClusters(cmd.Context(), f.Target)
 	if e, ok := errors.AsType[cli.ExitError](err); ok {
 		return e
@@ -99,12 +104,6 @@ func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) 
 	ctx, cancel := context.WithCancel(context.WithoutCancel(cmd.Context()))
 	defer cancel()
 	logger := slog.New(slog.DiscardHandler)
-	tree, err := watchTree(f.Target, logger)
-	if err != nil {
-		return err
-	}
-	defer tree.close()
-	go tree.runWatch(ctx)
 	command := data.CLI{Flags: f.Args()}
 	if f.tokenFile != "" {
 		command.Flags += " --token-file " + f.tokenFile
@@ -120,8 +119,21 @@ func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) 
 	if err != nil {
 		return err
 	}
-	src, err := data.New(data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, Nodes: recall(f.Target), Token: token, CLI: command, Tree: tree.read, TreeChanged: tree.changed,
-		ZKServers: f.PlaintextServers(), Logger: logger})
+	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, Token: token, CLI: command,
+		ZKServers: f.PlaintextServers(), Logger: logger}
+	for _, address := range f.Endpoints {
+		source.Nodes = append(source.Nodes, data.Endpoint{Admin: address})
+	}
+	if len(f.Endpoints) == 0 {
+		tree, err := watchTree(f.Target, logger)
+		if err != nil {
+			return err
+		}
+		defer tree.close()
+		go tree.runWatch(ctx)
+		source.Nodes, source.Tree, source.TreeChanged = recall(f.Target), tree.read, tree.changed
+	}
+	src, err := data.New(source)
 	if err != nil {
 		return err
 	}

@@ -74,11 +74,22 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 			f.uri = "" // which is the environment's
 		}
 	}
+	if cli.OnCommandLine(flags, "endpoints") && !f.found {
+		f.uri = "" // overrides BATON_URI
+	}
 	if f.uri != "" {
 		return nil
 	}
 	if err := f.Locate(ctx); err != nil {
 		return err
+	}
+	secure := f.Nodes != nil
+	if len(f.Endpoints) > 0 { // the addresses come from the admin API, which may require the login
+		admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
+		if err := admin.Authenticate(); err != nil {
+			return err
+		}
+		f.Target = admin.Target
 	}
 	snap, err := cli.ReadTree(ctx, f.Target) // who may only send sees no status of nodes
 	if err != nil {
@@ -96,7 +107,7 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 	if f.uri = strings.Join(all, ","); f.uri == "" {
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("no node of the cluster at %s answers: see baton status", f.Path))
 	}
-	if f.Nodes != nil { // they have certificates
+	if secure {
 		f.uri = "stomp+ssl://" + f.uri
 	}
 	return nil

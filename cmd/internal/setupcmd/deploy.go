@@ -135,7 +135,7 @@ func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 		return err
 	case len(folder) > 0:
 		at.Servers = folder
-	case len(at.Servers) == 0:
+	case len(at.Servers) == 0 && len(at.Endpoints) == 0:
 		return cli.UsageError("say which cluster, with --cluster or --zk, or make one first: baton init %s", d.Name)
 	default:
 		if at.Nodes, err = at.TLSFlags.HTTPClient(); err != nil {

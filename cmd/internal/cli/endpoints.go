@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/spf13/pflag"
+
+	"baton/node/admin/adminapi"
+	"baton/zkclient/group"
+)
+
+// defaultAdminPort completes an endpoint that has no port.
+const defaultAdminPort = "61611"
+
+// endpointList is the value of --endpoints: admin addresses as host:port.
+type endpointList []string
+
+func (l *endpointList) String() string { return strings.Join(*l, ",") }
+func (l *endpointList) Type() string   { return "host:port,..." }
+
+func (l *endpointList) Set(s string) error {
+	var addresses CommaList
+	_ = addresses.Set(s) // never fails
+	if len(addresses) == 0 {
+		return errors.New("the list is empty")
+	}
+	for _, a := range addresses {
+		if strings.Contains(a, "/") {
+			return fmt.Errorf("%q is not host:port; omit the scheme, and use --ca for TLS", a)
+		}
+		if !strings.Contains(a, ":") {
+			a = net.JoinHostPort(a, defaultAdminPort)
+		}
+		host, port, err := net.SplitHostPort(a)
+		if n, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || n == 0 || host == "" {
+			return fmt.Errorf("%q is not host:port", a)
+		}
+		if !slices.Contains(*l, a) {
+			*l = append(*l, a)
+		}
+	}
+	return nil
+}
+
+// checkEndpoints refuses --endpoints together with another address on the command line. An
+// address on the command line overrides BATON_ENDPOINTS.
+func checkEndpoints(fs *pflag.FlagSet) error {
+	endpoints := fs.Lookup("endpoints")
+	if endpoints == nil || !endpoints.Changed {
+		return nil
+	}
+	explicit := OnCommandLine(fs, "endpoints")
+	for _, name := range []string{"zk", "zk-path", "zk-tls", "zk-password-file", "uri", ClusterFlag} {
+		switch {
+		case fs.Lookup(name) == nil || !OnCommandLine(fs, name):
+		case !explicit:
+			*endpoints.Value.(*endpointList) = nil
+		case name != ClusterFlag: // a context also supplies certificates
+			return fmt.Errorf("--endpoints and --%s cannot be used together", name)
+		}
+	}
+	return nil
+}
+
+// queryEndpoints builds the view of a cluster from the nodes at --endpoints, without ZooKeeper.
+// It also queries the leader of a named follower. A node that does not respond is listed under
+// its address. The result has a cluster record only if the leader responds.
+func queryEndpoints(ctx context.Context, at Target) (Cluster, error) {
+	nodes := make([]Node, len(at.Endpoints))
+	var wg sync.WaitGroup
+	for i, address := range at.Endpoints {
+		wg.Go(func() { nodes[i] = queryEndpoint(ctx, at, address) })
+	}
+	wg.Wait()
+	d := Cluster{WithoutZooKeeper: true}
+	var failures []string
+	for _, n := range nodes {
+		if n.Err != nil {
+			failures = append(failures, n.Err.Error())
+		}
+		d.addEndpoint(n)
+	}
+	if err := d.denied(); err != nil {
+		return d, err
+	}
+	if len(failures) == len(nodes) {
+		return d, Exit(ExitUnreachable, fmt.Errorf("no node at --endpoints responds: %s", strings.Join(failures, "; ")))
+	}
+	if l, ok := d.Unlisted(); ok {
+		n := queryEndpoint(ctx, at, l.Member.Data.Admin)
+		if n.Err != nil {
+			n.Member = l.Member
+		}
+		d.addEndpoint(n)
+	}
+	clusterID := ""
+	for _, n := range d.Nodes {
+		if id := n.Status.ClusterID; id != "" && n.Status.Leader != "" {
+			if clusterID != "" && id != clusterID {
+				return d, UsageError("--endpoints names nodes of different clusters (%s and %s)", clusterID, id)
+			}
+			clusterID = id
+		}
+	}
+	if l, ok := d.Leader(); ok {
+		d.Snapshot.Cluster = clusterRecordOf(l.Status)
+	}
+	return d, nil
+}
+
+// addEndpoint adds a node, unless another endpoint has led to the same node.
+func (d *Cluster) addEndpoint(n Node) {
+	if !slices.ContainsFunc(d.Nodes, func(o Node) bool {
+		return o.Member.Data.Node == n.Member.Data.Node && o.Status.Incarnation == n.Status.Incarnation
+	}) {
+		d.Nodes, d.Snapshot.Members = append(d.Nodes, n), append(d.Snapshot.Members, n.Member)
+	}
+}
+
+// queryEndpoint requests the status at an admin address, and derives the member record from it.
+func queryEndpoint(ctx context.Context, at Target, address string) Node {
+	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
+	defer cancel()
+	n := Node{Member: group.Member{Data: group.MemberData{Node: address, Admin: address}}}
+	if n.requestStatus(ctx, at); n.Err != nil {
+		return n
+	}
+	s, m := n.Status, &n.Member.Data
+	n.Member.Eid, m.Node, m.Incarnation, m.State, m.Clients = s.ZooKeeper.Eid, s.Node, s.Incarnation, s.Role, s.Addresses.Stomp
+	if s.Role == adminapi.RoleLeader {
+		m.Address = s.Addresses.Repl
+	}
+	return n
+}
+
+// clusterRecordOf derives the members, the epoch and the leader from the leader's status.
+func clusterRecordOf(leader adminapi.Status) *group.ClusterData {
+	c := &group.ClusterData{ClusterID: leader.ClusterID, Replicas: leader.Quorum.Replicas, Epoch: leader.Epoch,
+		Phase: group.PhaseElected, Leader: leader.Node, Members: map[string]group.Registration{leader.Node: {Incarnation: leader.Incarnation}}}
+	for _, id := range leader.Quorum.Missing {
+		c.Members[id] = group.Registration{}
+	}
+	for _, f := range leader.Followers {
+		if f.Voter {
+			c.Members[f.Node] = group.Registration{}
+		}
+	}
+	return c
+}
