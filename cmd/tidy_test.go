@@ -109,7 +109,6 @@ type layer struct {
 var layers = []layer{
 	{dir: "store", may: []string{"store"}},
 	{dir: "repl", may: []string{"repl", "store/record"}},
-	{dir: "zkclient/zktest", may: []string{"zkclient", "demo/ensemble"}}, // starts real ZooKeeper servers
 	{dir: "zkclient", may: []string{"zkclient"}},
 	{dir: "node/admin/adminapi", may: []string{}},
 	{dir: "node/protocol/stomp", may: []string{"node/protocol/stomp", "node/broker/destination", "node/broker/selector"}, maynot: []string{"node/protocol/stompserver"}},
@@ -125,7 +124,7 @@ var layers = []layer{
 	{dir: "node/broker", may: []string{"node/broker", "node/admin/adminapi", "store/record"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
-	{dir: "demo/ensemble", may: []string{"demo/supervisor", "node/sleep", "zkclient"}},
+	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
 	{dir: "demo/storagefault", may: []string{"demo/storagefault", "store"}}, // needs the file formats
 	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/vfs", "demo/ensemble"}},
 	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client", "demo/supervisor"}},

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
 	"baton/zkclient/internal/faultproxy"
@@ -35,13 +36,13 @@ var servers = map[string]func(testing.TB) string{"zookeeper": real, "devserver":
 
 func real(t testing.TB) string {
 	longtest.Skip(t, "starts a Java process")
-	return zktest.Real(t)
+	return ensembletest.Standalone(t)
 }
 
 // follower is one server of a real ensemble, and not the one that leads.
 func follower(t testing.TB) string {
 	longtest.Skip(t, "starts three Java processes")
-	for _, s := range zktest.Ensemble(t, 3).Servers() {
+	for _, s := range ensembletest.Start(t, 3).Servers() {
 		if s.Mode() == fourletter.ModeFollower {
 			return s.Address
 		}
@@ -67,7 +68,7 @@ func TestClient(t *testing.T) {
 			t.Run("a listener that blocks and watches that nobody reads hold up nothing", func(t *testing.T) { testBlocked(t, addr) })
 			t.Run("an empty server is recovered from", func(t *testing.T) {
 				if kind == "ensemble" { // whose wiped twin would be three more processes
-					start = zktest.Real
+					start = ensembletest.Standalone
 				}
 				testWiped(t, addr, start(t), kind)
 			})
@@ -503,7 +504,7 @@ func testBlocked(t *testing.T, addr string) {
 // session is over.
 func TestRolledBackServer(t *testing.T) {
 	longtest.Skip(t, "starts a Java process twice")
-	e := zktest.Ensemble(t, 1)
+	e := ensembletest.Start(t, 1)
 	server, data := e.Servers()[0], e.Dir()
 	writer := connect(t, zkclient.Config{Servers: e.Addresses()})
 	ctx := within(t, 3*waitMax)

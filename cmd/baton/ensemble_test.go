@@ -2,7 +2,6 @@ package main_test
 
 import (
 	"encoding/json"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,8 +11,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster/clustertest"
-	"baton/demo/ensemble"
-	"baton/zkclient/zktest"
+	"baton/demo/ensemble/ensembletest"
 )
 
 // TestDemoOnARealEnsemble runs the program against three real ZooKeeper
@@ -21,12 +19,7 @@ import (
 // of Baton, and after that all of them are away for a while.
 func TestDemoOnARealEnsemble(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
-	if _, err := ensemble.Find(); err != nil {
-		if os.Getenv(zktest.RequireEnv) == "1" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
+	ensembletest.RequireInstalled(t)
 	o := batonWithin(t, 5*patience, nil, "", "demo", "--headless", "--json", "--for", "14s", "--rate", "200", "--zk", "ensemble",
 		"--election-timeout", silence.String(),
 		"--base-port", strconv.Itoa(clustertest.FreeBase(t)), "--fault",
@@ -54,13 +47,8 @@ func TestDemoOnARealEnsemble(t *testing.T) {
 // TestZooKeeperCommandRunsRealServers serves an ensemble to others.
 func TestZooKeeperCommandRunsRealServers(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
-	if _, err := ensemble.Find(); err != nil {
-		if os.Getenv(zktest.RequireEnv) == "1" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
-	base := zktest.FreeBase(t, 3)
+	ensembletest.RequireInstalled(t)
+	base := ensembletest.FreeBase(t, 3)
 	p := start(t, "zk", "--ensemble", "3", "--listen", "127.0.0.1:"+strconv.Itoa(base), "--data-dir", t.TempDir())
 	at, ok := strings.CutPrefix(p.line(t), "listening on ")
 	require.True(t, ok)

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"testing"
 	"time"
 
@@ -13,19 +12,9 @@ import (
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
 	"baton/demo/ensemble"
+	"baton/demo/ensemble/ensembletest"
 	"baton/demo/supervisor"
-	"baton/zkclient/zktest"
 )
-
-func requireZooKeeper(t *testing.T) {
-	t.Helper()
-	if _, err := ensemble.Find(); err != nil {
-		if os.Getenv(zktest.RequireEnv) == "1" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
-}
 
 func modes(c *cluster.Cluster) map[string]int {
 	out := map[string]int{}
@@ -47,7 +36,7 @@ func wantModes(t *testing.T, c *cluster.Cluster, want map[string]int) {
 // and all of them.
 func TestRealEnsemble(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
-	requireZooKeeper(t)
+	ensembletest.RequireInstalled(t)
 	cfg := config(t, "")
 	cfg.Ensemble, cfg.DataDir = 3, t.TempDir()
 	c := launch(t, cfg)
@@ -91,7 +80,7 @@ func TestRealEnsemble(t *testing.T) {
 }
 
 func TestRealEnsembleCannotStart(t *testing.T) {
-	requireZooKeeper(t)
+	ensembletest.RequireInstalled(t)
 	cfg := config(t, "")
 	cfg.Ensemble = 3
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+18))

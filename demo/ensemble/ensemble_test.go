@@ -17,10 +17,10 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/ensemble"
+	"baton/demo/ensemble/ensembletest"
 	"baton/demo/supervisor"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
-	"baton/zkclient/zktest"
 )
 
 const (
@@ -55,7 +55,7 @@ func connect(t *testing.T, servers []string, timeout time.Duration) *zkclient.Cl
 // node through all of it.
 func TestServersFailOneByOne(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
-	e := zktest.Ensemble(t, 3)
+	e := ensembletest.Start(t, 3)
 	c := connect(t, e.Addresses(), 10*time.Second)
 	s, err := c.Session(within(t, patience))
 	require.NoError(t, err)
@@ -126,7 +126,7 @@ func repeat(ctx context.Context, do func() error) error {
 // does not call it serving, and all comes back with its content.
 func TestLostQuorum(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
-	e := zktest.Ensemble(t, 3)
+	e := ensembletest.Start(t, 3)
 	pace, ok := fourletter.PaceOf(t.Context(), e.Addresses())
 	require.True(t, ok)
 	require.Positive(t, pace.SyncLimit)
@@ -156,7 +156,7 @@ func TestLostQuorum(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
-	base := zktest.FreeBase(t, 3)
+	base := ensembletest.FreeBase(t, 3)
 	installed := ensemble.Installation{Java: "/bin/false", ClassPath: []string{"none"}}
 	open := func(t *testing.T, cfg ensemble.Config) error {
 		if cfg.Installation.Java == "" {
@@ -242,13 +242,8 @@ func orphanMaker(dir, base string) {
 // TestNoOrphans kills the process that runs the servers with SIGKILL. It has no
 // time to say anything, and yet none of the three may stay.
 func TestNoOrphans(t *testing.T) {
-	if _, err := ensemble.Find(); err != nil {
-		if os.Getenv(zktest.RequireEnv) == "1" {
-			t.Fatal(err)
-		}
-		t.Skip(err)
-	}
-	base := zktest.FreeBase(t, 3)
+	ensembletest.RequireInstalled(t)
+	base := ensembletest.FreeBase(t, 3)
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), orphanDir+"="+t.TempDir(), fmt.Sprintf("%s=%d", orphanBase, base))
 	out, err := cmd.StdoutPipe()

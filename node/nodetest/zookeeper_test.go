@@ -5,13 +5,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/demo/ensemble/ensembletest"
 	"baton/node/nodetest"
-	"baton/zkclient/zktest"
 )
 
 func TestOnTheRealZooKeeper(t *testing.T) {
 	beyondShort(t)
-	c := nodetest.Start(t, nodetest.Config{ZooKeeper: []string{zktest.Real(t)}})
+	c := nodetest.Start(t, nodetest.Config{ZooKeeper: []string{ensembletest.Standalone(t)}})
 	orders := c.Traffic("orders")
 	leader := c.Healthy()
 	stop := orders.Produce(2)

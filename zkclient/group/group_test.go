@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient"
 	"baton/zkclient/group"
 	"baton/zkclient/internal/faultproxy"
@@ -47,13 +48,13 @@ func TestGroup(t *testing.T) {
 
 func real(t testing.TB) string {
 	longtest.Skip(t, "starts a Java process")
-	return zktest.Real(t)
+	return ensembletest.Standalone(t)
 }
 
 // oneOfThree is a server of a real ensemble.
 func oneOfThree(t testing.TB) string {
 	longtest.Skip(t, "starts three Java processes")
-	return zktest.Ensemble(t, 3).Addresses()[0]
+	return ensembletest.Start(t, 3).Addresses()[0]
 }
 
 var behaviours = []struct {

@@ -10,10 +10,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient"
 	"baton/zkclient/group"
 	"baton/zkclient/internal/faultproxy"
-	"baton/zkclient/zktest"
 )
 
 func clusterOf(epoch uint64, leader string) group.ClusterData {
@@ -45,7 +45,7 @@ func testConfirm(t *testing.T, addr string) {
 // reads for a while, but confirms nothing.
 func TestServerWithoutTheOthersDoesNotConfirm(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
-	ensemble := zktest.Ensemble(t, 3)
+	ensemble := ensembletest.Start(t, 3)
 	leader, err := ensemble.Leader(t.Context())
 	require.NoError(t, err)
 	e := newEnv(t, leader.Address)

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient/devserver"
 	"baton/zkclient/devserver/wire"
 	"baton/zkclient/zktest"
@@ -66,7 +67,7 @@ func TestEmbeddedWithDataDirShowsWhatZooKeeperShows(t *testing.T) {
 // TestZooKeeperShowsWhatWasRecorded keeps the transcripts honest.
 func TestZooKeeperShowsWhatWasRecorded(t *testing.T) {
 	longtest.Skip(t, "starts a Java process")
-	compare(t, zktest.Real(t))
+	compare(t, ensembletest.Standalone(t))
 }
 
 func compare(t *testing.T, addr string) {

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
+	"baton/demo/ensemble/ensembletest"
 	"baton/zkclient/devserver"
 	"baton/zkclient/zktest"
 )
@@ -35,11 +36,11 @@ var foreigners = []foreign{
 // and the embedded one.
 func TestForeignClientsSeeNoDifference(t *testing.T) {
 	longtest.Skip(t, "starts Java processes")
-	real := zktest.Real(t)
+	real := ensembletest.Standalone(t)
 	for _, f := range foreigners {
 		t.Run(f.name, func(t *testing.T) {
 			if f.command(t, "probe:1") == nil {
-				if os.Getenv(zktest.RequireEnv) == "1" {
+				if os.Getenv(ensembletest.RequireEnv) == "1" {
 					t.Fatalf("%s is not installed; install the package %s", f.name, f.install)
 				}
 				t.Skipf("%s is not installed; install the package %s", f.name, f.install)

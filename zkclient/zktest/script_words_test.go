@@ -4,9 +4,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/stretchr/testify/require"
+	"baton/zkclient/fourletter"
 
-	"baton/zkclient/zktest"
+	"github.com/stretchr/testify/require"
 )
 
 var (
@@ -28,7 +28,7 @@ func shape(text string) string {
 // those with many keys the ones that the embedded server has.
 func scriptWords(x *transcript) {
 	ask := func(word string) string {
-		answer, err := zktest.Word(x.addr, word, patience)
+		answer, err := fourletter.Ask(x.t.Context(), x.addr, word, patience)
 		require.NoError(x.t, err, word)
 		return answer
 	}

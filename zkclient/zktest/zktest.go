@@ -1,6 +1,5 @@
-// Package zktest starts ZooKeeper servers for tests: the embedded one of
-// zkclient/devserver, and the real one of the Debian package. Its own tests
-// run one script of operations against both and compare what clients see.
+// Package zktest starts the embedded ZooKeeper server for tests. Its own tests run the same scripts
+// against the embedded server and a real server, and compare the responses.
 package zktest
 
 import (

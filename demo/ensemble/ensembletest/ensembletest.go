@@ -1,0 +1,67 @@
+// Package ensembletest starts real ZooKeeper servers for tests.
+package ensembletest
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"baton/demo/ensemble"
+	"baton/zkclient/porttest"
+)
+
+// RequireEnv names an environment variable. If it is 1, a test that needs ZooKeeper fails where
+// ZooKeeper is not installed. Otherwise the test is skipped.
+const RequireEnv = "BATON_REQUIRE_ZOOKEEPER"
+
+// startTimeout allows for a loaded machine. A server usually starts in 1 to 6 s.
+const startTimeout = 180 * time.Second
+
+// RequireInstalled skips the test if Java or ZooKeeper is not installed. See [RequireEnv].
+func RequireInstalled(t testing.TB) {
+	t.Helper()
+	if _, err := ensemble.Find(); err != nil {
+		if os.Getenv(RequireEnv) == "1" {
+			t.Fatal(err)
+		}
+		t.Skip(err)
+	}
+}
+
+// Standalone is like [Start] for a single server, and returns the client address of that server.
+func Standalone(t testing.TB) string {
+	t.Helper()
+	return Start(t, 1).Addresses()[0]
+}
+
+// Start starts an ensemble on loopback and waits until all servers accept clients. The servers stop
+// when the test ends. Start calls [RequireInstalled].
+func Start(t testing.TB, servers int) *ensemble.Ensemble {
+	t.Helper()
+	RequireInstalled(t)
+	e, err := ensemble.Open(ensemble.Config{Servers: servers, Dir: t.TempDir(), BasePort: FreeBase(t, servers)})
+	if err != nil {
+		t.Fatalf("open ZooKeeper: %v", err)
+	}
+	t.Cleanup(func() {
+		if err := e.Close(); err != nil {
+			t.Errorf("stop ZooKeeper: %v", err)
+		}
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
+	defer cancel()
+	if err = e.Start(); err == nil {
+		err = e.Await(ctx)
+	}
+	if err != nil {
+		t.Fatalf("start ZooKeeper: %v", err)
+	}
+	return e
+}
+
+// FreeBase reserves the ports for an ensemble and returns the base port. See [ensemble.PortsAt].
+func FreeBase(t testing.TB, servers int) int {
+	t.Helper()
+	return porttest.Base(t, 10*servers)
+}
