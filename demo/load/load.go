@@ -44,12 +44,10 @@ type Load struct {
 	producers []*client.Client
 	consumers []*client.Client
 	latency   histogram
-	conns     atomic.Int64 // numbers consumer connections over all consumers
 
-	mu     sync.Mutex // guards the rest
-	gauge  gauge
-	closed bool
-	gate   chan struct{} // closed when held consumers may go on; nil while they are not held
+	mu    sync.Mutex // guards the rest
+	gauge gauge
+	gate  chan struct{} // closed when held consumers may go on; nil while they are not held
 }
 
 // Start connects in the background and sends at once; consumers subscribe as
