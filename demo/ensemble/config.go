@@ -16,31 +16,31 @@ import (
 )
 
 var (
-	// ErrConfig says that a Config makes no sense; the text says which field.
+	// ErrConfig is wrapped by errors about an invalid [Config].
 	ErrConfig = errors.New("ensemble: bad configuration")
-	// ErrPortTaken says that another program listens on a server's port.
+	// ErrPortTaken is returned if another program listens on a port that a server needs.
 	ErrPortTaken = errors.New("ensemble: port is taken")
 )
 
-// serversMax is the largest ensemble: an odd number, one digit.
+// serversMax is the size of the largest supported ensemble.
 const serversMax = 7
 
-// Config of an ensemble. Dir and BasePort are required.
+// Config configures an ensemble. Dir and BasePort are required.
 type Config struct {
-	// Servers is 1 (a server alone), 3, 5 or 7. Default 3.
+	// Servers is the number of servers: 1 (standalone), 3, 5 or 7. The default is 3.
 	Servers int
-	// Dir holds a directory and a log file per server. It is made if needed, and
-	// opening it again goes on with the trees and sessions in it.
+	// Dir holds one directory and one log file per server, and is created if necessary. An ensemble
+	// that reopens Dir recovers its znodes and sessions.
 	Dir string
-	// BasePort is the client port of server 1; see PortsAt.
+	// BasePort is the client port of server 1. See [PortsAt].
 	BasePort int
-	// Installation is started; default what Find finds.
+	// Installation locates Java and ZooKeeper. The default is the result of [Find].
 	Installation Installation
-	// StopTimeout bounds the orderly stop of one server, then it is killed.
-	// Default 3 s.
+	// StopTimeout is the delay between SIGTERM and SIGKILL when a server is stopped. The default is
+	// 3 s.
 	StopTimeout time.Duration
-	// OnEvent hears every change of state of a server's process, in order for
-	// each server. It must not block. It may be nil.
+	// OnEvent, if not nil, is called for each state change of a server process. The events of one
+	// server arrive in order. OnEvent must not block.
 	OnEvent func(supervisor.Event)
 	Logger  *slog.Logger
 }
@@ -52,7 +52,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports the first field that makes no sense, after defaults.
+// Validate applies the defaults and returns [ErrConfig] for the first invalid field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	switch {
@@ -68,32 +68,31 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// portStep is the distance of two servers' ports, and of two nodes' of a demo.
+// portStep is the distance between the ports of consecutive servers. Demo nodes use the same step.
 const portStep = 10
 
-// Ports of one server.
+// Ports lists the ports of one ZooKeeper server.
 type Ports struct {
-	Client   int // for clients and four-letter words
-	Peer     int // followers connect to the leader's
+	Client   int // serves clients and four-letter commands
+	Peer     int // accepts followers while this server leads
 	Election int
 }
 
-// PortsAt returns the ports of server number (from 1) of an ensemble at base B:
-// with k = number-1 clients at B+10k, peers at B+10k+7, elections at B+10k+8.
-// They leave room for the nodes of a demo at the same base. A server alone has
-// its client port only.
+// PortsAt returns the ports of a server, numbered from 1. With k = number-1, the client port is
+// base+10k, the peer port base+10k+7, and the election port base+10k+8. These ports do not collide
+// with demo nodes at the same base. A standalone server uses only its client port.
 func PortsAt(base, number int) Ports {
 	first := base + portStep*(number-1)
 	return Ports{Client: first, Peer: first + 7, Election: first + 8}
 }
 
-// Port is one port and what it is for.
+// Port is a port number with a description of its use.
 type Port struct {
 	Number int
 	Use    string
 }
 
-// PortsOf lists the ports that an ensemble of so many servers takes.
+// PortsOf returns all ports that an ensemble of the given size uses.
 func PortsOf(base, servers int) []Port {
 	var out []Port
 	for n := 1; n <= servers; n++ {
@@ -107,8 +106,8 @@ func PortsOf(base, servers int) []Port {
 	return out
 }
 
-// checkPorts names the first port that is taken. ZooKeeper itself would end, or
-// for a peer port go on without ever finding a quorum.
+// checkPorts returns an error that names the first port in use. Without this check, ZooKeeper would
+// exit or, if its peer port is taken, never form a quorum.
 func (c Config) checkPorts() error {
 	if p, err := FirstTaken(PortsOf(c.BasePort, c.Servers)); p != nil {
 		return fmt.Errorf("%w: %d (%s): stop the program that listens there or choose another base port: %w", ErrPortTaken, p.Number, p.Use, err)
@@ -116,8 +115,8 @@ func (c Config) checkPorts() error {
 	return nil
 }
 
-// FirstTaken returns the first of some loopback ports that cannot be listened on,
-// and why; nil if all can.
+// FirstTaken returns the first loopback port on which Listen fails, with the error. It returns nil
+// if all ports are free.
 func FirstTaken(ports []Port) (*Port, error) {
 	for _, p := range ports {
 		ln, err := net.Listen("tcp", loopback(p.Number))
@@ -129,8 +128,8 @@ func FirstTaken(ports []Port) (*Port, error) {
 	return nil, nil
 }
 
-// checkDir refuses a directory that another number of servers has used: the
-// new ones are empty and could outvote those that know the tree.
+// checkDir rejects a directory created by an ensemble of a different size. New, empty servers could
+// outvote the servers that hold the data.
 func (c Config) checkDir() error {
 	known := 0
 	for n := 1; n <= serversMax; n++ {
@@ -148,17 +147,17 @@ func serverName(number int) string { return "zookeeper" + strconv.Itoa(number) }
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// Times of a server. The limits are in ticks: a server has 20 s to load and to
-// join, and a leader or follower that is silent for 2 s is given up.
+// Server timing. The limits count ticks: a server has 20 s to load its data and join the quorum,
+// and a silent peer is dropped after 2 s.
 const (
 	tick              = 200 * time.Millisecond
 	initLimit         = 100
 	syncLimit         = 10
 	minSessionTimeout = 200 * time.Millisecond
-	maxSessionTimeout = 60 * time.Second // the default, 20 ticks, would be 4 s
+	maxSessionTimeout = 60 * time.Second // ZooKeeper's default of 20 ticks would be only 4 s
 )
 
-// zooCfg is the configuration file of one server.
+// zooCfg returns the contents of zoo.cfg for one server.
 func (c Config) zooCfg(number int) string {
 	dir := filepath.Join(c.Dir, serverName(number))
 	var b strings.Builder
@@ -170,7 +169,7 @@ func (c Config) zooCfg(number int) string {
 	put("clientPortAddress", "127.0.0.1")
 	put("dataDir", filepath.Join(dir, "data"))
 	put("dataLogDir", filepath.Join(dir, "log"))
-	put("maxClientCnxns", 0) // all clients have one address here
+	put("maxClientCnxns", 0) // no limit, because all clients share the loopback address
 	put("admin.enableServer", false)
 	put("4lw.commands.whitelist", "*")
 	put("autopurge.snapRetainCount", 3)
@@ -187,25 +186,25 @@ func (c Config) zooCfg(number int) string {
 	return b.String()
 }
 
-// arguments are the command line of one server, without the program.
+// javaArgs returns the JVM arguments for one server.
 func (c Config) arguments(number int) []string {
 	args := []string{
 		"-Xms32m", "-Xmx128m", "-XX:+UseSerialGC",
-		// Code that runs a few times a minute stays interpreted by default, which
-		// makes each of an election's writes several times slower.
+		// Lower the JIT thresholds. By default, rarely used code stays interpreted, which makes the
+		// writes of an election several times slower.
 		"-XX:TieredStopAtLevel=1", "-XX:Tier3InvocationThreshold=20", "-XX:Tier3MinInvocationThreshold=10",
 		"-XX:Tier3CompileThreshold=40", "-XX:Tier3BackEdgeThreshold=1000",
 		"-cp", strings.Join(c.Installation.ClassPath, string(os.PathListSeparator)),
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
 		"-Dorg.slf4j.simpleLogger.showDateTime=true",
-		"-Dzookeeper.preAllocSize=1024", // KiB of a new log file; the default is 64 MiB
-		// A handful of clients needs no pools of threads that hand requests on.
+		"-Dzookeeper.preAllocSize=1024", // transaction log preallocation in KiB; the default is 64 MiB
+		// Disable the worker thread pools, which only add latency with so few clients.
 		"-Dzookeeper.nio.numSelectorThreads=1", "-Dzookeeper.nio.numWorkerThreads=0", "-Dzookeeper.commitProcessor.numWorkerThreads=0",
 	}
 	return append(args, "org.apache.zookeeper.server.quorum.QuorumPeerMain", filepath.Join(c.Dir, serverName(number), "zoo.cfg"))
 }
 
-// write makes a server's directory and its files.
+// writeServerFiles creates the directory of a server, with its zoo.cfg and myid files.
 func (c Config) write(number int) error {
 	dir := filepath.Join(c.Dir, serverName(number))
 	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o700); err != nil {

@@ -1,28 +1,23 @@
-// Package ensemble runs real ZooKeeper servers, one or an ensemble of them, as
-// child processes from the jars of a Debian system, for demonstrations,
-// benchmarks and tests of Baton on the thing itself. They listen on loopback
-// only and keep no secret: it is no way to run ZooKeeper in production.
+// Package ensemble runs real ZooKeeper servers as child processes, using the jars of the Debian
+// packages. It is meant for demos, benchmarks and tests. The servers listen only on loopback and
+// have no authentication, so it is not suitable for production.
 //
-// # What is started
+// # Servers
 //
-// Server N has the directory DIR/zookeeperN (zoo.cfg, which is written anew at
-// each Open, myid, data, log), the log file DIR/zookeeperN.log, and three ports
-// (see PortsAt). Ticks are 200 ms, so that sessions end close to their timeout
-// and a frozen leader is noticed within 2 s; sessions of 200 ms to 60 s are
-// granted; the admin server is off, all four-letter words are on.
+// Server N uses the directory DIR/zookeeperN, the log file DIR/zookeeperN.log and three ports (see
+// [PortsAt]). [Open] rewrites its zoo.cfg. A tick lasts 200 ms, so sessions expire close to their
+// timeout and a frozen leader is detected within 2 s. Session timeouts may range from 200 ms to 60
+// s. The admin server is disabled and all four-letter commands are enabled.
 //
-// Each server is a supervisor.Process of its own: it can be killed, paused,
-// stopped and started while the others go on. A Java process does not watch
-// its parent, so the kernel's parent-death signal alone keeps it from
-// outliving this one, which is why only Linux is served.
+// Each server is a separate [supervisor.Process] that can be killed, paused, stopped and started.
+// The JVM does not watch its parent, so only the parent-death signal prevents orphans. The package
+// therefore supports only Linux.
 //
-// # Threads
+// # Concurrency
 //
-// One runProbe per server, from Open until Close: it asks the server for its
-// mode with srvr, which unlike ruok is answered with a mode only by a server
-// that has loaded its data and found a quorum. During its start a server may
-// leave such a question unanswered, so each has a short deadline. The
-// processes have the goroutines of the supervisor.
+// Each server has one runProbe goroutine between Open and Close. It polls the mode of the server
+// with the srvr command. Unlike ruok, srvr reports a mode only after the server has loaded its data
+// and joined a quorum. A starting server may never respond, so each probe has a short deadline.
 //
-// Locks: Server.mu guards the mode and is a leaf.
+// Server.mu guards the mode. No other lock is acquired while it is held.
 package ensemble

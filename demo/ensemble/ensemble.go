@@ -14,35 +14,34 @@ import (
 	"baton/zkclient/fourletter"
 )
 
-// Intervals between two probes of a server.
+// Intervals between the probes of a starting server and of a running server.
 const (
 	probeStarting = 50 * time.Millisecond
 	probeRunning  = 500 * time.Millisecond
 )
 
 var (
-	// ErrNotServing says that servers did not come to serve in time, or ended.
+	// ErrNotServing is returned if a server exits or does not become ready in time.
 	ErrNotServing = errors.New("ensemble: ZooKeeper does not serve")
-	// ErrNoServer says that there is no server of that number, or no leader.
+	// ErrNoServer is returned by [Ensemble.Leader] if no server is the leader.
 	ErrNoServer = errors.New("ensemble: no such ZooKeeper server")
 )
 
-// Server is one server. Its process may be killed, paused, stopped and started
-// at any time.
+// Server is one ZooKeeper server. Callers may kill, pause, stop and start its process at any time.
 type Server struct {
-	Number  int // from 1
+	Number  int // server ID, starting at 1
 	Name    string
-	Address string // of clients, host:port
+	Address string // client address as host:port
 	Process *supervisor.Process
 
 	mu   sync.Mutex
 	mode fourletter.Mode
-	life int           // of the process that answered: its generation
-	wake chan struct{} // holds one token: its process changed state
+	life int           // generation of the process that reported mode
+	wake chan struct{} // signals a state change of the process
 }
 
-// Mode is what the server answered last, at most half a second ago; it is
-// fourletter.ModeUnknown while its process is not there or is paused.
+// Mode returns the mode from the latest probe, which is at most 500 ms old. It returns
+// [fourletter.ModeUnknown] while the process is down or paused.
 func (s *Server) Mode() fourletter.Mode {
 	st := s.Process.Status()
 	s.mu.Lock()
@@ -53,18 +52,17 @@ func (s *Server) Mode() fourletter.Mode {
 	return s.mode
 }
 
-// Ensemble is a set of servers that form one ZooKeeper. All methods may be
-// called from any goroutine.
+// Ensemble is a set of ZooKeeper servers that form one cluster. It is safe for concurrent use.
 type Ensemble struct {
 	cfg     Config
 	servers []*Server
-	ctx     context.Context // its lifecycle
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 }
 
-// Open prepares the servers and starts none. It fails with ErrConfig,
-// ErrNotInstalled or ErrPortTaken. The caller closes it.
+// Open writes the server configurations but does not start the servers. It fails with [ErrConfig],
+// [ErrNotInstalled] or [ErrPortTaken]. The caller must close the ensemble.
 func Open(cfg Config) (*Ensemble, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -122,13 +120,13 @@ func (e *Ensemble) open(number int) (*Server, error) {
 	return s, nil
 }
 
-// Servers lists the servers by number.
+// Servers returns the servers, ordered by number.
 func (e *Ensemble) Servers() []*Server { return append([]*Server(nil), e.servers...) }
 
-// Dir is where the servers keep everything.
+// Dir returns the directory that holds the data and logs of all servers.
 func (e *Ensemble) Dir() string { return e.cfg.Dir }
 
-// Addresses are where clients connect, by number of the server.
+// Addresses returns the client addresses, ordered by server number.
 func (e *Ensemble) Addresses() []string {
 	var out []string
 	for _, s := range e.servers {
@@ -137,11 +135,11 @@ func (e *Ensemble) Addresses() []string {
 	return out
 }
 
-// Leader asks the servers now and returns the one that leads, or that is alone.
+// Leader queries the servers and returns the leader, or the standalone server.
 func (e *Ensemble) Leader(ctx context.Context) (*Server, error) {
 	for _, s := range e.servers {
 		if s.Process.Status().State == supervisor.StatePaused {
-			continue // it would only let the question time out
+			continue // a query to a paused server would time out
 		}
 		if m := fourletter.ModeOf(ctx, s.Address); m == fourletter.ModeLeader || m == fourletter.ModeStandalone {
 			return s, nil
@@ -150,8 +148,7 @@ func (e *Ensemble) Leader(ctx context.Context) (*Server, error) {
 	return nil, fmt.Errorf("%w: none leads", ErrNoServer)
 }
 
-// Start starts every server whose process is not there. It does not wait until
-// they serve; see Await.
+// Start starts every server that is down. Use [Ensemble.Await] to wait until they are ready.
 func (e *Ensemble) Start() error {
 	var errs []error
 	for _, s := range e.servers {
@@ -162,9 +159,9 @@ func (e *Ensemble) Start() error {
 	return errors.Join(errs...)
 }
 
-// Await waits until every server whose process is there and not paused serves.
-// It fails with ErrNotServing when ctx ends first, when there is none, or when
-// one ended that nobody stopped; the text has what that one said last.
+// Await waits until every live, unpaused server accepts clients. It returns [ErrNotServing] if that
+// has not happened when ctx is cancelled, or if a server exits unexpectedly. In the second case,
+// the error includes the last log lines of that server.
 func (e *Ensemble) Await(ctx context.Context) error {
 	for {
 		waiting, up := "", 0
@@ -189,8 +186,8 @@ func (e *Ensemble) Await(ctx context.Context) error {
 	}
 }
 
-// Stop stops every server that is there in order, followers before their
-// leader, so that none of them begins an election. Closing it later is still needed.
+// Stop stops all running servers. It stops the followers before the leader to avoid an election.
+// The caller must still call Close.
 func (e *Ensemble) Stop() error {
 	return e.inOrder(func(p *supervisor.Process) error {
 		if err := p.Stop(); err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
@@ -200,7 +197,7 @@ func (e *Ensemble) Stop() error {
 	})
 }
 
-// Close stops every server for good and waits for all goroutines.
+// Close stops all servers permanently and waits for the probe goroutines.
 func (e *Ensemble) Close() error {
 	err := e.inOrder((*supervisor.Process).Close)
 	e.cancel()
@@ -208,8 +205,8 @@ func (e *Ensemble) Close() error {
 	return err
 }
 
-// inOrder does something to all processes, first to the followers at once,
-// then to the leader.
+// forEachFollowersFirst calls do concurrently for all followers, and then for the remaining
+// servers.
 func (e *Ensemble) inOrder(do func(*supervisor.Process) error) error {
 	var followers, rest []*supervisor.Process
 	for _, s := range e.servers {
@@ -230,10 +227,10 @@ func (e *Ensemble) inOrder(do func(*supervisor.Process) error) error {
 	return errors.Join(errs...)
 }
 
-// runProbe keeps the mode of a server, and tells its process when it serves.
+// runProbe polls the mode of a server and marks its process ready when it accepts clients.
 func (e *Ensemble) runProbe(s *Server) {
 	for e.ctx.Err() == nil {
-		mode, every := fourletter.ModeUnknown, time.Duration(0) // 0: until its process changes
+		mode, every := fourletter.ModeUnknown, time.Duration(0) // an interval of 0 waits for a state change
 		st := s.Process.Status()
 		switch st.State {
 		case supervisor.StateStarting:
@@ -242,7 +239,7 @@ func (e *Ensemble) runProbe(s *Server) {
 			mode, every = fourletter.ModeOf(e.ctx, s.Address), probeRunning
 		}
 		if mode.Serves() {
-			s.Process.Ready() // before anybody sees the mode
+			s.Process.Ready() // must happen before the mode is published
 		}
 		s.mu.Lock()
 		s.mode, s.life = mode, st.Generation

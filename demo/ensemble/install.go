@@ -10,14 +10,14 @@ import (
 	"strings"
 )
 
-// ErrNotInstalled says that ZooKeeper cannot be started here; the text says
-// what is missing and how to get it.
+// ErrNotInstalled is returned if Java or ZooKeeper is missing. The wrapping error names the missing
+// parts and the packages to install.
 var ErrNotInstalled = errors.New("ensemble: a real ZooKeeper cannot be started")
 
-// Installation is what the servers are started from.
+// Installation locates the Java runtime and the ZooKeeper jars.
 type Installation struct {
-	Java      string   // the program
-	ClassPath []string // zookeeper.jar, whose manifest names its dependencies, and a logging binding, which it does not
+	Java      string   // path of the java executable
+	ClassPath []string // zookeeper.jar and an SLF4J binding, which its manifest omits
 }
 
 const (
@@ -27,8 +27,8 @@ const (
 	howToInstall = "on Debian run: apt-get install zookeeper libslf4j-java default-jre-headless"
 )
 
-// Find looks for Java (in JAVA_HOME, then on PATH) and for the jars of Debian's
-// packages. Everything that is missing is named in one ErrNotInstalled.
+// Find looks for Java in JAVA_HOME and then on PATH, and for the jars of the Debian packages. It
+// reports all missing parts in one [ErrNotInstalled].
 func Find() (Installation, error) { return find(jarDir, os.Getenv("JAVA_HOME")) }
 
 func find(jars, javaHome string) (Installation, error) {

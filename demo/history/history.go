@@ -1,31 +1,27 @@
-// Package history is what the clients of a cluster did and saw, and a judge of
-// it. It is pure: it knows no broker and no clock, so an edited history tests it.
+// Package history records the operations of broker clients and checks them against the delivery
+// guarantees. It does no I/O and has no clock, so tests can feed it any history.
 //
-// A message goes to one or more places: queues, and durable subscriptions of a
-// topic. Its copy in a place is delivered until it is settled, there or in the
-// dead-letter queue. When all places were drained, these must not be:
+// A message is sent to one or more places. A place is a queue or a topic subscription. The copy in
+// each place is redelivered until it is acknowledged, either there or in the dead-letter queue.
+// After all places are drained, [History.Check] reports these violations:
 //
-//	lost         a receipt came, or COMMIT was confirmed, and a copy never arrived;
-//	             or it arrived, was not settled, and did not come again
-//	phantom      delivered, and never sent; or to a place it was not sent to
-//	corrupt      delivered with another body
-//	refused      the broker said that it failed, or its transaction was aborted,
-//	             and it was delivered
-//	twice        one send, two messages: stored twice, or a schedule fired too often
-//	after ack    delivered, or given to two consumers at once, although an ack of it
-//	             was confirmed
-//	unmarked     delivered again on one connection and not marked as redelivered
-//	torn         some of what one COMMIT or one SEND does has happened, some has not
-//	too early    a schedule fired before its time
-//	too late     delivered long after it expired
-//	dead letter  with a count that the policy does not say, or after fewer deliveries
-//	two leaders  confirmed by a leader after clients were served by a later one
-//	order        first delivered before an earlier message of its producer, in a queue
-//	             with one producer and one consumer
+//	lost         a confirmed copy never arrived, or was neither acknowledged nor redelivered
+//	phantom      a message was delivered but never sent, or not sent to that place
+//	corrupt      a message was delivered with a different body
+//	refused      a message was delivered although it was rejected or rolled back
+//	twice        one send was stored twice, or a schedule fired too often
+//	after ack    a copy was delivered after, or concurrently with, a confirmed ACK
+//	unmarked     a redelivery on the same connection lacked the redelivered flag
+//	torn         a COMMIT or SEND took effect only in part
+//	too early    a scheduled message arrived before it was due
+//	too late     a message was delivered long after it expired
+//	dead letter  dead-lettering contradicted the redelivery policy or the expiry time
+//	two leaders  a stale leader confirmed an operation after a newer leader accepted clients
+//	order        messages were reordered in a queue with one producer and one consumer
 //
-// What is in doubt, since neither a receipt nor an ERROR came, may have happened
-// or not; but wholly or not at all. A leader that does not know yet that it is
-// deposed may deliver what was settled since; it cannot confirm anything.
+// An operation that received neither a receipt nor an ERROR frame is in doubt. It may or may not
+// have taken effect, but it must be atomic. A stale leader may still deliver acknowledged messages,
+// but it must not confirm any operation.
 package history
 
 import (
@@ -34,21 +30,20 @@ import (
 	"time"
 )
 
-// Outcome is how an operation ended. The zero value is that nobody knows.
+// Outcome is the result of an operation as its client saw it. The zero value is InDoubt.
 type Outcome uint8
 
-// Outcomes.
+// Outcomes of an operation.
 const (
 	InDoubt Outcome = iota
 	Done            // confirmed by a receipt
-	Refused         // the broker answered ERROR, and did not say that it may still come true
+	Refused         // definitely rejected with an ERROR frame
 )
 
-// String names the outcome.
+// String returns "in doubt", "confirmed" or "refused".
 func (o Outcome) String() string { return [...]string{"in doubt", "confirmed", "refused"}[o] }
 
-// Operation is one request: when it was made, and when and how it ended. Times
-// are since the beginning of the history.
+// Operation is one client request with its outcome. Times are relative to the start of the history.
 type Operation struct {
 	Began      time.Duration `json:"began"`
 	Ended      time.Duration `json:"ended"`
@@ -56,67 +51,67 @@ type Operation struct {
 	Connection int           `json:"connection"`
 }
 
-// Connection is one that was answered CONNECTED, by the leader of an epoch.
+// Connection is a client connection that the leader of Epoch accepted.
 type Connection struct {
 	Epoch  uint64        `json:"epoch"`
 	Opened time.Duration `json:"opened"`
 }
 
-// Transaction is a COMMIT, or an ABORT, which is a COMMIT that was refused.
+// Transaction is the COMMIT of a transaction. An ABORT is recorded as a refused COMMIT.
 type Transaction struct {
 	Operation
 }
 
-// Message is one message and all that became of it.
+// Message is a message with all its send attempts and deliveries.
 type Message struct {
-	Number int      `json:"number"` // from 1 in the order of sending
-	To     []string `json:"to"`     // queues as /queue/a, topics as /topic/t
+	Number int      `json:"number"` // position in send order, starting at 1
+	To     []string `json:"to"`     // destinations, such as /queue/a or /topic/t
 
-	// A schedule: how often it is sent, the time to the first and from one to the
-	// next. Times is 1 without one.
+	// A scheduled message is delivered Times times: first after Delay, and then every Period. Times
+	// is 1 for an ordinary message.
 	Times  int           `json:"times"`
 	Delay  time.Duration `json:"delay,omitempty"`
 	Period time.Duration `json:"period,omitempty"`
 
-	Expires time.Duration `json:"expires,omitempty"` // since the beginning of the history, 0 for never
-	About   string        `json:"about,omitempty"`   // for people: what is special about it
+	Expires time.Duration `json:"expires,omitempty"` // relative to the start of the history; 0 means never
+	About   string        `json:"about,omitempty"`   // note for reports, such as "extreme numbers"
 
-	// Sends are all attempts; more than one have one duplicate-suppression id.
+	// Sends lists the send attempts. Retries use the same deduplication ID.
 	Sends       []Operation  `json:"sends"`
-	Transaction *Transaction `json:"transaction,omitempty"` // that the only send was part of
+	Transaction *Transaction `json:"transaction,omitempty"` // nil for a non-transactional send
 	Deliveries  []*Delivery  `json:"deliveries"`
 }
 
-// Delivery is one MESSAGE frame.
+// Delivery is one MESSAGE frame that a consumer received.
 type Delivery struct {
 	At          time.Duration `json:"at"`
-	Place       string        `json:"place"` // a dead letter's is where it comes from
-	ID          string        `json:"id"`    // the broker's
+	Place       string        `json:"place"` // queue or subscription; for a dead letter, its original queue
+	ID          string        `json:"id"`    // message ID assigned by the broker
 	Connection  int           `json:"connection"`
-	Redelivered bool          `json:"redelivered,omitempty"` // so marked
+	Redelivered bool          `json:"redelivered,omitempty"` // the broker set the redelivered flag
 	Corrupt     bool          `json:"corrupt,omitempty"`
-	Dead        *Dead         `json:"dead,omitempty"` // if it came from the dead-letter queue
-	Left        bool          `json:"left,omitempty"` // its consumer was leaving already: others may have got it before it was read
+	Dead        *Dead         `json:"dead,omitempty"` // non-nil if received from the dead-letter queue
+	Left        bool          `json:"left,omitempty"` // read while disconnecting, so possibly after its redelivery
 
 	Settled []*Settlement `json:"settled,omitempty"`
 }
 
-// Dead is what a dead letter says of itself.
+// DeadLetterInfo holds the cause and the redelivery count from the headers of a dead letter.
 type Dead struct {
 	Expired bool `json:"expired,omitempty"`
-	Count   int  `json:"count"` // how often it came back
+	Count   int  `json:"count"` // number of failed deliveries
 }
 
 // Settlement is an ACK or a NACK of a delivery.
 type Settlement struct {
 	Operation
 	Nack        bool         `json:"nack,omitempty"`
-	Auto        bool         `json:"auto,omitempty"`        // by being delivered; the broker commits it a little later, and the next leader may not have it
-	Transaction *Transaction `json:"transaction,omitempty"` // that it was part of
+	Auto        bool         `json:"auto,omitempty"`        // implicit ACK in auto mode; a failover may undo it
+	Transaction *Transaction `json:"transaction,omitempty"` // nil for a non-transactional ACK
 }
 
-// Subscription is one of a topic; its place is its name. Removed is zero if it was
-// not. One that is not durable ends with its connection.
+// Subscription is a topic subscription. Its deliveries use Name as their place. Removed is zero
+// unless the client unsubscribed. A non-durable subscription ends with its connection.
 type Subscription struct {
 	Name    string    `json:"name"`
 	Topic   string    `json:"topic"`
@@ -125,27 +120,26 @@ type Subscription struct {
 	Durable bool      `json:"durable"`
 }
 
-// History is all that clients did and saw until all places were drained.
+// History holds all client operations of one test round, including the final drain.
 type History struct {
-	Connections   []Connection // number 1 is the first
+	Connections   []Connection // connection number n is at index n-1
 	Messages      []*Message
 	Subscriptions []*Subscription
-	// Strangers are deliveries that name no message of this history.
+	// Unknown lists the deliveries that match no message of this history.
 	Strangers []*Delivery
-	// Losses are connections of consumers that ended without their wish, by place.
-	// The broker counts a message as come back for each.
+	// Losses counts, per place, the consumer connections that ended without a confirmed DISCONNECT.
+	// Each loss can increase the redelivery count of a message.
 	Losses map[string]int
-	// Redeliveries is after how many a message is a dead letter, by place; without
-	// an entry it never is.
+	// Redeliveries holds the redelivery limit of each place. A place without an entry has no limit.
 	Redeliveries map[string]int
-	// Auto are the places whose consumers settle by being sent a message: what was
-	// on its way to one that is lost may be lost with it.
+	// Auto marks the places that are consumed in auto-acknowledge mode. Messages in flight to such
+	// a consumer may be lost with its connection.
 	Auto map[string]bool
-	// Ordered are the places with one producer and one consumer.
+	// Ordered marks the places with one producer and one consumer.
 	Ordered map[string]bool
 }
 
-// Text tells the story of a message, a line for each thing that happened.
+// Text returns the timeline of a message, with one line per send attempt or delivery.
 func (m *Message) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "message %d to %s", m.Number, strings.Join(m.To, ","))

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Kinds of violations; see the package comment.
+// Kinds of violations. The package comment defines them.
 const (
 	Lost       = "lost"
 	Phantom    = "phantom"
@@ -26,15 +26,15 @@ const (
 )
 
 const (
-	// clockSlack is by how much two clocks of one machine may differ over the
-	// length of a schedule, and its times are whole milliseconds.
+	// clockSlack is the tolerance for schedule and expiry times. It covers clock drift between
+	// processes and rounding to milliseconds.
 	clockSlack = 20 * time.Millisecond
-	// expirySlack is how long an expired message may be on its way: its leader may
-	// have been paused when it had chosen the consumer.
+	// expirySlack is how long after its expiry a message may still arrive. The leader may have been
+	// paused between dispatching and sending it.
 	expirySlack = 15 * time.Second
 )
 
-// Violation is something that must not be. Story is that of the message.
+// Violation is a broken delivery guarantee. Story holds the timeline of the affected message.
 type Violation struct {
 	Kind    string `json:"kind"`
 	Message int    `json:"message,omitempty"`
@@ -42,15 +42,15 @@ type Violation struct {
 	Story   string `json:"story,omitempty"`
 }
 
-// String is the violation with its story.
+// String returns the kind and description of the violation, followed by the message timeline.
 func (v Violation) String() string { return fmt.Sprintf("%s: %s\n%s", v.Kind, v.Text, v.Story) }
 
-// Counts of a history. Messages are counted once, however many copies they have.
+// Counts summarizes a history. A message counts once, regardless of the number of its copies.
 type Counts struct {
 	Messages     int `json:"messages"`
 	Confirmed    int `json:"confirmed"`
 	InDoubt      int `json:"in_doubt"`
-	Refused      int `json:"refused"` // aborted ones, too
+	Refused      int `json:"refused"` // includes messages of aborted transactions
 	Scheduled    int `json:"scheduled"`
 	Transactions int `json:"transactions"`
 	Deliveries   int `json:"deliveries"`
@@ -59,7 +59,7 @@ type Counts struct {
 	Expired      int `json:"expired"`
 }
 
-// Add adds the counts of another history.
+// Add adds o to c.
 func (c *Counts) Add(o Counts) {
 	c.Messages += o.Messages
 	c.Confirmed += o.Confirmed
@@ -73,23 +73,23 @@ func (c *Counts) Add(o Counts) {
 	c.Expired += o.Expired
 }
 
-// copyOf names one copy of a message.
+// copyKey identifies one stored copy of a message.
 type copyOf struct{ place, id string }
 
-// evidence is what shows whether something in doubt has happened.
+// evidence lists the effects of an in-doubt operation that were and were not observed.
 type evidence struct{ happened, not []string }
 
 type judge struct {
 	h          *History
 	counts     Counts
 	violations []Violation
-	doubts     map[*Message]*evidence     // sent alone
-	commits    map[*Transaction]*evidence // in doubt
-	member     map[*Transaction]*Message  // the first message of it, for its story
+	doubts     map[*Message]*evidence     // in-doubt sends outside of transactions
+	commits    map[*Transaction]*evidence // in-doubt commits
+	member     map[*Transaction]*Message  // message whose timeline is reported for the transaction
 	all        map[*Transaction]bool
 }
 
-// Judge counts what is in the history and returns what must not be in it.
+// Check returns the counts of the history and its violations, ordered by message number.
 func (h *History) Judge() (Counts, []Violation) {
 	j := &judge{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, member: map[*Transaction]*Message{}, all: map[*Transaction]bool{}}
 	for _, d := range h.Strangers {
@@ -116,14 +116,14 @@ func (j *judge) report(kind string, m *Message, format string, args ...any) {
 	j.violations = append(j.violations, Violation{Kind: kind, Message: m.Number, Text: fmt.Sprintf(format, args...), Story: m.Text()})
 }
 
-// torn reports what was in doubt and has happened in part.
+// checkAtomicity reports a violation if an in-doubt operation took effect only in part.
 func (j *judge) torn(m *Message, what string, e *evidence) {
 	if len(e.happened) > 0 && len(e.not) > 0 {
 		j.report(Torn, m, "%s happened in part: %s, but not %s", what, e.happened[0], e.not[0])
 	}
 }
 
-// fate is whether the message is there.
+// outcome returns the combined outcome of all send attempts, or that of the enclosing transaction.
 func (m *Message) fate() Outcome {
 	if m.Transaction != nil {
 		return m.Transaction.Outcome
@@ -154,7 +154,7 @@ func (j *judge) message(m *Message) {
 			j.report(Corrupted, m, "delivered from %s with another body than was sent", d.Place)
 		}
 	}
-	firsts := map[string][]time.Duration{} // of each copy in a place, its first delivery
+	firsts := map[string][]time.Duration{} // per place, the time of the first delivery of each copy
 	for k, chain := range copies {
 		slices.SortFunc(chain, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
 		firsts[k.place] = append(firsts[k.place], chain[0].At)
@@ -200,7 +200,8 @@ func (j *judge) count(m *Message, fate Outcome) {
 	}
 }
 
-// place is where a message may arrive, or must if it was stored.
+// place is a queue or subscription that may receive a message. If required is set, it must receive
+// the message once that is stored.
 type place struct {
 	name string
 	must bool
@@ -218,7 +219,7 @@ func (j *judge) places(m *Message) []place {
 			first, last := m.span()
 			switch {
 			case s.Made.Outcome == Refused, s.Made.Began > last, s.Removed.Outcome == Done && s.Removed.Ended < first:
-			default: // what a subscription holds goes with it
+			default: // removing a subscription discards its messages
 				out = append(out, place{s.Name, s.Made.Outcome == Done && s.Made.Ended < first && s.Removed.Began == 0 && s.Durable})
 			}
 		}
@@ -229,8 +230,8 @@ func (j *judge) places(m *Message) []place {
 	return out
 }
 
-// span is from when to when the message may have been stored. What is in doubt
-// may still be on its way.
+// storeInterval returns the period in which the broker may have stored the message. The period is
+// unbounded for an in-doubt message.
 func (m *Message) span() (first, last time.Duration) {
 	first, last = m.Sends[0].Began, m.Sends[len(m.Sends)-1].Ended
 	if t := m.Transaction; t != nil {
@@ -242,7 +243,8 @@ func (m *Message) span() (first, last time.Duration) {
 	return first, last
 }
 
-// arrived judges how many copies came to a place, and when.
+// checkArrivals checks the number of copies that arrived in a place, and the times of scheduled
+// copies.
 func (j *judge) arrived(m *Message, fate Outcome, p place, firsts []time.Duration) {
 	n := len(firsts)
 	slices.Sort(firsts)
@@ -265,7 +267,7 @@ func (j *judge) arrived(m *Message, fate Outcome, p place, firsts []time.Duratio
 	wait := cmp.Or(m.Delay, m.Period)
 	first, _ := m.span()
 	if m.Transaction != nil {
-		first = m.Sends[0].Began // its times are reckoned from when it is read
+		first = m.Sends[0].Began // the delay starts at the SEND, not at the COMMIT
 	}
 	for i, came := range firsts {
 		if due := first + wait + time.Duration(i)*m.Period; came < due-clockSlack {
@@ -300,7 +302,7 @@ func (j *judge) commit(t *Transaction, m *Message) *evidence {
 	return j.commits[t]
 }
 
-// effect is whether a settlement counts.
+// effectiveOutcome returns the outcome of the settlement, or that of its enclosing transaction.
 func (s *Settlement) effect() Outcome {
 	if s.Transaction != nil {
 		return s.Transaction.Outcome
@@ -308,14 +310,14 @@ func (s *Settlement) effect() Outcome {
 	return s.Outcome
 }
 
-// deposed says whether at some time the server of a connection was a leader of
-// the past: one of a later epoch had answered clients.
+// isStaleLeader reports whether a leader of a later epoch had accepted a client before the given
+// time.
 func (j *judge) deposed(connection int, when time.Duration) bool {
 	epoch := j.epoch(connection)
 	return epoch > 0 && slices.ContainsFunc(j.h.Connections, func(c Connection) bool { return c.Epoch > epoch && c.Opened < when })
 }
 
-// epoch is that of the leader of a connection, 0 if it is not known.
+// epochOf returns the epoch of the leader that accepted a connection, or 0 if it is unknown.
 func (j *judge) epoch(connection int) uint64 {
 	if connection < 1 || connection > len(j.h.Connections) {
 		return 0
@@ -323,18 +325,18 @@ func (j *judge) epoch(connection int) uint64 {
 	return j.h.Connections[connection-1].Epoch
 }
 
-// confirmed judges who confirmed an operation.
+// checkFencing reports a violation if a stale leader confirmed the operation.
 func (j *judge) confirmed(m *Message, o Operation) {
 	if o.Outcome == Done && j.deposed(o.Connection, o.Began) {
 		j.report(TwoLeaders, m, "the leader of epoch %d confirmed what was asked at %s, when a later one served already", j.epoch(o.Connection), at(o.Began))
 	}
 }
 
-// chain judges the deliveries of one copy, in their order.
+// checkDeliveries checks the deliveries of one copy of a message. chain must be sorted by time.
 func (j *judge) chain(m *Message, k copyOf, chain []*Delivery) {
 	for _, d := range chain {
 		for _, s := range d.Settled {
-			if !s.Nack { // which changes nothing that lasts
+			if !s.Nack { // a stale leader may confirm a NACK
 				j.confirmed(m, s.Operation)
 			}
 		}
@@ -376,14 +378,16 @@ func (j *judge) chain(m *Message, k copyOf, chain []*Delivery) {
 	j.dead(m, k.place, chain)
 }
 
-// perishable says that what was in a place may have gone with a consumer.
+// mayLoseMessages reports whether a place may legitimately lose messages. This applies to removed
+// or non-durable subscriptions, and to auto-acknowledge consumers that lost a connection.
 func (j *judge) perishable(place string) bool {
 	return j.h.Auto[place] && j.h.Losses[place] > 0 || slices.ContainsFunc(j.h.Subscriptions, func(s *Subscription) bool {
 		return s.Name == place && (s.Removed.Began > 0 || !s.Durable)
 	})
 }
 
-// dead judges when and how a copy became a dead letter.
+// checkDeadLetter checks that a copy was dead-lettered according to the redelivery limit or its
+// expiry time.
 func (j *judge) dead(m *Message, place string, chain []*Delivery) {
 	at := slices.IndexFunc(chain, func(d *Delivery) bool { return d.Dead != nil })
 	nacks, confirmed := 0, 0
@@ -417,7 +421,7 @@ func (j *judge) dead(m *Message, place string, chain []*Delivery) {
 	}
 }
 
-// order judges a place whose messages come from one producer to one consumer.
+// checkOrder checks the delivery order in a place with one producer and one consumer.
 func (j *judge) order(place string) {
 	latest, before := time.Duration(0), 0
 	for _, m := range slices.SortedFunc(slices.Values(j.h.Messages), func(a, b *Message) int { return cmp.Compare(a.Number, b.Number) }) {
@@ -441,8 +445,8 @@ func (j *judge) order(place string) {
 	}
 }
 
-// Missing is how many copies have not arrived that must: of what is confirmed.
-// Until it is 0 nothing was drained.
+// Missing returns the number of confirmed copies that have not been delivered yet. The drain is
+// incomplete until it is 0.
 func (h *History) Missing() int {
 	missing := 0
 	j := judge{h: h}
@@ -466,7 +470,7 @@ func (h *History) Missing() int {
 	return missing
 }
 
-// Outage is the longest time between two confirmations of sends.
+// Outage returns the longest interval between two consecutive send confirmations.
 func (h *History) Outage() time.Duration {
 	var confirmed []time.Duration
 	for _, m := range h.Messages {

@@ -1,29 +1,25 @@
-// Package ledger keeps account of every message of a run and judges it. It is
-// pure: it knows no broker and no clock, so an edited history tests it.
+// Package ledger tracks every message of a load run and detects loss, duplication and reordering.
+// It does no I/O and has no clock, so tests can feed it any history.
 //
-// A message is sent, then receipted, refused (the broker answered ERROR) or in
-// doubt (the connection was lost first); it is received any number of times,
-// and its ack is confirmed or not. What was in doubt may be sent again under the
-// same duplicate-suppression id, which the broker has promised to store once:
-// so whatever arrives twice is the broker's doing.
+// A sent message is confirmed by a receipt, refused with an ERROR frame, or in doubt because the
+// connection failed first. A producer may resend an in-doubt message with the same deduplication
+// ID, and the broker must store it only once. The ledger classifies messages as follows:
 //
-//	lost          receipted and not received, though the queue was drained: violation
-//	phantom       received, never sent: violation
-//	duplicate     received again although its ack was confirmed, or under a
-//	              different message-id (stored twice), or on the same connection
-//	              without being flagged as redelivered: violation
-//	redelivered   received again before its ack was confirmed, flagged or on a
-//	              new connection: legal (at least once), never a duplicate
-//	out of order  first received after a later message of its producer, though it
-//	              was receipted and the queue has one consumer: violation
-//	recovered     in doubt or refused, and received: legal
-//	corrupt       received with another body than was sent: violation
+//	lost          violation: confirmed, but not received after the queue was drained
+//	phantom       violation: received, but never sent
+//	duplicate     violation: received again after a confirmed ACK, with a different
+//	          message ID, or on the same connection without the redelivered flag
+//	out of order  violation: confirmed, but first received after a later message of
+//	          its producer, in a queue with one consumer
+//	corrupt       violation: received with a different body
+//	redelivered   allowed: received again before a confirmed ACK, either with the
+//	          redelivered flag or on a new connection
+//	recovered     allowed: received although it was in doubt or refused
 //
-// What is over is forgotten: of a message whose send has its outcome, and that
-// was received and acknowledged, only one thing can still be said, that whatever
-// comes of it is a duplicate, and for that its number is enough. A run holds the
-// last few thousand messages of each producer, eight bytes each, and of the older
-// ones those whose fate is open; so it can go on for as long as it likes.
+// Memory use does not grow with the length of a run. The ledger keeps eight bytes for each of the
+// last few thousand messages of a producer, and for older messages that are incomplete. A message
+// is complete when its send has an outcome and its ACK is confirmed. Any further delivery is a
+// duplicate, which the sequence number alone reveals.
 package ledger
 
 import (
@@ -34,16 +30,16 @@ import (
 	"sync"
 )
 
-// Key names a message: the producer that sent it and its number there, from 1.
+// Key identifies a message by its producer and its sequence number, which starts at 1.
 type Key struct {
 	Producer int
 	Seq      uint64
 }
 
-// String is the form that travels in a header: "3-1042".
+// String returns the key in its header format, such as "3-1042".
 func (k Key) String() string { return fmt.Sprintf("%d-%d", k.Producer, k.Seq) }
 
-// ParseKey reads what String wrote.
+// ParseKey parses the format of [Key.String].
 func ParseKey(s string) (Key, error) {
 	var k Key
 	if _, err := fmt.Sscanf(s, "%d-%d", &k.Producer, &k.Seq); err != nil || k.String() != s || k.Producer < 0 || k.Seq == 0 {
@@ -52,34 +48,34 @@ func ParseKey(s string) (Key, error) {
 	return k, nil
 }
 
-// Delivery is one message as a consumer got it.
+// Delivery describes a message as a consumer received it.
 type Delivery struct {
-	MessageID   string // the broker's
-	Connection  int    // tells connections of the run apart
-	Redelivered bool   // flagged by the broker
-	Corrupt     bool   // the body is not what was sent
+	MessageID   string // message ID assigned by the broker
+	Connection  int    // connection number, unique within the run
+	Redelivered bool   // the broker set the redelivered flag
+	Corrupt     bool   // the body differs from the one that was sent
 }
 
-// Summary counts the messages of a run so far.
+// Summary holds the message counts of a run. The package comment defines the categories.
 type Summary struct {
 	Sent        uint64 `json:"sent"`
 	Receipted   uint64 `json:"receipted"`
 	Refused     uint64 `json:"refused"`
 	InDoubt     uint64 `json:"in_doubt"`
-	Resent      uint64 `json:"resent"`      // were in doubt, sent again, and have an outcome now
-	Received    uint64 `json:"received"`    // distinct messages
-	Outstanding uint64 `json:"outstanding"` // receipted and not received yet; lost, once the queue is drained
-	Acked       uint64 `json:"acked"`       // acks that the broker confirmed
+	Resent      uint64 `json:"resent"`      // in-doubt messages that were sent again
+	Received    uint64 `json:"received"`    // distinct messages received
+	Outstanding uint64 `json:"outstanding"` // confirmed but not received; lost if the queue is drained
+	Acked       uint64 `json:"acked"`       // ACKs that the broker confirmed
 	Recovered   uint64 `json:"recovered"`
-	Redelivered uint64 `json:"redelivered"` // deliveries
-	Duplicates  uint64 `json:"duplicates"`  // deliveries
+	Redelivered uint64 `json:"redelivered"` // counts deliveries, not messages
+	Duplicates  uint64 `json:"duplicates"`  // counts deliveries, not messages
 	OutOfOrder  uint64 `json:"out_of_order"`
-	Phantom     uint64 `json:"phantom"` // deliveries
-	Corrupt     uint64 `json:"corrupt"` // deliveries
+	Phantom     uint64 `json:"phantom"` // counts deliveries, not messages
+	Corrupt     uint64 `json:"corrupt"` // counts deliveries, not messages
 }
 
-// Violations names what must never happen, empty if all is well. Outstanding
-// messages count only if the queue was drained.
+// Violations describes each violated guarantee, and returns nil if there is none. Outstanding
+// messages count as lost only if drained is true.
 func (s Summary) Violations(drained bool) []string {
 	var v []string
 	add := func(n uint64, what string) {
@@ -97,40 +93,41 @@ func (s Summary) Violations(drained bool) []string {
 	return v
 }
 
-// Bits of a message's state.
+// State flags of a message, stored in entry.bits.
 const (
 	receipted = 1 << iota
 	refused
 	inDoubt
 	received
 	acked
-	late // first received after a later one
+	late // first received after a later message of its producer
 )
 
 type entry struct {
-	idHash uint32 // of the broker's message-id
-	conn   uint16 // of the first delivery, modulo 65536
+	idHash uint32 // hash of the broker's message ID
+	conn   uint16 // connection of the latest delivery, modulo 65536
 	bits   uint8
 }
 
-// over says that nothing can change what is known of the message.
+// complete reports whether the send has an outcome and the message was received and acknowledged.
 func (e entry) over() bool {
 	return e.bits&(receipted|refused|inDoubt) != 0 && e.bits&received != 0 && e.bits&acked != 0
 }
 
-// window is how many of its newest messages an account holds one by one; it is
-// looked through each time that as many were sent.
+// window is the minimum number of recent messages kept per producer. Complete messages are evicted
+// once per window of sends.
 const window = 4096
 
 type producer struct {
 	ordered bool
-	base    uint64            // messages up to here left the window
-	open    map[uint64]*entry // those of them that are not over
-	entries []entry           // the window: base+1, ...
-	highest uint64            // first received so far
+	base    uint64            // highest sequence number that has left the window
+	open    map[uint64]*entry // incomplete messages that have left the window
+	entries []entry           // messages in the window, starting at base+1
+	highest uint64            // highest sequence number received
 }
 
-// slide lets the older half of a full window go.
+// slideWindow evicts the older half of the entries once there are 2*window of them. Incomplete
+// messages move to p.incomplete.
 func (p *producer) slide() {
 	if len(p.entries) < 2*window {
 		return
@@ -149,8 +146,8 @@ func (p *producer) slide() {
 	p.base += window
 }
 
-// find returns what is known of a message: nil, true if it is over and forgotten,
-// nil, false if it was never sent.
+// lookup returns the entry of a message. It returns (nil, true) for a complete message that was
+// evicted, and (nil, false) for a message that was never sent.
 func (p *producer) find(seq uint64) (e *entry, sent bool) {
 	switch {
 	case seq == 0 || seq > p.base+uint64(len(p.entries)):
@@ -161,15 +158,16 @@ func (p *producer) find(seq uint64) (e *entry, sent bool) {
 	return p.open[seq], true
 }
 
-// Ledger is safe for concurrent use.
+// Ledger records the sends and deliveries of a run. The zero value is ready to use. It is safe for
+// concurrent use.
 type Ledger struct {
 	mu        sync.Mutex
 	producers []*producer
 	sum       Summary
 }
 
-// AddProducer opens an account. ordered says that the messages of this producer
-// go to one queue with one consumer, so that their order means something.
+// AddProducer registers a producer and returns its number. Set ordered if the producer sends to one
+// queue with one consumer. The ledger then checks the order of its messages.
 func (l *Ledger) AddProducer(ordered bool) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -177,7 +175,8 @@ func (l *Ledger) AddProducer(ordered bool) int {
 	return len(l.producers) - 1
 }
 
-// Sent notes that a producer is about to send its next message, and names it.
+// Sent records that producer p is about to send its next message, and returns the key of that
+// message.
 func (l *Ledger) Sent(p int) Key {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -197,14 +196,14 @@ func (l *Ledger) find(k Key) (p *producer, e *entry, sent bool) {
 	return p, e, sent
 }
 
-// Receipted notes that the broker confirmed the message.
+// Receipted records that the broker confirmed the message.
 func (l *Ledger) Receipted(k Key) { l.outcome(k, receipted, &l.sum.Receipted) }
 
-// Refused notes that the broker answered ERROR.
+// Refused records that the broker rejected the message with an ERROR frame.
 func (l *Ledger) Refused(k Key) { l.outcome(k, refused, &l.sum.Refused) }
 
-// Resent notes that the message was in doubt and sent again; its outcome is
-// told besides.
+// Resent records that an in-doubt message was sent again. The caller must also record the final
+// outcome. Resent panics if the message was never sent.
 func (l *Ledger) Resent(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -214,10 +213,11 @@ func (l *Ledger) Resent(k Key) {
 	l.sum.Resent++
 }
 
-// InDoubt notes that nobody knows.
+// InDoubt records that the send ended without a receipt or an ERROR frame.
 func (l *Ledger) InDoubt(k Key) { l.outcome(k, inDoubt, &l.sum.InDoubt) }
 
-// outcome sets the one outcome of a send; it may come after the delivery.
+// setOutcome records the outcome of a send, which may arrive after the delivery. It panics if the
+// message is unknown or already has an outcome.
 func (l *Ledger) outcome(k Key, bit uint8, count *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -237,7 +237,7 @@ func (l *Ledger) outcome(k Key, bit uint8, count *uint64) {
 	}
 }
 
-// Received notes a delivery.
+// Received records a delivery of the message.
 func (l *Ledger) Received(k Key, d Delivery) {
 	hash := fnv.New32a()
 	hash.Write([]byte(d.MessageID))
@@ -252,7 +252,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	if d.Corrupt {
 		l.sum.Corrupt++
 	}
-	if e == nil { // its ack was confirmed
+	if e == nil { // evicted, so its ACK was already confirmed
 		l.sum.Duplicates++
 		return
 	}
@@ -291,7 +291,7 @@ func (l *Ledger) firstReceived(p *producer, e *entry, seq uint64) {
 	}
 }
 
-// Acked notes that the broker confirmed the ack.
+// Acked records that the broker confirmed the ACK of the message.
 func (l *Ledger) Acked(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -301,15 +301,15 @@ func (l *Ledger) Acked(k Key) {
 	}
 }
 
-// Summary counts the run so far.
+// Summary returns the current message counts.
 func (l *Ledger) Summary() Summary {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.sum
 }
 
-// Missing lists up to limit messages that were receipted and not received, by
-// producer, the oldest first.
+// Missing returns up to limit messages that were confirmed but not received, ordered by producer
+// and sequence number.
 func (l *Ledger) Missing(limit int) []Key {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -332,8 +332,7 @@ func (l *Ledger) Missing(limit int) []Key {
 	return out[:min(limit, len(out))]
 }
 
-// Held is how many messages are held one by one: a bounded window for each
-// producer, and the older ones whose fate is open.
+// Retained returns the number of messages for which the ledger keeps an entry in memory.
 func (l *Ledger) Held() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()

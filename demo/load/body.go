@@ -6,8 +6,8 @@ import (
 	"baton/demo/ledger"
 )
 
-// body is the content of a message: its key and a pattern that depends on it,
-// so that a swapped or damaged body is noticed.
+// makeBody returns a message body made of the key and a pseudo-random pattern derived from it.
+// Consumers use it to detect swapped or corrupt bodies.
 func body(k ledger.Key, size int) []byte {
 	b := make([]byte, 0, max(size, 32))
 	b = append(b, k.String()...)

@@ -1,15 +1,14 @@
-// Package load sends and receives messages through the failover client at a
-// given rate and enters every one of them into a ledger. Each producer and
-// each consumer has a connection of its own, as separate programs would.
+// Package load generates STOMP traffic at a fixed rate and records every message in a
+// [ledger.Ledger]. Each producer and each consumer uses its own failover client, like a separate
+// application.
 //
-// A producer waits for the receipt of one message before it sends the next. A
-// send that ends in doubt is sent again until it is receipted, under the same
-// duplicate-suppression id: what arrives twice was stored twice.
-// Every producer sends to one queue; the order of its messages is judged if
-// that queue has one consumer.
+// A producer waits for each receipt before it sends the next message. If the connection fails
+// first, the producer resends the message with the same deduplication ID, so any duplicate is the
+// broker's fault. Each producer sends to one queue. Message order is checked only for queues with a
+// single consumer.
 //
-// Threads: one runProducer per producer, one runSample, and the clients'. All
-// end in Close.
+// A load runs one runProducer goroutine per producer, one runSample goroutine, and the goroutines
+// of the clients. Close stops all of them.
 package load
 
 import (
@@ -21,21 +20,22 @@ import (
 	"time"
 )
 
-// Config of a load. Addresses are required.
+// Config configures a [Load]. Addresses is required.
 type Config struct {
-	Addresses []string // of the nodes' STOMP listeners
+	Addresses []string // STOMP addresses of the nodes
 	Login     string
 	Passcode  string
-	TLS       *tls.Config // nil: no TLS
+	TLS       *tls.Config // nil disables TLS
 
-	Rate      float64  // messages per second, all producers together; 0 = none
-	Producers int      // default 4
-	Consumers int      // shared out over the queues in turn; default 1 per queue
-	Queues    []string // default demo.orders; producers are shared out in turn
-	BodySize  int      // bytes; default 256
-	Prefetch  int      // default 100
+	Rate      float64  // total messages per second; 0 pauses the producers
+	Producers int      // number of producers; default 4
+	Consumers int      // assigned to the queues round-robin; default 1 per queue
+	Queues    []string // producers are assigned to them round-robin; default demo.orders
+	BodySize  int      // body size in bytes; default 256
+	Prefetch  int      // prefetch limit of each consumer; default 100
 
-	// OnReceipt hears of every receipt: when its connection was made and when it came.
+	// OnReceipt, if not nil, is called for each receipt with the time at which its connection was
+	// established and the time at which it arrived.
 	OnReceipt func(connectedAt, at time.Time)
 	Logger    *slog.Logger
 }
@@ -68,7 +68,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports what makes the configuration unusable.
+// Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	switch {
 	case c.Rate < 0:

@@ -7,24 +7,24 @@ import (
 	"time"
 )
 
-// settle is how long nothing may arrive before the queue counts as drained
-// although messages in doubt are unaccounted for.
+// drainQuietTime is how long the ledger must stay unchanged before Drain returns. In-doubt messages
+// and duplicates may still arrive in this period.
 const settle = 300 * time.Millisecond
 
-// Drain stops the producers, waits for the sends under way, and lets the
-// consumers, held or not, go on until every receipted message was received and for a short
-// while nothing more came, so that late duplicates are seen. It returns an
-// error if ctx ended first: then what is outstanding cannot be called lost.
+// Drain stops the producers, waits for their pending sends, and resumes paused consumers. It
+// returns when every confirmed message has been received and no further message has arrived for
+// drainQuietTime. It returns an error if ctx is cancelled first. In that case, outstanding messages
+// are not necessarily lost.
 func (l *Load) Drain(ctx context.Context) error {
 	l.moving.Lock()
 	defer l.moving.Unlock()
 	if l.Rate() > 0 {
-		l.lull(time.Now()) // an outage at the end is a gap, too
+		l.lull(time.Now()) // count an ongoing outage as a gap
 	}
 	l.sending()
 	l.Hold(false)
 	stopped := make(chan struct{})
-	go func() { // ends with the producers, which Close ends at the latest
+	go func() { // exits with the producers, at the latest in Close
 		l.prodWG.Wait()
 		close(stopped)
 	}()
@@ -52,7 +52,7 @@ func (l *Load) Drain(ctx context.Context) error {
 	}
 }
 
-// Close ends everything; it does not drain.
+// Close stops all producers and consumers without draining the queues.
 func (l *Load) Close() error {
 	l.sending()
 	l.cancel()

@@ -1,7 +1,7 @@
 package load
 
-// Hold makes the consumers stop taking messages, or go on: what is sent in the
-// meantime stays in the queues, but for a prefetch window per consumer.
+// PauseConsumers pauses or resumes all consumers. While they are paused, messages accumulate in the
+// queues, except for those already prefetched.
 func (l *Load) Hold(held bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -16,7 +16,8 @@ func (l *Load) Hold(held bool) {
 	l.gate = nil
 }
 
-// passGate waits while consumers are held; it is false when the load ended first.
+// waitWhilePaused blocks while the consumers are paused. It returns false if the load is closed
+// first.
 func (l *Load) passGate() bool {
 	l.mu.Lock()
 	gate := l.gate

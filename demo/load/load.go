@@ -15,28 +15,28 @@ import (
 	"baton/node/sleep"
 )
 
-// KeyHeader carries the id by which the ledger knows a message.
+// KeyHeader is the message header that carries the [ledger.Key].
 const KeyHeader = "demo-key"
 
-// runHeader carries the name of a load: what an earlier one left in the queues is
-// taken from them and is in nobody's ledger.
+// runHeader is the message header that identifies the sending load. Consumers acknowledge messages
+// left by an earlier load without recording them.
 const runHeader = "demo-load"
 
-// Load is a running load. The caller closes it.
+// Load is a running load generator. The caller must close it.
 type Load struct {
 	cfg    Config
 	book   *ledger.Ledger
-	rate   atomic.Uint64 // bits of a float64
-	wake   chan struct{} // a producer that waits for a rate looks again
-	moving sync.Mutex    // serialises Drain, and clients that come later
-	name   string        // no other load has it
+	rate   atomic.Uint64 // messages per second, as math.Float64bits
+	wake   chan struct{} // wakes a paused producer after SetRate
+	moving sync.Mutex    // serializes Drain and the addition of clients
+	name   string        // random ID of this load, sent in runHeader
 
-	slow    atomic.Int64  // nanoseconds that a message takes a consumer
-	refused atomic.Uint64 // times that a consumer refused a message
+	slow    atomic.Int64  // processing time per message in nanoseconds
+	refused atomic.Uint64 // number of NACKs sent for poison messages
 
-	ctx     context.Context // its lifecycle
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
-	sendCtx context.Context // of the producers
+	sendCtx context.Context // cancelled to stop the producers
 	sending context.CancelFunc
 	prodWG  sync.WaitGroup
 	wg      sync.WaitGroup
@@ -45,13 +45,13 @@ type Load struct {
 	consumers []*client.Client
 	latency   histogram
 
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	gauge gauge
-	gate  chan struct{} // closed when held consumers may go on; nil while they are not held
+	gate  chan struct{} // non-nil while consumers are paused; closed to resume them
 }
 
-// Start connects in the background and sends at once; consumers subscribe as
-// soon as somebody serves.
+// Start starts the producers and consumers. They connect in the background, so the cluster does not
+// need a leader yet.
 func Start(cfg Config) (*Load, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -104,8 +104,8 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 	return nil
 }
 
-// idleProbe is how long a consumer listens to heart-beats alone before it
-// looks for another leader: one that was cut off goes on sending them.
+// idleProbe is how long a consumer may receive only heartbeats before it looks for another leader.
+// An isolated leader keeps sending heartbeats.
 const idleProbe = time.Second
 
 func (l *Load) startConsumer(number int, queue string) error {
@@ -120,8 +120,8 @@ func (l *Load) startConsumer(number int, queue string) error {
 	return nil
 }
 
-// runSubscribe ends once the subscription was confirmed; from then on the
-// client renews it.
+// runSubscribe retries until the broker confirms the subscription. After that, the client renews
+// the subscription on each reconnect.
 func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 	for l.ctx.Err() == nil {
 		_, err := c.Subscribe(l.ctx, dest, client.AckIndividual, l.cfg.Prefetch, func(m *client.Message) { l.receive(number, m) })
@@ -133,8 +133,8 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 	}
 }
 
-// receive enters a delivery and acknowledges it. Consumers and their
-// connections get numbers that do not meet.
+// handleMessage records a delivery and acknowledges it. The recorded connection number is unique
+// across all consumers.
 func (l *Load) receive(number int, m *client.Message) {
 	if !l.passGate() || !sleep.For(l.ctx, time.Duration(l.slow.Load())) || l.refuse(m) {
 		return
@@ -145,13 +145,13 @@ func (l *Load) receive(number int, m *client.Message) {
 	}
 	k, err := ledger.ParseKey(m.Get(KeyHeader))
 	if err != nil {
-		k = ledger.Key{Producer: -1} // not ours: the ledger calls it never sent
+		k = ledger.Key{Producer: -1} // foreign message; the ledger counts it as a phantom
 	}
 	l.book.Received(k, ledger.Delivery{
 		MessageID: m.ID, Connection: m.Connection*l.cfg.Consumers + number,
 		Redelivered: m.Redelivered, Corrupt: err == nil && !bodyIs(m.Body, k, l.cfg.BodySize),
 	})
-	// A message whose ack cannot be sent or confirmed comes again, and is judged then.
+	// If the ACK fails, the broker redelivers the message and the ledger checks that delivery.
 	_ = m.AckStart(func(err error) {
 		if err == nil {
 			l.book.Acked(k)
@@ -159,11 +159,11 @@ func (l *Load) receive(number int, m *client.Message) {
 	})
 }
 
-// catchUpMax is how much of what it could not send a producer makes up for: a
-// hiccup does not lower the rate, a failover is not followed by a flood.
+// catchUpMax limits how far behind schedule a producer may be and still catch up. A short stall
+// then does not lower the rate, and a failover is not followed by a burst.
 const catchUpMax = 250 * time.Millisecond
 
-// runProducer sends at its share of the rate.
+// runProducer sends messages at this producer's share of the total rate.
 func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, dest string) {
 	var next time.Time
 	for {
@@ -188,13 +188,13 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, d
 }
 
 func (l *Load) send(ctx context.Context, c *client.Client, account int, dest string) {
-	if c.Wait(ctx) != nil { // nothing is sent, so nothing is entered
+	if c.Wait(ctx) != nil { // not connected, so there is no send to record
 		return
 	}
 	k := l.book.Sent(account)
 	began := time.Now()
-	// Stopping the producers must not turn the last sends into doubts: a send
-	// under way goes on until it is receipted, bounded by Drain and Close.
+	// Use l.ctx, not ctx: stopping the producers must not leave the last sends in doubt. A pending
+	// send continues until it is confirmed or the load is closed.
 	r, err := c.Send(l.ctx, dest, "application/octet-stream", body(k, l.cfg.BodySize), map[string]string{KeyHeader: k.String(), runHeader: l.name})
 	if r.Attempts > 1 {
 		l.book.Resent(k)
@@ -207,14 +207,14 @@ func (l *Load) send(ctx context.Context, c *client.Client, account int, dest str
 		l.cfg.OnReceipt(r.ConnectedAt, r.At)
 	case errors.Is(err, client.ErrRefused):
 		l.book.Refused(k)
-	default: // or not sent at all, which is no worse than in doubt
+	default: // includes messages that were never written
 		l.book.InDoubt(k)
 	}
 }
 
 func (l *Load) setRate(r float64) { l.rate.Store(math.Float64bits(r)) }
 
-// SetRate changes the messages per second; 0 or less pauses the producers.
+// SetRate sets the total number of messages per second. A rate of 0 or less pauses the producers.
 func (l *Load) SetRate(r float64) {
 	l.setRate(max(0, r))
 	select {
@@ -223,7 +223,7 @@ func (l *Load) SetRate(r float64) {
 	}
 }
 
-// Rate returns the messages per second that are asked for.
+// Rate returns the target rate in messages per second.
 func (l *Load) Rate() float64 { return math.Float64frombits(l.rate.Load()) }
 
 func (l *Load) interval() time.Duration {
@@ -234,7 +234,8 @@ func (l *Load) interval() time.Duration {
 	return time.Duration(float64(l.cfg.Producers) / r * float64(time.Second))
 }
 
-// waitForRate waits for SetRate, or looks again soon: there is one wake for all.
+// waitForRate waits for a call of SetRate, or for 50 ms, because SetRate wakes only one producer.
+// It returns false if ctx is cancelled.
 func (l *Load) waitForRate(ctx context.Context) bool {
 	select {
 	case <-l.wake:

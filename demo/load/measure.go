@@ -10,30 +10,30 @@ import (
 	"baton/node/sleep"
 )
 
-// sampleEvery is the resolution of the rates, samples how many make up one.
+// The send rate is computed from the last ten samples, taken 100 ms apart.
 const (
 	sampleEvery = 100 * time.Millisecond
 	samples     = 10
 )
 
-// Rates of the last second.
+// Rates holds the throughput and latency of the producers.
 type Rates struct {
-	Sent    float64       // receipts per second
-	SendP50 time.Duration // of all sends so far, to the receipt
+	Sent    float64       // receipts per second during the last second
+	SendP50 time.Duration // median time from send to receipt since the start
 	SendP99 time.Duration
-	GapMax  time.Duration // longest time without a receipt so far
+	GapMax  time.Duration // longest period without a receipt since the start
 }
 
-// gauge holds what the rates are made from.
+// receiptStats holds the samples from which Rates is computed.
 type gauge struct {
 	at       [samples]time.Time
 	receipts [samples]uint64
 	n        int
-	last     time.Time // receipt
+	last     time.Time // time of the latest receipt
 	gapMax   time.Duration
 }
 
-// histogram of send times in microseconds, up to two minutes.
+// histogram records send latencies in microseconds, capped at two minutes.
 type histogram struct {
 	mu sync.Mutex
 	h  *hdrhistogram.Histogram
@@ -66,7 +66,7 @@ func (l *Load) receipt(at time.Time) {
 	}
 }
 
-// lull notes the time from the last receipt until at as one without receipts.
+// recordGap updates the longest gap with the time between the latest receipt and at.
 func (l *Load) lull(at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -86,7 +86,7 @@ func (l *Load) runSample() {
 	}
 }
 
-// Rates returns the rates of the last second.
+// Rates returns the current throughput and latency of the producers.
 func (l *Load) Rates() Rates {
 	s := l.book.Summary()
 	now := time.Now()
@@ -106,8 +106,8 @@ func (l *Load) Rates() Rates {
 	return r
 }
 
-// Summary returns the ledger's counts so far.
+// Summary returns the current message counts of the ledger.
 func (l *Load) Summary() ledger.Summary { return l.book.Summary() }
 
-// Missing lists up to limit messages that were receipted and not received.
+// Missing returns up to limit messages that were confirmed but not yet received.
 func (l *Load) Missing(limit int) []ledger.Key { return l.book.Missing(limit) }

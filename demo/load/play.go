@@ -7,24 +7,22 @@ import (
 	"baton/node/client"
 )
 
-// This file is what can be done to a load while it runs, beside SetRate and Hold.
-
-// PoisonHeader marks a message that its consumer refuses whenever it gets it, as
-// one that crashes the program that reads it.
+// PoisonHeader marks a poison message. Consumers reject such a message with a NACK on every
+// delivery.
 const PoisonHeader = "demo-poison"
 
-// SlowFor makes consumers take so long for each message; 0 is as fast as they can.
+// SetConsumerDelay makes the consumers spend d on each message; 0 removes the delay.
 func (l *Load) SlowFor(d time.Duration) { l.slow.Store(int64(d)) }
 
-// Normal ends what was done to producers and consumers.
+// Reset restores the configured rate, removes the consumer delay and resumes the consumers.
 func (l *Load) Normal() {
 	l.SetRate(l.cfg.Rate)
 	l.SlowFor(0)
 	l.Hold(false)
 }
 
-// Poison sends one message that no consumer can process. It is in no ledger: it
-// is to be a dead letter.
+// SendPoison sends one poison message, which should end up in the dead-letter queue. The ledger
+// does not record it.
 func (l *Load) Poison(ctx context.Context) error {
 	l.mu.Lock()
 	c := l.producers[0]
@@ -36,37 +34,37 @@ func (l *Load) Poison(ctx context.Context) error {
 	return err
 }
 
-// Refused is how often consumers have refused a message.
+// Nacks returns the number of times that consumers have rejected a poison message.
 func (l *Load) Refused() uint64 { return l.refused.Load() }
 
-// refuse is true for a message that cannot be processed.
+// rejectPoison sends a NACK if m is a poison message, and reports whether it is one.
 func (l *Load) refuse(m *client.Message) bool {
 	if m.Get(PoisonHeader) == "" {
 		return false
 	}
-	if m.Nack(l.ctx) == nil { // else it comes again by itself
+	if m.Nack(l.ctx) == nil { // if the NACK fails, the broker redelivers anyway
 		l.refused.Add(1)
 	}
 	return true
 }
 
-// Produce has one more producer send to a queue, in the same ledger and as long
-// as the others.
+// AddProducer starts another producer for queue. It shares the ledger and the lifetime of the other
+// producers.
 func (l *Load) Produce(queue string) error {
 	l.moving.Lock()
 	defer l.moving.Unlock()
 	return l.startProducer(l.sendCtx, queue, true)
 }
 
-// Consume has one more consumer take from a queue until the load ends.
+// AddConsumer starts another consumer for queue. It runs until the load is closed.
 func (l *Load) Consume(queue string) error {
 	l.moving.Lock()
 	defer l.moving.Unlock()
 	return l.startConsumer(len(l.consumers), queue)
 }
 
-// SendAfter has a producer that is connected already send one message as soon as
-// do has returned, however many others wait for their receipts at that moment.
+// SendAfter connects a new producer, calls do, and then sends one message in the background. The
+// send starts immediately, even if all other producers are waiting for receipts.
 func (l *Load) SendAfter(ctx context.Context, do func() error) error {
 	c, err := l.client("late producer", true, 0)
 	if err != nil {

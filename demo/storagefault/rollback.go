@@ -10,7 +10,7 @@ import (
 	"slices"
 )
 
-// copyAttempts bounds how often CopyDir starts again.
+// copyAttempts limits the number of times that CopyDir tries to make a consistent copy.
 const copyAttempts = 5
 
 // CopyPath returns where CopyDir stores the copy of dir.

@@ -21,7 +21,7 @@ const (
 	tailBatches = 32
 )
 
-// segment is one file of the log.
+// segment is one segment file of the write-ahead log.
 type segment struct {
 	path string
 	base record.Position
@@ -46,8 +46,8 @@ func listSegments(dir string, atLeast int) ([]segment, error) {
 	return segments, nil
 }
 
-// batches returns the file ranges of the valid batches at the start of s. It stops
-// at preallocated space, at the old content of a recycled file, and at a torn write.
+// readBatches returns the file ranges of the valid batches at the start of s. It stops at
+// preallocated space, at the old content of a recycled file, and at a torn write.
 func (s segment) batches() ([]span, error) {
 	f, err := os.Open(s.path)
 	if err != nil {
@@ -79,7 +79,7 @@ func pickTail(batches []span, rng *rand.Rand) span {
 func flipBatch(segments []segment, rng *rand.Rand, pick func([]span, *rand.Rand) span) (Damage, error) {
 	for _, s := range segments {
 		batches, err := s.batches()
-		if err != nil && !errors.Is(err, os.ErrNotExist) { // retention may have freed it
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // retention may have removed the segment
 			return Damage{}, err
 		}
 		if len(batches) == 0 {

@@ -17,7 +17,7 @@ import (
 	"baton/store"
 )
 
-// Names in the data directory.
+// File and directory names in a node's data directory.
 const (
 	logDir   = "log"
 	metaFile = "META"
@@ -32,7 +32,7 @@ type Func func(dir string, rng *rand.Rand) (Damage, error)
 
 // Damage describes an injected fault.
 type Damage struct {
-	Text string // for logs, for example "flipped bit 3 of byte 4711 in META"
+	Text string // description, such as "flipped bit 3 of byte 4711 in META"
 	// StartupOnly is set if a node reads the damaged bytes only when it starts.
 	StartupOnly bool
 
@@ -44,7 +44,7 @@ type Damage struct {
 // its leader has repaired them.
 func (d Damage) Present() bool { return d.present != nil && d.present() }
 
-// span is the byte range [from, to) of a file.
+// byteRange is the range [from, to) of a file.
 type span struct{ from, to int64 }
 
 func (s span) randomOffset(rng *rand.Rand) int64 { return s.from + rng.Int64N(s.to-s.from) }
@@ -121,7 +121,7 @@ func RemoveFlushed(dir string, _ *rand.Rand) (Damage, error) {
 	}}, os.Remove(path)
 }
 
-// Names that operating systems, editors and operators leave in a directory.
+// File and directory names that operating systems, editors and operators leave behind.
 var (
 	strayFiles = []string{".DS_Store", "Thumbs.db", ".nfs000000000001", "notes.txt", "gc.log", "0000000000000000.log.bak", "START~"}
 	strayDirs  = []string{"lost+found", ".snapshot", "backup.tmp", "old.log"}

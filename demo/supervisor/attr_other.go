@@ -4,8 +4,8 @@ package supervisor
 
 import "syscall"
 
-// Without a parent-death signal the pipe alone tells the child.
+// childAttr sets no parent-death signal, which only Linux has. The child must watch ParentFD.
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
-// Pipes stay as wide as they are: a process that nobody reads writes for longer.
+// shrinkOutputPipes does nothing, because only Linux can resize a pipe.
 func narrow(int) error { return nil }

@@ -1,16 +1,13 @@
-// Package supervisor runs the nodes of a local cluster as real child processes
-// and breaks them on request: kill, pause, stop, restart, and, through Proxy,
-// cut and slow down the network links between them.
+// Package supervisor runs child processes and injects process and network faults. A [Process] can
+// be killed, paused, stopped and restarted. A [Proxy] can partition, delay or throttle a TCP link.
 //
-// No child outlives its parent. On Linux the kernel kills it when the thread
-// that started it dies (which is therefore kept for as long as the child
-// runs), and everywhere the child holds the read end of a pipe as descriptor
-// ParentFD that reports end of file when the parent is gone; the child watches
-// it with WatchParent. Children have a process group of their own, so an
-// interrupt typed at the terminal reaches the parent alone, which then stops
-// them in order.
+// A child never outlives its parent. On Linux, the kernel kills the child when the thread that
+// started it exits, so that thread stays locked while the child runs. On all systems, the child
+// inherits a pipe as descriptor [ParentFD] and can detect the exit of its parent with
+// [WatchParent]. Each child has its own process group, so Ctrl-C reaches only the parent, which
+// then stops the children in order.
 //
-// Threads: per running child one runChild and the two copiers of os/exec; per
-// proxy one runAccept, and per proxied connection four pump goroutines. All
-// end in Close.
+// Each running child has one runChild goroutine and the two output copiers of os/exec. Each proxy
+// has one runAccept goroutine, and a reader and a writer for each direction of a connection. Close
+// stops all of them.
 package supervisor

@@ -11,30 +11,30 @@ import (
 	"baton/node/sleep"
 )
 
-// chunkMax and chunksMax bound what one direction of a connection holds while
-// it is cut or delayed: 32 KiB x 32 = 1 MiB.
+// These limits bound the data that one direction of a partitioned or delayed connection buffers: 32
+// chunks of 32 KiB, or 1 MiB.
 const (
 	chunkMax  = 32 << 10
 	chunksMax = 32
 )
 
-// chunk is what was read at once. Without data it is the end of the stream,
-// clean or not: an end waits its turn like bytes do, and does not pass a cut.
+// chunk is the result of one read. A chunk without data marks the end of the stream. The end is
+// queued like data, so delays and partitions apply to it too.
 type chunk struct {
 	data []byte
 	due  time.Time
 	err  error
 }
 
-// link is one proxied connection.
+// proxyConn is one proxied connection.
 type link struct {
 	p      *Proxy
-	ctx    context.Context // its own lifecycle: ends on reset or when both directions ended
+	ctx    context.Context // cancelled on reset or after both directions end
 	cancel context.CancelFunc
 
 	mu     sync.Mutex
 	client net.Conn
-	server net.Conn // nil until dialled
+	server net.Conn // nil until the target is connected
 	dead   bool
 }
 
@@ -52,7 +52,7 @@ func (l *link) run() {
 	d := net.Dialer{Timeout: l.p.cfg.DialTimeout}
 	server, err := d.DialContext(l.ctx, "tcp", l.p.cfg.Target)
 	if err != nil {
-		return // reset tells the dialler
+		return // the deferred reset notifies the client
 	}
 	l.mu.Lock()
 	l.server = server
@@ -68,7 +68,7 @@ func (l *link) run() {
 	both.Wait()
 }
 
-// reset ends the connection on both sides without saying goodbye.
+// reset aborts both sides of the connection with a TCP reset.
 func (l *link) reset() {
 	l.cancel()
 	l.mu.Lock()
@@ -92,8 +92,8 @@ func resetConn(c net.Conn) {
 	_ = c.Close()
 }
 
-// pass carries one direction until its end. Reading runs ahead of writing by a
-// bounded number of chunks, so that a delay costs time and not throughput.
+// forward copies one direction of the connection until it ends. The reader runs up to chunksMax
+// chunks ahead of the writer, so a delay adds latency without reducing throughput.
 func (l *link) pass(from, to net.Conn, way direction) {
 	ch := make(chan chunk, chunksMax)
 	var reader sync.WaitGroup
@@ -129,8 +129,8 @@ func push(ctx context.Context, ch chan<- chunk, c chunk) bool {
 	}
 }
 
-// write passes chunks on when they are due and the link is open. It returns nil
-// after a clean end of the stream, which it passes on as such.
+// runWrite writes each chunk after its delay, and blocks during a partition. At EOF it half-closes
+// the destination and returns nil.
 func (l *link) write(to net.Conn, ch <-chan chunk, way direction) error {
 	for {
 		var c chunk
@@ -160,7 +160,7 @@ func (l *link) write(to net.Conn, ch <-chan chunk, way direction) error {
 	}
 }
 
-// writeChunk writes in slices of a twentieth of a second when throttled.
+// writeChunk writes data. On a throttled link, each write covers 50 ms of the allowed rate.
 func (l *link) writeChunk(to net.Conn, data []byte) error {
 	for len(data) > 0 {
 		n := len(data)

@@ -7,26 +7,25 @@ import (
 	"time"
 )
 
-// Line is one line that a process wrote.
+// Line is one line of process output.
 type Line struct {
-	Seq  uint64 // from 1, without gaps except for dropped lines
+	Seq  uint64 // starts at 1 and has no gaps
 	At   time.Time
 	Text string
 }
 
-// logRing keeps the last lines of a process in memory and appends all of them
-// to a file, within bounds: a line is cut at lineMax bytes, a process that
-// writes faster than rate loses lines (they are counted), and the file stops
-// growing at fileMax. It never fails the process, and makes it wait only while it
-// is held.
+// logRing keeps the latest output lines of a process in memory and appends them to a file. It
+// truncates lines at lineMax bytes, drops and counts lines that exceed the rate limit, and stops
+// writing the file at fileMax bytes. It never returns an error to the process, and blocks the
+// process only after setBlocked(true).
 type logRing struct {
 	lineMax int
 	fileMax int64
-	rate    float64 // bytes per second; the burst is four seconds of it
+	rate    float64 // bytes per second, with a burst of rateBurstSeconds
 	now     func() time.Time
 
 	mu       sync.Mutex
-	lines    []Line // circular, next points at the oldest once full
+	lines    []Line // ring buffer; when it is full, next indexes the oldest line
 	next     int
 	seq      uint64
 	dropped  uint64
@@ -34,7 +33,7 @@ type logRing struct {
 	refilled time.Time
 	fileSize int64
 	file     *os.File
-	held     chan struct{} // closed when output is read again; nil while it is
+	held     chan struct{} // non-nil while writers are blocked; closed to release them
 }
 
 const rateBurstSeconds = 4
@@ -46,7 +45,7 @@ func newLogRing(lines, lineMax int, rate float64, fileMax int64) *logRing {
 	}
 }
 
-// open directs further lines into the file, too, appending to what is there.
+// openFile appends all further lines to the file at path.
 func (r *logRing) open(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -103,11 +102,11 @@ func (r *logRing) add(text string) {
 	}
 	r.fileSize += int64(len(text)) + 1
 	r.mu.Unlock()
-	// A log file that cannot be written must not hurt the child: the ring has the line.
+	// Ignore write errors: they must not affect the child, and the line is still in memory.
 	_, _ = f.WriteString(text + "\n")
 }
 
-// hold makes those who write lines wait, or ends that.
+// setBlocked blocks or releases the goroutines that copy the output of the process.
 func (r *logRing) hold(on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -129,7 +128,7 @@ func (r *logRing) awaitReader() {
 	}
 }
 
-// since returns the kept lines with a sequence above after, oldest first.
+// linesAfter returns the retained lines whose sequence number exceeds after, oldest first.
 func (r *logRing) since(after uint64) (lines []Line, dropped uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -141,13 +140,13 @@ func (r *logRing) since(after uint64) (lines []Line, dropped uint64) {
 	return lines, r.dropped
 }
 
-// lineWriter splits what a child writes to one of its outputs into lines.
+// lineWriter splits one output stream of a child into lines.
 type lineWriter struct {
 	ring *logRing
 
-	mu  sync.Mutex // guards the rest: a held writer may outlive its process for a moment
+	mu  sync.Mutex // guards the fields below; a blocked Write can outlive the process
 	buf []byte
-	cut bool // the rest of an overlong line is being skipped
+	cut bool // the current line exceeded lineMax
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {
@@ -174,7 +173,7 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// end enters what was written without a line end.
+// flushPartialLine records any buffered output that lacks a final newline.
 func (w *lineWriter) end() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -183,7 +182,7 @@ func (w *lineWriter) end() {
 	}
 }
 
-// flush enters a line. Call it with mu held.
+// flushLocked records the buffered line. The caller must hold w.mu.
 func (w *lineWriter) flush() {
 	text := string(bytes.TrimSuffix(w.buf, []byte{'\r'}))
 	if w.cut {

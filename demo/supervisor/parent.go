@@ -6,12 +6,12 @@ import (
 	"syscall"
 )
 
-// ParentFD is the descriptor at which a child finds the pipe to its parent.
+// ParentFD is the file descriptor of the pipe that a child inherits from its parent.
 const ParentFD = 3
 
-// WatchParent returns a channel that is closed when the parent at the other
-// end of the pipe fd (0: ParentFD) is gone, however it went. The child should
-// then stop; nobody will ask it to. The watch lasts as long as the process.
+// WatchParent returns a channel that is closed when the parent process exits for any reason. The
+// child should then shut down. fd is the inherited pipe; 0 means [ParentFD]. The watch cannot be
+// cancelled.
 func WatchParent(fd int) (<-chan struct{}, error) {
 	if fd == 0 {
 		fd = ParentFD

@@ -14,21 +14,21 @@ import (
 	"time"
 )
 
-// Config of a process.
+// Config configures a [Process].
 type Config struct {
-	Name    string   // for people, and of the log file; required
-	Path    string   // of the program; required
-	Args    []string // without the program's name
-	Env     []string // added to the parent's
-	LogDir  string   // gets NAME.log; "" keeps lines in memory only
+	Name    string   // used in messages and as the log file name; required
+	Path    string   // path of the executable; required
+	Args    []string // command-line arguments, without the program name
+	Env     []string // added to the environment of the parent
+	LogDir  string   // directory for NAME.log; if empty, output stays in memory only
 	OnEvent func(Event)
 	Logger  *slog.Logger
 
-	StopTimeout time.Duration // from SIGTERM to SIGKILL; default 5 s
-	LogLines    int           // kept in memory; default 2000
-	LogLineMax  int           // bytes of one line; default 4096
-	LogRate     int           // bytes per second, bursts of four seconds; default 1 MiB
-	LogFileMax  int64         // bytes; default 64 MiB
+	StopTimeout time.Duration // delay between SIGTERM and SIGKILL; default 5 s
+	LogLines    int           // output lines kept in memory; default 2000
+	LogLineMax  int           // maximum line length in bytes; default 4096
+	LogRate     int           // output limit in bytes per second; default 1 MiB
+	LogFileMax  int64         // maximum log file size in bytes; default 64 MiB
 }
 
 func (c Config) withDefaults() Config {
@@ -52,7 +52,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports what makes the configuration unusable.
+// Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Name == "" || c.Name != filepath.Base(c.Name) {
 		return fmt.Errorf("supervisor: process name %q cannot name a file", c.Name)
@@ -63,27 +63,27 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// killWait bounds how long a killed process may take to be reaped: longer only
-// if it sits in uninterruptible disk sleep.
+// killWait limits the wait for a killed process to be reaped. Only a process in uninterruptible
+// disk sleep takes longer.
 const killWait = 5 * time.Second
 
-// Process is one child that can be started again and again. Its methods are
-// safe for concurrent use; operations on one process happen one at a time.
+// Process is a restartable child process. It is safe for concurrent use. Operations that start or
+// signal the process are serialized.
 type Process struct {
 	cfg Config
 	log *logRing
-	op  chan struct{} // holds one token: the right to start or signal
+	op  chan struct{} // semaphore that serializes starting and signalling
 
-	emitting sync.Mutex // keeps events in order; OnEvent runs under it
+	emitting sync.Mutex // held while OnEvent runs, to keep events in order
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	status Status
-	asked  bool          // the coming exit was requested
-	exited chan struct{} // of the current run, closed when it was reaped
+	asked  bool          // the next exit was requested by a caller
+	exited chan struct{} // closed when the current child has been reaped
 	closed bool
 }
 
-// New returns a process that is not started yet. The caller closes it.
+// New returns a process that has not been started. The caller must close it.
 func New(cfg Config) (*Process, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -100,18 +100,19 @@ func New(cfg Config) (*Process, error) {
 	return p, nil
 }
 
-// Status returns the state of now.
+// Status returns the current status of the process.
 func (p *Process) Status() Status {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.status
 }
 
-// Logs returns the kept lines with a sequence above after, oldest first, and
-// how many lines were dropped so far because the process wrote too fast.
+// Logs returns the retained output lines whose sequence number exceeds after, oldest first. It also
+// returns the total number of lines dropped by the rate limit.
 func (p *Process) Logs(after uint64) (lines []Line, dropped uint64) { return p.log.since(after) }
 
-// LastWords quotes the end of the log behind an error, "" if there is none.
+// LogTail returns the last five output lines, formatted as a suffix for an error message. It
+// returns "" if there is no output.
 func (p *Process) LastWords() string {
 	lines, _ := p.Logs(0)
 	if len(lines) == 0 {
@@ -124,7 +125,7 @@ func (p *Process) LastWords() string {
 	return text
 }
 
-// Start starts the program. It returns once the operating system has it.
+// Start starts the process. It does not wait for the program to become ready.
 func (p *Process) Start() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -154,9 +155,9 @@ func (p *Process) start() error {
 	return nil
 }
 
-// runChild starts the child and waits for it on one thread that it keeps: the
-// kernel sends the parent-death signal when the starting thread ends, which
-// the Go runtime may otherwise end at any time.
+// runChild starts the child and waits for it on a locked OS thread. The kernel sends the
+// parent-death signal when the starting thread exits, and the Go runtime may terminate an unlocked
+// thread at any time.
 func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -165,7 +166,7 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	cmd := exec.Command(p.cfg.Path, p.cfg.Args...)
 	cmd.Env = append(os.Environ(), p.cfg.Env...)
 	cmd.SysProcAttr = childAttr()
-	cmd.WaitDelay = time.Second // a grandchild may hold the outputs open
+	cmd.WaitDelay = time.Second // a grandchild may keep the output pipes open
 	out, errOut := &lineWriter{ring: p.log}, &lineWriter{ring: p.log}
 	cmd.Stdout, cmd.Stderr = out, errOut
 	r, w, err := os.Pipe()
@@ -173,7 +174,7 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 		started <- err
 		return
 	}
-	defer w.Close() // only now the child would see end of file
+	defer w.Close() // closing earlier would signal the parent's exit to the child
 	cmd.ExtraFiles = []*os.File{r}
 	err = cmd.Start()
 	r.Close()
@@ -216,7 +217,7 @@ func exitOf(cmd *exec.Cmd, err error) Exit {
 	return e
 }
 
-// change applies a change of state and tells the listener, in order.
+// updateStatus applies f to the status and calls OnEvent. Events are delivered in order.
 func (p *Process) change(f func(*Status)) {
 	p.emitting.Lock()
 	defer p.emitting.Unlock()
@@ -230,7 +231,8 @@ func (p *Process) change(f func(*Status)) {
 	}
 }
 
-// changeAlive is change unless the process has ended meanwhile.
+// setStateIfAlive changes the state to the given one, unless the process has exited. If from is not
+// empty, the current state must equal it.
 func (p *Process) changeAlive(from State, to State) {
 	p.emitting.Lock()
 	defer p.emitting.Unlock()
@@ -247,6 +249,6 @@ func (p *Process) changeAlive(from State, to State) {
 	}
 }
 
-// Ready notes that the program answers: starting becomes running. It is the
-// owner who can tell, and it is a no-op in every other state.
+// Ready changes the state from StateStarting to StateRunning, and does nothing in other states. The
+// owner calls it when the program first responds.
 func (p *Process) Ready() { p.changeAlive(StateStarting, StateRunning) }

@@ -11,25 +11,23 @@ import (
 	"baton/node/sleep"
 )
 
-// CutMode says what a cut link does.
+// CutMode selects how a network partition affects the connections of a [Proxy].
 type CutMode int
 
-// Modes of a cut.
+// Partition modes.
 const (
-	// CutSilent: nothing passes and nothing is said, as if packets were dropped.
-	// Existing connections go on after Heal; new ones are accepted by this
-	// machine but hear nothing until then.
+	// CutSilent blocks both directions without an error, as if packets were dropped. New
+	// connections are accepted but carry no data. All connections resume after Heal.
 	CutSilent CutMode = iota
-	// CutReset: existing connections are reset, new ones too as soon as they are accepted.
+	// CutReset resets all existing connections, and resets new ones as soon as they are accepted.
 	CutReset
-	// CutToTarget and CutToDialler are silent in one direction: what the other
-	// side says still passes on connections that exist. New ones wait for Heal,
-	// for a connection takes words of both.
+	// CutToTarget and CutToDialler block one direction of existing connections. New connections
+	// wait for Heal, because a TCP handshake needs both directions.
 	CutToTarget
 	CutToDialler
 )
 
-// direction of bytes through a proxy.
+// direction is the direction in which bytes flow through a proxy.
 type direction int
 
 const (
@@ -37,25 +35,25 @@ const (
 	toDialler
 )
 
-// holds says whether the mode keeps the direction's bytes back.
+// blocks reports whether the mode blocks direction d.
 func (m CutMode) holds(d direction) bool {
 	return !(m == CutToTarget && d == toDialler || m == CutToDialler && d == toTarget)
 }
 
-// ProxyConfig of a link.
+// ProxyConfig configures a [Proxy].
 type ProxyConfig struct {
-	Name   string // for people: "n2->n1"
-	Listen string // default 127.0.0.1:0
-	Target string // where connections go; required
+	Name   string // display name, such as "n2->n1"
+	Listen string // listen address; default 127.0.0.1:0
+	Target string // address to which connections are forwarded; required
 	Logger *slog.Logger
 
-	DialTimeout    time.Duration // to the target; default 2 s
-	ConnectionsMax int           // further ones are reset; default 256
+	DialTimeout    time.Duration // timeout for connecting to Target; default 2 s
+	ConnectionsMax int           // connections above this limit are reset; default 256
 }
 
-// Proxy is one direction of dialling between two processes: it listens, dials
-// the target for each connection and passes bytes both ways until it is told
-// otherwise. If the target refuses, the accepted connection is reset at once.
+// Proxy is a TCP proxy that can inject network faults. It connects to the target once for each
+// accepted connection and copies data in both directions. If the target refuses, the proxy resets
+// the accepted connection.
 type Proxy struct {
 	cfg    ProxyConfig
 	ln     net.Listener
@@ -63,27 +61,27 @@ type Proxy struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	conns  map[*link]struct{}
 	cut    bool
 	mode   CutMode
 	turn   chan struct{} // closed and replaced when cut or mode changes
 	delay  time.Duration
-	rate   float64 // bytes per second per direction and connection, 0 = no limit
+	rate   float64 // bytes per second per connection and direction; 0 is unlimited
 	passed uint64
 }
 
-// ProxyState is a proxy as of now.
+// ProxyState is a snapshot of the faults and counters of a proxy.
 type ProxyState struct {
 	Name, Addr, Target string
 	Cut                bool
 	Delay              time.Duration
 	Rate               float64
 	Connections        int
-	Bytes              uint64 // passed on so far, both ways
+	Bytes              uint64 // total bytes forwarded in both directions
 }
 
-// NewProxy listens and passes connections on. The caller closes it.
+// NewProxy starts a proxy. The caller must close it.
 func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 	if cfg.Target == "" {
 		return nil, fmt.Errorf("supervisor: proxy %s has no target", cfg.Name)
@@ -111,10 +109,10 @@ func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 	return p, nil
 }
 
-// Addr returns where the proxy listens.
+// Addr returns the listen address of the proxy.
 func (p *Proxy) Addr() string { return p.ln.Addr().String() }
 
-// State returns the state of now.
+// State returns the current state of the proxy.
 func (p *Proxy) State() ProxyState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -124,7 +122,7 @@ func (p *Proxy) State() ProxyState {
 	}
 }
 
-// Cut stops the link. A link already cut takes the new mode.
+// Cut partitions the link. If the link is already partitioned, Cut changes the mode.
 func (p *Proxy) Cut(mode CutMode) {
 	p.mu.Lock()
 	p.cut, p.mode = true, mode
@@ -141,7 +139,7 @@ func (p *Proxy) Cut(mode CutMode) {
 	}
 }
 
-// Heal ends a cut; delay and throttle stay as they are.
+// Heal ends the partition. It does not change the delay or the bandwidth limit.
 func (p *Proxy) Heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -149,28 +147,28 @@ func (p *Proxy) Heal() {
 	p.turned()
 }
 
-// turned lets those who wait look again. Call with mu held.
+// notifyCutChanged wakes the goroutines in waitUnblocked. The caller must hold p.mu.
 func (p *Proxy) turned() {
 	close(p.turn)
 	p.turn = make(chan struct{})
 }
 
-// Delay makes every byte arrive d later, each way; 0 ends it. Bytes already
-// under way keep their time.
+// Delay adds a latency of d in each direction; 0 removes it. Data that is already queued keeps its
+// previous delay.
 func (p *Proxy) Delay(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay = max(0, d)
 }
 
-// Throttle bounds each connection to so many bytes per second each way; 0 ends it.
+// Throttle limits the bandwidth of each connection in each direction; 0 removes the limit.
 func (p *Proxy) Throttle(bytesPerSecond float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rate = max(0, bytesPerSecond)
 }
 
-// Close resets all connections and waits until their goroutines ended.
+// Close resets all connections and waits for their goroutines to exit.
 func (p *Proxy) Close() error {
 	p.cancel()
 	err := p.ln.Close()
@@ -197,7 +195,7 @@ func (p *Proxy) runAccept() {
 			}
 			return
 		}
-		if err != nil { // out of descriptors: others will be closed
+		if err != nil { // probably out of file descriptors; retry
 			p.cfg.Logger.Warn("proxy cannot accept", "proxy", p.cfg.Name, "err", err)
 			sleep.For(p.ctx, 50*time.Millisecond)
 			continue
@@ -206,7 +204,8 @@ func (p *Proxy) runAccept() {
 	}
 }
 
-// admit starts a connection unless the link is reset or full.
+// startConn starts forwarding c. It resets c instead if the mode is CutReset, the connection limit
+// is reached, or the proxy is closed.
 func (p *Proxy) admit(c net.Conn) {
 	l := &link{p: p, client: c}
 	l.ctx, l.cancel = context.WithCancel(p.ctx)
@@ -224,8 +223,8 @@ func (p *Proxy) admit(c net.Conn) {
 	go l.run()
 }
 
-// open waits until bytes may pass in all these directions; it is false if the
-// connection ended first.
+// waitUnblocked waits until no partition blocks any of the given directions. It returns false if
+// ctx is cancelled first.
 func (p *Proxy) open(ctx context.Context, ways ...direction) bool {
 	for {
 		p.mu.Lock()

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Kill ends the process at once with SIGKILL and waits until it is reaped, so
-// that its sockets are closed on return. A paused process dies, too.
+// Kill sends SIGKILL and waits until the process is reaped, so its sockets are closed on return.
+// Kill also works on a paused process.
 func (p *Process) Kill() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -26,8 +26,8 @@ func (p *Process) kill() error {
 	return nil
 }
 
-// Expect calls cause, which makes the process end by itself, and waits for at
-// most so long until it is reaped. The end counts as asked for.
+// ExpectExit calls cause, which must make the process exit, and waits up to the given duration for
+// the process to be reaped. The exit is recorded as requested.
 func (p *Process) Expect(within time.Duration, cause func() error) error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -38,7 +38,7 @@ func (p *Process) Expect(within time.Duration, cause func() error) error {
 	if !alive {
 		return fmt.Errorf("wait for the end of %s: %w", p.cfg.Name, ErrNotRunning)
 	}
-	p.ReadOutput() // which its end would wait for
+	p.ReadOutput() // blocked output would delay the exit
 	err := cause()
 	if err == nil && !waitFor(exited, within) {
 		err = fmt.Errorf("wait for the end of %s: it is still there after %v", p.cfg.Name, within)
@@ -51,8 +51,8 @@ func (p *Process) Expect(within time.Duration, cause func() error) error {
 	return err
 }
 
-// Stop asks the process to end with SIGTERM, waits for StopTimeout and then
-// kills it. A paused process is continued so that it can obey.
+// Stop sends SIGTERM, and SIGKILL if the process still runs after StopTimeout. Stop resumes a
+// paused process so that it can handle the signal.
 func (p *Process) Stop() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -65,7 +65,7 @@ func (p *Process) stop() error {
 		return err
 	}
 	if p.Status().State == StatePaused {
-		_, _ = p.signal("continue", syscall.SIGCONT, true) // gone already is as good
+		_, _ = p.signal("continue", syscall.SIGCONT, true) // the process may have exited already
 	}
 	if waitFor(exited, p.cfg.StopTimeout) {
 		return nil
@@ -74,12 +74,11 @@ func (p *Process) stop() error {
 	if err := p.kill(); !errors.Is(err, ErrNotRunning) {
 		return err
 	}
-	waitFor(exited, killWait) // it has just ended, and that is still to be noted
+	waitFor(exited, killWait) // the process just exited; wait for the status update
 	return nil
 }
 
-// Pause freezes the process with SIGSTOP: it keeps memory, sockets and locks
-// and answers nothing.
+// Pause freezes the process with SIGSTOP. The process keeps its memory, sockets and locks.
 func (p *Process) Pause() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -90,7 +89,7 @@ func (p *Process) Pause() error {
 	return nil
 }
 
-// Resume continues a paused process.
+// Resume sends SIGCONT to a paused process. It returns [ErrNotPaused] in any other state.
 func (p *Process) Resume() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -104,8 +103,8 @@ func (p *Process) Resume() error {
 	return nil
 }
 
-// IgnoreOutput stops reading what the process writes, as a log shipper does that
-// hangs: its pipes are full soon. ReadOutput, or its end, ends that.
+// IgnoreOutput stops reading stdout and stderr of the process, like a hung log collector. The pipes
+// then fill quickly. Reading resumes after ReadOutput or when the process exits.
 func (p *Process) IgnoreOutput() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -120,10 +119,10 @@ func (p *Process) IgnoreOutput() error {
 	return nil
 }
 
-// ReadOutput reads on.
+// ReadOutput undoes [Process.IgnoreOutput].
 func (p *Process) ReadOutput() { p.log.hold(false) }
 
-// Restart stops the process if it is there and starts it again.
+// Restart stops the process if it is running, and then starts it.
 func (p *Process) Restart() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -135,8 +134,8 @@ func (p *Process) Restart() error {
 	return p.start()
 }
 
-// Close ends the process for good: SIGTERM, then SIGKILL after StopTimeout.
-// It is bounded, and a second Close is a no-op.
+// Close stops the process like [Process.Stop] and prevents further starts. Repeated calls do
+// nothing.
 func (p *Process) Close() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
@@ -150,7 +149,7 @@ func (p *Process) Close() error {
 	}
 	var err error
 	if alive {
-		if err = p.stop(); errors.Is(err, ErrNotRunning) { // it ended by itself meanwhile
+		if err = p.stop(); errors.Is(err, ErrNotRunning) { // the process exited concurrently
 			err = nil
 			waitFor(exited, killWait)
 		}
@@ -161,8 +160,8 @@ func (p *Process) Close() error {
 	return err
 }
 
-// signal sends sig to the process group of the child and returns what closes
-// when it is reaped. A group that is gone already is ErrNotRunning.
+// sendSignal sends sig to the process group of the child. The returned channel is closed when the
+// child is reaped. If the group no longer exists, the error is ErrNotRunning.
 func (p *Process) signal(verb string, sig syscall.Signal, ends bool) (exited <-chan struct{}, err error) {
 	p.mu.Lock()
 	if !p.status.State.Alive() {
@@ -173,7 +172,7 @@ func (p *Process) signal(verb string, sig syscall.Signal, ends bool) (exited <-c
 	p.asked = p.asked || ends
 	p.mu.Unlock()
 	if ends {
-		p.ReadOutput() // which its end would wait for
+		p.ReadOutput() // blocked output would delay the exit
 	}
 	if err := syscall.Kill(-pid, sig); err != nil {
 		if err == syscall.ESRCH {

@@ -8,43 +8,43 @@ import (
 )
 
 var (
-	// ErrClosed says that the process or proxy was closed for good.
+	// ErrClosed is returned when a closed process is started.
 	ErrClosed = errors.New("supervisor: closed")
-	// ErrRunning says that the process is already there.
+	// ErrRunning is returned when an operation requires the process to be down.
 	ErrRunning = errors.New("supervisor: process is already running")
-	// ErrNotRunning says that there is no process to signal.
+	// ErrNotRunning is returned when an operation requires a live process.
 	ErrNotRunning = errors.New("supervisor: process is not running")
-	// ErrNotPaused says that there is nothing to resume.
+	// ErrNotPaused is returned by Resume if the process is not paused.
 	ErrNotPaused = errors.New("supervisor: process is not paused")
 )
 
-// State of a process.
+// State is the lifecycle state of a process.
 type State string
 
-// States of a process.
+// Process states.
 const (
 	StateIdle     State = "idle"     // never started
-	StateStarting State = "starting" // started, its owner has not called Ready
+	StateStarting State = "starting" // started, but Ready has not been called
 	StateRunning  State = "running"
-	StatePaused   State = "paused" // stopped by SIGSTOP, keeps memory and sockets
+	StatePaused   State = "paused" // frozen by SIGSTOP
 	StateExited   State = "exited"
 )
 
-// Alive says that the operating system still has the process.
+// Alive reports whether the process exists in the operating system. A paused process is alive.
 func (s State) Alive() bool {
 	return s == StateStarting || s == StateRunning || s == StatePaused
 }
 
-// Exit says how a process ended.
+// Exit describes how a process terminated.
 type Exit struct {
-	Code      int            // -1 if a signal ended it or it never started
-	Signal    syscall.Signal // 0 if none
+	Code      int            // exit code; -1 if killed by a signal or never started
+	Signal    syscall.Signal // terminating signal; 0 after a normal exit
 	At        time.Time
-	Requested bool   // Kill, Stop or Close asked for it
-	Err       string // why it could not be started or waited for
+	Requested bool   // caused by Kill, Stop, Close or ExpectExit
+	Err       string // error from starting or waiting for the process, if any
 }
 
-// String says it in words: "exit 1", "signal killed".
+// String returns a description such as "exit 1" or "signal killed".
 func (e Exit) String() string {
 	switch {
 	case e.Err != "":
@@ -56,17 +56,17 @@ func (e Exit) String() string {
 	}
 }
 
-// Status is a process as of now.
+// Status is a snapshot of the state of a process.
 type Status struct {
 	Name       string
 	State      State
-	PID        int       // 0 if not alive
-	Since      time.Time // of the state
-	Generation int       // starts so far
-	Exit       *Exit     // of the last run, nil before the first exit
+	PID        int       // 0 if the process is not alive
+	Since      time.Time // time of the last state change
+	Generation int       // number of starts so far
+	Exit       *Exit     // most recent exit; nil before the first one
 }
 
-// Event is one change of state.
+// Event reports a state change of a process.
 type Event struct {
 	At time.Time
 	Status

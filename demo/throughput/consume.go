@@ -10,10 +10,10 @@ import (
 	"baton/node/sleep"
 )
 
-// fillWindow is how many receipts are outstanding while a queue is filled.
+// fillWindow is the number of unconfirmed sends allowed while a queue is filled.
 const fillWindow = 256
 
-// fill puts n messages into a queue.
+// fillQueue sends n messages to a queue and waits for their receipts.
 func fill(ctx context.Context, t Target, queue string, body []byte, n int) error {
 	result := newTally()
 	p, err := newProducer(ctx, t, []string{queue}, body, fillWindow, func(time.Duration) {}, result.failed)
@@ -28,7 +28,8 @@ func fill(ctx context.Context, t Target, queue string, body []byte, n int) error
 	return nil
 }
 
-// startConsumer acknowledges each message by itself and tells of each receipt.
+// startConsumer starts a consumer that acknowledges each message individually. It calls on with the
+// latency of each confirmed ACK, and fail with each error.
 func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (link, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
@@ -48,7 +49,7 @@ func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on
 	return c, nil
 }
 
-// consume measures how long it takes to empty a queue that was filled.
+// measureConsume measures how fast the consumers of a workload empty a filled queue.
 func consume(ctx context.Context, cfg Config, t Target, w Workload, queue string) (Sample, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -89,10 +90,10 @@ func consume(ctx context.Context, cfg Config, t Target, w Workload, queue string
 	return result.sample(took, after-cpu), errors.Join(err, result.failure(), ctx.Err())
 }
 
-// drainPatience bounds the time to empty a queue after a measurement.
+// drainTimeout limits the time to empty a queue after a measurement.
 const drainPatience = 2 * time.Minute
 
-// drain empties a queue, so that one measurement leaves nothing to the next.
+// drainQueue empties a queue, so that its messages do not affect the next measurement.
 func drain(ctx context.Context, t Target, queue string, left *atomic.Int64, consuming bool) error {
 	ctx, cancel := context.WithTimeout(ctx, drainPatience)
 	defer cancel()

@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/procfs"
 )
 
-// processorTime adds up what processes have spent so far, user and system.
+// cpuTime returns the total user and system CPU time of the processes.
 func processorTime(pids []int) (time.Duration, error) {
 	var sum time.Duration
 	for _, pid := range pids {

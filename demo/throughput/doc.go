@@ -1,15 +1,14 @@
-// Package throughput measures how many messages a broker takes and gives
-// per second, and what its processes spend on one. Any broker that speaks STOMP
-// or OpenWire can be measured, so that two of them stand side by side in one run.
+// Package throughput measures the message rate, latency and CPU cost of a broker. It works with any
+// STOMP or OpenWire broker, so one run can compare several.
 //
-// A figure of one run on a busy machine says little. So the targets of a plan
-// take turns, round by round, beside the raw limit of the disk (Raw), and what
-// counts is the ratio of their medians.
+// A single measurement on a busy machine is unreliable. The targets are therefore measured
+// alternately over several rounds, together with the raw I/O limit (see [Raw]). Compare the ratios
+// of their medians.
 //
-// A message counts when its receipt has come (publish), or when the receipt of
-// its acknowledgement has (consume, both). What is sent before the clock runs,
-// to warm up or to fill a queue, does not count.
+// A publish workload counts a message when its receipt arrives. A workload with consumers counts it
+// when the receipt for its ACK arrives. Messages sent to warm up or to fill a queue are not
+// counted.
 //
-// Threads: of each workload one goroutine per producer and the clients' own.
-// All end before Run returns.
+// Each producer has one goroutine in addition to those of its client. All goroutines exit before
+// [Run] returns.
 package throughput

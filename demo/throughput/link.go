@@ -8,22 +8,23 @@ import (
 	"baton/node/client"
 )
 
-// connectPatience is how long a broker is looked for.
+// connectTimeout limits the time to connect to a broker.
 const connectPatience = 10 * time.Second
 
-// link is a connection to a target, for one producer or one consumer. The functions that it
-// is given must not block.
+// brokerConn is the connection of one producer or one consumer to a target. Callbacks passed to its
+// methods must not block.
 type link interface {
-	// send begins to send a persistent message. Unless it fails, done is told once how that
-	// has ended.
+	// send starts sending a persistent message. If send returns nil, it calls done exactly once
+	// with the result.
 	send(ctx context.Context, queue string, body []byte, done func(error)) error
-	// consume acknowledges each message of a queue by itself, and tells how long its receipt
-	// took, or why there is none.
+	// consume subscribes to a queue and acknowledges each message individually. It calls done with
+	// the latency or the error of each ACK.
 	consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error
 	Close() error
 }
 
-// connect waits for the broker, so that ctx can end what would wait for it.
+// connect connects to the target. It blocks until the connection is established or ctx is
+// cancelled.
 func connect(ctx context.Context, t Target) (link, error) {
 	cfg, err := client.ParseURI(t.URI)
 	if err != nil {
@@ -42,7 +43,7 @@ func connect(ctx context.Context, t Target) (link, error) {
 
 type stompLink struct{ *client.Client }
 
-// persistent is what some brokers must be told for a message to be durable.
+// persistent holds the header that some brokers require to store a message durably.
 var persistent = map[string]string{"persistent": "true"}
 
 func (l stompLink) send(ctx context.Context, queue string, body []byte, done func(error)) error {

@@ -12,12 +12,12 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// openWireLink says what a JMS client with a failover: URI says, so its messages have names
-// that the broker remembers. It asks for an answer wherever STOMP has a receipt.
+// openWireConn behaves like a JMS client with a failover: URI, so the broker deduplicates its
+// messages by ID. It requests a response wherever the STOMP client requests a receipt.
 type openWireLink struct {
 	*openwireclient.Client
 	sent  int64
-	acked atomic.Pointer[func(time.Duration, error)] // nil while it is no consumer
+	acked atomic.Pointer[func(time.Duration, error)] // ACK callback; nil until consume is called
 }
 
 func connectOpenWire(ctx context.Context, at client.Config) (_ link, err error) {
@@ -50,7 +50,7 @@ func (l *openWireLink) send(_ context.Context, queue string, body []byte, done f
 
 func (l *openWireLink) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
 	l.acked.Store(&done)
-	go func() { // nobody connects again, and there may be no acknowledgement under way that would tell
+	go func() { // report a lost connection even if no ACK is pending
 		<-l.Done()
 		done(0, l.Err())
 	}()
@@ -63,5 +63,5 @@ func (l *openWireLink) acknowledge(d *openwire.MessageDispatch) {
 	if done == nil || d.Message == nil {
 		return
 	}
-	_ = l.Tell(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) }) // a failure ends the connection
+	_ = l.Tell(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) }) // an error closes the connection, which consume reports
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// tally counts what was confirmed while its clock ran, and how long each took.
+// recorder counts confirmed operations and records their latency while running is true.
 type tally struct {
 	running atomic.Bool
 	n       atomic.Int64
 
-	mu      sync.Mutex // guards the rest
+	mu      sync.Mutex // guards the fields below
 	latency *hdrhistogram.Histogram
 	err     error
 }
@@ -49,22 +49,22 @@ func (t *tally) failure() error {
 	return t.err
 }
 
-// payload is a body that cannot be compressed.
+// randomPayload returns an incompressible message body.
 func payload(size int) []byte {
 	b := make([]byte, size)
 	r := rand.NewChaCha8([32]byte{1})
-	_, _ = r.Read(b) // never fails
+	_, _ = r.Read(b) // ChaCha8.Read never fails
 	return b
 }
 
-// producer sends to its queues in turn over a connection of its own, with a bounded
-// number of receipts outstanding.
+// producer sends to its queues round-robin over its own connection, with a bounded number of
+// unconfirmed sends.
 type producer struct {
 	c      link
 	queues []string
 	body   []byte
 	window chan struct{}
-	on     func(time.Duration) // hears of each receipt
+	on     func(time.Duration) // called with the latency of each receipt
 	fail   func(error)
 }
 
@@ -76,8 +76,8 @@ func newProducer(ctx context.Context, t Target, queues []string, body []byte, wi
 	return &producer{c: c, queues: queues, body: body, window: make(chan struct{}, window), on: on, fail: fail}, nil
 }
 
-// run sends until ctx ends or limit messages are sent (0: no limit), and
-// returns when all receipts are there.
+// run sends until ctx is cancelled or it has sent limit messages; 0 means no limit. It then waits
+// for the outstanding receipts.
 func (p *producer) run(ctx context.Context, limit int) {
 	var wg sync.WaitGroup
 	defer wg.Wait()

@@ -8,21 +8,20 @@ import (
 
 const (
 	rawReplicas = 3
-	rawFrame    = 16 // bytes that a log adds to a message, at least
+	rawFrame    = 16 // minimum log overhead per message in bytes
 )
 
-// Raw measures what is left of a cluster when everything but its I/O is taken
-// away. This process, as the client, sends one batch at a time over loopback to
-// another, which writes it to a zero-filled file, followed by an fdatasync, and
-// sends it to two more processes, which do the same. It answers when two of the
-// three are done, as quorum_disk asks. What every cluster of three processes
-// and a client has to pay is in it: three syncs on one disk, four wake-ups of
-// another process one after the other. writers is how many messages wait at a
-// time, and so how many make up a batch. The result is in messages per second.
+// Raw measures the I/O limit of a three-node cluster on this machine, in messages per second. It
+// reproduces only the network hops and disk syncs of the quorum_disk policy.
 //
-// command starts such a process; to it are added what ServeRaw is given: the
-// directory for the file, the address to connect to, and the number of
-// followers. All processes have ended when Raw returns.
+// The calling process sends one batch at a time over loopback to a leader process. The leader
+// forwards the batch to two follower processes. Each of the three writes it to a preallocated file
+// and calls fdatasync. The leader responds when two of them have finished. A batch holds writers
+// messages of size bytes each.
+//
+// command must start a process that calls [ServeRaw]. Raw appends three arguments: the directory
+// for the file, the address to connect to, and the number of followers. All processes have exited
+// when Raw returns.
 func Raw(ctx context.Context, command []string, dir string, size, writers int, d time.Duration) (float64, error) {
 	batch := make([]byte, writers*(size+rawFrame))
 	if len(batch) > rawFile {
@@ -33,7 +32,7 @@ func Raw(ctx context.Context, command []string, dir string, size, writers int, d
 		return 0, err
 	}
 	defer leader.close()
-	if err := leader.append(batch); err != nil { // all are connected then
+	if err := leader.append(batch); err != nil { // warm-up; all processes are connected after it
 		return 0, err
 	}
 	began, batches := time.Now(), 0

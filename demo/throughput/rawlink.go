@@ -15,20 +15,20 @@ import (
 	"time"
 )
 
-// rawStart bounds how long a process may take to fill its file and connect.
+// rawStartTimeout limits the time that a helper process may take to fill its file and connect.
 const rawStart = 30 * time.Second
 
-// rawLink is a process that appends what it is sent. One append at a time: a
-// frame is a length of four bytes and the bytes, the answer one byte.
+// rawProcess is a helper process that appends the batches it receives, one at a time. A request is
+// a 4-byte little-endian length followed by the batch. The response is one byte.
 type rawLink struct {
-	mu   sync.Mutex // held over an append
+	mu   sync.Mutex // serializes appends
 	conn net.Conn
 	cmd  *exec.Cmd
-	said *bytes.Buffer // standard error, to be read after the end
+	said *bytes.Buffer // read only after the process has exited
 	end  chan struct{}
 }
 
-// startRaw starts a process and waits until it has connected.
+// startRaw starts a helper process and waits until it has connected.
 func startRaw(ctx context.Context, command []string, dir string, followers int) (*rawLink, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -43,7 +43,7 @@ func startRaw(ctx context.Context, command []string, dir string, followers int) 
 	}
 	accepting, done := context.WithTimeout(ctx, rawStart)
 	go func() {
-		_ = l.cmd.Wait() // what it said counts
+		_ = l.cmd.Wait() // stderr explains a failure better than the exit code
 		done()
 		close(l.end)
 	}()
@@ -81,7 +81,7 @@ func (l *rawLink) append(b []byte) error {
 	return nil
 }
 
-// close ends the process, which ends when its connection does.
+// close closes the connection, which makes the process exit, and waits for the exit.
 func (l *rawLink) close() {
 	l.conn.Close()
 	<-l.end

@@ -15,10 +15,10 @@ import (
 	"baton/store/vfs"
 )
 
-const rawFile = 64 << 20 // bytes of a zero-filled file, written again and again
+const rawFile = 64 << 20 // size of the preallocated, circularly written file in bytes
 
-// ServeRaw is one process of Raw, with the arguments that Raw adds to its
-// command. It ends when the connection to who started it does.
+// ServeRaw runs one helper process of [Raw]. args are the arguments that Raw appended to command.
+// ServeRaw returns when the parent closes the connection.
 func ServeRaw(ctx context.Context, command, args []string) error {
 	if len(args) != 3 {
 		return errors.New("throughput: want a directory, an address and a number of followers")
@@ -51,7 +51,7 @@ func ServeRaw(ctx context.Context, command, args []string) error {
 	return n.serve(conn)
 }
 
-// rawNode appends to its own file and those of its followers.
+// rawNode appends each batch to its own file and sends it to its followers.
 type rawNode struct {
 	own   *rawLog
 	links []*rawLink
@@ -62,10 +62,10 @@ type rawNode struct {
 
 func (n *rawNode) serve(conn net.Conn) error {
 	var length [4]byte
-	var bufs [2][]byte // the slowest may still read the one before
+	var bufs [2][]byte // alternated, because the slowest replica may still read the previous batch
 	for turn := 0; ; turn++ {
 		if _, err := io.ReadFull(conn, length[:]); err != nil {
-			return nil // the end of the measurement
+			return nil // the parent has ended the measurement
 		}
 		size := int(binary.LittleEndian.Uint32(length[:]))
 		if size > rawFile {
@@ -88,7 +88,8 @@ func (n *rawNode) serve(conn net.Conn) error {
 	}
 }
 
-// append returns when all but one have b, and had what was appended before.
+// append writes b to all replicas. It returns when at most one write, of this or an earlier batch,
+// is still pending.
 func (n *rawNode) append(b []byte) error {
 	if len(n.links) == 0 {
 		return n.own.append(b)
@@ -106,10 +107,9 @@ func (n *rawNode) append(b []byte) error {
 	return nil
 }
 
-// rawLog is a zero-filled file without a name, synced as the store syncs its own.
-// One append at a time.
+// rawLog is an unlinked, zero-filled file that is synced in the same way as the write-ahead log.
 type rawLog struct {
-	mu sync.Mutex // held over an append
+	mu sync.Mutex // serializes appends
 	f  vfs.File
 	at int64
 }
@@ -120,7 +120,7 @@ func newRawLog(dir string) (*rawLog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make a file for the raw limit: %w", err)
 	}
-	err = os.Remove(name) // so that it goes with the process
+	err = os.Remove(name) // unlink now, so that the file disappears when the process exits
 	zeros := make([]byte, 1<<20)
 	for at := int64(0); at < rawFile && err == nil; at += int64(len(zeros)) {
 		_, err = f.WriteAt(zeros, at)

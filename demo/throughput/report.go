@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// Report is the outcome of a plan.
+// Report holds the results of a benchmark run.
 type Report struct {
 	For    time.Duration
 	Rounds int
 	Rows   []Row
 }
 
-// Row is one workload at one message size. Raw has no samples if it was not
-// measured.
+// Row holds the results of one workload at one message size. Raw has no samples if the raw limit
+// was not measured.
 type Row struct {
 	Workload string
 	Size     int
@@ -25,13 +25,13 @@ type Row struct {
 	Raw      Series
 }
 
-// Series are the measurements of one target, one a round.
+// Series holds the samples of one target, one per round.
 type Series struct {
 	Name    string
 	Samples []Sample
 }
 
-// Rate returns the lowest, the median and the highest rate.
+// Rate returns the lowest, median and highest rate in messages per second.
 func (s Series) Rate() (low, median, high float64) {
 	if len(s.Samples) == 0 {
 		return 0, 0, 0
@@ -44,7 +44,7 @@ func (s Series) Rate() (low, median, high float64) {
 	return rates[0], rates[len(rates)/2], rates[len(rates)-1]
 }
 
-// middle is the sample with the median rate.
+// medianSample returns the sample with the median rate.
 func (s Series) middle() Sample {
 	if len(s.Samples) == 0 {
 		return Sample{}
@@ -53,7 +53,7 @@ func (s Series) middle() Sample {
 	return sorted[len(sorted)/2]
 }
 
-// longest is the longest wait of all rounds.
+// maxLatency returns the highest latency of all rounds.
 func (s Series) longest() (d time.Duration) {
 	for _, x := range s.Samples {
 		d = max(d, x.Max)
@@ -61,7 +61,7 @@ func (s Series) longest() (d time.Duration) {
 	return d
 }
 
-// against is the ratio of the medians, 0 if the other was not measured.
+// ratioTo returns the median rate of s divided by that of other, or 0 if other has no samples.
 func (s Series) against(other Series) float64 {
 	_, m, _ := s.Rate()
 	_, o, _ := other.Rate()
@@ -81,8 +81,8 @@ func (r Row) line() string {
 	return b.String()
 }
 
-// Text is a table for people. Ratios are of medians: to the first target, and
-// to the raw limit.
+// Text formats the report as a table. The ratios compare median rates with the raw limit and with
+// the first target.
 func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "messages per second, %d rounds of %v each, targets in turns\n\n", r.Rounds, r.For)
@@ -102,7 +102,7 @@ func (r Report) Text() string {
 			fmt.Fprintf(w, "%s\t%d\traw limit\t%.0f\t%.0f\t%.0f\t\t\t\t\t\t\t\n", row.Workload, row.Size, low, median, high)
 		}
 	}
-	w.Flush() // into a strings.Builder, which does not fail
+	w.Flush() // writing to a strings.Builder cannot fail
 	return b.String()
 }
 
@@ -113,8 +113,7 @@ func known(s string, is bool) string {
 	return s
 }
 
-// MarshalJSON gives medians beside the single rounds, in units that the names
-// of the fields tell.
+// MarshalJSON encodes the medians and the individual rounds. Each key includes its unit.
 func (r Report) MarshalJSON() ([]byte, error) {
 	type sample struct {
 		Rate   float64 `json:"per_second"`

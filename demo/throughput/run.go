@@ -12,21 +12,21 @@ import (
 	"baton/node/sleep"
 )
 
-// Sample is one measurement.
+// Sample is the result of measuring one target once.
 type Sample struct {
 	Rate   float64       // messages per second
-	P50    time.Duration // of a receipt, or from delivery to the receipt of the ack
+	P50    time.Duration // median time from a send or ACK to its receipt
 	P99    time.Duration
 	P999   time.Duration
 	Max    time.Duration
-	PerMsg time.Duration // processor time of the target's processes per message, 0 if not known
+	PerMsg time.Duration // CPU time of the broker per message; 0 if unknown
 }
 
-// warmUpMax is how long producers run before the clock does, or as long as the
-// clock if that is shorter.
+// warmUpMax is how long the producers run before a measurement starts. The warm-up never exceeds
+// the duration of the measurement.
 const warmUpMax = 300 * time.Millisecond
 
-// Run carries out the plan. It returns what it has when ctx ends.
+// Run runs the benchmark. After an error or cancellation, the report holds the completed rows.
 func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return Report{}, err
@@ -49,7 +49,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// measureRound measures every target once, and the raw limit.
+// measureRound measures each target once. For publish workloads, it also measures the raw limit.
 func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, row *Row) error {
 	for i, t := range cfg.Targets {
 		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, size, os.Getpid(), round)
@@ -74,7 +74,7 @@ func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, 
 	return nil
 }
 
-// measure loads one broker once and leaves its queue empty.
+// measureTarget runs a workload against one broker and leaves the queue empty.
 func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, queue string) (Sample, error) {
 	body := payload(size)
 	queues, queue := w.queues(queue)
@@ -85,7 +85,7 @@ func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, qu
 		return consume(ctx, cfg, t, w, queue)
 	}
 	result := newTally()
-	var left atomic.Int64 // sent and not consumed
+	var left atomic.Int64 // messages sent but not yet consumed
 	sent := func(took time.Duration) {
 		left.Add(1)
 		if w.Consumers == 0 {
@@ -118,7 +118,7 @@ func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, qu
 	return s, drain(ctx, t, queue, &left, len(consumers) > 0)
 }
 
-// publish runs the producers, and the clock once they are warm.
+// measurePublish starts the producers and measures after the warm-up.
 func publish(ctx context.Context, cfg Config, t Target, w Workload, queues []string, body []byte, result *tally, sent func(time.Duration)) (Sample, error) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
@@ -141,7 +141,7 @@ func publish(ctx context.Context, cfg Config, t Target, w Workload, queues []str
 	return clock(ctx, cfg.For, t, result)
 }
 
-// clock lets the tally count for a time.
+// sampleFor enables the recorder for d and returns the resulting sample.
 func clock(ctx context.Context, d time.Duration, t Target, result *tally) (Sample, error) {
 	cpu, err := processorTime(t.PIDs)
 	if err != nil {

@@ -10,30 +10,32 @@ import (
 	"time"
 )
 
-// ErrWorkload says that no workload has that name.
+// ErrWorkload is returned for an unknown workload name.
 var ErrWorkload = errors.New("throughput: no such workload")
 
-// Workload is one way to load a broker. Producers is 0 if it only consumes.
+// Workload is a combination of producers and consumers. A workload without producers consumes from
+// a queue that was filled beforehand.
 type Workload struct {
 	Name      string
 	Producers int
-	Window    int // receipts outstanding per producer, at most
+	Window    int // maximum number of unconfirmed sends per producer
 	Consumers int
-	Queues    int // that a producer sends to in turn; 0 for one
+	Queues    int // number of queues that a producer cycles through; 0 means one
 }
 
-// queues are the names of those that it sends to, and a name that stands for all of them.
+// queueNames returns the queues to which the workload sends, and a name or wildcard that matches
+// all of them.
 func (w Workload) queues(name string) (each []string, all string) {
 	if w.Queues == 0 {
 		return []string{name}, name
 	}
 	for i := range w.Queues {
-		each = append(each, fmt.Sprintf("bench.many.%d", i)) // the same ones in each round
+		each = append(each, fmt.Sprintf("bench.many.%d", i)) // all rounds reuse the same queues
 	}
 	return each, "bench.many.>"
 }
 
-// workloads is what can be measured, in the order of reports.
+// workloads lists the available workloads in report order.
 var workloads = []Workload{
 	{Name: "publish-sync-1", Producers: 1, Window: 1},
 	{Name: "publish-sync-16", Producers: 16, Window: 1},
@@ -66,25 +68,25 @@ func find(name string) (Workload, error) {
 // Target is a broker to measure.
 type Target struct {
 	Name string
-	URI  string      // as node/client.ParseURI takes it
-	TLS  *tls.Config // for stomp+ssl://; nil trusts whom the operating system trusts
-	PIDs []int       // of its processes on this machine; empty: their processor time is not told
+	URI  string      // broker URI in the format of client.ParseURI
+	TLS  *tls.Config // used for stomp+ssl://; nil uses the system CA pool
+	PIDs []int       // local broker processes; if empty, CPU time is not measured
 
-	OpenWire bool // it is spoken to in that, not in STOMP
+	OpenWire bool // use OpenWire instead of STOMP
 }
 
-// Config is a plan. Targets are required.
+// Config configures a benchmark run. Targets is required.
 type Config struct {
 	Targets   []Target
-	Workloads []string      // names; default all that have one queue
-	Sizes     []int         // of a message's body, bytes; default 1024
-	For       time.Duration // of one measurement; default 3 s
-	Rounds    int           // of each workload; default 3
-	Backlog   int           // messages that a consumer finds; default 20,000
-	Prefetch  int           // of a consumer; default 1000
-	RawDir    string        // measure the raw limit with files in this directory; "": do not
+	Workloads []string      // workload names; default all single-queue workloads
+	Sizes     []int         // body sizes in bytes; default 1024
+	For       time.Duration // duration of one measurement; default 3 s
+	Rounds    int           // measurements per workload and target; default 3
+	Backlog   int           // messages queued before a consume workload; default 20,000
+	Prefetch  int           // prefetch limit of each consumer; default 1000
+	RawDir    string        // directory for measuring the raw limit; empty skips it
 
-	// RawCommand starts a process of the raw limit, which calls ServeRaw.
+	// RawCommand starts a helper process that calls [ServeRaw]. It is required if RawDir is set.
 	RawCommand []string
 
 	Progress func(string)
@@ -98,7 +100,7 @@ const (
 func (c Config) withDefaults() Config {
 	if len(c.Workloads) == 0 {
 		for _, w := range workloads {
-			if w.Queues == 0 { // nobody shall find thousands of queues in a broker who has not asked for them
+			if w.Queues == 0 { // create thousands of queues only on request
 				c.Workloads = append(c.Workloads, w.Name)
 			}
 		}
@@ -116,7 +118,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate says what makes the plan impossible.
+// Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if len(c.Targets) == 0 {

@@ -30,7 +30,7 @@ const (
 //
 // It does no I/O apart from Damage.Present, and is not safe for concurrent use.
 type budget struct {
-	limit   int // of damaged nodes
+	limit   int // maximum number of damaged nodes
 	damaged map[string]*damagedNode
 	copies  map[string]*dirCopy
 }
@@ -39,20 +39,20 @@ type budget struct {
 type damagedNode struct {
 	faults  []string
 	damage  []storagefault.Damage
-	cleanAt time.Time // since when no damage is present; zero while some is
+	cleanAt time.Time // time at which the damage disappeared; zero while it is present
 }
 
 // dirCopy tracks the progress of a node since its directory was copied.
 type dirCopy struct {
-	since      time.Time // start of the current period in sync; zero outside of one
-	flushed    uint64    // flushed position at that time
-	advanced   bool      // the position has advanced, and since was reset then
+	since      time.Time // start of the current in-sync period; zero while out of sync
+	flushed    uint64    // flushed position at the start of the in-sync period
+	advanced   bool      // the flushed position has advanced; since restarts at that time
 	detectable bool
 }
 
 // replica is the state of a leader with a quorum, or of an in-sync voting follower.
 type replica struct {
-	at       time.Time // of the oldest status that shows this state
+	at       time.Time // time of the oldest status report that shows this state
 	flushed  uint64
 	recorded bool // the leader can record this position in ZooKeeper
 }

@@ -14,21 +14,20 @@ import (
 
 const (
 	dialEvery = 50 * time.Millisecond
-	// patience is how long a client waits for a receipt before it gives its
-	// connection up.
+	// receiptTimeout is how long a client waits for a receipt before it closes the connection.
 	patience = 5 * time.Second
 )
 
-// conn is a connection with its number in the history.
+// conn is a STOMP connection with its number in the history.
 type conn struct {
 	*client.Conn
 	number  int
-	leaving atomic.Bool // the client has begun to leave
+	leaving atomic.Bool // the client has started to disconnect
 }
 
 type header = stomp.Header
 
-// dial connects to whoever serves, however long that takes. clientID may be empty.
+// dial connects to the current leader, and retries until ctx is cancelled. clientID may be empty.
 func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
 	c, err := client.Connect(ctx, client.Config{Addresses: w.addresses, ClientID: clientID, HeartBeat: -1, ReceiptTimeout: patience,
 		InitialReconnectDelay: dialEvery, MaxReconnectDelay: dialEvery})
@@ -39,16 +38,16 @@ func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
 }
 
 func frame(command string, body []byte, headers []header) *stomp.Frame {
-	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // each attempt adds its own
+	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // clipped, because each attempt appends headers
 }
 
-// tell sends a frame and does not wait for its receipt.
+// sendAsync sends a frame without waiting for its receipt.
 func (c *conn) tell(command string, body []byte, headers ...header) {
-	_ = c.Tell(context.Background(), frame(command, body, headers)) // what comes next says how it ended
+	_ = c.Tell(context.Background(), frame(command, body, headers)) // a failure surfaces in the next request
 }
 
-// ask sends a frame and waits for its receipt. Whoever gets none gives the
-// connection up, and the outcome is in doubt. err says why it is not Done.
+// request sends a frame and waits for its receipt. If no response arrives, it closes the connection
+// and returns InDoubt. The error is nil only if the outcome is Done.
 func (c *conn) ask(command string, body []byte, headers ...header) (history.Outcome, error) {
 	err := c.Ask(context.Background(), frame(command, body, headers))
 	switch {

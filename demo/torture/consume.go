@@ -11,25 +11,25 @@ import (
 	"baton/node/sleep"
 )
 
-// consumer takes messages from one place, over many connections. It is for one
-// goroutine.
+// consumer receives from one queue or subscription, and reconnects at random. It is not safe for
+// concurrent use.
 type consumer struct {
 	w    *workers
 	rng  *rand.Rand
-	from string // destination
+	from string // destination to subscribe to
 	sub  *history.Subscription
-	auto bool // a message is settled when it is sent to this consumer
-	nack int  // of a hundred messages
-	move int  // of a hundred messages: sent on, in one transaction with the ACK
+	auto bool // use auto-acknowledge mode
+	nack int  // percentage of messages to reject with a NACK
+	move int  // percentage of messages to acknowledge and forward in one transaction
 }
 
-// unsettled is a message that its consumer has to settle.
+// unacked is a delivery that the consumer has not yet acknowledged.
 type unsettled struct {
 	ack header
 	d   *history.Delivery
 }
 
-// prefetchMax is the most that a consumer is given before it settles.
+// prefetchMax is the largest prefetch limit that a consumer chooses.
 const prefetchMax = 100
 
 func (c *consumer) place() string {
@@ -39,7 +39,7 @@ func (c *consumer) place() string {
 	return c.from
 }
 
-// runConsume comes and goes until load ends.
+// runConsume connects and disconnects at random intervals until load is cancelled.
 func (c *consumer) runConsume(load context.Context) {
 	for load.Err() == nil {
 		life, cancel := context.WithTimeout(load, time.Duration(100+c.rng.IntN(8000))*time.Millisecond)
@@ -51,15 +51,15 @@ func (c *consumer) runConsume(load context.Context) {
 	}
 }
 
-// runDrain settles everything, for as long as ctx lasts.
+// runDrain acknowledges every message until ctx is cancelled.
 func (c *consumer) runDrain(ctx context.Context) {
 	for ctx.Err() == nil {
 		c.live(ctx, ctx, true)
 	}
 }
 
-// live is one connection: it may be made until patient ends, and is used until
-// life does.
+// runConnection connects, consumes and disconnects once. dialCtx limits the connection attempt, and
+// life limits the consumption. If draining is set, the consumer acknowledges every message.
 func (c *consumer) live(patient, life context.Context, calm bool) {
 	clientID := ""
 	if c.sub != nil && c.sub.Durable {
@@ -71,7 +71,7 @@ func (c *consumer) live(patient, life context.Context, calm bool) {
 	}
 	in := make(chan unsettled, prefetchMax)
 	place := c.place()
-	var given []*history.Settlement // in mode auto
+	var given []*history.Settlement // implicit ACKs in auto mode
 	cn.Start(func(f *stomp.Frame) {
 		u := unsettled{header{Name: "id", Value: f.Get("ack")}, c.w.rec.delivered(place, cn, f)}
 		if c.auto {
@@ -106,7 +106,7 @@ func (c *consumer) live(patient, life context.Context, calm bool) {
 			settling = false
 		}
 	}
-	// Mode auto has settled all that came before a goodbye that was heard.
+	// In auto mode, a confirmed DISCONNECT confirms the implicit ACKs of all earlier deliveries.
 	if goodbye := c.leave(cn); goodbye.Outcome == history.Done {
 		for _, s := range given {
 			if s.Began < goodbye.Began {
@@ -135,7 +135,8 @@ func (c *consumer) subscribe(cn *conn, mode string, calm bool) bool {
 	return outcome == history.Done
 }
 
-// settle does something about a message; it is false if the consumer is to leave.
+// handleDelivery acknowledges, rejects, forwards or abandons a message at random. It returns false
+// if the consumer should disconnect.
 func (c *consumer) settle(cn *conn, u unsettled, in chan unsettled, mode string, calm bool) bool {
 	n := c.rng.IntN(100)
 	switch {
@@ -145,11 +146,11 @@ func (c *consumer) settle(cn *conn, u unsettled, in chan unsettled, mode string,
 		return c.conclude(cn, stomp.CmdNack, u.ack, u.d)
 	case n < c.nack+c.move:
 		return c.sendOn(cn, u)
-	case n > 97: // leaves with it
+	case n > 97: // disconnect without acknowledging
 		return false
 	}
 	all := []*history.Delivery{u.d}
-	if mode == "client" { // one ACK for all that came until now
+	if mode == "client" { // cumulative ACK for several deliveries
 		for range c.rng.IntN(20) {
 			select {
 			case u = <-in:
@@ -163,7 +164,8 @@ func (c *consumer) settle(cn *conn, u unsettled, in chan unsettled, mode string,
 	return c.conclude(cn, stomp.CmdAck, u.ack, all...)
 }
 
-// conclude settles deliveries with one frame.
+// sendSettlement sends one ACK or NACK frame that covers the deliveries, and reports whether it was
+// confirmed.
 func (c *consumer) conclude(cn *conn, command string, ack header, all ...*history.Delivery) bool {
 	s := &history.Settlement{Operation: c.w.rec.operation(cn), Nack: command == stomp.CmdNack}
 	for _, d := range all {
@@ -177,8 +179,8 @@ func (c *consumer) conclude(cn *conn, command string, ack header, all ...*histor
 	return outcome == history.Done
 }
 
-// sendOn takes a message out of its queue and sends others, all in one
-// transaction. After an ABORT the message is still this consumer's.
+// forwardInTransaction acknowledges a message and sends new ones in one transaction. If it aborts
+// the transaction, it acknowledges the message separately.
 func (c *consumer) sendOn(cn *conn, u unsettled) bool {
 	p := producer{w: c.w, rng: c.rng}
 	t := c.w.begin(cn)
@@ -199,16 +201,17 @@ func (c *consumer) sendOn(cn *conn, u unsettled) bool {
 	return c.conclude(cn, stomp.CmdAck, u.ack, u.d)
 }
 
-// leave ends a connection in one of the ways in which clients do.
+// disconnect ends the connection in a random way: by closing the socket, with DISCONNECT, or with
+// UNSUBSCRIBE and DISCONNECT.
 func (c *consumer) leave(cn *conn) (goodbye history.Operation) {
 	defer cn.Close()
 	goodbye = c.w.rec.operation(cn)
 	cn.leaving.Store(true)
 	way := c.rng.IntN(4)
-	if way == 1 && (c.sub == nil || !c.sub.Durable) { // else it would be removed
+	if way == 1 && (c.sub == nil || !c.sub.Durable) { // UNSUBSCRIBE would delete a durable subscription
 		_, _ = cn.ask(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"})
 	}
-	if way > 0 { // else it goes without a word
+	if way > 0 { // way 0 closes the socket without DISCONNECT
 		outcome, _ := cn.ask(stomp.CmdDisconnect, nil)
 		c.w.rec.end(&goodbye, outcome)
 	}

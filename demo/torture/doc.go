@@ -1,16 +1,14 @@
-// Package torture runs a cluster of real processes in rounds, in each of which
-// clients of all kinds use it while random faults hit it. At the end of a round
-// everything is mended, the queues are drained, and the history of the round is
-// judged; then the next one begins on the same cluster. The first round that
-// breaks a promise ends the run, and what the nodes have is kept.
+// Package torture tests a cluster of real processes under random faults. A run consists of rounds
+// on the same cluster. In each round, clients use queues, topics, transactions and schedules while
+// faults are injected. The round then undoes all faults, drains the queues and checks the history.
+// The first failed round ends the run, and the data directories are kept.
 //
-// What a round does comes from its seed: the plan of faults to the millisecond,
-// what clients do as far as the machine's timing lets it.
+// The seed of a round determines its fault plan exactly. It determines the behaviour of the clients
+// as far as timing allows.
 //
-// Plans include storage faults. A round skips a storage fault that would exceed
-// the fault model (see budget), so the injected faults also depend on how fast
-// the nodes repair themselves.
+// Plans include storage faults. A round skips a storage fault that would exceed the fault model
+// (see budget), so the injected faults also depend on how fast the nodes repair themselves.
 //
-// Threads: in a round a goroutine for each producer and each consumer, and one
-// that reads for each connection. All end with the round.
+// A round has one goroutine per producer, per consumer and per connection. All of them exit with
+// the round.
 package torture

@@ -17,9 +17,9 @@ import (
 // observeEvery is the interval at which a round checks for repairs and exits.
 const observeEvery = 50 * time.Millisecond
 
-// play injects each fault at its time, or as soon as the previous one is done.
-// The duration of a copy postpones the rest of the plan, because a rollback needs
-// the planned interval after the copy.
+// injectPlan injects each fault at its planned time, or as soon as the previous fault is done. The
+// duration of copy-dir postpones the rest of the plan, because a rollback needs the planned
+// interval after the copy.
 func (r *round) play(load context.Context, plan []cluster.Fault) {
 	origin := r.began
 	for _, f := range plan {
@@ -36,7 +36,7 @@ func (r *round) play(load context.Context, plan []cluster.Fault) {
 	}
 }
 
-// inject injects one fault, unless it would exceed the fault model.
+// injectFault injects one fault, unless it would exceed the fault model.
 func (r *round) inject(ctx context.Context, f cluster.Fault) {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
@@ -67,7 +67,7 @@ func (r *round) inject(ctx context.Context, f cluster.Fault) {
 	r.say("%s", text)
 }
 
-// observe reports unexpected exits and updates the budget from the cached statuses.
+// observeCluster reports unexpected exits and updates the budget from the cached node statuses.
 func (r *round) observe() {
 	r.reportExits()
 	replicas := healthyReplicas(r.c.Nodes(), r.c.Statuses(), r.c.ReachesZooKeeper)
@@ -83,8 +83,8 @@ func (r *round) reportExits() {
 	}
 }
 
-// mend ends all faults and waits until the cluster is healthy and has repaired
-// every storage fault.
+// recoverCluster undoes all faults and waits until the cluster is healthy and has repaired every
+// storage fault.
 func (r *round) mend(ctx context.Context) {
 	errs := []error{r.c.Resume(""), r.c.Heal("")}
 	if _, err := r.c.Inject(ctx, cluster.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {

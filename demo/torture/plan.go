@@ -10,11 +10,11 @@ import (
 	"baton/demo/cluster"
 )
 
-// mishap is a fault, and what ends it.
+// transientFault pairs a fault with the action that undoes it.
 type mishap struct {
 	fault, mend string
-	on          bool          // a node: any of them, or whoever leads
-	longest     time.Duration // until it is mended
+	on          bool          // the fault targets a random node or the leader
+	longest     time.Duration // maximum time until the fault is undone
 }
 
 var mishaps = []mishap{
@@ -41,7 +41,7 @@ var mishaps = []mishap{
 	{fault: "transfer"},
 }
 
-// storagePercent is the share of the schedules in a plan that have a storage fault.
+// storagePercent is the percentage of fault sequences in a plan that include a storage fault.
 const storagePercent = 40
 
 // Plan returns a random fault plan for one round. Faults may overlap. The plan
@@ -60,7 +60,7 @@ func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []clust
 	return p.plan
 }
 
-// planner builds a plan.
+// planner builds a random fault plan.
 type planner struct {
 	rng    *rand.Rand
 	length time.Duration
@@ -77,12 +77,13 @@ func (p *planner) add(name, node string) {
 	}
 }
 
-// wait advances the time by a random number of milliseconds in [from, to).
+// advance moves the plan time forward by a random number of milliseconds in [from, to).
 func (p *planner) wait(from, to time.Duration) {
 	p.at += from + time.Duration(p.rng.Int64N(int64((to-from)/time.Millisecond)))*time.Millisecond
 }
 
-// addMishap adds one of the mishaps. One in three overlaps with the next schedule.
+// addTransientFault adds a random transient fault and its undo action. One in three overlaps with
+// the next fault.
 func (p *planner) addMishap() {
 	m, node := mishaps[p.rng.IntN(len(mishaps))], ""
 	if m.on {

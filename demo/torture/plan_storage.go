@@ -12,10 +12,10 @@ var offlineFaults = []string{
 // onlineFaults are injected into a running node.
 var onlineFaults = []string{"flip-tail", "flip-tail", "flip-log", "flip-log", "flip-header"}
 
-// staleQuorumTime is the typical duration of the schedule of addStaleQuorum.
+// staleQuorumTime is the typical duration of the fault sequence of addStaleQuorum.
 const staleQuorumTime = 10 * time.Second
 
-// addStorageFault adds one schedule with a storage fault, and time for the repair.
+// addStorageFault adds one fault sequence with a storage fault, followed by time for the repair.
 func (p *planner) addStorageFault() {
 	switch n := p.rng.IntN(10); {
 	case n < 5 && p.at+staleQuorumTime < p.length:
@@ -30,11 +30,10 @@ func (p *planner) addStorageFault() {
 	p.wait(time.Second, 2*time.Second)
 }
 
-// addStaleQuorum adds the schedule in which a storage fault can lose confirmed
-// messages. A minority is down or partitioned while the other nodes store messages.
-// These nodes crash, and one of them is damaged. The damaged node returns first,
-// together with the stale minority. They form a quorum, but must not elect a leader
-// that lacks the messages.
+// addStaleQuorum adds the fault sequence in which a storage fault could lose confirmed messages. A
+// minority is down or partitioned while the other nodes store messages. These nodes crash, and one
+// of them is damaged. The damaged node returns first, together with the stale minority. They form a
+// quorum, but must not elect a leader that lacks the messages.
 func (p *planner) addStaleQuorum() {
 	nodes := p.shuffledNodes()
 	stale, current := nodes[:(p.nodes-1)/2], nodes[(p.nodes-1)/2:]
@@ -102,8 +101,8 @@ func (p *planner) addStrayFiles() {
 	p.add("restart", "")
 }
 
-// prepare adds the steps that must precede a fault on victim. A rollback needs a
-// copy, and then progress that the leader can record.
+// addPrerequisites adds the steps that must precede a fault on victim. A rollback needs a copy, and
+// then progress that the leader can record.
 func (p *planner) prepare(fault, victim string) {
 	if fault != "roll-back-dir" {
 		return

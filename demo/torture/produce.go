@@ -14,24 +14,25 @@ import (
 	"baton/node/sleep"
 )
 
-// producer sends messages of all kinds. It is for one goroutine.
+// producer sends a random mix of messages. It is not safe for concurrent use.
 type producer struct {
 	w      *workers
 	rng    *rand.Rand
 	conn   *conn
-	name   string // of its duplicate-suppression ids and transactions
+	name   string // prefix of the deduplication IDs of this producer
 	nextID int
 }
 
-// draft is a message before it is sent.
+// draft is a message that has not been sent yet.
 type draft struct {
 	m       *history.Message
 	body    []byte
 	headers []header
-	named   bool // it has a duplicate-suppression id, and is sent until it has an outcome
+	named   bool // send with a deduplication ID, and retry while in doubt
 }
 
-// runProduce sends until load ends, and ends what it has begun.
+// runProduce sends messages until load is cancelled. It retries an in-doubt send until hard is
+// cancelled. If next is nil, the messages are random.
 func (p *producer) runProduce(load, hard context.Context, every time.Duration, next func() draft) {
 	defer func() {
 		if p.conn != nil {
@@ -49,7 +50,7 @@ func (p *producer) runProduce(load, hard context.Context, every time.Duration, n
 		switch n := p.rng.IntN(100); {
 		case n < 18:
 			p.transaction()
-		case n < 20: // a client that does not say goodbye
+		case n < 20: // close the socket without DISCONNECT
 			p.conn.Close()
 		default:
 			p.send(hard, p.any())
@@ -57,7 +58,7 @@ func (p *producer) runProduce(load, hard context.Context, every time.Duration, n
 	}
 }
 
-// connect is false if ctx ended first.
+// ensureConnected reconnects if necessary. It returns false if ctx is cancelled first.
 func (p *producer) connect(ctx context.Context) bool {
 	if p.conn != nil {
 		select {
@@ -75,14 +76,14 @@ func (p *producer) connect(ctx context.Context) bool {
 	return true
 }
 
-// any is a message of any kind.
+// randomDraft returns a message with a random destination and random features.
 func (p *producer) any() draft {
 	d := draft{m: &history.Message{To: []string{p.queue()}}, named: p.rng.IntN(2) == 0}
 	switch n := p.rng.IntN(100); {
 	case n < 25:
 		p.schedule(&d)
 	case n < 35:
-		d.m.To, d.named = []string{topic}, false // those who listen to a topic may get twice what is sent twice
+		d.m.To, d.named = []string{topic}, false // topic subscribers may receive a retried send twice
 	case n < 38:
 		d.m.To = []string{autoQueue}
 	case n < 42:
@@ -105,8 +106,8 @@ func (p *producer) any() draft {
 
 func (p *producer) queue() string { return queues[p.rng.IntN(len(queues))] }
 
-// schedule makes a message one that is due within a few seconds, so that some
-// come while earlier ones fire, and some fire before those that came earlier.
+// addSchedule schedules the message within the next few seconds. The random delays make schedules
+// overlap and fire out of send order.
 func (p *producer) schedule(d *draft) {
 	ms := func(name string, least, most int) time.Duration {
 		n := least + p.rng.IntN(most-least)
@@ -123,8 +124,8 @@ func (p *producer) schedule(d *draft) {
 	}
 }
 
-// extreme gives a message numbers at the ends of what can be said. The broker may
-// refuse it.
+// addExtremeHeaders sets the timestamp or expiry header to a boundary value. The broker may reject
+// the message.
 func (p *producer) extreme(d *draft) {
 	d.m.About = "extreme numbers"
 	end := func() string {
@@ -132,7 +133,7 @@ func (p *producer) extreme(d *draft) {
 	}
 	if p.rng.IntN(2) == 0 {
 		d.headers = append(d.headers, header{Name: "timestamp", Value: end()})
-	} else { // Java's word for never
+	} else { // Long.MAX_VALUE, which Java clients use for "never"
 		d.headers = append(d.headers, header{Name: "expires", Value: strconv.Itoa(math.MaxInt64)})
 	}
 	if p.rng.IntN(2) == 0 {
@@ -140,7 +141,7 @@ func (p *producer) extreme(d *draft) {
 	}
 }
 
-// fill gives a message its body, and headers that mean nothing.
+// addPayload gives the message a random body and occasionally an unusual header.
 func (p *producer) fill(d *draft) {
 	size := p.rng.IntN(400)
 	if p.rng.IntN(200) == 0 {
@@ -159,8 +160,8 @@ func (p *producer) fill(d *draft) {
 	}
 }
 
-// send sends a message; one with a name again and again until hard ends or it has
-// an outcome.
+// send sends a message. A message with a deduplication ID is retried until its outcome is known or
+// hard is cancelled.
 func (p *producer) send(hard context.Context, d draft) {
 	p.w.rec.message(d.m)
 	headers := append(p.w.rec.headers(d.m, d.body), d.headers...)
@@ -187,12 +188,13 @@ func (p *producer) dedupID() header {
 	return header{Name: "baton-dedup-id", Value: fmt.Sprintf("%s-%d", p.name, p.nextID)}
 }
 
-// transaction sends some messages in one, which it commits or not.
+// sendTransaction sends up to five messages in a transaction, and then commits or aborts it at
+// random.
 func (p *producer) transaction() {
 	t := p.w.begin(p.conn)
 	for range 1 + p.rng.IntN(5) {
 		d := p.any()
-		d.named = d.named && p.rng.IntN(2) == 0 // only one attempt, whatever its name
+		d.named = d.named && p.rng.IntN(2) == 0 // transactional sends are never retried
 		var more []header
 		if d.named {
 			more = append(more, p.dedupID())
@@ -202,7 +204,7 @@ func (p *producer) transaction() {
 	t.finish(p.rng.IntN(5) > 0)
 }
 
-// transaction is an open one on a connection.
+// transaction is an open STOMP transaction.
 type transaction struct {
 	w        *workers
 	c        *conn
@@ -211,16 +213,16 @@ type transaction struct {
 	messages []*history.Message
 }
 
-// begin opens a transaction. Until COMMIT is sent it is as good as aborted.
+// beginTransaction opens a transaction. The history treats it as aborted until COMMIT is sent.
 func (w *workers) begin(c *conn) *transaction {
 	t := &transaction{w: w, c: c, t: &history.Transaction{}, id: header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())}}
 	t.t.Operation = w.rec.operation(c)
 	t.t.Outcome = history.Refused
-	c.tell(stomp.CmdBegin, nil, t.id) // COMMIT says what became of it
+	c.tell(stomp.CmdBegin, nil, t.id) // a failure surfaces at COMMIT
 	return t
 }
 
-// sendIn sends a message in a transaction.
+// sendInTransaction sends a message as part of t, without waiting for a receipt.
 func (w *workers) sendIn(t *transaction, d draft, more ...header) {
 	d.m.Transaction, d.m.Sends = t.t, []history.Operation{w.rec.operation(t.c)}
 	w.rec.message(d.m)
@@ -230,10 +232,10 @@ func (w *workers) sendIn(t *transaction, d draft, more ...header) {
 	t.messages = append(t.messages, d.m)
 }
 
-// finish commits or aborts a transaction and returns how that ended.
+// finish commits or aborts the transaction and returns the outcome.
 func (t *transaction) finish(commit bool) history.Outcome {
 	if !commit {
-		_, _ = t.c.ask(stomp.CmdAbort, nil, t.id) // whatever the answer is, nobody asked for it to happen
+		_, _ = t.c.ask(stomp.CmdAbort, nil, t.id) // without a COMMIT, the response does not matter
 		t.t.Ended = t.w.rec.now()
 		return history.Refused
 	}

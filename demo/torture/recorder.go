@@ -12,22 +12,21 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// Headers by which a message is known again.
+// Headers that identify and verify a message on delivery.
 const (
-	numberHeader = "torture-number" // of the round, a dash, and of the message
-	sumHeader    = "torture-sum"    // of the body
+	numberHeader = "torture-number" // ROUND-MESSAGE, such as "2-117"
+	sumHeader    = "torture-sum"    // CRC-32 of the body in hexadecimal
 )
 
-// recorder writes the history of a round. Its methods may be called by several
-// goroutines. What it hands out belongs to the goroutine that asked for it, until
-// all of them have ended and the history is judged.
+// recorder builds the history of a round. It is safe for concurrent use. Each returned record
+// belongs to the calling goroutine until all workers have exited.
 type recorder struct {
 	round int
 	began time.Time
 
-	mu   sync.Mutex // guards the rest
+	mu   sync.Mutex // guards the fields below
 	h    history.History
-	last time.Time // of a delivery
+	last time.Time // time of the latest delivery
 }
 
 func newRecorder(round int) *recorder {
@@ -43,7 +42,7 @@ func newRecorder(round int) *recorder {
 
 func (r *recorder) now() time.Duration { return time.Since(r.began) }
 
-// message enters a message that is about to be sent, and numbers it.
+// addMessage records a message that is about to be sent, and assigns its number.
 func (r *recorder) message(m *history.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -52,7 +51,7 @@ func (r *recorder) message(m *history.Message) {
 	r.h.Messages = append(r.h.Messages, m)
 }
 
-// headers returns those by which a message is known again.
+// identityHeaders returns the headers that identify the message and verify its body.
 func (r *recorder) headers(m *history.Message, body []byte) []header {
 	return []header{
 		{Name: numberHeader, Value: fmt.Sprintf("%d-%d", r.round, m.Number)},
@@ -60,9 +59,9 @@ func (r *recorder) headers(m *history.Message, body []byte) []header {
 	}
 }
 
-// connection enters one that was made, and numbers it. server is the header of
-// CONNECTED, which ends with the epoch, and with r and a number if its leader had
-// to close to clients for a while.
+// addConnection records a new connection and returns its number. server is the header of that name
+// in the CONNECTED frame. It ends with the epoch, followed by "r" and a counter if the leader has
+// temporarily stopped accepting clients in that epoch.
 func (r *recorder) connection(server string) int {
 	last, _, _ := strings.Cut(server[strings.LastIndexByte(server, '-')+1:], "r")
 	epoch, err := strconv.ParseUint(last, 10, 64)
@@ -75,7 +74,7 @@ func (r *recorder) connection(server string) int {
 	return len(r.h.Connections)
 }
 
-// lost notes that a consumer's connection ended without a goodbye.
+// addLoss records that a consumer connection ended without a confirmed DISCONNECT.
 func (r *recorder) lost(place string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -88,7 +87,7 @@ func (r *recorder) subscription(s *history.Subscription) {
 	r.h.Subscriptions = append(r.h.Subscriptions, s)
 }
 
-// delivered enters a MESSAGE frame that came from a place.
+// addDelivery records a MESSAGE frame that was received from a queue or subscription.
 func (r *recorder) delivered(place string, c *conn, f *stomp.Frame) *history.Delivery {
 	d := &history.Delivery{At: r.now(), Place: place, ID: f.Get("message-id"), Connection: c.number, Redelivered: f.Get("redelivered") == "true", Left: c.leaving.Load()}
 	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(crc32.ChecksumIEEE(f.Body)), 16)
@@ -115,14 +114,14 @@ func (r *recorder) delivered(place string, c *conn, f *stomp.Frame) *history.Del
 	return d
 }
 
-// quiet is for how long nothing was delivered.
+// sinceLastDelivery returns the time since the latest delivery.
 func (r *recorder) quiet() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.last)
 }
 
-// operation is a request that begins now, and is in doubt until it ended.
+// beginOperation returns an operation that starts now. It is in doubt until endOperation is called.
 func (r *recorder) operation(c *conn) history.Operation {
 	return history.Operation{Began: r.now(), Connection: c.number}
 }
@@ -131,15 +130,16 @@ func (r *recorder) end(o *history.Operation, outcome history.Outcome) {
 	o.Ended, o.Outcome = r.now(), outcome
 }
 
-// missing is how many copies have not come that must. Producers must have ended.
+// missingCopies returns the number of confirmed copies that have not been delivered. All producers
+// must have exited.
 func (r *recorder) missing() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.h.Missing()
 }
 
-// made enters an attempt to subscribe: the first one that is confirmed made the
-// subscription, if none before it did without a word.
+// addSubscribeAttempt merges a SUBSCRIBE attempt into s.Made. The subscription was created between
+// the first attempt that may have succeeded and the first confirmed attempt.
 func (r *recorder) made(s *history.Subscription, attempt history.Operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

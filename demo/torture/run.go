@@ -17,18 +17,18 @@ import (
 	"baton/node/sleep"
 )
 
-// Config of a run.
+// Config configures a torture run.
 type Config struct {
-	Cluster cluster.Config  // DataDir is required; it gets the nodes' configuration file, too
-	For     time.Duration   // no round begins after that; default 1 m
-	Round   time.Duration   // how long clients send in one; default 30 s
-	Seed    uint64          // of the first round; each further one has the next
+	Cluster cluster.Config  // DataDir is required, and also receives the node configuration file
+	For     time.Duration   // no round starts after this time; default 1 minute
+	Round   time.Duration   // duration of the load in each round; default 30 s
+	Seed    uint64          // seed of the first round, incremented for each further round
 	Rate    float64         // messages per second; default 100
-	Faults  []cluster.Fault // of each round, in place of random ones; nil for these
+	Faults  []cluster.Fault // fixed plan for every round; nil selects random plans
 
 	NoStorageFaults bool // omit storage faults from random plans
 
-	Progress func(string) // a line for each thing that happens; may be nil
+	Progress func(string) // called with each progress line; may be nil
 	Logger   *slog.Logger
 }
 
@@ -50,7 +50,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports what makes a run impossible, before anything is started.
+// Validate returns an error if the cluster configuration or a fault is invalid.
 func (c Config) Validate() error {
 	for _, f := range c.Faults {
 		if err := c.Cluster.CheckFault(f); err != nil {
@@ -60,7 +60,7 @@ func (c Config) Validate() error {
 	return c.Cluster.Validate()
 }
 
-// Report is what a run did.
+// Report holds the results of a torture run.
 type Report struct {
 	Seed       uint64              `json:"seed"`
 	Rounds     int                 `json:"rounds"`
@@ -69,17 +69,17 @@ type Report struct {
 	Skipped    map[string]int      `json:"skipped,omitempty"` // faults that would have exceeded the fault model
 	Repairs    int                 `json:"repairs"`           // recoveries of a node from storage faults or a wipe
 	Counts     history.Counts      `json:"counts"`
-	OutageMS   int64               `json:"outage_ms"` // the longest time without a receipt for any producer
-	Refusals   map[string]int      `json:"refusals"`  // what the broker answered with an ERROR, by its text
+	OutageMS   int64               `json:"outage_ms"` // longest period without any receipt
+	Refusals   map[string]int      `json:"refusals"`  // number of ERROR frames by message text
 	Problems   []string            `json:"problems,omitempty"`
 	Violations []history.Violation `json:"violations,omitempty"`
-	Again      string              `json:"again,omitempty"` // flags that do the round again which failed
+	Again      string              `json:"again,omitempty"` // command-line flags that reproduce the failed round
 }
 
-// ErrFailed says that a promise was broken.
+// ErrFailed is wrapped by [Report.Err] if a round failed.
 var ErrFailed = errors.New("torture: a promise was broken")
 
-// Err is nil if all went well.
+// Err returns [ErrFailed] if the run found a violation or another problem, and nil otherwise.
 func (r Report) Err() error {
 	if len(r.Problems)+len(r.Violations) == 0 {
 		return nil
@@ -87,9 +87,8 @@ func (r Report) Err() error {
 	return fmt.Errorf("%w: %d violations, %d problems", ErrFailed, len(r.Violations), len(r.Problems))
 }
 
-// Run runs rounds until the time is over, ctx ends or one fails. The error says
-// that the cluster could not be started; whether it kept its promises is
-// Report.Err.
+// Run runs rounds until cfg.For has elapsed, ctx is cancelled or a round fails. It returns an error
+// if the cluster cannot be started or stopped. Use [Report.Err] for the test result.
 func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return Report{}, err
@@ -106,12 +105,16 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	if err := os.WriteFile(file, []byte(policies), 0o600); err != nil {
 		return r, fmt.Errorf("write configuration: %w", err)
 	}
-	// Small segments, of which few are kept, so that logs are shortened, compacted
-	// and replaced by snapshots within minutes. But no id may be forgotten while its
-	// message can still be sent again. Clients stay with a paused leader, to hear what it says then.
-	// A leader abandons a snapshot that pins more than --retain-bytes, so that bound
-	// must hold several of the largest messages.
-	// Frequent scrubbing finds a flipped bit within the round.
+	// The node flags make rare events frequent:
+	//
+	//   - Small segments and short retention cause compaction and snapshot transfers within
+	//     minutes.
+	//   - --retain-bytes holds several of the largest messages, because a leader abandons a
+	//     snapshot that pins more.
+	//   - Frequent scrubbing finds a flipped bit within the round.
+	//   - The deduplication window outlasts every retry.
+	//   - Without the watchdog, clients stay connected to a paused leader and observe it after it
+	//     resumes.
 	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "1048576", "--retain-bytes", "67108864",
 		"--scrub-rate", "67108864", "--scrub-pause", "5s",
 		"--dedup-window", (2 * mendTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
@@ -133,7 +136,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	return r, nil
 }
 
-// round is one round of a run.
+// round holds the state of one round of load, faults and checks.
 type round struct {
 	cfg    Config
 	c      *cluster.Cluster
@@ -146,9 +149,9 @@ type round struct {
 }
 
 const (
-	mendTimeout  = time.Minute // from the end of the faults to a healthy cluster
-	drainTimeout = time.Minute // without a delivery, while something is missing
-	quietTime    = time.Second // nothing comes for so long when all is drained
+	mendTimeout  = time.Minute // limit for the cluster to become healthy after the faults
+	drainTimeout = time.Minute // limit without a delivery while messages are missing
+	quietTime    = time.Second // period without a delivery that ends a successful drain
 	faultTimeout = 15 * time.Second
 )
 
@@ -164,7 +167,7 @@ func (r *round) run(ctx context.Context) {
 	r.w = &workers{rec: newRecorder(r.number), addresses: r.c.StompAddresses(), rng: rng, refusals: map[string]int{}}
 	load, stopLoad := context.WithTimeout(ctx, r.cfg.Round)
 	defer stopLoad()
-	// Once a round has begun it is judged, however the run ends.
+	// A started round is always drained and checked, even if ctx is cancelled.
 	hard, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.Round+2*mendTimeout)
 	defer cancel()
 	r.w.start(load, hard, r.cfg.Rate)
@@ -193,7 +196,7 @@ func (r *round) problem(format string, args ...any) {
 	r.report.Problems = append(r.report.Problems, text)
 }
 
-// drain takes everything out of the queues.
+// drainQueues consumes until all expected messages have arrived and the queues are empty.
 func (r *round) drain() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer r.w.drain.Wait()
@@ -214,7 +217,8 @@ func (r *round) drain() {
 	}
 }
 
-// left says what is in the queues.
+// describeBacklog describes the non-empty queues as a suffix for an error message. It returns "" if
+// all queues are empty.
 func (r *round) left(ctx context.Context) string {
 	leader, err := r.c.Leader(ctx)
 	if err != nil {

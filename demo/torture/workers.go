@@ -12,13 +12,13 @@ import (
 	"baton/node/sleep"
 )
 
-// Where messages go. Those of queues and the attic are dead after
-// redeliveriesMax; the others are delivered for ever.
+// Destinations of the test messages. Only the queues listed in the variable queues have a
+// redelivery limit, redeliveriesMax.
 const (
 	topic        = "/topic/torture"
 	orderedQueue = "/queue/torture.ordered"
 	autoQueue    = "/queue/torture.auto"
-	attic        = "/queue/torture.attic" // nobody looks into it before the end of a round
+	attic        = "/queue/torture.attic" // not consumed until the final drain
 	deadLetters  = "/queue/torture.dead"
 
 	redeliveriesMax = 3
@@ -26,7 +26,7 @@ const (
 
 var queues = []string{"/queue/torture.a", "/queue/torture.b", "/queue/torture.c"}
 
-// policies are those of the nodes, as their configuration file has them.
+// policies is the destination configuration of the nodes, in YAML.
 const policies = `destinations:
   - match: /queue/torture.dead
     redelivery: {max: -1}
@@ -44,20 +44,20 @@ const policies = `destinations:
     redelivery: {max: -1}
 `
 
-// workers are the clients of one round.
+// workers holds the producers and consumers of one round.
 type workers struct {
 	rec       *recorder
 	addresses []string
-	rng       *rand.Rand // of those who make workers
+	rng       *rand.Rand // seeds the generators of the individual workers
 
-	mu       sync.Mutex // guards the rest
+	mu       sync.Mutex // guards the fields below
 	refusals map[string]int
 
 	load, drain sync.WaitGroup
 	consumers   []*consumer
 }
 
-// refused counts what the broker answers with an ERROR.
+// countRefusal counts an ERROR frame by its text. It stops counting after 100 distinct texts.
 func (w *workers) refused(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -66,11 +66,11 @@ func (w *workers) refused(err error) {
 	}
 }
 
-// source is a generator of random numbers for one goroutine.
+// newRand returns a random generator for use by one goroutine.
 func (w *workers) source() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())) }
 
-// start begins the load: rate messages per second until load ends; what producers
-// have begun then they may end until hard does.
+// start starts the producers and consumers. They send rate messages per second until load is
+// cancelled. Pending sends may continue until hard is cancelled.
 func (w *workers) start(load, hard context.Context, rate float64) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
@@ -84,7 +84,7 @@ func (w *workers) start(load, hard context.Context, rate float64) {
 	for range 1 + w.rng.IntN(3) {
 		w.subscribe(load, true)
 	}
-	w.load.Go(func() { // some come later
+	w.load.Go(func() { // add two subscribers later in the round
 		rng := rand.New(rand.NewPCG(uint64(w.rec.round), 1))
 		for range 2 {
 			if sleep.For(load, time.Duration(rng.IntN(10000))*time.Millisecond) {
@@ -114,7 +114,7 @@ func (w *workers) consume(load context.Context, c *consumer) {
 	w.load.Go(func() { c.runConsume(load) })
 }
 
-// subscribe makes a subscription of the topic.
+// addSubscriber starts a consumer with a new subscription to the topic.
 func (w *workers) subscribe(load context.Context, durable bool) {
 	w.mu.Lock()
 	name := fmt.Sprintf("round-%d-%d", w.rec.round, len(w.consumers))
@@ -124,7 +124,7 @@ func (w *workers) subscribe(load context.Context, durable bool) {
 	w.consume(load, &consumer{from: topic, sub: s})
 }
 
-// finish has everything taken out that is there, until ctx ends. The load has ended.
+// startDrain runs every consumer in drain mode until ctx is cancelled. The load must have stopped.
 func (w *workers) finish(ctx context.Context) {
 	w.consumers = append(w.consumers, &consumer{w: w, rng: w.source(), from: attic})
 	for _, c := range w.consumers {
@@ -132,7 +132,7 @@ func (w *workers) finish(ctx context.Context) {
 	}
 }
 
-// unsubscribe removes the durable subscriptions, whose consumers have ended.
+// deleteDurables deletes the durable subscriptions. Their consumers must have exited.
 func (w *workers) unsubscribe(ctx context.Context) error {
 	for _, c := range w.consumers {
 		for removed := c.sub == nil || !c.sub.Durable; !removed; {

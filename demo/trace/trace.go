@@ -1,8 +1,6 @@
-// Package trace follows one message through a cluster: from the moment it is
-// sent, through the log of each node, to its delivery and its acknowledgement. The
-// message goes through a queue of its own by the broker's own client. What happened
-// to it in a node was stamped there, when it happened, by that node's clock; so a
-// commit stands behind the disks that it needed.
+// Package trace measures the path of one message through a cluster: send, replication, commit,
+// delivery and acknowledgement. The message uses a temporary queue. Each node timestamps its own
+// steps, and the trace corrects for clock offsets between the nodes.
 package trace
 
 import (
@@ -23,38 +21,38 @@ import (
 	"baton/node/sleep"
 )
 
-// ErrNotSeen says that a step was not seen in time.
+// ErrNotSeen is returned if the message does not reach a step in time.
 var ErrNotSeen = errors.New("trace: not seen in time")
 
-// Config of a trace.
+// Config configures a trace.
 type Config struct {
-	Stomp []string                    // listeners of all nodes, host:port
-	TLS   *tls.Config                 // for them; nil = none
-	Nodes map[string]*adminapi.Client // every node that can be asked, by id
-	// Login and Passcode are for the broker, if it has users.
+	Stomp []string                    // STOMP addresses of all nodes, as host:port
+	TLS   *tls.Config                 // TLS settings for STOMP; nil disables TLS
+	Nodes map[string]*adminapi.Client // admin clients by node ID
+	// Login and Passcode are the broker credentials, if authentication is enabled.
 	Login, Passcode string
 }
 
-// Step is one thing that happened to the message.
+// Step is one stage in the path of the message.
 type Step struct {
-	At   time.Duration // since it was sent; -1 if it was not seen
+	At   time.Duration // time since the send; -1 if the step was not observed
 	What string
-	Node string // "" if it is not about one node
-	// Within is by how much At may be wrong, because the node's clock is another one
-	// than ours; 0 if it is the same.
+	Node string // node ID; empty for steps of the client
+	// Within is the uncertainty of At caused by the clock offset of the node. It is 0 if no offset
+	// was detected.
 	Within time.Duration
 }
 
-// Trace is one message's way.
+// Trace is the measured path of one message.
 type Trace struct {
 	Queue    string
 	ID       string
-	Position uint64 // of its record in the log
+	Position uint64 // log position of the message
 	Begun    time.Time
-	Steps    []Step // by time
+	Steps    []Step // ordered by time
 }
 
-// Text renders the trace for people.
+// Text formats the trace as a table.
 func (t Trace) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "message %s, position %d of the log\n", t.ID, t.Position)
@@ -66,7 +64,7 @@ func (t Trace) Text() string {
 	return b.String()
 }
 
-// When is the time of a step for people.
+// When formats the time of the step, such as "+5.0 ms ±1.0".
 func (s Step) When() string {
 	ms := func(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
 	switch {
@@ -79,20 +77,20 @@ func (s Step) When() string {
 }
 
 const (
-	askEvery  = 2 * time.Millisecond // the pause between two questions to a node
-	lingerMax = 2 * time.Second      // for nodes that have the record later than the consumer
-	tidyMax   = 5 * time.Second      // for the removal of the queue
+	askEvery  = 2 * time.Millisecond // interval between requests to a node
+	lingerMax = 2 * time.Second      // limit on waiting for slow followers
+	tidyMax   = 5 * time.Second      // limit on deleting the temporary queue
 )
 
-// Run sends a message and follows it. The queue it went through is removed, also if
-// that failed.
+// Run sends one message and traces it. After a confirmed send, Run deletes the temporary queue even
+// if the trace fails.
 func Run(ctx context.Context, cfg Config) (Trace, error) {
 	t := Trace{Queue: fmt.Sprintf("baton.trace.%d", time.Now().UnixNano())}
 	broker := client.Config{Name: "trace", Addresses: cfg.Stomp, Secure: cfg.TLS != nil, TLS: cfg.TLS, Login: cfg.Login, Passcode: cfg.Passcode}
 	if i := slices.IndexFunc(cfg.Stomp, broker.Exposes); i >= 0 {
 		return t, fmt.Errorf("a node publishes %q, which could be anybody's, and the passcode is not sent there without TLS: give the cluster's --ca", cfg.Stomp[i])
 	}
-	c, err := client.Dial(ctx, broker) // the connection is not the message's way
+	c, err := client.Dial(ctx, broker) // connect first, so that the trace excludes it
 	if err != nil {
 		return t, fmt.Errorf("trace a message: %w", err)
 	}
@@ -122,7 +120,7 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 
 func (t *Trace) dest() string { return "/queue/" + t.Queue }
 
-// receive takes the message and acknowledges it.
+// consumeMessage subscribes to the queue, receives the message and acknowledges it.
 func (t *Trace) receive(ctx context.Context, c *client.Client) error {
 	subscribed := time.Now()
 	got := make(chan *client.Message, 1)
@@ -152,8 +150,8 @@ func (t *Trace) receive(ctx context.Context, c *client.Client) error {
 	return nil
 }
 
-// tidy removes the queue, and what may be in it after a failure. Only the leader
-// can, and it does when it has seen the consumer go.
+// deleteQueue purges and deletes the temporary queue. It tries all nodes repeatedly, because only
+// the leader accepts the request, and only after the consumer has unsubscribed.
 func (t *Trace) tidy(ctx context.Context, cfg Config) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyMax)
 	defer cancel()
@@ -171,7 +169,8 @@ func (t *Trace) tidy(ctx context.Context, cfg Config) error {
 	}
 }
 
-// find asks the nodes for the message, of whom the leader knows it first.
+// findMessage browses the queue on each node until one returns the message, and stores its ID and
+// log position.
 func (t *Trace) find(ctx context.Context, cfg Config) error {
 	var last error
 	for {
@@ -195,14 +194,16 @@ func (t *Trace) add(what string, at time.Time) {
 	t.Steps = append(t.Steps, Step{At: at.Sub(t.Begun), What: what})
 }
 
-// stamp is what a node says of the record, with how far its clock is ahead of ours.
+// nodeTimes holds the timestamps that one node recorded for the message, and the clock offset of
+// that node.
 type stamp struct {
 	node string
 	adminapi.Passage
 	ahead, within time.Duration
 }
 
-// ask asks a node until it has the record on disk and applied, or ctx ends.
+// pollNodeTimes polls a node until it has flushed and applied the record, or until ctx is
+// cancelled.
 func ask(ctx context.Context, id string, api *adminapi.Client, position uint64) stamp {
 	s := stamp{node: id}
 	for {
@@ -217,8 +218,9 @@ func ask(ctx context.Context, id string, api *adminapi.Client, position uint64) 
 	}
 }
 
-// ahead compares clocks by a question and its answer. What lies between the two is
-// taken for the same clock.
+// clockOffset estimates how far the clock of a node is ahead of the local clock, and the
+// uncertainty of the estimate. now is the time that the node reported. If it lies between the
+// request and the response, the offset is 0.
 func ahead(asked, now, answered time.Time) (d, within time.Duration) {
 	if !now.Before(asked) && !now.After(answered) {
 		return 0, 0
@@ -227,8 +229,8 @@ func ahead(asked, now, answered time.Time) (d, within time.Duration) {
 	return now.Sub(asked.Add(within)), within
 }
 
-// merge adds what the nodes stamped. The leader alone says when the record was
-// committed.
+// addNodeSteps adds the steps recorded by the nodes and sorts all steps. Only the leader
+// contributes the commit time.
 func (t *Trace) merge(stamps []stamp) {
 	for _, s := range stamps {
 		step := func(what string, at time.Time) {
@@ -247,25 +249,25 @@ func (t *Trace) merge(stamps []stamp) {
 	}
 	slices.SortStableFunc(t.Steps, func(a, b Step) int {
 		if (a.At < 0) != (b.At < 0) {
-			return cmp.Compare(b.At, a.At) // what was not seen stands last
+			return cmp.Compare(b.At, a.At) // unobserved steps sort last
 		}
 		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(order(a.What), order(b.What)))
 	})
-	for i := range t.Steps { // what clocks cannot tell apart stands as it must have been
+	for i := range t.Steps { // restore causal order within the clock uncertainty
 		for ; i > 0 && t.Steps[i].before(t.Steps[i-1]); i-- {
 			t.Steps[i], t.Steps[i-1] = t.Steps[i-1], t.Steps[i]
 		}
 	}
 }
 
-// before says that a step belongs before one that seems to be earlier, by no more
-// than their clocks may differ.
+// mustPrecede reports whether s causally precedes o and their times differ by no more than the
+// clock uncertainty.
 func (s Step) before(o Step) bool {
 	within := s.Within + o.Within
 	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && order(s.What) < order(o.What)
 }
 
-// order is that of the steps of a message.
+// causalRank returns the position of a step in the causal order of all steps.
 func order(what string) int {
 	return slices.IndexFunc([]string{"sent", "in the log", "on disk", "committed", "receipted", "applied", "a consumer", "delivered", "the ack"},
 		func(begin string) bool { return strings.HasPrefix(what, begin) })
