@@ -274,7 +274,7 @@ func (c *Cluster) processChanged(m *member, e supervisor.Event) {
 func (c *Cluster) recordUnexpectedExit(e supervisor.Event) {
 	text := fmt.Sprintf("%s ended by itself: %s", e.Name, e.Exit)
 	if p, err := c.find(e.Name); err == nil {
-		text += p.LastWords()
+		text += p.LogTail()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -99,7 +99,7 @@ func powerLoss(ctx context.Context, c *Cluster, v Verb, name string) error {
 	c.note(v, name, text, node)
 	now := time.Now().Format(time.RFC3339Nano)
 	return together(hit, func(m *member) error {
-		return m.proc.Expect(powerWait, func() error { return c.setDrill(m, func(d *Drill) { d.PowerLoss = now }) })
+		return m.proc.ExpectExit(powerWait, func() error { return c.setDrill(m, func(d *Drill) { d.PowerLoss = now }) })
 	})
 }
 

@@ -169,22 +169,27 @@ func Verbs() []Verb {
 			Note: "It comes back as a learner without a vote until the leader has given it everything.", Effect: EffectClosed, Damages: true, do: wipe},
 
 		{Name: "stop-producers", Key: "S", Label: "stop producers", Help: "nothing is sent any more; consumers take what is left", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.SetRate(0); l.SlowFor(0); l.Hold(false); return nil })},
+			do: onLoad(func(_ context.Context, l *load.Load) error {
+				l.SetRate(0)
+				l.SetConsumerDelay(0)
+				l.PauseConsumers(false)
+				return nil
+			})},
 		{Name: "hold-consumers", Key: "h", Label: "stop consumers", Help: "what is sent stays in the queues", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.Hold(true); return nil })},
+			do: onLoad(func(_ context.Context, l *load.Load) error { l.PauseConsumers(true); return nil })},
 		{Name: "slow-consumers", Key: "i", Label: "slow consumers", Help: "each message takes them 50 ms", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.SlowFor(ConsumerDelay); return nil })},
+			do: onLoad(func(_ context.Context, l *load.Load) error { l.SetConsumerDelay(ConsumerDelay); return nil })},
 		{Name: "double-rate", Key: "m", Label: "double rate", Help: "producers send twice as much as now", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
 			do: onLoad(func(_ context.Context, l *load.Load) error { l.SetRate(2 * l.Rate()); return nil })},
 		{Name: "poison", Key: "e", Label: "poison", Help: "a message that is refused until it is a dead letter", Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(ctx context.Context, l *load.Load) error { return l.Poison(ctx) })},
+			do: onLoad(func(ctx context.Context, l *load.Load) error { return l.SendPoison(ctx) })},
 		{Name: "normal-load", Key: "g", Label: "normal load", Help: "producers and consumers as at the start", Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.Normal(); return nil })},
+			do: onLoad(func(_ context.Context, l *load.Load) error { l.Reset(); return nil })},
 
 		{Name: "fill-queue", Help: "one more producer sends to the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(_ context.Context, l *load.Load) error { return l.Produce(SmallQueue) })},
+			do: onLoad(func(_ context.Context, l *load.Load) error { return l.AddProducer(SmallQueue) })},
 		{Name: "drain-queue", Help: "one more consumer takes from the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(_ context.Context, l *load.Load) error { return l.Consume(SmallQueue) })},
+			do: onLoad(func(_ context.Context, l *load.Load) error { return l.AddConsumer(SmallQueue) })},
 		{Name: "kill-all", Help: "SIGKILL to all nodes at once", Reach: ReachCluster, Effect: EffectClosed, do: killAll},
 	}, StorageVerbs()...)
 }

@@ -188,7 +188,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 		for _, p := range c.Processes() {
 			if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
 				proc, _ := c.find(p.Name)
-				return fmt.Errorf("%w: %s ended by itself: %s%s", ErrNotReady, p.Name, p.Exit, proc.LastWords())
+				return fmt.Errorf("%w: %s ended by itself: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
 			}
 		}
 		if !sleep.For(ctx, 10*time.Millisecond) {
@@ -201,7 +201,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 func (c *Cluster) lastWords() string {
 	var b strings.Builder
 	for _, m := range c.members {
-		if t := m.proc.LastWords(); t != "" {
+		if t := m.proc.LogTail(); t != "" {
 			b.WriteString("\n" + m.name + strings.TrimPrefix(t, ";"))
 		}
 	}

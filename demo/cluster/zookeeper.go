@@ -116,7 +116,7 @@ func (z *zooKeeper) awaitEmbedded(ctx context.Context) error {
 			return nil
 		}
 		if s := z.embedded.Status(); s.State == supervisor.StateExited {
-			return fmt.Errorf("%w: zookeeper ended at once: %s%s", ErrNotReady, s.Exit, z.embedded.LastWords())
+			return fmt.Errorf("%w: zookeeper ended at once: %s%s", ErrNotReady, s.Exit, z.embedded.LogTail())
 		}
 		if !sleep.For(ctx, 2*time.Millisecond) {
 			return fmt.Errorf("%w: zookeeper does not listen at %s: %w", ErrNotReady, z.addresses[0], err)

@@ -119,7 +119,7 @@ func (c Config) checkPorts() error {
 // if all ports are free.
 func FirstTaken(ports []Port) (*Port, error) {
 	for _, p := range ports {
-		ln, err := net.Listen("tcp", loopback(p.Number))
+		ln, err := net.Listen("tcp", loopbackAddr(p.Number))
 		if err != nil {
 			return &p, err
 		}
@@ -145,7 +145,7 @@ func (c Config) checkDir() error {
 
 func serverName(number int) string { return "zookeeper" + strconv.Itoa(number) }
 
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // Server timing. The limits count ticks: a server has 20 s to load its data and join the quorum,
 // and a silent peer is dropped after 2 s.
@@ -187,7 +187,7 @@ func (c Config) zooCfg(number int) string {
 }
 
 // javaArgs returns the JVM arguments for one server.
-func (c Config) arguments(number int) []string {
+func (c Config) javaArgs(number int) []string {
 	args := []string{
 		"-Xms32m", "-Xmx128m", "-XX:+UseSerialGC",
 		// Lower the JIT thresholds. By default, rarely used code stays interpreted, which makes the
@@ -205,7 +205,7 @@ func (c Config) arguments(number int) []string {
 }
 
 // writeServerFiles creates the directory of a server, with its zoo.cfg and myid files.
-func (c Config) write(number int) error {
+func (c Config) writeServerFiles(number int) error {
 	dir := filepath.Join(c.Dir, serverName(number))
 	if err := os.MkdirAll(filepath.Join(dir, "data"), 0o700); err != nil {
 		return fmt.Errorf("create directory of ZooKeeper server %d: %w", number, err)

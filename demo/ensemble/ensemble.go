@@ -34,10 +34,10 @@ type Server struct {
 	Address string // client address as host:port
 	Process *supervisor.Process
 
-	mu   sync.Mutex
-	mode fourletter.Mode
-	life int           // generation of the process that reported mode
-	wake chan struct{} // signals a state change of the process
+	mu         sync.Mutex
+	mode       fourletter.Mode
+	generation int           // generation of the process that reported mode
+	wake       chan struct{} // signals a state change of the process
 }
 
 // Mode returns the mode from the latest probe, which is at most 500 ms old. It returns
@@ -46,7 +46,7 @@ func (s *Server) Mode() fourletter.Mode {
 	st := s.Process.Status()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !st.State.Alive() || st.State == supervisor.StatePaused || st.Generation != s.life {
+	if !st.State.Alive() || st.State == supervisor.StatePaused || st.Generation != s.generation {
 		return fourletter.ModeUnknown
 	}
 	return s.mode
@@ -84,7 +84,7 @@ func Open(cfg Config) (*Ensemble, error) {
 	e := &Ensemble{cfg: cfg}
 	e.ctx, e.cancel = context.WithCancel(context.Background())
 	for n := 1; n <= cfg.Servers; n++ {
-		s, err := e.open(n)
+		s, err := e.openServer(n)
 		if err != nil {
 			return nil, errors.Join(err, e.Close())
 		}
@@ -94,14 +94,14 @@ func Open(cfg Config) (*Ensemble, error) {
 	return e, nil
 }
 
-func (e *Ensemble) open(number int) (*Server, error) {
-	if err := e.cfg.write(number); err != nil {
+func (e *Ensemble) openServer(number int) (*Server, error) {
+	if err := e.cfg.writeServerFiles(number); err != nil {
 		return nil, err
 	}
 	s := &Server{Number: number, Name: serverName(number), wake: make(chan struct{}, 1),
-		Address: loopback(PortsAt(e.cfg.BasePort, number).Client)}
+		Address: loopbackAddr(PortsAt(e.cfg.BasePort, number).Client)}
 	p, err := supervisor.New(supervisor.Config{
-		Name: s.Name, Path: e.cfg.Installation.Java, Args: e.cfg.arguments(number), LogDir: e.cfg.Dir,
+		Name: s.Name, Path: e.cfg.Installation.Java, Args: e.cfg.javaArgs(number), LogDir: e.cfg.Dir,
 		StopTimeout: e.cfg.StopTimeout, Logger: e.cfg.Logger,
 		OnEvent: func(ev supervisor.Event) {
 			select {
@@ -168,7 +168,7 @@ func (e *Ensemble) Await(ctx context.Context) error {
 		for _, s := range e.servers {
 			switch st := s.Process.Status(); {
 			case st.State == supervisor.StateExited && !st.Exit.Requested:
-				return fmt.Errorf("%w: server %d ended by itself: %s%s", ErrNotServing, s.Number, st.Exit, s.Process.LastWords())
+				return fmt.Errorf("%w: server %d ended by itself: %s%s", ErrNotServing, s.Number, st.Exit, s.Process.LogTail())
 			case !st.State.Alive() || st.State == supervisor.StatePaused:
 			case !s.Mode().Serves():
 				waiting += fmt.Sprintf("; server %d at %s has no quorum or does not answer", s.Number, s.Address)
@@ -189,7 +189,7 @@ func (e *Ensemble) Await(ctx context.Context) error {
 // Stop stops all running servers. It stops the followers before the leader to avoid an election.
 // The caller must still call Close.
 func (e *Ensemble) Stop() error {
-	return e.inOrder(func(p *supervisor.Process) error {
+	return e.forEachFollowersFirst(func(p *supervisor.Process) error {
 		if err := p.Stop(); err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
 			return err
 		}
@@ -199,7 +199,7 @@ func (e *Ensemble) Stop() error {
 
 // Close stops all servers permanently and waits for the probe goroutines.
 func (e *Ensemble) Close() error {
-	err := e.inOrder((*supervisor.Process).Close)
+	err := e.forEachFollowersFirst((*supervisor.Process).Close)
 	e.cancel()
 	e.wg.Wait()
 	return err
@@ -207,7 +207,7 @@ func (e *Ensemble) Close() error {
 
 // forEachFollowersFirst calls do concurrently for all followers, and then for the remaining
 // servers.
-func (e *Ensemble) inOrder(do func(*supervisor.Process) error) error {
+func (e *Ensemble) forEachFollowersFirst(do func(*supervisor.Process) error) error {
 	var followers, rest []*supervisor.Process
 	for _, s := range e.servers {
 		if s.Mode() == fourletter.ModeFollower {
@@ -242,13 +242,13 @@ func (e *Ensemble) runProbe(s *Server) {
 			s.Process.Ready() // must happen before the mode is published
 		}
 		s.mu.Lock()
-		s.mode, s.life = mode, st.Generation
+		s.mode, s.generation = mode, st.Generation
 		s.mu.Unlock()
-		e.idle(s, every)
+		e.waitForNextProbe(s, every)
 	}
 }
 
-func (e *Ensemble) idle(s *Server, every time.Duration) {
+func (e *Ensemble) waitForNextProbe(s *Server, every time.Duration) {
 	var due <-chan time.Time
 	if every > 0 {
 		t := time.NewTimer(every)

@@ -14,18 +14,18 @@ func TestFindNamesWhatIsMissing(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Dir(java), 0o700))
 	require.NoError(t, os.WriteFile(java, nil, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, zookeeperJar), nil, 0o600))
-	_, err := find(dir, dir)
+	_, err := findInstallation(dir, dir)
 	require.ErrorIs(t, err, ErrNotInstalled)
 	require.ErrorContains(t, err, filepath.Join(dir, loggingJar)+" missing; on Debian run: apt-get install zookeeper libslf4j-java")
 	require.NotContains(t, err.Error(), zookeeperJar)
 	require.NotContains(t, err.Error(), "Java runtime")
 
 	t.Setenv("PATH", t.TempDir())
-	_, err = find(dir, "")
+	_, err = findInstallation(dir, "")
 	require.ErrorContains(t, err, "a Java runtime")
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, loggingJar), nil, 0o600))
-	found, err := find(dir, dir)
+	found, err := findInstallation(dir, dir)
 	require.NoError(t, err)
 	require.Equal(t, Installation{Java: java, ClassPath: []string{filepath.Join(dir, zookeeperJar), filepath.Join(dir, loggingJar)}}, found)
 }

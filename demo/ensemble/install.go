@@ -29,9 +29,9 @@ const (
 
 // Find looks for Java in JAVA_HOME and then on PATH, and for the jars of the Debian packages. It
 // reports all missing parts in one [ErrNotInstalled].
-func Find() (Installation, error) { return find(jarDir, os.Getenv("JAVA_HOME")) }
+func Find() (Installation, error) { return findInstallation(jarDir, os.Getenv("JAVA_HOME")) }
 
-func find(jars, javaHome string) (Installation, error) {
+func findInstallation(jars, javaHome string) (Installation, error) {
 	if runtime.GOOS != "linux" {
 		return Installation{}, fmt.Errorf("%w on %s, where its processes could outlive this one; use the embedded one, or name servers that run elsewhere", ErrNotInstalled, runtime.GOOS)
 	}

@@ -84,20 +84,20 @@ type Message struct {
 
 // Delivery is one MESSAGE frame that a consumer received.
 type Delivery struct {
-	At          time.Duration `json:"at"`
-	Place       string        `json:"place"` // queue or subscription; for a dead letter, its original queue
-	ID          string        `json:"id"`    // message ID assigned by the broker
-	Connection  int           `json:"connection"`
-	Redelivered bool          `json:"redelivered,omitempty"` // the broker set the redelivered flag
-	Corrupt     bool          `json:"corrupt,omitempty"`
-	Dead        *Dead         `json:"dead,omitempty"` // non-nil if received from the dead-letter queue
-	Left        bool          `json:"left,omitempty"` // read while disconnecting, so possibly after its redelivery
+	At          time.Duration   `json:"at"`
+	Place       string          `json:"place"` // queue or subscription; for a dead letter, its original queue
+	ID          string          `json:"id"`    // message ID assigned by the broker
+	Connection  int             `json:"connection"`
+	Redelivered bool            `json:"redelivered,omitempty"` // the broker set the redelivered flag
+	Corrupt     bool            `json:"corrupt,omitempty"`
+	Dead        *DeadLetterInfo `json:"dead,omitempty"` // non-nil if received from the dead-letter queue
+	Left        bool            `json:"left,omitempty"` // read while disconnecting, so possibly after its redelivery
 
 	Settled []*Settlement `json:"settled,omitempty"`
 }
 
 // DeadLetterInfo holds the cause and the redelivery count from the headers of a dead letter.
-type Dead struct {
+type DeadLetterInfo struct {
 	Expired bool `json:"expired,omitempty"`
 	Count   int  `json:"count"` // number of failed deliveries
 }
@@ -126,7 +126,7 @@ type History struct {
 	Messages      []*Message
 	Subscriptions []*Subscription
 	// Unknown lists the deliveries that match no message of this history.
-	Strangers []*Delivery
+	Unknown []*Delivery
 	// Losses counts, per place, the consumer connections that ended without a confirmed DISCONNECT.
 	// Each loss can increase the redelivery count of a message.
 	Losses map[string]int
@@ -147,23 +147,23 @@ func (m *Message) Text() string {
 		fmt.Fprintf(&b, ", after %v, %d times, every %v", m.Delay, m.Times, m.Period)
 	}
 	if m.Expires > 0 {
-		fmt.Fprintf(&b, ", expires at %s", at(m.Expires))
+		fmt.Fprintf(&b, ", expires at %s", formatTime(m.Expires))
 	}
 	if m.About != "" {
 		fmt.Fprintf(&b, ", %s", m.About)
 	}
 	b.WriteByte('\n')
 	for _, s := range m.Sends {
-		fmt.Fprintf(&b, "  %s sent, %s\n", at(s.Began), end(s, m.Transaction))
+		fmt.Fprintf(&b, "  %s sent, %s\n", formatTime(s.Began), formatOutcome(s, m.Transaction))
 	}
 	for _, d := range m.Deliveries {
-		fmt.Fprintf(&b, "  %s %s", at(d.At), d.describe())
+		fmt.Fprintf(&b, "  %s %s", formatTime(d.At), d.describe())
 		for _, s := range d.Settled {
 			verb := "ACK"
 			if s.Nack {
 				verb = "NACK"
 			}
-			fmt.Fprintf(&b, "; %s at %s, %s", verb, at(s.Began), end(s.Operation, s.Transaction))
+			fmt.Fprintf(&b, "; %s at %s, %s", verb, formatTime(s.Began), formatOutcome(s.Operation, s.Transaction))
 		}
 		b.WriteByte('\n')
 	}
@@ -190,11 +190,11 @@ func (d *Delivery) describe() string {
 	return text
 }
 
-func end(o Operation, t *Transaction) string {
+func formatOutcome(o Operation, t *Transaction) string {
 	if t == nil {
-		return fmt.Sprintf("%s at %s", o.Outcome, at(o.Ended))
+		return fmt.Sprintf("%s at %s", o.Outcome, formatTime(o.Ended))
 	}
-	return fmt.Sprintf("in a transaction; COMMIT at %s, %s at %s", at(t.Began), t.Outcome, at(t.Ended))
+	return fmt.Sprintf("in a transaction; COMMIT at %s, %s at %s", formatTime(t.Began), t.Outcome, formatTime(t.Ended))
 }
 
-func at(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }
+func formatTime(d time.Duration) string { return fmt.Sprintf("%.3fs", d.Seconds()) }

@@ -110,7 +110,7 @@ type entry struct {
 }
 
 // complete reports whether the send has an outcome and the message was received and acknowledged.
-func (e entry) over() bool {
+func (e entry) complete() bool {
 	return e.bits&(receipted|refused|inDoubt) != 0 && e.bits&received != 0 && e.bits&acked != 0
 }
 
@@ -119,27 +119,27 @@ func (e entry) over() bool {
 const window = 4096
 
 type producer struct {
-	ordered bool
-	base    uint64            // highest sequence number that has left the window
-	open    map[uint64]*entry // incomplete messages that have left the window
-	entries []entry           // messages in the window, starting at base+1
-	highest uint64            // highest sequence number received
+	ordered    bool
+	base       uint64            // highest sequence number that has left the window
+	incomplete map[uint64]*entry // incomplete messages that have left the window
+	entries    []entry           // messages in the window, starting at base+1
+	highest    uint64            // highest sequence number received
 }
 
 // slideWindow evicts the older half of the entries once there are 2*window of them. Incomplete
 // messages move to p.incomplete.
-func (p *producer) slide() {
+func (p *producer) slideWindow() {
 	if len(p.entries) < 2*window {
 		return
 	}
 	for i := range window {
-		if e := p.entries[i]; !e.over() {
-			p.open[p.base+uint64(i)+1] = &e
+		if e := p.entries[i]; !e.complete() {
+			p.incomplete[p.base+uint64(i)+1] = &e
 		}
 	}
-	for seq, e := range p.open {
-		if e.over() {
-			delete(p.open, seq)
+	for seq, e := range p.incomplete {
+		if e.complete() {
+			delete(p.incomplete, seq)
 		}
 	}
 	p.entries = append(p.entries[:0], p.entries[window:]...)
@@ -148,14 +148,14 @@ func (p *producer) slide() {
 
 // lookup returns the entry of a message. It returns (nil, true) for a complete message that was
 // evicted, and (nil, false) for a message that was never sent.
-func (p *producer) find(seq uint64) (e *entry, sent bool) {
+func (p *producer) lookup(seq uint64) (e *entry, sent bool) {
 	switch {
 	case seq == 0 || seq > p.base+uint64(len(p.entries)):
 		return nil, false
 	case seq > p.base:
 		return &p.entries[seq-p.base-1], true
 	}
-	return p.open[seq], true
+	return p.incomplete[seq], true
 }
 
 // Ledger records the sends and deliveries of a run. The zero value is ready to use. It is safe for
@@ -171,7 +171,7 @@ type Ledger struct {
 func (l *Ledger) AddProducer(ordered bool) int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.producers = append(l.producers, &producer{ordered: ordered, open: map[uint64]*entry{}})
+	l.producers = append(l.producers, &producer{ordered: ordered, incomplete: map[uint64]*entry{}})
 	return len(l.producers) - 1
 }
 
@@ -181,47 +181,47 @@ func (l *Ledger) Sent(p int) Key {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	pr := l.producers[p]
-	pr.slide()
+	pr.slideWindow()
 	pr.entries = append(pr.entries, entry{})
 	l.sum.Sent++
 	return Key{Producer: p, Seq: pr.base + uint64(len(pr.entries))}
 }
 
-func (l *Ledger) find(k Key) (p *producer, e *entry, sent bool) {
+func (l *Ledger) findEntry(k Key) (p *producer, e *entry, sent bool) {
 	if k.Producer < 0 || k.Producer >= len(l.producers) {
 		return nil, nil, false
 	}
 	p = l.producers[k.Producer]
-	e, sent = p.find(k.Seq)
+	e, sent = p.lookup(k.Seq)
 	return p, e, sent
 }
 
 // Receipted records that the broker confirmed the message.
-func (l *Ledger) Receipted(k Key) { l.outcome(k, receipted, &l.sum.Receipted) }
+func (l *Ledger) Receipted(k Key) { l.setOutcome(k, receipted, &l.sum.Receipted) }
 
 // Refused records that the broker rejected the message with an ERROR frame.
-func (l *Ledger) Refused(k Key) { l.outcome(k, refused, &l.sum.Refused) }
+func (l *Ledger) Refused(k Key) { l.setOutcome(k, refused, &l.sum.Refused) }
 
 // Resent records that an in-doubt message was sent again. The caller must also record the final
 // outcome. Resent panics if the message was never sent.
 func (l *Ledger) Resent(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, _, sent := l.find(k); !sent {
+	if _, _, sent := l.findEntry(k); !sent {
 		panic(fmt.Sprintf("ledger: message %v was sent again and never sent", k))
 	}
 	l.sum.Resent++
 }
 
 // InDoubt records that the send ended without a receipt or an ERROR frame.
-func (l *Ledger) InDoubt(k Key) { l.outcome(k, inDoubt, &l.sum.InDoubt) }
+func (l *Ledger) InDoubt(k Key) { l.setOutcome(k, inDoubt, &l.sum.InDoubt) }
 
 // setOutcome records the outcome of a send, which may arrive after the delivery. It panics if the
 // message is unknown or already has an outcome.
-func (l *Ledger) outcome(k Key, bit uint8, count *uint64) {
+func (l *Ledger) setOutcome(k Key, bit uint8, count *uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_, e, _ := l.find(k)
+	_, e, _ := l.findEntry(k)
 	if e == nil || e.bits&(receipted|refused|inDoubt) != 0 {
 		panic(fmt.Sprintf("ledger: outcome %d of message %v, which was not sent or has one", bit, k))
 	}
@@ -244,7 +244,7 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	id := hash.Sum32()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	p, e, sent := l.find(k)
+	p, e, sent := l.findEntry(k)
 	if !sent {
 		l.sum.Phantom++
 		return
@@ -269,10 +269,10 @@ func (l *Ledger) Received(k Key, d Delivery) {
 	e.bits |= received
 	e.idHash, e.conn = id, uint16(d.Connection)
 	l.sum.Received++
-	l.firstReceived(p, e, k.Seq)
+	l.recordFirstDelivery(p, e, k.Seq)
 }
 
-func (l *Ledger) firstReceived(p *producer, e *entry, seq uint64) {
+func (l *Ledger) recordFirstDelivery(p *producer, e *entry, seq uint64) {
 	if e.bits&receipted != 0 {
 		l.sum.Outstanding--
 	}
@@ -295,7 +295,7 @@ func (l *Ledger) firstReceived(p *producer, e *entry, seq uint64) {
 func (l *Ledger) Acked(k Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if _, e, _ := l.find(k); e != nil && e.bits&acked == 0 {
+	if _, e, _ := l.findEntry(k); e != nil && e.bits&acked == 0 {
 		e.bits |= acked
 		l.sum.Acked++
 	}
@@ -316,7 +316,7 @@ func (l *Ledger) Missing(limit int) []Key {
 	var out []Key
 	for p, pr := range l.producers {
 		var of []Key
-		for seq, e := range pr.open {
+		for seq, e := range pr.incomplete {
 			if e.bits&(receipted|received) == receipted {
 				of = append(of, Key{Producer: p, Seq: seq})
 			}
@@ -333,12 +333,12 @@ func (l *Ledger) Missing(limit int) []Key {
 }
 
 // Retained returns the number of messages for which the ledger keeps an entry in memory.
-func (l *Ledger) Held() int {
+func (l *Ledger) Retained() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	held := 0
 	for _, p := range l.producers {
-		held += len(p.entries) + len(p.open)
+		held += len(p.entries) + len(p.incomplete)
 	}
 	return held
 }

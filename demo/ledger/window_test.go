@@ -32,7 +32,7 @@ func TestALongRunIsHeldInBoundedMemory(t *testing.T) {
 		}
 	}
 	require.Equal(t, uint64(1_000_000), l.Summary().Acked)
-	require.LessOrEqual(t, l.Held(), 10_000+open)
+	require.LessOrEqual(t, l.Retained(), 10_000+open)
 	require.Empty(t, l.Summary().Violations(true))
 }
 

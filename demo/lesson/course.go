@@ -105,7 +105,7 @@ func (c *Course) Begin(l Lesson) {
 			c.pass(l.Name)
 		}
 		if ld := c.cfg.Running.Load(); ld != nil && ctx.Err() == nil {
-			ld.Normal() // the last step stopped the producers
+			ld.Reset() // the last step stopped the producers
 		}
 	}()
 }

@@ -72,7 +72,7 @@ func (w *Live) Facts(ctx context.Context) Facts {
 	h := cluster.Judge(nodes, statuses)
 	f.Healthy, f.Full = h.OK, h.OK && len(h.ExpectedDown) == 0
 	if l := w.cluster.Load(); l != nil {
-		f.Messages, f.Refused = l.Summary(), l.Refused()
+		f.Messages, f.Refused = l.Summary(), l.Nacks()
 	}
 	f.Queues = w.told(ctx)
 	return f
@@ -112,11 +112,11 @@ func (w *Live) poisonTwice(ctx context.Context) error {
 	if l == nil {
 		return cluster.ErrNoLoad
 	}
-	before := l.Refused()
+	before := l.Nacks()
 	if err := w.cluster.Do(ctx, poison, ""); err != nil {
 		return err
 	}
-	for l.Refused() < before+2 {
+	for l.Nacks() < before+2 {
 		if !sleep.For(ctx, watchEvery) {
 			return fmt.Errorf("wait until the message has come twice: %w", ctx.Err())
 		}

@@ -8,7 +8,7 @@ import (
 
 // makeBody returns a message body made of the key and a pseudo-random pattern derived from it.
 // Consumers use it to detect swapped or corrupt bodies.
-func body(k ledger.Key, size int) []byte {
+func makeBody(k ledger.Key, size int) []byte {
 	b := make([]byte, 0, max(size, 32))
 	b = append(b, k.String()...)
 	b = append(b, ' ')
@@ -22,4 +22,4 @@ func body(k ledger.Key, size int) []byte {
 	return b
 }
 
-func bodyIs(b []byte, k ledger.Key, size int) bool { return bytes.Equal(b, body(k, size)) }
+func bodyMatches(b []byte, k ledger.Key, size int) bool { return bytes.Equal(b, makeBody(k, size)) }

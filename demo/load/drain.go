@@ -9,20 +9,20 @@ import (
 
 // drainQuietTime is how long the ledger must stay unchanged before Drain returns. In-doubt messages
 // and duplicates may still arrive in this period.
-const settle = 300 * time.Millisecond
+const drainQuietTime = 300 * time.Millisecond
 
 // Drain stops the producers, waits for their pending sends, and resumes paused consumers. It
 // returns when every confirmed message has been received and no further message has arrived for
 // drainQuietTime. It returns an error if ctx is cancelled first. In that case, outstanding messages
 // are not necessarily lost.
 func (l *Load) Drain(ctx context.Context) error {
-	l.moving.Lock()
-	defer l.moving.Unlock()
+	l.clientsMu.Lock()
+	defer l.clientsMu.Unlock()
 	if l.Rate() > 0 {
-		l.lull(time.Now()) // count an ongoing outage as a gap
+		l.recordGap(time.Now()) // count an ongoing outage as a gap
 	}
-	l.sending()
-	l.Hold(false)
+	l.stopSending()
+	l.PauseConsumers(false)
 	stopped := make(chan struct{})
 	go func() { // exits with the producers, at the latest in Close
 		l.prodWG.Wait()
@@ -35,17 +35,17 @@ func (l *Load) Drain(ctx context.Context) error {
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
-	last, quiet := l.book.Summary(), time.Now()
+	last, quiet := l.ledger.Summary(), time.Now()
 	for {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("drain: %d receipted messages not received: %w", l.book.Summary().Outstanding, ctx.Err())
+			return fmt.Errorf("drain: %d receipted messages not received: %w", l.ledger.Summary().Outstanding, ctx.Err())
 		case now := <-tick.C:
-			s := l.book.Summary()
+			s := l.ledger.Summary()
 			if s != last {
 				last, quiet = s, now
 			}
-			if s.Outstanding == 0 && now.Sub(quiet) >= settle {
+			if s.Outstanding == 0 && now.Sub(quiet) >= drainQuietTime {
 				return nil
 			}
 		}
@@ -54,7 +54,7 @@ func (l *Load) Drain(ctx context.Context) error {
 
 // Close stops all producers and consumers without draining the queues.
 func (l *Load) Close() error {
-	l.sending()
+	l.stopSending()
 	l.cancel()
 	l.mu.Lock()
 	all := slices.Concat(l.producers, l.consumers)

@@ -24,30 +24,30 @@ const runHeader = "demo-load"
 
 // Load is a running load generator. The caller must close it.
 type Load struct {
-	cfg    Config
-	book   *ledger.Ledger
-	rate   atomic.Uint64 // messages per second, as math.Float64bits
-	wake   chan struct{} // wakes a paused producer after SetRate
-	moving sync.Mutex    // serializes Drain and the addition of clients
-	name   string        // random ID of this load, sent in runHeader
+	cfg       Config
+	ledger    *ledger.Ledger
+	rate      atomic.Uint64 // messages per second, as math.Float64bits
+	wake      chan struct{} // wakes a paused producer after SetRate
+	clientsMu sync.Mutex    // serializes Drain and the addition of clients
+	name      string        // random ID of this load, sent in runHeader
 
-	slow    atomic.Int64  // processing time per message in nanoseconds
-	refused atomic.Uint64 // number of NACKs sent for poison messages
+	consumerDelay atomic.Int64  // processing time per message in nanoseconds
+	nacks         atomic.Uint64 // number of NACKs sent for poison messages
 
-	ctx     context.Context // cancelled by Close
-	cancel  context.CancelFunc
-	sendCtx context.Context // cancelled to stop the producers
-	sending context.CancelFunc
-	prodWG  sync.WaitGroup
-	wg      sync.WaitGroup
+	ctx         context.Context // cancelled by Close
+	cancel      context.CancelFunc
+	sendCtx     context.Context // cancelled to stop the producers
+	stopSending context.CancelFunc
+	prodWG      sync.WaitGroup
+	wg          sync.WaitGroup
 
 	producers []*client.Client
 	consumers []*client.Client
 	latency   histogram
 
-	mu    sync.Mutex // guards the fields below
-	gauge gauge
-	gate  chan struct{} // non-nil while consumers are paused; closed to resume them
+	mu      sync.Mutex // guards the fields below
+	stats   receiptStats
+	resumed chan struct{} // non-nil while consumers are paused; closed to resume them
 }
 
 // Start starts the producers and consumers. They connect in the background, so the cluster does not
@@ -56,9 +56,9 @@ func Start(cfg Config) (*Load, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	l := &Load{cfg: cfg.withDefaults(), book: &ledger.Ledger{}, wake: make(chan struct{}, 1), name: rand.Text()}
+	l := &Load{cfg: cfg.withDefaults(), ledger: &ledger.Ledger{}, wake: make(chan struct{}, 1), name: rand.Text()}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
-	l.sendCtx, l.sending = context.WithCancel(l.ctx)
+	l.sendCtx, l.stopSending = context.WithCancel(l.ctx)
 	l.setRate(cfg.Rate)
 	perQueue := make([]int, len(l.cfg.Queues))
 	for i := range l.cfg.Consumers {
@@ -80,7 +80,7 @@ func Start(cfg Config) (*Load, error) {
 	return l, nil
 }
 
-func (l *Load) client(name string, resend bool, idleProbe time.Duration) (*client.Client, error) {
+func (l *Load) newClient(name string, resend bool, idleProbe time.Duration) (*client.Client, error) {
 	c, err := client.New(client.Config{
 		Name: name, Addresses: l.cfg.Addresses, Login: l.cfg.Login, Passcode: l.cfg.Passcode, Secure: l.cfg.TLS != nil, TLS: l.cfg.TLS,
 		Resend: resend, IdleProbe: idleProbe, Logger: l.cfg.Logger,
@@ -92,14 +92,14 @@ func (l *Load) client(name string, resend bool, idleProbe time.Duration) (*clien
 }
 
 func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) error {
-	c, err := l.client(fmt.Sprintf("producer %d", len(l.producers)+1), true, 0)
+	c, err := l.newClient(fmt.Sprintf("producer %d", len(l.producers)+1), true, 0)
 	if err != nil {
 		return err
 	}
 	l.mu.Lock()
 	l.producers = append(l.producers, c)
 	l.mu.Unlock()
-	account := l.book.AddProducer(ordered)
+	account := l.ledger.AddProducer(ordered)
 	l.prodWG.Go(func() { l.runProducer(ctx, c, account, "/queue/"+queue) })
 	return nil
 }
@@ -109,7 +109,7 @@ func (l *Load) startProducer(ctx context.Context, queue string, ordered bool) er
 const idleProbe = time.Second
 
 func (l *Load) startConsumer(number int, queue string) error {
-	c, err := l.client(fmt.Sprintf("consumer %d", number+1), false, idleProbe)
+	c, err := l.newClient(fmt.Sprintf("consumer %d", number+1), false, idleProbe)
 	if err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func (l *Load) startConsumer(number int, queue string) error {
 // the subscription on each reconnect.
 func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 	for l.ctx.Err() == nil {
-		_, err := c.Subscribe(l.ctx, dest, client.AckIndividual, l.cfg.Prefetch, func(m *client.Message) { l.receive(number, m) })
+		_, err := c.Subscribe(l.ctx, dest, client.AckIndividual, l.cfg.Prefetch, func(m *client.Message) { l.handleMessage(number, m) })
 		if err == nil || l.ctx.Err() != nil {
 			return
 		}
@@ -135,8 +135,8 @@ func (l *Load) runSubscribe(c *client.Client, number int, dest string) {
 
 // handleMessage records a delivery and acknowledges it. The recorded connection number is unique
 // across all consumers.
-func (l *Load) receive(number int, m *client.Message) {
-	if !l.passGate() || !sleep.For(l.ctx, time.Duration(l.slow.Load())) || l.refuse(m) {
+func (l *Load) handleMessage(number int, m *client.Message) {
+	if !l.waitWhilePaused() || !sleep.For(l.ctx, time.Duration(l.consumerDelay.Load())) || l.rejectPoison(m) {
 		return
 	}
 	if of := m.Get(runHeader); of != "" && of != l.name {
@@ -147,14 +147,14 @@ func (l *Load) receive(number int, m *client.Message) {
 	if err != nil {
 		k = ledger.Key{Producer: -1} // foreign message; the ledger counts it as a phantom
 	}
-	l.book.Received(k, ledger.Delivery{
+	l.ledger.Received(k, ledger.Delivery{
 		MessageID: m.ID, Connection: m.Connection*l.cfg.Consumers + number,
-		Redelivered: m.Redelivered, Corrupt: err == nil && !bodyIs(m.Body, k, l.cfg.BodySize),
+		Redelivered: m.Redelivered, Corrupt: err == nil && !bodyMatches(m.Body, k, l.cfg.BodySize),
 	})
 	// If the ACK fails, the broker redelivers the message and the ledger checks that delivery.
 	_ = m.AckStart(func(err error) {
 		if err == nil {
-			l.book.Acked(k)
+			l.ledger.Acked(k)
 		}
 	})
 }
@@ -168,7 +168,7 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, d
 	var next time.Time
 	for {
 		now := time.Now()
-		interval := l.interval()
+		interval := l.sendInterval()
 		if interval == 0 {
 			next = time.Time{}
 			if !l.waitForRate(ctx) {
@@ -183,32 +183,32 @@ func (l *Load) runProducer(ctx context.Context, c *client.Client, account int, d
 			return
 		}
 		next = next.Add(interval)
-		l.send(ctx, c, account, dest)
+		l.sendMessage(ctx, c, account, dest)
 	}
 }
 
-func (l *Load) send(ctx context.Context, c *client.Client, account int, dest string) {
+func (l *Load) sendMessage(ctx context.Context, c *client.Client, account int, dest string) {
 	if c.Wait(ctx) != nil { // not connected, so there is no send to record
 		return
 	}
-	k := l.book.Sent(account)
+	k := l.ledger.Sent(account)
 	began := time.Now()
 	// Use l.ctx, not ctx: stopping the producers must not leave the last sends in doubt. A pending
 	// send continues until it is confirmed or the load is closed.
-	r, err := c.Send(l.ctx, dest, "application/octet-stream", body(k, l.cfg.BodySize), map[string]string{KeyHeader: k.String(), runHeader: l.name})
+	r, err := c.Send(l.ctx, dest, "application/octet-stream", makeBody(k, l.cfg.BodySize), map[string]string{KeyHeader: k.String(), runHeader: l.name})
 	if r.Attempts > 1 {
-		l.book.Resent(k)
+		l.ledger.Resent(k)
 	}
 	switch {
 	case err == nil:
-		l.book.Receipted(k)
+		l.ledger.Receipted(k)
 		l.latency.add(r.At.Sub(began))
-		l.receipt(r.At)
+		l.recordReceipt(r.At)
 		l.cfg.OnReceipt(r.ConnectedAt, r.At)
 	case errors.Is(err, client.ErrRefused):
-		l.book.Refused(k)
+		l.ledger.Refused(k)
 	default: // includes messages that were never written
-		l.book.InDoubt(k)
+		l.ledger.InDoubt(k)
 	}
 }
 
@@ -226,7 +226,7 @@ func (l *Load) SetRate(r float64) {
 // Rate returns the target rate in messages per second.
 func (l *Load) Rate() float64 { return math.Float64frombits(l.rate.Load()) }
 
-func (l *Load) interval() time.Duration {
+func (l *Load) sendInterval() time.Duration {
 	r := l.Rate()
 	if r <= 0 {
 		return 0

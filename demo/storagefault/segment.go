@@ -48,7 +48,7 @@ func listSegments(dir string, atLeast int) ([]segment, error) {
 
 // readBatches returns the file ranges of the valid batches at the start of s. It stops at
 // preallocated space, at the old content of a recycled file, and at a torn write.
-func (s segment) batches() ([]span, error) {
+func (s segment) readBatches() ([]byteRange, error) {
 	f, err := os.Open(s.path)
 	if err != nil {
 		return nil, err
@@ -58,27 +58,27 @@ func (s segment) batches() ([]span, error) {
 	if err != nil {
 		return nil, err
 	}
-	var spans []span
+	var spans []byteRange
 	for at := int64(0); ; {
 		h, err := record.Verify(b[at:])
 		if err != nil || h.Position != s.base+record.Position(at) {
 			return spans, nil
 		}
-		spans = append(spans, span{wal.SegmentHeaderSize + at, wal.SegmentHeaderSize + at + int64(h.Length)})
+		spans = append(spans, byteRange{wal.SegmentHeaderSize + at, wal.SegmentHeaderSize + at + int64(h.Length)})
 		at += int64(h.Length)
 	}
 }
 
 // pickTail returns one of the last tailBatches batches. Later ones are more likely.
-func pickTail(batches []span, rng *rand.Rand) span {
+func pickTail(batches []byteRange, rng *rand.Rand) byteRange {
 	return batches[len(batches)-1-rng.IntN(1+rng.IntN(min(len(batches), tailBatches)))]
 }
 
 // flipBatch flips one bit in the first of segments that has a batch. The function
 // pick selects the batch. One flip in four is placed in the batch header.
-func flipBatch(segments []segment, rng *rand.Rand, pick func([]span, *rand.Rand) span) (Damage, error) {
+func flipBatch(segments []segment, rng *rand.Rand, pick func([]byteRange, *rand.Rand) byteRange) (Damage, error) {
 	for _, s := range segments {
-		batches, err := s.batches()
+		batches, err := s.readBatches()
 		if err != nil && !errors.Is(err, os.ErrNotExist) { // retention may have removed the segment
 			return Damage{}, err
 		}
@@ -102,7 +102,7 @@ func FlipLog(dir string, rng *rand.Rand) (Damage, error) {
 		return Damage{}, err
 	}
 	rng.Shuffle(len(segments), func(i, j int) { segments[i], segments[j] = segments[j], segments[i] })
-	return flipBatch(segments, rng, func(batches []span, rng *rand.Rand) span { return batches[rng.IntN(len(batches))] })
+	return flipBatch(segments, rng, func(batches []byteRange, rng *rand.Rand) byteRange { return batches[rng.IntN(len(batches))] })
 }
 
 // FlipTail flips one bit in one of the last batches of the log, where damage
@@ -124,7 +124,7 @@ func FlipHeader(dir string, rng *rand.Rand) (Damage, error) {
 	if err != nil {
 		return Damage{}, err
 	}
-	header := span{0, checksummedHeader}
+	header := byteRange{0, checksummedHeader}
 	target := header
 	if rng.IntN(2) == 0 {
 		target.to = fixedFields
@@ -167,7 +167,7 @@ func TruncateSegment(dir string, rng *rand.Rand) (Damage, error) {
 		return Damage{}, err
 	}
 	newest := segments[len(segments)-1]
-	batches, err := newest.batches()
+	batches, err := newest.readBatches()
 	if err != nil {
 		return Damage{}, err
 	}

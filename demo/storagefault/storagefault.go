@@ -45,9 +45,9 @@ type Damage struct {
 func (d Damage) Present() bool { return d.present != nil && d.present() }
 
 // byteRange is the range [from, to) of a file.
-type span struct{ from, to int64 }
+type byteRange struct{ from, to int64 }
 
-func (s span) randomOffset(rng *rand.Rand) int64 { return s.from + rng.Int64N(s.to-s.from) }
+func (s byteRange) randomOffset(rng *rand.Rand) int64 { return s.from + rng.Int64N(s.to-s.from) }
 
 // contextBytes is the number of bytes on each side of a flipped bit that Present
 // compares. A single byte could match by chance after the file is rewritten.
@@ -55,9 +55,9 @@ const contextBytes = 32
 
 // flipBit inverts one bit at offset, in place. The bytes in stable, which contains
 // offset, must not be rewritten by a healthy node.
-func flipBit(path string, stable span, offset int64, bit int) (Damage, error) {
-	window := span{max(stable.from, offset-contextBytes), min(stable.to, offset+contextBytes)}
-	damaged, err := readSpan(path, window)
+func flipBit(path string, stable byteRange, offset int64, bit int) (Damage, error) {
+	window := byteRange{max(stable.from, offset-contextBytes), min(stable.to, offset+contextBytes)}
+	damaged, err := readRange(path, window)
 	if err != nil {
 		return Damage{}, err
 	}
@@ -71,13 +71,13 @@ func flipBit(path string, stable span, offset int64, bit int) (Damage, error) {
 	return Damage{
 		Text: fmt.Sprintf("flipped bit %d of byte %d in %s", bit, offset, filepath.Base(path)),
 		present: func() bool {
-			current, err := readSpan(path, window)
+			current, err := readRange(path, window)
 			return err == nil && bytes.Equal(current, damaged)
 		},
 	}, errors.Join(err, f.Close())
 }
 
-func readSpan(path string, s span) ([]byte, error) {
+func readRange(path string, s byteRange) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -102,7 +102,7 @@ func FlipMeta(dir string, rng *rand.Rand) (Damage, error) {
 	if len(b) == 0 {
 		return Damage{}, fmt.Errorf("%w: %s is empty", ErrNoTarget, path)
 	}
-	whole := span{0, int64(len(b))}
+	whole := byteRange{0, int64(len(b))}
 	offset, bit := whole.randomOffset(rng), rng.IntN(8)
 	if bit == caseBit && unicode.IsLetter(rune(b[offset])) {
 		bit = 0

@@ -13,18 +13,18 @@ func childAttr() *syscall.SysProcAttr {
 }
 
 // maxPipeSize exceeds the default capacity of a pipe, in bytes.
-const pipeMost = 1 << 20
+const maxPipeSize = 1 << 20
 
 // shrinkOutputPipes reduces the stdout and stderr pipes of a process to the smallest possible
 // capacity, so that they fill quickly when the parent stops reading.
-func narrow(pid int) error {
+func shrinkOutputPipes(pid int) error {
 	for fd := 1; fd <= 2; fd++ {
 		f, err := os.OpenFile(fmt.Sprintf("/proc/%d/fd/%d", pid, fd), os.O_WRONLY|unix.O_NONBLOCK, 0)
 		if err != nil {
 			return err
 		}
 		err = unix.EBUSY // EBUSY means that the buffered data exceeds the size
-		for size := os.Getpagesize(); err == unix.EBUSY && size <= pipeMost; size *= 2 {
+		for size := os.Getpagesize(); err == unix.EBUSY && size <= maxPipeSize; size *= 2 {
 			_, err = unix.FcntlInt(f.Fd(), unix.F_SETPIPE_SZ, size)
 		}
 		f.Close()

@@ -8,4 +8,4 @@ import "syscall"
 func childAttr() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
 
 // shrinkOutputPipes does nothing, because only Linux can resize a pipe.
-func narrow(int) error { return nil }
+func shrinkOutputPipes(int) error { return nil }

@@ -33,7 +33,7 @@ type logRing struct {
 	refilled time.Time
 	fileSize int64
 	file     *os.File
-	held     chan struct{} // non-nil while writers are blocked; closed to release them
+	blocked  chan struct{} // non-nil while writers are blocked; closed to release them
 }
 
 const rateBurstSeconds = 4
@@ -46,7 +46,7 @@ func newLogRing(lines, lineMax int, rate float64, fileMax int64) *logRing {
 }
 
 // openFile appends all further lines to the file at path.
-func (r *logRing) open(path string) error {
+func (r *logRing) openFile(path string) error {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (r *logRing) close() error {
 	return f.Close()
 }
 
-func (r *logRing) add(text string) {
+func (r *logRing) addLine(text string) {
 	r.mu.Lock()
 	now := r.now()
 	if !r.refilled.IsZero() {
@@ -107,21 +107,21 @@ func (r *logRing) add(text string) {
 }
 
 // setBlocked blocks or releases the goroutines that copy the output of the process.
-func (r *logRing) hold(on bool) {
+func (r *logRing) setBlocked(on bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
-	case on && r.held == nil:
-		r.held = make(chan struct{})
-	case !on && r.held != nil:
-		close(r.held)
-		r.held = nil
+	case on && r.blocked == nil:
+		r.blocked = make(chan struct{})
+	case !on && r.blocked != nil:
+		close(r.blocked)
+		r.blocked = nil
 	}
 }
 
-func (r *logRing) awaitReader() {
+func (r *logRing) waitUnblocked() {
 	r.mu.Lock()
-	held := r.held
+	held := r.blocked
 	r.mu.Unlock()
 	if held != nil {
 		<-held
@@ -129,7 +129,7 @@ func (r *logRing) awaitReader() {
 }
 
 // linesAfter returns the retained lines whose sequence number exceeds after, oldest first.
-func (r *logRing) since(after uint64) (lines []Line, dropped uint64) {
+func (r *logRing) linesAfter(after uint64) (lines []Line, dropped uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.lines {
@@ -144,13 +144,13 @@ func (r *logRing) since(after uint64) (lines []Line, dropped uint64) {
 type lineWriter struct {
 	ring *logRing
 
-	mu  sync.Mutex // guards the fields below; a blocked Write can outlive the process
-	buf []byte
-	cut bool // the current line exceeded lineMax
+	mu        sync.Mutex // guards the fields below; a blocked Write can outlive the process
+	buf       []byte
+	truncated bool // the current line exceeded lineMax
 }
 
 func (w *lineWriter) Write(p []byte) (int, error) {
-	w.ring.awaitReader()
+	w.ring.waitUnblocked()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n := len(p)
@@ -161,33 +161,33 @@ func (w *lineWriter) Write(p []byte) (int, error) {
 			part = p[:i]
 		}
 		if room := w.ring.lineMax - len(w.buf); len(part) > room {
-			part, w.cut = part[:room], true
+			part, w.truncated = part[:room], true
 		}
 		w.buf = append(w.buf, part...)
 		if i < 0 {
 			break
 		}
-		w.flush()
+		w.flushLocked()
 		p = p[i+1:]
 	}
 	return n, nil
 }
 
 // flushPartialLine records any buffered output that lacks a final newline.
-func (w *lineWriter) end() {
+func (w *lineWriter) flushPartialLine() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.buf) > 0 {
-		w.flush()
+		w.flushLocked()
 	}
 }
 
 // flushLocked records the buffered line. The caller must hold w.mu.
-func (w *lineWriter) flush() {
+func (w *lineWriter) flushLocked() {
 	text := string(bytes.TrimSuffix(w.buf, []byte{'\r'}))
-	if w.cut {
+	if w.truncated {
 		text += " [cut]"
 	}
-	w.buf, w.cut = w.buf[:0], false
-	w.ring.add(text)
+	w.buf, w.truncated = w.buf[:0], false
+	w.ring.addLine(text)
 }

@@ -74,13 +74,13 @@ type Process struct {
 	log *logRing
 	op  chan struct{} // semaphore that serializes starting and signalling
 
-	emitting sync.Mutex // held while OnEvent runs, to keep events in order
+	eventMu sync.Mutex // held while OnEvent runs, to keep events in order
 
-	mu     sync.Mutex // guards the fields below
-	status Status
-	asked  bool          // the next exit was requested by a caller
-	exited chan struct{} // closed when the current child has been reaped
-	closed bool
+	mu            sync.Mutex // guards the fields below
+	status        Status
+	exitRequested bool          // the next exit was requested by a caller
+	exited        chan struct{} // closed when the current child has been reaped
+	closed        bool
 }
 
 // New returns a process that has not been started. The caller must close it.
@@ -93,7 +93,7 @@ func New(cfg Config) (*Process, error) {
 	p.log = newLogRing(cfg.LogLines, cfg.LogLineMax, float64(cfg.LogRate), cfg.LogFileMax)
 	p.status = Status{Name: cfg.Name, State: StateIdle, Since: time.Now()}
 	if cfg.LogDir != "" {
-		if err := p.log.open(filepath.Join(cfg.LogDir, cfg.Name+".log")); err != nil {
+		if err := p.log.openFile(filepath.Join(cfg.LogDir, cfg.Name+".log")); err != nil {
 			return nil, fmt.Errorf("open log of %s: %w", cfg.Name, err)
 		}
 	}
@@ -109,11 +109,11 @@ func (p *Process) Status() Status {
 
 // Logs returns the retained output lines whose sequence number exceeds after, oldest first. It also
 // returns the total number of lines dropped by the rate limit.
-func (p *Process) Logs(after uint64) (lines []Line, dropped uint64) { return p.log.since(after) }
+func (p *Process) Logs(after uint64) (lines []Line, dropped uint64) { return p.log.linesAfter(after) }
 
 // LogTail returns the last five output lines, formatted as a suffix for an error message. It
 // returns "" if there is no output.
-func (p *Process) LastWords() string {
+func (p *Process) LogTail() string {
 	lines, _ := p.Logs(0)
 	if len(lines) == 0 {
 		return ""
@@ -129,10 +129,10 @@ func (p *Process) LastWords() string {
 func (p *Process) Start() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
-	return p.start()
+	return p.startLocked()
 }
 
-func (p *Process) start() error {
+func (p *Process) startLocked() error {
 	p.mu.Lock()
 	switch {
 	case p.closed:
@@ -142,7 +142,7 @@ func (p *Process) start() error {
 		p.mu.Unlock()
 		return fmt.Errorf("start %s: %w", p.cfg.Name, ErrRunning)
 	}
-	p.asked = false
+	p.exitRequested = false
 	p.exited = make(chan struct{})
 	exited := p.exited
 	p.mu.Unlock()
@@ -179,25 +179,25 @@ func (p *Process) runChild(started chan<- error, exited chan struct{}) {
 	err = cmd.Start()
 	r.Close()
 	if err != nil {
-		p.change(func(s *Status) { s.State, s.Exit = StateExited, &Exit{Code: -1, At: time.Now(), Err: err.Error()} })
+		p.updateStatus(func(s *Status) { s.State, s.Exit = StateExited, &Exit{Code: -1, At: time.Now(), Err: err.Error()} })
 		started <- err
 		return
 	}
-	p.change(func(s *Status) { s.State, s.PID, s.Generation = StateStarting, cmd.Process.Pid, s.Generation+1 })
+	p.updateStatus(func(s *Status) { s.State, s.PID, s.Generation = StateStarting, cmd.Process.Pid, s.Generation+1 })
 	started <- nil
 
 	err = cmd.Wait()
-	p.log.hold(false)
-	out.end()
-	errOut.end()
-	p.reaped(exitOf(cmd, err))
+	p.log.setBlocked(false)
+	out.flushPartialLine()
+	errOut.flushPartialLine()
+	p.recordExit(exitOf(cmd, err))
 }
 
-func (p *Process) reaped(e Exit) {
+func (p *Process) recordExit(e Exit) {
 	p.mu.Lock()
-	e.Requested = p.asked
+	e.Requested = p.exitRequested
 	p.mu.Unlock()
-	p.change(func(s *Status) { s.State, s.PID, s.Exit = StateExited, 0, &e })
+	p.updateStatus(func(s *Status) { s.State, s.PID, s.Exit = StateExited, 0, &e })
 	if e.Requested {
 		p.cfg.Logger.Info("process ended", "process", p.cfg.Name, "how", e.String())
 	} else {
@@ -218,9 +218,9 @@ func exitOf(cmd *exec.Cmd, err error) Exit {
 }
 
 // updateStatus applies f to the status and calls OnEvent. Events are delivered in order.
-func (p *Process) change(f func(*Status)) {
-	p.emitting.Lock()
-	defer p.emitting.Unlock()
+func (p *Process) updateStatus(f func(*Status)) {
+	p.eventMu.Lock()
+	defer p.eventMu.Unlock()
 	p.mu.Lock()
 	f(&p.status)
 	p.status.Since = time.Now()
@@ -233,9 +233,9 @@ func (p *Process) change(f func(*Status)) {
 
 // setStateIfAlive changes the state to the given one, unless the process has exited. If from is not
 // empty, the current state must equal it.
-func (p *Process) changeAlive(from State, to State) {
-	p.emitting.Lock()
-	defer p.emitting.Unlock()
+func (p *Process) setStateIfAlive(from State, to State) {
+	p.eventMu.Lock()
+	defer p.eventMu.Unlock()
 	p.mu.Lock()
 	if !p.status.State.Alive() || from != "" && p.status.State != from {
 		p.mu.Unlock()
@@ -251,4 +251,4 @@ func (p *Process) changeAlive(from State, to State) {
 
 // Ready changes the state from StateStarting to StateRunning, and does nothing in other states. The
 // owner calls it when the program first responds.
-func (p *Process) Ready() { p.changeAlive(StateStarting, StateRunning) }
+func (p *Process) Ready() { p.setStateIfAlive(StateStarting, StateRunning) }

@@ -36,7 +36,7 @@ const (
 )
 
 // blocks reports whether the mode blocks direction d.
-func (m CutMode) holds(d direction) bool {
+func (m CutMode) blocks(d direction) bool {
 	return !(m == CutToTarget && d == toDialler || m == CutToDialler && d == toTarget)
 }
 
@@ -61,14 +61,14 @@ type Proxy struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex // guards the fields below
-	conns  map[*link]struct{}
-	cut    bool
-	mode   CutMode
-	turn   chan struct{} // closed and replaced when cut or mode changes
-	delay  time.Duration
-	rate   float64 // bytes per second per connection and direction; 0 is unlimited
-	passed uint64
+	mu         sync.Mutex // guards the fields below
+	conns      map[*proxyConn]struct{}
+	cut        bool
+	mode       CutMode
+	cutChanged chan struct{} // closed and replaced when cut or mode changes
+	delay      time.Duration
+	rate       float64 // bytes per second per connection and direction; 0 is unlimited
+	forwarded  uint64
 }
 
 // ProxyState is a snapshot of the faults and counters of a proxy.
@@ -102,7 +102,7 @@ func NewProxy(cfg ProxyConfig) (*Proxy, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open proxy %s: %w", cfg.Name, err)
 	}
-	p := &Proxy{cfg: cfg, ln: ln, conns: map[*link]struct{}{}, turn: make(chan struct{})}
+	p := &Proxy{cfg: cfg, ln: ln, conns: map[*proxyConn]struct{}{}, cutChanged: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	p.wg.Add(1)
 	go p.runAccept()
@@ -118,7 +118,7 @@ func (p *Proxy) State() ProxyState {
 	defer p.mu.Unlock()
 	return ProxyState{
 		Name: p.cfg.Name, Addr: p.Addr(), Target: p.cfg.Target, Cut: p.cut,
-		Delay: p.delay, Rate: p.rate, Connections: len(p.conns), Bytes: p.passed,
+		Delay: p.delay, Rate: p.rate, Connections: len(p.conns), Bytes: p.forwarded,
 	}
 }
 
@@ -126,8 +126,8 @@ func (p *Proxy) State() ProxyState {
 func (p *Proxy) Cut(mode CutMode) {
 	p.mu.Lock()
 	p.cut, p.mode = true, mode
-	p.turned()
-	var reset []*link
+	p.notifyCutChanged()
+	var reset []*proxyConn
 	if mode == CutReset {
 		for l := range p.conns {
 			reset = append(reset, l)
@@ -144,13 +144,13 @@ func (p *Proxy) Heal() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cut = false
-	p.turned()
+	p.notifyCutChanged()
 }
 
 // notifyCutChanged wakes the goroutines in waitUnblocked. The caller must hold p.mu.
-func (p *Proxy) turned() {
-	close(p.turn)
-	p.turn = make(chan struct{})
+func (p *Proxy) notifyCutChanged() {
+	close(p.cutChanged)
+	p.cutChanged = make(chan struct{})
 }
 
 // Delay adds a latency of d in each direction; 0 removes it. Data that is already queued keeps its
@@ -173,7 +173,7 @@ func (p *Proxy) Close() error {
 	p.cancel()
 	err := p.ln.Close()
 	p.mu.Lock()
-	var all []*link
+	var all []*proxyConn
 	for l := range p.conns {
 		all = append(all, l)
 	}
@@ -200,14 +200,14 @@ func (p *Proxy) runAccept() {
 			sleep.For(p.ctx, 50*time.Millisecond)
 			continue
 		}
-		p.admit(c)
+		p.startConn(c)
 	}
 }
 
 // startConn starts forwarding c. It resets c instead if the mode is CutReset, the connection limit
 // is reached, or the proxy is closed.
-func (p *Proxy) admit(c net.Conn) {
-	l := &link{p: p, client: c}
+func (p *Proxy) startConn(c net.Conn) {
+	l := &proxyConn{p: p, client: c}
 	l.ctx, l.cancel = context.WithCancel(p.ctx)
 	p.mu.Lock()
 	refuse := p.cut && p.mode == CutReset || len(p.conns) >= p.cfg.ConnectionsMax || p.ctx.Err() != nil
@@ -225,12 +225,12 @@ func (p *Proxy) admit(c net.Conn) {
 
 // waitUnblocked waits until no partition blocks any of the given directions. It returns false if
 // ctx is cancelled first.
-func (p *Proxy) open(ctx context.Context, ways ...direction) bool {
+func (p *Proxy) waitUnblocked(ctx context.Context, ways ...direction) bool {
 	for {
 		p.mu.Lock()
-		held, turn := false, p.turn
+		held, turn := false, p.cutChanged
 		for _, d := range ways {
-			held = held || p.cut && p.mode.holds(d)
+			held = held || p.cut && p.mode.blocks(d)
 		}
 		p.mu.Unlock()
 		if !held {
@@ -244,7 +244,7 @@ func (p *Proxy) open(ctx context.Context, ways ...direction) bool {
 	}
 }
 
-func (p *Proxy) speed() (time.Duration, float64) {
+func (p *Proxy) delayAndRate() (time.Duration, float64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.delay, p.rate

@@ -12,11 +12,11 @@ import (
 func (p *Process) Kill() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
-	return p.kill()
+	return p.killLocked()
 }
 
-func (p *Process) kill() error {
-	exited, err := p.signal("kill", syscall.SIGKILL, true)
+func (p *Process) killLocked() error {
+	exited, err := p.sendSignal("kill", syscall.SIGKILL, true)
 	if err != nil {
 		return err
 	}
@@ -28,12 +28,12 @@ func (p *Process) kill() error {
 
 // ExpectExit calls cause, which must make the process exit, and waits up to the given duration for
 // the process to be reaped. The exit is recorded as requested.
-func (p *Process) Expect(within time.Duration, cause func() error) error {
+func (p *Process) ExpectExit(within time.Duration, cause func() error) error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
 	p.mu.Lock()
 	alive, exited := p.status.State.Alive(), p.exited
-	p.asked = p.asked || alive
+	p.exitRequested = p.exitRequested || alive
 	p.mu.Unlock()
 	if !alive {
 		return fmt.Errorf("wait for the end of %s: %w", p.cfg.Name, ErrNotRunning)
@@ -45,7 +45,7 @@ func (p *Process) Expect(within time.Duration, cause func() error) error {
 	}
 	if err != nil {
 		p.mu.Lock()
-		p.asked = false
+		p.exitRequested = false
 		p.mu.Unlock()
 	}
 	return err
@@ -56,22 +56,22 @@ func (p *Process) Expect(within time.Duration, cause func() error) error {
 func (p *Process) Stop() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
-	return p.stop()
+	return p.stopLocked()
 }
 
-func (p *Process) stop() error {
-	exited, err := p.signal("stop", syscall.SIGTERM, true)
+func (p *Process) stopLocked() error {
+	exited, err := p.sendSignal("stop", syscall.SIGTERM, true)
 	if err != nil {
 		return err
 	}
 	if p.Status().State == StatePaused {
-		_, _ = p.signal("continue", syscall.SIGCONT, true) // the process may have exited already
+		_, _ = p.sendSignal("continue", syscall.SIGCONT, true) // the process may have exited already
 	}
 	if waitFor(exited, p.cfg.StopTimeout) {
 		return nil
 	}
 	p.cfg.Logger.Warn("process did not stop in time and is killed", "process", p.cfg.Name, "timeout", p.cfg.StopTimeout)
-	if err := p.kill(); !errors.Is(err, ErrNotRunning) {
+	if err := p.killLocked(); !errors.Is(err, ErrNotRunning) {
 		return err
 	}
 	waitFor(exited, killWait) // the process just exited; wait for the status update
@@ -82,10 +82,10 @@ func (p *Process) stop() error {
 func (p *Process) Pause() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
-	if _, err := p.signal("pause", syscall.SIGSTOP, false); err != nil {
+	if _, err := p.sendSignal("pause", syscall.SIGSTOP, false); err != nil {
 		return err
 	}
-	p.changeAlive("", StatePaused)
+	p.setStateIfAlive("", StatePaused)
 	return nil
 }
 
@@ -96,10 +96,10 @@ func (p *Process) Resume() error {
 	if p.Status().State != StatePaused {
 		return fmt.Errorf("resume %s: %w", p.cfg.Name, ErrNotPaused)
 	}
-	if _, err := p.signal("resume", syscall.SIGCONT, false); err != nil {
+	if _, err := p.sendSignal("resume", syscall.SIGCONT, false); err != nil {
 		return err
 	}
-	p.changeAlive(StatePaused, StateRunning)
+	p.setStateIfAlive(StatePaused, StateRunning)
 	return nil
 }
 
@@ -112,26 +112,26 @@ func (p *Process) IgnoreOutput() error {
 	if !s.State.Alive() {
 		return fmt.Errorf("ignore the output of %s: %w", p.cfg.Name, ErrNotRunning)
 	}
-	if err := narrow(s.PID); err != nil {
+	if err := shrinkOutputPipes(s.PID); err != nil {
 		return fmt.Errorf("ignore the output of %s: %w", p.cfg.Name, err)
 	}
-	p.log.hold(true)
+	p.log.setBlocked(true)
 	return nil
 }
 
 // ReadOutput undoes [Process.IgnoreOutput].
-func (p *Process) ReadOutput() { p.log.hold(false) }
+func (p *Process) ReadOutput() { p.log.setBlocked(false) }
 
 // Restart stops the process if it is running, and then starts it.
 func (p *Process) Restart() error {
 	p.op <- struct{}{}
 	defer func() { <-p.op }()
 	if p.Status().State.Alive() {
-		if err := p.stop(); err != nil {
+		if err := p.stopLocked(); err != nil {
 			return err
 		}
 	}
-	return p.start()
+	return p.startLocked()
 }
 
 // Close stops the process like [Process.Stop] and prevents further starts. Repeated calls do
@@ -149,7 +149,7 @@ func (p *Process) Close() error {
 	}
 	var err error
 	if alive {
-		if err = p.stop(); errors.Is(err, ErrNotRunning) { // the process exited concurrently
+		if err = p.stopLocked(); errors.Is(err, ErrNotRunning) { // the process exited concurrently
 			err = nil
 			waitFor(exited, killWait)
 		}
@@ -162,14 +162,14 @@ func (p *Process) Close() error {
 
 // sendSignal sends sig to the process group of the child. The returned channel is closed when the
 // child is reaped. If the group no longer exists, the error is ErrNotRunning.
-func (p *Process) signal(verb string, sig syscall.Signal, ends bool) (exited <-chan struct{}, err error) {
+func (p *Process) sendSignal(verb string, sig syscall.Signal, ends bool) (exited <-chan struct{}, err error) {
 	p.mu.Lock()
 	if !p.status.State.Alive() {
 		p.mu.Unlock()
 		return nil, fmt.Errorf("%s %s: %w", verb, p.cfg.Name, ErrNotRunning)
 	}
 	pid, ch := p.status.PID, p.exited
-	p.asked = p.asked || ends
+	p.exitRequested = p.exitRequested || ends
 	p.mu.Unlock()
 	if ends {
 		p.ReadOutput() // blocked output would delay the exit

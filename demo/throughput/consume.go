@@ -14,15 +14,15 @@ import (
 const fillWindow = 256
 
 // fillQueue sends n messages to a queue and waits for their receipts.
-func fill(ctx context.Context, t Target, queue string, body []byte, n int) error {
-	result := newTally()
-	p, err := newProducer(ctx, t, []string{queue}, body, fillWindow, func(time.Duration) {}, result.failed)
+func fillQueue(ctx context.Context, t Target, queue string, body []byte, n int) error {
+	result := newRecorder()
+	p, err := newProducer(ctx, t, []string{queue}, body, fillWindow, func(time.Duration) {}, result.recordError)
 	if err != nil {
 		return err
 	}
 	defer p.c.Close()
 	p.run(ctx, n)
-	if err := errors.Join(ctx.Err(), result.failure()); err != nil {
+	if err := errors.Join(ctx.Err(), result.firstError()); err != nil {
 		return fmt.Errorf("fill queue %s: %w", queue, err)
 	}
 	return nil
@@ -30,7 +30,7 @@ func fill(ctx context.Context, t Target, queue string, body []byte, n int) error
 
 // startConsumer starts a consumer that acknowledges each message individually. It calls on with the
 // latency of each confirmed ACK, and fail with each error.
-func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (link, error) {
+func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on func(time.Duration), fail func(error)) (brokerConn, error) {
 	c, err := connect(ctx, t)
 	if err != nil {
 		return nil, err
@@ -50,13 +50,13 @@ func startConsumer(ctx context.Context, t Target, queue string, prefetch int, on
 }
 
 // measureConsume measures how fast the consumers of a workload empty a filled queue.
-func consume(ctx context.Context, cfg Config, t Target, w Workload, queue string) (Sample, error) {
+func measureConsume(ctx context.Context, cfg Config, t Target, w Workload, queue string) (Sample, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	result := newTally()
+	result := newRecorder()
 	var n atomic.Int64
 	done, failed := make(chan struct{}), make(chan struct{}, 1)
-	cpu, err := processorTime(t.PIDs)
+	cpu, err := cpuTime(t.PIDs)
 	if err != nil {
 		return Sample{}, err
 	}
@@ -64,12 +64,12 @@ func consume(ctx context.Context, cfg Config, t Target, w Workload, queue string
 	began := time.Now()
 	for range w.Consumers {
 		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, func(took time.Duration) {
-			result.confirmed(took)
+			result.recordLatency(took)
 			if n.Add(1) == int64(cfg.Backlog) {
 				close(done)
 			}
 		}, func(err error) {
-			result.failed(err)
+			result.recordError(err)
 			select {
 			case failed <- struct{}{}:
 			default:
@@ -86,29 +86,29 @@ func consume(ctx context.Context, cfg Config, t Target, w Workload, queue string
 	case <-ctx.Done():
 	}
 	took := time.Since(began)
-	after, err := processorTime(t.PIDs)
-	return result.sample(took, after-cpu), errors.Join(err, result.failure(), ctx.Err())
+	after, err := cpuTime(t.PIDs)
+	return result.toSample(took, after-cpu), errors.Join(err, result.firstError(), ctx.Err())
 }
 
 // drainTimeout limits the time to empty a queue after a measurement.
-const drainPatience = 2 * time.Minute
+const drainTimeout = 2 * time.Minute
 
 // drainQueue empties a queue, so that its messages do not affect the next measurement.
-func drain(ctx context.Context, t Target, queue string, left *atomic.Int64, consuming bool) error {
-	ctx, cancel := context.WithTimeout(ctx, drainPatience)
+func drainQueue(ctx context.Context, t Target, queue string, left *atomic.Int64, consuming bool) error {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	result := newTally()
+	result := newRecorder()
 	if !consuming {
-		c, err := startConsumer(ctx, t, queue, 1000, func(time.Duration) { left.Add(-1) }, result.failed)
+		c, err := startConsumer(ctx, t, queue, 1000, func(time.Duration) { left.Add(-1) }, result.recordError)
 		if err != nil {
 			return err
 		}
 		defer c.Close()
 	}
-	for left.Load() > 0 && result.failure() == nil {
+	for left.Load() > 0 && result.firstError() == nil {
 		if !sleep.For(ctx, 5*time.Millisecond) {
 			return fmt.Errorf("empty queue %s: %d messages are left: %w", queue, left.Load(), ctx.Err())
 		}
 	}
-	return result.failure()
+	return result.firstError()
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // cpuTime returns the total user and system CPU time of the processes.
-func processorTime(pids []int) (time.Duration, error) {
+func cpuTime(pids []int) (time.Duration, error) {
 	var sum time.Duration
 	for _, pid := range pids {
 		p, err := procfs.NewProc(pid)

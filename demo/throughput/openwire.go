@@ -14,14 +14,14 @@ import (
 
 // openWireConn behaves like a JMS client with a failover: URI, so the broker deduplicates its
 // messages by ID. It requests a response wherever the STOMP client requests a receipt.
-type openWireLink struct {
+type openWireConn struct {
 	*openwireclient.Client
 	sent  int64
 	acked atomic.Pointer[func(time.Duration, error)] // ACK callback; nil until consume is called
 }
 
-func connectOpenWire(ctx context.Context, at client.Config) (_ link, err error) {
-	l := &openWireLink{}
+func connectOpenWire(ctx context.Context, at client.Config) (_ brokerConn, err error) {
+	l := &openWireConn{}
 	cfg := openwireclient.Config{Login: at.Login, Passcode: at.Passcode, Deliver: l.acknowledge}
 	if at.Secure {
 		cfg.TLS = cmp.Or(at.TLS, &tls.Config{})
@@ -38,7 +38,7 @@ func connectOpenWire(ctx context.Context, at client.Config) (_ link, err error) 
 	return l, nil
 }
 
-func (l *openWireLink) send(_ context.Context, queue string, body []byte, done func(error)) error {
+func (l *openWireConn) send(_ context.Context, queue string, body []byte, done func(error)) error {
 	l.sent++
 	p := l.ProducerID(1)
 	return l.Tell(&openwire.Message{
@@ -48,7 +48,7 @@ func (l *openWireLink) send(_ context.Context, queue string, body []byte, done f
 	}, done)
 }
 
-func (l *openWireLink) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
+func (l *openWireConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
 	l.acked.Store(&done)
 	go func() { // report a lost connection even if no ACK is pending
 		<-l.Done()
@@ -58,7 +58,7 @@ func (l *openWireLink) consume(ctx context.Context, queue string, prefetch int, 
 		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}})
 }
 
-func (l *openWireLink) acknowledge(d *openwire.MessageDispatch) {
+func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {
 	done, began := l.acked.Load(), time.Now()
 	if done == nil || d.Message == nil {
 		return

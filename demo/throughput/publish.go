@@ -12,7 +12,7 @@ import (
 )
 
 // recorder counts confirmed operations and records their latency while running is true.
-type tally struct {
+type recorder struct {
 	running atomic.Bool
 	n       atomic.Int64
 
@@ -21,11 +21,11 @@ type tally struct {
 	err     error
 }
 
-func newTally() *tally {
-	return &tally{latency: hdrhistogram.New(1, int64(time.Minute/time.Microsecond), 2)}
+func newRecorder() *recorder {
+	return &recorder{latency: hdrhistogram.New(1, int64(time.Minute/time.Microsecond), 2)}
 }
 
-func (t *tally) confirmed(took time.Duration) {
+func (t *recorder) recordLatency(took time.Duration) {
 	if !t.running.Load() {
 		return
 	}
@@ -35,7 +35,7 @@ func (t *tally) confirmed(took time.Duration) {
 	_ = t.latency.RecordValue(min(max(took.Microseconds(), 1), int64(time.Minute/time.Microsecond)))
 }
 
-func (t *tally) failed(err error) {
+func (t *recorder) recordError(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.err == nil {
@@ -43,14 +43,14 @@ func (t *tally) failed(err error) {
 	}
 }
 
-func (t *tally) failure() error {
+func (t *recorder) firstError() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.err
 }
 
 // randomPayload returns an incompressible message body.
-func payload(size int) []byte {
+func randomPayload(size int) []byte {
 	b := make([]byte, size)
 	r := rand.NewChaCha8([32]byte{1})
 	_, _ = r.Read(b) // ChaCha8.Read never fails
@@ -60,12 +60,12 @@ func payload(size int) []byte {
 // producer sends to its queues round-robin over its own connection, with a bounded number of
 // unconfirmed sends.
 type producer struct {
-	c      link
-	queues []string
-	body   []byte
-	window chan struct{}
-	on     func(time.Duration) // called with the latency of each receipt
-	fail   func(error)
+	c         brokerConn
+	queues    []string
+	body      []byte
+	window    chan struct{}
+	onReceipt func(time.Duration) // called with the latency of each receipt
+	onError   func(error)
 }
 
 func newProducer(ctx context.Context, t Target, queues []string, body []byte, window int, on func(time.Duration), fail func(error)) (*producer, error) {
@@ -73,7 +73,7 @@ func newProducer(ctx context.Context, t Target, queues []string, body []byte, wi
 	if err != nil {
 		return nil, err
 	}
-	return &producer{c: c, queues: queues, body: body, window: make(chan struct{}, window), on: on, fail: fail}, nil
+	return &producer{c: c, queues: queues, body: body, window: make(chan struct{}, window), onReceipt: on, onError: fail}, nil
 }
 
 // run sends until ctx is cancelled or it has sent limit messages; 0 means no limit. It then waits
@@ -93,14 +93,14 @@ func (p *producer) run(ctx context.Context, limit int) {
 			defer wg.Done()
 			<-p.window
 			if err != nil {
-				p.fail(err)
+				p.onError(err)
 				return
 			}
-			p.on(time.Since(began))
+			p.onReceipt(time.Since(began))
 		})
 		if err != nil {
 			wg.Done()
-			p.fail(fmt.Errorf("publish: %w", err))
+			p.onError(fmt.Errorf("publish: %w", err))
 			return
 		}
 	}

@@ -24,7 +24,7 @@ const (
 // when Raw returns.
 func Raw(ctx context.Context, command []string, dir string, size, writers int, d time.Duration) (float64, error) {
 	batch := make([]byte, writers*(size+rawFrame))
-	if len(batch) > rawFile {
+	if len(batch) > rawFileSize {
 		return 0, fmt.Errorf("throughput: %d messages of %d bytes are more than the raw limit is measured with", writers, size)
 	}
 	leader, err := startRaw(ctx, command, dir, rawReplicas-1)

@@ -45,7 +45,7 @@ func (s Series) Rate() (low, median, high float64) {
 }
 
 // medianSample returns the sample with the median rate.
-func (s Series) middle() Sample {
+func (s Series) medianSample() Sample {
 	if len(s.Samples) == 0 {
 		return Sample{}
 	}
@@ -54,7 +54,7 @@ func (s Series) middle() Sample {
 }
 
 // maxLatency returns the highest latency of all rounds.
-func (s Series) longest() (d time.Duration) {
+func (s Series) maxLatency() (d time.Duration) {
 	for _, x := range s.Samples {
 		d = max(d, x.Max)
 	}
@@ -62,7 +62,7 @@ func (s Series) longest() (d time.Duration) {
 }
 
 // ratioTo returns the median rate of s divided by that of other, or 0 if other has no samples.
-func (s Series) against(other Series) float64 {
+func (s Series) ratioTo(other Series) float64 {
 	_, m, _ := s.Rate()
 	_, o, _ := other.Rate()
 	if o == 0 {
@@ -71,7 +71,7 @@ func (s Series) against(other Series) float64 {
 	return m / o
 }
 
-func (r Row) line() string {
+func (r Row) progressLine() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d bytes:", r.Workload, r.Size)
 	for _, t := range r.Targets {
@@ -91,11 +91,11 @@ func (r Report) Text() string {
 	for _, row := range r.Rows {
 		for i, t := range row.Targets {
 			low, median, high := t.Rate()
-			m := t.middle()
+			m := t.medianSample()
 			fmt.Fprintf(w, "%s\t%d\t%s\t%.0f\t%.0f\t%.0f\t%v\t%v\t%v\t%v\t%s\t%s\t%s\n", row.Workload, row.Size, t.Name, low, median, high,
-				m.P50, m.P99, m.P999, t.longest(), known(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0),
-				known(fmt.Sprintf("%.0f %%", 100*t.against(row.Raw)), len(row.Raw.Samples) > 0),
-				known(fmt.Sprintf("x %.2f", t.against(row.Targets[0])), i > 0))
+				m.P50, m.P99, m.P999, t.maxLatency(), valueOrDash(m.PerMsg.Round(time.Microsecond).String(), m.PerMsg > 0),
+				valueOrDash(fmt.Sprintf("%.0f %%", 100*t.ratioTo(row.Raw)), len(row.Raw.Samples) > 0),
+				valueOrDash(fmt.Sprintf("x %.2f", t.ratioTo(row.Targets[0])), i > 0))
 		}
 		if len(row.Raw.Samples) > 0 {
 			low, median, high := row.Raw.Rate()
@@ -106,7 +106,7 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-func known(s string, is bool) string {
+func valueOrDash(s string, is bool) string {
 	if !is {
 		return "-"
 	}
@@ -137,7 +137,7 @@ func (r Report) MarshalJSON() ([]byte, error) {
 	}
 	convert := func(s Series, raw Series) series {
 		_, m, _ := s.Rate()
-		out := series{Name: s.Name, Median: m, OfRaw: s.against(raw)}
+		out := series{Name: s.Name, Median: m, OfRaw: s.ratioTo(raw)}
 		for _, x := range s.Samples {
 			out.Rounds = append(out.Rounds, sample{x.Rate, x.P50.Microseconds(), x.P99.Microseconds(), x.P999.Microseconds(), x.Max.Microseconds(),
 				float64(x.PerMsg) / float64(time.Microsecond)})

@@ -35,7 +35,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	r := Report{For: cfg.For, Rounds: cfg.Rounds}
 	for _, size := range cfg.Sizes {
 		for _, name := range cfg.Workloads {
-			w, _ := find(name)
+			w, _ := findWorkload(name)
 			row := Row{Workload: name, Size: size}
 			for round := range cfg.Rounds {
 				if err := measureRound(ctx, cfg, w, size, round, &row); err != nil {
@@ -43,7 +43,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 				}
 			}
 			r.Rows = append(r.Rows, row)
-			cfg.Progress(row.line())
+			cfg.Progress(row.progressLine())
 		}
 	}
 	return r, nil
@@ -53,7 +53,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, row *Row) error {
 	for i, t := range cfg.Targets {
 		queue := fmt.Sprintf("bench.%s.%d.%d.%d", w.Name, size, os.Getpid(), round)
-		s, err := measure(ctx, cfg, t, w, size, queue)
+		s, err := measureTarget(ctx, cfg, t, w, size, queue)
 		if err != nil {
 			return fmt.Errorf("measure %s on %s: %w", w.Name, t.Name, err)
 		}
@@ -75,56 +75,56 @@ func measureRound(ctx context.Context, cfg Config, w Workload, size, round int, 
 }
 
 // measureTarget runs a workload against one broker and leaves the queue empty.
-func measure(ctx context.Context, cfg Config, t Target, w Workload, size int, queue string) (Sample, error) {
-	body := payload(size)
-	queues, queue := w.queues(queue)
+func measureTarget(ctx context.Context, cfg Config, t Target, w Workload, size int, queue string) (Sample, error) {
+	body := randomPayload(size)
+	queues, queue := w.queueNames(queue)
 	if w.Producers == 0 {
-		if err := fill(ctx, t, queue, body, cfg.Backlog); err != nil {
+		if err := fillQueue(ctx, t, queue, body, cfg.Backlog); err != nil {
 			return Sample{}, err
 		}
-		return consume(ctx, cfg, t, w, queue)
+		return measureConsume(ctx, cfg, t, w, queue)
 	}
-	result := newTally()
+	result := newRecorder()
 	var left atomic.Int64 // messages sent but not yet consumed
 	sent := func(took time.Duration) {
 		left.Add(1)
 		if w.Consumers == 0 {
-			result.confirmed(took)
+			result.recordLatency(took)
 		}
 	}
 	acked := func(took time.Duration) {
 		left.Add(-1)
 		if w.Consumers > 0 {
-			result.confirmed(took)
+			result.recordLatency(took)
 		}
 	}
-	consumers := make([]link, 0, w.Consumers)
+	consumers := make([]brokerConn, 0, w.Consumers)
 	defer func() {
 		for _, c := range consumers {
 			c.Close()
 		}
 	}()
 	for range w.Consumers {
-		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, acked, result.failed)
+		c, err := startConsumer(ctx, t, queue, cfg.Prefetch, acked, result.recordError)
 		if err != nil {
 			return Sample{}, err
 		}
 		consumers = append(consumers, c)
 	}
-	s, err := publish(ctx, cfg, t, w, queues, body, result, sent)
+	s, err := measurePublish(ctx, cfg, t, w, queues, body, result, sent)
 	if err != nil {
 		return s, err
 	}
-	return s, drain(ctx, t, queue, &left, len(consumers) > 0)
+	return s, drainQueue(ctx, t, queue, &left, len(consumers) > 0)
 }
 
 // measurePublish starts the producers and measures after the warm-up.
-func publish(ctx context.Context, cfg Config, t Target, w Workload, queues []string, body []byte, result *tally, sent func(time.Duration)) (Sample, error) {
+func measurePublish(ctx context.Context, cfg Config, t Target, w Workload, queues []string, body []byte, result *recorder, sent func(time.Duration)) (Sample, error) {
 	sending, stop := context.WithCancel(ctx)
 	defer stop()
 	var wg sync.WaitGroup
 	for range w.Producers {
-		p, err := newProducer(ctx, t, queues, body, w.Window, sent, result.failed)
+		p, err := newProducer(ctx, t, queues, body, w.Window, sent, result.recordError)
 		if err != nil {
 			return Sample{}, err
 		}
@@ -138,12 +138,12 @@ func publish(ctx context.Context, cfg Config, t Target, w Workload, queues []str
 	if !sleep.For(ctx, min(warmUpMax, cfg.For)) {
 		return Sample{}, ctx.Err()
 	}
-	return clock(ctx, cfg.For, t, result)
+	return sampleFor(ctx, cfg.For, t, result)
 }
 
 // sampleFor enables the recorder for d and returns the resulting sample.
-func clock(ctx context.Context, d time.Duration, t Target, result *tally) (Sample, error) {
-	cpu, err := processorTime(t.PIDs)
+func sampleFor(ctx context.Context, d time.Duration, t Target, result *recorder) (Sample, error) {
+	cpu, err := cpuTime(t.PIDs)
 	if err != nil {
 		return Sample{}, err
 	}
@@ -152,14 +152,14 @@ func clock(ctx context.Context, d time.Duration, t Target, result *tally) (Sampl
 	ok := sleep.For(ctx, d)
 	result.running.Store(false)
 	took := time.Since(began)
-	after, err := processorTime(t.PIDs)
+	after, err := cpuTime(t.PIDs)
 	if !ok {
 		err = ctx.Err()
 	}
-	return result.sample(took, after-cpu), errors.Join(err, result.failure())
+	return result.toSample(took, after-cpu), errors.Join(err, result.firstError())
 }
 
-func (t *tally) sample(took, cpu time.Duration) Sample {
+func (t *recorder) toSample(took, cpu time.Duration) Sample {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := t.n.Load()

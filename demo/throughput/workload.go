@@ -25,7 +25,7 @@ type Workload struct {
 
 // queueNames returns the queues to which the workload sends, and a name or wildcard that matches
 // all of them.
-func (w Workload) queues(name string) (each []string, all string) {
+func (w Workload) queueNames(name string) (each []string, all string) {
 	if w.Queues == 0 {
 		return []string{name}, name
 	}
@@ -57,7 +57,7 @@ func Names() []string {
 	return names
 }
 
-func find(name string) (Workload, error) {
+func findWorkload(name string) (Workload, error) {
 	i := slices.IndexFunc(workloads, func(w Workload) bool { return w.Name == name })
 	if i < 0 {
 		return Workload{}, fmt.Errorf("%w: %q; there are %s", ErrWorkload, name, strings.Join(Names(), ", "))
@@ -125,7 +125,7 @@ func (c Config) Validate() error {
 		return errors.New("throughput: no broker to measure")
 	}
 	for _, name := range c.Workloads {
-		if _, err := find(name); err != nil {
+		if _, err := findWorkload(name); err != nil {
 			return err
 		}
 	}

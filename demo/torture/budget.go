@@ -61,8 +61,8 @@ func newBudget(nodes int) *budget {
 	return &budget{limit: (nodes - 1) / 2, damaged: map[string]*damagedNode{}, copies: map[string]*dirCopy{}}
 }
 
-// damages reports whether a fault counts against the budget.
-func damages(fault string) bool {
+// isDamaging reports whether a fault counts against the budget.
+func isDamaging(fault string) bool {
 	v, _ := cluster.FindVerb(fault)
 	return v.Damages
 }
@@ -73,7 +73,7 @@ func (b *budget) check(fault, node string) error {
 	switch {
 	case fault == "copy-dir" && d != nil: // a rollback would restore damage that is no longer tracked
 		return errors.New("the node has an unrepaired storage fault")
-	case !damages(fault):
+	case !isDamaging(fault):
 		return nil
 	case d == nil && len(b.damaged) >= b.limit:
 		return fmt.Errorf("only a minority of the nodes may be damaged; unrepaired: %s", b)
@@ -93,7 +93,7 @@ func (b *budget) record(fault, node string, damage []storagefault.Damage) {
 	case "roll-back-dir":
 		delete(b.copies, node)
 	}
-	if !damages(fault) {
+	if !isDamaging(fault) {
 		return
 	}
 	d := b.damaged[node]

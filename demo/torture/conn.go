@@ -15,41 +15,41 @@ import (
 const (
 	dialEvery = 50 * time.Millisecond
 	// receiptTimeout is how long a client waits for a receipt before it closes the connection.
-	patience = 5 * time.Second
+	receiptTimeout = 5 * time.Second
 )
 
 // conn is a STOMP connection with its number in the history.
 type conn struct {
 	*client.Conn
-	number  int
-	leaving atomic.Bool // the client has started to disconnect
+	number        int
+	disconnecting atomic.Bool // the client has started to disconnect
 }
 
 type header = stomp.Header
 
 // dial connects to the current leader, and retries until ctx is cancelled. clientID may be empty.
 func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
-	c, err := client.Connect(ctx, client.Config{Addresses: w.addresses, ClientID: clientID, HeartBeat: -1, ReceiptTimeout: patience,
+	c, err := client.Connect(ctx, client.Config{Addresses: w.addresses, ClientID: clientID, HeartBeat: -1, ReceiptTimeout: receiptTimeout,
 		InitialReconnectDelay: dialEvery, MaxReconnectDelay: dialEvery})
 	if err != nil {
 		return nil, err
 	}
-	return &conn{Conn: c, number: w.rec.connection(c.Software())}, nil
+	return &conn{Conn: c, number: w.rec.addConnection(c.Software())}, nil
 }
 
-func frame(command string, body []byte, headers []header) *stomp.Frame {
+func newFrame(command string, body []byte, headers []header) *stomp.Frame {
 	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // clipped, because each attempt appends headers
 }
 
 // sendAsync sends a frame without waiting for its receipt.
-func (c *conn) tell(command string, body []byte, headers ...header) {
-	_ = c.Tell(context.Background(), frame(command, body, headers)) // a failure surfaces in the next request
+func (c *conn) sendAsync(command string, body []byte, headers ...header) {
+	_ = c.Tell(context.Background(), newFrame(command, body, headers)) // a failure surfaces in the next request
 }
 
 // request sends a frame and waits for its receipt. If no response arrives, it closes the connection
 // and returns InDoubt. The error is nil only if the outcome is Done.
-func (c *conn) ask(command string, body []byte, headers ...header) (history.Outcome, error) {
-	err := c.Ask(context.Background(), frame(command, body, headers))
+func (c *conn) request(command string, body []byte, headers ...header) (history.Outcome, error) {
+	err := c.Ask(context.Background(), newFrame(command, body, headers))
 	switch {
 	case err == nil:
 		return history.Done, nil

@@ -14,17 +14,17 @@ import (
 // consumer receives from one queue or subscription, and reconnects at random. It is not safe for
 // concurrent use.
 type consumer struct {
-	w    *workers
-	rng  *rand.Rand
-	from string // destination to subscribe to
-	sub  *history.Subscription
-	auto bool // use auto-acknowledge mode
-	nack int  // percentage of messages to reject with a NACK
-	move int  // percentage of messages to acknowledge and forward in one transaction
+	w              *workers
+	rng            *rand.Rand
+	from           string // destination to subscribe to
+	sub            *history.Subscription
+	auto           bool // use auto-acknowledge mode
+	nackPercent    int  // percentage of messages to reject with a NACK
+	forwardPercent int  // percentage of messages to acknowledge and forward in one transaction
 }
 
 // unacked is a delivery that the consumer has not yet acknowledged.
-type unsettled struct {
+type unacked struct {
 	ack header
 	d   *history.Delivery
 }
@@ -32,7 +32,7 @@ type unsettled struct {
 // prefetchMax is the largest prefetch limit that a consumer chooses.
 const prefetchMax = 100
 
-func (c *consumer) place() string {
+func (c *consumer) placeName() string {
 	if c.sub != nil {
 		return c.sub.Name
 	}
@@ -43,7 +43,7 @@ func (c *consumer) place() string {
 func (c *consumer) runConsume(load context.Context) {
 	for load.Err() == nil {
 		life, cancel := context.WithTimeout(load, time.Duration(100+c.rng.IntN(8000))*time.Millisecond)
-		c.live(load, life, false)
+		c.runConnection(load, life, false)
 		cancel()
 		if c.rng.IntN(3) == 0 {
 			sleep.For(load, time.Duration(c.rng.IntN(2000))*time.Millisecond)
@@ -54,28 +54,28 @@ func (c *consumer) runConsume(load context.Context) {
 // runDrain acknowledges every message until ctx is cancelled.
 func (c *consumer) runDrain(ctx context.Context) {
 	for ctx.Err() == nil {
-		c.live(ctx, ctx, true)
+		c.runConnection(ctx, ctx, true)
 	}
 }
 
 // runConnection connects, consumes and disconnects once. dialCtx limits the connection attempt, and
 // life limits the consumption. If draining is set, the consumer acknowledges every message.
-func (c *consumer) live(patient, life context.Context, calm bool) {
+func (c *consumer) runConnection(dialCtx, life context.Context, draining bool) {
 	clientID := ""
 	if c.sub != nil && c.sub.Durable {
 		clientID = c.sub.Name
 	}
-	cn, err := c.w.dial(patient, clientID)
+	cn, err := c.w.dial(dialCtx, clientID)
 	if err != nil {
 		return
 	}
-	in := make(chan unsettled, prefetchMax)
-	place := c.place()
+	in := make(chan unacked, prefetchMax)
+	place := c.placeName()
 	var given []*history.Settlement // implicit ACKs in auto mode
 	cn.Start(func(f *stomp.Frame) {
-		u := unsettled{header{Name: "id", Value: f.Get("ack")}, c.w.rec.delivered(place, cn, f)}
+		u := unacked{header{Name: "id", Value: f.Get("ack")}, c.w.rec.addDelivery(place, cn, f)}
 		if c.auto {
-			u.d.Settled = []*history.Settlement{{Operation: c.w.rec.operation(cn), Auto: true}}
+			u.d.Settled = []*history.Settlement{{Operation: c.w.rec.beginOperation(cn), Auto: true}}
 			given = append(given, u.d.Settled[0])
 		}
 		select {
@@ -87,19 +87,19 @@ func (c *consumer) live(patient, life context.Context, calm bool) {
 	switch {
 	case c.auto:
 		mode = "auto"
-	case !calm && c.rng.IntN(4) == 0:
+	case !draining && c.rng.IntN(4) == 0:
 		mode = "client"
 	}
-	if !c.subscribe(cn, mode, calm) {
+	if !c.subscribe(cn, mode, draining) {
 		cn.Close()
-		c.w.rec.lost(place)
-		sleep.For(patient, dialEvery)
+		c.w.rec.addLoss(place)
+		sleep.For(dialCtx, dialEvery)
 		return
 	}
 	for settling := true; settling; {
 		select {
 		case u := <-in:
-			settling = c.auto || c.settle(cn, u, in, mode, calm)
+			settling = c.auto || c.handleDelivery(cn, u, in, mode, draining)
 		case <-cn.Done():
 			settling = false
 		case <-life.Done():
@@ -107,45 +107,45 @@ func (c *consumer) live(patient, life context.Context, calm bool) {
 		}
 	}
 	// In auto mode, a confirmed DISCONNECT confirms the implicit ACKs of all earlier deliveries.
-	if goodbye := c.leave(cn); goodbye.Outcome == history.Done {
+	if disconnectOp := c.disconnect(cn); disconnectOp.Outcome == history.Done {
 		for _, s := range given {
-			if s.Began < goodbye.Began {
-				s.Ended, s.Outcome = goodbye.Ended, history.Done
+			if s.Began < disconnectOp.Began {
+				s.Ended, s.Outcome = disconnectOp.Ended, history.Done
 			}
 		}
 	}
 }
 
-func (c *consumer) subscribe(cn *conn, mode string, calm bool) bool {
+func (c *consumer) subscribe(cn *conn, mode string, draining bool) bool {
 	prefetch := 1 + c.rng.IntN(prefetchMax)
 	headers := []header{{Name: "id", Value: "s"}, {Name: "destination", Value: c.from}, {Name: "ack", Value: mode},
 		{Name: "activemq.prefetchSize", Value: strconv.Itoa(prefetch)}}
 	if c.sub != nil && c.sub.Durable {
 		headers = append(headers, header{Name: "activemq.subscriptionName", Value: c.sub.Name})
 	}
-	made := c.w.rec.operation(cn)
-	outcome, err := cn.ask(stomp.CmdSubscribe, nil, headers...)
-	c.w.rec.end(&made, outcome)
+	made := c.w.rec.beginOperation(cn)
+	outcome, err := cn.request(stomp.CmdSubscribe, nil, headers...)
+	c.w.rec.endOperation(&made, outcome)
 	if outcome == history.Refused {
-		c.w.refused(err)
+		c.w.countRefusal(err)
 	}
 	if c.sub != nil {
-		c.w.rec.made(c.sub, made)
+		c.w.rec.addSubscribeAttempt(c.sub, made)
 	}
 	return outcome == history.Done
 }
 
 // handleDelivery acknowledges, rejects, forwards or abandons a message at random. It returns false
 // if the consumer should disconnect.
-func (c *consumer) settle(cn *conn, u unsettled, in chan unsettled, mode string, calm bool) bool {
+func (c *consumer) handleDelivery(cn *conn, u unacked, in chan unacked, mode string, draining bool) bool {
 	n := c.rng.IntN(100)
 	switch {
-	case calm:
-		return c.conclude(cn, stomp.CmdAck, u.ack, u.d)
-	case n < c.nack && mode != "client":
-		return c.conclude(cn, stomp.CmdNack, u.ack, u.d)
-	case n < c.nack+c.move:
-		return c.sendOn(cn, u)
+	case draining:
+		return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.d)
+	case n < c.nackPercent && mode != "client":
+		return c.sendSettlement(cn, stomp.CmdNack, u.ack, u.d)
+	case n < c.nackPercent+c.forwardPercent:
+		return c.forwardInTransaction(cn, u)
 	case n > 97: // disconnect without acknowledging
 		return false
 	}
@@ -161,62 +161,62 @@ func (c *consumer) settle(cn *conn, u unsettled, in chan unsettled, mode string,
 			break
 		}
 	}
-	return c.conclude(cn, stomp.CmdAck, u.ack, all...)
+	return c.sendSettlement(cn, stomp.CmdAck, u.ack, all...)
 }
 
 // sendSettlement sends one ACK or NACK frame that covers the deliveries, and reports whether it was
 // confirmed.
-func (c *consumer) conclude(cn *conn, command string, ack header, all ...*history.Delivery) bool {
-	s := &history.Settlement{Operation: c.w.rec.operation(cn), Nack: command == stomp.CmdNack}
+func (c *consumer) sendSettlement(cn *conn, command string, ack header, all ...*history.Delivery) bool {
+	s := &history.Settlement{Operation: c.w.rec.beginOperation(cn), Nack: command == stomp.CmdNack}
 	for _, d := range all {
 		d.Settled = append(d.Settled, s)
 	}
-	outcome, err := cn.ask(command, nil, ack)
-	c.w.rec.end(&s.Operation, outcome)
+	outcome, err := cn.request(command, nil, ack)
+	c.w.rec.endOperation(&s.Operation, outcome)
 	if outcome == history.Refused {
-		c.w.refused(err)
+		c.w.countRefusal(err)
 	}
 	return outcome == history.Done
 }
 
 // forwardInTransaction acknowledges a message and sends new ones in one transaction. If it aborts
 // the transaction, it acknowledges the message separately.
-func (c *consumer) sendOn(cn *conn, u unsettled) bool {
+func (c *consumer) forwardInTransaction(cn *conn, u unacked) bool {
 	p := producer{w: c.w, rng: c.rng}
-	t := c.w.begin(cn)
+	t := c.w.beginTransaction(cn)
 	for range 1 + c.rng.IntN(3) {
-		d := draft{m: &history.Message{To: []string{[]string{p.queue(), attic, topic}[c.rng.IntN(3)]}}}
-		p.fill(&d)
-		c.w.sendIn(t, d)
+		d := draft{m: &history.Message{To: []string{[]string{p.randomQueue(), backlogQueue, topic}[c.rng.IntN(3)]}}}
+		p.addPayload(&d)
+		c.w.sendInTransaction(t, d)
 	}
-	s := &history.Settlement{Operation: c.w.rec.operation(cn), Transaction: t.t}
+	s := &history.Settlement{Operation: c.w.rec.beginOperation(cn), Transaction: t.t}
 	u.d.Settled = append(u.d.Settled, s)
-	cn.tell(stomp.CmdAck, nil, u.ack, t.id)
+	cn.sendAsync(stomp.CmdAck, nil, u.ack, t.id)
 	commit := c.rng.IntN(4) > 0
 	outcome := t.finish(commit)
 	s.Ended, s.Outcome = t.t.Ended, outcome
 	if commit {
 		return outcome == history.Done
 	}
-	return c.conclude(cn, stomp.CmdAck, u.ack, u.d)
+	return c.sendSettlement(cn, stomp.CmdAck, u.ack, u.d)
 }
 
 // disconnect ends the connection in a random way: by closing the socket, with DISCONNECT, or with
 // UNSUBSCRIBE and DISCONNECT.
-func (c *consumer) leave(cn *conn) (goodbye history.Operation) {
+func (c *consumer) disconnect(cn *conn) (disconnectOp history.Operation) {
 	defer cn.Close()
-	goodbye = c.w.rec.operation(cn)
-	cn.leaving.Store(true)
+	disconnectOp = c.w.rec.beginOperation(cn)
+	cn.disconnecting.Store(true)
 	way := c.rng.IntN(4)
 	if way == 1 && (c.sub == nil || !c.sub.Durable) { // UNSUBSCRIBE would delete a durable subscription
-		_, _ = cn.ask(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"})
+		_, _ = cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"})
 	}
 	if way > 0 { // way 0 closes the socket without DISCONNECT
-		outcome, _ := cn.ask(stomp.CmdDisconnect, nil)
-		c.w.rec.end(&goodbye, outcome)
+		outcome, _ := cn.request(stomp.CmdDisconnect, nil)
+		c.w.rec.endOperation(&disconnectOp, outcome)
 	}
-	if goodbye.Outcome != history.Done {
-		c.w.rec.lost(c.place())
+	if disconnectOp.Outcome != history.Done {
+		c.w.rec.addLoss(c.placeName())
 	}
-	return goodbye
+	return disconnectOp
 }

@@ -20,16 +20,16 @@ const observeEvery = 50 * time.Millisecond
 // injectPlan injects each fault at its planned time, or as soon as the previous fault is done. The
 // duration of copy-dir postpones the rest of the plan, because a rollback needs the planned
 // interval after the copy.
-func (r *round) play(load context.Context, plan []cluster.Fault) {
+func (r *round) injectPlan(load context.Context, plan []cluster.Fault) {
 	origin := r.began
 	for _, f := range plan {
-		for r.observe(); time.Since(origin) < f.At && load.Err() == nil; r.observe() {
+		for r.observeCluster(); time.Since(origin) < f.At && load.Err() == nil; r.observeCluster() {
 			sleep.For(load, min(observeEvery, f.At-time.Since(origin)))
 		}
 		if load.Err() != nil {
 			return
 		}
-		r.inject(load, f)
+		r.injectFault(load, f)
 		if f.Name == "copy-dir" {
 			origin = time.Now().Add(-f.At)
 		}
@@ -37,17 +37,17 @@ func (r *round) play(load context.Context, plan []cluster.Fault) {
 }
 
 // injectFault injects one fault, unless it would exceed the fault model.
-func (r *round) inject(ctx context.Context, f cluster.Fault) {
+func (r *round) injectFault(ctx context.Context, f cluster.Fault) {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
-	if damages(f.Name) || f.Name == "copy-dir" {
+	if isDamaging(f.Name) || f.Name == "copy-dir" {
 		node, err := r.c.ResolveNode(ctx, f.Node)
 		if err == nil {
 			err = r.budget.check(f.Name, node)
 		}
 		if err != nil {
 			r.report.Skipped[f.Name]++
-			r.say("%s %s is skipped: %v", f.Name, f.Node, err)
+			r.logf("%s %s is skipped: %v", f.Name, f.Node, err)
 			return
 		}
 		f.Node = node
@@ -55,7 +55,7 @@ func (r *round) inject(ctx context.Context, f cluster.Fault) {
 	node, err := r.c.Inject(ctx, f)
 	damage := r.c.TakeDamage()
 	if err != nil { // an earlier fault has made this one inapplicable
-		r.say("%s %s: %v", f.Name, node, err)
+		r.logf("%s %s: %v", f.Name, node, err)
 		return
 	}
 	r.budget.record(f.Name, node, damage)
@@ -64,28 +64,28 @@ func (r *round) inject(ctx context.Context, f cluster.Fault) {
 	for _, d := range damage {
 		text += "; " + d.Text
 	}
-	r.say("%s", text)
+	r.logf("%s", text)
 }
 
 // observeCluster reports unexpected exits and updates the budget from the cached node statuses.
-func (r *round) observe() {
+func (r *round) observeCluster() {
 	r.reportExits()
 	replicas := healthyReplicas(r.c.Nodes(), r.c.Statuses(), r.c.ReachesZooKeeper)
 	for _, node := range r.budget.update(time.Now(), replicas) {
 		r.report.Repairs++
-		r.say("%s is repaired", node)
+		r.logf("%s is repaired", node)
 	}
 }
 
 func (r *round) reportExits() {
 	for _, exit := range r.c.TakeUnexpectedExits() {
-		r.problem("%s", exit)
+		r.addProblem("%s", exit)
 	}
 }
 
 // recoverCluster undoes all faults and waits until the cluster is healthy and has repaired every
 // storage fault.
-func (r *round) mend(ctx context.Context) {
+func (r *round) recoverCluster(ctx context.Context) {
 	errs := []error{r.c.Resume(""), r.c.Heal("")}
 	if _, err := r.c.Inject(ctx, cluster.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
 		errs = append(errs, err)
@@ -97,11 +97,11 @@ func (r *round) mend(ctx context.Context) {
 	}
 	errs = append(errs, r.c.StartAll())
 	if err := errors.Join(errs...); err != nil {
-		r.problem("mend: %v", err)
+		r.addProblem("mend: %v", err)
 	}
 	began := time.Now()
 	err := r.c.WaitHealthy(ctx)
-	for r.observe(); err == nil && len(r.budget.damaged) > 0; r.observe() {
+	for r.observeCluster(); err == nil && len(r.budget.damaged) > 0; r.observeCluster() {
 		if !sleep.For(ctx, observeEvery) {
 			err = errors.New("the cluster is healthy, but the damage remains")
 		} else {
@@ -110,10 +110,10 @@ func (r *round) mend(ctx context.Context) {
 	}
 	elapsed := time.Since(began).Round(time.Millisecond)
 	if err != nil {
-		r.problem("%v after everything was mended: %v; unrepaired storage faults: %s", elapsed, err, r.budget)
+		r.addProblem("%v after everything was mended: %v; unrepaired storage faults: %s", elapsed, err, r.budget)
 		return
 	}
-	r.say("all is mended, and healthy after %v", elapsed)
+	r.logf("all is mended, and healthy after %v", elapsed)
 }
 
 // removeLeftovers removes unused directory copies and quarantined logs after a
@@ -129,7 +129,7 @@ func (r *round) removeLeftovers() {
 			}
 		}
 		if err := errors.Join(append(errs, err)...); err != nil {
-			r.say("remove the quarantined logs of %s: %v", node, err)
+			r.logf("remove the quarantined logs of %s: %v", node, err)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (p *planner) addStorageFault() {
 	default:
 		p.addStrayFiles()
 	}
-	p.wait(time.Second, 2*time.Second)
+	p.advance(time.Second, 2*time.Second)
 }
 
 // addStaleQuorum adds the fault sequence in which a storage fault could lose confirmed messages. A
@@ -37,81 +37,81 @@ func (p *planner) addStorageFault() {
 func (p *planner) addStaleQuorum() {
 	nodes := p.shuffledNodes()
 	stale, current := nodes[:(p.nodes-1)/2], nodes[(p.nodes-1)/2:]
-	victim, fault := current[0], p.pick(offlineFaults...)
-	p.prepare(fault, victim)
-	absence := p.pick("stop", "kill", "power-loss", "cut")
+	victim, fault := current[0], p.pickOne(offlineFaults...)
+	p.addPrerequisites(fault, victim)
+	absence := p.pickOne("stop", "kill", "power-loss", "cut")
 	for _, node := range stale {
-		p.add(absence, node)
+		p.addFault(absence, node)
 	}
-	p.wait(2*time.Second, 4*time.Second)
-	crash := p.pick("kill", "power-loss", "kill-all", "blackout")
+	p.advance(2*time.Second, 4*time.Second)
+	crash := p.pickOne("kill", "power-loss", "kill-all", "blackout")
 	allDown := crash == "kill-all" || crash == "blackout"
 	if allDown {
-		p.add(crash, "")
+		p.addFault(crash, "")
 	} else {
 		for _, i := range p.rng.Perm(len(current)) {
-			p.add(crash, current[i])
+			p.addFault(crash, current[i])
 		}
 	}
-	p.add(fault, victim)
-	p.add("start", victim)
+	p.addFault(fault, victim)
+	p.addFault("start", victim)
 	for _, node := range stale {
 		if absence == "cut" {
-			p.add("heal", node)
+			p.addFault("heal", node)
 		}
 		if absence != "cut" || allDown {
-			p.add("start", node)
+			p.addFault("start", node)
 		}
 	}
-	p.wait(3*time.Second, 6*time.Second)
-	p.add("restart", "")
+	p.advance(3*time.Second, 6*time.Second)
+	p.addFault("restart", "")
 }
 
 // addOfflineFault damages one node between its crash or shutdown and its restart.
 func (p *planner) addOfflineFault() {
-	node, fault := p.randomNode(), p.pick(offlineFaults...)
-	p.prepare(fault, node)
-	switch crash := p.pick("kill", "power-loss", "stop", "blackout"); crash {
+	node, fault := p.randomNode(), p.pickOne(offlineFaults...)
+	p.addPrerequisites(fault, node)
+	switch crash := p.pickOne("kill", "power-loss", "stop", "blackout"); crash {
 	case "blackout":
-		p.add(crash, "")
+		p.addFault(crash, "")
 	default:
-		p.add(crash, node)
+		p.addFault(crash, node)
 	}
-	p.add(fault, node)
-	p.wait(50*time.Millisecond, 2*time.Second)
-	p.add("restart", "")
+	p.addFault(fault, node)
+	p.advance(50*time.Millisecond, 2*time.Second)
+	p.addFault("restart", "")
 }
 
 // addOnlineFault flips a bit in a running node. A segment header is read only at
 // startup, so that fault is followed by a restart.
 func (p *planner) addOnlineFault() {
-	node, fault := p.randomNode(), p.pick(onlineFaults...)
-	p.add(fault, node)
+	node, fault := p.randomNode(), p.pickOne(onlineFaults...)
+	p.addFault(fault, node)
 	if fault == "flip-header" {
-		p.wait(0, 2*time.Second)
-		p.add("restart", node)
+		p.advance(0, 2*time.Second)
+		p.addFault("restart", node)
 	}
 }
 
 // addStrayFiles puts stray files on all nodes and restarts them.
 func (p *planner) addStrayFiles() {
-	p.add("stray-files", "")
-	p.add(p.pick("kill-all", "blackout"), "")
-	p.wait(50*time.Millisecond, time.Second)
-	p.add("restart", "")
+	p.addFault("stray-files", "")
+	p.addFault(p.pickOne("kill-all", "blackout"), "")
+	p.advance(50*time.Millisecond, time.Second)
+	p.addFault("restart", "")
 }
 
 // addPrerequisites adds the steps that must precede a fault on victim. A rollback needs a copy, and
 // then progress that the leader can record.
-func (p *planner) prepare(fault, victim string) {
+func (p *planner) addPrerequisites(fault, victim string) {
 	if fault != "roll-back-dir" {
 		return
 	}
-	p.add("copy-dir", victim)
-	p.wait(evidenceTime+1500*time.Millisecond, evidenceTime+2500*time.Millisecond)
+	p.addFault("copy-dir", victim)
+	p.advance(evidenceTime+1500*time.Millisecond, evidenceTime+2500*time.Millisecond)
 }
 
-func (p *planner) pick(names ...string) string { return names[p.rng.IntN(len(names))] }
+func (p *planner) pickOne(names ...string) string { return names[p.rng.IntN(len(names))] }
 
 func (p *planner) randomNode() string { return nodeName(p.rng.IntN(p.nodes)) }
 

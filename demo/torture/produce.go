@@ -28,7 +28,7 @@ type draft struct {
 	m       *history.Message
 	body    []byte
 	headers []header
-	named   bool // send with a deduplication ID, and retry while in doubt
+	dedup   bool // send with a deduplication ID, and retry while in doubt
 }
 
 // runProduce sends messages until load is cancelled. It retries an in-doubt send until hard is
@@ -40,7 +40,7 @@ func (p *producer) runProduce(load, hard context.Context, every time.Duration, n
 		}
 	}()
 	for sleep.For(load, time.Duration(float64(every)*(0.5+p.rng.Float64()))) {
-		if !p.connect(load) {
+		if !p.ensureConnected(load) {
 			return
 		}
 		if next != nil {
@@ -49,17 +49,17 @@ func (p *producer) runProduce(load, hard context.Context, every time.Duration, n
 		}
 		switch n := p.rng.IntN(100); {
 		case n < 18:
-			p.transaction()
+			p.sendTransaction()
 		case n < 20: // close the socket without DISCONNECT
 			p.conn.Close()
 		default:
-			p.send(hard, p.any())
+			p.send(hard, p.randomDraft())
 		}
 	}
 }
 
 // ensureConnected reconnects if necessary. It returns false if ctx is cancelled first.
-func (p *producer) connect(ctx context.Context) bool {
+func (p *producer) ensureConnected(ctx context.Context) bool {
 	if p.conn != nil {
 		select {
 		case <-p.conn.Done():
@@ -77,38 +77,38 @@ func (p *producer) connect(ctx context.Context) bool {
 }
 
 // randomDraft returns a message with a random destination and random features.
-func (p *producer) any() draft {
-	d := draft{m: &history.Message{To: []string{p.queue()}}, named: p.rng.IntN(2) == 0}
+func (p *producer) randomDraft() draft {
+	d := draft{m: &history.Message{To: []string{p.randomQueue()}}, dedup: p.rng.IntN(2) == 0}
 	switch n := p.rng.IntN(100); {
 	case n < 25:
-		p.schedule(&d)
+		p.addSchedule(&d)
 	case n < 35:
-		d.m.To, d.named = []string{topic}, false // topic subscribers may receive a retried send twice
+		d.m.To, d.dedup = []string{topic}, false // topic subscribers may receive a retried send twice
 	case n < 38:
 		d.m.To = []string{autoQueue}
 	case n < 42:
 		d.m.To = queues
 	case n < 47:
-		d.m.To, d.named = []string{p.queue(), topic}, false
+		d.m.To, d.dedup = []string{p.randomQueue(), topic}, false
 	case n < 57:
 		life := time.Duration(50+p.rng.IntN(3000)) * time.Millisecond
 		if p.rng.IntN(2) == 0 {
-			d.m.To = []string{attic}
+			d.m.To = []string{backlogQueue}
 		}
 		d.m.Expires = p.w.rec.now() + life
 		d.headers = append(d.headers, header{Name: "expires", Value: strconv.FormatInt(p.w.rec.began.Add(d.m.Expires).UnixMilli(), 10)})
 	case n < 60:
-		p.extreme(&d)
+		p.addExtremeHeaders(&d)
 	}
-	p.fill(&d)
+	p.addPayload(&d)
 	return d
 }
 
-func (p *producer) queue() string { return queues[p.rng.IntN(len(queues))] }
+func (p *producer) randomQueue() string { return queues[p.rng.IntN(len(queues))] }
 
 // addSchedule schedules the message within the next few seconds. The random delays make schedules
 // overlap and fire out of send order.
-func (p *producer) schedule(d *draft) {
+func (p *producer) addSchedule(d *draft) {
 	ms := func(name string, least, most int) time.Duration {
 		n := least + p.rng.IntN(most-least)
 		d.headers = append(d.headers, header{Name: name, Value: strconv.Itoa(n)})
@@ -126,7 +126,7 @@ func (p *producer) schedule(d *draft) {
 
 // addExtremeHeaders sets the timestamp or expiry header to a boundary value. The broker may reject
 // the message.
-func (p *producer) extreme(d *draft) {
+func (p *producer) addExtremeHeaders(d *draft) {
 	d.m.About = "extreme numbers"
 	end := func() string {
 		return []string{"0", "1", "-1", "2147483648", strconv.Itoa(math.MaxInt64 - 1), strconv.Itoa(math.MaxInt64), "9223372036854775808"}[p.rng.IntN(7)]
@@ -137,12 +137,12 @@ func (p *producer) extreme(d *draft) {
 		d.headers = append(d.headers, header{Name: "expires", Value: strconv.Itoa(math.MaxInt64)})
 	}
 	if p.rng.IntN(2) == 0 {
-		p.schedule(d)
+		p.addSchedule(d)
 	}
 }
 
 // addPayload gives the message a random body and occasionally an unusual header.
-func (p *producer) fill(d *draft) {
+func (p *producer) addPayload(d *draft) {
 	size := p.rng.IntN(400)
 	if p.rng.IntN(200) == 0 {
 		size = p.rng.IntN([]int{1 << 20, 3 << 20, 16 << 20}[p.rng.IntN(3)])
@@ -163,21 +163,21 @@ func (p *producer) fill(d *draft) {
 // send sends a message. A message with a deduplication ID is retried until its outcome is known or
 // hard is cancelled.
 func (p *producer) send(hard context.Context, d draft) {
-	p.w.rec.message(d.m)
-	headers := append(p.w.rec.headers(d.m, d.body), d.headers...)
+	p.w.rec.addMessage(d.m)
+	headers := append(p.w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")})
-	if d.named {
+	if d.dedup {
 		headers = append(headers, p.dedupID())
 	}
 	for {
-		op := p.w.rec.operation(p.conn)
-		outcome, err := p.conn.ask(stomp.CmdSend, d.body, headers...)
-		p.w.rec.end(&op, outcome)
+		op := p.w.rec.beginOperation(p.conn)
+		outcome, err := p.conn.request(stomp.CmdSend, d.body, headers...)
+		p.w.rec.endOperation(&op, outcome)
 		d.m.Sends = append(d.m.Sends, op)
 		if outcome == history.Refused {
-			p.w.refused(err)
+			p.w.countRefusal(err)
 		}
-		if outcome != history.InDoubt || !d.named || !p.connect(hard) {
+		if outcome != history.InDoubt || !d.dedup || !p.ensureConnected(hard) {
 			return
 		}
 	}
@@ -190,16 +190,16 @@ func (p *producer) dedupID() header {
 
 // sendTransaction sends up to five messages in a transaction, and then commits or aborts it at
 // random.
-func (p *producer) transaction() {
-	t := p.w.begin(p.conn)
+func (p *producer) sendTransaction() {
+	t := p.w.beginTransaction(p.conn)
 	for range 1 + p.rng.IntN(5) {
-		d := p.any()
-		d.named = d.named && p.rng.IntN(2) == 0 // transactional sends are never retried
+		d := p.randomDraft()
+		d.dedup = d.dedup && p.rng.IntN(2) == 0 // transactional sends are never retried
 		var more []header
-		if d.named {
+		if d.dedup {
 			more = append(more, p.dedupID())
 		}
-		p.w.sendIn(t, d, more...)
+		p.w.sendInTransaction(t, d, more...)
 	}
 	t.finish(p.rng.IntN(5) > 0)
 }
@@ -214,36 +214,36 @@ type transaction struct {
 }
 
 // beginTransaction opens a transaction. The history treats it as aborted until COMMIT is sent.
-func (w *workers) begin(c *conn) *transaction {
+func (w *workers) beginTransaction(c *conn) *transaction {
 	t := &transaction{w: w, c: c, t: &history.Transaction{}, id: header{Name: "transaction", Value: fmt.Sprintf("t%d", w.rec.now())}}
-	t.t.Operation = w.rec.operation(c)
+	t.t.Operation = w.rec.beginOperation(c)
 	t.t.Outcome = history.Refused
-	c.tell(stomp.CmdBegin, nil, t.id) // a failure surfaces at COMMIT
+	c.sendAsync(stomp.CmdBegin, nil, t.id) // a failure surfaces at COMMIT
 	return t
 }
 
 // sendInTransaction sends a message as part of t, without waiting for a receipt.
-func (w *workers) sendIn(t *transaction, d draft, more ...header) {
-	d.m.Transaction, d.m.Sends = t.t, []history.Operation{w.rec.operation(t.c)}
-	w.rec.message(d.m)
-	headers := append(w.rec.headers(d.m, d.body), d.headers...)
+func (w *workers) sendInTransaction(t *transaction, d draft, more ...header) {
+	d.m.Transaction, d.m.Sends = t.t, []history.Operation{w.rec.beginOperation(t.c)}
+	w.rec.addMessage(d.m)
+	headers := append(w.rec.identityHeaders(d.m, d.body), d.headers...)
 	headers = append(headers, header{Name: "destination", Value: strings.Join(d.m.To, ",")}, t.id)
-	t.c.tell(stomp.CmdSend, d.body, append(headers, more...)...)
+	t.c.sendAsync(stomp.CmdSend, d.body, append(headers, more...)...)
 	t.messages = append(t.messages, d.m)
 }
 
 // finish commits or aborts the transaction and returns the outcome.
 func (t *transaction) finish(commit bool) history.Outcome {
 	if !commit {
-		_, _ = t.c.ask(stomp.CmdAbort, nil, t.id) // without a COMMIT, the response does not matter
+		_, _ = t.c.request(stomp.CmdAbort, nil, t.id) // without a COMMIT, the response does not matter
 		t.t.Ended = t.w.rec.now()
 		return history.Refused
 	}
 	t.t.Began, t.t.Outcome = t.w.rec.now(), history.InDoubt
-	outcome, err := t.c.ask(stomp.CmdCommit, nil, t.id)
-	t.w.rec.end(&t.t.Operation, outcome)
+	outcome, err := t.c.request(stomp.CmdCommit, nil, t.id)
+	t.w.rec.endOperation(&t.t.Operation, outcome)
 	if outcome == history.Refused {
-		t.w.refused(err)
+		t.w.countRefusal(err)
 	}
 	for _, m := range t.messages {
 		m.Sends[0].Ended, m.Sends[0].Outcome = t.t.Ended, outcome

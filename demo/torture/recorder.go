@@ -43,7 +43,7 @@ func newRecorder(round int) *recorder {
 func (r *recorder) now() time.Duration { return time.Since(r.began) }
 
 // addMessage records a message that is about to be sent, and assigns its number.
-func (r *recorder) message(m *history.Message) {
+func (r *recorder) addMessage(m *history.Message) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	m.Number = len(r.h.Messages) + 1
@@ -52,7 +52,7 @@ func (r *recorder) message(m *history.Message) {
 }
 
 // identityHeaders returns the headers that identify the message and verify its body.
-func (r *recorder) headers(m *history.Message, body []byte) []header {
+func (r *recorder) identityHeaders(m *history.Message, body []byte) []header {
 	return []header{
 		{Name: numberHeader, Value: fmt.Sprintf("%d-%d", r.round, m.Number)},
 		{Name: sumHeader, Value: strconv.FormatUint(uint64(crc32.ChecksumIEEE(body)), 16)},
@@ -62,7 +62,7 @@ func (r *recorder) headers(m *history.Message, body []byte) []header {
 // addConnection records a new connection and returns its number. server is the header of that name
 // in the CONNECTED frame. It ends with the epoch, followed by "r" and a counter if the leader has
 // temporarily stopped accepting clients in that epoch.
-func (r *recorder) connection(server string) int {
+func (r *recorder) addConnection(server string) int {
 	last, _, _ := strings.Cut(server[strings.LastIndexByte(server, '-')+1:], "r")
 	epoch, err := strconv.ParseUint(last, 10, 64)
 	if err != nil {
@@ -75,21 +75,21 @@ func (r *recorder) connection(server string) int {
 }
 
 // addLoss records that a consumer connection ended without a confirmed DISCONNECT.
-func (r *recorder) lost(place string) {
+func (r *recorder) addLoss(place string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Losses[place]++
 }
 
-func (r *recorder) subscription(s *history.Subscription) {
+func (r *recorder) addSubscription(s *history.Subscription) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Subscriptions = append(r.h.Subscriptions, s)
 }
 
 // addDelivery records a MESSAGE frame that was received from a queue or subscription.
-func (r *recorder) delivered(place string, c *conn, f *stomp.Frame) *history.Delivery {
-	d := &history.Delivery{At: r.now(), Place: place, ID: f.Get("message-id"), Connection: c.number, Redelivered: f.Get("redelivered") == "true", Left: c.leaving.Load()}
+func (r *recorder) addDelivery(place string, c *conn, f *stomp.Frame) *history.Delivery {
+	d := &history.Delivery{At: r.now(), Place: place, ID: f.Get("message-id"), Connection: c.number, Redelivered: f.Get("redelivered") == "true", Left: c.disconnecting.Load()}
 	d.Corrupt = f.Get(sumHeader) != strconv.FormatUint(uint64(crc32.ChecksumIEEE(f.Body)), 16)
 	if place == deadLetters {
 		d.Place = f.Get("original-destination")
@@ -97,7 +97,7 @@ func (r *recorder) delivered(place string, c *conn, f *stomp.Frame) *history.Del
 		if err != nil {
 			count = -1
 		}
-		d.Dead = &history.Dead{Expired: strings.Contains(f.Get("dlqDeliveryFailureCause"), "expired"), Count: count}
+		d.Dead = &history.DeadLetterInfo{Expired: strings.Contains(f.Get("dlqDeliveryFailureCause"), "expired"), Count: count}
 	}
 	round, number, _ := strings.Cut(f.Get(numberHeader), "-")
 	n, err := strconv.Atoi(number)
@@ -106,7 +106,7 @@ func (r *recorder) delivered(place string, c *conn, f *stomp.Frame) *history.Del
 	r.last = time.Now()
 	if err != nil || round != strconv.Itoa(r.round) || n < 1 || n > len(r.h.Messages) {
 		d.Place += " (number " + f.Get(numberHeader) + ")"
-		r.h.Strangers = append(r.h.Strangers, d)
+		r.h.Unknown = append(r.h.Unknown, d)
 		return d
 	}
 	m := r.h.Messages[n-1]
@@ -115,24 +115,24 @@ func (r *recorder) delivered(place string, c *conn, f *stomp.Frame) *history.Del
 }
 
 // sinceLastDelivery returns the time since the latest delivery.
-func (r *recorder) quiet() time.Duration {
+func (r *recorder) sinceLastDelivery() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return time.Since(r.last)
 }
 
 // beginOperation returns an operation that starts now. It is in doubt until endOperation is called.
-func (r *recorder) operation(c *conn) history.Operation {
+func (r *recorder) beginOperation(c *conn) history.Operation {
 	return history.Operation{Began: r.now(), Connection: c.number}
 }
 
-func (r *recorder) end(o *history.Operation, outcome history.Outcome) {
+func (r *recorder) endOperation(o *history.Operation, outcome history.Outcome) {
 	o.Ended, o.Outcome = r.now(), outcome
 }
 
 // missingCopies returns the number of confirmed copies that have not been delivered. All producers
 // must have exited.
-func (r *recorder) missing() int {
+func (r *recorder) missingCopies() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.h.Missing()
@@ -140,7 +140,7 @@ func (r *recorder) missing() int {
 
 // addSubscribeAttempt merges a SUBSCRIBE attempt into s.Made. The subscription was created between
 // the first attempt that may have succeeded and the first confirmed attempt.
-func (r *recorder) made(s *history.Subscription, attempt history.Operation) {
+func (r *recorder) addSubscribeAttempt(s *history.Subscription, attempt history.Operation) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {

@@ -117,7 +117,7 @@ func Run(ctx context.Context, cfg Config) (Report, error) {
 	//     resumes.
 	cfg.Cluster.NodeArgs = append([]string{"--config", file, "--segment-size", "1048576", "--retain-bytes", "67108864",
 		"--scrub-rate", "67108864", "--scrub-pause", "5s",
-		"--dedup-window", (2 * mendTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
+		"--dedup-window", (2 * recoveryTimeout).String(), "--dedup-bytes", "1073741824", "--watchdog=false"}, cfg.Cluster.NodeArgs...)
 	cfg.Progress("starting the cluster")
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
@@ -149,10 +149,10 @@ type round struct {
 }
 
 const (
-	mendTimeout  = time.Minute // limit for the cluster to become healthy after the faults
-	drainTimeout = time.Minute // limit without a delivery while messages are missing
-	quietTime    = time.Second // period without a delivery that ends a successful drain
-	faultTimeout = 15 * time.Second
+	recoveryTimeout = time.Minute // limit for the cluster to become healthy after the faults
+	drainTimeout    = time.Minute // limit without a delivery while messages are missing
+	quietTime       = time.Second // period without a delivery that ends a successful drain
+	faultTimeout    = 15 * time.Second
 )
 
 func (r *round) run(ctx context.Context) {
@@ -163,55 +163,55 @@ func (r *round) run(ctx context.Context) {
 	}
 	r.c.SeedStorageFaults(r.seed)
 	r.began = time.Now()
-	r.say("round %d, seed %d", r.number, r.seed)
+	r.logf("round %d, seed %d", r.number, r.seed)
 	r.w = &workers{rec: newRecorder(r.number), addresses: r.c.StompAddresses(), rng: rng, refusals: map[string]int{}}
 	load, stopLoad := context.WithTimeout(ctx, r.cfg.Round)
 	defer stopLoad()
 	// A started round is always drained and checked, even if ctx is cancelled.
-	hard, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.Round+2*mendTimeout)
+	hard, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.Round+2*recoveryTimeout)
 	defer cancel()
 	r.w.start(load, hard, r.cfg.Rate)
-	r.play(load, plan)
+	r.injectPlan(load, plan)
 	<-load.Done()
-	r.mend(hard)
+	r.recoverCluster(hard)
 	r.w.load.Wait()
-	r.drain()
+	r.drainQueues()
 	r.reportExits()
-	r.judge(plan)
-	if err := r.w.unsubscribe(hard); err != nil && r.report.Err() == nil {
-		r.problem("remove the durable subscriptions: %v", err)
+	r.checkHistory(plan)
+	if err := r.w.deleteDurables(hard); err != nil && r.report.Err() == nil {
+		r.addProblem("remove the durable subscriptions: %v", err)
 	}
 	if r.report.Err() == nil {
 		r.removeLeftovers()
 	}
 }
 
-func (r *round) say(format string, args ...any) {
+func (r *round) logf(format string, args ...any) {
 	r.cfg.Progress(fmt.Sprintf("%6.1fs  ", time.Since(r.began).Seconds()) + fmt.Sprintf(format, args...))
 }
 
-func (r *round) problem(format string, args ...any) {
+func (r *round) addProblem(format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
-	r.say("%s", text)
+	r.logf("%s", text)
 	r.report.Problems = append(r.report.Problems, text)
 }
 
 // drainQueues consumes until all expected messages have arrived and the queues are empty.
-func (r *round) drain() {
+func (r *round) drainQueues() {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer r.w.drain.Wait()
 	defer cancel()
-	r.w.finish(ctx)
+	r.w.startDrain(ctx)
 	began := time.Now()
 	for sleep.For(ctx, 100*time.Millisecond) {
-		quiet := min(r.w.rec.quiet(), time.Since(began))
-		missing, left := r.w.rec.missing(), r.left(ctx)
+		quiet := min(r.w.rec.sinceLastDelivery(), time.Since(began))
+		missing, left := r.w.rec.missingCopies(), r.describeBacklog(ctx)
 		switch {
 		case quiet > quietTime && missing == 0 && left == "":
 			return
 		case quiet > drainTimeout:
 			left = cmp.Or(left, "; the queues are empty")
-			r.problem("not drained: %d messages are missing%s", missing, left)
+			r.addProblem("not drained: %d messages are missing%s", missing, left)
 			return
 		}
 	}
@@ -219,7 +219,7 @@ func (r *round) drain() {
 
 // describeBacklog describes the non-empty queues as a suffix for an error message. It returns "" if
 // all queues are empty.
-func (r *round) left(ctx context.Context) string {
+func (r *round) describeBacklog(ctx context.Context) string {
 	leader, err := r.c.Leader(ctx)
 	if err != nil {
 		return "; nobody leads"
@@ -237,13 +237,13 @@ func (r *round) left(ctx context.Context) string {
 	return text
 }
 
-func (r *round) judge(plan []cluster.Fault) {
-	ctx, cancel := context.WithTimeout(context.Background(), mendTimeout)
+func (r *round) checkHistory(plan []cluster.Fault) {
+	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	if err := r.c.WaitEqual(ctx); err != nil {
-		r.problem("%v", err)
+		r.addProblem("%v", err)
 	}
-	counts, violations := r.w.rec.h.Judge()
+	counts, violations := r.w.rec.h.Check()
 	r.report.Counts.Add(counts)
 	for text, n := range r.w.refusals {
 		r.report.Refusals[text] += n
@@ -251,7 +251,7 @@ func (r *round) judge(plan []cluster.Fault) {
 	r.report.Violations = violations
 	outage := r.w.rec.h.Outage().Milliseconds()
 	r.report.OutageMS = max(r.report.OutageMS, outage)
-	r.say("%d messages, %d violations, no receipt for %d ms at the longest", counts.Messages, len(violations), outage)
+	r.logf("%d messages, %d violations, no receipt for %d ms at the longest", counts.Messages, len(violations), outage)
 	if r.report.Err() != nil {
 		faults := "none"
 		if len(plan) > 0 {

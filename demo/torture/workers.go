@@ -18,7 +18,7 @@ const (
 	topic        = "/topic/torture"
 	orderedQueue = "/queue/torture.ordered"
 	autoQueue    = "/queue/torture.auto"
-	attic        = "/queue/torture.attic" // not consumed until the final drain
+	backlogQueue = "/queue/torture.attic" // not consumed until the final drain
 	deadLetters  = "/queue/torture.dead"
 
 	redeliveriesMax = 3
@@ -58,7 +58,7 @@ type workers struct {
 }
 
 // countRefusal counts an ERROR frame by its text. It stops counting after 100 distinct texts.
-func (w *workers) refused(err error) {
+func (w *workers) countRefusal(err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil && len(w.refusals) < 100 {
@@ -67,73 +67,73 @@ func (w *workers) refused(err error) {
 }
 
 // newRand returns a random generator for use by one goroutine.
-func (w *workers) source() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())) }
+func (w *workers) newRand() *rand.Rand { return rand.New(rand.NewPCG(w.rng.Uint64(), w.rng.Uint64())) }
 
 // start starts the producers and consumers. They send rate messages per second until load is
 // cancelled. Pending sends may continue until hard is cancelled.
 func (w *workers) start(load, hard context.Context, rate float64) {
 	for _, q := range queues {
 		for range 1 + w.rng.IntN(2) {
-			w.consume(load, &consumer{from: q, nack: []int{0, 20, 70}[w.rng.IntN(3)], move: w.rng.IntN(10)})
+			w.startConsumer(load, &consumer{from: q, nackPercent: []int{0, 20, 70}[w.rng.IntN(3)], forwardPercent: w.rng.IntN(10)})
 		}
 	}
-	w.consume(load, &consumer{from: orderedQueue})
-	w.consume(load, &consumer{from: deadLetters})
-	w.consume(load, &consumer{from: autoQueue, auto: true})
-	w.subscribe(load, false)
+	w.startConsumer(load, &consumer{from: orderedQueue})
+	w.startConsumer(load, &consumer{from: deadLetters})
+	w.startConsumer(load, &consumer{from: autoQueue, auto: true})
+	w.addSubscriber(load, false)
 	for range 1 + w.rng.IntN(3) {
-		w.subscribe(load, true)
+		w.addSubscriber(load, true)
 	}
 	w.load.Go(func() { // add two subscribers later in the round
 		rng := rand.New(rand.NewPCG(uint64(w.rec.round), 1))
 		for range 2 {
 			if sleep.For(load, time.Duration(rng.IntN(10000))*time.Millisecond) {
-				w.subscribe(load, true)
+				w.addSubscriber(load, true)
 			}
 		}
 	})
 	producers := 3 + w.rng.IntN(4)
 	every := time.Duration(float64(producers+1) / rate * float64(time.Second))
 	for i := range producers {
-		p := &producer{w: w, rng: w.source(), name: fmt.Sprintf("%d-p%d", w.rec.began.UnixNano(), i)}
+		p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-p%d", w.rec.began.UnixNano(), i)}
 		w.load.Go(func() { p.runProduce(load, hard, every, nil) })
 	}
-	p := &producer{w: w, rng: w.source(), name: fmt.Sprintf("%d-ordered", w.rec.began.UnixNano())}
+	p := &producer{w: w, rng: w.newRand(), name: fmt.Sprintf("%d-ordered", w.rec.began.UnixNano())}
 	w.load.Go(func() {
 		p.runProduce(load, hard, every, func() draft {
-			return draft{m: &history.Message{To: []string{orderedQueue}}, body: []byte("in order"), named: true}
+			return draft{m: &history.Message{To: []string{orderedQueue}}, body: []byte("in order"), dedup: true}
 		})
 	})
 }
 
-func (w *workers) consume(load context.Context, c *consumer) {
+func (w *workers) startConsumer(load context.Context, c *consumer) {
 	w.mu.Lock()
-	c.w, c.rng = w, w.source()
+	c.w, c.rng = w, w.newRand()
 	w.consumers = append(w.consumers, c)
 	w.mu.Unlock()
 	w.load.Go(func() { c.runConsume(load) })
 }
 
 // addSubscriber starts a consumer with a new subscription to the topic.
-func (w *workers) subscribe(load context.Context, durable bool) {
+func (w *workers) addSubscriber(load context.Context, durable bool) {
 	w.mu.Lock()
 	name := fmt.Sprintf("round-%d-%d", w.rec.round, len(w.consumers))
 	w.mu.Unlock()
 	s := &history.Subscription{Name: name, Topic: topic, Durable: durable}
-	w.rec.subscription(s)
-	w.consume(load, &consumer{from: topic, sub: s})
+	w.rec.addSubscription(s)
+	w.startConsumer(load, &consumer{from: topic, sub: s})
 }
 
 // startDrain runs every consumer in drain mode until ctx is cancelled. The load must have stopped.
-func (w *workers) finish(ctx context.Context) {
-	w.consumers = append(w.consumers, &consumer{w: w, rng: w.source(), from: attic})
+func (w *workers) startDrain(ctx context.Context) {
+	w.consumers = append(w.consumers, &consumer{w: w, rng: w.newRand(), from: backlogQueue})
 	for _, c := range w.consumers {
 		w.drain.Go(func() { c.runDrain(ctx) })
 	}
 }
 
 // deleteDurables deletes the durable subscriptions. Their consumers must have exited.
-func (w *workers) unsubscribe(ctx context.Context) error {
+func (w *workers) deleteDurables(ctx context.Context) error {
 	for _, c := range w.consumers {
 		for removed := c.sub == nil || !c.sub.Durable; !removed; {
 			cn, err := w.dial(ctx, c.sub.Name)
@@ -141,7 +141,7 @@ func (w *workers) unsubscribe(ctx context.Context) error {
 				return err
 			}
 			cn.Start(func(*stomp.Frame) {})
-			outcome, err := cn.ask(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"}, header{Name: "activemq.subscriptionName", Value: c.sub.Name})
+			outcome, err := cn.request(stomp.CmdUnsubscribe, nil, header{Name: "id", Value: "s"}, header{Name: "activemq.subscriptionName", Value: c.sub.Name})
 			cn.Close()
 			if outcome == history.Refused {
 				return err

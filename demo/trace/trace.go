@@ -77,9 +77,9 @@ func (s Step) When() string {
 }
 
 const (
-	askEvery  = 2 * time.Millisecond // interval between requests to a node
-	lingerMax = 2 * time.Second      // limit on waiting for slow followers
-	tidyMax   = 5 * time.Second      // limit on deleting the temporary queue
+	pollInterval    = 2 * time.Millisecond // interval between requests to a node
+	followerTimeout = 2 * time.Second      // limit on waiting for slow followers
+	deleteTimeout   = 5 * time.Second      // limit on deleting the temporary queue
 )
 
 // Run sends one message and traces it. After a confirmed send, Run deletes the temporary queue even
@@ -97,34 +97,34 @@ func Run(ctx context.Context, cfg Config) (Trace, error) {
 	defer c.Close()
 	t.Begun = time.Now()
 	t.Steps = []Step{{What: "sent"}}
-	if _, err := c.Send(ctx, t.dest(), "text/plain", []byte("trace"), nil); err != nil {
+	if _, err := c.Send(ctx, t.queueDestination(), "text/plain", []byte("trace"), nil); err != nil {
 		return t, fmt.Errorf("trace: send: %w", err)
 	}
-	t.add("receipted: the producer hears success", time.Now())
-	if err = t.find(ctx, cfg); err == nil {
-		linger, stop := context.WithTimeout(ctx, lingerMax)
+	t.addStep("receipted: the producer hears success", time.Now())
+	if err = t.findMessage(ctx, cfg); err == nil {
+		linger, stop := context.WithTimeout(ctx, followerTimeout)
 		defer stop()
 		var asking sync.WaitGroup
-		stamps := make([]stamp, len(cfg.Nodes))
+		stamps := make([]nodeTimes, len(cfg.Nodes))
 		for i, id := range slices.Sorted(maps.Keys(cfg.Nodes)) {
-			asking.Go(func() { stamps[i] = ask(linger, id, cfg.Nodes[id], t.Position) })
+			asking.Go(func() { stamps[i] = pollNodeTimes(linger, id, cfg.Nodes[id], t.Position) })
 		}
-		if err = t.receive(ctx, c); err != nil {
+		if err = t.consumeMessage(ctx, c); err != nil {
 			stop()
 		}
 		asking.Wait()
-		t.merge(stamps)
+		t.addNodeSteps(stamps)
 	}
-	return t, errors.Join(err, t.tidy(ctx, cfg))
+	return t, errors.Join(err, t.deleteQueue(ctx, cfg))
 }
 
-func (t *Trace) dest() string { return "/queue/" + t.Queue }
+func (t *Trace) queueDestination() string { return "/queue/" + t.Queue }
 
 // consumeMessage subscribes to the queue, receives the message and acknowledges it.
-func (t *Trace) receive(ctx context.Context, c *client.Client) error {
+func (t *Trace) consumeMessage(ctx context.Context, c *client.Client) error {
 	subscribed := time.Now()
 	got := make(chan *client.Message, 1)
-	sub, err := c.Subscribe(ctx, t.dest(), client.AckIndividual, 1, func(m *client.Message) {
+	sub, err := c.Subscribe(ctx, t.queueDestination(), client.AckIndividual, 1, func(m *client.Message) {
 		select {
 		case got <- m:
 		default:
@@ -133,14 +133,14 @@ func (t *Trace) receive(ctx context.Context, c *client.Client) error {
 	if err != nil {
 		return fmt.Errorf("trace: subscribe: %w", err)
 	}
-	t.add("a consumer subscribes", subscribed)
+	t.addStep("a consumer subscribes", subscribed)
 	select {
 	case m := <-got:
-		t.add("delivered to the consumer", time.Now())
+		t.addStep("delivered to the consumer", time.Now())
 		if err := m.Ack(ctx); err != nil {
 			return fmt.Errorf("trace: acknowledge: %w", err)
 		}
-		t.add("the acknowledgement is committed", time.Now())
+		t.addStep("the acknowledgement is committed", time.Now())
 	case <-ctx.Done():
 		return fmt.Errorf("%w: the delivery", ErrNotSeen)
 	}
@@ -152,8 +152,8 @@ func (t *Trace) receive(ctx context.Context, c *client.Client) error {
 
 // deleteQueue purges and deletes the temporary queue. It tries all nodes repeatedly, because only
 // the leader accepts the request, and only after the consumer has unsubscribed.
-func (t *Trace) tidy(ctx context.Context, cfg Config) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyMax)
+func (t *Trace) deleteQueue(ctx context.Context, cfg Config) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 	defer cancel()
 	for {
 		var last error
@@ -163,7 +163,7 @@ func (t *Trace) tidy(ctx context.Context, cfg Config) error {
 			}
 			_, _ = api.Purge(ctx, t.Queue, nil)
 		}
-		if !sleep.For(ctx, 5*askEvery) {
+		if !sleep.For(ctx, 5*pollInterval) {
 			return fmt.Errorf("trace: the queue %s could not be removed: %w", t.Queue, last)
 		}
 	}
@@ -171,7 +171,7 @@ func (t *Trace) tidy(ctx context.Context, cfg Config) error {
 
 // findMessage browses the queue on each node until one returns the message, and stores its ID and
 // log position.
-func (t *Trace) find(ctx context.Context, cfg Config) error {
+func (t *Trace) findMessage(ctx context.Context, cfg Config) error {
 	var last error
 	for {
 		for _, api := range cfg.Nodes {
@@ -184,35 +184,35 @@ func (t *Trace) find(ctx context.Context, cfg Config) error {
 				last = err
 			}
 		}
-		if !sleep.For(ctx, askEvery) {
+		if !sleep.For(ctx, pollInterval) {
 			return fmt.Errorf("%w: the message in its queue: %w", ErrNotSeen, errors.Join(last, ctx.Err()))
 		}
 	}
 }
 
-func (t *Trace) add(what string, at time.Time) {
+func (t *Trace) addStep(what string, at time.Time) {
 	t.Steps = append(t.Steps, Step{At: at.Sub(t.Begun), What: what})
 }
 
 // nodeTimes holds the timestamps that one node recorded for the message, and the clock offset of
 // that node.
-type stamp struct {
+type nodeTimes struct {
 	node string
 	adminapi.Passage
-	ahead, within time.Duration
+	offset, within time.Duration
 }
 
 // pollNodeTimes polls a node until it has flushed and applied the record, or until ctx is
 // cancelled.
-func ask(ctx context.Context, id string, api *adminapi.Client, position uint64) stamp {
-	s := stamp{node: id}
+func pollNodeTimes(ctx context.Context, id string, api *adminapi.Client, position uint64) nodeTimes {
+	s := nodeTimes{node: id}
 	for {
 		asked := time.Now()
 		if p, err := api.Passage(ctx, position); err == nil {
 			s.Passage = p
-			s.ahead, s.within = ahead(asked, p.Now, time.Now())
+			s.offset, s.within = clockOffset(asked, p.Now, time.Now())
 		}
-		if !s.Applied.IsZero() && !s.Flushed.IsZero() || !sleep.For(ctx, askEvery) {
+		if !s.Applied.IsZero() && !s.Flushed.IsZero() || !sleep.For(ctx, pollInterval) {
 			return s
 		}
 	}
@@ -221,7 +221,7 @@ func ask(ctx context.Context, id string, api *adminapi.Client, position uint64) 
 // clockOffset estimates how far the clock of a node is ahead of the local clock, and the
 // uncertainty of the estimate. now is the time that the node reported. If it lies between the
 // request and the response, the offset is 0.
-func ahead(asked, now, answered time.Time) (d, within time.Duration) {
+func clockOffset(asked, now, answered time.Time) (d, within time.Duration) {
 	if !now.Before(asked) && !now.After(answered) {
 		return 0, 0
 	}
@@ -231,12 +231,12 @@ func ahead(asked, now, answered time.Time) (d, within time.Duration) {
 
 // addNodeSteps adds the steps recorded by the nodes and sorts all steps. Only the leader
 // contributes the commit time.
-func (t *Trace) merge(stamps []stamp) {
+func (t *Trace) addNodeSteps(stamps []nodeTimes) {
 	for _, s := range stamps {
 		step := func(what string, at time.Time) {
 			st := Step{At: -1, What: what, Node: s.node, Within: s.within}
 			if !at.IsZero() {
-				st.At = max(0, at.Add(-s.ahead).Sub(t.Begun))
+				st.At = max(0, at.Add(-s.offset).Sub(t.Begun))
 			}
 			t.Steps = append(t.Steps, st)
 		}
@@ -251,10 +251,10 @@ func (t *Trace) merge(stamps []stamp) {
 		if (a.At < 0) != (b.At < 0) {
 			return cmp.Compare(b.At, a.At) // unobserved steps sort last
 		}
-		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(order(a.What), order(b.What)))
+		return cmp.Or(cmp.Compare(a.At, b.At), cmp.Compare(causalRank(a.What), causalRank(b.What)))
 	})
 	for i := range t.Steps { // restore causal order within the clock uncertainty
-		for ; i > 0 && t.Steps[i].before(t.Steps[i-1]); i-- {
+		for ; i > 0 && t.Steps[i].mustPrecede(t.Steps[i-1]); i-- {
 			t.Steps[i], t.Steps[i-1] = t.Steps[i-1], t.Steps[i]
 		}
 	}
@@ -262,13 +262,13 @@ func (t *Trace) merge(stamps []stamp) {
 
 // mustPrecede reports whether s causally precedes o and their times differ by no more than the
 // clock uncertainty.
-func (s Step) before(o Step) bool {
+func (s Step) mustPrecede(o Step) bool {
 	within := s.Within + o.Within
-	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && order(s.What) < order(o.What)
+	return within > 0 && s.At >= 0 && o.At >= 0 && s.At-o.At <= within && causalRank(s.What) < causalRank(o.What)
 }
 
 // causalRank returns the position of a step in the causal order of all steps.
-func order(what string) int {
+func causalRank(what string) int {
 	return slices.IndexFunc([]string{"sent", "in the log", "on disk", "committed", "receipted", "applied", "a consumer", "delivered", "the ack"},
 		func(begin string) bool { return strings.HasPrefix(what, begin) })
 }

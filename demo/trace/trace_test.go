@@ -33,8 +33,8 @@ func at(ms int) time.Time { return begun.Add(time.Duration(ms) * time.Millisecon
 // committed, and what was not seen is said so.
 func TestStampsOfTheNodes(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
-	tr.add("receipted: the producer hears success", at(5))
-	tr.merge([]stamp{
+	tr.addStep("receipted: the producer hears success", at(5))
+	tr.addNodeSteps([]nodeTimes{
 		{node: "n1", Passage: adminapi.Passage{Leads: true, Written: at(1), Flushed: at(3), Committed: at(4), Applied: at(4)}},
 		{node: "n2", Passage: adminapi.Passage{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)}},
 		{node: "n3"},
@@ -47,16 +47,16 @@ func TestStampsOfTheNodes(t *testing.T) {
 // TestAnotherClock: a clock that is an hour ahead is set right by what a question
 // tells of it, and what is closer than that stands in the order of cause and effect.
 func TestAnotherClock(t *testing.T) {
-	d, within := ahead(at(10), at(3_600_011), at(12))
+	d, within := clockOffset(at(10), at(3_600_011), at(12))
 	require.Equal(t, []time.Duration{time.Hour, time.Millisecond}, []time.Duration{d, within})
-	d, within = ahead(at(10), at(11), at(12))
+	d, within = clockOffset(at(10), at(11), at(12))
 	require.Equal(t, []time.Duration{0, 0}, []time.Duration{d, within}, "the same clock")
 
 	tr := Trace{Begun: begun}
-	tr.merge([]stamp{
+	tr.addNodeSteps([]nodeTimes{
 		{node: "n1", Passage: adminapi.Passage{Leads: true, Flushed: at(3), Committed: at(4)}},
-		{node: "n2", ahead: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(5).Add(time.Hour)}},
-		{node: "n3", ahead: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(6).Add(time.Hour)}},
+		{node: "n2", offset: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(5).Add(time.Hour)}},
+		{node: "n3", offset: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(6).Add(time.Hour)}},
 	})
 	require.Equal(t, []string{"n1 on disk 3ms", "n2 on disk 5ms", "n1 committed: a quorum has it 4ms", "n3 on disk 6ms"}, steps(tr)[:4])
 	require.Contains(t, tr.Text(), "+5.0 ms ±1.0")

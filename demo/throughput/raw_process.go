@@ -16,55 +16,55 @@ import (
 )
 
 // rawStartTimeout limits the time that a helper process may take to fill its file and connect.
-const rawStart = 30 * time.Second
+const rawStartTimeout = 30 * time.Second
 
 // rawProcess is a helper process that appends the batches it receives, one at a time. A request is
 // a 4-byte little-endian length followed by the batch. The response is one byte.
-type rawLink struct {
-	mu   sync.Mutex // serializes appends
-	conn net.Conn
-	cmd  *exec.Cmd
-	said *bytes.Buffer // read only after the process has exited
-	end  chan struct{}
+type rawProcess struct {
+	mu     sync.Mutex // serializes appends
+	conn   net.Conn
+	cmd    *exec.Cmd
+	stderr *bytes.Buffer // read only after the process has exited
+	exited chan struct{}
 }
 
 // startRaw starts a helper process and waits until it has connected.
-func startRaw(ctx context.Context, command []string, dir string, followers int) (*rawLink, error) {
+func startRaw(ctx context.Context, command []string, dir string, followers int) (*rawProcess, error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, fmt.Errorf("listen for the raw limit: %w", err)
 	}
 	defer ln.Close()
 	args := append(command[1:len(command):len(command)], dir, ln.Addr().String(), strconv.Itoa(followers))
-	l := &rawLink{cmd: exec.Command(command[0], args...), said: new(bytes.Buffer), end: make(chan struct{})}
-	l.cmd.Stderr = l.said
+	l := &rawProcess{cmd: exec.Command(command[0], args...), stderr: new(bytes.Buffer), exited: make(chan struct{})}
+	l.cmd.Stderr = l.stderr
 	if err := l.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start a process for the raw limit: %w", err)
 	}
-	accepting, done := context.WithTimeout(ctx, rawStart)
+	accepting, done := context.WithTimeout(ctx, rawStartTimeout)
 	go func() {
 		_ = l.cmd.Wait() // stderr explains a failure better than the exit code
 		done()
-		close(l.end)
+		close(l.exited)
 	}()
 	stop := context.AfterFunc(accepting, func() { ln.Close() })
 	defer stop()
 	if l.conn, err = ln.Accept(); err != nil {
 		_ = l.cmd.Process.Kill()
-		<-l.end
-		return nil, errors.Join(fmt.Errorf("a process for the raw limit did not connect within %v", rawStart), l.complaint())
+		<-l.exited
+		return nil, errors.Join(fmt.Errorf("a process for the raw limit did not connect within %v", rawStartTimeout), l.stderrError())
 	}
 	return l, nil
 }
 
-func (l *rawLink) complaint() error {
-	if s := strings.TrimSpace(l.said.String()); s != "" {
+func (l *rawProcess) stderrError() error {
+	if s := strings.TrimSpace(l.stderr.String()); s != "" {
 		return errors.New(s)
 	}
 	return nil
 }
 
-func (l *rawLink) append(b []byte) error {
+func (l *rawProcess) append(b []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var length [4]byte
@@ -76,13 +76,13 @@ func (l *rawLink) append(b []byte) error {
 	}
 	if err != nil {
 		l.close()
-		return errors.Join(fmt.Errorf("ask a process for the raw limit: %w", err), l.complaint())
+		return errors.Join(fmt.Errorf("ask a process for the raw limit: %w", err), l.stderrError())
 	}
 	return nil
 }
 
 // close closes the connection, which makes the process exit, and waits for the exit.
-func (l *rawLink) close() {
+func (l *rawProcess) close() {
 	l.conn.Close()
-	<-l.end
+	<-l.exited
 }

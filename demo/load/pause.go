@@ -2,25 +2,25 @@ package load
 
 // PauseConsumers pauses or resumes all consumers. While they are paused, messages accumulate in the
 // queues, except for those already prefetched.
-func (l *Load) Hold(held bool) {
+func (l *Load) PauseConsumers(held bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if held == (l.gate != nil) {
+	if held == (l.resumed != nil) {
 		return
 	}
 	if held {
-		l.gate = make(chan struct{})
+		l.resumed = make(chan struct{})
 		return
 	}
-	close(l.gate)
-	l.gate = nil
+	close(l.resumed)
+	l.resumed = nil
 }
 
 // waitWhilePaused blocks while the consumers are paused. It returns false if the load is closed
 // first.
-func (l *Load) passGate() bool {
+func (l *Load) waitWhilePaused() bool {
 	l.mu.Lock()
-	gate := l.gate
+	gate := l.resumed
 	l.mu.Unlock()
 	if gate == nil {
 		return true

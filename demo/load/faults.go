@@ -12,18 +12,18 @@ import (
 const PoisonHeader = "demo-poison"
 
 // SetConsumerDelay makes the consumers spend d on each message; 0 removes the delay.
-func (l *Load) SlowFor(d time.Duration) { l.slow.Store(int64(d)) }
+func (l *Load) SetConsumerDelay(d time.Duration) { l.consumerDelay.Store(int64(d)) }
 
 // Reset restores the configured rate, removes the consumer delay and resumes the consumers.
-func (l *Load) Normal() {
+func (l *Load) Reset() {
 	l.SetRate(l.cfg.Rate)
-	l.SlowFor(0)
-	l.Hold(false)
+	l.SetConsumerDelay(0)
+	l.PauseConsumers(false)
 }
 
 // SendPoison sends one poison message, which should end up in the dead-letter queue. The ledger
 // does not record it.
-func (l *Load) Poison(ctx context.Context) error {
+func (l *Load) SendPoison(ctx context.Context) error {
 	l.mu.Lock()
 	c := l.producers[0]
 	l.mu.Unlock()
@@ -35,53 +35,53 @@ func (l *Load) Poison(ctx context.Context) error {
 }
 
 // Nacks returns the number of times that consumers have rejected a poison message.
-func (l *Load) Refused() uint64 { return l.refused.Load() }
+func (l *Load) Nacks() uint64 { return l.nacks.Load() }
 
 // rejectPoison sends a NACK if m is a poison message, and reports whether it is one.
-func (l *Load) refuse(m *client.Message) bool {
+func (l *Load) rejectPoison(m *client.Message) bool {
 	if m.Get(PoisonHeader) == "" {
 		return false
 	}
 	if m.Nack(l.ctx) == nil { // if the NACK fails, the broker redelivers anyway
-		l.refused.Add(1)
+		l.nacks.Add(1)
 	}
 	return true
 }
 
 // AddProducer starts another producer for queue. It shares the ledger and the lifetime of the other
 // producers.
-func (l *Load) Produce(queue string) error {
-	l.moving.Lock()
-	defer l.moving.Unlock()
+func (l *Load) AddProducer(queue string) error {
+	l.clientsMu.Lock()
+	defer l.clientsMu.Unlock()
 	return l.startProducer(l.sendCtx, queue, true)
 }
 
 // AddConsumer starts another consumer for queue. It runs until the load is closed.
-func (l *Load) Consume(queue string) error {
-	l.moving.Lock()
-	defer l.moving.Unlock()
+func (l *Load) AddConsumer(queue string) error {
+	l.clientsMu.Lock()
+	defer l.clientsMu.Unlock()
 	return l.startConsumer(len(l.consumers), queue)
 }
 
 // SendAfter connects a new producer, calls do, and then sends one message in the background. The
 // send starts immediately, even if all other producers are waiting for receipts.
 func (l *Load) SendAfter(ctx context.Context, do func() error) error {
-	c, err := l.client("late producer", true, 0)
+	c, err := l.newClient("late producer", true, 0)
 	if err != nil {
 		return err
 	}
-	l.moving.Lock()
+	l.clientsMu.Lock()
 	l.mu.Lock()
 	l.producers = append(l.producers, c)
 	l.mu.Unlock()
-	l.moving.Unlock()
+	l.clientsMu.Unlock()
 	if err := c.Wait(ctx); err != nil {
 		return err
 	}
 	if err := do(); err != nil {
 		return err
 	}
-	account := l.book.AddProducer(false)
-	l.prodWG.Go(func() { l.send(l.sendCtx, c, account, "/queue/"+l.cfg.Queues[0]) })
+	account := l.ledger.AddProducer(false)
+	l.prodWG.Go(func() { l.sendMessage(l.sendCtx, c, account, "/queue/"+l.cfg.Queues[0]) })
 	return nil
 }

@@ -27,7 +27,7 @@ type chunk struct {
 }
 
 // proxyConn is one proxied connection.
-type link struct {
+type proxyConn struct {
 	p      *Proxy
 	ctx    context.Context // cancelled on reset or after both directions end
 	cancel context.CancelFunc
@@ -38,44 +38,44 @@ type link struct {
 	dead   bool
 }
 
-func (l *link) run() {
-	defer l.p.wg.Done()
+func (pc *proxyConn) run() {
+	defer pc.p.wg.Done()
 	defer func() {
-		l.reset()
-		l.p.mu.Lock()
-		delete(l.p.conns, l)
-		l.p.mu.Unlock()
+		pc.reset()
+		pc.p.mu.Lock()
+		delete(pc.p.conns, pc)
+		pc.p.mu.Unlock()
 	}()
-	if !l.p.open(l.ctx, toTarget, toDialler) {
+	if !pc.p.waitUnblocked(pc.ctx, toTarget, toDialler) {
 		return
 	}
-	d := net.Dialer{Timeout: l.p.cfg.DialTimeout}
-	server, err := d.DialContext(l.ctx, "tcp", l.p.cfg.Target)
+	d := net.Dialer{Timeout: pc.p.cfg.DialTimeout}
+	server, err := d.DialContext(pc.ctx, "tcp", pc.p.cfg.Target)
 	if err != nil {
 		return // the deferred reset notifies the client
 	}
-	l.mu.Lock()
-	l.server = server
-	dead := l.dead
-	l.mu.Unlock()
+	pc.mu.Lock()
+	pc.server = server
+	dead := pc.dead
+	pc.mu.Unlock()
 	if dead {
 		resetConn(server)
 		return
 	}
 	var both sync.WaitGroup
-	both.Go(func() { l.pass(l.client, server, toTarget) })
-	both.Go(func() { l.pass(server, l.client, toDialler) })
+	both.Go(func() { pc.forward(pc.client, server, toTarget) })
+	both.Go(func() { pc.forward(server, pc.client, toDialler) })
 	both.Wait()
 }
 
 // reset aborts both sides of the connection with a TCP reset.
-func (l *link) reset() {
-	l.cancel()
-	l.mu.Lock()
-	was := l.dead
-	l.dead = true
-	client, server := l.client, l.server
-	l.mu.Unlock()
+func (pc *proxyConn) reset() {
+	pc.cancel()
+	pc.mu.Lock()
+	was := pc.dead
+	pc.dead = true
+	client, server := pc.client, pc.server
+	pc.mu.Unlock()
 	if was {
 		return
 	}
@@ -94,33 +94,33 @@ func resetConn(c net.Conn) {
 
 // forward copies one direction of the connection until it ends. The reader runs up to chunksMax
 // chunks ahead of the writer, so a delay adds latency without reducing throughput.
-func (l *link) pass(from, to net.Conn, way direction) {
+func (pc *proxyConn) forward(from, to net.Conn, way direction) {
 	ch := make(chan chunk, chunksMax)
 	var reader sync.WaitGroup
-	reader.Go(func() { l.runRead(from, ch) })
-	if err := l.write(to, ch, way); err != nil {
-		l.reset() // also unblocks the reader
+	reader.Go(func() { pc.runRead(from, ch) })
+	if err := pc.runWrite(to, ch, way); err != nil {
+		pc.reset() // also unblocks the reader
 	}
 	reader.Wait()
 }
 
-func (l *link) runRead(from net.Conn, ch chan<- chunk) {
+func (pc *proxyConn) runRead(from net.Conn, ch chan<- chunk) {
 	for {
 		buf := make([]byte, chunkMax)
 		n, err := from.Read(buf)
-		delay, _ := l.p.speed()
+		delay, _ := pc.p.delayAndRate()
 		due := time.Now().Add(delay)
-		if n > 0 && !push(l.ctx, ch, chunk{data: buf[:n], due: due}) {
+		if n > 0 && !sendChunk(pc.ctx, ch, chunk{data: buf[:n], due: due}) {
 			return
 		}
 		if err != nil {
-			push(l.ctx, ch, chunk{due: due, err: err})
+			sendChunk(pc.ctx, ch, chunk{due: due, err: err})
 			return
 		}
 	}
 }
 
-func push(ctx context.Context, ch chan<- chunk, c chunk) bool {
+func sendChunk(ctx context.Context, ch chan<- chunk, c chunk) bool {
 	select {
 	case ch <- c:
 		return true
@@ -131,18 +131,18 @@ func push(ctx context.Context, ch chan<- chunk, c chunk) bool {
 
 // runWrite writes each chunk after its delay, and blocks during a partition. At EOF it half-closes
 // the destination and returns nil.
-func (l *link) write(to net.Conn, ch <-chan chunk, way direction) error {
+func (pc *proxyConn) runWrite(to net.Conn, ch <-chan chunk, way direction) error {
 	for {
 		var c chunk
 		select {
 		case c = <-ch:
-		case <-l.ctx.Done():
-			return l.ctx.Err()
+		case <-pc.ctx.Done():
+			return pc.ctx.Err()
 		}
-		if d := time.Until(c.due); d > 0 && !sleep.For(l.ctx, d) {
-			return l.ctx.Err()
+		if d := time.Until(c.due); d > 0 && !sleep.For(pc.ctx, d) {
+			return pc.ctx.Err()
 		}
-		if !l.p.open(l.ctx, way) {
+		if !pc.p.waitUnblocked(pc.ctx, way) {
 			return context.Canceled
 		}
 		if c.data == nil {
@@ -154,30 +154,30 @@ func (l *link) write(to net.Conn, ch <-chan chunk, way direction) error {
 			}
 			return c.err
 		}
-		if err := l.writeChunk(to, c.data); err != nil {
+		if err := pc.writeChunk(to, c.data); err != nil {
 			return err
 		}
 	}
 }
 
 // writeChunk writes data. On a throttled link, each write covers 50 ms of the allowed rate.
-func (l *link) writeChunk(to net.Conn, data []byte) error {
+func (pc *proxyConn) writeChunk(to net.Conn, data []byte) error {
 	for len(data) > 0 {
 		n := len(data)
-		_, rate := l.p.speed()
+		_, rate := pc.p.delayAndRate()
 		if rate > 0 {
 			n = min(n, max(1, int(rate/20)))
 		}
-		if rate > 0 && !sleep.For(l.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
-			return l.ctx.Err()
+		if rate > 0 && !sleep.For(pc.ctx, time.Duration(float64(n)/rate*float64(time.Second))) {
+			return pc.ctx.Err()
 		}
 		if _, err := to.Write(data[:n]); err != nil {
 			return err
 		}
 		data = data[n:]
-		l.p.mu.Lock()
-		l.p.passed += uint64(n)
-		l.p.mu.Unlock()
+		pc.p.mu.Lock()
+		pc.p.forwarded += uint64(n)
+		pc.p.mu.Unlock()
 	}
 	return nil
 }

@@ -74,105 +74,105 @@ func (c *Counts) Add(o Counts) {
 }
 
 // copyKey identifies one stored copy of a message.
-type copyOf struct{ place, id string }
+type copyKey struct{ place, id string }
 
 // evidence lists the effects of an in-doubt operation that were and were not observed.
 type evidence struct{ happened, not []string }
 
-type judge struct {
-	h          *History
-	counts     Counts
-	violations []Violation
-	doubts     map[*Message]*evidence     // in-doubt sends outside of transactions
-	commits    map[*Transaction]*evidence // in-doubt commits
-	member     map[*Transaction]*Message  // message whose timeline is reported for the transaction
-	all        map[*Transaction]bool
+type checker struct {
+	h            *History
+	counts       Counts
+	violations   []Violation
+	doubts       map[*Message]*evidence     // in-doubt sends outside of transactions
+	commits      map[*Transaction]*evidence // in-doubt commits
+	firstMessage map[*Transaction]*Message  // message whose timeline is reported for the transaction
+	transactions map[*Transaction]bool
 }
 
 // Check returns the counts of the history and its violations, ordered by message number.
-func (h *History) Judge() (Counts, []Violation) {
-	j := &judge{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, member: map[*Transaction]*Message{}, all: map[*Transaction]bool{}}
-	for _, d := range h.Strangers {
-		j.violations = append(j.violations, Violation{Kind: Phantom, Text: "nobody sent what was " + d.describe() + " at " + at(d.At)})
+func (h *History) Check() (Counts, []Violation) {
+	ch := &checker{h: h, doubts: map[*Message]*evidence{}, commits: map[*Transaction]*evidence{}, firstMessage: map[*Transaction]*Message{}, transactions: map[*Transaction]bool{}}
+	for _, d := range h.Unknown {
+		ch.violations = append(ch.violations, Violation{Kind: Phantom, Text: "nobody sent what was " + d.describe() + " at " + formatTime(d.At)})
 	}
 	for _, m := range h.Messages {
-		j.message(m)
+		ch.checkMessage(m)
 	}
-	for m, e := range j.doubts {
-		j.torn(m, "the SEND", e)
+	for m, e := range ch.doubts {
+		ch.checkAtomicity(m, "the SEND", e)
 	}
-	for t, e := range j.commits {
-		j.torn(j.member[t], fmt.Sprintf("the COMMIT at %s", at(t.Began)), e)
+	for t, e := range ch.commits {
+		ch.checkAtomicity(ch.firstMessage[t], fmt.Sprintf("the COMMIT at %s", formatTime(t.Began)), e)
 	}
 	for place := range h.Ordered {
-		j.order(place)
+		ch.checkOrder(place)
 	}
-	j.counts.Transactions = len(j.all)
-	slices.SortStableFunc(j.violations, func(a, b Violation) int { return cmp.Compare(a.Message, b.Message) })
-	return j.counts, j.violations
+	ch.counts.Transactions = len(ch.transactions)
+	slices.SortStableFunc(ch.violations, func(a, b Violation) int { return cmp.Compare(a.Message, b.Message) })
+	return ch.counts, ch.violations
 }
 
-func (j *judge) report(kind string, m *Message, format string, args ...any) {
-	j.violations = append(j.violations, Violation{Kind: kind, Message: m.Number, Text: fmt.Sprintf(format, args...), Story: m.Text()})
+func (ch *checker) addViolation(kind string, m *Message, format string, args ...any) {
+	ch.violations = append(ch.violations, Violation{Kind: kind, Message: m.Number, Text: fmt.Sprintf(format, args...), Story: m.Text()})
 }
 
 // checkAtomicity reports a violation if an in-doubt operation took effect only in part.
-func (j *judge) torn(m *Message, what string, e *evidence) {
+func (ch *checker) checkAtomicity(m *Message, what string, e *evidence) {
 	if len(e.happened) > 0 && len(e.not) > 0 {
-		j.report(Torn, m, "%s happened in part: %s, but not %s", what, e.happened[0], e.not[0])
+		ch.addViolation(Torn, m, "%s happened in part: %s, but not %s", what, e.happened[0], e.not[0])
 	}
 }
 
 // outcome returns the combined outcome of all send attempts, or that of the enclosing transaction.
-func (m *Message) fate() Outcome {
+func (m *Message) outcome() Outcome {
 	if m.Transaction != nil {
 		return m.Transaction.Outcome
 	}
-	fate := Refused
+	outcome := Refused
 	for _, s := range m.Sends {
 		switch s.Outcome {
 		case Done:
 			return Done
 		case InDoubt:
-			fate = InDoubt
+			outcome = InDoubt
 		}
 	}
-	return fate
+	return outcome
 }
 
-func (j *judge) message(m *Message) {
-	fate := m.fate()
-	j.count(m, fate)
+func (ch *checker) checkMessage(m *Message) {
+	outcome := m.outcome()
+	ch.countMessage(m, outcome)
 	for _, s := range m.Sends {
-		j.confirmed(m, s)
+		ch.checkFencing(m, s)
 	}
-	copies := map[copyOf][]*Delivery{}
+	copies := map[copyKey][]*Delivery{}
 	for _, d := range m.Deliveries {
-		k := copyOf{d.Place, d.ID}
+		k := copyKey{d.Place, d.ID}
 		copies[k] = append(copies[k], d)
 		if d.Corrupt {
-			j.report(Corrupted, m, "delivered from %s with another body than was sent", d.Place)
+			ch.addViolation(Corrupted, m, "delivered from %s with another body than was sent", d.Place)
 		}
 	}
 	firsts := map[string][]time.Duration{} // per place, the time of the first delivery of each copy
 	for k, chain := range copies {
 		slices.SortFunc(chain, func(a, b *Delivery) int { return cmp.Compare(a.At, b.At) })
 		firsts[k.place] = append(firsts[k.place], chain[0].At)
-		j.chain(m, k, chain)
+		ch.checkDeliveries(m, k, chain)
 	}
-	for _, p := range j.places(m) {
-		j.arrived(m, fate, p, firsts[p.name])
+	for _, p := range ch.placesOf(m) {
+		ch.checkArrivals(m, outcome, p, firsts[p.name])
 		delete(firsts, p.name)
 	}
 	for place := range firsts {
-		j.report(Phantom, m, "delivered from %s, where it was not sent", place)
+		ch.addViolation(Phantom, m, "delivered from %s, where it was not sent", place)
 	}
 }
 
-func (j *judge) count(m *Message, fate Outcome) {
-	c := &j.counts
+func (ch *checker) countMessage(m *Message, outcome Outcome) {
+	c := &ch.counts
 	c.Messages++
-	switch fate {
+	switch outcome {
 	case Done:
 		c.Confirmed++
 	case InDoubt:
@@ -184,7 +184,7 @@ func (j *judge) count(m *Message, fate Outcome) {
 		c.Scheduled++
 	}
 	if m.Transaction != nil {
-		j.all[m.Transaction] = true
+		ch.transactions[m.Transaction] = true
 	}
 	c.Deliveries += len(m.Deliveries)
 	for _, d := range m.Deliveries {
@@ -203,20 +203,20 @@ func (j *judge) count(m *Message, fate Outcome) {
 // place is a queue or subscription that may receive a message. If required is set, it must receive
 // the message once that is stored.
 type place struct {
-	name string
-	must bool
+	name     string
+	required bool
 }
 
-func (j *judge) places(m *Message) []place {
+func (ch *checker) placesOf(m *Message) []place {
 	var out []place
 	for _, to := range m.To {
 		topic := false
-		for _, s := range j.h.Subscriptions {
+		for _, s := range ch.h.Subscriptions {
 			if s.Topic != to {
 				continue
 			}
 			topic = true
-			first, last := m.span()
+			first, last := m.storeInterval()
 			switch {
 			case s.Made.Outcome == Refused, s.Made.Began > last, s.Removed.Outcome == Done && s.Removed.Ended < first:
 			default: // removing a subscription discards its messages
@@ -224,7 +224,7 @@ func (j *judge) places(m *Message) []place {
 			}
 		}
 		if !topic {
-			out = append(out, place{to, !j.perishable(to)})
+			out = append(out, place{to, !ch.mayLoseMessages(to)})
 		}
 	}
 	return out
@@ -232,12 +232,12 @@ func (j *judge) places(m *Message) []place {
 
 // storeInterval returns the period in which the broker may have stored the message. The period is
 // unbounded for an in-doubt message.
-func (m *Message) span() (first, last time.Duration) {
+func (m *Message) storeInterval() (first, last time.Duration) {
 	first, last = m.Sends[0].Began, m.Sends[len(m.Sends)-1].Ended
 	if t := m.Transaction; t != nil {
 		first, last = t.Began, t.Ended
 	}
-	if m.fate() == InDoubt {
+	if m.outcome() == InDoubt {
 		last = math.MaxInt64
 	}
 	return first, last
@@ -245,39 +245,39 @@ func (m *Message) span() (first, last time.Duration) {
 
 // checkArrivals checks the number of copies that arrived in a place, and the times of scheduled
 // copies.
-func (j *judge) arrived(m *Message, fate Outcome, p place, firsts []time.Duration) {
+func (ch *checker) checkArrivals(m *Message, outcome Outcome, p place, firsts []time.Duration) {
 	n := len(firsts)
 	slices.Sort(firsts)
 	switch {
 	case n > m.Times:
-		j.report(Twice, m, "%d messages came from %s, not %d", n, p.name, m.Times)
-	case n > 0 && fate == Refused:
-		j.report(NotRefused, m, "it came from %s, though it was refused or its transaction aborted", p.name)
+		ch.addViolation(Twice, m, "%d messages came from %s, not %d", n, p.name, m.Times)
+	case n > 0 && outcome == Refused:
+		ch.addViolation(NotRefused, m, "it came from %s, though it was refused or its transaction aborted", p.name)
 	case n > 0 && n < m.Times:
-		j.report(Lost, m, "only %d of %d came from %s", n, m.Times, p.name)
-	case n == 0 && p.must && fate == Done:
-		j.report(Lost, m, "it never came from %s", p.name)
+		ch.addViolation(Lost, m, "only %d of %d came from %s", n, m.Times, p.name)
+	case n == 0 && p.required && outcome == Done:
+		ch.addViolation(Lost, m, "it never came from %s", p.name)
 	}
-	if fate == InDoubt && p.must {
-		j.doubt(m).note(n > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
+	if outcome == InDoubt && p.required {
+		ch.sendEvidence(m).addEffect(n > 0, fmt.Sprintf("message %d to %s", m.Number, p.name))
 	}
 	if m.Delay == 0 && m.Period == 0 || n > m.Times {
 		return
 	}
 	wait := cmp.Or(m.Delay, m.Period)
-	first, _ := m.span()
+	first, _ := m.storeInterval()
 	if m.Transaction != nil {
 		first = m.Sends[0].Began // the delay starts at the SEND, not at the COMMIT
 	}
 	for i, came := range firsts {
 		if due := first + wait + time.Duration(i)*m.Period; came < due-clockSlack {
-			j.report(TooEarly, m, "number %d came from %s at %s, and was due at %s at the earliest", i+1, p.name, at(came), at(due))
+			ch.addViolation(TooEarly, m, "number %d came from %s at %s, and was due at %s at the earliest", i+1, p.name, formatTime(came), formatTime(due))
 			return
 		}
 	}
 }
 
-func (e *evidence) note(happened bool, what string) {
+func (e *evidence) addEffect(happened bool, what string) {
 	if happened {
 		e.happened = append(e.happened, what)
 	} else {
@@ -285,25 +285,25 @@ func (e *evidence) note(happened bool, what string) {
 	}
 }
 
-func (j *judge) doubt(m *Message) *evidence {
+func (ch *checker) sendEvidence(m *Message) *evidence {
 	if m.Transaction != nil {
-		return j.commit(m.Transaction, m)
+		return ch.commitEvidence(m.Transaction, m)
 	}
-	if j.doubts[m] == nil {
-		j.doubts[m] = &evidence{}
+	if ch.doubts[m] == nil {
+		ch.doubts[m] = &evidence{}
 	}
-	return j.doubts[m]
+	return ch.doubts[m]
 }
 
-func (j *judge) commit(t *Transaction, m *Message) *evidence {
-	if j.commits[t] == nil {
-		j.commits[t], j.member[t] = &evidence{}, m
+func (ch *checker) commitEvidence(t *Transaction, m *Message) *evidence {
+	if ch.commits[t] == nil {
+		ch.commits[t], ch.firstMessage[t] = &evidence{}, m
 	}
-	return j.commits[t]
+	return ch.commits[t]
 }
 
 // effectiveOutcome returns the outcome of the settlement, or that of its enclosing transaction.
-func (s *Settlement) effect() Outcome {
+func (s *Settlement) effectiveOutcome() Outcome {
 	if s.Transaction != nil {
 		return s.Transaction.Outcome
 	}
@@ -312,36 +312,36 @@ func (s *Settlement) effect() Outcome {
 
 // isStaleLeader reports whether a leader of a later epoch had accepted a client before the given
 // time.
-func (j *judge) deposed(connection int, when time.Duration) bool {
-	epoch := j.epoch(connection)
-	return epoch > 0 && slices.ContainsFunc(j.h.Connections, func(c Connection) bool { return c.Epoch > epoch && c.Opened < when })
+func (ch *checker) isStaleLeader(connection int, when time.Duration) bool {
+	epoch := ch.epochOf(connection)
+	return epoch > 0 && slices.ContainsFunc(ch.h.Connections, func(c Connection) bool { return c.Epoch > epoch && c.Opened < when })
 }
 
 // epochOf returns the epoch of the leader that accepted a connection, or 0 if it is unknown.
-func (j *judge) epoch(connection int) uint64 {
-	if connection < 1 || connection > len(j.h.Connections) {
+func (ch *checker) epochOf(connection int) uint64 {
+	if connection < 1 || connection > len(ch.h.Connections) {
 		return 0
 	}
-	return j.h.Connections[connection-1].Epoch
+	return ch.h.Connections[connection-1].Epoch
 }
 
 // checkFencing reports a violation if a stale leader confirmed the operation.
-func (j *judge) confirmed(m *Message, o Operation) {
-	if o.Outcome == Done && j.deposed(o.Connection, o.Began) {
-		j.report(TwoLeaders, m, "the leader of epoch %d confirmed what was asked at %s, when a later one served already", j.epoch(o.Connection), at(o.Began))
+func (ch *checker) checkFencing(m *Message, o Operation) {
+	if o.Outcome == Done && ch.isStaleLeader(o.Connection, o.Began) {
+		ch.addViolation(TwoLeaders, m, "the leader of epoch %d confirmed what was asked at %s, when a later one served already", ch.epochOf(o.Connection), formatTime(o.Began))
 	}
 }
 
 // checkDeliveries checks the deliveries of one copy of a message. chain must be sorted by time.
-func (j *judge) chain(m *Message, k copyOf, chain []*Delivery) {
+func (ch *checker) checkDeliveries(m *Message, k copyKey, chain []*Delivery) {
 	for _, d := range chain {
 		for _, s := range d.Settled {
 			if !s.Nack { // a stale leader may confirm a NACK
-				j.confirmed(m, s.Operation)
+				ch.checkFencing(m, s.Operation)
 			}
 		}
 	}
-	if now := slices.DeleteFunc(slices.Clone(chain), func(d *Delivery) bool { return d.Left || j.deposed(d.Connection, d.At) }); len(now) > 0 {
+	if now := slices.DeleteFunc(slices.Clone(chain), func(d *Delivery) bool { return d.Left || ch.isStaleLeader(d.Connection, d.At) }); len(now) > 0 {
 		chain = now
 	}
 	final := false
@@ -349,83 +349,83 @@ func (j *judge) chain(m *Message, k copyOf, chain []*Delivery) {
 		final = false
 		for _, s := range d.Settled {
 			if s.Transaction != nil {
-				j.all[s.Transaction] = true
+				ch.transactions[s.Transaction] = true
 			}
-			if s.Nack || s.effect() == Refused {
+			if s.Nack || s.effectiveOutcome() == Refused {
 				continue
 			}
 			final = true
-			if s.effect() == Done && i+1 < len(chain) && !(s.Auto && j.epoch(chain[i+1].Connection) > j.epoch(d.Connection)) {
-				j.report(AfterAck, m, "delivered from %s at %s, though its ACK was confirmed on connection %d", k.place, at(chain[i+1].At), d.Connection)
+			if s.effectiveOutcome() == Done && i+1 < len(chain) && !(s.Auto && ch.epochOf(chain[i+1].Connection) > ch.epochOf(d.Connection)) {
+				ch.addViolation(AfterAck, m, "delivered from %s at %s, though its ACK was confirmed on connection %d", k.place, formatTime(chain[i+1].At), d.Connection)
 			}
-			if s.effect() == InDoubt && s.Transaction != nil {
-				j.commit(s.Transaction, m).note(i+1 == len(chain), fmt.Sprintf("the ACK of message %d from %s", m.Number, k.place))
+			if s.effectiveOutcome() == InDoubt && s.Transaction != nil {
+				ch.commitEvidence(s.Transaction, m).addEffect(i+1 == len(chain), fmt.Sprintf("the ACK of message %d from %s", m.Number, k.place))
 			}
 		}
 		for _, before := range chain[:i] {
 			if before.Connection == d.Connection && (before.Dead == nil) == (d.Dead == nil) && !d.Redelivered {
-				j.report(Unmarked, m, "delivered again from %s at %s on the same connection, and not marked as redelivered", k.place, at(d.At))
+				ch.addViolation(Unmarked, m, "delivered again from %s at %s on the same connection, and not marked as redelivered", k.place, formatTime(d.At))
 				break
 			}
 		}
 		if d.Dead == nil && m.Expires > 0 && d.At > m.Expires+expirySlack {
-			j.report(TooLate, m, "delivered from %s at %s", k.place, at(d.At))
+			ch.addViolation(TooLate, m, "delivered from %s at %s", k.place, formatTime(d.At))
 		}
 	}
-	if !final && !j.perishable(k.place) {
-		j.report(Lost, m, "it came from %s, was not settled, and did not come again", k.place)
+	if !final && !ch.mayLoseMessages(k.place) {
+		ch.addViolation(Lost, m, "it came from %s, was not settled, and did not come again", k.place)
 	}
-	j.dead(m, k.place, chain)
+	ch.checkDeadLetter(m, k.place, chain)
 }
 
 // mayLoseMessages reports whether a place may legitimately lose messages. This applies to removed
 // or non-durable subscriptions, and to auto-acknowledge consumers that lost a connection.
-func (j *judge) perishable(place string) bool {
-	return j.h.Auto[place] && j.h.Losses[place] > 0 || slices.ContainsFunc(j.h.Subscriptions, func(s *Subscription) bool {
+func (ch *checker) mayLoseMessages(place string) bool {
+	return ch.h.Auto[place] && ch.h.Losses[place] > 0 || slices.ContainsFunc(ch.h.Subscriptions, func(s *Subscription) bool {
 		return s.Name == place && (s.Removed.Began > 0 || !s.Durable)
 	})
 }
 
 // checkDeadLetter checks that a copy was dead-lettered according to the redelivery limit or its
 // expiry time.
-func (j *judge) dead(m *Message, place string, chain []*Delivery) {
+func (ch *checker) checkDeadLetter(m *Message, place string, chain []*Delivery) {
 	at := slices.IndexFunc(chain, func(d *Delivery) bool { return d.Dead != nil })
 	nacks, confirmed := 0, 0
 	for _, d := range chain {
 		for _, s := range d.Settled {
-			if s.Nack && d.Dead == nil && s.effect() != Refused {
+			if s.Nack && d.Dead == nil && s.effectiveOutcome() != Refused {
 				nacks++
-				if s.effect() == Done {
+				if s.effectiveOutcome() == Done {
 					confirmed++
 				}
 			}
 		}
 	}
-	most, limited := j.h.Redeliveries[place]
-	losses := j.h.Losses[place]
+	most, limited := ch.h.Redeliveries[place]
+	losses := ch.h.Losses[place]
 	if limited && confirmed > most+1+losses {
-		j.report(DeadLetter, m, "%d NACKs were confirmed in %s, where a message is dead after %d", confirmed, place, most+1)
+		ch.addViolation(DeadLetter, m, "%d NACKs were confirmed in %s, where a message is dead after %d", confirmed, place, most+1)
 	}
 	if at < 0 {
 		return
 	}
 	switch d := chain[at].Dead; {
 	case slices.ContainsFunc(chain[at:], func(d *Delivery) bool { return d.Dead == nil }):
-		j.report(DeadLetter, m, "delivered from %s again after it was a dead letter", place)
+		ch.addViolation(DeadLetter, m, "delivered from %s again after it was a dead letter", place)
 	case d.Expired && (m.Expires == 0 || chain[at].At < m.Expires-clockSlack):
-		j.report(DeadLetter, m, "a dead letter from %s that expired, but its time was not up", place)
+		ch.addViolation(DeadLetter, m, "a dead letter from %s that expired, but its time was not up", place)
 	case !d.Expired && (!limited || d.Count != most+1):
-		j.report(DeadLetter, m, "a dead letter from %s that came back %d times, not %d", place, d.Count, most+1)
+		ch.addViolation(DeadLetter, m, "a dead letter from %s that came back %d times, not %d", place, d.Count, most+1)
 	case !d.Expired && nacks+losses < d.Count:
-		j.report(DeadLetter, m, "a dead letter from %s that came back %d times; there were %d NACKs, and %d consumers were lost", place, d.Count, nacks, losses)
+		ch.addViolation(DeadLetter, m, "a dead letter from %s that came back %d times; there were %d NACKs, and %d consumers were lost", place, d.Count, nacks, losses)
 	}
 }
 
 // checkOrder checks the delivery order in a place with one producer and one consumer.
-func (j *judge) order(place string) {
+func (ch *checker) checkOrder(place string) {
 	latest, before := time.Duration(0), 0
-	for _, m := range slices.SortedFunc(slices.Values(j.h.Messages), func(a, b *Message) int { return cmp.Compare(a.Number, b.Number) }) {
-		if !slices.Contains(m.To, place) || m.fate() != Done {
+	for _, m := range slices.SortedFunc(slices.Values(ch.h.Messages), func(a, b *Message) int { return cmp.Compare(a.Number, b.Number) }) {
+		if !slices.Contains(m.To, place) || m.outcome() != Done {
 			continue
 		}
 		var times []time.Duration
@@ -440,7 +440,7 @@ func (j *judge) order(place string) {
 		if first := slices.Min(times); first >= latest {
 			latest, before = first, m.Number
 		} else {
-			j.report(OutOfOrder, m, "first delivered from %s before message %d, which was sent before it", place, before)
+			ch.addViolation(OutOfOrder, m, "first delivered from %s before message %d, which was sent before it", place, before)
 		}
 	}
 }
@@ -449,9 +449,9 @@ func (j *judge) order(place string) {
 // incomplete until it is 0.
 func (h *History) Missing() int {
 	missing := 0
-	j := judge{h: h}
+	ch := checker{h: h}
 	for _, m := range h.Messages {
-		if m.fate() != Done {
+		if m.outcome() != Done {
 			continue
 		}
 		came := map[string]map[string]bool{}
@@ -461,8 +461,8 @@ func (h *History) Missing() int {
 			}
 			came[d.Place][d.ID] = true
 		}
-		for _, p := range j.places(m) {
-			if p.must {
+		for _, p := range ch.placesOf(m) {
+			if p.required {
 				missing += max(0, m.Times-len(came[p.name]))
 			}
 		}

@@ -25,7 +25,7 @@ type Rates struct {
 }
 
 // receiptStats holds the samples from which Rates is computed.
-type gauge struct {
+type receiptStats struct {
 	at       [samples]time.Time
 	receipts [samples]uint64
 	n        int
@@ -48,7 +48,7 @@ func (h *histogram) add(d time.Duration) {
 	_ = h.h.RecordValue(min(d.Microseconds(), int64(2*time.Minute/time.Microsecond)))
 }
 
-func (h *histogram) at(q float64) time.Duration {
+func (h *histogram) percentile(q float64) time.Duration {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.h == nil {
@@ -57,43 +57,43 @@ func (h *histogram) at(q float64) time.Duration {
 	return time.Duration(h.h.ValueAtQuantile(q)) * time.Microsecond
 }
 
-func (l *Load) receipt(at time.Time) {
-	l.lull(at)
+func (l *Load) recordReceipt(at time.Time) {
+	l.recordGap(at)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if at.After(l.gauge.last) {
-		l.gauge.last = at
+	if at.After(l.stats.last) {
+		l.stats.last = at
 	}
 }
 
 // recordGap updates the longest gap with the time between the latest receipt and at.
-func (l *Load) lull(at time.Time) {
+func (l *Load) recordGap(at time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if !l.gauge.last.IsZero() {
-		l.gauge.gapMax = max(l.gauge.gapMax, at.Sub(l.gauge.last))
+	if !l.stats.last.IsZero() {
+		l.stats.gapMax = max(l.stats.gapMax, at.Sub(l.stats.last))
 	}
 }
 
 func (l *Load) runSample() {
 	for sleep.For(l.ctx, sampleEvery) {
-		s := l.book.Summary()
+		s := l.ledger.Summary()
 		l.mu.Lock()
-		i := l.gauge.n % samples
-		l.gauge.at[i], l.gauge.receipts[i] = time.Now(), s.Receipted
-		l.gauge.n++
+		i := l.stats.n % samples
+		l.stats.at[i], l.stats.receipts[i] = time.Now(), s.Receipted
+		l.stats.n++
 		l.mu.Unlock()
 	}
 }
 
 // Rates returns the current throughput and latency of the producers.
 func (l *Load) Rates() Rates {
-	s := l.book.Summary()
+	s := l.ledger.Summary()
 	now := time.Now()
 	l.mu.Lock()
-	g := l.gauge
+	g := l.stats
 	l.mu.Unlock()
-	r := Rates{SendP50: l.latency.at(50), SendP99: l.latency.at(99), GapMax: g.gapMax}
+	r := Rates{SendP50: l.latency.percentile(50), SendP99: l.latency.percentile(99), GapMax: g.gapMax}
 	if g.n > 0 {
 		oldest := 0
 		if g.n >= samples {
@@ -107,7 +107,7 @@ func (l *Load) Rates() Rates {
 }
 
 // Summary returns the current message counts of the ledger.
-func (l *Load) Summary() ledger.Summary { return l.book.Summary() }
+func (l *Load) Summary() ledger.Summary { return l.ledger.Summary() }
 
 // Missing returns up to limit messages that were confirmed but not yet received.
-func (l *Load) Missing(limit int) []ledger.Key { return l.book.Missing(limit) }
+func (l *Load) Missing(limit int) []ledger.Key { return l.ledger.Missing(limit) }

@@ -53,7 +53,7 @@ func from(place string, d *history.Delivery) *history.Delivery {
 }
 
 func dead(d *history.Delivery, count int, expired bool) *history.Delivery {
-	d.Dead = &history.Dead{Count: count, Expired: expired}
+	d.Dead = &history.DeadLetterInfo{Count: count, Expired: expired}
 	return d
 }
 
@@ -189,7 +189,7 @@ func TestJudge(t *testing.T) {
 			if len(c.history) == 2 && c.history[0].Transaction == nil && c.history[1].Transaction == nil {
 				h.Ordered = map[string]bool{queue: true}
 			}
-			_, got := h.Judge()
+			_, got := h.Check()
 			want := map[string]int{}
 			for _, kind := range c.want {
 				want[kind]++
@@ -232,7 +232,7 @@ func TestSubscriptions(t *testing.T) {
 				m.Deliveries = []*history.Delivery{from("s", came(20, "x", 1, ack(21, history.Done)))}
 			}
 			h := history.History{Messages: []*history.Message{m}, Subscriptions: []*history.Subscription{c.s}}
-			_, got := h.Judge()
+			_, got := h.Check()
 			require.Equal(t, c.want, slices.Collect(maps.Keys(kinds(got))))
 		})
 	}
@@ -258,7 +258,7 @@ func TestDeposedLeader(t *testing.T) {
 				Connections: []history.Connection{{Epoch: 1, Opened: ms(5)}, {Epoch: 2, Opened: ms(15)}},
 				Messages:    []*history.Message{sent(10, history.Done, came(20, "x", 2, by(2, ack(21, history.Done))), c.last)},
 			}
-			_, got := h.Judge()
+			_, got := h.Check()
 			require.Equal(t, c.want, kinds(got), "%v", got)
 		})
 	}
@@ -267,10 +267,10 @@ func TestDeposedLeader(t *testing.T) {
 // A consumer in mode auto that is lost takes with it what was on its way.
 func TestAuto(t *testing.T) {
 	h := history.History{Messages: []*history.Message{sent(10, history.Done)}, Auto: map[string]bool{queue: true}, Losses: map[string]int{}}
-	_, got := h.Judge()
+	_, got := h.Check()
 	require.Equal(t, map[string]int{history.Lost: 1}, kinds(got))
 	h.Losses[queue]++
-	_, got = h.Judge()
+	_, got = h.Check()
 	require.Empty(t, got)
 
 	// What it settled may come again from the next leader, and from no other.
@@ -278,16 +278,16 @@ func TestAuto(t *testing.T) {
 	settled := ack(21, history.Done)
 	settled.Auto = true
 	h.Messages = []*history.Message{sent(10, history.Done, came(20, "x", 1, settled), came(30, "x", 3, ack(31, history.Done)))}
-	_, got = h.Judge()
+	_, got = h.Check()
 	require.Empty(t, got)
 	h.Messages = []*history.Message{sent(10, history.Done, came(20, "x", 1, settled), came(22, "x", 2, ack(31, history.Done)))}
-	_, got = h.Judge()
+	_, got = h.Check()
 	require.NotEmpty(t, got)
 }
 
 func TestStrangersArePhantoms(t *testing.T) {
-	h := history.History{Strangers: []*history.Delivery{came(20, "x", 1)}}
-	_, got := h.Judge()
+	h := history.History{Unknown: []*history.Delivery{came(20, "x", 1)}}
+	_, got := h.Check()
 	require.Equal(t, map[string]int{history.Phantom: 1}, kinds(got))
 }
 

@@ -15,7 +15,7 @@ import (
 	"baton/store/vfs"
 )
 
-const rawFile = 64 << 20 // size of the preallocated, circularly written file in bytes
+const rawFileSize = 64 << 20 // size of the preallocated, circularly written file in bytes
 
 // ServeRaw runs one helper process of [Raw]. args are the arguments that Raw appended to command.
 // ServeRaw returns when the parent closes the connection.
@@ -40,7 +40,7 @@ func ServeRaw(ctx context.Context, command, args []string) error {
 			return err
 		}
 		defer l.close()
-		n.links = append(n.links, l)
+		n.followers = append(n.followers, l)
 	}
 	conn, err := net.Dial("tcp", address)
 	if err != nil {
@@ -53,8 +53,8 @@ func ServeRaw(ctx context.Context, command, args []string) error {
 
 // rawNode appends each batch to its own file and sends it to its followers.
 type rawNode struct {
-	own   *rawLog
-	links []*rawLink
+	own       *rawLog
+	followers []*rawProcess
 
 	done    chan error
 	pending int
@@ -68,7 +68,7 @@ func (n *rawNode) serve(conn net.Conn) error {
 			return nil // the parent has ended the measurement
 		}
 		size := int(binary.LittleEndian.Uint32(length[:]))
-		if size > rawFile {
+		if size > rawFileSize {
 			return fmt.Errorf("throughput: a batch of %d bytes", size)
 		}
 		buf := bufs[turn%2]
@@ -91,14 +91,14 @@ func (n *rawNode) serve(conn net.Conn) error {
 // append writes b to all replicas. It returns when at most one write, of this or an earlier batch,
 // is still pending.
 func (n *rawNode) append(b []byte) error {
-	if len(n.links) == 0 {
+	if len(n.followers) == 0 {
 		return n.own.append(b)
 	}
-	for _, l := range n.links {
+	for _, l := range n.followers {
 		go func() { n.done <- l.append(b) }()
 	}
 	go func() { n.done <- n.own.append(b) }()
-	n.pending += len(n.links) + 1
+	n.pending += len(n.followers) + 1
 	for ; n.pending > 1; n.pending-- {
 		if err := <-n.done; err != nil {
 			return err
@@ -122,7 +122,7 @@ func newRawLog(dir string) (*rawLog, error) {
 	}
 	err = os.Remove(name) // unlink now, so that the file disappears when the process exits
 	zeros := make([]byte, 1<<20)
-	for at := int64(0); at < rawFile && err == nil; at += int64(len(zeros)) {
+	for at := int64(0); at < rawFileSize && err == nil; at += int64(len(zeros)) {
 		_, err = f.WriteAt(zeros, at)
 	}
 	if err == nil {
@@ -137,7 +137,7 @@ func newRawLog(dir string) (*rawLog, error) {
 func (l *rawLog) append(b []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.at+int64(len(b)) > rawFile {
+	if l.at+int64(len(b)) > rawFileSize {
 		l.at = 0
 	}
 	if _, err := l.f.WriteAt(b, l.at); err != nil {

@@ -9,11 +9,11 @@ import (
 )
 
 // connectTimeout limits the time to connect to a broker.
-const connectPatience = 10 * time.Second
+const connectTimeout = 10 * time.Second
 
 // brokerConn is the connection of one producer or one consumer to a target. Callbacks passed to its
 // methods must not block.
-type link interface {
+type brokerConn interface {
 	// send starts sending a persistent message. If send returns nil, it calls done exactly once
 	// with the result.
 	send(ctx context.Context, queue string, body []byte, done func(error)) error
@@ -25,12 +25,12 @@ type link interface {
 
 // connect connects to the target. It blocks until the connection is established or ctx is
 // cancelled.
-func connect(ctx context.Context, t Target) (link, error) {
+func connect(ctx context.Context, t Target) (brokerConn, error) {
 	cfg, err := client.ParseURI(t.URI)
 	if err != nil {
 		return nil, err
 	}
-	cfg.TLS, cfg.Timeout = t.TLS, connectPatience
+	cfg.TLS, cfg.Timeout = t.TLS, connectTimeout
 	if t.OpenWire {
 		return connectOpenWire(ctx, cfg)
 	}
@@ -38,19 +38,19 @@ func connect(ctx context.Context, t Target) (link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return stompLink{c}, nil
+	return stompConn{c}, nil
 }
 
-type stompLink struct{ *client.Client }
+type stompConn struct{ *client.Client }
 
 // persistent holds the header that some brokers require to store a message durably.
 var persistent = map[string]string{"persistent": "true"}
 
-func (l stompLink) send(ctx context.Context, queue string, body []byte, done func(error)) error {
+func (l stompConn) send(ctx context.Context, queue string, body []byte, done func(error)) error {
 	return l.SendStart(ctx, "/queue/"+queue, "application/octet-stream", body, persistent, done)
 }
 
-func (l stompLink) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
+func (l stompConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
 	_, err := l.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, prefetch, func(m *client.Message) {
 		began := time.Now()
 		err := m.AckStart(func(err error) { done(time.Since(began), err) })
