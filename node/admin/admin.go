@@ -23,6 +23,7 @@ import (
 	"baton/node/admin/audit"
 	"baton/node/admin/events"
 	"baton/node/auth"
+	"baton/node/internal/panics"
 	"baton/repl/election"
 )
 
@@ -86,7 +87,7 @@ func Start(cfg Config) *Server {
 		mux.HandleFunc(rt.pattern, s.guard(rt))
 	}
 	s.http = &http.Server{
-		Handler:           mux,
+		Handler:           exitOnPanic(mux),
 		ConnContext:       withConn,
 		ReadHeaderTimeout: 5 * time.Second,
 		IdleTimeout:       2 * time.Minute,
@@ -96,6 +97,21 @@ func Start(cfg Config) *Server {
 	}
 	s.wg.Go(s.runServe)
 	return s
+}
+
+// exitOnPanic ends the process if a handler panics, instead of letting net/http recover. A handler
+// may still abort its response with [http.ErrAbortHandler].
+func exitOnPanic(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer func() {
+			if p := recover(); p == http.ErrAbortHandler {
+				panic(p)
+			} else if p != nil {
+				panics.Exit(r.Method+" "+r.URL.Path, p)
+			}
+		}()
+		next.ServeHTTP(w, r)
+	})
 }
 
 func (s *Server) runServe() {

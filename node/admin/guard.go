@@ -14,7 +14,6 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/auth"
 	"baton/node/auth/certs"
-	"baton/node/internal/panics"
 )
 
 // caller is who asks.
@@ -73,9 +72,7 @@ func (s *Server) hasToken(r *http.Request) bool {
 	return ok && s.cfg.Token != "" && subtle.ConstantTimeCompare([]byte(got), []byte(s.cfg.Token)) == 1
 }
 
-// guard lets those ask who have the role, and logs each change with who made it. The
-// HTTP server recovers from a panic and goes on, which is right where somebody only
-// looks.
+// guard lets those ask who have the role, and logs each change with who made it.
 func (s *Server) guard(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if rt.role == auth.NoRole {
@@ -93,13 +90,6 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 			s.unknown(out, err.Error())
 		case !s.allowed(out, r, rt.role):
 		default:
-			if changes {
-				defer func() {
-					if p := recover(); p != nil {
-						panics.End(r.Method+" "+r.URL.Path, p)
-					}
-				}()
-			}
 			rt.do(out, r)
 			if changes {
 				s.audit(rt, r, out)

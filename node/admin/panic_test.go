@@ -16,22 +16,23 @@ type panicking struct{ fakeNode }
 func (*panicking) Status() adminapi.Status                { panic("injected") }
 func (*panicking) Transfer(context.Context, string) error { panic("injected") }
 
-// TestPanic: who only looks does not end the node, but a verb that changed half of
-// something does, here a process of its own.
-func TestPanic(t *testing.T) {
-	if os.Getenv("BATON_TEST_PANIC") != "" {
+// TestPanicInHandlerEndsProcess runs each request in a child process.
+func TestPanicInHandlerEndsProcess(t *testing.T) {
+	if request := os.Getenv("BATON_TEST_PANIC"); request != "" {
 		c, _ := startWith(t, &panicking{}, &fakeOperator{}, "")
-		for range 2 {
-			_, err := c.Status(t.Context())
-			require.ErrorContains(t, err, "EOF")
+		if request == "GET /v1/status" {
+			_, _ = c.Status(t.Context())
+		} else {
+			_ = c.Transfer(t.Context(), "n2")
 		}
-		_ = c.Transfer(t.Context(), "n2")
 		return
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPanic$")
-	cmd.Env = append(os.Environ(), "BATON_TEST_PANIC=1")
-	out, err := cmd.CombinedOutput()
-	require.Error(t, err)
-	require.Equal(t, 2, cmd.ProcessState.ExitCode(), "%s", out)
-	require.Contains(t, string(out), "POST /v1/transfer: injected: it was changing what others share")
+	for _, request := range []string{"GET /v1/status", "POST /v1/transfer"} {
+		cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInHandlerEndsProcess$")
+		cmd.Env = append(os.Environ(), "BATON_TEST_PANIC="+request)
+		out, err := cmd.CombinedOutput()
+		require.Error(t, err, request)
+		require.Equal(t, 2, cmd.ProcessState.ExitCode(), "%s", out)
+		require.Contains(t, string(out), request+": injected: the process exits")
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/jms"
 	"baton/node/broker/selector"
+	"baton/node/internal/panics"
 	"baton/store/record"
 )
 
@@ -89,7 +90,7 @@ type search struct {
 
 func newSearch(o *adminapi.Browse) (s search, err error) {
 	if o.Selector != "" {
-		s.selector, err = selector.Parse(o.Selector)
+		s.selector, err = panics.Parse(selector.Parse, o.Selector)
 	}
 	s.text = []byte(strings.ToLower(o.Text))
 	return s, err
@@ -114,13 +115,22 @@ func (s search) finds(p *jms.Properties, m *record.Message) bool {
 		slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return has([]byte(h.Value)) })
 }
 
+// decodeForBrowse is [jms.Plain] with recovery, because it parses a body that a client supplied.
+func decodeForBrowse(stored *record.Message) (_ *record.Message, err error) {
+	defer panics.Recover(&err)
+	return jms.Plain(stored), nil
+}
+
 // browseOne is not ok if the message is gone by now, or not wanted.
 func (b *Broker) browseOne(name string, l indexLevel, e Entry, body int, want search) (out adminapi.Message, ok bool, err error) {
 	got, gone, err := b.read(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
-	m := jms.Plain(&got.Message)
+	m, err := decodeForBrowse(&got.Message)
+	if err != nil {
+		return out, false, err
+	}
 	if !want.finds(&jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}, m) {
 		return out, false, nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
 	"baton/store/record"
 )
 
@@ -70,12 +71,8 @@ func (b *Broker) later(to []destination.Destination, m *record.Message, p schedu
 	if err := copiesFit(m, copies); err != nil {
 		return err
 	}
-	now := b.cfg.Now()
-	if err := p.Check(); err != nil {
-		return err
-	}
 	p.Zone = b.cfg.CronZone
-	due, err := p.First(now)
+	due, err := firstDue(p, b.cfg.Now())
 	if err != nil {
 		return err
 	}
@@ -309,4 +306,13 @@ func (b *Broker) sendDead(p *proposal, f *firing, cause error) {
 		b.admitAnyway(p, policy.DeadLetter.Queue, &e.Message)
 	}
 	log.Warn("a scheduled message could not be sent", "dead-letter-queue", policy.DeadLetter.Queue, "kept", kept)
+}
+
+// firstDue validates a client's plan, including its cron expression, and returns its first due time.
+func firstDue(p schedule.Plan, now time.Time) (_ time.Time, err error) {
+	defer panics.Recover(&err)
+	if err := p.Check(); err != nil {
+		return time.Time{}, err
+	}
+	return p.First(now)
 }

@@ -11,6 +11,7 @@ import (
 	"baton/node/admin/adminapi"
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
 	"baton/store/record"
 )
 
@@ -94,7 +95,7 @@ func timesOf(header func(string) (string, bool)) (p adminapi.PickSchedules, err 
 
 // browseSchedule sends a copy of each scheduled message to a destination, the next one first.
 func (s *Session) browseSchedule(replyTo string, pick adminapi.PickSchedules) error {
-	to, err := destination.Append(nil, replyTo)
+	to, err := panics.Parse(destination.Parse, replyTo)
 	if err != nil {
 		return fmt.Errorf("%w: BROWSE needs the header reply-to: %w", schedule.ErrPlan, err)
 	}

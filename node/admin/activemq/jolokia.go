@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/node/admin/adminapi"
+	"baton/node/internal/panics"
 )
 
 const (
@@ -84,7 +85,7 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 		if path == "" {
 			path = r.URL.Query().Get("p")
 		}
-		q, err := parsePath(path)
+		q, err := panics.Parse(parsePath, path)
 		out = v.answer(q, err, r)
 	}
 	var b bytes.Buffer
@@ -205,7 +206,7 @@ func (v *view) answer(q request, err error, r *http.Request) any {
 	var value any
 	known := err == nil
 	if known {
-		value, err = v.do(&q)
+		value, err = panics.Parse(v.do, &q) // interprets names and paths of the client, and only reads
 	}
 	if err == nil {
 		return answer{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}

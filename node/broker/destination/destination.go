@@ -54,6 +54,9 @@ func (d Destination) String() string { return prefixes[d.Kind] + d.Name }
 // Temporary says whether it belongs to a connection.
 func (d Destination) Temporary() bool { return d.Kind >= TempQueue }
 
+// Parse is like [Append], but returns a new slice.
+func Parse(text string) ([]Destination, error) { return Append(nil, text) }
+
 // Append parses a destination header and appends its destinations, each once,
 // to dst. Blanks around them are ignored. A name without a prefix is that of a
 // queue, unless it begins with a slash: that is a prefix misspelt. Error:

@@ -1,60 +1,59 @@
-// Package panics is the rule of a node for panics, for those who recover from
-// one at all: who has changed, or was changing, what others share must not go on.
-// What is half done cannot be told from what is whole, a lock may be held for good,
-// and a leader that looks healthy would refuse everybody. So the process ends, its
-// sockets close, and another node leads within a moment. Only where nothing but a
-// client's own state was touched is it the client's connection that ends: else who
-// finds a frame that makes a parser panic could end one leader after the other.
+// Package panics implements a node's policy for panics.
+//
+// A panic in a parser of client input ends only that connection or request; see [Parse] and
+// [Recover]. Otherwise one malformed frame could crash each new leader in turn.
+//
+// Any other panic ends the process, and another node becomes the leader; see [Exit]. Such a panic
+// may leave shared state inconsistent or a lock held, so the node would look healthy but serve no
+// client.
 package panics
 
 import (
+	"errors"
 	"fmt"
 	"os"
-	"runtime"
 	"runtime/debug"
-	"strings"
 	"time"
 )
 
-// module begins the names of this program's functions.
-const module = "baton/"
+// ParserError is a panic that was recovered in a parser.
+type ParserError struct {
+	Value any    // argument of the panic
+	Stack string // stack trace of the panic
+}
 
-// depthMax is how many calls are looked at.
-const depthMax = 1024
+func (e *ParserError) Error() string { return fmt.Sprintf("internal error in a parser: %v", e.Value) }
 
-// Only tells whether a panic came through functions alone that harmless accepts,
-// by their names as runtime.Frame has them, and those of other modules. The
-// deferred function that has recovered it calls this.
-func Only(harmless func(function string) bool) bool {
-	pcs := make([]uintptr, depthMax)
-	n := runtime.Callers(2, pcs)
-	frames := runtime.CallersFrames(pcs[:n])
-	panicked := false
-	for {
-		f, more := frames.Next()
-		switch {
-		case f.Function == "runtime.gopanic":
-			panicked = true
-		case panicked && strings.HasPrefix(f.Function, module) && !harmless(f.Function):
-			return false
-		case !more:
-			return panicked && n < depthMax
-		}
+// InParser reports whether err wraps a [*ParserError].
+func InParser(err error) bool {
+	_, ok := errors.AsType[*ParserError](err)
+	return ok
+}
+
+// Recover stores a panic in *err as a [*ParserError]. It must be deferred directly, and only by a
+// function that changes no shared state.
+func Recover(err *error) {
+	if p := recover(); p != nil {
+		*err = &ParserError{Value: p, Stack: string(debug.Stack())}
 	}
 }
 
-// exitCode is what the Go runtime ends with after a panic, and lastWords how long it
-// may take to say so: whoever reads that may have stopped.
+// Parse returns parse(input), or a [*ParserError] if parse panics.
+func Parse[In, Out any](parse func(In) (Out, error), input In) (_ Out, err error) {
+	defer Recover(&err)
+	return parse(input)
+}
+
 const (
-	exitCode  = 2
-	lastWords = 200 * time.Millisecond
+	exitCode    = 2                      // exit code of the Go runtime after a panic
+	exitTimeout = 200 * time.Millisecond // bounds writing the stack trace, because stderr may block
 )
 
-// End ends the process because of a panic, which was recovered, with one line that
-// says where it was and with the calls that led there. It does not return.
-func End(where string, p any) {
-	text := fmt.Sprintf("%s: %v: it was changing what others share, so this process ends, and another node leads\n\n%s", where, p, debug.Stack())
-	time.AfterFunc(lastWords, func() { os.Exit(exitCode) })
-	go panic(text) // of its own, for net/http would recover it here
+// Exit ends the process because of the recovered panic p. It prints where, p and the stack trace,
+// and does not return.
+func Exit(where string, p any) {
+	text := fmt.Sprintf("%s: %v: the process exits because shared state may be inconsistent\n\n%s", where, p, debug.Stack())
+	time.AfterFunc(exitTimeout, func() { os.Exit(exitCode) })
+	go panic(text) // on a new goroutine, so that no caller can recover it
 	select {}
 }

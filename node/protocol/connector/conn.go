@@ -4,8 +4,6 @@ import (
 	"errors"
 	"io"
 	"net"
-	"regexp"
-	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,9 +17,10 @@ import (
 // Handler is what a protocol does for one connection. ServeClient and Left are called by
 // the connection's reader, the others by anybody.
 type Handler interface {
-	// ServeClient reads and handles frames until the connection ends. It is true if the
-	// client is owed what is in the outbox.
-	ServeClient() (polite bool)
+	// ServeClient reads and handles frames until the connection ends. If it returns nil, the
+	// connection ends gracefully and pending output is written first. The handler must call its
+	// parsers through package panics and return a [*panics.ParserError] that it receives.
+	ServeClient() error
 	// Left ends all consumers: the client has gone politely.
 	Left()
 	// Answer is that of broker.Client.
@@ -141,26 +140,23 @@ func (c *Conn) runConn() {
 	}
 }
 
-// ownWork names what works on a connection alone: parsers, the functions of this
-// package and of the protocols, and the methods of connections, which leave what is
-// shared to those of others.
-var ownWork = regexp.MustCompile(`^baton/node/(protocol/stomp|protocol/openwire|auth/certs|broker/destination|broker/schedule|broker/selector)\.` +
-	`|^baton/node/protocol/(connector|stompserver|openwireserver)\.(\(\*[cC]onn\)\.|reader\.|[a-zA-Z]\w*(\.func.*)?$)`)
-
-// serve is true if the client is owed what is in the outbox. A panic that
-// touched nothing but this connection ends it alone; see package panics.
+// serve runs the handler and reports whether the connection ends gracefully.
 func (c *Conn) serve() (polite bool) {
-	defer func() {
-		if p := recover(); p != nil {
-			if !panics.Only(ownWork.MatchString) {
-				panics.End("client at "+c.Host, p)
-			}
-			c.s.panics.Add(1)
-			c.s.cfg.Logger.Error("connection failed", "remote", c.Host, "panic", p, "stack", string(debug.Stack()))
-			polite = false
-		}
-	}()
-	return c.handler.ServeClient()
+	defer c.exitOnPanic()
+	err := c.handler.ServeClient()
+	if p, ok := errors.AsType[*panics.ParserError](err); ok {
+		c.s.panics.Add(1)
+		c.s.cfg.Logger.Error("connection failed", "remote", c.Host, "panic", p.Value, "stack", p.Stack)
+	}
+	return err == nil
+}
+
+// exitOnPanic ends the process after a panic. A method that a decoder calls must defer it if the
+// method uses shared state, so that the panic is not taken for a panic in the decoder.
+func (c *Conn) exitOnPanic() {
+	if p := recover(); p != nil {
+		panics.Exit("client at "+c.Host, p)
+	}
 }
 
 // Denied notes that an answer refuses the client something, for whose log it may be.
@@ -212,10 +208,9 @@ func (c *Conn) Cut() {
 // Read reads from the client for a decoder. It proposes what was gathered before it
 // waits for more.
 func (c *Conn) Read(p []byte) (int, error) {
-	if err := c.Session.Flush(); err != nil {
+	if err := c.prepareRead(); err != nil {
 		return 0, err
 	}
-	c.waitRoom()
 	if c.in.held > 0 {
 		return c.in.read(p)
 	}
@@ -231,6 +226,17 @@ func (c *Conn) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// prepareRead proposes the buffered operations, and blocks while the client has too much unread
+// output.
+func (c *Conn) prepareRead() error {
+	defer c.exitOnPanic()
+	if err := c.Session.Flush(); err != nil {
+		return err
+	}
+	c.waitRoom()
+	return nil
 }
 
 // runWriter writes the outbox, and heart-beats when there was nothing else.

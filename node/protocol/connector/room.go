@@ -106,6 +106,7 @@ type intake struct {
 // Reserve is that of the decoders' Room. A body whose end is not known in advance grows
 // only while there is room: to wait with a part of it could be for ever.
 func (in *intake) Reserve(n, held int) error {
+	defer in.exitOnPanic()
 	need, patience := BodyCopies*int64(n), roomWait
 	if held > 0 {
 		patience = 0
@@ -123,6 +124,7 @@ func (in *intake) Reserve(n, held int) error {
 
 // Give is that of the decoders' Room.
 func (in *intake) Give(int) {
+	defer in.exitOnPanic()
 	in.s.room.release(in.held)
 	in.held = 0
 	in.nc.SetReadDeadline(time.Time{})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
+	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 	"baton/store/record"
@@ -58,20 +59,20 @@ func (c *conn) write(cmd openwire.Command) {
 }
 
 // ServeClient implements connector.Handler.
-func (c *conn) ServeClient() (polite bool) {
+func (c *conn) ServeClient() error {
 	defer c.dec.Release()
 	for {
-		cmd, err := c.dec.Next()
+		cmd, err := panics.Parse((*openwire.Decoder).Next, c.dec)
 		var large *openwire.TooLargeError
 		switch {
 		case errors.As(err, &large) && c.client != nil:
 			c.refuseLarge(large)
 			continue
-		case err != nil && c.left:
-			return true
+		case err != nil && c.left && !panics.InParser(err):
+			return nil
 		case err != nil:
 			c.Config().Logger.Debug("client refused", "remote", c.Host, "error", err)
-			return false
+			return err
 		case c.client == nil:
 			err = c.greet(cmd)
 		default:
@@ -81,14 +82,14 @@ func (c *conn) ServeClient() (polite bool) {
 		switch {
 		case err == nil:
 		case errors.Is(err, connector.ErrGone):
-			return true
+			return nil
 		case unanswerable(err):
 			c.Config().Logger.Debug("client cut off", "remote", c.Host, "command", int(cmd.Type()), "error", err)
-			return false
+			return err
 		default:
 			c.refuse(cmd.Base(), err)
 			if c.client == nil { // its login was refused
-				return true
+				return nil
 			}
 		}
 	}

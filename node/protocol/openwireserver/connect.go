@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/node/broker/jms/primitive"
+	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
@@ -42,7 +43,10 @@ const keepAlives = 3
 
 // negotiate answers a WireFormatInfo.
 func (c *conn) negotiate(x *openwire.WireFormatInfo) error {
-	agreed, err := openwire.Agree(x)
+	agreed, err := panics.Parse(openwire.Agree, x)
+	if panics.InParser(err) {
+		return err
+	}
 	if err != nil {
 		c.Config().Logger.Warn("client refused", "remote", c.Host, "error", err)
 		return errUnexpected

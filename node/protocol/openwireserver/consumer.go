@@ -11,6 +11,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
+	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver/convert"
@@ -78,7 +79,7 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 		o.NoLocal = false
 	}
 	if x.Selector != "" {
-		if o.Selector, err = selector.Parse(x.Selector); err != nil {
+		if o.Selector, err = panics.Parse(selector.Parse, x.Selector); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
+	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/openwire"
 )
@@ -15,7 +16,7 @@ import (
 // unanswerable says of an error that the client is to find out by itself: a request that may
 // still come true is asked again by who has another node to ask.
 func unanswerable(err error) bool {
-	return errors.Is(err, errUnexpected) || errors.Is(err, errResync) ||
+	return errors.Is(err, errUnexpected) || errors.Is(err, errResync) || panics.InParser(err) ||
 		errors.Is(err, broker.ErrClosed) || errors.Is(err, broker.ErrNoQuorum) || errors.Is(err, broker.ErrBusy)
 }
 

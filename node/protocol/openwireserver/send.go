@@ -10,6 +10,8 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
+	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
 	"baton/node/protocol/openwire"
 	"baton/node/protocol/openwireserver/convert"
 	"baton/store/record"
@@ -17,8 +19,13 @@ import (
 
 // destinations reads a destination. The list is scratch.
 func (c *conn) destinations(d openwire.Destination) (_ []destination.Destination, err error) {
+	defer panics.Recover(&err)
 	c.to, err = destination.Append(c.to[:0], convert.Text(d))
 	return c.to, err
+}
+
+func parseDestination(d openwire.Destination) ([]destination.Destination, error) {
+	return destination.Parse(convert.Text(d))
 }
 
 // advisories begin the names of topics on which ActiveMQ tells of itself.
@@ -91,7 +98,7 @@ func (c *conn) post(x *openwire.Message) error {
 		return fmt.Errorf("%w: nobody can send to %s", broker.ErrDestination, x.Destination)
 	}
 	if x.ReplyTo.Kind != 0 {
-		reply, err := destination.Append(nil, convert.Text(x.ReplyTo))
+		reply, err := panics.Parse(parseDestination, x.ReplyTo)
 		if err == nil {
 			err = c.Session.MayReplyTo(reply)
 		}
@@ -99,14 +106,7 @@ func (c *conn) post(x *openwire.Message) error {
 			return err
 		}
 	}
-	if err := convert.DropUser(x, c.modified()); err != nil {
-		return err
-	}
-	plan, err := convert.TakePlan(x, c.modified())
-	if err != nil {
-		return err
-	}
-	m, err := convert.Store(x, c.headers[:0])
+	m, plan, err := c.parseMessage(x)
 	if err == nil && c.agreed.Shovel {
 		err = c.restoreHistory(x, to, &m)
 	}
@@ -128,6 +128,20 @@ func (c *conn) post(x *openwire.Message) error {
 		return c.Session.SendLater(to, m, plan, tx, c.receipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.receipt(x))
+}
+
+// parseMessage converts x to its stored form and extracts its schedule. The headers of the result
+// are valid until the next call.
+func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedule.Plan, err error) {
+	defer panics.Recover(&err)
+	if err = convert.DropUser(x, c.modified()); err != nil {
+		return m, plan, err
+	}
+	if plan, err = convert.TakePlan(x, c.modified()); err != nil {
+		return m, plan, err
+	}
+	m, err = convert.Store(x, c.headers[:0])
+	return m, plan, err
 }
 
 // manage handles a message that is about the schedule.

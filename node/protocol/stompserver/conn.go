@@ -6,6 +6,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stomp"
 )
@@ -52,24 +53,27 @@ func (c *conn) AppendBeat(b []byte) []byte { return append(b, '\n') }
 func (c *conn) AppendFarewell(b []byte, why string) []byte { return appendError(b, c.v(), why, "") }
 
 // ServeClient implements connector.Handler.
-func (c *conn) ServeClient() (polite bool) {
+func (c *conn) ServeClient() error {
 	defer c.dec.Release()
 	for {
-		f, err := c.dec.Next()
+		f, err := panics.Parse((*stomp.Decoder).Next, c.dec)
 		if err == nil {
 			err = c.handle(f)
 		} else if errors.Is(err, stomp.ErrMalformed) || errors.Is(err, stomp.ErrTooLarge) {
 			f, err = nil, refuseFatally("%s", err)
 		}
-		if err == nil {
+		switch {
+		case err == nil:
 			continue
+		case errors.Is(err, connector.ErrGone):
+			return nil
 		}
 		if r, ok := errors.AsType[*connector.Refused](err); ok {
 			err = refuseFatally("%s", r)
 		}
 		var no *refusal
 		if !errors.As(err, &no) {
-			return errors.Is(err, connector.ErrGone)
+			return err
 		}
 		receipt := ""
 		if f != nil {
@@ -78,7 +82,7 @@ func (c *conn) ServeClient() (polite bool) {
 		c.sendRefusal(no, receipt)
 		if no.fatal {
 			c.Config().Logger.Debug("client refused", "remote", c.Host, "error", no.text)
-			return true
+			return nil
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/node/broker/selector"
+	"baton/node/internal/panics"
 	"baton/node/protocol/connector"
 	"baton/node/protocol/stomp"
 )
@@ -60,6 +61,9 @@ var clientErrors = []error{destination.ErrInvalid, selector.ErrInvalid, broker.E
 
 // clientError turns them into refusals.
 func clientError(err error) error {
+	if panics.InParser(err) {
+		return err
+	}
 	if broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
 		return refuse("%s", err)
 	}
@@ -87,12 +91,18 @@ func (c *conn) transact(f *stomp.Frame) error {
 
 // connect handles CONNECT: version, login, heart-beats.
 func (c *conn) connect(f *stomp.Frame) error {
-	version, err := stomp.Negotiate(f.Get("accept-version"))
+	version, err := panics.Parse(stomp.Negotiate, f.Get("accept-version"))
+	if panics.InParser(err) {
+		return err
+	}
 	if err != nil {
 		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
 	}
 	c.version.Store(uint32(version))
-	wish, err := stomp.ParseHeartBeat(f.Get("heart-beat"))
+	wish, err := panics.Parse(stomp.ParseHeartBeat, f.Get("heart-beat"))
+	if panics.InParser(err) {
+		return err
+	}
 	if err != nil {
 		return refuseFatally("%s", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"baton/node/broker"
 	"baton/node/broker/destination"
 	"baton/node/broker/selector"
+	"baton/node/internal/panics"
 	"baton/node/protocol/stomp"
 )
 
@@ -61,7 +62,7 @@ func (c *conn) subscribeOption(o *broker.SubscribeOptions, name, value string) (
 		o.Mode, err = ackMode(value)
 	case "selector":
 		if value != "" {
-			o.Selector, err = selector.Parse(value)
+			o.Selector, err = panics.Parse(selector.Parse, value)
 		}
 	case "activemq.prefetchSize":
 		o.Prefetch, err = number(name, value, 1, math.MaxInt32)

@@ -14,11 +14,10 @@ import (
 	"baton/store/record"
 )
 
-// liar is a connection that says it has read more than there is room for, once
-// the client has sent something.
-type liar struct{ net.Conn }
+// overreadingConn reports more bytes than the buffer holds, which makes a decoder panic.
+type overreadingConn struct{ net.Conn }
 
-func (l liar) Read(p []byte) (int, error) {
+func (l overreadingConn) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
 	if err == nil {
 		n = len(p) + 1
@@ -26,18 +25,17 @@ func (l liar) Read(p []byte) (int, error) {
 	return n, err
 }
 
-type liars struct{ net.Listener }
+type overreadingListener struct{ net.Listener }
 
-func (l liars) Accept() (net.Conn, error) {
+func (l overreadingListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
-	return liar{nc}, err
+	return overreadingConn{nc}, err
 }
 
-// TestPanicOfAParser: a panic that touched a connection alone ends that one.
-func TestPanicOfAParser(t *testing.T) {
+func TestPanicInDecoderEndsConnection(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	s, err := newServer(config{Listener: liars{ln}, Config: connector.Config{Broker: brokertest.NewLog().Broker(t)}})
+	s, err := newServer(config{Listener: overreadingListener{ln}, Config: connector.Config{Broker: brokertest.NewLog().Broker(t)}})
 	require.NoError(t, err)
 	go s.Serve()
 	defer s.Close("end of test")
@@ -48,29 +46,29 @@ func TestPanicOfAParser(t *testing.T) {
 		_, err = nc.Write([]byte("CONNECT\n"))
 		require.NoError(t, err)
 		_, err = nc.Read(make([]byte, 1))
-		require.Error(t, err, "cut off, and the next is served")
+		require.Error(t, err, "the connection is closed")
 		require.EqualValues(t, n+1, s.Stats().Panics)
 	}
 }
 
-type panicking struct{ *brokertest.Log }
+type panickingProposer struct{ *brokertest.Log }
 
-func (panicking) Propose(*record.Batch, func(broker.Outcome)) { panic("injected") }
+func (panickingProposer) Propose(*record.Batch, func(broker.Outcome)) { panic("injected") }
 
-// TestPanicInTheBroker ends a process of its own: a panic where all clients work
-// must not leave a leader that is half whole.
-func TestPanicInTheBroker(t *testing.T) {
+// TestPanicInBrokerEndsProcess runs in a child process. The batch is proposed from a callback of
+// the decoder, where the panic must not be taken for a panic in a parser.
+func TestPanicInBrokerEndsProcess(t *testing.T) {
 	if os.Getenv("BATON_TEST_PANIC") != "" {
 		log := brokertest.NewLog()
-		b := log.Broker(t, func(c *broker.Config) { c.Proposer = panicking{log} })
+		b := log.Broker(t, func(c *broker.Config) { c.Proposer = panickingProposer{log} })
 		_, address := startServer(t, log, func(c *config) { c.Broker = b })
 		dial(t, address, "1.2").publish("q", "hello")
 		return
 	}
-	cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInTheBroker$")
+	cmd := exec.Command(os.Args[0], "-test.run=^TestPanicInBrokerEndsProcess$")
 	cmd.Env = append(os.Environ(), "BATON_TEST_PANIC=1")
 	out, err := cmd.CombinedOutput()
 	require.Error(t, err)
 	require.Equal(t, 2, cmd.ProcessState.ExitCode())
-	require.Contains(t, string(out), "injected: it was changing what others share, so this process ends")
+	require.Contains(t, string(out), "injected: the process exits")
 }

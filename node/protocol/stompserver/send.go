@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
 	"baton/node/broker/schedule"
+	"baton/node/internal/panics"
 	"baton/node/protocol/stomp"
 	"baton/store/record"
 )
@@ -52,12 +53,12 @@ func (c *conn) send(f *stomp.Frame) error {
 }
 
 // destinations parses the destination header. The list is scratch.
-func (c *conn) destinations(f *stomp.Frame) ([]destination.Destination, error) {
+func (c *conn) destinations(f *stomp.Frame) (_ []destination.Destination, err error) {
+	defer panics.Recover(&err)
 	text := f.Get("destination")
 	if text == "" { // ActiveMQ's words, which clients know it by
 		return nil, refuse("Invalid empty or 'null' Destination header")
 	}
-	var err error
 	c.to, err = destination.Append(c.to[:0], text)
 	return c.to, err
 }
@@ -65,7 +66,10 @@ func (c *conn) destinations(f *stomp.Frame) ([]destination.Destination, error) {
 // replyTo gives an alias of this connection the name by which others can send
 // to it. What is no destination is the business of the clients.
 func (c *conn) replyTo(value string) (string, error) {
-	to, err := destination.Append(nil, value)
+	to, err := panics.Parse(destination.Parse, value)
+	if panics.InParser(err) {
+		return value, err
+	}
 	if err != nil {
 		return value, nil
 	}
