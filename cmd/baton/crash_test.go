@@ -1,11 +1,9 @@
 package main_test
 
 import (
-	"bufio"
 	"context"
-	"errors"
 	"fmt"
-	"net"
+	"os"
 	"strconv"
 	"sync"
 	"testing"
@@ -18,6 +16,8 @@ import (
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/client"
+	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // tally is what producers know of what they sent.
@@ -160,27 +160,20 @@ func TestAllKilledAtOnceUnderLoad(t *testing.T) {
 	}
 }
 
-// raw is a STOMP connection to one node that never reconnects.
-type raw struct {
-	conn net.Conn
-	in   *bufio.Reader
-}
+// raw is a STOMP connection to one node. Its methods fail the test after an error.
+type raw struct{ *stomptest.Conn }
 
 func dialRaw(t *testing.T, address string) *raw {
 	t.Helper()
-	conn, err := net.DialTimeout("tcp", address, patience)
+	conn, err := stomptest.Dial([]string{address})
 	require.NoError(t, err)
-	t.Cleanup(func() { conn.Close() })
-	r := &raw{conn, bufio.NewReader(conn)}
-	r.write(t, "CONNECT\naccept-version:1.2\nhost:x\n\n\x00")
-	require.Contains(t, r.frame(t), "CONNECTED\n")
-	return r
+	t.Cleanup(conn.Close)
+	return &raw{conn}
 }
 
 func (r *raw) write(t *testing.T, frame string) {
 	t.Helper()
-	_, err := r.conn.Write([]byte(frame))
-	require.NoError(t, err)
+	require.NoError(t, r.WriteRaw(frame))
 }
 
 func (r *raw) send(queue, body string) string {
@@ -189,25 +182,22 @@ func (r *raw) send(queue, body string) string {
 
 func (r *raw) frame(t *testing.T) string {
 	t.Helper()
-	require.NoError(t, r.conn.SetReadDeadline(time.Now().Add(patience)))
-	s, err := r.in.ReadString(0)
+	f, err := r.Next()
 	require.NoError(t, err)
-	return s
+	return string(stomp.AppendFrame(nil, stomp.V12, f))
 }
 
-// rest is all that still comes until the connection ends.
+// rest returns the frames that arrive before the connection ends.
 func (r *raw) rest(t *testing.T) string {
 	t.Helper()
-	require.NoError(t, r.conn.SetReadDeadline(time.Now().Add(patience)))
 	var all []byte
 	for {
-		b, err := r.in.ReadByte()
-		var timeout net.Error
+		f, err := r.Read(patience)
 		if err != nil {
-			require.False(t, errors.As(err, &timeout) && timeout.Timeout(), "the connection stays open; it brought %q", all)
+			require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "the connection is still open after %q", all)
 			return string(all)
 		}
-		all = append(all, b)
+		all = stomp.AppendFrame(all, stomp.V12, f)
 	}
 }
 

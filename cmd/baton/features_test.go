@@ -15,8 +15,8 @@ import (
 	"baton/demo/cluster"
 	"baton/node/admin/adminapi"
 	"baton/node/client"
-	"baton/node/nodetest"
 	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // failOver kills the process of the leader, waits until another serves and
@@ -34,19 +34,19 @@ func failOver(t *testing.T, c *cluster.Cluster) {
 }
 
 // connect dials whoever serves. headers are added to CONNECT.
-func connect(t *testing.T, c *cluster.Cluster, headers ...string) *nodetest.Conn {
+func connect(t *testing.T, c *cluster.Cluster, headers ...string) *stomptest.Conn {
 	t.Helper()
-	var conn *nodetest.Conn
+	var conn *stomptest.Conn
 	await(t, "a node serves", func() (ok bool) {
 		var err error
-		conn, err = nodetest.Dial(c.StompAddresses(), headers...)
+		conn, err = stomptest.Dial(c.StompAddresses(), headers...)
 		return err == nil
 	})
 	t.Cleanup(conn.Close)
 	return conn
 }
 
-func nextMessage(t *testing.T, conn *nodetest.Conn) *stomp.Frame {
+func nextMessage(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
 	t.Helper()
 	f, err := conn.Next()
 	require.NoError(t, err)
@@ -54,13 +54,13 @@ func nextMessage(t *testing.T, conn *nodetest.Conn) *stomp.Frame {
 	return f
 }
 
-func ackOf(t *testing.T, conn *nodetest.Conn, f *stomp.Frame) {
+func ackOf(t *testing.T, conn *stomptest.Conn, f *stomp.Frame) {
 	t.Helper()
 	require.NoError(t, conn.Ask("ACK", "", "id:"+f.Get("ack")))
 }
 
 // consume subscribes with acknowledgement of each message.
-func consume(t *testing.T, conn *nodetest.Conn, destination string, headers ...string) {
+func consume(t *testing.T, conn *stomptest.Conn, destination string, headers ...string) {
 	t.Helper()
 	require.NoError(t, conn.Ask("SUBSCRIBE", "", append([]string{"id:" + destination, "destination:" + destination, "ack:client-individual"}, headers...)...))
 }
@@ -189,7 +189,7 @@ type groupDelivery struct {
 // consumeGroups has consumers take and acknowledge messages one by one, most of
 // them, until enough is true and none is between a message and its record. What
 // enough is told is how many acknowledgements were confirmed.
-func consumeGroups(t *testing.T, conns []*nodetest.Conn, most int, enough func(confirmed int) bool) []groupDelivery {
+func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(confirmed int) bool) []groupDelivery {
 	t.Helper()
 	var mu sync.Mutex
 	var all []groupDelivery
@@ -282,13 +282,13 @@ func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
 	consume(t, second, "/queue/alone", "activemq.exclusive:true")
 	ackOf(t, first, nextMessage(t, first)) // 1 and 2 are pending when the leader dies
 
-	conns := []*nodetest.Conn{connect(t, c), connect(t, c)}
+	conns := []*stomptest.Conn{connect(t, c), connect(t, c)}
 	const half = groups * messages / 2 // what comes after is pending when the leader dies
 	before := consumeGroups(t, conns, half, func(n int) bool { return n >= half })
 	failOver(t, c)
 	reached := soleConsumers(t, before, map[string]int{})
 
-	after := []*nodetest.Conn{connect(t, c), connect(t, c), connect(t, c)}
+	after := []*stomptest.Conn{connect(t, c), connect(t, c), connect(t, c)}
 	t.Run("groups", func(t *testing.T) {
 		all := consumeGroups(t, after, groups*messages, func(int) bool { return depthNow(c, "groups") == 0 })
 		from := map[string]int{}

@@ -10,7 +10,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/nodetest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // Limits stand in the configuration file, on the command line and in the
@@ -35,7 +35,7 @@ func TestLimitsAreSettings(t *testing.T) {
 	require.NoError(t, b.Ask("SEND", kib, "destination:/queue/3"))
 	require.ErrorContains(t, b.Ask("SEND", kib+"x", "destination:/queue/3"), "frame exceeds a limit")
 	await(t, "no more than three are served", func() bool { // the one whose frame was too large may still be leaving
-		conn, err := nodetest.Dial([]string{stompOf(t, c, leaderOf(t, c))})
+		conn, err := stomptest.Dial([]string{stompOf(t, c, leaderOf(t, c))})
 		if err == nil {
 			t.Cleanup(conn.Close)
 		}

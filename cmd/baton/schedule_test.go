@@ -9,7 +9,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/node/admin/adminapi"
-	"baton/node/nodetest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // What is due while leaders are killed, one after the other, is done once: each
@@ -19,7 +19,7 @@ func TestDeadlinesThroughKilledLeaders(t *testing.T) {
 	longtest.Skip(t, "kills leaders")
 	c := launch(t, nil)
 	const messages, every = 300, 20 * time.Millisecond
-	conn, err := nodetest.Dial(c.StompAddresses())
+	conn, err := stomptest.Dial(c.StompAddresses())
 	require.NoError(t, err)
 	defer conn.Close()
 	began := time.Now()
@@ -42,7 +42,7 @@ func TestDeadlinesThroughKilledLeaders(t *testing.T) {
 		leader := leaderOf(t, c)
 		require.NoError(t, c.Do(t.Context(), "kill", leader))
 		await(t, "another node serves", func() bool {
-			conn, err := nodetest.Dial(c.StompAddresses())
+			conn, err := stomptest.Dial(c.StompAddresses())
 			if err == nil {
 				conn.Close()
 			}

@@ -10,7 +10,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
-	"baton/node/nodetest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // move takes messages out of a queue and puts a copy into each of two others,
@@ -22,7 +22,7 @@ func move(c *cluster.Cluster, from string, to []string, stop chan struct{}, comm
 			return
 		default:
 		}
-		conn, err := nodetest.Dial(c.StompAddresses())
+		conn, err := stomptest.Dial(c.StompAddresses())
 		if err != nil {
 			continue
 		}
@@ -42,7 +42,7 @@ func move(c *cluster.Cluster, from string, to []string, stop chan struct{}, comm
 	}
 }
 
-func moveOne(conn *nodetest.Conn, to []string) error {
+func moveOne(conn *stomptest.Conn, to []string) error {
 	f, err := conn.Next()
 	if err != nil {
 		return err
@@ -72,7 +72,7 @@ func TestTransactionsThroughKilledLeaders(t *testing.T) {
 	c := launch(t, nil)
 	const messages = 3000
 	to := []string{"left", "right"}
-	producer, err := nodetest.Dial(c.StompAddresses())
+	producer, err := stomptest.Dial(c.StompAddresses())
 	require.NoError(t, err)
 	defer producer.Close()
 	require.NoError(t, producer.Write("BEGIN", "", "transaction:all"))

@@ -51,9 +51,9 @@ func TestClientsOfAFrozenLeaderAreCutOff(t *testing.T) {
 	writer := dialRaw(t, address)
 	require.NoError(t, c.Do(t.Context(), "pause", old))
 
-	err := writer.conn.SetWriteDeadline(time.Now().Add(time.Minute))
+	err := writer.Socket.SetWriteDeadline(time.Now().Add(time.Minute))
 	for err == nil { // until it waits for room
-		_, err = writer.conn.Write([]byte(writer.send("orders", "lost")))
+		_, err = writer.Socket.Write([]byte(writer.send("orders", "lost")))
 	}
 	require.ErrorIs(t, err, syscall.ECONNRESET)
 	require.NotContains(t, reader.rest(t), "ERROR")

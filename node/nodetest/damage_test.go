@@ -11,6 +11,7 @@ import (
 	"baton/node"
 	"baton/node/admin/adminapi"
 	"baton/node/nodetest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // damage flips a bit in the middle of a node's oldest segment, whether the
@@ -124,7 +125,7 @@ func TestConsumerFindsDamage(t *testing.T) {
 		c.StartNodes("n1")
 		c.Healthy()
 		damage(t, c.NodeConfig("n1").DataDir)
-		conn, err := nodetest.Dial([]string{c.Stomp("n1")})
+		conn, err := stomptest.Dial([]string{c.Stomp("n1")})
 		require.NoError(t, err)
 		defer conn.Close()
 		require.NoError(t, conn.Ask("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))

@@ -8,29 +8,30 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/node/nodetest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // dialAs connects to whoever serves, under a client id.
-func dialAs(t *testing.T, c *nodetest.Cluster, id string) *nodetest.Conn {
+func dialAs(t *testing.T, c *nodetest.Cluster, id string) *stomptest.Conn {
 	t.Helper()
 	c.Healthy()
 	var all []string
 	for _, node := range c.IDs() {
 		all = append(all, c.Stomp(node))
 	}
-	conn, err := nodetest.Dial(all, "client-id:"+id)
+	conn, err := stomptest.Dial(all, "client-id:"+id)
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	return conn
 }
 
-func send(t *testing.T, conn *nodetest.Conn, destination, body string, headers ...string) {
+func send(t *testing.T, conn *stomptest.Conn, destination, body string, headers ...string) {
 	t.Helper()
 	require.NoError(t, conn.Ask("SEND", body, append(headers, "destination:"+destination)...))
 }
 
 // bodies acknowledges the next messages and returns what was in them.
-func bodies(t *testing.T, conn *nodetest.Conn, n int) (all []string) {
+func bodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 	t.Helper()
 	for range n {
 		f := message(t, conn)
@@ -111,7 +112,7 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 
 // testGroups expects that each of three groups of twenty comes to one of two
 // consumers, in order.
-func testGroups(t *testing.T, consumers ...*nodetest.Conn) {
+func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 	type delivery struct {
 		consumer    int
 		group, body string

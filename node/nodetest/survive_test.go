@@ -10,28 +10,29 @@ import (
 
 	"baton/node/nodetest"
 	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // dialLeader connects to whoever serves, and closes at the end of the test.
-func dialLeader(t *testing.T, c *nodetest.Cluster) *nodetest.Conn {
+func dialLeader(t *testing.T, c *nodetest.Cluster) *stomptest.Conn {
 	t.Helper()
 	c.Healthy()
 	var all []string
 	for _, id := range c.IDs() {
 		all = append(all, c.Stomp(id))
 	}
-	conn, err := nodetest.Dial(all)
+	conn, err := stomptest.Dial(all)
 	require.NoError(t, err)
 	t.Cleanup(conn.Close)
 	return conn
 }
 
-func subscribe(t *testing.T, conn *nodetest.Conn, queue string, headers ...string) {
+func subscribe(t *testing.T, conn *stomptest.Conn, queue string, headers ...string) {
 	t.Helper()
 	require.NoError(t, conn.Ask("SUBSCRIBE", "", append([]string{"id:" + queue, "destination:/queue/" + queue, "ack:client-individual"}, headers...)...))
 }
 
-func message(t *testing.T, conn *nodetest.Conn) *stomp.Frame {
+func message(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
 	t.Helper()
 	f, err := conn.Next()
 	require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"baton/node/auth/certs/certstest"
 	"baton/node/client"
 	"baton/node/nodetest"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // TestUsers: a cluster with logins fails over like any other, takes in another file
@@ -37,8 +38,8 @@ func TestUsers(t *testing.T) {
 	orders := []string{"/queue/orders"}
 	write(auth.Entry{Name: "a", Send: orders}, auth.Entry{Name: "b", Receive: orders})
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Users = path }})
-	dial := func(login string) (*nodetest.Conn, error) {
-		return nodetest.Dial([]string{c.Stomp(c.Healthy())}, "login:"+login, "passcode:"+passcode)
+	dial := func(login string) (*stomptest.Conn, error) {
+		return stomptest.Dial([]string{c.Stomp(c.Healthy())}, "login:"+login, "passcode:"+passcode)
 	}
 	a, err := dial("a")
 	require.NoError(t, err)

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"baton/node/sleep"
 )
 
 // Server serves clients on its listeners for as long as one leadership lasts.
@@ -129,12 +131,8 @@ func (s *Server) runAccept(l *Listener) error {
 		// Out of file descriptors, or a client that was gone already.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 		s.cfg.Logger.Warn("cannot accept client", "error", err, "retry_in", pause)
-		t := time.NewTimer(pause)
-		select {
-		case <-s.ctx.Done():
-			t.Stop()
+		if !sleep.For(s.ctx, pause) {
 			return ErrClosed
-		case <-t.C:
 		}
 	}
 }

@@ -77,8 +77,8 @@ func TestHeartBeats(t *testing.T) {
 			last := time.Now()
 			for range 20 {
 				b := make([]byte, 1)
-				c.nc.SetReadDeadline(time.Now().Add(time.Minute))
-				_, err := io.ReadFull(c.nc, b)
+				c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+				_, err := io.ReadFull(c.Socket, b)
 				require.NoError(t, err)
 				require.Equal(t, "\n", string(b))
 				require.LessOrEqual(t, time.Since(last), time.Second)
@@ -123,13 +123,13 @@ func TestSlowConnect(t *testing.T) {
 					defer close(dripped)
 					for _, b := range []byte(drip) {
 						<-time.After(time.Second)
-						if _, err := c.nc.Write([]byte{b}); err != nil {
+						if _, err := c.Socket.Write([]byte{b}); err != nil {
 							return
 						}
 					}
 				}()
-				c.nc.SetReadDeadline(begin.Add(time.Hour))
-				_, err := c.dec.Next()
+				c.Socket.SetReadDeadline(begin.Add(time.Hour))
+				_, err := c.Decoder.Next()
 				require.Error(t, err)
 				require.False(t, errors.Is(err, os.ErrDeadlineExceeded))
 				require.Equal(t, 30*time.Second, time.Since(begin))
@@ -175,7 +175,7 @@ func TestOutputIsBounded(t *testing.T) {
 	runtime.GC()
 	runtime.ReadMemStats(&before)
 	c := dial(t, address, "1.2")
-	c.nc.(*net.TCPConn).SetReadBuffer(64 << 10)
+	c.Socket.(*net.TCPConn).SetReadBuffer(64 << 10)
 	c.subscribe("q", "client-individual")
 	c.want("MESSAGE")
 	p.publish("other", "1") // others are served meanwhile
@@ -192,12 +192,12 @@ func TestUnreadReceiptsAreBackPressure(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) { c.MaxOutput = 16 << 10 })
 	c := dial(t, address, "1.2")
-	c.nc.(*net.TCPConn).SetReadBuffer(8 << 10)
+	c.Socket.(*net.TCPConn).SetReadBuffer(8 << 10)
 	frame := "ABORT\nreceipt:" + strings.Repeat("r", 8000) + "\n\n\x00"
 	sent := 0
 	for {
-		c.nc.SetWriteDeadline(time.Now().Add(300 * time.Millisecond))
-		if _, err := io.WriteString(c.nc, frame); err != nil {
+		c.Socket.SetWriteDeadline(time.Now().Add(300 * time.Millisecond))
+		if _, err := io.WriteString(c.Socket, frame); err != nil {
 			require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 			break
 		}
@@ -221,7 +221,7 @@ func TestConnectionFlood(t *testing.T) {
 	kept[0].publish("q", "1")
 	kept[0].frame("DISCONNECT")
 	kept[0].wantClosed()
-	kept[0].nc.Close()
+	kept[0].Socket.Close()
 	eventually(t, "room", func() bool { return s.Stats().Connections == 19 })
 	dial(t, address, "1.2").publish("q", "2")
 }
@@ -236,7 +236,7 @@ func TestFloodOfStrangers(t *testing.T) {
 	eventually(t, "a client that logs in is served", func() bool {
 		c := dialRaw(t, address)
 		c.frame("CONNECT", "accept-version:1.2", "host:x")
-		f, err := c.next()
+		f, err := c.Next()
 		return err == nil && f.Command == "CONNECTED"
 	})
 	member.publish("q", "1")
@@ -247,7 +247,7 @@ func TestConnectionsPerAddress(t *testing.T) {
 	a := dial(t, address, "1.2")
 	dial(t, address, "1.2")
 	dialRaw(t, address).wantError("too many connections")
-	a.nc.Close()
+	a.Socket.Close()
 	eventually(t, "room", func() bool { return s.Stats().Connections == 1 })
 	dial(t, address, "1.2")
 }

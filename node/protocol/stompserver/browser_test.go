@@ -89,7 +89,7 @@ func TestBrowserOfDeepQueue(t *testing.T) {
 	c.listen("b", "/queue/q", "browser:true")
 	gone.listen("b", "/queue/q", "browser:true")
 	gone.want("MESSAGE")
-	gone.nc.Close()
+	gone.Socket.Close()
 	require.Equal(t, depth, log.Depth("q"))
 	for i := range depth {
 		f := c.want("MESSAGE")

@@ -29,13 +29,13 @@ func serveBudget(t *testing.T) (*connector.Server, *pipeListener) {
 func fillQueue(l *pipeListener, t *testing.T, queue string, n int) {
 	p := l.dial(t)
 	p.connect("1.2")
-	p.nc.SetWriteDeadline(time.Time{})
+	p.Socket.SetWriteDeadline(time.Time{})
 	fill := strings.Repeat("x", budgetMessage-3)
 	for i := range n {
 		p.send(queue, fmt.Sprintf("%03d", i)+fill, "receipt:r")
 		p.wantReceipt("r")
 	}
-	p.nc.Close()
+	p.Socket.Close()
 }
 
 // consume subscribes; what comes nobody reads.
@@ -52,10 +52,10 @@ func (c *client) consumeAll(t *testing.T, queue string, n int) {
 		require.Equal(t, fmt.Sprintf("%03d", i), string(f.Body[:3]))
 		c.frame("ACK", "id:"+f.Get("ack"), fmt.Sprintf("receipt:ack-%d", i))
 		for answered := false; !answered; { // between the messages that are on their way
-			f, err := c.read()
+			f, err := c.Read(patience)
 			require.NoError(t, err)
 			if answered = f.Command == "RECEIPT"; !answered {
-				c.early = append(c.early, f)
+				c.Pending = append(c.Pending, f)
 			}
 		}
 	}
@@ -104,7 +104,7 @@ func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
 		got := make(chan string, 16*slow)
 		for _, c := range all { // who gets how many is nobody's business
 			go func() {
-				for f, err := c.read(); err == nil; f, err = c.read() {
+				for f, err := c.Read(patience); err == nil; f, err = c.Read(patience) {
 					got <- string(f.Body[:3])
 				}
 			}()
@@ -116,9 +116,9 @@ func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
 			seen[number] = true
 		}
 		for _, c := range all {
-			c.nc.Close()
+			c.Socket.Close()
 		}
-		fast.nc.Close()
+		fast.Socket.Close()
 		synctest.Wait()
 		require.Zero(t, s.Stats().OutputBytes)
 	})
@@ -151,19 +151,19 @@ func TestConsumersThatDoNotReadMakeWay(t *testing.T) {
 		c.publish("other", "small")
 		c.frame("SEND", "receipt:wrong")
 		require.Equal(t, "wrong", c.wantError("Destination").Get("receipt-id"))
-		c.nc.Close()
+		c.Socket.Close()
 
 		began := time.Now()
 		fast := l.dial(t)
 		fast.connect("1.2")
 		fast.consumeAll(t, "fast", 50)
 		require.Less(t, time.Since(began), time.Minute)
-		fast.nc.Close()
+		fast.Socket.Close()
 		fast = l.dial(t)
 		fast.connect("1.2")
 		fast.frame("SUBSCRIBE", "id:1", "destination:/queue/slow", "ack:auto")
 		synctest.Wait()
-		_, err := fast.read()
+		_, err := fast.Read(patience)
 		require.NoError(t, err)
 	})
 }

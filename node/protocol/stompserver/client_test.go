@@ -3,16 +3,15 @@ package stompserver_test
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // patience bounds every wait: the machine may be busy.
@@ -20,10 +19,8 @@ const patience = time.Minute
 
 // client is a raw STOMP client whose every step a test can see.
 type client struct {
-	t     *testing.T
-	nc    net.Conn
-	dec   *stomp.Decoder
-	early []*stomp.Frame // read while something else was waited for
+	*stomptest.Conn
+	t *testing.T
 }
 
 func dialRaw(t *testing.T, address string) *client {
@@ -35,7 +32,7 @@ func dialRaw(t *testing.T, address string) *client {
 
 func newClient(t *testing.T, nc net.Conn) *client {
 	t.Cleanup(func() { nc.Close() })
-	return &client{t: t, nc: nc, dec: stomp.NewDecoder(nc, stomp.Limits{Body: 64 << 20})}
+	return &client{Conn: stomptest.NewConn(nc), t: t}
 }
 
 // dial connects and speaks the version.
@@ -51,26 +48,22 @@ func (c *client) connect(version string, headers ...string) *stomp.Frame {
 	c.frame("CONNECT", append([]string{"accept-version:" + version, "host:test"}, headers...)...)
 	f := c.want("CONNECTED")
 	require.Equal(c.t, version, f.Get("version"))
-	v, _ := stomp.Negotiate(version)
-	c.dec.Configure(v, stomp.Limits{Body: 64 << 20})
 	return f
 }
 
 func (c *client) raw(s string) {
 	c.t.Helper()
-	c.nc.SetWriteDeadline(time.Now().Add(patience))
-	_, err := io.WriteString(c.nc, s)
-	require.NoError(c.t, err)
+	require.NoError(c.t, c.WriteRaw(s))
 }
 
 func (c *client) frame(command string, headers ...string) {
 	c.t.Helper()
-	c.raw(command + "\n" + strings.Join(append(headers, ""), "\n") + "\n\x00")
+	require.NoError(c.t, c.Write(command, "", headers...))
 }
 
 func (c *client) send(queue, body string, headers ...string) {
 	c.t.Helper()
-	c.raw("SEND\ndestination:/queue/" + queue + "\n" + strings.Join(append(headers, ""), "\n") + "\n" + body + "\x00")
+	require.NoError(c.t, c.Write("SEND", body, append([]string{"destination:/queue/" + queue}, headers...)...))
 }
 
 // publish sends with a receipt and waits for it.
@@ -82,37 +75,9 @@ func (c *client) publish(queue string, bodies ...string) {
 	}
 }
 
-func (c *client) next() (*stomp.Frame, error) {
-	if len(c.early) > 0 {
-		f := c.early[0]
-		c.early = c.early[1:]
-		return f, nil
-	}
-	return c.read()
-}
-
-func (c *client) read() (*stomp.Frame, error) {
-	c.nc.SetReadDeadline(time.Now().Add(patience))
-	f, err := c.dec.Next()
-	if err != nil {
-		return nil, err
-	}
-	return f.Clone(), nil
-}
-
-// tryNext is next for a client that may have nothing to read.
-func (c *client) tryNext() (*stomp.Frame, error) {
-	c.nc.SetReadDeadline(time.Now().Add(20 * time.Millisecond))
-	f, err := c.dec.Next()
-	if err != nil {
-		return nil, err
-	}
-	return f.Clone(), nil
-}
-
 func (c *client) want(command string) *stomp.Frame {
 	c.t.Helper()
-	f, err := c.next()
+	f, err := c.Next()
 	require.NoError(c.t, err, "waiting for %s", command)
 	require.Equal(c.t, command, f.Command, "%v %s", f.Headers, f.Body)
 	return f
@@ -154,7 +119,7 @@ func (c *client) wantSilence() {
 // wantClosed expects the end of the stream without another frame.
 func (c *client) wantClosed() {
 	c.t.Helper()
-	f, err := c.next()
+	f, err := c.Next()
 	require.Error(c.t, err, "%v", f)
 	require.False(c.t, errors.Is(err, os.ErrDeadlineExceeded), "connection is still open")
 }
@@ -176,7 +141,7 @@ func (c *client) wantBoth(receipt string) *stomp.Frame {
 	c.t.Helper()
 	var message *stomp.Frame
 	for range 2 {
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(c.t, err)
 		if f.Command == "MESSAGE" {
 			message = f

@@ -138,7 +138,7 @@ func TestWildcardSubscribe(t *testing.T) {
 				c.frame("ACK", "subscription:1", "message-id:"+f.Get("message-id"), "receipt:a")
 			}
 			c.wantReceipt("a")
-			c.nc.Close()
+			c.Socket.Close()
 		})
 	}
 	require.Zero(t, log.Depth("orders.eu"))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -36,7 +37,7 @@ func TestExclusiveConsumer(t *testing.T) {
 	second.wantSilence()
 	plain.ack(kept, "receipt:a")
 	plain.wantReceipt("a") // what it has it may settle
-	first.nc.Close()
+	first.Socket.Close()
 	second.wantBodies("1", "2", "3") // takes over, in order
 	plain.wantSilence()
 	second.frame("UNSUBSCRIBE", "id:s-q", "receipt:u")
@@ -96,7 +97,7 @@ func TestMessageGroups(t *testing.T) {
 	b.wantBodies("y3")
 
 	// When its consumer goes the group goes to another, in order.
-	a.nc.Close()
+	a.Socket.Close()
 	got := b.wantBodies("x2", "x3")
 	require.Equal(t, "true", got[0].Get("JMSXGroupFirstForConsumer"))
 	send("x4", "x")
@@ -127,7 +128,7 @@ func TestGroupsOfDeepQueue(t *testing.T) {
 	owner, next := map[int]int{}, map[int]int{}
 	for n := 0; n < groups*each; {
 		for i, c := range consumers {
-			f, err := c.tryNext()
+			f, err := c.Read(20 * time.Millisecond)
 			if err != nil {
 				continue
 			}
@@ -183,7 +184,7 @@ func TestSelectorOnQueue(t *testing.T) {
 	require.Equal(t, "true", red.wantBodies("99")[0].Get("redelivered"))
 	other := dial(t, address, "1.2")
 	other.subscribe("q", "client-individual", "selector:n > 150 AND n < 250")
-	red.nc.Close()
+	red.Socket.Close()
 	require.Equal(t, "true", other.wantBodies("199")[0].Get("redelivered"))
 	other.wantSilence()
 	p.post("/queue/q", "new", "n:160")
@@ -233,13 +234,13 @@ func TestSelectorAndPlainLeaveNothing(t *testing.T) {
 			c.ack(f, fmt.Sprint("receipt:", i))
 		}
 		for receipts := 0; receipts < 5; {
-			f, err := c.next()
+			f, err := c.Next()
 			require.NoError(t, err)
 			if f.Command == "RECEIPT" {
 				receipts++
 			}
 		}
-		c.nc.Close()
+		c.Socket.Close()
 	}
 	eventually(t, "acks", func() bool { return log.Depth("q") == 100 })
 	c := dial(t, address, "1.2")

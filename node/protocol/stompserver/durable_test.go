@@ -194,7 +194,7 @@ func TestAbandonedQueuesAreRemoved(t *testing.T) {
 	}
 	c.frame("UNSUBSCRIBE", "id:d", "receipt:u")
 	for {
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "RECEIPT" {
 			break

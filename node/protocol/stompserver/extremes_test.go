@@ -215,21 +215,21 @@ type scribe struct {
 
 func (x *extremes) connect(t *testing.T, l *pipeListener) *scribe {
 	c := l.dial(t)
-	s := &scribe{nc: c.nc, ack: new(atomic.Value)}
+	s := &scribe{nc: c.Socket, ack: new(atomic.Value)}
 	s.ack.Store("1-1")
 	var connected sync.WaitGroup
 	connected.Add(1)
 	go func() {
 		defer connected.Done()
-		c.dec.Next()
+		c.Decoder.Next()
 	}()
 	s.write(fmt.Sprintf("CONNECT\naccept-version:1.2\nhost:x\nclient-id:%s\n\n\x00", pickOne(x.rng, "c", "d", strings.Repeat("c", destination.IdentityMax))))
 	connected.Wait()
 	s.write("BEGIN\ntransaction:t\n\n\x00")
-	c.dec.Configure(stomp.V12, stomp.Limits{Body: 2 << 20, HeaderLine: 1 << 20, HeaderBytes: 4 << 20, Headers: 2000})
+	c.Decoder.Configure(stomp.V12, stomp.Limits{Body: 2 << 20, HeaderLine: 1 << 20, HeaderBytes: 4 << 20, Headers: 2000})
 	go func() {
 		for {
-			f, err := c.dec.Next()
+			f, err := c.Decoder.Next()
 			if err != nil {
 				return
 			}

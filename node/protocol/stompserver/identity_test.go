@@ -41,8 +41,8 @@ func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"with a receipt":     func(c *client) { c.frame("DISCONNECT", "receipt:d"); c.wantReceipt("d") },
 		"without one":        func(c *client) { c.frame("DISCONNECT") },
-		"without a word":     func(c *client) { c.nc.Close() },
-		"by a reset":         func(c *client) { c.nc.(*net.TCPConn).SetLinger(0); c.nc.Close() },
+		"without a word":     func(c *client) { c.Socket.Close() },
+		"by a reset":         func(c *client) { c.Socket.(*net.TCPConn).SetLinger(0); c.Socket.Close() },
 		"by a fatal mistake": func(c *client) { c.raw("NONSENSE\n\n\x00") },
 	} {
 		t.Run(name, func(t *testing.T) {

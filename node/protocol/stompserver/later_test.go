@@ -91,7 +91,7 @@ func TestSchedulerManagement(t *testing.T) {
 		browse := func(bodies []string, headers ...string) (found []*stomp.Frame) {
 			manage("BROWSE", append(headers, "reply-to:/temp-queue/r")...)
 			for range len(bodies) + 1 {
-				if f, err := c.next(); f.Command == "MESSAGE" {
+				if f, err := c.Next(); f.Command == "MESSAGE" {
 					require.Equal(t, bodies[len(found)], string(f.Body))
 					found = append(found, f)
 				} else {

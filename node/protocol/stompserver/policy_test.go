@@ -61,8 +61,8 @@ func TestFullQueue(t *testing.T) {
 		c.send("other", "not behind it", "receipt:other")
 		c.wantReceipt("other")
 		patient := func() *stomp.Frame {
-			c.nc.SetReadDeadline(time.Now().Add(time.Minute))
-			f, err := c.dec.Next()
+			c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+			f, err := c.Decoder.Next()
 			require.NoError(t, err)
 			return f
 		}
@@ -98,7 +98,7 @@ func TestLostWhileTheQueueIsFull(t *testing.T) {
 		c.send("q", "2")
 		c.send("q", "3")
 		synctest.Wait()
-		c.nc.Close()
+		c.Socket.Close()
 		d := l.dial(t)
 		d.connect("1.2")
 		d.subscribe("q", "client-individual", "activemq.prefetchSize:1")

@@ -57,7 +57,7 @@ func TestReceiptsComeInOrder(t *testing.T) {
 		c.wantReceipt(r)
 	}
 	for { // messages between the two are fine
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "RECEIPT" {
 			require.Equal(t, "7", f.Get("receipt-id"))
@@ -102,7 +102,7 @@ func TestSendAndLeave(t *testing.T) {
 			_, address := startServer(t, log)
 			c := dial(t, address, "1.2")
 			c.raw("SEND\ndestination:/queue/q\n\n1\x00" + end)
-			c.nc.Close()
+			c.Socket.Close()
 			eventually(t, "the message", func() bool { return log.Depth("q") == 1 })
 		})
 	}
@@ -111,7 +111,7 @@ func TestSendAndLeave(t *testing.T) {
 func TestUnsettledMessagesGoBackInOrder(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"disconnect":  func(c *client) { c.frame("DISCONNECT") },
-		"cut":         func(c *client) { c.nc.Close() },
+		"cut":         func(c *client) { c.Socket.Close() },
 		"unsubscribe": func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q", "receipt:u"); c.wantReceipt("u") },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -156,7 +156,7 @@ func TestAckModes(t *testing.T) {
 		require.Equal(t, 2, log.Depth("q"))
 		c.ack(got[0])
 		c.wantError("not pending")
-		c.nc.Close()
+		c.Socket.Close()
 		d := dial(t, address, "1.2")
 		d.subscribe("q", "auto")
 		d.wantBodies("4", "5")
@@ -252,7 +252,7 @@ func TestAckAwaitsItsCommit(t *testing.T) {
 	a.ack(got[0], "receipt:a")
 	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
 	a.wantSilence()
-	a.nc.Close()
+	a.Socket.Close()
 	b := dial(t, address, "1.2")
 	b.frame("SUBSCRIBE", "id:s-q", "destination:/queue/q", "ack:client-individual")
 	b.wantBodies("2") // 1 is being acknowledged
@@ -352,7 +352,7 @@ func TestNextLeadership(t *testing.T) {
 		c.ack(got[1], "receipt:a")
 		for f := got[0]; f.Command != "RECEIPT"; { // 5 may come first
 			var err error
-			f, err = c.next()
+			f, err = c.Next()
 			require.NoError(t, err)
 		}
 		s.Close("demoted")

@@ -1,15 +1,14 @@
 package stompserver_test
 
 import (
-	"fmt"
-	"net"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"baton/node/auth"
 	"baton/node/broker/brokertest"
-	"baton/node/protocol/stomp"
+	"baton/node/protocol/stompserver/stomptest"
 )
 
 // BenchmarkReconnect is how long it takes until a thousand clients are served by a new
@@ -76,23 +75,10 @@ func comeBack(b *testing.B, u *users) time.Duration {
 }
 
 func sendOne(address, headers string) error {
-	nc, err := net.Dial("tcp", address)
+	c, err := stomptest.Dial([]string{address}, strings.Fields(headers)...)
 	if err != nil {
 		return err
 	}
-	defer nc.Close()
-	dec := stomp.NewDecoder(nc, stomp.Limits{})
-	for _, frame := range []string{"CONNECT\naccept-version:1.2\nhost:x\n" + headers + "\n\x00", "SEND\ndestination:/queue/q\nreceipt:r\n\nhello\x00"} {
-		if _, err := nc.Write([]byte(frame)); err != nil {
-			return err
-		}
-		f, err := dec.Next()
-		if err != nil {
-			return err
-		}
-		if f.Command == stomp.CmdError {
-			return fmt.Errorf("the server says: %s", f.Get("message"))
-		}
-	}
-	return nil
+	defer c.Close()
+	return c.Ask("SEND", "hello", "destination:/queue/q")
 }

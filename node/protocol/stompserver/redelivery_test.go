@@ -53,7 +53,7 @@ func TestBrokenConnectionCounts(t *testing.T) {
 		how  func(c *client)
 		want string
 	}{
-		"cut":        {func(c *client) { c.nc.Close() }, "2"},
+		"cut":        {func(c *client) { c.Socket.Close() }, "2"},
 		"disconnect": {func(c *client) { c.frame("DISCONNECT") }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

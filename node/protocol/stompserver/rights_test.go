@@ -150,10 +150,10 @@ func TestRights(t *testing.T) {
 			parts = append(parts, "id:"+id)
 		}
 		c.frame(parts[0], append(parts[1:], "receipt:"+id)...)
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(t, err, x.frame)
 		for f.Command == "MESSAGE" { // of subscriptions that were allowed
-			f, err = c.next()
+			f, err = c.Next()
 			require.NoError(t, err, x.frame)
 		}
 		require.Equal(t, id, f.Get("receipt-id"), "%s: %v", x.frame, f.Headers)
@@ -259,7 +259,7 @@ func TestScheduleOfALogin(t *testing.T) {
 		c.frame("SEND", "destination:/temp-queue/r", "last:yes")
 		seen := map[string]string{}
 		for {
-			f, err := c.next()
+			f, err := c.Next()
 			require.NoError(t, err)
 			if f.Get("last") != "" {
 				return seen
@@ -304,7 +304,7 @@ func TestDurableSubscriptionOfALogin(t *testing.T) {
 	ask := func(c *client, command, want string) {
 		t.Helper()
 		c.frame(command, "id:1", "destination:/topic/t", "activemq.subscriptionName:d", "receipt:r")
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(t, err)
 		require.Equal(t, "r", f.Get("receipt-id"))
 		require.Contains(t, f.Get("message"), want)

@@ -37,17 +37,17 @@ func largeHead(receipt string, sized bool) string {
 // nextWithin reads a frame.
 func (c *client) nextWithin(t *testing.T, d time.Duration) (command, what string) {
 	t.Helper()
-	c.nc.SetReadDeadline(time.Now().Add(d))
-	f, err := c.dec.Next()
+	c.Socket.SetReadDeadline(time.Now().Add(d))
+	f, err := c.Decoder.Next()
 	require.NoError(t, err)
 	return f.Command, f.Get("receipt-id") + f.Get("message")
 }
 
 // drip sends a byte at a time until the connection ends.
 func (c *client) drip(every time.Duration, bytes int) {
-	c.nc.SetWriteDeadline(time.Time{})
+	c.Socket.SetWriteDeadline(time.Time{})
 	for {
-		if _, err := c.nc.Write(make([]byte, bytes)); err != nil {
+		if _, err := c.Socket.Write(make([]byte, bytes)); err != nil {
 			return
 		}
 		<-time.After(every)
@@ -68,21 +68,21 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 					c.connect("1.2")
 					clients.Go(func() {
 						for stored := false; !stored; {
-							c.nc.SetWriteDeadline(time.Time{})
-							io.WriteString(c.nc, largeHead("r", sized))
+							c.Socket.SetWriteDeadline(time.Time{})
+							io.WriteString(c.Socket, largeHead("r", sized))
 							for at := 0; at < len(body); at += 16 << 10 {
-								c.nc.Write(body[at : at+16<<10])
+								c.Socket.Write(body[at : at+16<<10])
 								<-time.After(time.Millisecond)
 							}
-							io.WriteString(c.nc, "\x00")
-							c.nc.SetReadDeadline(time.Now().Add(time.Minute))
-							f, err := c.dec.Next()
+							io.WriteString(c.Socket, "\x00")
+							c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+							f, err := c.Decoder.Next()
 							if stored = err == nil && f.Command == "RECEIPT"; !stored {
 								if sized || err == nil && !strings.Contains(f.Get("message"), "no memory for a large body") {
 									t.Errorf("client %d: %v %v", i, f, err)
 									return
 								}
-								c.nc.Close() // one that grows may find no room halfway
+								c.Socket.Close() // one that grows may find no room halfway
 								c = l.dial(t)
 								c.connect("1.2")
 							}
@@ -127,7 +127,7 @@ func TestSlowLargeBodiesGiveWay(t *testing.T) {
 		c := l.dial(t)
 		c.connect("1.2")
 		began := time.Now()
-		c.nc.SetWriteDeadline(time.Time{})
+		c.Socket.SetWriteDeadline(time.Time{})
 		c.raw(largeHead("fast", true) + strings.Repeat("x", largeBody) + "\x00")
 		command, what := c.nextWithin(t, time.Minute)
 		require.Equal(t, []string{"RECEIPT", "fast"}, []string{command, what})
@@ -136,8 +136,8 @@ func TestSlowLargeBodiesGiveWay(t *testing.T) {
 		told := make(chan string, len(slow))
 		for _, c := range slow {
 			go func() {
-				c.nc.SetReadDeadline(time.Now().Add(time.Minute))
-				f, err := c.dec.Next()
+				c.Socket.SetReadDeadline(time.Now().Add(time.Minute))
+				f, err := c.Decoder.Next()
 				if err != nil {
 					told <- ""
 					return
@@ -151,7 +151,7 @@ func TestSlowLargeBodiesGiveWay(t *testing.T) {
 		}
 		require.Contains(t, why, "bytes a second while others wait")
 		for _, c := range slow {
-			c.nc.Close()
+			c.Socket.Close()
 		}
 		<-time.After(time.Second)
 		require.Zero(t, s.Stats().BodyBytes)

@@ -99,7 +99,7 @@ func TestBetweenFrames(t *testing.T) {
 	c := dialRaw(t, address)
 	c.raw("\n\r\n\nCONNECT\r\naccept-version:1.2\r\n\r\n\x00\n\n\r\n")
 	c.want("CONNECTED")
-	c.dec.Configure(stomp.V12, stomp.Limits{})
+	c.Decoder.Configure(stomp.V12, stomp.Limits{})
 	c.raw("\nSEND\r\ndestination:/queue/q\r\nreceipt:1\r\n\r\na\r\n\x00\n\n\nSEND\ndestination:/queue/q\nreceipt:2\n\nb\x00")
 	c.wantReceipt("1")
 	c.wantReceipt("2")
@@ -188,12 +188,12 @@ func TestLineEndBehindEachFrame(t *testing.T) {
 	var in []byte
 	for strings.Count(string(in), "\x00\n") < 5 {
 		b := make([]byte, 1)
-		_, err := io.ReadFull(c.nc, b)
+		_, err := io.ReadFull(c.Socket, b)
 		require.NoError(t, err, "%q", in)
 		in = append(in, b...)
 	}
 	c.frame("DISCONNECT", "receipt:d")
-	rest, err := io.ReadAll(c.nc)
+	rest, err := io.ReadAll(c.Socket)
 	require.NoError(t, err)
 	frames := strings.SplitAfter(string(in)+string(rest), "\x00\n")
 	require.Empty(t, frames[len(frames)-1], "nothing follows the last line end")

@@ -55,7 +55,7 @@ func TestWhatWasReadDoesNotComeAgain(t *testing.T) {
 		"UNSUBSCRIBE": func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q") },
 		"DISCONNECT":  func(c *client) { c.frame("DISCONNECT") },
 		"an error":    func(c *client) { c.frame("NONSENSE") },
-		"close":       func(c *client) { c.nc.Close() },
+		"close":       func(c *client) { c.Socket.Close() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -109,7 +109,7 @@ func TestLeavingWithOutputWaiting(t *testing.T) {
 				synctest.Wait()
 				got := map[string]int{}
 				for receipts := 0; receipts == 0 || got["b"] < messages; {
-					f, err := c.next()
+					f, err := c.Next()
 					require.NoError(t, err)
 					if f.Command == "RECEIPT" {
 						receipts++
@@ -164,8 +164,8 @@ func TestConsumerThatDiesLosesLittle(t *testing.T) {
 		same++
 		return same > 50
 	})
-	require.NoError(t, c.nc.(*net.TCPConn).SetLinger(0))
-	c.nc.Close()
+	require.NoError(t, c.Socket.(*net.TCPConn).SetLinger(0))
+	c.Socket.Close()
 	eventually(t, "it is gone", func() bool { return b.Stats().Subscriptions == 0 })
 	require.Greater(t, log.Depth("q"), messages-1000)
 }

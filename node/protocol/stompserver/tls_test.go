@@ -54,14 +54,14 @@ func TestTLS(t *testing.T) {
 		}
 		c.frame("DISCONNECT", "receipt:bye")
 		require.Equal(t, "bye", c.want("RECEIPT").Get("receipt-id"))
-		_, err := c.next()
+		_, err := c.Next()
 		require.Equal(t, io.EOF, err, "the end is no cut")
 	})
 	t.Run("a refusal arrives before the end", func(t *testing.T) {
 		c := dialTLS(t, address, dialer)
 		c.frame("SEND", "destination:/queue/q")
 		require.Contains(t, c.want("ERROR").Get("message"), "first frame must be CONNECT")
-		_, err := c.next()
+		_, err := c.Next()
 		require.Equal(t, io.EOF, err)
 	})
 	t.Run("who speaks none is told", func(t *testing.T) {

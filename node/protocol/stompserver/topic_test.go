@@ -25,14 +25,14 @@ func (c *client) post(destination, body string, headers ...string) {
 	c.t.Helper()
 	c.raw("SEND\ndestination:" + destination + "\nreceipt:post\n" + strings.Join(append(headers, ""), "\n") + "\n" + body + "\x00")
 	for {
-		f, err := c.read()
+		f, err := c.Read(patience)
 		require.NoError(c.t, err)
 		if f.Command == "RECEIPT" {
 			require.Equal(c.t, "post", f.Get("receipt-id"))
 			return
 		}
 		require.Equal(c.t, "MESSAGE", f.Command, "%v", f.Headers)
-		c.early = append(c.early, f)
+		c.Pending = append(c.Pending, f)
 	}
 }
 
@@ -130,7 +130,7 @@ func (c *client) wantBothReceipt(receipt string, bodies ...string) (frames map[s
 	frames = map[string]string{}
 	var got []string
 	for range len(bodies) + 1 {
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(c.t, err)
 		if f.Command == "RECEIPT" {
 			require.Equal(c.t, receipt, f.Get("receipt-id"))

@@ -234,7 +234,7 @@ func TestTransactionOfOneWhoLeaves(t *testing.T) {
 	}
 	t.Run("closes", func(t *testing.T) {
 		log, address, c := start(t)
-		c.nc.Close()
+		c.Socket.Close()
 		others(t, address, "1", "2")
 		require.Zero(t, log.Depth("out"))
 	})
@@ -325,7 +325,7 @@ func TestTransactionWithoutItsMessage(t *testing.T) {
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	c.frame("COMMIT", "transaction:t", "receipt:c")
 	for range 2 { // the other message comes again
-		f, err := c.next()
+		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "ERROR" {
 			require.Contains(t, f.Get("message"), "1 of the messages that it acknowledges are gone")

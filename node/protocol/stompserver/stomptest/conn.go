@@ -1,75 +1,118 @@
 package stomptest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net"
-	"testing"
+	"strings"
 	"time"
-
-	"github.com/stretchr/testify/require"
 
 	"baton/node/protocol/stomp"
 )
 
-// patience bounds every wait: the machine may be busy.
-const patience = time.Minute
+// Timeout bounds each read and write of a [Conn]. It is long because the machine may be busy.
+const Timeout = 3 * time.Minute
 
-// conn is one connection of a conversation.
-type conn struct {
-	t        *testing.T
-	nc       net.Conn
-	dec      *stomp.Decoder
-	expected []string       // in any order
-	seen     map[string]int // message ids, and how often they came
+var limits = stomp.Limits{Body: 64 << 20}
+
+// Conn is a bare STOMP connection on which a test controls every frame. It does not reconnect.
+// Headers are passed as "name:value" and are not escaped. One goroutine may read while another
+// one writes.
+type Conn struct {
+	Socket  net.Conn
+	Decoder *stomp.Decoder
+	Pending []*stomp.Frame // frames that were read ahead; Next returns them first
 }
 
-type frame struct {
-	command string
-	headers map[string]string
-	body    string
-}
+// NewConn wraps a socket. It does not send CONNECT.
+func NewConn(nc net.Conn) *Conn { return &Conn{Socket: nc, Decoder: stomp.NewDecoder(nc, limits)} }
 
-func (f *frame) String() string { return fmt.Sprintf("%s %q %q", f.command, f.headers, f.body) }
-
-func dial(t *testing.T, address string) *conn {
-	nc, err := net.Dial("tcp", address)
-	require.NoError(t, err)
-	t.Cleanup(func() { nc.Close() })
-	return &conn{t: t, nc: nc, dec: stomp.NewDecoder(nc, stomp.Limits{}), seen: map[string]int{}}
-}
-
-func (c *conn) send(text string) {
-	require.NoError(c.t, c.nc.SetWriteDeadline(time.Now().Add(patience)))
-	_, err := io.WriteString(c.nc, text)
-	require.NoError(c.t, err)
-}
-
-// next reads a frame. What follows CONNECTED is of the version that this names.
-func (c *conn) next() (*frame, error) {
-	if err := c.nc.SetReadDeadline(time.Now().Add(patience)); err != nil {
-		return nil, err
+// Dial returns a STOMP 1.2 connection to the first address that accepts it. The headers are added
+// to the CONNECT frame. The caller closes the connection.
+func Dial(addresses []string, headers ...string) (*Conn, error) {
+	err := errors.New("no addresses")
+	for _, address := range addresses {
+		var nc net.Conn
+		if nc, err = net.DialTimeout("tcp", address, 10*time.Second); err != nil {
+			continue
+		}
+		c := NewConn(nc)
+		if err = c.Write(stomp.CmdConnect, "", append([]string{"accept-version:1.2", "host:test"}, headers...)...); err == nil {
+			if _, err = c.Await(stomp.CmdConnected); err == nil {
+				return c, nil
+			}
+		}
+		c.Close()
 	}
-	in, err := c.dec.Next()
+	return nil, fmt.Errorf("dial %s: %w", strings.Join(addresses, ", "), err)
+}
+
+// Close closes the socket without sending DISCONNECT.
+func (c *Conn) Close() { c.Socket.Close() }
+
+// WriteRaw sends text unchanged.
+func (c *Conn) WriteRaw(text string) error {
+	c.Socket.SetWriteDeadline(time.Now().Add(Timeout))
+	_, err := io.WriteString(c.Socket, text)
+	return err
+}
+
+// Write sends a frame.
+func (c *Conn) Write(command, body string, headers ...string) error {
+	return c.WriteRaw(command + "\n" + strings.Join(append(headers, ""), "\n") + "\n" + body + "\x00")
+}
+
+// Ask sends a frame and waits for its receipt, as [Conn.Await] does.
+func (c *Conn) Ask(command, body string, headers ...string) error {
+	if err := c.Write(command, body, append(headers, "receipt:asked")...); err != nil {
+		return err
+	}
+	_, err := c.Await(stomp.CmdReceipt)
+	return err
+}
+
+// Await reads until a frame with the given command arrives, and appends other frames to Pending.
+// It returns an unexpected ERROR frame as an error.
+func (c *Conn) Await(command string) (*stomp.Frame, error) {
+	for {
+		f, err := c.Read(Timeout)
+		switch {
+		case err != nil:
+			return nil, err
+		case f.Command == command:
+			return f, nil
+		case f.Command == stomp.CmdError:
+			return nil, fmt.Errorf("ERROR frame: %s", f.Get("message"))
+		}
+		c.Pending = append(c.Pending, f)
+	}
+}
+
+// Next returns the oldest frame of Pending, or reads one.
+func (c *Conn) Next() (*stomp.Frame, error) {
+	if len(c.Pending) > 0 {
+		f := c.Pending[0]
+		c.Pending = c.Pending[1:]
+		return f, nil
+	}
+	return c.Read(Timeout)
+}
+
+// Read reads a frame from the socket and ignores Pending. After CONNECTED, it decodes frames in the
+// negotiated version.
+func (c *Conn) Read(timeout time.Duration) (*stomp.Frame, error) {
+	c.Socket.SetReadDeadline(time.Now().Add(timeout))
+	f, err := c.Decoder.Next()
 	if err != nil {
 		return nil, err
 	}
-	f := &frame{in.Command, map[string]string{}, string(in.Body)}
-	for _, h := range in.Headers {
-		if _, again := f.headers[h.Name]; !again {
-			f.headers[h.Name] = h.Value
+	if f.Command == stomp.CmdConnected {
+		version, err := stomp.Negotiate(f.Get("version"))
+		if err != nil {
+			return nil, err
 		}
+		c.Decoder.Configure(version, limits)
 	}
-	if in.Command == stomp.CmdMessage {
-		c.seen[f.headers["message-id"]]++
-	}
-	if in.Command == stomp.CmdConnected {
-		v, err := stomp.Negotiate(f.headers["version"])
-		require.NoError(c.t, err)
-		c.dec.Configure(v, stomp.Limits{})
-	}
-	return f, nil
+	return f.Clone(), nil
 }
-
-// again says that a frame is a message that has come before.
-func (c *conn) again(f *frame) bool { return c.seen[f.headers["message-id"]] > 1 }

@@ -4,11 +4,14 @@ import (
 	"embed"
 	"fmt"
 	"maps"
+	"net"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"baton/node/protocol/stomp"
 )
 
 // The files of cases.
@@ -40,7 +43,7 @@ func Run(t *testing.T, b Broker, address, file string) {
 	for i, part := range parts[1:] {
 		name, steps, _ := strings.Cut(part, "\n")
 		t.Run(name, func(t *testing.T) {
-			s := &script{t: t, broker: b, address: address, conns: map[string]*conn{}, values: map[string]string{"$Q": fmt.Sprintf("%s.%d", file, i)}}
+			s := &script{t: t, broker: b, address: address, conns: map[string]*scriptConn{}, values: map[string]string{"$Q": fmt.Sprintf("%s.%d", file, i)}}
 			s.run(strings.Split(steps, "\n"))
 		})
 	}
@@ -50,8 +53,15 @@ type script struct {
 	t       *testing.T
 	broker  Broker
 	address string
-	conns   map[string]*conn
+	conns   map[string]*scriptConn
 	values  map[string]string
+}
+
+// scriptConn is one connection of a test case.
+type scriptConn struct {
+	*Conn
+	expected []string       // frames that are expected in any order
+	seen     map[string]int // number of deliveries by message ID
 }
 
 var pictures = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
@@ -74,7 +84,10 @@ func (s *script) run(lines []string) {
 		require.True(s.t, ok, "no step: %s", line)
 		c := s.conns[who]
 		if c == nil {
-			c = dial(s.t, s.address)
+			nc, err := net.Dial("tcp", s.address)
+			require.NoError(s.t, err)
+			c = &scriptConn{Conn: NewConn(nc), seen: map[string]int{}}
+			s.t.Cleanup(c.Close)
 			s.conns[who] = c
 		}
 		verb, rest, _ := strings.Cut(step, " ")
@@ -86,29 +99,29 @@ func (s *script) run(lines []string) {
 	s.matchUnordered("the end of the case")
 }
 
-func (s *script) step(c *conn, verb, rest, line string) {
+func (s *script) step(c *scriptConn, verb, rest, line string) {
 	switch verb {
 	case ">":
-		c.send(s.frame(rest))
+		require.NoError(s.t, c.WriteRaw(s.frame(rest)))
 	case "connect":
 		version, headers, _ := strings.Cut(rest, ";")
-		c.send(s.frame("CONNECT; host:x; accept-version:" + version + ";" + headers))
+		require.NoError(s.t, c.WriteRaw(s.frame("CONNECT; host:x; accept-version:"+version+";"+headers)))
 		f := s.next(c, line)
-		require.Equal(s.t, "CONNECTED", f.command, "%s\ngot %s", line, f)
-		require.Equal(s.t, version, f.headers["version"], line)
+		require.Equal(s.t, "CONNECTED", f.Command, "%s\ngot %q", line, f)
+		require.Equal(s.t, version, f.Get("version"), line)
 	case "raw":
-		c.send(s.fill(pictures.Replace(rest)))
+		require.NoError(s.t, c.WriteRaw(s.fill(pictures.Replace(rest))))
 	case "close":
-		c.nc.Close()
+		c.Close()
 	case "<*":
 		c.expected = append(c.expected, rest)
 	case "<":
 		switch rest {
 		case "end":
-			f, err := c.next()
-			require.Error(s.t, err, "%s, got %v", line, f)
+			f, err := c.Next()
+			require.Error(s.t, err, "%s, got %q", line, f)
 		case "nothing": // an ABORT without a transaction is refused by all
-			c.send("ABORT\n\n\x00")
+			require.NoError(s.t, c.WriteRaw("ABORT\n\n\x00"))
 			s.expect(c, "ERROR", line)
 		default:
 			s.expect(c, rest, line)
@@ -120,14 +133,14 @@ func (s *script) step(c *conn, verb, rest, line string) {
 
 // expect reads a frame and compares it. ActiveMQ sends a message to the same
 // consumer twice now and then; the second time does not count.
-func (s *script) expect(c *conn, want, line string) {
+func (s *script) expect(c *scriptConn, want, line string) {
 	f := s.next(c, line)
 	err := s.match(f, want)
-	for err != nil && s.broker == ActiveMQ && c.again(f) {
+	for err != nil && s.broker == ActiveMQ && c.seen[f.Get("message-id")] > 1 {
 		f = s.next(c, line)
 		err = s.match(f, want)
 	}
-	require.NoError(s.t, err, "%s\ngot %s", line, f)
+	require.NoError(s.t, err, "%s\ngot %q", line, f)
 }
 
 // matchUnordered finds the frames of the <* lines before.
@@ -145,14 +158,17 @@ func (s *script) matchUnordered(until string) {
 				}
 				why = append(why, err.Error())
 			}
-			require.Empty(s.t, why, "before %s\n%s got %s", until, name, f)
+			require.Empty(s.t, why, "before %s\n%s got %q", until, name, f)
 		}
 	}
 }
 
-func (s *script) next(c *conn, line string) *frame {
-	f, err := c.next()
+func (s *script) next(c *scriptConn, line string) *stomp.Frame {
+	f, err := c.Next()
 	require.NoError(s.t, err, line)
+	if f.Command == stomp.CmdMessage {
+		c.seen[f.Get("message-id")]++
+	}
 	return f
 }
 
@@ -181,22 +197,22 @@ func (s *script) fill(text string) string {
 }
 
 // match says in what a frame differs from an expectation.
-func (s *script) match(f *frame, want string) error {
+func (s *script) match(f *stomp.Frame, want string) error {
 	head, body, hasBody := strings.Cut(want, " | ")
 	parts := strings.Split(head, "; ")
-	if f.command != parts[0] {
+	if f.Command != parts[0] {
 		return fmt.Errorf("want a %s", parts[0])
 	}
 	found := map[string]string{}
 	for _, part := range parts[1:] {
 		if name, ok := strings.CutPrefix(part, "!"); ok {
-			if v, there := f.headers[name]; there {
+			if v, there := f.Lookup(name); there {
 				return fmt.Errorf("want no %s:%s", name, v)
 			}
 			continue
 		}
 		name, value, _ := strings.Cut(part, ":")
-		got, there := f.headers[name]
+		got, there := f.Lookup(name)
 		if _, known := s.values[value]; variable.FindString(value) == value && value != "" && !known {
 			found[value] = got
 		} else if value = s.fill(pictures.Replace(value)); value != "*" && value != got {
@@ -208,7 +224,7 @@ func (s *script) match(f *frame, want string) error {
 	}
 	before := maps.Clone(s.values)
 	maps.Copy(s.values, found)
-	if body = s.fill(pictures.Replace(body)); hasBody && body != f.body {
+	if body = s.fill(pictures.Replace(body)); hasBody && body != string(f.Body) {
 		s.values = before
 		return fmt.Errorf("want the body %q", body)
 	}
