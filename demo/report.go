@@ -77,7 +77,8 @@ type FaultResult struct {
 	Error     string `json:"error,omitempty"`
 }
 
-func millis(d time.Duration) float64 {
+// Millis converts d to milliseconds, rounded to two decimal places.
+func Millis(d time.Duration) float64 {
 	return math.Round(float64(d)/float64(time.Millisecond)*100) / 100
 }
 
@@ -86,7 +87,7 @@ const missingMax = 20
 func (r *Report) count(l *load.Load) {
 	s, rates := l.Summary(), l.Rates()
 	r.Summary, r.Lost = s, s.Outstanding
-	r.LongestGapMS, r.SendP50MS, r.SendP99MS = millis(rates.GapMax), millis(rates.SendP50), millis(rates.SendP99)
+	r.LongestGapMS, r.SendP50MS, r.SendP99MS = Millis(rates.GapMax), Millis(rates.SendP50), Millis(rates.SendP99)
 	for _, k := range l.Missing(missingMax) {
 		r.Missing = append(r.Missing, k.String())
 	}
@@ -100,15 +101,16 @@ func (r *Report) failovers(runs []failover.Run) {
 		if run.FalseAlarm() {
 			continue
 		}
-		r.Failovers = append(r.Failovers, failoverOf(run))
+		r.Failovers = append(r.Failovers, FailoverOf(run))
 	}
 }
 
-func failoverOf(run failover.Run) Failover {
+// FailoverOf converts a measured failover to its report format.
+func FailoverOf(run failover.Run) Failover {
 	f := Failover{Cause: run.Cause, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter, Epoch: run.Epoch}
 	for i, p := range run.Phases() {
 		if p.At >= 0 {
-			ms := millis(p.At)
+			ms := Millis(p.At)
 			*[]**float64{&f.DetectedMS, &f.SealedMS, &f.ElectedMS, &f.PromotedMS, &f.FirstReceiptMS}[i] = &ms
 		}
 	}

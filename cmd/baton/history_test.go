@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
-	"baton/demo"
+	"baton/demo/bench"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
 )
@@ -61,7 +61,7 @@ func TestBenchCatchUp(t *testing.T) {
 	longtest.Skip(t, "launches a cluster")
 	o := batonWithin(t, 3*patience, nil, "", "bench", "catchup", "--bytes", "32MiB", "--measure", "1s", "--json", "--base-port", strconv.Itoa(clustertest.FreeBase(t)))
 	require.Zero(t, o.code, o.stderr)
-	var r demo.CatchUpReport
+	var r bench.CatchUpReport
 	require.NoError(t, json.Unmarshal([]byte(o.stdout), &r))
 	require.GreaterOrEqual(t, r.Behind, uint64(32<<20))
 	require.GreaterOrEqual(t, r.Bytes, r.Behind)

@@ -10,7 +10,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/setupcmd"
-	"baton/demo"
+	"baton/demo/bench"
 	"baton/demo/cluster"
 )
 
@@ -37,7 +37,7 @@ func printReport(w io.Writer, r interface{ Text() string }, asJSON bool) error {
 }
 
 func benchFailoverCommand() *cobra.Command {
-	var cfg demo.BenchConfig
+	var cfg bench.FailoverConfig
 	var asJSON, tls bool
 	c := &cobra.Command{
 		Use:   "failover",
@@ -60,7 +60,7 @@ func benchFailoverCommand() *cobra.Command {
 				cfg.Load.Login, cfg.Load.Passcode, cfg.Load.TLS = who.Login, who.Passcode, who.TLS
 			}
 			cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-			r, err := demo.BenchFailover(cmd.Context(), cfg)
+			r, err := bench.Failover(cmd.Context(), cfg)
 			if err != nil {
 				return cli.LaunchFailure(err)
 			}

@@ -7,13 +7,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/demo"
+	"baton/demo/bench"
 	"baton/demo/cluster"
 	"baton/store/bytesize"
 )
 
 func benchCatchUpCommand() *cobra.Command {
-	var cfg demo.CatchUpConfig
+	var cfg bench.CatchUpConfig
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "catchup",
@@ -30,7 +30,7 @@ away, while it caught up, and afterwards.`,
 				return err
 			}
 			cfg.Progress = func(line string) { fmt.Fprintln(cmd.ErrOrStderr(), line) }
-			r, err := demo.BenchCatchUp(cmd.Context(), cfg)
+			r, err := bench.CatchUp(cmd.Context(), cfg)
 			if err != nil {
 				return cli.LaunchFailure(err)
 			}

@@ -13,9 +13,9 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/cmd/internal/setupcmd"
+	"baton/demo/bench/throughput"
 	"baton/demo/cluster"
 	"baton/demo/supervisor"
-	"baton/demo/throughput"
 	"baton/node/client"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/throughput"
+	"baton/demo/bench/throughput"
 	"baton/node/client/clienttest"
 	"baton/zkclient/porttest"
 )

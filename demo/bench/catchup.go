@@ -1,4 +1,4 @@
-package demo
+package bench
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/load"
 	"baton/node/admin/adminapi"
@@ -118,8 +119,8 @@ func (r CatchUpReport) Text() string {
 
 func mega(b float64) float64 { return b / 1e6 }
 
-// BenchCatchUp launches a cluster and measures.
-func BenchCatchUp(ctx context.Context, cfg CatchUpConfig) (CatchUpReport, error) {
+// CatchUp launches a cluster and measures.
+func CatchUp(ctx context.Context, cfg CatchUpConfig) (CatchUpReport, error) {
 	if err := cfg.Validate(); err != nil {
 		return CatchUpReport{}, err
 	}
@@ -262,7 +263,7 @@ func (b *catchUpBench) catchUp(ctx context.Context) error {
 			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s, producers meanwhile: %.0f receipts/s", mega(b.r.Rate), b.r.During))
 			return nil
 		case f.CatchUp != nil && !seen:
-			seen, b.r.StartMS = true, millis(time.Since(m.at))
+			seen, b.r.StartMS = true, demo.Millis(time.Since(m.at))
 			m, from = b.begin(), f.CatchUp.From
 			b.r.Behind = end - from
 		case f.CatchUp != nil:

@@ -1,4 +1,4 @@
-package demo
+package bench
 
 import (
 	"cmp"
@@ -11,6 +11,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/load"
 	"baton/node/admin/failover"
@@ -18,8 +19,8 @@ import (
 	"baton/node/sleep"
 )
 
-// BenchConfig is a plan of many failovers, one after the other.
-type BenchConfig struct {
+// FailoverConfig is a plan of many failovers, one after the other.
+type FailoverConfig struct {
 	Cluster cluster.Config
 	Load    load.Config   // Addresses and OnReceipt are filled in
 	Clients int           // beside the load, which do nothing until the leader fails, and then send a message each
@@ -36,7 +37,7 @@ const crowdMax = 9000
 // benchFaults are the faults that change the leader, and what undoes each.
 var benchFaults = map[string]string{"kill-leader": "restart", "pause-leader": "resume", "cut-leader": "heal", "transfer": ""}
 
-func (c BenchConfig) withDefaults() BenchConfig {
+func (c FailoverConfig) withDefaults() FailoverConfig {
 	c.Runs = cmp.Or(c.Runs, 20)
 	c.Fault = cmp.Or(c.Fault, "kill-leader")
 	if c.Settle <= 0 {
@@ -49,7 +50,7 @@ func (c BenchConfig) withDefaults() BenchConfig {
 }
 
 // Validate says what makes the plan impossible.
-func (c BenchConfig) Validate() error {
+func (c FailoverConfig) Validate() error {
 	c = c.withDefaults()
 	if _, ok := benchFaults[c.Fault]; !ok {
 		return fmt.Errorf("%w: %q is no failover to measure; use kill-leader, pause-leader, cut-leader or transfer", cluster.ErrFault, c.Fault)
@@ -81,13 +82,13 @@ func spread(v []float64) Spread {
 	return Spread{Min: v[0], Median: v[len(v)/2], Max: v[len(v)-1]}
 }
 
-// BenchReport is the outcome of a BenchConfig. Phases are since the fault; a
+// FailoverReport is the outcome of a FailoverConfig. Phases are since the fault; a
 // transfer has no suspicion.
-type BenchReport struct {
+type FailoverReport struct {
 	Fault     string            `json:"fault"`
 	Runs      int               `json:"runs"`
 	Phases    map[string]Spread `json:"phases"`
-	Failovers []Failover        `json:"failovers"`
+	Failovers []demo.Failover   `json:"failovers"`
 	Sent      uint64            `json:"sent"`
 	Receipted uint64            `json:"receipted"`
 	Lost      uint64            `json:"lost"`
@@ -95,7 +96,7 @@ type BenchReport struct {
 }
 
 // Err is not nil if something was lost or a run could not be made.
-func (r BenchReport) Err() error {
+func (r FailoverReport) Err() error {
 	problems := r.Problems
 	if r.Lost > 0 {
 		problems = append(slices.Clip(problems), fmt.Sprintf("%d receipted messages were lost", r.Lost))
@@ -106,25 +107,25 @@ func (r BenchReport) Err() error {
 	return nil
 }
 
-// BenchFailover launches a cluster under load and makes its leader fail again
+// Failover launches a cluster under load and makes its leader fail again
 // and again, each time from a healthy cluster.
-func BenchFailover(ctx context.Context, cfg BenchConfig) (BenchReport, error) {
+func Failover(ctx context.Context, cfg FailoverConfig) (FailoverReport, error) {
 	if err := cfg.Validate(); err != nil {
-		return BenchReport{}, err
+		return FailoverReport{}, err
 	}
 	cfg = cfg.withDefaults()
 	cfg.Cluster.Direct = cfg.Fault != "cut-leader"    // this process has other things to do than to carry what nodes say
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the clients that run here take the nodes' processors
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
-		return BenchReport{}, err
+		return FailoverReport{}, err
 	}
 	r, err := benchOn(ctx, cfg, c)
 	return r, errors.Join(err, c.Close())
 }
 
-func benchOn(ctx context.Context, cfg BenchConfig, c *cluster.Cluster) (BenchReport, error) {
-	r := BenchReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]Spread{}}
+func benchOn(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (FailoverReport, error) {
+	r := FailoverReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]Spread{}}
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
 		return r, err
@@ -144,15 +145,15 @@ func benchOn(ctx context.Context, cfg BenchConfig, c *cluster.Cluster) (BenchRep
 		}
 		for _, p := range run.Phases() {
 			if p.At >= 0 {
-				figures[p.Name] = append(figures[p.Name], millis(p.At))
+				figures[p.Name] = append(figures[p.Name], demo.Millis(p.At))
 			}
 		}
 		if len(others) > 0 {
-			figures[phaseBack] = append(figures[phaseBack], millis(back))
+			figures[phaseBack] = append(figures[phaseBack], demo.Millis(back))
 		}
 		cfg.Progress(fmt.Sprintf("run %d of %d: %s to %s in %.0f ms", i+1, cfg.Runs, run.LeaderBefore, run.LeaderAfter,
-			millis(run.FirstReceipt.Sub(run.Fault))))
-		r.Failovers = append(r.Failovers, failoverOf(run))
+			demo.Millis(run.FirstReceipt.Sub(run.Fault))))
+		r.Failovers = append(r.Failovers, demo.FailoverOf(run))
 	}
 	for name, v := range figures {
 		r.Phases[name] = spread(v)
@@ -172,7 +173,7 @@ const phaseBack = "all clients"
 
 // benchOnce makes one failover from health to health. back is after how long the others
 // were served again.
-func benchOnce(ctx context.Context, cfg BenchConfig, c *cluster.Cluster, others crowd) (run failover.Run, back time.Duration, err error) {
+func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others crowd) (run failover.Run, back time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()
 	before := newest(c).ID
@@ -210,7 +211,7 @@ func newest(c *cluster.Cluster) failover.Run {
 }
 
 // Text renders the report for people.
-func (r BenchReport) Text() string {
+func (r FailoverReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d runs, milliseconds since the fault\n\n", r.Fault, len(r.Failovers))
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)

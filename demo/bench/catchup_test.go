@@ -1,0 +1,23 @@
+package bench_test
+
+import (
+	"testing"
+
+	"baton/demo/bench"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCatchUpConfigValidation(t *testing.T) {
+	for name, change := range map[string]func(*bench.CatchUpConfig){
+		"too little":     func(c *bench.CatchUpConfig) { c.Bytes = 1000 },
+		"no quorum left": func(c *bench.CatchUpConfig) { c.Cluster.Nodes = 1 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := bench.CatchUpConfig{}
+			require.NoError(t, cfg.Validate())
+			change(&cfg)
+			require.Error(t, cfg.Validate())
+		})
+	}
+}
