@@ -125,7 +125,7 @@ var layers = []layer{
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
-	{dir: "demo/storagefault", may: []string{"demo/storagefault", "store"}}, // needs the file formats
+	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}}, // needs the file formats
 	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/vfs", "demo/ensemble"}},
 	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},

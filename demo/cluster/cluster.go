@@ -14,8 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"baton/demo/corruption"
 	"baton/demo/load"
-	"baton/demo/storagefault"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
@@ -59,7 +59,7 @@ type Cluster struct {
 	storage struct {
 		sync.Mutex // held while a storage fault is injected
 		rng        *rand.Rand
-		damage     []storagefault.Damage // see TakeDamage
+		damage     []corruption.Damage // see TakeDamage
 	}
 
 	mu    sync.Mutex // guards the rest

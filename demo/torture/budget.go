@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/demo/storagefault"
+	"baton/demo/corruption"
 	"baton/node/admin/adminapi"
 )
 
@@ -38,7 +38,7 @@ type budget struct {
 // damagedNode is a node with unrepaired storage faults.
 type damagedNode struct {
 	faults  []string
-	damage  []storagefault.Damage
+	damage  []corruption.Damage
 	cleanAt time.Time // time at which the damage disappeared; zero while it is present
 }
 
@@ -86,7 +86,7 @@ func (b *budget) check(fault, node string) error {
 }
 
 // record accounts for an injected fault.
-func (b *budget) record(fault, node string, damage []storagefault.Damage) {
+func (b *budget) record(fault, node string, damage []corruption.Damage) {
 	switch fault {
 	case "copy-dir":
 		b.copies[node] = &dirCopy{}
@@ -111,7 +111,7 @@ func (b *budget) update(now time.Time, replicas map[string]replica) (repaired []
 	}
 	for node, d := range b.damaged {
 		switch {
-		case slices.ContainsFunc(d.damage, storagefault.Damage.Present):
+		case slices.ContainsFunc(d.damage, corruption.Damage.Present):
 			d.cleanAt = time.Time{}
 		case d.cleanAt.IsZero():
 			d.cleanAt = now
@@ -140,7 +140,7 @@ func (c *dirCopy) update(r replica) {
 // needRestart returns the nodes with damage that only a restart can reveal.
 func (b *budget) needRestart() (nodes []string) {
 	for node, d := range b.damaged {
-		if slices.ContainsFunc(d.damage, func(d storagefault.Damage) bool { return d.StartupOnly && d.Present() }) {
+		if slices.ContainsFunc(d.damage, func(d corruption.Damage) bool { return d.StartupOnly && d.Present() }) {
 			nodes = append(nodes, node)
 		}
 	}

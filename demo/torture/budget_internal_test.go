@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/storagefault"
+	"baton/demo/corruption"
 )
 
 var start = time.Unix(1700000000, 0)
@@ -38,10 +38,10 @@ func TestRepairNeedsIntactFilesAndALaterStatus(t *testing.T) {
 	dir := t.TempDir()
 	writeMeta := func() { require.NoError(t, os.WriteFile(filepath.Join(dir, "META"), []byte("{}"), 0o600)) }
 	writeMeta()
-	d, err := storagefault.FlipMeta(dir, rand.New(rand.NewPCG(1, 0)))
+	d, err := corruption.FlipMeta(dir, rand.New(rand.NewPCG(1, 0)))
 	require.NoError(t, err)
 	b := newBudget(3)
-	b.record("flip-meta", "n1", []storagefault.Damage{d})
+	b.record("flip-meta", "n1", []corruption.Damage{d})
 	inSync := func(n int) map[string]replica { return map[string]replica{"n1": {at: second(n)}} }
 
 	require.Empty(t, b.update(second(0), inSync(0)))

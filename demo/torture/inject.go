@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
-	"baton/demo/storagefault"
+	"baton/demo/corruption"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
 )
@@ -121,7 +121,7 @@ func (r *round) recoverCluster(ctx context.Context) {
 func (r *round) removeLeftovers() {
 	for _, node := range r.c.NodeNames() {
 		dir := r.c.NodeDir(node)
-		errs := []error{os.RemoveAll(storagefault.CopyPath(dir))}
+		errs := []error{os.RemoveAll(corruption.CopyPath(dir))}
 		entries, err := os.ReadDir(dir)
 		for _, e := range entries {
 			if strings.HasPrefix(e.Name(), "damaged-") {

@@ -1,4 +1,4 @@
-package storagefault
+package corruption
 
 import (
 	"errors"

@@ -1,9 +1,9 @@
-// Package storagefault damages the files in a node's data directory: bit flips,
+// Package corruption damages the files in a node's data directory: bit flips,
 // lost and truncated segments, stray files, and rollback to an earlier copy.
 //
 // The functions only change files. The caller decides whether the node may run
 // meanwhile, and how many nodes may be damaged at once.
-package storagefault
+package corruption
 
 import (
 	"bytes"
@@ -24,7 +24,7 @@ const (
 )
 
 // ErrNoTarget means that the directory lacks the data that a fault would damage.
-var ErrNoTarget = errors.New("storagefault: nothing to damage")
+var ErrNoTarget = errors.New("corruption: nothing to damage")
 
 // Func injects one fault into the data directory dir. It takes all random choices
 // from rng.

@@ -1,4 +1,4 @@
-package storagefault_test
+package corruption_test
 
 import (
 	"context"
@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/storagefault"
+	"baton/demo/corruption"
 	"baton/store"
 	"baton/store/inspect"
 	"baton/store/record"
@@ -51,19 +51,19 @@ func TestFaultsDamageTheStore(t *testing.T) {
 	intact := filepath.Join(t.TempDir(), "n1")
 	appendBatches(t, intact, batches)
 	for name, tc := range map[string]struct {
-		inject storagefault.Func
+		inject corruption.Func
 		flip   bool
 	}{
-		"flip log": {storagefault.FlipLog, true}, "flip tail": {storagefault.FlipTail, true},
-		"flip header": {storagefault.FlipHeader, true}, "flip META": {storagefault.FlipMeta, true},
-		"remove newest": {inject: storagefault.RemoveNewestSegment}, "remove oldest": {inject: storagefault.RemoveOldestSegment},
-		"remove middle": {inject: storagefault.RemoveMiddleSegment}, "truncate": {inject: storagefault.TruncateSegment},
+		"flip log": {corruption.FlipLog, true}, "flip tail": {corruption.FlipTail, true},
+		"flip header": {corruption.FlipHeader, true}, "flip META": {corruption.FlipMeta, true},
+		"remove newest": {inject: corruption.RemoveNewestSegment}, "remove oldest": {inject: corruption.RemoveOldestSegment},
+		"remove middle": {inject: corruption.RemoveMiddleSegment}, "truncate": {inject: corruption.TruncateSegment},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "n1")
 			require.NoError(t, os.CopyFS(dir, os.DirFS(intact)))
 			for seed := range uint64(20) {
-				_, err := storagefault.CopyDir(dir, nil)
+				_, err := corruption.CopyDir(dir, nil)
 				require.NoError(t, err)
 				d, err := tc.inject(dir, rand.New(rand.NewPCG(seed, 0)))
 				require.NoError(t, err)
@@ -71,7 +71,7 @@ func TestFaultsDamageTheStore(t *testing.T) {
 				require.True(t, valid < batches || findings > 0, "seed %d: %s had no effect", seed, d.Text)
 				require.Equal(t, tc.flip, d.Present(), "seed %d: %s", seed, d.Text)
 
-				_, err = storagefault.RollBackDir(dir, nil)
+				_, err = corruption.RollBackDir(dir, nil)
 				require.NoError(t, err)
 				require.False(t, d.Present(), "seed %d: %s", seed, d.Text)
 			}
@@ -82,24 +82,24 @@ func TestFaultsDamageTheStore(t *testing.T) {
 func TestRollBackRestoresTheCopyOnce(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "n1")
 	appendBatches(t, dir, 10)
-	_, err := storagefault.CopyDir(dir, nil)
+	_, err := corruption.CopyDir(dir, nil)
 	require.NoError(t, err)
 	appendBatches(t, dir, 100)
-	_, err = storagefault.RollBackDir(dir, nil)
+	_, err = corruption.RollBackDir(dir, nil)
 	require.NoError(t, err)
-	_, err = storagefault.RollBackDir(dir, nil)
-	require.ErrorIs(t, err, storagefault.ErrNoTarget)
+	_, err = corruption.RollBackDir(dir, nil)
+	require.ErrorIs(t, err, corruption.ErrNoTarget)
 	batches, findings := walk(t, dir)
 	require.Equal(t, []int{10, 0}, []int{batches, findings})
 }
 
 func TestRemoveFlushedIsPresentUntilTheFileReturns(t *testing.T) {
 	dir := t.TempDir()
-	_, err := storagefault.RemoveFlushed(dir, nil)
+	_, err := corruption.RemoveFlushed(dir, nil)
 	require.ErrorIs(t, err, fs.ErrNotExist)
 	path := filepath.Join(dir, "FLUSHED")
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
-	d, err := storagefault.RemoveFlushed(dir, nil)
+	d, err := corruption.RemoveFlushed(dir, nil)
 	require.NoError(t, err)
 	require.True(t, d.Present())
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
