@@ -121,7 +121,7 @@ var layers = []layer{
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
 	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},
-	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "store/record"}}, // no wire protocol
+	{dir: "node/broker", may: []string{"node/broker", "node/internal/panics", "node/admin/adminapi", "node/sleep", "store/record"}}, // no wire protocol
 	{dir: "node/nodetest", may: []string{"node", "store", "repl", "zkclient", "demo"}},
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},

@@ -34,10 +34,10 @@ func (o operator) lead() (*leadership, *broker.Broker, *connector.Server, error)
 
 // ask does something with the broker of a leader. If that changes queues it waits
 // until the index has it: who looks next sees what was done.
-func ask[T any](o operator, changes bool, do func(*broker.Broker) (T, error)) (answer T, err error) {
+func ask[T any](o operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
 	l, b, _, err := o.lead()
 	if err == nil {
-		answer, err = do(b)
+		answer, err = do(b.Admin())
 	}
 	if err == nil && changes {
 		err = l.awaitApplied()
@@ -45,8 +45,8 @@ func ask[T any](o operator, changes bool, do func(*broker.Broker) (T, error)) (a
 	return answer, refusal(err)
 }
 
-func (o operator) change(do func(*broker.Broker) error) error {
-	_, err := ask(o, true, func(b *broker.Broker) (struct{}, error) { return struct{}{}, do(b) })
+func (o operator) change(do func(*broker.Admin) error) error {
+	_, err := ask(o, true, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
 	return err
 }
 
@@ -84,7 +84,7 @@ func refusal(err error) error {
 }
 
 func (o operator) Browse(_ context.Context, queue string, p adminapi.Browse) (adminapi.Page, error) {
-	return ask(o, false, func(b *broker.Broker) (adminapi.Page, error) { return b.Browse(queue, p) })
+	return ask(o, false, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
 }
 
 func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
@@ -100,19 +100,19 @@ func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 			m.Headers = append(m.Headers, record.HeaderField{Name: h.Name, Value: h.Value})
 		}
 	}
-	return ask(o, true, func(b *broker.Broker) (string, error) { return b.Publish(ctx, queue, m) })
+	return ask(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
 }
 
 func (o operator) Purge(ctx context.Context, queue string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return ask(o, true, func(b *broker.Broker) (adminapi.Progress, error) { return b.Remove(ctx, queue, refs, tell) })
+	return ask(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, tell) })
 }
 
 func (o operator) Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return ask(o, true, func(b *broker.Broker) (adminapi.Progress, error) { return b.Move(ctx, queue, m.To, m.Refs, tell) })
+	return ask(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, tell) })
 }
 
 func (o operator) DeleteQueue(ctx context.Context, queue string) error {
-	if err := o.change(func(b *broker.Broker) error { return b.DeleteQueue(ctx, queue) }); err != nil {
+	if err := o.change(func(a *broker.Admin) error { return a.DeleteQueue(ctx, queue) }); err != nil {
 		return err
 	}
 	if q, ok := o.n.store.Index().Queue(queue); ok && q.Depth > 0 {
@@ -122,7 +122,7 @@ func (o operator) DeleteQueue(ctx context.Context, queue string) error {
 }
 
 func (o operator) PauseQueue(ctx context.Context, queue string, paused bool) error {
-	return o.change(func(b *broker.Broker) error { return b.PauseQueue(ctx, queue, paused) })
+	return o.change(func(a *broker.Admin) error { return a.PauseQueue(ctx, queue, paused) })
 }
 
 // Backup is that of a leader: its log has everything that any client was told is stored.
@@ -135,11 +135,11 @@ func (o operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
 }
 
 func (o operator) Transactions() ([]adminapi.Transaction, error) {
-	return ask(o, false, func(b *broker.Broker) ([]adminapi.Transaction, error) { return b.Prepared(), nil })
+	return ask(o, false, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
 }
 
 func (o operator) Decide(ctx context.Context, id string, commit bool) error {
-	return o.change(func(b *broker.Broker) error { return b.DecidePrepared(ctx, id, commit) })
+	return o.change(func(a *broker.Admin) error { return a.DecidePrepared(ctx, id, commit) })
 }
 
 func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
@@ -161,17 +161,17 @@ func (o operator) Disconnect(id uint64, keepOut time.Duration) error {
 }
 
 func (o operator) Subscriptions() ([]adminapi.Subscription, error) {
-	return ask(o, false, func(b *broker.Broker) ([]adminapi.Subscription, error) { return b.DurableSubscriptions(), nil })
+	return ask(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) { return a.DurableSubscriptions(), nil })
 }
 
 func (o operator) Unsubscribe(ctx context.Context, clientID, name string) error {
-	return o.change(func(b *broker.Broker) error { return b.RemoveDurable(ctx, clientID, name) })
+	return o.change(func(a *broker.Admin) error { return a.RemoveDurable(ctx, clientID, name) })
 }
 
 func (o operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
-	return ask(o, false, func(b *broker.Broker) (adminapi.SchedulePage, error) { return b.Schedules(l) })
+	return ask(o, false, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
 }
 
 func (o operator) RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (int, error) {
-	return ask(o, false, func(b *broker.Broker) (int, error) { return b.RemoveSchedules(ctx, p) })
+	return ask(o, false, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
 }

@@ -200,7 +200,7 @@ func (n *Node) counters(s *adminapi.Status, t totals, l *leadership) {
 func (n *Node) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
 	if _, b, _, err := (operator{n}).lead(); err == nil {
-		list = b.Snapshot()
+		list = b.Admin().Snapshot()
 	} else {
 		list = broker.Sorted(broker.Rows(brokerIndex{n.store}))
 	}

@@ -78,7 +78,7 @@ func (b *testBroker) fillWithTwins(t *testing.T, queue string, n int) {
 	}
 	c.Close()
 	for _, from := range []string{"left", "right"} {
-		_, err := b.Move(within(t), from, queue, nil, nil)
+		_, err := b.Admin().Move(within(t), from, queue, nil, nil)
 		require.NoError(t, err)
 	}
 }
@@ -86,7 +86,7 @@ func (b *testBroker) fillWithTwins(t *testing.T, queue string, n int) {
 // contents returns the number of copies in a queue by ID and body.
 func (b *testBroker) contents(t *testing.T, queue string) map[string]int {
 	t.Helper()
-	page, err := b.Browse(queue, adminapi.Browse{Limit: 1000, Body: 100})
+	page, err := b.Admin().Browse(queue, adminapi.Browse{Limit: 1000, Body: 100})
 	require.NoError(t, err)
 	counts := map[string]int{}
 	for _, m := range page.Messages {
@@ -123,7 +123,7 @@ func TestShovelKeepsTwinsOnRoundTrips(t *testing.T) {
 			for range 4 {
 				succeeds(t, command("q", from, to)...)
 				require.Equal(t, want, to.contents(t, "q"))
-				require.NoError(t, from.DeleteQueue(within(t), "q"), "it is empty, and its sequence numbers start again")
+				require.NoError(t, from.Admin().DeleteQueue(within(t), "q"), "it is empty, and its sequence numbers start again")
 				from, to = to, from
 			}
 			require.Equal(t, 40, strings.Count(succeeds(t, "receive", "q", "--uri", from.stomp, "--idle", "300ms").stdout, "\n"))
@@ -201,7 +201,7 @@ func TestShovelPreservesMetadata(t *testing.T) {
 			require.NoError(t, next(t, c, "/queue/old").Nack(within(t)))
 			c.Close()
 			await(t, "the message is moved", func() bool {
-				_, err := from.Move(within(t), "old", "q", nil, nil)
+				_, err := from.Admin().Move(within(t), "old", "q", nil, nil)
 				return err == nil && from.log.Depth("q") == 1
 			})
 			succeeds(t, command("q", from, to)...)
@@ -242,7 +242,7 @@ func TestShovelReportsMessagesLeftBehind(t *testing.T) {
 		require.NoError(t, err)
 	}
 	<-held
-	require.NoError(t, from.PauseQueue(within(t), "paused", true))
+	require.NoError(t, from.Admin().PauseQueue(within(t), "paused", true))
 
 	reports := map[string]string{
 		"held":   "1 in queue held (1 unacknowledged by consumers)",
@@ -438,7 +438,7 @@ func TestShovelSurvivesAFaultAtEachStep(t *testing.T) {
 						}
 						require.Equal(t, want, to.contents(t, "q"))
 						require.Zero(t, from.log.Depth("q"))
-						page, err := to.Browse("q", adminapi.Browse{Limit: 10})
+						page, err := to.Admin().Browse("q", adminapi.Browse{Limit: 10})
 						require.NoError(t, err)
 						for _, m := range page.Messages {
 							require.Zero(t, m.Redeliveries, "the shovel's own deliveries do not count")

@@ -29,6 +29,18 @@ const (
 	operateBytes   = 1 << 20 // the same, bytes
 )
 
+// Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and
+// deleting. It does no authorization. It is safe for concurrent use. The progress of a bulk
+// request is kept in its own batch, so requests do not wait for each other.
+type Admin struct {
+	b      *Broker
+	store  *storeReader
+	queues *queueTable
+}
+
+// Admin returns the administration interface of b.
+func (b *Broker) Admin() *Admin { return b.admin }
+
 // ref names a message of a queue, among all of its levels.
 type ref struct {
 	priority uint8
@@ -73,38 +85,12 @@ func checkQueue(name string) error {
 	return nil
 }
 
-// indexLevel is one level of a queue as the index has it.
-type indexLevel struct {
-	QueueInfo
-	priority uint8
-}
-
-// indexLevels returns the levels of a queue that the index has, in the order of
-// delivery. ErrNoQueue if there are none.
-func (b *Broker) indexLevels(name string) (levels []indexLevel, err error) {
-	if base, _ := destination.SplitLevel(name); base != name {
-		return nil, fmt.Errorf("%w: %q is the part of a queue", ErrNoQueue, name)
-	}
-	if !destination.Consumable(name) {
-		return nil, fmt.Errorf("%w: %q is none that clients can use", ErrNoQueue, name)
-	}
-	for p := 9; p >= 0; p-- {
-		if info, ok := b.cfg.Index.Queue(destination.Level(name, uint8(p))); ok {
-			levels = append(levels, indexLevel{info, uint8(p)})
-		}
-	}
-	if len(levels) == 0 {
-		return nil, fmt.Errorf("%w: %q", ErrNoQueue, name)
-	}
-	return levels, nil
-}
-
 // DeleteQueue proposes to remove a queue, and returns when that is committed:
 // the queue is gone when it is applied, if no message came meanwhile. Errors:
 // ErrNoQueue, ErrInUse, those of a Proposer, of ctx, ErrClosed.
-func (b *Broker) DeleteQueue(ctx context.Context, name string) error {
-	b.cfg.CatchUp()
-	levels, err := b.indexLevels(name)
+func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
+	a.b.cfg.CatchUp()
+	levels, err := a.store.indexLevels(name)
 	if err != nil {
 		return err
 	}
@@ -115,16 +101,16 @@ func (b *Broker) DeleteQueue(ctx context.Context, name string) error {
 		}
 		p.add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
 	}
-	if b.isPaused(name) { // one of the same name that comes later is not
+	if a.store.isPaused(name) { // one of the same name that comes later is not
 		p.add(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
 	}
-	if d := b.find(name); d != nil {
+	if d := a.queues.find(name); d != nil {
 		if consumers := d.consumed(); consumers > 0 {
 			return fmt.Errorf("%w: the queue has %d consumers", ErrInUse, consumers)
 		}
 	}
 	scheduled := "" // would make it anew
-	if err := b.EachScheduled(Due{}, func(_ Due, s Scheduled) bool {
+	if err := a.b.scheduler.forEach(Due{}, func(_ Due, s Scheduled) bool {
 		if is, _ := s.sendsTo(name); is {
 			scheduled = s.Message.ID
 		}
@@ -135,53 +121,53 @@ func (b *Broker) DeleteQueue(ctx context.Context, name string) error {
 	if scheduled != "" {
 		return fmt.Errorf("%w: a message is scheduled for the queue, remove it first: %s", ErrInUse, scheduled)
 	}
-	return b.proposeAndWait(ctx, p).Err()
+	return a.b.proposeAndWait(ctx, p).Err()
 }
 
 // Publish puts a message into a queue. It returns the id of the message when
 // it is committed. Unlike a session's it does not wait for room. Errors:
 // ErrDestination, ErrMessageSize, ErrFull, those of a Proposer, of ctx, ErrClosed.
-func (b *Broker) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
+func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	if err := checkQueue(queue); err != nil {
 		return "", err
 	}
 	if err := checkSize(&m); err != nil {
 		return "", err
 	}
-	m.ID = b.nextID(nil)
+	m.ID = a.b.nextID(nil)
 	if m.Timestamp == 0 {
-		m.Timestamp = b.cfg.Now().UnixMilli()
+		m.Timestamp = a.b.cfg.Now().UnixMilli()
 	}
-	r, p := newRouter(b, nil), &proposal{}
+	r, p := newRouter(a.b, nil), &proposal{}
 	err := r.route([]destination.Destination{queueOf(queue)}, &m)
 	if err == nil {
 		err = r.addTo(p, m, 0)
 	}
 	if err == nil {
-		err = b.reserve(r.rooms, nil)
+		err = a.b.reserve(r.rooms, nil)
 	}
 	if err != nil {
 		return "", err
 	}
 	p.hold(rooms(r.rooms))
-	return m.ID, b.proposeAndWait(ctx, p).Err()
+	return m.ID, a.b.proposeAndWait(ctx, p).Err()
 }
 
 // Purge removes all messages that are in a queue when it begins, but for those
 // that consumers have. tell hears how far it is. Errors are as of DeleteQueue;
 // what was removed by then stays so.
-func (b *Broker) Purge(ctx context.Context, name string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return b.Remove(ctx, name, nil, tell)
+func (a *Admin) Purge(ctx context.Context, name string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
+	return a.Remove(ctx, name, nil, tell)
 }
 
 // Remove is Purge for those messages that refs name; nil means all. Errors are as
 // of Purge, and ErrRef.
-func (b *Broker) Remove(ctx context.Context, name string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
+func (a *Admin) Remove(ctx context.Context, name string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	picked, err := parseRefs(refs)
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	return b.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error {
+	return a.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error {
 		w.remove(r, e)
 		return nil
 	})
@@ -193,7 +179,7 @@ func (b *Broker) Remove(ctx context.Context, name string, refs []string, tell fu
 // limits of the other queue do not hold it up. A message keeps its ID, original
 // destination, failure cause and redelivered flag. Errors are as of Purge, and
 // ErrRef, ErrDestination.
-func (b *Broker) Move(ctx context.Context, name, to string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
+func (a *Admin) Move(ctx context.Context, name, to string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {
 			return adminapi.Progress{}, err
@@ -206,12 +192,12 @@ func (b *Broker) Move(ctx context.Context, name, to string, refs []string, tell 
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	return b.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error { return b.moveOne(w, to, r, e) })
+	return a.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error { return a.moveOne(w, to, r, e) })
 }
 
 // moveOne adds the move of a message to a batch.
-func (b *Broker) moveOne(w *operation, to string, r ref, e Entry) error {
-	old, gone, err := b.read(w.levelName(r.priority), e.Sequence, e.Position)
+func (a *Admin) moveOne(w *operation, to string, r ref, e Entry) error {
+	old, gone, err := a.store.read(w.levelName(r.priority), e.Sequence, e.Position)
 	if err != nil || gone {
 		return err
 	}
@@ -235,7 +221,7 @@ func (b *Broker) moveOne(w *operation, to string, r ref, e Entry) error {
 	}
 	addRedeliveryFlags(&m, removed.redelivered, removed.inherited)
 	// The redelivery count starts again, so the other queue grants its full number of attempts.
-	m.Deadline, m.Redeliveries, m.DedupID = b.expiry(b.policyFor(queueOf(to)), &m), 0, ""
+	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiry(a.b.policyFor(queueOf(to)), &m), 0, ""
 	w.enqueue(to, m)
 	return nil
 }
@@ -253,17 +239,17 @@ func origin(m *record.Message) (queue, why string) {
 
 // DurableSubscriptions returns the durable subscriptions, by client id and name.
 // One without a client id is that of a queue which consumes a virtual topic.
-func (b *Broker) DurableSubscriptions() []adminapi.Subscription {
-	list := b.cfg.Index.Subscriptions()
+func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
+	list := a.store.index.Subscriptions()
 	out := make([]adminapi.Subscription, len(list))
 	for i, d := range list {
-		queue := b.newDurable(d).queue
+		queue := a.b.durables.newDurable(d).queue
 		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: queue,
 			Destination: destination.Destination{Kind: destination.Topic, Name: d.Destination}.String()}
-		if d := b.find(queue); d != nil {
+		if d := a.queues.find(queue); d != nil {
 			out[i].Consumers = d.consumed()
 		}
-		levels, _ := b.indexLevels(queue) // none if nothing was ever published to it
+		levels, _ := a.store.indexLevels(queue) // none if nothing was ever published to it
 		for _, l := range levels {
 			out[i].Depth += l.Depth
 		}
@@ -275,29 +261,56 @@ func (b *Broker) DurableSubscriptions() []adminapi.Subscription {
 // returns when that is committed. The messages in its queue go by and by. The client "-" is
 // that of a virtual topic's consumers, whose queues stay.
 // Errors: ErrNoSubscription, ErrInUse, those of a Proposer, of ctx, ErrClosed.
-func (b *Broker) RemoveDurable(ctx context.Context, client, name string) error {
+func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	id := durableID{client, name}
-	b.topics.Lock()
-	if client == "-" && b.topics.durables[id] == nil {
+	if client == "-" && a.b.durables.find(id) == nil {
 		id.client = ""
 	}
-	is, used := b.topics.durables[id] != nil && client != "", b.topics.occupied[id] != nil
-	if is && !used {
-		b.topics.occupied[id] = &Session{} // nobody takes it up meanwhile
-		defer func() {
-			b.topics.Lock()
-			defer b.topics.Unlock()
-			delete(b.topics.occupied, id)
-		}()
-	}
-	b.topics.Unlock()
-	switch {
-	case !is:
+	if client == "" || a.b.durables.find(id) == nil {
 		return fmt.Errorf("%w: %q of client %q", ErrNoSubscription, name, client)
-	case used:
+	}
+	if !a.b.durables.acquire(id) {
 		return fmt.Errorf("%w: a consumer has the subscription %q of client %q", ErrInUse, name, client)
 	}
+	defer a.b.durables.release(id)
 	p := &proposal{}
 	p.add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: name}.AppendTo, 256)
-	return b.proposeAndWait(ctx, p).Err()
+	return a.b.proposeAndWait(ctx, p).Err()
 }
+
+// PauseQueue stops the deliveries from a queue, or lets them go on, and returns
+// when that is committed: every later leader keeps to it. Producers are not
+// concerned, and consumers keep what they have. Errors: ErrDestination, ErrNoQueue,
+// those of a Proposer, of ctx, ErrClosed.
+func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error {
+	if err := checkQueue(name); err != nil {
+		return err
+	}
+	a.b.cfg.CatchUp()
+	if a.store.isPaused(name) == paused {
+		return nil
+	}
+	if _, err := a.store.indexLevels(name); err != nil && paused && a.queues.find(name) == nil {
+		return err
+	}
+	p := &proposal{}
+	p.add(record.TypePause, record.Pause{Queue: name, Paused: paused}.AppendTo, 64+len(name))
+	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
+		return fmt.Errorf("queue %q: %w", name, err)
+	}
+	return nil
+}
+
+// DecidePrepared is Decide for an operator, whoever has prepared the transaction: its
+// coordinator is lost. It returns when the outcome is known. Errors: ErrTransaction,
+// those of a Proposer, of ctx, ErrClosed.
+func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) error {
+	p, err := a.b.xa.decide(ctx, a.b.xa.find(id), id, commit)
+	if err != nil {
+		return err
+	}
+	return a.b.proposeAndWait(ctx, p).Err()
+}
+
+// Prepared returns the prepared XA transactions that await a decision, oldest first.
+func (a *Admin) Prepared() []adminapi.Transaction { return a.b.xa.list() }

@@ -31,7 +31,7 @@ type removal struct{ redelivered, inherited bool }
 // remove makes a message leave the queue, if no consumer has it.
 func (w *operation) remove(r ref, e Entry) (removed removal, ok bool) {
 	removed.redelivered = e.Redeliveries > 0
-	if d := w.b.find(w.name); d != nil {
+	if d := w.b.queues.find(w.name); d != nil {
 		inUse := false
 		m := d.withdraw(func(q *queue.Queue) (m *queue.Message) {
 			if m, inUse = q.Withdraw(r.priority, e); m != nil {
@@ -87,14 +87,14 @@ func (w *operation) commit(ctx context.Context) error {
 
 // each lets add put messages into batches, and commits these one after the
 // other: those of refs, or all that are in the queue at the moment.
-func (b *Broker) each(ctx context.Context, name string, refs []ref, tell func(adminapi.Progress),
+func (a *Admin) each(ctx context.Context, name string, refs []ref, tell func(adminapi.Progress),
 	add func(*operation, ref, Entry) error) (adminapi.Progress, error) {
-	b.cfg.CatchUp()
-	levels, err := b.indexLevels(name)
+	a.b.cfg.CatchUp()
+	levels, err := a.store.indexLevels(name)
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	w := &operation{b: b, name: name, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
+	w := &operation{b: a.b, name: name, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
 	visit := func(r ref, e Entry) error {
 		if err := add(w, r, e); err != nil || !w.full() {
 			return err
@@ -110,9 +110,9 @@ func (b *Broker) each(ctx context.Context, name string, refs []ref, tell func(ad
 	}
 	if refs != nil {
 		w.Total = uint64(len(refs))
-		err = b.visitRefs(w, refs, visit)
+		err = a.visitRefs(w, refs, visit)
 	} else {
-		err = b.visitAll(ctx, levels, visit)
+		err = a.visitAll(ctx, levels, visit)
 	}
 	if cerr := w.commit(ctx); err == nil {
 		err = cerr
@@ -122,10 +122,10 @@ func (b *Broker) each(ctx context.Context, name string, refs []ref, tell func(ad
 }
 
 // visitAll visits what is in levels.
-func (b *Broker) visitAll(ctx context.Context, levels []indexLevel, visit func(ref, Entry) error) error {
+func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(ref, Entry) error) error {
 	for _, l := range levels {
 		for from := l.FirstSequence; from < l.NextSequence && ctx.Err() == nil; {
-			list, err := b.cfg.Index.Scan(l.Name, from, operateRecords)
+			list, err := a.store.index.Scan(l.Name, from, operateRecords)
 			if err != nil {
 				return fmt.Errorf("read queue %q: %w", l.Name, err)
 			}
@@ -146,7 +146,7 @@ func (b *Broker) visitAll(ctx context.Context, levels []indexLevel, visit func(r
 }
 
 // visitRefs visits those messages that are there; the others are kept.
-func (b *Broker) visitRefs(w *operation, refs []ref, visit func(ref, Entry) error) error {
+func (a *Admin) visitRefs(w *operation, refs []ref, visit func(ref, Entry) error) error {
 	slices.SortFunc(refs, func(x, y ref) int {
 		if x.priority != y.priority {
 			return int(y.priority) - int(x.priority)
@@ -154,11 +154,11 @@ func (b *Broker) visitRefs(w *operation, refs []ref, visit func(ref, Entry) erro
 		return int(min(max(int64(x.seq)-int64(y.seq), -1), 1))
 	})
 	for _, r := range slices.Compact(refs) {
-		if _, ok := b.cfg.Index.Queue(w.levelName(r.priority)); !ok {
+		if _, ok := a.store.index.Queue(w.levelName(r.priority)); !ok {
 			w.keep("some of the messages are not there any more")
 			continue
 		}
-		found, err := b.cfg.Index.Scan(w.levelName(r.priority), r.seq, 1)
+		found, err := a.store.index.Scan(w.levelName(r.priority), r.seq, 1)
 		if err != nil {
 			return fmt.Errorf("read queue %q: %w", w.name, err)
 		}

@@ -23,10 +23,10 @@ const (
 // Browse returns a page of a queue, in the order of delivery: messages as the
 // index has them, whether or not consumers have them too. It changes nothing.
 // Errors: ErrNoQueue, ErrRef, selector.ErrInvalid, and those of index and log.
-func (b *Broker) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
+func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
-	b.cfg.CatchUp()
-	levels, err := b.indexLevels(name)
+	a.b.cfg.CatchUp()
+	levels, err := a.store.indexLevels(name)
 	if err != nil {
 		return page, err
 	}
@@ -50,7 +50,7 @@ func (b *Broker) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 			from = max(from, after.seq+1)
 		}
 		for {
-			list, err := b.cfg.Index.Scan(l.Name, from, want.ahead(o.Limit-len(page.Messages)+1))
+			list, err := a.store.index.Scan(l.Name, from, want.ahead(o.Limit-len(page.Messages)+1))
 			if err != nil {
 				return page, fmt.Errorf("read queue %q: %w", name, err)
 			}
@@ -64,7 +64,7 @@ func (b *Broker) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 				}
 				from, after = e.Sequence+1, ref{l.priority, e.Sequence}
 				looked, read = looked+1, read+e.Size
-				m, ok, err := b.browseOne(name, l, e, o.Body, want)
+				m, ok, err := a.browseOne(name, l, e, o.Body, want)
 				if err != nil {
 					return page, err
 				}
@@ -122,8 +122,8 @@ func decodeForBrowse(stored *record.Message) (_ *record.Message, err error) {
 }
 
 // browseOne is not ok if the message is gone by now, or not wanted.
-func (b *Broker) browseOne(name string, l indexLevel, e Entry, body int, want search) (out adminapi.Message, ok bool, err error) {
-	got, gone, err := b.read(l.Name, e.Sequence, e.Position)
+func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want search) (out adminapi.Message, ok bool, err error) {
+	got, gone, err := a.store.read(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
@@ -137,7 +137,7 @@ func (b *Broker) browseOne(name string, l indexLevel, e Entry, body int, want se
 	out = adminapi.Message{
 		Ref: ref{l.priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
 		Size: e.Size, Timestamp: m.Timestamp, Expires: m.Deadline, Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
-		Pending: b.isPending(name, l.priority, e.Sequence),
+		Pending: a.isPending(name, l.priority, e.Sequence),
 	}
 	for _, h := range m.Headers {
 		if h.Name == headerContentLength {
@@ -166,8 +166,8 @@ func show(out *adminapi.Message, body []byte, most int) {
 }
 
 // isPending says whether a consumer has a message.
-func (b *Broker) isPending(name string, priority uint8, seq record.Sequence) bool {
-	d := b.find(name)
+func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) bool {
+	d := a.queues.find(name)
 	if d == nil {
 		return false
 	}

@@ -46,10 +46,10 @@ func Sorted(rows map[string]adminapi.Queue) []adminapi.Queue {
 // Snapshot returns all queues, sorted by name: counts from the index, the rest
 // from here. It reads the index and, for a queue that nobody consumes, one entry
 // to know its age.
-func (b *Broker) Snapshot() []adminapi.Queue {
-	rows := Rows(b.cfg.Index)
-	now := b.cfg.Now().UnixMilli()
-	for _, d := range b.sortedQueues() {
+func (a *Admin) Snapshot() []adminapi.Queue {
+	rows := Rows(a.store.index)
+	now := a.b.cfg.Now().UnixMilli()
+	for _, d := range a.queues.sorted() {
 		row := rows[d.name]
 		row.Name = d.name
 		row.BlockedProducers, row.Blocked = d.blocked()

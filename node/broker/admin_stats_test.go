@@ -21,7 +21,7 @@ func TestSnapshotSaysWhatHappened(t *testing.T) {
 		put(t, b, "q", priority, "1", "2")
 	}
 	for range 3 {
-		_, err := b.Publish(context.Background(), "q", record.Message{Priority: 4, DedupID: "same"})
+		_, err := b.Admin().Publish(context.Background(), "q", record.Message{Priority: 4, DedupID: "same"})
 		require.NoError(t, err)
 	}
 	q := row(b, "q")

@@ -23,7 +23,7 @@ import (
 func put(t *testing.T, b *broker.Broker, queue string, priority uint8, bodies ...string) {
 	t.Helper()
 	for _, body := range bodies {
-		_, err := b.Publish(context.Background(), queue, record.Message{Priority: priority, Body: []byte(body)})
+		_, err := b.Admin().Publish(context.Background(), queue, record.Message{Priority: priority, Body: []byte(body)})
 		require.NoError(t, err)
 	}
 }
@@ -32,7 +32,7 @@ func put(t *testing.T, b *broker.Broker, queue string, priority uint8, bodies ..
 func browse(t *testing.T, b *broker.Broker, queue string, limit int) (all []adminapi.Message) {
 	t.Helper()
 	for after := ""; ; {
-		page, err := b.Browse(queue, adminapi.Browse{After: after, Limit: limit, Body: 100})
+		page, err := b.Admin().Browse(queue, adminapi.Browse{After: after, Limit: limit, Body: 100})
 		require.NoError(t, err)
 		require.LessOrEqual(t, len(page.Messages), limit)
 		all = append(all, page.Messages...)
@@ -52,7 +52,7 @@ func texts(list []adminapi.Message) (out []string) {
 func TestBrowse(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
-	_, err := b.Browse("q", adminapi.Browse{Limit: 1})
+	_, err := b.Admin().Browse("q", adminapi.Browse{Limit: 1})
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 	put(t, b, "q", 4, "c", "d", "e")
 	put(t, b, "q", 9, "a", "b")
@@ -75,10 +75,10 @@ func TestBrowse(t *testing.T) {
 	require.NoError(t, c.sess.Flush())
 	require.Len(t, browse(t, b, "q", 10), 5)
 	for _, after := range []string{"x", "9", "9-", "10-1", "-1", "a-1"} {
-		_, err = b.Browse("q", adminapi.Browse{After: after, Limit: 1})
+		_, err = b.Admin().Browse("q", adminapi.Browse{After: after, Limit: 1})
 		require.ErrorIs(t, err, broker.ErrRef, after)
 	}
-	_, err = b.Browse("\x019q", adminapi.Browse{Limit: 1})
+	_, err = b.Admin().Browse("\x019q", adminapi.Browse{Limit: 1})
 	require.ErrorIs(t, err, broker.ErrNoQueue, "a level is no queue")
 }
 
@@ -92,7 +92,7 @@ func TestBrowseShowsPartsOfBodies(t *testing.T) {
 		{2, []string{"ab", "a", "=fffe", ""}}, {3, []string{"abc", "aä", "=fffefd", ""}}, {4, []string{"abc", "aä", "=fffefdfc", ""}},
 		{6, []string{"abc", "aä€", "=fffefdfc", ""}}, {0, []string{"", "", "", ""}},
 	} {
-		page, err := b.Browse("q", adminapi.Browse{Limit: 10, Body: c.most})
+		page, err := b.Admin().Browse("q", adminapi.Browse{Limit: 10, Body: c.most})
 		require.NoError(t, err)
 		for i, m := range page.Messages {
 			got := m.Text
@@ -111,7 +111,7 @@ func TestBrowseBigMessages(t *testing.T) {
 	for range 3 {
 		put(t, b, "q", 4, strings.Repeat("x", 3<<20))
 	}
-	page, err := b.Browse("q", adminapi.Browse{Limit: 100, Body: 4 << 20})
+	page, err := b.Admin().Browse("q", adminapi.Browse{Limit: 100, Body: 4 << 20})
 	require.NoError(t, err)
 	require.Len(t, page.Messages, 2)
 	require.Equal(t, "4-2", page.Next)
@@ -130,7 +130,7 @@ func TestPurge(t *testing.T) {
 	}
 	got := c.next(t, 3)
 	var told []adminapi.Progress
-	p, err := b.Purge(context.Background(), "q", func(p adminapi.Progress) {
+	p, err := b.Admin().Purge(context.Background(), "q", func(p adminapi.Progress) {
 		if len(told) == 0 {
 			put(t, b, "q", 4, "new")
 		}
@@ -147,7 +147,7 @@ func TestPurge(t *testing.T) {
 	}
 	require.NoError(t, c.sess.Flush())
 	require.Equal(t, "new", string(c.next(t, 1)[0].Message.Body), "what came later is delivered, nothing else is")
-	_, err = b.Purge(context.Background(), "none", nil)
+	_, err = b.Admin().Purge(context.Background(), "none", nil)
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 }
 
@@ -161,7 +161,7 @@ func TestPurgeOnAFullDisk(t *testing.T) {
 		want = append(want, strconv.Itoa(i))
 	}
 	log.Break(broker.ErrDiskFull)
-	p, err := b.Purge(context.Background(), "q", nil)
+	p, err := b.Admin().Purge(context.Background(), "q", nil)
 	require.ErrorIs(t, err, broker.ErrDiskFull)
 	require.Zero(t, p.Done)
 	require.False(t, p.Finished)
@@ -187,10 +187,10 @@ func TestMove(t *testing.T) {
 		return m
 	}
 	for _, m := range []record.Message{dead("/queue/a", "1"), dead("/queue/b", "2"), dead("/queue/a", "3"), dead("", "4"), dead("/topic/x", "5"), dead("/queue/DLQ", "6")} {
-		_, err := b.Publish(context.Background(), "DLQ", m)
+		_, err := b.Admin().Publish(context.Background(), "DLQ", m)
 		require.NoError(t, err)
 	}
-	p, err := b.Move(context.Background(), "DLQ", "", []string{"4-1", "4-2", "4-2", "4-99"}, nil)
+	p, err := b.Admin().Move(context.Background(), "DLQ", "", []string{"4-1", "4-2", "4-2", "4-99"}, nil)
 	require.NoError(t, err)
 	require.Equal(t, uint64(2), p.Done)
 	require.Equal(t, uint64(1), p.Kept, "of those named, one is not there")
@@ -198,26 +198,26 @@ func TestMove(t *testing.T) {
 	require.Equal(t, []adminapi.Header{{Name: "color", Value: "red"}, {Name: broker.HeaderOriginalDestination, Value: "/queue/a"},
 		{Name: broker.HeaderDeadLetterCause, Value: "why"}}, browse(t, b, "a", 10)[0].Headers)
 	require.Equal(t, []string{"2"}, texts(browse(t, b, "b", 10)))
-	p, err = b.Move(context.Background(), "DLQ", "", nil, nil)
+	p, err = b.Admin().Move(context.Background(), "DLQ", "", nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1, 3, 4}, []uint64{p.Done, p.Kept, p.Total})
 	require.Contains(t, p.Why, "name the one")
 	require.Equal(t, []string{"1", "3"}, texts(browse(t, b, "a", 10)))
 	require.Equal(t, []string{"4", "5", "6"}, texts(browse(t, b, "DLQ", 10)))
-	p, err = b.Move(context.Background(), "DLQ", "a", nil, nil)
+	p, err = b.Admin().Move(context.Background(), "DLQ", "a", nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, uint64(3), p.Done)
 	require.Equal(t, []string{"1", "3", "4", "5", "6"}, texts(browse(t, b, "a", 10)))
 
 	// A message is never suppressed by one of its own id in the other queue.
-	_, err = b.Publish(context.Background(), "b", dead("", "1"))
+	_, err = b.Admin().Publish(context.Background(), "b", dead("", "1"))
 	require.NoError(t, err)
-	p, err = b.Move(context.Background(), "a", "b", []string{"4-1"}, nil)
+	p, err = b.Admin().Move(context.Background(), "a", "b", []string{"4-1"}, nil)
 	require.NoError(t, err)
 	require.Equal(t, uint64(1), p.Done)
 	require.Equal(t, []string{"2", "1", "1"}, texts(browse(t, b, "b", 10)))
 	for to, refs := range map[string][]string{"a": nil, "x\x01": nil, "c": {"nine"}} {
-		_, err = b.Move(context.Background(), "a", to, refs, nil)
+		_, err = b.Admin().Move(context.Background(), "a", to, refs, nil)
 		require.Error(t, err, to)
 	}
 }
@@ -230,7 +230,7 @@ func TestMovePreservesMetadata(t *testing.T) {
 	headers := []record.HeaderField{{Name: broker.HeaderOriginalDestination, Value: "/queue/orders"}, {Name: broker.HeaderDeadLetterCause, Value: "why"}}
 	var ids []string
 	for range 2 {
-		id, err := b.Publish(t.Context(), "failed", record.Message{Priority: 4, Headers: headers})
+		id, err := b.Admin().Publish(t.Context(), "failed", record.Message{Priority: 4, Headers: headers})
 		require.NoError(t, err)
 		ids = append(ids, id)
 	}
@@ -240,7 +240,7 @@ func TestMovePreservesMetadata(t *testing.T) {
 	c.sess.Unsubscribe(sub)
 
 	for _, move := range [][2]string{{"failed", "parked"}, {"parked", ""}} {
-		p, err := b.Move(t.Context(), move[0], move[1], nil, nil)
+		p, err := b.Admin().Move(t.Context(), move[0], move[1], nil, nil)
 		require.NoError(t, err)
 		require.EqualValues(t, 2, p.Done)
 	}
@@ -258,7 +258,7 @@ func TestMoveIsOneBatch(t *testing.T) {
 	b := log.Broker(t)
 	put(t, b, "q", 4, "1", "2")
 	before := log.Proposed()
-	_, err := b.Move(context.Background(), "q", "r", nil, nil)
+	_, err := b.Admin().Move(context.Background(), "q", "r", nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, before+1, log.Proposed())
 }
@@ -267,19 +267,19 @@ func TestDeleteQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	ctx := context.Background()
-	require.ErrorIs(t, b.DeleteQueue(ctx, "q"), broker.ErrNoQueue)
+	require.ErrorIs(t, b.Admin().DeleteQueue(ctx, "q"), broker.ErrNoQueue)
 	put(t, b, "q", 4, "1")
 	put(t, b, "q", 8, "2")
-	require.ErrorIs(t, b.DeleteQueue(ctx, "q"), broker.ErrInUse)
-	_, err := b.Purge(ctx, "q", nil)
+	require.ErrorIs(t, b.Admin().DeleteQueue(ctx, "q"), broker.ErrInUse)
+	_, err := b.Admin().Purge(ctx, "q", nil)
 	require.NoError(t, err)
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 1)
-	require.ErrorContains(t, b.DeleteQueue(ctx, "q"), "1 consumers")
+	require.ErrorContains(t, b.Admin().DeleteQueue(ctx, "q"), "1 consumers")
 	c.sess.Unsubscribe(sub)
-	require.NoError(t, b.DeleteQueue(ctx, "q"))
+	require.NoError(t, b.Admin().DeleteQueue(ctx, "q"))
 	require.Empty(t, log.Queues())
-	require.Empty(t, b.Snapshot(), "the broker forgets it too")
+	require.Empty(t, b.Admin().Snapshot(), "the broker forgets it too")
 
 	put(t, b, "q", 4, "again")
 	sub = c.subscribe(t, "q", broker.Individual, 1)
@@ -293,9 +293,9 @@ func TestDeleteQueue(t *testing.T) {
 func TestPublishRespectsLimits(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, limited(policy.Limits{Messages: 2, MessageSize: 10}))
 	put(t, b, "q", 4, "1", "2")
-	_, err := b.Publish(context.Background(), "q", record.Message{Body: []byte("3")})
+	_, err := b.Admin().Publish(context.Background(), "q", record.Message{Body: []byte("3")})
 	require.ErrorIs(t, err, broker.ErrFull)
-	_, err = b.Publish(context.Background(), "r", record.Message{Body: make([]byte, 11)})
+	_, err = b.Admin().Publish(context.Background(), "r", record.Message{Body: make([]byte, 11)})
 	require.ErrorIs(t, err, broker.ErrMessageSize)
 }
 
@@ -306,21 +306,21 @@ func TestRemoveDurable(t *testing.T) {
 	batch.Add(record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: "s", Destination: "t.>", Selector: "a = 1", NoLocal: true}.AppendTo)
 	batch.Add(record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: "used", Destination: "t.>"}.AppendTo)
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
-	list := b.DurableSubscriptions()
+	list := b.Admin().DurableSubscriptions()
 	require.Len(t, list, 2)
 	queue := list[0].Queue
 	require.Equal(t, adminapi.Subscription{ClientID: "c", Name: "s", Destination: "/topic/t.>", Selector: "a = 1", NoLocal: true, Queue: queue}, list[0])
-	require.ErrorIs(t, b.RemoveDurable(context.Background(), "c", "x"), broker.ErrNoSubscription)
+	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "x"), broker.ErrNoSubscription)
 
 	batch = record.NewBatch(100)
 	for range 3 {
 		batch.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: record.Message{ID: "m", Priority: 4}}.AppendTo)
 	}
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
-	require.EqualValues(t, 3, b.DurableSubscriptions()[0].Depth)
+	require.EqualValues(t, 3, b.Admin().DurableSubscriptions()[0].Depth)
 	require.Len(t, browse(t, b, queue, 10), 3, "it can be browsed")
-	require.NoError(t, b.RemoveDurable(context.Background(), "c", "s"))
-	require.Len(t, b.DurableSubscriptions(), 1)
+	require.NoError(t, b.Admin().RemoveDurable(context.Background(), "c", "s"))
+	require.Len(t, b.Admin().DurableSubscriptions(), 1)
 	eventually(t, "its queue goes", func() bool { _, ok := log.Queue(queue); return !ok })
 
 	c := attach(t, b)
@@ -328,8 +328,8 @@ func TestRemoveDurable(t *testing.T) {
 	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: []destination.Destination{{Kind: destination.Topic, Name: "t.>", Pattern: true}}, Durable: "used", Prefetch: 1})
 	require.NoError(t, err)
 	c.sess.Start(sub)
-	require.Equal(t, 1, b.DurableSubscriptions()[0].Consumers, "its client is there, though nothing was ever published")
-	require.ErrorIs(t, b.RemoveDurable(context.Background(), "c", "used"), broker.ErrInUse)
+	require.Equal(t, 1, b.Admin().DurableSubscriptions()[0].Consumers, "its client is there, though nothing was ever published")
+	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "used"), broker.ErrInUse)
 }
 
 // The length of a body that its producer gave is shown, though the log does not
@@ -341,7 +341,7 @@ func TestBrowseShowsTheLengthOfTheBody(t *testing.T) {
 	m := record.Message{Priority: 4, Body: []byte("12345"), Headers: []record.HeaderField{{Name: "content-length"}}}
 	require.NoError(t, p.sess.Send(queueNamed("q"), m, "", ""))
 	require.NoError(t, p.sess.Flush())
-	page, err := b.Browse("q", adminapi.Browse{Limit: 1, Body: 100})
+	page, err := b.Admin().Browse("q", adminapi.Browse{Limit: 1, Body: 100})
 	require.NoError(t, err)
 	require.Equal(t, []adminapi.Header{{Name: "content-length", Value: "5"}}, page.Messages[0].Headers)
 }
@@ -365,7 +365,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 
 		list := func(l adminapi.ListSchedules) (all []adminapi.Schedule) {
 			for l.Limit = 1; ; {
-				page, err := b.Schedules(l)
+				page, err := b.Admin().Schedules(l)
 				require.NoError(t, err)
 				require.LessOrEqual(t, len(page.Schedules), 1)
 				all = append(all, page.Schedules...)
@@ -384,7 +384,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		require.Equal(t, []any{"0 0 1 1 *", "/queue/q,/topic/t", []byte{0xff}}, []any{all[3].Cron, all[3].Destination, all[3].Body})
 		require.Len(t, list(adminapi.ListSchedules{Queue: "q"}), 3)
 		for _, bad := range []string{"x", "1-2", "1-2-3-4", "-1-2-3", "1-2-x"} {
-			_, err := b.Schedules(adminapi.ListSchedules{After: bad, Limit: 1})
+			_, err := b.Admin().Schedules(adminapi.ListSchedules{After: bad, Limit: 1})
 			require.ErrorIs(t, err, broker.ErrPage, bad)
 		}
 
@@ -399,7 +399,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 			{adminapi.PickSchedules{ID: all[2].ID}, 1, []string{""}},
 			{adminapi.PickSchedules{All: true}, 1, nil},
 		} {
-			n, err := b.RemoveSchedules(t.Context(), x.pick)
+			n, err := b.Admin().RemoveSchedules(t.Context(), x.pick)
 			require.NoError(t, err)
 			require.Equal(t, x.removed, n, "%+v", x.pick)
 			var left []string
@@ -421,12 +421,12 @@ func TestDeleteQueueOfASchedule(t *testing.T) {
 	c := attach(t, b)
 	c.publish(t, "q", 1, 1)
 	c.sendLater(t, "q", "x", schedule.Plan{Delay: 300_000})
-	_, err := b.Purge(t.Context(), "q", nil)
+	_, err := b.Admin().Purge(t.Context(), "q", nil)
 	require.NoError(t, err)
-	require.ErrorIs(t, b.DeleteQueue(t.Context(), "q"), broker.ErrInUse)
-	_, err = b.RemoveSchedules(t.Context(), adminapi.PickSchedules{Queue: "q"})
+	require.ErrorIs(t, b.Admin().DeleteQueue(t.Context(), "q"), broker.ErrInUse)
+	_, err = b.Admin().RemoveSchedules(t.Context(), adminapi.PickSchedules{Queue: "q"})
 	require.NoError(t, err)
-	require.NoError(t, b.DeleteQueue(t.Context(), "q"))
+	require.NoError(t, b.Admin().DeleteQueue(t.Context(), "q"))
 }
 
 // The schedule is no queue that operators can empty: what is being sent would go on.
@@ -434,8 +434,8 @@ func TestScheduleIsNoQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	attach(t, b).sendLater(t, "q", "x", schedule.Plan{Delay: 300_000})
-	_, err := b.Purge(t.Context(), destination.Schedule, nil)
+	_, err := b.Admin().Purge(t.Context(), destination.Schedule, nil)
 	require.ErrorIs(t, err, broker.ErrNoQueue)
-	_, err = b.Browse(destination.Schedule, adminapi.Browse{Limit: 1})
+	_, err = b.Admin().Browse(destination.Schedule, adminapi.Browse{Limit: 1})
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 }

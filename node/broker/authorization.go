@@ -109,10 +109,3 @@ func (s *Session) ownerOf(id durableID, d *durable) (owner string, err error) {
 	}
 	return d.Owner, nil
 }
-
-// durableBy finds a durable subscription, nil if there is none.
-func (b *Broker) durableBy(id durableID) *durable {
-	b.topics.RLock()
-	defer b.topics.RUnlock()
-	return b.topics.durables[id]
-}

@@ -17,6 +17,8 @@ import (
 // behind it. What is sent later to the same place is blocked, too, to keep the
 // order there; what goes elsewhere overtakes it.
 type blockedSends struct {
+	s *Session
+
 	mu        sync.Mutex
 	items     []*blockedSend
 	bytes     int
@@ -44,8 +46,8 @@ type blockedSend struct {
 // read while too much of it is blocked. Then what it sends is refused instead.
 const blockGrace = time.Second
 
-func (p *blockedSends) init() {
-	p.changed, p.wake = sync.NewCond(&p.mu), make(chan struct{}, 1)
+func (p *blockedSends) init(s *Session) {
+	p.s, p.changed, p.wake = s, sync.NewCond(&p.mu), make(chan struct{}, 1)
 }
 
 func (p *blockedSends) some() bool { return p.count.Load() > 0 }
@@ -64,33 +66,32 @@ func (p *blockedSends) full(cfg *Config, x *blockedSend) bool {
 	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.blocked > cfg.InFlightBytes)
 }
 
-// block holds something aside. It waits while there is too much of that, for all
+// add holds something aside. It waits while there is too much of that, for all
 // of it leaves after a while; but not for long if acks may be behind it: then
 // it is refused, and so it is if all sessions hold too much. Error: ErrClosed.
-func (s *Session) block(x *blockedSend) error {
-	p := &s.blocked
-	x.blocked, x.since, x.waiter = x.size(), s.b.cfg.Now(), s.b.newWaiter(p.wake)
-	acks, acksTopic := s.acknowledges()
+func (p *blockedSends) add(x *blockedSend) error {
+	x.blocked, x.since, x.waiter = x.size(), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
+	acks, acksTopic := p.s.acknowledges()
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
-	x.needsStore = len(x.rooms) > 0 || x.batch != nil && s.b.cfg.StoreBytes > 0
+	x.needsStore = len(x.rooms) > 0 || x.batch != nil && p.s.b.cfg.StoreBytes > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for s.ctx.Err() == nil && p.full(&s.b.cfg, x) {
+	for p.s.ctx.Err() == nil && p.full(&p.s.b.cfg, x) {
 		// Only the acks of a topic subscriber make room in a subscriber's backlog.
 		if !acksTopic && !(acks && (x.needsStore || slices.ContainsFunc(p.items, needsStore))) {
 			p.changed.Wait()
-		} else if !s.patience() {
-			s.refuseToHold(x, fmt.Errorf("%w: %d messages of this connection, %d bytes, wait for room already; send synchronously, or on a connection without consumers", ErrFull, len(p.items), p.bytes))
+		} else if !p.patience() {
+			p.refuseToHold(x, fmt.Errorf("%w: %d messages of this connection, %d bytes, wait for room already; send synchronously, or on a connection without consumers", ErrFull, len(p.items), p.bytes))
 			return nil
 		}
 	}
-	if s.ctx.Err() != nil {
-		s.abandonBlocked(x)
+	if p.s.ctx.Err() != nil {
+		p.abandonSend(x)
 		return ErrClosed
 	}
-	if all := s.b.waiting.Add(int64(x.blocked)); all > s.b.cfg.WaitingBytes {
-		s.b.waiting.Add(int64(-x.blocked))
-		s.refuseToHold(x, fmt.Errorf("%w: messages of all connections with %d bytes wait for room already", ErrFull, all-int64(x.blocked)))
+	if all := p.s.b.waiting.Add(int64(x.blocked)); all > p.s.b.cfg.WaitingBytes {
+		p.s.b.waiting.Add(int64(-x.blocked))
+		p.refuseToHold(x, fmt.Errorf("%w: messages of all connections with %d bytes wait for room already", ErrFull, all-int64(x.blocked)))
 		return nil
 	}
 	p.items = append(p.items, x)
@@ -98,7 +99,7 @@ func (s *Session) block(x *blockedSend) error {
 	p.count.Add(1)
 	poke(p.wake) // it is runBlocked that waits for room: nobody else would end that
 	if !p.running {
-		p.running = s.b.run(s.runBlocked)
+		p.running = p.s.b.run(p.run)
 	}
 	return nil
 }
@@ -118,17 +119,16 @@ func (s *Session) acknowledges() (some, topic bool) {
 }
 
 // refuseToHold is called with the lock, and gives it away.
-func (s *Session) refuseToHold(x *blockedSend, why error) {
-	s.blocked.mu.Unlock()
-	defer s.blocked.mu.Lock()
-	s.refuseBlocked(x, why)
+func (p *blockedSends) refuseToHold(x *blockedSend, why error) {
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	p.refuseSend(x, why)
 }
 
 // patience waits for a change, until there was no room for blockGrace. It is
 // false if that is so already. It is called with the lock.
-func (s *Session) patience() bool {
-	p := &s.blocked
-	now := s.b.cfg.Now()
+func (p *blockedSends) patience() bool {
+	now := p.s.b.cfg.Now()
 	if p.fullSince.IsZero() {
 		p.fullSince = now
 	}
@@ -146,12 +146,11 @@ func (s *Session) patience() bool {
 	return true
 }
 
-// unblock forgets a send. Until then nothing overtakes it.
-func (s *Session) unblock(x *blockedSend) {
-	p := &s.blocked
+// remove forgets a send. Until then nothing overtakes it.
+func (p *blockedSends) remove(x *blockedSend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s.b.waiting.Add(int64(-x.blocked))
+	p.s.b.waiting.Add(int64(-x.blocked))
 	i := slices.Index(p.items, x)
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runBlocked walks along the old list
 	p.bytes -= x.blocked
@@ -160,10 +159,9 @@ func (s *Session) unblock(x *blockedSend) {
 	p.changed.Broadcast()
 }
 
-// runBlocked sends what is blocked when there is room for it, in order at each
+// run sends what is blocked when there is room for it, in order at each
 // place, until nothing is left.
-func (s *Session) runBlocked() {
-	p := &s.blocked
+func (p *blockedSends) run() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -175,28 +173,28 @@ func (s *Session) runBlocked() {
 			return
 		}
 		p.mu.Unlock()
-		if next := s.sendBlocked(items); !next.IsZero() {
-			s.await(timer, next.Sub(s.b.cfg.Now()))
+		if next := p.retryAll(items); !next.IsZero() {
+			p.await(timer, next.Sub(p.s.b.cfg.Now()))
 		}
 	}
 }
 
-// sendBlocked sends those sends for which there is room, refuses those whose
+// retryAll sends those sends for which there is room, refuses those whose
 // time is up, and returns when the next one's is, zero if nothing has to wait.
-func (s *Session) sendBlocked(items []*blockedSend) (next time.Time) {
+func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	waiting := map[string]struct{}{} // places of sends that stay
 	stays := func(place string) bool { _, ok := waiting[place]; return ok }
 	for _, x := range items {
-		dead := s.ctx.Err() != nil
+		dead := p.s.ctx.Err() != nil
 		if !dead && slices.ContainsFunc(x.places, stays) {
 			note(waiting, x.places)
 			continue
 		}
 		err := ErrClosed
 		if !dead {
-			err = s.reserve(x.rooms, x.batch != nil, x.published, x.waiter)
+			err = p.s.reserve(x.rooms, x.batch != nil, x.published, x.waiter)
 		}
-		now := s.b.cfg.Now()
+		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
 			note(waiting, x.places)
 			if next.IsZero() || retry.Before(next) {
@@ -204,8 +202,8 @@ func (s *Session) sendBlocked(items []*blockedSend) (next time.Time) {
 			}
 			continue
 		}
-		s.endBlocked(x, err)
-		s.unblock(x)
+		p.finishSend(x, err)
+		p.remove(x)
 	}
 	return next
 }
@@ -251,85 +249,74 @@ func (s *Session) reserve(rooms []room, stored bool, published []publication, w 
 	return err
 }
 
-// endBlocked proposes what was blocked, or says why it cannot be sent.
-func (s *Session) endBlocked(x *blockedSend, err error) {
+// finishSend proposes what was blocked, or says why it cannot be sent.
+func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	if err != nil {
 		x.waiter.leave()
 		for _, d := range x.rooms {
-			d.d.stopWaiting(s)
+			d.d.stopWaiting(p.s)
 		}
 	}
 	switch {
 	case err == nil:
-		if err := s.proposeTransaction(x.transaction, x.op); errors.Is(err, ErrTransaction) {
-			s.refuseBlocked(x, err)
+		if err := p.s.proposeTransaction(x.transaction, x.op); errors.Is(err, ErrTransaction) {
+			p.refuseSend(x, err)
 		}
-	case s.ctx.Err() != nil:
-		s.abandonBlocked(x)
+	case p.s.ctx.Err() != nil:
+		p.abandonSend(x)
 	default:
-		s.refuseBlocked(x, err)
+		p.refuseSend(x, err)
 	}
 }
 
 // await returns when there may be room, after a time, or when the session is
 // dead.
-func (s *Session) await(timer *time.Timer, left time.Duration) {
-	if s.b.cfg.StoreBytes > 0 {
+func (p *blockedSends) await(timer *time.Timer, left time.Duration) {
+	if p.s.b.cfg.StoreBytes > 0 {
 		left = min(left, storageInterval) // nobody tells when the store has room
 	}
 	timer.Reset(left)
 	select {
-	case <-s.blocked.wake:
+	case <-p.wake:
 	case <-timer.C:
-	case <-s.ctx.Done():
+	case <-p.s.ctx.Done():
 	}
 }
 
 // countDropped counts the topic messages of a failed send as dropped if the
 // producer requested no receipt. Such a producer cannot tell which sends failed.
-func (s *Session) countDropped(x *blockedSend, why string) {
-	if x.op.Receipt != "" || s.b.closed() {
+func (p *blockedSends) countDropped(x *blockedSend, why string) {
+	if x.op.Receipt != "" || p.s.b.closed() {
 		return
 	}
 	for i := range x.published {
-		s.b.losses.add(s.b, x.published[i].to.String(), why)
+		p.s.b.losses.add(p.s.b, x.published[i].to.String(), why)
 	}
 }
 
-// abandonBlocked rolls back a send of a session that was aborted.
-func (s *Session) abandonBlocked(x *blockedSend) {
-	s.countDropped(x, "the producer's connection broke while the send was blocked")
-	x.rollBack(s.b, false)
+// abandonSend rolls back a send of a session that was aborted.
+func (p *blockedSends) abandonSend(x *blockedSend) {
+	p.countDropped(x, "the producer's connection broke while the send was blocked")
+	x.rollBack(p.s.b, false)
 }
 
-// refuseBlocked rolls a send back and tells the client why.
-func (s *Session) refuseBlocked(x *blockedSend, why error) {
-	s.countDropped(x, why.Error())
-	x.rollBack(s.b, true)
+// refuseSend rolls a send back and tells the client why.
+func (p *blockedSends) refuseSend(x *blockedSend, why error) {
+	p.countDropped(x, why.Error())
+	x.rollBack(p.s.b, true)
 	x.op.Local = false // a local operation would be reported as successful
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.ctx.Err() == nil {
-		s.client.Answer([]Op{x.op}, Outcome{End: Refused, Why: why})
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	if p.s.ctx.Err() == nil {
+		p.s.client.Answer([]Op{x.op}, Outcome{End: Refused, Why: why})
 	}
 }
 
-// Finish waits until everything that the session was given is settled, also
-// what waits for room. Error: ErrClosed.
-func (s *Session) Finish() error {
-	if err := s.Flush(); err != nil {
-		return err
-	}
-	s.awaitBlocked()
-	return s.Drain()
-}
-
-// awaitBlocked waits until nothing waits for room any more.
-func (s *Session) awaitBlocked() {
-	p := &s.blocked
+// waitUntilEmpty waits until nothing waits for room any more.
+func (p *blockedSends) waitUntilEmpty() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for s.ctx.Err() == nil && len(p.items) > 0 {
+	for p.s.ctx.Err() == nil && len(p.items) > 0 {
 		p.changed.Wait()
 	}
 }
@@ -372,5 +359,5 @@ func (s *Session) holdAside(m record.Message, op Op) error {
 	if err := r.addTo(t.proposal, m, 0); err != nil {
 		return err
 	}
-	return s.block(&blockedSend{transaction: t, op: op, places: slices.Clone(s.placesOf), until: s.b.cfg.Now().Add(r.wait)})
+	return s.blocked.add(&blockedSend{transaction: t, op: op, places: slices.Clone(s.placesOf), until: s.b.cfg.Now().Add(r.wait)})
 }

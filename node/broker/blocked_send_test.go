@@ -107,7 +107,7 @@ func TestNamesOfRefusedMessagesAreForgotten(t *testing.T) {
 				}
 				p.send(t, "q", "x")
 				synctest.Wait()
-				rows := b.Snapshot()
+				rows := b.Admin().Snapshot()
 				require.Len(t, rows, 1)
 				require.Equal(t, "q", rows[0].Name)
 				b.Close()

@@ -126,7 +126,7 @@ func (w *browser) showMemory() bool {
 func (w *browser) showLog() bool {
 	b := w.sub.b
 	b.cfg.CatchUp()
-	levels, err := b.indexLevels(w.queue)
+	levels, err := b.store.indexLevels(w.queue)
 	if err != nil && !errors.Is(err, ErrNoQueue) {
 		b.browseFailed(w.queue, err)
 		return false
@@ -147,7 +147,7 @@ func (w *browser) showLog() bool {
 				if from > last {
 					break
 				}
-				got, gone, err := b.read(l.Name, e.Sequence, e.Position)
+				got, gone, err := b.store.read(l.Name, e.Sequence, e.Position)
 				if err != nil {
 					b.browseFailed(w.queue, err)
 					return false

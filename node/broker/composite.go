@@ -74,7 +74,7 @@ func (n *composite) start() {
 				n.add(d, compositeSource{x.Destination, place{filters: true}})
 			}
 		case x.Kind == destination.Queue:
-			n.add(b.addLocked(x.Name), compositeSource{x.Destination, place{filters: true}})
+			n.add(b.queues.addLocked(x.Name), compositeSource{x.Destination, place{filters: true}})
 		default:
 			n.add(x.open(), x)
 		}

@@ -62,14 +62,14 @@ func (c *counters) count(x *deadMessage) {
 // removeDead takes messages out of their queues, and puts those that the policy
 // keeps into their dead-letter queues, in one batch with that. It is false when
 // this leadership is over.
-func (b *Broker) removeDead(dead []deadMessage) bool {
+func (mt *maintenance) removeDead(dead []deadMessage) bool {
 	for len(dead) > 0 {
 		p := &proposal{}
 		for len(dead) > 0 && (p.batch == nil || p.batch.Len() < choreBatchBytes) {
-			b.addDead(p, &dead[0])
+			mt.addDead(p, &dead[0])
 			dead = dead[1:]
 		}
-		if len(p.held) > 0 && b.proposeChore(p).End == Deposed {
+		if len(p.held) > 0 && mt.b.proposeChore(p).End == Deposed {
 			return false
 		}
 	}
@@ -79,7 +79,7 @@ func (b *Broker) removeDead(dead []deadMessage) bool {
 // addDead adds what is to be done about a dead message to a proposal. Nothing is
 // if an ack that was in doubt has been committed, or if the message cannot be
 // read: then the node gives up leading.
-func (b *Broker) addDead(p *proposal, x *deadMessage) {
+func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	d := x.d
 	d.mu.Lock()
 	r, there := d.queue.ReadDead(x.Dead)
@@ -101,15 +101,15 @@ func (b *Broker) addDead(p *proposal, x *deadMessage) {
 		if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {
 			from = h[0].Value // a topic
 		}
-		letter := b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
+		letter := mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
 		before := p.savepoint()
 		p.add(record.TypeEnqueue, letter.AppendTo, len(e.Message.Body)+1024)
 		if err := p.check(before); err != nil {
-			b.cfg.Logger.Error("a dead message cannot be put into its dead-letter queue; it stays where it is, undelivered",
+			mt.b.cfg.Logger.Error("a dead message cannot be put into its dead-letter queue; it stays where it is, undelivered",
 				"queue", d.name, "message", e.Message.ID, "error", err)
 			return
 		}
-		b.admitAnyway(p, policy.Queue, &letter.Message)
+		mt.b.admitAnyway(p, policy.Queue, &letter.Message)
 	}
 	// Not as an ack that is given back: the message stays dead.
 	name := destination.Level(d.name, r.Priority)

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -43,7 +42,7 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 	d := &dispatcher{b: b, name: name, policy: p, inMemory: memory != nil}
 	d.queue = queue.New(queue.Config{Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
 		Window: b.cfg.Window, Cache: &b.cached, CacheMax: b.cfg.CacheQueue, Memory: memory})
-	d.queue.Pause(memory == nil && b.isPaused(name))
+	d.queue.Pause(memory == nil && b.store.isPaused(name))
 	return d
 }
 
@@ -73,10 +72,10 @@ func (d *dispatcher) note() {
 	}
 	if !d.listed && d.queue.HasChores() {
 		d.listed = true
-		d.b.chores.add(d)
+		d.b.maintenance.chores.add(d)
 	}
 	if t := d.queue.TakeDeadline(); t != 0 {
-		d.b.deadlines.note(t)
+		d.b.scheduler.noteDeadline(t)
 	}
 	if due := d.queue.Due(); !due.Equal(d.due) {
 		d.due = due
@@ -283,34 +282,7 @@ func (d *dispatcher) scan(s queue.Scan) ([]queue.Entry, error) {
 }
 
 func (d *dispatcher) read(r *queue.Read) (e record.Enqueue, gone bool, err error) {
-	return d.b.read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
-}
-
-// read reads a message of a queue of the log. It is gone if an ack that was in
-// doubt has been committed after all, and its place in the log reused. If it
-// was moved it is read from where the index has it now.
-func (b *Broker) read(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
-	for {
-		e, err = b.cfg.Messages.Enqueued(at)
-		if err == nil && e.Queue != name {
-			err = fmt.Errorf("broker: the message belongs to queue %q, not %q", e.Queue, name)
-		}
-		if err == nil {
-			return e, false, nil
-		}
-		err = fmt.Errorf("read message %d at position %d: %w", seq, at, err)
-		found, errScan := b.cfg.Index.Scan(name, seq, 1)
-		if errScan != nil {
-			return e, false, errors.Join(err, errScan)
-		}
-		if len(found) == 0 || found[0].Sequence != seq {
-			return e, true, nil
-		}
-		if found[0].Position == at {
-			return e, false, err
-		}
-		at = found[0].Position
-	}
+	return d.b.store.read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
 }
 
 // enqueued tells the queue of a message. It is false if the queue was dropped.
@@ -332,7 +304,7 @@ func (d *dispatcher) enqueued(priority uint8, seq record.Sequence, at record.Pos
 		d.queue.Enqueued(priority, entry, m)
 	}
 	if d.abandoned {
-		d.b.purges.add(d.name)
+		d.b.durables.purge(d.name)
 	}
 	d.follow()
 	return true

@@ -2,10 +2,10 @@ package broker
 
 import (
 	"fmt"
+	"sync"
 
 	"baton/node/broker/destination"
 	"baton/node/broker/jms"
-	"baton/node/broker/policy"
 	"baton/node/broker/selector"
 	"baton/store/record"
 )
@@ -25,7 +25,7 @@ type durable struct {
 	selector *selector.Selector
 }
 
-func (b *Broker) newDurable(d Durable) *durable {
+func (ds *durables) newDurable(d Durable) *durable {
 	x := &durable{Subscribe: d.Subscribe, queue: d.Name}
 	if d.ClientID != "" {
 		x.queue = destination.Durable(d.ClientID, d.Name, uint64(d.Position))
@@ -33,7 +33,7 @@ func (b *Broker) newDurable(d Durable) *durable {
 	if d.Selector != "" {
 		var err error
 		if x.selector, err = selector.Parse(d.Selector); err != nil { // it was parsed before it was stored
-			b.cfg.Logger.Error("the selector of a durable subscription cannot be read; it gets everything",
+			ds.b.cfg.Logger.Error("the selector of a durable subscription cannot be read; it gets everything",
 				"client", d.ClientID, "subscription", d.Name, "error", err)
 		}
 	}
@@ -48,92 +48,129 @@ func (d *durable) wants(from *Session, m *record.Message) bool {
 	return d.selector == nil || d.selector.Matches(&jms.Properties{Message: m})
 }
 
-// loadDurables is for the beginning of the broker, before there are queues.
-func (b *Broker) loadDurables() {
+// durables is the table of committed durable subscriptions. It also deletes the queues of
+// subscriptions that no longer exist.
+type durables struct {
+	b      *Broker
+	purges worklist[string] // names of queues for runPurges
+
+	mu       sync.RWMutex // guards the fields below
+	byID     map[durableID]*durable
+	byTopic  destination.Tree[*durable]
+	occupied map[durableID]bool          // true while a subscription is consumed or changed
+	applied  map[durableID]chan struct{} // closed when the subscription's next record is applied
+}
+
+// loadDurables reads the durable subscriptions from the index. It must run before queues are
+// loaded, because the policy of a subscription's queue depends on its topic.
+func loadDurables(b *Broker) *durables {
+	ds := &durables{b: b, purges: newWorklist[string](), byID: map[durableID]*durable{},
+		occupied: map[durableID]bool{}, applied: map[durableID]chan struct{}{}}
 	for _, d := range b.cfg.Index.Subscriptions() {
-		b.topics.enter(b.newDurable(d))
+		ds.put(d)
+	}
+	return ds
+}
+
+// put adds or replaces a committed subscription.
+func (ds *durables) put(stored Durable) {
+	d := ds.newDurable(stored)
+	if old := ds.swap(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
+		ds.purge(old.queue)
 	}
 }
 
-// enter adds a durable subscription, or replaces it; old may be nil.
-func (t *topics) enter(d *durable) (old *durable) {
-	id := durableID{d.ClientID, d.Name}
-	if old = t.durables[id]; old != nil {
-		t.durable.Remove(old.Destination, old)
+// remove drops a subscription whose deletion is committed. A virtual topic's queue is kept.
+func (ds *durables) remove(id durableID) {
+	if old := ds.swap(id, nil); old != nil && destination.Internal(old.queue) {
+		ds.purge(old.queue)
 	}
-	t.durables[id] = d
-	t.durable.Add(d.Destination, d)
-	t.answer(id)
+}
+
+// swap replaces a subscription with d, wakes the sessions that wait in proposeRecord, and returns
+// the previous subscription. Either subscription may be nil.
+func (ds *durables) swap(id durableID, d *durable) (old *durable) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if old = ds.byID[id]; old != nil {
+		ds.byTopic.Remove(old.Destination, old)
+		delete(ds.byID, id)
+	}
+	if d != nil {
+		ds.byID[id] = d
+		ds.byTopic.Add(d.Destination, d)
+	}
+	if c := ds.applied[id]; c != nil {
+		close(c)
+		delete(ds.applied, id)
+	}
 	return old
 }
 
-// answer lets those go on who wait for a record about a subscription.
-func (t *topics) answer(id durableID) {
-	if c := t.applied[id]; c != nil {
-		close(c)
-		delete(t.applied, id)
-	}
+// find returns the subscription with the ID, or nil.
+func (ds *durables) find(id durableID) *durable {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	return ds.byID[id]
 }
 
-// Subscribed tells that there is a durable subscription, instead of an earlier
-// one of the same client and name. at is the position of its record.
-func (b *Broker) Subscribed(at record.Position, s *record.Subscribe) {
-	d := b.newDurable(Durable{Subscribe: *s, Position: at})
-	b.topics.Lock()
-	old := b.topics.enter(d)
-	b.topics.Unlock()
-	if old != nil && old.queue != d.queue {
-		b.purges.add(old.queue)
-	}
-}
-
-// Unsubscribed tells that a durable subscription is gone.
-func (b *Broker) Unsubscribed(clientID, name string) {
-	id := durableID{clientID, name}
-	b.topics.Lock()
-	d := b.topics.durables[id]
-	if d != nil {
-		b.topics.durable.Remove(d.Destination, d)
-		delete(b.topics.durables, id)
-	}
-	b.topics.answer(id)
-	b.topics.Unlock()
-	if d != nil && destination.Internal(d.queue) {
-		b.purges.add(d.queue)
-	}
-}
-
-// durableOf returns the durable subscription whose queue this is; abandoned says
-// that it was one once.
-func (b *Broker) durableOf(queue string) (d *durable, abandoned bool) {
+// findByQueue returns the subscription that owns a queue, or nil. abandoned is true if the queue
+// belonged to a subscription that was deleted or replaced.
+func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 	client, name, _, ok := destination.SplitDurable(queue)
 	if !ok {
 		return nil, false
 	}
-	b.topics.RLock()
-	defer b.topics.RUnlock()
-	if d := b.topics.durables[durableID{client, name}]; d != nil && d.queue == queue {
+	if d := ds.find(durableID{client, name}); d != nil && d.queue == queue {
 		return d, false
 	}
 	return nil, true
 }
 
-// policyOf returns the policy of a queue of the log: that of a durable
-// subscription is its topic's.
-func (b *Broker) policyOf(queue string) policy.Policy {
-	if d, _ := b.durableOf(queue); d != nil {
-		return b.cfg.Policies.Of(destination.Topic, d.Destination)
+// appendTargets appends the queue of each subscription that receives m from a topic.
+// Error: ErrDestination.
+func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, original string) (_ []target, err error) {
+	ds.mu.RLock()
+	defer ds.mu.RUnlock()
+	for x := range ds.byTopic.StandingFor(topic.Name) {
+		switch {
+		case !x.wants(from, m):
+		case x.ClientID == "":
+			if targets, err = ds.appendGroupTarget(targets, x, topic); err != nil {
+				return targets, err
+			}
+		default:
+			targets = append(targets, target{queue: x.queue, topic: topic.String(), original: original, deadline: ds.b.expiry(ds.b.policyFor(topic), m)})
+		}
 	}
-	return b.cfg.Policies.Of(destination.Queue, queue)
+	return targets, nil
+}
+
+// acquire takes exclusive use of a subscription until release. It returns false if the
+// subscription is already in use.
+func (ds *durables) acquire(id durableID) bool {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	if ds.occupied[id] {
+		return false
+	}
+	ds.occupied[id] = true
+	return true
+}
+
+func (ds *durables) release(id durableID) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	delete(ds.occupied, id)
 }
 
 // Identify says by which client id the session's durable subscriptions go.
 func (s *Session) Identify(client string) { s.identity = client }
 
-// subscribeDurable makes a durable subscription, or takes up one that exists.
+// subscribe makes a durable subscription, or takes up one that exists.
 // It waits until that is committed. Errors: ErrDestination, ErrClosed, and the
 // proposer's.
-func (s *Session) subscribeDurable(o *SubscribeOptions) (place, error) {
+func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (place, error) {
 	if err := s.checkDurable(o.Durable); err != nil {
 		return place{}, err
 	}
@@ -145,25 +182,25 @@ func (s *Session) subscribeDurable(o *SubscribeOptions) (place, error) {
 		want.Selector = o.Selector.String()
 	}
 	id := durableID{s.identity, o.Durable}
-	if !s.occupy(id) {
+	if !ds.acquire(id) {
 		return place{}, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
-	was, name := s.b.durableBy(id), ""
+	was, name := ds.find(id), ""
 	owner, err := s.ownerOf(id, was)
 	if err == nil {
 		want.Owner = owner
-		name, err = s.ensure(want)
+		name, err = ds.ensure(s, want)
 	}
 	if err == nil && (was == nil || was.Subscribe != want) {
 		s.changed("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, o.From[0]), nil)
 	}
 	if err != nil {
-		s.vacate(id)
+		ds.release(id)
 		return place{}, err
 	}
 	return place{
-		open:  func() *dispatcher { return s.b.findOrAdd(name) },
-		close: func() { s.vacate(id) },
+		open:  func() *dispatcher { return s.b.queues.findOrAdd(name) },
+		close: func() { ds.release(id) },
 	}, nil
 }
 
@@ -177,40 +214,21 @@ func (s *Session) checkDurable(name string) error {
 	return destination.CheckIdentity("subscription name", name)
 }
 
-// occupy makes a durable subscription this session's: it has one consumer at a
-// time.
-func (s *Session) occupy(id durableID) bool {
-	s.b.topics.Lock()
-	defer s.b.topics.Unlock()
-	if s.b.topics.occupied[id] != nil {
-		return false
-	}
-	s.b.topics.occupied[id] = s
-	return true
-}
-
-func (s *Session) vacate(id durableID) {
-	s.b.topics.Lock()
-	defer s.b.topics.Unlock()
-	delete(s.b.topics.occupied, id)
-}
-
 // ensure returns the queue of a durable subscription when it is committed as
 // wanted. One that exists and is as wanted is left alone.
-func (s *Session) ensure(want record.Subscribe) (queue string, err error) {
-	t := &s.b.topics
+func (ds *durables) ensure(s *Session, want record.Subscribe) (queue string, err error) {
 	id := durableID{want.ClientID, want.Name}
 	for {
-		t.RLock()
-		d, n := t.durables[id], len(t.durables)
-		t.RUnlock()
+		ds.mu.RLock()
+		d, n := ds.byID[id], len(ds.byID)
+		ds.mu.RUnlock()
 		if d != nil && d.Subscribe == want {
 			return d.queue, nil
 		}
 		if d == nil && n >= s.b.cfg.Durables {
 			return "", fmt.Errorf("%w: there are %d durable subscriptions, which is the limit; remove some by UNSUBSCRIBE with their names", ErrDestination, n)
 		}
-		if err := s.record(id, record.TypeSubscribe, want.AppendTo); err != nil {
+		if err := ds.proposeRecord(s, id, record.TypeSubscribe, want.AppendTo); err != nil {
 			return "", err
 		}
 	}
@@ -219,40 +237,41 @@ func (s *Session) ensure(want record.Subscribe) (queue string, err error) {
 // Forget removes a durable subscription of this client and what waits in it. A
 // consumer of it must be closed before. Errors: ErrDestination, ErrClosed, and
 // the proposer's.
-func (s *Session) Forget(name string) error {
+func (s *Session) Forget(name string) error { return s.b.durables.unsubscribe(s, name) }
+
+func (ds *durables) unsubscribe(s *Session, name string) error {
 	if err := s.checkDurable(name); err != nil {
 		return err
 	}
 	id := durableID{s.identity, name}
-	if !s.occupy(id) {
+	if !ds.acquire(id) {
 		return fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
-	defer s.vacate(id)
-	d := s.b.durableBy(id)
+	defer ds.release(id)
+	d := ds.find(id)
 	if d == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", ErrDestination, id.client, id.name)
 	}
 	if _, err := s.ownerOf(id, d); err != nil {
 		return err
 	}
-	err := s.record(id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
+	err := ds.proposeRecord(s, id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
 	if err == nil {
 		s.changed("unsubscribe", id.client+" "+id.name, nil)
 	}
 	return err
 }
 
-// record proposes a record about a durable subscription, after all that the
+// proposeRecord proposes a record about a durable subscription, after all that the
 // session was given before, and waits until it is applied.
-func (s *Session) record(id durableID, typ record.Type, encode func([]byte) []byte) error {
-	t := &s.b.topics
-	t.Lock()
-	applied := t.applied[id]
+func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, encode func([]byte) []byte) error {
+	ds.mu.Lock()
+	applied := ds.applied[id]
 	if applied == nil {
 		applied = make(chan struct{})
-		t.applied[id] = applied
+		ds.applied[id] = applied
 	}
-	t.Unlock()
+	ds.mu.Unlock()
 	if err := s.Flush(); err != nil {
 		return err
 	}

@@ -12,38 +12,41 @@ import (
 // purgeStep is how many messages one batch of a purge removes.
 const purgeStep = 1024
 
+// purge schedules deleteQueue for a queue. It does not block.
+func (ds *durables) purge(queue string) { ds.purges.add(queue) }
+
 // runPurges empties queues of durable subscriptions that are no more, one after the
 // other.
-func (b *Broker) runPurges() {
-	b.purges.work(b, math.MaxInt, func(names []string) bool {
+func (ds *durables) runPurges() {
+	ds.purges.work(ds.b, math.MaxInt, func(names []string) bool {
 		slices.Sort(names)
-		return !slices.ContainsFunc(slices.Compact(names), func(name string) bool { return !b.remove(name) })
+		return !slices.ContainsFunc(slices.Compact(names), func(name string) bool { return !ds.deleteQueue(name) })
 	})
 }
 
-// remove empties the queue of a durable subscription that is no more, all its
+// deleteQueue empties the queue of a durable subscription that is no more, all its
 // levels, and deletes it; of a consumer of a virtual topic whose queue was
 // deleted it removes the subscription. It is false when this leadership is over.
-func (b *Broker) remove(queue string) bool {
+func (ds *durables) deleteQueue(queue string) bool {
 	if !destination.Internal(queue) {
 		p := &proposal{}
 		p.add(record.TypeUnsubscribe, record.Unsubscribe{Name: queue}.AppendTo, 256)
-		return b.proposeChore(p).End != Deposed
+		return ds.b.proposeChore(p).End != Deposed
 	}
-	if d := b.find(queue); d != nil { // a message may come that was on its way
+	if d := ds.b.queues.find(queue); d != nil { // a message may come that was on its way
 		d.mu.Lock()
 		d.abandoned = true
 		d.mu.Unlock()
 	}
 	for priority := range uint8(10) {
 		name := destination.Level(queue, priority)
-		if _, ok := b.cfg.Index.Queue(name); !ok {
+		if _, ok := ds.b.cfg.Index.Queue(name); !ok {
 			continue
 		}
 		for {
-			found, err := b.cfg.Index.Scan(name, 1, purgeStep)
+			found, err := ds.b.cfg.Index.Scan(name, 1, purgeStep)
 			if err != nil {
-				b.fail(fmt.Errorf("purge queue %q: %w", name, err))
+				ds.b.fail(fmt.Errorf("purge queue %q: %w", name, err))
 				return true // the next leader finds it
 			}
 			p, size := &proposal{}, 64+len(name)+6*len(found)
@@ -56,7 +59,7 @@ func (b *Broker) remove(queue string) bool {
 				}
 				p.add(record.TypeAck, ack.AppendTo, size)
 			}
-			o := b.proposeChore(p)
+			o := ds.b.proposeChore(p)
 			if o.End == Deposed {
 				return false
 			}
@@ -66,30 +69,4 @@ func (b *Broker) remove(queue string) bool {
 		}
 	}
 	return true
-}
-
-// QueueDeleted tells that a queue, which was empty, is not in the index any
-// more.
-func (b *Broker) QueueDeleted(name string) {
-	name, priority := destination.SplitLevel(name)
-	d := b.find(name)
-	if d == nil {
-		return
-	}
-	d.mu.Lock()
-	if !d.running {
-		d.queue.Forget(priority)
-	}
-	unused := d.unused()
-	d.mu.Unlock()
-	if !unused {
-		return
-	}
-	b.forget(d)
-	b.topics.RLock()
-	virtual := b.topics.durables[durableID{name: name}] != nil
-	b.topics.RUnlock()
-	if virtual {
-		b.purges.add(name)
-	}
 }

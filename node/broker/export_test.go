@@ -13,7 +13,7 @@ func GroupBucket(id string) int32 {
 
 // Dispatching says whether somebody is at work for a queue.
 func Dispatching(b *Broker, name string) bool {
-	d := b.find(name)
+	d := b.queues.find(name)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.running

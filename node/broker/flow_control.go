@@ -112,7 +112,7 @@ func (x *room) open() *dispatcher {
 		}
 		d.flow.some.Add(-x.messages)
 		d.flow.Unlock()
-		x.d = d.b.findOrAdd(d.name)
+		x.d = d.b.queues.findOrAdd(d.name)
 	}
 }
 
@@ -176,7 +176,7 @@ func (x *room) unreserve() {
 	}
 	d.roomier()
 	d.flow.Unlock()
-	d.b.forgetUnused(d)
+	d.b.queues.forgetUnused(d)
 }
 
 // rooms are what a proposal holds in queues with limits.
@@ -196,7 +196,7 @@ func (b *Broker) admitAnyway(p *proposal, name string, m *record.Message) {
 	if b.cfg.Policies == nil {
 		return
 	}
-	d := b.findOrAdd(name)
+	d := b.queues.findOrAdd(name)
 	if d.policy.Limits.Bounded() {
 		x := roomOf(d, m)
 		x.force()

@@ -39,7 +39,7 @@ func (c *consumer) outcomes() map[string]error {
 }
 
 func row(b *broker.Broker, name string) (found adminapi.Queue) {
-	for _, q := range b.Snapshot() {
+	for _, q := range b.Admin().Snapshot() {
 		if q.Name == name {
 			found = q
 		}

@@ -1,9 +1,6 @@
 package broker
 
 import (
-	"fmt"
-
-	"baton/node/broker/destination"
 	"baton/store/record"
 )
 
@@ -22,12 +19,12 @@ func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.
 		if d.inMemory {
 			continue
 		}
-		levels, err := s.b.indexLevels(d.name)
+		levels, err := s.b.store.indexLevels(d.name)
 		if err != nil {
 			continue // it never had a message
 		}
 		for _, l := range levels {
-			if found, err = s.b.appendMatches(found, d.name, l, match); err != nil {
+			if found, err = s.b.store.appendMatches(found, d.name, l, match); err != nil {
 				return err
 			}
 		}
@@ -46,22 +43,4 @@ type storedMessage struct {
 	Entry
 	queue    string
 	priority uint8
-}
-
-// appendMatches appends the matches among the first lateMax messages of a priority level.
-func (b *Broker) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
-	list, err := b.cfg.Index.Scan(destination.Level(queue, l.priority), l.FirstSequence, lateMax)
-	if err != nil {
-		return nil, fmt.Errorf("read queue %q: %w", queue, err)
-	}
-	for _, e := range list {
-		m, gone, err := b.read(l.Name, e.Sequence, e.Position)
-		if err != nil {
-			return nil, err
-		}
-		if !gone && match(queue, &m.Message) {
-			found = append(found, storedMessage{e, queue, l.priority})
-		}
-	}
-	return found, nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
+	"baton/node/sleep"
 	"baton/store/record"
 )
 
@@ -13,13 +14,25 @@ const (
 	choreBatchBytes   = 1 << 20
 )
 
+// maintenance proposes the records that no client waits for: automatic acknowledgements,
+// redelivery counts and dead letters.
+type maintenance struct {
+	b      *Broker
+	autos  worklist[*acked]      // automatic acknowledgements, bounded by Config.AckWindow per consumer
+	chores worklist[*dispatcher] // queues with redelivery counts or dead letters to store
+}
+
+func newMaintenance(b *Broker) *maintenance {
+	return &maintenance{b: b, autos: newWorklist[*acked](), chores: newWorklist[*dispatcher]()}
+}
+
 // runChores proposes what queues have to be written down, one batch at a time.
 // Unlike acks that needs room on the disk, so it must not hold acks up.
-func (b *Broker) runChores() { b.chores.work(b, choreBatchRecords, b.doChores) }
+func (mt *maintenance) runChores() { mt.chores.work(mt.b, choreBatchRecords, mt.doChores) }
 
 // doChores proposes how often messages of some queues came back, and takes their
 // dead messages out. It is false when this leadership is over.
-func (b *Broker) doChores(list []*dispatcher) bool {
+func (mt *maintenance) doChores(list []*dispatcher) bool {
 	var counts []counted
 	var dead []deadMessage
 	left := choreBatchRecords // what finds no place now is on the list again
@@ -36,7 +49,7 @@ func (b *Broker) doChores(list []*dispatcher) bool {
 			}
 		})
 	}
-	return b.proposeCounts(counts) && b.removeDead(dead)
+	return mt.proposeCounts(counts) && mt.removeDead(dead)
 }
 
 // counted are messages of a queue whose redeliveries are to be written down.
@@ -46,7 +59,7 @@ type counted struct {
 }
 
 // proposeCounts is false when this leadership is over.
-func (b *Broker) proposeCounts(counts []counted) bool {
+func (mt *maintenance) proposeCounts(counts []counted) bool {
 	if len(counts) == 0 {
 		return true
 	}
@@ -62,7 +75,7 @@ func (b *Broker) proposeCounts(counts []counted) bool {
 			p.add(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
 		}
 	}
-	o := b.proposeChore(p)
+	o := mt.b.proposeChore(p)
 	if o.End == Refused && !o.Never {
 		for _, x := range counts {
 			x.d.change(func(q *queue.Queue) { q.CountAgain(x.list) })
@@ -77,12 +90,12 @@ const autoBatchMax = 1 << 10
 
 // runAcks proposes the acks of mode Auto, one batch at a time: what arrives
 // meanwhile makes the next batch.
-func (b *Broker) runAcks() { b.autos.work(b, autoBatchMax, b.proposeAcks) }
+func (mt *maintenance) runAcks() { mt.autos.work(mt.b, autoBatchMax, mt.proposeAcks) }
 
 // proposeAcks is false when this leadership is over. The messages are with their
 // clients, whatever becomes of the acks: so what was not committed is proposed
 // again, which is harmless if it is committed after all.
-func (b *Broker) proposeAcks(list []*acked) bool {
+func (mt *maintenance) proposeAcks(list []*acked) bool {
 	sets := list[:1]
 	for _, a := range list[1:] {
 		if last := sets[len(sets)-1]; last.d == a.d && last.priority == a.priority {
@@ -94,17 +107,17 @@ func (b *Broker) proposeAcks(list []*acked) bool {
 	p := &proposal{acks: sets}
 	p.seal()
 	p.acks = nil // a refusal does not give them back
-	o := b.proposeAndWait(context.Background(), p)
+	o := mt.b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End == Committed || o.Never:
 		return true
-	case o.End == Deposed || !b.pause(retryInterval):
+	case o.End == Deposed || !sleep.For(mt.b.ctx, retryInterval):
 		return false
 	}
 	for _, a := range sets {
 		a.d.change(func(q *queue.Queue) { a.list = q.Acking(a.list) })
 		if len(a.list) > 0 {
-			b.autos.add(a)
+			mt.autos.add(a)
 		}
 	}
 	return true

@@ -39,7 +39,7 @@ func TestPriorities(t *testing.T) {
 		want[priority] = append(want[priority], body)
 		p.publishAs(t, "q", priority, body)
 	}
-	row := b.Snapshot()
+	row := b.Admin().Snapshot()
 	require.Len(t, row, 1, "levels are no queues of their own for people")
 	require.Equal(t, uint64(600), row[0].Depth)
 
@@ -59,7 +59,7 @@ func TestPriorities(t *testing.T) {
 			require.NoError(t, c.sess.Flush())
 		}
 	}
-	require.Zero(t, b.Snapshot()[0].Depth)
+	require.Zero(t, b.Admin().Snapshot()[0].Depth)
 }
 
 // A message of a higher priority overtakes what is not delivered yet.
@@ -120,7 +120,7 @@ func TestAcksOfSeveralLanes(t *testing.T) {
 				require.NoError(t, c.sess.Commit(tx, ""))
 			}
 			require.NoError(t, c.sess.Flush())
-			eventually(t, "all acks", func() bool { return b.Snapshot()[0].Depth == 0 })
+			eventually(t, "all acks", func() bool { return b.Admin().Snapshot()[0].Depth == 0 })
 		}
 	}
 }
@@ -151,10 +151,10 @@ func TestDeletedQueue(t *testing.T) {
 		}
 		eventually(t, "it is idle", func() bool {
 			remove("q", "\x019q")
-			return round != 1 || len(b.Snapshot()) == 0
+			return round != 1 || len(b.Admin().Snapshot()) == 0
 		})
 		if round != 1 {
-			require.Equal(t, 1, b.Snapshot()[0].Consumers)
+			require.Equal(t, 1, b.Admin().Snapshot()[0].Consumers)
 			c.sess.Unsubscribe(sub)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"baton/node/broker/destination"
 	"baton/node/broker/queue"
+	"baton/node/sleep"
 	"baton/store/record"
 	"baton/store/record/reuse"
 )
@@ -214,22 +215,10 @@ func (b *Broker) proposeChore(p *proposal) Outcome {
 	case o.End != Refused:
 	case o.Never: // each message was checked before
 		b.cfg.Logger.Error("the log refused work of the broker's own; it is left undone until another node leads", "error", o.Why)
-	case !b.pause(retryInterval):
+	case !sleep.For(b.ctx, retryInterval):
 		return Outcome{End: Deposed, Why: ErrClosed}
 	}
 	return o
-}
-
-// pause is false if the broker ends meanwhile.
-func (b *Broker) pause(d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-b.ctx.Done():
-		return false
-	case <-timer.C:
-		return true
-	}
 }
 
 // Retryable says whether an error of Subscribe or Forget means that this node

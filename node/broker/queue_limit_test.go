@@ -178,7 +178,7 @@ func TestLimitCountsWhatTheBrokerSends(t *testing.T) {
 		<-time.After(2 * time.Second)
 		synctest.Wait()
 		p.send(t, "q", "too many")
-		_, err := b.Publish(t.Context(), "q", record.Message{Priority: 4})
+		_, err := b.Admin().Publish(t.Context(), "q", record.Message{Priority: 4})
 		require.ErrorIs(t, err, broker.ErrFull)
 		log.CatchUp()
 		require.NoError(t, p.sess.Finish())

@@ -72,7 +72,7 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 		if d.Pattern {
 			continue // it is refused below
 		}
-		if err := s.joinVirtual(d); err != nil {
+		if err := s.b.durables.joinVirtual(s, d); err != nil {
 			return s.Refuse(tx, err)
 		}
 	}
@@ -192,7 +192,7 @@ func (r *router) measure(m *record.Message) {
 			}
 			continue
 		}
-		q := r.b.findOrOutline(t.queue)
+		q := r.b.queues.findOrOutline(t.queue)
 		if t.deadline == unknownDeadline {
 			t.deadline = r.b.expiry(&q.policy, m)
 		}
@@ -228,7 +228,7 @@ func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 		return &b.standard
 	}
 	if d.Kind == destination.Queue {
-		if q := b.find(d.Name); q != nil {
+		if q := b.queues.find(d.Name); q != nil {
 			return &q.policy
 		}
 	}
@@ -281,7 +281,7 @@ func recordSize(m *record.Message) int {
 // queue's policy may ignore.
 func (b *Broker) levelFor(name string, priority uint8) string {
 	if b.cfg.Policies != nil && priority != destination.PriorityNormal {
-		d := b.find(name)
+		d := b.queues.find(name)
 		if d != nil && d.policy.IgnorePriority || d == nil && b.policyOf(name).IgnorePriority {
 			return name
 		}
@@ -422,4 +422,13 @@ func messageSize(m *record.Message) int {
 		size += len(m.Headers[i].Name) + len(m.Headers[i].Value) + 32
 	}
 	return size
+}
+
+// policyOf returns the policy of a queue of the log: that of a durable
+// subscription is its topic's.
+func (b *Broker) policyOf(queue string) policy.Policy {
+	if d, _ := b.durables.findByQueue(queue); d != nil {
+		return b.cfg.Policies.Of(destination.Topic, d.Destination)
+	}
+	return b.cfg.Policies.Of(destination.Queue, queue)
 }

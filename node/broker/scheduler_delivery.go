@@ -11,6 +11,7 @@ import (
 	"baton/node/broker/destination"
 	"baton/node/broker/schedule"
 	"baton/node/internal/panics"
+	"baton/node/sleep"
 	"baton/store/record"
 )
 
@@ -36,7 +37,7 @@ func (s *Session) SendLater(to []destination.Destination, m record.Message, p sc
 	if err := s.MaySend(to); err != nil {
 		return s.Refuse(tx, err)
 	}
-	if err := s.b.later(to, &m, p); err != nil {
+	if err := s.b.scheduler.later(to, &m, p); err != nil {
 		return s.Refuse(tx, err)
 	}
 	if err := s.identify(&m); err != nil {
@@ -50,10 +51,10 @@ func (s *Session) SendLater(to []destination.Destination, m record.Message, p sc
 
 // later makes a message one of the schedule. It refuses what could not be sent
 // if it were due now. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
-func (b *Broker) later(to []destination.Destination, m *record.Message, p schedule.Plan) error {
+func (sc *scheduler) later(to []destination.Destination, m *record.Message, p schedule.Plan) error {
 	copies := 0
 	for _, d := range to {
-		if err := admits(d, b.policyFor(d), m); err != nil {
+		if err := admits(d, sc.b.policyFor(d), m); err != nil {
 			return err
 		}
 		switch {
@@ -71,8 +72,8 @@ func (b *Broker) later(to []destination.Destination, m *record.Message, p schedu
 	if err := copiesFit(m, copies); err != nil {
 		return err
 	}
-	p.Zone = b.cfg.CronZone
-	due, err := firstDue(p, b.cfg.Now())
+	p.Zone = sc.b.cfg.CronZone
+	due, err := firstDue(p, sc.b.cfg.Now())
 	if err != nil {
 		return err
 	}
@@ -102,7 +103,7 @@ func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderFiel
 
 // splitPlan reverses withPlan. If the plan cannot be read, it returns the zero
 // Plan and the remaining headers with the error.
-func (b *Broker) splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
+func (sc *scheduler) splitPlan(m *record.Message) (p schedule.Plan, headers []record.HeaderField, err error) {
 	if len(m.Headers) == 0 || m.Headers[0].Name != headerPlan {
 		return p, m.Headers, errors.New("the message has no plan")
 	}
@@ -115,7 +116,7 @@ func (b *Broker) splitPlan(m *record.Message) (p schedule.Plan, headers []record
 	case len(headers) > 0 && headers[0].Name == headerZone:
 		p.Zone, headers = headers[0].Value, headers[1:]
 	default:
-		p.Zone = p.InferZone(time.UnixMilli(m.Deadline), b.cfg.CronZone)
+		p.Zone = p.InferZone(time.UnixMilli(m.Deadline), sc.b.cfg.CronZone)
 	}
 	return p, headers, nil
 }
@@ -130,18 +131,18 @@ func dedupScope(to string) string {
 // fire sends messages of the schedule that are due: in one batch with their
 // removal, and with the times at which they are due again. It returns how many
 // it took.
-func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
+func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 	p, last := &proposal{}, record.Sequence(0) // of those that leave
 	for ; n < len(list) && (p.batch == nil || p.batch.Len() < choreBatchBytes); n++ {
-		e, gone, err := b.read(destination.Schedule, list[n].Sequence, list[n].Position)
+		e, gone, err := sc.b.store.read(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
-			b.fail(fmt.Errorf("send what is scheduled: %w", err))
+			sc.b.fail(fmt.Errorf("send what is scheduled: %w", err))
 		}
 		if gone || err != nil {
 			continue
 		}
-		f := b.newFiring(list[n], &e.Message, now)
-		err = b.send(p, f)
+		f := sc.newFiring(list[n], &e.Message, now)
+		err = sc.send(p, f)
 		if errors.Is(err, ErrFull) {
 			continue // postponed
 		}
@@ -149,7 +150,7 @@ func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 			break // it may fit into a batch of its own
 		}
 		if err != nil {
-			b.sendDead(p, f, err)
+			sc.sendDead(p, f, err)
 		}
 		if p.batch != nil {
 			last = f.Sequence
@@ -158,17 +159,17 @@ func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 	if p.batch == nil {
 		return n, true, true
 	}
-	o := b.proposeChore(p)
+	o := sc.b.proposeChore(p)
 	if !o.Stored() {
-		b.returnRoom(p.published)
+		sc.b.returnRoom(p.published)
 		return n, o.Never, o.End != Deposed
 	}
 	if o.End == Committed {
-		b.hand(p.published)
+		sc.b.hand(p.published)
 	}
-	leading = b.awaitRemoval(last)
+	leading = sc.awaitRemoval(last)
 	if o.End == InDoubt && leading {
-		b.hand(p.published)
+		sc.b.hand(p.published)
 	}
 	return n, true, leading
 }
@@ -176,15 +177,15 @@ func (b *Broker) fire(list []Due, now time.Time) (n int, stored, leading bool) {
 // awaitRemoval returns when a message is gone from the schedule whose removal is in
 // the log. Until then the index has it, so nobody else may look there for messages
 // to send or to remove. It is false when this leadership is over.
-func (b *Broker) awaitRemoval(seq record.Sequence) bool {
-	for b.cfg.CatchUp(); ; {
-		found, err := b.cfg.Index.Scan(destination.Schedule, seq, 1)
+func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
+	for sc.b.cfg.CatchUp(); ; {
+		found, err := sc.b.cfg.Index.Scan(destination.Schedule, seq, 1)
 		if err != nil {
-			b.fail(fmt.Errorf("read the schedule: %w", err))
+			sc.b.fail(fmt.Errorf("read the schedule: %w", err))
 		} else if len(found) == 0 || found[0].Sequence != seq {
 			return true
 		}
-		if !b.pause(retryInterval) {
+		if !sleep.For(sc.b.ctx, retryInterval) {
 			return false
 		}
 	}
@@ -201,9 +202,9 @@ type firing struct {
 	err     error // the plan cannot be read
 }
 
-func (b *Broker) newFiring(d Due, job *record.Message, now time.Time) *firing {
+func (sc *scheduler) newFiring(d Due, job *record.Message, now time.Time) *firing {
 	f := &firing{Due: d, now: now, job: job}
-	if f.plan, f.headers, f.err = b.splitPlan(job); f.err == nil {
+	if f.plan, f.headers, f.err = sc.splitPlan(job); f.err == nil {
 		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)
 	}
 	return f
@@ -242,7 +243,7 @@ func (f *firing) leave(p *proposal, again []schedule.When) {
 // as it was. An error is about the message: since it was sent, its destinations
 // have got a policy that refuses it, or more durable subscriptions than fit into
 // a batch. ErrFull means that a slow subscriber has postponed the message.
-func (b *Broker) send(p *proposal, f *firing) error {
+func (sc *scheduler) send(p *proposal, f *firing) error {
 	if f.err != nil {
 		return f.err
 	}
@@ -251,14 +252,14 @@ func (b *Broker) send(p *proposal, f *firing) error {
 	if err := p.check(before); err != nil || !f.next.Send {
 		return err
 	}
-	m := f.message(b)
+	m := f.message(sc.b)
 	to, err := destination.Append(nil, f.plan.To)
-	r := newRouter(b, nil)
+	r := newRouter(sc.b, nil)
 	if err == nil {
 		err = r.route(to, &m)
 	}
 	if err == nil {
-		err = b.reserveOrPostpone(f, r.publications)
+		err = sc.reserveOrPostpone(f, r.publications)
 	}
 	if err == nil {
 		err = r.addTo(p, m, 0)
@@ -277,15 +278,15 @@ func (b *Broker) send(p *proposal, f *firing) error {
 // sendDead puts a message that is due and cannot be sent into the dead-letter
 // queue of its first destination. The schedule goes on if there is room for that
 // in the same batch. If nothing can be stored the message stays where it is.
-func (b *Broker) sendDead(p *proposal, f *firing, cause error) {
-	dead, policy := f.message(b), &b.standard
+func (sc *scheduler) sendDead(p *proposal, f *firing, cause error) {
+	dead, policy := f.message(sc.b), &sc.b.standard
 	to, _ := destination.Append(nil, f.plan.To)
 	if len(to) > 0 {
-		policy = b.policyFor(to[0])
+		policy = sc.b.policyFor(to[0])
 	}
 	dead.Deadline = 0
 	kept := policy.DeadLetter.Keeps(false, !dead.Transient)
-	e := b.deadLetter(&policy.DeadLetter, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
+	e := sc.b.deadLetter(&policy.DeadLetter, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
 	add := func(again []schedule.When) error {
 		before := p.savepoint()
 		if f.leave(p, again); kept {
@@ -297,13 +298,13 @@ func (b *Broker) sendDead(p *proposal, f *firing, cause error) {
 	if err != nil && len(f.next.Plans) > 0 {
 		err = add(nil)
 	}
-	log := b.cfg.Logger.With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
+	log := sc.b.cfg.Logger.With("job", f.job.ID, "destination", f.plan.To, "cause", cause)
 	if err != nil {
 		log.Error("a scheduled message can neither be sent nor be put into a dead-letter queue; it stays in the schedule", "error", err)
 		return
 	}
 	if kept {
-		b.admitAnyway(p, policy.DeadLetter.Queue, &e.Message)
+		sc.b.admitAnyway(p, policy.DeadLetter.Queue, &e.Message)
 	}
 	log.Warn("a scheduled message could not be sent", "dead-letter-queue", policy.DeadLetter.Queue, "kept", kept)
 }

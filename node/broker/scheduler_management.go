@@ -100,7 +100,7 @@ func (s *Session) browseSchedule(replyTo string, pick adminapi.PickSchedules) er
 		return fmt.Errorf("%w: BROWSE needs the header reply-to: %w", schedule.ErrPlan, err)
 	}
 	var failed error
-	err = s.b.EachScheduled(Due{}, func(_ Due, x Scheduled) bool {
+	err = s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {
 		if x.Next < pick.From || !s.maySee(&x) {
 			return true
 		}

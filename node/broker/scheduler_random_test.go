@@ -156,7 +156,7 @@ func (r *dueRun) job(c *consumer) {
 
 // remove takes a job out of the schedule, which may be about to be sent.
 func (r *dueRun) remove() {
-	page, err := r.b.Schedules(adminapi.ListSchedules{Limit: 1000, Body: 100})
+	page, err := r.b.Admin().Schedules(adminapi.ListSchedules{Limit: 1000, Body: 100})
 	require.NoError(r.t, err)
 	if len(page.Schedules) == 0 {
 		return
@@ -167,7 +167,7 @@ func (r *dueRun) remove() {
 		return // it goes on for ever
 	}
 	j := &r.jobs[i]
-	if _, j.err = r.b.RemoveSchedules(r.t.Context(), adminapi.PickSchedules{ID: x.ID}); j.err != nil {
+	if _, j.err = r.b.Admin().RemoveSchedules(r.t.Context(), adminapi.PickSchedules{ID: x.ID}); j.err != nil {
 		j.err = errDoubt
 		return
 	}

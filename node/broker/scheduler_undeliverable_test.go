@@ -205,7 +205,7 @@ func TestLargestMessageGoesEverywhere(t *testing.T) {
 	require.NoError(t, c.sess.Flush())
 	eventually(t, "it expires", func() bool { return log.Depth("DLQ") == 1 })
 	log.Move("DLQ", 1, true) // as compaction does
-	p, err := b.Move(t.Context(), "DLQ", "", nil, nil)
+	p, err := b.Admin().Move(t.Context(), "DLQ", "", nil, nil)
 	require.NoError(t, err)
 	require.EqualValues(t, 1, p.Done)
 	require.Equal(t, 1, log.Depth(name))

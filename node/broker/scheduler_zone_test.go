@@ -30,7 +30,7 @@ func leaderIn(t *testing.T, local, configured string) func(*broker.Config) {
 func requireDaily(t *testing.T, log *brokertest.Log, zone, utc string, leaders ...func(*broker.Config)) {
 	for i, leader := range leaders {
 		b := log.Broker(t, leader)
-		page, err := b.Schedules(adminapi.ListSchedules{Limit: 10})
+		page, err := b.Admin().Schedules(adminapi.ListSchedules{Limit: 10})
 		require.NoError(t, err)
 		require.Len(t, page.Schedules, 1)
 		next := time.UnixMilli(page.Schedules[0].Next)

@@ -91,7 +91,8 @@ type report struct {
 func (b *Broker) NewSession(c Client) *Session {
 	s := &Session{b: b, client: c, gathered: &proposal{}}
 	s.ctx, s.cancel = context.WithCancel(b.ctx)
-	s.blocked.init()
+	s.blocked.init(s)
+	s.open.s = s
 	s.router = newRouter(b, s)
 	s.mu.changed = sync.NewCond(&s.mu)
 	return s
@@ -330,7 +331,7 @@ func (s *Session) Leave(broken bool) error {
 	for _, sub := range subs {
 		sub.from.stop(why, queue.All)
 	}
-	s.closeTransactions() // now, so that nothing of them comes back to those consumers
+	s.open.abandonAll() // now, so that nothing of them comes back to those consumers
 	return err
 }
 
@@ -338,8 +339,18 @@ func (s *Session) Leave(broken bool) error {
 // any more, or by Abort: a client that is gone may count on what it sent.
 func (s *Session) Close(broken bool) error {
 	err := s.Leave(broken)
-	s.awaitBlocked()
+	s.blocked.waitUntilEmpty()
 	s.Abort()
 	s.CloseTemporaries()
 	return err
+}
+
+// Finish waits until everything that the session was given is settled, also
+// what waits for room. Error: ErrClosed.
+func (s *Session) Finish() error {
+	if err := s.Flush(); err != nil {
+		return err
+	}
+	s.blocked.waitUntilEmpty()
+	return s.Drain()
 }

@@ -78,7 +78,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 // showBacklog delivers the backlog as one message with a JSON body. It reports whether the
 // browser is still open.
 func (w *browser) showBacklog() bool {
-	backlog, err := w.sub.session.backlog(w.sub.options)
+	backlog, err := w.sub.b.admin.backlog(w.sub.session, w.sub.options)
 	if err != nil {
 		w.sub.b.fail(fmt.Errorf("count the backlog: %w", err))
 		return false
@@ -92,7 +92,7 @@ func (w *browser) showBacklog() bool {
 // messages that are scheduled for those queues. With o.Relay and the pattern ">" it also includes
 // durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
 // the client has no right to receive are omitted.
-func (s *Session) backlog(o *SubscribeOptions) ([]adminapi.Backlog, error) {
+func (a *Admin) backlog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, error) {
 	selected := func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && slices.ContainsFunc(o.From, func(from destination.Destination) bool {
 			return from.Kind == destination.Queue && destination.Matches(from.Name, d.Name)
@@ -102,7 +102,7 @@ func (s *Session) backlog(o *SubscribeOptions) ([]adminapi.Backlog, error) {
 	var backlog []adminapi.Backlog
 	for _, q := range Sorted(Rows(s.b.cfg.Index)) {
 		if q.Depth > 0 && !destination.Internal(q.Name) && selected(queueOf(q.Name)) {
-			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: s.b.backlogReason(q)})
+			backlog = append(backlog, adminapi.Backlog{Place: "queue " + q.Name, Messages: q.Depth, Reason: a.backlogReason(q)})
 		}
 	}
 	if !o.Relay {
@@ -110,7 +110,7 @@ func (s *Session) backlog(o *SubscribeOptions) ([]adminapi.Backlog, error) {
 	}
 	all := slices.ContainsFunc(o.From, func(d destination.Destination) bool { return d.Kind == destination.Queue && d.Name == ">" })
 	scheduled := map[string]uint64{}
-	err := s.b.EachScheduled(Due{}, func(_ Due, x Scheduled) bool {
+	err := s.b.scheduler.forEach(Due{}, func(_ Due, x Scheduled) bool {
 		if to, _ := destination.Append(nil, x.Plan.To); (all || slices.ContainsFunc(to, selected)) && s.maySee(&x) {
 			scheduled[x.Plan.To]++
 		}
@@ -120,14 +120,14 @@ func (s *Session) backlog(o *SubscribeOptions) ([]adminapi.Backlog, error) {
 		backlog = append(backlog, adminapi.Backlog{Place: "the schedule for " + to, Messages: scheduled[to], Reason: "not due yet"})
 	}
 	if all {
-		backlog = append(backlog, s.backlogOutsideQueues()...)
+		backlog = append(backlog, a.backlogOutsideQueues(s)...)
 	}
 	return backlog, err
 }
 
 // backlogReason explains why the messages of q are not delivered, or returns "".
-func (b *Broker) backlogReason(q adminapi.Queue) string {
-	if d := b.find(q.Name); d != nil {
+func (a *Admin) backlogReason(q adminapi.Queue) string {
+	if d := a.queues.find(q.Name); d != nil {
 		d.summary(&q)
 	}
 	switch {
@@ -142,8 +142,8 @@ func (b *Broker) backlogReason(q adminapi.Queue) string {
 }
 
 // backlogOutsideQueues counts the messages of durable subscriptions and prepared transactions.
-func (s *Session) backlogOutsideQueues() (backlog []adminapi.Backlog) {
-	for _, d := range s.b.DurableSubscriptions() {
+func (a *Admin) backlogOutsideQueues(s *Session) (backlog []adminapi.Backlog) {
+	for _, d := range a.DurableSubscriptions() {
 		topic, _ := destination.Append(nil, d.Destination)
 		if d.ClientID != "" && d.Depth > 0 && s.mayReceive(topic) == nil {
 			backlog = append(backlog, adminapi.Backlog{Place: fmt.Sprintf("durable subscription %s of client %s", d.Name, d.ClientID),
@@ -151,7 +151,7 @@ func (s *Session) backlogOutsideQueues() (backlog []adminapi.Backlog) {
 		}
 	}
 	var sends uint64
-	for _, t := range s.b.Prepared() {
+	for _, t := range s.b.xa.list() {
 		sends += uint64(t.Sends)
 	}
 	if sends > 0 {

@@ -58,7 +58,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if o.Prefetch < 0 {
 		return nil, fmt.Errorf("broker: prefetch is %d, must not be negative", o.Prefetch)
 	}
-	if err := s.b.roomForConsumers(o.From); err != nil {
+	if err := s.b.queues.checkConsumerLimit(o.From); err != nil {
 		return nil, err
 	}
 	sub := &Subscription{
@@ -75,7 +75,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		return sub, nil
 	}
 	if o.Durable != "" {
-		p, err := s.subscribeDurable(&o)
+		p, err := s.b.durables.subscribe(s, &o)
 		if err != nil {
 			return nil, err
 		}
@@ -102,32 +102,9 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 func (s *Session) placeOf(d destination.Destination, o *SubscribeOptions) (place, error) {
 	switch d.Kind {
 	case destination.Queue:
-		return place{open: func() *dispatcher { return s.b.findOrAdd(d.Name) }, filters: true}, s.joinVirtual(d)
+		return place{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinVirtual(s, d)
 	case destination.Topic:
 		return s.subscribeTopic(d, o), nil
 	}
 	return s.subscribeTemporary(d, o)
-}
-
-// roomForConsumers refuses a consumer of more queues than are left. Those that
-// come later are not counted here: each has a sender or a consumer of its own.
-func (b *Broker) roomForConsumers(from []destination.Destination) error {
-	n, most := int(b.subscriptions.Load()), b.cfg.Consumers
-	b.queues.RLock()
-	defer b.queues.RUnlock()
-	for _, d := range from {
-		if d.Kind != destination.Queue || !d.Pattern {
-			n++
-			continue
-		}
-		for range b.queues.names.Matching(d.Name) {
-			if n++; n > most {
-				break
-			}
-		}
-	}
-	if n > most {
-		return fmt.Errorf("%w: there would be %d consumers, of which %d is the limit", ErrDestination, n, most)
-	}
-	return nil
 }

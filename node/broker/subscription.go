@@ -176,7 +176,7 @@ func (p *part) stop(why queue.Reason, upTo uint64) {
 		return
 	}
 	p.sub.b.subscriptions.Add(-1)
-	p.sub.b.forgetUnused(p.d)
+	p.sub.b.queues.forgetUnused(p.d)
 	if p.place.close != nil {
 		p.place.close()
 	}
@@ -210,7 +210,7 @@ func (p *part) written(tag uint64) {
 			list = nil
 		}
 	})
-	p.sub.b.autos.add(byLevel(nil, p.d, list)...)
+	p.sub.b.maintenance.autos.add(byLevel(nil, p.d, list)...)
 }
 
 func (p *part) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, error) {

@@ -16,17 +16,11 @@ type topics struct {
 	temporary   map[string]*temporary // by name
 	announced   chan struct{}         // closed when there is a new one
 	watchers    map[*Session][]*watcher
-
-	durable  destination.Tree[*durable] // by topic
-	durables map[durableID]*durable
-	occupied map[durableID]*Session      // that consumes it, or is about to change it
-	applied  map[durableID]chan struct{} // closed when a record about it is applied
 }
 
 func (t *topics) init() {
 	t.temporary, t.announced = map[string]*temporary{}, make(chan struct{})
 	t.watchers = map[*Session][]*watcher{}
-	t.durables, t.occupied, t.applied = map[durableID]*durable{}, map[durableID]*Session{}, map[durableID]chan struct{}{}
 }
 
 // topicSubscriber is a consumer that gets what is published while it is there.
@@ -46,22 +40,14 @@ func (t *topicSubscriber) wants(p *publication) bool {
 	return s == nil || s.Matches(&jms.Properties{Message: p.Content})
 }
 
-// toTopic finds who gets what is published to a topic.
-func (r *router) toTopic(d destination.Destination, m *record.Message, original string) error {
+// toTopic routes a message to the durable subscriptions and the connected subscribers of a topic.
+func (r *router) toTopic(d destination.Destination, m *record.Message, original string) (err error) {
+	if r.targets, err = r.b.durables.appendTargets(r.targets, r.from, d, m, original); err != nil {
+		return err
+	}
 	t := &r.b.topics
 	t.RLock()
 	defer t.RUnlock()
-	for x := range t.durable.StandingFor(d.Name) {
-		switch {
-		case !x.wants(r.from, m):
-		case x.ClientID == "":
-			if err := r.toGroup(x, d); err != nil {
-				return err
-			}
-		default:
-			r.targets = append(r.targets, target{queue: x.queue, topic: d.String(), original: original, deadline: r.b.expiry(r.b.policyFor(d), m)})
-		}
-	}
 	for range t.subscribers.StandingFor(d.Name) {
 		r.publish(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
 		break

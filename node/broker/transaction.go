@@ -19,6 +19,8 @@ const settledBytes = 64
 // works on them, and so do those of sessions that have joined one; a timer ends
 // those that were open for too long.
 type openTransactions struct {
+	s *Session
+
 	sync.Mutex
 	byName map[string]*transaction
 }
@@ -43,41 +45,41 @@ type transaction struct {
 
 // Begin opens a transaction. Error: ErrTransaction, ErrClosed.
 func (s *Session) Begin(name, receipt string) error {
-	if err := s.begin(name, false); err != nil {
+	if err := s.open.begin(name, false); err != nil {
 		return err
 	}
 	return s.added(Op{OpBegin, receipt, true})
 }
 
-func (s *Session) begin(name string, shared bool) error {
-	s.open.Lock()
-	defer s.open.Unlock()
+func (o *openTransactions) begin(name string, shared bool) error {
+	o.Lock()
+	defer o.Unlock()
 	switch {
 	case name == "":
 		return fmt.Errorf("%w: it has no name", ErrTransaction)
-	case s.open.byName[name] != nil:
+	case o.byName[name] != nil:
 		return fmt.Errorf("%w: %q was begun already", ErrTransaction, name)
-	case len(s.open.byName) >= s.b.cfg.Transactions:
-		return fmt.Errorf("%w: %d are open on this connection, which is the limit", ErrTransaction, len(s.open.byName))
+	case len(o.byName) >= o.s.b.cfg.Transactions:
+		return fmt.Errorf("%w: %d are open on this connection, which is the limit", ErrTransaction, len(o.byName))
 	}
-	t := &transaction{proposal: &proposal{}, number: s.b.lastTransaction.Add(1), branch: branch{s.login, name}}
+	t := &transaction{proposal: &proposal{}, number: o.s.b.lastTransaction.Add(1), branch: branch{o.s.login, name}}
 	if shared {
-		if _, begun := s.b.branches.LoadOrStore(t.branch, &s.open); begun { // by another session, just now
+		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun { // by another session, just now
 			return nil
 		}
 	}
-	t.timer = time.AfterFunc(s.b.cfg.TransactionTimeout, func() { s.expire(t) })
-	if s.open.byName == nil {
-		s.open.byName = map[string]*transaction{}
+	t.timer = time.AfterFunc(o.s.b.cfg.TransactionTimeout, func() { o.expire(t) })
+	if o.byName == nil {
+		o.byName = map[string]*transaction{}
 	}
-	s.open.byName[name] = t
+	o.byName[name] = t
 	return nil
 }
 
 // Commit proposes everything in a transaction as one batch, after all that the
 // session was given before. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Commit(name, receipt string) error {
-	t, err := s.end(name)
+	t, err := s.open.take(name)
 	if err != nil {
 		return err
 	}
@@ -92,7 +94,7 @@ func (s *Session) Commit(name, receipt string) error {
 	if t.batch != nil || len(t.published) > 0 { // acks alone need no room
 		slices.Sort(t.places)
 		if t.places = slices.Compact(t.places); s.mustWait(t.places, t.rooms, t.batch != nil, t.published) {
-			return s.block(&blockedSend{transaction: t, op: op, places: t.places, until: s.b.cfg.Now().Add(t.wait)})
+			return s.blocked.add(&blockedSend{transaction: t, op: op, places: t.places, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}
 	return s.proposeTransaction(t, op)
@@ -130,7 +132,7 @@ func (s *Session) proposeTransaction(t *transaction, op Op) error {
 // Rollback drops a transaction. What it has settled is pending again, with the
 // consumers that were given it. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Rollback(name, receipt string) error {
-	t, err := s.end(name)
+	t, err := s.open.take(name)
 	if err != nil {
 		return err
 	}
@@ -145,7 +147,7 @@ func (s *Session) Refuse(tx string, why error) error {
 	if tx == "" {
 		return why
 	}
-	table, t := s.lockTransaction(tx)
+	table, t := s.open.lockOwner(tx)
 	defer table.Unlock()
 	if t != nil {
 		t.refuse(s.b, why, true)
@@ -154,21 +156,21 @@ func (s *Session) Refuse(tx string, why error) error {
 	return why
 }
 
-// end takes a transaction out of the table.
-func (s *Session) end(name string) (*transaction, error) {
-	table, t := s.lockTransaction(name)
+// take takes a transaction out of the table.
+func (o *openTransactions) take(name string) (*transaction, error) {
+	table, t := o.lockOwner(name)
 	defer table.Unlock()
 	if t == nil {
 		return nil, fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
-	table.remove(s.b, t)
+	table.remove(t)
 	return t, nil
 }
 
-// in runs f on an open transaction. If f fails the transaction is refused, but
+// update runs f on an open transaction. If f fails the transaction is refused, but
 // for ErrUnknownMessage: the message may be another subscription's.
-func (s *Session) in(name string, f func(t *transaction) error) error {
-	table, t := s.lockTransaction(name)
+func (o *openTransactions) update(name string, f func(t *transaction) error) error {
+	table, t := o.lockOwner(name)
 	defer table.Unlock()
 	if t == nil {
 		return fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
@@ -182,7 +184,7 @@ func (s *Session) in(name string, f func(t *transaction) error) error {
 	if err == nil || errors.Is(err, ErrUnknownMessage) {
 		return err
 	}
-	t.refuse(s.b, err, true)
+	t.refuse(o.s.b, err, true)
 	t.told = true
 	return fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 }
@@ -206,7 +208,7 @@ func ToldBefore(err error) bool {
 // sendIn adds a message that was routed to a transaction. What it counts there is
 // what it has in the batch: of small messages that is mostly names.
 func (s *Session) sendIn(name string, m record.Message) error {
-	return s.in(name, func(t *transaction) error {
+	return s.open.update(name, func(t *transaction) error {
 		before := t.size()
 		t.places = s.router.places(t.places)
 		if err := s.router.addTo(t.proposal, m, 0); err != nil {
@@ -224,7 +226,7 @@ func (s *Session) sendIn(name string, m record.Message) error {
 // settleIn adds what an ack or nack covers to a transaction. What that has
 // settled in the same way before adds nothing. It returns the number of messages added.
 func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
-	err = s.in(name, func(t *transaction) error {
+	err = s.open.update(name, func(t *transaction) error {
 		sets := &t.acks
 		if nack {
 			sets = &t.nacks
@@ -279,27 +281,27 @@ func (s *Session) OnExpiry(f func()) { s.onExpiry = f }
 
 // expire rolls back a transaction that is open for too long. Its consumer has
 // forgotten it, so the messages go to others.
-func (s *Session) expire(t *transaction) {
-	s.open.Lock()
-	defer s.open.Unlock()
-	for _, x := range s.open.byName {
+func (o *openTransactions) expire(t *transaction) {
+	o.Lock()
+	defer o.Unlock()
+	for _, x := range o.byName {
 		if x == t {
-			t.refuse(s.b, fmt.Errorf("it was open for longer than %s", s.b.cfg.TransactionTimeout), false)
-			if s.onExpiry != nil {
-				s.onExpiry()
+			t.refuse(o.s.b, fmt.Errorf("it was open for longer than %s", o.s.b.cfg.TransactionTimeout), false)
+			if o.s.onExpiry != nil {
+				o.s.onExpiry()
 			}
 		}
 	}
 }
 
-func (s *Session) closeTransactions() {
-	s.open.Lock()
-	defer s.open.Unlock()
-	for _, t := range s.open.byName {
-		s.open.remove(s.b, t)
-		t.rollBack(s.b, false)
+func (o *openTransactions) abandonAll() {
+	o.Lock()
+	defer o.Unlock()
+	for _, t := range o.byName {
+		o.remove(t)
+		t.rollBack(o.s.b, false)
 	}
-	s.open.byName = nil
+	o.byName = nil
 }
 
 func countOf(sets []*acked) (n int) {

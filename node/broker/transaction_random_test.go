@@ -211,8 +211,8 @@ func (r *transfers) runCoordinator(rng *rand.Rand, b *broker.Broker, stop chan s
 		cancel()
 	}()
 	for ctx.Err() == nil {
-		if list := b.Prepared(); len(list) > 0 {
-			b.DecidePrepared(ctx, list[rng.IntN(len(list))].ID, rng.IntN(3) > 0) // it may fail, and is asked again
+		if list := b.Admin().Prepared(); len(list) > 0 {
+			b.Admin().DecidePrepared(ctx, list[rng.IntN(len(list))].ID, rng.IntN(3) > 0) // it may fail, and is asked again
 		}
 		select {
 		case <-stop:

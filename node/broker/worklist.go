@@ -9,6 +9,8 @@ type worklist[T any] struct {
 	wake chan struct{} // one token: there is something
 }
 
+func newWorklist[T any]() worklist[T] { return worklist[T]{wake: make(chan struct{}, 1)} }
+
 func (w *worklist[T]) add(more ...T) {
 	if len(more) == 0 {
 		return

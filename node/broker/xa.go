@@ -20,14 +20,20 @@ const preparedMax = 1000
 // headerLogin says in the log who has prepared a transaction.
 const headerLogin = "login"
 
-// prepared are the transactions that a coordinator has prepared and not decided: the first
-// half of a two-phase commit. Each is a message of the log's queue destination.Prepared,
-// whose body is the batch that its commit will propose. So it survives this
-// leadership and the client, and is replicated, moved and copied as all messages are.
-type prepared struct {
-	sync.Mutex
-	byID map[string]*preparation
+// An xaTable tracks the distributed transactions of a two-phase commit.
+//
+// A prepared transaction is stored as one message in the internal queue destination.Prepared. The
+// body is the batch that the commit will propose. The transaction therefore survives its client
+// and a failover, and is replicated, compacted and backed up like any message.
+type xaTable struct {
+	b        *Broker
+	branches sync.Map // maps each open branch to the *openTransactions that holds it
+
+	mu   sync.Mutex
+	byID map[string]*preparation // prepared and undecided; guarded by mu
 }
+
+func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*preparation{}} }
 
 // preparation is one of them. What it acknowledges stays in the queues, delivered to nobody,
 // until somebody decides.
@@ -64,19 +70,24 @@ func (x *preparation) acquire(ctx context.Context) bool {
 	return !x.over
 }
 
-// drop ends a transaction whose token the caller has.
-func (b *Broker) drop(x *preparation) {
-	b.prepared.Lock()
-	defer b.prepared.Unlock()
+// remove ends a transaction whose token the caller has.
+func (xa *xaTable) remove(x *preparation) {
+	xa.mu.Lock()
+	defer xa.mu.Unlock()
 	x.over = true
-	delete(b.prepared.byID, x.id)
+	delete(xa.byID, x.id)
 }
 
-// preparation returns a transaction of the session's login, nil if there is none.
-func (s *Session) preparation(id string) *preparation {
-	s.b.prepared.Lock()
-	defer s.b.prepared.Unlock()
-	if x := s.b.prepared.byID[id]; x != nil && x.login == s.login {
+// find returns the prepared transaction with the ID, or nil.
+func (xa *xaTable) find(id string) *preparation {
+	xa.mu.Lock()
+	defer xa.mu.Unlock()
+	return xa.byID[id]
+}
+
+// findOwned is like find, but ignores transactions that another login prepared.
+func (xa *xaTable) findOwned(login, id string) *preparation {
+	if x := xa.find(id); x != nil && x.login == login {
 		return x
 	}
 	return nil
@@ -84,11 +95,11 @@ func (s *Session) preparation(id string) *preparation {
 
 // IsPrepared says whether the session's login has prepared a transaction that was not
 // decided yet. What else is sent for that is to be ignored: the client repeats itself.
-func (s *Session) IsPrepared(id string) bool { return s.preparation(id) != nil }
+func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.login, id) != nil }
 
 // Prepared returns the transactions that the session's login has prepared, by id.
 func (s *Session) Prepared() (ids []string) {
-	for _, t := range s.b.Prepared() {
+	for _, t := range s.b.xa.list() {
 		if t.Login == s.login {
 			ids = append(ids, t.ID)
 		}
@@ -102,14 +113,14 @@ func (s *Session) Prepared() (ids []string) {
 // nothing in it: then it is over, and there is no receipt. Unlike Commit it does not wait for room in queues.
 // Errors: ErrTransaction, and the transaction is rolled back; ErrClosed.
 func (s *Session) Prepare(id, receipt string) (work bool, err error) {
-	if x := s.preparation(id); x != nil {
+	if x := s.b.xa.findOwned(s.login, id); x != nil {
 		if !x.acquire(s.ctx) { // its outcome is known now
 			return false, cmp.Or(s.ctx.Err(), fmt.Errorf("%w: %q could not be prepared", ErrTransaction, id))
 		}
 		x.turn <- struct{}{}
 		return true, s.added(Op{OpPrepare, receipt, true})
 	}
-	t, err := s.end(id)
+	t, err := s.open.take(id)
 	if err != nil {
 		return false, err
 	}
@@ -130,7 +141,7 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	}
 	var p *proposal
 	if err == nil {
-		p, err = s.prepare(id, t)
+		p, err = s.b.xa.prepare(s.login, id, t)
 	}
 	if err != nil {
 		unreserve(t.rooms)
@@ -141,7 +152,7 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 }
 
 // prepare returns the proposal that stores a transaction, and enters that into the table.
-func (s *Session) prepare(id string, t *transaction) (*proposal, error) {
+func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) {
 	lost := 0
 	for _, a := range t.acks {
 		a.d.change(func(q *queue.Queue) {
@@ -153,10 +164,10 @@ func (s *Session) prepare(id string, t *transaction) (*proposal, error) {
 	if lost > 0 {
 		return nil, fmt.Errorf("%d of the messages that it acknowledges are gone from their queues", lost)
 	}
-	x := newPreparation(id, s.login, s.b.cfg.Now().UnixMilli(), t)
-	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: s.login}}}
+	x := newPreparation(id, login, xa.b.cfg.Now().UnixMilli(), t)
+	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
 	if t.seal(); t.batch != nil {
-		m.Body = t.batch.Seal(0, 0, 0, s.b.cfg.Now(), t.batch.Prepare())
+		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.Prepare())
 		if err := x.count(m.Body); err != nil {
 			return nil, err
 		}
@@ -169,16 +180,16 @@ func (s *Session) prepare(id string, t *transaction) (*proposal, error) {
 	if err := p.check(record.Savepoint{}); err != nil {
 		return nil, err
 	}
-	if err := s.b.enter(x); err != nil {
+	if err := xa.enter(x); err != nil {
 		return nil, err
 	}
-	s.b.inTransaction.Add(int64(t.bytes - t.memory)) // what is in the log needs no memory
+	xa.b.inTransaction.Add(int64(t.bytes - t.memory)) // what is in the log needs no memory
 	t.batch, t.memory = nil, t.bytes
 	p.hold(endFunc(func(o Outcome) {
 		if o.End == Refused {
 			unreserve(t.rooms)
-			t.rollBack(s.b, true)
-			s.b.drop(x)
+			t.rollBack(xa.b, true)
+			xa.remove(x)
 		}
 		x.turn <- struct{}{}
 	}))
@@ -230,32 +241,32 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 	}
 }
 
-func (b *Broker) enter(x *preparation) error {
-	b.prepared.Lock()
-	defer b.prepared.Unlock()
+func (xa *xaTable) enter(x *preparation) error {
+	xa.mu.Lock()
+	defer xa.mu.Unlock()
 	switch {
-	case b.prepared.byID[x.id] != nil:
+	case xa.byID[x.id] != nil:
 		return fmt.Errorf("another one has the id %q", x.id)
-	case len(b.prepared.byID) >= preparedMax && !x.inherited:
+	case len(xa.byID) >= preparedMax && !x.inherited:
 		return fmt.Errorf("%d transactions are prepared and not decided, which is the limit; their coordinators must end them, or an operator", preparedMax)
 	}
-	b.prepared.byID[x.id] = x
+	xa.byID[x.id] = x
 	return nil
 }
 
 // stored tells that a prepared transaction is in the index. e may be nil.
-func (b *Broker) stored(entry Entry, e *record.Enqueue) {
+func (xa *xaTable) stored(entry Entry, e *record.Enqueue) {
 	if e == nil {
-		found, _, err := b.read(destination.Prepared, entry.Sequence, entry.Position)
+		found, _, err := xa.b.store.read(destination.Prepared, entry.Sequence, entry.Position)
 		if err != nil {
-			b.fail(fmt.Errorf("read a prepared transaction: %w", err))
+			xa.b.fail(fmt.Errorf("read a prepared transaction: %w", err))
 			return
 		}
 		e = &found
 	}
-	b.prepared.Lock()
-	defer b.prepared.Unlock()
-	if x := b.prepared.byID[e.Message.ID]; x != nil && x.entry.Sequence == 0 {
+	xa.mu.Lock()
+	defer xa.mu.Unlock()
+	if x := xa.byID[e.Message.ID]; x != nil && x.entry.Sequence == 0 {
 		x.entry = entry
 		close(x.known)
 	}
@@ -268,50 +279,36 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	p, err := s.b.decide(s.ctx, s.preparation(id), id, commit)
+	p, err := s.b.xa.decide(s.ctx, s.b.xa.findOwned(s.login, id), id, commit)
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err)
 	}
 	return s.propose(p, []Op{{OpDecide, receipt, false}})
 }
 
-// DecidePrepared is Decide for an operator, whoever has prepared the transaction: its
-// coordinator is lost. It returns when the outcome is known. Errors: ErrTransaction,
-// those of a Proposer, of ctx, ErrClosed.
-func (b *Broker) DecidePrepared(ctx context.Context, id string, commit bool) error {
-	b.prepared.Lock()
-	x := b.prepared.byID[id]
-	b.prepared.Unlock()
-	p, err := b.decide(ctx, x, id, commit)
-	if err != nil {
-		return err
-	}
-	return b.proposeAndWait(ctx, p).Err()
-}
-
 // decide returns the proposal that ends a prepared transaction. If that is refused it
 // is as before.
-func (b *Broker) decide(ctx context.Context, x *preparation, id string, commit bool) (*proposal, error) {
+func (xa *xaTable) decide(ctx context.Context, x *preparation, id string, commit bool) (*proposal, error) {
 	unknown := fmt.Errorf("%w: no transaction %q is prepared", ErrTransaction, id)
 	if x == nil || !x.acquire(ctx) {
 		return nil, cmp.Or(ctx.Err(), unknown)
 	}
-	p, err := b.decision(ctx, x, commit)
+	p, err := xa.decision(ctx, x, commit)
 	if err != nil {
 		x.turn <- struct{}{}
 		return nil, err
 	}
 	p.hold(endFunc(func(o Outcome) {
 		if o.Stored() {
-			b.drop(x)
-			b.decided(x, commit, o.End == Committed)
+			xa.remove(x)
+			xa.decided(x, commit, o.End == Committed)
 		}
 		x.turn <- struct{}{}
 	}))
 	return p, nil
 }
 
-func (b *Broker) decision(ctx context.Context, x *preparation, commit bool) (*proposal, error) {
+func (xa *xaTable) decision(ctx context.Context, x *preparation, commit bool) (*proposal, error) {
 	select {
 	case <-x.known:
 	case <-ctx.Done():
@@ -322,7 +319,7 @@ func (b *Broker) decision(ctx context.Context, x *preparation, commit bool) (*pr
 	if !commit {
 		return p, nil
 	}
-	e, gone, err := b.read(destination.Prepared, x.entry.Sequence, x.entry.Position)
+	e, gone, err := xa.b.store.read(destination.Prepared, x.entry.Sequence, x.entry.Position)
 	if err != nil {
 		return nil, err
 	}
@@ -336,7 +333,7 @@ func (b *Broker) decision(ctx context.Context, x *preparation, commit bool) (*pr
 		switch r := r.(type) {
 		case record.Enqueue:
 			if name, _ := destination.SplitLevel(r.Queue); x.inherited && destination.Consumable(name) { // else it has its room
-				b.admitAnyway(p, name, &r.Message)
+				xa.b.admitAnyway(p, name, &r.Message)
 			}
 			p.add(record.TypeEnqueue, r.AppendTo, 0)
 		case record.Ack:
@@ -348,16 +345,16 @@ func (b *Broker) decision(ctx context.Context, x *preparation, commit bool) (*pr
 
 // decided settles what a transaction had in memory. What it acknowledged in queues of
 // the log goes when the applier tells of it.
-func (b *Broker) decided(x *preparation, commit, certain bool) {
+func (xa *xaTable) decided(x *preparation, commit, certain bool) {
 	if !commit {
 		unreserve(x.rooms)
-		x.rollBack(b, true)
+		x.rollBack(xa.b, true)
 		return
 	}
 	if certain {
-		b.hand(x.published)
+		xa.b.hand(x.published)
 	} else {
-		b.returnRoom(x.published)
+		xa.b.returnRoom(x.published)
 	}
 	for _, a := range x.transaction.acks {
 		if a.d.inMemory {
@@ -368,107 +365,21 @@ func (b *Broker) decided(x *preparation, commit, certain bool) {
 		}
 	}
 	for _, a := range x.nacks {
-		a.d.change(func(q *queue.Queue) { q.RequeueHeld(x.number, a.list, b.cfg.Now()) })
+		a.d.change(func(q *queue.Queue) { q.RequeueHeld(x.number, a.list, xa.b.cfg.Now()) })
 	}
-	b.inTransaction.Add(int64(-x.memory))
+	xa.b.inTransaction.Add(int64(-x.memory))
 }
 
-// Prepared returns the transactions that are prepared and not decided, the oldest first.
-func (b *Broker) Prepared() []adminapi.Transaction {
-	b.prepared.Lock()
-	defer b.prepared.Unlock()
-	list := make([]adminapi.Transaction, 0, len(b.prepared.byID))
-	for x := range maps.Values(b.prepared.byID) {
+// list returns the transactions that are prepared and not decided, the oldest first.
+func (xa *xaTable) list() []adminapi.Transaction {
+	xa.mu.Lock()
+	defer xa.mu.Unlock()
+	list := make([]adminapi.Transaction, 0, len(xa.byID))
+	for x := range maps.Values(xa.byID) {
 		list = append(list, adminapi.Transaction{ID: x.id, Login: x.login, Prepared: x.since, Sends: x.sends, Acks: x.acks})
 	}
 	slices.SortFunc(list, func(x, y adminapi.Transaction) int {
 		return cmp.Or(cmp.Compare(x.Prepared, y.Prepared), cmp.Compare(x.ID, y.ID))
 	})
 	return list
-}
-
-// loadPrepared takes over what was prepared under earlier leaders, when the queues are
-// loaded and nobody is there yet. One that cannot be read is listed, so that an operator
-// can roll it back; what it acknowledged is delivered again.
-func (b *Broker) loadPrepared() error {
-	info, _ := b.cfg.Index.Queue(destination.Prepared)
-	if info.Depth == 0 {
-		return nil
-	}
-	for from := info.FirstSequence; ; {
-		list, err := b.cfg.Index.Scan(destination.Prepared, from, operateRecords)
-		if err != nil || len(list) == 0 {
-			return err
-		}
-		for _, entry := range list {
-			from = entry.Sequence + 1
-			e, gone, err := b.read(destination.Prepared, entry.Sequence, entry.Position)
-			if err != nil {
-				return err
-			}
-			if gone {
-				continue
-			}
-			if err := b.inherit(entry, &e.Message); err != nil {
-				b.cfg.Logger.Error("a prepared transaction cannot be read; roll it back", "id", e.Message.ID, "error", err)
-			}
-		}
-	}
-}
-
-func (b *Broker) inherit(entry Entry, m *record.Message) error {
-	t := &transaction{proposal: &proposal{}, number: b.lastTransaction.Add(1)}
-	x := newPreparation(m.ID, "", m.Timestamp, t)
-	if len(m.Headers) > 0 {
-		x.login = m.Headers[0].Value
-	}
-	x.inherited, x.entry = true, entry
-	close(x.known)
-	x.turn <- struct{}{}
-	if err := b.enter(x); err != nil {
-		return err
-	}
-	if err := x.count(m.Body); err != nil {
-		return err
-	}
-	for r := range recordsOf(m.Body) {
-		ack, is := r.(record.Ack)
-		if !is {
-			continue
-		}
-		slices.Sort(ack.Sequences) // they are in the order of the acks
-		found, err := b.alive(ack.Queue, ack.Sequences)
-		if err != nil {
-			return err
-		}
-		name, priority := destination.SplitLevel(ack.Queue)
-		if d := b.find(name); d != nil {
-			for _, e := range found {
-				t.acks = byLevel(t.acks, d, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
-			}
-		}
-	}
-	return nil
-}
-
-// alive returns those messages of a name of the log that the index has. seqs rises.
-func (b *Broker) alive(name string, seqs []record.Sequence) (found []Entry, err error) {
-	for len(seqs) > 0 {
-		list, err := b.cfg.Index.Scan(name, seqs[0], min(len(seqs), operateRecords))
-		if err != nil {
-			return nil, fmt.Errorf("read the index of %q: %w", name, err)
-		}
-		if len(list) == 0 {
-			break
-		}
-		for _, e := range list {
-			for len(seqs) > 0 && seqs[0] < e.Sequence {
-				seqs = seqs[1:]
-			}
-			if len(seqs) > 0 && seqs[0] == e.Sequence {
-				found, seqs = append(found, e), seqs[1:]
-			}
-		}
-	}
-	return found, nil
 }

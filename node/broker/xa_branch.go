@@ -9,7 +9,7 @@ type branch struct{ login, name string }
 // one of them has it open. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Join(name, receipt string) error {
 	if !s.IsOpen(name) {
-		if err := s.begin(name, true); err != nil {
+		if err := s.open.begin(name, true); err != nil {
 			return err
 		}
 	}
@@ -18,17 +18,17 @@ func (s *Session) Join(name, receipt string) error {
 
 // IsOpen says whether the session can work in a transaction, and end it.
 func (s *Session) IsOpen(name string) bool {
-	table, t := s.lockTransaction(name)
+	table, t := s.open.lockOwner(name)
 	table.Unlock()
 	return t != nil
 }
 
-// lockTransaction returns an open transaction, nil if there is none, and its table, which the
+// lockOwner returns an open transaction, nil if there is none, and its table, which the
 // caller unlocks.
-func (s *Session) lockTransaction(name string) (*openTransactions, *transaction) {
-	table := &s.open
+func (o *openTransactions) lockOwner(name string) (*openTransactions, *transaction) {
+	table := o
 	if table.Lock(); table.byName[name] == nil {
-		if other, is := s.b.branches.Load(branch{s.login, name}); is {
+		if other, is := o.s.b.xa.branches.Load(branch{o.s.login, name}); is {
 			table.Unlock()
 			table = other.(*openTransactions)
 			table.Lock()
@@ -38,8 +38,8 @@ func (s *Session) lockTransaction(name string) (*openTransactions, *transaction)
 }
 
 // remove takes a transaction out of a table that is locked.
-func (o *openTransactions) remove(b *Broker, t *transaction) {
+func (o *openTransactions) remove(t *transaction) {
 	delete(o.byName, t.branch.name)
-	b.branches.CompareAndDelete(t.branch, o)
+	o.s.b.xa.branches.CompareAndDelete(t.branch, o)
 	t.timer.Stop()
 }

@@ -64,7 +64,7 @@ func TestPreparedTransactions(t *testing.T) {
 			if x.gone {
 				require.Equal(t, []string{"2"}, contents(t, b, log, "in", 1), "nobody gets what it has acknowledged")
 			}
-			list := b.Prepared()
+			list := b.Admin().Prepared()
 			require.Len(t, list, 1)
 			require.Equal(t, []any{"x:1", 1, 1}, []any{list[0].ID, list[0].Sends, list[0].Acks})
 			d := attach(t, b)
@@ -73,7 +73,7 @@ func TestPreparedTransactions(t *testing.T) {
 			require.NoError(t, d.sess.Decide("x:1", x.commit, "r"))
 			require.NoError(t, d.sess.Drain())
 			require.ErrorIs(t, d.sess.Decide("x:1", x.commit, ""), broker.ErrTransaction)
-			require.Empty(t, b.Prepared())
+			require.Empty(t, b.Admin().Prepared())
 			require.Zero(t, log.Depth(destination.Prepared))
 			if !x.gone { // it still has both
 				require.NoError(t, c.sess.Close(false))
@@ -143,7 +143,7 @@ func TestPreparedByOthers(t *testing.T) {
 		d.sess.Authorize("bob", "", nil)
 		require.Empty(t, d.sess.Prepared())
 		require.ErrorIs(t, d.sess.Decide("x", true, ""), broker.ErrTransaction)
-		require.Equal(t, "ann", b.Prepared()[0].Login)
+		require.Equal(t, "ann", b.Admin().Prepared()[0].Login)
 	}
 }
 
@@ -161,10 +161,10 @@ func TestPreparedThatCannotBeRead(t *testing.T) {
 	b.Close()
 	b = log.Broker(t)
 	require.Equal(t, []string{"1"}, contents(t, b, log, "in", 0))
-	require.Len(t, b.Prepared(), 3)
-	require.ErrorContains(t, b.DecidePrepared(t.Context(), "garbage", true), "can only be rolled back")
-	require.NoError(t, b.DecidePrepared(t.Context(), "garbage", false))
-	require.NoError(t, b.DecidePrepared(t.Context(), "empty", true))
+	require.Len(t, b.Admin().Prepared(), 3)
+	require.ErrorContains(t, b.Admin().DecidePrepared(t.Context(), "garbage", true), "can only be rolled back")
+	require.NoError(t, b.Admin().DecidePrepared(t.Context(), "garbage", false))
+	require.NoError(t, b.Admin().DecidePrepared(t.Context(), "empty", true))
 }
 
 func TestPreparedHaveALimit(t *testing.T) {

@@ -262,7 +262,7 @@ func TestRedeliveredFlagCostsNoAttempt(t *testing.T) {
 			f.send(queue("old"), "1")
 			co := f.consume(queue("old"), nil)
 			co.leave(co.want("1")[0].Message.MessageID.BrokerSequenceID)
-			_, err := f.broker.Move(f.t.Context(), "old", "q", nil, nil)
+			_, err := f.broker.Admin().Move(f.t.Context(), "old", "q", nil, nil)
 			require.NoError(f.t, err)
 		},
 		"prefetched by a lost connection": func(f *failoverClient) {

@@ -192,15 +192,15 @@ func (x *extremes) operate(b *broker.Broker) {
 	case 0:
 		m := record.Message{Priority: uint8(x.rng.IntN(10)), Body: []byte("x"), DedupID: x.text(256)}
 		m.Deadline, m.Headers = max(x.number(), 0), []record.HeaderField{{Name: x.text(record.MaxStringSize), Value: x.text(record.MaxStringSize)}}
-		b.Publish(ctx, queue, m)
+		b.Admin().Publish(ctx, queue, m)
 	case 1:
-		b.Purge(ctx, queue, nil)
+		b.Admin().Purge(ctx, queue, nil)
 	case 2:
-		b.Move(ctx, queue, pickOne(x.rng, "", "a", "c"), nil, nil)
+		b.Admin().Move(ctx, queue, pickOne(x.rng, "", "a", "c"), nil, nil)
 	case 3:
-		b.DeleteQueue(ctx, queue)
+		b.Admin().DeleteQueue(ctx, queue)
 	case 4:
-		b.RemoveDurable(ctx, "c", x.text(destination.IdentityMax))
+		b.Admin().RemoveDurable(ctx, "c", x.text(destination.IdentityMax))
 	}
 }
 

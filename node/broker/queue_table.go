@@ -1,0 +1,130 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+)
+
+// A queueTable holds the dispatchers of all persistent queues.
+type queueTable struct {
+	b *Broker
+
+	sync.RWMutex
+	byName   map[string]*dispatcher
+	names    destination.Tree[*dispatcher] // excludes internal queues
+	patterns destination.Tree[*composite]  // wildcard subscriptions, which also get new queues
+}
+
+func (t *queueTable) find(name string) *dispatcher {
+	t.RLock()
+	defer t.RUnlock()
+	return t.byName[name]
+}
+
+func (t *queueTable) findOrAdd(name string) *dispatcher {
+	if d := t.find(name); d != nil {
+		return d
+	}
+	t.Lock()
+	defer t.Unlock()
+	return t.addLocked(name)
+}
+
+// findOrOutline is find for a message that may yet be refused: a queue that is
+// not in the table is not added, and counts as dropped from it.
+func (t *queueTable) findOrOutline(name string) *dispatcher {
+	d := t.find(name)
+	if d == nil {
+		d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
+		d.dropped = true
+	}
+	return d
+}
+
+// addLocked is findOrAdd for a caller that holds Broker.queues.
+func (t *queueTable) addLocked(name string) *dispatcher {
+	d := t.byName[name]
+	if d != nil {
+		return d
+	}
+	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
+	t.byName[name] = d
+	if _, abandoned := t.b.durables.findByQueue(name); abandoned {
+		t.b.durables.purge(name)
+	}
+	if !destination.Internal(name) {
+		t.names.Add(name, d)
+		for n := range t.patterns.StandingFor(name) {
+			n.add(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, place{filters: true}})
+		}
+	}
+	return d
+}
+
+// forgetUnused drops a queue for which there is no reason any more.
+func (t *queueTable) forgetUnused(d *dispatcher) {
+	d.mu.Lock()
+	unused := !d.inMemory && d.unused()
+	d.mu.Unlock()
+	if unused {
+		t.forget(d)
+	}
+}
+
+// forget drops a queue that never had a message and has no consumers any more.
+func (t *queueTable) forget(d *dispatcher) {
+	t.Lock()
+	defer t.Unlock()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.dropped || !d.unused() {
+		return
+	}
+	d.dropped = true
+	for _, c := range slices.Clone(d.queue.Consumers()) { // parts for patterns
+		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
+		t.b.subscriptions.Add(-1)
+		c.Data.(*part).of.removed(d)
+	}
+	delete(t.byName, d.name)
+	t.names.Remove(d.name, d)
+}
+
+func (t *queueTable) sorted() []*dispatcher {
+	t.RLock()
+	defer t.RUnlock()
+	all := make([]*dispatcher, 0, len(t.byName))
+	for _, d := range t.byName {
+		all = append(all, d)
+	}
+	slices.SortFunc(all, func(x, y *dispatcher) int { return strings.Compare(x.name, y.name) })
+	return all
+}
+
+// checkConsumerLimit refuses a consumer of more queues than are left. Those that
+// come later are not counted here: each has a sender or a consumer of its own.
+func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
+	n, most := int(t.b.subscriptions.Load()), t.b.cfg.Consumers
+	t.RLock()
+	defer t.RUnlock()
+	for _, d := range from {
+		if d.Kind != destination.Queue || !d.Pattern {
+			n++
+			continue
+		}
+		for range t.names.Matching(d.Name) {
+			if n++; n > most {
+				break
+			}
+		}
+	}
+	if n > most {
+		return fmt.Errorf("%w: there would be %d consumers, of which %d is the limit", ErrDestination, n, most)
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/store/record"
+)
+
+// A storeReader reads queues from the index and messages from the log.
+type storeReader struct {
+	index    Index
+	messages Messages
+}
+
+// indexLevel is one level of a queue as the index has it.
+type indexLevel struct {
+	QueueInfo
+	priority uint8
+}
+
+// read reads a message of a queue of the log. It is gone if an ack that was in
+// doubt has been committed after all, and its place in the log reused. If it
+// was moved it is read from where the index has it now.
+func (st *storeReader) read(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
+	for {
+		e, err = st.messages.Enqueued(at)
+		if err == nil && e.Queue != name {
+			err = fmt.Errorf("broker: the message belongs to queue %q, not %q", e.Queue, name)
+		}
+		if err == nil {
+			return e, false, nil
+		}
+		err = fmt.Errorf("read message %d at position %d: %w", seq, at, err)
+		found, errScan := st.index.Scan(name, seq, 1)
+		if errScan != nil {
+			return e, false, errors.Join(err, errScan)
+		}
+		if len(found) == 0 || found[0].Sequence != seq {
+			return e, true, nil
+		}
+		if found[0].Position == at {
+			return e, false, err
+		}
+		at = found[0].Position
+	}
+}
+
+// indexLevels returns the levels of a queue that the index has, in the order of
+// delivery. ErrNoQueue if there are none.
+func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error) {
+	if base, _ := destination.SplitLevel(name); base != name {
+		return nil, fmt.Errorf("%w: %q is the part of a queue", ErrNoQueue, name)
+	}
+	if !destination.Consumable(name) {
+		return nil, fmt.Errorf("%w: %q is none that clients can use", ErrNoQueue, name)
+	}
+	for p := 9; p >= 0; p-- {
+		if info, ok := st.index.Queue(destination.Level(name, uint8(p))); ok {
+			levels = append(levels, indexLevel{info, uint8(p)})
+		}
+	}
+	if len(levels) == 0 {
+		return nil, fmt.Errorf("%w: %q", ErrNoQueue, name)
+	}
+	return levels, nil
+}
+
+// alive returns those messages of a name of the log that the index has. seqs rises.
+func (st *storeReader) alive(name string, seqs []record.Sequence) (found []Entry, err error) {
+	for len(seqs) > 0 {
+		list, err := st.index.Scan(name, seqs[0], min(len(seqs), operateRecords))
+		if err != nil {
+			return nil, fmt.Errorf("read the index of %q: %w", name, err)
+		}
+		if len(list) == 0 {
+			break
+		}
+		for _, e := range list {
+			for len(seqs) > 0 && seqs[0] < e.Sequence {
+				seqs = seqs[1:]
+			}
+			if len(seqs) > 0 && seqs[0] == e.Sequence {
+				found, seqs = append(found, e), seqs[1:]
+			}
+		}
+	}
+	return found, nil
+}
+
+func (st *storeReader) isPaused(name string) bool {
+	_, is := slices.BinarySearch(st.index.Paused(), name)
+	return is
+}
+
+// appendMatches appends the matches among the first lateMax messages of a priority level.
+func (st *storeReader) appendMatches(found []storedMessage, queue string, l indexLevel, match func(string, *record.Message) bool) ([]storedMessage, error) {
+	list, err := st.index.Scan(destination.Level(queue, l.priority), l.FirstSequence, lateMax)
+	if err != nil {
+		return nil, fmt.Errorf("read queue %q: %w", queue, err)
+	}
+	for _, e := range list {
+		m, gone, err := st.read(l.Name, e.Sequence, e.Position)
+		if err != nil {
+			return nil, err
+		}
+		if !gone && match(queue, &m.Message) {
+			found = append(found, storedMessage{e, queue, l.priority})
+		}
+	}
+	return found, nil
+}

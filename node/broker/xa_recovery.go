@@ -1,0 +1,73 @@
+package broker
+
+import (
+	"slices"
+
+	"baton/node/broker/destination"
+	"baton/node/broker/queue"
+	"baton/store/record"
+)
+
+// recoverAll takes over what was prepared under earlier leaders, when the queues are
+// loaded and nobody is there yet. One that cannot be read is listed, so that an operator
+// can roll it back; what it acknowledged is delivered again.
+func (xa *xaTable) recoverAll() error {
+	info, _ := xa.b.cfg.Index.Queue(destination.Prepared)
+	if info.Depth == 0 {
+		return nil
+	}
+	for from := info.FirstSequence; ; {
+		list, err := xa.b.cfg.Index.Scan(destination.Prepared, from, operateRecords)
+		if err != nil || len(list) == 0 {
+			return err
+		}
+		for _, entry := range list {
+			from = entry.Sequence + 1
+			e, gone, err := xa.b.store.read(destination.Prepared, entry.Sequence, entry.Position)
+			if err != nil {
+				return err
+			}
+			if gone {
+				continue
+			}
+			if err := xa.inherit(entry, &e.Message); err != nil {
+				xa.b.cfg.Logger.Error("a prepared transaction cannot be read; roll it back", "id", e.Message.ID, "error", err)
+			}
+		}
+	}
+}
+
+func (xa *xaTable) inherit(entry Entry, m *record.Message) error {
+	t := &transaction{proposal: &proposal{}, number: xa.b.lastTransaction.Add(1)}
+	x := newPreparation(m.ID, "", m.Timestamp, t)
+	if len(m.Headers) > 0 {
+		x.login = m.Headers[0].Value
+	}
+	x.inherited, x.entry = true, entry
+	close(x.known)
+	x.turn <- struct{}{}
+	if err := xa.enter(x); err != nil {
+		return err
+	}
+	if err := x.count(m.Body); err != nil {
+		return err
+	}
+	for r := range recordsOf(m.Body) {
+		ack, is := r.(record.Ack)
+		if !is {
+			continue
+		}
+		slices.Sort(ack.Sequences) // they are in the order of the acks
+		found, err := xa.b.store.alive(ack.Queue, ack.Sequences)
+		if err != nil {
+			return err
+		}
+		name, priority := destination.SplitLevel(ack.Queue)
+		if d := xa.b.queues.find(name); d != nil {
+			for _, e := range found {
+				t.acks = byLevel(t.acks, d, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
+			}
+		}
+	}
+	return nil
+}
