@@ -131,8 +131,28 @@ var layers = []layer{
 	{dir: "cmd", may: []string{""}},
 }
 
+// modulePath returns the module path that go.mod declares.
+func modulePath(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile("../go.mod")
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := regexp.MustCompile(`(?m)^module\s+"?([^\s"]+)`).FindSubmatch(text)
+	if m == nil {
+		t.Fatal("go.mod has no module line")
+	}
+	return string(m[1])
+}
+
 func TestImportLayers(t *testing.T) {
 	_, files := load(t)
+	prefix, checked := modulePath(t)+"/", 0
+	defer func() {
+		if checked == 0 {
+			t.Errorf("no import starts with %q, so no rule was checked", prefix)
+		}
+	}()
 	for _, f := range files {
 		i := slices.IndexFunc(layers, func(l layer) bool { return below(f.dir, l.dir) })
 		if i < 0 {
@@ -144,13 +164,14 @@ func TestImportLayers(t *testing.T) {
 			if strings.HasPrefix(p, "github.com/charmbracelet/bubbletea") && !below(f.dir, "tui") {
 				t.Errorf("%s imports bubbletea, which belongs to tui alone", f.name)
 			}
-			own, ok := strings.CutPrefix(p, "baton/")
+			own, ok := strings.CutPrefix(p, prefix)
 			if !ok || own == f.dir || f.test && strings.Contains(own+"/", "test/") {
 				continue // test support packages may be used by tests everywhere
 			}
+			checked++
 			fits := func(d string) bool { return d == "" || below(own, d) }
 			if !slices.ContainsFunc(layers[i].may, fits) || slices.ContainsFunc(layers[i].maynot, fits) {
-				t.Errorf("%s imports baton/%s; %s may import only %v", f.name, own, layers[i].dir, layers[i].may)
+				t.Errorf("%s imports %s; %s may import only %v", f.name, own, layers[i].dir, layers[i].may)
 			}
 		}
 	}

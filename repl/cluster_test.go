@@ -276,7 +276,7 @@ func sameLogs(t testing.TB, nodes ...*node) {
 // must be called first, so that its cleanup runs last.
 func checkGoroutines(t testing.TB) {
 	t.Cleanup(func() {
-		eventually(t, func() bool { return !strings.Contains(stacks(), "baton/repl.") },
+		eventually(t, func() bool { return !strings.Contains(stacks(), "/repl.") },
 			"goroutines gone:\n%s", stacks())
 	})
 }
@@ -286,7 +286,7 @@ func stacks() string {
 	all := string(buf[:runtime.Stack(buf, true)])
 	var ours []string
 	for g := range strings.SplitSeq(all, "\n\n") {
-		if strings.Contains(g, "baton/repl.") && !strings.Contains(g, "stacks(") {
+		if strings.Contains(g, "/repl.") && !strings.Contains(g, "stacks(") {
 			ours = append(ours, g)
 		}
 	}

@@ -258,7 +258,7 @@ func goroutines() (n int) {
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]
 	for g := range strings.SplitSeq(string(stacks), "\n\n") {
-		if strings.Contains(g, "baton/node/protocol/connector.(*Conn)") || strings.Contains(g, "baton/node/broker.(*") {
+		if strings.Contains(g, "/node/protocol/connector.(*Conn)") || strings.Contains(g, "/node/broker.(*") {
 			n++
 		}
 	}
