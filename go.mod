@@ -14,6 +14,8 @@ require (
 	github.com/creack/pty v1.1.24
 	github.com/dustin/go-humanize v1.1.0
 	github.com/go-stomp/stomp/v3 v3.1.3
+	// zkclient/link.go and zkclient/watches.go depend on internals of this exact version.
+	// Read zkclient/DESIGN.md before you upgrade it.
 	github.com/go-zookeeper/zk v1.0.4
 	github.com/google/renameio/v2 v2.0.2
 	github.com/prometheus/client_golang v1.25.0

@@ -21,12 +21,8 @@ import (
 	"baton/demo/cluster/clustertest"
 )
 
-// lessons are those that a test takes: a few, or all of the book with
-// BATON_LESSONS=all.
+// lessons returns the names of all lessons.
 func lessons(t *testing.T) []string {
-	if os.Getenv("BATON_LESSONS") != "all" {
-		return []string{"failover", "sync-local", "power-mem"}
-	}
 	o := baton(t, "", "demo", "--list-lessons")
 	require.Zero(t, o.code)
 	var out []string
