@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 
 	"baton/demo/corruption"
+	"baton/demo/diskfault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
@@ -33,7 +34,7 @@ type member struct {
 
 	mu    sync.Mutex // guards the rest
 	last  NodeStatus
-	drill Drill // what its disk drill reads
+	drill diskfault.Faults // what its disk drill reads
 }
 
 // link names a direction of dialling between two nodes.

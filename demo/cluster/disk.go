@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"baton/demo/diskfault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
 )
@@ -18,19 +19,11 @@ import (
 // ErrNoDrill says that the disks are used directly here.
 var ErrNoDrill = errors.New("cluster: the disks are used directly here; nothing can be done to them")
 
-// Drill is what a node reads of how bad its disk is, in the file of --disk-drill.
-type Drill struct {
-	Full        bool   `json:"full,omitempty"`          // writes fail: no space is left
-	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs do not return
-	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // every sync takes so much longer
-	PowerLoss   string `json:"power_loss,omitempty"`    // when another text stands here than at the start, the power is lost
-}
-
 func (c *Cluster) drillFile(name string) string { return filepath.Join(c.dir, name+".drill") }
 
 // onDisk makes the disk of a node worse, or of all if name is "". Whether a
 // leader hands over because of it is its own choice.
-func onDisk(change func(*Drill)) deed {
+func onDisk(change func(*diskfault.Faults)) deed {
 	return func(_ context.Context, c *Cluster, v Verb, name string) error {
 		if name == "" {
 			c.note(v, name, v.Name+" of all nodes", "")
@@ -46,7 +39,7 @@ func onDisk(change func(*Drill)) deed {
 }
 
 // setDrill changes what a node reads. It looks every few milliseconds.
-func (c *Cluster) setDrill(m *member, change func(*Drill)) error {
+func (c *Cluster) setDrill(m *member, change func(*diskfault.Faults)) error {
 	if c.cfg.Direct {
 		return ErrNoDrill
 	}
@@ -68,7 +61,7 @@ func (c *Cluster) setDrill(m *member, change func(*Drill)) error {
 func (c *Cluster) mendDisk(m *member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.drill = Drill{}
+	m.drill = diskfault.Faults{}
 	if err := os.Remove(c.drillFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("mend the disk of %s: %w", m.name, err)
 	}
@@ -99,7 +92,7 @@ func powerLoss(ctx context.Context, c *Cluster, v Verb, name string) error {
 	c.note(v, name, text, node)
 	now := time.Now().Format(time.RFC3339Nano)
 	return together(hit, func(m *member) error {
-		return m.proc.ExpectExit(powerWait, func() error { return c.setDrill(m, func(d *Drill) { d.PowerLoss = now }) })
+		return m.proc.ExpectExit(powerWait, func() error { return c.setDrill(m, func(d *diskfault.Faults) { d.PowerLoss = now }) })
 	})
 }
 

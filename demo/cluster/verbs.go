@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"baton/demo/diskfault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
@@ -148,13 +149,13 @@ func Verbs() []Verb {
 			do:   onLinks(ofClients, narrow)},
 		{Name: "fill-disk", Key: "d", Label: "fill disk", Help: "its writes fail: no space is left", Reach: ReachNode, Asks: true, Undo: "heal",
 			Note: "A leader that cannot write hands leadership over or waits for room; a follower falls behind. Nothing that was receipted is touched.",
-			do:   onDisk(func(d *Drill) { d.Full = true })},
+			do:   onDisk(func(d *diskfault.Faults) { d.Full = true })},
 		{Name: "slow-disk", Key: "f", Label: "slow disk", Help: "every sync takes 200 ms longer", Reach: ReachNode, Asks: true, Undo: "heal", OrAll: true,
 			Note: "A receipt waits for the fastest quorum of disks: one slow disk of three costs little.",
-			do:   onDisk(func(d *Drill) { d.SyncDelayMS = SyncDelay.Milliseconds() })},
+			do:   onDisk(func(d *diskfault.Faults) { d.SyncDelayMS = SyncDelay.Milliseconds() })},
 		{Name: "hang-disk", Key: "H", Label: "hang disk", Help: "its writes do not return", Reach: ReachNode, Asks: true, Undo: "heal",
 			Note: "A leader that cannot write commits nothing: it lets its clients go, and another node serves. A follower falls behind.",
-			do:   onDisk(func(d *Drill) { d.Hangs = true })},
+			do:   onDisk(func(d *diskfault.Faults) { d.Hangs = true })},
 		{Name: "ignore-log", Key: "L", Label: "ignore its log", Help: "nobody reads what it logs, until it is healed", Reach: ReachNode, Asks: true, Undo: "heal",
 			Note: "It drops the lines that find no room, and goes on.",
 			do:   onProcess((*supervisor.Process).IgnoreOutput)},

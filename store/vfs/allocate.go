@@ -5,13 +5,13 @@ package vfs
 // there are, also with an error. To a Hook it is a write.
 func Allocate(f File, off, n int64) (int64, error) {
 	if a, can := f.(allocator); can {
-		return a.allocate(off, n)
+		return a.Allocate(off, n)
 	}
 	return writeZeros(f, off, n)
 }
 
 type allocator interface {
-	allocate(off, n int64) (int64, error)
+	Allocate(off, n int64) (int64, error)
 }
 
 func writeZeros(f File, off, n int64) (int64, error) {

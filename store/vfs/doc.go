@@ -1,7 +1,7 @@
 // Package vfs is the only door between the store and a disk. FS and File are
-// the few operations the store needs; OS does them on the real disk. Hook, Watch
-// and Losable stand in front of it: Hook asks a function before each call, Watch
-// knows which calls have not returned, Losable plays a power loss to its end.
+// the few operations the store needs; OS does them on the real disk. Hook and Watch
+// wrap an FS: Hook calls a function before each operation, and Watch tracks the
+// operations in progress.
 // Package vfstest has more, for tests.
 //
 // What the store may assume of any FS, and what it may not:

@@ -18,7 +18,7 @@ func TestFaults(t *testing.T) {
 		fsys := vfstest.NewFaults(vfstest.NewMem())
 		f, err := fsys.Create("/x")
 		require.NoError(t, err)
-		write(t, f, 0, "abcdef")
+		vfstest.Write(t, f, 0, "abcdef")
 		fsys.Set(rules...)
 		return fsys, f
 	}
@@ -43,14 +43,14 @@ func TestFaults(t *testing.T) {
 			require.Equal(t, errDisk, err, "call %d", i)
 		}
 		fsys.Set()
-		require.Equal(t, "abcdef", content(t, fsys, "/x"), "nothing was done")
+		require.Equal(t, "abcdef", vfstest.Content(t, fsys, "/x"), "nothing was done")
 	})
 	t.Run("short write", func(t *testing.T) {
 		fsys, f := begin(t, vfstest.Rule{Match: isWrite, Err: vfs.ErrFull, Short: 2})
 		n, err := f.WriteAt([]byte("XYZ"), 1)
 		require.True(t, vfs.IsFull(err))
 		require.Equal(t, 2, n)
-		require.Equal(t, "aXYdef", content(t, fsys, "/x"))
+		require.Equal(t, "aXYdef", vfstest.Content(t, fsys, "/x"))
 	})
 	t.Run("bit flipped in a write", func(t *testing.T) {
 		fsys, f := begin(t, vfstest.Rule{Match: isWrite, Flip: true, Bit: 8 + 5})
@@ -58,7 +58,7 @@ func TestFaults(t *testing.T) {
 		_, err := f.WriteAt(given, 0)
 		require.NoError(t, err)
 		require.Equal(t, "abc", string(given), "the caller's bytes are his")
-		require.Equal(t, "aBcdef", content(t, fsys, "/x"))
+		require.Equal(t, "aBcdef", vfstest.Content(t, fsys, "/x"))
 	})
 	t.Run("bit flipped in a read", func(t *testing.T) {
 		fsys, f := begin(t, vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpRead }, Flip: true, Bit: 5})
@@ -66,7 +66,7 @@ func TestFaults(t *testing.T) {
 		_, err := f.ReadAt(b, 0)
 		require.NoError(t, err)
 		require.Equal(t, "Ab", string(b))
-		require.Equal(t, "abcdef", content(t, fsys, "/x"), "only that read")
+		require.Equal(t, "abcdef", vfstest.Content(t, fsys, "/x"), "only that read")
 	})
 	t.Run("slow", func(t *testing.T) {
 		entered, gate := make(chan struct{}), make(chan struct{})
@@ -77,7 +77,7 @@ func TestFaults(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- f.Sync() }()
 		<-entered
-		write(t, f, 0, "x") // others are not held up
+		vfstest.Write(t, f, 0, "x") // others are not held up
 		close(gate)
 		require.NoError(t, <-done)
 	})
@@ -87,12 +87,12 @@ func TestDisk(t *testing.T) {
 	d := vfstest.NewDisk(vfstest.NewMem(), 10)
 	f, err := d.Create("/x")
 	require.NoError(t, err)
-	write(t, f, 0, "12345678")
+	vfstest.Write(t, f, 0, "12345678")
 	n, err := f.WriteAt([]byte("abcd"), 7)
 	require.True(t, vfs.IsFull(err))
 	require.Equal(t, 3, n)
-	require.Equal(t, "1234567abc", content(t, d, "/x"))
-	write(t, f, 0, "0123456789") // overwriting is free
+	require.Equal(t, "1234567abc", vfstest.Content(t, d, "/x"))
+	vfstest.Write(t, f, 0, "0123456789") // overwriting is free
 	_, err = d.Create("/y")
 	require.True(t, vfs.IsFull(err))
 	require.True(t, vfs.IsFull(f.Truncate(11)))
@@ -100,7 +100,7 @@ func TestDisk(t *testing.T) {
 	require.Equal(t, int64(4), d.Used())
 	g, err := d.Create("/y")
 	require.NoError(t, err)
-	write(t, g, 0, "yyyyyy")
+	vfstest.Write(t, g, 0, "yyyyyy")
 	require.NoError(t, d.Rename("/y", "/x"))
 	require.Equal(t, int64(6), d.Used(), "what was replaced is free")
 	require.NoError(t, d.Remove("/x"))
@@ -108,7 +108,7 @@ func TestDisk(t *testing.T) {
 	require.NoError(t, d.Mkdir("/a"))
 	in, err := d.Create("/a/x")
 	require.NoError(t, err)
-	write(t, in, 0, "x")
+	vfstest.Write(t, in, 0, "x")
 	require.NoError(t, d.Rename("/a", "/b"))
 	require.NoError(t, d.Remove("/b/x"))
 	require.Zero(t, d.Used(), "what a renamed directory holds is known")
@@ -119,5 +119,5 @@ func TestDisk(t *testing.T) {
 	require.True(t, vfs.IsFull(err))
 	require.Equal(t, 3, n)
 	d.SetFree(1)
-	write(t, h, 3, "z")
+	vfstest.Write(t, h, 3, "z")
 }

@@ -58,6 +58,12 @@ func NewHook(fsys FS, before func(Op) error) *Hook {
 	}}
 }
 
+// Intercept returns a Hook that passes each call to around. The function must call do to perform
+// the operation on fsys.
+func Intercept(fsys FS, around func(op Op, do func() error) error) *Hook {
+	return &Hook{fs: fsys, around: around}
+}
+
 // Unwrap returns what is behind the hook.
 func (h *Hook) Unwrap() FS { return h.fs }
 
@@ -127,7 +133,7 @@ func (f *hookFile) WriteAt(p []byte, off int64) (n int, err error) {
 	return n, err
 }
 
-func (f *hookFile) allocate(off, want int64) (n int64, err error) {
+func (f *hookFile) Allocate(off, want int64) (n int64, err error) {
 	err = f.hook.around(Op{OpWrite, f.name, off, want}, func() (err error) {
 		n, err = Allocate(f.File, off, want)
 		return err

@@ -20,9 +20,9 @@ func datasync(f *os.File) error {
 	}
 }
 
-// allocate leaves it to zeros whatever fallocate(2) refuses: not all file systems know
+// Allocate leaves it to zeros whatever fallocate(2) refuses: not all file systems know
 // it, and it does not say how much a full one has taken.
-func (f *osFile) allocate(off, n int64) (int64, error) {
+func (f *osFile) Allocate(off, n int64) (int64, error) {
 	if syscall.Fallocate(int(f.f.Fd()), 0, off, n) == nil {
 		return n, nil
 	}

@@ -19,7 +19,7 @@ type Watch struct {
 // NewWatch watches the calls to fsys.
 func NewWatch(fsys FS) *Watch {
 	w := &Watch{}
-	w.Hook = &Hook{fs: fsys, around: w.during}
+	w.Hook = Intercept(fsys, w.during)
 	return w
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/demo/diskfault"
 	"baton/node"
 	"baton/node/admin/events"
 	"baton/node/broker/policy"
@@ -98,7 +99,7 @@ func NodeCommand() *cobra.Command {
 			limitHeap(memoryLimit("/"))
 			tuneCollector(100)
 			if drill != "" {
-				cfg.FS = startDrill(ctx, drill, cfg.Logger)
+				cfg.FS = diskfault.Start(ctx, drill, cfg.Logger)
 			}
 			return runNode(ctx, cfg)
 		},

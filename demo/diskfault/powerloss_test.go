@@ -1,4 +1,4 @@
-package vfs_test
+package diskfault
 
 import (
 	"errors"
@@ -31,10 +31,10 @@ func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 		inner := vfstest.NewMem()
 		f, err := inner.Create("/old")
 		require.NoError(t, err)
-		write(t, f, 0, "old content, there before the drill began")
+		vfstest.Write(t, f, 0, "old content, there before the drill began")
 		require.NoError(t, f.Close())
-		l := vfs.NewLosable(inner)
-		name, data, durable := "/old", []byte(content(t, inner, "/old")), []byte(content(t, inner, "/old"))
+		l := NewLosable(inner)
+		name, data, durable := "/old", []byte(vfstest.Content(t, inner, "/old")), []byte(vfstest.Content(t, inner, "/old"))
 		for range 1 + r.IntN(40) {
 			f, err := l.Open(name)
 			require.NoError(t, err)
@@ -56,26 +56,26 @@ func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 				for i := range p {
 					p[i] = byte('a' + r.IntN(26))
 				}
-				write(t, f, int64(off), string(p))
+				vfstest.Write(t, f, int64(off), string(p))
 				data = append(data, make([]byte, max(0, off+len(p)-len(data)))...)
 				copy(data[off:], p)
 			}
 			require.NoError(t, f.Close())
-			require.True(t, string(data) == content(t, l, name), "reads see what was written")
+			require.True(t, string(data) == vfstest.Content(t, l, name), "reads see what was written")
 		}
 		require.NoError(t, l.PowerOff())
-		require.True(t, string(durable) == content(t, inner, name), "%d bytes, want %d", len(content(t, inner, name)), len(durable))
+		require.True(t, string(durable) == vfstest.Content(t, inner, name), "%d bytes, want %d", len(vfstest.Content(t, inner, name)), len(durable))
 	}
 }
 
 // A file that was removed, replaced or made anew is as it is now.
 func TestPowerOffAndNames(t *testing.T) {
 	inner := vfstest.NewMem()
-	l := vfs.NewLosable(inner)
+	l := NewLosable(inner)
 	put := func(name, s string, sync bool) {
 		f, err := l.Create(name)
 		require.NoError(t, err)
-		write(t, f, 0, s)
+		vfstest.Write(t, f, 0, s)
 		if sync {
 			require.NoError(t, f.Sync())
 		}
@@ -89,8 +89,8 @@ func TestPowerOffAndNames(t *testing.T) {
 	put("/again", "long and synced", true)
 	put("/again", "no", false)
 	require.NoError(t, l.PowerOff())
-	require.Empty(t, content(t, inner, "/target"))
-	require.Empty(t, content(t, inner, "/again"))
+	require.Empty(t, vfstest.Content(t, inner, "/target"))
+	require.Empty(t, vfstest.Content(t, inner, "/again"))
 	_, err := inner.Stat("/gone")
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
@@ -112,7 +112,7 @@ func TestPowerOffDuringASync(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			inner := vfstest.NewMem()
 			held, entered, release := false, make(chan struct{}), make(chan struct{})
-			l := vfs.NewLosable(vfs.NewHook(inner, func(op vfs.Op) error {
+			l := NewLosable(vfs.NewHook(inner, func(op vfs.Op) error {
 				if op.Kind != vfs.OpSync || !held {
 					return nil
 				}
@@ -122,20 +122,20 @@ func TestPowerOffDuringASync(t *testing.T) {
 			}))
 			f, err := l.Create("/x")
 			require.NoError(t, err)
-			write(t, f, 0, "first ")
+			vfstest.Write(t, f, 0, "first ")
 			require.NoError(t, f.Sync())
-			write(t, f, 6, "second")
+			vfstest.Write(t, f, 6, "second")
 			held = true
 			synced := make(chan error, 1)
 			go func() { synced <- f.Sync() }()
 			<-entered
-			write(t, f, 0, "FIRST SECOND THIRD")
+			vfstest.Write(t, f, 0, "FIRST SECOND THIRD")
 			if c.ends {
 				close(release)
 				require.ErrorIs(t, <-synced, c.fails)
 			}
 			require.NoError(t, l.PowerOff())
-			require.Equal(t, c.want, content(t, inner, "/x"))
+			require.Equal(t, c.want, vfstest.Content(t, inner, "/x"))
 			if !c.ends {
 				close(release)
 				select {
@@ -151,16 +151,18 @@ func TestPowerOffDuringASync(t *testing.T) {
 // On real files, too, and a new one begins with all of it synced.
 func TestPowerOffOnRealFiles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "x")
-	l := vfs.NewLosable(vfs.OS{})
+	l := NewLosable(vfs.OS{})
 	f, err := l.Create(name)
 	require.NoError(t, err)
-	write(t, f, 0, "kept")
+	vfstest.Write(t, f, 0, "kept")
 	require.NoError(t, f.Sync())
-	write(t, f, 2, "lost and longer")
+	vfstest.Write(t, f, 2, "lost and longer")
 	require.NoError(t, l.PowerOff())
-	require.Equal(t, "kept", content(t, vfs.OS{}, name))
-	again := vfs.NewLosable(vfs.OS{})
-	require.Equal(t, "kept", content(t, again, name))
+	require.Equal(t, "kept", vfstest.Content(t, vfs.OS{}, name))
+	again := NewLosable(vfs.OS{})
+	require.Equal(t, "kept", vfstest.Content(t, again, name))
 	require.NoError(t, again.PowerOff())
-	require.Equal(t, "kept", content(t, vfs.OS{}, name))
+	require.Equal(t, "kept", vfstest.Content(t, vfs.OS{}, name))
 }
+
+func TestLosableContract(t *testing.T) { vfstest.CheckContract(t, NewLosable(vfstest.NewMem())) }

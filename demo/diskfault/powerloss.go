@@ -1,4 +1,4 @@
-package vfs
+package diskfault
 
 import (
 	"errors"
@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"path/filepath"
 	"sync"
+
+	"baton/store/vfs"
 )
 
 // pageSize is what a Losable keeps or drops as a whole.
@@ -22,7 +24,7 @@ const pageSize = 4096
 // Names and truncations are durable at once; that is one of the outcomes that
 // the contract of FS allows.
 type Losable struct {
-	*Hook // holds gate for the calls that need nothing else
+	*vfs.Hook // holds gate for the calls that need nothing else
 	// gate is held for reading by every call, but not while a file is synced,
 	// and for writing from PowerOff on.
 	gate sync.RWMutex
@@ -47,14 +49,14 @@ type volatile struct {
 }
 
 // NewLosable returns an FS whose files are all synced as of now.
-func NewLosable(fsys FS) *Losable {
+func NewLosable(fsys vfs.FS) *Losable {
 	l := &Losable{}
 	l.mu.files = map[string]*volatile{}
-	l.Hook = &Hook{fs: fsys, around: func(_ Op, do func() error) error {
+	l.Hook = vfs.Intercept(fsys, func(_ vfs.Op, do func() error) error {
 		l.gate.RLock()
 		defer l.gate.RUnlock()
 		return do()
-	}}
+	})
 	return l
 }
 
@@ -79,7 +81,7 @@ func (l *Losable) takeBack(name string, v *volatile) error {
 	if len(v.before) == 0 && v.size == v.synced {
 		return nil
 	}
-	f, err := l.fs.Open(name)
+	f, err := l.Unwrap().Open(name)
 	if err != nil {
 		return err
 	}
@@ -97,12 +99,12 @@ func (l *Losable) takeBack(name string, v *volatile) error {
 }
 
 // Create implements FS.
-func (l *Losable) Create(name string) (File, error) {
+func (l *Losable) Create(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f, err := l.fs.Create(name)
+	f, err := l.Unwrap().Create(name)
 	if err != nil {
 		return nil, err
 	}
@@ -118,12 +120,12 @@ func (l *Losable) Create(name string) (File, error) {
 }
 
 // Open implements FS.
-func (l *Losable) Open(name string) (File, error) {
+func (l *Losable) Open(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	f, err := l.fs.Open(name)
+	f, err := l.Unwrap().Open(name)
 	if err != nil {
 		return nil, err
 	}
@@ -145,7 +147,7 @@ func (l *Losable) Rename(from, to string) error {
 	defer l.gate.RUnlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.fs.Rename(from, to); err != nil {
+	if err := l.Unwrap().Rename(from, to); err != nil {
 		return err
 	}
 	v := l.mu.files[filepath.Clean(from)]
@@ -163,7 +165,7 @@ func (l *Losable) Remove(name string) error {
 	defer l.gate.RUnlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.fs.Remove(name); err != nil {
+	if err := l.Unwrap().Remove(name); err != nil {
 		return err
 	}
 	delete(l.mu.files, filepath.Clean(name))
@@ -172,7 +174,7 @@ func (l *Losable) Remove(name string) error {
 
 // SyncDir implements FS.
 func (l *Losable) SyncDir(dir string) error {
-	err := l.fs.SyncDir(dir)
+	err := l.Unwrap().SyncDir(dir)
 	l.gate.RLock() // what was not done when the power went was not done
 	defer l.gate.RUnlock()
 	return err
@@ -181,7 +183,7 @@ func (l *Losable) SyncDir(dir string) error {
 // losableFile is one handle of a file.
 type losableFile struct {
 	l *Losable
-	f File
+	f vfs.File
 	v *volatile
 }
 
@@ -204,19 +206,19 @@ func (f *losableFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-func (f *losableFile) allocate(off, want int64) (int64, error) {
+func (f *losableFile) Allocate(off, want int64) (int64, error) {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
-	n, err := Allocate(f.f, off, want)
+	n, err := vfs.Allocate(f.f, off, want)
 	f.v.size = max(f.v.size, off+n)
 	return n, err
 }
 
 // keep remembers the pages from one offset to another as they are on the disk,
 // or as the Sync in progress leaves them. The caller holds v.mu.
-func (v *volatile) keep(f File, from, to int64) error {
+func (v *volatile) keep(f vfs.File, from, to int64) error {
 	end := v.synced
 	if v.inSync {
 		end = max(end, v.olderSize)
