@@ -160,7 +160,7 @@ func (c *certificates) peerHTTP() *http.Client {
 	if c.keys == nil || c.cfg.plain(portAdmin) {
 		return nil
 	}
-	return certs.HTTP(c.keys.ToNode(""))
+	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.ToNode("")})
 }
 
 // security is what the status says of certificates and plain ports.

@@ -98,3 +98,22 @@ func TestEveryCommandWithAToken(t *testing.T) {
 		require.True(t, tested[command], "add %q to this test", command)
 	}
 }
+
+// The address 0.0.0.0 reaches this machine, but it is not a loopback address.
+func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
+	token := filepath.Join(t.TempDir(), "token")
+	require.NoError(t, os.WriteFile(token, []byte("s3cret-s3cret-s3cret\n"), 0o600))
+	port := strconv.Itoa(clustertest.FreeBase(t))
+	remote := "0.0.0.0:" + port
+	viaZooKeeper := startSingleNode(t, "--admin-token-file", token, "--listen-admin", "127.0.0.1:"+port, "--advertise-admin", remote)
+	run := func(at []string, args ...string) outcome {
+		return baton(t, "", append(append(args, at...), "--token-file", token)...)
+	}
+
+	require.Zero(t, run(viaZooKeeper, "status").code, "the status needs no token")
+	o := run(viaZooKeeper, "pause", "orders")
+	require.NotZero(t, o.code)
+	require.Contains(t, o.stderr, "--endpoints "+remote)
+	o = run([]string{"--endpoints", remote}, "pause", "orders")
+	require.Zero(t, o.code, o.stderr)
+}

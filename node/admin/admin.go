@@ -67,7 +67,6 @@ type Server struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	verifier *adminapi.Verifier // of the token, nil if there is none
 	// Refusals are noted within two quotas, so that strangers cannot hide those of users.
 	refused struct{ known, strangers auth.Quota }
 }
@@ -79,9 +78,6 @@ func Start(cfg Config) *Server {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &Server{cfg: cfg, cancel: cancel}
-	if cfg.Token != "" {
-		s.verifier = adminapi.NewVerifier(cfg.Token)
-	}
 	mux := http.NewServeMux()
 	for _, rt := range s.routes() {
 		mux.HandleFunc(rt.pattern, s.guard(rt))

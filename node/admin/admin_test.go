@@ -42,9 +42,13 @@ func startWith(t *testing.T, f admin.Node, o admin.Operator, token string) (*adm
 	ring := events.New("n1", 16, nil)
 	s := admin.Start(admin.Config{Listener: ln, Node: f, Operator: o, Events: ring, Token: token, Metrics: http.NotFoundHandler()})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
-	tr := &http.Transport{}
-	t.Cleanup(tr.CloseIdleConnections)
-	return &adminapi.Client{Address: ln.Addr().String(), HTTP: &http.Client{Transport: tr}}, ring
+	return &adminapi.Client{Address: ln.Addr().String(), HTTP: newHTTPClient(t, adminapi.Credentials{})}, ring
+}
+
+func newHTTPClient(t *testing.T, credentials adminapi.Credentials) *http.Client {
+	c := adminapi.NewHTTPClient(adminapi.HTTPConfig{Credentials: credentials})
+	t.Cleanup(c.CloseIdleConnections)
+	return c
 }
 
 func TestStatusAndQueues(t *testing.T) {
@@ -82,12 +86,12 @@ func TestControlVerbs(t *testing.T) {
 		require.ErrorContains(t, c.Transfer(t.Context(), "n2"), "--token-file")
 		require.Empty(t, f.to)
 	})
-	c.HTTP = adminapi.WithToken(c.HTTP, "s3cret")
+	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "s3cret"})
 	t.Run("with the token", func(t *testing.T) {
 		require.NoError(t, c.Transfer(t.Context(), "n2"))
 		require.Equal(t, "n2", f.to)
 	})
-	t.Run("with the token in clear, as curl and Prometheus send it", func(t *testing.T) {
+	t.Run("with a bearer header, as curl and Prometheus send it", func(t *testing.T) {
 		req, _ := http.NewRequest(http.MethodPost, "http://"+c.Address+"/v1/transfer?to=n5", nil)
 		req.Header.Set("Authorization", "Bearer s3cret")
 		resp, err := http.DefaultClient.Do(req)

@@ -65,12 +65,12 @@ func TestEveryClientMethodWithEveryCredential(t *testing.T) {
 		},
 		"token": func(t *testing.T) *adminapi.Client {
 			c, _ := start(t, &fakeNode{shutdown: make(chan struct{})}, "s3cret")
-			c.HTTP = adminapi.WithToken(c.HTTP, "s3cret")
+			c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "s3cret"})
 			return c
 		},
 		"login": func(t *testing.T) *adminapi.Client {
 			s := startWithUsers(t)
-			return &adminapi.Client{Address: s.address, HTTP: adminapi.WithLogin(s.http, false, "admin", s.passcode)}
+			return &adminapi.Client{Address: s.address, HTTP: newHTTPClient(t, adminapi.Credentials{Login: "admin", Password: s.passcode})}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -33,12 +33,7 @@ func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(c
 func (s *Server) identify(r *http.Request) (caller, error) {
 	anybody := caller{name: adminapi.Anybody}
 	name, certified, tls := secure(r)
-	proves, err := s.proves(r)
 	switch {
-	case err != nil:
-		return anybody, err
-	case proves:
-		return caller{name: "token", role: auth.Admin}, nil
 	case s.hasToken(r):
 		return caller{name: "token", role: auth.Admin}, nil
 	case certified && (s.cfg.Users == nil || name.Kind == certs.Node):

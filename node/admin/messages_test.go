@@ -117,7 +117,7 @@ func TestTransactions(t *testing.T) {
 	require.NoError(t, err)
 	require.NotNil(t, list, "an empty list, not null")
 	require.ErrorContains(t, c.Decide(t.Context(), "1:a", true), "token")
-	c.HTTP = adminapi.WithToken(c.HTTP, "secret")
+	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	require.NoError(t, c.Decide(t.Context(), "1:a/b c", true))
 	require.Equal(t, "1:a/b c", f.name)
 	require.True(t, f.committed)
@@ -134,7 +134,7 @@ func TestSchedules(t *testing.T) {
 	require.ErrorContains(t, err, "token", "bodies are not for everybody")
 	_, err = c.RemoveSchedules(t.Context(), adminapi.PickSchedules{All: true})
 	require.ErrorContains(t, err, "token")
-	c.HTTP = adminapi.WithToken(c.HTTP, "secret")
+	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	for _, p := range []adminapi.PickSchedules{{All: true}, {ID: "ID-1"}, {Queue: "q", From: 1, Until: 2}} {
 		n, err := c.RemoveSchedules(t.Context(), p)
 		require.NoError(t, err)
@@ -160,7 +160,7 @@ func TestClientsAndPauses(t *testing.T) {
 	for _, err := range []error{c.Disconnect(ctx, 7, 0), c.PauseQueue(ctx, "q", true)} {
 		require.ErrorContains(t, err, "token")
 	}
-	c.HTTP = adminapi.WithToken(c.HTTP, "secret")
+	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	require.NoError(t, c.Disconnect(ctx, 1<<63, time.Minute))
 	require.Equal(t, []any{uint64(1 << 63), time.Minute}, []any{f.id, f.keepOut})
 	require.ErrorContains(t, c.Disconnect(ctx, 7, adminapi.KeepOutMax+time.Second), "it is a number from 0 to")
@@ -183,7 +183,7 @@ func TestClientsAndPauses(t *testing.T) {
 func TestMessages(t *testing.T) {
 	f := &fakeOperator{}
 	c, _ := startWith(t, &fakeNode{}, f, "secret")
-	c.HTTP = adminapi.WithToken(c.HTTP, "secret")
+	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	ctx := t.Context()
 	page, err := c.Browse(ctx, "q", adminapi.Browse{})
 	require.NoError(t, err)
@@ -265,7 +265,7 @@ func TestProgress(t *testing.T) {
 func TestMessagesNeedTheToken(t *testing.T) {
 	f := &fakeOperator{}
 	c, _ := startWith(t, &fakeNode{}, f, "secret")
-	c.HTTP = adminapi.WithToken(c.HTTP, "wrong")
+	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "wrong"})
 	ctx := t.Context()
 	_, browse := c.Browse(ctx, "q", adminapi.Browse{})
 	_, publish := c.Publish(ctx, "q", adminapi.Publish{})

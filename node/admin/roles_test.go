@@ -25,7 +25,6 @@ var needs = map[string]auth.Role{
 	"GET /healthz":                             auth.NoRole,
 	"GET /readyz":                              auth.NoRole,
 	"GET /leaderz":                             auth.NoRole,
-	"GET /v1/challenge":                        auth.NoRole,
 	"GET /v1/identity":                         auth.NoRole,
 	"GET /v1/status":                           auth.View,
 	"GET /v1/queues":                           auth.View,

@@ -30,7 +30,6 @@ func (s *Server) routes() []route {
 		{"ready", "GET /readyz", auth.NoRole, s.ready},
 		{"leader", "GET /leaderz", auth.NoRole, s.leads},
 		{"identity", "GET /v1/identity", auth.NoRole, s.identity}, // nodes ask each other
-		{"challenge", "GET " + adminapi.ChallengePath, auth.NoRole, s.challenge},
 
 		{"status", "GET /v1/status", auth.View, s.status},
 		{"queues", "GET /v1/queues", auth.View, s.queues},

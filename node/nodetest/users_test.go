@@ -55,7 +55,7 @@ func TestUsers(t *testing.T) {
 	ask := adminapi.Client{Address: c.Status(leader).Addresses.Admin}
 	_, err = ask.Status(ctx)
 	require.ErrorIs(t, err, adminapi.ErrDenied)
-	ask.HTTP = adminapi.WithLogin(nil, false, "ann", passcode)
+	ask.HTTP = adminapi.NewHTTPClient(adminapi.HTTPConfig{Credentials: adminapi.Credentials{Login: "ann", Password: passcode}})
 	st, err := ask.Status(ctx)
 	require.NoError(t, err)
 	require.Equal(t, 3, st.Users.Count)
@@ -116,7 +116,7 @@ func TestUsersWithCertificates(t *testing.T) {
 	require.ErrorContains(t, send(n1, "/queue/orders"), "login or passcode is not accepted", "a node is no client")
 
 	ask := func(as *certs.Keys) *adminapi.Client {
-		return &adminapi.Client{Address: c.Status(leader).Addresses.Admin, HTTP: certs.HTTP(as.ToNode(leader))}
+		return &adminapi.Client{Address: c.Status(leader).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.ToNode(leader)})}
 	}
 	_, err = ask(ann).Queues(ctx)
 	require.NoError(t, err)

@@ -77,8 +77,7 @@ type Endpoint struct{ ID, Admin string }
 type Config struct {
 	Cluster string
 	Nodes   []Endpoint
-	Token   string // of the control verbs; nodes that do not have it are not asked
-	// Login and Passcode are of a user, for nodes and brokers, if there are users.
+	// Login and Passcode authenticate the STOMP connection of Trace.
 	Login, Passcode string
 	CLI             CLI // how another terminal acts on the same cluster
 	// Tree reads ZooKeeper; nil shows the members that nodes report themselves.
@@ -96,7 +95,7 @@ type Config struct {
 	UnknownAfter time.Duration // age of an answer that says nothing, default 3 s
 	EventsMax    int           // events kept, default 2000
 	Now          func() time.Time
-	HTTP         *http.Client // speaks to nodes alone; default: own client without proxies, which keeps the passcode on this machine
+	HTTP         *http.Client // for the admin ports, from adminapi.NewHTTPClient; nil means anonymous
 	TLS          *tls.Config  // of clients of the broker; nil = none
 	Logger       *slog.Logger
 }
@@ -115,14 +114,6 @@ func (c Config) withDefaults() Config {
 	if c.Now == nil {
 		c.Now = time.Now
 	}
-	certified := c.HTTP != nil
-	if !certified {
-		c.HTTP = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 4, IdleConnTimeout: 30 * time.Second}}
-	}
-	if c.Token == "" {
-		c.HTTP = adminapi.WithLogin(c.HTTP, certified, c.Login, c.Passcode)
-	}
-	c.HTTP = adminapi.WithToken(c.HTTP, c.Token)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }

@@ -241,12 +241,11 @@ func (d Cluster) denied() (why error) {
 // errSomebodyElse: another node is at the address that a member publishes.
 var ErrWrongNode = errors.New("wrong address")
 
-// unproven names the addresses of members that did not prove that they have the
-// token.
-func (d Cluster) unproven() error {
+// withheld returns the errors of the nodes that required credentials but were not sent them.
+func (d Cluster) withheld() error {
 	var errs []error
 	for _, n := range d.Nodes {
-		if errors.Is(n.Err, adminapi.ErrNotProven) {
+		if errors.Is(n.Err, adminapi.ErrCredentialsWithheld) {
 			errs = append(errs, n.Err)
 		}
 	}

@@ -17,7 +17,7 @@ type OperatorFlags struct {
 	Target
 	tokenFile string
 	LoginFlags
-	proven bool // nodes proves who asks
+	authenticated bool
 }
 
 func (o *OperatorFlags) AddFlags(c *cobra.Command) {
@@ -26,25 +26,21 @@ func (o *OperatorFlags) AddFlags(c *cobra.Command) {
 	o.LoginFlags.AddFlags(c)
 }
 
-// Authenticate has every node that is asked prove first that it has the token, which
-// itself is never sent: the addresses are from ZooKeeper. Without a token it logs in.
-func (o *OperatorFlags) Authenticate() error {
-	if o.proven {
+// Authenticate reads the token or the password, and configures o.Nodes to use it. Repeated calls
+// have no effect.
+func (o *OperatorFlags) Authenticate() (err error) {
+	if o.authenticated {
 		return nil
 	}
-	o.proven = true
-	token, err := ReadSecret("token-file", o.tokenFile)
+	o.authenticated = true
+	c := adminapi.Credentials{Login: o.Login}
+	if c.Token, err = ReadSecret("token-file", o.tokenFile); err == nil && c.Token == "" {
+		c.Password, err = o.Passcode()
+	}
 	if err != nil {
 		return err
 	}
-	if token != "" {
-		o.Nodes = adminapi.WithToken(o.Nodes, token)
-		return nil
-	}
-	passcode, err := o.Passcode()
-	certified := o.Nodes != nil
-	o.Nodes = adminapi.WithLogin(o.Nodes, certified, o.Login, passcode)
-	return err
+	return o.SetCredentials(c)
 }
 
 // LoginFlags is who somebody is to a cluster with users, or to any broker.
@@ -73,12 +69,12 @@ func (o *OperatorFlags) Leader(ctx context.Context) (*adminapi.Client, error) {
 		return nil, err
 	}
 	l, ok := d.Leader()
-	unproven := d.unproven()
+	withheld := d.withheld()
 	if !ok {
-		return nil, Exit(ExitUnreachable, cmp.Or(unproven, errors.New("no node leads: see baton status")))
+		return nil, Exit(ExitUnreachable, cmp.Or(withheld, errors.New("no node leads: see baton status")))
 	}
-	if unproven != nil {
-		fmt.Fprintln(os.Stderr, "baton:", unproven)
+	if withheld != nil {
+		fmt.Fprintln(os.Stderr, "baton:", withheld)
 	}
 	return &adminapi.Client{Address: l.Member.Data.Admin, HTTP: o.Nodes}, nil
 }

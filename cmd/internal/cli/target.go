@@ -11,6 +11,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/node"
+	"baton/node/admin/adminapi"
 	"baton/node/auth/certs"
 	"baton/zkclient"
 )
@@ -25,7 +26,7 @@ type Target struct {
 	ZKPasswordFile string
 	ZKTLSDir       string // of certificates for ZooKeeper, "" = no TLS
 	root, below    string
-	Nodes          *http.Client // speaks to the nodes that are found; nil = http.DefaultClient
+	Nodes          *http.Client // for the admin ports; set by SetCredentials
 	TLSFlags
 }
 
@@ -94,12 +95,26 @@ func AddClusterFlags(c *cobra.Command, p *Target) {
 // spoken to.
 func (p *Target) Locate(ctx context.Context) (err error) {
 	if len(p.Servers) > 0 || len(p.Endpoints) > 0 {
-		p.Nodes, err = p.TLSFlags.HTTPClient()
-		return err
+		return p.SetCredentials(adminapi.Credentials{})
 	}
 	at, err := findDemo(ctx)
 	p.Servers, p.Path = at.ZooKeeper, at.Path
+	p.TLSFlags = TLSFlags{} // a demo has no TLS
 	return err
+}
+
+// SetCredentials sets p.Nodes to an HTTP client that authenticates with c where that is safe. See
+// [adminapi.NewHTTPClient] for the rule.
+func (p *Target) SetCredentials(c adminapi.Credentials) error {
+	tls, err := p.NodeTLS()
+	if err != nil {
+		return err
+	}
+	if tls != nil && p.CA == "" {
+		return UsageError("--ca is missing: with --cert alone nobody could be told from a node")
+	}
+	p.Nodes = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: tls, Credentials: c, Endpoints: p.Endpoints})
+	return nil
 }
 
 // AddTargetFlags adds the flags by which a cluster is named.

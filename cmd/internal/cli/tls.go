@@ -2,7 +2,6 @@ package cli
 
 import (
 	"crypto/tls"
-	"net/http"
 	"path/filepath"
 	"strings"
 
@@ -34,18 +33,6 @@ func (t *TLSFlags) Keys() (*certs.Keys, error) {
 		return nil, Exit(ExitUsage, err)
 	}
 	return k, nil
-}
-
-// HTTPClient speaks to the admin ports of nodes; nil without TLS.
-func (t *TLSFlags) HTTPClient() (*http.Client, error) {
-	k, err := t.Keys()
-	if k == nil || err != nil {
-		return nil, err
-	}
-	if t.CA == "" {
-		return nil, UsageError("--ca is missing: with --cert alone nobody could be told from a node")
-	}
-	return certs.HTTP(k.ToNode("")), nil
 }
 
 // NodeTLS is how clients speak to nodes; nil without TLS.

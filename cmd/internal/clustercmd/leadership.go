@@ -79,7 +79,7 @@ func ShutdownCommand() *cobra.Command {
 					continue
 				}
 				err = (&adminapi.Client{Address: m.Data.Admin, HTTP: o.Nodes}).Shutdown(cmd.Context())
-				if !errors.Is(err, adminapi.ErrNotProven) {
+				if !errors.Is(err, adminapi.ErrCredentialsWithheld) {
 					return err
 				}
 			}

@@ -134,7 +134,7 @@ func discoverSettled(ctx context.Context, at cli.Target) (cli.Cluster, error) {
 			id := n.Member.Data.Node
 			answers := slices.ContainsFunc(d.Nodes, func(o cli.Node) bool { return o.Err == nil && o.Status.Node == id })
 			switch {
-			case errors.Is(n.Err, adminapi.ErrNotProven):
+			case errors.Is(n.Err, adminapi.ErrCredentialsWithheld):
 				return d, n.Err
 			case !answers && id != "":
 				if pending = fmt.Errorf("%s is running but does not answer, so its log is unknown: %w", id, n.Err); time.Since(began) > settleTimeout {

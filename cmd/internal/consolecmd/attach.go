@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
+	"baton/node/admin/adminapi"
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/record"
@@ -119,7 +120,10 @@ func (f *attachFlags) show(cmd *cobra.Command, token string, theme style.Theme) 
 	if err != nil {
 		return err
 	}
-	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, Token: token, CLI: command,
+	if err := f.SetCredentials(adminapi.Credentials{Token: token, Login: f.Login, Password: passcode}); err != nil {
+		return err
+	}
+	source := data.Config{HTTP: f.Nodes, TLS: clients, Login: f.Login, Passcode: passcode, Cluster: f.Path, CLI: command,
 		ZKServers: f.PlaintextServers(), Logger: logger}
 	for _, address := range f.Endpoints {
 		source.Nodes = append(source.Nodes, data.Endpoint{Admin: address})

@@ -83,7 +83,7 @@ func (f *clientFlags) find(cmd *cobra.Command) error {
 	if err := f.Locate(ctx); err != nil {
 		return err
 	}
-	secure := f.Nodes != nil
+	secure := f.CA != ""
 	if len(f.Endpoints) > 0 { // the addresses come from the admin API, which may require the login
 		admin := cli.OperatorFlags{Target: f.Target, LoginFlags: f.LoginFlags}
 		if err := admin.Authenticate(); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/load"
+	"baton/node/admin/adminapi"
 	"baton/node/auth/certs"
 )
 
@@ -42,7 +43,7 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err e
 		return who, err
 	}
 	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", folder("{node}"), "--users", folder(usersName))
-	cfg.Admin = certs.HTTP(operator.ToNode(""))
+	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.ToNode("")})
 	others := anybody.ToNode("")
 	others.CurvePreferences = []tls.CurveID{tls.X25519} // as programs in Java and with OpenSSL 3.0 have it
 	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: others}, nil

@@ -17,6 +17,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/node"
+	"baton/node/admin/adminapi"
 	"baton/store/strictyaml"
 	"baton/zkclient"
 	"baton/zkclient/fourletter"
@@ -138,7 +139,7 @@ func (d *deployment) find(cmd *cobra.Command, at cli.Target) error {
 	case len(at.Servers) == 0 && len(at.Endpoints) == 0:
 		return cli.UsageError("say which cluster, with --cluster or --zk, or make one first: baton init %s", d.Name)
 	default:
-		if at.Nodes, err = at.TLSFlags.HTTPClient(); err != nil {
+		if err = at.SetCredentials(adminapi.Credentials{}); err != nil {
 			return err
 		}
 		snap, err := cli.ReadTree(cmd.Context(), at)

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -18,7 +19,7 @@ import (
 // Client calls one node. It holds no connection of its own that needs closing.
 type Client struct {
 	Address string       // host:port of the admin listener
-	HTTP    *http.Client // default http.DefaultClient; WithToken and WithLogin for nodes that want to know who asks
+	HTTP    *http.Client // from NewHTTPClient; nil means anonymous and without TLS
 }
 
 // answerMax bounds what a node may answer to one request, in bytes.
@@ -191,19 +192,18 @@ func (c *Client) do(ctx context.Context, method, path string, q url.Values, body
 	if err != nil {
 		return nil, fmt.Errorf("ask node at %s: %w", c.Address, err)
 	}
+	if req.URL.Host != c.Address { // a discovered address must not change the path
+		return nil, fmt.Errorf("admin address %q is not host:port", c.Address)
+	}
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	h := c.HTTP
-	if h == nil {
-		h = http.DefaultClient
-	}
-	resp, err := h.Do(req)
-	if unproven, ok := errors.AsType[*UnprovenError](err); ok {
-		return nil, unproven
-	}
+	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err // it names the address once more
+	}
+	if errors.Is(err, ErrCredentialsWithheld) {
+		return nil, err
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		err = errors.New("it speaks no TLS: ask with --zk in place of --cluster, and without --ca")

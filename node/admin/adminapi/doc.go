@@ -1,30 +1,29 @@
-// Package adminapi is what a node tells the outside over its admin HTTP
-// listener: the types of its JSON answers and a client for them. Console, demo
-// and command line see a node through this package alone, so whatever they
-// show can be scripted.
+// Package adminapi defines the JSON types of a node's admin HTTP API, and provides a client for it.
+// The commands, the console and the demo observe nodes only through this package.
 //
-//	GET  /v1/status            Status
-//	GET  /v1/queues            []Queue
-//	GET  /v1/schedules         SchedulePage
-//	GET  /v1/clients?queue=Q   []Connection
-//	DELETE /v1/clients/ID      disconnect one
-//	POST /v1/queues/Q/pause    stop deliveries from a queue; /resume lets them go on
-//	GET  /v1/log?after=SEQ     []LogLine, of the newest lines
-//	GET  /v1/events?after=SEQ  server-sent events, each one Event as JSON
-//	POST /v1/transfer?to=NODE  hand leadership to a caught-up follower
-//	POST /v1/shutdown          stop the node cleanly
-//	GET  /metrics              Prometheus text format
-//	GET  /healthz              200 while the process works
-//	GET  /readyz               200 while the node leads and serves, or follows a leader
-//	GET  /leaderz              200 while the node leads and serves, for what sends clients there
+// These are the main endpoints. The complete list is in routes.go of package admin.
 //
-//	GET  /v1/challenge?nonce=N Challenge, by which a node proves that it has the token
+//	GET    /v1/status            Status
+//	GET    /v1/queues            []Queue
+//	GET    /v1/schedules         SchedulePage
+//	GET    /v1/clients?queue=Q   []Connection
+//	DELETE /v1/clients/ID        disconnect a client
+//	POST   /v1/queues/Q/pause    pause delivery from a queue; /resume resumes it
+//	GET    /v1/log?after=SEQ     []LogLine, the most recent lines
+//	GET    /v1/events?after=SEQ  server-sent events, each an Event in JSON
+//	POST   /v1/transfer?to=NODE  transfer leadership to a caught-up follower
+//	POST   /v1/shutdown          stop the node gracefully
+//	GET    /metrics              Prometheus text format
+//	GET    /healthz              200 while the process runs
+//	GET    /readyz               200 while the node serves clients or follows a leader
+//	GET    /leaderz              200 while the node serves clients; for load balancers
 //
-// Where there are users, all but identity and health needs a login (Basic), or the token
-// of the node, which is as good as the role admin: as a bearer or better proved, see
-// WithToken. The role view shows no messages and changes nothing, operate does both, and
-// admin stops nodes and deletes queues. Without users the token is needed for what is more
-// than view, if the node has one. An
-// answer other than 2xx carries an Error as JSON. Times are RFC 3339 with
-// nanoseconds; positions are bytes.
+// A client authenticates with a bearer token, a password (HTTP basic authentication) or a
+// certificate. The token grants the admin role. The view role can read figures but no messages, the
+// operate role can also read and change messages, and the admin role can do everything. Health checks
+// and the identity endpoint need no authentication. On a plaintext port without a users file,
+// anonymous clients have the view role if the node has a token, and the admin role otherwise.
+//
+// A response with a status other than 2xx contains an [Error]. Times are in RFC 3339 format with
+// nanoseconds unless documented otherwise. Log positions are byte offsets.
 package adminapi

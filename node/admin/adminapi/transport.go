@@ -1,0 +1,130 @@
+package adminapi
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ErrDenied means that authentication failed, or that the caller lacks the required role.
+var ErrDenied = errors.New("refused")
+
+// ErrCredentialsWithheld means that a request needed credentials, but the client did not send them
+// to the address. See [NewHTTPClient] for the rule. Such an error also matches [ErrDenied].
+var ErrCredentialsWithheld = errors.New("the connection is not encrypted and the address is not loopback")
+
+// SpeaksTLS is the response body with which a TLS port rejects a plaintext request.
+const SpeaksTLS = "this port speaks TLS: use https, or --ca with Baton's commands"
+
+// Credentials authenticate a client. The token takes precedence over the login. The zero value is
+// anonymous.
+type Credentials struct {
+	Token           string // sent as a bearer token
+	Login, Password string // sent with HTTP basic authentication
+}
+
+// HTTPConfig configures [NewHTTPClient].
+type HTTPConfig struct {
+	// TLS, if not nil, is used for every connection, although request URLs start with http://.
+	TLS *tls.Config
+	Credentials
+	// Endpoints lists the addresses, as host:port, that the user named with --endpoints. It must not
+	// contain discovered addresses, such as those from ZooKeeper, a cache or a node's status.
+	Endpoints []string
+}
+
+// NewHTTPClient returns an HTTP client for the admin ports of nodes.
+//
+// The client sends credentials only over verified TLS, to a loopback address, or to one of
+// cfg.Endpoints. It sends a GET request to any other address anonymously, because a node may allow
+// that. If the node does not, or if the request has another method, the request fails with
+// [ErrCredentialsWithheld]. The client ignores proxy settings and does not follow redirects.
+func NewHTTPClient(cfg HTTPConfig) *http.Client {
+	dial := dialPlaintext
+	if cfg.TLS != nil {
+		dial = (&tls.Dialer{NetDialer: dialer, Config: cfg.TLS}).DialContext
+	}
+	return &http.Client{
+		Transport:     &authTransport{cfg, &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 4, IdleConnTimeout: time.Minute}},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+}
+
+var (
+	dialer          = &net.Dialer{Timeout: 5 * time.Second}
+	anonymousClient = NewHTTPClient(HTTPConfig{})
+)
+
+// dialPlaintext connects to address. It does not pass "localhost" to the resolver, which could
+// return the address of another machine.
+func dialPlaintext(ctx context.Context, network, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address)
+	if host != "localhost" {
+		return dialer.DialContext(ctx, network, address)
+	}
+	conn, err := dialer.DialContext(ctx, network, net.JoinHostPort("127.0.0.1", port))
+	if err != nil {
+		if conn, err := dialer.DialContext(ctx, network, net.JoinHostPort("::1", port)); err == nil {
+			return conn, nil
+		}
+	}
+	return conn, err
+}
+
+// MaySendCredentials reports whether credentials may be sent to address, which is host:port. This
+// is true over verified TLS, for "localhost" and loopback IP addresses, and for c.Endpoints.
+func (c HTTPConfig) MaySendCredentials(address string) bool {
+	if c.TLS != nil && (!c.TLS.InsecureSkipVerify || c.TLS.VerifyConnection != nil) {
+		return true
+	}
+	host, _, _ := net.SplitHostPort(address)
+	return host == "localhost" || net.ParseIP(host).IsLoopback() ||
+		slices.ContainsFunc(c.Endpoints, func(e string) bool { return strings.EqualFold(e, address) })
+}
+
+// authTransport adds credentials to the requests that may carry them.
+type authTransport struct {
+	cfg  HTTPConfig
+	base *http.Transport
+}
+
+func (t *authTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	c := t.cfg.Credentials
+	switch {
+	case c.Token == "" && c.Login == "":
+		return t.base.RoundTrip(r)
+	case !t.cfg.MaySendCredentials(r.URL.Host):
+		return t.roundTripAnonymously(r)
+	}
+	r = r.Clone(r.Context())
+	if c.Token != "" {
+		r.Header.Set("Authorization", "Bearer "+c.Token)
+	} else {
+		r.SetBasicAuth(c.Login, c.Password)
+	}
+	return t.base.RoundTrip(r)
+}
+
+// roundTripAnonymously handles a request to an address that must not receive the credentials.
+func (t *authTransport) roundTripAnonymously(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodGet {
+		resp, err := t.base.RoundTrip(r)
+		if err != nil || resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != http.StatusForbidden {
+			return resp, err
+		}
+		resp.Body.Close()
+	} else if r.Body != nil {
+		r.Body.Close()
+	}
+	return nil, fmt.Errorf("%w to send credentials to %s: %w; use TLS (--ca), or pass --endpoints %[2]s if you trust that address",
+		ErrDenied, r.URL.Host, ErrCredentialsWithheld)
+}
+
+// CloseIdleConnections supports [http.Client.CloseIdleConnections].
+func (t *authTransport) CloseIdleConnections() { t.base.CloseIdleConnections() }
