@@ -11,10 +11,9 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// ParseServers takes a connection string apart as ZooKeeper's own clients do:
-// host:port,host:port/path, where 2181 is the port that may be left out, and all
-// that is read and written lies below the path. root is that path, "" if there is
-// none. An empty string has no servers.
+// ParseServers parses a ZooKeeper connection string of the form "host:port,host:port/path". The
+// default port is 2181. root is the optional chroot path, or "" if there is none. An empty string
+// yields no servers.
 func ParseServers(s string) (servers []string, root string, err error) {
 	hosts, root, _ := strings.Cut(s, "/")
 	if root != "" {
@@ -39,7 +38,7 @@ func ParseServers(s string) (servers []string, root string, err error) {
 	return servers, root, nil
 }
 
-// checkRoot refuses what cannot be the path of a node, or is no single one.
+// checkRoot returns an error unless root is a single valid znode path.
 func checkRoot(root string) error {
 	if strings.Contains(root, ",") {
 		return fmt.Errorf("path %q has a comma: the path stands once, behind the last server, and is that of all", root)
@@ -52,7 +51,7 @@ func checkRoot(root string) error {
 	return nil
 }
 
-// FullAddress checks one server's address and adds the port if it is left out.
+// FullAddress validates a server address and adds the default port if it has none.
 func FullAddress(s string) (string, error) {
 	if bare := strings.Trim(s, "[]"); net.ParseIP(bare) != nil || !strings.Contains(s, ":") {
 		s = net.JoinHostPort(bare, strconv.Itoa(zk.DefaultPort))
@@ -67,9 +66,9 @@ func FullAddress(s string) (string, error) {
 	return s, nil
 }
 
-// Resolve fails if none of the servers has a name that can be resolved within ctx,
-// and else returns what is wrong with some of them, "" if nothing is. Those may
-// come up later: names are resolved again for each attempt to connect.
+// Resolve looks up the host names of the servers. It returns an error if no name resolves.
+// Otherwise some describes the failed lookups, and is empty if there were none. A failed name can
+// resolve later, because every connection attempt repeats the lookup.
 func Resolve(ctx context.Context, servers []string) (some string, err error) {
 	errs := make([]error, len(servers))
 	var wg sync.WaitGroup

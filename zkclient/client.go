@@ -10,10 +10,9 @@ import (
 	"time"
 )
 
-// Client keeps a session with ZooKeeper for as long as it lives: it reconnects
-// for ever, and opens a new session when one is lost. All methods may be called
-// from any goroutine. Its calls (see Ops) use the session that is current when
-// they start and wait for one until their context ends.
+// Client maintains a ZooKeeper session until it is closed. It reconnects indefinitely and opens a
+// new session when one expires. Its [Ops] use the session that is current when the call starts, and
+// wait for a session until their context ends. A Client is safe for concurrent use.
 type Client struct {
 	Ops
 
@@ -21,13 +20,13 @@ type Client struct {
 	log   *slog.Logger
 	route *route
 
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	once   sync.Once
 
-	// mu is a leaf lock, held for a few assignments only, as the library's
-	// callbacks take it. It also guards the fields of the current Session.
+	// mu also guards the state of the current Session. The callbacks of go-zookeeper take it, so
+	// the holder must not block or take another lock.
 	mu struct {
 		sync.Mutex
 		session *Session
@@ -36,8 +35,8 @@ type Client struct {
 	}
 }
 
-// Connect starts a client. It fails on a bad configuration only: a ZooKeeper
-// that cannot be reached is tried until Close.
+// Connect starts a client. It returns an error only for an invalid configuration. If ZooKeeper is
+// unreachable, the client retries until it is closed.
 func Connect(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -57,17 +56,17 @@ func Connect(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Close ends the session, which removes its ephemeral nodes at once if ZooKeeper
-// can be reached, and waits for the client's goroutines. Pending calls end with
-// ErrClosed. It takes at most about a second.
+// Close ends the session and waits for the client's goroutines, for about a second at most. If
+// ZooKeeper is reachable, it removes the session's ephemeral znodes immediately. Pending calls
+// return [ErrClosed].
 func (c *Client) Close() error {
 	c.once.Do(c.cancel)
 	c.wg.Wait()
 	return nil
 }
 
-// Session waits until a session is attached to a server and returns it. With a
-// context that has ended it fails at once.
+// Session waits until a session is connected to a server and returns it. It fails immediately if
+// ctx is already done.
 func (c *Client) Session(ctx context.Context) (*Session, error) {
 	for {
 		c.mu.Lock()
@@ -91,10 +90,9 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 	}
 }
 
-// Verify makes sure that the server in use answers before ctx ends, and otherwise
-// goes on with another one: by itself the client would wait for two thirds of the
-// session timeout. The session stays. It is for whoever has a reason to think that
-// a host is gone without a word.
+// Verify probes the current server and switches to another one if there is no reply before ctx
+// expires. The session is kept. Call it when the server's host may have failed silently, which the
+// client would otherwise detect only after two thirds of the session timeout.
 func (c *Client) Verify(ctx context.Context) {
 	c.mu.Lock()
 	st, l := c.mu.state, c.mu.session.state.link
@@ -108,7 +106,7 @@ func (c *Client) Verify(ctx context.Context) {
 	}
 }
 
-// unanswered is the error of a call whose context ended first.
+// timeoutError returns the error for a call whose context ended before the reply arrived.
 func (c *Client) unanswered(ctx context.Context) error {
 	if last := c.State().Err; last != nil {
 		return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w): %v", ErrDisconnected, c.cfg.ensemble(), context.Cause(ctx), last)
@@ -116,8 +114,8 @@ func (c *Client) unanswered(ctx context.Context) error {
 	return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w)", ErrDisconnected, c.cfg.ensemble(), context.Cause(ctx))
 }
 
-// runSessions replaces the session whenever it is over. The library could open
-// the next session itself, but would carry queued requests over into it.
+// runSessions opens a new session whenever the current one ends. go-zookeeper could do this itself,
+// but it would send the queued requests of the old session in the new one.
 func (c *Client) runSessions(s *Session) {
 	for {
 		c.watchSession(s)
@@ -133,8 +131,8 @@ func (c *Client) runSessions(s *Session) {
 				s = next
 				break
 			}
-			// The configuration was accepted once, so this is not expected; if the
-			// library finds a reason all the same, trying on is all there is to do.
+			// The configuration was valid for the first session, so this error is unexpected.
+			// Retry.
 			c.log.Error("open ZooKeeper session", "error", err)
 			select {
 			case <-c.ctx.Done():
@@ -145,9 +143,9 @@ func (c *Client) runSessions(s *Session) {
 	}
 }
 
-// watchSession returns when the session is over or the client closes. It gives
-// up a session that servers have refused to take back for too long: a server
-// that was wiped refuses for ever, and the library would never say so.
+// watchSession returns when the session ends or the client closes. It abandons a session that the
+// servers have refused for longer than RefusedLimit. A server that lost its data refuses the
+// session forever, and go-zookeeper does not report that as an expiry.
 func (c *Client) watchSession(s *Session) {
 	tick := time.NewTicker(max(c.cfg.RefusedLimit/10, 10*time.Millisecond))
 	defer tick.Stop()
@@ -165,9 +163,9 @@ func (c *Client) watchSession(s *Session) {
 	}
 }
 
-// hex prints a session id the way ZooKeeper's own tools do.
+// formatSessionID formats a session ID like ZooKeeper's own tools.
 func hex(id int64) string { return "0x" + strconv.FormatUint(uint64(id), 16) }
 
-// HasPassword tells whether sessions are authenticated, and nodes created are
-// accessible to their user only.
+// HasPassword reports whether sessions are authenticated. If so, only the same user can access the
+// znodes that this client creates.
 func (c *Client) HasPassword() bool { return c.cfg.Password != "" }

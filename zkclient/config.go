@@ -15,9 +15,8 @@ import (
 )
 
 const (
-	// DataMax is the largest data of one node that this client writes, in bytes.
-	// Servers refuse 1 MiB per request, path and access list included, by
-	// closing the connection.
+	// DataMax is the largest znode payload that this client writes, in bytes. A server closes the
+	// connection if a request, including path and ACL, exceeds 1 MiB.
 	DataMax = 512 << 10
 
 	sessionTimeoutDefault = 4 * time.Second
@@ -26,29 +25,28 @@ const (
 	userDefault           = "baton"
 )
 
-// Config says how to reach ZooKeeper. The zero value plus Servers works.
+// Config configures a [Client]. Only Servers is required.
 type Config struct {
-	// Servers are the addresses, host:port; the port may be left out (2181).
-	// Names are resolved anew for each attempt to connect.
+	// Servers lists the server addresses as host:port. The default port is 2181. Every connection
+	// attempt resolves the host name again.
 	Servers []string
-	// First is the one of Servers to begin with; "" = any.
+	// First is the server to try first. If it is empty, the client picks one at random.
 	First string
-	// SessionTimeout is asked for; the server may grant another. Default 4 s.
-	// Below 2 s a busy machine loses sessions without any fault.
+	// SessionTimeout is the requested session timeout. The server may grant a different one. The
+	// default is 4 s. Below 2 s, CPU load alone can expire sessions.
 	SessionTimeout time.Duration
-	// Password, if it is set, authenticates every session by digest, and nodes
-	// created are accessible to its user only. It is user:password, as ZooKeeper's
-	// own tools take it; without a colon it is the password of the user "baton".
-	// It travels in clear: use it on loopback or a private network.
+	// Password enables digest authentication and restricts new znodes to its user. The format is
+	// user:password. Without a colon, the user is "baton". The password is sent in plaintext unless
+	// Dial uses TLS.
 	Password string
-	// RefusedLimit is how long a session that servers refuse to take back is kept
-	// before it is given up for a new one. Default max(2*SessionTimeout, 5 s).
+	// RefusedLimit is how long the client retries a session that the servers refuse, before it
+	// opens a new one. The default is max(2*SessionTimeout, 5 s).
 	RefusedLimit time.Duration
-	// Dial opens the connection to one resolved address. Default net.Dialer;
-	// tests inject faults and operators TLS here.
+	// Dial connects to one resolved address. The default is net.Dialer. Set it to add TLS or to
+	// inject faults.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Logger gets one line per change of state, and the library's chatter at
-	// debug level. Default: discard.
+	// Logger receives state changes, and go-zookeeper's output at debug level. The default discards
+	// them.
 	Logger *slog.Logger
 }
 
@@ -71,7 +69,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate says what is wrong with the configuration, defaults applied.
+// Validate returns an error if the configuration is invalid after defaults are applied.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if len(c.Servers) == 0 {
@@ -94,7 +92,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// digest is user:password.
+// digestCredentials returns the credentials as user:password.
 func (c Config) digest() string {
 	if strings.Contains(c.Password, ":") {
 		return c.Password
@@ -102,7 +100,7 @@ func (c Config) digest() string {
 	return userDefault + ":" + c.Password
 }
 
-// acl is what new nodes get.
+// newNodeACL returns the ACL for new znodes.
 func (c Config) acl() []zk.ACL {
 	if c.Password == "" {
 		return zk.WorldACL(zk.PermAll)
@@ -110,5 +108,5 @@ func (c Config) acl() []zk.ACL {
 	return zk.AuthACL(zk.PermAll)
 }
 
-// ensemble names the servers for error texts.
+// serverList formats the server addresses for error messages.
 func (c Config) ensemble() string { return strings.Join(c.Servers, ",") }

@@ -8,39 +8,37 @@ import (
 	"github.com/go-zookeeper/zk"
 )
 
-// Errors of this package. The library's error, where there is one, is wrapped
-// beside them.
+// Errors returned by this package. They also wrap the go-zookeeper error, if there is one.
 var (
-	// ErrDisconnected: ZooKeeper did not answer. A read may be repeated; a write
-	// may or may not have been executed.
+	// ErrDisconnected means that ZooKeeper did not reply. A read can be retried. The outcome of a
+	// write is unknown.
 	ErrDisconnected = errors.New("zkclient: no answer from ZooKeeper")
-	// ErrSessionExpired: the session that the call belongs to is gone, with its
-	// ephemeral nodes. A write may have been executed before that, but never after.
+	// ErrSessionExpired means that the call's session and its ephemeral znodes are gone. A write
+	// may have been executed before the expiry, but not after it.
 	ErrSessionExpired = errors.New("zkclient: session expired")
-	// ErrVersion: the node has another version than the write was made for.
+	// ErrVersion means that the znode's version differs from the expected version.
 	ErrVersion = errors.New("zkclient: node has another version")
-	// ErrNoNode: the node, or the parent of the node to create, does not exist.
+	// ErrNoNode means that the znode, or the parent of a new znode, does not exist.
 	ErrNoNode = errors.New("zkclient: node does not exist")
-	// ErrNodeExists: the node to create exists.
+	// ErrNodeExists means that the znode to create already exists.
 	ErrNodeExists = errors.New("zkclient: node exists")
-	// ErrNotEmpty: the node to delete has children.
+	// ErrNotEmpty means that the znode to delete has children.
 	ErrNotEmpty = errors.New("zkclient: node has children")
-	// ErrAuth: the access list of the node, or the server, refuses this client.
-	// Check the ZooKeeper password.
+	// ErrAuth means that the server or the znode's ACL denied access. The usual cause is a wrong
+	// ZooKeeper password.
 	ErrAuth = errors.New("zkclient: ZooKeeper denied access")
-	// ErrTooLarge: the data exceeds DataMax. Nothing was sent.
+	// ErrTooLarge means that the data exceeds [DataMax]. The request was not sent.
 	ErrTooLarge = errors.New("zkclient: data too large for a node")
-	// ErrClosed: the client was closed.
+	// ErrClosed means that the client was closed.
 	ErrClosed = errors.New("zkclient: client closed")
-	// ErrRefused: a server closed the connection during the handshake. It has no
-	// quorum, is full, or has lost data that this client has seen.
+	// ErrRefused means that a server closed the connection during the handshake. The server has no
+	// quorum, has too many connections, or has lost data that this client has seen.
 	ErrRefused = errors.New("zkclient: server refuses the session")
-	// ErrProtocol: what answers is no ZooKeeper server.
+	// ErrProtocol means that the peer does not speak the ZooKeeper protocol.
 	ErrProtocol = errors.New("zkclient: not a ZooKeeper answer")
 )
 
-// answers maps what a server may answer, or the library say for it, to the
-// errors of this package.
+// errorMappings maps the errors of go-zookeeper to the errors of this package.
 var answers = []struct{ theirs, ours error }{
 	{zk.ErrNoNode, ErrNoNode},
 	{zk.ErrBadVersion, ErrVersion},
@@ -56,15 +54,14 @@ var answers = []struct{ theirs, ours error }{
 	{zk.ErrClosing, ErrDisconnected},
 }
 
-// final are answers of a server, or refusals of the library, that have no
-// sentinel here and yet are answers: repeating the call gives the same.
+// permanentErrors lists the go-zookeeper errors that have no equivalent in this package and that a
+// retry would not fix.
 var final = []error{
 	zk.ErrInvalidPath, zk.ErrNoChildrenForEphemerals, zk.ErrAPIError, zk.ErrInvalidFlags,
 	zk.ErrBadArguments, zk.ErrShortBuffer, zk.ErrUnhandledFieldType,
 }
 
-// explain says what was being done to which node and puts the sentinel of this
-// package beside the library's error.
+// wrapError adds the operation, the path and this package's sentinel error to a go-zookeeper error.
 func explain(verb, path string, err error) error {
 	if err == nil {
 		return nil
@@ -79,13 +76,13 @@ func explain(verb, path string, err error) error {
 			return fmt.Errorf("%s %s: %w", verb, path, err)
 		}
 	}
-	// The library gives codes that it does not know as text only. -124 is the
-	// answer of a server that wants authentication first.
+	// go-zookeeper reports unknown error codes only as text. Code -124 means that the server
+	// requires authentication.
 	if code, ok := strings.CutPrefix(err.Error(), "unknown error: "); ok {
 		if code == "-124" {
 			return fmt.Errorf("%s %s: %w (the server demands authentication)", verb, path, ErrAuth)
 		}
-		if code != "-4" && code != "-7" { // connection loss and time-out, said by the server
+		if code != "-4" && code != "-7" { // -4 is connection loss; -7 is operation timeout
 			return fmt.Errorf("%s %s: ZooKeeper answered error %s", verb, path, code)
 		}
 	}

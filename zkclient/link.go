@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	handshakeLenMin = 20  // version, timeout, session id, empty password
-	handshakeLenMax = 256 // real ones have 36 or 37
-	replyLenMin     = 16  // xid, zxid, error code
-	zxidAt          = 8   // offset in the frame of a reply, and of a handshake's request
+	handshakeLenMin = 20  // bytes of version, timeout, session ID and an empty password
+	handshakeLenMax = 256 // real handshake replies have 36 or 37 bytes
+	replyLenMin     = 16  // bytes of xid, zxid and error code
+	zxidAt          = 8   // offset of the zxid in a reply frame and in a handshake request
 	frameKeep       = 64 << 10
 	grantedMin      = 10 * time.Millisecond
 
@@ -24,8 +24,8 @@ const (
 	opAuth  = 100
 )
 
-// dial opens and prepares a connection for the library, which gives no context
-// and holds no lock while it waits.
+// dial is the dialer that go-zookeeper calls. The library passes no context and holds no lock
+// during the call.
 func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, error) {
 	if d := s.client.route.pause(); d > 0 {
 		select {
@@ -61,7 +61,7 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	return l, nil
 }
 
-// adopt remembers the newest connection, unless the session is over.
+// setLink records l as the session's current connection. It returns false if the session has ended.
 func (s *Session) adopt(l *link) bool {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
@@ -72,10 +72,9 @@ func (s *Session) adopt(l *link) bool {
 	return true
 }
 
-// patience is how long one server may take to connect or to answer the
-// handshake: a third of the session timeout while the session may still live,
-// so that a hung server leaves time for another one; then growing, as an
-// ensemble that is merely slow must be reached some day.
+// handshakeTimeout returns the time that one server gets to connect or to answer the handshake. It
+// starts at a third of the session timeout, which leaves time to try another server. It then grows,
+// so that the client eventually reaches a slow ensemble.
 func (s *Session) patience() time.Duration {
 	s.client.mu.Lock()
 	timeout, since := s.client.cfg.SessionTimeout, s.state.since
@@ -86,27 +85,26 @@ func (s *Session) patience() time.Duration {
 	return min(max(timeout/3, time.Since(since)/4, handshakeFloor), handshakeMax)
 }
 
-// link is the connection that the library reads and writes. It bounds the
-// handshake in time, learns from it what the library hides (granted timeout),
-// authenticates, passes on only whole frames that the library can take, and
-// fires the watches when the connection breaks.
+// link wraps the connection that go-zookeeper reads and writes. It applies a handshake timeout,
+// records the granted session timeout, and authenticates. It passes only complete, valid frames to
+// the library, and fires all watches when the connection breaks.
 type link struct {
 	net.Conn
 	s       *Session
 	address string
 	watches watches
 
-	// Used by the library's connecting goroutine, then by its reader.
+	// The library's connect goroutine uses these fields first, and its reader afterwards.
 	shaken bool
-	frame  []byte // buffer of the newest frame
-	rest   []byte // what is left to give to the library
-	ended  error  // why there will be no more frames
+	frame  []byte // buffer that holds the latest frame
+	rest   []byte // bytes that the library has not read yet
+	ended  error  // error that ended the stream of frames
 
-	authSent bool // used by the library's writer
+	authSent bool // used only by the library's writer goroutine
 }
 
-// SetReadDeadline is ignored during the handshake, where the library asks for
-// 6.67 session timeouts and then for none.
+// SetReadDeadline does nothing during the handshake. At that point go-zookeeper would set a
+// deadline of 6.67 session timeouts and then remove it.
 func (l *link) SetReadDeadline(t time.Time) error {
 	if !l.shaken {
 		return nil
@@ -114,8 +112,8 @@ func (l *link) SetReadDeadline(t time.Time) error {
 	return l.Conn.SetReadDeadline(t)
 }
 
-// Write puts the credentials before the library's first request. Its own way of
-// sending them can wedge it for good when the connection breaks meanwhile.
+// Write sends the credentials before the library's first request. The library's own AddAuth can
+// block forever if the connection breaks during the call.
 func (l *link) Write(p []byte) (int, error) {
 	if cfg := &l.s.client.cfg; cfg.Password != "" && l.shaken && !l.authSent {
 		if _, err := l.Conn.Write(authFrame("digest", cfg.digest())); err != nil {
@@ -132,8 +130,8 @@ func (l *link) Write(p []byte) (int, error) {
 	return l.Conn.Write(p)
 }
 
-// Read gives the library whole frames; when there are no more, first the events
-// that end its watches, then the error.
+// Read returns complete frames. After the connection breaks, it returns one event for each active
+// watch, and then the error.
 func (l *link) Read(p []byte) (int, error) {
 	if len(l.rest) == 0 {
 		if l.ended != nil {
@@ -151,7 +149,6 @@ func (l *link) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// fill reads the next frame.
 func (l *link) fill() error {
 	if !l.shaken {
 		if err := l.shake(); err != nil {
@@ -168,8 +165,8 @@ func (l *link) fill() error {
 	return err
 }
 
-// next reads a frame and checks it. The library slices frames without looking
-// at their length, and would allocate whatever a broken one claims.
+// readFrame reads and validates one frame. go-zookeeper does not check frame lengths, so an invalid
+// length could cause a panic or a huge allocation.
 func (l *link) next() error {
 	head := append(l.frame[:0], 0, 0, 0, 0)
 	if _, err := io.ReadFull(l.Conn, head); err != nil {
@@ -187,8 +184,8 @@ func (l *link) next() error {
 	if xid == xidAuth && code != 0 {
 		return fmt.Errorf("authenticate at %s: %w (code %d)", l.address, ErrAuth, code)
 	}
-	// The library would keep the zxid in a field that another of its goroutines reads without
-	// a lock. So it sees none, and Write puts the newest into the next handshake.
+	// go-zookeeper has a data race on its stored zxid. Hide the zxid from the library, and let
+	// Write put the latest one into the next handshake.
 	if zxid := int64(binary.BigEndian.Uint64(l.frame[zxidAt:])); xid >= 0 && zxid > 0 {
 		l.s.zxid.Store(zxid)
 		clear(l.frame[zxidAt:][:8])
@@ -196,12 +193,12 @@ func (l *link) next() error {
 	l.watches.reply(xid, code, l.frame[20:])
 	l.rest = l.frame
 	if cap(l.frame) > frameKeep {
-		l.frame = nil // not kept for the sake of one large answer
+		l.frame = nil // release the oversized buffer
 	}
 	return nil
 }
 
-// shake reads the whole answer to the handshake and keeps it for the library.
+// readHandshake reads the complete handshake reply and buffers it for the library.
 func (l *link) shake() error {
 	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.patience())); err != nil {
 		return fmt.Errorf("handshake with %s: %w", l.address, err)
@@ -236,7 +233,8 @@ func (l *link) shake() error {
 	return nil
 }
 
-// handshake is what a server answers first: no session id means expired.
+// handshake is the server's reply to a connect request. A session ID of 0 means that the session
+// has expired.
 type handshake struct {
 	timeout time.Duration
 	id      int64
@@ -254,17 +252,17 @@ func parseHandshake(b []byte) (handshake, error) {
 	if rest := int64(len(b) - handshakeLenMin); password < -1 || password > rest {
 		return handshake{}, fmt.Errorf("%w: password of %d bytes", ErrProtocol, password)
 	}
-	// The library divides the timeout for its ping interval and panics at 0.
+	// go-zookeeper derives its ping interval from the timeout and panics if the interval is 0.
 	if h.id != 0 && (h.timeout < grantedMin || h.timeout > sessionTimeoutMax) {
 		return handshake{}, fmt.Errorf("%w: session timeout %v", ErrProtocol, h.timeout)
 	}
 	return h, nil
 }
 
-// granted keeps what the server granted.
+// recordHandshake stores the session ID and the timeout that the server granted.
 func (s *Session) granted(h handshake, address string) error {
 	if h.id == 0 {
-		return nil // the library will say that the session expired
+		return nil // go-zookeeper reports the expiry
 	}
 	s.client.mu.Lock()
 	id := s.state.id
@@ -273,15 +271,15 @@ func (s *Session) granted(h handshake, address string) error {
 	}
 	s.client.mu.Unlock()
 	if id != 0 && id != h.id {
-		// A server must say that the old one expired; one that hands out a new one
-		// instead would leave everybody believing that the ephemeral nodes live.
+		// A server must report that the old session expired. If it silently opens a new one,
+		// callers would wrongly assume that their ephemeral znodes still exist.
 		s.end(fmt.Errorf("%w: server at %s opened another one unasked", ErrSessionExpired, address))
 		return fmt.Errorf("%w: session %s instead of %s", ErrProtocol, hex(h.id), hex(id))
 	}
 	return nil
 }
 
-// authFrame is the request that authenticates a connection.
+// authFrame encodes the request that authenticates a connection.
 func authFrame(scheme, auth string) []byte {
 	b := binary.BigEndian.AppendUint32(nil, uint32(4+4+4+4+len(scheme)+4+len(auth)))
 	xid := int32(xidAuth)

@@ -10,36 +10,37 @@ import (
 )
 
 type (
-	// Stat is ZooKeeper's description of a node.
+	// Stat holds the metadata of a znode.
 	Stat = zk.Stat
-	// Event is what a watch reports, once.
+	// Event is the single notification that a watch delivers.
 	Event = zk.Event
 )
 
-// CreateMode says what kind of node to create.
+// CreateMode selects the kind of znode to create.
 type CreateMode int32
 
-// Kinds of nodes. They can be combined.
+// Create modes. Ephemeral and Sequential can be combined.
 const (
 	Persistent CreateMode = 0
-	Ephemeral  CreateMode = zk.FlagEphemeral // goes with the session that created it
-	Sequential CreateMode = zk.FlagSequence  // ten digits, rising, are appended to the name
+	Ephemeral  CreateMode = zk.FlagEphemeral // deleted when its session ends
+	Sequential CreateMode = zk.FlagSequence  // the server appends a ten-digit counter to the name
 )
 
 // AnyVersion makes a Set or Delete unconditional.
 const AnyVersion int32 = -1
 
-// Ops are the calls to ZooKeeper. Each waits for a connection and an answer
-// until its context ends, and then gives ErrDisconnected; the request may still
-// be executed later, as long as its session lives. A watch channel gives one
-// event: when the node changes, and also when the connection or the session is
-// lost, as nobody watches any more then. Read again on any event.
+// Ops provides the ZooKeeper operations. Each operation waits for a connection and a reply. If the
+// context ends first, it returns [ErrDisconnected], and the request may still be executed while its
+// session lives.
+//
+// A watch channel delivers one event, when the znode changes or when the connection or the session
+// is lost. Callers should read the znode again after any event.
 type Ops struct {
 	pick func(context.Context) (*Session, error)
 	cfg  *Config
 }
 
-// Get reads a node.
+// Get returns the data and metadata of a znode.
 func (o Ops) Get(ctx context.Context, path string) (data []byte, stat Stat, err error) {
 	r, err := call(ctx, o, "read", path, func(c *zk.Conn) (r result, err error) {
 		r.data, r.stat, err = c.Get(path)
@@ -48,7 +49,7 @@ func (o Ops) Get(ctx context.Context, path string) (data []byte, stat Stat, err 
 	return r.data, r.value(), err
 }
 
-// GetW is Get with a watch for a change of the data or the node's end.
+// GetW is like Get, and also watches for a data change or the deletion of the znode.
 func (o Ops) GetW(ctx context.Context, path string) (data []byte, stat Stat, watch <-chan Event, err error) {
 	r, err := call(ctx, o, "read", path, func(c *zk.Conn) (r result, err error) {
 		r.data, r.stat, r.watch, err = c.GetW(path)
@@ -57,7 +58,7 @@ func (o Ops) GetW(ctx context.Context, path string) (data []byte, stat Stat, wat
 	return r.data, r.value(), r.watch, err
 }
 
-// Children lists the names of a node's children, in no order.
+// Children returns the names of a znode's children, in no particular order.
 func (o Ops) Children(ctx context.Context, path string) (names []string, stat Stat, err error) {
 	r, err := call(ctx, o, "list", path, func(c *zk.Conn) (r result, err error) {
 		r.names, r.stat, err = c.Children(path)
@@ -66,7 +67,7 @@ func (o Ops) Children(ctx context.Context, path string) (names []string, stat St
 	return r.names, r.value(), err
 }
 
-// ChildrenW is Children with a watch for children that come and go.
+// ChildrenW is like Children, and also watches for added or removed children.
 func (o Ops) ChildrenW(ctx context.Context, path string) (names []string, stat Stat, watch <-chan Event, err error) {
 	r, err := call(ctx, o, "list", path, func(c *zk.Conn) (r result, err error) {
 		r.names, r.stat, r.watch, err = c.ChildrenW(path)
@@ -75,7 +76,7 @@ func (o Ops) ChildrenW(ctx context.Context, path string) (names []string, stat S
 	return r.names, r.value(), r.watch, err
 }
 
-// Exists tells whether a node exists.
+// Exists reports whether a znode exists.
 func (o Ops) Exists(ctx context.Context, path string) (exists bool, stat Stat, err error) {
 	r, err := call(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
 		r.exists, r.stat, err = c.Exists(path)
@@ -84,7 +85,7 @@ func (o Ops) Exists(ctx context.Context, path string) (exists bool, stat Stat, e
 	return r.exists, r.value(), err
 }
 
-// ExistsW is Exists with a watch for the node's creation, change or end.
+// ExistsW is like Exists, and also watches for the creation, change or deletion of the znode.
 func (o Ops) ExistsW(ctx context.Context, path string) (exists bool, stat Stat, watch <-chan Event, err error) {
 	r, err := call(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
 		r.exists, r.stat, r.watch, err = c.ExistsW(path)
@@ -93,8 +94,8 @@ func (o Ops) ExistsW(ctx context.Context, path string) (exists bool, stat Stat, 
 	return r.exists, r.value(), r.watch, err
 }
 
-// Create creates a node and returns its path, which for a sequential one
-// differs from the path asked for. The parent must exist.
+// Create creates a znode and returns its path, including the suffix of a sequential znode. The
+// parent must exist.
 func (o Ops) Create(ctx context.Context, path string, data []byte, mode CreateMode) (created string, err error) {
 	if len(data) > DataMax {
 		return "", fmt.Errorf("create %s: %w: %d bytes", path, ErrTooLarge, len(data))
@@ -106,8 +107,8 @@ func (o Ops) Create(ctx context.Context, path string, data []byte, mode CreateMo
 	return r.path, err
 }
 
-// CreateAll creates a persistent node without data, and its parents, where
-// they are missing.
+// CreateAll creates an empty persistent znode and any missing parents. An existing znode is not an
+// error.
 func (o Ops) CreateAll(ctx context.Context, path string) error {
 	_, err := o.Create(ctx, path, nil, Persistent)
 	if errors.Is(err, ErrNoNode) {
@@ -124,8 +125,8 @@ func (o Ops) CreateAll(ctx context.Context, path string) error {
 	return err
 }
 
-// Set replaces a node's data if the node has this version, or in any case with
-// AnyVersion. The answer's Stat has the new version.
+// Set replaces the data of a znode if the znode has the given version. [AnyVersion] matches every
+// version. The returned Stat holds the new version.
 func (o Ops) Set(ctx context.Context, path string, data []byte, version int32) (Stat, error) {
 	if len(data) > DataMax {
 		return Stat{}, fmt.Errorf("write %s: %w: %d bytes", path, ErrTooLarge, len(data))
@@ -137,7 +138,7 @@ func (o Ops) Set(ctx context.Context, path string, data []byte, version int32) (
 	return r.value(), err
 }
 
-// Delete removes a node without children if it has this version.
+// Delete removes a znode if it has the given version and no children.
 func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 	_, err := call(ctx, o, "delete", path, func(c *zk.Conn) (result, error) {
 		return result{}, c.Delete(path, version)
@@ -145,7 +146,8 @@ func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 	return err
 }
 
-// WorldWritable tells whether anybody may change or remove what is below a node.
+// WorldWritable reports whether the znode's ACL lets unauthenticated clients modify the znode or
+// its children.
 func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
 	r, err := call(ctx, o, "read access list of", path, func(c *zk.Conn) (r result, err error) {
 		acl, _, err := c.GetACL(path)
@@ -159,7 +161,7 @@ func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
 	return r.exists, err
 }
 
-// result holds what any of the library's calls returns.
+// result holds the return values of any go-zookeeper call.
 type result struct {
 	data   []byte
 	names  []string
@@ -176,9 +178,8 @@ func (r result) value() Stat {
 	return *r.stat
 }
 
-// call runs one of the library's calls, which know no context, in a goroutine
-// of its own and waits for whatever ends first. The goroutine of a call that
-// was given up ends when the library answers or the session is over.
+// runCall adds context support to a go-zookeeper call by running it in a separate goroutine. If the
+// caller gives up, that goroutine ends when the reply arrives or the session ends.
 func call(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (result, error)) (result, error) {
 	s, err := o.pick(ctx)
 	if err == nil {
@@ -204,7 +205,7 @@ func call(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (resul
 			return out.result, nil
 		}
 		select {
-		case <-s.done: // what the library says while it ends is of no interest
+		case <-s.done: // the session has ended, so the library's error is irrelevant
 			return result{}, fmt.Errorf("%s %s: %w", verb, path, s.over())
 		default:
 		}
@@ -216,8 +217,8 @@ func call(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (resul
 	}
 }
 
-// admit waits until the session is attached and there is room for one more
-// call, and counts the call.
+// acquireSlot waits until the session is connected and has fewer than callsMax calls in flight. It
+// then registers the call.
 func (s *Session) admit(ctx context.Context) error {
 	<-s.started
 	for {
@@ -244,7 +245,7 @@ func (s *Session) admit(ctx context.Context) error {
 		s.client.mu.Lock()
 		over := s.state.cause != nil
 		if !over {
-			s.calls.Add(1) // under the lock that end takes, so never after Wait
+			s.calls.Add(1) // the lock orders this Add before the Wait in shutdown
 		}
 		s.client.mu.Unlock()
 		if over {

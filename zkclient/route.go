@@ -13,38 +13,37 @@ import (
 const (
 	backoffBase    = 20 * time.Millisecond
 	backoffJitter  = 30 * time.Millisecond
-	backoffGrowth  = 20 // rounds through the server list until the pause has doubled
-	backoffFactor  = 8  // largest growth of the pause
+	backoffGrowth  = 20 // rounds through the server list that double the delay
+	backoffFactor  = 8  // maximum multiple of the initial delay
 	steadyConn     = 500 * time.Millisecond
 	handshakeFloor = 200 * time.Millisecond
 	handshakeMax   = 15 * time.Second
-	connectFirst   = 300 * time.Millisecond // for a connection, while others are left to try: a host that was cut off refuses none
+	connectFirst   = 300 * time.Millisecond // connect timeout while untried servers remain
 )
 
-// route chooses the next server and how long to wait before trying it. It
-// lives as long as the client, so that a new session starts where the last one
-// had an answer. The library's own choice sleeps 1 s after each round, which
-// costs the session.
+// route selects the next server and the delay before trying it. It lives as long as the client, so
+// a new session starts with the server that answered last. It replaces go-zookeeper's host
+// provider, whose 1 s sleep after each round can expire the session.
 type route struct {
 	servers []string
 
 	mu struct {
 		sync.Mutex
-		next   int // index of the server to give out next
-		tried  int // attempts since a connection that lasted
-		lookup int // rotates through the addresses of one name
+		next   int // index of the next server to try
+		tried  int // attempts since the last stable connection
+		lookup int // rotates through the addresses of a host name
 	}
 }
 
 func newRoute(servers []string, first string) *route {
 	r := &route{servers: servers}
 	if r.mu.next = slices.Index(servers, first); r.mu.next < 0 {
-		r.mu.next = rand.IntN(len(servers)) // spreads clients over the servers
+		r.mu.next = rand.IntN(len(servers)) // spread clients over the servers
 	}
 	return r
 }
 
-// advance returns the next server.
+// nextServer returns the next server to try.
 func (r *route) advance() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,15 +53,15 @@ func (r *route) advance() string {
 	return s
 }
 
-// stay makes advance return the same server once more: it answered.
+// repeatServer makes nextServer return the same server again, because that server answered.
 func (r *route) stay() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.next = (r.mu.next + len(r.servers) - 1) % len(r.servers)
 }
 
-// lasted tells how long a connection was good. One that breaks at once does
-// not reset the back-off, or a server that cuts every client would be hammered.
+// recordUptime resets the backoff if a connection stayed up long enough. A short-lived connection
+// does not reset it, because the client would then flood a server that drops every connection.
 func (r *route) lasted(d time.Duration) {
 	if d < steadyConn {
 		return
@@ -72,8 +71,8 @@ func (r *route) lasted(d time.Duration) {
 	r.mu.tried = 0
 }
 
-// pause is the wait before the attempt that advance has just counted: none
-// while there is a server not yet tried, then a short one that grows slowly.
+// backoff returns the delay before the current attempt. It is 0 while untried servers remain, and
+// then grows slowly.
 func (r *route) pause() time.Duration {
 	r.mu.Lock()
 	round := (r.mu.tried - 1) / len(r.servers)
@@ -85,15 +84,14 @@ func (r *route) pause() time.Duration {
 	return d * time.Duration(min(1+round/backoffGrowth, backoffFactor))
 }
 
-// fresh says whether there are servers that were not tried since a connection that
-// lasted.
+// hasUntriedServers reports whether any server has not been tried since the last stable connection.
 func (r *route) fresh() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.tried < len(r.servers)
 }
 
-// resolve gives one address of a server, another one each time.
+// resolveServer returns one address of a server. Successive calls rotate through its addresses.
 func (r *route) resolve(ctx context.Context, server string) (string, error) {
 	host, port, err := net.SplitHostPort(server)
 	if err != nil {
@@ -109,19 +107,19 @@ func (r *route) resolve(ctx context.Context, server string) (string, error) {
 	return net.JoinHostPort(hosts[r.mu.lookup%len(hosts)], port), nil
 }
 
-// hosts is a route as the library wants it, for one session.
+// hostProvider adapts a route to zk.HostProvider for one session.
 type hosts struct {
 	*route
 	s *Session
 }
 
-func (h hosts) Init([]string) error { return nil } // the route has the list
+func (h hosts) Init([]string) error { return nil } // the route already has the server list
 func (h hosts) Len() int            { return len(h.servers) }
 func (h hosts) Connected()          {}
 
-// Next is called with a lock of the library held, so the pause is taken in the
-// dialer. Telling the library to start over makes it sleep, but is also the only
-// place where it notices that it shall quit: so that is said of an ended session.
+// Next returns the next server. go-zookeeper holds a lock during this call, so the dialer applies
+// the backoff instead. The library checks for shutdown only when retryStart is true, so Next
+// returns true after the session has ended.
 func (h hosts) Next() (server string, retryStart bool) {
 	if h.s.ctx.Err() != nil {
 		return h.servers[0], true

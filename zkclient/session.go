@@ -13,21 +13,20 @@ import (
 )
 
 const (
-	// callsMax bounds the calls of one session that the library works on. Its own
-	// queue holds 16 and blocks without regard to any context when full.
+	// callsMax limits the calls in flight per session. go-zookeeper queues 16 requests and then
+	// blocks, ignoring contexts.
 	callsMax = 64
-	// requestMax and answerMax bound packets in bytes. A server's limit for a
-	// request is 1 MiB; an answer that lists children may be larger.
+	// requestMax and answerMax limit packet sizes, in bytes. Servers accept requests of up to 1
+	// MiB. A reply that lists children can be larger.
 	requestMax = 1 << 20
 	answerMax  = 8 << 20
-	// closeWait bounds how long a server may take to confirm the end of a session.
+	// closeWait is how long to wait for the server to confirm that a session is closed.
 	closeWait = time.Second
 )
 
-// Session is one ZooKeeper session, from its first handshake until it is lost.
-// It survives disconnects: calls wait for the next attachment. When the session
-// is over its calls give ErrSessionExpired, and none that was still queued is
-// ever sent.
+// Session is one ZooKeeper session, from its first handshake until it expires. It survives
+// disconnects, during which calls wait for the next connection. After the session ends, its calls
+// return [ErrSessionExpired] and its queued requests are never sent.
 type Session struct {
 	Ops
 
@@ -36,12 +35,12 @@ type Session struct {
 	events  <-chan zk.Event
 	started chan struct{} // closed when conn and events are set
 
-	ctx    context.Context // ends with the session; bounds dialing
+	ctx    context.Context // canceled when the session ends
 	cancel context.CancelFunc
-	done   chan struct{} // closed when the session is over
-	slots  chan struct{} // one token per running call
+	done   chan struct{} // closed when the session ends
+	slots  chan struct{} // semaphore for the calls in flight
 	calls  sync.WaitGroup
-	zxid   atomic.Int64 // of the newest reply: a server that is behind it must refuse the session
+	zxid   atomic.Int64 // latest zxid seen; a server with an older zxid refuses the session
 
 	// state is guarded by client.mu.
 	state struct {
@@ -49,13 +48,13 @@ type Session struct {
 		timeout   time.Duration
 		attached  bool
 		server    string
-		up        chan struct{} // closed while attached
-		down      chan struct{} // closed while detached
-		since     time.Time     // of the last attach or detach
-		refusedAt time.Time     // of the newest refusal since the last detach
-		broken    error         // why the newest connection broke
-		cause     error         // why it is over
-		link      net.Conn      // newest connection, if any
+		up        chan struct{} // closed while the session is connected
+		down      chan struct{} // closed while the session is disconnected
+		since     time.Time     // time of the last connect or disconnect
+		refusedAt time.Time     // time of the latest refusal since the last disconnect
+		broken    error         // error that broke the latest connection
+		cause     error         // reason that the session ended; nil while it lives
+		link      net.Conn      // latest connection, or nil
 	}
 }
 
@@ -91,26 +90,27 @@ func (c *Client) openSession() (*Session, error) {
 	return s, nil
 }
 
-// ID is the session's id, the owner of the ephemeral nodes it creates.
+// ID returns the session ID, which ZooKeeper records as the owner of the session's ephemeral
+// znodes.
 func (s *Session) ID() int64 {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	return s.state.id
 }
 
-// Done is closed when the session is lost or the client closes.
+// Done returns a channel that is closed when the session expires or the client closes.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
-// Detached returns a channel that is closed when the connection which carries
-// the session now is lost; it is closed already if there is none. Whoever reads
-// nodes should read them again after the next attachment.
+// Detached returns a channel that is closed when the session's current connection is lost. It is
+// already closed if there is no connection. Callers should read their znodes again after the
+// session reconnects.
 func (s *Session) Detached() <-chan struct{} {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	return s.state.down
 }
 
-// onEvent runs in the library's own goroutine, which must not be held up.
+// onEvent handles session events. It runs in a go-zookeeper goroutine and must not block.
 func (s *Session) onEvent(ev zk.Event) {
 	if ev.Type != zk.EventSession {
 		return
@@ -167,8 +167,8 @@ func (s *Session) detachLocked() {
 	}
 }
 
-// end marks the session as over; from here on it opens no connection and sends
-// no request. It does not block. Only the first cause counts.
+// markEnded marks the session as ended, so that it opens no more connections and sends no more
+// requests. It does not block. Only the first cause is recorded.
 func (s *Session) end(cause error) {
 	c := s.client
 	c.mu.Lock()
@@ -193,20 +193,19 @@ func (s *Session) end(cause error) {
 	c.changeLocked(st)
 }
 
-// shutdown ends the session and waits for the library's goroutines and the
-// calls. A server that is connected is told, so that ephemeral nodes go at once.
+// shutdown ends the session and waits for the library's goroutines and for calls in flight. It
+// notifies a connected server, which then deletes the ephemeral znodes immediately.
 func (s *Session) shutdown(cause error) {
 	s.client.mu.Lock()
 	attached := s.state.attached
 	s.client.mu.Unlock()
 	s.end(cause)
-	// Not waited for: it lingers for up to 3 s when the server does not answer,
-	// on timers alone.
+	// Do not wait for Close. It can take 3 s if the server does not reply.
 	go s.conn.Close()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		for range s.events { // closed by the library when its loop has ended
+		for range s.events { // the library closes this channel when its loop ends
 		}
 	}()
 	if attached {
@@ -225,8 +224,8 @@ func (s *Session) shutdown(cause error) {
 	s.calls.Wait()
 }
 
-// refusedFor tells for how long servers have refused to take the session back.
-// It is 0 if there is no session to lose, or nobody refused it, or it is there.
+// refusedFor returns how long the servers have been refusing this session. It returns 0 if the
+// session is connected, was never established, or was not refused.
 func (s *Session) refusedFor() time.Duration {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
@@ -236,7 +235,7 @@ func (s *Session) refusedFor() time.Duration {
 	return time.Since(s.state.since)
 }
 
-// fail notes why an attempt to connect failed.
+// recordDialError records why a connection attempt failed.
 func (s *Session) fail(err error) {
 	c := s.client
 	c.mu.Lock()
@@ -253,15 +252,15 @@ func (s *Session) fail(err error) {
 	}
 }
 
-// broken notes why an established connection broke; the library says that it
-// did, after this.
+// recordConnError records why an established connection broke. The library reports the disconnect
+// afterwards.
 func (s *Session) broken(err error) {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	s.state.broken = err
 }
 
-// over is the error of calls on an ended session.
+// endedError returns the error for calls on a session that has ended.
 func (s *Session) over() error {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()

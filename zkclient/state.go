@@ -2,40 +2,39 @@ package zkclient
 
 import "time"
 
-// State is what a Client knows about its connection, at one moment.
+// State is a snapshot of a client's connection state.
 type State struct {
-	// Connected: a session is attached to a server that answers.
+	// Connected is true while a session is connected to a server.
 	Connected bool
-	// SessionID is the current session's; while disconnected, of the session that
-	// may still live; 0 if there is none.
+	// SessionID identifies the current session. It is kept during a disconnect, and is 0 if there
+	// is no session.
 	SessionID int64
-	// Sessions counts the sessions opened, Expiries those that were lost.
+	// Sessions counts the opened sessions. Expiries counts the lost sessions.
 	Sessions, Expiries uint64
-	// SessionTimeout is what the server granted; 0 before the first session.
+	// SessionTimeout is the timeout that the server granted. It is 0 before the first session.
 	SessionTimeout time.Duration
-	// Server is the network address in use, "" while disconnected.
+	// Server is the address of the connected server. It is empty while disconnected.
 	Server string
-	// Err is why the last attempt to connect failed, nil while connected.
+	// Err is the error of the last connection attempt. It is nil while connected.
 	Err error
 }
 
-// State returns the newest state.
+// State returns the current connection state.
 func (c *Client) State() State {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.state
 }
 
-// changeLocked replaces the state and wakes everyone who waits for it. The
-// caller holds c.mu.
+// changeLocked replaces the state and wakes all waiters. The caller must hold c.mu.
 func (c *Client) changeLocked(s State) {
 	c.mu.state = s
 	close(c.mu.changed)
 	c.mu.changed = make(chan struct{})
 }
 
-// runReport logs changes of state, away from the library's goroutines: a log that
-// is slow misses states in between, never the last.
+// runStateLogger logs state changes in its own goroutine, so that a slow logger cannot block
+// go-zookeeper. It may skip intermediate states, but always logs the latest one.
 func (c *Client) runReport() {
 	last, said := State{}, time.Time{}
 	for c.ctx.Err() == nil {
@@ -51,8 +50,8 @@ func (c *Client) runReport() {
 	}
 }
 
-// unreachableInterval is between two lines that say why no server is reached: each of
-// them has reasons of its own, several times a second.
+// unreachableInterval is the minimum time between two log lines about failed connection attempts,
+// which can occur several times a second.
 const unreachableInterval = 10 * time.Second
 
 func (c *Client) report(last, s State, said *time.Time) {

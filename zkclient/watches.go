@@ -5,20 +5,19 @@ import (
 	"sync"
 )
 
-// watches mirrors the watches that the library holds on one connection, to end
-// them with it. The library would restore them on the next connection, from a
-// position in the server's history that it reads while its other goroutine
-// writes it: a data race by which a change can be missed, and with each read
-// anew it would hold one more channel for the same watch. Firing them instead
-// makes whoever watches read again, which is right in any case.
+// watches mirrors go-zookeeper's watch table for one connection, so that all watches can be fired
+// when the connection breaks. The callers then read their znodes again.
+//
+// Without this, the library would restore the watches on the next connection. That code has a data
+// race that can lose a change, and it leaks one channel per repeated read.
 type watches struct {
-	mu      sync.Mutex      // the library's writer and reader both come here
-	asked   map[int32]watch // by xid of requests not yet answered
+	mu      sync.Mutex      // shared by the library's reader and writer goroutines
+	asked   map[int32]watch // unanswered watch requests, by xid
 	granted map[watch]struct{}
 }
 
-// watch is what the library's own table is keyed by, but that watches for
-// existence and data go together.
+// watch is the key of go-zookeeper's watch table, except that existence watches and data watches
+// share one key.
 type watch struct {
 	path     string
 	children bool
@@ -38,7 +37,7 @@ const (
 	eventChildrenChanged = 4
 )
 
-// request looks at a frame that the library sends.
+// observeRequest records the watch, if any, that an outgoing frame requests.
 func (w *watches) request(frame []byte) {
 	if len(frame) < 16 {
 		return
@@ -59,7 +58,7 @@ func (w *watches) request(frame []byte) {
 	w.asked[xid] = watch{path, op == opGetChildren2}
 }
 
-// reply looks at a frame that the library is about to read, in its order.
+// observeReply updates the watch table from an incoming frame. Frames must be passed in order.
 func (w *watches) reply(xid, code int32, body []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -72,7 +71,7 @@ func (w *watches) reply(xid, code int32, body []byte) {
 		return
 	}
 	delete(w.asked, xid)
-	if code == 0 || code == codeNoNode { // only exists sets a watch on a missing node; one event too many is harmless
+	if code == 0 || code == codeNoNode { // only Exists watches a missing znode; an extra event is harmless
 		if w.granted == nil {
 			w.granted = make(map[watch]struct{})
 		}
@@ -99,7 +98,7 @@ func (w *watches) eventLocked(body []byte) {
 	}
 }
 
-// fire returns the frames of events that end all watches.
+// fireAll clears the watch table and returns one event frame for each watch.
 func (w *watches) fire() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -115,8 +114,8 @@ func (w *watches) fire() []byte {
 	return b
 }
 
-// appendEvent appends a watch event's frame: header with xid, zxid and code,
-// then type, state (0, disconnected) and path.
+// appendEvent appends a watch event frame. The frame holds xid, zxid, error code, event type, state
+// (0 for disconnected) and path.
 func appendEvent(b []byte, event uint32, path string) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(replyLenMin+12+len(path)))
 	xid := int32(xidEvent)
@@ -129,7 +128,7 @@ func appendEvent(b []byte, event uint32, path string) []byte {
 	return append(b, path...)
 }
 
-// cutString takes a string off the front.
+// cutString decodes a length-prefixed string from the start of b.
 func cutString(b []byte) (s string, rest []byte, ok bool) {
 	if len(b) < 4 {
 		return "", nil, false

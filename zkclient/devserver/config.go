@@ -9,37 +9,35 @@ import (
 	"time"
 )
 
-// Config says where and how a Server serves. The zero value serves on
-// 127.0.0.1:2181 in memory.
+// Config configures a [Server]. The zero value runs an in-memory server on 127.0.0.1:2181.
 type Config struct {
-	// Listen is the TCP address; port 0 takes a free one. Default
-	// "127.0.0.1:2181".
+	// Listen is the TCP address. Port 0 selects a free port. The default is "127.0.0.1:2181".
 	Listen string
-	// DataDir keeps the tree and the sessions over a restart. It is made if
-	// needed and used by one server at a time. Empty means in memory only.
+	// DataDir is the directory that stores the tree and the sessions across restarts. It is created
+	// if needed, and only one server can use it at a time. If it is empty, the server keeps its
+	// state in memory.
 	DataDir string
-	// TickTime is ZooKeeper's unit of time. Default 2 s.
+	// TickTime is ZooKeeper's basic time unit. The default is 2 s.
 	TickTime time.Duration
-	// MinSessionTimeout and MaxSessionTimeout bound what clients ask for. Defaults
-	// 2 and 20 ticks, as in ZooKeeper.
+	// MinSessionTimeout and MaxSessionTimeout limit the session timeouts that clients request. The
+	// defaults are 2 and 20 ticks, as in ZooKeeper.
 	MinSessionTimeout time.Duration
 	MaxSessionTimeout time.Duration
-	// MaxConnections is the number of connections served at once; more are
-	// closed at once. Default 1000.
+	// MaxConnections limits concurrent connections. The server closes additional connections
+	// immediately. The default is 1000.
 	MaxConnections int
-	// MaxQueuedBytes is how many bytes of events may wait to be read by one client
-	// before its connection is cut. Default 16 MiB; at least 2 MiB.
+	// MaxQueuedBytes limits the watch events queued for one client, in bytes. The server
+	// disconnects a client that exceeds it. The default is 16 MiB and the minimum is 2 MiB.
 	MaxQueuedBytes int
-	// HandshakeTimeout bounds the time between the start of a connection and its
-	// first packet, WriteTimeout the time a client may take to read 64 KiB.
-	// Defaults 10 s each.
+	// HandshakeTimeout limits the wait for a connection's first packet. WriteTimeout limits the
+	// time that a client may take to read 64 KiB. Both default to 10 s.
 	HandshakeTimeout time.Duration
 	WriteTimeout     time.Duration
-	// Logger gets one line per change of state; nil discards them.
+	// Logger receives state changes. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
 
-// ErrConfig says that a Config makes no sense; the text says which field.
+// ErrConfig is wrapped by the errors for an invalid Config. The error text names the field.
 var ErrConfig = errors.New("devserver: bad configuration")
 
 func (c Config) withDefaults() Config {
@@ -62,7 +60,7 @@ func setDefault[T comparable](field *T, value T) {
 	}
 }
 
-// Validate reports the first field that makes no sense, after defaults.
+// Validate applies the defaults and returns an error for the first invalid field.
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	if _, _, err := net.SplitHostPort(c.Listen); err != nil {

@@ -14,40 +14,40 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// requestsInFlight is how many requests of one connection may be unanswered;
-// the next one is not read before the client has been sent an answer.
+// requestsInFlight limits the unanswered requests per connection. At the limit, the server stops
+// reading until it has sent a reply.
 const requestsInFlight = 32
 
-// conn is one connection of a client.
+// conn is one client connection.
 type conn struct {
 	cfg    Config
 	net    net.Conn
 	remote string
-	slots  chan struct{} // one per request in flight
-	done   chan struct{} // closed when nothing more will be written
+	slots  chan struct{} // semaphore for the requests in flight
+	done   chan struct{} // closed when the writer has stopped
 
-	// session is set by the processor and read by runConn, so that a client
-	// counts as heard from even while the processor is busy.
+	// session is set by the processor and read by runConn, so that packets keep the session alive
+	// while the processor is busy.
 	session atomic.Pointer[session.Session]
 
-	out struct { // guards what waits to be written
+	out struct { // outgoing queue and its lock
 		sync.Mutex
 		frames []outFrame
-		events int  // bytes of the events among them
-		last   bool // close once frames are written
+		events int  // total bytes of queued watch events
+		last   bool // close the connection after the queued frames are written
 	}
-	wake chan struct{} // out has changed
+	wake chan struct{} // wakes the writer when the outgoing queue changes
 
-	owned struct { // by the processor
-		known bool // has sent a packet
+	owned struct { // accessed only by the processor goroutine
+		known bool // the connection has sent at least one packet
 		ids   []acl.ID
 	}
 }
 
-// outFrame is a packet on its way to a client.
+// outFrame is a packet queued for a client.
 type outFrame struct {
 	bytes  []byte
-	answer bool // to a request, which then makes room for another
+	answer bool // the packet is a reply, so writing it frees a request slot
 }
 
 func newConn(cfg Config, nc net.Conn) *conn {
@@ -63,8 +63,7 @@ func newConn(cfg Config, nc net.Conn) *conn {
 	return c
 }
 
-// serve reads packets until the connection ends, and returns when both
-// directions have.
+// serve reads packets until the connection ends, and then waits for the writer.
 func (c *conn) serve(ctx context.Context, tasks chan<- task) {
 	var writer sync.WaitGroup
 	writer.Go(c.runWriter)
@@ -108,7 +107,7 @@ func (c *conn) read(ctx context.Context, tasks chan<- task) {
 		}
 		switch kind {
 		case taskWord:
-			<-c.done // one word per connection; the answer ends it
+			<-c.done // the reply to a four-letter command ends the connection
 			return
 		case taskConnect:
 			kind = taskPacket
@@ -119,10 +118,9 @@ func (c *conn) read(ctx context.Context, tasks chan<- task) {
 	}
 }
 
-// send queues a frame; answer says that it answers a request. Of answers there is
-// no more than the requests in flight, so each may be as long as the tree makes it,
-// as ZooKeeper's are. Events have no such bound: a client that does not read them
-// is cut.
+// enqueueFrame queues a reply (answer is true) or a watch event. Replies have no size limit,
+// because requestsInFlight limits their number. A client is disconnected if its queued events
+// exceed MaxQueuedBytes.
 func (c *conn) send(frame []byte, answer bool) {
 	c.out.Lock()
 	if c.out.last {
@@ -145,7 +143,7 @@ func (c *conn) send(frame []byte, answer bool) {
 	c.signal()
 }
 
-// finish closes the connection once what is queued is written.
+// closeAfterFlush closes the connection after the queued frames are written.
 func (c *conn) finish() {
 	c.out.Lock()
 	c.out.last = true
@@ -153,7 +151,7 @@ func (c *conn) finish() {
 	c.signal()
 }
 
-// cut closes the connection at once.
+// closeNow closes the connection without writing the queued frames.
 func (c *conn) cut() {
 	c.net.Close()
 	c.finish()
@@ -176,7 +174,7 @@ func (c *conn) runWriter() {
 		c.out.Unlock()
 		for _, frame := range frames {
 			if c.write(frame.bytes) != nil {
-				c.finish() // nothing more is queued
+				c.finish() // stop accepting frames
 				return
 			}
 			if frame.answer {
@@ -193,7 +191,7 @@ func (c *conn) runWriter() {
 	}
 }
 
-// writeChunk is how many bytes a client has to take within the write timeout.
+// writeChunk is the number of bytes that a client must read within the write timeout.
 const writeChunk = 64 << 10
 
 func (c *conn) write(b []byte) error {

@@ -9,16 +9,15 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// sessionsMax bounds the sessions that clients may leave behind; all are looked at
-// for each batch.
+// sessionsMax limits the number of sessions, because the processor scans all of them for each
+// batch.
 const sessionsMax = 1 << 12
 
-// idsMax bounds the identities of one connection.
+// idsMax limits the number of authenticated identities per connection.
 const idsMax = 16
 
-// connect answers the first packet of a connection: with a new session, with
-// the one that the client had, or with a session id of 0, which tells it that
-// its session has expired.
+// handleConnect answers the first packet of a connection. It opens a new session, resumes the
+// client's session, or replies with session ID 0 if that session has expired.
 func (p *processor) connect(c *conn, t task) {
 	r, err := wire.DecodeConnectRequest(t.packet)
 	if err != nil {
@@ -43,7 +42,7 @@ func (p *processor) connect(c *conn, t task) {
 		p.finish(c)
 		return
 	}
-	if old := p.attached[s.ID]; old != nil { // the client has moved to a new connection
+	if old := p.attached[s.ID]; old != nil { // the client has reconnected, so close its old connection
 		p.detach(old)
 		p.finish(old)
 	}
@@ -59,7 +58,7 @@ func (p *processor) newSession(c *conn, timeout time.Duration) *session.Session 
 		return nil
 	}
 	password := make([]byte, wire.PasswordLen)
-	rand.Read(password) // never fails
+	rand.Read(password) // rand.Read never fails
 	return p.db.openSession(password, timeout, p.now)
 }
 
@@ -76,8 +75,8 @@ func (p *processor) welcome(c *conn, t task, r wire.ConnectRequest, s *session.S
 	}.Encode())
 }
 
-// endSession ends a session that its client has closed or that has expired:
-// its ephemeral nodes go, and its connection is no longer attached.
+// endSession deletes the ephemeral znodes of a closed or expired session, and detaches its
+// connection.
 func (p *processor) endSession(s *session.Session) {
 	for _, path := range p.db.closeSession(s) {
 		p.fire(event{wire.EventNodeDeleted, path})
@@ -89,7 +88,7 @@ func (p *processor) endSession(s *session.Session) {
 	}
 }
 
-// authenticate adds an identity to a connection.
+// handleAuth adds an authenticated identity to a connection.
 func (p *processor) authenticate(c *conn, d *wire.Decoder) wire.Code {
 	d.Int32()
 	scheme, credentials := d.String(), d.Buffer()
@@ -97,7 +96,7 @@ func (p *processor) authenticate(c *conn, d *wire.Decoder) wire.Code {
 		return wire.MarshallingError
 	}
 	switch scheme {
-	case "ip": // the address is known already
+	case "ip": // the connection already has its IP identity
 		return wire.OK
 	case "digest":
 		id := acl.Digest(string(credentials))

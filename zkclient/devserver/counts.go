@@ -2,14 +2,14 @@ package devserver
 
 import "time"
 
-// counts is what the processor counts since its start.
+// counts holds the processor's statistics since the server started.
 type counts struct {
 	received, sent   int64
 	expired, dropped int64
 	latency          latency
 }
 
-// latency sums up times from request to answer.
+// latency accumulates the minimum, mean and maximum of a series of durations.
 type latency struct {
 	count              int64
 	total, least, most time.Duration

@@ -16,36 +16,35 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// database is the tree and the sessions. With a directory they are kept there, in
-// goleveldb, each node and each session under a key of its own.
+// database holds the tree and the sessions. If there is a data directory, it stores each znode and
+// each session under its own goleveldb key.
 type database struct {
 	tree        *tree.Tree
 	sessions    *session.Tracker
-	zxid        int64 // of the last change
+	zxid        int64 // zxid of the last change
 	nextSession int64
 
-	disk  *leveldb.DB   // nil in memory
-	batch leveldb.Batch // sessions that have changed since the last write
-	syncs latency       // of writes that waited for the disk
+	disk  *leveldb.DB   // nil for an in-memory server
+	batch leveldb.Batch // session changes since the last write
+	syncs latency       // durations of synced writes
 }
 
-// First bytes of the keys on disk.
+// Key prefixes in the database.
 const (
-	keyCounts  = 'c' // alone: zxid and nextSession
-	keyNode    = 'n' // and the path
-	keySession = 's' // and the id in hexadecimal
+	keyCounts  = 'c' // complete key; the value holds zxid and nextSession
+	keyNode    = 'n' // followed by the znode path
+	keySession = 's' // followed by the session ID in hexadecimal
 )
 
-// writeBuffer is how much goleveldb gathers before it writes a table, in bytes.
-// The directory takes a few times as much beside the tree itself.
+// writeBuffer is the size of goleveldb's memtable, in bytes. The data directory needs a few times
+// this size in addition to the tree.
 const writeBuffer = 1 << 20
 
 func newDatabase(now time.Time) *database {
 	return &database{tree: tree.New(), sessions: session.NewTracker(now)}
 }
 
-// open reads the state from a directory, which is made if needed and used by one
-// server at a time.
+// open loads the state from dir, which it creates if needed. It fails if another server uses dir.
 func (db *database) open(dir string, now time.Time) (err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -66,7 +65,7 @@ func (db *database) open(dir string, now time.Time) (err error) {
 func (db *database) load(now time.Time) error {
 	all := db.disk.NewIterator(nil, nil)
 	defer all.Release()
-	for all.Next() { // a node comes before those below it
+	for all.Next() { // key order puts each znode before its children
 		key, d := all.Key(), wire.NewDecoder(bytes.Clone(all.Value()))
 		var err error
 		switch key[0] {
@@ -74,7 +73,7 @@ func (db *database) load(now time.Time) error {
 			db.zxid, db.nextSession = d.Int64(), d.Int64()
 		case keyNode:
 			err = db.tree.Restore(string(key[1:]), &tree.Node{
-				Data: d.Buffer(), ACL: d.ACLs(), Owner: max(d.Int64(), 0), // earlier versions marked containers by less
+				Data: d.Buffer(), ACL: d.ACLs(), Owner: max(d.Int64(), 0), // earlier versions stored a negative owner for container znodes
 				Czxid: d.Int64(), Mzxid: d.Int64(), Pzxid: d.Int64(), Ctime: d.Int64(), Mtime: d.Int64(),
 				Version: d.Int32(), Aversion: d.Int32(), Creates: d.Int32(),
 			})
@@ -101,8 +100,8 @@ func encodeNode(n *tree.Node) []byte {
 	return e.Bytes()
 }
 
-// write lets what has changed since the last call outlive this process, all or
-// none of it; with sync also the machine.
+// writeChanges atomically writes all changes since the last call. The changes then survive a
+// process crash. If sync is true, they also survive a power loss.
 func (db *database) write(sync bool) error {
 	touched := db.tree.Touched()
 	defer db.batch.Reset()
@@ -138,10 +137,9 @@ func (db *database) close() error {
 	return db.disk.Close()
 }
 
-// beginEpoch makes all zxids and session ids from now on greater than all
-// before, also than those of a former server without a data directory: the
-// microsecond of the start leaves room for 4096 changes and 32 sessions in each
-// microsecond that the former server has lived.
+// beginEpoch makes all future zxids and session IDs greater than all earlier ones, including those
+// of a previous in-memory server. It derives them from the start time, which allows 4096 changes
+// and 32 sessions per microsecond of the previous server's lifetime.
 func (db *database) beginEpoch(now time.Time) {
 	stored := (db.zxid>>32 + 1) << 32
 	if db.zxid == 0 {
@@ -149,7 +147,7 @@ func (db *database) beginEpoch(now time.Time) {
 	}
 	clock := now.Unix()<<32 | int64(now.Nanosecond()/int(time.Microsecond))<<12
 	db.zxid = max(stored, clock)
-	const server = 1 << 56 // top byte of a session id: number of the server
+	const server = 1 << 56 // the top byte of a session ID is the server number
 	db.nextSession = max(db.nextSession, server|(now.UnixMicro()<<5)&(server-1))
 }
 
@@ -167,7 +165,7 @@ func (db *database) setTimeout(s *session.Session, timeout time.Duration, now ti
 	db.keep(s)
 }
 
-// keep has a session written.
+// putSession adds a session to the next write.
 func (db *database) keep(s *session.Session) {
 	var e wire.Encoder
 	e.Int64(s.ID)
@@ -180,13 +178,13 @@ func sessionKey(s *session.Session) []byte {
 	return fmt.Appendf(nil, "%c%016x", keySession, uint64(s.ID))
 }
 
-// closeSession ends a session and deletes its ephemeral nodes.
+// closeSession ends a session and deletes its ephemeral znodes. It returns their paths.
 func (db *database) closeSession(s *session.Session) (deleted []string) {
 	db.zxid++
 	deleted = db.tree.Ephemerals(s.ID)
 	for _, path := range deleted {
 		if _, err := db.tree.Apply(tree.Change{Kind: tree.Delete, Path: path}, db.zxid, 0); err != nil {
-			panic(err) // ephemeral nodes have no children, so they can be deleted
+			panic(err) // unreachable: ephemeral znodes have no children
 		}
 	}
 	db.sessions.Remove(s)

@@ -13,57 +13,56 @@ import (
 )
 
 const (
-	tasksWaiting = 1024 // requests of all connections that wait for the processor
-	batchMax     = 256  // requests answered by one write of the data directory
-	// expiryGranularity is how exact the end of a session is.
+	tasksWaiting = 1024 // capacity of the processor's request queue
+	batchMax     = 256  // maximum number of requests per disk write
+	// expiryGranularity is the minimum interval between two checks for expired sessions.
 	expiryGranularity = 5 * time.Millisecond
-	// lateAlarm is how late an alarm must be for the server to conclude that it
-	// was stopped itself (a frozen process, a machine asleep). The clients are
-	// given that time, since their packets could not be read.
+	// lateAlarm is the timer delay above which the server assumes that it was suspended. It then
+	// extends all sessions by that delay, because it could not read the clients' packets.
 	lateAlarm = 100 * time.Millisecond
 )
 
 type taskKind int
 
 const (
-	taskConnect taskKind = iota // first packet
-	taskPacket                  // later packet
-	taskWord                    // four-letter word
-	taskGone                    // connection has ended
+	taskConnect taskKind = iota // first packet of a connection
+	taskPacket                  // any later packet
+	taskWord                    // four-letter command
+	taskGone                    // the connection has ended
 )
 
-// task is something for the processor to do.
+// task is a unit of work for the processor.
 type task struct {
 	kind   taskKind
 	conn   *conn
 	packet []byte
-	at     time.Time // received
+	at     time.Time // time at which the packet was received
 }
 
-// outgoing is an answer or event that waits for the batch to be written.
+// outgoing is a reply or watch event that is held until its batch is written.
 type outgoing struct {
 	conn   *conn
-	frame  []byte    // nil for none
-	at     time.Time // when the request answered was received; zero for an event
-	finish bool      // close the connection afterwards
+	frame  []byte    // nil if there is nothing to send
+	at     time.Time // time at which the request was received; zero for a watch event
+	finish bool      // close the connection after this entry
 }
 
-// processor owns the state. Only run and what it calls use it.
+// processor owns the server state. Only the goroutine that calls run may access it.
 type processor struct {
 	cfg      Config
 	tasks    chan task
 	started  time.Time
 	db       *database
 	watches  *watch.Table[*conn]
-	attached map[int64]*conn // by session id
+	attached map[int64]*conn // connections keyed by session ID
 	conns    map[*conn]struct{}
 	counts   counts
 
-	sync   bool // the batch has a change that must survive the machine
+	sync   bool // the current batch must be synced to disk
 	outbox []outgoing
-	now    time.Time // of the task at hand
-	alarm  time.Time // when to look for expired sessions
-	looked time.Time // when that was done last
+	now    time.Time // start time of the current task
+	alarm  time.Time // time of the next check for expired sessions
+	looked time.Time // time of the last check for expired sessions
 }
 
 func newProcessor(cfg Config, now time.Time) (*processor, error) {
@@ -83,17 +82,17 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 		cfg.Logger.Warn("the tree that an earlier version left here is not read: clients begin anew", "data_dir", cfg.DataDir)
 	}
 	p.db.beginEpoch(now)
-	if err := p.db.write(true); err != nil { // the new epoch is on disk before it is used
+	if err := p.db.write(true); err != nil { // persist the new epoch before using it
 		return nil, errors.Join(fmt.Errorf("write data directory %s: %w", cfg.DataDir, err), p.db.close())
 	}
 	cfg.Logger.Info("state recovered", "data_dir", cfg.DataDir, "nodes", p.db.tree.Len(), "sessions", p.db.sessions.Len())
 	return p, nil
 }
 
-// run works until ctx ends or the data directory fails.
+// run processes tasks until ctx ends or a write to the data directory fails.
 func (p *processor) run(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, p.db.close()) }()
-	p.db.sessions.Prolong(math.MaxInt32*time.Second, time.Now()) // each has its full timeout again
+	p.db.sessions.Prolong(math.MaxInt32*time.Second, time.Now()) // give every recovered session its full timeout
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	p.alarm = time.Now()
@@ -154,7 +153,7 @@ func (p *processor) handle(t task) {
 	}
 }
 
-// detach parts a connection from its session, which lives on.
+// detachConn separates a connection from its session. The session stays open.
 func (p *processor) detach(c *conn) {
 	p.watches.DropWatcher(c)
 	s := c.session.Load()
@@ -165,22 +164,22 @@ func (p *processor) detach(c *conn) {
 	c.session.Store(nil)
 }
 
-// answer queues the answer to a task.
+// queueReply queues the reply to a task.
 func (p *processor) answer(c *conn, t task, packet []byte) {
 	p.outbox = append(p.outbox, outgoing{conn: c, frame: wire.Frame(packet), at: t.at})
 }
 
-// finish closes a connection after what is queued for it.
+// queueClose closes a connection after its queued frames are sent.
 func (p *processor) finish(c *conn) {
 	p.outbox = append(p.outbox, outgoing{conn: c, finish: true})
 }
 
-// tell queues a watch event.
+// queueEvent queues a watch event.
 func (p *processor) tell(c *conn, e watch.Event) {
 	p.outbox = append(p.outbox, outgoing{conn: c, frame: wire.Frame(wire.Notification(e.Type, e.Path))})
 }
 
-// deliver releases the answers and events of the batch.
+// flushOutbox sends the replies and watch events of the batch.
 func (p *processor) deliver() {
 	now := time.Now()
 	for i, o := range p.outbox {
@@ -199,21 +198,21 @@ func (p *processor) deliver() {
 	p.outbox = p.outbox[:0]
 }
 
-// nextAlarm returns when to look for expired sessions.
+// nextAlarm returns the time of the next check for expired sessions.
 func (p *processor) nextAlarm() time.Time {
 	next, ok := p.db.sessions.Next()
 	if !ok {
-		next = p.now.Add(time.Minute) // a session that begins is a reason to come here before
+		next = p.now.Add(time.Minute) // a new session triggers an earlier recalculation
 	}
-	// Counted from the last look, not from now: a busy server comes here all the
-	// time and must not put its alarm off each time.
+	// Count from the last check instead of the current time. Otherwise a busy server would postpone
+	// the check forever.
 	if earliest := p.looked.Add(expiryGranularity); next.Before(earliest) {
 		return earliest
 	}
 	return next
 }
 
-// expire ends the sessions that were silent for too long.
+// expireSessions ends the sessions whose timeout has passed.
 func (p *processor) expire(now time.Time) {
 	p.now, p.looked = now, now
 	if late := now.Sub(p.alarm); late > lateAlarm {

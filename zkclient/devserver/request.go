@@ -8,10 +8,10 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// request answers one packet of a connection with a session.
+// handleRequest answers one request on a connection that has a session.
 func (p *processor) request(c *conn, t task) {
 	s := c.session.Load()
-	if s == nil || p.attached[s.ID] != c { // the session has ended, or moved to another connection
+	if s == nil || p.attached[s.ID] != c { // the session has ended or moved to another connection
 		p.finish(c)
 		return
 	}
@@ -40,8 +40,7 @@ func (p *processor) request(c *conn, t task) {
 	}
 }
 
-// dispatch does what a request asks for and encodes the answer's record. It is
-// one flat list of the operations.
+// dispatchOp executes one operation and encodes the body of its reply.
 func (p *processor) dispatch(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) (code wire.Code) {
 	switch op {
 	case wire.OpCreate, wire.OpCreate2, wire.OpDelete, wire.OpSetData, wire.OpSetACL, wire.OpCheck:
@@ -75,7 +74,8 @@ func (p *processor) dispatch(c *conn, op wire.Op, d *wire.Decoder, body *wire.En
 	return code
 }
 
-// readable returns the node at path, or why the caller may not read it.
+// lookupAuthorized returns the znode at path, or an error code if it is missing or the connection
+// lacks the permission.
 func (p *processor) readable(c *conn, path string, perm int32) (*tree.Node, wire.Code) {
 	n := p.db.tree.Get(path)
 	if n == nil {
@@ -95,7 +95,7 @@ func (p *processor) exists(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Co
 	if strings.ContainsRune(path, 0) {
 		return wire.BadArguments
 	}
-	if watched { // also on a node that does not exist: the watch hears of its creation
+	if watched { // a watch on a missing znode fires when the znode is created
 		p.watches.AddData(path, c)
 	}
 	n := p.db.tree.Get(path)

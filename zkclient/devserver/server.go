@@ -10,35 +10,34 @@ import (
 	"time"
 )
 
-// Errors of a server.
+// Errors returned by a [Server].
 var (
-	// ErrAddressInUse says that another process listens on the address.
+	// ErrAddressInUse means that another process listens on the address.
 	ErrAddressInUse = errors.New("devserver: address is in use")
-	// ErrStorage says that the data directory could not be written. The server
-	// has stopped, since it can promise nothing any more.
+	// ErrStorage means that a write to the data directory failed. The server stops, because it can
+	// no longer guarantee durability.
 	ErrStorage = errors.New("devserver: data directory failed")
 )
 
-// Server is a running server. All methods may be called from any goroutine.
+// Server is a running server. It is safe for concurrent use.
 type Server struct {
 	cfg       Config
 	listener  net.Listener
 	processor *processor
-	ctx       context.Context // ends when the server stops, for whatever reason
+	ctx       context.Context // canceled when the server stops
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup
 
-	mu struct { // guards what follows
+	mu struct {
 		sync.Mutex
 		conns  map[*conn]struct{}
-		full   bool // the limit of connections is reached, and was logged
+		full   bool // the connection limit was reached and logged
 		failed error
 	}
 }
 
-// Start recovers the state from the data directory, if there is one, and
-// serves until Close. It fails with ErrConfig, ErrAddressInUse, or an error
-// that names the file at fault.
+// Start recovers the state from the data directory, if there is one, and serves clients until Close
+// is called. It returns [ErrConfig], [ErrAddressInUse], or an error that names the unreadable file.
 func Start(cfg Config) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -66,31 +65,29 @@ func Start(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Addr returns the address listened on, host:port.
+// Addr returns the listen address as host:port.
 func (s *Server) Addr() string { return s.listener.Addr().String() }
 
-// Done is closed when the server has stopped serving: after Close, or after a
-// failure of the data directory, which Err then returns.
+// Done returns a channel that is closed when the server stops, after Close or a storage failure.
 func (s *Server) Done() <-chan struct{} { return s.ctx.Done() }
 
-// Err returns the failure that stopped the server, an ErrStorage, or nil.
+// Err returns the [ErrStorage] that stopped the server, or nil.
 func (s *Server) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.failed
 }
 
-// Close stops serving, cuts all connections and closes the data directory. The
-// sessions are not closed: with a data directory they go on after a restart.
-// It returns the failure that stopped the server before, if any, and may be
-// called more than once.
+// Close stops the server and closes all connections and the data directory. Sessions stay open, and
+// survive a restart if there is a data directory. Close returns the error that stopped the server
+// earlier, if any. It may be called more than once.
 func (s *Server) Close() error {
 	s.cancel()
 	s.wg.Wait()
 	return s.Err()
 }
 
-// disconnect ends what blocks in the network, once the server stops.
+// closeSockets closes the listener and all connections, which unblocks their goroutines.
 func (s *Server) disconnect() {
 	s.listener.Close()
 	s.mu.Lock()
@@ -123,7 +120,7 @@ func (s *Server) runAccept() {
 			}
 			return
 		}
-		if err != nil { // out of file descriptors, mostly: connections will end
+		if err != nil { // usually a temporary lack of file descriptors
 			s.cfg.Logger.Warn("accept connection", "error", err)
 			select {
 			case <-time.After(50 * time.Millisecond):
@@ -135,14 +132,14 @@ func (s *Server) runAccept() {
 	}
 }
 
-// admit starts to serve a connection unless there are too many.
+// admitConn starts serving a connection, unless the connection limit is reached.
 func (s *Server) admit(nc net.Conn) {
 	c := newConn(s.cfg, nc)
 	s.mu.Lock()
 	full := len(s.mu.conns) >= s.cfg.MaxConnections
 	logFull := full && !s.mu.full
 	s.mu.full = full
-	stopped := s.ctx.Err() != nil // else disconnect has not begun, and will find c
+	stopped := s.ctx.Err() != nil // if false, closeSockets has not started and will see c
 	if !full && !stopped {
 		s.mu.conns[c] = struct{}{}
 		s.wg.Add(1)

@@ -5,7 +5,7 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// watchesMax bounds the paths that one connection may watch.
+// watchesMax limits the number of watches per connection.
 const watchesMax = 1 << 17
 
 func (p *processor) tooManyWatches(c *conn) bool {
@@ -16,8 +16,8 @@ func (p *processor) tooManyWatches(c *conn) bool {
 	return true
 }
 
-// setWatches restores the watches of a client that has reconnected. What it
-// has missed since the zxid it names is told at once.
+// setWatches restores the watches of a client that has reconnected. It immediately sends events for
+// the changes after the client's last zxid.
 func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 	seen := d.Int64()
 	data, exist, children := d.Strings(), d.Strings(), d.Strings()

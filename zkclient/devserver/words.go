@@ -9,15 +9,15 @@ import (
 	"time"
 )
 
-// Version is what clients are told: the ZooKeeper version whose behaviour is
-// followed, and that it is not ZooKeeper itself.
+// Version is the version that the server reports. It names the emulated ZooKeeper release and marks
+// the server as Baton's.
 const Version = "3.8.0-baton-devserver"
 
-// word answers a four-letter word and ends the connection.
+// handleFourLetter answers a four-letter command and closes the connection.
 func (p *processor) word(c *conn, t task) {
 	word := string(t.packet)
 	if text, known := p.wordText(word); known {
-		// Text, not a frame; it still takes its turn in the connection's queue.
+		// The reply is plain text without a length prefix, but it uses the same queue as frames.
 		p.outbox = append(p.outbox, outgoing{conn: c, frame: []byte(text), at: t.at})
 	}
 	p.finish(c)
@@ -47,7 +47,7 @@ func (p *processor) wordSrvr() string {
 		len(p.conns), len(p.tasks), uint64(p.db.zxid), p.db.tree.Len())
 }
 
-// buildTime is the age of the executable, in ZooKeeper's format.
+// buildTime returns the modification time of the executable, in ZooKeeper's format.
 func buildTime() string {
 	built := time.Unix(0, 0)
 	if path, err := os.Executable(); err == nil {
@@ -58,7 +58,7 @@ func buildTime() string {
 	return built.UTC().Format("2006-01-02 15:04 MST")
 }
 
-// millis prints a mean as Java prints a double rounded to four digits.
+// formatMillis formats d in milliseconds like a Java double, rounded to four decimal places.
 func millis(d time.Duration) string {
 	rounded := math.Round(float64(d)/float64(time.Millisecond)*1e4) / 1e4
 	text := strconv.FormatFloat(rounded, 'f', -1, 64)

@@ -10,13 +10,13 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// event is what happened to a node.
+// event describes a change to a znode.
 type event struct {
 	kind wire.EventType
 	path string
 }
 
-// fire tells the watchers of an event.
+// fireWatches notifies the watchers of an event.
 func (p *processor) fire(e event) {
 	tell := func(c *conn, e watch.Event) { p.tell(c, e) }
 	if e.kind == wire.EventNodeDataChanged {
@@ -31,17 +31,16 @@ func (p *processor) fire(e event) {
 	}
 }
 
-// transaction is changes that are made with one zxid, all or none.
+// transaction is a group of changes that share one zxid and are applied atomically.
 type transaction struct {
 	zxid   int64
 	millis int64
 	undo   []func()
 	events []event
-	sync   bool // something in it must survive the machine
+	sync   bool // the transaction must be synced to disk
 }
 
-// begin starts a transaction. It takes a zxid even if nothing comes of it, as
-// in ZooKeeper.
+// beginTx starts a transaction. As in ZooKeeper, even a failed transaction consumes a zxid.
 func (p *processor) begin() *transaction {
 	p.db.zxid++
 	return &transaction{zxid: p.db.zxid, millis: p.now.UnixMilli()}
@@ -53,7 +52,7 @@ func (tx *transaction) rollback() {
 	}
 }
 
-// commit keeps the transaction and tells the watchers.
+// commitTx completes a transaction and fires its watches.
 func (p *processor) commit(tx *transaction) {
 	p.sync = p.sync || tx.sync
 	for _, e := range tx.events {
@@ -61,7 +60,7 @@ func (p *processor) commit(tx *transaction) {
 	}
 }
 
-// apply checks a change and makes it; result is the record that answers it.
+// applyChange validates and applies one change. result is the encoded body of the reply.
 func (p *processor) apply(c *conn, tx *transaction, r wire.Change) (result []byte, code wire.Code) {
 	change, kind, code := p.prepare(c, r)
 	if code != wire.OK || r.Op == wire.OpCheck {
@@ -91,9 +90,8 @@ func (p *processor) apply(c *conn, tx *transaction, r wire.Change) (result []byt
 	return e.Bytes(), wire.OK
 }
 
-// prepare turns a request into the change it makes, or says why it must not be
-// made. kind is what watchers are told, zero for nothing. The order of the
-// checks is ZooKeeper's.
+// prepareChange converts a request into a tree change, or returns an error code. kind is the watch
+// event to fire, or zero. The checks run in the same order as in ZooKeeper.
 func (p *processor) prepare(c *conn, r wire.Change) (change tree.Change, kind wire.EventType, code wire.Code) {
 	switch r.Op {
 	case wire.OpCreate, wire.OpCreate2:
@@ -119,8 +117,7 @@ func (p *processor) prepare(c *conn, r wire.Change) (change tree.Change, kind wi
 	return tree.Change{Kind: tree.SetACL, Path: r.Path, ACL: rules}, 0, code
 }
 
-// writable checks path, permission and version of a change to a node that
-// exists.
+// checkUpdate validates the path, permission and version for a change to an existing znode.
 func (p *processor) writable(c *conn, r wire.Change, perm int32) (*tree.Node, wire.Code) {
 	if !tree.ValidPath(r.Path) {
 		return nil, wire.BadArguments
@@ -199,7 +196,7 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 	return wire.OK
 }
 
-// changeOne makes a single change.
+// changeOne executes a single write request.
 func (p *processor) changeOne(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	tx := p.begin()
 	r, _ := wire.DecodeChange(op, d)
@@ -214,9 +211,9 @@ func (p *processor) changeOne(c *conn, op wire.Op, d *wire.Decoder, body *wire.E
 	return code
 }
 
-// multi makes several changes or none. Each has a result: its record, or, if
-// one has failed, an error: none before it, its own, RuntimeInconsistency after
-// it. The answer as a whole is a success either way.
+// handleMulti applies several changes atomically and encodes one result per change. If a change
+// fails, earlier changes report OK, the failed change reports its error, and later changes report
+// RuntimeInconsistency. The reply header reports success in both cases.
 func (p *processor) multi(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	tx := p.begin()
 	requests, code := decodeMulti(d)
@@ -225,7 +222,7 @@ func (p *processor) multi(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Cod
 	}
 	var results wire.Encoder
 	for i, r := range requests {
-		if r.Op == wire.OpCreate2 { // ZooKeeper 3.8 answers it like a create within a multi
+		if r.Op == wire.OpCreate2 { // within a multi, ZooKeeper 3.8 answers create2 like create
 			r.Op = wire.OpCreate
 		}
 		result, code := p.apply(c, tx, r)

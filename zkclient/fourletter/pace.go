@@ -11,24 +11,23 @@ import (
 	"baton/zkclient"
 )
 
-// Pace is how soon real servers notice that one of them is gone without a word:
-// cut off, frozen, or its host dead. Until then one that leads them is still
-// asked, and nothing can be decided.
+// Timing holds the ensemble settings that determine how quickly ZooKeeper detects a partitioned or
+// frozen server. If that server is ZooKeeper's leader, no write succeeds until the others detect
+// the failure.
 type Pace struct {
-	Tick      time.Duration // tickTime
-	SyncLimit int           // ticks; 0 = they do not say
+	Tick      time.Duration // tickTime in zoo.cfg
+	SyncLimit int           // syncLimit in ticks; 0 if unknown
 }
 
 const (
-	syncLimitUsual = 5               // in ZooKeeper's sample configuration, and Debian's
-	noticeMax      = 3 * time.Second // beyond that Advice has something to say
+	syncLimitUsual = 5               // syncLimit in ZooKeeper's and Debian's sample configurations
+	noticeMax      = 3 * time.Second // longest detection time that produces no advice
 	paceTimeout    = 500 * time.Millisecond
 )
 
-// PaceOf finds out the pace of an ensemble; false if it is a server alone, or
-// none answers. Not every server tells its configuration. Then it is the
-// shortest session that tells the tick: two of them, unless somebody chose
-// otherwise.
+// QueryTiming returns the timing of an ensemble. It returns false for a standalone server, or if no
+// server answers. If the "conf" command is disabled, it derives the tick from the minimum session
+// timeout, which is two ticks by default.
 func PaceOf(ctx context.Context, servers []string) (Pace, bool) {
 	for _, address := range servers {
 		if mode := ModeOf(ctx, address); mode != ModeLeader && mode != ModeFollower {
@@ -74,13 +73,14 @@ func shortestSession(ctx context.Context, address string) (Pace, bool) {
 	return Pace{Tick: t / 2}, t > 0
 }
 
-// Advised are lines for zoo.cfg with which servers notice within 3 s that one is cut off.
+// RecommendedConfig returns zoo.cfg lines with which ZooKeeper detects a partitioned server within
+// 3 s.
 func Advised() []string {
 	return []string{"tickTime=200", "syncLimit=10", "initLimit=100", "connectToLearnerMasterLimit=5", "maxSessionTimeout=40000"}
 }
 
-// Advice says in a sentence why a pace is too slow for failovers, and what to
-// set; "" if it is not.
+// Advice returns a sentence that explains why this timing delays failover and which settings to
+// change. It returns "" if the timing is fast enough.
 func (p Pace) Advice() string {
 	limit := cmp.Or(p.SyncLimit, syncLimitUsual)
 	notices := time.Duration(limit) * p.Tick

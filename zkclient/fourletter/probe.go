@@ -10,19 +10,19 @@ import (
 	"time"
 )
 
-// Mode is what a server does, in its own words.
+// Mode is a server's role, as reported by the "srvr" command.
 type Mode string
 
-// Modes of a server.
+// Server modes.
 const (
-	ModeUnknown    Mode = ""           // it is not there, or does not answer
-	ModeNoQuorum   Mode = "no quorum"  // it answers, and waits for others or for its data
-	ModeStandalone Mode = "standalone" // alone by configuration
+	ModeUnknown    Mode = ""           // the server does not answer
+	ModeNoQuorum   Mode = "no quorum"  // the server answers but does not serve clients yet
+	ModeStandalone Mode = "standalone" // the server is configured without peers
 	ModeFollower   Mode = "follower"
 	ModeLeader     Mode = "leader"
 )
 
-// Serves says that a server in this mode serves clients.
+// Serves reports whether a server in this mode serves clients.
 func (m Mode) Serves() bool { return m != ModeUnknown && m != ModeNoQuorum }
 
 const (
@@ -31,8 +31,8 @@ const (
 	notServingReply = "not currently serving requests"
 )
 
-// Ask puts a four-letter word to a server and returns all that it says, at
-// most 64 KiB, in at most timeout.
+// Send sends a four-letter command to a server and returns up to 64 KiB of the reply. The timeout
+// covers the whole exchange.
 func Ask(ctx context.Context, address, word string, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -50,7 +50,7 @@ func Ask(ctx context.Context, address, word string, timeout time.Duration) (stri
 	return string(answer), err
 }
 
-// ModeOf asks a server for its mode.
+// QueryMode returns the mode of a server, or [ModeUnknown] if the server does not answer.
 func ModeOf(ctx context.Context, address string) Mode {
 	answer, err := Ask(ctx, address, "srvr", probeTimeout)
 	if err != nil {

@@ -11,10 +11,9 @@ import (
 	"baton/zkclient"
 )
 
-// CreateCluster writes the cluster node for the first time, and the group's
-// path with its parents if needed. It gives zkclient.ErrNodeExists if somebody
-// was faster with other content. When the error is zkclient.ErrDisconnected, ctx
-// has ended and the outcome is unknown.
+// CreateCluster creates the cluster znode and any missing parents. It returns
+// [zkclient.ErrNodeExists] if another member created the znode first with different content.
+// [zkclient.ErrDisconnected] means that ctx ended and the outcome is unknown.
 func (g *Group) CreateCluster(ctx context.Context, c ClusterData) error {
 	data, err := encodeCluster(c)
 	if err != nil {
@@ -33,11 +32,11 @@ func (g *Group) CreateCluster(ctx context.Context, c ClusterData) error {
 	})
 }
 
-// WriteCluster replaces the cluster node if it has this version, which a
-// Snapshot tells. It gives zkclient.ErrVersion if somebody was faster, and
-// zkclient.ErrNoNode if there is none. When the error is
-// zkclient.ErrDisconnected, ctx has ended and the outcome is unknown. Success
-// after a lost reply may also mean that another wrote the very same content.
+// WriteCluster replaces the cluster znode if it has the given version, which comes from a
+// [Snapshot]. It returns [zkclient.ErrVersion] if another member wrote first, and
+// [zkclient.ErrNoNode] if the znode does not exist. [zkclient.ErrDisconnected] means that ctx ended
+// and the outcome is unknown. After a lost reply, success can also mean that another member wrote
+// identical content.
 func (g *Group) WriteCluster(ctx context.Context, c ClusterData, version int32) error {
 	data, err := g.encode(c, version)
 	if err != nil {
@@ -49,10 +48,10 @@ func (g *Group) WriteCluster(ctx context.Context, c ClusterData, version int32) 
 	})
 }
 
-// WriteClusterNow is WriteCluster for what must not be written to a ZooKeeper
-// that went back to an older copy, where the version may fit again: it sends one
-// request, on the connection of the Snapshot with these Reads, or none. On
-// zkclient.ErrDisconnected the outcome is unknown.
+// WriteClusterNow is like WriteCluster, but sends at most one request, and only on the connection
+// identified by reads (see [Snapshot].Reads). This prevents a write to a ZooKeeper that was
+// restored from an older copy, where the version could match again. After
+// [zkclient.ErrDisconnected] the outcome is unknown.
 func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int32, reads uint64) error {
 	data, err := g.encode(c, version)
 	if err != nil {
@@ -71,7 +70,7 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 		return fmt.Errorf("write %s: %w: the connection of the view is lost", g.cfg.child(clusterName), zkclient.ErrDisconnected)
 	default:
 	}
-	go func() { // the request must not wait for the next connection
+	go func() { // cancel the request if this connection is lost
 		select {
 		case <-l.detached:
 			cancel(zkclient.ErrDisconnected)
@@ -82,10 +81,9 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	return err
 }
 
-// Confirm returns nil if ZooKeeper has a quorum and this client reaches it, so
-// that it would hear of what others decide. A server that is cut off goes on to
-// answer those who read. So this asks for a write, one that is refused for its
-// version: the servers agree on that as on any other, and nothing changes.
+// Confirm returns nil if this client reaches a ZooKeeper server that is part of a quorum. A
+// partitioned server still answers reads, so Confirm sends a write with a version that cannot
+// match. The write needs a quorum but changes nothing.
 func (g *Group) Confirm(ctx context.Context) error {
 	_, err := g.cfg.Client.Set(ctx, g.cfg.child(clusterName), nil, math.MaxInt32)
 	if errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNoNode) {
@@ -94,18 +92,17 @@ func (g *Group) Confirm(ctx context.Context) error {
 	return err
 }
 
-// encode returns what is to be written in place of the cluster node with this
-// version.
+// encodeUpdate encodes a conditional update of the cluster znode.
 func (g *Group) encode(c ClusterData, version int32) ([]byte, error) {
-	if version < 0 { // would be unconditional
+	if version < 0 { // a negative version would make the write unconditional
 		return nil, fmt.Errorf("write %s: %w: version %d", g.cfg.child(clusterName), zkclient.ErrVersion, version)
 	}
 	return encodeCluster(c)
 }
 
-// decide repeats a conditional write until its outcome is known. It may be
-// repeated because only one attempt can succeed; when one is refused after
-// another whose reply was lost, the content tells which of the two it was.
+// retryConditionalWrite repeats a conditional write until its outcome is known. At most one attempt
+// can succeed. If a conflict follows a lost reply, the znode's content shows whether the earlier
+// attempt succeeded.
 func (g *Group) decide(ctx context.Context, data []byte, conflict error, write func() error) error {
 	lost := false
 	for {

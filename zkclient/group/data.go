@@ -11,50 +11,50 @@ import (
 )
 
 const (
-	memberBytesMax  = 64 << 10 // of one member's JSON
+	memberBytesMax  = 64 << 10 // maximum size of one member's JSON
 	clusterBytesMax = 256 << 10
 	eidDigits       = 10
-	eidDigitsMax    = 19 // still fits uint64
+	eidDigitsMax    = 19 // the most digits that fit in a uint64
 	memberPrefix    = "0"
 	clusterName     = "cluster"
 )
 
-// MemberData is what a member says of itself. The first six fields are
-// ActiveMQ's, in its order and with its meaning; the rest is absent there.
+// MemberData is the state that a member publishes in its znode. The first six fields have the same
+// order and meaning as in ActiveMQ. The other fields are specific to Baton.
 type MemberData struct {
-	ID        string // cluster name, equal on all members
-	Container string // ActiveMQ: container it runs in; null when empty
-	Address   string // replication URL of a leader that serves; null when empty
-	Position  int64  // end of the durable log in bytes; ActiveMQ: -1 = does not say
-	Weight    int    // breaks ties
-	Elected   string // eid that this member, as elector, has elected; null when empty
+	ID        string // cluster name, the same on all members
+	Container string // ActiveMQ container name; encoded as null if empty
+	Address   string // replication URL of an active leader; encoded as null if empty
+	Position  int64  // end of the durable log in bytes; ActiveMQ uses -1 for unknown
+	Weight    int    // tie-breaker in elections
+	Elected   string // election ID of the member that this member elected; encoded as null if empty
 
-	Node        string // node id, like "n1"; empty on ActiveMQ's members
-	Incarnation string // random id of the data directory
-	Epoch       uint64 // of the last durable record
-	Sealed      uint64 // epoch promised; frames of lower ones are refused
-	Ballot      string // of the election that Position is published for, "" = none
-	Suspect     uint64 // epoch whose leader is suspected, 0 = none
-	State       string // what the node is doing, for people
-	Clients     string // client address, host:port
-	Admin       string // admin address, host:port
-	Process     string // random id of the process, by which it knows its member nodes from another's
-	Trouble     string // why it had better not lead, for people, "" if it may
-	Replicas    int    // it was started for; 0 = it does not say
-	Machine     string // id of the machine it runs on: where its loopback addresses are good; "" = it does not say
-	Format      int    // the newest kind of record that it can read; 0 = it does not say
-	Loss        Loss   // set while its log may lack data that it has acknowledged
-	Restored    LogEnd // end of its log, while it waits to join with a restored backup
+	Node        string // node ID, such as "n1"; empty for ActiveMQ members
+	Incarnation string // random ID of the data directory
+	Epoch       uint64 // epoch of the last durable record
+	Sealed      uint64 // sealed epoch; the member rejects frames from earlier epochs
+	Ballot      string // election that Position was published for; empty if none
+	Suspect     uint64 // epoch whose leader is suspected to have failed; 0 if none
+	State       string // human-readable state of the node
+	Clients     string // client address as host:port
+	Admin       string // admin API address as host:port
+	Process     string // random ID of the process that owns this znode
+	Trouble     string // human-readable reason why the node should not lead; empty if healthy
+	Replicas    int    // configured number of replicas; 0 if unknown
+	Machine     string // ID of the host on which the member's loopback addresses are valid; empty if unknown
+	Format      int    // newest record format that the node can read; 0 if unknown
+	Loss        Loss   // set while the node's log may lack data that the node acknowledged
+	Restored    LogEnd // end of the node's log, while the node waits to join with a restored backup
 }
 
 // Loss holds bounds for where a member's log ended before a storage fault.
 type Loss struct {
-	Known    LogEnd `json:"known"`    // lower bound
-	Possible LogEnd `json:"possible"` // upper bound
+	Known    LogEnd `json:"known"`    // lower bound of the previous log end
+	Possible LogEnd `json:"possible"` // upper bound of the previous log end
 }
 
-// memberJSON is MemberData as ZooKeeper holds it; Jackson writes null for
-// strings that are not set.
+// memberJSON is the JSON form of MemberData. Unset ActiveMQ strings are null, as ActiveMQ writes
+// them.
 type memberJSON struct {
 	ID          string  `json:"id"`
 	Container   *string `json:"container"`
@@ -80,7 +80,7 @@ type memberJSON struct {
 	Restored    LogEnd  `json:"restored,omitzero"`
 }
 
-// MarshalJSON writes the fields in ActiveMQ's order, then ours.
+// MarshalJSON encodes ActiveMQ's fields in ActiveMQ's order, followed by Baton's fields.
 func (d MemberData) MarshalJSON() ([]byte, error) {
 	return json.Marshal(memberJSON{
 		ID: d.ID, Container: orNull(d.Container), Address: orNull(d.Address), Position: d.Position,
@@ -90,8 +90,7 @@ func (d MemberData) MarshalJSON() ([]byte, error) {
 	})
 }
 
-// UnmarshalJSON reads a member of Baton or ActiveMQ and ignores what it does
-// not know.
+// UnmarshalJSON decodes the data of a Baton or ActiveMQ member. It ignores unknown fields.
 func (d *MemberData) UnmarshalJSON(b []byte) error {
 	var j memberJSON
 	if err := json.Unmarshal(b, &j); err != nil {
@@ -120,36 +119,35 @@ func orEmpty(s *string) string {
 	return *s
 }
 
-// Phases of an election, in ClusterData.
+// Election phases, stored in [ClusterData].Phase.
 const (
-	PhaseSealing = "sealing" // members seal the epoch and report their log ends
-	PhaseElected = "elected" // Leader leads the epoch
+	PhaseSealing = "sealing" // members seal the epoch and publish their log ends
+	PhaseElected = "elected" // the epoch has a leader
 )
 
-// Registration is a member that the cluster counts.
+// Registration identifies the data directory with which a member is registered.
 type Registration struct {
 	Incarnation string `json:"incarnation"`
 }
 
-// ClusterData is the cluster's durable decision: who belongs to it, and who
-// leads which epoch.
+// ClusterData is the persistent state of a cluster: its membership, its epoch and its leader.
 type ClusterData struct {
 	ClusterID string                  `json:"clusterId"`
 	Replicas  int                     `json:"replicas"`
-	Members   map[string]Registration `json:"members"` // by node id
+	Members   map[string]Registration `json:"members"` // keyed by node ID
 	Epoch     uint64                  `json:"epoch"`
 	Phase     string                  `json:"phase"`            // PhaseSealing, PhaseElected, or "" before the first election
-	Leader    string                  `json:"leader"`           // node id, "" while sealing
-	Prefer    string                  `json:"prefer,omitempty"` // node id that wins a tie in a planned transfer
-	Ballot    string                  `json:"ballot,omitempty"` // made up by whoever began Epoch
-	// Old is there while the members change: the configuration under which the data
-	// was written. An election needs a quorum of both.
+	Leader    string                  `json:"leader"`           // node ID of the leader; empty while sealing
+	Prefer    string                  `json:"prefer,omitempty"` // node ID that wins a tie during a leadership transfer
+	Ballot    string                  `json:"ballot,omitempty"` // random ID chosen by the member that started Epoch
+	// Outgoing is the previous membership during joint consensus, and nil otherwise. While it is
+	// set, an election needs a quorum of both memberships.
 	Old *Configuration `json:"old,omitempty"`
-	// Changed rises with each change of the members that an operator has asked for.
+	// MembershipVersion increases with each membership change that an operator requests.
 	Changed uint64 `json:"changed,omitempty"`
-	// Wanted are to be the members, when the new ones among them have caught up.
+	// Target lists the requested members. The change starts when the new members have caught up.
 	Wanted []string `json:"wanted,omitempty"`
-	// Restored: written anew because ZooKeeper had forgotten it.
+	// Restored is true if a member recreated this znode after ZooKeeper lost it.
 	Restored bool `json:"restored,omitempty"`
 	// Forced is the most recent forced recovery.
 	Forced Forced `json:"forced,omitzero"`
@@ -157,19 +155,19 @@ type ClusterData struct {
 
 // Forced is an operator's decision to continue from one member's log.
 type Forced struct {
-	Epoch       uint64 `json:"epoch"`             // first epoch of the new history
-	Incarnation string `json:"incarnation"`       // of the chosen disk
-	End         LogEnd `json:"end"`               // of the chosen log
-	Salvage     bool   `json:"salvage,omitempty"` // that log is corrupt or quarantined
+	Epoch       uint64 `json:"epoch"`             // first epoch after the forced recovery
+	Incarnation string `json:"incarnation"`       // incarnation of the chosen data directory
+	End         LogEnd `json:"end"`               // end of the chosen log
+	Salvage     bool   `json:"salvage,omitempty"` // the chosen log is corrupt or quarantined
 }
 
-// Configuration is a set of voters and how many replicas there were to be.
+// Configuration is a set of voters and the configured number of replicas.
 type Configuration struct {
 	Replicas int                     `json:"replicas"`
 	Members  map[string]Registration `json:"members"`
 }
 
-// Clone returns a copy that shares nothing.
+// Clone returns a deep copy of c.
 func (c ClusterData) Clone() ClusterData {
 	c.Members, c.Wanted = maps.Clone(c.Members), slices.Clone(c.Wanted)
 	if c.Old != nil {
@@ -178,7 +176,7 @@ func (c ClusterData) Clone() ClusterData {
 	return c
 }
 
-// Equal tells whether two say the same.
+// Equal reports whether c and o have the same content.
 func (c ClusterData) Equal(o ClusterData) bool {
 	return c.ClusterID == o.ClusterID && c.Replicas == o.Replicas && c.Epoch == o.Epoch &&
 		c.Phase == o.Phase && c.Leader == o.Leader && c.Prefer == o.Prefer && c.Ballot == o.Ballot && c.Restored == o.Restored &&
@@ -192,13 +190,13 @@ func (c *Configuration) equal(o *Configuration) bool {
 	return c.Replicas == o.Replicas && maps.Equal(c.Members, o.Members)
 }
 
-// DecodeMember reads a member node's data.
+// DecodeMember decodes the data of a member znode. Invalid data yields [ErrMalformed].
 func DecodeMember(b []byte) (MemberData, error) {
 	var d MemberData
 	return d, decode(b, memberBytesMax, &d)
 }
 
-// DecodeCluster reads the cluster node's data.
+// DecodeCluster decodes the data of the cluster znode. Invalid data yields [ErrMalformed].
 func DecodeCluster(b []byte) (ClusterData, error) {
 	var d ClusterData
 	return d, decode(b, clusterBytesMax, &d)
@@ -208,7 +206,7 @@ func decode(b []byte, limit int, into any) error {
 	if len(b) > limit {
 		return fmt.Errorf("%w: %d bytes, at most %d are read", ErrMalformed, len(b), limit)
 	}
-	// null would leave the target untouched and pass for a value.
+	// Reject JSON null, which Unmarshal would accept without setting any field.
 	if !bytes.HasPrefix(bytes.TrimSpace(b), []byte("{")) {
 		return fmt.Errorf("%w: not a JSON object", ErrMalformed)
 	}
@@ -218,8 +216,8 @@ func decode(b []byte, limit int, into any) error {
 	return nil
 }
 
-// ParseName splits a member node's name into eid and sequence; ok is false for
-// names of other nodes.
+// ParseName returns the election ID (eid) and the sequence number in the name of a member znode. ok
+// is false for any other name.
 func ParseName(name string) (eid string, sequence uint64, ok bool) {
 	eid, ok = strings.CutPrefix(name, memberPrefix)
 	if !ok || len(eid) < eidDigits || len(eid) > eidDigitsMax {

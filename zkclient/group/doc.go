@@ -1,24 +1,22 @@
-// Package group is a cluster's membership below one ZooKeeper path: who is
-// there and what each member says of itself, and the one node that records the
-// cluster's decisions.
+// Package group stores a cluster's membership under one ZooKeeper path.
 //
 //	PATH/cluster         persistent; ClusterData as JSON; created once, then
-//	                     changed by version-checked writes only
+//	                 changed only by version-checked writes
 //	PATH/progress        persistent; ProgressData as JSON; read on request and
-//	                     not part of a Snapshot
+//	                 not part of a Snapshot
 //	PATH/0NNNNNNNNNN     one per member, ephemeral and sequential; MemberData as
-//	                     JSON; the ten digits are the member's eid
+//	                 JSON; the ten digits are the member's election ID (eid)
 //
-// The member nodes are those of ActiveMQ's replicated LevelDB store (5.9 to
-// 5.16) with more fields, so that tools for one tree can read the other.
+// The member znodes extend those of ActiveMQ's replicated LevelDB store (5.9 to 5.16), so tools for
+// either tree can read the other.
 //
-// An Observer keeps a view of the tree that is never polled for; a Group also
-// takes part: it keeps exactly one member node alive through disconnects,
-// expiries, lost replies and deletions, holding what was published last.
-// Snapshot.Reads tells views of one connection from those of another, between
-// which ZooKeeper may have gone back to an older copy of itself; WriteClusterNow
-// writes on the connection of a view or not at all.
+// An [Observer] maintains a view of the tree through watches. A [Group] is an Observer that also
+// maintains exactly one member znode with the latest published data. It does so across disconnects,
+// session expiries, lost replies and deletions.
 //
-// Nothing is decided here; whoever uses the package must be safe against views
-// that are old, as a member cut off from ZooKeeper has.
+// ZooKeeper can be restored from an older copy between two connections. [Snapshot].Reads identifies
+// the connection of a view, and [Group.WriteClusterNow] writes only on that connection.
+//
+// This package makes no election decisions. Callers must tolerate stale views, such as the view of
+// a member that is partitioned from ZooKeeper.
 package group

@@ -2,13 +2,13 @@ package group
 
 import "errors"
 
-// Errors of this package; those of zkclient come through as they are.
+// Errors returned by this package. Errors from zkclient are passed through unchanged.
 var (
-	// ErrMalformed: a node of the tree holds something that is not what it should be.
+	// ErrMalformed means that a znode holds invalid data.
 	ErrMalformed = errors.New("group: malformed node data")
-	// ErrClosed: the group was closed.
+	// ErrClosed means that the group was closed.
 	ErrClosed = errors.New("group: closed")
 
-	// errGone ends the following of a node that does not exist any more.
+	// errGone stops the watch loop of a deleted znode.
 	errGone = errors.New("group: node is gone")
 )

@@ -8,25 +8,25 @@ import (
 	"sync"
 )
 
-// Group is a group that this process takes part in.
+// Group observes a group and maintains this process's member znode in it.
 type Group struct {
 	*Observer
 
-	poke chan struct{} // holds one: the keeper should look again
+	poke chan struct{} // wakes the keeper; capacity 1
 
-	// want is what the owner asked for and how far the keeper is.
+	// want holds the requested membership state and the keeper's progress toward it.
 	want struct {
 		sync.Mutex
 		joined  bool
-		data    []byte // newest published, encoded
+		data    []byte // latest published data, encoded
 		who     MemberData
-		present bool          // a member node exists, or may exist
+		present bool          // the member znode exists or may exist
 		changed chan struct{} // closed and replaced when present changes
 	}
 }
 
-// New starts a group that observes and, after Join, takes part. It panics on a
-// configuration that Validate refuses. The caller closes it, before the client.
+// New starts observing a group. The process becomes a member when it calls [Group.Join]. New panics
+// if cfg is invalid. The caller must close the group before it closes the client.
 func New(cfg Config) *Group {
 	g := &Group{poke: make(chan struct{}, 1)}
 	g.want.changed = make(chan struct{})
@@ -36,20 +36,18 @@ func New(cfg Config) *Group {
 	return g
 }
 
-// Join makes this process a member that says data. It returns at once; the
-// snapshots show when the member is there. Calling it again is the same as
-// Publish.
+// Join makes this process a member with the given data. It returns immediately, and the member
+// appears in a later snapshot. Further calls act like Publish.
 func (g *Group) Join(data MemberData) { g.ask(data, true) }
 
-// Publish replaces what this member says of itself. It returns at once; of
-// several calls in a row the newest counts, and it is written again until
-// ZooKeeper has it. Before Join it only remembers.
+// Publish replaces this member's data. It returns immediately. The group retries until ZooKeeper
+// has the latest data, and may skip intermediate values. Before Join, Publish only stores the data.
 func (g *Group) Publish(data MemberData) { g.ask(data, false) }
 
 func (g *Group) ask(data MemberData, join bool) {
 	data.ID = cmp.Or(data.ID, g.cfg.GroupID)
 	b, err := json.Marshal(data)
-	if err != nil { // strings and numbers only: cannot happen
+	if err != nil { // unreachable: MemberData holds only strings and numbers
 		panic(fmt.Sprintf("group: encode member %+v: %v", data, err))
 	}
 	g.want.Lock()
@@ -59,8 +57,8 @@ func (g *Group) ask(data MemberData, join bool) {
 	g.look()
 }
 
-// Leave removes the own member node and waits until it is gone. If ctx ends
-// first, the node goes later, at the latest with its session. Join may follow.
+// Leave deletes this process's member znode and waits for the deletion. If ctx ends first, the
+// znode is deleted later, at the latest when its session ends. The process may join again.
 func (g *Group) Leave(ctx context.Context) error {
 	g.want.Lock()
 	g.want.joined = false
@@ -83,7 +81,6 @@ func (g *Group) Leave(ctx context.Context) error {
 	}
 }
 
-// look wakes the keeper.
 func (g *Group) look() {
 	select {
 	case g.poke <- struct{}{}:
@@ -91,7 +88,7 @@ func (g *Group) look() {
 	}
 }
 
-// setPresent tells Leave whether there may be a member node.
+// setPresent records whether the member znode may exist, and wakes Leave.
 func (g *Group) setPresent(present bool) {
 	g.want.Lock()
 	defer g.want.Unlock()
@@ -102,7 +99,8 @@ func (g *Group) setPresent(present bool) {
 	}
 }
 
-// claim tells that a member node may exist from now on, unless none is wanted.
+// beginCreate records that the member znode may exist from now on. It returns false if the process
+// has left the group.
 func (g *Group) claim() bool {
 	g.want.Lock()
 	defer g.want.Unlock()

@@ -14,53 +14,51 @@ import (
 const (
 	keepPauseMin = 50 * time.Millisecond
 	keepPauseMax = 2 * time.Second
-	// strifePause slows down a fight with somebody who deletes or overwrites the
-	// member node.
+	// conflictDelay limits the retry rate when another client deletes or overwrites the member
+	// znode.
 	strifePause = 100 * time.Millisecond
 )
 
-// runKeep keeps the member node as it was asked for, in one session after
-// another.
+// runKeeper maintains the member znode across successive sessions.
 func (g *Group) runKeep() {
 	h := &history{past: make(map[int64]bool)}
 	for {
 		s, err := g.cfg.Client.Session(g.ctx)
-		if err != nil { // closed: the group or its client
+		if err != nil { // the group or its client was closed
 			g.setPresent(false)
 			return
 		}
 		k := &keeper{g: g, s: s, history: h, unsure: true}
 		k.run()
 		h.past[s.ID()] = true
-		// The session is over and its nodes with it, or the client will see to it.
+		// The session has ended, so ZooKeeper deletes its ephemeral znodes.
 		g.setPresent(false)
 		g.setSelf("", nil)
 	}
 }
 
-// history is what outlives a session.
+// history holds the keeper state that outlives a session.
 type history struct {
-	past    map[int64]bool // sessions of this process that are over
-	created bool           // this process has had a member node
-	warned  bool           // the access list was looked at
+	past    map[int64]bool // IDs of this process's ended sessions
+	created bool           // this process has created a member znode before
+	warned  bool           // the ACL of the group path was already checked
 }
 
-// keeper keeps the member node in one session. All of its requests are made on
-// that session, so none can be executed in a later one; and none is abandoned
-// before it is answered or the session over, so that a request never overtakes
-// one of which the outcome is unknown.
+// keeper maintains the member znode during one session. All its requests use that session, so none
+// can be executed in a later session. It never abandons a request, so a new request cannot overtake
+// one whose outcome is unknown.
 type keeper struct {
 	*history
 	g *Group
 	s *zkclient.Session
 
-	name    string // of the own node, "" if there is none
-	data    []byte // that the node holds
-	version int32  // of data
-	// unsure: the node may be there under a name that is not known, as the reply
-	// to its creation was lost.
+	name    string // name of the member znode; empty if there is none
+	data    []byte // current data of the member znode
+	version int32  // current version of the member znode
+	// unsure is true if the reply to a create was lost, so the znode may exist under an unknown
+	// name.
 	unsure bool
-	// leftovers are nodes of this member's own earlier sessions.
+	// leftovers lists the znodes that remain from this member's earlier sessions.
 	leftovers []leftover
 }
 
@@ -69,7 +67,7 @@ type leftover struct {
 	version int32
 }
 
-// run returns when the session is over or the group closes.
+// run maintains the member znode until the session ends or the group closes.
 func (k *keeper) run() {
 	wait := keepPauseMin
 	for {
@@ -79,7 +77,7 @@ func (k *keeper) run() {
 			return
 		case errors.Is(err, zkclient.ErrDisconnected):
 			wait = keepPauseMin
-			continue // settle begins with waiting for the connection
+			continue // reconcile first waits for the connection
 		case err != nil:
 			k.g.setSelf(k.eid(), err)
 			k.g.log.Warn("keep member node", "error", err)
@@ -104,7 +102,7 @@ func (k *keeper) eid() string { return strings.TrimPrefix(k.name, memberPrefix) 
 
 func (k *keeper) path() string { return k.g.cfg.child(k.name) }
 
-// reconcile takes steps until the tree is as asked for.
+// reconcile creates, updates or deletes the member znode until it matches the requested state.
 func (k *keeper) reconcile() error {
 	for {
 		now, err := k.g.cfg.Client.Session(k.g.ctx)
@@ -114,7 +112,7 @@ func (k *keeper) reconcile() error {
 		if now != k.s {
 			return zkclient.ErrSessionExpired
 		}
-		// Only now, as waiting may have taken long and the newest counts.
+		// Read the requested state after the wait, because it may have changed meanwhile.
 		data, who, joined := k.g.wanted()
 		if !joined && k.name == "" && !(k.unsure && k.g.mayBePresent()) {
 			return nil
@@ -146,8 +144,8 @@ func (g *Group) mayBePresent() bool {
 	return g.want.present
 }
 
-// verify makes sure that what the keeper believes of its node is true: after an
-// unknown outcome, and when the view shows something else.
+// verifyZnode refreshes the keeper's record of its znode after an unknown outcome, or when the view
+// disagrees with that record.
 func (k *keeper) verify(who MemberData) error {
 	if k.unsure {
 		return k.find(who)
@@ -157,11 +155,11 @@ func (k *keeper) verify(who MemberData) error {
 	}
 	view := k.g.Snapshot()
 	if !view.Connected {
-		return nil // the view will be published again when it is whole
+		return nil // the keeper runs again when the view is complete
 	}
 	for _, m := range slices.Concat(view.Members, view.Strangers) {
 		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == who.Node && m.Data.Incarnation == who.Incarnation {
-			k.unsure = true // a creation taken for lost was executed late
+			k.unsure = true // a create that seemed lost was executed late
 			return k.find(who)
 		}
 		if m.Eid == k.eid() && m.Session == k.s.ID() && m.Version <= k.version {
@@ -171,7 +169,7 @@ func (k *keeper) verify(who MemberData) error {
 	return k.reread()
 }
 
-// reread looks at the own node.
+// reloadZnode reads the member znode again.
 func (k *keeper) reread() error {
 	data, stat, err := k.s.Get(k.g.ctx, k.path())
 	if errors.Is(err, zkclient.ErrNoNode) || (err == nil && stat.EphemeralOwner != k.s.ID()) {
@@ -191,7 +189,7 @@ func (k *keeper) reread() error {
 	return nil
 }
 
-// find lists the tree for the own node and leftovers of earlier sessions.
+// findZnodes searches the tree for this session's member znode and for znodes of earlier sessions.
 func (k *keeper) find(who MemberData) error {
 	names, _, err := k.s.Children(k.g.ctx, k.g.cfg.Path)
 	if errors.Is(err, zkclient.ErrNoNode) {
@@ -201,7 +199,7 @@ func (k *keeper) find(who MemberData) error {
 	if err != nil {
 		return err
 	}
-	slices.Sort(names) // the oldest first
+	slices.Sort(names) // oldest first
 	nodes, err := k.readAll(names)
 	if err != nil {
 		return err
@@ -238,8 +236,8 @@ type nodeRead struct {
 	err  error
 }
 
-// readAll reads the member nodes among names, in parallel; those that vanish
-// meanwhile are left out.
+// readAll reads the member znodes among names in parallel. It omits znodes that were deleted
+// meanwhile.
 func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	names = slices.DeleteFunc(names, func(n string) bool { _, _, ok := ParseName(n); return !ok })
 	names = names[:min(len(names), membersMax)]
@@ -270,7 +268,7 @@ func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 
 func (k *keeper) create(data []byte) error {
 	if !k.g.claim() {
-		return nil // Leave was faster
+		return nil // Leave was called in the meantime
 	}
 	k.unsure = true
 	path, err := k.s.Create(k.g.ctx, k.g.cfg.child(memberPrefix), data, zkclient.Ephemeral|zkclient.Sequential)
@@ -289,7 +287,8 @@ func (k *keeper) create(data []byte) error {
 	return nil
 }
 
-// warnWorld tells the operator once when a password protects less than it seems.
+// warnIfWorldWritable logs one warning if a password is set but the group path is writable without
+// it.
 func (k *keeper) warnWorld() {
 	if k.warned || !k.g.cfg.Client.HasPassword() {
 		return
@@ -306,7 +305,7 @@ func (k *keeper) write(data []byte) error {
 	case errors.Is(err, zkclient.ErrNoNode) || errors.Is(err, zkclient.ErrVersion):
 		return k.reread()
 	case errors.Is(err, zkclient.ErrDisconnected):
-		// Whether it was written shows when it is written again: the version.
+		// The retry uses the same version, so a conflict shows that this write succeeded.
 		return err
 	case err != nil:
 		return err
@@ -325,9 +324,9 @@ func (k *keeper) remove() error {
 	return nil
 }
 
-// tidy deletes leftovers: nodes of the same data directory from sessions that
-// this process had before, or that were there when it first joined. The version
-// keeps it from deleting one that is being written, which a leftover is not.
+// deleteLeftovers deletes stale znodes of the same data directory. They come from this process's
+// earlier sessions, or existed when it first joined. The version check protects a znode that
+// another process still updates.
 func (k *keeper) tidy() error {
 	for len(k.leftovers) > 0 {
 		l := k.leftovers[0]

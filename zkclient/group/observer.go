@@ -11,17 +11,17 @@ import (
 	"baton/zkclient"
 )
 
-// Config says where a group lives.
+// Config locates a group in ZooKeeper.
 type Config struct {
-	// Client is used, not closed.
+	// Client is the ZooKeeper client. The caller owns and closes it.
 	Client *zkclient.Client
-	// Path of the group, like "/baton/default". Groups create it with its
-	// parents when they join; observers wait for it.
+	// Path is the group's znode, such as "/baton/default". A joining member creates it and its
+	// parents. An observer waits for it.
 	Path string
-	// GroupID is the cluster's name. Members with another id are set apart; ""
-	// takes all.
+	// GroupID is the cluster name. Members with another name are listed separately in a Snapshot.
+	// An empty GroupID accepts all members.
 	GroupID string
-	// Logger; default: discard.
+	// Logger receives log messages. The default discards them.
 	Logger *slog.Logger
 }
 
@@ -31,10 +31,10 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// child is the path of a node of the group.
+// childPath returns the full path of a znode in the group.
 func (c Config) child(name string) string { return strings.TrimSuffix(c.Path, "/") + "/" + name }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error if the client or the path is missing.
 func (c Config) Validate() error {
 	if c.Client == nil {
 		return errors.New("group: no ZooKeeper client given")
@@ -45,28 +45,28 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Observer keeps a view of a group without taking part.
+// Observer maintains a view of a group without joining it.
 type Observer struct {
 	cfg     Config
 	log     *slog.Logger
-	ctx     context.Context // ends with Close
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 	updates chan Snapshot
-	nudge   chan struct{} // holds one: the own member changed, publish again
-	changed func()        // called after each publication; must not block
+	nudge   chan struct{} // requests a new snapshot after this process's member znode changed; capacity 1
+	changed func()        // called after each published snapshot; must not block
 
 	mu struct {
 		sync.Mutex
 		snap    Snapshot
-		self    string // eid of the node that the keeper holds
-		keepErr error  // what keeps it from holding one
+		self    string // election ID of this process's member znode
+		keepErr error  // error that prevents the keeper from maintaining the member znode
 		link    link
 	}
 }
 
-// Observe starts an observer. It panics on a configuration that Validate
-// refuses. The caller closes it, before the client.
+// Observe starts an observer. It panics if cfg is invalid. The caller must close the observer
+// before it closes the client.
 func Observe(cfg Config) *Observer {
 	o := newObserver(cfg, func() {})
 	o.start()
@@ -92,32 +92,31 @@ func (o *Observer) start() {
 	o.wg.Go(o.runObserve)
 }
 
-// Close stops observing and waits for it. Updates is not closed.
+// Close stops the observer and waits for its goroutines. It does not close the Updates channel.
 func (o *Observer) Close() error {
 	o.cancel()
 	o.wg.Wait()
 	return nil
 }
 
-// Updates gives snapshots: after each change of the tree, of the own member or
-// of the connection. It holds the newest only. It is meant for one reader.
+// Updates returns a channel that receives a snapshot after each change of the tree or the
+// connection. The channel holds only the latest snapshot and supports one reader.
 func (o *Observer) Updates() <-chan Snapshot { return o.updates }
 
-// Snapshot returns the newest view.
+// Snapshot returns the latest view of the group.
 func (o *Observer) Snapshot() Snapshot {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.mu.snap.clone()
 }
 
-// runObserve follows the tree through one attachment after another. Each starts
-// from nothing: everything is read again, so that no watch that the library may
-// have missed to restore can leave the view behind.
+// runObserve tracks the tree across successive connections. It reads the whole tree on each
+// connection, so a lost watch cannot leave the view stale.
 func (o *Observer) runObserve() {
 	reads := uint64(0)
 	for {
 		s, err := o.cfg.Client.Session(o.ctx)
-		if err != nil { // closed: the group or its client
+		if err != nil { // the group or its client was closed
 			o.disconnected()
 			return
 		}
@@ -127,22 +126,22 @@ func (o *Observer) runObserve() {
 	}
 }
 
-// link is the attachment of a session that a view was read through.
+// link identifies the connection on which a view was read.
 type link struct {
 	reads    uint64
 	session  *zkclient.Session
-	detached <-chan struct{} // closed when it is over
+	detached <-chan struct{} // closed when the connection is lost
 }
 
-// disconnected marks the view as old.
+// markDisconnected marks the view as stale.
 func (o *Observer) disconnected() {
 	s := o.Snapshot()
 	s.Connected, s.Err = false, o.cfg.Client.State().Err
 	o.publish(s)
 }
 
-// publish makes s the newest snapshot if it says anything new. Called by the
-// goroutine that runs runObserve only.
+// publishSnapshot makes s the latest snapshot if it differs from the previous one. Only the
+// runObserve goroutine may call it.
 func (o *Observer) publish(s Snapshot) {
 	o.mu.Lock()
 	s.Self = ""
@@ -159,13 +158,14 @@ func (o *Observer) publish(s Snapshot) {
 		case <-o.updates:
 		default:
 		}
-		o.updates <- s.clone() // never blocks: it has room for one and o.mu one sender
+		o.updates <- s.clone() // cannot block: the channel was drained, and o.mu excludes other senders
 	}
 	o.mu.Unlock()
-	o.changed() // also without news: a node that came and went left no trace in the view
+	o.changed() // even without a change, because a znode may have been created and deleted again
 }
 
-// setSelf tells, if that is new, which node is the own member, or why there is none.
+// setSelf records the election ID of this process's member znode, or the error that prevents its
+// creation.
 func (o *Observer) setSelf(eid string, err error) {
 	o.mu.Lock()
 	same := o.mu.self == eid && o.mu.keepErr == err

@@ -28,8 +28,8 @@ type Flushed struct {
 // far each member has flushed its log, so that a rolled-back disk is detected.
 type ProgressData struct {
 	ClusterID string             `json:"clusterId"`
-	Members   map[string]Flushed `json:"members"` // by node id
-	Checksum  uint32             `json:"crc32"`   // the value of Sum
+	Members   map[string]Flushed `json:"members"` // keyed by node ID
+	Checksum  uint32             `json:"crc32"`   // result of ProgressData.Sum
 }
 
 // Sum returns the checksum of the other fields. A corrupt position in the record
@@ -48,8 +48,8 @@ func DecodeProgress(b []byte) ProgressData {
 	return p
 }
 
-// ReadProgress returns the progress node and its version.
-// The version is -1 if there is no such node.
+// ReadProgress returns the content and version of the progress znode. The version is -1 if the
+// znode does not exist.
 func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
 	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.child(progressName))
 	if errors.Is(err, zkclient.ErrNoNode) {

@@ -4,39 +4,39 @@ import (
 	"slices"
 )
 
-// Member is one member node.
+// Member describes one member znode.
 type Member struct {
-	Eid      string // ten digits
-	Sequence uint64 // the same as a number: order of arrival
+	Eid      string // election ID: the ten-digit suffix of the znode name
+	Sequence uint64 // the election ID as a number, which gives the join order
 	Data     MemberData
-	Session  int64 // that owns the node
-	Version  int32 // of the data
+	Session  int64 // ID of the session that owns the znode
+	Version  int32 // data version of the znode
 }
 
-// Snapshot is the view of the tree at one moment. It shares nothing with other
-// snapshots.
+// Snapshot is a view of the group at one moment. It shares no memory with other snapshots.
 type Snapshot struct {
-	// Connected: the view is whole and follows the tree. If not, the rest is what
-	// was last known.
+	// Connected is true if the view is complete and kept up to date. Otherwise the other fields
+	// hold the last known state.
 	Connected bool
-	// Reads counts the connections after which the tree was read from the start.
-	// While it stays the tree was followed without a gap.
+	// Reads counts the connections on which the whole tree was read. If two snapshots have the same
+	// value, the observer stayed connected between them.
 	Reads uint64
-	// Cluster is nil if there is no cluster node, ClusterVersion -1 then. Both are
-	// also used if its data cannot be read; Err says so.
+	// Cluster is nil and ClusterVersion is -1 if the cluster znode does not exist. If its data is
+	// malformed, Cluster is nil and Err is set.
 	Cluster        *ClusterData
 	ClusterVersion int32
-	// Members by sequence; those of another group id are in Strangers.
+	// Members lists the members in join order. OtherMembers lists the members with a different
+	// group ID.
 	Members, Strangers []Member
-	// Self is the own member's eid, "" if this is an observer, has not joined, or
-	// does not see its node yet.
+	// Self is the election ID of this process's member znode. It is empty for an observer, before
+	// Join, and until the znode appears in the view.
 	Self string
-	// Err is what keeps the view or the own member node from being right, nil if
-	// nothing does. For people; it clears by itself.
+	// Err describes a current problem with the view or with this process's member znode. It is for
+	// display only, and is cleared when the problem ends.
 	Err error
 }
 
-// Member returns the member with this eid.
+// Member returns the member with the given election ID.
 func (s Snapshot) Member(eid string) (Member, bool) {
 	for _, m := range s.Members {
 		if m.Eid == eid {
@@ -46,7 +46,6 @@ func (s Snapshot) Member(eid string) (Member, bool) {
 	return Member{}, false
 }
 
-// clone shares nothing with s.
 func (s Snapshot) clone() Snapshot {
 	s.Members, s.Strangers = slices.Clone(s.Members), slices.Clone(s.Strangers)
 	if s.Cluster != nil {
@@ -56,7 +55,6 @@ func (s Snapshot) clone() Snapshot {
 	return s
 }
 
-// same tells whether two snapshots differ in time only.
 func (s Snapshot) same(o Snapshot) bool {
 	if s.Connected != o.Connected || s.Reads != o.Reads || s.Self != o.Self || s.ClusterVersion != o.ClusterVersion ||
 		(s.Cluster == nil) != (o.Cluster == nil) || (s.Cluster != nil && !s.Cluster.Equal(*o.Cluster)) {

@@ -15,37 +15,37 @@ import (
 )
 
 const (
-	membersMax  = 256 // member nodes followed; the lowest sequences win
+	membersMax  = 256 // maximum number of tracked member znodes; the oldest are kept
 	retryPause  = 200 * time.Millisecond
-	resyncEvery = 20 * time.Second // and up to half as much more
+	resyncEvery = 20 * time.Second // plus up to 50% jitter
 )
 
-// track follows the tree during one attachment of a session: one goroutine per
-// node reads and waits for its watch, so that reads go in parallel, and the
-// goroutine of run alone owns the view that they add to.
+// tracker follows the tree during one connection. Each znode has a goroutine that reads it and
+// waits for its watch, so reads run in parallel. These goroutines send updates to the run
+// goroutine, which owns the view.
 type track struct {
 	o      *Observer
 	s      *zkclient.Session
 	reads  uint64
-	ctx    context.Context // ends with the attachment
+	ctx    context.Context // canceled when the connection is lost
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	facts  chan func() // executed by run; unbuffered
+	facts  chan func() // view updates for the run goroutine to execute; unbuffered
 
-	// Owned by run.
-	members        map[string]*memberView // by node name
-	membersRead    bool                   // the list of members is known
+	// The run goroutine owns the following fields.
+	members        map[string]*memberView // keyed by znode name
+	membersRead    bool                   // the member list has been read
 	cluster        *ClusterData
 	clusterVersion int32
 	clusterRead    bool
-	whole          bool             // everything has been read once
-	unread         map[string]error // by node path: why it cannot be read
-	malformed      map[string]error // by node path: what is wrong with its data
+	whole          bool             // every znode has been read at least once
+	unread         map[string]error // read errors, keyed by znode path
+	malformed      map[string]error // decoding errors, keyed by znode path
 }
 
 type memberView struct {
 	cancel context.CancelFunc
-	read   bool // data is known
+	read   bool // the znode's data has been read
 	member *Member
 }
 
@@ -59,11 +59,11 @@ func newTrack(o *Observer, s *zkclient.Session, reads uint64) *track {
 	return t
 }
 
-// run returns when the attachment is over, with all of its goroutines.
+// run maintains the view until the connection is lost, and then waits for its goroutines.
 func (t *track) run() {
 	defer t.wg.Wait()
 	defer t.cancel()
-	detached := t.s.Detached() // before the first read: whatever is read is read after it
+	detached := t.s.Detached() // must precede the first read, so that no disconnect is missed
 	t.o.mu.Lock()
 	t.o.mu.link = link{t.reads, t.s, detached}
 	t.o.mu.Unlock()
@@ -86,7 +86,7 @@ func (t *track) run() {
 	}
 }
 
-// drain takes what else is ready, so that a burst makes one snapshot.
+// applyPending applies all pending updates, so that a burst of changes produces one snapshot.
 func (t *track) drain() {
 	for {
 		select {
@@ -115,7 +115,7 @@ func (t *track) publish() {
 	s := Snapshot{Connected: true, Reads: t.reads, Cluster: t.cluster, ClusterVersion: t.clusterVersion, Err: t.trouble()}
 	for _, v := range t.members {
 		switch {
-		case v.member == nil: // new and not read yet, or malformed
+		case v.member == nil: // the znode is unread or malformed
 		case t.o.cfg.GroupID == "" || v.member.Data.ID == t.o.cfg.GroupID:
 			s.Members = append(s.Members, *v.member)
 		default:
@@ -128,7 +128,7 @@ func (t *track) publish() {
 	t.o.publish(s.clone())
 }
 
-// publishTrouble shows why the view does not become whole.
+// publishError publishes the error that keeps the view incomplete.
 func (t *track) publishTrouble() {
 	if err := t.trouble(); err != nil {
 		s := t.o.Snapshot()
@@ -146,7 +146,7 @@ func (t *track) trouble() error {
 	return nil
 }
 
-// tell has run execute f, unless ctx ends first.
+// submitUpdate passes f to the run goroutine for execution, unless ctx ends first.
 func (t *track) tell(ctx context.Context, f func()) {
 	select {
 	case t.facts <- f:
@@ -154,8 +154,8 @@ func (t *track) tell(ctx context.Context, f func()) {
 	}
 }
 
-// follow reads a node for as long as it exists and ctx lasts: at once, on each
-// event of its watch, and now and then in case an event was lost.
+// watchZnode reads a znode until it is deleted or ctx ends. It reads once at the start, after each
+// watch event, and periodically in case an event was lost.
 func (t *track) follow(ctx context.Context, path string, read func(watch bool) (<-chan zkclient.Event, error)) {
 	failed := false
 	for ctx.Err() == nil {
@@ -179,8 +179,8 @@ func (t *track) follow(ctx context.Context, path string, read func(watch bool) (
 	}
 }
 
-// await returns when there is reason to read with a watch again, or true if
-// the node is gone or ctx over.
+// awaitEvent waits for the watch to fire. It returns true instead if the znode is deleted or ctx
+// ends.
 func (t *track) await(ctx context.Context, events <-chan zkclient.Event, read func(bool) (<-chan zkclient.Event, error)) bool {
 	for {
 		select {
@@ -196,7 +196,7 @@ func (t *track) await(ctx context.Context, events <-chan zkclient.Event, read fu
 	}
 }
 
-// runList follows the list of members.
+// runList watches the list of member znodes.
 func (t *track) runList() {
 	path := t.o.cfg.Path
 	t.follow(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
@@ -222,7 +222,7 @@ func (t *track) runList() {
 	})
 }
 
-// runCluster follows the cluster node, which need not exist.
+// runCluster watches the cluster znode, which may not exist yet.
 func (t *track) runCluster() {
 	path := t.o.cfg.child(clusterName)
 	t.follow(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
@@ -250,7 +250,7 @@ func (t *track) runCluster() {
 	})
 }
 
-// runMember follows one member node until it is gone.
+// runMember watches one member znode until it is deleted.
 func (t *track) runMember(ctx context.Context, name string, v *memberView) {
 	path := t.o.cfg.child(name)
 	eid, sequence, _ := ParseName(name)
@@ -281,8 +281,8 @@ func (t *track) get(ctx context.Context, path string, watch bool) ([]byte, zkcli
 	return data, stat, nil, err
 }
 
-// awaitNode watches for a node that was missing; events is nil if it has
-// appeared meanwhile.
+// awaitNode sets a watch for the creation of a missing znode. events is nil if the znode now
+// exists.
 func (t *track) awaitNode(path string) (events <-chan zkclient.Event, err error) {
 	exists, _, events, err := t.s.ExistsW(t.ctx, path)
 	if exists || err != nil {
@@ -297,7 +297,7 @@ func closedEvents() <-chan zkclient.Event {
 	return ch
 }
 
-// listed takes a new list of the path's children. Executed by run.
+// setChildren updates the view from a new list of children. It runs in the run goroutine.
 func (t *track) listed(names []string) {
 	t.membersRead = true
 	keep := make(map[string]bool, len(names))
@@ -322,8 +322,8 @@ func (t *track) listed(names []string) {
 	}
 }
 
-// forget drops a member that is gone. Another one may have come under the same
-// name, if the tree was made anew. Executed by run.
+// removeMember removes a deleted member from the view. It ignores a stale v, because a recreated
+// tree can reuse the znode name. It runs in the run goroutine.
 func (t *track) forget(name string, v *memberView) {
 	if t.members[name] != v {
 		return
@@ -334,7 +334,7 @@ func (t *track) forget(name string, v *memberView) {
 	delete(t.malformed, t.o.cfg.child(name))
 }
 
-// memberKnown takes what was read of a member. Executed by run.
+// setMember stores the result of reading a member znode. It runs in the run goroutine.
 func (t *track) memberKnown(name string, v *memberView, m *Member, malformed error) {
 	if t.members[name] != v {
 		return
@@ -343,13 +343,13 @@ func (t *track) memberKnown(name string, v *memberView, m *Member, malformed err
 	t.judge(t.o.cfg.child(name), malformed)
 }
 
-// clusterKnown takes what was read of the cluster node. Executed by run.
+// setCluster stores the result of reading the cluster znode. It runs in the run goroutine.
 func (t *track) clusterKnown(c *ClusterData, version int32, malformed error) {
 	t.clusterRead, t.cluster, t.clusterVersion = true, c, version
 	t.judge(t.o.cfg.child(clusterName), malformed)
 }
 
-// judge keeps what is wrong with a node's data and logs it once.
+// setDecodeError records or clears a znode's decoding error. It logs each new error once.
 func (t *track) judge(path string, malformed error) {
 	if malformed == nil {
 		delete(t.malformed, path)

@@ -1,10 +1,9 @@
-// Package porttest gives tests ports that nobody else has: neither another test
-// of the process, nor another test binary that runs at the same time, nor the
-// kernel for a connection that somebody dials. Many servers are opened at an
-// address that has to be known before, closed, and opened there again.
+// Package porttest reserves TCP ports for tests. A reserved port is not used by another test, by
+// another test binary, or as an ephemeral port. A test can therefore stop a server and start it
+// again at the same address.
 //
-// Ports come in blocks. A block belongs to whoever holds the lock on its file,
-// which the kernel releases when the process ends, however it does.
+// Ports are reserved in blocks, with one file lock per block. The kernel releases the locks when
+// the process exits.
 package porttest
 
 import (
@@ -19,15 +18,14 @@ import (
 	"testing"
 )
 
-// The blocks lie below the ports that kernels give to dialled connections.
+// The blocks are below the kernel's ephemeral port range.
 const (
 	first  = 12000
-	size   = 10 // ports of a block
+	size   = 10 // ports per block
 	blocks = 2000
 )
 
-// Base returns the first of n ports in a row at which nobody listens. They
-// are the test's until it ends.
+// Base reserves n consecutive free ports until the test ends, and returns the first one.
 func Base(t testing.TB, n int) int {
 	t.Helper()
 	want := (n + size - 1) / size
@@ -50,17 +48,16 @@ func Base(t testing.TB, n int) int {
 	return 0
 }
 
-// Address returns a loopback address at which nobody listens, and nobody will
-// but the test, until it ends.
+// Address reserves a free port until the test ends, and returns its loopback address.
 func Address(t testing.TB) string {
 	t.Helper()
 	return Loopback(Base(t, 1))
 }
 
-// Loopback is the address of a port.
+// Loopback returns the address 127.0.0.1:port.
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// lockRow locks blocks in a row. It returns nil if one of them is not free.
+// lockBlocks locks n consecutive blocks. It returns a nil function if any of them is in use.
 func lockRow(from, n int) (release func(), err error) {
 	var locks []*os.File
 	release = func() {
@@ -85,7 +82,7 @@ func lockRow(from, n int) (release func(), err error) {
 	return release, nil
 }
 
-// lock returns nil if somebody else holds the block.
+// lockBlock locks one block. It returns a nil file if another test holds the lock.
 func lock(block int) (*os.File, error) {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("baton-test-ports-%d", os.Getuid()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -105,8 +102,8 @@ func lock(block int) (*os.File, error) {
 	return f, nil
 }
 
-// free says whether a listener can be opened at each port of a block: a program
-// that is no test may have one.
+// isBlockFree reports whether every port of a block accepts a listener. Programs other than tests
+// do not take the locks.
 func free(block int) bool {
 	for p := first + size*block; p < first+size*(block+1); p++ {
 		ln, err := net.Listen("tcp", Loopback(p))

@@ -2,7 +2,7 @@ package zktest
 
 import "baton/zkclient/devserver/wire"
 
-// The client's side of the protocol, which the embedded server does not need.
+// This file holds the client side of the protocol, which only tests need.
 
 // EncodeConnect returns the packet of a connect request.
 func EncodeConnect(r wire.ConnectRequest) []byte {
@@ -18,7 +18,7 @@ func EncodeConnect(r wire.ConnectRequest) []byte {
 	return e.Bytes()
 }
 
-// DecodeConnected reads the answer to a connect request.
+// DecodeConnected decodes the reply to a connect request.
 func DecodeConnected(packet []byte) (wire.ConnectResponse, error) {
 	d := wire.NewDecoder(packet)
 	d.Int32()
@@ -27,7 +27,7 @@ func DecodeConnected(packet []byte) (wire.ConnectResponse, error) {
 	return r, d.Err()
 }
 
-// DecodeStat reads the eleven fields of a node's status.
+// DecodeStat decodes the metadata of a znode.
 func DecodeStat(d *wire.Decoder) wire.Stat {
 	return wire.Stat{
 		Czxid: d.Int64(), Mzxid: d.Int64(), Ctime: d.Int64(), Mtime: d.Int64(),

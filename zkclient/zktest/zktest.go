@@ -9,22 +9,21 @@ import (
 	"baton/zkclient/devserver"
 )
 
-// Session timeouts that both servers grant.
+// The range of session timeouts that both the embedded and the real server grant.
 const (
 	MinSessionTimeout = 200 * time.Millisecond
 	MaxSessionTimeout = 60 * time.Second
 )
 
-// Dev starts the embedded server in memory on a free loopback port and returns
-// its address. It ends with the test.
+// Dev starts an in-memory embedded server on a free loopback port and returns its address. The
+// server stops when the test ends.
 func Dev(t testing.TB) string {
 	t.Helper()
 	return StartDev(t, devserver.Config{}).Addr()
 }
 
-// StartDev starts the embedded server with a configuration whose address and
-// timeouts, if not given, are those of Dev. It ends with the test unless the
-// test closes it before.
+// StartDev starts the embedded server with cfg. An unset address or timeout gets the value that
+// [Dev] uses. The server stops when the test ends, unless the test closes it earlier.
 func StartDev(t testing.TB, cfg devserver.Config) *devserver.Server {
 	t.Helper()
 	if cfg.Listen == "" {

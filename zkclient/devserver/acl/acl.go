@@ -1,5 +1,5 @@
-// Package acl decides who may do what to a node: ZooKeeper's schemes world,
-// auth, digest and ip. It is pure.
+// Package acl evaluates ZooKeeper access control lists with the schemes world, auth, digest and ip.
+// It performs no I/O.
 package acl
 
 import (
@@ -13,21 +13,20 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// ID is an identity that a connection has shown: its address, and what it
-// authenticated as.
+// ID is an identity of a connection: its IP address, or a user that it authenticated as.
 type ID struct {
 	Scheme, Name string
 }
 
-// Digest returns the identity that credentials "user:password" prove.
+// Digest returns the identity for credentials of the form "user:password".
 func Digest(credentials string) ID {
-	sum := sha1.Sum([]byte(credentials)) // what ZooKeeper's digest scheme is defined by
+	sum := sha1.Sum([]byte(credentials)) // ZooKeeper's digest scheme requires SHA-1
 	user, _, _ := strings.Cut(credentials, ":")
 	return ID{Scheme: "digest", Name: user + ":" + base64.StdEncoding.EncodeToString(sum[:])}
 }
 
-// Allowed reports whether one of ids has at least one of the permission bits.
-// A node without rules is open to all.
+// Allowed reports whether any of ids has at least one of the permission bits in perm. An empty ACL
+// allows everything.
 func Allowed(rules []wire.ACL, ids []ID, perm int32) bool {
 	if len(rules) == 0 {
 		return true
@@ -61,12 +60,12 @@ func matches(rule wire.ACL, id ID) bool {
 	return err == nil && prefix.Contains(addr.Unmap())
 }
 
-// MaxRules is the most rules a node may have.
+// MaxRules is the maximum number of ACL entries per znode.
 const MaxRules = 1024
 
-// Resolve turns the rules of a request into those to keep: duplicates are
-// dropped, "auth" becomes the identities the caller has authenticated as. ok
-// is false if nothing is left, a rule makes no sense or there are too many.
+// Resolve converts a requested ACL into the ACL to store. It removes duplicates and expands the
+// "auth" scheme to the caller's digest identities. ok is false if the result is empty, has an
+// invalid entry, or exceeds [MaxRules].
 func Resolve(rules []wire.ACL, ids []ID) (resolved []wire.ACL, ok bool) {
 	if len(rules) > MaxRules {
 		return nil, false
@@ -108,8 +107,8 @@ func Resolve(rules []wire.ACL, ids []ID) (resolved []wire.ACL, ok bool) {
 	return resolved, len(resolved) > 0 && len(resolved) <= MaxRules
 }
 
-// Masked returns rules for a reader who may not administer the node: the
-// hashes of digest identities are hidden.
+// Masked returns a copy of rules with the digest hashes hidden, for readers without the admin
+// permission.
 func Masked(rules []wire.ACL) []wire.ACL {
 	masked := slices.Clone(rules)
 	for i, rule := range masked {
@@ -121,7 +120,7 @@ func Masked(rules []wire.ACL) []wire.ACL {
 	return masked
 }
 
-// parseIP reads an IPv4 address with an optional number of leading bits.
+// parseIP parses an IPv4 address with an optional prefix length.
 func parseIP(expression string) (netip.Prefix, bool) {
 	address, bitsText, ranged := strings.Cut(expression, "/")
 	addr, err := netip.ParseAddr(address)

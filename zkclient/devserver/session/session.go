@@ -1,10 +1,8 @@
-// Package session keeps the sessions of a ZooKeeper server and finds those
-// that have been silent for too long. The time is always given by the caller,
-// so it has no clock of its own.
+// Package session tracks the sessions of a ZooKeeper server and finds the expired ones. The caller
+// passes the current time to every function.
 //
-// Hearing from a client is by far the most frequent thing that happens to a
-// session, so it is one atomic store, allowed from any goroutine. All else must be
-// called by one goroutine.
+// [Session.Touch] is a single atomic store and may be called from any goroutine. All other
+// functions must be called from one goroutine.
 package session
 
 import (
@@ -20,39 +18,40 @@ import (
 type Session struct {
 	ID       int64
 	Password []byte
-	// Timeout is the silence after which the session expires. It changes when
-	// the client attaches again and asks for another one.
+	// Timeout is the idle time after which the session expires. The client can request a different
+	// one when it reconnects.
 	Timeout time.Duration
 
-	// Times are nanoseconds since base, which has a monotonic reading: a step of
-	// the wall clock must not expire sessions.
+	// Times are stored as nanoseconds since base. base has a monotonic clock reading, so a
+	// wall-clock change does not expire sessions.
 	base  time.Time
 	heard atomic.Int64
 }
 
-// Heard notes that the client has been heard from. Any goroutine may call it.
+// Touch records activity from the client. It is safe for concurrent use.
 func (s *Session) Heard(now time.Time) { s.heard.Store(int64(now.Sub(s.base))) }
 
 func (s *Session) expiry() int64 { return s.heard.Load() + int64(s.Timeout) }
 
-// Authentic compares a password with the session's in constant time.
+// CheckPassword reports whether password matches the session's password. The comparison takes
+// constant time.
 func (s *Session) Authentic(password []byte) bool {
 	return subtle.ConstantTimeCompare(s.Password, password) == 1
 }
 
-// Tracker is the living sessions. The zero value is not usable.
+// Tracker holds the open sessions. Create one with [NewTracker].
 type Tracker struct {
 	base     time.Time
 	sessions map[int64]*Session
 }
 
-// NewTracker returns a tracker without sessions. now should carry a monotonic
-// reading, as all times given later.
+// NewTracker returns an empty tracker. now, and all times passed later, should have a monotonic
+// clock reading.
 func NewTracker(now time.Time) *Tracker {
 	return &Tracker{base: now, sessions: map[int64]*Session{}}
 }
 
-// Add starts to track a session, heard from just now. The id must be new.
+// Add starts tracking a session whose last activity is now. id must be unused.
 func (t *Tracker) Add(id int64, password []byte, timeout time.Duration, now time.Time) *Session {
 	s := &Session{ID: id, Password: password, Timeout: timeout, base: t.base}
 	s.Heard(now)
@@ -60,17 +59,16 @@ func (t *Tracker) Add(id int64, password []byte, timeout time.Duration, now time
 	return s
 }
 
-// Get returns a living session, nil if there is none with that id.
+// Get returns the open session with the given ID, or nil.
 func (t *Tracker) Get(id int64) *Session { return t.sessions[id] }
 
-// Len returns the number of living sessions.
+// Len returns the number of open sessions.
 func (t *Tracker) Len() int { return len(t.sessions) }
 
-// Remove ends the tracking of a session.
+// Remove stops tracking a session.
 func (t *Tracker) Remove(s *Session) { delete(t.sessions, s.ID) }
 
-// Expire stops the tracking of the sessions whose time is up and returns them,
-// the longest overdue first.
+// Expire removes the sessions whose timeout has passed and returns them, oldest deadline first.
 func (t *Tracker) Expire(now time.Time) []*Session {
 	var expired []*Session
 	for _, s := range t.sessions {
@@ -83,8 +81,7 @@ func (t *Tracker) Expire(now time.Time) []*Session {
 	return expired
 }
 
-// Next returns when the next session expires if nothing more is heard; ok is false
-// without sessions.
+// Next returns the earliest session deadline. ok is false if there are no sessions.
 func (t *Tracker) Next() (at time.Time, ok bool) {
 	next := int64(math.MaxInt64)
 	for _, s := range t.sessions {
@@ -93,9 +90,9 @@ func (t *Tracker) Next() (at time.Time, ok bool) {
 	return t.base.Add(time.Duration(next)), len(t.sessions) > 0
 }
 
-// Prolong gives every session a later deadline: the time the server itself was
-// stopped must not count as the clients' silence. heard is not moved beyond
-// now.
+// Prolong extends every session's deadline by the given duration, up to one full timeout from now.
+// The server calls it after it was suspended, because that time must not count as client
+// inactivity.
 func (t *Tracker) Prolong(by time.Duration, now time.Time) {
 	for _, s := range t.sessions {
 		heard := s.heard.Load()

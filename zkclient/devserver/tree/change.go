@@ -7,15 +7,14 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// ErrMisfit says that a change cannot be applied to this tree: its node or
-// parent is missing, or there already. A checked request never causes it; a
-// log that does not belong to its snapshot does.
+// ErrInapplicable means that a change does not apply to the tree, because its znode or parent is
+// missing or already exists. A validated request never causes it, but inconsistent stored data can.
 var ErrMisfit = errors.New("tree: change does not fit the tree")
 
-// Kind is what a Change does.
+// Kind is the type of a [Change].
 type Kind int32
 
-// Kinds of changes. The numbers are on disk.
+// Kinds of changes.
 const (
 	Create  Kind = 1
 	Delete  Kind = 2
@@ -23,18 +22,18 @@ const (
 	SetACL  Kind = 4
 )
 
-// Change is one change to one node, complete: sequence numbers are in the
-// path, versions were checked. Unused fields are zero.
+// Change is a validated change to one znode. Its path already includes any sequence number. Unused
+// fields are zero.
 type Change struct {
 	Kind  Kind
 	Path  string
 	Data  []byte
 	ACL   []wire.ACL
-	Owner int64 // session that it is an ephemeral node of, 0 for none
+	Owner int64 // session ID of an ephemeral znode's owner; 0 for a persistent znode
 }
 
-// Apply makes a change as of a zxid and a time in Unix milliseconds. undo puts
-// back exactly what was there, provided that later changes are undone first.
+// Apply applies a change with the given zxid and time in Unix milliseconds. undo restores the
+// previous state, provided that all later changes are undone first.
 func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	t.touched[c.Path] = struct{}{}
 	switch c.Kind {
@@ -113,8 +112,8 @@ func (t *Tree) delete(c Change, zxid int64) (func(), error) {
 	}, nil
 }
 
-// Restore puts back a node that was kept on disk. Parents must come first; a node
-// of ZooKeeper's own replaces it.
+// Restore inserts a znode that was loaded from disk. Parents must be restored before their
+// children. A reserved znode replaces the built-in one.
 func (t *Tree) Restore(path string, n *Node) error {
 	if old := t.nodes[path]; old != nil {
 		if !Reserved(path) {

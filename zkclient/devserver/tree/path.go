@@ -2,7 +2,7 @@ package tree
 
 import "strings"
 
-// Paths that ZooKeeper itself keeps; they cannot be deleted.
+// Paths that ZooKeeper reserves. They cannot be deleted.
 const (
 	Root      = "/"
 	System    = "/zookeeper"
@@ -10,13 +10,13 @@ const (
 	Quota     = "/zookeeper/quota"
 )
 
-// Reserved reports whether path is one of ZooKeeper's own nodes.
+// Reserved reports whether ZooKeeper reserves path.
 func Reserved(path string) bool {
 	return path == Root || path == System || path == SystemCfg || path == Quota
 }
 
-// Split returns the parent of path and the name under it. path must contain a
-// slash and not be the root.
+// Split returns the parent path and the last element of path. path must contain a slash and must
+// not be the root.
 func Split(path string) (parent, name string) {
 	i := strings.LastIndexByte(path, '/')
 	if i == 0 {
@@ -25,8 +25,8 @@ func Split(path string) (parent, name string) {
 	return path[:i], path[i+1:]
 }
 
-// ValidPath reports whether path may name a node: absolute, no empty, "." or
-// ".." part, no control, private-use or special characters.
+// ValidPath reports whether path is a valid znode path. It must be absolute and have no empty, "."
+// or ".." element. It must not contain control, private-use or special Unicode characters.
 func ValidPath(path string) bool {
 	if path == Root {
 		return true
@@ -39,9 +39,9 @@ func ValidPath(path string) bool {
 			return false
 		}
 	}
-	for _, r := range path { // a byte that is not UTF-8 reads as U+FFFD, a special
+	for _, r := range path { // invalid UTF-8 decodes as U+FFFD, which is rejected below
 		switch {
-		case r <= 0x1f, r >= 0x7f && r <= 0x9f, r >= 0xd800 && r <= 0xf8ff, r >= 0xfff0: // beyond 0xffff are surrogates in Java
+		case r <= 0x1f, r >= 0x7f && r <= 0x9f, r >= 0xd800 && r <= 0xf8ff, r >= 0xfff0: // Java encodes runes above 0xffff as surrogates
 			return false
 		}
 	}

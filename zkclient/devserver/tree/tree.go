@@ -7,24 +7,23 @@ import (
 	"baton/zkclient/devserver/wire"
 )
 
-// Node is one node. Its fields change only through Tree.Apply; slices must not
-// be modified.
+// Node is one znode. Only [Tree.Apply] may change its fields. Callers must not modify its slices.
 type Node struct {
-	Data  []byte // nil and empty differ
+	Data  []byte // ZooKeeper distinguishes nil data from empty data
 	ACL   []wire.ACL
-	Owner int64 // session that it is an ephemeral node of, 0 for none
+	Owner int64 // session ID of an ephemeral znode's owner; 0 for a persistent znode
 
 	Czxid, Mzxid, Pzxid int64
 	Ctime, Mtime        int64 // Unix milliseconds
 	Version, Aversion   int32
-	// Creates counts the children ever created. It numbers sequential children
-	// and, with the children deleted, makes up the visible Cversion.
+	// Creates counts all children ever created. It provides the numbers of sequential children, and
+	// the Cversion is derived from it.
 	Creates int32
 
 	children map[string]struct{}
 }
 
-// Stat returns what clients see of the node.
+// Stat returns the znode's metadata.
 func (n *Node) Stat() wire.Stat {
 	return wire.Stat{
 		Czxid: n.Czxid, Mzxid: n.Mzxid, Ctime: n.Ctime, Mtime: n.Mtime,
@@ -40,15 +39,15 @@ func (n *Node) Children() []string { return slices.Sorted(maps.Keys(n.children))
 // NumChildren returns the number of children.
 func (n *Node) NumChildren() int { return len(n.children) }
 
-// Tree is the nodes by path.
+// Tree holds znodes, indexed by path.
 type Tree struct {
 	nodes      map[string]*Node
 	ephemerals map[int64]map[string]struct{}
 	dataBytes  int64
-	touched    map[string]struct{} // see Touched
+	touched    map[string]struct{} // paths changed since the last call of Touched
 }
 
-// New returns a tree with ZooKeeper's own nodes.
+// New returns a tree that holds only the reserved znodes.
 func New() *Tree {
 	t := &Tree{nodes: map[string]*Node{}, ephemerals: map[int64]map[string]struct{}{}, touched: map[string]struct{}{}}
 	for _, path := range []string{Root, System, SystemCfg, Quota} {
@@ -63,21 +62,21 @@ func New() *Tree {
 	return t
 }
 
-// Get returns the node at path, nil if there is none.
+// Get returns the znode at path, or nil.
 func (t *Tree) Get(path string) *Node { return t.nodes[path] }
 
-// Touched returns the paths of all nodes that are not what they were at the last
-// call, and maybe others: what was undone counts.
+// Touched returns the paths of all znodes that changed since the last call. It includes changes
+// that were undone.
 func (t *Tree) Touched() map[string]struct{} {
 	touched := t.touched
 	t.touched = map[string]struct{}{}
 	return touched
 }
 
-// Len returns the number of nodes, ZooKeeper's own included.
+// Len returns the number of znodes, including the reserved ones.
 func (t *Tree) Len() int { return len(t.nodes) }
 
-// DataBytes returns the bytes in all paths and all data.
+// DataBytes returns the total size of all paths and data, in bytes.
 func (t *Tree) DataBytes() int64 { return t.dataBytes }
 
 // Ephemerals returns the sorted paths that a session owns.
@@ -85,7 +84,7 @@ func (t *Tree) Ephemerals(session int64) []string {
 	return slices.Sorted(maps.Keys(t.ephemerals[session]))
 }
 
-// NumEphemerals counts the nodes owned by sessions.
+// NumEphemerals returns the number of ephemeral znodes.
 func (t *Tree) NumEphemerals() int {
 	count := 0
 	for _, paths := range t.ephemerals {
@@ -94,7 +93,7 @@ func (t *Tree) NumEphemerals() int {
 	return count
 }
 
-// insert adds a node; its parent, if it is not the root, must be there.
+// insertNode adds a znode. Its parent must exist, unless the znode is the root.
 func (t *Tree) insert(path string, n *Node) {
 	if n.children == nil {
 		n.children = map[string]struct{}{}
@@ -113,7 +112,7 @@ func (t *Tree) insert(path string, n *Node) {
 	}
 }
 
-// remove takes a node out; it must have no children and not be the root.
+// removeNode removes a znode, which must have no children and must not be the root.
 func (t *Tree) remove(path string, n *Node) {
 	delete(t.nodes, path)
 	t.dataBytes -= int64(len(path) + len(n.Data))

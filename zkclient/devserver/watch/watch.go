@@ -1,22 +1,21 @@
-// Package watch keeps who wants to hear of which path, and says whom to tell
-// when a node changes. It is pure and not safe for concurrent use.
+// Package watch records which connections watch which paths, and finds the watchers to notify when
+// a znode changes. It is not safe for concurrent use.
 //
-// As in ZooKeeper a watch belongs to a connection, not to a session: a client
-// restores its watches after it has reconnected. Data watches (set by exists
-// and getData) hear of create, delete and data changes, child watches (set by
-// getChildren) of changes of the list of children and of the delete of the
-// node itself. Each fires once.
+// As in ZooKeeper, a watch belongs to a connection and fires once. A client restores its watches
+// after it reconnects. Data watches are set by exists and getData, and fire on creation, deletion
+// and data changes. Child watches are set by getChildren, and fire when the list of children
+// changes or the znode is deleted.
 package watch
 
 import "baton/zkclient/devserver/wire"
 
-// Event is what a watcher is told.
+// Event is the notification that a watcher receives.
 type Event struct {
 	Type wire.EventType
 	Path string
 }
 
-// Table holds the watches of watchers of type W. The zero value is not usable.
+// Table holds the watches of watchers of type W. Create one with [New].
 type Table[W comparable] struct {
 	data, child index[W]
 }
@@ -32,18 +31,19 @@ func (t *Table[W]) AddData(path string, w W) { t.data.add(path, w) }
 // AddChild adds a child watch.
 func (t *Table[W]) AddChild(path string, w W) { t.child.add(path, w) }
 
-// Created tells of a new node; parent is the path of its parent.
+// Created fires the watches for a new znode and for its parent.
 func (t *Table[W]) Created(path, parent string, tell func(W, Event)) {
 	t.data.fire(Event{wire.EventNodeCreated, path}, tell)
 	t.child.fire(Event{wire.EventNodeChildrenChanged, parent}, tell)
 }
 
-// Changed tells of new data.
+// Changed fires the data watches for a znode whose data changed.
 func (t *Table[W]) Changed(path string, tell func(W, Event)) {
 	t.data.fire(Event{wire.EventNodeDataChanged, path}, tell)
 }
 
-// Deleted tells of a node that is gone, each watcher of it once.
+// Deleted fires the watches for a deleted znode and for its parent. Each watcher of the deleted
+// znode is notified once.
 func (t *Table[W]) Deleted(path, parent string, tell func(W, Event)) {
 	told := map[W]bool{}
 	once := func(w W, e Event) {
@@ -57,7 +57,7 @@ func (t *Table[W]) Deleted(path, parent string, tell func(W, Event)) {
 	t.child.fire(Event{wire.EventNodeChildrenChanged, parent}, tell)
 }
 
-// DropWatcher takes away all watches of a watcher.
+// DropWatcher removes all watches of a watcher.
 func (t *Table[W]) DropWatcher(w W) {
 	t.data.dropWatcher(w)
 	t.child.dropWatcher(w)
@@ -69,8 +69,8 @@ func (t *Table[W]) Len() int { return t.data.len() + t.child.len() }
 // LenOf returns the number of watches that a watcher has.
 func (t *Table[W]) LenOf(w W) int { return len(t.data.byWatcher[w]) + len(t.child.byWatcher[w]) }
 
-// index is one of the two tables, kept by path for events and by watcher for
-// the end of a connection.
+// index holds the watches of one kind. It is indexed by path to fire events, and by watcher to
+// clean up after a disconnect.
 type index[W comparable] struct {
 	byPath    map[string]map[W]struct{}
 	byWatcher map[W]map[string]struct{}
@@ -85,7 +85,7 @@ func (x index[W]) add(path string, w W) {
 	put(x.byWatcher, w, path)
 }
 
-// fire tells every watcher of the event's path, whose watches are used up.
+// fireEvent notifies all watchers of the event's path and removes their watches.
 func (x index[W]) fire(e Event, tell func(W, Event)) {
 	for w := range x.byPath[e.Path] {
 		tell(w, e)

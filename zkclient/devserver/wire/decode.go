@@ -5,18 +5,17 @@ import (
 	"errors"
 )
 
-// Errors of decoding.
+// Decoding errors.
 var (
-	// ErrShort says that a record ends before its last field.
+	// ErrShort means that a record ends before its last field.
 	ErrShort = errors.New("wire: record is shorter than its fields")
-	// ErrLength says that a record contains an impossible length or count.
+	// ErrLength means that a record contains an invalid length or count.
 	ErrLength = errors.New("wire: record contains a length that does not fit in it")
 )
 
-// Decoder reads jute fields from one packet. The first failure sticks: later
-// reads return zero values, so a caller reads a whole record and asks Err once.
-// No length taken from the packet is ever allocated before it was compared
-// with the bytes that are left.
+// Decoder reads jute fields from one packet. After the first error, all reads return zero values,
+// so a caller can read a whole record and check Err once. The decoder checks each length against
+// the remaining bytes before it allocates memory.
 type Decoder struct {
 	rest []byte
 	err  error
@@ -69,14 +68,14 @@ func (d *Decoder) Int64() int64 {
 	return int64(binary.BigEndian.Uint64(field))
 }
 
-// Bool reads one byte; all but zero is true, as in Java's readBoolean.
+// Bool reads one byte. Any nonzero value is true, as in Java's readBoolean.
 func (d *Decoder) Bool() bool {
 	field := d.next(1)
 	return field != nil && field[0] != 0
 }
 
-// Buffer reads a byte string into memory of its own. Null gives nil, empty
-// gives an empty slice: ZooKeeper keeps the two apart in node data.
+// Buffer returns a copy of the next byte string. It returns nil for null and an empty slice for an
+// empty string, because ZooKeeper distinguishes the two.
 func (d *Decoder) Buffer() []byte {
 	field, ok := d.bytes()
 	if !ok {
@@ -85,7 +84,7 @@ func (d *Decoder) Buffer() []byte {
 	return append(make([]byte, 0, len(field)), field...)
 }
 
-// String reads a string; null gives "".
+// String reads a string. It returns "" for null.
 func (d *Decoder) String() string {
 	field, _ := d.bytes()
 	return string(field)
@@ -103,7 +102,7 @@ func (d *Decoder) bytes() (field []byte, ok bool) {
 	return d.next(int(n)), true
 }
 
-// count reads the count of a vector whose items take at least itemMin bytes.
+// readCount reads the length of a vector whose items take at least itemMin bytes each.
 func (d *Decoder) count(itemMin int) int {
 	n := d.Int32()
 	if d.err != nil || n == -1 {

@@ -7,7 +7,7 @@ type Encoder struct {
 	buf []byte
 }
 
-// Bytes returns what was written; it is valid until the next write.
+// Bytes returns the encoded data. The slice is valid until the next write.
 func (e *Encoder) Bytes() []byte { return e.buf }
 
 // Int32 appends a 4-byte integer.
@@ -25,7 +25,7 @@ func (e *Encoder) Bool(v bool) {
 	e.buf = append(e.buf, b)
 }
 
-// Buffer appends a byte string; nil is written as null.
+// Buffer appends a byte string. It encodes nil as null.
 func (e *Encoder) Buffer(v []byte) {
 	if v == nil {
 		e.Int32(-1)
@@ -62,7 +62,7 @@ func (e *Encoder) ACLs(v []ACL) {
 // Raw appends bytes that are encoded already.
 func (e *Encoder) Raw(v []byte) { e.buf = append(e.buf, v...) }
 
-// Stat appends the eleven fields of a node's status.
+// Stat appends the metadata of a znode.
 func (e *Encoder) Stat(s Stat) {
 	e.Int64(s.Czxid)
 	e.Int64(s.Mzxid)

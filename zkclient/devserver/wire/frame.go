@@ -11,24 +11,21 @@ import (
 // jute.maxbuffer.
 const MaxFrame = 0xfffff
 
-// frameChunk bounds what a mere length prefix makes the server allocate: the
-// rest of a long frame is allocated as it arrives.
+// frameChunk limits the memory allocated on the basis of a length prefix alone. The buffer of a
+// longer frame grows as the data arrives.
 const frameChunk = 32 << 10
 
-// FrameLengthError says that four bytes read as a length are not one. They may
-// be a four-letter word.
+// FrameLengthError reports an invalid length prefix. The four bytes may be a four-letter command.
 type FrameLengthError struct {
 	Prefix [4]byte
 }
 
-// Error names the length.
 func (e *FrameLengthError) Error() string {
 	return fmt.Sprintf("wire: frame length %d is not within 0..%d", int32(binary.BigEndian.Uint32(e.Prefix[:])), MaxFrame)
 }
 
-// ReadFrame reads one packet without its length. It returns io.EOF at a clean
-// end, io.ErrUnexpectedEOF within a packet and *FrameLengthError for a length
-// out of bounds.
+// ReadFrame reads one packet and returns it without its length prefix. It returns io.EOF between
+// packets, io.ErrUnexpectedEOF within a packet, and a *[FrameLengthError] for an invalid length.
 func ReadFrame(r io.Reader) ([]byte, error) {
 	var prefix [4]byte
 	if _, err := io.ReadFull(r, prefix[:]); err != nil {
@@ -59,7 +56,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// Frame returns packet with its length in front.
+// Frame returns packet with its length prefix.
 func Frame(packet []byte) []byte {
 	framed := make([]byte, 4, 4+len(packet))
 	binary.BigEndian.PutUint32(framed, uint32(len(packet)))

@@ -3,7 +3,7 @@ package wire
 // Op is an operation number.
 type Op int32
 
-// Operations a client can ask for.
+// Supported operations.
 const (
 	OpCreate       Op = 1
 	OpDelete       Op = 2
@@ -25,10 +25,10 @@ const (
 	OpError        Op = -1
 )
 
-// Code is an error code of a reply; zero is success.
+// Code is the error code of a reply. Zero means success.
 type Code int32
 
-// Codes this server answers with.
+// Error codes that the server returns.
 const (
 	OK                      Code = 0
 	RuntimeInconsistency    Code = -2
@@ -46,14 +46,14 @@ const (
 	AuthFailed              Code = -115
 )
 
-// Transaction ids of packets that answer no numbered request.
+// Reserved xid values for notifications, pings and authentication.
 const (
 	XidNotification int32 = -1
 	XidPing         int32 = -2
 	XidAuth         int32 = -4
 )
 
-// EventType is what happened to a watched node.
+// EventType is the kind of change that fired a watch.
 type EventType int32
 
 // Event types.

@@ -3,14 +3,14 @@ package wire
 // PasswordLen is the length of a session's password, in bytes.
 const PasswordLen = 16
 
-// ACL lets the holders of an identity do what the permission bits say.
+// ACL is one access control entry. It grants the permission bits to an identity.
 type ACL struct {
 	Perms  int32
 	Scheme string
 	ID     string
 }
 
-// Stat is a node's status. Times are Unix milliseconds.
+// Stat holds the metadata of a znode. Times are Unix milliseconds.
 type Stat struct {
 	Czxid, Mzxid, Ctime, Mtime  int64
 	Version, Cversion, Aversion int32
@@ -19,16 +19,16 @@ type Stat struct {
 	Pzxid                       int64
 }
 
-// ConnectRequest opens a connection: SessionID 0 asks for a new session, any
-// other id asks to go on with that one.
+// ConnectRequest is the first packet of a connection. A SessionID of 0 requests a new session. Any
+// other value resumes that session.
 type ConnectRequest struct {
 	ProtocolVersion int32
 	LastZxidSeen    int64
 	TimeoutMillis   int32
 	SessionID       int64
 	Password        []byte
-	// ReadOnly is the last byte; HasReadOnly is false for clients that do not
-	// send it and do not expect one back.
+	// ReadOnly is the optional last byte. HasReadOnly is false for clients that omit it. Such
+	// clients do not expect it in the response either.
 	ReadOnly, HasReadOnly bool
 }
 
@@ -45,8 +45,8 @@ func DecodeConnectRequest(packet []byte) (ConnectRequest, error) {
 	return r, d.Err()
 }
 
-// ConnectResponse answers a ConnectRequest. Timeout 0 and session 0 say that
-// the session asked for has expired.
+// ConnectResponse is the reply to a [ConnectRequest]. A timeout and session ID of 0 mean that the
+// requested session has expired.
 type ConnectResponse struct {
 	TimeoutMillis int32
 	SessionID     int64
@@ -67,8 +67,8 @@ func (r ConnectResponse) Encode() []byte {
 	return e.Bytes()
 }
 
-// Change is a request to create, delete, set, set the ACL of or check one
-// node, alone or within a multi. Fields an operation does not have are zero.
+// Change is a create, delete, setData, setACL or check request for one znode. It can stand alone or
+// be part of a multi request. Fields that the operation does not use are zero.
 type Change struct {
 	Op      Op
 	Path    string
@@ -78,8 +78,8 @@ type Change struct {
 	Version int32
 }
 
-// DecodeChange reads the record of a change. ok is false for an operation that
-// is not one; a damaged record is in d.Err.
+// DecodeChange decodes the record of a write operation. ok is false for any other operation. d.Err
+// reports a malformed record.
 func DecodeChange(op Op, d *Decoder) (c Change, ok bool) {
 	c = Change{Op: op}
 	switch op {
@@ -97,8 +97,8 @@ func DecodeChange(op Op, d *Decoder) (c Change, ok bool) {
 	return c, true
 }
 
-// MultiHeader stands before each operation and each result of a multi, and
-// with Done at its end.
+// MultiHeader precedes each operation in a multi request and each result in its reply. A header
+// with Done set ends the list.
 type MultiHeader struct {
 	Op   Op
 	Done bool
@@ -120,7 +120,7 @@ func (e *Encoder) MultiHeader(h MultiHeader) {
 // EndMulti is the last header of a multi.
 var EndMulti = MultiHeader{Op: OpError, Done: true, Err: -1}
 
-// Notification returns the packet that tells a client of an event.
+// Notification encodes a watch event packet.
 func Notification(event EventType, path string) []byte {
 	var e Encoder
 	e.Int32(XidNotification)
@@ -132,8 +132,8 @@ func Notification(event EventType, path string) []byte {
 	return e.Bytes()
 }
 
-// Reply returns the packet that answers a request. body is left out if code is
-// an error, as the protocol wants.
+// Reply encodes the reply to a request. As the protocol requires, it omits body if code is an
+// error.
 func Reply(xid int32, zxid int64, code Code, body []byte) []byte {
 	var e Encoder
 	e.Int32(xid)

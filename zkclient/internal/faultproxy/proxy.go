@@ -1,6 +1,5 @@
-// Package faultproxy is a TCP proxy for tests that sits between a client and a
-// ZooKeeper server, knows the protocol's frames, and fails on request: it
-// refuses, swallows everything, or loses the reply to one kind of request.
+// Package faultproxy is a TCP proxy that injects faults between a client and a ZooKeeper server in
+// tests. It can refuse connections, hold all traffic, or drop the reply to one request.
 package faultproxy
 
 import (
@@ -16,7 +15,7 @@ const (
 	frameMax = 16 << 20
 )
 
-// Opcodes of requests whose reply can be lost.
+// Opcodes that [Proxy.LoseReply] accepts.
 const (
 	OpCreate int32 = 1
 	OpDelete int32 = 2
@@ -30,10 +29,10 @@ type Proxy struct {
 	wg     sync.WaitGroup
 
 	mu       sync.Mutex
-	listener net.Listener  // nil while refusing
-	pass     chan struct{} // closed while forwarding; open while black-holed
+	listener net.Listener  // nil while the proxy refuses connections
+	pass     chan struct{} // closed while the proxy forwards traffic
 	links    map[*link]struct{}
-	loseOp   int32 // opcode of the request whose reply to lose next, 0 = none
+	loseOp   int32 // opcode whose next reply is dropped; 0 for none
 	lost     chan struct{}
 	closed   bool
 }
@@ -41,11 +40,12 @@ type Proxy struct {
 type link struct {
 	client, server net.Conn
 	mu             sync.Mutex
-	awaited        int32 // xid whose reply is to be swallowed
+	awaited        int32 // xid of the reply to drop
 	waiting        bool
 }
 
-// Start listens at an address, again and again: it should be the test's own.
+// Start starts a proxy for target. The proxy reopens the listen address after Refuse, so the test
+// should reserve that address.
 func Start(listen, target string) (*Proxy, error) {
 	p := &Proxy{target: target, links: make(map[*link]struct{}), pass: make(chan struct{})}
 	close(p.pass)
@@ -55,24 +55,24 @@ func Start(listen, target string) (*Proxy, error) {
 	return p, nil
 }
 
-// Addr is where clients connect, host:port.
+// Addr returns the proxy's address as host:port.
 func (p *Proxy) Addr() string { return p.addr }
 
-// Links counts the connections through the proxy.
+// Links returns the number of open connections through the proxy.
 func (p *Proxy) Links() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.links)
 }
 
-// Target sends new connections to another server.
+// Target directs new connections to another server.
 func (p *Proxy) Target(addr string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.target = addr
 }
 
-// Refuse cuts all connections and refuses new ones until Heal.
+// Refuse closes all connections and refuses new ones until Heal is called.
 func (p *Proxy) Refuse() {
 	p.mu.Lock()
 	if p.listener != nil {
@@ -83,7 +83,7 @@ func (p *Proxy) Refuse() {
 	p.Cut()
 }
 
-// Cut breaks the connections there are; new ones are welcome.
+// Cut closes all open connections. New connections are still accepted.
 func (p *Proxy) Cut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -92,7 +92,7 @@ func (p *Proxy) Cut() {
 	}
 }
 
-// BlackHole forwards nothing any more, on connections old and new, until Heal.
+// BlackHole holds all traffic on existing and new connections until Heal is called.
 func (p *Proxy) BlackHole() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -103,7 +103,7 @@ func (p *Proxy) BlackHole() {
 	}
 }
 
-// Heal ends Refuse and BlackHole. What a black hole held is forwarded.
+// Heal undoes Refuse and BlackHole. Traffic that was held is then forwarded.
 func (p *Proxy) Heal() error {
 	p.mu.Lock()
 	select {
@@ -119,9 +119,8 @@ func (p *Proxy) Heal() error {
 	return nil
 }
 
-// LoseReply forwards the next request of this kind, waits until the server has
-// answered it, and breaks the connection without passing the answer on. The
-// channel is closed then.
+// LoseReply forwards the next request with the given opcode, drops its reply, and closes the
+// connection. The returned channel is closed when the reply is dropped.
 func (p *Proxy) LoseReply(op int32) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +128,7 @@ func (p *Proxy) LoseReply(op int32) <-chan struct{} {
 	return p.lost
 }
 
-// Close ends the proxy and waits for its goroutines.
+// Close stops the proxy and waits for its goroutines.
 func (p *Proxy) Close() {
 	p.mu.Lock()
 	p.closed = true
@@ -201,7 +200,7 @@ func (l *link) close() {
 	}
 }
 
-// open waits while the proxy is a black hole.
+// waitUntilForwarding blocks while the proxy holds traffic.
 func (p *Proxy) open() {
 	p.mu.Lock()
 	pass := p.pass
@@ -225,7 +224,7 @@ func (p *Proxy) requests(l *link) {
 	}
 }
 
-// arm notes that the reply to this request is to be lost, if it is the kind.
+// markReplyToDrop records the request's xid if its opcode is the one passed to LoseReply.
 func (p *Proxy) arm(l *link, frame []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -260,7 +259,7 @@ func (p *Proxy) replies(l *link) {
 	}
 }
 
-// readFrame returns a frame with its length.
+// readFrame returns one frame, including its length prefix.
 func readFrame(c net.Conn) ([]byte, error) {
 	head := make([]byte, 4)
 	if _, err := io.ReadFull(c, head); err != nil {
