@@ -52,7 +52,7 @@ func Connect(cfg Config) (*Client, error) {
 		return nil, err
 	}
 	c.wg.Go(func() { c.runSessions(s) })
-	c.wg.Go(c.runReport)
+	c.wg.Go(c.runStateLogger)
 	return c, nil
 }
 
@@ -76,7 +76,7 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 			return nil, ErrClosed
 		}
 		if ctx.Err() != nil {
-			return nil, c.unanswered(ctx)
+			return nil, c.timeoutError(ctx)
 		}
 		if st.Connected {
 			return s, nil
@@ -85,7 +85,7 @@ func (c *Client) Session(ctx context.Context) (*Session, error) {
 		case <-changed:
 		case <-c.ctx.Done():
 		case <-ctx.Done():
-			return nil, c.unanswered(ctx)
+			return nil, c.timeoutError(ctx)
 		}
 	}
 }
@@ -107,11 +107,11 @@ func (c *Client) Verify(ctx context.Context) {
 }
 
 // timeoutError returns the error for a call whose context ended before the reply arrived.
-func (c *Client) unanswered(ctx context.Context) error {
+func (c *Client) timeoutError(ctx context.Context) error {
 	if last := c.State().Err; last != nil {
-		return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w): %v", ErrDisconnected, c.cfg.ensemble(), context.Cause(ctx), last)
+		return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w): %v", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx), last)
 	}
-	return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w)", ErrDisconnected, c.cfg.ensemble(), context.Cause(ctx))
+	return fmt.Errorf("%w: ZooKeeper at %s does not answer (%w)", ErrDisconnected, c.cfg.serverList(), context.Cause(ctx))
 }
 
 // runSessions opens a new session whenever the current one ends. go-zookeeper could do this itself,
@@ -157,14 +157,14 @@ func (c *Client) watchSession(s *Session) {
 			return
 		case <-tick.C:
 			if s.refusedFor() > c.cfg.RefusedLimit {
-				s.end(fmt.Errorf("%w: given up after %v", ErrRefused, c.cfg.RefusedLimit))
+				s.markEnded(fmt.Errorf("%w: given up after %v", ErrRefused, c.cfg.RefusedLimit))
 			}
 		}
 	}
 }
 
 // formatSessionID formats a session ID like ZooKeeper's own tools.
-func hex(id int64) string { return "0x" + strconv.FormatUint(uint64(id), 16) }
+func formatSessionID(id int64) string { return "0x" + strconv.FormatUint(uint64(id), 16) }
 
 // HasPassword reports whether sessions are authenticated. If so, only the same user can access the
 // znodes that this client creates.

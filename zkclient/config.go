@@ -83,7 +83,7 @@ func (c Config) Validate() error {
 	if c.SessionTimeout < sessionTimeoutMin || c.SessionTimeout > sessionTimeoutMax {
 		return fmt.Errorf("zkclient: session timeout %v is not within %v and %v", c.SessionTimeout, sessionTimeoutMin, sessionTimeoutMax)
 	}
-	if user, password, _ := strings.Cut(c.digest(), ":"); c.Password != "" && (user == "" || password == "") {
+	if user, password, _ := strings.Cut(c.digestCredentials(), ":"); c.Password != "" && (user == "" || password == "") {
 		return errors.New("zkclient: the password of ZooKeeper is not user:password")
 	}
 	if c.RefusedLimit < 0 {
@@ -93,7 +93,7 @@ func (c Config) Validate() error {
 }
 
 // digestCredentials returns the credentials as user:password.
-func (c Config) digest() string {
+func (c Config) digestCredentials() string {
 	if strings.Contains(c.Password, ":") {
 		return c.Password
 	}
@@ -101,7 +101,7 @@ func (c Config) digest() string {
 }
 
 // newNodeACL returns the ACL for new znodes.
-func (c Config) acl() []zk.ACL {
+func (c Config) newNodeACL() []zk.ACL {
 	if c.Password == "" {
 		return zk.WorldACL(zk.PermAll)
 	}
@@ -109,4 +109,4 @@ func (c Config) acl() []zk.ACL {
 }
 
 // serverList formats the server addresses for error messages.
-func (c Config) ensemble() string { return strings.Join(c.Servers, ",") }
+func (c Config) serverList() string { return strings.Join(c.Servers, ",") }

@@ -39,7 +39,7 @@ var (
 )
 
 // errorMappings maps the errors of go-zookeeper to the errors of this package.
-var answers = []struct{ theirs, ours error }{
+var errorMappings = []struct{ theirs, ours error }{
 	{zk.ErrNoNode, ErrNoNode},
 	{zk.ErrBadVersion, ErrVersion},
 	{zk.ErrNodeExists, ErrNodeExists},
@@ -56,22 +56,22 @@ var answers = []struct{ theirs, ours error }{
 
 // permanentErrors lists the go-zookeeper errors that have no equivalent in this package and that a
 // retry would not fix.
-var final = []error{
+var permanentErrors = []error{
 	zk.ErrInvalidPath, zk.ErrNoChildrenForEphemerals, zk.ErrAPIError, zk.ErrInvalidFlags,
 	zk.ErrBadArguments, zk.ErrShortBuffer, zk.ErrUnhandledFieldType,
 }
 
 // wrapError adds the operation, the path and this package's sentinel error to a go-zookeeper error.
-func explain(verb, path string, err error) error {
+func wrapError(verb, path string, err error) error {
 	if err == nil {
 		return nil
 	}
-	for _, a := range answers {
+	for _, a := range errorMappings {
 		if errors.Is(err, a.theirs) {
 			return fmt.Errorf("%s %s: %w (%w)", verb, path, a.ours, err)
 		}
 	}
-	for _, f := range final {
+	for _, f := range permanentErrors {
 		if errors.Is(err, f) {
 			return fmt.Errorf("%s %s: %w", verb, path, err)
 		}

@@ -27,7 +27,7 @@ const (
 // dial is the dialer that go-zookeeper calls. The library passes no context and holds no lock
 // during the call.
 func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, error) {
-	if d := s.client.route.pause(); d > 0 {
+	if d := s.client.route.backoff(); d > 0 {
 		select {
 		case <-s.ctx.Done():
 		case <-time.After(d):
@@ -36,25 +36,25 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 	if s.ctx.Err() != nil {
 		return nil, ErrClosed
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.patience()))
+	ctx, cancel := context.WithTimeout(s.ctx, min(limit, s.handshakeTimeout()))
 	defer cancel()
-	address, err := s.client.route.resolve(ctx, server)
+	address, err := s.client.route.resolveServer(ctx, server)
 	if err != nil {
-		s.fail(err)
+		s.recordDialError(err)
 		return nil, err
 	}
-	if s.client.route.fresh() {
+	if s.client.route.hasUntriedServers() {
 		var hurry context.CancelFunc
 		ctx, hurry = context.WithTimeout(ctx, connectFirst)
 		defer hurry()
 	}
 	conn, err := s.client.cfg.Dial(ctx, network, address)
 	if err != nil {
-		s.fail(err)
+		s.recordDialError(err)
 		return nil, err
 	}
 	l := &link{Conn: conn, s: s, address: address}
-	if !s.adopt(l) {
+	if !s.setLink(l) {
 		conn.Close()
 		return nil, ErrClosed
 	}
@@ -62,7 +62,7 @@ func (s *Session) dial(network, server string, limit time.Duration) (net.Conn, e
 }
 
 // setLink records l as the session's current connection. It returns false if the session has ended.
-func (s *Session) adopt(l *link) bool {
+func (s *Session) setLink(l *link) bool {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	if s.state.cause != nil {
@@ -75,7 +75,7 @@ func (s *Session) adopt(l *link) bool {
 // handshakeTimeout returns the time that one server gets to connect or to answer the handshake. It
 // starts at a third of the session timeout, which leaves time to try another server. It then grows,
 // so that the client eventually reaches a slow ensemble.
-func (s *Session) patience() time.Duration {
+func (s *Session) handshakeTimeout() time.Duration {
 	s.client.mu.Lock()
 	timeout, since := s.client.cfg.SessionTimeout, s.state.since
 	if s.state.timeout > 0 {
@@ -95,10 +95,10 @@ type link struct {
 	watches watches
 
 	// The library's connect goroutine uses these fields first, and its reader afterwards.
-	shaken bool
-	frame  []byte // buffer that holds the latest frame
-	rest   []byte // bytes that the library has not read yet
-	ended  error  // error that ended the stream of frames
+	handshakeDone bool
+	frame         []byte // buffer that holds the latest frame
+	rest          []byte // bytes that the library has not read yet
+	ended         error  // error that ended the stream of frames
 
 	authSent bool // used only by the library's writer goroutine
 }
@@ -106,7 +106,7 @@ type link struct {
 // SetReadDeadline does nothing during the handshake. At that point go-zookeeper would set a
 // deadline of 6.67 session timeouts and then remove it.
 func (l *link) SetReadDeadline(t time.Time) error {
-	if !l.shaken {
+	if !l.handshakeDone {
 		return nil
 	}
 	return l.Conn.SetReadDeadline(t)
@@ -115,14 +115,14 @@ func (l *link) SetReadDeadline(t time.Time) error {
 // Write sends the credentials before the library's first request. The library's own AddAuth can
 // block forever if the connection breaks during the call.
 func (l *link) Write(p []byte) (int, error) {
-	if cfg := &l.s.client.cfg; cfg.Password != "" && l.shaken && !l.authSent {
-		if _, err := l.Conn.Write(authFrame("digest", cfg.digest())); err != nil {
+	if cfg := &l.s.client.cfg; cfg.Password != "" && l.handshakeDone && !l.authSent {
+		if _, err := l.Conn.Write(authFrame("digest", cfg.digestCredentials())); err != nil {
 			return 0, fmt.Errorf("authenticate: %w", err)
 		}
 		l.authSent = true
 	}
-	if l.shaken {
-		l.watches.request(p)
+	if l.handshakeDone {
+		l.watches.observeRequest(p)
 	} else if len(p) >= zxidAt+8 {
 		p = slices.Clone(p)
 		binary.BigEndian.PutUint64(p[zxidAt:], uint64(l.s.zxid.Load()))
@@ -137,9 +137,9 @@ func (l *link) Read(p []byte) (int, error) {
 		if l.ended != nil {
 			return 0, l.ended
 		}
-		if err := l.fill(); err != nil {
+		if err := l.fillBuffer(); err != nil {
 			l.ended = err
-			if l.rest = l.watches.fire(); len(l.rest) == 0 {
+			if l.rest = l.watches.fireAll(); len(l.rest) == 0 {
 				return 0, err
 			}
 		}
@@ -149,25 +149,25 @@ func (l *link) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-func (l *link) fill() error {
-	if !l.shaken {
-		if err := l.shake(); err != nil {
-			l.s.fail(err)
+func (l *link) fillBuffer() error {
+	if !l.handshakeDone {
+		if err := l.readHandshake(); err != nil {
+			l.s.recordDialError(err)
 			return err
 		}
-		l.shaken = true
+		l.handshakeDone = true
 		return nil
 	}
-	err := l.next()
+	err := l.readFrame()
 	if err != nil {
-		l.s.broken(err)
+		l.s.recordConnError(err)
 	}
 	return err
 }
 
 // readFrame reads and validates one frame. go-zookeeper does not check frame lengths, so an invalid
 // length could cause a panic or a huge allocation.
-func (l *link) next() error {
+func (l *link) readFrame() error {
 	head := append(l.frame[:0], 0, 0, 0, 0)
 	if _, err := io.ReadFull(l.Conn, head); err != nil {
 		return fmt.Errorf("read from %s: %w", l.address, err)
@@ -190,7 +190,7 @@ func (l *link) next() error {
 		l.s.zxid.Store(zxid)
 		clear(l.frame[zxidAt:][:8])
 	}
-	l.watches.reply(xid, code, l.frame[20:])
+	l.watches.observeReply(xid, code, l.frame[20:])
 	l.rest = l.frame
 	if cap(l.frame) > frameKeep {
 		l.frame = nil // release the oversized buffer
@@ -199,8 +199,8 @@ func (l *link) next() error {
 }
 
 // readHandshake reads the complete handshake reply and buffers it for the library.
-func (l *link) shake() error {
-	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.patience())); err != nil {
+func (l *link) readHandshake() error {
+	if err := l.Conn.SetReadDeadline(time.Now().Add(l.s.handshakeTimeout())); err != nil {
 		return fmt.Errorf("handshake with %s: %w", l.address, err)
 	}
 	frame := make([]byte, 4, 4+handshakeLenMax)
@@ -221,7 +221,7 @@ func (l *link) shake() error {
 	}
 	h, err := parseHandshake(frame[4:])
 	if err == nil {
-		err = l.s.granted(h, l.address)
+		err = l.s.recordHandshake(h, l.address)
 	}
 	if err == nil {
 		err = l.Conn.SetReadDeadline(time.Time{})
@@ -260,7 +260,7 @@ func parseHandshake(b []byte) (handshake, error) {
 }
 
 // recordHandshake stores the session ID and the timeout that the server granted.
-func (s *Session) granted(h handshake, address string) error {
+func (s *Session) recordHandshake(h handshake, address string) error {
 	if h.id == 0 {
 		return nil // go-zookeeper reports the expiry
 	}
@@ -273,8 +273,8 @@ func (s *Session) granted(h handshake, address string) error {
 	if id != 0 && id != h.id {
 		// A server must report that the old session expired. If it silently opens a new one,
 		// callers would wrongly assume that their ephemeral znodes still exist.
-		s.end(fmt.Errorf("%w: server at %s opened another one unasked", ErrSessionExpired, address))
-		return fmt.Errorf("%w: session %s instead of %s", ErrProtocol, hex(h.id), hex(id))
+		s.markEnded(fmt.Errorf("%w: server at %s opened another one unasked", ErrSessionExpired, address))
+		return fmt.Errorf("%w: session %s instead of %s", ErrProtocol, formatSessionID(h.id), formatSessionID(id))
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func TestLinkKeepsTheZxid(t *testing.T) {
 	require.EqualValues(t, 7, binary.BigEndian.Uint64(hello[8:]), "the next server hears it")
 }
 
-func TestLinkRefusesRubbish(t *testing.T) {
+func TestLinkRejectsInvalidFrames(t *testing.T) {
 	good := answerOf(4000, 0x77)
 	long := binary.BigEndian.AppendUint32(nil, answerMax+1)
 	for name, row := range map[string]struct {
@@ -138,13 +138,13 @@ func TestLinkRefusesRubbish(t *testing.T) {
 	}
 }
 
-func TestLinkTakesNoOtherSession(t *testing.T) {
+func TestLinkRejectsUnexpectedSession(t *testing.T) {
 	l, far := pipe(t)
 	l.s.state.id = 0x55
 	go feed(far, answerOf(4000, 0x77), 100)
 	_, err := io.ReadAll(l)
 	require.ErrorIs(t, err, ErrProtocol)
-	require.ErrorIs(t, l.s.over(), ErrSessionExpired)
+	require.ErrorIs(t, l.s.endedError(), ErrSessionExpired)
 	require.EqualValues(t, 0x55, l.s.ID())
 }
 
@@ -186,7 +186,7 @@ func TestLinkFiresWatches(t *testing.T) {
 	}()
 	_, err := l.Write(make([]byte, 49))
 	require.NoError(t, err)
-	l.shaken = true // the requests come after the handshake
+	l.handshakeDone = true // the requests come after the handshake
 	for _, r := range [][]byte{
 		getW(1, opGetData, "/changed"), getW(2, opGetData, "/stays"), getW(3, opGetChildren2, "/stays"),
 		getW(4, opExists, "/absent"), getW(5, opGetData, "/denied"),
@@ -194,7 +194,7 @@ func TestLinkFiresWatches(t *testing.T) {
 		_, err := l.Write(r)
 		require.NoError(t, err)
 	}
-	l.shaken = false
+	l.handshakeDone = false
 	got, err := io.ReadAll(l)
 	require.ErrorIs(t, err, io.EOF)
 	<-done
@@ -216,7 +216,7 @@ func FuzzLink(f *testing.F) {
 	f.Add(append(answerOf(4000, 0), appendEvent(nil, eventDeleted, "/x")...), uint8(200))
 	f.Fuzz(func(t *testing.T, stream []byte, piece uint8) {
 		l, far := pipe(t)
-		l.watches.request(getW(1, opGetData, "/x"))
+		l.watches.observeRequest(getW(1, opGetData, "/x"))
 		go feed(far, stream, int(piece)+1)
 		got, err := io.ReadAll(l)
 		// Only whole frames of at least a reply's length come out.
@@ -237,34 +237,34 @@ func FuzzWatches(f *testing.F) {
 	f.Add(getW(1, opExists, "/x"), appendEvent(nil, eventCreated, "/x"))
 	f.Fuzz(func(t *testing.T, request, reply []byte) {
 		var w watches
-		w.request(request)
+		w.observeRequest(request)
 		if len(reply) >= 20 {
-			w.reply(int32(binary.BigEndian.Uint32(reply[4:])), int32(binary.BigEndian.Uint32(reply[16:])), reply[20:])
+			w.observeReply(int32(binary.BigEndian.Uint32(reply[4:])), int32(binary.BigEndian.Uint32(reply[16:])), reply[20:])
 		}
-		w.fire()
-		require.Empty(t, w.fire())
+		w.fireAll()
+		require.Empty(t, w.fireAll())
 	})
 }
 
-func TestRoutePause(t *testing.T) {
+func TestRouteBackoff(t *testing.T) {
 	r := newRoute([]string{"a", "b", "c"}, "")
 	seen := map[string]bool{}
 	for range 3 { // each server once without a wait
-		seen[r.advance()] = true
-		require.Zero(t, r.pause())
+		seen[r.nextServer()] = true
+		require.Zero(t, r.backoff())
 	}
 	require.Len(t, seen, 3)
-	r.advance()
-	require.GreaterOrEqual(t, r.pause(), backoffBase)
+	r.nextServer()
+	require.GreaterOrEqual(t, r.backoff(), backoffBase)
 	for range 10000 {
-		r.advance()
+		r.nextServer()
 	}
-	require.LessOrEqual(t, r.pause(), backoffFactor*(backoffBase+backoffJitter))
-	r.lasted(time.Millisecond)
-	require.NotZero(t, r.pause(), "a connection cut at once resets nothing")
-	r.lasted(time.Hour)
-	last := r.advance()
-	require.Zero(t, r.pause())
-	r.stay()
-	require.Equal(t, last, r.advance())
+	require.LessOrEqual(t, r.backoff(), backoffFactor*(backoffBase+backoffJitter))
+	r.recordUptime(time.Millisecond)
+	require.NotZero(t, r.backoff(), "a connection cut at once resets nothing")
+	r.recordUptime(time.Hour)
+	last := r.nextServer()
+	require.Zero(t, r.backoff())
+	r.repeatServer()
+	require.Equal(t, last, r.nextServer())
 }

@@ -42,56 +42,56 @@ type Ops struct {
 
 // Get returns the data and metadata of a znode.
 func (o Ops) Get(ctx context.Context, path string) (data []byte, stat Stat, err error) {
-	r, err := call(ctx, o, "read", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "read", path, func(c *zk.Conn) (r result, err error) {
 		r.data, r.stat, err = c.Get(path)
 		return r, err
 	})
-	return r.data, r.value(), err
+	return r.data, r.statValue(), err
 }
 
 // GetW is like Get, and also watches for a data change or the deletion of the znode.
 func (o Ops) GetW(ctx context.Context, path string) (data []byte, stat Stat, watch <-chan Event, err error) {
-	r, err := call(ctx, o, "read", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "read", path, func(c *zk.Conn) (r result, err error) {
 		r.data, r.stat, r.watch, err = c.GetW(path)
 		return r, err
 	})
-	return r.data, r.value(), r.watch, err
+	return r.data, r.statValue(), r.watch, err
 }
 
 // Children returns the names of a znode's children, in no particular order.
 func (o Ops) Children(ctx context.Context, path string) (names []string, stat Stat, err error) {
-	r, err := call(ctx, o, "list", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "list", path, func(c *zk.Conn) (r result, err error) {
 		r.names, r.stat, err = c.Children(path)
 		return r, err
 	})
-	return r.names, r.value(), err
+	return r.names, r.statValue(), err
 }
 
 // ChildrenW is like Children, and also watches for added or removed children.
 func (o Ops) ChildrenW(ctx context.Context, path string) (names []string, stat Stat, watch <-chan Event, err error) {
-	r, err := call(ctx, o, "list", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "list", path, func(c *zk.Conn) (r result, err error) {
 		r.names, r.stat, r.watch, err = c.ChildrenW(path)
 		return r, err
 	})
-	return r.names, r.value(), r.watch, err
+	return r.names, r.statValue(), r.watch, err
 }
 
 // Exists reports whether a znode exists.
 func (o Ops) Exists(ctx context.Context, path string) (exists bool, stat Stat, err error) {
-	r, err := call(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
 		r.exists, r.stat, err = c.Exists(path)
 		return r, err
 	})
-	return r.exists, r.value(), err
+	return r.exists, r.statValue(), err
 }
 
 // ExistsW is like Exists, and also watches for the creation, change or deletion of the znode.
 func (o Ops) ExistsW(ctx context.Context, path string) (exists bool, stat Stat, watch <-chan Event, err error) {
-	r, err := call(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "look for", path, func(c *zk.Conn) (r result, err error) {
 		r.exists, r.stat, r.watch, err = c.ExistsW(path)
 		return r, err
 	})
-	return r.exists, r.value(), r.watch, err
+	return r.exists, r.statValue(), r.watch, err
 }
 
 // Create creates a znode and returns its path, including the suffix of a sequential znode. The
@@ -100,8 +100,8 @@ func (o Ops) Create(ctx context.Context, path string, data []byte, mode CreateMo
 	if len(data) > DataMax {
 		return "", fmt.Errorf("create %s: %w: %d bytes", path, ErrTooLarge, len(data))
 	}
-	r, err := call(ctx, o, "create", path, func(c *zk.Conn) (r result, err error) {
-		r.path, err = c.Create(path, data, int32(mode), o.cfg.acl())
+	r, err := runCall(ctx, o, "create", path, func(c *zk.Conn) (r result, err error) {
+		r.path, err = c.Create(path, data, int32(mode), o.cfg.newNodeACL())
 		return r, err
 	})
 	return r.path, err
@@ -131,16 +131,16 @@ func (o Ops) Set(ctx context.Context, path string, data []byte, version int32) (
 	if len(data) > DataMax {
 		return Stat{}, fmt.Errorf("write %s: %w: %d bytes", path, ErrTooLarge, len(data))
 	}
-	r, err := call(ctx, o, "write", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "write", path, func(c *zk.Conn) (r result, err error) {
 		r.stat, err = c.Set(path, data, version)
 		return r, err
 	})
-	return r.value(), err
+	return r.statValue(), err
 }
 
 // Delete removes a znode if it has the given version and no children.
 func (o Ops) Delete(ctx context.Context, path string, version int32) error {
-	_, err := call(ctx, o, "delete", path, func(c *zk.Conn) (result, error) {
+	_, err := runCall(ctx, o, "delete", path, func(c *zk.Conn) (result, error) {
 		return result{}, c.Delete(path, version)
 	})
 	return err
@@ -149,7 +149,7 @@ func (o Ops) Delete(ctx context.Context, path string, version int32) error {
 // WorldWritable reports whether the znode's ACL lets unauthenticated clients modify the znode or
 // its children.
 func (o Ops) WorldWritable(ctx context.Context, path string) (bool, error) {
-	r, err := call(ctx, o, "read access list of", path, func(c *zk.Conn) (r result, err error) {
+	r, err := runCall(ctx, o, "read access list of", path, func(c *zk.Conn) (r result, err error) {
 		acl, _, err := c.GetACL(path)
 		for _, a := range acl {
 			if a.Scheme == "world" && a.Perms&(zk.PermWrite|zk.PermCreate|zk.PermDelete|zk.PermAdmin) != 0 {
@@ -171,7 +171,7 @@ type result struct {
 	watch  <-chan Event
 }
 
-func (r result) value() Stat {
+func (r result) statValue() Stat {
 	if r.stat == nil {
 		return Stat{}
 	}
@@ -180,10 +180,10 @@ func (r result) value() Stat {
 
 // runCall adds context support to a go-zookeeper call by running it in a separate goroutine. If the
 // caller gives up, that goroutine ends when the reply arrives or the session ends.
-func call(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (result, error)) (result, error) {
+func runCall(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (result, error)) (result, error) {
 	s, err := o.pick(ctx)
 	if err == nil {
-		err = s.admit(ctx)
+		err = s.acquireSlot(ctx)
 	}
 	if err != nil {
 		return result{}, fmt.Errorf("%s %s: %w", verb, path, err)
@@ -206,20 +206,20 @@ func call(ctx context.Context, o Ops, verb, path string, f func(*zk.Conn) (resul
 		}
 		select {
 		case <-s.done: // the session has ended, so the library's error is irrelevant
-			return result{}, fmt.Errorf("%s %s: %w", verb, path, s.over())
+			return result{}, fmt.Errorf("%s %s: %w", verb, path, s.endedError())
 		default:
 		}
-		return result{}, explain(verb, path, out.err)
+		return result{}, wrapError(verb, path, out.err)
 	case <-s.done:
-		return result{}, fmt.Errorf("%s %s: %w", verb, path, s.over())
+		return result{}, fmt.Errorf("%s %s: %w", verb, path, s.endedError())
 	case <-ctx.Done():
-		return result{}, fmt.Errorf("%s %s: %w", verb, path, s.client.unanswered(ctx))
+		return result{}, fmt.Errorf("%s %s: %w", verb, path, s.client.timeoutError(ctx))
 	}
 }
 
 // acquireSlot waits until the session is connected and has fewer than callsMax calls in flight. It
 // then registers the call.
-func (s *Session) admit(ctx context.Context) error {
+func (s *Session) acquireSlot(ctx context.Context) error {
 	<-s.started
 	for {
 		s.client.mu.Lock()
@@ -230,17 +230,17 @@ func (s *Session) admit(ctx context.Context) error {
 			case <-up:
 				continue
 			case <-s.done:
-				return s.over()
+				return s.endedError()
 			case <-ctx.Done():
-				return s.client.unanswered(ctx)
+				return s.client.timeoutError(ctx)
 			}
 		}
 		select {
 		case s.slots <- struct{}{}:
 		case <-s.done:
-			return s.over()
+			return s.endedError()
 		case <-ctx.Done():
-			return s.client.unanswered(ctx)
+			return s.client.timeoutError(ctx)
 		}
 		s.client.mu.Lock()
 		over := s.state.cause != nil
@@ -250,7 +250,7 @@ func (s *Session) admit(ctx context.Context) error {
 		s.client.mu.Unlock()
 		if over {
 			<-s.slots
-			return s.over()
+			return s.endedError()
 		}
 		return nil
 	}

@@ -15,7 +15,7 @@ const (
 	backoffJitter  = 30 * time.Millisecond
 	backoffGrowth  = 20 // rounds through the server list that double the delay
 	backoffFactor  = 8  // maximum multiple of the initial delay
-	steadyConn     = 500 * time.Millisecond
+	stableConnAge  = 500 * time.Millisecond
 	handshakeFloor = 200 * time.Millisecond
 	handshakeMax   = 15 * time.Second
 	connectFirst   = 300 * time.Millisecond // connect timeout while untried servers remain
@@ -44,7 +44,7 @@ func newRoute(servers []string, first string) *route {
 }
 
 // nextServer returns the next server to try.
-func (r *route) advance() string {
+func (r *route) nextServer() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.servers[r.mu.next]
@@ -54,7 +54,7 @@ func (r *route) advance() string {
 }
 
 // repeatServer makes nextServer return the same server again, because that server answered.
-func (r *route) stay() {
+func (r *route) repeatServer() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.next = (r.mu.next + len(r.servers) - 1) % len(r.servers)
@@ -62,8 +62,8 @@ func (r *route) stay() {
 
 // recordUptime resets the backoff if a connection stayed up long enough. A short-lived connection
 // does not reset it, because the client would then flood a server that drops every connection.
-func (r *route) lasted(d time.Duration) {
-	if d < steadyConn {
+func (r *route) recordUptime(d time.Duration) {
+	if d < stableConnAge {
 		return
 	}
 	r.mu.Lock()
@@ -73,7 +73,7 @@ func (r *route) lasted(d time.Duration) {
 
 // backoff returns the delay before the current attempt. It is 0 while untried servers remain, and
 // then grows slowly.
-func (r *route) pause() time.Duration {
+func (r *route) backoff() time.Duration {
 	r.mu.Lock()
 	round := (r.mu.tried - 1) / len(r.servers)
 	r.mu.Unlock()
@@ -85,14 +85,14 @@ func (r *route) pause() time.Duration {
 }
 
 // hasUntriedServers reports whether any server has not been tried since the last stable connection.
-func (r *route) fresh() bool {
+func (r *route) hasUntriedServers() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.mu.tried < len(r.servers)
 }
 
 // resolveServer returns one address of a server. Successive calls rotate through its addresses.
-func (r *route) resolve(ctx context.Context, server string) (string, error) {
+func (r *route) resolveServer(ctx context.Context, server string) (string, error) {
 	host, port, err := net.SplitHostPort(server)
 	if err != nil {
 		return "", fmt.Errorf("resolve %s: %w", server, err)
@@ -108,21 +108,21 @@ func (r *route) resolve(ctx context.Context, server string) (string, error) {
 }
 
 // hostProvider adapts a route to zk.HostProvider for one session.
-type hosts struct {
+type hostProvider struct {
 	*route
 	s *Session
 }
 
-func (h hosts) Init([]string) error { return nil } // the route already has the server list
-func (h hosts) Len() int            { return len(h.servers) }
-func (h hosts) Connected()          {}
+func (h hostProvider) Init([]string) error { return nil } // the route already has the server list
+func (h hostProvider) Len() int            { return len(h.servers) }
+func (h hostProvider) Connected()          {}
 
 // Next returns the next server. go-zookeeper holds a lock during this call, so the dialer applies
 // the backoff instead. The library checks for shutdown only when retryStart is true, so Next
 // returns true after the session has ended.
-func (h hosts) Next() (server string, retryStart bool) {
+func (h hostProvider) Next() (server string, retryStart bool) {
 	if h.s.ctx.Err() != nil {
 		return h.servers[0], true
 	}
-	return h.advance(), false
+	return h.nextServer(), false
 }

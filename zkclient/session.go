@@ -76,7 +76,7 @@ func (c *Client) openSession() (*Session, error) {
 	c.mu.Unlock()
 	conn, events, err := zk.Connect(c.cfg.Servers, c.cfg.SessionTimeout,
 		zk.WithDialer(s.dial),
-		zk.WithHostProvider(hosts{c.route, s}),
+		zk.WithHostProvider(hostProvider{c.route, s}),
 		zk.WithEventCallback(s.onEvent),
 		zk.WithLogger(libraryLog{c.log}),
 		zk.WithMaxBufferSize(answerMax),
@@ -117,16 +117,16 @@ func (s *Session) onEvent(ev zk.Event) {
 	}
 	switch ev.State {
 	case zk.StateHasSession:
-		s.attach()
+		s.markAttached()
 	case zk.StateDisconnected:
-		s.detach()
+		s.markDetached()
 	case zk.StateExpired:
-		s.client.route.stay()
-		s.end(ErrSessionExpired)
+		s.client.route.repeatServer()
+		s.markEnded(ErrSessionExpired)
 	}
 }
 
-func (s *Session) attach() {
+func (s *Session) markAttached() {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,7 +145,7 @@ func (s *Session) attach() {
 	c.changeLocked(st)
 }
 
-func (s *Session) detach() {
+func (s *Session) markDetached() {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -156,7 +156,7 @@ func (s *Session) detach() {
 
 func (s *Session) detachLocked() {
 	c := s.client
-	c.route.lasted(time.Since(s.state.since))
+	c.route.recordUptime(time.Since(s.state.since))
 	s.state.attached, s.state.since = false, time.Now()
 	s.state.up = make(chan struct{})
 	close(s.state.down)
@@ -169,7 +169,7 @@ func (s *Session) detachLocked() {
 
 // markEnded marks the session as ended, so that it opens no more connections and sends no more
 // requests. It does not block. Only the first cause is recorded.
-func (s *Session) end(cause error) {
+func (s *Session) markEnded(cause error) {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -199,7 +199,7 @@ func (s *Session) shutdown(cause error) {
 	s.client.mu.Lock()
 	attached := s.state.attached
 	s.client.mu.Unlock()
-	s.end(cause)
+	s.markEnded(cause)
 	// Do not wait for Close. It can take 3 s if the server does not reply.
 	go s.conn.Close()
 	ended := make(chan struct{})
@@ -236,7 +236,7 @@ func (s *Session) refusedFor() time.Duration {
 }
 
 // recordDialError records why a connection attempt failed.
-func (s *Session) fail(err error) {
+func (s *Session) recordDialError(err error) {
 	c := s.client
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -254,14 +254,14 @@ func (s *Session) fail(err error) {
 
 // recordConnError records why an established connection broke. The library reports the disconnect
 // afterwards.
-func (s *Session) broken(err error) {
+func (s *Session) recordConnError(err error) {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	s.state.broken = err
 }
 
 // endedError returns the error for calls on a session that has ended.
-func (s *Session) over() error {
+func (s *Session) endedError() error {
 	s.client.mu.Lock()
 	defer s.client.mu.Unlock()
 	if errors.Is(s.state.cause, ErrClosed) {

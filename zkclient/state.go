@@ -35,13 +35,13 @@ func (c *Client) changeLocked(s State) {
 
 // runStateLogger logs state changes in its own goroutine, so that a slow logger cannot block
 // go-zookeeper. It may skip intermediate states, but always logs the latest one.
-func (c *Client) runReport() {
+func (c *Client) runStateLogger() {
 	last, said := State{}, time.Time{}
 	for c.ctx.Err() == nil {
 		c.mu.Lock()
 		s, changed := c.mu.state, c.mu.changed
 		c.mu.Unlock()
-		c.report(last, s, &said)
+		c.logStateChange(last, s, &said)
 		last = s
 		select {
 		case <-c.ctx.Done():
@@ -54,17 +54,17 @@ func (c *Client) runReport() {
 // which can occur several times a second.
 const unreachableInterval = 10 * time.Second
 
-func (c *Client) report(last, s State, said *time.Time) {
+func (c *Client) logStateChange(last, s State, said *time.Time) {
 	if s.Expiries != last.Expiries {
 		c.log.Warn("ZooKeeper session lost, its ephemeral nodes are gone", "expiries", s.Expiries)
 	}
 	switch {
 	case s.Connected && (!last.Connected || s.SessionID != last.SessionID || s.Server != last.Server):
-		c.log.Debug("connected to ZooKeeper", "server", s.Server, "session", hex(s.SessionID), "session_timeout", s.SessionTimeout)
+		c.log.Debug("connected to ZooKeeper", "server", s.Server, "session", formatSessionID(s.SessionID), "session_timeout", s.SessionTimeout)
 	case !s.Connected && last.Connected:
-		c.log.Warn("disconnected from ZooKeeper", "session", hex(s.SessionID), "error", s.Err)
+		c.log.Warn("disconnected from ZooKeeper", "session", formatSessionID(s.SessionID), "error", s.Err)
 	case !s.Connected && s.Err != nil && time.Since(*said) > unreachableInterval:
 		*said = time.Now()
-		c.log.Info("ZooKeeper cannot be reached", "servers", c.cfg.ensemble(), "error", s.Err)
+		c.log.Info("ZooKeeper cannot be reached", "servers", c.cfg.serverList(), "error", s.Err)
 	}
 }

@@ -11,9 +11,9 @@ import (
 // Without this, the library would restore the watches on the next connection. That code has a data
 // race that can lose a change, and it leaks one channel per repeated read.
 type watches struct {
-	mu      sync.Mutex      // shared by the library's reader and writer goroutines
-	asked   map[int32]watch // unanswered watch requests, by xid
-	granted map[watch]struct{}
+	mu        sync.Mutex      // shared by the library's reader and writer goroutines
+	requested map[int32]watch // unanswered watch requests, by xid
+	granted   map[watch]struct{}
 }
 
 // watch is the key of go-zookeeper's watch table, except that existence watches and data watches
@@ -38,7 +38,7 @@ const (
 )
 
 // observeRequest records the watch, if any, that an outgoing frame requests.
-func (w *watches) request(frame []byte) {
+func (w *watches) observeRequest(frame []byte) {
 	if len(frame) < 16 {
 		return
 	}
@@ -52,25 +52,25 @@ func (w *watches) request(frame []byte) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.asked == nil {
-		w.asked = make(map[int32]watch)
+	if w.requested == nil {
+		w.requested = make(map[int32]watch)
 	}
-	w.asked[xid] = watch{path, op == opGetChildren2}
+	w.requested[xid] = watch{path, op == opGetChildren2}
 }
 
 // observeReply updates the watch table from an incoming frame. Frames must be passed in order.
-func (w *watches) reply(xid, code int32, body []byte) {
+func (w *watches) observeReply(xid, code int32, body []byte) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if xid == xidEvent {
 		w.eventLocked(body)
 		return
 	}
-	asked, ok := w.asked[xid]
+	asked, ok := w.requested[xid]
 	if !ok {
 		return
 	}
-	delete(w.asked, xid)
+	delete(w.requested, xid)
 	if code == 0 || code == codeNoNode { // only Exists watches a missing znode; an extra event is harmless
 		if w.granted == nil {
 			w.granted = make(map[watch]struct{})
@@ -99,7 +99,7 @@ func (w *watches) eventLocked(body []byte) {
 }
 
 // fireAll clears the watch table and returns one event frame for each watch.
-func (w *watches) fire() []byte {
+func (w *watches) fireAll() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var b []byte

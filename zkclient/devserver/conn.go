@@ -67,16 +67,16 @@ func newConn(cfg Config, nc net.Conn) *conn {
 func (c *conn) serve(ctx context.Context, tasks chan<- task) {
 	var writer sync.WaitGroup
 	writer.Go(c.runWriter)
-	c.read(ctx, tasks)
+	c.readPackets(ctx, tasks)
 	select {
 	case tasks <- task{kind: taskGone, conn: c}:
 	case <-ctx.Done():
-		c.cut()
+		c.closeNow()
 	}
 	writer.Wait()
 }
 
-func (c *conn) read(ctx context.Context, tasks chan<- task) {
+func (c *conn) readPackets(ctx context.Context, tasks chan<- task) {
 	in := bufio.NewReaderSize(c.net, 4096)
 	if c.net.SetReadDeadline(time.Now().Add(c.cfg.HandshakeTimeout)) != nil {
 		return
@@ -91,14 +91,14 @@ func (c *conn) read(ctx context.Context, tasks chan<- task) {
 		packet, err := wire.ReadFrame(in)
 		var length *wire.FrameLengthError
 		if errors.As(err, &length) && kind == taskConnect {
-			kind, packet, err = taskWord, length.Prefix[:], nil
+			kind, packet, err = taskFourLetter, length.Prefix[:], nil
 		}
 		if err != nil {
 			return
 		}
 		now := time.Now()
 		if s := c.session.Load(); s != nil {
-			s.Heard(now)
+			s.Touch(now)
 		}
 		select {
 		case tasks <- task{kind: kind, conn: c, packet: packet, at: now}:
@@ -106,7 +106,7 @@ func (c *conn) read(ctx context.Context, tasks chan<- task) {
 			return
 		}
 		switch kind {
-		case taskWord:
+		case taskFourLetter:
 			<-c.done // the reply to a four-letter command ends the connection
 			return
 		case taskConnect:
@@ -121,7 +121,7 @@ func (c *conn) read(ctx context.Context, tasks chan<- task) {
 // enqueueFrame queues a reply (answer is true) or a watch event. Replies have no size limit,
 // because requestsInFlight limits their number. A client is disconnected if its queued events
 // exceed MaxQueuedBytes.
-func (c *conn) send(frame []byte, answer bool) {
+func (c *conn) enqueueFrame(frame []byte, answer bool) {
 	c.out.Lock()
 	if c.out.last {
 		c.out.Unlock()
@@ -138,26 +138,26 @@ func (c *conn) send(frame []byte, answer bool) {
 	c.out.Unlock()
 	if tooMuch {
 		c.cfg.Logger.Warn("connection cut: the client does not read its events", "client", c.remote, "limit_bytes", c.cfg.MaxQueuedBytes)
-		c.cut()
+		c.closeNow()
 	}
-	c.signal()
+	c.wakeWriter()
 }
 
 // closeAfterFlush closes the connection after the queued frames are written.
-func (c *conn) finish() {
+func (c *conn) closeAfterFlush() {
 	c.out.Lock()
 	c.out.last = true
 	c.out.Unlock()
-	c.signal()
+	c.wakeWriter()
 }
 
 // closeNow closes the connection without writing the queued frames.
-func (c *conn) cut() {
+func (c *conn) closeNow() {
 	c.net.Close()
-	c.finish()
+	c.closeAfterFlush()
 }
 
-func (c *conn) signal() {
+func (c *conn) wakeWriter() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
@@ -173,8 +173,8 @@ func (c *conn) runWriter() {
 		c.out.frames = nil
 		c.out.Unlock()
 		for _, frame := range frames {
-			if c.write(frame.bytes) != nil {
-				c.finish() // stop accepting frames
+			if c.writeFrame(frame.bytes) != nil {
+				c.closeAfterFlush() // stop accepting frames
 				return
 			}
 			if frame.answer {
@@ -194,7 +194,7 @@ func (c *conn) runWriter() {
 // writeChunk is the number of bytes that a client must read within the write timeout.
 const writeChunk = 64 << 10
 
-func (c *conn) write(b []byte) error {
+func (c *conn) writeFrame(b []byte) error {
 	for len(b) > 0 {
 		if err := c.net.SetWriteDeadline(time.Now().Add(c.cfg.WriteTimeout)); err != nil {
 			return err

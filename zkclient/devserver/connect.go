@@ -18,38 +18,38 @@ const idsMax = 16
 
 // handleConnect answers the first packet of a connection. It opens a new session, resumes the
 // client's session, or replies with session ID 0 if that session has expired.
-func (p *processor) connect(c *conn, t task) {
+func (p *processor) handleConnect(c *conn, t task) {
 	r, err := wire.DecodeConnectRequest(t.packet)
 	if err != nil {
-		p.finish(c)
+		p.queueClose(c)
 		return
 	}
 	if r.LastZxidSeen > p.db.zxid {
 		p.cfg.Logger.Warn("connection refused: the client has seen later changes than this server has",
 			"client", c.remote, "client_zxid", sessionName(r.LastZxidSeen), "zxid", sessionName(p.db.zxid))
-		p.finish(c)
+		p.queueClose(c)
 		return
 	}
 	asked := time.Duration(r.TimeoutMillis) * time.Millisecond
 	timeout := min(max(asked, p.cfg.MinSessionTimeout), p.cfg.MaxSessionTimeout)
 	if r.SessionID == 0 {
-		p.welcome(c, t, r, p.newSession(c, timeout))
+		p.attachSession(c, t, r, p.newSession(c, timeout))
 		return
 	}
 	s := p.db.sessions.Get(r.SessionID)
-	if s == nil || !s.Authentic(r.Password) {
-		p.answer(c, t, wire.ConnectResponse{Password: make([]byte, wire.PasswordLen), HasReadOnly: r.HasReadOnly}.Encode())
-		p.finish(c)
+	if s == nil || !s.CheckPassword(r.Password) {
+		p.queueReply(c, t, wire.ConnectResponse{Password: make([]byte, wire.PasswordLen), HasReadOnly: r.HasReadOnly}.Encode())
+		p.queueClose(c)
 		return
 	}
 	if old := p.attached[s.ID]; old != nil { // the client has reconnected, so close its old connection
-		p.detach(old)
-		p.finish(old)
+		p.detachConn(old)
+		p.queueClose(old)
 	}
 	if s.Timeout != timeout {
 		p.db.setTimeout(s, timeout, p.now)
 	}
-	p.welcome(c, t, r, s)
+	p.attachSession(c, t, r, s)
 }
 
 func (p *processor) newSession(c *conn, timeout time.Duration) *session.Session {
@@ -62,15 +62,15 @@ func (p *processor) newSession(c *conn, timeout time.Duration) *session.Session 
 	return p.db.openSession(password, timeout, p.now)
 }
 
-func (p *processor) welcome(c *conn, t task, r wire.ConnectRequest, s *session.Session) {
+func (p *processor) attachSession(c *conn, t task, r wire.ConnectRequest, s *session.Session) {
 	if s == nil {
-		p.finish(c)
+		p.queueClose(c)
 		return
 	}
-	s.Heard(p.now)
+	s.Touch(p.now)
 	c.session.Store(s)
 	p.attached[s.ID] = c
-	p.answer(c, t, wire.ConnectResponse{
+	p.queueReply(c, t, wire.ConnectResponse{
 		TimeoutMillis: int32(s.Timeout.Milliseconds()), SessionID: s.ID, Password: s.Password, HasReadOnly: r.HasReadOnly,
 	}.Encode())
 }
@@ -79,7 +79,7 @@ func (p *processor) welcome(c *conn, t task, r wire.ConnectRequest, s *session.S
 // connection.
 func (p *processor) endSession(s *session.Session) {
 	for _, path := range p.db.closeSession(s) {
-		p.fire(event{wire.EventNodeDeleted, path})
+		p.fireWatches(event{wire.EventNodeDeleted, path})
 	}
 	if c := p.attached[s.ID]; c != nil {
 		p.watches.DropWatcher(c)
@@ -89,7 +89,7 @@ func (p *processor) endSession(s *session.Session) {
 }
 
 // handleAuth adds an authenticated identity to a connection.
-func (p *processor) authenticate(c *conn, d *wire.Decoder) wire.Code {
+func (p *processor) handleAuth(c *conn, d *wire.Decoder) wire.Code {
 	d.Int32()
 	scheme, credentials := d.String(), d.Buffer()
 	if d.Err() != nil {

@@ -56,13 +56,13 @@ func (db *database) open(dir string, now time.Time) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := db.load(now); err != nil {
+	if err := db.loadEntries(now); err != nil {
 		return errors.Join(err, db.disk.Close())
 	}
 	return nil
 }
 
-func (db *database) load(now time.Time) error {
+func (db *database) loadEntries(now time.Time) error {
 	all := db.disk.NewIterator(nil, nil)
 	defer all.Release()
 	for all.Next() { // key order puts each znode before its children
@@ -102,7 +102,7 @@ func encodeNode(n *tree.Node) []byte {
 
 // writeChanges atomically writes all changes since the last call. The changes then survive a
 // process crash. If sync is true, they also survive a power loss.
-func (db *database) write(sync bool) error {
+func (db *database) writeChanges(sync bool) error {
 	touched := db.tree.Touched()
 	defer db.batch.Reset()
 	if db.disk == nil {
@@ -155,18 +155,18 @@ func (db *database) openSession(password []byte, timeout time.Duration, now time
 	db.zxid++
 	s := db.sessions.Add(db.nextSession, password, timeout, now)
 	db.nextSession++
-	db.keep(s)
+	db.putSession(s)
 	return s
 }
 
 func (db *database) setTimeout(s *session.Session, timeout time.Duration, now time.Time) {
 	s.Timeout = timeout
-	s.Heard(now)
-	db.keep(s)
+	s.Touch(now)
+	db.putSession(s)
 }
 
 // putSession adds a session to the next write.
-func (db *database) keep(s *session.Session) {
+func (db *database) putSession(s *session.Session) {
 	var e wire.Encoder
 	e.Int64(s.ID)
 	e.Buffer(s.Password)

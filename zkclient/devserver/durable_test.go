@@ -15,10 +15,10 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// TestWhatIsSynced counts the syncs of the data directory: everything that a session
+// TestSyncPolicy counts the syncs of the data directory: everything that a session
 // or another client counts on after a power loss waits for the disk, and what
 // an election publishes in ephemeral nodes does not.
-func TestWhatIsSynced(t *testing.T) {
+func TestSyncPolicy(t *testing.T) {
 	s := start(t, devserver.Config{DataDir: t.TempDir()})
 	c := connect(t, s.Addr(), time.Minute)
 	syncs := func(op wire.Op, fill func(*wire.Encoder)) int64 {

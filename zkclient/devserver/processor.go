@@ -25,10 +25,10 @@ const (
 type taskKind int
 
 const (
-	taskConnect taskKind = iota // first packet of a connection
-	taskPacket                  // any later packet
-	taskWord                    // four-letter command
-	taskGone                    // the connection has ended
+	taskConnect    taskKind = iota // first packet of a connection
+	taskPacket                     // any later packet
+	taskFourLetter                 // four-letter command
+	taskGone                       // the connection has ended
 )
 
 // task is a unit of work for the processor.
@@ -82,7 +82,7 @@ func newProcessor(cfg Config, now time.Time) (*processor, error) {
 		cfg.Logger.Warn("the tree that an earlier version left here is not read: clients begin anew", "data_dir", cfg.DataDir)
 	}
 	p.db.beginEpoch(now)
-	if err := p.db.write(true); err != nil { // persist the new epoch before using it
+	if err := p.db.writeChanges(true); err != nil { // persist the new epoch before using it
 		return nil, errors.Join(fmt.Errorf("write data directory %s: %w", cfg.DataDir, err), p.db.close())
 	}
 	cfg.Logger.Info("state recovered", "data_dir", cfg.DataDir, "nodes", p.db.tree.Len(), "sessions", p.db.sessions.Len())
@@ -102,17 +102,17 @@ func (p *processor) run(ctx context.Context) (err error) {
 			return nil
 		case <-timer.C:
 		case t := <-p.tasks:
-			p.handle(t)
+			p.handleTask(t)
 			p.handleWaiting()
 		}
 		if now := time.Now(); !now.Before(p.alarm) {
-			p.expire(now)
+			p.expireSessions(now)
 		}
-		if err := p.db.write(p.sync); err != nil {
+		if err := p.db.writeChanges(p.sync); err != nil {
 			return err
 		}
 		p.sync = false
-		p.deliver()
+		p.flushOutbox()
 		p.alarm = p.nextAlarm()
 		timer.Reset(time.Until(p.alarm))
 	}
@@ -122,20 +122,20 @@ func (p *processor) handleWaiting() {
 	for range batchMax - 1 {
 		select {
 		case t := <-p.tasks:
-			p.handle(t)
+			p.handleTask(t)
 		default:
 			return
 		}
 	}
 }
 
-func (p *processor) handle(t task) {
+func (p *processor) handleTask(t task) {
 	p.now = time.Now()
 	c := t.conn
 	if t.kind == taskGone {
-		p.detach(c)
+		p.detachConn(c)
 		delete(p.conns, c)
-		p.finish(c)
+		p.queueClose(c)
 		return
 	}
 	if !c.owned.known {
@@ -145,16 +145,16 @@ func (p *processor) handle(t task) {
 	p.counts.received++
 	switch t.kind {
 	case taskConnect:
-		p.connect(c, t)
+		p.handleConnect(c, t)
 	case taskPacket:
-		p.request(c, t)
-	case taskWord:
-		p.word(c, t)
+		p.handleRequest(c, t)
+	case taskFourLetter:
+		p.handleFourLetter(c, t)
 	}
 }
 
 // detachConn separates a connection from its session. The session stays open.
-func (p *processor) detach(c *conn) {
+func (p *processor) detachConn(c *conn) {
 	p.watches.DropWatcher(c)
 	s := c.session.Load()
 	if s != nil && p.attached[s.ID] == c {
@@ -165,22 +165,22 @@ func (p *processor) detach(c *conn) {
 }
 
 // queueReply queues the reply to a task.
-func (p *processor) answer(c *conn, t task, packet []byte) {
+func (p *processor) queueReply(c *conn, t task, packet []byte) {
 	p.outbox = append(p.outbox, outgoing{conn: c, frame: wire.Frame(packet), at: t.at})
 }
 
 // queueClose closes a connection after its queued frames are sent.
-func (p *processor) finish(c *conn) {
+func (p *processor) queueClose(c *conn) {
 	p.outbox = append(p.outbox, outgoing{conn: c, finish: true})
 }
 
 // queueEvent queues a watch event.
-func (p *processor) tell(c *conn, e watch.Event) {
+func (p *processor) queueEvent(c *conn, e watch.Event) {
 	p.outbox = append(p.outbox, outgoing{conn: c, frame: wire.Frame(wire.Notification(e.Type, e.Path))})
 }
 
 // flushOutbox sends the replies and watch events of the batch.
-func (p *processor) deliver() {
+func (p *processor) flushOutbox() {
 	now := time.Now()
 	for i, o := range p.outbox {
 		if o.frame != nil {
@@ -188,10 +188,10 @@ func (p *processor) deliver() {
 			if !o.at.IsZero() {
 				p.counts.latency.add(now.Sub(o.at))
 			}
-			o.conn.send(o.frame, !o.at.IsZero())
+			o.conn.enqueueFrame(o.frame, !o.at.IsZero())
 		}
 		if o.finish {
-			o.conn.finish()
+			o.conn.closeAfterFlush()
 		}
 		p.outbox[i] = outgoing{}
 	}
@@ -213,7 +213,7 @@ func (p *processor) nextAlarm() time.Time {
 }
 
 // expireSessions ends the sessions whose timeout has passed.
-func (p *processor) expire(now time.Time) {
+func (p *processor) expireSessions(now time.Time) {
 	p.now, p.looked = now, now
 	if late := now.Sub(p.alarm); late > lateAlarm {
 		p.cfg.Logger.Warn("the server was stopped for a while; sessions are given that time", "late", late)
@@ -225,7 +225,7 @@ func (p *processor) expire(now time.Time) {
 		c := p.attached[s.ID]
 		p.endSession(s)
 		if c != nil {
-			p.finish(c)
+			p.queueClose(c)
 		}
 	}
 }

@@ -9,21 +9,21 @@ import (
 )
 
 // handleRequest answers one request on a connection that has a session.
-func (p *processor) request(c *conn, t task) {
+func (p *processor) handleRequest(c *conn, t task) {
 	s := c.session.Load()
 	if s == nil || p.attached[s.ID] != c { // the session has ended or moved to another connection
-		p.finish(c)
+		p.queueClose(c)
 		return
 	}
-	s.Heard(p.now)
+	s.Touch(p.now)
 	d := wire.NewDecoder(t.packet)
 	xid, op := d.Int32(), wire.Op(d.Int32())
 	if d.Err() != nil {
-		p.finish(c)
+		p.queueClose(c)
 		return
 	}
 	var body wire.Encoder
-	code := p.dispatch(c, op, d, &body)
+	code := p.dispatchOp(c, op, d, &body)
 	zxid := p.db.zxid
 	switch {
 	case op == wire.OpPing:
@@ -33,24 +33,24 @@ func (p *processor) request(c *conn, t task) {
 	case code == wire.Unimplemented:
 		zxid = -1
 	}
-	p.answer(c, t, wire.Reply(xid, zxid, code, body.Bytes()))
+	p.queueReply(c, t, wire.Reply(xid, zxid, code, body.Bytes()))
 	switch {
 	case op == wire.OpCloseSession, op == wire.OpAuth && code != wire.OK, zxid == -1, p.tooManyWatches(c):
-		p.finish(c)
+		p.queueClose(c)
 	}
 }
 
 // dispatchOp executes one operation and encodes the body of its reply.
-func (p *processor) dispatch(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) (code wire.Code) {
+func (p *processor) dispatchOp(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) (code wire.Code) {
 	switch op {
 	case wire.OpCreate, wire.OpCreate2, wire.OpDelete, wire.OpSetData, wire.OpSetACL, wire.OpCheck:
 		return p.changeOne(c, op, d, body)
 	case wire.OpMulti:
-		return p.multi(c, d, body)
+		return p.handleMulti(c, d, body)
 	case wire.OpPing:
 		return wire.OK
 	case wire.OpExists:
-		code = p.exists(c, d, body)
+		code = p.handleExists(c, d, body)
 	case wire.OpGetData:
 		code = p.getData(c, d, body)
 	case wire.OpGetChildren, wire.OpGetChildren2:
@@ -62,7 +62,7 @@ func (p *processor) dispatch(c *conn, op wire.Op, d *wire.Decoder, body *wire.En
 	case wire.OpSetWatches:
 		code = p.setWatches(c, d)
 	case wire.OpAuth:
-		return p.authenticate(c, d)
+		return p.handleAuth(c, d)
 	case wire.OpCloseSession:
 		p.endSession(c.session.Load())
 	default:
@@ -76,7 +76,7 @@ func (p *processor) dispatch(c *conn, op wire.Op, d *wire.Decoder, body *wire.En
 
 // lookupAuthorized returns the znode at path, or an error code if it is missing or the connection
 // lacks the permission.
-func (p *processor) readable(c *conn, path string, perm int32) (*tree.Node, wire.Code) {
+func (p *processor) lookupAuthorized(c *conn, path string, perm int32) (*tree.Node, wire.Code) {
 	n := p.db.tree.Get(path)
 	if n == nil {
 		return nil, wire.NoNode
@@ -87,7 +87,7 @@ func (p *processor) readable(c *conn, path string, perm int32) (*tree.Node, wire
 	return n, wire.OK
 }
 
-func (p *processor) exists(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
+func (p *processor) handleExists(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	path, watched := d.String(), d.Bool()
 	if d.Err() != nil {
 		return wire.MarshallingError
@@ -108,7 +108,7 @@ func (p *processor) exists(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Co
 
 func (p *processor) getData(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	path, watched := d.String(), d.Bool()
-	n, code := p.readable(c, path, wire.PermRead)
+	n, code := p.lookupAuthorized(c, path, wire.PermRead)
 	if code != wire.OK {
 		return code
 	}
@@ -122,7 +122,7 @@ func (p *processor) getData(c *conn, d *wire.Decoder, body *wire.Encoder) wire.C
 
 func (p *processor) getChildren(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
 	path, watched := d.String(), d.Bool()
-	n, code := p.readable(c, path, wire.PermRead)
+	n, code := p.lookupAuthorized(c, path, wire.PermRead)
 	if code != wire.OK {
 		return code
 	}
@@ -137,7 +137,7 @@ func (p *processor) getChildren(c *conn, op wire.Op, d *wire.Decoder, body *wire
 }
 
 func (p *processor) getACL(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
-	n, code := p.readable(c, d.String(), wire.PermRead|wire.PermAdmin)
+	n, code := p.lookupAuthorized(c, d.String(), wire.PermRead|wire.PermAdmin)
 	if code != wire.OK {
 		return code
 	}

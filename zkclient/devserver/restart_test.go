@@ -56,10 +56,10 @@ func startChild(t *testing.T, dir string) (addr string, process *os.Process, kil
 	return addr, cmd.Process, kill
 }
 
-// TestKilledServerForgetsNothing kills the server with SIGKILL while clients
+// TestStateSurvivesKill kills the server with SIGKILL while clients
 // write, several times. After each restart everything that was answered must be
 // there, nothing twice, and the sessions must go on.
-func TestKilledServerForgetsNothing(t *testing.T) {
+func TestStateSurvivesKill(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	answered := map[string]string{} // path to data
@@ -161,7 +161,7 @@ func TestStoppedServerDoesNotExpireItsClients(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestRestartInOrder(t *testing.T) {
+func TestStateSurvivesCleanRestart(t *testing.T) {
 	dir := t.TempDir()
 	s := start(t, devserver.Config{DataDir: dir})
 	c := connect(t, s.Addr(), 5*time.Second)
@@ -235,10 +235,10 @@ func TestRestartGivesFullTimeouts(t *testing.T) {
 	require.Zero(t, stranger.session)
 }
 
-// TestRestartInMemoryTellsExpired restarts without a data directory, at once
+// TestInMemoryRestartExpiresSessions restarts without a data directory, at once
 // and several times: an old client is told that its session has expired, and is
 // not refused for having seen later changes.
-func TestRestartInMemoryTellsExpired(t *testing.T) {
+func TestInMemoryRestartExpiresSessions(t *testing.T) {
 	s := start(t, devserver.Config{})
 	c := connect(t, s.Addr(), time.Minute)
 	for range 5 {

@@ -58,7 +58,7 @@ func Start(cfg Config) (*Server, error) {
 		s.cancel()
 		return nil, err
 	}
-	context.AfterFunc(s.ctx, s.disconnect)
+	context.AfterFunc(s.ctx, s.closeSockets)
 	s.wg.Go(s.runProcessor)
 	s.wg.Go(s.runAccept)
 	cfg.Logger.Info("zookeeper development server listens", "address", s.Addr(), "data_dir", cfg.DataDir)
@@ -88,7 +88,7 @@ func (s *Server) Close() error {
 }
 
 // closeSockets closes the listener and all connections, which unblocks their goroutines.
-func (s *Server) disconnect() {
+func (s *Server) closeSockets() {
 	s.listener.Close()
 	s.mu.Lock()
 	conns := make([]*conn, 0, len(s.mu.conns))
@@ -97,7 +97,7 @@ func (s *Server) disconnect() {
 	}
 	s.mu.Unlock()
 	for _, c := range conns {
-		c.cut()
+		c.closeNow()
 	}
 }
 
@@ -128,12 +128,12 @@ func (s *Server) runAccept() {
 			}
 			continue
 		}
-		s.admit(nc)
+		s.admitConn(nc)
 	}
 }
 
 // admitConn starts serving a connection, unless the connection limit is reached.
-func (s *Server) admit(nc net.Conn) {
+func (s *Server) admitConn(nc net.Conn) {
 	c := newConn(s.cfg, nc)
 	s.mu.Lock()
 	full := len(s.mu.conns) >= s.cfg.MaxConnections

@@ -47,7 +47,7 @@ func TestTakenPortIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, first.Addr())
 }
 
-func TestCloseLeavesNothing(t *testing.T) {
+func TestCloseStopsAllGoroutines(t *testing.T) {
 	before := runtime.NumGoroutine()
 	s := start(t, devserver.Config{DataDir: t.TempDir()})
 	var clients []*client
@@ -70,7 +70,7 @@ func TestCloseLeavesNothing(t *testing.T) {
 	require.Equal(t, s.Addr(), again.Addr())
 }
 
-func TestFigures(t *testing.T) {
+func TestMntrStatistics(t *testing.T) {
 	t.Parallel()
 	s := start(t, devserver.Config{})
 	c := connect(t, s.Addr(), 2*time.Second)
@@ -112,7 +112,7 @@ func TestSilentConnectionIsClosed(t *testing.T) {
 	half.ended()
 }
 
-func TestSlowReaderOfEventsIsCut(t *testing.T) {
+func TestSlowEventReaderIsDisconnected(t *testing.T) {
 	s := start(t, devserver.Config{MaxQueuedBytes: 2 << 20, WriteTimeout: time.Minute})
 	slow, other := connect(t, s.Addr(), time.Minute), connect(t, s.Addr(), time.Minute)
 	require.NoError(t, slow.net.(*net.TCPConn).SetReadBuffer(4096))
@@ -133,9 +133,9 @@ func TestSlowReaderOfEventsIsCut(t *testing.T) {
 	other.must(wire.OpExists, path("/", false))
 }
 
-// TestLongAnswers: a list of children may be longer than any request, and than what
+// TestLargeReplies: a list of children may be longer than any request, and than what
 // may wait of events; the client that asked reads it and its session goes on.
-func TestLongAnswers(t *testing.T) {
+func TestLargeReplies(t *testing.T) {
 	s := start(t, devserver.Config{MaxQueuedBytes: 2 << 20})
 	c := connect(t, s.Addr(), time.Minute)
 	const children, name = 20, 900_000
@@ -165,7 +165,7 @@ func TestSessionTimeouts(t *testing.T) {
 	}
 }
 
-func TestSlowReaderOfAnswersIsCut(t *testing.T) {
+func TestSlowReplyReaderIsDisconnected(t *testing.T) {
 	s := start(t, devserver.Config{WriteTimeout: 100 * time.Millisecond})
 	writer := connect(t, s.Addr(), time.Minute)
 	writer.must(wire.OpCreate, create("/big", make([]byte, 1000000), 0))

@@ -26,25 +26,25 @@ func (p *processor) setWatches(c *conn, d *wire.Decoder) wire.Code {
 	}
 	for _, path := range data {
 		if n := p.db.tree.Get(path); n == nil {
-			p.tell(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
+			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
 		} else if n.Mzxid > seen {
-			p.tell(c, watch.Event{Type: wire.EventNodeDataChanged, Path: path})
+			p.queueEvent(c, watch.Event{Type: wire.EventNodeDataChanged, Path: path})
 		} else {
 			p.watches.AddData(path, c)
 		}
 	}
 	for _, path := range exist {
 		if p.db.tree.Get(path) != nil {
-			p.tell(c, watch.Event{Type: wire.EventNodeCreated, Path: path})
+			p.queueEvent(c, watch.Event{Type: wire.EventNodeCreated, Path: path})
 		} else {
 			p.watches.AddData(path, c)
 		}
 	}
 	for _, path := range children {
 		if n := p.db.tree.Get(path); n == nil {
-			p.tell(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
+			p.queueEvent(c, watch.Event{Type: wire.EventNodeDeleted, Path: path})
 		} else if n.Pzxid > seen {
-			p.tell(c, watch.Event{Type: wire.EventNodeChildrenChanged, Path: path})
+			p.queueEvent(c, watch.Event{Type: wire.EventNodeChildrenChanged, Path: path})
 		} else {
 			p.watches.AddChild(path, c)
 		}

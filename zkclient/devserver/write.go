@@ -17,8 +17,8 @@ type event struct {
 }
 
 // fireWatches notifies the watchers of an event.
-func (p *processor) fire(e event) {
-	tell := func(c *conn, e watch.Event) { p.tell(c, e) }
+func (p *processor) fireWatches(e event) {
+	tell := func(c *conn, e watch.Event) { p.queueEvent(c, e) }
 	if e.kind == wire.EventNodeDataChanged {
 		p.watches.Changed(e.path, tell)
 		return
@@ -41,7 +41,7 @@ type transaction struct {
 }
 
 // beginTx starts a transaction. As in ZooKeeper, even a failed transaction consumes a zxid.
-func (p *processor) begin() *transaction {
+func (p *processor) beginTx() *transaction {
 	p.db.zxid++
 	return &transaction{zxid: p.db.zxid, millis: p.now.UnixMilli()}
 }
@@ -53,16 +53,16 @@ func (tx *transaction) rollback() {
 }
 
 // commitTx completes a transaction and fires its watches.
-func (p *processor) commit(tx *transaction) {
+func (p *processor) commitTx(tx *transaction) {
 	p.sync = p.sync || tx.sync
 	for _, e := range tx.events {
-		p.fire(e)
+		p.fireWatches(e)
 	}
 }
 
 // applyChange validates and applies one change. result is the encoded body of the reply.
-func (p *processor) apply(c *conn, tx *transaction, r wire.Change) (result []byte, code wire.Code) {
-	change, kind, code := p.prepare(c, r)
+func (p *processor) applyChange(c *conn, tx *transaction, r wire.Change) (result []byte, code wire.Code) {
+	change, kind, code := p.prepareChange(c, r)
 	if code != wire.OK || r.Op == wire.OpCheck {
 		return nil, code
 	}
@@ -92,7 +92,7 @@ func (p *processor) apply(c *conn, tx *transaction, r wire.Change) (result []byt
 
 // prepareChange converts a request into a tree change, or returns an error code. kind is the watch
 // event to fire, or zero. The checks run in the same order as in ZooKeeper.
-func (p *processor) prepare(c *conn, r wire.Change) (change tree.Change, kind wire.EventType, code wire.Code) {
+func (p *processor) prepareChange(c *conn, r wire.Change) (change tree.Change, kind wire.EventType, code wire.Code) {
 	switch r.Op {
 	case wire.OpCreate, wire.OpCreate2:
 		change, code = p.prepareCreate(c, r)
@@ -100,10 +100,10 @@ func (p *processor) prepare(c *conn, r wire.Change) (change tree.Change, kind wi
 	case wire.OpDelete:
 		return tree.Change{Kind: tree.Delete, Path: r.Path}, wire.EventNodeDeleted, p.checkDelete(c, r)
 	case wire.OpSetData:
-		_, code = p.writable(c, r, wire.PermWrite)
+		_, code = p.checkUpdate(c, r, wire.PermWrite)
 		return tree.Change{Kind: tree.SetData, Path: r.Path, Data: r.Data}, wire.EventNodeDataChanged, code
 	case wire.OpCheck:
-		_, code = p.writable(c, r, wire.PermRead)
+		_, code = p.checkUpdate(c, r, wire.PermRead)
 		return tree.Change{}, 0, code
 	}
 	if !tree.ValidPath(r.Path) {
@@ -113,16 +113,16 @@ func (p *processor) prepare(c *conn, r wire.Change) (change tree.Change, kind wi
 	if !ok {
 		return change, 0, wire.InvalidACL
 	}
-	_, code = p.writable(c, r, wire.PermAdmin)
+	_, code = p.checkUpdate(c, r, wire.PermAdmin)
 	return tree.Change{Kind: tree.SetACL, Path: r.Path, ACL: rules}, 0, code
 }
 
 // checkUpdate validates the path, permission and version for a change to an existing znode.
-func (p *processor) writable(c *conn, r wire.Change, perm int32) (*tree.Node, wire.Code) {
+func (p *processor) checkUpdate(c *conn, r wire.Change, perm int32) (*tree.Node, wire.Code) {
 	if !tree.ValidPath(r.Path) {
 		return nil, wire.BadArguments
 	}
-	n, code := p.readable(c, r.Path, perm)
+	n, code := p.lookupAuthorized(c, r.Path, perm)
 	if code != wire.OK {
 		return nil, code
 	}
@@ -152,7 +152,7 @@ func (p *processor) prepareCreate(c *conn, r wire.Change) (change tree.Change, c
 	if slash > 0 {
 		parentPath = r.Path[:slash]
 	}
-	parent, code := p.readable(c, parentPath, wire.PermCreate)
+	parent, code := p.lookupAuthorized(c, parentPath, wire.PermCreate)
 	if code != wire.OK {
 		return change, code
 	}
@@ -198,14 +198,14 @@ func (p *processor) checkDelete(c *conn, r wire.Change) wire.Code {
 
 // changeOne executes a single write request.
 func (p *processor) changeOne(c *conn, op wire.Op, d *wire.Decoder, body *wire.Encoder) wire.Code {
-	tx := p.begin()
+	tx := p.beginTx()
 	r, _ := wire.DecodeChange(op, d)
 	if d.Err() != nil {
 		return wire.MarshallingError
 	}
-	result, code := p.apply(c, tx, r)
+	result, code := p.applyChange(c, tx, r)
 	if code == wire.OK {
-		p.commit(tx)
+		p.commitTx(tx)
 	}
 	body.Raw(result)
 	return code
@@ -214,8 +214,8 @@ func (p *processor) changeOne(c *conn, op wire.Op, d *wire.Decoder, body *wire.E
 // handleMulti applies several changes atomically and encodes one result per change. If a change
 // fails, earlier changes report OK, the failed change reports its error, and later changes report
 // RuntimeInconsistency. The reply header reports success in both cases.
-func (p *processor) multi(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
-	tx := p.begin()
+func (p *processor) handleMulti(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Code {
+	tx := p.beginTx()
 	requests, code := decodeMulti(d)
 	if code != wire.OK {
 		return code
@@ -225,7 +225,7 @@ func (p *processor) multi(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Cod
 		if r.Op == wire.OpCreate2 { // within a multi, ZooKeeper 3.8 answers create2 like create
 			r.Op = wire.OpCreate
 		}
-		result, code := p.apply(c, tx, r)
+		result, code := p.applyChange(c, tx, r)
 		if code != wire.OK {
 			tx.rollback()
 			failMulti(body, len(requests), i, code)
@@ -234,7 +234,7 @@ func (p *processor) multi(c *conn, d *wire.Decoder, body *wire.Encoder) wire.Cod
 		results.MultiHeader(wire.MultiHeader{Op: r.Op})
 		results.Raw(result)
 	}
-	p.commit(tx)
+	p.commitTx(tx)
 	body.Raw(results.Bytes())
 	body.MultiHeader(wire.EndMulti)
 	return wire.OK

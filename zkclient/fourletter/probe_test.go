@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestModes(t *testing.T) {
+func TestParseMode(t *testing.T) {
 	for text, want := range map[string]Mode{
 		"":                     ModeUnknown,
 		"Zookeeper version: 3": ModeUnknown,

@@ -19,8 +19,8 @@ func (g *Group) CreateCluster(ctx context.Context, c ClusterData) error {
 	if err != nil {
 		return err
 	}
-	path := g.cfg.child(clusterName)
-	return g.decide(ctx, data, zkclient.ErrNodeExists, func() error {
+	path := g.cfg.childPath(clusterName)
+	return g.retryConditionalWrite(ctx, data, zkclient.ErrNodeExists, func() error {
 		_, err := g.cfg.Client.Create(ctx, path, data, zkclient.Persistent)
 		if errors.Is(err, zkclient.ErrNoNode) {
 			if err := g.cfg.Client.CreateAll(ctx, g.cfg.Path); err != nil {
@@ -38,12 +38,12 @@ func (g *Group) CreateCluster(ctx context.Context, c ClusterData) error {
 // and the outcome is unknown. After a lost reply, success can also mean that another member wrote
 // identical content.
 func (g *Group) WriteCluster(ctx context.Context, c ClusterData, version int32) error {
-	data, err := g.encode(c, version)
+	data, err := g.encodeUpdate(c, version)
 	if err != nil {
 		return err
 	}
-	return g.decide(ctx, data, zkclient.ErrVersion, func() error {
-		_, err := g.cfg.Client.Set(ctx, g.cfg.child(clusterName), data, version)
+	return g.retryConditionalWrite(ctx, data, zkclient.ErrVersion, func() error {
+		_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(clusterName), data, version)
 		return err
 	})
 }
@@ -53,7 +53,7 @@ func (g *Group) WriteCluster(ctx context.Context, c ClusterData, version int32) 
 // restored from an older copy, where the version could match again. After
 // [zkclient.ErrDisconnected] the outcome is unknown.
 func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int32, reads uint64) error {
-	data, err := g.encode(c, version)
+	data, err := g.encodeUpdate(c, version)
 	if err != nil {
 		return err
 	}
@@ -63,11 +63,11 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if l.reads != reads {
-		return fmt.Errorf("write %s: %w: the view is of an earlier connection", g.cfg.child(clusterName), zkclient.ErrDisconnected)
+		return fmt.Errorf("write %s: %w: the view is of an earlier connection", g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	}
 	select {
 	case <-l.detached:
-		return fmt.Errorf("write %s: %w: the connection of the view is lost", g.cfg.child(clusterName), zkclient.ErrDisconnected)
+		return fmt.Errorf("write %s: %w: the connection of the view is lost", g.cfg.childPath(clusterName), zkclient.ErrDisconnected)
 	default:
 	}
 	go func() { // cancel the request if this connection is lost
@@ -77,7 +77,7 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 		case <-ctx.Done():
 		}
 	}()
-	_, err = l.session.Set(ctx, g.cfg.child(clusterName), data, version)
+	_, err = l.session.Set(ctx, g.cfg.childPath(clusterName), data, version)
 	return err
 }
 
@@ -85,7 +85,7 @@ func (g *Group) WriteClusterNow(ctx context.Context, c ClusterData, version int3
 // partitioned server still answers reads, so Confirm sends a write with a version that cannot
 // match. The write needs a quorum but changes nothing.
 func (g *Group) Confirm(ctx context.Context) error {
-	_, err := g.cfg.Client.Set(ctx, g.cfg.child(clusterName), nil, math.MaxInt32)
+	_, err := g.cfg.Client.Set(ctx, g.cfg.childPath(clusterName), nil, math.MaxInt32)
 	if errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNoNode) {
 		return nil
 	}
@@ -93,9 +93,9 @@ func (g *Group) Confirm(ctx context.Context) error {
 }
 
 // encodeUpdate encodes a conditional update of the cluster znode.
-func (g *Group) encode(c ClusterData, version int32) ([]byte, error) {
+func (g *Group) encodeUpdate(c ClusterData, version int32) ([]byte, error) {
 	if version < 0 { // a negative version would make the write unconditional
-		return nil, fmt.Errorf("write %s: %w: version %d", g.cfg.child(clusterName), zkclient.ErrVersion, version)
+		return nil, fmt.Errorf("write %s: %w: version %d", g.cfg.childPath(clusterName), zkclient.ErrVersion, version)
 	}
 	return encodeCluster(c)
 }
@@ -103,7 +103,7 @@ func (g *Group) encode(c ClusterData, version int32) ([]byte, error) {
 // retryConditionalWrite repeats a conditional write until its outcome is known. At most one attempt
 // can succeed. If a conflict follows a lost reply, the znode's content shows whether the earlier
 // attempt succeeded.
-func (g *Group) decide(ctx context.Context, data []byte, conflict error, write func() error) error {
+func (g *Group) retryConditionalWrite(ctx context.Context, data []byte, conflict error, write func() error) error {
 	lost := false
 	for {
 		err := write()
@@ -115,7 +115,7 @@ func (g *Group) decide(ctx context.Context, data []byte, conflict error, write f
 		case errors.Is(err, zkclient.ErrDisconnected) || errors.Is(err, zkclient.ErrSessionExpired):
 			lost = true
 		case lost && errors.Is(err, conflict):
-			held, _, rerr := g.cfg.Client.Get(ctx, g.cfg.child(clusterName))
+			held, _, rerr := g.cfg.Client.Get(ctx, g.cfg.childPath(clusterName))
 			if rerr == nil && bytes.Equal(held, data) {
 				return nil
 			}

@@ -193,16 +193,16 @@ func (c *Configuration) equal(o *Configuration) bool {
 // DecodeMember decodes the data of a member znode. Invalid data yields [ErrMalformed].
 func DecodeMember(b []byte) (MemberData, error) {
 	var d MemberData
-	return d, decode(b, memberBytesMax, &d)
+	return d, decodeObject(b, memberBytesMax, &d)
 }
 
 // DecodeCluster decodes the data of the cluster znode. Invalid data yields [ErrMalformed].
 func DecodeCluster(b []byte) (ClusterData, error) {
 	var d ClusterData
-	return d, decode(b, clusterBytesMax, &d)
+	return d, decodeObject(b, clusterBytesMax, &d)
 }
 
-func decode(b []byte, limit int, into any) error {
+func decodeObject(b []byte, limit int, into any) error {
 	if len(b) > limit {
 		return fmt.Errorf("%w: %d bytes, at most %d are read", ErrMalformed, len(b), limit)
 	}

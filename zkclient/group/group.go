@@ -12,7 +12,7 @@ import (
 type Group struct {
 	*Observer
 
-	poke chan struct{} // wakes the keeper; capacity 1
+	wake chan struct{} // wakes the keeper; capacity 1
 
 	// want holds the requested membership state and the keeper's progress toward it.
 	want struct {
@@ -28,23 +28,23 @@ type Group struct {
 // New starts observing a group. The process becomes a member when it calls [Group.Join]. New panics
 // if cfg is invalid. The caller must close the group before it closes the client.
 func New(cfg Config) *Group {
-	g := &Group{poke: make(chan struct{}, 1)}
+	g := &Group{wake: make(chan struct{}, 1)}
 	g.want.changed = make(chan struct{})
-	g.Observer = newObserver(cfg, g.look)
+	g.Observer = newObserver(cfg, g.wakeKeeper)
 	g.start()
-	g.wg.Go(g.runKeep)
+	g.wg.Go(g.runKeeper)
 	return g
 }
 
 // Join makes this process a member with the given data. It returns immediately, and the member
 // appears in a later snapshot. Further calls act like Publish.
-func (g *Group) Join(data MemberData) { g.ask(data, true) }
+func (g *Group) Join(data MemberData) { g.setDesired(data, true) }
 
 // Publish replaces this member's data. It returns immediately. The group retries until ZooKeeper
 // has the latest data, and may skip intermediate values. Before Join, Publish only stores the data.
-func (g *Group) Publish(data MemberData) { g.ask(data, false) }
+func (g *Group) Publish(data MemberData) { g.setDesired(data, false) }
 
-func (g *Group) ask(data MemberData, join bool) {
+func (g *Group) setDesired(data MemberData, join bool) {
 	data.ID = cmp.Or(data.ID, g.cfg.GroupID)
 	b, err := json.Marshal(data)
 	if err != nil { // unreachable: MemberData holds only strings and numbers
@@ -54,7 +54,7 @@ func (g *Group) ask(data MemberData, join bool) {
 	g.want.data, g.want.who = b, data
 	g.want.joined = g.want.joined || join
 	g.want.Unlock()
-	g.look()
+	g.wakeKeeper()
 }
 
 // Leave deletes this process's member znode and waits for the deletion. If ctx ends first, the
@@ -63,7 +63,7 @@ func (g *Group) Leave(ctx context.Context) error {
 	g.want.Lock()
 	g.want.joined = false
 	g.want.Unlock()
-	g.look()
+	g.wakeKeeper()
 	for {
 		g.want.Lock()
 		present, changed := g.want.present, g.want.changed
@@ -81,9 +81,9 @@ func (g *Group) Leave(ctx context.Context) error {
 	}
 }
 
-func (g *Group) look() {
+func (g *Group) wakeKeeper() {
 	select {
-	case g.poke <- struct{}{}:
+	case g.wake <- struct{}{}:
 	default:
 	}
 }
@@ -101,7 +101,7 @@ func (g *Group) setPresent(present bool) {
 
 // beginCreate records that the member znode may exist from now on. It returns false if the process
 // has left the group.
-func (g *Group) claim() bool {
+func (g *Group) beginCreate() bool {
 	g.want.Lock()
 	defer g.want.Unlock()
 	if g.want.joined {
@@ -110,7 +110,7 @@ func (g *Group) claim() bool {
 	return g.want.joined
 }
 
-func (g *Group) wanted() (data []byte, who MemberData, joined bool) {
+func (g *Group) desiredState() (data []byte, who MemberData, joined bool) {
 	g.want.Lock()
 	defer g.want.Unlock()
 	return g.want.data, g.want.who, g.want.joined

@@ -71,13 +71,13 @@ var behaviours = []struct {
 	{"node overwritten by somebody is written again", testOverwritten},
 	{"publication while disconnected lands on the new node only", testPublishOffline},
 	{"leftover of a killed process is removed", testLeftover},
-	{"copied data directory does not fight", testTwin},
+	{"copied data directory does not fight", testDuplicateIdentity},
 	{"cluster node is compare-and-set", testCluster},
 	{"lost reply of cluster writes", testLostCluster},
 	{"confirming changes nothing", testConfirm},
 	{"disconnected view keeps the last known", testDisconnected},
 	{"observer reads ActiveMQ's members and ignores rubbish", testForeign},
-	{"other group ids are set apart", testStrangers},
+	{"other group ids are set apart", testOtherGroupID},
 	{"leave while a creation is under way", testLeaveRace},
 	{"close leaves no goroutine", testClose},
 }
@@ -396,8 +396,8 @@ func testLeftover(t *testing.T, addr string) {
 	require.Less(t, time.Since(begun), sessionT*2/3, "waited for the expiry")
 }
 
-// testTwin has two processes that both take themselves for the same member.
-func testTwin(t *testing.T, addr string) {
+// testDuplicateIdentity has two processes that both take themselves for the same member.
+func testDuplicateIdentity(t *testing.T, addr string) {
 	e := newEnv(t, addr)
 	a, twin, b := e.group(addr), e.group(addr), e.group(addr)
 	a.Join(data("a", 1))

@@ -32,7 +32,7 @@ func (c Config) withDefaults() Config {
 }
 
 // childPath returns the full path of a znode in the group.
-func (c Config) child(name string) string { return strings.TrimSuffix(c.Path, "/") + "/" + name }
+func (c Config) childPath(name string) string { return strings.TrimSuffix(c.Path, "/") + "/" + name }
 
 // Validate returns an error if the client or the path is missing.
 func (c Config) Validate() error {
@@ -47,14 +47,14 @@ func (c Config) Validate() error {
 
 // Observer maintains a view of a group without joining it.
 type Observer struct {
-	cfg     Config
-	log     *slog.Logger
-	ctx     context.Context // canceled by Close
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
-	updates chan Snapshot
-	nudge   chan struct{} // requests a new snapshot after this process's member znode changed; capacity 1
-	changed func()        // called after each published snapshot; must not block
+	cfg         Config
+	log         *slog.Logger
+	ctx         context.Context // canceled by Close
+	cancel      context.CancelFunc
+	wg          sync.WaitGroup
+	updates     chan Snapshot
+	selfChanged chan struct{} // requests a new snapshot after this process's member znode changed; capacity 1
+	changed     func()        // called after each published snapshot; must not block
 
 	mu struct {
 		sync.Mutex
@@ -80,8 +80,8 @@ func newObserver(cfg Config, changed func()) *Observer {
 	cfg = cfg.withDefaults()
 	o := &Observer{
 		cfg: cfg, log: cfg.Logger, changed: changed,
-		updates: make(chan Snapshot, 1),
-		nudge:   make(chan struct{}, 1),
+		updates:     make(chan Snapshot, 1),
+		selfChanged: make(chan struct{}, 1),
 	}
 	o.ctx, o.cancel = context.WithCancel(context.Background())
 	o.mu.snap = Snapshot{ClusterVersion: -1}
@@ -117,12 +117,12 @@ func (o *Observer) runObserve() {
 	for {
 		s, err := o.cfg.Client.Session(o.ctx)
 		if err != nil { // the group or its client was closed
-			o.disconnected()
+			o.markDisconnected()
 			return
 		}
 		reads++
-		newTrack(o, s, reads).run()
-		o.disconnected()
+		newTracker(o, s, reads).run()
+		o.markDisconnected()
 	}
 }
 
@@ -134,15 +134,15 @@ type link struct {
 }
 
 // markDisconnected marks the view as stale.
-func (o *Observer) disconnected() {
+func (o *Observer) markDisconnected() {
 	s := o.Snapshot()
 	s.Connected, s.Err = false, o.cfg.Client.State().Err
-	o.publish(s)
+	o.publishSnapshot(s)
 }
 
 // publishSnapshot makes s the latest snapshot if it differs from the previous one. Only the
 // runObserve goroutine may call it.
-func (o *Observer) publish(s Snapshot) {
+func (o *Observer) publishSnapshot(s Snapshot) {
 	o.mu.Lock()
 	s.Self = ""
 	if _, ok := s.Member(o.mu.self); ok {
@@ -151,7 +151,7 @@ func (o *Observer) publish(s Snapshot) {
 	if s.Connected && s.Err == nil {
 		s.Err = o.mu.keepErr
 	}
-	news := !s.same(o.mu.snap)
+	news := !s.equal(o.mu.snap)
 	if news {
 		o.mu.snap = s
 		select {
@@ -175,7 +175,7 @@ func (o *Observer) setSelf(eid string, err error) {
 		return
 	}
 	select {
-	case o.nudge <- struct{}{}:
+	case o.selfChanged <- struct{}{}:
 	default:
 	}
 }

@@ -42,7 +42,7 @@ func (p ProgressData) Sum() uint32 {
 // ProgressData, which holds no evidence, if the record is malformed.
 func DecodeProgress(b []byte) ProgressData {
 	var p ProgressData
-	if decode(b, clusterBytesMax, &p) != nil || p.Checksum != p.Sum() {
+	if decodeObject(b, clusterBytesMax, &p) != nil || p.Checksum != p.Sum() {
 		return ProgressData{}
 	}
 	return p
@@ -51,7 +51,7 @@ func DecodeProgress(b []byte) ProgressData {
 // ReadProgress returns the content and version of the progress znode. The version is -1 if the
 // znode does not exist.
 func (g *Group) ReadProgress(ctx context.Context) (ProgressData, int32, error) {
-	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.child(progressName))
+	b, stat, err := g.cfg.Client.Get(ctx, g.cfg.childPath(progressName))
 	if errors.Is(err, zkclient.ErrNoNode) {
 		return ProgressData{}, -1, nil
 	}
@@ -67,9 +67,9 @@ func (g *Group) WriteProgress(ctx context.Context, p ProgressData, version int32
 		return fmt.Errorf("encode progress: %w", err)
 	}
 	if version >= 0 {
-		_, err = g.cfg.Client.Set(ctx, g.cfg.child(progressName), data, version)
+		_, err = g.cfg.Client.Set(ctx, g.cfg.childPath(progressName), data, version)
 	} else if err = g.cfg.Client.CreateAll(ctx, g.cfg.Path); err == nil {
-		_, err = g.cfg.Client.Create(ctx, g.cfg.child(progressName), data, zkclient.Persistent)
+		_, err = g.cfg.Client.Create(ctx, g.cfg.childPath(progressName), data, zkclient.Persistent)
 	}
 	return err
 }

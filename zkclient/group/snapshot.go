@@ -55,7 +55,7 @@ func (s Snapshot) clone() Snapshot {
 	return s
 }
 
-func (s Snapshot) same(o Snapshot) bool {
+func (s Snapshot) equal(o Snapshot) bool {
 	if s.Connected != o.Connected || s.Reads != o.Reads || s.Self != o.Self || s.ClusterVersion != o.ClusterVersion ||
 		(s.Cluster == nil) != (o.Cluster == nil) || (s.Cluster != nil && !s.Cluster.Equal(*o.Cluster)) {
 		return false

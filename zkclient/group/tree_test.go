@@ -43,7 +43,7 @@ func testConfirm(t *testing.T, addr string) {
 
 // A server that leads the others and does not hear them any more answers who
 // reads for a while, but confirms nothing.
-func TestServerWithoutTheOthersDoesNotConfirm(t *testing.T) {
+func TestConfirmFailsOnServerWithoutQuorum(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensemble := ensembletest.Start(t, 3)
 	leader, err := ensemble.Leader(t.Context())
@@ -229,7 +229,7 @@ func testForeign(t *testing.T, addr string) {
 	e.until(o, "cluster node", func(s group.Snapshot) bool { return s.Err == nil && s.Cluster != nil && s.Cluster.ClusterID == "x" })
 }
 
-func testStrangers(t *testing.T, addr string) {
+func testOtherGroupID(t *testing.T, addr string) {
 	e := newEnv(t, addr)
 	a := e.group(addr)
 	other := group.New(group.Config{Client: e.client(addr), Path: e.path, GroupID: "misnamed"})

@@ -35,7 +35,7 @@ func Base(t testing.TB, n int) int {
 		if b+want > blocks {
 			continue
 		}
-		release, err := lockRow(b, want)
+		release, err := lockBlocks(b, want)
 		if err != nil {
 			t.Fatalf("reserve ports: %v", err)
 		}
@@ -58,7 +58,7 @@ func Address(t testing.TB) string {
 func Loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // lockBlocks locks n consecutive blocks. It returns a nil function if any of them is in use.
-func lockRow(from, n int) (release func(), err error) {
+func lockBlocks(from, n int) (release func(), err error) {
 	var locks []*os.File
 	release = func() {
 		for _, f := range locks {
@@ -66,7 +66,7 @@ func lockRow(from, n int) (release func(), err error) {
 		}
 	}
 	for b := from; b < from+n; b++ {
-		f, err := lock(b)
+		f, err := lockBlock(b)
 		if err != nil {
 			release()
 			return nil, err
@@ -74,7 +74,7 @@ func lockRow(from, n int) (release func(), err error) {
 		if f != nil {
 			locks = append(locks, f)
 		}
-		if f == nil || !free(b) {
+		if f == nil || !isBlockFree(b) {
 			release()
 			return nil, nil
 		}
@@ -83,7 +83,7 @@ func lockRow(from, n int) (release func(), err error) {
 }
 
 // lockBlock locks one block. It returns a nil file if another test holds the lock.
-func lock(block int) (*os.File, error) {
+func lockBlock(block int) (*os.File, error) {
 	dir := filepath.Join(os.TempDir(), fmt.Sprintf("baton-test-ports-%d", os.Getuid()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func lock(block int) (*os.File, error) {
 
 // isBlockFree reports whether every port of a block accepts a listener. Programs other than tests
 // do not take the locks.
-func free(block int) bool {
+func isBlockFree(block int) bool {
 	for p := first + size*block; p < first+size*(block+1); p++ {
 		ln, err := net.Listen("tcp", Loopback(p))
 		if err != nil {

@@ -16,7 +16,7 @@ import (
 // until its standard input ends.
 const asChild = "BATON_TEST_PORTS"
 
-func TestPortsAreOnesOwn(t *testing.T) {
+func TestReservedPortsAreExclusive(t *testing.T) {
 	if os.Getenv(asChild) != "" {
 		t.Skip("a child reserves only what it is asked for")
 	}
@@ -36,7 +36,7 @@ func TestPortsAreOnesOwn(t *testing.T) {
 	}
 }
 
-func TestPortsOfAnotherProcess(t *testing.T) {
+func TestReservationsHoldAcrossProcesses(t *testing.T) {
 	if os.Getenv(asChild) != "" {
 		var all []string
 		for range 200 {

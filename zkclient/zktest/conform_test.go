@@ -49,23 +49,23 @@ var scripts = []struct {
 	{"words", scriptWords},
 }
 
-// TestEmbeddedShowsWhatZooKeeperShows compares the embedded server with the
+// TestEmbeddedServerMatchesRecording compares the embedded server with the
 // recorded transcripts of the real one, so it needs no Java.
-func TestEmbeddedShowsWhatZooKeeperShows(t *testing.T) {
+func TestEmbeddedServerMatchesRecording(t *testing.T) {
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{})
 	compare(t, server.Addr())
 }
 
-// TestEmbeddedWithDataDirShowsWhatZooKeeperShows is the same with a disk.
-func TestEmbeddedWithDataDirShowsWhatZooKeeperShows(t *testing.T) {
+// TestEmbeddedServerWithDataDirMatchesRecording is the same with a disk.
+func TestEmbeddedServerWithDataDirMatchesRecording(t *testing.T) {
 	t.Parallel()
 	server := zktest.StartDev(t, devserver.Config{DataDir: t.TempDir()})
 	compare(t, server.Addr())
 }
 
-// TestZooKeeperShowsWhatWasRecorded keeps the transcripts honest.
-func TestZooKeeperShowsWhatWasRecorded(t *testing.T) {
+// TestZooKeeperMatchesRecording keeps the transcripts honest.
+func TestZooKeeperMatchesRecording(t *testing.T) {
 	longtest.Skip(t, "starts a Java process")
 	compare(t, ensembletest.Standalone(t))
 }

@@ -24,18 +24,18 @@ type Session struct {
 
 	// Times are stored as nanoseconds since base. base has a monotonic clock reading, so a
 	// wall-clock change does not expire sessions.
-	base  time.Time
-	heard atomic.Int64
+	base       time.Time
+	lastActive atomic.Int64
 }
 
 // Touch records activity from the client. It is safe for concurrent use.
-func (s *Session) Heard(now time.Time) { s.heard.Store(int64(now.Sub(s.base))) }
+func (s *Session) Touch(now time.Time) { s.lastActive.Store(int64(now.Sub(s.base))) }
 
-func (s *Session) expiry() int64 { return s.heard.Load() + int64(s.Timeout) }
+func (s *Session) expiry() int64 { return s.lastActive.Load() + int64(s.Timeout) }
 
 // CheckPassword reports whether password matches the session's password. The comparison takes
 // constant time.
-func (s *Session) Authentic(password []byte) bool {
+func (s *Session) CheckPassword(password []byte) bool {
 	return subtle.ConstantTimeCompare(s.Password, password) == 1
 }
 
@@ -54,7 +54,7 @@ func NewTracker(now time.Time) *Tracker {
 // Add starts tracking a session whose last activity is now. id must be unused.
 func (t *Tracker) Add(id int64, password []byte, timeout time.Duration, now time.Time) *Session {
 	s := &Session{ID: id, Password: password, Timeout: timeout, base: t.base}
-	s.Heard(now)
+	s.Touch(now)
 	t.sessions[id] = s
 	return s
 }
@@ -95,7 +95,7 @@ func (t *Tracker) Next() (at time.Time, ok bool) {
 // inactivity.
 func (t *Tracker) Prolong(by time.Duration, now time.Time) {
 	for _, s := range t.sessions {
-		heard := s.heard.Load()
-		s.heard.CompareAndSwap(heard, min(heard+int64(by), int64(now.Sub(t.base))))
+		heard := s.lastActive.Load()
+		s.lastActive.CompareAndSwap(heard, min(heard+int64(by), int64(now.Sub(t.base))))
 	}
 }

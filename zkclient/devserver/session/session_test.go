@@ -40,7 +40,7 @@ func TestExpiry(t *testing.T) {
 		}},
 		{"a session heard from lives on", func(t *testing.T, tr *session.Tracker) {
 			s := tr.Add(1, nil, second, start)
-			s.Heard(at(900))
+			s.Touch(at(900))
 			require.Empty(t, tr.Expire(at(1899)))
 			next, _ := tr.Next()
 			require.True(t, next.Equal(at(1900)))
@@ -57,7 +57,7 @@ func TestExpiry(t *testing.T) {
 		{"another timeout counts from its time", func(t *testing.T, tr *session.Tracker) {
 			s := tr.Add(1, nil, 10*second, start)
 			s.Timeout = second
-			s.Heard(at(500))
+			s.Touch(at(500))
 			require.Empty(t, tr.Expire(at(1499)))
 			require.Equal(t, []int64{1}, ids(tr.Expire(at(1500))))
 		}},
@@ -75,10 +75,10 @@ func TestExpiry(t *testing.T) {
 	}
 }
 
-func TestAuthentic(t *testing.T) {
+func TestCheckPassword(t *testing.T) {
 	s := session.NewTracker(time.Now()).Add(1, []byte("0123456789abcdef"), time.Second, time.Now())
-	require.True(t, s.Authentic([]byte("0123456789abcdef")))
+	require.True(t, s.CheckPassword([]byte("0123456789abcdef")))
 	for _, wrong := range []string{"", "0123456789abcde", "0123456789abcdeX", "0123456789abcdef0"} {
-		require.False(t, s.Authentic([]byte(wrong)), wrong)
+		require.False(t, s.CheckPassword([]byte(wrong)), wrong)
 	}
 }

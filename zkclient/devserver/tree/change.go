@@ -9,7 +9,7 @@ import (
 
 // ErrInapplicable means that a change does not apply to the tree, because its znode or parent is
 // missing or already exists. A validated request never causes it, but inconsistent stored data can.
-var ErrMisfit = errors.New("tree: change does not fit the tree")
+var ErrInapplicable = errors.New("tree: change does not fit the tree")
 
 // Kind is the type of a [Change].
 type Kind int32
@@ -38,13 +38,13 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 	t.touched[c.Path] = struct{}{}
 	switch c.Kind {
 	case Create:
-		return t.create(c, zxid, now)
+		return t.applyCreate(c, zxid, now)
 	case Delete:
-		return t.delete(c, zxid)
+		return t.applyDelete(c, zxid)
 	}
 	n := t.nodes[c.Path]
 	if n == nil {
-		return nil, fmt.Errorf("%w: change of %q, which does not exist", ErrMisfit, c.Path)
+		return nil, fmt.Errorf("%w: change of %q, which does not exist", ErrInapplicable, c.Path)
 	}
 	old := *n
 	switch c.Kind {
@@ -59,7 +59,7 @@ func (t *Tree) Apply(c Change, zxid, now int64) (undo func(), err error) {
 		n.ACL, n.Aversion = c.ACL, nextVersion(n.Aversion)
 		return func() { n.ACL, n.Aversion = old.ACL, old.Aversion }, nil
 	}
-	return nil, fmt.Errorf("%w: unknown kind %d", ErrMisfit, c.Kind)
+	return nil, fmt.Errorf("%w: unknown kind %d", ErrInapplicable, c.Kind)
 }
 
 // nextVersion skips -1 when the counter wraps, since -1 means "any version" in
@@ -71,43 +71,43 @@ func nextVersion(v int32) int32 {
 	return v
 }
 
-func (t *Tree) create(c Change, zxid, now int64) (func(), error) {
+func (t *Tree) applyCreate(c Change, zxid, now int64) (func(), error) {
 	if !ValidPath(c.Path) || t.nodes[c.Path] != nil {
-		return nil, fmt.Errorf("%w: create of %q, which exists or is no path", ErrMisfit, c.Path)
+		return nil, fmt.Errorf("%w: create of %q, which exists or is no path", ErrInapplicable, c.Path)
 	}
 	parentPath, _ := Split(c.Path)
 	t.touched[parentPath] = struct{}{}
 	parent := t.nodes[parentPath]
 	if parent == nil {
-		return nil, fmt.Errorf("%w: create of %q, which has no parent", ErrMisfit, c.Path)
+		return nil, fmt.Errorf("%w: create of %q, which has no parent", ErrInapplicable, c.Path)
 	}
 	n := &Node{
 		Data: c.Data, ACL: c.ACL, Owner: c.Owner,
 		Czxid: zxid, Mzxid: zxid, Pzxid: zxid, Ctime: now, Mtime: now,
 	}
 	creates, pzxid := parent.Creates, parent.Pzxid
-	t.insert(c.Path, n)
+	t.insertNode(c.Path, n)
 	parent.Creates++
 	parent.Pzxid = zxid
 	return func() {
-		t.remove(c.Path, n)
+		t.removeNode(c.Path, n)
 		parent.Creates, parent.Pzxid = creates, pzxid
 	}, nil
 }
 
-func (t *Tree) delete(c Change, zxid int64) (func(), error) {
+func (t *Tree) applyDelete(c Change, zxid int64) (func(), error) {
 	n := t.nodes[c.Path]
 	if n == nil || Reserved(c.Path) || len(n.children) > 0 {
-		return nil, fmt.Errorf("%w: delete of %q, which is missing, in use or ZooKeeper's own", ErrMisfit, c.Path)
+		return nil, fmt.Errorf("%w: delete of %q, which is missing, in use or ZooKeeper's own", ErrInapplicable, c.Path)
 	}
 	parentPath, _ := Split(c.Path)
 	t.touched[parentPath] = struct{}{}
 	parent := t.nodes[parentPath]
 	pzxid := parent.Pzxid
-	t.remove(c.Path, n)
+	t.removeNode(c.Path, n)
 	parent.Pzxid = zxid
 	return func() {
-		t.insert(c.Path, n)
+		t.insertNode(c.Path, n)
 		parent.Pzxid = pzxid
 	}, nil
 }
@@ -117,19 +117,19 @@ func (t *Tree) delete(c Change, zxid int64) (func(), error) {
 func (t *Tree) Restore(path string, n *Node) error {
 	if old := t.nodes[path]; old != nil {
 		if !Reserved(path) {
-			return fmt.Errorf("%w: %q twice", ErrMisfit, path)
+			return fmt.Errorf("%w: %q twice", ErrInapplicable, path)
 		}
 		n.children = old.children
 		t.dataBytes -= int64(len(path) + len(old.Data))
-		t.insert(path, n)
+		t.insertNode(path, n)
 		return nil
 	}
 	if !ValidPath(path) {
-		return fmt.Errorf("%w: %q is no path", ErrMisfit, path)
+		return fmt.Errorf("%w: %q is no path", ErrInapplicable, path)
 	}
 	if parent, _ := Split(path); t.nodes[parent] == nil {
-		return fmt.Errorf("%w: %q has no parent", ErrMisfit, path)
+		return fmt.Errorf("%w: %q has no parent", ErrInapplicable, path)
 	}
-	t.insert(path, n)
+	t.insertNode(path, n)
 	return nil
 }

@@ -57,7 +57,7 @@ func New() *Tree {
 			n.ACL = []wire.ACL{{Perms: wire.PermRead, Scheme: "world", ID: "anyone"}}
 			n.Aversion = -1
 		}
-		t.insert(path, n)
+		t.insertNode(path, n)
 	}
 	return t
 }
@@ -94,7 +94,7 @@ func (t *Tree) NumEphemerals() int {
 }
 
 // insertNode adds a znode. Its parent must exist, unless the znode is the root.
-func (t *Tree) insert(path string, n *Node) {
+func (t *Tree) insertNode(path string, n *Node) {
 	if n.children == nil {
 		n.children = map[string]struct{}{}
 	}
@@ -113,7 +113,7 @@ func (t *Tree) insert(path string, n *Node) {
 }
 
 // removeNode removes a znode, which must have no children and must not be the root.
-func (t *Tree) remove(path string, n *Node) {
+func (t *Tree) removeNode(path string, n *Node) {
 	delete(t.nodes, path)
 	t.dataBytes -= int64(len(path) + len(n.Data))
 	parent, name := Split(path)

@@ -71,7 +71,7 @@ func TestUndoAndReplay(t *testing.T) {
 			c := randomChange(r)
 			u, err := subject.Apply(c, zxid, 1000+zxid)
 			if err != nil {
-				require.ErrorIs(t, err, tree.ErrMisfit)
+				require.ErrorIs(t, err, tree.ErrInapplicable)
 				continue
 			}
 			undo, made = append(undo, u), append(made, c)
@@ -102,13 +102,13 @@ func TestUndoAndReplay(t *testing.T) {
 	require.Equal(t, picture(subject), picture(restored))
 }
 
-func TestRestoreRefusesWhatDoesNotFit(t *testing.T) {
+func TestRestoreRejectsInconsistentNodes(t *testing.T) {
 	for _, path := range []string{"/a/b", "a", "/a/", ""} {
-		require.ErrorIs(t, tree.New().Restore(path, &tree.Node{}), tree.ErrMisfit, path)
+		require.ErrorIs(t, tree.New().Restore(path, &tree.Node{}), tree.ErrInapplicable, path)
 	}
 	twice := tree.New()
 	require.NoError(t, twice.Restore("/a", &tree.Node{}))
-	require.ErrorIs(t, twice.Restore("/a", &tree.Node{}), tree.ErrMisfit)
+	require.ErrorIs(t, twice.Restore("/a", &tree.Node{}), tree.ErrInapplicable)
 }
 
 func FuzzValidPath(f *testing.F) {

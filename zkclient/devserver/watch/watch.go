@@ -33,13 +33,13 @@ func (t *Table[W]) AddChild(path string, w W) { t.child.add(path, w) }
 
 // Created fires the watches for a new znode and for its parent.
 func (t *Table[W]) Created(path, parent string, tell func(W, Event)) {
-	t.data.fire(Event{wire.EventNodeCreated, path}, tell)
-	t.child.fire(Event{wire.EventNodeChildrenChanged, parent}, tell)
+	t.data.fireEvent(Event{wire.EventNodeCreated, path}, tell)
+	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, tell)
 }
 
 // Changed fires the data watches for a znode whose data changed.
 func (t *Table[W]) Changed(path string, tell func(W, Event)) {
-	t.data.fire(Event{wire.EventNodeDataChanged, path}, tell)
+	t.data.fireEvent(Event{wire.EventNodeDataChanged, path}, tell)
 }
 
 // Deleted fires the watches for a deleted znode and for its parent. Each watcher of the deleted
@@ -52,9 +52,9 @@ func (t *Table[W]) Deleted(path, parent string, tell func(W, Event)) {
 			tell(w, e)
 		}
 	}
-	t.data.fire(Event{wire.EventNodeDeleted, path}, once)
-	t.child.fire(Event{wire.EventNodeDeleted, path}, once)
-	t.child.fire(Event{wire.EventNodeChildrenChanged, parent}, tell)
+	t.data.fireEvent(Event{wire.EventNodeDeleted, path}, once)
+	t.child.fireEvent(Event{wire.EventNodeDeleted, path}, once)
+	t.child.fireEvent(Event{wire.EventNodeChildrenChanged, parent}, tell)
 }
 
 // DropWatcher removes all watches of a watcher.
@@ -81,22 +81,22 @@ func newIndex[W comparable]() index[W] {
 }
 
 func (x index[W]) add(path string, w W) {
-	put(x.byPath, path, w)
-	put(x.byWatcher, w, path)
+	addToSet(x.byPath, path, w)
+	addToSet(x.byWatcher, w, path)
 }
 
 // fireEvent notifies all watchers of the event's path and removes their watches.
-func (x index[W]) fire(e Event, tell func(W, Event)) {
+func (x index[W]) fireEvent(e Event, tell func(W, Event)) {
 	for w := range x.byPath[e.Path] {
 		tell(w, e)
-		drop(x.byWatcher, w, e.Path)
+		removeFromSet(x.byWatcher, w, e.Path)
 	}
 	delete(x.byPath, e.Path)
 }
 
 func (x index[W]) dropWatcher(w W) {
 	for path := range x.byWatcher[w] {
-		drop(x.byPath, path, w)
+		removeFromSet(x.byPath, path, w)
 	}
 	delete(x.byWatcher, w)
 }
@@ -108,14 +108,14 @@ func (x index[W]) len() (n int) {
 	return n
 }
 
-func put[K, V comparable](sets map[K]map[V]struct{}, k K, v V) {
+func addToSet[K, V comparable](sets map[K]map[V]struct{}, k K, v V) {
 	if sets[k] == nil {
 		sets[k] = map[V]struct{}{}
 	}
 	sets[k][v] = struct{}{}
 }
 
-func drop[K, V comparable](sets map[K]map[V]struct{}, k K, v V) {
+func removeFromSet[K, V comparable](sets map[K]map[V]struct{}, k K, v V) {
 	if delete(sets[k], v); len(sets[k]) == 0 {
 		delete(sets, k)
 	}

@@ -25,7 +25,7 @@ func (x *told) drain() []string {
 	return taken
 }
 
-func TestDeletedTellsEachWatcherOnce(t *testing.T) {
+func TestDeletedNotifiesEachWatcherOnce(t *testing.T) {
 	table, heard := watch.New[string](), told{}
 	table.AddData("/a/b", "both")
 	table.AddChild("/a/b", "both")
@@ -37,7 +37,7 @@ func TestDeletedTellsEachWatcherOnce(t *testing.T) {
 	require.Empty(t, heard.drain(), "each watch fires once")
 }
 
-func TestNothingIsLeftOfADroppedWatcher(t *testing.T) {
+func TestDropWatcherRemovesAllWatches(t *testing.T) {
 	table, heard := watch.New[string](), told{}
 	for _, w := range []string{"gone", "stays"} {
 		table.AddData("/a", w)

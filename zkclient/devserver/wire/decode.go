@@ -30,7 +30,7 @@ func (d *Decoder) Err() error { return d.err }
 // Len returns the number of bytes not read yet.
 func (d *Decoder) Len() int { return len(d.rest) }
 
-func (d *Decoder) next(n int) []byte {
+func (d *Decoder) readFixed(n int) []byte {
 	if d.err != nil {
 		return nil
 	}
@@ -52,7 +52,7 @@ func (d *Decoder) fail(err error) {
 
 // Int32 reads a 4-byte integer.
 func (d *Decoder) Int32() int32 {
-	field := d.next(4)
+	field := d.readFixed(4)
 	if field == nil {
 		return 0
 	}
@@ -61,7 +61,7 @@ func (d *Decoder) Int32() int32 {
 
 // Int64 reads an 8-byte integer.
 func (d *Decoder) Int64() int64 {
-	field := d.next(8)
+	field := d.readFixed(8)
 	if field == nil {
 		return 0
 	}
@@ -70,14 +70,14 @@ func (d *Decoder) Int64() int64 {
 
 // Bool reads one byte. Any nonzero value is true, as in Java's readBoolean.
 func (d *Decoder) Bool() bool {
-	field := d.next(1)
+	field := d.readFixed(1)
 	return field != nil && field[0] != 0
 }
 
 // Buffer returns a copy of the next byte string. It returns nil for null and an empty slice for an
 // empty string, because ZooKeeper distinguishes the two.
 func (d *Decoder) Buffer() []byte {
-	field, ok := d.bytes()
+	field, ok := d.readVariable()
 	if !ok {
 		return nil
 	}
@@ -86,11 +86,11 @@ func (d *Decoder) Buffer() []byte {
 
 // String reads a string. It returns "" for null.
 func (d *Decoder) String() string {
-	field, _ := d.bytes()
+	field, _ := d.readVariable()
 	return string(field)
 }
 
-func (d *Decoder) bytes() (field []byte, ok bool) {
+func (d *Decoder) readVariable() (field []byte, ok bool) {
 	n := d.Int32()
 	if d.err != nil || n == -1 {
 		return nil, false
@@ -99,11 +99,11 @@ func (d *Decoder) bytes() (field []byte, ok bool) {
 		d.fail(ErrLength)
 		return nil, false
 	}
-	return d.next(int(n)), true
+	return d.readFixed(int(n)), true
 }
 
 // readCount reads the length of a vector whose items take at least itemMin bytes each.
-func (d *Decoder) count(itemMin int) int {
+func (d *Decoder) readCount(itemMin int) int {
 	n := d.Int32()
 	if d.err != nil || n == -1 {
 		return 0
@@ -117,7 +117,7 @@ func (d *Decoder) count(itemMin int) int {
 
 // Strings reads a vector of strings.
 func (d *Decoder) Strings() []string {
-	n := d.count(4)
+	n := d.readCount(4)
 	items := make([]string, 0, n)
 	for range n {
 		items = append(items, d.String())
@@ -127,7 +127,7 @@ func (d *Decoder) Strings() []string {
 
 // ACLs reads a vector of access rules.
 func (d *Decoder) ACLs() []ACL {
-	n := d.count(12)
+	n := d.readCount(12)
 	items := make([]ACL, 0, n)
 	for range n {
 		items = append(items, ACL{Perms: d.Int32(), Scheme: d.String(), ID: d.String()})

@@ -38,18 +38,18 @@ func ReadFrame(r io.Reader) ([]byte, error) {
 	if n <= frameChunk {
 		packet := make([]byte, n)
 		if _, err := io.ReadFull(r, packet); err != nil {
-			return nil, unexpected(err)
+			return nil, toUnexpectedEOF(err)
 		}
 		return packet, nil
 	}
 	var buf bytes.Buffer
 	if _, err := io.CopyN(&buf, r, int64(n)); err != nil {
-		return nil, unexpected(err)
+		return nil, toUnexpectedEOF(err)
 	}
 	return buf.Bytes(), nil
 }
 
-func unexpected(err error) error {
+func toUnexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}

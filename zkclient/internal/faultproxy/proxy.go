@@ -156,11 +156,11 @@ func (p *Proxy) runAccept(ln net.Listener) {
 		if err != nil {
 			return
 		}
-		p.wg.Go(func() { p.serve(c) })
+		p.wg.Go(func() { p.serveConn(c) })
 	}
 }
 
-func (p *Proxy) serve(c net.Conn) {
+func (p *Proxy) serveConn(c net.Conn) {
 	l := &link{client: c}
 	p.mu.Lock()
 	target := p.target
@@ -186,8 +186,8 @@ func (p *Proxy) serve(c net.Conn) {
 	l.server = s
 	l.mu.Unlock()
 	var wg sync.WaitGroup
-	wg.Go(func() { p.requests(l); l.close() })
-	wg.Go(func() { p.replies(l); l.close() })
+	wg.Go(func() { p.forwardRequests(l); l.close() })
+	wg.Go(func() { p.forwardReplies(l); l.close() })
 	wg.Wait()
 }
 
@@ -201,22 +201,22 @@ func (l *link) close() {
 }
 
 // waitUntilForwarding blocks while the proxy holds traffic.
-func (p *Proxy) open() {
+func (p *Proxy) waitUntilForwarding() {
 	p.mu.Lock()
 	pass := p.pass
 	p.mu.Unlock()
 	<-pass
 }
 
-func (p *Proxy) requests(l *link) {
+func (p *Proxy) forwardRequests(l *link) {
 	for first := true; ; first = false {
 		frame, err := readFrame(l.client)
 		if err != nil {
 			return
 		}
-		p.open()
+		p.waitUntilForwarding()
 		if !first && len(frame) >= 12 {
-			p.arm(l, frame)
+			p.markReplyToDrop(l, frame)
 		}
 		if _, err := l.server.Write(frame); err != nil {
 			return
@@ -225,7 +225,7 @@ func (p *Proxy) requests(l *link) {
 }
 
 // markReplyToDrop records the request's xid if its opcode is the one passed to LoseReply.
-func (p *Proxy) arm(l *link, frame []byte) {
+func (p *Proxy) markReplyToDrop(l *link, frame []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if op := int32(binary.BigEndian.Uint32(frame[8:])); p.loseOp == 0 || op != p.loseOp {
@@ -237,13 +237,13 @@ func (p *Proxy) arm(l *link, frame []byte) {
 	l.mu.Unlock()
 }
 
-func (p *Proxy) replies(l *link) {
+func (p *Proxy) forwardReplies(l *link) {
 	for first := true; ; first = false {
 		frame, err := readFrame(l.server)
 		if err != nil {
 			return
 		}
-		p.open()
+		p.waitUntilForwarding()
 		l.mu.Lock()
 		lose := !first && l.waiting && int32(binary.BigEndian.Uint32(frame[4:])) == l.awaited
 		l.mu.Unlock()

@@ -11,17 +11,17 @@ type counts struct {
 
 // latency accumulates the minimum, mean and maximum of a series of durations.
 type latency struct {
-	count              int64
-	total, least, most time.Duration
+	count           int64
+	total, min, max time.Duration
 }
 
 func (l *latency) add(d time.Duration) {
-	if l.count == 0 || d < l.least {
-		l.least = d
+	if l.count == 0 || d < l.min {
+		l.min = d
 	}
 	l.count++
 	l.total += d
-	l.most = max(l.most, d)
+	l.max = max(l.max, d)
 }
 
 func (l *latency) mean() time.Duration {

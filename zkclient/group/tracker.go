@@ -23,14 +23,14 @@ const (
 // tracker follows the tree during one connection. Each znode has a goroutine that reads it and
 // waits for its watch, so reads run in parallel. These goroutines send updates to the run
 // goroutine, which owns the view.
-type track struct {
-	o      *Observer
-	s      *zkclient.Session
-	reads  uint64
-	ctx    context.Context // canceled when the connection is lost
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	facts  chan func() // view updates for the run goroutine to execute; unbuffered
+type tracker struct {
+	o       *Observer
+	s       *zkclient.Session
+	reads   uint64
+	ctx     context.Context // canceled when the connection is lost
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
+	updates chan func() // view updates for the run goroutine to execute; unbuffered
 
 	// The run goroutine owns the following fields.
 	members        map[string]*memberView // keyed by znode name
@@ -38,7 +38,7 @@ type track struct {
 	cluster        *ClusterData
 	clusterVersion int32
 	clusterRead    bool
-	whole          bool             // every znode has been read at least once
+	complete       bool             // every znode has been read at least once
 	unread         map[string]error // read errors, keyed by znode path
 	malformed      map[string]error // decoding errors, keyed by znode path
 }
@@ -49,9 +49,9 @@ type memberView struct {
 	member *Member
 }
 
-func newTrack(o *Observer, s *zkclient.Session, reads uint64) *track {
-	t := &track{
-		o: o, s: s, reads: reads, facts: make(chan func()),
+func newTracker(o *Observer, s *zkclient.Session, reads uint64) *tracker {
+	t := &tracker{
+		o: o, s: s, reads: reads, updates: make(chan func()),
 		members: make(map[string]*memberView), clusterVersion: -1,
 		unread: make(map[string]error), malformed: make(map[string]error),
 	}
@@ -60,7 +60,7 @@ func newTrack(o *Observer, s *zkclient.Session, reads uint64) *track {
 }
 
 // run maintains the view until the connection is lost, and then waits for its goroutines.
-func (t *track) run() {
+func (t *tracker) run() {
 	defer t.wg.Wait()
 	defer t.cancel()
 	detached := t.s.Detached() // must precede the first read, so that no disconnect is missed
@@ -77,20 +77,20 @@ func (t *track) run() {
 			return
 		case <-t.s.Done():
 			return
-		case <-t.o.nudge:
-		case f := <-t.facts:
+		case <-t.o.selfChanged:
+		case f := <-t.updates:
 			f()
 		}
-		t.drain()
-		t.publish()
+		t.applyPending()
+		t.publishView()
 	}
 }
 
 // applyPending applies all pending updates, so that a burst of changes produces one snapshot.
-func (t *track) drain() {
+func (t *tracker) applyPending() {
 	for {
 		select {
-		case f := <-t.facts:
+		case f := <-t.updates:
 			f()
 		default:
 			return
@@ -98,21 +98,21 @@ func (t *track) drain() {
 	}
 }
 
-func (t *track) publish() {
-	if !t.whole {
+func (t *tracker) publishView() {
+	if !t.complete {
 		if !t.membersRead || !t.clusterRead {
-			t.publishTrouble()
+			t.publishError()
 			return
 		}
 		for _, v := range t.members {
 			if !v.read {
-				t.publishTrouble()
+				t.publishError()
 				return
 			}
 		}
-		t.whole = true
+		t.complete = true
 	}
-	s := Snapshot{Connected: true, Reads: t.reads, Cluster: t.cluster, ClusterVersion: t.clusterVersion, Err: t.trouble()}
+	s := Snapshot{Connected: true, Reads: t.reads, Cluster: t.cluster, ClusterVersion: t.clusterVersion, Err: t.firstError()}
 	for _, v := range t.members {
 		switch {
 		case v.member == nil: // the znode is unread or malformed
@@ -125,19 +125,19 @@ func (t *track) publish() {
 	bySequence := func(a, b Member) int { return cmp.Compare(a.Sequence, b.Sequence) }
 	slices.SortFunc(s.Members, bySequence)
 	slices.SortFunc(s.Strangers, bySequence)
-	t.o.publish(s.clone())
+	t.o.publishSnapshot(s.clone())
 }
 
 // publishError publishes the error that keeps the view incomplete.
-func (t *track) publishTrouble() {
-	if err := t.trouble(); err != nil {
+func (t *tracker) publishError() {
+	if err := t.firstError(); err != nil {
 		s := t.o.Snapshot()
 		s.Connected, s.Err = false, err
-		t.o.publish(s)
+		t.o.publishSnapshot(s)
 	}
 }
 
-func (t *track) trouble() error {
+func (t *tracker) firstError() error {
 	for _, errs := range []map[string]error{t.unread, t.malformed} {
 		if len(errs) > 0 {
 			return errs[slices.Min(slices.Collect(maps.Keys(errs)))]
@@ -147,16 +147,16 @@ func (t *track) trouble() error {
 }
 
 // submitUpdate passes f to the run goroutine for execution, unless ctx ends first.
-func (t *track) tell(ctx context.Context, f func()) {
+func (t *tracker) submitUpdate(ctx context.Context, f func()) {
 	select {
-	case t.facts <- f:
+	case t.updates <- f:
 	case <-ctx.Done():
 	}
 }
 
 // watchZnode reads a znode until it is deleted or ctx ends. It reads once at the start, after each
 // watch event, and periodically in case an event was lost.
-func (t *track) follow(ctx context.Context, path string, read func(watch bool) (<-chan zkclient.Event, error)) {
+func (t *tracker) watchZnode(ctx context.Context, path string, read func(watch bool) (<-chan zkclient.Event, error)) {
 	failed := false
 	for ctx.Err() == nil {
 		events, err := read(true)
@@ -165,15 +165,15 @@ func (t *track) follow(ctx context.Context, path string, read func(watch bool) (
 		}
 		if err != nil && ctx.Err() == nil {
 			failed = true
-			t.tell(ctx, func() { t.unread[path] = err })
+			t.submitUpdate(ctx, func() { t.unread[path] = err })
 			pause(ctx, retryPause)
 			continue
 		}
 		if failed {
 			failed = false
-			t.tell(ctx, func() { delete(t.unread, path) })
+			t.submitUpdate(ctx, func() { delete(t.unread, path) })
 		}
-		if t.await(ctx, events, read) {
+		if t.awaitEvent(ctx, events, read) {
 			return
 		}
 	}
@@ -181,7 +181,7 @@ func (t *track) follow(ctx context.Context, path string, read func(watch bool) (
 
 // awaitEvent waits for the watch to fire. It returns true instead if the znode is deleted or ctx
 // ends.
-func (t *track) await(ctx context.Context, events <-chan zkclient.Event, read func(bool) (<-chan zkclient.Event, error)) bool {
+func (t *tracker) awaitEvent(ctx context.Context, events <-chan zkclient.Event, read func(bool) (<-chan zkclient.Event, error)) bool {
 	for {
 		select {
 		case <-ctx.Done():
@@ -197,9 +197,9 @@ func (t *track) await(ctx context.Context, events <-chan zkclient.Event, read fu
 }
 
 // runList watches the list of member znodes.
-func (t *track) runList() {
+func (t *tracker) runList() {
 	path := t.o.cfg.Path
-	t.follow(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
+	t.watchZnode(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
 		var names []string
 		var events <-chan zkclient.Event
 		var err error
@@ -217,47 +217,47 @@ func (t *track) runList() {
 		if err != nil {
 			return nil, err
 		}
-		t.tell(t.ctx, func() { t.listed(names) })
+		t.submitUpdate(t.ctx, func() { t.setChildren(names) })
 		return events, nil
 	})
 }
 
 // runCluster watches the cluster znode, which may not exist yet.
-func (t *track) runCluster() {
-	path := t.o.cfg.child(clusterName)
-	t.follow(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
-		data, stat, events, err := t.get(t.ctx, path, watch)
+func (t *tracker) runCluster() {
+	path := t.o.cfg.childPath(clusterName)
+	t.watchZnode(t.ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
+		data, stat, events, err := t.readZnode(t.ctx, path, watch)
 		switch {
 		case errors.Is(err, zkclient.ErrNoNode) && watch:
 			if events, err = t.awaitNode(path); err != nil || events == nil {
 				return closedEvents(), err
 			}
-			t.tell(t.ctx, func() { t.clusterKnown(nil, -1, nil) })
+			t.submitUpdate(t.ctx, func() { t.setCluster(nil, -1, nil) })
 			return events, nil
 		case errors.Is(err, zkclient.ErrNoNode):
-			t.tell(t.ctx, func() { t.clusterKnown(nil, -1, nil) })
+			t.submitUpdate(t.ctx, func() { t.setCluster(nil, -1, nil) })
 			return nil, nil
 		case err != nil:
 			return nil, err
 		}
 		c, err := DecodeCluster(data)
 		if err != nil {
-			t.tell(t.ctx, func() { t.clusterKnown(nil, stat.Version, fmt.Errorf("read %s: %w", path, err)) })
+			t.submitUpdate(t.ctx, func() { t.setCluster(nil, stat.Version, fmt.Errorf("read %s: %w", path, err)) })
 			return events, nil
 		}
-		t.tell(t.ctx, func() { t.clusterKnown(&c, stat.Version, nil) })
+		t.submitUpdate(t.ctx, func() { t.setCluster(&c, stat.Version, nil) })
 		return events, nil
 	})
 }
 
 // runMember watches one member znode until it is deleted.
-func (t *track) runMember(ctx context.Context, name string, v *memberView) {
-	path := t.o.cfg.child(name)
+func (t *tracker) runMember(ctx context.Context, name string, v *memberView) {
+	path := t.o.cfg.childPath(name)
 	eid, sequence, _ := ParseName(name)
-	t.follow(ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
-		data, stat, events, err := t.get(ctx, path, watch)
+	t.watchZnode(ctx, path, func(watch bool) (<-chan zkclient.Event, error) {
+		data, stat, events, err := t.readZnode(ctx, path, watch)
 		if errors.Is(err, zkclient.ErrNoNode) {
-			t.tell(ctx, func() { t.forget(name, v) })
+			t.submitUpdate(ctx, func() { t.removeMember(name, v) })
 			return nil, errGone
 		}
 		if err != nil {
@@ -268,12 +268,12 @@ func (t *track) runMember(ctx context.Context, name string, v *memberView) {
 		if err != nil {
 			m, err = nil, fmt.Errorf("read %s: %w", path, err)
 		}
-		t.tell(ctx, func() { t.memberKnown(name, v, m, err) })
+		t.submitUpdate(ctx, func() { t.setMember(name, v, m, err) })
 		return events, nil
 	})
 }
 
-func (t *track) get(ctx context.Context, path string, watch bool) ([]byte, zkclient.Stat, <-chan zkclient.Event, error) {
+func (t *tracker) readZnode(ctx context.Context, path string, watch bool) ([]byte, zkclient.Stat, <-chan zkclient.Event, error) {
 	if watch {
 		return t.s.GetW(ctx, path)
 	}
@@ -283,7 +283,7 @@ func (t *track) get(ctx context.Context, path string, watch bool) ([]byte, zkcli
 
 // awaitNode sets a watch for the creation of a missing znode. events is nil if the znode now
 // exists.
-func (t *track) awaitNode(path string) (events <-chan zkclient.Event, err error) {
+func (t *tracker) awaitNode(path string) (events <-chan zkclient.Event, err error) {
 	exists, _, events, err := t.s.ExistsW(t.ctx, path)
 	if exists || err != nil {
 		return nil, err
@@ -298,7 +298,7 @@ func closedEvents() <-chan zkclient.Event {
 }
 
 // setChildren updates the view from a new list of children. It runs in the run goroutine.
-func (t *track) listed(names []string) {
+func (t *tracker) setChildren(names []string) {
 	t.membersRead = true
 	keep := make(map[string]bool, len(names))
 	slices.Sort(names)
@@ -309,7 +309,7 @@ func (t *track) listed(names []string) {
 	}
 	for n, v := range t.members {
 		if !keep[n] {
-			t.forget(n, v)
+			t.removeMember(n, v)
 		}
 	}
 	for n := range keep {
@@ -324,33 +324,33 @@ func (t *track) listed(names []string) {
 
 // removeMember removes a deleted member from the view. It ignores a stale v, because a recreated
 // tree can reuse the znode name. It runs in the run goroutine.
-func (t *track) forget(name string, v *memberView) {
+func (t *tracker) removeMember(name string, v *memberView) {
 	if t.members[name] != v {
 		return
 	}
 	v.cancel()
 	delete(t.members, name)
-	delete(t.unread, t.o.cfg.child(name))
-	delete(t.malformed, t.o.cfg.child(name))
+	delete(t.unread, t.o.cfg.childPath(name))
+	delete(t.malformed, t.o.cfg.childPath(name))
 }
 
 // setMember stores the result of reading a member znode. It runs in the run goroutine.
-func (t *track) memberKnown(name string, v *memberView, m *Member, malformed error) {
+func (t *tracker) setMember(name string, v *memberView, m *Member, malformed error) {
 	if t.members[name] != v {
 		return
 	}
 	v.read, v.member = true, m
-	t.judge(t.o.cfg.child(name), malformed)
+	t.setDecodeError(t.o.cfg.childPath(name), malformed)
 }
 
 // setCluster stores the result of reading the cluster znode. It runs in the run goroutine.
-func (t *track) clusterKnown(c *ClusterData, version int32, malformed error) {
+func (t *tracker) setCluster(c *ClusterData, version int32, malformed error) {
 	t.clusterRead, t.cluster, t.clusterVersion = true, c, version
-	t.judge(t.o.cfg.child(clusterName), malformed)
+	t.setDecodeError(t.o.cfg.childPath(clusterName), malformed)
 }
 
 // setDecodeError records or clears a znode's decoding error. It logs each new error once.
-func (t *track) judge(path string, malformed error) {
+func (t *tracker) setDecodeError(path string, malformed error) {
 	if malformed == nil {
 		delete(t.malformed, path)
 		return

@@ -32,9 +32,9 @@ var foreigners = []foreign{
 	{"kazoo", "python3-kazoo", kazoo, func(output string) []string { return strings.Split(shapeForeign(output), "\n") }},
 }
 
-// TestForeignClientsSeeNoDifference runs each client against the real server
+// TestThirdPartyClientsSeeNoDifference runs each client against the real server
 // and the embedded one.
-func TestForeignClientsSeeNoDifference(t *testing.T) {
+func TestThirdPartyClientsSeeNoDifference(t *testing.T) {
 	longtest.Skip(t, "starts Java processes")
 	real := ensembletest.Standalone(t)
 	for _, f := range foreigners {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPaceOfConfiguration(t *testing.T) {
+func TestParseConf(t *testing.T) {
 	for name, row := range map[string]struct {
 		conf   string
 		pace   Pace

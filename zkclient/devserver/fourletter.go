@@ -14,36 +14,36 @@ import (
 const Version = "3.8.0-baton-devserver"
 
 // handleFourLetter answers a four-letter command and closes the connection.
-func (p *processor) word(c *conn, t task) {
+func (p *processor) handleFourLetter(c *conn, t task) {
 	word := string(t.packet)
-	if text, known := p.wordText(word); known {
+	if text, known := p.fourLetterReply(word); known {
 		// The reply is plain text without a length prefix, but it uses the same queue as frames.
 		p.outbox = append(p.outbox, outgoing{conn: c, frame: []byte(text), at: t.at})
 	}
-	p.finish(c)
+	p.queueClose(c)
 }
 
-func (p *processor) wordText(word string) (text string, known bool) {
+func (p *processor) fourLetterReply(word string) (text string, known bool) {
 	switch word {
 	case "ruok":
 		return "imok", true
 	case "isro":
 		return "rw", true
 	case "srvr":
-		return p.wordSrvr(), true
+		return p.formatSrvr(), true
 	case "mntr":
-		return p.wordMntr(), true
+		return p.formatMntr(), true
 	case "stat", "cons", "dump", "conf", "envi", "wchs", "wchc", "wchp", "dirs", "gtmk", "stmk", "srst", "crst", "hash", "lead":
 		return word + " is not executed because it is not in the whitelist.\n", true
 	}
 	return "", false
 }
 
-func (p *processor) wordSrvr() string {
+func (p *processor) formatSrvr() string {
 	l := p.counts.latency
 	return fmt.Sprintf("Zookeeper version: %s, built on %s\nLatency min/avg/max: %d/%s/%d\nReceived: %d\nSent: %d\n"+
 		"Connections: %d\nOutstanding: %d\nZxid: 0x%x\nMode: standalone\nNode count: %d\n",
-		Version, buildTime(), l.least.Milliseconds(), millis(l.mean()), l.most.Milliseconds(), p.counts.received, p.counts.sent,
+		Version, buildTime(), l.min.Milliseconds(), formatMillis(l.mean()), l.max.Milliseconds(), p.counts.received, p.counts.sent,
 		len(p.conns), len(p.tasks), uint64(p.db.zxid), p.db.tree.Len())
 }
 
@@ -59,7 +59,7 @@ func buildTime() string {
 }
 
 // formatMillis formats d in milliseconds like a Java double, rounded to four decimal places.
-func millis(d time.Duration) string {
+func formatMillis(d time.Duration) string {
 	rounded := math.Round(float64(d)/float64(time.Millisecond)*1e4) / 1e4
 	text := strconv.FormatFloat(rounded, 'f', -1, 64)
 	if !strings.Contains(text, ".") {
@@ -68,7 +68,7 @@ func millis(d time.Duration) string {
 	return text
 }
 
-func (p *processor) wordMntr() string {
+func (p *processor) formatMntr() string {
 	var b strings.Builder
 	put := func(key string, value any) { fmt.Fprintf(&b, "zk_%s\t%v\n", key, value) }
 	l, syncs := p.counts.latency, p.db.syncs
@@ -77,9 +77,9 @@ func (p *processor) wordMntr() string {
 	put("uptime", time.Since(p.started).Milliseconds())
 	put("packets_received", p.counts.received)
 	put("packets_sent", p.counts.sent)
-	put("min_latency", l.least.Milliseconds())
-	put("avg_latency", millis(l.mean()))
-	put("max_latency", l.most.Milliseconds())
+	put("min_latency", l.min.Milliseconds())
+	put("avg_latency", formatMillis(l.mean()))
+	put("max_latency", l.max.Milliseconds())
 	put("num_alive_connections", len(p.conns))
 	put("connection_drop_count", p.counts.dropped)
 	put("outstanding_requests", len(p.tasks))
@@ -91,8 +91,8 @@ func (p *processor) wordMntr() string {
 	put("approximate_data_size", p.db.tree.DataBytes())
 	if p.db.disk != nil {
 		put("cnt_fsynctime", syncs.count)
-		put("avg_fsynctime", millis(syncs.mean()))
-		put("max_fsynctime", syncs.most.Milliseconds())
+		put("avg_fsynctime", formatMillis(syncs.mean()))
+		put("max_fsynctime", syncs.max.Milliseconds())
 	}
 	return b.String()
 }

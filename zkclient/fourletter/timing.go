@@ -38,7 +38,7 @@ func PaceOf(ctx context.Context, servers []string) (Pace, bool) {
 				return p, true
 			}
 		}
-		return shortestSession(ctx, address)
+		return probeMinSessionTimeout(ctx, address)
 	}
 	return Pace{}, false
 }
@@ -58,7 +58,7 @@ func parseConf(conf string) (p Pace) {
 	return p
 }
 
-func shortestSession(ctx context.Context, address string) (Pace, bool) {
+func probeMinSessionTimeout(ctx context.Context, address string) (Pace, bool) {
 	ctx, cancel := context.WithTimeout(ctx, paceTimeout)
 	defer cancel()
 	c, err := zkclient.Connect(zkclient.Config{Servers: []string{address}, SessionTimeout: 100 * time.Millisecond})

@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	keepPauseMin = 50 * time.Millisecond
-	keepPauseMax = 2 * time.Second
+	retryDelayMin = 50 * time.Millisecond
+	retryDelayMax = 2 * time.Second
 	// conflictDelay limits the retry rate when another client deletes or overwrites the member
 	// znode.
-	strifePause = 100 * time.Millisecond
+	conflictDelay = 100 * time.Millisecond
 )
 
 // runKeeper maintains the member znode across successive sessions.
-func (g *Group) runKeep() {
+func (g *Group) runKeeper() {
 	h := &history{past: make(map[int64]bool)}
 	for {
 		s, err := g.cfg.Client.Session(g.ctx)
@@ -69,23 +69,23 @@ type leftover struct {
 
 // run maintains the member znode until the session ends or the group closes.
 func (k *keeper) run() {
-	wait := keepPauseMin
+	wait := retryDelayMin
 	for {
 		err := k.reconcile()
 		switch {
 		case k.g.ctx.Err() != nil || errors.Is(err, zkclient.ErrSessionExpired) || errors.Is(err, zkclient.ErrClosed):
 			return
 		case errors.Is(err, zkclient.ErrDisconnected):
-			wait = keepPauseMin
+			wait = retryDelayMin
 			continue // reconcile first waits for the connection
 		case err != nil:
 			k.g.setSelf(k.eid(), err)
 			k.g.log.Warn("keep member node", "error", err)
 			pause(k.g.ctx, wait)
-			wait = min(2*wait, keepPauseMax)
+			wait = min(2*wait, retryDelayMax)
 			continue
 		}
-		wait = keepPauseMin
+		wait = retryDelayMin
 		k.g.setSelf(k.eid(), nil)
 		k.g.setPresent(k.name != "")
 		select {
@@ -93,14 +93,14 @@ func (k *keeper) run() {
 			return
 		case <-k.s.Done():
 			return
-		case <-k.g.poke:
+		case <-k.g.wake:
 		}
 	}
 }
 
 func (k *keeper) eid() string { return strings.TrimPrefix(k.name, memberPrefix) }
 
-func (k *keeper) path() string { return k.g.cfg.child(k.name) }
+func (k *keeper) path() string { return k.g.cfg.childPath(k.name) }
 
 // reconcile creates, updates or deletes the member znode until it matches the requested state.
 func (k *keeper) reconcile() error {
@@ -113,24 +113,24 @@ func (k *keeper) reconcile() error {
 			return zkclient.ErrSessionExpired
 		}
 		// Read the requested state after the wait, because it may have changed meanwhile.
-		data, who, joined := k.g.wanted()
+		data, who, joined := k.g.desiredState()
 		if !joined && k.name == "" && !(k.unsure && k.g.mayBePresent()) {
 			return nil
 		}
-		if err := k.verify(who); err != nil {
+		if err := k.verifyZnode(who); err != nil {
 			return err
 		}
 		switch {
 		case !joined && k.name == "":
 			return nil
 		case !joined:
-			err = k.remove()
+			err = k.deleteZnode()
 		case k.name == "":
-			err = k.create(data)
+			err = k.createZnode(data)
 		case !bytes.Equal(k.data, data):
-			err = k.write(data)
+			err = k.writeZnode(data)
 		default:
-			return k.tidy()
+			return k.deleteLeftovers()
 		}
 		if err != nil {
 			return err
@@ -146,9 +146,9 @@ func (g *Group) mayBePresent() bool {
 
 // verifyZnode refreshes the keeper's record of its znode after an unknown outcome, or when the view
 // disagrees with that record.
-func (k *keeper) verify(who MemberData) error {
+func (k *keeper) verifyZnode(who MemberData) error {
 	if k.unsure {
-		return k.find(who)
+		return k.findZnodes(who)
 	}
 	if k.name == "" {
 		return nil
@@ -160,22 +160,22 @@ func (k *keeper) verify(who MemberData) error {
 	for _, m := range slices.Concat(view.Members, view.Strangers) {
 		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == who.Node && m.Data.Incarnation == who.Incarnation {
 			k.unsure = true // a create that seemed lost was executed late
-			return k.find(who)
+			return k.findZnodes(who)
 		}
 		if m.Eid == k.eid() && m.Session == k.s.ID() && m.Version <= k.version {
 			return nil
 		}
 	}
-	return k.reread()
+	return k.reloadZnode()
 }
 
 // reloadZnode reads the member znode again.
-func (k *keeper) reread() error {
+func (k *keeper) reloadZnode() error {
 	data, stat, err := k.s.Get(k.g.ctx, k.path())
 	if errors.Is(err, zkclient.ErrNoNode) || (err == nil && stat.EphemeralOwner != k.s.ID()) {
 		k.g.log.Warn("member node was deleted by somebody, creating it again", "node", k.path())
 		k.name = ""
-		pause(k.g.ctx, strifePause)
+		pause(k.g.ctx, conflictDelay)
 		return nil
 	}
 	if err != nil {
@@ -183,14 +183,14 @@ func (k *keeper) reread() error {
 	}
 	if stat.Version != k.version && !bytes.Equal(data, k.data) {
 		k.g.log.Warn("member node was overwritten by somebody, writing it again", "node", k.path())
-		pause(k.g.ctx, strifePause)
+		pause(k.g.ctx, conflictDelay)
 	}
 	k.data, k.version = data, stat.Version
 	return nil
 }
 
 // findZnodes searches the tree for this session's member znode and for znodes of earlier sessions.
-func (k *keeper) find(who MemberData) error {
+func (k *keeper) findZnodes(who MemberData) error {
 	names, _, err := k.s.Children(k.g.ctx, k.g.cfg.Path)
 	if errors.Is(err, zkclient.ErrNoNode) {
 		k.name, k.unsure = "", false
@@ -221,7 +221,7 @@ func (k *keeper) find(who MemberData) error {
 		}
 	}
 	for _, name := range extra {
-		if err := k.s.Delete(k.g.ctx, k.g.cfg.child(name), zkclient.AnyVersion); err != nil && !errors.Is(err, zkclient.ErrNoNode) {
+		if err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(name), zkclient.AnyVersion); err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 			return err
 		}
 	}
@@ -245,7 +245,7 @@ func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	ready := make(chan struct{})
 	for i, n := range names {
 		go func() {
-			data, stat, err := k.s.Get(k.g.ctx, k.g.cfg.child(n))
+			data, stat, err := k.s.Get(k.g.ctx, k.g.cfg.childPath(n))
 			nodes[i] = nodeRead{n, data, stat, err}
 			ready <- struct{}{}
 		}()
@@ -266,12 +266,12 @@ func (k *keeper) readAll(names []string) ([]nodeRead, error) {
 	return kept, nil
 }
 
-func (k *keeper) create(data []byte) error {
-	if !k.g.claim() {
+func (k *keeper) createZnode(data []byte) error {
+	if !k.g.beginCreate() {
 		return nil // Leave was called in the meantime
 	}
 	k.unsure = true
-	path, err := k.s.Create(k.g.ctx, k.g.cfg.child(memberPrefix), data, zkclient.Ephemeral|zkclient.Sequential)
+	path, err := k.s.Create(k.g.ctx, k.g.cfg.childPath(memberPrefix), data, zkclient.Ephemeral|zkclient.Sequential)
 	if errors.Is(err, zkclient.ErrNoNode) {
 		k.unsure = false
 		return k.s.CreateAll(k.g.ctx, k.g.cfg.Path)
@@ -283,13 +283,13 @@ func (k *keeper) create(data []byte) error {
 	k.created = true
 	k.name, k.data, k.version, k.unsure = path[strings.LastIndexByte(path, '/')+1:], data, 0, false
 	k.g.log.Debug("joined the group", "znode", path)
-	k.warnWorld()
+	k.warnIfWorldWritable()
 	return nil
 }
 
 // warnIfWorldWritable logs one warning if a password is set but the group path is writable without
 // it.
-func (k *keeper) warnWorld() {
+func (k *keeper) warnIfWorldWritable() {
 	if k.warned || !k.g.cfg.Client.HasPassword() {
 		return
 	}
@@ -299,11 +299,11 @@ func (k *keeper) warnWorld() {
 	}
 }
 
-func (k *keeper) write(data []byte) error {
+func (k *keeper) writeZnode(data []byte) error {
 	stat, err := k.s.Set(k.g.ctx, k.path(), data, k.version)
 	switch {
 	case errors.Is(err, zkclient.ErrNoNode) || errors.Is(err, zkclient.ErrVersion):
-		return k.reread()
+		return k.reloadZnode()
 	case errors.Is(err, zkclient.ErrDisconnected):
 		// The retry uses the same version, so a conflict shows that this write succeeded.
 		return err
@@ -314,7 +314,7 @@ func (k *keeper) write(data []byte) error {
 	return nil
 }
 
-func (k *keeper) remove() error {
+func (k *keeper) deleteZnode() error {
 	err := k.s.Delete(k.g.ctx, k.path(), zkclient.AnyVersion)
 	if err != nil && !errors.Is(err, zkclient.ErrNoNode) {
 		return err
@@ -327,10 +327,10 @@ func (k *keeper) remove() error {
 // deleteLeftovers deletes stale znodes of the same data directory. They come from this process's
 // earlier sessions, or existed when it first joined. The version check protects a znode that
 // another process still updates.
-func (k *keeper) tidy() error {
+func (k *keeper) deleteLeftovers() error {
 	for len(k.leftovers) > 0 {
 		l := k.leftovers[0]
-		err := k.s.Delete(k.g.ctx, k.g.cfg.child(l.name), l.version)
+		err := k.s.Delete(k.g.ctx, k.g.cfg.childPath(l.name), l.version)
 		if err != nil && !errors.Is(err, zkclient.ErrNoNode) && !errors.Is(err, zkclient.ErrVersion) {
 			return fmt.Errorf("remove leftover of an earlier session: %w", err)
 		}
