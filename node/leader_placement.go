@@ -38,7 +38,7 @@ func (l *leadership) runMove() {
 		if !l.serving() || !snap.Connected || snap.Reads == asked {
 			continue // when ZooKeeper gets another leader, all its clients are disconnected
 		}
-		switch fourletter.ModeOf(l.ctx, own) {
+		switch fourletter.QueryMode(l.ctx, own) {
 		case fourletter.ModeLeader:
 			if to := l.elsewhere(snap); !wanted && (to == "" || !l.moveTo(to)) {
 				continue

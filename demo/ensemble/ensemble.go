@@ -141,7 +141,7 @@ func (e *Ensemble) Leader(ctx context.Context) (*Server, error) {
 		if s.Process.Status().State == supervisor.StatePaused {
 			continue // a query to a paused server would time out
 		}
-		if m := fourletter.ModeOf(ctx, s.Address); m == fourletter.ModeLeader || m == fourletter.ModeStandalone {
+		if m := fourletter.QueryMode(ctx, s.Address); m == fourletter.ModeLeader || m == fourletter.ModeStandalone {
 			return s, nil
 		}
 	}
@@ -234,9 +234,9 @@ func (e *Ensemble) runProbe(s *Server) {
 		st := s.Process.Status()
 		switch st.State {
 		case supervisor.StateStarting:
-			mode, every = fourletter.ModeOf(e.ctx, s.Address), probeStarting
+			mode, every = fourletter.QueryMode(e.ctx, s.Address), probeStarting
 		case supervisor.StateRunning:
-			mode, every = fourletter.ModeOf(e.ctx, s.Address), probeRunning
+			mode, every = fourletter.QueryMode(e.ctx, s.Address), probeRunning
 		}
 		if mode.Serves() {
 			s.Process.Ready() // must happen before the mode is published

@@ -127,7 +127,7 @@ func repeat(ctx context.Context, do func() error) error {
 func TestLostQuorum(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
-	pace, ok := fourletter.PaceOf(t.Context(), e.Addresses())
+	pace, ok := fourletter.QueryTiming(t.Context(), e.Addresses())
 	require.True(t, ok)
 	require.Positive(t, pace.SyncLimit)
 	require.Empty(t, pace.Advice())

@@ -49,7 +49,7 @@ var errSilent = errors.New("it does not answer srvr: allow it with 4lw.commands.
 // srvr, which servers answer by default.
 func AskServer(ctx context.Context, address string, timeout time.Duration) (Server, error) {
 	begun := time.Now()
-	answer, err := fourletter.Ask(ctx, address, "srvr", timeout)
+	answer, err := fourletter.Send(ctx, address, "srvr", timeout)
 	if err != nil {
 		return Server{}, fmt.Errorf("ask ZooKeeper server %s: %w", address, err)
 	}

@@ -33,7 +33,7 @@ const (
 
 // Send sends a four-letter command to a server and returns up to 64 KiB of the reply. The timeout
 // covers the whole exchange.
-func Ask(ctx context.Context, address, word string, timeout time.Duration) (string, error) {
+func Send(ctx context.Context, address, word string, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
@@ -51,8 +51,8 @@ func Ask(ctx context.Context, address, word string, timeout time.Duration) (stri
 }
 
 // QueryMode returns the mode of a server, or [ModeUnknown] if the server does not answer.
-func ModeOf(ctx context.Context, address string) Mode {
-	answer, err := Ask(ctx, address, "srvr", probeTimeout)
+func QueryMode(ctx context.Context, address string) Mode {
+	answer, err := Send(ctx, address, "srvr", probeTimeout)
 	if err != nil {
 		return ModeUnknown
 	}

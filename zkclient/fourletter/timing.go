@@ -14,7 +14,7 @@ import (
 // Timing holds the ensemble settings that determine how quickly ZooKeeper detects a partitioned or
 // frozen server. If that server is ZooKeeper's leader, no write succeeds until the others detect
 // the failure.
-type Pace struct {
+type Timing struct {
 	Tick      time.Duration // tickTime in zoo.cfg
 	SyncLimit int           // syncLimit in ticks; 0 if unknown
 }
@@ -22,28 +22,28 @@ type Pace struct {
 const (
 	syncLimitUsual = 5               // syncLimit in ZooKeeper's and Debian's sample configurations
 	noticeMax      = 3 * time.Second // longest detection time that produces no advice
-	paceTimeout    = 500 * time.Millisecond
+	timingTimeout  = 500 * time.Millisecond
 )
 
 // QueryTiming returns the timing of an ensemble. It returns false for a standalone server, or if no
 // server answers. If the "conf" command is disabled, it derives the tick from the minimum session
 // timeout, which is two ticks by default.
-func PaceOf(ctx context.Context, servers []string) (Pace, bool) {
+func QueryTiming(ctx context.Context, servers []string) (Timing, bool) {
 	for _, address := range servers {
-		if mode := ModeOf(ctx, address); mode != ModeLeader && mode != ModeFollower {
+		if mode := QueryMode(ctx, address); mode != ModeLeader && mode != ModeFollower {
 			continue
 		}
-		if conf, err := Ask(ctx, address, "conf", paceTimeout); err == nil {
+		if conf, err := Send(ctx, address, "conf", timingTimeout); err == nil {
 			if p := parseConf(conf); p.Tick > 0 {
 				return p, true
 			}
 		}
 		return probeMinSessionTimeout(ctx, address)
 	}
-	return Pace{}, false
+	return Timing{}, false
 }
 
-func parseConf(conf string) (p Pace) {
+func parseConf(conf string) (p Timing) {
 	for line := range strings.Lines(conf) {
 		key, value, _ := strings.Cut(strings.TrimSpace(line), "=")
 		n, err := strconv.Atoi(value)
@@ -58,30 +58,30 @@ func parseConf(conf string) (p Pace) {
 	return p
 }
 
-func probeMinSessionTimeout(ctx context.Context, address string) (Pace, bool) {
-	ctx, cancel := context.WithTimeout(ctx, paceTimeout)
+func probeMinSessionTimeout(ctx context.Context, address string) (Timing, bool) {
+	ctx, cancel := context.WithTimeout(ctx, timingTimeout)
 	defer cancel()
 	c, err := zkclient.Connect(zkclient.Config{Servers: []string{address}, SessionTimeout: 100 * time.Millisecond})
 	if err != nil {
-		return Pace{}, false
+		return Timing{}, false
 	}
 	defer c.Close()
 	if _, err := c.Session(ctx); err != nil {
-		return Pace{}, false
+		return Timing{}, false
 	}
 	t := c.State().SessionTimeout
-	return Pace{Tick: t / 2}, t > 0
+	return Timing{Tick: t / 2}, t > 0
 }
 
 // RecommendedConfig returns zoo.cfg lines with which ZooKeeper detects a partitioned server within
 // 3 s.
-func Advised() []string {
+func RecommendedConfig() []string {
 	return []string{"tickTime=200", "syncLimit=10", "initLimit=100", "connectToLearnerMasterLimit=5", "maxSessionTimeout=40000"}
 }
 
 // Advice returns a sentence that explains why this timing delays failover and which settings to
 // change. It returns "" if the timing is fast enough.
-func (p Pace) Advice() string {
+func (p Timing) Advice() string {
 	limit := cmp.Or(p.SyncLimit, syncLimitUsual)
 	notices := time.Duration(limit) * p.Tick
 	if notices <= noticeMax {
@@ -89,5 +89,5 @@ func (p Pace) Advice() string {
 	}
 	return fmt.Sprintf("ZooKeeper takes %s and more to notice that its leader is cut off (tickTime=%d, syncLimit=%d), and nobody takes over "+
 		"from a node that is cut off with it until then: set %s on its servers",
-		notices, p.Tick.Milliseconds(), limit, strings.Join(Advised(), ", "))
+		notices, p.Tick.Milliseconds(), limit, strings.Join(RecommendedConfig(), ", "))
 }

@@ -142,11 +142,11 @@ type ClusterData struct {
 	Ballot    string                  `json:"ballot,omitempty"` // random ID chosen by the member that started Epoch
 	// Outgoing is the previous membership during joint consensus, and nil otherwise. While it is
 	// set, an election needs a quorum of both memberships.
-	Old *Configuration `json:"old,omitempty"`
+	Outgoing *Configuration `json:"old,omitempty"`
 	// MembershipVersion increases with each membership change that an operator requests.
-	Changed uint64 `json:"changed,omitempty"`
+	MembershipVersion uint64 `json:"changed,omitempty"`
 	// Target lists the requested members. The change starts when the new members have caught up.
-	Wanted []string `json:"wanted,omitempty"`
+	Target []string `json:"wanted,omitempty"`
 	// Restored is true if a member recreated this znode after ZooKeeper lost it.
 	Restored bool `json:"restored,omitempty"`
 	// Forced is the most recent forced recovery.
@@ -169,9 +169,9 @@ type Configuration struct {
 
 // Clone returns a deep copy of c.
 func (c ClusterData) Clone() ClusterData {
-	c.Members, c.Wanted = maps.Clone(c.Members), slices.Clone(c.Wanted)
-	if c.Old != nil {
-		c.Old = &Configuration{Replicas: c.Old.Replicas, Members: maps.Clone(c.Old.Members)}
+	c.Members, c.Target = maps.Clone(c.Members), slices.Clone(c.Target)
+	if c.Outgoing != nil {
+		c.Outgoing = &Configuration{Replicas: c.Outgoing.Replicas, Members: maps.Clone(c.Outgoing.Members)}
 	}
 	return c
 }
@@ -180,7 +180,7 @@ func (c ClusterData) Clone() ClusterData {
 func (c ClusterData) Equal(o ClusterData) bool {
 	return c.ClusterID == o.ClusterID && c.Replicas == o.Replicas && c.Epoch == o.Epoch &&
 		c.Phase == o.Phase && c.Leader == o.Leader && c.Prefer == o.Prefer && c.Ballot == o.Ballot && c.Restored == o.Restored &&
-		c.Forced == o.Forced && c.Changed == o.Changed && slices.Equal(c.Wanted, o.Wanted) && maps.Equal(c.Members, o.Members) && c.Old.equal(o.Old)
+		c.Forced == o.Forced && c.MembershipVersion == o.MembershipVersion && slices.Equal(c.Target, o.Target) && maps.Equal(c.Members, o.Members) && c.Outgoing.equal(o.Outgoing)
 }
 
 func (c *Configuration) equal(o *Configuration) bool {

@@ -157,7 +157,7 @@ func (k *keeper) verifyZnode(who MemberData) error {
 	if !view.Connected {
 		return nil // the keeper runs again when the view is complete
 	}
-	for _, m := range slices.Concat(view.Members, view.Strangers) {
+	for _, m := range slices.Concat(view.Members, view.OtherMembers) {
 		if m.Session == k.s.ID() && m.Eid != k.eid() && m.Data.Node == who.Node && m.Data.Incarnation == who.Incarnation {
 			k.unsure = true // a create that seemed lost was executed late
 			return k.findZnodes(who)

@@ -27,7 +27,7 @@ type Snapshot struct {
 	ClusterVersion int32
 	// Members lists the members in join order. OtherMembers lists the members with a different
 	// group ID.
-	Members, Strangers []Member
+	Members, OtherMembers []Member
 	// Self is the election ID of this process's member znode. It is empty for an observer, before
 	// Join, and until the znode appears in the view.
 	Self string
@@ -47,7 +47,7 @@ func (s Snapshot) Member(eid string) (Member, bool) {
 }
 
 func (s Snapshot) clone() Snapshot {
-	s.Members, s.Strangers = slices.Clone(s.Members), slices.Clone(s.Strangers)
+	s.Members, s.OtherMembers = slices.Clone(s.Members), slices.Clone(s.OtherMembers)
 	if s.Cluster != nil {
 		c := s.Cluster.Clone()
 		s.Cluster = &c
@@ -63,5 +63,5 @@ func (s Snapshot) equal(o Snapshot) bool {
 	if (s.Err == nil) != (o.Err == nil) || (s.Err != nil && s.Err.Error() != o.Err.Error()) {
 		return false
 	}
-	return slices.Equal(s.Members, o.Members) && slices.Equal(s.Strangers, o.Strangers)
+	return slices.Equal(s.Members, o.Members) && slices.Equal(s.OtherMembers, o.OtherMembers)
 }

@@ -119,12 +119,12 @@ func (t *tracker) publishView() {
 		case t.o.cfg.GroupID == "" || v.member.Data.ID == t.o.cfg.GroupID:
 			s.Members = append(s.Members, *v.member)
 		default:
-			s.Strangers = append(s.Strangers, *v.member)
+			s.OtherMembers = append(s.OtherMembers, *v.member)
 		}
 	}
 	bySequence := func(a, b Member) int { return cmp.Compare(a.Sequence, b.Sequence) }
 	slices.SortFunc(s.Members, bySequence)
-	slices.SortFunc(s.Strangers, bySequence)
+	slices.SortFunc(s.OtherMembers, bySequence)
 	t.o.publishSnapshot(s.clone())
 }
 

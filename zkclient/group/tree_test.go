@@ -236,7 +236,7 @@ func testOtherGroupID(t *testing.T, addr string) {
 	t.Cleanup(func() { other.Close() })
 	a.Join(data("a", 1))
 	other.Join(data("b", 1))
-	s := e.until(a, "stranger", func(s group.Snapshot) bool { return len(s.Strangers) == 1 && len(s.Members) == 1 })
+	s := e.until(a, "stranger", func(s group.Snapshot) bool { return len(s.OtherMembers) == 1 && len(s.Members) == 1 })
 	require.Equal(t, "a", s.Members[0].Data.Node)
-	require.Equal(t, "misnamed", s.Strangers[0].Data.ID)
+	require.Equal(t, "misnamed", s.OtherMembers[0].Data.ID)
 }

@@ -28,7 +28,7 @@ func shape(text string) string {
 // those with many keys the ones that the embedded server has.
 func scriptWords(x *transcript) {
 	ask := func(word string) string {
-		answer, err := fourletter.Ask(x.t.Context(), x.addr, word, patience)
+		answer, err := fourletter.Send(x.t.Context(), x.addr, word, patience)
 		require.NoError(x.t, err, word)
 		return answer
 	}

@@ -138,11 +138,11 @@ func progressOf(snap group.Snapshot, wanted []string) (waits string, err error) 
 	}
 	members := slices.Sorted(maps.Keys(c.Members))
 	switch done := slices.Equal(members, wanted); {
-	case done && c.Old == nil && there[c.Leader].Address == "":
+	case done && c.Outgoing == nil && there[c.Leader].Address == "":
 		return "for a leader", nil
-	case done && c.Old == nil:
+	case done && c.Outgoing == nil:
 		return "", nil
-	case !done && !slices.Equal(c.Wanted, wanted):
+	case !done && !slices.Equal(c.Target, wanted):
 		return "", fmt.Errorf("the change was called off, or ZooKeeper has lost it: the members are %s; repeat the command if it is still wanted", strings.Join(members, ", "))
 	}
 	var all []string

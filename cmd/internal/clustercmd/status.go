@@ -55,7 +55,7 @@ func StatusCommand() *cobra.Command {
 				return err
 			}
 			s := judge(d)
-			if pace, ok := fourletter.PaceOf(cmd.Context(), at.PlaintextServers()); ok {
+			if pace, ok := fourletter.QueryTiming(cmd.Context(), at.PlaintextServers()); ok {
 				s.Advice = pace.Advice()
 			}
 			if asJSON {
@@ -218,11 +218,11 @@ func (s clusterStatus) print(w io.Writer) error {
 // change says who the members are to be while that is not done; else "".
 func (s clusterStatus) change() string {
 	c := s.Cluster
-	if c == nil || len(c.Wanted) == 0 {
+	if c == nil || len(c.Target) == 0 {
 		return ""
 	}
-	text := "the members are to be " + strings.Join(c.Wanted, ", ")
-	for _, id := range c.Wanted {
+	text := "the members are to be " + strings.Join(c.Target, ", ")
+	for _, id := range c.Target {
 		if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.Node == id }) {
 			text += "; " + id + " has to be started"
 		}

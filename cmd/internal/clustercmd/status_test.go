@@ -28,6 +28,6 @@ func TestStatusOfAChange(t *testing.T) {
 	s := judge(cli.Cluster{Snapshot: group.Snapshot{Cluster: c}, Nodes: []cli.Node{n1, n1}})
 	require.Len(t, s.Nodes, 1)
 	require.Empty(t, s.change())
-	c.Wanted = []string{"n1", "n2"}
+	c.Target = []string{"n1", "n2"}
 	require.Equal(t, "the members are to be n1, n2; n2 has to be started", s.change())
 }

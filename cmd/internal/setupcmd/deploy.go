@@ -75,7 +75,7 @@ func DeployCommand() *cobra.Command {
 	for _, k := range deployKinds {
 		var at cli.Target
 		sub := &cobra.Command{Use: k.name, Short: k.short, Args: cobra.NoArgs, RunE: func(cmd *cobra.Command, _ []string) error {
-			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.Advised()}
+			d := deployment{Version: cli.Version(), Tag: cli.ImageTag(), Pace: fourletter.RecommendedConfig()}
 			if err := d.find(cmd, at); err != nil && k.needs {
 				return err
 			} else if err != nil && k.name == "alerts" {
