@@ -1,11 +1,14 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
+	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/repl/quorum"
 	"baton/store/record"
@@ -57,6 +60,37 @@ func (n *Node) replicas() int {
 		return int(size)
 	}
 	return n.cfg.Replicas
+}
+
+// checkClusterSize reports a member whose --replicas exceeds the cluster size, in the log and in
+// the status. Non-members are refused by the election rules, which name the same command.
+func (r *role) checkClusterSize() {
+	if !r.View.Connected {
+		return
+	}
+	current := r.View.Cluster.Roster()
+	if !r.View.Exists {
+		current = r.Self.History
+	}
+	_, isMember := current.Members[r.Self.Node]
+	if !isMember || r.last.Kind == election.Refuse || r.Self.Replicas <= max(current.Replicas, len(current.Wanted)) {
+		r.sizeMismatch = nil
+		return
+	}
+	var newNodes []string
+	for _, m := range r.snap.Members {
+		if _, is := current.Members[m.Data.Node]; !is && m.Data.Replicas == r.Self.Replicas {
+			newNodes = append(newNodes, m.Data.Node)
+		}
+	}
+	slices.Sort(newNodes)
+	advice := fmt.Sprintf("%s was started with --replicas %d, but the cluster size is %d; to keep that size, restart it with --replicas %[3]d; "+
+		"to add members, start the new nodes and run: baton member add %s",
+		r.Self.Node, r.Self.Replicas, current.Replicas, cmp.Or(strings.Join(slices.Compact(newNodes), " "), "NODE..."))
+	if r.sizeMismatch == nil || r.sizeMismatch.Advice != advice {
+		r.n.cfg.Logger.Warn("--replicas does not change the cluster size", "advice", advice)
+	}
+	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Changed == 0}
 }
 
 // History implements election.Disk. Known to be committed or not, the newest record tells

@@ -37,6 +37,8 @@ type role struct {
 	tail      tail
 	progress  progressCheck
 	joined    bool
+
+	sizeMismatch *adminapi.SizeMismatch
 }
 
 // runRole is the role loop. It returns when ctx ends, after it has given up
@@ -103,6 +105,7 @@ func (r *role) turn() time.Duration {
 	r.adoptCluster()
 	wake, idle := r.Turn()
 	r.n.size.Store(int32(r.Replicas()))
+	r.checkClusterSize()
 	if !idle {
 		r.n.cfg.Logger.Error("the role loop does not come to rest, trying again", "step", r.last.Kind.String(), "reason", r.last.Reason)
 	}
@@ -113,7 +116,7 @@ func (r *role) turn() time.Duration {
 // note reports what changed since the last decision.
 func (r *role) note(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
-		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing and has room for it; "+
+		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing, has room for it and has the same --replicas; "+
 			"otherwise start it under another --zk-path and move its messages with baton migrate", r.Self.Node, r.n.cfg.ZKPath)
 	}
 	if d.Suspect != 0 && d.Suspect != r.last.Suspect {

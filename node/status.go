@@ -21,11 +21,12 @@ type roleStatus struct {
 	epoch, sealed       uint64
 	eid                 string
 	registered          []string
+	sizeMismatch        *adminapi.SizeMismatch
 }
 
 // status describes the role after a decision.
 func (r *role) status(d election.Decision) roleStatus {
-	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self,
+	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self, sizeMismatch: r.sizeMismatch,
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
 	switch s.role {
 	case adminapi.RoleLeader:
@@ -89,7 +90,7 @@ func (n *Node) Status() adminapi.Status {
 		Quorum:    adminapi.Quorum{Replicas: n.replicas(), Size: quorum.Size(n.replicas())},
 		ZooKeeper: n.zookeeper(rs), Security: n.certs.describe(),
 	}
-	s.Users, s.Storage = n.users.describe(), n.logs.describe()
+	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
 	s.Process, s.Alarms = n.sampler.latestSample()
 	n.positions(&s)
 	n.counters(&s, v.totals, l)

@@ -28,8 +28,8 @@ const restoringFile = "RESTORING"
 const lostAndFound = "lost+found"
 
 // Restore makes cfg.Dir, which must not be there or be empty, the data directory of a node
-// that begins a new cluster with what a backup holds. The cluster has one replica and
-// grows when the node is started for more. Nodes of the old cluster are strangers to it.
+// that begins a new cluster with what a backup holds. The cluster has one replica until
+// members are added. Nodes of the old cluster are strangers to it.
 // A backup that is not whole leaves the directory empty; Open refuses one in
 // which Restore was interrupted. Errors: those of snapshot.ReadBackup, of Open, of ctx.
 func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Meta, error) {

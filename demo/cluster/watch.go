@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,10 +37,24 @@ func (c *Cluster) runStatus(m *member) {
 			every = startEvery
 			c.ask(c.ctx, m)
 		case supervisor.StateRunning:
-			c.ask(c.ctx, m)
+			c.addMissingMembers(m, c.ask(c.ctx, m).Status)
 		}
 		sleep.For(c.ctx, every)
 	}
+}
+
+// addMissingMembers asks a leader to add the launched nodes that are not members. That is
+// needed if the data directory holds a restored backup or a smaller cluster.
+func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
+	if s.State != adminapi.StateServing || s.SizeMismatch == nil || !s.SizeMismatch.Degraded {
+		return
+	}
+	missing := slices.DeleteFunc(c.NodeNames(), func(id string) bool {
+		return id == s.Node || slices.ContainsFunc(s.Followers, func(f adminapi.Follower) bool { return f.Node == id })
+	})
+	ctx, cancel := context.WithTimeout(c.ctx, statusTimeout)
+	defer cancel()
+	_, _ = leader.api.ChangeMembers(ctx, missing, nil) // the next status poll retries
 }
 
 // ask asks a node for its status now.

@@ -24,7 +24,7 @@ func TestReplacesMembers(t *testing.T) {
 	replace(c, followers[0])
 	c.StartNodes(followers[0])
 	c.Until("who was replaced is refused", func() string {
-		if s := c.Status(followers[0]); !contains(s.Reason, "baton replace") {
+		if s := c.Status(followers[0]); !contains(s.Reason, "baton member replace") {
 			return s.Role + " " + s.Reason
 		}
 		return ""

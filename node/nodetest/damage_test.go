@@ -152,7 +152,7 @@ func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 	cfg := c.NodeConfig(id)
 
 	cfg.Replicas = 1
-	c.StartAs(id, cfg) // as on the first node of a cluster that has grown
+	c.StartAs(id, cfg) // as on the first node of a cluster to which members were added
 	c.Stop(id)
 	c.StartNodes(id)
 	c.AwaitEvent(id, adminapi.KindDamaged, nil)

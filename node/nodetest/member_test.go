@@ -126,7 +126,7 @@ func TestThoseWhoDoNotBelongAreRefused(t *testing.T) {
 	t.Run("a stranger", func(t *testing.T) {
 		id := c.Add()
 		c.StartNodes(id)
-		require.Equal(t, "n4 is a stranger: the cluster has its 3 members (n1, n2, n3); let it in with baton grow n4, or baton replace MEMBER --with n4", refused(id).Reason)
+		require.Equal(t, "n4 is a stranger: the cluster has its 3 members (n1, n2, n3); let it in with baton member add n4, or baton member replace MEMBER --with n4", refused(id).Reason)
 		healthyWithout(id)
 	})
 	t.Run("a member with another number of replicas", func(t *testing.T) {

@@ -210,6 +210,13 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 			c.StartNodes("n2", "n3")
 			await(c)
 			startRestored(t, c)
+			c.Until("the backup is served", func() string {
+				if c.Queue(c.Leader(), "orders").Depth != 1 {
+					return "the queue is empty"
+				}
+				return ""
+			})
+			c.ChangeMembers([]string{"n2", "n3"}, nil)
 			require.EqualValues(t, 1, c.Queue(c.Healthy(), "orders").Depth)
 			c.StopAll()
 			c.StartNodes(c.IDs()...)

@@ -19,7 +19,7 @@ var ErrNotNow = errors.New("election: the members cannot be changed at this mome
 // is written down: from then on whoever leads sees to it. To repeat it changes nothing.
 func (l *Loop) Change(join, leave []string, then func(wanted []string, err error)) {
 	c := l.View.Cluster.clone()
-	if !l.View.Connected || !l.Self.leads(c) || !l.Self.Ready || c.Old.Replicas > 0 {
+	if !l.View.Connected || !l.Self.leads(c) || !l.Self.Ready || c.changes() {
 		then(nil, ErrNotNow)
 		return
 	}
@@ -75,7 +75,7 @@ func (c Cluster) after(join, leave []string) ([]string, error) {
 func (c Cluster) wants(node string) bool { return slices.Contains(c.Wanted, node) }
 
 // changes says that the cluster is between the members that it had and those that are wanted.
-func (c Cluster) changes() bool { return c.Changed > 0 && c.Old.Replicas > 0 }
+func (c Cluster) changes() bool { return c.Old.Replicas > 0 }
 
 // nextChanged numbers a roster that is written in the epoch of c. The epoch is its upper
 // part, so that it is also above those of earlier leaders which ZooKeeper has forgotten.

@@ -75,18 +75,6 @@
 // Should ZooKeeper forget a change, every quorum of the old members has one whose log
 // knows of it. That one is no candidate among them: it writes the later roster back.
 //
-// # Started for more replicas
-//
-// A cluster whose members were never changed so, as one that is restored from a backup,
-// also grows with the beginning of an epoch. Whoever begins it holds a disk
-// that counts, and sees enough nodes that were started for the new number: a
-// quorum of that, with one of the old number among them. So neither new disks by
-// themselves nor one node with a wrong number change anything. From then on an
-// election needs a quorum of both configurations, for what is committed is on one
-// of the old; a leader ends that when it has committed in its own epoch, which a
-// quorum of the new holds then. Until that is in the log too, epochs begin there
-// with the old configuration: should ZooKeeper forget, both count again.
-//
 // # ZooKeeper goes back
 //
 // An older copy of ZooKeeper may show an election as open that was decided, with

@@ -140,20 +140,16 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 	inc, known := c.Members[s.Node]
 	_, leaves := c.Old.Members[s.Node]
 	switch {
-	case s.Leading != 0 && max(s.Changed, c.Changed) > 0:
+	case s.Leading != 0 && (max(s.Changed, c.Changed) > 0 || s.Size > c.Replicas):
 		return Step{}, true
 	case s.Outdates(c):
 		return e.remind(v, s), false
-	case !known && (c.wants(s.Node) || leaves && c.changes()):
+	case !known && (c.wants(s.Node) || leaves):
 		return Step{}, true
-	case c.Changed > 0: // the cluster knows its size better than whoever starts a node
-	case s.Replicas < c.Replicas:
+	case c.Changed == 0 && s.Replicas < c.Replicas:
+		// If ZooKeeper were wiped, this node would form a smaller cluster of its own.
 		return refuse("%s is configured for %d replicas, the cluster for %d: start it with --replicas %d",
 			s.Node, s.Replicas, c.Replicas, c.Replicas), false
-	case s.Replicas > c.Replicas && s.Leading != 0:
-		return Step{}, true // the cluster grew, and ZooKeeper went back to before that
-	case s.Replicas > c.Replicas:
-		return e.grow(v, s), false
 	}
 	if known && (inc == s.Incarnation || c.Epoch != 0) {
 		return Step{}, true
@@ -165,8 +161,11 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 			}
 		}
 	} else if len(c.Members) >= c.Replicas {
-		return refuse("%s is a stranger: the cluster has its %d members (%s); let it in with baton grow %[1]s, or baton replace MEMBER --with %[1]s",
+		return refuse("%s is a stranger: the cluster has its %d members (%s); let it in with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
 			s.Node, c.Replicas, names(c.Members)), false
+	} else if s.Replicas > c.Replicas {
+		return refuse("%s was started with --replicas %d, but the cluster size is %d; restart it with --replicas %[3]d, "+
+			"or start the missing members and run: baton member add %[1]s", s.Node, s.Replicas, c.Replicas), false
 	}
 	w := c.clone()
 	w.Members[s.Node] = s.Incarnation
@@ -186,10 +185,6 @@ func (e *Elector) leading(v View, s Self) Step {
 	switch {
 	case mine && c.changes():
 		return e.endChange(c, s)
-	case mine && c.Old.Replicas > 0 && s.Ready:
-		w := c.clone()
-		w.Old = Configuration{}
-		return Step{Kind: Register, Cluster: w, Reason: fmt.Sprintf("a quorum of %d replicas holds what %d held", c.Replicas, c.Old.Replicas)}
 	case mine && len(c.Wanted) > 0 && s.Ready:
 		return beginChange(c, s)
 	case mine:
@@ -220,7 +215,7 @@ func formLeading(v View, s Self) Step {
 // started for: the members were changed, or it was about to join and so has no say in the size.
 func (s Self) bound() bool {
 	h := s.History
-	return h.Changed > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
+	return h.Changed > 0 || h.Old.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
 }
 
 // form: there is no cluster node. It was never there, or ZooKeeper was wiped.
@@ -276,11 +271,12 @@ func (e *Elector) form(v View, s Self) Step {
 	}
 	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.History.Members), Epoch: sealed, Phase: PhaseElected,
 		Restored: sealed > 0 || top > 0}
-	if s.bound() {
-		return Step{Kind: Form, Cluster: c.With(s.History), Reason: s.Node + " forms the cluster"}
+	oversized := 0 < s.History.Replicas && s.History.Replicas < s.Replicas
+	if id := legacyJoiner(order, s); oversized && !s.bound() && id != "" {
+		return wait("for %s to form the cluster", id)
 	}
-	if 0 < s.History.Replicas && s.History.Replicas < s.Replicas {
-		c.Old = Configuration{Replicas: s.History.Replicas, Members: s.History.Members} // a quorum of the new nodes alone would hold nothing
+	if s.bound() || oversized {
+		return Step{Kind: Form, Cluster: c.With(s.History), Reason: s.Node + " forms the cluster"}
 	}
 	if s.Replicas < s.History.Replicas {
 		c.Epoch += aloneLeap

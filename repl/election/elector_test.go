@@ -223,31 +223,15 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// TestGrowing: one replica holds the data, two empty ones join it. The two are
-// a quorum of three, and must not elect without the one.
-func TestGrowing(t *testing.T) {
+// Two new members are a quorum of three, but must not elect without the outgoing member.
+func TestJointElectionNeedsBothQuorums(t *testing.T) {
 	old := election.Configuration{Replicas: 1, Members: map[string]string{"n1": "i1"}}
-	v := election.View{Connected: true, Members: []election.Member{
-		{Node: "n1", Incarnation: "i1", Sequence: 1, LastEpoch: 5, Position: -1, Sealed: 5},
-		{Node: "n2", Incarnation: "i2", Sequence: 2, Position: -1},
-		{Node: "n3", Incarnation: "i3", Sequence: 3, Position: -1}}}
-	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n1", Incarnation: "i1", ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5, History: election.Roster{Replicas: old.Replicas, Members: old.Members}})
-	require.Equal(t, election.Form, d.Kind)
-	require.Equal(t, old, d.Cluster.Old)
-
 	grown := three(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Old = old })
 	n2 := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, watching().Decide(t0, grown, n2).Kind, "without the one that holds the data")
 	grown = three(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Old = old })
-	d = watching().Decide(t0, grown, self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }))
+	d := watching().Decide(t0, grown, self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }))
 	require.Equal(t, election.Elect, d.Kind)
-
-	lead := three(func(v *election.View) { v.Cluster.Old = old })
-	require.Equal(t, election.Wait, election.New(election.Config{}).Decide(t0, lead, self("n1")).Kind, "nothing is committed under the new quorum")
-	d = election.New(election.Config{}).Decide(t0, lead, self("n1", func(s *election.Self) { s.Ready = true }))
-	require.Equal(t, election.Register, d.Kind)
-	require.Zero(t, d.Cluster.Old)
-	require.Equal(t, "n1", d.Cluster.Leader)
 }
 
 // forgotten is a ZooKeeper without a cluster node, before which n2 stands first.

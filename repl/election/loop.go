@@ -142,7 +142,7 @@ func (l *Loop) Replicas() int {
 	size := l.Self.Replicas
 	if c := l.View.Cluster; l.Self.Outdates(c) {
 		size = l.Self.History.Replicas
-	} else if c.Changed > 0 || c.wants(l.Self.Node) {
+	} else if c.Changed > 0 || c.wants(l.Self.Node) || l.Self.registered(c) {
 		size = c.Replicas
 	}
 	return cmp.Or(l.Self.Size, size)
@@ -165,10 +165,6 @@ func (l *Loop) Turn() (wake time.Duration, idle bool) {
 			l.Self.Followers = l.parts.Followers()
 		}
 		l.Self.Ready = l.Self.Followers.Ready
-		if l.Self.Ready && l.Self.Changed == 0 && l.Self.Old.Replicas > 0 { // a quorum of the new number holds what one of the old did
-			l.Self.Old = Configuration{}
-			l.count(nil)
-		}
 		l.checkFitness(l.parts.Now())
 		if last, end := l.parts.Log(); last != l.Self.LastEpoch {
 			l.refresh() // a link has brought the records of another epoch

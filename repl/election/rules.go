@@ -15,6 +15,13 @@ func wait(format string, args ...any) Step {
 	return Step{Kind: Wait, Reason: fmt.Sprintf(format, args...)}
 }
 
+// call is a wait for what an operator has to do.
+func call(format string, args ...any) Step {
+	st := wait(format, args...)
+	st.Call = true
+	return st
+}
+
 func refuse(format string, args ...any) Step {
 	return Step{Kind: Refuse, Reason: fmt.Sprintf(format, args...)}
 }

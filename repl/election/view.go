@@ -213,7 +213,9 @@ func (s *Self) countBy(r Roster) {
 
 // Outdates says that the log of this node has a later roster than the cluster node: its
 // seal must not count in an election of those members.
-func (s Self) Outdates(c Cluster) bool { return s.History.Changed > c.Changed }
+func (s Self) Outdates(c Cluster) bool {
+	return s.History.Changed > c.Changed || s.knowsLegacyGrowth(c)
+}
 
 // registered says that the cluster counts this node's disk as a voter.
 func (s Self) registered(c Cluster) bool { return c.disk(s.Node) == s.Incarnation }

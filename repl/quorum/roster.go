@@ -32,12 +32,8 @@ func RosterOf(e record.EpochStart) Roster {
 	return Roster{Replicas: e.Replicas, Members: e.Members, Changed: e.Changed, Old: Configuration{e.OldReplicas, e.OldMembers}}
 }
 
-// Record is what the log says of the roster. A cluster that grows because its nodes
-// were started for more is the old one there until it has grown.
+// Record returns the epoch-start record that stores the roster.
 func (r Roster) Record(clusterID, leader string) record.EpochStart {
-	if r.Changed == 0 && r.Old.Replicas > 0 {
-		r = Roster{Replicas: r.Old.Replicas, Members: r.Old.Members}
-	}
 	return record.EpochStart{ClusterID: clusterID, Leader: leader, Replicas: r.Replicas, Members: maps.Clone(r.Members),
 		Changed: r.Changed, OldReplicas: r.Old.Replicas, OldMembers: maps.Clone(r.Old.Members)}
 }

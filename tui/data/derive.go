@@ -258,7 +258,7 @@ func (s *Snapshot) servedHealth() Health {
 }
 
 // outsider says that a node is no member of the cluster, nor about to become one:
-// it was refused, or waits for the cluster to grow.
+// it was refused.
 func (s *Snapshot) outsider(n *Node) bool {
 	return len(s.Tree.Registered) > 0 && !slices.Contains(s.Tree.Registered, n.ID) && !n.State.Leads() && !n.State.Follows()
 }

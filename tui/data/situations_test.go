@@ -74,11 +74,6 @@ var situations = []struct {
 	{5, "pause n4, pause n5, 8s, cut n1", "nobody can lead: n4 is paused, n5 is paused; heal n1 or continue n4 or continue n5"},
 	{5, "pause n4, cut n5, kill n3, 8s", "n1 leads and cannot commit: n3 is down, n4 is paused, n5 is cut off; start n3 or continue n4 or heal n5"},
 	{1, "kill n1", "nobody can lead: 0 of 1 nodes are left, a quorum is 1; start n1"},
-	{13, "grow n2, 5s, kill n1", "nobody can lead: n2 is to be one of 3 replicas, the cluster has 1: it grows when 2 nodes are started with --replicas 3 and the same --zk-path, n1 among them, or while it runs by: baton grow n2; start n1"},
-	{13, "grow n1, grow n2, 8s, kill n1", "nobody can lead: 1 of 3 nodes are left, a quorum is 2; start n1"},
-	{13, "grow n1, grow n2, grow n3, 8s, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{35, "grow n4, 5s, kill n1", "n2 wins: the logs are equal, and it arrived first"},
-	{35, "grow n1, 5s, kill n2", "nobody can lead: n1 is to be one of 5 replicas, the cluster has 3: it grows when 3 nodes are started with --replicas 5 and the same --zk-path, 2 of n1, n2, n3 among them; to leave it as it is, start n1 with --replicas 3; start n2"},
 }
 
 // TestForecastsComeTrue: what the console says before is what the cluster does then,
@@ -159,11 +154,7 @@ func ways(text string) (out [][]string) {
 
 // play does all but the last step of a script, which it returns if it is no time.
 func play(replicas int, script string) (*sim.Scene, string) {
-	cfg := sim.Config{Seed: 1, Replicas: replicas, Policy: quorum.Default}
-	if replicas > 10 {
-		cfg.GrowFrom, cfg.Replicas = replicas/10, replicas%10
-	}
-	scene := sim.NewScene(cfg)
+	scene := sim.NewScene(sim.Config{Seed: 1, Replicas: replicas, Policy: quorum.Default})
 	steps := strings.Split(script, ", ")
 	for i, step := range steps {
 		if d, err := time.ParseDuration(step); err == nil {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -108,10 +109,10 @@ func RestoreCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore FILE",
 		Short: "Make a new cluster of a backup",
-		Long: `Creates the data directory of one node of a new cluster from a backup. Give all nodes a --zk-path that no cluster uses, and
-give the other nodes empty data directories. They may start in any order, and they copy the data of the restored node. If
-empty nodes form a cluster first, that cluster takes the backup over, unless clients have already stored something in it.
-Nodes of the old cluster cannot join the new one.`,
+		Long: `Creates the data directory of the first member of a new cluster from a backup, and prints the remaining steps:
+start that node under an unused --zk-path, start the other nodes with empty data directories, and add them with
+baton member add. The nodes may start in any order. If the empty nodes form a cluster first, that cluster adopts the
+backup, unless clients have already stored something in it. Nodes of the old cluster cannot join the new one.`,
 		Example: "  baton restore monday.baton --id n1 --data-dir /var/lib/baton",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -133,7 +134,7 @@ Nodes of the old cluster cannot join the new one.`,
 			if err != nil {
 				return fmt.Errorf("restore %s: %w", args[0], explainCut(err))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "%s is the data of %s, which begins cluster %s\nstart it with --id %s, --data-dir %s and a --zk-path that no cluster uses\n", dir, id, m.ClusterID, id, dir)
+			fmt.Fprint(cmd.OutOrStdout(), restoreSteps(dir, id, m.ClusterID))
 			return nil
 		},
 	}
@@ -141,4 +142,23 @@ Nodes of the old cluster cannot join the new one.`,
 	c.Flags().BoolVar(&check, "check", false, "only verify the backup")
 	c.Flags().StringVar(&id, "id", "n1", "the node's id")
 	return c
+}
+
+// restoreSteps returns the procedure that turns a restored node into a cluster of three.
+func restoreSteps(dir, id, clusterID string) string {
+	others := slices.DeleteFunc([]string{"n1", "n2", "n3"}, func(other string) bool { return other == id })[:2]
+	where := fmt.Sprintf("--zk ZOOKEEPER --zk-path /%.15s", clusterID)
+	return fmt.Sprintf(`Restored the backup to %[1]s. Node %[2]s is the only member of the new cluster %[3]s.
+To run it with three members (replace ZOOKEEPER and EMPTY_DIR, and add your usual flags):
+  1. Start the restored node under a --zk-path that no cluster uses:
+       baton node run --id %[2]s --data-dir %[1]s %[4]s
+  2. Start two nodes with empty data directories:
+       baton node run --id %[5]s --data-dir EMPTY_DIR %[4]s
+       baton node run --id %[6]s --data-dir EMPTY_DIR %[4]s
+  3. Add them. Until then, messages are stored on %[2]s only:
+       baton member add %[5]s %[6]s %[4]s
+  4. Check that the cluster is healthy, and then connect the clients:
+       baton status %[4]s
+To run a single node instead, do only step 1, with --replicas 1.
+`, dir, id, clusterID, where, others[0], others[1])
 }

@@ -156,7 +156,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.StringVar(&cfg.Group, "group", "baton", "name of the cluster in its member nodes")
 	f.StringVar(&cfg.DataDir, "data-dir", "", "directory of this node's data (required)")
 	f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout, "ZooKeeper session timeout to ask for; failover does not wait for it")
-	f.IntVar(&cfg.Replicas, "replicas", 3, "size of the cluster, until baton grow, shrink or replace changes its members; replicas/2+1 make a quorum")
+	f.IntVar(&cfg.Replicas, "replicas", 3, "size of a new cluster; replicas/2+1 make a quorum; use baton member add or remove to resize an existing cluster")
 	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "what a producer waits for: local_mem, local_disk, remote_mem, remote_disk, quorum_mem, quorum_disk, or several with commas")
 	f.BoolVar(&cfg.Watchdog, "watchdog", true, "on Linux a leader has a second process, which cuts its clients off if it is stopped (SIGSTOP, a debugger) and another node serves")
 	f.IntVar(&cfg.Weight, "weight", 1, "breaks ties in an election, the highest wins")

@@ -157,6 +157,9 @@ func Misfits(nodes []Answer, l *Status) (list []string) {
 		if other := Differences(l.Settings, s.Settings); len(other) > 0 {
 			list = append(list, fmt.Sprintf("%s has other %s than %s", n.Node, strings.Join(other, " and "), l.Node))
 		}
+		if m := s.SizeMismatch; m != nil && m.Degraded {
+			list = append(list, m.Advice)
+		}
 		if why := s.Security.Trouble; why != "" {
 			list = append(list, n.Node+": "+why)
 		}
@@ -198,6 +201,9 @@ func sessions(nodes []Answer, l *Status) string {
 // ends soon.
 func (s *Status) Cautions(now time.Time) (list []string) {
 	sec := s.Security
+	if m := s.SizeMismatch; m != nil && !m.Degraded {
+		list = append(list, m.Advice)
+	}
 	if len(sec.Plain) > 0 {
 		list = append(list, fmt.Sprintf("%s takes connections without TLS: --plain %s", s.Node, strings.Join(sec.Plain, ",")))
 	}

@@ -69,6 +69,17 @@ type Status struct {
 	// Alarms are what is wrong with queues by the thresholds of their policies, a sentence
 	// for each of the first, and how many more there are; leader only.
 	Alarms []string `json:"alarms,omitempty"`
+	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
+	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
+}
+
+// SizeMismatch reports that a member was started with a higher --replicas than the cluster has.
+// The flag does not add members.
+type SizeMismatch struct {
+	// Advice states the mismatch and names the command that adds members.
+	Advice string `json:"advice"`
+	// Degraded is false if an operator has changed the membership, which can leave the flag outdated.
+	Degraded bool `json:"degraded"`
 }
 
 // Security is how a node protects what it sends.

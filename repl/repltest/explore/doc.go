@@ -10,7 +10,7 @@
 // elector may see any quorum of the seals. Who is elected, who may lead,
 // what is committed, which disk may be replaced and where logs part is asked of
 // the production rules. ZooKeeper may go back to a copy of itself, once; it is
-// not wiped here. The cluster may begin with one replica and grow to three; or with
+// not wiped here. The cluster may begin with
 // any of three nodes, and change to any others: more, fewer, or one in the place of another.
 //
 // # What is left out, and why nothing is missed

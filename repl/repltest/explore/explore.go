@@ -20,7 +20,7 @@ const (
 	PlantMemoryPosition       // the published end is where the log ever was
 	PlantNoSeal               // a follower cuts and takes without a seal to its leader
 	PlantTwice                // seals of before ZooKeeper went back count
-	PlantNoOld                // a cluster that grows forgets what it had
+	PlantNoOld                // elections ignore the outgoing members during joint consensus
 	PlantOldCommits           // while the members change, the old ones commit alone
 	PlantNewCommits           // or the new ones
 	PlantHasty                // the old members go before both quorums have the change
@@ -34,8 +34,7 @@ type Config struct {
 	Crashes int8
 	Wipes   int8 // disks replaced, at most 1 at a time can be survived
 	Backs   int8 // times that ZooKeeper goes back to a copy, at most 1
-	Grow    bool // the cluster begins with one replica, and may grow to three
-	Changes int8 // of the members, which are any of the nodes at first; not with Grow or Wipes
+	Changes int8 // of the members, which are any of the nodes at first; not with Wipes
 	States  int  // give up after so many, 0 = never
 	Plant   Plant
 }
@@ -64,11 +63,7 @@ func Run(cfg Config) (Result, error) {
 		return Result{}, fmt.Errorf("explore: %d epochs and %d records, at most %d and %d in all, of which a change takes two", cfg.Epochs, cfg.Records, epochs, logMax)
 	}
 	x := &explorer{cfg: cfg, rules: newRules(cfg.Plant)}
-	var first state
-	if cfg.Grow {
-		first.only, first.size, first.registry = 1, single, [nodes]int8{0, absent, absent}
-	}
-	level, numbers := []state{first}, []uint32{0}
+	level, numbers := []state{{}}, []uint32{0}
 	if cfg.Changes > 0 {
 		level, numbers = make([]state, nodes), make([]uint32, nodes)
 		for i := range level {

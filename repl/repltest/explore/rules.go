@@ -31,8 +31,6 @@ type ballot struct {
 	first    int8 // who arrived first
 	current  int8 // which beginning of the epoch it is
 	fresh    bool // the elector saw it
-	size     size
-	only     int8
 	roster   roster
 }
 
@@ -57,32 +55,9 @@ func (b ballot) cluster() election.Cluster {
 		return c.With(b.roster.whole())
 	}
 	for i, d := range b.registry {
-		if d != absent {
-			c.Members[id(i)] = incarnation(d)
-		}
-	}
-	if b.size == single {
-		c.Replicas = 1
-	}
-	if b.size == grows { // that disk is not replaced meanwhile
-		only := int(b.only - 1)
-		c.Old = election.Configuration{Replicas: 1, Members: map[string]string{id(only): incarnation(b.registry[only])}}
+		c.Members[id(i)] = incarnation(d)
 	}
 	return c
-}
-
-// mayGrow says whether the node that is a cluster of one begins an epoch in which it
-// is one of all: when it is started for that, and another node is there.
-func (r *rules) mayGrow(s *state) (record.Epoch, bool) {
-	only := int(s.only - 1)
-	v := election.View{Connected: true, Exists: true, Cluster: ballot{registry: s.registry, epoch: s.epoch, size: s.size, only: s.only}.cluster()}
-	self := election.Self{Node: id(only), ClusterID: "c", Replicas: nodes, Incarnation: incarnation(s.registry[only]), Sealed: record.Epoch(s.node[only].sealed)}
-	for i := range nodes {
-		v.Members = append(v.Members, election.Member{Node: id(i), Incarnation: incarnation(s.node[i].disk), Replicas: nodes,
-			Sealed: record.Epoch(s.node[i].sealed), Sequence: uint64(i+nodes-only) % nodes})
-	}
-	d := election.New(election.Config{}).Decide(time.Unix(1, 0), v, self)
-	return d.Cluster.Epoch, d.Kind == election.StartElection && d.Cluster.Old.Replicas == 1
 }
 
 // elect returns who is elected by one who sees b.
@@ -163,13 +138,13 @@ func (r *rules) mayReplace(s *state, n, f int8) bool {
 	if r.plant == PlantRegistryNow {
 		in = nodes
 	}
-	return election.MayReplace(ballot{registry: s.registry, epoch: s.epoch, size: s.size, only: s.only}.cluster(), id(int(f)), incarnation(s.node[f].disk), in)
+	return election.MayReplace(ballot{registry: s.registry, epoch: s.epoch}.cluster(), id(int(f)), incarnation(s.node[f].disk), in)
 }
 
 // promotes asks whether a node leads when it sees that it was elected.
 func (r *rules) promotes(s *state, n int, e int8) bool {
 	nd := &s.node[n]
-	b := ballot{registry: s.registry, epoch: e, size: s.size, only: s.only, roster: s.roster}
+	b := ballot{registry: s.registry, epoch: e, roster: s.roster}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, id(n)
 	inc := incarnation(nd.disk)
@@ -238,9 +213,7 @@ func (r *rules) commit(s *state, n, flushed int8) int8 {
 		}
 	}
 	members := election.Roster{Replicas: nodes}
-	if nd.alone {
-		members.Replicas = 1
-	} else if by.now != 0 {
+	if by.now != 0 {
 		if members = r.rosters[by]; members.Replicas == 0 {
 			members = by.whole()
 			r.rosters[by] = members

@@ -22,7 +22,6 @@ type node struct {
 	disk    int8 // incarnation
 	high    int8 // where the log ever ended in this process, of PlantMemoryPosition alone
 
-	alone  bool // while leading: of a cluster of one replica
 	vote   bool // sealed by this process, and neither led nor followed since
 	ballot int8 // what for
 	lead   int8 // epoch led, 0 = none
@@ -46,21 +45,10 @@ type tree struct {
 	ballot   int8 // of epoch; counts beginnings
 	registry [nodes]int8
 	roster   roster
-	size     size
-	only     int8 // while size is not whole: the node that was the cluster, from 1
 }
 
-// absent is the disk of a node that is not registered.
+// absent is an incarnation that no disk has.
 const absent = -1
-
-// size is how many replicas the cluster has.
-type size int8
-
-const (
-	whole  size = iota // all nodes
-	single             // one
-	grows              // all, and an election needs that one too
-)
 
 // state is the whole cluster. It holds no pointer, so equal states have equal
 // bytes.
@@ -77,7 +65,6 @@ type state struct {
 	wipes   int8
 	backs   int8
 	changes int8
-	grown   bool // no process is left that was started for one replica
 	saved   bool
 	copied  tree
 }
@@ -104,7 +91,7 @@ func (n *node) add(epoch int8) {
 
 // forget is what the end of a leadership or of a process does.
 func (n *node) forget() {
-	n.lead, n.commit, n.alone, n.by = 0, 0, false, roster{}
+	n.lead, n.commit, n.by = 0, 0, roster{}
 	n.voters, n.known, n.from = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
 }
 
@@ -213,12 +200,6 @@ var orders = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0,
 func (s *state) renamed(order [nodes]int8) state {
 	t := *s
 	for i, to := range order {
-		if int(s.only) == i+1 {
-			t.only = to + 1
-		}
-		if int(s.copied.only) == i+1 {
-			t.copied.only = to + 1
-		}
 		t.node[to], t.member[to], t.registry[to] = s.node[i], s.member[i], s.registry[i]
 		t.copied.member[to], t.copied.registry[to] = s.copied.member[i], s.copied.registry[i]
 		for j, at := range order {

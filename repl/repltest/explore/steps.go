@@ -21,10 +21,6 @@ const (
 	register              // n makes f's disk a voter
 	save                  // a copy of ZooKeeper is made
 	back                  // ZooKeeper goes back to it
-	grow                  // n is restarted as one of all, and begins the next epoch
-	join                  // f registers for the first time
-	count                 // n counts f, which registered
-	agree                 // n notes that all replicas count alike
 	change                // n writes that the members change from the set k to the set f
 	adopt                 // n hears of what it wrote
 	finish                // n writes that the members are the set f
@@ -36,8 +32,6 @@ func (a step) String() string {
 		"%[1]d comes back with another disk", "%[2]d is elected and leads epoch %[3]d", "%[1]d flushes up to %[3]d",
 		"replicate from %[1]d to %[2]d up to %[3]d", "%[1]d registers the disk of %[2]d",
 		"a copy of ZooKeeper is made", "ZooKeeper goes back to the copy",
-		"%[1]d is restarted as one of all and begins the next epoch, its log ends at %[3]d", "%[2]d registers", "%[1]d counts %[2]d",
-		"%[1]d has committed in a cluster that has grown",
 		"%[1]d writes that the members change from %03[3]b to %03[2]b", "%[1]d counts by what it wrote", "%[1]d writes that the members are %03[2]b",
 		"%[1]d reminds ZooKeeper of the members %03[2]b and %03[3]b"}[a.kind]
 	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
@@ -66,7 +60,6 @@ func (x *explorer) next(s *state, out func(step, *state, string)) {
 	if s.sealing {
 		x.elects(s, done)
 	}
-	x.joins(s, done)
 	if s.backs < x.cfg.Backs {
 		x.backs(s, done)
 	}
@@ -126,9 +119,6 @@ func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
 			out(step{kind, n, 0, end}, t, "")
 		})
 	}
-	if s.size == single && (s.grown || n != s.only-1) {
-		return // waits for that one
-	}
 	if x.cfg.Changes > 0 && !x.takesPart(s, n) {
 		return
 	}
@@ -161,7 +151,7 @@ func (x *explorer) fails(s *state, n int8, out func(step, *state, string)) {
 			}
 		})
 	}
-	if s.wipes < x.cfg.Wipes && (s.size == whole || n != s.only-1) && (nd.n > 0 || nd.sealed > 0) {
+	if s.wipes < x.cfg.Wipes && (nd.n > 0 || nd.sealed > 0) {
 		t := *s
 		t.node[n] = node{disk: nd.disk + 1}
 		t.wipes++
@@ -176,7 +166,7 @@ func (x *explorer) elects(s *state, out func(step, *state, string)) {
 	var done [nodes]bool
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
-			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, size: s.size, only: s.only, roster: s.roster}
+			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, roster: s.roster}
 			for i, m := range s.member {
 				if seen>>i&1 == 1 {
 					b.member[i] = m
@@ -195,7 +185,7 @@ func (x *explorer) elects(s *state, out func(step, *state, string)) {
 			t := *s
 			t.sealing, t.roster.changed = false, won.changed
 			c := &t.node[w]
-			c.lead, c.vote, c.alone = s.epoch, false, s.size == single
+			c.lead, c.vote = s.epoch, false
 			c.adopt(t.roster)
 			c.voters = s.registry
 			bad := ""
@@ -235,7 +225,7 @@ func (x *explorer) serves(s *state, n, f int8, out func(step, *state, string)) {
 	if (fd.sealed <= e || x.cfg.Plant == PlantNoRefusal) && fd.lead != e {
 		x.replicates(s, n, f, out)
 	}
-	if s.registry[f] != absent && s.registry[f] != fd.disk && nd.from[f] == fd.disk && !s.sealing && s.epoch == e &&
+	if s.registry[f] != fd.disk && nd.from[f] == fd.disk && !s.sealing && s.epoch == e &&
 		nd.commit > 0 && nd.log[nd.commit-1] == e && nd.known[f] >= nd.commit && x.rules.mayReplace(s, n, f) {
 		t := *s
 		t.registry[f], t.node[n].voters[f] = fd.disk, fd.disk

@@ -319,9 +319,6 @@ func (s *Sim) healthy() string {
 	if !s.zk.tree.exists || s.zk.tree.cluster.Epoch != top.epoch || s.zk.tree.cluster.Phase != election.PhaseElected {
 		return "ZooKeeper does not show the leader"
 	}
-	if !s.grown() || s.cfg.GrowFrom > 0 && len(top.order) < s.cfg.Replicas-1 {
-		return "the cluster has not grown"
-	}
 	if c := s.zk.tree.cluster; len(c.Wanted) > 0 || c.Old.Replicas > 0 {
 		return "the members have not changed"
 	}

@@ -63,7 +63,6 @@ func Plants() []Plant {
 type Config struct {
 	Seed      uint64
 	Replicas  int
-	GrowFrom  int  // replicas that the cluster begins with, to be restarted as one of Replicas; 0: all
 	Changes   bool // an operator has nodes join and leave, again and again
 	Storage   bool // any number of disks have storage faults; false: in a quarter of the seeds
 	Blackouts bool // the only fault is a power loss of all nodes

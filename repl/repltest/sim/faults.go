@@ -211,7 +211,7 @@ func (s *Sim) informed() bool {
 			unaware++
 		}
 	}
-	return s.check.epoch == 0 && s.cfg.GrowFrom == 0 || unaware < quorum.Size(s.cfg.Replicas)
+	return s.check.epoch == 0 || unaware < quorum.Size(s.cfg.Replicas)
 }
 
 func (s *Sim) zkRollback(*node) {
@@ -238,12 +238,6 @@ func (s *Sim) zkRollback(*node) {
 // remembers says that a copy of ZooKeeper shows who is a member. It need not
 // as long as disks stay and there are no strangers: see the package comment.
 func (s *Sim) remembers(t tree) bool {
-	if s.cfg.GrowFrom > 0 && (t.cluster.Replicas < s.cfg.Replicas || t.cluster.Old.Replicas > 0) && s.swarm.replacesDisks() {
-		return false // it asks for disks that may be gone
-	}
-	if s.cfg.GrowFrom > 0 && len(t.cluster.Members) < s.cfg.GrowFrom {
-		return false // nodes that were started for more replicas cannot register in it
-	}
 	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.replacesDisks() && !s.swarm.stranger && !s.cfg.Changes)
 }
 
@@ -310,7 +304,7 @@ func (s *Sim) calm() {
 		n.slowUntil, n.noPort, n.zkCut = 0, 0, 0
 		if n.proc != nil {
 			s.resume(n.proc)
-		} else if (!n.outside() || s.changing) && n.replicas > 0 {
+		} else if !n.outside() || s.changing {
 			n.start()
 		}
 	}

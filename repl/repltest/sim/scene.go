@@ -26,7 +26,7 @@ type Actor struct {
 	InSync    []string          // followers, of a leader
 }
 
-// NewScene begins with a whole cluster: cfg.Replicas nodes, or cfg.GrowFrom, by the
+// NewScene begins with a whole cluster: cfg.Replicas nodes, by the
 // names n1, n2 and so on.
 func NewScene(cfg Config) *Scene {
 	ms := time.Millisecond
@@ -34,14 +34,11 @@ func NewScene(cfg Config) *Scene {
 		swarm: swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}, strict: cfg.Policy.Fenced()}
 	s.tracef("a scene of %d replicas, %s", cfg.Replicas, cfg.Policy)
 	s.zk, s.check = newZooKeeper(s), newChecker(s)
-	count := max(cfg.Replicas, cfg.GrowFrom) + 1
+	count := cfg.Replicas + 1
 	s.cuts = make([][]time.Duration, count)
 	for i := range count {
 		s.cuts[i] = make([]time.Duration, count)
 		n := &node{s: s, i: i, id: fmt.Sprintf("n%d", i+1), replicas: cfg.Replicas, speed: 1}
-		if cfg.GrowFrom > 0 {
-			n.replicas = cfg.GrowFrom
-		}
 		s.nodes, s.byID[n.id] = append(s.nodes, n), n
 		n.newDisk()
 		if i < n.replicas {
@@ -58,8 +55,8 @@ const forever = 1000 * time.Hour
 
 // Do has one thing happen, in words: kill, start, pause, continue, wipe, cut (from
 // all nodes and ZooKeeper), heal, cut-zookeeper, or heavy N1; cut N1 N2 and deaf N1
-// N2 (nothing gets from the second to the first) disturb one link; grow N1 starts a
-// node for Config.Replicas; zookeeper-down, zookeeper-up and busy need no
+// N2 (nothing gets from the second to the first) disturb one link;
+// zookeeper-down, zookeeper-up and busy need no
 // node.
 func (c *Scene) Do(what string) {
 	s := c.s
@@ -70,10 +67,6 @@ func (c *Scene) Do(what string) {
 	case "kill":
 		n.stop(false)
 	case "start":
-		n.start()
-	case "grow":
-		n.stop(false)
-		n.replicas = s.cfg.Replicas
 		n.start()
 	case "pause":
 		n.proc.pause()

@@ -92,7 +92,7 @@ func (s *Sim) draw() {
 			*f = s.chance(1, 2)
 		}
 	}
-	w.stranger = w.stranger && !w.zkWipe && s.cfg.GrowFrom == 0 // nobody could tell it from a member
+	w.stranger = w.stranger && !w.zkWipe // nobody could tell it from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
 	w.stranger = w.stranger && !s.cfg.Changes
 	if !s.cfg.Policy.Fenced() {
@@ -167,10 +167,7 @@ func (s *Sim) build() {
 		}
 		s.nodes, s.byID[n.id] = append(s.nodes, n), n
 		n.newDisk()
-		switch {
-		case s.cfg.GrowFrom > 0:
-			s.grow(n)
-		case i < s.cfg.Replicas:
+		if i < s.cfg.Replicas {
 			s.after(s.around(100*time.Millisecond), n.start)
 		}
 	}

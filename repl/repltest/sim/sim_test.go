@@ -19,7 +19,6 @@ import (
 var (
 	seedFlag      = flag.Uint64("seed", 0, "run this seed alone, with its trace")
 	plantFlag     = flag.Int("plant", 0, "with this planted fault")
-	growFlag      = flag.String("grow", "", "with a cluster that grows, as in 1-3")
 	changesFlag   = flag.Bool("changes", false, "with members that join and leave")
 	storageFlag   = flag.Bool("storage", false, "with storage faults in every seed")
 	blackoutsFlag = flag.String("blackouts", "", "with power losses of all nodes only, under this sync policy")
@@ -45,9 +44,6 @@ func seed(t *testing.T) uint64 {
 // again is the command that reproduces a run.
 func again(r sim.Result) string {
 	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -plant %d", r.Seed, int(r.Plant))
-	if r.GrowFrom > 0 {
-		text += fmt.Sprintf(" -grow %d-%d", r.GrowFrom, r.Replicas)
-	}
 	if r.Changes {
 		text += " -changes"
 	}
@@ -65,10 +61,6 @@ func again(r sim.Result) string {
 func TestSim(t *testing.T) {
 	if n := seed(t); n != 0 {
 		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
-		if *growFlag != "" {
-			_, err := fmt.Sscanf(*growFlag, "%d-%d", &cfg.GrowFrom, &cfg.Replicas)
-			require.NoError(t, err)
-		}
 		if cfg.Blackouts = *blackoutsFlag != ""; cfg.Blackouts {
 			var err error
 			cfg.Policy, err = quorum.Parse(*blackoutsFlag)
@@ -91,18 +83,13 @@ func TestSim(t *testing.T) {
 	}
 }
 
-// fresh runs seeds that nobody has seen, a fifth of them with clusters that grow.
+// fresh runs random seeds, a fifth of them with membership changes.
 func fresh(t *testing.T, d time.Duration) {
 	from := rand.Uint64() >> 12
 	var sum total
 	began := time.Now()
 	for n := from; time.Since(began) < d && sum.bad < 5; n++ {
-		cfg := sim.Config{Seed: n, Storage: *storageFlag}
-		if n%5 == 0 {
-			size := growths[n/5%uint64(len(growths))]
-			cfg.GrowFrom, cfg.Replicas = size[0], size[1]
-		}
-		sum.add(t, sim.Run(cfg))
+		sum.add(t, sim.Run(sim.Config{Seed: n, Storage: *storageFlag, Changes: n%5 == 0}))
 	}
 	sum.log(t)
 	t.Logf("fresh seeds from %d on, %.0f a second", from, float64(sum.runs)/time.Since(began).Seconds())

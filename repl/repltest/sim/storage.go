@@ -149,14 +149,14 @@ func (d *disk) clone() *disk {
 // registry too. Otherwise a quorum of registered disks must remain.
 func (s *Sim) mayReplaceDisk(n *node) bool {
 	t := s.zk.tree
-	if n.replicas == 0 || s.cfg.Changes && !s.changing || !t.exists || t.cluster.Epoch == 0 {
+	if s.cfg.Changes && !s.changing || !t.exists || t.cluster.Epoch == 0 {
 		return false
 	}
 	forgets := s.swarm.zkWipe || s.swarm.zkRollback
 	if s.cfg.Storage && !forgets {
 		return true
 	}
-	if !s.grown() || s.forgot != 0 && s.now-s.forgot < 15*time.Second || forgets && (s.cfg.Changes || s.cfg.GrowFrom > 0 && s.swarm.zkWipe) {
+	if s.forgot != 0 && s.now-s.forgot < 15*time.Second || forgets && s.cfg.Changes {
 		return false
 	}
 	lost := 1

@@ -7,20 +7,6 @@ import (
 	"baton/repl/repltest/sim"
 )
 
-// growths are sizes from which and to which clusters grow.
-var growths = [][2]int{{1, 3}, {3, 5}, {1, 5}}
-
-// TestGrow has clusters of every size grow while faults go on.
-func TestGrow(t *testing.T) {
-	var sum total
-	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(4)) {
-		for _, size := range growths {
-			sum.add(t, sim.Run(sim.Config{Seed: n, GrowFrom: size[0], Replicas: size[1], Storage: *storageFlag}))
-		}
-	}
-	sum.log(t)
-}
-
 // TestChanges has clusters grow, shrink and replace members while faults go on.
 func TestChanges(t *testing.T) {
 	var sum total

@@ -1,0 +1,69 @@
+package nodetest_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/node/admin/adminapi"
+	"baton/node/nodetest"
+)
+
+// A higher --replicas adds no members in any start order. The nodes name the command that does.
+func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		from, to int
+		newFirst bool
+	}{
+		{"from one to three, new nodes first", 1, 3, true},
+		{"from one to three, member first", 1, 3, false},
+		{"from three to five, new nodes first", 3, 5, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			cl := nodetest.New(t, nodetest.Config{Nodes: c.to})
+			old, fresh := cl.IDs()[:c.from], cl.IDs()[c.from:]
+			for _, id := range old {
+				cfg := cl.NodeConfig(id)
+				cfg.Replicas = c.from
+				cl.StartAs(id, cfg)
+			}
+			orders := cl.Traffic("orders")
+			orders.Send(30)
+			cl.StopAll()
+
+			order := slices.Concat(old, fresh)
+			if c.newFirst {
+				order = slices.Concat(fresh, old)
+			}
+			for _, id := range order {
+				cl.StartNodes(id)
+			}
+			awaitMembers(cl, old...)
+			for _, id := range fresh {
+				require.Contains(t, cl.AwaitEvent(id, adminapi.KindRefused, nil).Text, "baton member add "+id)
+			}
+			cl.Until("the member names the command", func() string {
+				s := cl.Status("n1")
+				text := strings.Join(adminapi.Misfits([]adminapi.Answer{{Node: "n1", Status: &s}}, nil), "; ")
+				if !strings.HasSuffix(text, "baton member add "+strings.Join(fresh, " ")) {
+					return fmt.Sprintf("it reports %q", text)
+				}
+				return ""
+			})
+			orders.Send(20)
+
+			cl.ChangeMembers(fresh, nil)
+			awaitMembers(cl, cl.IDs()...)
+			cl.Converged()
+			for _, id := range cl.IDs() {
+				require.EqualValues(t, 50, cl.Queue(id, "orders").Depth, id)
+				require.Nil(t, cl.Status(id).SizeMismatch, id)
+			}
+			orders.ExactlyOnce()
+		})
+	}
+}

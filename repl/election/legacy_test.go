@@ -1,0 +1,106 @@
+package election_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/repl/election"
+)
+
+var (
+	onlyN1   = map[string]string{"n1": "i1"}
+	allThree = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}
+)
+
+// singleMemberView is a cluster whose only member is n1. The given nodes run with --replicas 3.
+func singleMemberView(running ...string) election.View {
+	v := election.View{Connected: true, Exists: true, Version: 3, Cluster: election.Cluster{
+		ID: "c", Replicas: 1, Members: onlyN1, Epoch: 5, Phase: election.PhaseElected, Leader: "n1"}}
+	for i, n := range running {
+		m := election.Member{Node: n, Incarnation: "i" + n[1:], Replicas: 3, Sequence: uint64(i), Position: -1}
+		if n == "n1" {
+			m.LastEpoch, m.Sealed = 5, 5
+		}
+		v.Members = append(v.Members, m)
+	}
+	return v
+}
+
+// restartedN1 is n1 after a restart with --replicas 3. Its log names the given members.
+func restartedN1(members map[string]string) election.Self {
+	return election.Self{Node: "n1", Incarnation: "i1", ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5,
+		History: election.Roster{Replicas: len(members), Members: members}}
+}
+
+// decideAfterGrace returns the decision after all grace periods have passed.
+func decideAfterGrace(v election.View, s election.Self) (d election.Decision) {
+	e := election.New(election.Config{})
+	for i := range 5 {
+		d = e.Decide(t0.Add(time.Duration(i)*time.Minute), v, s)
+	}
+	return d
+}
+
+func TestHigherReplicasDoesNotChangeMembership(t *testing.T) {
+	v := singleMemberView("n1", "n2", "n3")
+	want := election.Roster{Replicas: 1, Members: onlyN1}
+	n2 := election.Self{Node: "n2", Incarnation: "i2", Replicas: 3}
+
+	d := decideAfterGrace(v, restartedN1(onlyN1))
+	require.Equal(t, election.StartElection, d.Kind)
+	require.Equal(t, want, d.Cluster.Roster())
+
+	d = decideAfterGrace(v, n2)
+	require.Equal(t, election.Refuse, d.Kind)
+	require.Contains(t, d.Reason, "baton member add n2")
+
+	v.Cluster.Replicas = 2
+	d = decideAfterGrace(v, n2)
+	require.Equal(t, election.Refuse, d.Kind, "it must not take the place of a member that has not started yet")
+	require.Contains(t, d.Reason, "restart it with --replicas 2")
+
+	v.Exists, v.Cluster = false, election.Cluster{}
+	d = decideAfterGrace(v, restartedN1(onlyN1))
+	require.Equal(t, election.Form, d.Kind)
+	require.Equal(t, want, d.Cluster.Roster())
+	require.Equal(t, election.Wait, decideAfterGrace(v, n2).Kind)
+}
+
+func TestUnfinishedLegacyGrowthIsCompleted(t *testing.T) {
+	outgoing := election.Configuration{Replicas: 1, Members: onlyN1}
+	v := three(func(v *election.View) { v.Cluster.Old = outgoing })
+	p := begin(v, self("n1", func(s *election.Self) { s.Voters, s.Old = allThree, outgoing }))
+	p.followers.Ready = true
+	p.loop.Turn()
+	require.Empty(t, p.drain(), "both quorums must store the joint membership first")
+	p.followers.Agreed = true
+	p.loop.Turn()
+	require.Equal(t, []string{"write change"}, p.drain())
+	require.Zero(t, p.step.Cluster.Old)
+	require.Equal(t, allThree, p.step.Cluster.Members)
+	require.NotZero(t, p.step.Cluster.Changed)
+}
+
+func TestLegacyGrowthSurvivesZooKeeperLoss(t *testing.T) {
+	t.Run("a member restores the membership after a rollback", func(t *testing.T) {
+		d := decideAfterGrace(singleMemberView("n1"), restartedN1(allThree))
+		require.Equal(t, election.StartElection, d.Kind)
+		require.Equal(t, allThree, d.Cluster.Members)
+	})
+	t.Run("a leader restores the membership after a rollback", func(t *testing.T) {
+		s := restartedN1(allThree)
+		s.Leading, s.Size, s.Voters = 7, 3, allThree
+		d := decideAfterGrace(singleMemberView("n1", "n2", "n3"), s)
+		require.Equal(t, election.Elect, d.Kind)
+		require.Equal(t, 3, d.Cluster.Replicas)
+	})
+	t.Run("a member that missed the growth does not recreate the cluster", func(t *testing.T) {
+		v := singleMemberView("n1")
+		v.Exists, v.Cluster = false, election.Cluster{}
+		require.Equal(t, election.Wait, decideAfterGrace(v, restartedN1(onlyN1)).Kind)
+		v.Members = append(v.Members, election.Member{Node: "n2", Incarnation: "i2", Replicas: 3, Sequence: 1, LastEpoch: 5, Sealed: 5})
+		require.Equal(t, "for n2 to form the cluster", decideAfterGrace(v, restartedN1(onlyN1)).Reason)
+	})
+}
