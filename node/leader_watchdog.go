@@ -39,7 +39,7 @@ func (l *leadership) runWatchdog() {
 			return
 		case err := <-ended:
 			if ended = nil; errors.Is(err, watchdog.ErrUnavailable) {
-				l.n.cfg.Logger.Info("if this process is stopped, clients without heart-beats wait for it", "why", err)
+				l.n.cfg.Logger.Warn("watchdog unavailable; enable client heartbeats, or grant ptrace rights on Linux", "err", err)
 				return
 			}
 			continue
@@ -61,7 +61,11 @@ func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop 
 	ended = make(chan error, 1)
 	l.wg.Go(func() {
 		defer cancel()
-		ended <- watchdog.Run(ctx, cfg)
+		err := watchdog.Run(ctx, cfg)
+		if ctx.Err() == nil && !errors.Is(err, watchdog.ErrUnavailable) && l.n.repeats.allow("watchdog") {
+			l.n.cfg.Logger.Warn("watchdog failed; restarting it", "err", err)
+		}
+		ended <- err
 	})
 	return ended, cancel
 }

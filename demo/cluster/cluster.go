@@ -217,6 +217,7 @@ func (c *Cluster) nodeArgs(m *member) []string {
 		"--replicas", strconv.Itoa(c.cfg.Nodes), "--sync", c.cfg.Sync,
 		"--listen-stomp", m.stomp, "--listen-openwire", m.openwire, "--listen-repl", m.repl, "--listen-admin", m.admin,
 		"--log-format", "json", "--parent-fd", strconv.Itoa(supervisor.ParentFD),
+		"--watchdog", // disconnects clients without heartbeats from a paused leader
 	}
 	if !c.cfg.Direct {
 		args = append(args, "--disk-drill", c.drillFile(m.name))

@@ -158,7 +158,7 @@ func nodeFlags(c *cobra.Command, cfg *node.Config, advertise *[3]string) {
 	f.DurationVar(&cfg.SessionTimeout, "zk-session-timeout", node.DefaultSessionTimeout, "ZooKeeper session timeout to ask for; failover does not wait for it")
 	f.IntVar(&cfg.Replicas, "replicas", 3, "size of a new cluster; replicas/2+1 make a quorum; use baton member add or remove to resize an existing cluster")
 	f.StringVar(&cfg.Sync, "sync", "quorum_disk", "what a producer waits for: local_mem, local_disk, remote_mem, remote_disk, quorum_mem, quorum_disk, or several with commas")
-	f.BoolVar(&cfg.Watchdog, "watchdog", true, "on Linux a leader has a second process, which cuts its clients off if it is stopped (SIGSTOP, a debugger) and another node serves")
+	f.BoolVar(&cfg.Watchdog, "watchdog", false, "start a child process that disconnects clients if the leader process is stopped (Linux, needs ptrace rights); prefer client heartbeats in production")
 	f.IntVar(&cfg.Weight, "weight", 1, "breaks ties in an election, the highest wins")
 	f.StringVar(&cfg.Like, "like", "", "activemq: where no policy says otherwise, dead letters go to ActiveMQ.DLQ, a NACK sends a message there at once, lost consumers never do, priorities do not change the order, and slow topic subscribers block producers")
 	f.StringVar(&cfg.CronTimeZone, "cron-time-zone", "", "time zone of new cron schedules, such as Europe/Berlin; default UTC, whatever the machine's zone; give all nodes the same")

@@ -1,0 +1,13 @@
+package servercmd
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestWatchdogIsOffByDefault(t *testing.T) {
+	enabled, err := NodeCommand().Flags().GetBool("watchdog")
+	require.NoError(t, err)
+	require.False(t, enabled)
+}

@@ -1,0 +1,37 @@
+package nodetest_test
+
+import (
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+
+	"baton/node"
+	"baton/node/admin/events"
+	"baton/node/internal/watchdog"
+	"baton/node/nodetest"
+)
+
+// TestMain makes the watchdog process of this test binary exit as unavailable.
+func TestUnavailableWatchdogLogsAWarning(t *testing.T) {
+	var warnings events.Lines
+	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
+		cfg.Watchdog = true
+		cfg.Logger = slog.New(slog.NewTextHandler(&warnings, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	}})
+	c.Until("the leader warns", func() string {
+		for _, line := range warnings.After(0) {
+			if strings.Contains(line.Text, "watchdog unavailable") {
+				return ""
+			}
+		}
+		return "no warning about the watchdog"
+	})
+}
+
+func TestMain(m *testing.M) {
+	if watchdog.Called(os.Args) {
+		os.Exit(watchdog.ExitUnavailable)
+	}
+	os.Exit(m.Run())
+}
