@@ -161,16 +161,17 @@ func (n *Node) open() error {
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
-	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.secured(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Events: n.events,
-		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.claimedBy, Logger: cfg.Logger})
 	n.zk, err = zkclient.Connect(zkclient.Config{Servers: cfg.ZK, First: host.LocalServer(cfg.ZK), SessionTimeout: cfg.SessionTimeout, Password: cfg.ZKPassword, Dial: dialZK, Logger: cfg.Logger})
 	if err != nil {
-		return err
+		return errors.Join(err, adminLn.Close())
 	}
 	n.group = group.New(group.Config{Client: n.zk, Path: cfg.ZKPath, GroupID: cfg.Group, Logger: cfg.Logger})
 	n.progress = &progressRecord{cfg: &n.cfg, file: progress, store: n.store, group: n.group}
 	n.progress.load()
+	// The admin server starts last, because its handlers use all other components.
+	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
+	n.admin = admin.Start(admin.Config{Listener: n.certs.secured(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Events: n.events,
+		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.claimedBy, Logger: cfg.Logger})
 	return nil
 }
 

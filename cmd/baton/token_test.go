@@ -111,6 +111,7 @@ func TestTokenGoesToARemoteAddressOnlyWithEndpoints(t *testing.T) {
 	}
 
 	require.Zero(t, run(viaZooKeeper, "status").code, "the status needs no token")
+	require.Zero(t, baton(t, "", append([]string{"send", "orders", "--body", "x"}, viaZooKeeper...)...).code)
 	o := run(viaZooKeeper, "pause", "orders")
 	require.NotZero(t, o.code)
 	require.Contains(t, o.stderr, "--endpoints "+remote)
