@@ -144,12 +144,11 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 		err = r.addTo(p, m, 0)
 	}
 	if err == nil {
-		err = a.b.reserve(r.rooms, nil)
+		err = a.b.reserve(p, r.rooms, true, nil, nil)
 	}
 	if err != nil {
 		return "", err
 	}
-	p.hold(rooms(r.rooms))
 	return m.ID, a.b.proposeAndWait(ctx, p).Err()
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"baton/node/broker/destination"
-	"baton/store/record"
 )
 
 // blockedSends is what a session could not send yet, because a queue or the
@@ -192,7 +191,7 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 		}
 		err := ErrClosed
 		if !dead {
-			err = p.s.reserve(x.rooms, x.batch != nil, x.published, x.waiter)
+			err = p.s.b.reserve(x.proposal, x.rooms, x.batch != nil, p.s, x.waiter)
 		}
 		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
@@ -228,27 +227,6 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 	return poll
 }
 
-// reserve reserves room in all queues and subscriber backlogs of a send, or in
-// none. stored is true if the send writes to the log. If w is not nil, a failed
-// call registers the session to be woken when there may be room. Error: ErrFull.
-func (s *Session) reserve(rooms []room, stored bool, published []publication, w *waiter) error {
-	if stored {
-		var waits *Session
-		if w != nil {
-			waits = s
-		}
-		if err := s.b.reserve(rooms, waits); err != nil {
-			w.leave() // it must not delay other senders while it waits for a queue
-			return err
-		}
-	}
-	err := s.b.reserveBacklogs(published, w)
-	if err != nil && stored {
-		unreserve(rooms)
-	}
-	return err
-}
-
 // finishSend proposes what was blocked, or says why it cannot be sent.
 func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	if err != nil {
@@ -260,7 +238,7 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	switch {
 	case err == nil:
 		if err := p.s.proposeTransaction(x.transaction, x.op); errors.Is(err, ErrTransaction) {
-			p.refuseSend(x, err)
+			p.reportRefusal(x.op, err)
 		}
 	case p.s.ctx.Err() != nil:
 		p.abandonSend(x)
@@ -297,18 +275,22 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 // abandonSend rolls back a send of a session that was aborted.
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
-	x.rollBack(p.s.b, false)
+	x.end(abandoned)
 }
 
 // refuseSend rolls a send back and tells the client why.
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
-	x.rollBack(p.s.b, true)
-	x.op.Local = false // a local operation would be reported as successful
+	x.end(canceled)
+	p.reportRefusal(x.op, why)
+}
+
+func (p *blockedSends) reportRefusal(op Op, why error) {
+	op.Local = false // a local operation would be reported as successful
 	p.s.mu.Lock()
 	defer p.s.mu.Unlock()
 	if p.s.ctx.Err() == nil {
-		p.s.client.Answer([]Op{x.op}, Outcome{End: Refused, Why: why})
+		p.s.client.Answer([]Op{op}, Outcome{End: Refused, Why: why})
 	}
 }
 
@@ -319,45 +301,4 @@ func (p *blockedSends) waitUntilEmpty() {
 	for p.s.ctx.Err() == nil && len(p.items) > 0 {
 		p.changed.Wait()
 	}
-}
-
-// places are where a message that was routed goes, as far as its order among
-// others matters there.
-func (r *router) places(list []string) []string {
-	add := func(place string) {
-		if n := len(list); n == 0 || list[n-1] != place {
-			list = append(list, place)
-		}
-	}
-	for i := range r.targets {
-		add(r.targets[i].queue)
-	}
-	for i := range r.publications {
-		if p := &r.publications[i]; p.temp != nil {
-			add(p.temp.name)
-		} else {
-			add(p.to.String())
-		}
-	}
-	return list
-}
-
-// mustWait reserves room for a send. It returns true, with nothing reserved, if
-// there is no room or an earlier send to one of the places is blocked.
-func (s *Session) mustWait(places []string, rooms []room, stored bool, published []publication) bool {
-	return s.blocked.some() && s.blocked.behind(places) || s.reserve(rooms, stored, published, nil) != nil
-}
-
-// holdAside blocks a message that was routed.
-func (s *Session) holdAside(m record.Message, op Op) error {
-	r := s.router
-	if err := s.Flush(); err != nil { // what was gathered goes first
-		r.drop()
-		return err
-	}
-	t := &transaction{proposal: &proposal{}, rooms: slices.Clone(r.rooms)}
-	if err := r.addTo(t.proposal, m, 0); err != nil {
-		return err
-	}
-	return s.blocked.add(&blockedSend{transaction: t, op: op, places: slices.Clone(s.placesOf), until: s.b.cfg.Now().Add(r.wait)})
 }

@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"math"
+
 	"baton/node/broker/queue"
 	"baton/store/record"
 )
@@ -26,4 +28,25 @@ func (c *Subscription) UnsettledSlots() int {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	return p.c.Slots()
+}
+
+// Reservations names the queues in which room is reserved. It checks all persistent queues, and
+// the in-memory queues of subs, which must have no undelivered messages.
+func Reservations(b *Broker, subs ...*Subscription) (names []string) {
+	for _, d := range b.queues.sorted() {
+		d.flow.Lock()
+		if d.flow.messages != 0 || d.flow.bytes != 0 || d.flow.some.Load() != 0 || len(d.flow.admitted) > 0 {
+			names = append(names, d.name)
+		}
+		d.flow.Unlock()
+	}
+	for _, sub := range subs {
+		d := sub.from.queues()[0]
+		d.mu.Lock()
+		if !d.queue.Fits(queue.Demand{Limit: math.MinInt}) { // only an empty queue ignores the limit
+			names = append(names, d.name)
+		}
+		d.mu.Unlock()
+	}
+	return names
 }

@@ -61,7 +61,7 @@ func merge(all, more []room) []room {
 // reserve lets into the queue what is about to be proposed. If there is no room
 // for it the session, unless it is nil, is poked when there may be: until it
 // reserves or stops waiting. Error: ErrFull.
-func (x *room) reserve(s *Session) error {
+func (x *room) reserve(p *proposal, s *Session) error {
 	d := x.open()
 	defer d.flow.Unlock()
 	most := &d.policy.Limits
@@ -86,15 +86,15 @@ func (x *room) reserve(s *Session) error {
 		return fmt.Errorf("%w: %s", ErrFull, why)
 	}
 	delete(d.flow.waiting, s)
-	d.admit(x)
+	d.admit(p, x)
 	return nil
 }
 
 // force is reserve for what is let in though there is no room.
-func (x *room) force() {
+func (x *room) force(p *proposal) {
 	d := x.open()
 	defer d.flow.Unlock()
-	d.admit(x)
+	d.admit(p, x)
 }
 
 // open locks the flow of the queue, which is made if it is not in the table.
@@ -117,7 +117,8 @@ func (x *room) open() *dispatcher {
 }
 
 // admit notes what is on its way. The caller holds the lock of the flow.
-func (d *dispatcher) admit(x *room) {
+func (d *dispatcher) admit(p *proposal, x *room) {
+	p.hold(*x)
 	if d.flow.admitted == nil {
 		d.flow.admitted = map[string]admitted{}
 	}
@@ -167,8 +168,12 @@ func (d *dispatcher) stored() (messages, bytes int64) {
 	return messages, bytes
 }
 
-// unreserve gives back what was admitted and is not in the log.
-func (x *room) unreserve() {
+// end releases the reservation unless its messages are in the log. The applier releases the
+// reservation of each stored message when that message reaches the index.
+func (x room) end(o Outcome) {
+	if o.Stored() {
+		return
+	}
 	d := x.d
 	d.flow.Lock()
 	for _, m := range x.each {
@@ -177,17 +182,6 @@ func (x *room) unreserve() {
 	d.roomier()
 	d.flow.Unlock()
 	d.b.queues.forgetUnused(d)
-}
-
-// rooms are what a proposal holds in queues with limits.
-type rooms []room
-
-// end gives back what is not in the log. What is there arrives when it is
-// applied.
-func (a rooms) end(o Outcome) {
-	if !o.Stored() {
-		unreserve(a)
-	}
 }
 
 // admitAnyway admits a message of the broker's own for a proposal, whatever the limits
@@ -199,8 +193,7 @@ func (b *Broker) admitAnyway(p *proposal, name string, m *record.Message) {
 	d := b.queues.findOrAdd(name)
 	if d.policy.Limits.Bounded() {
 		x := roomOf(d, m)
-		x.force()
-		p.hold(rooms{x})
+		x.force(p)
 	}
 }
 
@@ -234,24 +227,24 @@ func (d *dispatcher) blocked() (producers int, why string) {
 	return len(d.flow.waiting), d.flow.why
 }
 
-// reserve sets room aside for everything, or nothing. Who waits, unless it is
-// nil, is poked when there may be room; see room.reserve. Error: ErrFull.
-func (b *Broker) reserve(rooms []room, waits *Session) error {
-	if err := b.storage.check(b); err != nil {
-		return err
+// reserve reserves room in queues and subscriber backlogs and attaches it to p. On failure it
+// reserves nothing. stored is true if the send writes to the log. If w is not nil, a failure
+// registers the session s to be woken when room may be available. Error: ErrFull.
+func (b *Broker) reserve(p *proposal, rooms []room, stored bool, s *Session, w *waiter) (err error) {
+	before := len(p.held)
+	if stored {
+		err = b.storage.check(b)
 	}
-	for i := range rooms {
-		if err := rooms[i].reserve(waits); err != nil {
-			unreserve(rooms[:i])
-			return err
-		}
+	for i := 0; err == nil && i < len(rooms); i++ {
+		err = rooms[i].reserve(p, s)
 	}
-	return nil
-}
-
-// unreserve gives reservations back.
-func unreserve(rooms []room) {
-	for i := range rooms {
-		rooms[i].unreserve()
+	if err == nil {
+		err = b.reserveBacklogs(p.published, w)
+	} else {
+		w.leave() // a sender that waits for a queue must not delay others at a backlog
 	}
+	if err != nil {
+		p.releaseSince(before)
+	}
+	return err
 }

@@ -104,9 +104,8 @@ func (mt *maintenance) proposeAcks(list []*acked) bool {
 			sets = append(sets, a)
 		}
 	}
-	p := &proposal{acks: sets}
-	p.seal()
-	p.acks = nil // a refusal does not give them back
+	p := &proposal{}
+	p.addAckRecords(sets) // not in p.acks: a refusal must not requeue the messages
 	o := mt.b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End == Committed || o.Never:

@@ -31,7 +31,18 @@ type Outcome struct {
 	Why error // for people; set unless it is committed
 	// Never says of one that was refused that no log will ever take it.
 	Never bool
+
+	unproposed bool // the broker ended the proposal without passing it to the Proposer
+	requeue    bool // return a transaction's messages to their queues, not to their consumers
 }
+
+// Outcomes of proposals that the broker ends itself.
+var (
+	// canceled returns the messages of a transaction to their consumers as unacknowledged.
+	canceled = Outcome{End: Refused, Why: context.Canceled, unproposed: true}
+	// abandoned requeues the messages of a transaction whose client is gone or has timed out.
+	abandoned = Outcome{End: Refused, Why: ErrClosed, unproposed: true, requeue: true}
+)
 
 // Err is nil if the proposal was committed.
 func (o Outcome) Err() error { return o.Why }
@@ -39,17 +50,21 @@ func (o Outcome) Err() error { return o.Why }
 // Stored says whether it is in the log of this leadership.
 func (o Outcome) Stored() bool { return o.End == Committed || o.End == InDoubt }
 
-// proposal is a batch for the log together with all that it holds until its
-// outcome is known. Who takes something for it hangs that on it, and is told of
-// the end exactly once: so nothing that was taken can be forgotten.
+// A proposal is a batch for the log, together with the resources that were acquired for it.
+//
+// Attach each resource with hold when it is acquired. The owner of a proposal must propose it,
+// pass it to another owner, or call end. end runs exactly once and releases all resources.
 type proposal struct {
-	batch     *record.Batch // nil: there is nothing for the log
-	acks      []*acked      // to be added to the batch when it is proposed
-	published []publication // for queues in memory: the proposer hands them out when it is committed
-	bytes     int           // of published
-	held      []holding
-	sealed    bool
-	ended     bool
+	batch *record.Batch // nil if there are no records
+	acks  []*acked      // acknowledgements that seal adds to the batch
+	held  []holding
+	// published holds the messages for in-memory queues, and their reservations. After end it
+	// holds only the messages that the owner must pass to Broker.hand.
+	published      []publication
+	bytes          int  // total size of published
+	publishInDoubt bool // keep published after InDoubt, because the owner waits for the commit
+	sealed         bool
+	ended          bool
 }
 
 // holding is something that a proposal has taken: room, or messages.
@@ -64,6 +79,25 @@ type endFunc func(Outcome)
 func (f endFunc) end(o Outcome) { f(o) }
 
 func (p *proposal) hold(h holding) { p.held = append(p.held, h) }
+
+// releaseSince releases and detaches all resources except the first n.
+func (p *proposal) releaseSince(n int) {
+	for _, h := range p.held[n:] {
+		h.end(canceled)
+	}
+	p.held = slices.Delete(p.held, n, len(p.held))
+}
+
+// takeResources moves the resources and publications of from to p.
+func (p *proposal) takeResources(from *proposal) {
+	for i := range from.published {
+		p.bytes += from.published[i].Size
+	}
+	p.held, p.published = append(p.held, from.held...), append(p.published, from.published...)
+	clear(from.held)
+	clear(from.published)
+	from.held, from.published = from.held[:0], from.published[:0]
+}
 
 // add adds a record to the batch, which is made for size bytes if there is none.
 func (p *proposal) add(t record.Type, encode func([]byte) []byte, size int) {
@@ -152,11 +186,15 @@ func byLevel(sets []*acked, d *dispatcher, list []*queue.Message) []*acked {
 
 // seal adds the acks to the batch, once.
 func (p *proposal) seal() {
-	if p.sealed {
-		return
+	if !p.sealed {
+		p.sealed = true
+		p.addAckRecords(p.acks)
 	}
-	p.sealed = true
-	for _, a := range p.acks {
+}
+
+// addAckRecords adds an ack record for each set that belongs to a persistent queue.
+func (p *proposal) addAckRecords(sets []*acked) {
+	for _, a := range sets {
 		if len(a.list) == 0 || a.d.inMemory {
 			continue
 		}
@@ -175,6 +213,15 @@ func (p *proposal) end(o Outcome) {
 		panic("broker: a proposal has ended twice")
 	}
 	p.ended = true
+	if o.End != Committed && !(o.End == InDoubt && p.publishInDoubt) {
+		p.published = slices.DeleteFunc(p.published, func(x publication) bool {
+			if x.local && !o.unproposed {
+				return false
+			}
+			x.releaseRoom()
+			return true
+		})
+	}
 	for _, a := range p.acks {
 		a.end(o)
 	}

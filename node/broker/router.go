@@ -45,13 +45,13 @@ type router struct {
 	from *Session // nil: the broker itself
 
 	// Of the message at hand.
-	targets      []target
-	publications []publication
-	rooms        []room        // in those queues that have limits
-	wait         time.Duration // for room
-	fields       []record.HeaderField
-	message      record.Enqueue
-	encode       func([]byte) []byte // appends message; made once
+	targets []target
+	staged  proposal      // owns the publications and reservations until addTo or reset
+	rooms   []room        // in those queues that have limits
+	wait    time.Duration // for room
+	fields  []record.HeaderField
+	message record.Enqueue
+	encode  func([]byte) []byte // appends message; made once
 }
 
 func newRouter(b *Broker, from *Session) *router {
@@ -60,90 +60,18 @@ func newRouter(b *Broker, from *Session) *router {
 	return r
 }
 
-// Send adds a message to the batch, or to a transaction: one copy for each of
-// its destinations and for each durable subscription, all or none of them
-// stored. The broker gives it an id if m.ID is "". Nothing of m is kept. Errors:
-// ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, those of Rights.
-func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
-	if err := s.MaySend(to); err != nil {
-		return s.Refuse(tx, err)
-	}
-	for _, d := range to {
-		if d.Pattern {
-			continue // it is refused below
-		}
-		if err := s.b.durables.joinVirtual(s, d); err != nil {
-			return s.Refuse(tx, err)
-		}
-	}
-	s.message = m // of the session, so that it is not allocated anew for each frame
-	defer func() { s.message = record.Message{} }()
-	if err := s.identify(&s.message); err != nil {
-		return s.Refuse(tx, err)
-	}
-	if err := s.router.route(to, &s.message); err != nil {
-		return s.Refuse(tx, err)
-	}
-	if s.mandatory && !s.router.hasReceiver() {
-		s.router.drop()
-		return s.Refuse(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, compositeText(to)))
-	}
-	return s.gather(s.message, tx, receipt)
-}
-
-// identify checks a message and gives it an id.
-func (s *Session) identify(m *record.Message) error {
-	if err := checkSize(m); err != nil {
-		return err
-	}
-	if len(s.scratch) == 0 {
-		s.scratch = make([]byte, 64)
-	}
-	if m.ID == "" {
-		m.ID = s.b.nextID(s.scratch)
-	}
-	return nil
-}
-
-// gather adds a message that was routed to the batch or to a transaction, or
-// holds it aside while there is no room for it.
-func (s *Session) gather(m record.Message, tx, receipt string) error {
-	r := s.router
-	if tx != "" {
-		if err := s.sendIn(tx, m); err != nil {
-			r.drop()
-			return err
-		}
-		return s.added(Op{OpSend, receipt, true})
-	}
-	op := Op{OpSend, receipt, len(r.targets) == 0}
-	if s.blocked.some() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.publications) {
-		if s.placesOf = r.places(s.placesOf[:0]); s.mustWait(s.placesOf, r.rooms, !op.Local, r.publications) {
-			return s.holdAside(m, op)
-		}
-	}
-	for i := range r.publications {
-		r.publications[i].local = op.Local
-	}
-	if err := r.addTo(s.gathered, m, s.hint); err != nil {
-		unreserve(r.rooms)
-		return err
-	}
-	if len(r.rooms) > 0 {
-		s.gathered.hold(rooms(slices.Clone(r.rooms)))
-	}
-	return s.added(op)
-}
-
-// begin forgets the message before.
-func (r *router) begin() {
-	r.targets, r.publications, r.rooms, r.wait = r.targets[:0], r.publications[:0], r.rooms[:0], 0
+// reset prepares the router for the next message. It releases the reservations of the current
+// message, unless addTo has moved them to a proposal.
+func (r *router) reset() {
+	r.staged.end(canceled)
+	clear(r.staged.held)
+	r.staged = proposal{held: r.staged.held[:0], published: r.staged.published}
+	r.targets, r.rooms, r.wait = r.targets[:0], r.rooms[:0], 0
 }
 
 // route finds the queues and publications of a message, which has its id. addTo
 // or drop must follow. Errors: ErrDestination, ErrMessageSize.
 func (r *router) route(to []destination.Destination, m *record.Message) (err error) {
-	r.begin()
 	original := ""
 	if len(to) > 1 {
 		original = compositeText(to)
@@ -151,7 +79,6 @@ func (r *router) route(to []destination.Destination, m *record.Message) (err err
 	for _, d := range to {
 		p := r.b.policyFor(d)
 		if err = admits(d, p, m); err != nil {
-			r.drop()
 			return err
 		}
 		switch {
@@ -165,15 +92,11 @@ func (r *router) route(to []destination.Destination, m *record.Message) (err err
 			err = r.toTemporary(d, m)
 		}
 		if err != nil {
-			r.drop()
 			return err
 		}
 	}
 	r.measure(m)
-	if err = copiesFit(m, len(r.targets)); err != nil {
-		r.drop()
-	}
-	return err
+	return copiesFit(m, len(r.targets))
 }
 
 // unknownDeadline is that of a target whose queue has yet to be looked at, for
@@ -308,23 +231,11 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 		p.open(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 	}
 	if err := p.check(before); err != nil {
-		r.drop()
 		return err
 	}
-	for i := range r.publications {
-		p.published = append(p.published, r.publications[i])
-		p.bytes += r.publications[i].Size
-	}
-	clear(r.publications)
-	r.publications, r.message = r.publications[:0], record.Enqueue{}
+	p.takeResources(&r.staged)
+	r.message = record.Enqueue{}
 	return nil
-}
-
-// drop forgets a message that was routed.
-func (r *router) drop() {
-	r.b.returnRoom(r.publications)
-	clear(r.publications)
-	r.publications = r.publications[:0]
 }
 
 // headerDestination says which topic a copy was published to. The broker puts
@@ -348,13 +259,13 @@ func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.He
 func (r *router) publish(p publication, m *record.Message, original string) {
 	p.from = r.from
 	c := r.b.copyMessage(m, p.to, original)
-	if i := slices.IndexFunc(r.publications, func(p publication) bool { return len(p.Content.Body) > 0 }); i >= 0 {
-		c.Body = r.publications[i].Content.Body // a composite destination: bodies are shared
+	if i := slices.IndexFunc(r.staged.published, func(p publication) bool { return len(p.Content.Body) > 0 }); i >= 0 {
+		c.Body = r.staged.published[i].Content.Body // a composite destination: bodies are shared
 	} else {
 		c.Body = bytes.Clone(m.Body)
 	}
 	p.Payload = &queue.Payload{Content: c, Size: messageSize(c)}
-	r.publications = append(r.publications, p)
+	r.staged.published = append(r.staged.published, p)
 }
 
 // copyMessage copies all but the body.
@@ -381,18 +292,11 @@ func (b *Broker) hand(published []publication) {
 		} else {
 			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.put(p) })
 		}
-		p.unreserve()
+		p.releaseRoom()
 	}
 }
 
-// returnRoom gives back what publications that will not be made have set aside.
-func (b *Broker) returnRoom(published []publication) {
-	for i := range published {
-		published[i].unreserve()
-	}
-}
-
-func (p *publication) unreserve() {
+func (p *publication) releaseRoom() {
 	for _, d := range p.reserved {
 		d.change(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
 	}
@@ -431,4 +335,25 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 		return b.cfg.Policies.Of(destination.Topic, d.Destination)
 	}
 	return b.cfg.Policies.Of(destination.Queue, queue)
+}
+
+// places are where a message that was routed goes, as far as its order among
+// others matters there.
+func (r *router) places(list []string) []string {
+	add := func(place string) {
+		if n := len(list); n == 0 || list[n-1] != place {
+			list = append(list, place)
+		}
+	}
+	for i := range r.targets {
+		add(r.targets[i].queue)
+	}
+	for i := range r.staged.published {
+		if p := &r.staged.published[i]; p.temp != nil {
+			add(p.temp.name)
+		} else {
+			add(p.to.String())
+		}
+	}
+	return list
 }

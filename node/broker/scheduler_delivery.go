@@ -43,7 +43,7 @@ func (s *Session) SendLater(to []destination.Destination, m record.Message, p sc
 	if err := s.identify(&m); err != nil {
 		return s.Refuse(tx, err)
 	}
-	s.router.begin()
+	defer s.router.reset()
 	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
 	s.router.wait = s.b.standard.Limits.Wait
 	return s.gather(m, tx, receipt)
@@ -132,7 +132,7 @@ func dedupScope(to string) string {
 // removal, and with the times at which they are due again. It returns how many
 // it took.
 func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading bool) {
-	p, last := &proposal{}, record.Sequence(0) // of those that leave
+	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // of those that leave
 	for ; n < len(list) && (p.batch == nil || p.batch.Len() < choreBatchBytes); n++ {
 		e, gone, err := sc.b.store.read(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
@@ -161,7 +161,6 @@ func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading boo
 	}
 	o := sc.b.proposeChore(p)
 	if !o.Stored() {
-		sc.b.returnRoom(p.published)
 		return n, o.Never, o.End != Deposed
 	}
 	if o.End == Committed {
@@ -255,11 +254,12 @@ func (sc *scheduler) send(p *proposal, f *firing) error {
 	m := f.message(sc.b)
 	to, err := destination.Append(nil, f.plan.To)
 	r := newRouter(sc.b, nil)
+	defer r.reset()
 	if err == nil {
 		err = r.route(to, &m)
 	}
 	if err == nil {
-		err = sc.reserveOrPostpone(f, r.publications)
+		err = sc.reserveOrPostpone(f, r.staged.published)
 	}
 	if err == nil {
 		err = r.addTo(p, m, 0)
@@ -269,9 +269,8 @@ func (sc *scheduler) send(p *proposal, f *firing) error {
 		return err
 	}
 	for i := range r.rooms {
-		r.rooms[i].force()
+		r.rooms[i].force(p)
 	}
-	p.hold(rooms(r.rooms))
 	return nil
 }
 

@@ -78,13 +78,13 @@ type Session struct {
 // report is what a client is told of the operations of one proposal, in the
 // order of the session. It is the last thing that the proposal holds.
 type report struct {
-	s         *Session
-	ops       []Op
-	published []publication
-	bytes     int
-	held      int64 // of Broker.proposals
-	outcome   Outcome
-	done      bool
+	s        *Session
+	ops      []Op
+	proposal *proposal
+	bytes    int
+	held     int64 // of Broker.proposals
+	outcome  Outcome
+	done     bool
 }
 
 // NewSession begins a session. The caller must Close it.
@@ -184,10 +184,9 @@ func (s *Session) Flush() error {
 // what awaits its commit. The client is told how it ended. Error: ErrClosed.
 func (s *Session) propose(p *proposal, ops []Op) error {
 	p.seal()
-	r := &report{s: s, ops: ops, published: p.published, bytes: p.size()}
+	r := &report{s: s, ops: ops, proposal: p, bytes: p.size()}
 	if !s.admit(r) {
-		s.b.returnRoom(p.published)
-		p.end(Outcome{End: Refused, Why: ErrClosed})
+		p.end(abandoned)
 		return ErrClosed
 	}
 	p.hold(r)
@@ -229,17 +228,6 @@ func (s *Session) admit(r *report) bool {
 func (r *report) end(o Outcome) {
 	s := r.s
 	s.b.proposals.release(r.held)
-	if o.End != Committed {
-		var local []publication
-		for _, p := range r.published {
-			if p.local {
-				local = append(local, p)
-			} else {
-				p.unreserve()
-			}
-		}
-		r.published = local
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.done, r.outcome = true, o
@@ -249,7 +237,7 @@ func (r *report) end(o Outcome) {
 		s.mu.reports[n] = nil
 		s.mu.bytes -= head.bytes
 		s.mu.count -= len(head.ops)
-		s.b.hand(head.published)
+		s.b.hand(head.proposal.published)
 		s.client.Answer(head.ops, head.outcome)
 	}
 	if s.mu.reports = s.mu.reports[n:]; len(s.mu.reports) == 0 {

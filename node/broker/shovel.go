@@ -30,8 +30,8 @@ func (s *Session) RequireReceiver() { s.mandatory = true }
 // hasReceiver reports whether the routed message goes to at least one queue or subscriber.
 func (r *router) hasReceiver() bool {
 	found := len(r.targets) > 0
-	for i := 0; i < len(r.publications) && !found; i++ {
-		if p := &r.publications[i]; p.temp != nil && !p.temp.topic {
+	for i := 0; i < len(r.staged.published) && !found; i++ {
+		if p := &r.staged.published[i]; p.temp != nil && !p.temp.topic {
 			found = true
 		} else {
 			r.b.eachSubscriber(p, func(*topicSubscriber) { found = true })

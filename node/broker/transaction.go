@@ -29,18 +29,74 @@ type openTransactions struct {
 // is memory alone: nobody sees it, and it is gone with the session.
 type transaction struct {
 	*proposal
-	number uint64 // among all of the broker, from 1
-	branch branch // whose it is, and its name
-	nacks  []*acked
-	rooms  []room   // of what it sends, in queues with limits
-	places []string // that it goes to; some more than once
-	wait   time.Duration
-	memory int // bytes that it counts in Broker.inTransaction
+	b        *Broker
+	number   uint64   // among all of the broker, from 1
+	branch   branch   // whose it is, and its name
+	heldAcks []*acked // acknowledged messages; a commit moves them to proposal.acks
+	nacks    []*acked
+	rooms    []room   // of what it sends, in queues with limits
+	places   []string // that it goes to; some more than once
+	wait     time.Duration
+	memory   int // bytes that it counts in Broker.inTransaction
 	// refused says why it cannot be committed any more. Its content is gone then;
 	// its name stays until the client ends it.
 	refused error
 	told    bool // the client knows
 	timer   *time.Timer
+}
+
+// newTransaction returns an empty transaction. The end of its proposal releases everything that
+// the transaction acquires.
+func newTransaction(b *Broker) *transaction {
+	t := &transaction{proposal: &proposal{}, b: b, number: b.lastTransaction.Add(1)}
+	t.hold(endFunc(t.release))
+	return t
+}
+
+// release frees the transaction's memory and the messages that it still holds. After a commit
+// has been stored, only a prepared transaction still holds messages. The applier removes those
+// that it acknowledged in persistent queues.
+func (t *transaction) release(o Outcome) {
+	defer t.b.inTransaction.Add(int64(-t.memory))
+	if !o.Stored() {
+		for _, a := range slices.Concat(t.heldAcks, t.nacks) {
+			a.d.change(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.requeue, t.b.cfg.Now()) })
+		}
+		return
+	}
+	for _, a := range t.heldAcks {
+		if a.d.inMemory {
+			a.d.change(func(q *queue.Queue) {
+				list, _ := q.AckHeld(t.number, a.list)
+				q.Done(list)
+			})
+		}
+	}
+	t.requeueNacks()
+}
+
+func (t *transaction) requeueNacks() {
+	for _, a := range t.nacks {
+		a.d.change(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, t.b.cfg.Now()) })
+	}
+	t.nacks = nil
+}
+
+// confirmAcks applies Queue.AckHeld or Queue.Prepare to the acknowledged messages. It fails if
+// the transaction no longer holds one of them.
+func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Message) ([]*queue.Message, int)) error {
+	lost := 0
+	for _, a := range t.heldAcks {
+		a.d.change(func(q *queue.Queue) {
+			list, n := confirm(q, t.number, a.list)
+			a.list = list
+			lost += n
+		})
+	}
+	if lost > 0 {
+		return fmt.Errorf("%d of the messages that it acknowledges are gone from their queues", lost)
+	}
+	return nil
 }
 
 // Begin opens a transaction. Error: ErrTransaction, ErrClosed.
@@ -62,7 +118,8 @@ func (o *openTransactions) begin(name string, shared bool) error {
 	case len(o.byName) >= o.s.b.cfg.Transactions:
 		return fmt.Errorf("%w: %d are open on this connection, which is the limit", ErrTransaction, len(o.byName))
 	}
-	t := &transaction{proposal: &proposal{}, number: o.s.b.lastTransaction.Add(1), branch: branch{o.s.login, name}}
+	t := newTransaction(o.s.b)
+	t.branch = branch{o.s.login, name}
 	if shared {
 		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun { // by another session, just now
 			return nil
@@ -79,21 +136,14 @@ func (o *openTransactions) begin(name string, shared bool) error {
 // Commit proposes everything in a transaction as one batch, after all that the
 // session was given before. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Commit(name, receipt string) error {
-	t, err := s.open.take(name)
+	t, err := s.open.takeForCommit(name)
 	if err != nil {
-		return err
-	}
-	if t.refused != nil {
-		return fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused)
-	}
-	if err := s.Flush(); err != nil {
-		t.rollBack(s.b, false)
 		return err
 	}
 	op := Op{OpCommit, receipt, false}
 	if t.batch != nil || len(t.published) > 0 { // acks alone need no room
 		slices.Sort(t.places)
-		if t.places = slices.Compact(t.places); s.mustWait(t.places, t.rooms, t.batch != nil, t.published) {
+		if t.places = slices.Compact(t.places); s.mustWait(t.proposal, t.places, t.rooms, t.batch != nil) {
 			return s.blocked.add(&blockedSend{transaction: t, op: op, places: t.places, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}
@@ -104,28 +154,13 @@ func (s *Session) Commit(name, receipt string) error {
 // ErrTransaction if a message that it acknowledges is gone: an operator has
 // moved or removed it. ErrClosed.
 func (s *Session) proposeTransaction(t *transaction, op Op) error {
-	lost := 0
-	for _, a := range t.acks {
-		a.d.change(func(q *queue.Queue) {
-			list, n := q.AckHeld(t.number, a.list)
-			a.list = list
-			lost += n
-		})
+	err := t.confirmAcks((*queue.Queue).AckHeld)
+	t.acks, t.heldAcks = t.heldAcks, nil
+	if err != nil {
+		t.end(canceled)
+		return fmt.Errorf("%w: it was rolled back: %w", ErrTransaction, err)
 	}
-	if lost > 0 {
-		unreserve(t.rooms)
-		for _, a := range t.acks {
-			a.end(Outcome{End: Refused})
-		}
-		t.acks = nil
-		t.rollBack(s.b, true)
-		return fmt.Errorf("%w: it was rolled back: %d of the messages that it acknowledges are gone from their queues", ErrTransaction, lost)
-	}
-	for _, a := range t.nacks {
-		a.d.change(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, s.b.cfg.Now()) })
-	}
-	t.hold(rooms(t.rooms))
-	t.hold(endFunc(func(Outcome) { s.b.inTransaction.Add(int64(-t.memory)) }))
+	t.requeueNacks()
 	return s.propose(t.proposal, []Op{op})
 }
 
@@ -136,7 +171,7 @@ func (s *Session) Rollback(name, receipt string) error {
 	if err != nil {
 		return err
 	}
-	t.rollBack(s.b, true)
+	t.end(canceled)
 	return s.added(Op{OpRollback, receipt, true})
 }
 
@@ -150,7 +185,7 @@ func (s *Session) Refuse(tx string, why error) error {
 	table, t := s.open.lockOwner(tx)
 	defer table.Unlock()
 	if t != nil {
-		t.refuse(s.b, why, true)
+		t.refuse(why, canceled)
 		t.told = true
 	}
 	return why
@@ -164,6 +199,23 @@ func (o *openTransactions) take(name string) (*transaction, error) {
 		return nil, fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
 	table.remove(t)
+	return t, nil
+}
+
+// takeForCommit is like take, but also flushes the session's earlier operations and fails for a
+// transaction that was rolled back. Errors: ErrTransaction, ErrClosed.
+func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
+	t, err := o.take(name)
+	if err != nil {
+		return nil, err
+	}
+	if t.refused != nil {
+		return nil, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused)
+	}
+	if err := o.s.Flush(); err != nil {
+		t.end(abandoned)
+		return nil, err
+	}
 	return t, nil
 }
 
@@ -184,7 +236,7 @@ func (o *openTransactions) update(name string, f func(t *transaction) error) err
 	if err == nil || errors.Is(err, ErrUnknownMessage) {
 		return err
 	}
-	t.refuse(o.s.b, err, true)
+	t.refuse(err, canceled)
 	t.told = true
 	return fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 }
@@ -214,7 +266,7 @@ func (s *Session) sendIn(name string, m record.Message) error {
 		if err := s.router.addTo(t.proposal, m, 0); err != nil {
 			return err
 		}
-		if err := t.grow(s.b, t.size()-before); err != nil {
+		if err := t.grow(t.size() - before); err != nil {
 			return err
 		}
 		t.rooms = merge(t.rooms, s.router.rooms)
@@ -227,7 +279,7 @@ func (s *Session) sendIn(name string, m record.Message) error {
 // settled in the same way before adds nothing. It returns the number of messages added.
 func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
 	err = s.open.update(name, func(t *transaction) error {
-		sets := &t.acks
+		sets := &t.heldAcks
 		if nack {
 			sets = &t.nacks
 		}
@@ -238,13 +290,14 @@ func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (
 			return err
 		}
 		added = countOf(all) - before
-		return t.grow(s.b, settledBytes*(4+added))
+		return t.grow(settledBytes * (4 + added))
 	})
 	return added, err
 }
 
 // grow reserves memory for what comes into the transaction.
-func (t *transaction) grow(b *Broker, n int) error {
+func (t *transaction) grow(n int) error {
+	b := t.b
 	if int64(t.memory+n) > b.cfg.TransactionBytes {
 		return fmt.Errorf("it would have %d bytes, at most %d fit into one", t.memory+n, b.cfg.TransactionBytes)
 	}
@@ -256,23 +309,13 @@ func (t *transaction) grow(b *Broker, n int) error {
 	return nil
 }
 
-// refuse drops what is in a transaction and notes why.
-func (t *transaction) refuse(b *Broker, why error, toConsumers bool) {
+// refuse rolls back a transaction that stays in its table, and records the reason.
+func (t *transaction) refuse(why error, o Outcome) {
 	if t.refused == nil {
-		t.refused = why
-		t.rollBack(b, toConsumers)
+		t.end(o)
+		t.refused, t.proposal = why, &proposal{}
+		t.heldAcks, t.nacks, t.rooms, t.places = nil, nil, nil, nil
 	}
-}
-
-// rollBack drops what is in a transaction. What it has settled goes back to
-// the consumers, or else to the queues.
-func (t *transaction) rollBack(b *Broker, toConsumers bool) {
-	b.returnRoom(t.published)
-	for _, a := range slices.Concat(t.acks, t.nacks) {
-		a.d.change(func(q *queue.Queue) { q.Restore(t.number, a.list, toConsumers, b.cfg.Now()) })
-	}
-	b.inTransaction.Add(int64(-t.memory))
-	t.proposal, t.nacks, t.rooms, t.places, t.memory = &proposal{}, nil, nil, nil, 0
 }
 
 // OnExpiry has f called when a transaction was open for too long, whose messages others may
@@ -286,7 +329,7 @@ func (o *openTransactions) expire(t *transaction) {
 	defer o.Unlock()
 	for _, x := range o.byName {
 		if x == t {
-			t.refuse(o.s.b, fmt.Errorf("it was open for longer than %s", o.s.b.cfg.TransactionTimeout), false)
+			t.refuse(fmt.Errorf("it was open for longer than %s", o.s.b.cfg.TransactionTimeout), abandoned)
 			if o.s.onExpiry != nil {
 				o.s.onExpiry()
 			}
@@ -299,7 +342,7 @@ func (o *openTransactions) abandonAll() {
 	defer o.Unlock()
 	for _, t := range o.byName {
 		o.remove(t)
-		t.rollBack(o.s.b, false)
+		t.end(abandoned)
 	}
 	o.byName = nil
 }

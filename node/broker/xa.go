@@ -120,32 +120,22 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 		x.turn <- struct{}{}
 		return true, s.added(Op{OpPrepare, receipt, true})
 	}
-	t, err := s.open.take(id)
+	t, err := s.open.takeForCommit(id)
 	if err != nil {
 		return false, err
 	}
-	if t.refused != nil {
-		return false, fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, id, t.refused)
-	}
-	if err := s.Flush(); err != nil {
-		t.rollBack(s.b, false)
-		return false, err
-	}
-	if t.batch == nil && len(t.published) == 0 && countOf(t.acks)+countOf(t.nacks) == 0 {
-		t.rollBack(s.b, true)
+	if t.batch == nil && len(t.published) == 0 && countOf(t.heldAcks)+countOf(t.nacks) == 0 {
+		t.end(canceled)
 		return false, nil
 	}
-	if (t.batch != nil || mayBlock(t.published)) && s.mustWait(t.places, t.rooms, t.batch != nil, t.published) {
-		err = ErrFull
-		t.rooms = nil // nothing is reserved
-	}
 	var p *proposal
-	if err == nil {
+	if (t.batch != nil || mayBlock(t.published)) && s.mustWait(t.proposal, t.places, t.rooms, t.batch != nil) {
+		err = ErrFull
+	} else {
 		p, err = s.b.xa.prepare(s.login, id, t)
 	}
 	if err != nil {
-		unreserve(t.rooms)
-		t.rollBack(s.b, true)
+		t.end(canceled)
 		return false, fmt.Errorf("%w: it was rolled back: %w", ErrTransaction, err)
 	}
 	return true, s.propose(p, []Op{{OpPrepare, receipt, false}})
@@ -153,20 +143,12 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 
 // prepare returns the proposal that stores a transaction, and enters that into the table.
 func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) {
-	lost := 0
-	for _, a := range t.acks {
-		a.d.change(func(q *queue.Queue) {
-			list, n := q.Prepare(t.number, a.list)
-			a.list = list
-			lost += n
-		})
-	}
-	if lost > 0 {
-		return nil, fmt.Errorf("%d of the messages that it acknowledges are gone from their queues", lost)
+	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
+		return nil, err
 	}
 	x := newPreparation(id, login, xa.b.cfg.Now().UnixMilli(), t)
 	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
-	if t.seal(); t.batch != nil {
+	if t.addAckRecords(t.heldAcks); t.batch != nil {
 		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.Prepare())
 		if err := x.count(m.Body); err != nil {
 			return nil, err
@@ -187,8 +169,7 @@ func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) 
 	t.batch, t.memory = nil, t.bytes
 	p.hold(endFunc(func(o Outcome) {
 		if o.End == Refused {
-			unreserve(t.rooms)
-			t.rollBack(xa.b, true)
+			t.end(canceled)
 			xa.remove(x)
 		}
 		x.turn <- struct{}{}
@@ -293,42 +274,47 @@ func (xa *xaTable) decide(ctx context.Context, x *preparation, id string, commit
 	if x == nil || !x.acquire(ctx) {
 		return nil, cmp.Or(ctx.Err(), unknown)
 	}
-	p, err := xa.decision(ctx, x, commit)
-	if err != nil {
-		x.turn <- struct{}{}
-		return nil, err
-	}
+	p := &proposal{}
 	p.hold(endFunc(func(o Outcome) {
 		if o.Stored() {
 			xa.remove(x)
-			xa.decided(x, commit, o.End == Committed)
+			if !commit {
+				o = canceled
+			}
+			x.end(o)
+			xa.b.hand(x.published)
 		}
 		x.turn <- struct{}{}
 	}))
+	if err := xa.addDecision(ctx, p, x, commit); err != nil {
+		p.end(canceled)
+		return nil, err
+	}
 	return p, nil
 }
 
-func (xa *xaTable) decision(ctx context.Context, x *preparation, commit bool) (*proposal, error) {
+// addDecision adds the removal of the prepared transaction to p. For a commit it also adds the
+// transaction's records.
+func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparation, commit bool) error {
 	select {
 	case <-x.known:
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
-	p := &proposal{}
 	p.add(record.TypeAck, record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}.AppendTo, x.entry.Size+1024)
 	if !commit {
-		return p, nil
+		return nil
 	}
 	e, gone, err := xa.b.store.read(destination.Prepared, x.entry.Sequence, x.entry.Position)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if gone {
-		return nil, fmt.Errorf("%w: %q was decided already", ErrTransaction, x.id)
+		return fmt.Errorf("%w: %q was decided already", ErrTransaction, x.id)
 	}
 	for r, err := range recordsOf(e.Message.Body) {
 		if err != nil {
-			return nil, fmt.Errorf("%w: what was prepared as %q cannot be read, it can only be rolled back: %w", ErrTransaction, x.id, err)
+			return fmt.Errorf("%w: what was prepared as %q cannot be read, it can only be rolled back: %w", ErrTransaction, x.id, err)
 		}
 		switch r := r.(type) {
 		case record.Enqueue:
@@ -340,34 +326,7 @@ func (xa *xaTable) decision(ctx context.Context, x *preparation, commit bool) (*
 			p.add(record.TypeAck, r.AppendTo, 0)
 		}
 	}
-	return p, p.check(record.Savepoint{})
-}
-
-// decided settles what a transaction had in memory. What it acknowledged in queues of
-// the log goes when the applier tells of it.
-func (xa *xaTable) decided(x *preparation, commit, certain bool) {
-	if !commit {
-		unreserve(x.rooms)
-		x.rollBack(xa.b, true)
-		return
-	}
-	if certain {
-		xa.b.hand(x.published)
-	} else {
-		xa.b.returnRoom(x.published)
-	}
-	for _, a := range x.transaction.acks {
-		if a.d.inMemory {
-			a.d.change(func(q *queue.Queue) {
-				list, _ := q.AckHeld(x.number, a.list)
-				q.Done(list)
-			})
-		}
-	}
-	for _, a := range x.nacks {
-		a.d.change(func(q *queue.Queue) { q.RequeueHeld(x.number, a.list, xa.b.cfg.Now()) })
-	}
-	xa.b.inTransaction.Add(int64(-x.memory))
+	return p.check(record.Savepoint{})
 }
 
 // list returns the transactions that are prepared and not decided, the oldest first.

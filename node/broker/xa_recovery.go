@@ -38,7 +38,7 @@ func (xa *xaTable) recoverAll() error {
 }
 
 func (xa *xaTable) inherit(entry Entry, m *record.Message) error {
-	t := &transaction{proposal: &proposal{}, number: xa.b.lastTransaction.Add(1)}
+	t := newTransaction(xa.b)
 	x := newPreparation(m.ID, "", m.Timestamp, t)
 	if len(m.Headers) > 0 {
 		x.login = m.Headers[0].Value
@@ -65,7 +65,7 @@ func (xa *xaTable) inherit(entry Entry, m *record.Message) error {
 		name, priority := destination.SplitLevel(ack.Queue)
 		if d := xa.b.queues.find(name); d != nil {
 			for _, e := range found {
-				t.acks = byLevel(t.acks, d, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
+				t.heldAcks = byLevel(t.heldAcks, d, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
 			}
 		}
 	}
