@@ -3,40 +3,45 @@ package nodetest
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"baton/demo/ledger"
 	"baton/node/client"
 )
 
-// Traffic is what clients know of the messages of one queue.
+// Traffic sends and receives the messages of one queue, and records them in a [ledger.Ledger].
 type Traffic struct {
-	c     *Cluster
-	queue string
-	pad   string // ends every body
+	c        *Cluster
+	queue    string
+	padding  string // suffix of every body
+	ledger   ledger.Ledger
+	producer int // the single producer in the ledger; order is not checked
 
-	mu        sync.Mutex
-	sent      int
-	receipted map[string]time.Time // body -> when its receipt came
-	doubtful  map[string]error     // no receipt: stored or not, nobody knows
-	received  map[string]int
+	mu          sync.Mutex // guards the fields below
+	sendErrors  []error
+	lastReceipt time.Time
+	longestGap  time.Duration
 }
 
-// Traffic begins to keep account of a queue, which nobody else should use.
+// Traffic returns the Traffic for a queue. No other client may use that queue.
 func (c *Cluster) Traffic(queue string) *Traffic {
-	return &Traffic{c: c, queue: queue, receipted: map[string]time.Time{}, doubtful: map[string]error{}, received: map[string]int{}}
-}
-
-// Padded makes the bodies larger by n bytes; before anything is sent.
-func (t *Traffic) Padded(n int) *Traffic {
-	t.pad = strings.Repeat(".", n)
+	t := &Traffic{c: c, queue: queue}
+	t.producer = t.ledger.AddProducer(false)
 	return t
 }
 
-// Client returns a client that knows all nodes. The caller closes it.
+// Padded adds n bytes to every body. Call it before the first send.
+func (t *Traffic) Padded(n int) *Traffic {
+	t.padding = strings.Repeat(".", n)
+	return t
+}
+
+// Client returns a client with the addresses of all nodes. edit may be nil. The caller closes the
+// client.
 func (c *Cluster) Client(edit func(*client.Config)) *client.Client {
 	c.t.Helper()
 	cfg := client.Config{MaxReconnectDelay: 20 * time.Millisecond}
@@ -53,27 +58,30 @@ func (c *Cluster) Client(edit func(*client.Config)) *client.Client {
 	return cl
 }
 
-// destination of the queue.
-func (t *Traffic) destination() string { return "/queue/" + t.queue }
+func (t *Traffic) messageBody(seq uint64) string {
+	return fmt.Sprintf("%s-%06d%s", t.queue, seq, t.padding)
+}
 
-// send sends the next message once and notes the outcome.
-func (t *Traffic) send(ctx context.Context, cl *client.Client) error {
-	t.mu.Lock()
-	t.sent++
-	body := fmt.Sprintf("%s-%06d%s", t.queue, t.sent, t.pad)
-	t.mu.Unlock()
-	_, err := cl.Send(ctx, t.destination(), "text/plain", []byte(body), nil)
+// sendNext sends the next message once and records the outcome.
+func (t *Traffic) sendNext(ctx context.Context, cl *client.Client) error {
+	key := t.ledger.Sent(t.producer)
+	_, err := cl.Send(ctx, "/queue/"+t.queue, "text/plain", []byte(t.messageBody(key.Seq)), nil)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
-		t.doubtful[body] = err
+		t.ledger.InDoubt(key)
+		t.sendErrors = append(t.sendErrors, err)
 		return err
 	}
-	t.receipted[body] = time.Now()
+	t.ledger.Receipted(key)
+	if !t.lastReceipt.IsZero() {
+		t.longestGap = max(t.longestGap, time.Since(t.lastReceipt))
+	}
+	t.lastReceipt = time.Now()
 	return nil
 }
 
-// Send sends n messages, each of which has to be receipted.
+// Send sends n messages and fails the test unless all are confirmed.
 func (t *Traffic) Send(n int) {
 	t.c.t.Helper()
 	cl := t.c.Client(nil)
@@ -81,14 +89,14 @@ func (t *Traffic) Send(n int) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	for range n {
-		if err := t.send(ctx, cl); err != nil {
+		if err := t.sendNext(ctx, cl); err != nil {
 			t.c.t.Fatalf("send to %s: %v", t.queue, err)
 		}
 	}
 }
 
-// Produce sends without pause, through whatever happens, until stop is called.
-// A message without a receipt is not sent again.
+// Produce starts producers that send continuously until stop is called. They continue after errors,
+// and do not resend an unconfirmed message.
 func (t *Traffic) Produce(producers int) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var wg sync.WaitGroup
@@ -97,7 +105,7 @@ func (t *Traffic) Produce(producers int) (stop func()) {
 		wg.Go(func() {
 			defer cl.Close()
 			for ctx.Err() == nil {
-				_ = t.send(ctx, cl) // noted by send
+				_ = t.sendNext(ctx, cl)
 			}
 		})
 	}
@@ -107,41 +115,30 @@ func (t *Traffic) Produce(producers int) (stop func()) {
 	}
 }
 
-// Receipts is how many messages were receipted so far.
-func (t *Traffic) Receipts() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.receipted)
-}
+// Receipts returns the number of confirmed messages.
+func (t *Traffic) Receipts() int { return int(t.ledger.Summary().Receipted) }
 
-// AwaitRefusal waits until a producer got an error that says text.
+// AwaitRefusal waits until a send has failed with an error that contains text.
 func (t *Traffic) AwaitRefusal(text string) {
 	t.c.t.Helper()
-	t.c.Until("a producer is told: "+text, func() string {
+	t.c.Until("a send fails with: "+text, func() string {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		for _, err := range t.doubtful {
-			if strings.Contains(err.Error(), text) {
-				return ""
-			}
+		if slices.ContainsFunc(t.sendErrors, func(err error) bool { return strings.Contains(err.Error(), text) }) {
+			return ""
 		}
-		return fmt.Sprintf("%d sent, %d receipted", t.sent, len(t.receipted))
+		return fmt.Sprintf("%d confirmed, %d failed", t.Receipts(), len(t.sendErrors))
 	})
 }
 
-// Gap is the longest time between two receipts.
+// Gap returns the longest interval between two consecutive receipts.
 func (t *Traffic) Gap() time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	at := slices.SortedFunc(maps.Values(t.receipted), time.Time.Compare)
-	var longest time.Duration
-	for i := 1; i < len(at); i++ {
-		longest = max(longest, at[i].Sub(at[i-1]))
-	}
-	return longest
+	return t.longestGap
 }
 
-// AwaitReceipts waits until n more messages were receipted.
+// AwaitReceipts waits until n more messages are confirmed.
 func (t *Traffic) AwaitReceipts(n int) {
 	t.c.t.Helper()
 	want := t.Receipts() + n
@@ -153,64 +150,45 @@ func (t *Traffic) AwaitReceipts(n int) {
 	})
 }
 
-// Drain receives and acknowledges everything that is in the queue. It waits for
-// all that was receipted: a queue may look empty a moment after a receipt.
+// Drain receives and acknowledges messages until the queue is empty and every confirmed message has
+// arrived. The depth alone is not enough, because it can lag behind a receipt.
 func (t *Traffic) Drain() {
 	t.c.t.Helper()
 	cl := t.c.Client(nil)
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	sub, err := cl.Subscribe(ctx, t.destination(), client.AckIndividual, 0, func(m *client.Message) {
-		t.mu.Lock()
-		t.received[string(m.Body)]++
-		t.mu.Unlock()
-		_ = m.AckStart(func(error) {}) // what is not acknowledged comes again and is counted
+	sub, err := cl.Subscribe(ctx, "/queue/"+t.queue, client.AckIndividual, 0, func(m *client.Message) {
+		body := string(m.Body)
+		// A body that does not parse yields 0, which the ledger counts as never sent.
+		seq, _ := strconv.ParseUint(strings.TrimPrefix(strings.TrimRight(body, "."), t.queue+"-"), 10, 64)
+		t.ledger.Received(ledger.Key{Producer: t.producer, Seq: seq}, ledger.Delivery{Corrupt: body != t.messageBody(seq)})
+		_ = m.AckStart(func(error) {}) // a failed acknowledgement shows as a duplicate
 	})
 	if err != nil {
 		t.c.t.Fatalf("drain %s: %v", t.queue, err)
 	}
 	defer sub.Close()
 	t.c.Until("the queue is drained", func() string {
-		t.mu.Lock()
-		lacking := 0
-		for body := range t.receipted {
-			if t.received[body] == 0 {
-				lacking++
-			}
-		}
-		t.mu.Unlock()
-		if q := t.c.Queue(t.c.Leader(), t.queue); lacking > 0 || q.Depth != 0 {
-			return fmt.Sprintf("%d messages are in %s, %d that were receipted did not come", q.Depth, t.queue, lacking)
+		missing := t.ledger.Summary().Outstanding
+		if q := t.c.Queue(t.c.Leader(), t.queue); missing > 0 || q.Depth != 0 {
+			return fmt.Sprintf("%d messages are in %s, and %d confirmed messages have not arrived", q.Depth, t.queue, missing)
 		}
 		return ""
 	})
 }
 
-// ExactlyOnce drains the queue and fails unless every receipted message came
-// exactly once, and every other at most once.
+// ExactlyOnce drains the queue. It fails the test unless every confirmed message arrived exactly
+// once and every other message at most once. A redelivery counts as a duplicate.
 func (t *Traffic) ExactlyOnce() {
 	t.c.t.Helper()
 	t.Drain()
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for body := range t.receipted {
-		if n := t.received[body]; n != 1 {
-			t.c.t.Errorf("%s was receipted and came %d times", body, n)
-		}
+	sum := t.ledger.Summary()
+	if violations := sum.Violations(true); len(violations) > 0 {
+		t.c.t.Errorf("%s: %s", t.queue, strings.Join(violations, ", "))
 	}
-	for body, n := range t.received {
-		_, receipted := t.receipted[body]
-		_, doubtful := t.doubtful[body]
-		if !receipted && !doubtful {
-			t.c.t.Errorf("%q came and was never sent", body)
-		}
-		if n != 1 {
-			t.c.t.Errorf("%s came %d times", body, n)
-		}
+	if sum.Receipted == 0 {
+		t.c.t.Errorf("%s: no message was confirmed, so the test proves nothing", t.queue)
 	}
-	if len(t.receipted) == 0 {
-		t.c.t.Errorf("nothing was receipted on %s: the test shows nothing", t.queue)
-	}
-	t.c.t.Logf("%s: %d sent, %d receipted, %d in doubt, %d received", t.queue, t.sent, len(t.receipted), len(t.doubtful), len(t.received))
+	t.c.t.Logf("%s: %d sent, %d confirmed, %d in doubt, %d received", t.queue, sum.Sent, sum.Receipted, sum.InDoubt, sum.Received)
 }

@@ -75,7 +75,7 @@ func comeBack(b *testing.B, u *users) time.Duration {
 }
 
 func sendOne(address, headers string) error {
-	c, err := stomptest.Dial([]string{address}, strings.Fields(headers)...)
+	c, err := stomptest.Dial([]string{address}, strings.FieldsFunc(headers, func(r rune) bool { return r == '\n' })...)
 	if err != nil {
 		return err
 	}
