@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/node/sleep"
 )
@@ -19,7 +20,7 @@ import (
 type Config struct {
 	Cluster cluster.Config
 	Load    load.Config
-	Faults  []cluster.Fault
+	Faults  []fault.Fault
 	For     time.Duration // how long producers send; default 20 s
 
 	DrainTimeout  time.Duration // default 30 s
@@ -65,7 +66,7 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	for _, f := range c.Faults {
 		if f.At >= c.For {
-			return fmt.Errorf("%w: %s comes after the end of the run (%v)", cluster.ErrFault, f, c.For)
+			return fmt.Errorf("%w: %s comes after the end of the run (%v)", fault.ErrFault, f, c.For)
 		}
 		if err := c.Cluster.CheckFault(f); err != nil {
 			return err
@@ -158,7 +159,7 @@ func play(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) 
 	return results[:started]
 }
 
-func inject(ctx context.Context, cfg Config, c *cluster.Cluster, f cluster.Fault, began time.Time) FaultResult {
+func inject(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, began time.Time) FaultResult {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
 	at := time.Since(began)

@@ -13,6 +13,7 @@ import (
 	"baton/demo"
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
+	"baton/demo/fault"
 	"baton/demo/load"
 )
 
@@ -24,7 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 func plan(t *testing.T, d time.Duration, faults, quirks string) demo.Config {
-	f, err := cluster.ParseFaults(faults)
+	f, err := fault.ParseFaults(faults)
 	require.NoError(t, err)
 	return demo.Config{
 		Cluster: cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second},
@@ -132,11 +133,11 @@ func TestInterrupted(t *testing.T) {
 
 func TestPlanIsChecked(t *testing.T) {
 	for name, change := range map[string]func(*demo.Config){
-		"fault after the end": func(c *demo.Config) { c.Faults = []cluster.Fault{{Name: "heal", At: time.Hour}} },
-		"unknown node":        func(c *demo.Config) { c.Faults = []cluster.Fault{{Name: "kill", Node: "n7"}} },
+		"fault after the end": func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "heal", At: time.Hour}} },
+		"unknown node":        func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "kill", Node: "n7"}} },
 		"external zookeeper": func(c *demo.Config) {
 			c.Cluster.ZooKeeper = []string{"h:2181"}
-			c.Faults = []cluster.Fault{{Name: "stop-zookeeper"}}
+			c.Faults = []fault.Fault{{Name: "stop-zookeeper"}}
 		},
 		"nodes": func(c *demo.Config) { c.Cluster.Nodes = 99 },
 		"rate":  func(c *demo.Config) { c.Load.Rate = -1 },

@@ -12,6 +12,7 @@ import (
 
 	"baton/cmd/longtest"
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/zkclient"
 	"baton/zkclient/devserver"
@@ -108,14 +109,14 @@ func TestAttachWithoutZooKeeper(t *testing.T) {
 	first.typed("q")
 	require.Zero(t, first.leaves())
 
-	_, err := cl.Inject(within(t), cluster.Fault{Name: "stop-zookeeper"})
+	_, err := cl.Inject(within(t), fault.Fault{Name: "stop-zookeeper"})
 	require.NoError(t, err)
 	second := openConsoleIn(t, state, args...)
 	second.until("ZK DOWN")
 	second.until(fmt.Sprintf("%s does not answer", strings.Join(cl.ZooKeeper(), ",")), "2")
 	second.typed("q")
 	require.Zero(t, second.leaves())
-	_, err = cl.Inject(within(t), cluster.Fault{Name: "start-zookeeper"})
+	_, err = cl.Inject(within(t), fault.Fault{Name: "start-zookeeper"})
 	require.NoError(t, err)
 	require.NoError(t, cl.WaitHealthy(within(t)))
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/cmd/longtest"
-	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 )
 
@@ -437,7 +437,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 	})
 	t.Run("a leader without ZooKeeper is named, and found", func(t *testing.T) {
 		l := leaderOf(t, c)
-		_, err := c.Inject(within(t), cluster.Fault{Name: "cut-zookeeper", Node: l})
+		_, err := c.Inject(within(t), fault.Fault{Name: "cut-zookeeper", Node: l})
 		require.NoError(t, err)
 		await(t, "its member node is gone", func() bool {
 			o := run(t, "", "status", "--json")

@@ -12,6 +12,7 @@ import (
 
 	"baton/demo"
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/node/admin/adminapi"
 	"baton/node/client"
@@ -187,7 +188,7 @@ func (b *catchUpBench) before(ctx context.Context) (err error) {
 
 // fall kills the follower and lets the log grow.
 func (b *catchUpBench) fall(ctx context.Context) (err error) {
-	if b.r.Follower, err = b.c.Inject(ctx, cluster.Fault{Name: "kill-follower"}); err != nil {
+	if b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"}); err != nil {
 		return err
 	}
 	if b.r.Away, err = b.rate(ctx, "with "+b.r.Follower+" away"); err != nil {

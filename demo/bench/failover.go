@@ -13,6 +13,7 @@ import (
 
 	"baton/demo"
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/node/admin/failover"
 	"baton/node/client"
@@ -53,7 +54,7 @@ func (c FailoverConfig) withDefaults() FailoverConfig {
 func (c FailoverConfig) Validate() error {
 	c = c.withDefaults()
 	if _, ok := benchFaults[c.Fault]; !ok {
-		return fmt.Errorf("%w: %q is no failover to measure; use kill-leader, pause-leader, cut-leader or transfer", cluster.ErrFault, c.Fault)
+		return fmt.Errorf("%w: %q is no failover to measure; use kill-leader, pause-leader, cut-leader or transfer", fault.ErrFault, c.Fault)
 	}
 	if c.Runs < 1 || c.Runs > 10000 {
 		return fmt.Errorf("demo: %d runs, want 1 to 10000", c.Runs)
@@ -177,7 +178,7 @@ func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, othe
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()
 	before := newest(c).ID
-	if _, err := c.Inject(ctx, cluster.Fault{Name: cfg.Fault}); err != nil {
+	if _, err := c.Inject(ctx, fault.Fault{Name: cfg.Fault}); err != nil {
 		return run, 0, err
 	}
 	served := others.send(ctx)
@@ -194,7 +195,7 @@ func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, othe
 		return run, 0, err
 	}
 	if undo := benchFaults[cfg.Fault]; undo != "" {
-		if _, err := c.Inject(ctx, cluster.Fault{Name: undo}); err != nil {
+		if _, err := c.Inject(ctx, fault.Fault{Name: undo}); err != nil {
 			return run, 0, err
 		}
 	}

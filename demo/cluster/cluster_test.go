@@ -16,6 +16,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/cluster/clustertest"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 )
@@ -73,7 +74,7 @@ func process(c *cluster.Cluster, name string) cluster.Process {
 
 func inject(t *testing.T, c *cluster.Cluster, f string) string {
 	t.Helper()
-	plan, err := cluster.ParseFaults(f + "@0s")
+	plan, err := fault.ParseFaults(f + "@0s")
 	require.NoError(t, err)
 	node, err := c.Inject(within(t), plan[0])
 	require.NoError(t, err)
@@ -174,7 +175,7 @@ func TestLifeOfACluster(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(within(t)))
 		require.Empty(t, c.Health(within(t)).ExpectedDown)
 		require.ErrorIs(t, c.Do(within(t), "hold-consumers", ""), cluster.ErrNoLoad)
-		require.ErrorIs(t, c.Do(within(t), "explode", "n1"), cluster.ErrFault)
+		require.ErrorIs(t, c.Do(within(t), "explode", "n1"), fault.ErrFault)
 	})
 	t.Run("leadership is handed over", func(t *testing.T) {
 		before := leader(t, c)
@@ -330,61 +331,10 @@ func TestExternalZooKeeper(t *testing.T) {
 	require.Len(t, c.Processes(), 3)
 	require.Equal(t, cfg.ZooKeeper, c.ZooKeeper())
 	require.Regexp(t, `^/baton/demo-\d+-\d+$`, c.ZKPath())
-	f := cluster.Fault{Name: "stop-zookeeper"}
+	f := fault.Fault{Name: "stop-zookeeper"}
 	require.ErrorIs(t, cfg.CheckFault(f), cluster.ErrExternal)
 	_, err = c.Inject(within(t), f)
 	require.ErrorIs(t, err, cluster.ErrExternal)
-}
-
-func TestParseFaults(t *testing.T) {
-	got, err := cluster.ParseFaults("restart@10s, kill-leader@5s,kill:n2@1.5s,heal@10s")
-	require.NoError(t, err)
-	require.Equal(t, []cluster.Fault{
-		{Name: "kill", Node: "n2", At: 1500 * time.Millisecond}, {Name: "kill-leader", At: 5 * time.Second},
-		{Name: "restart", At: 10 * time.Second}, {Name: "heal", At: 10 * time.Second},
-	}, got)
-	none, err := cluster.ParseFaults(" ")
-	require.NoError(t, err)
-	require.Empty(t, none)
-	for _, name := range cluster.FaultNames() {
-		_, err := cluster.ParseFaults(name + "@1s")
-		require.NoError(t, err)
-		require.NoError(t, cluster.Config{}.CheckFault(cluster.Fault{Name: name}))
-	}
-	for _, name := range cluster.NodeFaultNames() {
-		_, err := cluster.ParseFaults(name + ":n2@1s")
-		require.NoError(t, err)
-	}
-	for in, want := range map[string]string{
-		"kill-leader": "lacks its time", "kill-leader@5": "not a time", "kill-leader@-5s": "not a time", "explode@5s": "known are kill-leader, kill-follower",
-		"kill@5s": "unknown", "kill:@5s": "unknown", "kill-leader:n2@5s": "unknown", "kill-leader@5s,": "lacks its time", "@5s": "unknown",
-	} {
-		_, err := cluster.ParseFaults(in)
-		require.ErrorIs(t, err, cluster.ErrFault, in)
-		require.ErrorContains(t, err, want, in)
-	}
-	require.ErrorIs(t, cluster.Config{}.CheckFault(cluster.Fault{Name: "kill", Node: "n4"}), cluster.ErrUnknownNode)
-	require.NoError(t, cluster.Config{}.CheckFault(cluster.Fault{Name: "kill", Node: cluster.ZooKeeperName}))
-	require.Error(t, cluster.Config{}.CheckFault(cluster.Fault{Name: "cut", Node: cluster.ZooKeeperName}))
-}
-
-func FuzzParseFaults(f *testing.F) {
-	f.Add("kill-leader@5s,restart@10s")
-	f.Add("kill:n2@1h2m3.5s")
-	f.Fuzz(func(t *testing.T, in string) {
-		plan, err := cluster.ParseFaults(in)
-		if err != nil {
-			require.ErrorIs(t, err, cluster.ErrFault)
-			return
-		}
-		var said []string
-		for _, f := range plan {
-			said = append(said, f.String())
-		}
-		again, err := cluster.ParseFaults(strings.Join(said, ","))
-		require.NoError(t, err)
-		require.Equal(t, plan, again)
-	})
 }
 
 func TestJudge(t *testing.T) {
@@ -440,29 +390,6 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestCompareChains(t *testing.T) {
-	ch := func(pos uint64, hash string, recent ...adminapi.ChainPoint) adminapi.Chain {
-		return adminapi.Chain{Position: pos, Hash: hash, Recent: recent}
-	}
-	pt := func(pos uint64, hash string) adminapi.ChainPoint {
-		return adminapi.ChainPoint{Position: pos, Hash: hash}
-	}
-	for name, c := range map[string]struct {
-		in   []adminapi.Chain
-		want cluster.Chains
-	}{
-		"nobody":      {nil, cluster.Chains{}},
-		"alone":       {[]adminapi.Chain{ch(9, "a")}, cluster.Chains{Replicas: 1, Position: 9}},
-		"equal":       {[]adminapi.Chain{ch(9, "a", pt(9, "a")), ch(9, "a")}, cluster.Chains{Replicas: 2, Position: 9}},
-		"one behind":  {[]adminapi.Chain{ch(9, "a", pt(5, "x")), ch(5, "x")}, cluster.Chains{Replicas: 2, Position: 5}},
-		"different":   {[]adminapi.Chain{ch(9, "a"), ch(9, "b")}, cluster.Chains{Replicas: 2, Position: 9, Differ: true}},
-		"in the past": {[]adminapi.Chain{ch(9, "a", pt(5, "x")), ch(9, "a", pt(5, "y"))}, cluster.Chains{Replicas: 2, Position: 5, Differ: true}},
-		"no common":   {[]adminapi.Chain{ch(9, "a"), ch(5, "x")}, cluster.Chains{Replicas: 1, Position: 9}},
-	} {
-		t.Run(name, func(t *testing.T) { require.Equal(t, c.want, cluster.CompareChains(c.in)) })
-	}
-}
-
 // Every kind of link can be slow or narrow, and is as it was when it is healed.
 func TestDisturbedLinks(t *testing.T) {
 	cfg := config(t, "")
@@ -489,6 +416,15 @@ func TestDisturbedLinks(t *testing.T) {
 	inject(t, c, "heal:n2")
 	delayed, narrow = disturbed()
 	require.Empty(t, append(delayed, narrow...))
-	require.ErrorIs(t, cluster.Config{}.CheckFault(cluster.Fault{Name: "delay-clients", Node: "n2"}), cluster.ErrNoClientProxy)
+	require.ErrorIs(t, cluster.Config{}.CheckFault(fault.Fault{Name: "delay-clients", Node: "n2"}), cluster.ErrNoClientProxy)
 	require.ErrorIs(t, c.Do(t.Context(), "delay-zookeeper", "n9"), cluster.ErrUnknownNode)
+}
+
+func TestCheckFault(t *testing.T) {
+	for _, name := range fault.FaultNames() {
+		require.NoError(t, cluster.Config{}.CheckFault(fault.Fault{Name: name}))
+	}
+	require.ErrorIs(t, cluster.Config{}.CheckFault(fault.Fault{Name: "kill", Node: "n4"}), cluster.ErrUnknownNode)
+	require.NoError(t, cluster.Config{}.CheckFault(fault.Fault{Name: "kill", Node: cluster.ZooKeeperName}))
+	require.Error(t, cluster.Config{}.CheckFault(fault.Fault{Name: "cut", Node: cluster.ZooKeeperName}))
 }

@@ -27,8 +27,6 @@ var (
 	ErrDirect = errors.New("cluster: the links are direct and cannot be cut")
 	// ErrNoLoad says that no clients send and receive.
 	ErrNoLoad = errors.New("cluster: no load runs")
-	// ErrNoLeader says that nobody serves.
-	ErrNoLeader = errors.New("cluster: no leader")
 	// ErrNotReady says that the cluster did not come up, or back, in time.
 	ErrNotReady = errors.New("cluster: not healthy in time")
 )

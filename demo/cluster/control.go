@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 )
 
@@ -86,12 +87,12 @@ func (c *Cluster) Logs(name string, after uint64) (lines []supervisor.Line, drop
 
 // onProcess does something to a process, which has to be there if it breaks it.
 func onProcess(do func(*supervisor.Process) error) deed {
-	return func(_ context.Context, c *Cluster, v Verb, name string) error {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		p, err := c.find(name)
 		if err != nil {
 			return err
 		}
-		if v.Effect != EffectNone && !p.Status().State.Alive() {
+		if v.Effect != fault.EffectNone && !p.Status().State.Alive() {
 			return fmt.Errorf("%s: %w", name, supervisor.ErrNotRunning)
 		}
 		c.note(v, name, "", name)
@@ -112,7 +113,7 @@ func (c *Cluster) Heal(name string) error { return c.Do(c.ctx, "heal", name) }
 // StartAll starts every node that is down. It resumes none and heals nothing.
 func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 
-func start(ctx context.Context, c *Cluster, v Verb, name string) error {
+func start(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	err := onProcess((*supervisor.Process).Start)(ctx, c, v, name)
 	if err == nil && strings.HasPrefix(name, ZooKeeperName) {
 		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.StartTimeout)
@@ -122,7 +123,7 @@ func start(ctx context.Context, c *Cluster, v Verb, name string) error {
 	return err
 }
 
-func killAll(_ context.Context, c *Cluster, v Verb, _ string) error {
+func killAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	leader, _ := c.tracker.Leader()
 	c.note(v, "", "kill all", leader)
 	return c.each(func(m *member) error {
@@ -133,7 +134,7 @@ func killAll(_ context.Context, c *Cluster, v Verb, _ string) error {
 	})
 }
 
-func startAll(_ context.Context, c *Cluster, v Verb, _ string) error {
+func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	c.note(v, "", "start every node that is down", "")
 	return c.each(func(m *member) error {
 		if m.proc.Status().State.Alive() {
@@ -143,7 +144,7 @@ func startAll(_ context.Context, c *Cluster, v Verb, _ string) error {
 	})
 }
 
-func resume(ctx context.Context, c *Cluster, v Verb, name string) error {
+func resume(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	if name != "" {
 		return onProcess((*supervisor.Process).Resume)(ctx, c, v, name)
 	}
@@ -180,7 +181,7 @@ func together(members []*member, do func(*member) error) error {
 // isolate cuts the links that a node dials in one mode, and those by which it is
 // dialled in another.
 func isolate(dials, dialled supervisor.CutMode) deed {
-	return func(_ context.Context, c *Cluster, v Verb, name string) error {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.member(name)
 		if err != nil {
 			return err
@@ -207,7 +208,7 @@ func isolate(dials, dialled supervisor.CutMode) deed {
 	}
 }
 
-func heal(_ context.Context, c *Cluster, v Verb, name string) error {
+func heal(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	text := ""
 	if name == "" {
 		text = "heal everything"
@@ -298,7 +299,7 @@ func (c *Cluster) member(name string) (*member, error) {
 func (c *Cluster) Leader(ctx context.Context) (string, error) {
 	h := c.Health(ctx)
 	if h.Leader == "" {
-		return "", ErrNoLeader
+		return "", fault.ErrNoLeader
 	}
 	return h.Leader, nil
 }
@@ -310,7 +311,7 @@ func (c *Cluster) isCut(name string) bool {
 }
 
 // transfer asks the leader to hand over to a node; "", or itself, lets it choose.
-func transfer(ctx context.Context, c *Cluster, v Verb, to string) error {
+func transfer(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
 	leader, err := c.waitLeader(ctx)
 	if err != nil {
 		return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/demo/diskfault"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
 )
@@ -24,7 +25,7 @@ func (c *Cluster) drillFile(name string) string { return filepath.Join(c.dir, na
 // onDisk makes the disk of a node worse, or of all if name is "". Whether a
 // leader hands over because of it is its own choice.
 func onDisk(change func(*diskfault.Faults)) deed {
-	return func(_ context.Context, c *Cluster, v Verb, name string) error {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" {
 			c.note(v, name, v.Name+" of all nodes", "")
 			return c.each(func(m *member) error { return c.setDrill(m, change) })
@@ -74,7 +75,7 @@ const powerWait = 10 * time.Second
 // powerLoss ends a node, or all that run if name is "", as a loss of power does:
 // what they had not synced is gone from their disks. All lose it at nearly the
 // same time.
-func powerLoss(ctx context.Context, c *Cluster, v Verb, name string) error {
+func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	hit, err := c.powered(name)
 	if err != nil {
 		return err
@@ -140,7 +141,7 @@ func (c *Cluster) powered(name string) ([]*member, error) {
 
 // wipe kills a node, empties its data directory and starts it again: the disk
 // that was replaced.
-func wipe(_ context.Context, c *Cluster, v Verb, name string) error {
+func wipe(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	m, err := c.member(name)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 )
 
@@ -15,7 +16,7 @@ func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.D
 
 // onLinks does something to links of a node, as long as nobody is deposed by it.
 func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) deed {
-	return func(_ context.Context, c *Cluster, v Verb, name string) error {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.member(name)
 		if err != nil {
 			return err

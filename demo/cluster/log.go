@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 )
 
@@ -22,7 +23,7 @@ type Entry struct {
 	Kind   string // adminapi's kinds, or one of this package
 	Text   string
 	Event  *adminapi.Event // nil if no node wrote it
-	Fault  Fault           // of KindFault: what a plan would do again; At is 0
+	Fault  fault.Fault     // of KindFault: what a plan would do again; At is 0
 }
 
 // entriesMax bounds the log.

@@ -9,32 +9,9 @@ import (
 	"slices"
 
 	"baton/demo/corruption"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 )
-
-// StorageVerbs returns the verbs that change the files of a node. They have no
-// key, because the console cannot forecast their effect.
-func StorageVerbs() []Verb {
-	verb := func(name string, needs Needs, inject corruption.Func, help string) Verb {
-		return Verb{Name: name, Help: help, Reach: ReachNode, Needs: needs, Damages: true, do: onFiles(inject)}
-	}
-	return []Verb{
-		verb("flip-log", NeedsNothing, corruption.FlipLog, "flip one bit anywhere in the log"),
-		verb("flip-tail", NeedsNothing, corruption.FlipTail, "flip one bit in the last batches of the log"),
-		verb("flip-header", NeedsNothing, corruption.FlipHeader, "flip one bit in a segment header"),
-		verb("flip-meta", NeedsDown, corruption.FlipMeta, "flip one bit in META"),
-		verb("lose-flushed", NeedsDown, corruption.RemoveFlushed, "remove the file FLUSHED"),
-		verb("lose-newest-segment", NeedsDown, corruption.RemoveNewestSegment, "remove the last log segment"),
-		verb("lose-oldest-segment", NeedsDown, corruption.RemoveOldestSegment, "remove the first log segment"),
-		verb("lose-middle-segment", NeedsDown, corruption.RemoveMiddleSegment, "remove a segment from the middle of the log"),
-		verb("truncate-segment", NeedsDown, corruption.TruncateSegment, "shorten the last log segment"),
-		{Name: "copy-dir", Help: "copy the data directory, like a VM snapshot", Reach: ReachNode, Needs: NeedsNothing,
-			do: whilePaused(onFiles(corruption.CopyDir))},
-		verb("roll-back-dir", NeedsDown, corruption.RollBackDir, "replace the data directory with the copy from copy-dir"),
-		{Name: "stray-files", Help: "create unrelated files in log/; without a node, on all nodes", Reach: ReachNode, Needs: NeedsNothing, OrAll: true,
-			do: onFiles(corruption.AddStrayFiles)},
-	}
-}
 
 // NodeDir returns the data directory of a node.
 func (c *Cluster) NodeDir(name string) string { return filepath.Join(c.dir, name) }
@@ -59,7 +36,7 @@ func (c *Cluster) TakeDamage() []corruption.Damage {
 
 // onFiles injects a storage fault into one node, or into all nodes if name is "".
 func onFiles(inject corruption.Func) deed {
-	return func(_ context.Context, c *Cluster, v Verb, name string) error {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" && v.OrAll {
 			return c.each(func(m *member) error { return c.injectStorageFault(m, v, inject) })
 		}
@@ -71,8 +48,8 @@ func onFiles(inject corruption.Func) deed {
 	}
 }
 
-func (c *Cluster) injectStorageFault(m *member, v Verb, inject corruption.Func) error {
-	if v.Needs == NeedsDown && m.proc.Status().State.Alive() {
+func (c *Cluster) injectStorageFault(m *member, v fault.Verb, inject corruption.Func) error {
+	if v.Needs == fault.NeedsDown && m.proc.Status().State.Alive() {
 		return fmt.Errorf("%s: %w; kill or stop it before %s", m.name, supervisor.ErrRunning, v.Name)
 	}
 	c.storage.Lock()
@@ -88,7 +65,7 @@ func (c *Cluster) injectStorageFault(m *member, v Verb, inject corruption.Func) 
 
 // whilePaused stops a running node with SIGSTOP for the duration of do.
 func whilePaused(do deed) deed {
-	return func(ctx context.Context, c *Cluster, v Verb, name string) error {
+	return func(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.member(name)
 		if err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/demo/ensemble"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
 	"baton/zkclient/fourletter"
@@ -135,26 +136,19 @@ func (z *zooKeeper) close() error {
 	return errors.Join(errs...)
 }
 
-// ZooKeeperFaultNames are the faults of ZooKeeper: of all its servers, or of
-// one of an ensemble by its number or as its leader: kill-zookeeper:2,
-// kill-zookeeper:leader.
-func ZooKeeperFaultNames() []string {
-	return []string{"stop-zookeeper", "start-zookeeper", "kill-zookeeper", "pause-zookeeper", "resume-zookeeper"}
-}
-
 // checkZooKeeperFault says early whether there will be such a server.
-func (c Config) checkZooKeeperFault(f Fault) error {
+func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	switch {
 	case len(c.ZooKeeper) > 0:
-		return fmt.Errorf("%w: %s: %w", ErrFault, f, ErrExternal)
+		return fmt.Errorf("%w: %s: %w", fault.ErrFault, f, ErrExternal)
 	case f.Node == "":
 		return nil
 	case c.Ensemble == 0:
-		return fmt.Errorf("%w: %s: the embedded ZooKeeper is one server; use --zk ensemble", ErrFault, f)
-	case f.Node == LeaderNode && f.Name != "start-zookeeper" && f.Name != "resume-zookeeper":
+		return fmt.Errorf("%w: %s: the embedded ZooKeeper is one server; use --zk ensemble", fault.ErrFault, f)
+	case f.Node == fault.LeaderNode && f.Name != "start-zookeeper" && f.Name != "resume-zookeeper":
 		return nil
 	case !slices.Contains(c.serverNumbers(), f.Node):
-		return fmt.Errorf("%w: %s: %w; the servers are %s", ErrFault, f, ErrUnknownNode, strings.Join(c.serverNumbers(), ", "))
+		return fmt.Errorf("%w: %s: %w; the servers are %s", fault.ErrFault, f, ErrUnknownNode, strings.Join(c.serverNumbers(), ", "))
 	}
 	return nil
 }
@@ -169,7 +163,7 @@ func (c Config) serverNumbers() []string {
 
 // injectZooKeeper does a fault of ZooKeeper and returns the server that it hit,
 // or the name of the whole.
-func (c *Cluster) injectZooKeeper(ctx context.Context, f Fault) (string, error) {
+func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, error) {
 	if err := c.cfg.checkZooKeeperFault(f); err != nil {
 		return ZooKeeperName, err
 	}
@@ -178,7 +172,7 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f Fault) (string, error) 
 		return ZooKeeperName, c.allZooKeeper(ctx, verb)
 	}
 	name := ZooKeeperName + f.Node
-	if f.Node == LeaderNode {
+	if f.Node == fault.LeaderNode {
 		s, err := await(ctx, c.zk.real.Leader) // of the servers' own election
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", f.Name, err)
@@ -193,7 +187,7 @@ func (c *Cluster) allZooKeeper(ctx context.Context, verb string) error {
 	if len(c.zk.servers()) == 1 { // with the words and errors of a process
 		return c.Do(ctx, verb, c.zk.servers()[0].name)
 	}
-	c.note(Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")
+	c.note(fault.Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")
 	switch verb {
 	case "start":
 		return c.zk.start(ctx)

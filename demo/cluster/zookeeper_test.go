@@ -13,6 +13,7 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/ensemble"
 	"baton/demo/ensemble/ensembletest"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 )
 
@@ -101,7 +102,7 @@ func TestZooKeeperFaults(t *testing.T) {
 	}{
 		{"stop-zookeeper", cluster.Config{}, nil},
 		{"pause-zookeeper", cluster.Config{}, nil},
-		{"stop-zookeeper:1", cluster.Config{}, cluster.ErrFault},
+		{"stop-zookeeper:1", cluster.Config{}, fault.ErrFault},
 		{"stop-zookeeper:1", three, nil},
 		{"kill-zookeeper:leader", three, nil},
 		{"start-zookeeper:leader", three, cluster.ErrUnknownNode},
@@ -114,7 +115,7 @@ func TestZooKeeperFaults(t *testing.T) {
 		{"pause-zookeeper:1", external, cluster.ErrExternal},
 		{"kill:zookeeper", external, cluster.ErrExternal},
 	} {
-		plan, err := cluster.ParseFaults(c.fault + "@1s")
+		plan, err := fault.ParseFaults(c.fault + "@1s")
 		require.NoError(t, err, c.fault)
 		require.Equal(t, c.fault+"@1s", plan[0].String())
 		if err := c.cfg.CheckFault(plan[0]); c.want == nil {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 )
 
@@ -75,7 +75,7 @@ func said(verb string) string {
 	text, ok := map[string]string{
 		quiet: "stop the producers", holdConsumers: "hold the consumers", slowConsumers: "slow the consumers down", normalLoad: "let the consumers be fast again",
 		cutAndSend: "cut", poison: "send a poisoned message", poisonAndKill: "send another one, and then kill",
-		fillQueue: "send to the queue " + cluster.SmallQueue, drainQueue: "consume from the queue " + cluster.SmallQueue,
+		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
 		slowAll: "slow down every disk", blackout: "take the power from all nodes", powerOn: "heal the disks and start all nodes",
 		"start-all": "start every node that is down", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]

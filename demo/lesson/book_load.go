@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 )
 
@@ -134,18 +134,18 @@ func slowConsumer() Lesson {
 }
 
 func fullQueue() Lesson {
-	small := func(f *Facts) adminapi.Queue { return f.Queue(cluster.SmallQueue) }
-	return Lesson{Name: "full-queue", Title: "A full queue", About: "fill a queue that holds 100 messages and has no consumer: only its producer waits", Policies: cluster.SmallPolicy,
+	small := func(f *Facts) adminapi.Queue { return f.Queue(fault.SmallQueue) }
+	return Lesson{Name: "full-queue", Title: "A full queue", About: "fill a queue that holds 100 messages and has no consumer: only its producer waits", Policies: fault.SmallPolicy,
 		Steps: func() []Step {
 			return []Step{
-				opening(fmt.Sprintf("A queue that nobody consumes would fill the disk of every node. So it can have a limit: here the queue %q holds %d messages.", cluster.SmallQueue, cluster.SmallQueueMax)),
+				opening(fmt.Sprintf("A queue that nobody consumes would fill the disk of every node. So it can have a limit: here the queue %q holds %d messages.", fault.SmallQueue, fault.SmallQueueMax)),
 				{
 					Title: "Fill it",
 					Story: "One more producer sends to that queue, and nobody consumes from it.",
-					Ask:   fmt.Sprintf("What happens to message %d?", cluster.SmallQueueMax+1), Choices: []string{"it takes the place of the oldest one", "its producer waits for the receipt", "it is stored: a limit is only a warning"},
+					Ask:   fmt.Sprintf("What happens to message %d?", fault.SmallQueueMax+1), Choices: []string{"it takes the place of the oldest one", "its producer waits for the receipt", "it is stored: a limit is only a warning"},
 					Right: func(s *Seen) int {
 						switch q := small(&s.Now); {
-						case q.Depth > cluster.SmallQueueMax:
+						case q.Depth > fault.SmallQueueMax:
 							return 2
 						case q.BlockedProducers > 0:
 							return 1
@@ -154,11 +154,11 @@ func fullQueue() Lesson {
 					},
 					Verb: fillQueue,
 					Checks: []Check{
-						{fmt.Sprintf("the queue holds %d messages", cluster.SmallQueueMax), func(s *Seen) bool { return s.Acted && small(&s.Now).Depth == cluster.SmallQueueMax }},
+						{fmt.Sprintf("the queue holds %d messages", fault.SmallQueueMax), func(s *Seen) bool { return s.Acted && small(&s.Now).Depth == fault.SmallQueueMax }},
 						{"its producer waits", func(s *Seen) bool { return s.Acted && small(&s.Now).BlockedProducers > 0 }},
 						flowing("producers of other queues hear success"),
 					},
-					Never: []Check{twice(), {"the queue holds more than its limit", func(s *Seen) bool { return small(&s.Now).Depth > cluster.SmallQueueMax }}},
+					Never: []Check{twice(), {"the queue holds more than its limit", func(s *Seen) bool { return small(&s.Now).Depth > fault.SmallQueueMax }}},
 					Explain: func(s *Seen) string {
 						return "The broker says of the queue: " + small(&s.Now).Blocked + ". Waiting is how a producer learns that nobody keeps up; after a time that the policy sets it gets an error instead."
 					},
@@ -170,7 +170,7 @@ func fullQueue() Lesson {
 					Checks: []Check{
 						{"the producer goes on", func(s *Seen) bool { return s.Acted && small(&s.Now).Enqueued > small(&s.Done).Enqueued+20 }},
 						{"nobody waits any more", func(s *Seen) bool {
-							return s.Acted && small(&s.Now).BlockedProducers == 0 && small(&s.Now).Depth < cluster.SmallQueueMax
+							return s.Acted && small(&s.Now).BlockedProducers == 0 && small(&s.Now).Depth < fault.SmallQueueMax
 						}},
 					},
 					Never: []Check{twice()},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
@@ -141,6 +142,6 @@ func (w *Live) Do(ctx context.Context, verb, target string) error {
 		}
 		return l.SendAfter(ctx, func() error { return w.cluster.Do(ctx, "cut", target) })
 	}
-	_, err := w.cluster.Inject(ctx, cluster.Fault{Name: verb, Node: target})
+	_, err := w.cluster.Inject(ctx, fault.Fault{Name: verb, Node: target})
 	return err
 }

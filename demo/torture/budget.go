@@ -10,6 +10,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/corruption"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 )
 
@@ -62,38 +63,38 @@ func newBudget(nodes int) *budget {
 }
 
 // isDamaging reports whether a fault counts against the budget.
-func isDamaging(fault string) bool {
-	v, _ := cluster.FindVerb(fault)
+func isDamaging(name string) bool {
+	v, _ := fault.FindVerb(name)
 	return v.Damages
 }
 
 // check returns the reason why a fault on node would exceed the fault model, or nil.
-func (b *budget) check(fault, node string) error {
+func (b *budget) check(name, node string) error {
 	d := b.damaged[node]
 	switch {
-	case fault == "copy-dir" && d != nil: // a rollback would restore damage that is no longer tracked
+	case name == "copy-dir" && d != nil: // a rollback would restore damage that is no longer tracked
 		return errors.New("the node has an unrepaired storage fault")
-	case !isDamaging(fault):
+	case !isDamaging(name):
 		return nil
 	case d == nil && len(b.damaged) >= b.limit:
 		return fmt.Errorf("only a minority of the nodes may be damaged; unrepaired: %s", b)
-	case d != nil && (fault == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
+	case d != nil && (name == "lose-flushed" || slices.Contains(d.faults, "lose-flushed")):
 		return errors.New("the loss of FLUSHED is not combined with another storage fault")
-	case fault == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
+	case name == "roll-back-dir" && (b.copies[node] == nil || !b.copies[node].detectable):
 		return fmt.Errorf("the rollback would be undetectable: the node has not replicated for %v since copy-dir", evidenceTime)
 	}
 	return nil
 }
 
 // record accounts for an injected fault.
-func (b *budget) record(fault, node string, damage []corruption.Damage) {
-	switch fault {
+func (b *budget) record(name, node string, damage []corruption.Damage) {
+	switch name {
 	case "copy-dir":
 		b.copies[node] = &dirCopy{}
 	case "roll-back-dir":
 		delete(b.copies, node)
 	}
-	if !isDamaging(fault) {
+	if !isDamaging(name) {
 		return
 	}
 	d := b.damaged[node]
@@ -101,7 +102,7 @@ func (b *budget) record(fault, node string, damage []corruption.Damage) {
 		d = &damagedNode{}
 		b.damaged[node] = d
 	}
-	d.faults, d.damage, d.cleanAt = append(d.faults, fault), append(d.damage, damage...), time.Time{}
+	d.faults, d.damage, d.cleanAt = append(d.faults, name), append(d.damage, damage...), time.Time{}
 }
 
 // update takes the current healthy replicas and returns the nodes that are now repaired.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/cluster"
 	"baton/demo/corruption"
+	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
 )
@@ -20,7 +20,7 @@ const observeEvery = 50 * time.Millisecond
 // injectPlan injects each fault at its planned time, or as soon as the previous fault is done. The
 // duration of copy-dir postpones the rest of the plan, because a rollback needs the planned
 // interval after the copy.
-func (r *round) injectPlan(load context.Context, plan []cluster.Fault) {
+func (r *round) injectPlan(load context.Context, plan []fault.Fault) {
 	origin := r.began
 	for _, f := range plan {
 		for r.observeCluster(); time.Since(origin) < f.At && load.Err() == nil; r.observeCluster() {
@@ -37,7 +37,7 @@ func (r *round) injectPlan(load context.Context, plan []cluster.Fault) {
 }
 
 // injectFault injects one fault, unless it would exceed the fault model.
-func (r *round) injectFault(ctx context.Context, f cluster.Fault) {
+func (r *round) injectFault(ctx context.Context, f fault.Fault) {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
 	if isDamaging(f.Name) || f.Name == "copy-dir" {
@@ -87,7 +87,7 @@ func (r *round) reportExits() {
 // storage fault.
 func (r *round) recoverCluster(ctx context.Context) {
 	errs := []error{r.c.Resume(""), r.c.Heal("")}
-	if _, err := r.c.Inject(ctx, cluster.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
+	if _, err := r.c.Inject(ctx, fault.Fault{Name: "start-zookeeper"}); err != nil && !errors.Is(err, supervisor.ErrRunning) {
 		errs = append(errs, err)
 	}
 	for _, node := range r.budget.needRestart() {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 )
 
 // transientFault pairs a fault with the action that undoes it.
@@ -47,7 +47,7 @@ const storagePercent = 40
 // Plan returns a random fault plan for one round. Faults may overlap. The plan
 // depends only on the arguments. It has storage faults if storage is set and the
 // cluster has at least three nodes.
-func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []cluster.Fault {
+func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []fault.Fault {
 	p := planner{rng: rng, length: length, nodes: nodes}
 	for p.advance(time.Second, 3*time.Second); p.at < length; p.advance(200*time.Millisecond, 5200*time.Millisecond) {
 		if storage && nodes >= 3 && rng.IntN(100) < storagePercent {
@@ -56,7 +56,7 @@ func Plan(rng *rand.Rand, length time.Duration, nodes int, storage bool) []clust
 			p.addTransientFault()
 		}
 	}
-	slices.SortStableFunc(p.plan, func(a, b cluster.Fault) int { return cmp.Compare(a.At, b.At) })
+	slices.SortStableFunc(p.plan, func(a, b fault.Fault) int { return cmp.Compare(a.At, b.At) })
 	return p.plan
 }
 
@@ -66,14 +66,14 @@ type planner struct {
 	length time.Duration
 	nodes  int
 	at     time.Duration // time of the next fault
-	plan   []cluster.Fault
+	plan   []fault.Fault
 }
 
 // addFault appends a fault at the current time, unless the round is over. Faults with
 // the same time are injected in the order of the calls.
 func (p *planner) addFault(name, node string) {
 	if p.at < p.length {
-		p.plan = append(p.plan, cluster.Fault{Name: name, Node: node, At: p.at})
+		p.plan = append(p.plan, fault.Fault{Name: name, Node: node, At: p.at})
 	}
 }
 
@@ -87,7 +87,7 @@ func (p *planner) advance(from, to time.Duration) {
 func (p *planner) addTransientFault() {
 	m, node := transientFaults[p.rng.IntN(len(transientFaults))], ""
 	if m.targetsNode {
-		node = cluster.LeaderNode
+		node = fault.LeaderNode
 		if n := p.rng.IntN(2 * p.nodes); n < p.nodes {
 			node = nodeName(n)
 		}

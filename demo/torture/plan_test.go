@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/torture"
 )
 
@@ -19,7 +20,7 @@ func TestPlan(t *testing.T) {
 	for seed := range uint64(200) {
 		plan := torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, true)
 		require.Equal(t, plan, torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, true))
-		again, err := cluster.ParseFaults(cluster.FormatFaults(plan))
+		again, err := fault.ParseFaults(fault.FormatFaults(plan))
 		require.NoError(t, err, "seed %d", seed)
 		require.Equal(t, plan, again)
 		for _, f := range plan {
@@ -30,7 +31,7 @@ func TestPlan(t *testing.T) {
 	for _, name := range []string{"kill-leader", "kill-all", "pause", "cut-in", "cut-out", "wipe", "blackout", "stop-zookeeper", "fill-disk"} {
 		require.True(t, seen[name], name)
 	}
-	for _, v := range cluster.StorageVerbs() {
+	for _, v := range fault.StorageVerbs() {
 		require.True(t, seen[v.Name], v.Name)
 	}
 }
@@ -38,7 +39,7 @@ func TestPlan(t *testing.T) {
 func TestPlanWithoutStorageFaults(t *testing.T) {
 	for seed := range uint64(50) {
 		for _, f := range torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, false) {
-			require.False(t, slices.ContainsFunc(cluster.StorageVerbs(), func(v cluster.Verb) bool { return v.Name == f.Name }), "seed %d: %s", seed, f)
+			require.False(t, slices.ContainsFunc(fault.StorageVerbs(), func(v fault.Verb) bool { return v.Name == f.Name }), "seed %d: %s", seed, f)
 		}
 	}
 }
@@ -50,7 +51,7 @@ func TestPlanOftenStartsADamagedNodeFirst(t *testing.T) {
 	for seed := range uint64(rounds) {
 		plan := torture.Plan(rand.New(rand.NewPCG(seed, 0)), 30*time.Second, 3, true)
 		for i, f := range plan[:max(len(plan)-1, 0)] {
-			if v, _ := cluster.FindVerb(f.Name); v.Damages && plan[i+1] == (cluster.Fault{Name: "start", Node: f.Node, At: f.At}) {
+			if v, _ := fault.FindVerb(f.Name); v.Damages && plan[i+1] == (fault.Fault{Name: "start", Node: f.Node, At: f.At}) {
 				found++
 				break
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/history"
 	"baton/node/admin/adminapi"
 	"baton/node/sleep"
@@ -19,12 +20,12 @@ import (
 
 // Config configures a torture run.
 type Config struct {
-	Cluster cluster.Config  // DataDir is required, and also receives the node configuration file
-	For     time.Duration   // no round starts after this time; default 1 minute
-	Round   time.Duration   // duration of the load in each round; default 30 s
-	Seed    uint64          // seed of the first round, incremented for each further round
-	Rate    float64         // messages per second; default 100
-	Faults  []cluster.Fault // fixed plan for every round; nil selects random plans
+	Cluster cluster.Config // DataDir is required, and also receives the node configuration file
+	For     time.Duration  // no round starts after this time; default 1 minute
+	Round   time.Duration  // duration of the load in each round; default 30 s
+	Seed    uint64         // seed of the first round, incremented for each further round
+	Rate    float64        // messages per second; default 100
+	Faults  []fault.Fault  // fixed plan for every round; nil selects random plans
 
 	NoStorageFaults bool // omit storage faults from random plans
 
@@ -237,7 +238,7 @@ func (r *round) describeBacklog(ctx context.Context) string {
 	return text
 }
 
-func (r *round) checkHistory(plan []cluster.Fault) {
+func (r *round) checkHistory(plan []fault.Fault) {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
 	if err := r.c.WaitEqual(ctx); err != nil {
@@ -255,7 +256,7 @@ func (r *round) checkHistory(plan []cluster.Fault) {
 	if r.report.Err() != nil {
 		faults := "none"
 		if len(plan) > 0 {
-			faults = cluster.FormatFaults(plan)
+			faults = fault.FormatFaults(plan)
 		}
 		r.report.Again = fmt.Sprintf("--seed %d --round %v --rate %v --fault %s", r.seed, r.cfg.Round, r.cfg.Rate, faults)
 	}

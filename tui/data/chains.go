@@ -1,12 +1,11 @@
 package data
 
 import (
-	"baton/demo/cluster"
 	"baton/node/admin/adminapi"
 )
 
 // Chains is what comparing the running hashes of the replicas gave.
-type Chains = cluster.Chains
+type Chains = adminapi.Chains
 
 // CompareChains compares the running hashes of the replicas, and drops the many
 // recent points that only that needs: hundreds of snapshots are remembered.
@@ -18,5 +17,5 @@ func (s *Snapshot) CompareChains() {
 		}
 		s.Nodes[i].Status.Chain.Recent = nil
 	}
-	s.Chains = cluster.CompareChains(chains)
+	s.Chains = adminapi.CompareChains(chains)
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/repl/election/forecast"
 	"baton/repl/quorum"
 )
@@ -41,7 +41,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	if s.Tree.Foreign {
 		return f
 	}
-	if effect == cluster.EffectMoves && target != s.Leader {
+	if effect == fault.EffectMoves && target != s.Leader {
 		f.Candidates = []string{target}
 		f.Who = target + ", if it is caught up: the leader waits for that, then hands over"
 		s.forecastStall(&f, action)
@@ -60,7 +60,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	default:
 		s.forecastStall(&f, action)
 	}
-	if effect == cluster.EffectMoves {
+	if effect == fault.EffectMoves {
 		f.Who = strings.Replace(f.Who, "wins", "is asked", 1)
 	}
 	return f

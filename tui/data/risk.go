@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 )
 
 // KindZooKeeper is the kind of a launched ZooKeeper process.
@@ -25,8 +25,8 @@ func (s *Snapshot) Targets() []string {
 }
 
 // effectOf is what others notice of an action.
-func effectOf(action string) cluster.Effect {
-	v, _ := cluster.FindVerb(action)
+func effectOf(action string) fault.Effect {
+	v, _ := fault.FindVerb(action)
 	return v.Effect
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 	"baton/tui/data"
 	"baton/tui/tuitest"
@@ -132,13 +133,13 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 		}
 		require.Equal(t, want, v.Command(demo, "n2", "n1"))
 		require.Equal(t, v.Remote.Do == nil, v.Command(attached, "n2", "n1") == "")
-		f := cluster.Fault{Name: v.Name, Node: "n2", At: 12500 * time.Millisecond}
+		f := fault.Fault{Name: v.Name, Node: "n2", At: 12500 * time.Millisecond}
 		if v.Reach == data.ReachCluster {
 			f.Node = ""
 		}
-		plan, err := cluster.ParseFaults(f.String())
+		plan, err := fault.ParseFaults(f.String())
 		require.NoError(t, err, v.Name)
-		require.Equal(t, []cluster.Fault{f}, plan)
+		require.Equal(t, []fault.Fault{f}, plan)
 		require.NoError(t, cluster.Config{ClientProxies: true}.CheckFault(f), v.Name)
 		if v.Asks {
 			require.NotEmpty(t, v.Warning(state(tuitest.Healthy()), v.Aim("n1")), "%s says nothing before it asks", v.Name)
@@ -154,7 +155,7 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 func TestVerbsOfTheLoad(t *testing.T) {
 	s := state(tuitest.Healthy())
 	s.Nodes[1].State = data.StatePaused
-	v := data.Verb{Verb: cluster.Verb{Name: "faster", Reach: data.ReachCluster, Needs: cluster.NeedsNothing, Asks: true, Note: "Twice as much is sent."}}
+	v := data.Verb{Verb: fault.Verb{Name: "faster", Reach: data.ReachCluster, Needs: fault.NeedsNothing, Asks: true, Note: "Twice as much is sent."}}
 	ok, why := v.Fits(s, data.Everything)
 	require.True(t, ok, why)
 	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.Everything))

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 	"baton/repl/election"
 	"baton/repl/election/forecast"
@@ -152,7 +152,7 @@ func (s *Snapshot) after(action, target string) forecast.Situation {
 				sit.Cut[forecast.Way{From: target, To: n.ID}] = true
 			}
 		}
-	case effect.Silences(), effect == cluster.EffectMoves:
+	case effect.Silences(), effect == fault.EffectMoves:
 		return sit.Without(target)
 	}
 	return sit

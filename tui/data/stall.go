@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/tui/component"
 )
 
@@ -38,9 +38,9 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 		return
 	}
 	switch effectOf(action) {
-	case cluster.EffectSilent:
+	case fault.EffectSilent:
 		f.StallText = "producers wait for the election timeout and some tens of milliseconds: silence takes time to notice"
-	case cluster.EffectMoves, cluster.EffectLeaves:
+	case fault.EffectMoves, fault.EffectLeaves:
 		f.StallText = "producers wait some tens of milliseconds: it is planned, nobody has to notice anything"
 	default:
 		f.StallText = "producers wait about a tenth of a second: closed sockets are noticed at once"

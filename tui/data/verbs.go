@@ -3,7 +3,7 @@ package data
 import (
 	"strings"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 )
 
@@ -11,15 +11,15 @@ import (
 const Everything = "all"
 
 // ReachCluster is the reach of verbs that are done to all nodes at once.
-const ReachCluster = cluster.ReachCluster
+const ReachCluster = fault.ReachCluster
 
 // Verb is one entry of the table of verbs, with what a Snapshot tells about it.
-type Verb struct{ cluster.Verb }
+type Verb struct{ fault.Verb }
 
 // Verbs are those of the table that people are offered, in the order of the menu.
 func Verbs() []Verb {
 	var out []Verb
-	for _, v := range cluster.Verbs() {
+	for _, v := range fault.Verbs() {
 		if v.Key != "" {
 			out = append(out, Verb{v})
 		}
@@ -29,7 +29,7 @@ func Verbs() []Verb {
 
 // VerbByName finds one of them.
 func VerbByName(name string) (Verb, bool) {
-	v, ok := cluster.FindVerb(name)
+	v, ok := fault.FindVerb(name)
 	return Verb{v}, ok && v.Key != ""
 }
 
@@ -58,7 +58,7 @@ func (v Verb) Command(c CLI, target, leader string) string {
 		words = []string{"baton", "chaos", v.Name, target}
 	case words == nil:
 		return ""
-	case v.Effect == cluster.EffectMoves && target == leader:
+	case v.Effect == fault.EffectMoves && target == leader:
 		words = words[:2] // away from it, to whom it chooses
 	}
 	command := strings.ReplaceAll(strings.Join(words, " "), "TARGET", target)
@@ -87,7 +87,7 @@ func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
 		return v.fitsAll(s)
 	}
 	n, p := s.NodeByID(target), s.ProcessByName(target)
-	if n == nil && v.Reach == cluster.ReachNode {
+	if n == nil && v.Reach == fault.ReachNode {
 		return false, "only a node can be the target"
 	}
 	state := ProcessRunning
@@ -98,15 +98,15 @@ func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
 		state = ProcessExited
 	}
 	switch v.Needs {
-	case cluster.NeedsPaused:
+	case fault.NeedsPaused:
 		return state == ProcessPaused, target + " is not paused"
-	case cluster.NeedsDown:
+	case fault.NeedsDown:
 		return state == ProcessExited, target + " is running"
-	case cluster.NeedsNothing:
+	case fault.NeedsNothing:
 		return true, ""
-	case cluster.NeedsInSync:
+	case fault.NeedsInSync:
 		return canTransfer(s, n, target)
-	case cluster.NeedsRunning:
+	case fault.NeedsRunning:
 		if state == ProcessPaused {
 			return false, target + " is paused: continue it first"
 		}
@@ -126,9 +126,9 @@ func (v Verb) fitsAll(s *Snapshot) (bool, string) {
 		}
 	}
 	switch {
-	case v.Needs == cluster.NeedsNothing:
+	case v.Needs == fault.NeedsNothing:
 		return true, ""
-	case v.Needs == cluster.NeedsDown:
+	case v.Needs == fault.NeedsDown:
 		return down > 0, "no node is down"
 	case paused != "":
 		return false, paused + " is paused: continue it first"

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/lesson"
 	"baton/node/admin/adminapi"
 	"baton/tui/data"
@@ -127,7 +127,7 @@ func Taught() *data.Snapshot {
 func Disturbed() *data.Snapshot {
 	s := CatchingUp()
 	s.Links = links(3)
-	s.Links[0].Delay, s.Links[1].Cut, s.Links[4].Rate = cluster.DelayAmount, true, cluster.ThrottleAmount
+	s.Links[0].Delay, s.Links[1].Cut, s.Links[4].Rate = fault.DelayAmount, true, fault.ThrottleAmount
 	return s
 }
 

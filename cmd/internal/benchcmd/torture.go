@@ -14,6 +14,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/torture"
 )
 
@@ -48,8 +49,8 @@ flags that do the round again, and where the nodes' data and logs are.`,
 			}
 			cfg.NoStorageFaults = !storageFaults
 			if faults == "none" {
-				cfg.Faults = []cluster.Fault{}
-			} else if cfg.Faults, err = cluster.ParseFaults(faults); err != nil {
+				cfg.Faults = []fault.Fault{}
+			} else if cfg.Faults, err = fault.ParseFaults(faults); err != nil {
 				return cli.UsageError("--fault: %w", err)
 			}
 			return runTorture(cmd, cfg, asJSON)
@@ -72,9 +73,9 @@ flags that do the round again, and where the nodes' data and logs are.`,
 func storageFaultTable() string {
 	var b strings.Builder
 	t := cli.NewTable(&b)
-	for _, v := range cluster.StorageVerbs() {
+	for _, v := range fault.StorageVerbs() {
 		help := v.Help
-		if v.Needs == cluster.NeedsDown {
+		if v.Needs == fault.NeedsDown {
 			help += " (the node must be down)"
 		}
 		fmt.Fprintf(t, "  %s\t%s\n", v.Name, help)

@@ -20,6 +20,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo"
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/repl/quorum"
@@ -86,8 +87,8 @@ summary, and with exit code 0 only if nothing that was acknowledged was lost.`,
 	fl.BoolVar(&f.headless, "headless", false, "no console: run, inject --fault, drain, report")
 	fl.BoolVar(&f.asJSON, "json", false, "with --headless: print the report as JSON")
 	fl.DurationVar(&f.duration, "for", 20*time.Second, "with --headless: how long producers send")
-	fl.StringVar(&f.faults, "fault", "", "with --headless: NAME@TIME,... of "+strings.Join(cluster.FaultNames(), ", ")+
-		", with a node "+strings.Join(cluster.NodeFaultNames(), ", ")+" as in kill:n2@5s, and with --zk ensemble also of one server, "+
+	fl.StringVar(&f.faults, "fault", "", "with --headless: NAME@TIME,... of "+strings.Join(fault.FaultNames(), ", ")+
+		", with a node "+strings.Join(fault.NodeFaultNames(), ", ")+" as in kill:n2@5s, and with --zk ensemble also of one server, "+
 		"by number or as the leader: kill-zookeeper:2@5s, pause-zookeeper:leader@5s")
 	fl.Float64Var(&f.load.Rate, "rate", 300, "messages per second of all producers together, 0 = no load")
 	fl.IntVar(&f.load.Producers, "producers", 4, "producers, each waits for its receipts")
@@ -138,7 +139,7 @@ func (f *demoFlags) check(fs *pflag.FlagSet) error {
 	if _, err := quorum.Parse(f.cluster.Sync); err != nil {
 		return cli.UsageError("--sync: %w", err)
 	}
-	f.cluster.Policies = cluster.SmallPolicy
+	f.cluster.Policies = fault.SmallPolicy
 	f.cluster.NextPorts = !fs.Changed("base-port")
 	return nil
 }
@@ -176,11 +177,11 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 		}
 		return f.runLesson(cmd, l)
 	}
-	faults, err := cluster.ParseFaults(f.faults)
+	faults, err := fault.ParseFaults(f.faults)
 	if err != nil {
 		return cli.UsageError("--fault: %w", err)
 	}
-	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x cluster.Fault) bool { return cluster.OnClients(x.Name) })
+	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x fault.Fault) bool { return fault.OnClients(x.Name) })
 	cfg := demo.Config{Cluster: f.cluster, Load: f.load, Faults: faults, For: f.duration}
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)

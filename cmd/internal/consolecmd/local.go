@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/ledger"
 	"baton/demo/load"
 	"baton/demo/supervisor"
@@ -49,7 +50,7 @@ func (l *localCluster) Processes() []data.Process {
 
 // Supports implements data.Local.
 func (l *localCluster) Supports(action string) (bool, string) {
-	if cluster.OnClients(action) && !l.c.ProxiesClients() {
+	if fault.OnClients(action) && !l.c.ProxiesClients() {
 		return false, cluster.ErrNoClientProxy.Error()
 	}
 	return true, ""

@@ -17,6 +17,7 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
+	"baton/demo/fault"
 	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/store/bytesize"
@@ -171,7 +172,7 @@ func (f *workshopFlags) seatConfig(number int, zk string) cluster.Config {
 	return cluster.Config{
 		ZooKeeper: []string{zk}, ZKPath: "/workshop/seat-" + strconv.Itoa(number), NextPorts: true,
 		Env:             []string{"GOMEMLIMIT=" + strconv.Itoa(nodeMemory), "GOGC=50", "GOMAXPROCS=2"},
-		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: cluster.SmallPolicy,
+		ElectionTimeout: seatElectionTimeout, ZKSessionTimeout: 5 * seatElectionTimeout, ClientProxies: true, Policies: fault.SmallPolicy,
 		NodeArgs:     []string{"--segment-size", strconv.Itoa(4 << 20), "--retain-bytes", strconv.Itoa(16 << 20)},
 		StartTimeout: seatStartTimeout,
 	}

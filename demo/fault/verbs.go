@@ -1,17 +1,17 @@
-package cluster
+package fault
 
 import (
-	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"baton/demo/diskfault"
-	"baton/demo/load"
-	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 )
+
+// ErrNoLeader says that nobody serves.
+var ErrNoLeader = errors.New("cluster: no leader")
 
 // Verb is one thing that can be done to a cluster. The table of verbs is the
 // only place that says so: the console's keys, menu, help, palette, questions,
@@ -34,7 +34,6 @@ type Verb struct {
 	Damages  bool // the node may lose synced data
 
 	Remote Remote // how it is done to a cluster of somebody else
-	do     deed
 }
 
 // Reach says what a verb can be pointed at.
@@ -82,9 +81,6 @@ type Remote struct {
 	Do func(ctx context.Context, at func(node string) *adminapi.Client, leader, target string) error
 }
 
-// deed does a verb to a target, which is "" for all nodes, and notes it before.
-type deed func(ctx context.Context, c *Cluster, v Verb, target string) error
-
 // SmallQueue holds SmallQueueMax messages, if the configuration has SmallPolicy.
 const (
 	SmallQueue    = "small"
@@ -105,94 +101,92 @@ const (
 
 // Verbs is the table, in the order of the menu.
 func Verbs() []Verb {
-	slow, narrow := func(p *supervisor.Proxy) { p.Delay(DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(ThrottleAmount) }
-	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
 	return append([]Verb{
 		{Name: "kill", Key: "k", Label: "kill", Help: "SIGKILL: no goodbye, its sockets close at once", Asks: true, Undo: "start",
-			Effect: EffectClosed, do: onProcess((*supervisor.Process).Kill)},
+			Effect: EffectClosed},
 		{Name: "stop", Key: "t", Label: "terminate", Help: "SIGTERM: a clean stop; a leader hands over first", Asks: true, Undo: "start",
-			Needs: NeedsRunning, Effect: EffectLeaves, do: onProcess((*supervisor.Process).Stop),
+			Needs: NeedsRunning, Effect: EffectLeaves,
 			Remote: Remote{[]string{"baton", "shutdown", "TARGET"}, remoteStop}},
-		{Name: "start", Key: "s", Label: "start", Help: "start a process that is down", Needs: NeedsDown, do: start},
+		{Name: "start", Key: "s", Label: "start", Help: "start a process that is down", Needs: NeedsDown},
 		{Name: "restart", Key: "R", Label: "restart", Help: "clean stop, then start again", Asks: true,
-			Needs: NeedsRunning, Effect: EffectLeaves, do: onProcess((*supervisor.Process).Restart)},
+			Needs: NeedsRunning, Effect: EffectLeaves},
 		{Name: "pause", Key: "p", Label: "pause", Help: "SIGSTOP: alive but silent, a zombie", Asks: true, Undo: "resume",
 			Note:  "When it continues it still thinks what it thought: the epoch fences it.",
-			Needs: NeedsRunning, Effect: EffectSilent, do: onProcess((*supervisor.Process).Pause)},
-		{Name: "resume", Key: "c", Label: "continue", Help: "SIGCONT: a paused process goes on", Needs: NeedsPaused, OrAll: true, do: resume},
+			Needs: NeedsRunning, Effect: EffectSilent},
+		{Name: "resume", Key: "c", Label: "continue", Help: "SIGCONT: a paused process goes on", Needs: NeedsPaused, OrAll: true},
 		{Name: "transfer", Key: "T", Label: "transfer", Help: "hand leadership over, losing nothing", Reach: ReachNode, Asks: true,
-			Needs: NeedsInSync, Effect: EffectMoves, OrAll: true, do: transfer,
+			Needs: NeedsInSync, Effect: EffectMoves, OrAll: true,
 			Remote: Remote{[]string{"baton", "transfer", "--to", "TARGET"}, remoteTransfer}},
 		{Name: "cut", Key: "n", Label: "cut network", Help: "from the other nodes and ZooKeeper; silence", Reach: ReachNode, Asks: true, Undo: "heal",
-			Effect: EffectSilent, do: isolate(supervisor.CutSilent, supervisor.CutSilent)},
+			Effect: EffectSilent},
 		{Name: "cut-in", Key: "I", Label: "cut incoming", Help: "nothing reaches it; what it says still arrives", Reach: ReachNode, Asks: true, Undo: "heal",
-			Effect: EffectSilent,
-			do:     isolate(supervisor.CutToDialler, supervisor.CutToTarget)},
+			Effect: EffectSilent},
 		{Name: "cut-out", Key: "E", Label: "cut outgoing", Help: "it hears all and is not heard", Reach: ReachNode, Asks: true, Undo: "heal",
-			Effect: EffectSilent,
-			do:     isolate(supervisor.CutToTarget, supervisor.CutToDialler)},
+			Effect: EffectSilent},
 		{Name: "cut-zookeeper", Key: "z", Label: "cut zookeeper", Help: "from ZooKeeper alone; its session expires", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "A leader that keeps its quorum of followers goes on; it cannot be replaced by itself.", do: onLinks(toZooKeeper, silent)},
+			Note: "A leader that keeps its quorum of followers goes on; it cannot be replaced by itself."},
 		{Name: "cut-clients", Key: "o", Label: "cut clients", Help: "its clients hear nothing any more", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "The cluster does not notice: no node lost another, so nobody is replaced. Clients wait or look elsewhere.", do: onLinks(ofClients, silent)},
+			Note: "The cluster does not notice: no node lost another, so nobody is replaced. Clients wait or look elsewhere."},
 		{Name: "delay", Key: "l", Label: "slow link", Help: "replication arrives 200 ms late", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "A receipt waits for the fastest quorum: one slow follower of two costs nothing, a slow leader costs every receipt.", do: onLinks(toPeers, slow)},
+			Note: "A receipt waits for the fastest quorum: one slow follower of two costs nothing, a slow leader costs every receipt."},
 		{Name: "throttle", Key: "b", Label: "narrow link", Help: "replication at 64 KiB/s", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "A follower that cannot keep up falls out of sync; a leader behind it slows every producer.", do: onLinks(toPeers, narrow)},
+			Note: "A follower that cannot keep up falls out of sync; a leader behind it slows every producer."},
 		{Name: "delay-zookeeper", Key: "Z", Label: "slow zookeeper", Help: "ZooKeeper answers it 200 ms late", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "No message asks ZooKeeper anything, so producers do not notice. An election in which this node has a part takes longer.", do: onLinks(toZooKeeper, slow)},
+			Note: "No message asks ZooKeeper anything, so producers do not notice. An election in which this node has a part takes longer."},
 		{Name: "delay-clients", Key: "O", Label: "slow clients", Help: "its clients are 200 ms away", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "The cluster does not notice. A producer that waits for each receipt gets two or three of them in a second; one that does not wait loses little.",
-			do:   onLinks(ofClients, slow)},
+			Note: "The cluster does not notice. A producer that waits for each receipt gets two or three of them in a second; one that does not wait loses little."},
 		{Name: "throttle-clients", Key: "N", Label: "narrow clients", Help: "each of its clients has 64 KiB/s", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "The cluster does not notice. What producers send waits in their own sockets, and consumers get less than they could take.",
-			do:   onLinks(ofClients, narrow)},
+			Note: "The cluster does not notice. What producers send waits in their own sockets, and consumers get less than they could take."},
 		{Name: "fill-disk", Key: "d", Label: "fill disk", Help: "its writes fail: no space is left", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "A leader that cannot write hands leadership over or waits for room; a follower falls behind. Nothing that was receipted is touched.",
-			do:   onDisk(func(d *diskfault.Faults) { d.Full = true })},
+			Note: "A leader that cannot write hands leadership over or waits for room; a follower falls behind. Nothing that was receipted is touched."},
 		{Name: "slow-disk", Key: "f", Label: "slow disk", Help: "every sync takes 200 ms longer", Reach: ReachNode, Asks: true, Undo: "heal", OrAll: true,
-			Note: "A receipt waits for the fastest quorum of disks: one slow disk of three costs little.",
-			do:   onDisk(func(d *diskfault.Faults) { d.SyncDelayMS = SyncDelay.Milliseconds() })},
+			Note: "A receipt waits for the fastest quorum of disks: one slow disk of three costs little."},
 		{Name: "hang-disk", Key: "H", Label: "hang disk", Help: "its writes do not return", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "A leader that cannot write commits nothing: it lets its clients go, and another node serves. A follower falls behind.",
-			do:   onDisk(func(d *diskfault.Faults) { d.Hangs = true })},
+			Note: "A leader that cannot write commits nothing: it lets its clients go, and another node serves. A follower falls behind."},
 		{Name: "ignore-log", Key: "L", Label: "ignore its log", Help: "nobody reads what it logs, until it is healed", Reach: ReachNode, Asks: true, Undo: "heal",
-			Note: "It drops the lines that find no room, and goes on.",
-			do:   onProcess((*supervisor.Process).IgnoreOutput)},
+			Note: "It drops the lines that find no room, and goes on."},
 		{Name: "power-loss", Key: "P", Label: "lose power", Help: "its machine goes off; unsynced writes are lost", Reach: ReachNode, Asks: true, Undo: "start",
 			Note:  "What it wrote and did not sync is taken from its disk, as a machine finds it when the power is back.",
-			Needs: NeedsRunning, Effect: EffectClosed, Unsynced: true, do: powerLoss},
+			Needs: NeedsRunning, Effect: EffectClosed, Unsynced: true},
 		{Name: "blackout", Key: "B", Label: "blackout", Help: "all nodes lose their power at the same time", Reach: ReachCluster, Asks: true, Undo: "start-all",
-			Needs: NeedsRunning, Effect: EffectClosed, Unsynced: true, do: powerLoss},
-		{Name: "start-all", Key: "A", Label: "start all", Help: "start every node that is down", Reach: ReachCluster, Needs: NeedsDown, do: startAll},
-		{Name: "heal", Key: "u", Label: "heal", Help: "end what was done to its links and its disk", Reach: ReachNode, Needs: NeedsNothing, OrAll: true, do: heal},
+			Needs: NeedsRunning, Effect: EffectClosed, Unsynced: true},
+		{Name: "start-all", Key: "A", Label: "start all", Help: "start every node that is down", Reach: ReachCluster, Needs: NeedsDown},
+		{Name: "heal", Key: "u", Label: "heal", Help: "end what was done to its links and its disk", Reach: ReachNode, Needs: NeedsNothing, OrAll: true},
 		{Name: "wipe", Key: "w", Label: "wipe disk", Help: "SIGKILL, empty its data directory, start it", Reach: ReachNode, Asks: true,
-			Note: "It comes back as a learner without a vote until the leader has given it everything.", Effect: EffectClosed, Damages: true, do: wipe},
+			Note: "It comes back as a learner without a vote until the leader has given it everything.", Effect: EffectClosed, Damages: true},
 
-		{Name: "stop-producers", Key: "S", Label: "stop producers", Help: "nothing is sent any more; consumers take what is left", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error {
-				l.SetRate(0)
-				l.SetConsumerDelay(0)
-				l.PauseConsumers(false)
-				return nil
-			})},
-		{Name: "hold-consumers", Key: "h", Label: "stop consumers", Help: "what is sent stays in the queues", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.PauseConsumers(true); return nil })},
-		{Name: "slow-consumers", Key: "i", Label: "slow consumers", Help: "each message takes them 50 ms", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.SetConsumerDelay(ConsumerDelay); return nil })},
-		{Name: "double-rate", Key: "m", Label: "double rate", Help: "producers send twice as much as now", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load",
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.SetRate(2 * l.Rate()); return nil })},
-		{Name: "poison", Key: "e", Label: "poison", Help: "a message that is refused until it is a dead letter", Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(ctx context.Context, l *load.Load) error { return l.SendPoison(ctx) })},
-		{Name: "normal-load", Key: "g", Label: "normal load", Help: "producers and consumers as at the start", Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(_ context.Context, l *load.Load) error { l.Reset(); return nil })},
-
-		{Name: "fill-queue", Help: "one more producer sends to the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(_ context.Context, l *load.Load) error { return l.AddProducer(SmallQueue) })},
-		{Name: "drain-queue", Help: "one more consumer takes from the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing,
-			do: onLoad(func(_ context.Context, l *load.Load) error { return l.AddConsumer(SmallQueue) })},
-		{Name: "kill-all", Help: "SIGKILL to all nodes at once", Reach: ReachCluster, Effect: EffectClosed, do: killAll},
+		{Name: "stop-producers", Key: "S", Label: "stop producers", Help: "nothing is sent any more; consumers take what is left", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "hold-consumers", Key: "h", Label: "stop consumers", Help: "what is sent stays in the queues", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "slow-consumers", Key: "i", Label: "slow consumers", Help: "each message takes them 50 ms", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "double-rate", Key: "m", Label: "double rate", Help: "producers send twice as much as now", Reach: ReachCluster, Needs: NeedsNothing, Undo: "normal-load"},
+		{Name: "poison", Key: "e", Label: "poison", Help: "a message that is refused until it is a dead letter", Reach: ReachCluster, Needs: NeedsNothing},
+		{Name: "normal-load", Key: "g", Label: "normal load", Help: "producers and consumers as at the start", Reach: ReachCluster, Needs: NeedsNothing},
+		{Name: "fill-queue", Help: "one more producer sends to the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing},
+		{Name: "drain-queue", Help: "one more consumer takes from the queue " + SmallQueue, Reach: ReachCluster, Needs: NeedsNothing},
+		{Name: "kill-all", Help: "SIGKILL to all nodes at once", Reach: ReachCluster, Effect: EffectClosed},
 	}, StorageVerbs()...)
+}
+
+// StorageVerbs returns the verbs that change the files of a node. They have no
+// key, because the console cannot forecast their effect.
+func StorageVerbs() []Verb {
+	verb := func(name string, needs Needs, help string) Verb {
+		return Verb{Name: name, Help: help, Reach: ReachNode, Needs: needs, Damages: true}
+	}
+	return []Verb{
+		verb("flip-log", NeedsNothing, "flip one bit anywhere in the log"),
+		verb("flip-tail", NeedsNothing, "flip one bit in the last batches of the log"),
+		verb("flip-header", NeedsNothing, "flip one bit in a segment header"),
+		verb("flip-meta", NeedsDown, "flip one bit in META"),
+		verb("lose-flushed", NeedsDown, "remove the file FLUSHED"),
+		verb("lose-newest-segment", NeedsDown, "remove the last log segment"),
+		verb("lose-oldest-segment", NeedsDown, "remove the first log segment"),
+		verb("lose-middle-segment", NeedsDown, "remove a segment from the middle of the log"),
+		verb("truncate-segment", NeedsDown, "shorten the last log segment"),
+		{Name: "copy-dir", Help: "copy the data directory, like a VM snapshot", Reach: ReachNode, Needs: NeedsNothing},
+		verb("roll-back-dir", NeedsDown, "replace the data directory with the copy from copy-dir"),
+		{Name: "stray-files", Help: "create unrelated files in log/; without a node, on all nodes", Reach: ReachNode, Needs: NeedsNothing, OrAll: true},
+	}
 }
 
 // FindVerb finds a verb by its name.
@@ -202,41 +196,6 @@ func FindVerb(name string) (Verb, bool) {
 		return all[i], true
 	}
 	return Verb{}, false
-}
-
-// Do does a verb to a node or process; what is done to all needs no target.
-func (c *Cluster) Do(ctx context.Context, verb, target string) error {
-	v, ok := FindVerb(verb)
-	if !ok {
-		return fmt.Errorf("%w: %q is no verb", ErrFault, verb)
-	}
-	if v.Reach == ReachCluster {
-		target = ""
-	}
-	return v.do(ctx, c, v, target)
-}
-
-// note tells log and tracker what is about to be done. text is "" if verb and
-// target say it all; node is whose leadership may end by it.
-func (c *Cluster) note(v Verb, target, text, node string) {
-	text = cmp.Or(text, v.Name+" "+target)
-	now := time.Now()
-	if v.Effect != EffectNone {
-		c.tracker.Fault(now, text, node)
-	}
-	c.log.add(Entry{At: now, Source: "demo", Kind: KindFault, Text: text, Fault: Fault{Name: v.Name, Node: target}})
-}
-
-// onLoad does something to the clients.
-func onLoad(do func(context.Context, *load.Load) error) deed {
-	return func(ctx context.Context, c *Cluster, v Verb, _ string) error {
-		l := c.Load()
-		if l == nil {
-			return ErrNoLoad
-		}
-		c.note(v, "", v.Name, "")
-		return do(ctx, l)
-	}
 }
 
 func remoteStop(ctx context.Context, at func(string) *adminapi.Client, _, target string) error {

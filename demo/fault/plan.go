@@ -1,17 +1,13 @@
-package cluster
+package fault
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"sort"
 	"strings"
 	"time"
-
-	"baton/demo/supervisor"
-	"baton/node/sleep"
 )
 
 // ErrFault says that a fault cannot be understood.
@@ -61,8 +57,25 @@ func NodeFaultNames() []string {
 	return out
 }
 
+// ZooKeeperFaultNames are the faults of ZooKeeper: of all its servers, or of
+// one of an ensemble by its number or as its leader: kill-zookeeper:2,
+// kill-zookeeper:leader.
+func ZooKeeperFaultNames() []string {
+	return []string{"stop-zookeeper", "start-zookeeper", "kill-zookeeper", "pause-zookeeper", "resume-zookeeper"}
+}
+
 // OnClients says whether a fault needs the proxies in front of the clients.
 func OnClients(name string) bool { return strings.HasSuffix(name, "-clients") }
+
+// Expand returns the verb and the target of f. It resolves shorthands such as kill-leader.
+func (f Fault) Expand() (verb, node string) {
+	for _, s := range shorthands {
+		if s.name == f.Name && f.Node == "" {
+			return s.verb, s.node
+		}
+	}
+	return f.Name, f.Node
+}
 
 // String is the form that ParseFaults reads.
 func (f Fault) String() string {
@@ -126,97 +139,4 @@ func parseFault(s string) (Fault, error) {
 	}
 	return Fault{}, fmt.Errorf("%w: %q is unknown; known are %s, with a node %s:n2, and with a ZooKeeper server %s:2",
 		ErrFault, what, strings.Join(FaultNames(), ", "), strings.Join(NodeFaultNames(), ":n2, "), strings.Join(ZooKeeperFaultNames(), ":2, "))
-}
-
-// CheckFault says early whether a fault can ever be injected here.
-func (c Config) CheckFault(f Fault) error {
-	n := cmp.Or(c.Nodes, 3)
-	if slices.Contains(ZooKeeperFaultNames(), f.Name) {
-		return c.checkZooKeeperFault(f)
-	}
-	if f.Node == ZooKeeperName && len(c.ZooKeeper) > 0 {
-		return fmt.Errorf("%w: %s: %w", ErrFault, f, ErrExternal)
-	}
-	if OnClients(f.Name) && !c.ClientProxies {
-		return fmt.Errorf("%w: %s: %w", ErrFault, f, ErrNoClientProxy)
-	}
-	if f.Node == "" || f.Node == LeaderNode || f.Node == FollowerNode {
-		return nil
-	}
-	for i := range n {
-		if f.Node == fmt.Sprintf("n%d", i+1) {
-			return nil
-		}
-	}
-	ours := []string{ZooKeeperName}
-	if c.Ensemble > 0 {
-		ours = ours[:0]
-		for _, number := range c.serverNumbers() {
-			ours = append(ours, ZooKeeperName+number)
-		}
-	}
-	if v, _ := FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Reach == ReachAny {
-		return nil
-	}
-	return fmt.Errorf("%w: %s: %w; the nodes are n1 to n%d, and leader", ErrFault, f, ErrUnknownNode, n)
-}
-
-// leaderWait bounds how long a fault on the leader waits for there to be one.
-const leaderWait = 5 * time.Second
-
-// Inject does what the fault says, now, and returns the node that it hit, if one.
-func (c *Cluster) Inject(ctx context.Context, f Fault) (node string, err error) {
-	if slices.Contains(ZooKeeperFaultNames(), f.Name) {
-		return c.injectZooKeeper(ctx, f)
-	}
-	verb, node := f.Name, f.Node
-	for _, s := range shorthands {
-		if s.name == f.Name && f.Node == "" {
-			verb, node = s.verb, s.node
-		}
-	}
-	if node, err = c.ResolveNode(ctx, node); err != nil {
-		return "", fmt.Errorf("%s: %w", f.Name, err)
-	}
-	return node, c.Do(ctx, verb, node)
-}
-
-// ResolveNode returns the node that LeaderNode or FollowerNode currently denotes.
-// It returns any other name unchanged.
-func (c *Cluster) ResolveNode(ctx context.Context, node string) (string, error) {
-	switch node {
-	case LeaderNode:
-		return c.waitLeader(ctx)
-	case FollowerNode:
-		return c.anyFollower(ctx)
-	}
-	return node, nil
-}
-
-func (c *Cluster) waitLeader(ctx context.Context) (string, error) { return await(ctx, c.Leader) }
-
-// await asks who leads until somebody does.
-func await[T any](ctx context.Context, leader func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, leaderWait)
-	defer cancel()
-	for {
-		l, err := leader(ctx)
-		if err == nil || !sleep.For(ctx, 20*time.Millisecond) {
-			return l, err
-		}
-	}
-}
-
-// anyFollower returns the first node that runs and does not lead.
-func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
-	leader, err := c.waitLeader(ctx)
-	if err != nil {
-		return "", err
-	}
-	for _, m := range c.members {
-		if m.name != leader && m.proc.Status().State == supervisor.StateRunning && !c.isCut(m.name) {
-			return m.name, nil
-		}
-	}
-	return "", errors.New("cluster: no follower is running")
 }

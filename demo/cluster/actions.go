@@ -1,0 +1,112 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"baton/demo/corruption"
+	"baton/demo/diskfault"
+	"baton/demo/fault"
+	"baton/demo/load"
+	"baton/demo/supervisor"
+)
+
+// actions implements every verb of package fault.
+func actions() map[string]deed {
+	slow, narrow := func(p *supervisor.Proxy) { p.Delay(fault.DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(fault.ThrottleAmount) }
+	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
+	return map[string]deed{
+		"kill":             onProcess((*supervisor.Process).Kill),
+		"stop":             onProcess((*supervisor.Process).Stop),
+		"start":            start,
+		"restart":          onProcess((*supervisor.Process).Restart),
+		"pause":            onProcess((*supervisor.Process).Pause),
+		"resume":           resume,
+		"transfer":         transfer,
+		"cut":              isolate(supervisor.CutSilent, supervisor.CutSilent),
+		"cut-in":           isolate(supervisor.CutToDialler, supervisor.CutToTarget),
+		"cut-out":          isolate(supervisor.CutToTarget, supervisor.CutToDialler),
+		"cut-zookeeper":    onLinks(toZooKeeper, silent),
+		"cut-clients":      onLinks(ofClients, silent),
+		"delay":            onLinks(toPeers, slow),
+		"throttle":         onLinks(toPeers, narrow),
+		"delay-zookeeper":  onLinks(toZooKeeper, slow),
+		"delay-clients":    onLinks(ofClients, slow),
+		"throttle-clients": onLinks(ofClients, narrow),
+		"fill-disk":        onDisk(func(d *diskfault.Faults) { d.Full = true }),
+		"slow-disk":        onDisk(func(d *diskfault.Faults) { d.SyncDelayMS = fault.SyncDelay.Milliseconds() }),
+		"hang-disk":        onDisk(func(d *diskfault.Faults) { d.Hangs = true }),
+		"ignore-log":       onProcess((*supervisor.Process).IgnoreOutput),
+		"power-loss":       powerLoss,
+		"blackout":         powerLoss,
+		"start-all":        startAll,
+		"heal":             heal,
+		"wipe":             wipe,
+		"stop-producers": onLoad(func(_ context.Context, l *load.Load) error {
+			l.SetRate(0)
+			l.SetConsumerDelay(0)
+			l.PauseConsumers(false)
+			return nil
+		}),
+		"hold-consumers":      onLoad(func(_ context.Context, l *load.Load) error { l.PauseConsumers(true); return nil }),
+		"slow-consumers":      onLoad(func(_ context.Context, l *load.Load) error { l.SetConsumerDelay(fault.ConsumerDelay); return nil }),
+		"double-rate":         onLoad(func(_ context.Context, l *load.Load) error { l.SetRate(2 * l.Rate()); return nil }),
+		"poison":              onLoad(func(ctx context.Context, l *load.Load) error { return l.SendPoison(ctx) }),
+		"normal-load":         onLoad(func(_ context.Context, l *load.Load) error { l.Reset(); return nil }),
+		"fill-queue":          onLoad(func(_ context.Context, l *load.Load) error { return l.AddProducer(fault.SmallQueue) }),
+		"drain-queue":         onLoad(func(_ context.Context, l *load.Load) error { return l.AddConsumer(fault.SmallQueue) }),
+		"kill-all":            killAll,
+		"flip-log":            onFiles(corruption.FlipLog),
+		"flip-tail":           onFiles(corruption.FlipTail),
+		"flip-header":         onFiles(corruption.FlipHeader),
+		"flip-meta":           onFiles(corruption.FlipMeta),
+		"lose-flushed":        onFiles(corruption.RemoveFlushed),
+		"lose-newest-segment": onFiles(corruption.RemoveNewestSegment),
+		"lose-oldest-segment": onFiles(corruption.RemoveOldestSegment),
+		"lose-middle-segment": onFiles(corruption.RemoveMiddleSegment),
+		"truncate-segment":    onFiles(corruption.TruncateSegment),
+		"roll-back-dir":       onFiles(corruption.RollBackDir),
+		"copy-dir":            whilePaused(onFiles(corruption.CopyDir)),
+		"stray-files":         onFiles(corruption.AddStrayFiles),
+	}
+}
+
+// deed does a verb to a target, which is "" for all nodes, and notes it before.
+type deed func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
+
+// Do does a verb to a node or process; what is done to all needs no target.
+func (c *Cluster) Do(ctx context.Context, verb, target string) error {
+	v, ok := fault.FindVerb(verb)
+	if !ok {
+		return fmt.Errorf("%w: %q is no verb", fault.ErrFault, verb)
+	}
+	if v.Reach == fault.ReachCluster {
+		target = ""
+	}
+	return actions()[v.Name](ctx, c, v, target)
+}
+
+// note tells log and tracker what is about to be done. text is "" if verb and
+// target say it all; node is whose leadership may end by it.
+func (c *Cluster) note(v fault.Verb, target, text, node string) {
+	text = cmp.Or(text, v.Name+" "+target)
+	now := time.Now()
+	if v.Effect != fault.EffectNone {
+		c.tracker.Fault(now, text, node)
+	}
+	c.log.add(Entry{At: now, Source: "demo", Kind: KindFault, Text: text, Fault: fault.Fault{Name: v.Name, Node: target}})
+}
+
+// onLoad does something to the clients.
+func onLoad(do func(context.Context, *load.Load) error) deed {
+	return func(ctx context.Context, c *Cluster, v fault.Verb, _ string) error {
+		l := c.Load()
+		if l == nil {
+			return ErrNoLoad
+		}
+		c.note(v, "", v.Name, "")
+		return do(ctx, l)
+	}
+}

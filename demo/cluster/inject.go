@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"baton/demo/fault"
+	"baton/demo/supervisor"
+	"baton/node/sleep"
+)
+
+// CheckFault says early whether a fault can ever be injected here.
+func (c Config) CheckFault(f fault.Fault) error {
+	n := cmp.Or(c.Nodes, 3)
+	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
+		return c.checkZooKeeperFault(f)
+	}
+	if f.Node == ZooKeeperName && len(c.ZooKeeper) > 0 {
+		return fmt.Errorf("%w: %s: %w", fault.ErrFault, f, ErrExternal)
+	}
+	if fault.OnClients(f.Name) && !c.ClientProxies {
+		return fmt.Errorf("%w: %s: %w", fault.ErrFault, f, ErrNoClientProxy)
+	}
+	if f.Node == "" || f.Node == fault.LeaderNode || f.Node == fault.FollowerNode {
+		return nil
+	}
+	for i := range n {
+		if f.Node == fmt.Sprintf("n%d", i+1) {
+			return nil
+		}
+	}
+	ours := []string{ZooKeeperName}
+	if c.Ensemble > 0 {
+		ours = ours[:0]
+		for _, number := range c.serverNumbers() {
+			ours = append(ours, ZooKeeperName+number)
+		}
+	}
+	if v, _ := fault.FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Reach == fault.ReachAny {
+		return nil
+	}
+	return fmt.Errorf("%w: %s: %w; the nodes are n1 to n%d, and leader", fault.ErrFault, f, ErrUnknownNode, n)
+}
+
+// leaderWait bounds how long a fault on the leader waits for there to be one.
+const leaderWait = 5 * time.Second
+
+// Inject does what the fault says, now, and returns the node that it hit, if one.
+func (c *Cluster) Inject(ctx context.Context, f fault.Fault) (node string, err error) {
+	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
+		return c.injectZooKeeper(ctx, f)
+	}
+	verb, node := f.Expand()
+	if node, err = c.ResolveNode(ctx, node); err != nil {
+		return "", fmt.Errorf("%s: %w", f.Name, err)
+	}
+	return node, c.Do(ctx, verb, node)
+}
+
+// ResolveNode returns the node that LeaderNode or FollowerNode currently denotes.
+// It returns any other name unchanged.
+func (c *Cluster) ResolveNode(ctx context.Context, node string) (string, error) {
+	switch node {
+	case fault.LeaderNode:
+		return c.waitLeader(ctx)
+	case fault.FollowerNode:
+		return c.anyFollower(ctx)
+	}
+	return node, nil
+}
+
+func (c *Cluster) waitLeader(ctx context.Context) (string, error) { return await(ctx, c.Leader) }
+
+// await asks who leads until somebody does.
+func await[T any](ctx context.Context, leader func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	for {
+		l, err := leader(ctx)
+		if err == nil || !sleep.For(ctx, 20*time.Millisecond) {
+			return l, err
+		}
+	}
+}
+
+// anyFollower returns the first node that runs and does not lead.
+func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
+	leader, err := c.waitLeader(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, m := range c.members {
+		if m.name != leader && m.proc.Status().State == supervisor.StateRunning && !c.isCut(m.name) {
+			return m.name, nil
+		}
+	}
+	return "", errors.New("cluster: no follower is running")
+}
