@@ -117,7 +117,7 @@ var layers = []layer{
 	{dir: "node/client/shovel", may: []string{"node/broker/jms/primitive", "node/admin/adminapi", "node/broker/destination", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp"}},
 	{dir: "node/client/openwireclient", may: []string{"node/broker/jms/primitive", "node/protocol/openwire", "node/sleep"}},
 	{dir: "node/client", may: []string{"node/client", "node/sleep", "node/protocol/stomp"}},
-	{dir: "demo/supervisor", may: []string{"node/sleep", "demo/supervisor"}},
+	{dir: "demo/supervisor", may: []string{"node/admin/adminapi", "node/sleep", "demo/supervisor"}},
 	{dir: "node/broker/jms/primitive", may: []string{}},
 	{dir: "node/broker/brokertest", may: []string{"node/broker", "store"}},
 	{dir: "node/broker/policy", may: []string{"node/broker/destination", "node/admin/adminapi", "store/bytesize", "store/strictyaml"}},

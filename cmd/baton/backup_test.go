@@ -63,7 +63,7 @@ func TestBackupAndRestore(t *testing.T) {
 	require.NoError(t, c.Do(t.Context(), "start", "n2"))
 	await(t, "a node of the old cluster is refused", func() bool {
 		list, _ := c.Events(0)
-		return slices.ContainsFunc(list, func(e cluster.Entry) bool {
+		return slices.ContainsFunc(list, func(e adminapi.Event) bool {
 			return strings.Contains(e.Text, "the data of n2 belongs to cluster "+old.ClusterID)
 		})
 	})

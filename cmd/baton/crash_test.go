@@ -248,7 +248,7 @@ func TestFrozenLeaderAcknowledgesNothing(t *testing.T) {
 	await(t, "the old leader reports that it stepped down", func() bool {
 		entries, _ := c.Events(0)
 		for _, e := range entries {
-			if e.Source == old && e.Kind == adminapi.KindSteppedDown {
+			if e.Node == old && e.Kind == adminapi.KindSteppedDown {
 				return true
 			}
 		}
@@ -295,7 +295,7 @@ func TestDivergentTailIsMovedAside(t *testing.T) {
 	await(t, "the divergent tail was moved aside", func() bool {
 		entries, _ := c.Events(0)
 		for _, e := range entries {
-			if e.Source == old && e.Kind == adminapi.KindTruncated {
+			if e.Node == old && e.Kind == adminapi.KindTruncated {
 				return true
 			}
 		}

@@ -136,7 +136,7 @@ func launch(t *testing.T, edit func(*cluster.Config)) *cluster.Cluster {
 		if t.Failed() {
 			entries, _ := c.Events(0)
 			for _, e := range entries {
-				t.Logf("%s %s %s", e.At.Format("05.000"), e.Source, e.Text)
+				t.Logf("%s %s %s", e.At.Format("05.000"), e.Node, e.Text)
 			}
 		}
 		require.NoError(t, c.Close())

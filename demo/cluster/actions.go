@@ -11,6 +11,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/load"
 	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 )
 
 // actions implements every verb of package fault.
@@ -96,7 +97,7 @@ func (c *Cluster) note(v fault.Verb, target, text, node string) {
 	if v.Effect != fault.EffectNone {
 		c.tracker.Fault(now, text, node)
 	}
-	c.log.add(Entry{At: now, Source: "demo", Kind: KindFault, Text: text, Fault: fault.Fault{Name: v.Name, Node: target}})
+	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
 }
 
 // onLoad does something to the clients.

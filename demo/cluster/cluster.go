@@ -263,7 +263,7 @@ func (c *Cluster) processChanged(m *member, e supervisor.Event) {
 			c.recordUnexpectedExit(e)
 		}
 	}
-	c.log.add(Entry{At: e.At, Source: e.Name, Kind: KindProcess, Text: text})
+	c.log.add(adminapi.Event{At: e.At, Node: e.Name, Kind: KindProcess, Text: text})
 	if m == nil {
 		return
 	}

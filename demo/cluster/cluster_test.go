@@ -7,7 +7,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -220,17 +219,20 @@ func TestLifeOfACluster(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(within(t)))
 	})
 	t.Run("everything is in the log", func(t *testing.T) {
-		all, changed := c.Events(0)
-		for i, e := range all {
-			require.Equal(t, uint64(i+1), e.Seq)
+		all, last := c.Events(0)
+		require.Len(t, all, int(last))
+		kills := 0
+		for _, e := range all {
+			if e.Kind == cluster.KindFault && e.Fields[cluster.FieldVerb] == "kill" {
+				require.Equal(t, "kill "+e.Node, e.Text)
+				kills++
+			}
 		}
-		require.Equal(t, 2, count(c, "demo", cluster.KindFault, "kill"), "%v", all)
-		last := all[len(all)-1].Seq
+		require.Equal(t, 2, kills, "%v", all)
 		require.NoError(t, c.Heal(""))
-		<-changed
 		require.Eventually(t, func() bool { // late words of the nodes may come in between
 			newer, _ := c.Events(last)
-			return slices.ContainsFunc(newer, func(e cluster.Entry) bool { return e.Text == "heal everything" })
+			return slices.ContainsFunc(newer, func(e adminapi.Event) bool { return e.Text == "heal everything" })
 		}, patience, time.Millisecond)
 		lines, _, err := c.Logs("n1", 0)
 		require.NoError(t, err)
@@ -246,11 +248,11 @@ func TestLifeOfACluster(t *testing.T) {
 	})
 }
 
-func count(c *cluster.Cluster, source, kind string, contains ...string) int {
+func count(c *cluster.Cluster, source, kind string) int {
 	n := 0
 	all, _ := c.Events(0)
 	for _, e := range all {
-		if e.Source == source && e.Kind == kind && (len(contains) == 0 || strings.HasPrefix(e.Text, contains[0]+" n")) {
+		if e.Node == source && e.Kind == kind {
 			n++
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"baton/demo/fault"
 	"baton/demo/supervisor"
+	"baton/node/admin/adminapi"
 )
 
 // Process kinds.
@@ -53,12 +54,6 @@ func (c *Cluster) Nodes() []Process {
 	return out
 }
 
-// Has says whether a process has that name.
-func (c *Cluster) Has(name string) bool {
-	_, err := c.find(name)
-	return err == nil
-}
-
 func (c *Cluster) find(name string) (*supervisor.Process, error) {
 	for _, s := range c.zk.servers() {
 		if s.name == name {
@@ -76,7 +71,7 @@ func (c *Cluster) find(name string) (*supervisor.Process, error) {
 }
 
 // Logs returns the lines of a process with a sequence above after, and how many were dropped.
-func (c *Cluster) Logs(name string, after uint64) (lines []supervisor.Line, dropped uint64, err error) {
+func (c *Cluster) Logs(name string, after uint64) (lines []adminapi.LogLine, dropped uint64, err error) {
 	p, err := c.find(name)
 	if err != nil {
 		return nil, 0, err

@@ -78,7 +78,7 @@ func (c *Cluster) ask(ctx context.Context, m *member) NodeStatus {
 func (c *Cluster) runEvents(m *member) {
 	m.api.Follow(c.ctx, startEvery, m.changed, func(e adminapi.Event) {
 		c.tracker.Observe(e)
-		c.log.add(Entry{At: e.At, Source: m.name, Kind: e.Kind, Text: e.Text, Event: &e})
+		c.log.add(e)
 	})
 }
 
@@ -136,7 +136,9 @@ func (c *Cluster) Statuses() []NodeStatus {
 
 // Events returns the merged log's entries with a sequence above after, oldest
 // first, and a channel that is closed at the next entry.
-func (c *Cluster) Events(after uint64) ([]Entry, <-chan struct{}) { return c.log.since(after) }
+func (c *Cluster) Events(after uint64) (events []adminapi.Event, last uint64) {
+	return c.log.since(after)
+}
 
 // Tracker returns what times the failovers; receipts are to be told to it.
 func (c *Cluster) Tracker() *failover.Tracker { return &c.tracker }

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"baton/demo/cluster"
 	"baton/node/admin/adminapi"
 )
 
@@ -99,8 +98,8 @@ func wipedDisk() Lesson {
 // registered says that the new incarnation of the wiped node was registered.
 func registered(s *Seen) bool {
 	now := s.Now.Node(s.Notes["follower"]).Status
-	return now.Incarnation != s.Notes["incarnation"] && slices.ContainsFunc(s.Since(), func(e cluster.Entry) bool {
-		return e.Event != nil && e.Kind == adminapi.KindRegistered && e.Event.Fields["incarnation"] == now.Incarnation
+	return now.Incarnation != s.Notes["incarnation"] && slices.ContainsFunc(s.Since(), func(e adminapi.Event) bool {
+		return e.Kind == adminapi.KindRegistered && e.Fields["incarnation"] == now.Incarnation
 	})
 }
 

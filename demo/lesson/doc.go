@@ -14,7 +14,6 @@ import (
 	"slices"
 	"time"
 
-	"baton/demo/cluster"
 	"baton/demo/ledger"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
@@ -87,7 +86,7 @@ type Facts struct {
 	Full     bool // and nothing was taken away
 	Runs     []failover.Run
 	Messages ledger.Summary
-	Events   []cluster.Entry // the newest, by sequence
+	Events   []adminapi.Event // the newest, by sequence
 	ZKDown   bool
 	Queues   []adminapi.Queue // as the leader said in the last moments
 	Refused  uint64           // times that a consumer refused a message
@@ -143,7 +142,7 @@ type Seen struct {
 }
 
 // Since are the events after the step's action began.
-func (s *Seen) Since() []cluster.Entry {
+func (s *Seen) Since() []adminapi.Event {
 	from := s.Before.At
 	if s.Acted {
 		from = s.Done.At
@@ -165,7 +164,7 @@ func lastSeq(f Facts) uint64 {
 
 // Event says whether a node told of something since the step began; "" is any node.
 func (s *Seen) Event(kind, node string) bool {
-	return slices.ContainsFunc(s.Since(), func(e cluster.Entry) bool { return e.Kind == kind && (node == "" || e.Source == node) })
+	return slices.ContainsFunc(s.Since(), func(e adminapi.Event) bool { return e.Kind == kind && (node == "" || e.Node == node) })
 }
 
 // Run is the newest failover that began after the step was opened.

@@ -21,7 +21,7 @@ type Live struct {
 	cluster *cluster.Cluster
 
 	mu     sync.Mutex // guards the rest
-	events []cluster.Entry
+	events []adminapi.Event
 	last   uint64
 	queues []adminapi.Queue
 	asked  time.Time // for the queues
@@ -36,13 +36,14 @@ const heardMax = 20_000
 
 // heard returns the newest entries of the cluster's log; those returned are
 // never changed.
-func (w *Live) heard() []cluster.Entry {
+func (w *Live) heard() []adminapi.Event {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	fresh, _ := w.cluster.Events(w.last)
-	for _, e := range fresh {
-		w.last = e.Seq
+	fresh, last := w.cluster.Events(w.last)
+	for i := range fresh { // Number the events of all nodes consecutively.
+		fresh[i].Seq = last - uint64(len(fresh)-1-i)
 	}
+	w.last = last
 	if len(w.events) >= 2*heardMax { // trim seldom: every trim is a copy
 		w.events = slices.Clone(w.events[len(w.events)-heardMax:])
 	}

@@ -5,14 +5,9 @@ import (
 	"os"
 	"sync"
 	"time"
-)
 
-// Line is one line of process output.
-type Line struct {
-	Seq  uint64 // starts at 1 and has no gaps
-	At   time.Time
-	Text string
-}
+	"baton/node/admin/adminapi"
+)
 
 // logRing keeps the latest output lines of a process in memory and appends them to a file. It
 // truncates lines at lineMax bytes, drops and counts lines that exceed the rate limit, and stops
@@ -25,7 +20,7 @@ type logRing struct {
 	now     func() time.Time
 
 	mu       sync.Mutex
-	lines    []Line // ring buffer; when it is full, next indexes the oldest line
+	lines    []adminapi.LogLine // ring buffer; when it is full, next indexes the oldest line
 	next     int
 	seq      uint64
 	dropped  uint64
@@ -41,7 +36,7 @@ const rateBurstSeconds = 4
 func newLogRing(lines, lineMax int, rate float64, fileMax int64) *logRing {
 	return &logRing{
 		lineMax: lineMax, fileMax: fileMax, rate: rate, now: time.Now,
-		lines: make([]Line, 0, lines), tokens: rate * rateBurstSeconds,
+		lines: make([]adminapi.LogLine, 0, lines), tokens: rate * rateBurstSeconds,
 	}
 }
 
@@ -88,7 +83,7 @@ func (r *logRing) addLine(text string) {
 	}
 	r.tokens -= cost
 	r.seq++
-	l := Line{Seq: r.seq, At: now, Text: text}
+	l := adminapi.LogLine{Seq: r.seq, At: now, Text: text}
 	if len(r.lines) < cap(r.lines) {
 		r.lines = append(r.lines, l)
 	} else {
@@ -129,7 +124,7 @@ func (r *logRing) waitUnblocked() {
 }
 
 // linesAfter returns the retained lines whose sequence number exceeds after, oldest first.
-func (r *logRing) linesAfter(after uint64) (lines []Line, dropped uint64) {
+func (r *logRing) linesAfter(after uint64) (lines []adminapi.LogLine, dropped uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.lines {

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"baton/node/admin/adminapi"
 )
 
 // Config configures a [Process].
@@ -109,7 +111,9 @@ func (p *Process) Status() Status {
 
 // Logs returns the retained output lines whose sequence number exceeds after, oldest first. It also
 // returns the total number of lines dropped by the rate limit.
-func (p *Process) Logs(after uint64) (lines []Line, dropped uint64) { return p.log.linesAfter(after) }
+func (p *Process) Logs(after uint64) (lines []adminapi.LogLine, dropped uint64) {
+	return p.log.linesAfter(after)
+}
 
 // LogTail returns the last five output lines, formatted as a suffix for an error message. It
 // returns "" if there is no output.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"baton/demo/lesson"
+	"baton/node/admin/adminapi"
 )
 
 // Levels of log lines.
@@ -15,14 +16,8 @@ const (
 	LevelError = "ERROR"
 )
 
-// LogLine is one line that a process of a launched cluster wrote.
-type LogLine struct {
-	Seq    uint64 // of the merged log, rising
-	At     time.Time
-	Source string // node id, or the name of the ZooKeeper process
-	Level  string // "" if the line does not tell
-	Text   string
-}
+// LogLine is one line of process output. In a Snapshot, Seq counts the lines of all processes.
+type LogLine = adminapi.LogLine
 
 // Kinds of links.
 const (

@@ -169,7 +169,24 @@ type frameLine struct {
 	Key    bool                       `json:"key,omitempty"`
 	Parts  map[string]json.RawMessage `json:"parts,omitempty"`
 	Events []adminapi.Event           `json:"events,omitempty"`
-	Logs   []data.LogLine             `json:"logs,omitempty"`
+	Logs   logLines                   `json:"logs,omitempty"`
+}
+
+// logLines encodes log lines with the keys of the recording format, which are the field names.
+// Decoding needs no conversion, because it ignores the case of keys.
+type logLines []data.LogLine
+
+func (lines logLines) MarshalJSON() ([]byte, error) {
+	type stored struct {
+		Seq                 uint64
+		At                  time.Time
+		Source, Level, Text string
+	}
+	out := make([]stored, len(lines))
+	for i, l := range lines {
+		out[i] = stored(l)
+	}
+	return json.Marshal(out)
 }
 
 // counts is a part: the figures of a snapshot that stand alone.

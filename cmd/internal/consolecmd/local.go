@@ -2,6 +2,7 @@ package consolecmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -106,15 +107,8 @@ func (l *localCluster) Failovers() []failover.Run { return l.c.Tracker().Runs() 
 
 // ProcessLogs implements data.Watcher.
 func (l *localCluster) ProcessLogs(name string, after uint64) ([]data.LogLine, uint64) {
-	lines, dropped, err := l.c.Logs(name, after)
-	if err != nil {
-		return nil, 0
-	}
-	out := make([]data.LogLine, len(lines))
-	for i, line := range lines {
-		out[i] = data.LogLine{Seq: line.Seq, At: line.At, Text: line.Text}
-	}
-	return out, dropped
+	lines, dropped, _ := l.c.Logs(name, after) // an unknown process has no output
+	return lines, dropped
 }
 
 // Status implements data.Watcher.
@@ -125,33 +119,24 @@ func (l *localCluster) Status(ctx context.Context, admin string) (adminapi.Statu
 // Events implements data.Watcher: what was done to the cluster comes with the
 // command that does the same and the form in which a plan would do it again.
 func (l *localCluster) Events(after uint64) ([]adminapi.Event, uint64) {
-	entries, _ := l.c.Events(after)
-	var out []adminapi.Event
-	for _, e := range entries {
-		after = e.Seq
-		switch {
-		case e.Kind == cluster.KindFault:
-			out = append(out, l.note(e))
-		case e.Event != nil:
-			out = append(out, *e.Event)
+	events, last := l.c.Events(after)
+	events = slices.DeleteFunc(events, func(e adminapi.Event) bool { return e.Kind == cluster.KindProcess })
+	for i, e := range events {
+		if e.Kind == cluster.KindFault {
+			events[i] = l.consoleEvent(e)
 		}
 	}
-	return out, after
+	return events, last
 }
 
-func (l *localCluster) note(e cluster.Entry) adminapi.Event {
-	f := e.Fault
-	ev := adminapi.Event{At: e.At, Kind: data.KindConsole, Text: "you: " + e.Text, Seq: e.Seq, Fields: map[string]string{}}
-	if l.c.Has(f.Node) {
-		ev.Node = f.Node
+// consoleEvent converts a fault event to the form that the console displays and records.
+func (l *localCluster) consoleEvent(e adminapi.Event) adminapi.Event {
+	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.begun)).Round(100 * time.Millisecond)}
+	e.Kind, e.Text, e.Fields = data.KindConsole, "you: "+e.Text, map[string]string{data.FieldPlan: "--fault " + f.String()}
+	if v, ok := data.VerbByName(f.Name); ok && (v.Reach == fault.ReachCluster || f.Node != "") {
+		e.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
 	}
-	v, ok := data.VerbByName(f.Name)
-	if whole := v.Reach == data.ReachCluster; ok && (whole || ev.Node != "") {
-		ev.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
-	}
-	f.At = max(0, e.At.Sub(l.begun)).Round(100 * time.Millisecond)
-	ev.Fields[data.FieldPlan] = "--fault " + f.String()
-	return ev
+	return e
 }
 
 // Links implements data.Local.

@@ -62,8 +62,11 @@ const (
 	KindUsers        = "node.users" // the file of users has changed, or a bad one was left aside; fields: digest
 )
 
-// LogLine is one line of a node's own log.
+// LogLine is one line of the log output of a process. A node sends only Seq and Text.
 type LogLine struct {
-	Seq  uint64 `json:"seq"` // per process, from 1
-	Text string `json:"text"`
+	Seq    uint64    `json:"seq"`              // line number, starting at 1
+	At     time.Time `json:"at,omitzero"`      // time at which the line was written or read
+	Source string    `json:"source,omitempty"` // node ID or name of the ZooKeeper process
+	Level  string    `json:"level,omitempty"`  // log level; empty if the line has none
+	Text   string    `json:"text"`
 }
