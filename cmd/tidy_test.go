@@ -126,8 +126,12 @@ var layers = []layer{
 	{dir: "node", may: []string{"node", "store", "repl", "zkclient"}},
 	{dir: "demo/ensemble", may: []string{"demo/ensemble", "demo/supervisor", "node/sleep", "zkclient"}},
 	{dir: "demo/corruption", may: []string{"demo/corruption", "store"}}, // needs the file formats
+	{dir: "demo/fault", may: []string{"node/admin/adminapi"}},
+	{dir: "demo/lesson/runner", may: []string{"demo", "node/admin/adminapi", "node/sleep"}},
+	{dir: "demo/lesson", may: []string{"demo/fault", "demo/ledger", "node/admin/adminapi", "node/admin/failover", "node/sleep"}}, // no process launcher
 	{dir: "demo", may: []string{"demo", "node/admin/adminapi", "node/admin/failover", "zkclient/fourletter", "zkclient/porttest", "node/client", "node/protocol/openwire", "node/client/openwireclient", "node/sleep", "node/protocol/stomp", "demo/supervisor", "store/vfs", "demo/ensemble"}},
-	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client", "demo/supervisor"}},
+	{dir: "tui/local", may: []string{"tui", "demo", "node/admin/adminapi", "node/admin/failover"}},
+	{dir: "tui", may: []string{"tui", "demo", "zkclient", "repl/election", "repl/quorum", "store/durable", "store/record", "node/admin/adminapi", "node/admin/failover", "node/client"}, maynot: []string{"demo/cluster", "demo/ensemble", "demo/supervisor"}},
 	{dir: "cmd", may: []string{""}},
 }
 

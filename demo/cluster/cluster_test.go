@@ -423,6 +423,9 @@ func TestDisturbedLinks(t *testing.T) {
 }
 
 func TestCheckFault(t *testing.T) {
+	for _, name := range fault.NodeFaultNames() {
+		require.NoError(t, cluster.Config{ClientProxies: true}.CheckFault(fault.Fault{Name: name, Node: "n2"}))
+	}
 	for _, name := range fault.FaultNames() {
 		require.NoError(t, cluster.Config{}.CheckFault(fault.Fault{Name: name}))
 	}

@@ -28,6 +28,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"sync"
+	"time"
 )
 
 // Key identifies a message by its producer and its sequence number, which starts at 1.
@@ -164,6 +165,9 @@ type Ledger struct {
 	mu        sync.Mutex
 	producers []*producer
 	sum       Summary
+
+	due        map[Key]uint64 // value of sum.Received above which a message is overdue
+	dueUpdated time.Time
 }
 
 // AddProducer registers a producer and returns its number. Set ordered if the producer sends to one
@@ -313,6 +317,10 @@ func (l *Ledger) Summary() Summary {
 func (l *Ledger) Missing(limit int) []Key {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.missingLocked(limit)
+}
+
+func (l *Ledger) missingLocked(limit int) []Key {
 	var out []Key
 	for p, pr := range l.producers {
 		var of []Key

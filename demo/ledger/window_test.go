@@ -2,6 +2,7 @@ package ledger_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -76,4 +77,19 @@ func TestVerdictsOnOldMessages(t *testing.T) {
 	require.Panics(t, func() { l.Receipted(over) }, "it has its outcome")
 	finish(l, p, 50_000)
 	require.Equal(t, []ledger.Key{lost, waiting}, l.Missing(10), "and after as many again")
+}
+
+func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
+	l, now := &ledger.Ledger{}, time.Unix(1700000000, 0)
+	p := l.AddProducer(false)
+	missing := l.Sent(p)
+	l.Receipted(missing)
+	require.Zero(t, l.Overdue(now))
+	require.Zero(t, l.Overdue(now.Add(time.Hour)), "an outage is not a loss")
+	finish(l, p, 2001)
+	require.Zero(t, l.Overdue(now.Add(2*time.Hour)))
+	finish(l, p, 1)
+	require.Equal(t, uint64(1), l.Overdue(now.Add(3*time.Hour)))
+	l.Received(missing, ledger.Delivery{})
+	require.Zero(t, l.Overdue(now.Add(4*time.Hour)))
 }

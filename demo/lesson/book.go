@@ -56,27 +56,27 @@ func twice() Check {
 
 // What lessons do beside what the table of verbs says of one node.
 const (
-	quiet         = "stop-producers" // the producers stop, so that what is under way can come to its end
-	holdConsumers = "hold-consumers" // what is sent stays in the queues
-	slowConsumers = "slow-consumers"
-	normalLoad    = "normal-load"
-	poison        = "poison"
-	poisonAndKill = "poison-and-kill" // when it has come twice
-	cutAndSend    = "cut-and-send"    // so that its log goes on for certain
-	fillQueue     = "fill-queue"
-	drainQueue    = "drain-queue"
-	slowAll       = "slow-disk"
-	blackout      = "blackout"
-	powerOn       = "power-on" // with good disks
+	quiet             = "stop-producers" // the producers stop, so that what is under way can come to its end
+	holdConsumers     = "hold-consumers" // what is sent stays in the queues
+	slowConsumers     = "slow-consumers"
+	normalLoad        = "normal-load"
+	poison            = "poison"
+	VerbPoisonAndKill = "poison-and-kill" // when it has come twice
+	VerbCutAndSend    = "cut-and-send"    // so that its log goes on for certain
+	fillQueue         = "fill-queue"
+	drainQueue        = "drain-queue"
+	slowAll           = "slow-disk"
+	blackout          = "blackout"
+	VerbPowerOn       = "power-on" // with good disks
 )
 
 // said is how people say what is done to no node in particular.
 func said(verb string) string {
 	text, ok := map[string]string{
 		quiet: "stop the producers", holdConsumers: "hold the consumers", slowConsumers: "slow the consumers down", normalLoad: "let the consumers be fast again",
-		cutAndSend: "cut", poison: "send a poisoned message", poisonAndKill: "send another one, and then kill",
+		VerbCutAndSend: "cut", poison: "send a poisoned message", VerbPoisonAndKill: "send another one, and then kill",
 		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
-		slowAll: "slow down every disk", blackout: "take the power from all nodes", powerOn: "heal the disks and start all nodes",
+		slowAll: "slow down every disk", blackout: "take the power from all nodes", VerbPowerOn: "heal the disks and start all nodes",
 		"start-all": "start every node that is down", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
 	}[verb]
 	if !ok {

@@ -52,7 +52,7 @@ func deadLetter() Lesson {
 					Story: "Another one is sent. When it has come twice, the leader is killed. The next leader has the message, as a quorum had it. Does it know how often it came back?",
 					Ask:   "What will the next leader do?", Choices: []string{"count from the beginning", "go on counting where the other one was"},
 					Right: func(s *Seen) int { return choice(s.Now.Refused-s.Done.Refused <= 8) },
-					Verb:  poisonAndKill, Target: leaderOf,
+					Verb:  VerbPoisonAndKill, Target: leaderOf,
 					Checks: []Check{
 						anotherLeads(),
 						{"the second message is a dead letter, too", func(s *Seen) bool {

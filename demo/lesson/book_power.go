@@ -77,7 +77,7 @@ func powerBack(loses bool) Step {
 	return Step{
 		Title:  "The power is back",
 		Story:  "The nodes start, with disks as good as ever. Each reads its log up to where it ends, they elect the one whose log is the longest, and the others follow it.",
-		Verb:   powerOn,
+		Verb:   VerbPowerOn,
 		Checks: []Check{back, flowing("producers hear success again")},
 		Never:  []Check{twice()},
 		Explain: func(s *Seen) string {

@@ -19,7 +19,7 @@ func divergentTail() Lesson {
 					Story: "Its links to the followers and to ZooKeeper go silent. Its clients stay, and keep sending: it appends what they send, and waits for followers that hear nothing.",
 					Ask:   "What happens to those sends?", Choices: []string{"they are receipted: the leader has them on disk", "they are not receipted: one disk is no quorum", "the leader refuses them at once"},
 					Right: func(*Seen) int { return 1 },
-					Verb:  cutAndSend, Target: leaderOf,
+					Verb:  VerbCutAndSend, Target: leaderOf,
 					Checks: []Check{
 						anotherLeads(),
 						{"producers found the new leader", func(s *Seen) bool {

@@ -11,50 +11,6 @@ import (
 	"baton/node/sleep"
 )
 
-// View is a lesson under way, for a screen.
-type View struct {
-	Name, Title string
-	Steps       []StepView
-	Step        int // index of the one under way; len(Steps) when all are done
-	Failed      string
-
-	Begun   time.Time
-	Watched bool // seen by an audience: it predicts, and cannot act
-
-	// Of a Course.
-	Book    []Entry // table of contents
-	Earlier []View  // lessons that were taken before this one
-	Scores  []Score // of the audience, the best first
-}
-
-// StepView is one step with what became of it.
-type StepView struct {
-	Title   string
-	Story   string
-	Ask     string
-	Choices []string
-	Right   int    // choice that the run proved right, -1 while it is not known
-	Guess   int    // -1 while none was made
-	Do      string // what is to be done now, "" if nothing
-	Did     string // what was done
-	Acted   bool
-	Hint    string
-	Checks  []CheckView
-	Explain string // set when all checks held
-	Ready   bool   // the learner may go on
-
-	// Of the audience.
-	Open    bool   // it answers, and sees no other's answer yet
-	Tally   []int  // how many said each choice, nil if nobody did
-	Trainer string // the letter that the trainer chose, once it was revealed
-}
-
-// CheckView is one fact that the cluster has to show.
-type CheckView struct {
-	Text string
-	OK   bool
-}
-
 // Session is one learner's way through a lesson. It is safe for concurrent use.
 type Session struct {
 	lesson Lesson
@@ -89,12 +45,12 @@ func NewSession(l Lesson, w World, auto bool) *Session {
 	return s
 }
 
-// watchEvery is how often the facts are looked at.
-const watchEvery = 50 * time.Millisecond
+// PollInterval is how often the facts are looked at.
+const PollInterval = 50 * time.Millisecond
 
 // Run watches the cluster until the lesson is over or ctx ends.
 func (s *Session) Run(ctx context.Context) {
-	for ok := true; ok && !s.Over(); ok = sleep.For(ctx, watchEvery) {
+	for ok := true; ok && !s.Over(); ok = sleep.For(ctx, PollInterval) {
 		s.Watch(ctx)
 	}
 }

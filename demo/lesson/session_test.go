@@ -3,25 +3,14 @@ package lesson_test
 import (
 	"context"
 	"errors"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/cluster"
-	"baton/demo/cluster/clustertest"
 	"baton/demo/ledger"
 	"baton/demo/lesson"
-	"baton/demo/load"
 )
-
-func TestMain(m *testing.M) {
-	if os.Getenv(clustertest.Env) != "" {
-		os.Exit(clustertest.Main(os.Args[1:]))
-	}
-	os.Exit(m.Run())
-}
 
 // stage is a world made of words; the test moves it.
 type stage struct {
@@ -143,24 +132,4 @@ func TestTheBookIsWhole(t *testing.T) {
 	_, err := lesson.Find("nonsense")
 	require.ErrorIs(t, err, lesson.ErrUnknown)
 	require.ErrorContains(t, err, "failover")
-}
-
-// TestPlayOnAFakeCluster takes a whole lesson with processes that only play
-// nodes: launching, load, facts, actions and the ledger are the real ones.
-func TestPlayOnAFakeCluster(t *testing.T) {
-	play := func(quirks string) lesson.Outcome {
-		l, err := lesson.Find("failover")
-		require.NoError(t, err)
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-		defer cancel()
-		o, err := lesson.Play(ctx, l, lesson.Config{
-			Cluster:  cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second},
-			Load:     load.Config{Rate: 300},
-			Progress: func(s string) { t.Log(s) },
-		})
-		require.NoError(t, err)
-		t.Log("\n" + o.Text())
-		return o
-	}
-	require.NoError(t, play("").Err())
 }

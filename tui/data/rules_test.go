@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/node/admin/adminapi"
 	"baton/tui/data"
@@ -140,7 +139,6 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 		plan, err := fault.ParseFaults(f.String())
 		require.NoError(t, err, v.Name)
 		require.Equal(t, []fault.Fault{f}, plan)
-		require.NoError(t, cluster.Config{ClientProxies: true}.CheckFault(f), v.Name)
 		if v.Asks {
 			require.NotEmpty(t, v.Warning(state(tuitest.Healthy()), v.Aim("n1")), "%s says nothing before it asks", v.Name)
 		}

@@ -27,7 +27,7 @@ import (
 	"github.com/charmbracelet/wish"
 	gossh "golang.org/x/crypto/ssh"
 
-	"baton/demo/lesson"
+	"baton/demo/lesson/runner"
 	"baton/store/durable"
 	"baton/tui"
 	"baton/tui/component"
@@ -48,7 +48,7 @@ type Config struct {
 	// lets in anybody, which is refused beyond loopback.
 	AuthorizedKeys string
 	Hub            *tui.Hub
-	Course         *lesson.Course // whose questions viewers answer, nil if there is none
+	Course         *runner.Course // whose questions viewers answer, nil if there is none
 	// Own, if not nil, gives each login a console of its own in place of the hub's:
 	// one that may act. It may block until ctx ends; leave is called at the end.
 	Own         func(ctx context.Context, login string) (c tui.Config, leave func(), err error)
@@ -254,7 +254,7 @@ func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, fun
 
 // voter is the viewer as one of the audience of a lesson, by the name of the login
 // and, as many use the same, a number.
-func (s *Server) voter(sess ssh.Session) *lesson.Voter {
+func (s *Server) voter(sess ssh.Session) *runner.Voter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.joined++

@@ -8,16 +8,17 @@ import (
 	"strings"
 	"sync"
 
-	"baton/demo/lesson"
+	"baton/demo/control"
+	"baton/demo/lesson/runner"
 	"baton/tui"
-	"baton/tui/control"
 	"baton/tui/data"
+	"baton/tui/local"
 )
 
 // Cluster is the demo cluster of one seat.
 type Cluster struct {
 	Source   *data.Source
-	Course   *lesson.Course
+	Course   *runner.Course
 	CLI      data.CLI
 	BasePort int
 	// Start starts the nodes and the load. The trainer's table shows its error.
@@ -146,7 +147,7 @@ func (r *Room) forEachCluster(f func(*Cluster) error) ([]*seat, []error) {
 // Send injects the same fault into every cluster concurrently and returns a one-line summary.
 func (r *Room) Send(ctx context.Context, verb, target string) string {
 	taken, errs := r.forEachCluster(func(c *Cluster) error {
-		_, err := control.Do(ctx, c.Source, control.Request{Verb: verb, Target: target})
+		_, err := local.Controller{Source: c.Source}.Do(ctx, control.Request{Verb: verb, Target: target})
 		return err
 	})
 	var failures []string

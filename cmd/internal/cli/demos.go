@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"baton/tui/control"
+	"baton/demo/control"
 )
 
 // findDemo is where the one demo is that runs on this machine.

@@ -16,8 +16,9 @@ import (
 
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
-	"baton/tui/control"
+	"baton/demo/control"
 	"baton/tui/data"
+	"baton/tui/local"
 )
 
 func ChaosCommand() *cobra.Command {
@@ -168,11 +169,11 @@ func chaosFlags(base int) string {
 
 // serveControl lets other terminals act on a launched cluster, if there is a
 // place for a socket; without one the run goes on, and its log says why.
-func serveControl(c *cluster.Cluster, src control.Source, logger *slog.Logger) (stop func()) {
+func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger) (stop func()) {
 	path, err := controlPath(c.BasePort())
 	var s *control.Server
 	if err == nil {
-		s, err = control.Listen(path, src, control.Place{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
+		s, err = control.Listen(path, local.Controller{Source: src}, control.Place{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	}
 	if err != nil {
 		logger.Warn("no commands from other terminals", "err", err)

@@ -22,11 +22,13 @@ import (
 	"baton/demo/cluster"
 	"baton/demo/fault"
 	"baton/demo/lesson"
+	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/repl/quorum"
 	"baton/store/bytesize"
 	"baton/tui"
 	"baton/tui/data"
+	"baton/tui/local"
 	"baton/tui/record"
 	"baton/tui/report"
 	"baton/tui/style"
@@ -165,7 +167,7 @@ func (f *demoFlags) prepareLesson(cmd *cobra.Command) error {
 	if l.Name == "zookeeper" && len(f.cluster.ZooKeeper) > 0 {
 		return cli.UsageError("the lesson zookeeper stops ZooKeeper: it needs one of its own, without --zk")
 	}
-	l.Prepare(&f.cluster, &f.load)
+	runner.Prepare(l, &f.cluster, &f.load)
 	return nil
 }
 
@@ -227,7 +229,7 @@ func cliOf(c *cluster.Cluster) data.CLI {
 func watchHeadless(c *cluster.Cluster, to *record.Writer, view func() *data.Lesson) (func(), error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	logger := slog.New(slog.DiscardHandler)
-	src, stopTree, err := localSource(ctx, c, &localCluster{c: c, begun: time.Now(), cli: cliOf(c)}, view, logger)
+	src, stopTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), view, logger)
 	if err != nil {
 		cancel()
 		return nil, err
@@ -275,7 +277,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	f.tellPorts(cmd.ErrOrStderr(), c)
 	logger, closeLog := consoleLog(c.DataDir())
 	defer closeLog()
-	local := &localCluster{c: c, begun: time.Now(), cli: cliOf(c)}
+	adapter := local.NewCluster(c, cliOf(c))
 	launched := make(chan error, 1)
 	go func() {
 		err := c.Run(ctx)
@@ -292,7 +294,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 	var src *data.Source
 	stopTree := func() {}
 	if err == nil {
-		src, stopTree, err = localSource(ctx, c, local, course.View, logger)
+		src, stopTree, err = localSource(ctx, c, adapter, course.View, logger)
 	}
 	if err == nil {
 		stopControl := serveControl(c, src, logger)
@@ -314,7 +316,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 }
 
 // show opens the console on the launched cluster.
-func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues tui.Queues, course *lesson.Course, theme style.Theme, logger *slog.Logger) error {
+func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues tui.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
 	cfg := tui.Config{Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: queues, Lesson: course, Logger: logger}
 	shown, stop, err := f.serve.start(src, course, cfg, cmd.ErrOrStderr(), logger)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
 	"baton/demo/lesson"
+	"baton/demo/lesson/runner"
 	"baton/store/durable"
 	"baton/tui/record"
 )
@@ -40,7 +41,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 	launched := false
 	defer func() { f.record.end(rec, launched, cmd.ErrOrStderr()) }()
 	began := time.Now()
-	cfg := lesson.Config{Cluster: f.cluster, Load: f.load, Progress: func(line string) {
+	cfg := runner.Config{Cluster: f.cluster, Load: f.load, Progress: func(line string) {
 		fmt.Fprintf(cmd.ErrOrStderr(), "%6.1fs  %s\n", time.Since(began).Seconds(), line)
 	}}
 	cfg.Watch = func(c *cluster.Cluster, s *lesson.Session) (func(), error) {
@@ -48,7 +49,7 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 		f.tellPorts(cmd.ErrOrStderr(), c)
 		return watchHeadless(c, rec, s.View)
 	}
-	o, err := lesson.Play(cmd.Context(), l, cfg)
+	o, err := runner.Play(cmd.Context(), l, cfg)
 	if err != nil {
 		return cli.LaunchFailure(err)
 	}
@@ -69,8 +70,8 @@ func (f *demoFlags) runLesson(cmd *cobra.Command, l lesson.Lesson) error {
 
 // course is the lessons of the console's cluster. The one that was named begins
 // with the cluster.
-func (f *demoFlags) course(ctx context.Context, c *cluster.Cluster) *lesson.Course {
-	course := lesson.NewCourse(ctx, lesson.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: passLesson})
+func (f *demoFlags) course(ctx context.Context, c *cluster.Cluster) *runner.Course {
+	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: f.cluster, Load: f.load, Passed: passedLessons(), OnPass: passLesson})
 	if l, err := lesson.Find(f.lesson); err == nil { // "" is none
 		course.Begin(l)
 	}

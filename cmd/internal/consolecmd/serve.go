@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"baton/cmd/internal/cli"
-	"baton/demo/lesson"
+	"baton/demo/lesson/runner"
 	"baton/tui"
 	"baton/tui/serve"
 )
@@ -24,7 +24,7 @@ func (f *serveFlags) add(c *cobra.Command) {
 
 // start lets others look at a source. It returns what the console has to run
 // in its place, and what ends it all.
-func (f *serveFlags) start(src tui.Source, course *lesson.Course, cfg tui.Config, to io.Writer, logger *slog.Logger) (tui.Source, func(), error) {
+func (f *serveFlags) start(src tui.Source, course *runner.Course, cfg tui.Config, to io.Writer, logger *slog.Logger) (tui.Source, func(), error) {
 	if f.listen == "" {
 		if f.keys != "" {
 			return nil, nil, cli.UsageError("--serve-keys needs --serve")

@@ -18,10 +18,11 @@ import (
 	"baton/cmd/internal/cli"
 	"baton/demo/cluster"
 	"baton/demo/fault"
-	"baton/demo/lesson"
+	"baton/demo/lesson/runner"
 	"baton/demo/load"
 	"baton/store/bytesize"
 	"baton/tui"
+	"baton/tui/local"
 	"baton/tui/serve"
 	"baton/tui/workshop"
 	"baton/zkclient/devserver"
@@ -187,8 +188,8 @@ func (f *workshopFlags) openCluster(ctx context.Context, cfg cluster.Config) (*w
 	ctx, cancel := context.WithCancel(ctx)
 	logger := slog.New(slog.DiscardHandler)
 	traffic := load.Config{Rate: f.rate, Producers: 2, Consumers: 2, Queues: []string{"orders", "payments"}}
-	course := lesson.NewCourse(ctx, lesson.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
-	src, stopTree, err := localSource(ctx, c, &localCluster{c: c, begun: time.Now(), cli: cliOf(c)}, course.View, logger)
+	course := runner.NewCourse(ctx, runner.CourseConfig{Running: c, Cluster: cfg, Load: traffic})
+	src, stopTree, err := localSource(ctx, c, local.NewCluster(c, cliOf(c)), course.View, logger)
 	if err != nil {
 		cancel()
 		return nil, errors.Join(err, c.Close())

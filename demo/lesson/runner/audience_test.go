@@ -1,30 +1,32 @@
-package lesson
+package runner
 
 import (
 	"context"
 	"testing"
 	"time"
 
+	"baton/demo/lesson"
+
 	"github.com/stretchr/testify/require"
 )
 
 // still is a world in which nothing happens but what the test says.
-type still struct{ facts Facts }
+type still struct{ facts lesson.Facts }
 
-func (s *still) Facts(context.Context) Facts              { return s.facts }
+func (s *still) Facts(context.Context) lesson.Facts       { return s.facts }
 func (s *still) Do(context.Context, string, string) error { return nil }
 
 // TestTheAudienceAnswers: nobody sees what others say, nor the trainer's choice,
 // until the trainer reveals it; then no vote counts any more, and the run decides
 // who was right.
 func TestTheAudienceAnswers(t *testing.T) {
-	w := &still{facts: Facts{At: time.Now(), Leader: "n1"}}
-	l := Lesson{Name: "one", Steps: func() []Step {
-		return []Step{{Title: "kill", Ask: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", Right: func(*Seen) int { return 1 },
-			Checks: []Check{{"another leads", func(s *Seen) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
+	w := &still{facts: lesson.Facts{At: time.Now(), Leader: "n1"}}
+	l := lesson.Lesson{Name: "one", Steps: func() []lesson.Step {
+		return []lesson.Step{{Title: "kill", Ask: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", Right: func(*lesson.Seen) int { return 1 },
+			Checks: []lesson.Check{{Text: "another leads", Holds: func(s *lesson.Seen) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
 	}}
 	c := NewCourse(t.Context(), CourseConfig{})
-	c.mu.now = &class{Session: NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
+	c.mu.now = &class{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
 	look := func() { c.mu.now.Watch(t.Context()) }
 	anna, bert, cleo := c.Voter("1", "anna"), c.Voter("2", "bert"), c.Voter("3", "cleo")
 	look()
@@ -58,7 +60,7 @@ func TestTheAudienceAnswers(t *testing.T) {
 	require.NoError(t, c.Act(t.Context()))
 	w.facts.Leader = "n2"
 	look()
-	require.Equal(t, []Score{{"anna", 1, 1}, {"bert", 0, 1}}, c.View().Scores)
+	require.Equal(t, []lesson.Score{{Name: "anna", Right: 1, Asked: 1}, {Name: "bert", Asked: 1}}, c.View().Scores)
 }
 
 // TestWhatACourseCannotTake says why, and names the command that can.
@@ -73,5 +75,5 @@ func TestWhatACourseCannotTake(t *testing.T) {
 	require.Empty(t, why["sync-quorum"])
 	require.Contains(t, why["sync-local"], "baton demo --lesson sync-local")
 	require.ErrorContains(t, c.Start(t.Context(), "sync-local"), "it needs nodes with sync local_disk")
-	require.ErrorIs(t, c.Start(t.Context(), "nonsense"), ErrUnknown)
+	require.ErrorIs(t, c.Start(t.Context(), "nonsense"), lesson.ErrUnknown)
 }

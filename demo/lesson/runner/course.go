@@ -1,4 +1,4 @@
-package lesson
+package runner
 
 import (
 	"cmp"
@@ -9,15 +9,9 @@ import (
 	"sync"
 
 	"baton/demo/cluster"
+	"baton/demo/lesson"
 	"baton/demo/load"
 )
-
-// Entry is one lesson of the table of contents.
-type Entry struct {
-	Name, Title, About string
-	Passed             bool
-	Why                string // why it cannot be taken here, "" if it can
-}
 
 // CourseConfig of a Course. Cluster is what the nodes run with.
 type CourseConfig struct {
@@ -47,7 +41,7 @@ type Course struct {
 
 // class is one lesson that was started, with what its audience said.
 type class struct {
-	*Session
+	*lesson.Session
 	stop  context.CancelFunc
 	polls []poll // by step
 }
@@ -61,17 +55,17 @@ func NewCourse(ctx context.Context, cfg CourseConfig) *Course {
 }
 
 // book is the table of contents. The caller holds the lock.
-func (c *Course) book() []Entry {
-	var out []Entry
-	for _, l := range Book() {
-		out = append(out, Entry{l.Name, l.Title, l.About, slices.Contains(c.mu.passed, l.Name), l.unfit(c.cfg.Cluster)})
+func (c *Course) book() []lesson.Entry {
+	var out []lesson.Entry
+	for _, l := range lesson.Book() {
+		out = append(out, lesson.Entry{Name: l.Name, Title: l.Title, About: l.About, Passed: slices.Contains(c.mu.passed, l.Name), Why: unfit(l, c.cfg.Cluster)})
 	}
 	return out
 }
 
 // unfit says why a lesson cannot be taken on a cluster as it was started, "" if
 // it can.
-func (l Lesson) unfit(c cluster.Config) string {
+func unfit(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
 	switch sync := cmp.Or(l.Sync, usual); {
 	case sync != cmp.Or(c.Sync, usual):
@@ -87,10 +81,10 @@ func (l Lesson) unfit(c cluster.Config) string {
 }
 
 // Begin takes a lesson on a cluster that nothing was done to yet.
-func (c *Course) Begin(l Lesson) {
+func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	n := &class{Session: NewSession(l, NewLive(c.cfg.Running), false), stop: cancel}
-	n.polls = make([]poll, len(n.Session.mu.steps))
+	n := &class{Session: lesson.NewSession(l, NewLive(c.cfg.Running), false), stop: cancel}
+	n.polls = make([]poll, len(n.View().Steps))
 	c.mu.Lock()
 	if c.mu.now != nil {
 		c.mu.now.stop()
@@ -124,11 +118,11 @@ func (c *Course) pass(name string) {
 // Start puts the cluster in order and takes a lesson on it, in place of the one
 // under way. It may block until ctx ends.
 func (c *Course) Start(ctx context.Context, name string) error {
-	l, err := Find(name)
+	l, err := lesson.Find(name)
 	if err != nil {
 		return err
 	}
-	if why := l.unfit(c.cfg.Cluster); why != "" {
+	if why := unfit(l, c.cfg.Cluster); why != "" {
 		return fmt.Errorf("%s: %s", l.Title, why)
 	}
 	c.mu.Lock()
@@ -147,7 +141,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 		c.mu.Unlock()
 	}()
 	of, ld := c.cfg.Cluster, c.cfg.Load
-	l.Prepare(&of, &ld)
+	Prepare(l, &of, &ld)
 	if err := NewLive(c.cfg.Running).tidy(ctx, ld); err != nil {
 		return fmt.Errorf("put the cluster in order for the lesson: %w", err)
 	}
@@ -173,7 +167,7 @@ func (c *Course) Act(ctx context.Context) error {
 	if n := c.current(); n != nil {
 		return n.Act(ctx)
 	}
-	return ErrNotNow
+	return lesson.ErrNotNow
 }
 
 // Next goes on to the next step, as Session.Next.
@@ -185,10 +179,10 @@ func (c *Course) Next() {
 
 // View is the lesson under way, with the table of contents; its Name is "" while
 // there is none. It shares nothing with the course.
-func (c *Course) View() *View {
+func (c *Course) View() *lesson.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	v := &View{}
+	v := &lesson.View{}
 	if c.mu.now != nil {
 		v = c.mu.now.seen()
 	}

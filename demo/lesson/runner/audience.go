@@ -1,20 +1,16 @@
-package lesson
+package runner
 
 import (
 	"cmp"
 	"context"
 	"errors"
 	"slices"
+
+	"baton/demo/lesson"
 )
 
 // ErrAudience says that somebody who looks on cannot do that.
 var ErrAudience = errors.New("lesson: who looks on predicts; the trainer does the rest")
-
-// Score is how somebody of the audience has done.
-type Score struct {
-	Name         string
-	Right, Asked int // predictions that proved right, of those made
-}
 
 // poll is what the audience says to the question of one step.
 type poll struct {
@@ -23,10 +19,10 @@ type poll struct {
 }
 
 // open says that votes are taken and nobody sees them but the trainer.
-func (p poll) open(s StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
+func (p poll) open(s lesson.StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
 
 // seen is the lesson with its polls, as the trainer sees it.
-func (n *class) seen() *View {
+func (n *class) seen() *lesson.View {
 	v := n.Session.View()
 	for i := range v.Steps {
 		s, p := &v.Steps[i], n.polls[i]
@@ -56,8 +52,8 @@ func (c *Course) Reveal() {
 }
 
 // scores adds up what every voter said in all lessons. The caller holds the lock.
-func (c *Course) scores() []Score {
-	by := map[string]*Score{}
+func (c *Course) scores() []lesson.Score {
+	by := map[string]*lesson.Score{}
 	for _, n := range append(slices.Clone(c.mu.earlier), c.mu.now) {
 		if n == nil {
 			continue
@@ -69,7 +65,7 @@ func (c *Course) scores() []Score {
 					continue
 				}
 				if by[who] == nil {
-					by[who] = &Score{Name: c.mu.names[who]}
+					by[who] = &lesson.Score{Name: c.mu.names[who]}
 				}
 				by[who].Asked++
 				if choice == steps[i].Right {
@@ -78,11 +74,11 @@ func (c *Course) scores() []Score {
 			}
 		}
 	}
-	var out []Score
+	var out []lesson.Score
 	for _, s := range by {
 		out = append(out, *s)
 	}
-	slices.SortFunc(out, func(a, b Score) int {
+	slices.SortFunc(out, func(a, b lesson.Score) int {
 		return cmp.Or(b.Right-a.Right, a.Asked-b.Asked, cmp.Compare(a.Name, b.Name))
 	})
 	return out
@@ -141,7 +137,7 @@ func (v *Voter) Reveal() {}
 
 // See returns a view as the voter may see it: with the own prediction, and what
 // the others said only when that is revealed. view is not changed.
-func (v *Voter) See(view *View) *View {
+func (v *Voter) See(view *lesson.View) *lesson.View {
 	if view == nil {
 		return nil
 	}
@@ -159,7 +155,7 @@ func (v *Voter) See(view *View) *View {
 			s.Trainer = string(rune('a' + s.Guess))
 		}
 		s.Guess = -1
-		if n != nil && i < len(n.polls) && n.Session.lesson.Name == view.Name {
+		if n != nil && i < len(n.polls) && n.View().Name == view.Name {
 			if choice, ok := n.polls[i].votes[v.id]; ok {
 				s.Guess = choice
 			}

@@ -1,4 +1,4 @@
-package lesson
+package runner
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"baton/demo/cluster"
+	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/node/sleep"
 )
@@ -19,7 +20,7 @@ type Config struct {
 	Progress func(string)
 	// Watch, if not nil, is called when cluster and load run. What it returns is
 	// called before they stop.
-	Watch func(*cluster.Cluster, *Session) (stop func(), err error)
+	Watch func(*cluster.Cluster, *lesson.Session) (stop func(), err error)
 }
 
 // Outcome is what became of a lesson.
@@ -52,7 +53,7 @@ func (o Outcome) Err() error {
 	if o.Held {
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %s", ErrNotHeld, o.Name, o.Failed)
+	return fmt.Errorf("%w: %s: %s", lesson.ErrNotHeld, o.Name, o.Failed)
 }
 
 // Text renders the outcome for people.
@@ -90,7 +91,7 @@ func (o Outcome) Text() string {
 const lessonRate = 300
 
 // Prepare fills in what a lesson needs of cluster and load.
-func (l Lesson) Prepare(c *cluster.Config, ld *load.Config) {
+func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
 	if ld.Rate <= 0 {
 		ld.Rate = lessonRate
 	}
@@ -104,8 +105,8 @@ func (l Lesson) Prepare(c *cluster.Config, ld *load.Config) {
 
 // Play launches a cluster and takes the lesson without a learner. The error
 // says that it could not be taken; whether it held is Outcome.Err.
-func Play(ctx context.Context, l Lesson, cfg Config) (Outcome, error) {
-	l.Prepare(&cfg.Cluster, &cfg.Load)
+func Play(ctx context.Context, l lesson.Lesson, cfg Config) (Outcome, error) {
+	Prepare(l, &cfg.Cluster, &cfg.Load)
 	if err := errors.Join(cfg.Cluster.Validate(), cfg.Load.Validate()); err != nil {
 		return Outcome{}, err
 	}
@@ -123,11 +124,11 @@ func Play(ctx context.Context, l Lesson, cfg Config) (Outcome, error) {
 	return o, errors.Join(err, c.Close())
 }
 
-func play(ctx context.Context, l Lesson, cfg Config, c *cluster.Cluster) (Outcome, error) {
+func play(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.Cluster) (Outcome, error) {
 	if _, err := c.StartLoad(cfg.Load); err != nil {
 		return Outcome{}, err
 	}
-	s := NewSession(l, NewLive(c), true)
+	s := lesson.NewSession(l, NewLive(c), true)
 	if cfg.Watch != nil {
 		stop, err := cfg.Watch(c, s)
 		if err != nil {
@@ -142,14 +143,14 @@ func play(ctx context.Context, l Lesson, cfg Config, c *cluster.Cluster) (Outcom
 			cfg.Progress(fmt.Sprintf("step %d of %d: %s", shown+1, len(v.Steps), v.Steps[shown].Title))
 		}
 		s.Watch(ctx)
-		if !sleep.For(ctx, watchEvery) {
+		if !sleep.For(ctx, lesson.PollInterval) {
 			return outcome(l, s), ctx.Err()
 		}
 	}
 	return outcome(l, s), nil
 }
 
-func outcome(l Lesson, s *Session) Outcome {
+func outcome(l lesson.Lesson, s *lesson.Session) Outcome {
 	v := s.View()
 	o := Outcome{Name: l.Name, Title: l.Title, Failed: v.Failed, Held: v.Failed == "" && v.Step == len(v.Steps)}
 	if !o.Held && o.Failed == "" {

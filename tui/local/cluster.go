@@ -1,40 +1,36 @@
-package consolecmd
+// Package local connects a cluster that this process launched to the console and to the control
+// socket. It is separate from package data, so that data does not depend on the process launcher.
+package local
 
 import (
 	"context"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"baton/demo/cluster"
 	"baton/demo/fault"
-	"baton/demo/ledger"
-	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
 	"baton/node/admin/failover"
 	"baton/tui/data"
 )
 
-// localCluster shows a launched cluster to the console.
-type localCluster struct {
+// Cluster shows a launched cluster to the console.
+type Cluster struct {
 	c     *cluster.Cluster
 	begun time.Time // of the run, from which plans of faults count
 	cli   data.CLI
-
-	mu  sync.Mutex            // guards the rest
-	due map[ledger.Key]uint64 // outstanding messages: received count by which each should have come
-	at  time.Time             // when due was last looked after
 }
 
-// overdueAfter is how many messages must be received after all that stood
-// before an outstanding one, before it is called lost. Queues are first in,
-// first out and prefetch is bounded, so that is far more than can overtake it.
-const overdueAfter = 2000
+// NewCluster returns the adapter for c. The times of recorded faults are relative to this call.
+// cli describes the command line with which another terminal reaches the cluster.
+func NewCluster(c *cluster.Cluster, cli data.CLI) *Cluster {
+	return &Cluster{c: c, begun: time.Now(), cli: cli}
+}
 
 // Processes implements data.Local.
-func (l *localCluster) Processes() []data.Process {
+func (l *Cluster) Processes() []data.Process {
 	var out []data.Process
 	for _, p := range l.c.Processes() {
 		d := data.Process{Name: p.Name, Kind: p.Kind, State: string(p.State), PID: p.PID, Since: p.Since, Mode: p.Mode}
@@ -50,7 +46,7 @@ func (l *localCluster) Processes() []data.Process {
 }
 
 // Supports implements data.Local.
-func (l *localCluster) Supports(action string) (bool, string) {
+func (l *Cluster) Supports(action string) (bool, string) {
 	if fault.OnClients(action) && !l.c.ProxiesClients() {
 		return false, cluster.ErrNoClientProxy.Error()
 	}
@@ -58,67 +54,38 @@ func (l *localCluster) Supports(action string) (bool, string) {
 }
 
 // Do implements data.Local.
-func (l *localCluster) Do(ctx context.Context, action, node string) error {
+func (l *Cluster) Do(ctx context.Context, action, node string) error {
 	return l.c.Do(ctx, action, node)
 }
 
 // Ledger implements data.Local.
-func (l *localCluster) Ledger() data.Ledger {
+func (l *Cluster) Ledger() data.Ledger {
 	ld := l.c.Load()
 	if ld == nil {
 		return data.Ledger{}
 	}
 	s, r := ld.Summary(), ld.Rates()
-	return data.Ledger{OK: true, Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: l.overdue(ld, s),
+	return data.Ledger{OK: true, Sent: s.Sent, Receipted: s.Receipted, Received: s.Received, Lost: ld.Overdue(),
 		Duplicates: s.Duplicates, OutOfOrder: s.OutOfOrder, InDoubt: s.InDoubt, Resent: s.Resent, Rate: r.Sent}
 }
 
-// overdue counts receipted messages that can no longer be on their way. What
-// is outstanding while no leader serves is not lost: then nothing is received,
-// and nothing becomes due.
-func (l *localCluster) overdue(ld *load.Load, s ledger.Summary) uint64 {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.at) >= time.Second {
-		l.at = time.Now()
-		due := map[ledger.Key]uint64{}
-		for _, k := range ld.Missing(missingMax) {
-			due[k] = s.Received + s.Outstanding + overdueAfter
-			if known, ok := l.due[k]; ok {
-				due[k] = known
-			}
-		}
-		l.due = due
-	}
-	lost := uint64(0)
-	for _, by := range l.due {
-		if s.Received > by {
-			lost++
-		}
-	}
-	return lost
-}
-
-// missingMax bounds how many outstanding messages are watched.
-const missingMax = 1000
-
 // Failovers implements data.Local.
-func (l *localCluster) Failovers() []failover.Run { return l.c.Tracker().Runs() }
+func (l *Cluster) Failovers() []failover.Run { return l.c.Tracker().Runs() }
 
 // ProcessLogs implements data.Watcher.
-func (l *localCluster) ProcessLogs(name string, after uint64) ([]data.LogLine, uint64) {
+func (l *Cluster) ProcessLogs(name string, after uint64) ([]data.LogLine, uint64) {
 	lines, dropped, _ := l.c.Logs(name, after) // an unknown process has no output
 	return lines, dropped
 }
 
 // Status implements data.Watcher.
-func (l *localCluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
+func (l *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
 	return l.c.Status(ctx, admin)
 }
 
 // Events implements data.Watcher: what was done to the cluster comes with the
 // command that does the same and the form in which a plan would do it again.
-func (l *localCluster) Events(after uint64) ([]adminapi.Event, uint64) {
+func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 	events, last := l.c.Events(after)
 	events = slices.DeleteFunc(events, func(e adminapi.Event) bool { return e.Kind == cluster.KindProcess })
 	for i, e := range events {
@@ -130,7 +97,7 @@ func (l *localCluster) Events(after uint64) ([]adminapi.Event, uint64) {
 }
 
 // consoleEvent converts a fault event to the form that the console displays and records.
-func (l *localCluster) consoleEvent(e adminapi.Event) adminapi.Event {
+func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.begun)).Round(100 * time.Millisecond)}
 	e.Kind, e.Text, e.Fields = data.KindConsole, "you: "+e.Text, map[string]string{data.FieldPlan: "--fault " + f.String()}
 	if v, ok := data.VerbByName(f.Name); ok && (v.Reach == fault.ReachCluster || f.Node != "") {
@@ -140,7 +107,7 @@ func (l *localCluster) consoleEvent(e adminapi.Event) adminapi.Event {
 }
 
 // Links implements data.Local.
-func (l *localCluster) Links() []data.Link {
+func (l *Cluster) Links() []data.Link {
 	var out []data.Link
 	for _, p := range l.c.Links() {
 		from, to, _ := strings.Cut(p.Name, "->")

@@ -15,29 +15,26 @@ import (
 	"time"
 )
 
-// Bounds of a request.
-const (
-	requestMax = 4 << 10 // bytes
-	doTimeout  = 20 * time.Second
-)
+// requestMax is the maximum size of a request body in bytes.
+const requestMax = 4 << 10
 
 // pathMax is what a socket's name may have on every system.
 const pathMax = 103
 
 // Server answers on one socket. The caller closes it.
 type Server struct {
-	src    Source
-	place  Place
-	path   string
-	http   http.Server
-	ctx    context.Context // its lifecycle
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+	handler Handler
+	place   Place
+	path    string
+	http    http.Server
+	ctx     context.Context // its lifecycle
+	cancel  context.CancelFunc
+	wg      sync.WaitGroup
 }
 
 // Listen opens the socket for its owner alone, in a directory that it makes. A
 // socket that nobody listens at any more is replaced.
-func Listen(path string, src Source, at Place, logger *slog.Logger) (*Server, error) {
+func Listen(path string, h Handler, at Place, logger *slog.Logger) (*Server, error) {
 	if len(path) > pathMax {
 		return nil, fmt.Errorf("listen for other terminals: the name %s is longer than a socket's may be (%d)", path, pathMax)
 	}
@@ -58,7 +55,7 @@ func Listen(path string, src Source, at Place, logger *slog.Logger) (*Server, er
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for other terminals: %w", err), ln.Close())
 	}
-	s := &Server{src: src, place: at, path: path}
+	s := &Server{handler: h, place: at, path: path}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /v1/do", s.do)
@@ -75,9 +72,6 @@ func (s *Server) runServe(ln net.Listener, logger *slog.Logger) {
 	}
 }
 
-// Path of the socket.
-func (s *Server) Path() string { return s.path }
-
 // Close ends what is under way and removes the socket.
 func (s *Server) Close() error {
 	s.cancel()
@@ -92,8 +86,9 @@ func (s *Server) Close() error {
 }
 
 func (s *Server) state(w http.ResponseWriter, _ *http.Request) {
-	snap := s.src.Snapshot()
-	answer(w, http.StatusOK, State{Cluster: snap.Cluster, Health: snap.Health.Word(), Leader: snap.Leader, Targets: snap.Targets(), Place: s.place})
+	state := s.handler.State()
+	state.Place = s.place
+	answer(w, http.StatusOK, state)
 }
 
 func (s *Server) do(w http.ResponseWriter, r *http.Request) {
@@ -104,7 +99,7 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 		fail(w, http.StatusBadRequest, fmt.Errorf("%w: %w", ErrVerb, err))
 		return
 	}
-	a, err := Do(r.Context(), s.src, req)
+	a, err := s.handler.Do(r.Context(), req)
 	switch {
 	case errors.Is(err, ErrVerb):
 		fail(w, http.StatusBadRequest, err)
@@ -113,27 +108,6 @@ func (s *Server) do(w http.ResponseWriter, r *http.Request) {
 	default:
 		answer(w, http.StatusOK, a)
 	}
-}
-
-// Do finds the verb and the target that a request names, and does it within ctx,
-// unless it is a dry run.
-func Do(ctx context.Context, src Source, req Request) (Answer, error) {
-	v, target, snap, err := plan(src, req)
-	if err != nil {
-		return Answer{}, err
-	}
-	a := Answer{Verb: v.Name, Target: target, Forecast: v.Warning(snap, target), Undo: v.Undo}
-	if req.DryRun {
-		return a, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, doTimeout)
-	defer cancel()
-	begun := time.Now()
-	if err := src.Do(ctx, v.Name, target); err != nil {
-		return a, err
-	}
-	a.Done, a.TookMS = true, time.Since(begun).Milliseconds()
-	return a, nil
 }
 
 type failure struct {

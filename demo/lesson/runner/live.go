@@ -1,4 +1,4 @@
-package lesson
+package runner
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"baton/demo/cluster"
 	"baton/demo/fault"
+	"baton/demo/lesson"
 	"baton/demo/load"
 	"baton/demo/supervisor"
 	"baton/node/admin/adminapi"
@@ -55,8 +56,8 @@ func (w *Live) heard() []adminapi.Event {
 const freshFor = 400 * time.Millisecond
 
 // Facts implements World from what the cluster keeps up to date.
-func (w *Live) Facts(ctx context.Context) Facts {
-	f := Facts{At: time.Now(), Runs: w.cluster.Tracker().Runs()}
+func (w *Live) Facts(ctx context.Context) lesson.Facts {
+	f := lesson.Facts{At: time.Now(), Runs: w.cluster.Tracker().Runs()}
 	f.Events = w.heard()
 	for _, p := range w.cluster.Processes() {
 		f.ZKDown = f.ZKDown || p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning
@@ -64,7 +65,7 @@ func (w *Live) Facts(ctx context.Context) Facts {
 	nodes, statuses := w.cluster.Nodes(), w.cluster.Statuses()
 	for i, p := range nodes {
 		s := statuses[i]
-		n := Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Cut: p.Cut, Status: s.Status}
+		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Cut: p.Cut, Status: s.Status}
 		n.Answers = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
 		f.Nodes = append(f.Nodes, n)
 		if n.Answers && !n.Cut && s.Status.Role == adminapi.RoleLeader && s.Status.State == adminapi.StateServing && s.Status.Epoch >= f.Epoch {
@@ -115,11 +116,11 @@ func (w *Live) poisonTwice(ctx context.Context) error {
 		return cluster.ErrNoLoad
 	}
 	before := l.Nacks()
-	if err := w.cluster.Do(ctx, poison, ""); err != nil {
+	if err := w.cluster.Do(ctx, "poison", ""); err != nil {
 		return err
 	}
 	for l.Nacks() < before+2 {
-		if !sleep.For(ctx, watchEvery) {
+		if !sleep.For(ctx, lesson.PollInterval) {
 			return fmt.Errorf("wait until the message has come twice: %w", ctx.Err())
 		}
 	}
@@ -129,14 +130,14 @@ func (w *Live) poisonTwice(ctx context.Context) error {
 // Do implements World.
 func (w *Live) Do(ctx context.Context, verb, target string) error {
 	switch verb {
-	case powerOn:
+	case lesson.VerbPowerOn:
 		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
-	case poisonAndKill:
+	case lesson.VerbPoisonAndKill:
 		if err := w.poisonTwice(ctx); err != nil {
 			return err
 		}
 		verb = "kill"
-	case cutAndSend:
+	case lesson.VerbCutAndSend:
 		l := w.cluster.Load()
 		if l == nil {
 			return cluster.ErrNoLoad

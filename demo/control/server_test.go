@@ -1,0 +1,85 @@
+package control_test
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/demo/control"
+)
+
+// blockingHandler closes itself when Do is called, and then blocks until the request is cancelled.
+type blockingHandler chan struct{}
+
+func (blockingHandler) State() control.State { return control.State{} }
+
+func (h blockingHandler) Do(ctx context.Context, _ control.Request) (control.Answer, error) {
+	close(h)
+	<-ctx.Done()
+	return control.Answer{}, ctx.Err()
+}
+
+func listen(t *testing.T, f control.Handler) (*control.Server, control.Client) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "run", "demo.sock")
+	s, err := control.Listen(path, f, control.Place{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, s.Close()) })
+	return s, control.Client{Path: path}
+}
+
+// Only the owner may open the socket; one that was left behind is replaced, one
+// in use is not, and none is left at the end.
+func TestSocket(t *testing.T) {
+	f := make(blockingHandler)
+	s, c := listen(t, f)
+	info, err := os.Stat(c.Path)
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o600), info.Mode().Perm())
+	info, err = os.Stat(filepath.Dir(c.Path))
+	require.NoError(t, err)
+	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
+	_, err = control.Listen(c.Path, f, control.Place{}, slog.New(slog.DiscardHandler))
+	require.ErrorContains(t, err, "somebody listens")
+	require.NoError(t, s.Close())
+	_, err = os.Stat(c.Path)
+	require.ErrorIs(t, err, os.ErrNotExist)
+	_, err = c.State(t.Context())
+	require.ErrorIs(t, err, control.ErrNoCluster)
+
+	ln, err := net.ListenUnix("unix", &net.UnixAddr{Name: c.Path})
+	require.NoError(t, err)
+	ln.SetUnlinkOnClose(false)
+	require.NoError(t, ln.Close()) // a console that was killed
+	_, err = c.State(t.Context())
+	require.ErrorIs(t, err, control.ErrNoCluster)
+	again, err := control.Listen(c.Path, f, control.Place{}, slog.New(slog.DiscardHandler))
+	require.NoError(t, err)
+	_, err = c.State(t.Context())
+	require.NoError(t, err)
+	require.NoError(t, again.Close())
+
+	_, err = control.Listen(filepath.Join(t.TempDir(), strings.Repeat("x", 120)), f, control.Place{}, slog.New(slog.DiscardHandler))
+	require.ErrorContains(t, err, "longer than")
+}
+
+// Close does not wait for an action that hangs.
+func TestCloseEndsWhatHangs(t *testing.T) {
+	f := make(blockingHandler)
+	s, c := listen(t, f)
+	done := make(chan error, 1)
+	go func() {
+		_, err := c.Do(context.Background(), control.Request{Verb: "kill", Target: "n1"})
+		done <- err
+	}()
+	<-f
+	require.NoError(t, s.Close())
+	require.Error(t, <-done)
+}

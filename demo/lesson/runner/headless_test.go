@@ -1,0 +1,43 @@
+package runner_test
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"baton/demo/cluster"
+	"baton/demo/cluster/clustertest"
+	"baton/demo/lesson"
+	"baton/demo/lesson/runner"
+	"baton/demo/load"
+)
+
+func TestMain(m *testing.M) {
+	if os.Getenv(clustertest.Env) != "" {
+		os.Exit(clustertest.Main(os.Args[1:]))
+	}
+	os.Exit(m.Run())
+}
+
+// TestPlayOnAFakeCluster takes a whole lesson with processes that only play
+// nodes: launching, load, facts, actions and the ledger are the real ones.
+func TestPlayOnAFakeCluster(t *testing.T) {
+	play := func(quirks string) runner.Outcome {
+		l, err := lesson.Find("failover")
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+		defer cancel()
+		o, err := runner.Play(ctx, l, runner.Config{
+			Cluster:  cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second},
+			Load:     load.Config{Rate: 300},
+			Progress: func(s string) { t.Log(s) },
+		})
+		require.NoError(t, err)
+		t.Log("\n" + o.Text())
+		return o
+	}
+	require.NoError(t, play("").Err())
+}

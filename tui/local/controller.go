@@ -1,0 +1,115 @@
+package local
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"baton/demo/control"
+	"baton/tui/data"
+)
+
+// doTimeout limits the execution of one verb.
+const doTimeout = 20 * time.Second
+
+// Source is the cluster: data.Source.
+type Source interface {
+	Snapshot() *data.Snapshot
+	// Do performs an action on a target, within ctx.
+	Do(ctx context.Context, action, target string) error
+	// Can says whether the cluster supports an action, and if not why.
+	Can(action string) (ok bool, why string)
+}
+
+// Controller implements [control.Handler] with the same checks and forecasts as the console.
+type Controller struct{ Source Source }
+
+// State returns the health of the cluster and the possible targets.
+func (c Controller) State() control.State {
+	s := c.Source.Snapshot()
+	return control.State{Cluster: s.Cluster, Health: s.Health.Word(), Leader: s.Leader, Targets: s.Targets()}
+}
+
+// Do finds the verb and the target that a request names, and does it within ctx,
+// unless it is a dry run.
+func (c Controller) Do(ctx context.Context, req control.Request) (control.Answer, error) {
+	v, target, snap, err := plan(c.Source, req)
+	if err != nil {
+		return control.Answer{}, err
+	}
+	a := control.Answer{Verb: v.Name, Target: target, Forecast: v.Warning(snap, target), Undo: v.Undo}
+	if req.DryRun {
+		return a, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, doTimeout)
+	defer cancel()
+	begun := time.Now()
+	if err := c.Source.Do(ctx, v.Name, target); err != nil {
+		return a, err
+	}
+	a.Done, a.TookMS = true, time.Since(begun).Milliseconds()
+	return a, nil
+}
+
+// plan finds verb and target, and whether they fit the cluster now.
+func plan(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
+	v, ok := data.VerbByName(r.Verb)
+	if !ok {
+		return v, "", nil, fmt.Errorf("%w: %q is no verb; there are %s", control.ErrVerb, r.Verb, strings.Join(verbNames(), ", "))
+	}
+	if ok, why := src.Can(v.Name); !ok {
+		return v, "", nil, fmt.Errorf("%w: %s: %s", control.ErrNotNow, v.Name, why)
+	}
+	s := src.Snapshot()
+	target, err := aim(s, v, r.Target)
+	if err != nil {
+		return v, "", nil, err
+	}
+	if ok, why := v.Fits(s, target); !ok && target != "" {
+		return v, "", nil, fmt.Errorf("%w: %s %s: %s", control.ErrNotNow, v.Name, target, why)
+	}
+	return v, target, s, nil
+}
+
+// aim finds the target that was named.
+func aim(s *data.Snapshot, v data.Verb, name string) (string, error) {
+	if v.Reach == data.ReachCluster {
+		if name != "" && name != data.Everything {
+			return "", fmt.Errorf("%w: %s is done to all nodes and takes no target", control.ErrVerb, v.Name)
+		}
+		return data.Everything, nil
+	}
+	switch name {
+	case "":
+		if v.Name == data.ActionHeal { // all of them
+			return "", nil
+		}
+		return "", fmt.Errorf("%w: %s what? There are leader, follower, %s", control.ErrVerb, v.Name, strings.Join(s.Targets(), ", "))
+	case "leader":
+		if s.Leader == "" {
+			return "", fmt.Errorf("%w: no leader", control.ErrNotNow)
+		}
+		return s.Leader, nil
+	case "follower":
+		for i := range s.Nodes {
+			if s.Nodes[i].State.Follows() {
+				return s.Nodes[i].ID, nil
+			}
+		}
+		return "", fmt.Errorf("%w: no follower", control.ErrNotNow)
+	}
+	if targets := s.Targets(); !slices.Contains(targets, name) {
+		return "", fmt.Errorf("%w: %q is no target; there are leader, follower, %s", control.ErrVerb, name, strings.Join(targets, ", "))
+	}
+	return name, nil
+}
+
+func verbNames() []string {
+	var out []string
+	for _, v := range data.Verbs() {
+		out = append(out, v.Name)
+	}
+	return out
+}
