@@ -8,11 +8,12 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// Ack settles the message and waits until the server confirmed it. ErrStale:
-// its connection is gone and it will come again; ErrInDoubt: it may.
+// Ack acknowledges the message and waits for the server's receipt. After [ErrStale] the message
+// will be redelivered. After [ErrInDoubt] it may be redelivered.
 func (m *Message) Ack(ctx context.Context) error { return m.settle(ctx, stomp.CmdAck) }
 
-// Nack gives the message back and waits until the server confirmed it.
+// Nack rejects the message and waits for the server's receipt. It returns the same errors as
+// [Message.Ack].
 func (m *Message) Nack(ctx context.Context) error { return m.settle(ctx, stomp.CmdNack) }
 
 func (m *Message) settle(ctx context.Context, command string) error {
@@ -22,9 +23,9 @@ func (m *Message) settle(ctx context.Context, command string) error {
 	return nil
 }
 
-// AckStart settles the message without waiting. done hears whether the server
-// confirmed it: nil, ErrRefused or ErrInDoubt. It is called on a goroutine of
-// the connection and must not block. After an error done is not called.
+// AckAsync acknowledges the message without waiting for the receipt. done receives nil,
+// [ErrRefused] or [ErrInDoubt]. It runs on a goroutine of the connection and must not block. If
+// AckAsync returns an error, done is not called.
 func (m *Message) AckStart(done func(error)) error {
 	_, err := m.s.ask(m.sub.ctx, m.settlement(stomp.CmdAck), func(err error) {
 		if err != nil {

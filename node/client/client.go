@@ -13,31 +13,31 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// closeWait bounds the goodbye of Close.
+// closeWait bounds the wait for a graceful DISCONNECT or UNSUBSCRIBE.
 const closeWait = 500 * time.Millisecond
 
-// Client keeps one connection to whoever serves. Its methods are safe for
-// concurrent use.
+// Client maintains a connection to the current leader and reconnects after a failover. Its methods
+// are safe for concurrent use.
 type Client struct {
 	cfg    Config
-	name   string          // differs from that of any other client, past ones included
-	ctx    context.Context // its lifecycle
+	name   string          // random prefix for deduplication IDs
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	ids    atomic.Uint64
 
-	mu      sync.Mutex // guards the rest
-	current *session   // nil while there is none
+	mu      sync.Mutex // guards the fields below
+	current *session   // nil while disconnected
 	changed chan struct{}
 	subs    map[string]*Subscription
-	ended   error // why runSessions gave up
-	reason  error // why the last attempt to connect failed
-	moves   int   // connections made so far
+	ended   error // why runSessions exited; nil while it runs
+	reason  error // error of the latest failed connection attempt
+	moves   int   // number of connections established so far
 
-	discovered []string // by Config.Discover; guarded by mu
+	discovered []string // addresses returned by Config.Discover; guarded by mu
 }
 
-// New starts a client; it connects in the background. The caller closes it.
+// New returns a client that connects in the background. The caller must close it.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func New(cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Dial is New, and waits for the first connection.
+// Dial is like [New], but waits for the first connection.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	c, err := New(cfg)
 	if err != nil {
@@ -62,7 +62,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// Wait returns once there is a connection.
+// Wait blocks until the client is connected, ctx ends or [Config.Timeout] expires.
 func (c *Client) Wait(ctx context.Context) error {
 	_, err := c.session(ctx)
 	return err
@@ -75,7 +75,7 @@ type Peer struct {
 	BrokerID   string // identifies the cluster if Shovel is true; "" if it is unknown
 	Software   string // the server header of CONNECTED
 	Shovel     bool   // the server has confirmed [Config.Shovel]
-	Connection int    // number of the connection, from 1
+	Connection int    // sequence number of the connection, starting at 1
 }
 
 // Peer waits for a connection, like Wait, and describes its server.
@@ -91,7 +91,7 @@ func (s *session) peer() Peer {
 	return Peer{Address: s.address, Remote: s.remote, BrokerID: s.brokerID, Software: s.software, Shovel: s.shovel, Connection: s.num}
 }
 
-// Server returns the address that serves now, "" if none does.
+// Server returns the address of the current connection, or "" while the client is disconnected.
 func (c *Client) Server() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -101,7 +101,8 @@ func (c *Client) Server() string {
 	return c.current.address
 }
 
-// ConnectedAt returns when the present connection was answered, zero if there is none.
+// ConnectedAt returns when the current connection was established, or the zero time while the
+// client is disconnected.
 func (c *Client) ConnectedAt() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -111,14 +112,15 @@ func (c *Client) ConnectedAt() time.Time {
 	return c.current.at
 }
 
-// Connections returns how many connections were made so far.
+// Connections returns the number of connections established so far.
 func (c *Client) Connections() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.moves
 }
 
-// runSessions keeps a connection until the client ends.
+// runSessions connects, and reconnects after each failure, until the client is closed or runs out
+// of attempts.
 func (c *Client) runSessions() {
 	defer c.wg.Done()
 	var next *session
@@ -160,7 +162,7 @@ func (c *Client) runSessions() {
 	}
 }
 
-// adopt makes s the connection and renews the subscriptions on it.
+// activateSession makes s the current connection and resubscribes on it.
 func (c *Client) adopt(s *session) {
 	c.mu.Lock()
 	c.moves++
@@ -206,7 +208,8 @@ func (c *Client) setReason(err error) {
 	c.reason = err
 }
 
-// session waits for a connection, bounded by ctx and Timeout.
+// awaitSession returns the current connection. It waits for one until ctx ends or Config.Timeout
+// expires.
 func (c *Client) session(ctx context.Context) (*session, error) {
 	if c.cfg.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -226,7 +229,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 			return s, nil
 		}
 		select {
-		case <-changed: // by the next connection, or the end
+		case <-changed: // a connection was established or the client has stopped
 		case <-ctx.Done():
 			c.mu.Lock()
 			reason := c.reason
@@ -239,7 +242,7 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	}
 }
 
-// goodbye disconnects politely within closeWait.
+// disconnectGracefully sends DISCONNECT, waits up to closeWait for the receipt and closes s.
 func (c *Client) goodbye(s *session) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
@@ -254,8 +257,8 @@ func (c *Client) goodbye(s *session) {
 	s.die(ErrClosed)
 }
 
-// Close ends the connection and all subscriptions, in bounded time. Sends under
-// way end in doubt. It must not be called by a message handler.
+// Close closes the connection and all subscriptions. Unconfirmed sends fail with [ErrInDoubt].
+// Close waits for running message handlers, so a handler must not call it.
 func (c *Client) Close() error {
 	c.cancel()
 	c.mu.Lock()

@@ -12,57 +12,57 @@ import (
 )
 
 var (
-	// ErrInDoubt says that the connection was lost, or patience ended, after the
-	// message was handed over and before its receipt: it may be stored or not.
+	// ErrInDoubt means that a frame was sent, but the connection failed or the wait timed out
+	// before the receipt arrived. The operation may or may not have been committed.
 	ErrInDoubt = errors.New("client: in doubt: no receipt for what was sent")
-	// ErrNoServer says that no address served within the time given.
+	// ErrNoServer means that no address accepted a connection in time.
 	ErrNoServer = errors.New("client: no server")
-	// ErrClosed says that Close was called.
+	// ErrClosed means that the client or subscription was closed.
 	ErrClosed = errors.New("client: closed")
-	// ErrRefused says that the server answered ERROR.
+	// ErrRefused means that the server responded with an ERROR frame.
 	ErrRefused = errors.New("client: refused by the server")
-	// ErrUntrusted says that TLS came to nothing: one side does not accept the other's
-	// certificate.
+	// ErrUntrusted means that the TLS handshake failed, typically because one side rejected the
+	// other's certificate.
 	ErrUntrusted = errors.New("client: no TLS")
-	// ErrStale says that the message came over a connection that is gone: it
-	// cannot be acknowledged any more and will be delivered again.
+	// ErrStale means that a frame was not sent because its connection has ended. A message from
+	// that connection can no longer be acknowledged and will be redelivered.
 	ErrStale = errors.New("client: message of a lost connection")
-	// ErrURI says that a broker address cannot be understood.
+	// ErrURI means that a broker URI or address is invalid.
 	ErrURI = errors.New("client: bad broker address")
 )
 
-// Config of a client. Only Addresses are required.
+// Config configures a client. Only Addresses is required.
 type Config struct {
 	Addresses []string // host:port of every node, in any order
-	// Discover, if not nil, is asked for more addresses while nobody serves a client that has
-	// lost its connection: the cluster may have new members. It returns when ctx ends.
+	// Discover, if not nil, returns additional addresses, such as those of new cluster members. It
+	// is called repeatedly while the client tries to reconnect, and must return when ctx ends.
 	Discover func(ctx context.Context) []string
 
 	Login    string
 	Passcode string
-	VHost    string // default: the host of the address
-	ClientID string // needed for durable subscriptions only
-	Name     string // for people who look at the connections; need not be unique
+	VHost    string // host header of CONNECT; by default the host of the address
+	ClientID string // required only for durable subscriptions
+	Name     string // display name in the list of clients; need not be unique
 
 	// Shovel requests Baton's shovel extension. See package shovel.
 	Shovel bool
 
-	Secure bool        // speak TLS, as stomp+ssl:// says
-	TLS    *tls.Config // for that; nil trusts whom the operating system trusts
+	Secure bool        // use TLS; set by the scheme stomp+ssl://
+	TLS    *tls.Config // used if Secure is true; nil trusts the system's root CAs
 
 	InitialReconnectDelay time.Duration // default 10 ms
 	MaxReconnectDelay     time.Duration // default 1 s
-	MaxReconnectAttempts  int           // per address and outage, 0 = no limit
-	Timeout               time.Duration // wait for a server in Send and Subscribe, 0 = as long as their context
+	MaxReconnectAttempts  int           // per address and outage; 0 means no limit
+	Timeout               time.Duration // maximum wait for a connection in Send and Subscribe; 0 means no limit
 
-	ConnectTimeout time.Duration // TCP and CONNECTED together, or TCP alone if TLS follows; default 1 s
-	ReceiptTimeout time.Duration // then a send is in doubt; default 30 s
-	ProbeAfter     time.Duration // overdue receipt: ask the other addresses; default 300 ms
-	IdleProbe      time.Duration // the same when only heart-beats came for so long; 0 = never
-	HeartBeat      time.Duration // asked for, both ways; default 1 s, negative = none
-	Resend         bool          // Send: send again what ended in doubt, stored once, until the context ends
+	ConnectTimeout time.Duration // limit for TCP connect and, without TLS, the STOMP handshake; default 1 s
+	ReceiptTimeout time.Duration // wait for a receipt, after which the send is in doubt; default 30 s
+	ProbeAfter     time.Duration // wait for a receipt before probing the other addresses; default 300 ms
+	IdleProbe      time.Duration // idle time before probing the other addresses; 0 disables it
+	HeartBeat      time.Duration // requested interval in both directions; default 1 s, negative disables heartbeats
+	Resend         bool          // Send retries an in-doubt message with deduplication until its context ends
 
-	OnConnect    func(server string, at time.Time) // called in order, must not block
+	OnConnect    func(server string, at time.Time) // the callbacks are called in order and must not block
 	OnDisconnect func(server string, err error)
 	Dial         func(ctx context.Context, network, address string) (net.Conn, error)
 	Logger       *slog.Logger
@@ -90,14 +90,14 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Exposes says whether the passcode would leave this machine in clear on its way to an
-// address. Who has the address from ZooKeeper or from a node asks first: it could be anybody's.
+// Exposes reports whether connecting to address would send the password in plaintext to another
+// host. Check it before using an address from an untrusted source, such as ZooKeeper or a node.
 func (c Config) Exposes(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	return !c.Secure && c.Passcode != "" && host != "localhost" && !net.ParseIP(host).IsLoopback()
 }
 
-// Validate reports what makes the configuration unusable.
+// Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if len(c.Addresses) == 0 {
 		return fmt.Errorf("%w: no address", ErrURI)

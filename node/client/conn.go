@@ -6,13 +6,12 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// Conn is one connection to whoever serves, for programs that want to see it end
-// and to choose their frames: it is not made again, and looks for no other server.
-// Its methods are safe for concurrent use.
+// Conn is a single STOMP connection on which the caller sends its own frames. Unlike [Client], it
+// does not reconnect. Its methods are safe for concurrent use.
 type Conn struct{ s *session }
 
-// Connect looks for a server until ctx ends. The caller starts the connection and
-// closes it.
+// Connect tries all addresses until one accepts the connection or ctx ends. The caller must call
+// [Conn.Start] and [Conn.Close].
 func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -27,34 +26,33 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	return &Conn{s}, nil
 }
 
-// Start begins to read and to write. deliver is called for each MESSAGE by the
-// goroutine that reads: nothing else is heard meanwhile, and the frame is valid
-// until it returns.
+// Start starts reading and writing. deliver is called for each MESSAGE frame on the reading
+// goroutine, so no receipt is processed until it returns. The frame is valid only during the call.
 func (c *Conn) Start(deliver func(*stomp.Frame)) { c.s.start(deliver) }
 
-// Software is what the server calls itself.
+// Software returns the server header of the CONNECTED frame.
 func (c *Conn) Software() string { return c.s.software }
 
-// Done is closed when the connection has ended.
+// Done returns a channel that is closed when the connection has ended.
 func (c *Conn) Done() <-chan struct{} { return c.s.done }
 
-// Ask sends a frame and waits for its receipt. It returns nil, ErrRefused,
-// ErrInDoubt, or both of them as Client.Send does; or ErrStale if the connection
-// had ended: then nothing was sent.
+// Request sends a frame and waits for its receipt. Like [Client.Send], it can return [ErrRefused],
+// [ErrInDoubt] or both. It returns [ErrStale] if the connection had already ended, in which case
+// nothing was sent.
 func (c *Conn) Ask(ctx context.Context, f *stomp.Frame) error {
 	_, err := c.s.await(ctx, f)
 	return err
 }
 
-// Tell sends a frame and does not wait for its receipt, which it asks for lest an
-// ERROR says nothing about what it answers.
+// SendAsync sends a frame and ignores the response. It still requests a receipt, so that an ERROR
+// for this frame is not mistaken for an error of the connection.
 func (c *Conn) Tell(ctx context.Context, f *stomp.Frame) error {
 	_, err := c.s.ask(ctx, f, func(error) {})
 	return err
 }
 
-// Close ends the connection without a word, and returns when nothing more is
-// delivered. It must not be called by deliver.
+// Close closes the connection without sending DISCONNECT, and waits until deliveries have stopped.
+// The deliver callback must not call it.
 func (c *Conn) Close() {
 	c.s.die(ErrClosed)
 	c.s.c.cancel()

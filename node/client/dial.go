@@ -17,15 +17,15 @@ import (
 	"baton/node/sleep"
 )
 
-// frameLimits let in whatever a broker may pass on, and end a connection to what
-// is none. Memory is spent on what has come, not on what is claimed.
+// frameLimits are large enough for any message that a broker may deliver. The decoder allocates
+// memory only for bytes that have arrived.
 var frameLimits = stomp.Limits{HeaderLine: 1 << 20, Headers: 1 << 16, HeaderBytes: 16 << 20, Body: 1 << 30}
 
-// heardConn notes when bytes last came, which a frame reader would tell only
-// at the end of a long frame.
+// activityConn records the time of the last successful read. The client thus sees activity even in
+// the middle of a long frame.
 type heardConn struct {
 	net.Conn
-	last atomic.Int64 // nanoseconds since the epoch
+	last atomic.Int64 // time of the last read, in Unix nanoseconds
 }
 
 func (h *heardConn) Read(b []byte) (int, error) {
@@ -36,10 +36,9 @@ func (h *heardConn) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// race tries the addresses at once until one serves, each with its own
-// back-off, and returns the first connection that is answered CONNECTED. With
-// tries > 0 an address gives up after so many. fatal says that an ERROR answer
-// ends the race: it is the only word that the caller has ever heard.
+// dialAny dials all addresses concurrently, each with its own backoff, and returns the first
+// connection that receives CONNECTED. If tries is positive, it limits the attempts per address. If
+// fatal is true, a permanent error from any address ends all attempts.
 func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal bool) (*session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -58,7 +57,7 @@ func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal 
 			}
 		})
 	}
-	wg.Wait() // prompt: cancel ends dials and handshakes
+	wg.Wait() // returns quickly, because cancel aborts dials and handshakes
 	close(won)
 	first := <-won
 	for s := range won {
@@ -75,9 +74,9 @@ func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal 
 	return nil, errors.Join(errs...)
 }
 
-// pursue tries one address. The pause before the next try is an eighth of the
-// time that the outage lasts already: a leader is found at most that much
-// later than it could have been, and a long outage costs little.
+// dialWithRetry dials one address until it succeeds. The backoff is an eighth of the time since the
+// first attempt, within the configured bounds. A new leader is thus found quickly, and a long
+// outage causes few attempts.
 func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bool) (*session, error) {
 	began, answer := time.Now(), c.cfg.ConnectTimeout
 	if c.cfg.Secure {
@@ -88,7 +87,7 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 		if err != nil {
 			return nil, err
 		}
-		late := time.AfterFunc(c.cfg.ConnectTimeout, leave) // others may have more luck
+		late := time.AfterFunc(c.cfg.ConnectTimeout, leave) // a hanging attempt must not block other clients
 		s, err := c.handshake(ctx, address, answer)
 		late.Stop()
 		if err == nil {
@@ -107,7 +106,8 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 		}
 		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
 		if !sleep.For(ctx, time.Until(again)) {
-			// Another address serves. The next client would be refused here as this one was.
+			// The dial was cancelled, usually because another address succeeded. Hold the slot a
+			// little longer, because the next client would fail at this address too.
 			time.AfterFunc(min(time.Until(again), vacantMax), leave)
 			return nil, err
 		}
@@ -115,17 +115,18 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 	}
 }
 
-// After a failover a server has the work of all clients at once, with TLS a thousand times
-// as much. If they gave up and came again as fast as at other times, none would ever be
-// served. Meanwhile the other addresses are tried as well.
+// After a failover, all clients connect to the new leader at once, and TLS handshakes are
+// expensive. With short timeouts every client would give up and retry before it is served. The
+// other addresses are still tried during these long waits.
 const (
-	secureTimeout = 10 * time.Second // for TLS and CONNECTED, in place of ConnectTimeout
-	answerMax     = 40 * time.Second // for either: it is doubled each time that it is too short
+	secureTimeout = 10 * time.Second // replaces ConnectTimeout for the TLS and STOMP handshakes
+	answerMax     = 40 * time.Second // limit for the handshake timeout, which doubles after each expiry
 )
 
 var errSilent = errors.New("no answer")
 
-// handshake connects to one address, within ConnectTimeout, and waits so long for the answer.
+// dialOnce connects to one address within ConnectTimeout. The whole attempt, including the TLS and
+// STOMP handshakes, must finish within timeout.
 func (c *Client) handshake(ctx context.Context, address string, answer time.Duration) (_ *session, err error) {
 	began := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
@@ -162,7 +163,7 @@ func (c *Client) handshake(ctx context.Context, address string, answer time.Dura
 	}
 	if err != nil {
 		if no, ok := errors.AsType[*net.OpError](err); ok && no.Op == remoteError {
-			err = fmt.Errorf("%w: the server does not accept the client's certificate, or that there is none (%w)", ErrUntrusted, err) // with TLS 1.3 that comes late
+			err = fmt.Errorf("%w: the server does not accept the client's certificate, or that there is none (%w)", ErrUntrusted, err) // TLS 1.3 reports this only after the handshake
 		}
 		if ctx.Err() == context.DeadlineExceeded {
 			err = fmt.Errorf("%w within %v", errSilent, answer)
@@ -179,7 +180,6 @@ func (c *Client) handshake(ctx context.Context, address string, answer time.Dura
 	return newSession(c, conn, frames, address, f), nil
 }
 
-// secure does the handshake of TLS.
 func (c *Client) secure(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
 	cfg := &tls.Config{}
 	if c.cfg.TLS != nil {
@@ -199,17 +199,17 @@ func (c *Client) secure(ctx context.Context, raw net.Conn, address string) (net.
 	if broken, ok := errors.AsType[*net.OpError](err); ok && broken.Op != remoteError {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w: %w", ErrUntrusted, err) // a certificate, which will not be better the next time
+	return nil, fmt.Errorf("%w: %w", ErrUntrusted, err) // a certificate error is permanent
 }
 
-// final says that an answer will be the same the next time.
+// isPermanent reports whether a retry would fail with the same error.
 func final(err error) bool { return errors.Is(err, ErrRefused) || errors.Is(err, ErrUntrusted) }
 
-// remoteError is the operation of a net.OpError that holds what the other side of TLS
-// did not accept.
+// remoteError is the Op of a net.OpError that carries a TLS alert from the peer.
 const remoteError = "remote error"
 
-// connectFrame is never escaped, and Config.Validate keeps line ends out.
+// connectFrame returns the encoded CONNECT frame. Its headers are not escaped, so Config.Validate
+// rejects line breaks in them.
 func (c *Client) connectFrame(address string) []byte {
 	host := c.cfg.VHost
 	if host == "" {

@@ -8,20 +8,21 @@ import (
 	"baton/node/sleep"
 )
 
-// Config.Discover is asked when a failover should be over, and then less and less often.
+// Config.Discover is first called after the time that a normal failover takes. The interval then
+// doubles up to discoverMax.
 const (
 	discoverFirst = 100 * time.Millisecond
 	discoverMax   = 5 * time.Second
 )
 
-// addresses are those that were given, and those that were discovered last.
+// knownAddresses returns the configured addresses and the most recently discovered ones.
 func (c *Client) addresses() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Concat(c.cfg.Addresses, c.discovered)
 }
 
-// findLeader is a race that begins anew when there are new addresses.
+// findLeader dials all known addresses, and starts again whenever discovery finds a new one.
 func (c *Client) findLeader() (*session, error) {
 	if first := c.Connections() == 0; first || c.cfg.Discover == nil {
 		return c.race(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, first)
@@ -41,7 +42,7 @@ func (c *Client) findLeader() (*session, error) {
 	}
 }
 
-// discover returns when there is an address beyond the known ones, or ctx ends.
+// awaitNewAddress polls Config.Discover until it returns an unknown address or ctx ends.
 func (c *Client) discover(ctx context.Context, known []string) {
 	for wait := discoverFirst; sleep.For(ctx, wait); wait = min(2*wait, discoverMax) {
 		found := c.cfg.Discover(ctx)

@@ -1,19 +1,18 @@
 // Package client is a STOMP client that follows the leader of a cluster.
 //
-// It is given the addresses of all nodes, of which one serves at a time: the
-// others refuse the connection. All are tried at once and the first that
-// answers CONNECTED wins, so a node that accepts and then stays silent (it is
-// paused, or cut off) costs nothing. When the connection is lost, everything
-// that waits for a receipt ends in doubt, the client finds the new leader and
-// renews its subscriptions. With Config.Resend a message in doubt is sent again
-// under the same duplicate-suppression id, so that a queue stores it once. When a receipt is overdue but the connection
-// stands, the client asks the other addresses, and moves if one of them serves.
+// The client is configured with the addresses of all nodes. Only the leader accepts connections.
+// The client dials all addresses concurrently and uses the first that responds with CONNECTED, so a
+// frozen or partitioned node causes no delay.
 //
-// A lost connection wakes every waiter at once, and sends of many goroutines
-// share one connection without waiting for each other. The frames are those of
-// package stomp, as on the server's side.
+// When the connection is lost, all operations that wait for a receipt fail with [ErrInDoubt]. The
+// client then finds the new leader and resubscribes. With [Config.Resend], it resends in-doubt
+// messages with the same deduplication ID, so that a queue stores each only once. If a receipt is
+// overdue on an open connection, the client probes the other addresses and switches to one that
+// accepts it.
 //
-// Threads: per client runSessions; per connection runRead, runWrite and
-// runWatch; per subscription runHandle; while connecting one goroutine per
-// address. All end in Close.
+// Concurrent sends share one connection and do not wait for each other.
+//
+// Each client runs the goroutine runSessions, each connection runRead, runWrite and runMonitor, and
+// each subscription runHandler. Dialing uses one goroutine per address. [Client.Close] stops them
+// all.
 package client

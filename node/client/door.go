@@ -8,19 +8,20 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// places are how many clients of this process try an address at a time. Thousands of
-// them would keep a machine busy with connections that are refused, so that nobody could
-// be elected there; and when somebody serves again, the first would be served as late as
-// the last.
+// maxConcurrentDials limits how many clients in this process dial one address at a time. Thousands
+// of refused connections would overload a host and delay the election. They would also delay the
+// first successful connection to the new leader.
 const places = 16
 
-// vacantMax is for how long a place stays empty when its client was refused and has gone.
+// maxSlotHold is how long a dial slot can stay occupied after its client failed and stopped
+// dialing.
 const vacantMax = 100 * time.Millisecond
 
-// doors are the places at each address that was ever tried, first come first served.
-var doors sync.Map // address: *semaphore.Weighted
+// dialLimiters holds a FIFO semaphore for each address that has been dialed.
+var doors sync.Map // maps an address to its *semaphore.Weighted
 
-// enter waits for a place at an address. Whoever has one calls leave; again does nothing.
+// acquireDialSlot waits for permission to dial address. The caller must call release, which is
+// idempotent.
 func enter(ctx context.Context, address string) (leave func(), err error) {
 	at, _ := doors.LoadOrStore(address, semaphore.NewWeighted(places))
 	door := at.(*semaphore.Weighted)

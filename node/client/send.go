@@ -11,29 +11,29 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// DedupHeader names a message for good: a queue of a Baton cluster that has
-// stored one of that name confirms another and does not store it, for as long
-// as the broker remembers the names. It has 1 to 256 bytes.
+// DedupHeader carries a message's deduplication ID of 1 to 256 bytes. Within the deduplication
+// window, a Baton queue confirms a second message with the same ID but does not store it.
 const DedupHeader = "baton-dedup-id"
 
-// Receipt says who confirmed a send.
+// Receipt describes the confirmation of a send.
 type Receipt struct {
 	Server      string
-	ConnectedAt time.Time // when the connection that it came over was answered
+	ConnectedAt time.Time // when the confirming connection was established
 	At          time.Time
-	Attempts    int // how often the message was sent, 1 unless the first was in doubt
+	Attempts    int // number of times the message was sent; above 1 only after an in-doubt attempt
 }
 
-// Send sends a message and waits for its receipt. Without one it returns
-//   - ErrNoServer, ErrClosed or the context's error: nothing was sent;
-//   - ErrRefused with the server's text: the server says that it failed. If it
-//     may still come true, as after a loss of quorum, it is ErrInDoubt as well;
-//   - ErrInDoubt: nobody knows. With Resend it is sent again instead until the
-//     context ends, under the same DedupHeader, so that a queue stores it once
-//     (subscribers of a topic may get it twice). Whoever tries again after that
-//     does the same with a DedupHeader of his own.
+// Send sends a message and waits for its receipt. headers may be nil and is not modified. The
+// possible errors are:
 //
-// headers are added to those of the message, are not changed, and may be nil.
+//   - [ErrNoServer], [ErrClosed] or the context's error: nothing was sent.
+//   - [ErrRefused], with the server's text: the server rejected the message. The error also matches
+//     [ErrInDoubt] if the message may still be committed, for example after a loss of quorum.
+//   - [ErrInDoubt]: the message may or may not be stored.
+//
+// With [Config.Resend], Send retries an in-doubt message with the same [DedupHeader] until ctx
+// ends. A queue stores the message once, but topic subscribers may receive it twice. To retry
+// safely after Send has failed, the caller must set its own DedupHeader.
 func (c *Client) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	if c.cfg.Resend {
 		headers = c.named(headers)
@@ -46,7 +46,7 @@ func (c *Client) Send(ctx context.Context, destination, contentType string, body
 	return r, err
 }
 
-// named returns headers with a DedupHeader.
+// withDedupID returns headers, or a copy with a generated DedupHeader if it has none.
 func (c *Client) named(headers map[string]string) map[string]string {
 	if headers[DedupHeader] != "" {
 		return headers
@@ -58,8 +58,8 @@ func (c *Client) named(headers map[string]string) map[string]string {
 	return headers
 }
 
-// sendAgain sends what is in doubt until it is not, or nobody wants to know any
-// more. headers have a DedupHeader. doubt is the error of the attempt before.
+// resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed.
+// headers must contain a DedupHeader. doubt is the error of the previous attempt.
 func (c *Client) sendAgain(ctx context.Context, doubt error, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
 		r, err := c.sendOnce(ctx, destination, contentType, body, headers)
@@ -69,7 +69,7 @@ func (c *Client) sendAgain(ctx context.Context, doubt error, destination, conten
 			return r, nil
 		case errors.Is(err, ErrInDoubt):
 			doubt = err
-		default: // that this one failed says nothing about the one before
+		default: // the earlier attempt is still in doubt
 			return r, fmt.Errorf("%w (sent again: %w)", doubt, err)
 		}
 	}
@@ -98,7 +98,7 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 		}
 		at, err := s.await(ctx, f)
 		if errors.Is(err, ErrStale) {
-			continue // it died before the frame was handed over
+			continue // the connection ended before the frame was queued
 		}
 		if err != nil {
 			return Receipt{}, fmt.Errorf("send to %s: %w", destination, err)
@@ -107,11 +107,11 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 	}
 }
 
-// SendStart sends a message without waiting for its receipt, so that many can
-// be on their way. done hears how it ended: nil, ErrRefused or ErrInDoubt. It
-// is called on a goroutine of the connection and must not block. After an
-// error done is not called and nothing was sent. Nothing is sent again, even
-// with Resend, and the caller bounds how many are under way.
+// SendAsync sends a message without waiting for its receipt. done receives nil, [ErrRefused] or
+// [ErrInDoubt]. It runs on a goroutine of the connection and must not block. If SendAsync returns
+// an error, nothing was sent and done is not called.
+//
+// SendAsync ignores [Config.Resend]. The caller must limit the number of unconfirmed messages.
 func (c *Client) SendStart(ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error)) error {
 	f := sendFrame(destination, contentType, body, headers)
 	for {
@@ -126,7 +126,7 @@ func (c *Client) SendStart(ctx context.Context, destination, contentType string,
 			done(err)
 		})
 		if errors.Is(err, ErrStale) {
-			continue // it died before the frame was handed over
+			continue // the connection ended before the frame was queued
 		}
 		if err != nil {
 			return fmt.Errorf("send to %s: %w", destination, err)
@@ -135,7 +135,7 @@ func (c *Client) SendStart(ctx context.Context, destination, contentType string,
 	}
 }
 
-// refused is the error that an ERROR frame says.
+// frameError converts an ERROR frame to an error.
 func refused(f *stomp.Frame) error {
 	if f.Get("baton-outcome") == "in-doubt" {
 		return fmt.Errorf("%w: %w: %s", ErrInDoubt, ErrRefused, errorText(f))
@@ -143,7 +143,8 @@ func refused(f *stomp.Frame) error {
 	return fmt.Errorf("%w: %s", ErrRefused, errorText(f))
 }
 
-// await sends f and waits for its receipt. ErrStale: it was not sent.
+// roundTrip sends f and returns the time at which its receipt arrived. ErrStale means that f was
+// not sent.
 func (s *session) await(ctx context.Context, f *stomp.Frame) (at time.Time, err error) {
 	type answer struct {
 		err error

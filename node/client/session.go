@@ -13,50 +13,50 @@ import (
 )
 
 const (
-	outMax       = 128             // frames waiting to be written
-	outBytesMax  = 64 << 10        // gathered into one write
-	writeTimeout = 5 * time.Second // of one write; a dead peer's window is full long before
+	outMax       = 128             // capacity of the write queue, in frames
+	outBytesMax  = 64 << 10        // number of bytes at which coalescing of frames stops
+	writeTimeout = 5 * time.Second // timeout of one socket write
 )
 
-// errMoved ends a connection because another address serves.
+// errMoved ends a connection because another node has become the leader.
 var errMoved = errors.New("another server took over")
 
-// waiter waits for the answer to one frame.
+// pendingReceipt is a frame that waits for its RECEIPT or ERROR.
 type waiter struct {
 	at   time.Time
-	done func(error) // called once: nil, ErrRefused, or ErrInDoubt if the connection ended first
+	done func(error) // called once with nil, ErrRefused or ErrInDoubt
 }
 
-// session is one connection that was answered CONNECTED.
+// session is an established STOMP connection.
 type session struct {
 	c       *Client
-	ctx     context.Context // its lifecycle, for the watch
+	ctx     context.Context // cancelled when the session ends
 	cancel  context.CancelFunc
-	num     int // of the connections of the client, from 1; set by adopt
+	num     int // sequence number among the client's connections, starting at 1
 	conn    *heardConn
 	frames  *stomp.Decoder
 	address string
-	at      time.Time // CONNECTED arrived
-	// software is what the server calls itself.
+	at      time.Time // when CONNECTED arrived
+	// software is the server header of CONNECTED.
 	software string
 	shovel   bool   // the server has confirmed the shovel extension
-	brokerID string // see Peer
-	remote   string // see Peer
+	brokerID string // see Peer.BrokerID
+	remote   string // see Peer.Remote
 	version  stomp.Version
-	beatOut  time.Duration // we owe a heart-beat so often, 0 = never
-	beatIn   time.Duration // the server owes one so often, 0 = never
+	beatOut  time.Duration // interval of the client's heartbeats; 0 disables them
+	beatIn   time.Duration // interval of the server's heartbeats; 0 disables them
 
-	deliver   func(*stomp.Frame) // gets every MESSAGE; set by start
+	deliver   func(*stomp.Frame) // receives each MESSAGE frame; set by start
 	out       chan *stomp.Frame
-	done      chan struct{} // closed at the end
+	done      chan struct{} // closed when the session ends
 	wg        sync.WaitGroup
-	lastFrame atomic.Int64 // nanoseconds since the epoch, heart-beats not counted
+	lastFrame atomic.Int64 // arrival of the last frame other than a heartbeat, in Unix nanoseconds
 
-	mu        sync.Mutex // guards the rest
+	mu        sync.Mutex // guards the fields below
 	pending   map[string]waiter
 	err       error
-	errText   string   // of an ERROR that belongs to no receipt
-	successor *session // found by the watch, adopted by runSessions
+	errText   string   // text of the last ERROR frame without a receipt-id
+	successor *session // connection to a new leader, established by runMonitor
 }
 
 func newSession(c *Client, conn *heardConn, frames *stomp.Decoder, address string, connected *stomp.Frame) *session {
@@ -71,7 +71,7 @@ func newSession(c *Client, conn *heardConn, frames *stomp.Decoder, address strin
 	}
 	s.ctx, s.cancel = context.WithCancel(c.ctx)
 	s.lastFrame.Store(s.at.UnixNano())
-	s.version, _ = stomp.Negotiate(connected.Get("version")) // one that is unknown is taken for 1.0
+	s.version, _ = stomp.Negotiate(connected.Get("version")) // an unknown version is treated as 1.0
 	frames.Configure(s.version, frameLimits)
 	if server, err := stomp.ParseHeartBeat(connected.Get("heart-beat")); err == nil && c.cfg.HeartBeat > 0 {
 		if server.Offer > 0 {
@@ -90,7 +90,7 @@ func (s *session) start(deliver func(*stomp.Frame)) {
 	s.wg.Go(s.runWrite)
 }
 
-// discard ends a session that was never started.
+// discardUnstarted closes a session whose goroutines were never started.
 func (s *session) discard() {
 	s.cancel()
 	s.conn.Close()
@@ -105,7 +105,8 @@ func (s *session) alive() bool {
 	}
 }
 
-// die ends the session once and tells everybody who waits for an answer.
+// closeWithError ends the session and fails all pending receipts with ErrInDoubt. Later calls have
+// no effect.
 func (s *session) die(err error) {
 	s.mu.Lock()
 	if s.err != nil {
@@ -127,8 +128,7 @@ func (s *session) die(err error) {
 	}
 }
 
-// queue hands a frame to the writer. If it returns an error the frame was not
-// sent and never will be.
+// enqueueFrame passes a frame to the writer. If it returns an error, the frame is never sent.
 func (s *session) queue(ctx context.Context, f *stomp.Frame) error {
 	select {
 	case <-s.done:
@@ -145,8 +145,8 @@ func (s *session) queue(ctx context.Context, f *stomp.Frame) error {
 	}
 }
 
-// ask queues a frame that asks for a receipt; done hears the answer, on a
-// goroutine that must not be kept. After an error done is not called.
+// sendWithReceipt queues a frame with a new receipt ID. done receives the outcome and must not
+// block. If sendWithReceipt returns an error, done is not called.
 func (s *session) ask(ctx context.Context, f *stomp.Frame, done func(error)) (id string, err error) {
 	id = s.c.nextID()
 	f.Set("receipt", id)
@@ -161,12 +161,13 @@ func (s *session) ask(ctx context.Context, f *stomp.Frame, done func(error)) (id
 		if s.forget(id) {
 			return id, err
 		}
-		// The session died meanwhile and done has been, or is being, called.
+		// The session has ended concurrently, and closeWithError calls done.
 	}
 	return id, nil
 }
 
-// forget stops waiting for an answer; it is false if done was called or will be.
+// cancelReceipt stops waiting for a receipt. It returns false if the callback has been called or is
+// about to be called.
 func (s *session) forget(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -200,8 +201,8 @@ func (s *session) runRead() {
 	}
 }
 
-// answered passes a receipt or an ERROR on. An ERROR that names no receipt is
-// about the connection; the server closes it, and the text becomes the reason.
+// handleResponse passes a RECEIPT or ERROR frame to its callback. An ERROR without a receipt-id
+// concerns the whole connection. Its text is reported when the server closes the connection.
 func (s *session) answered(f *stomp.Frame) {
 	var err error
 	if f.Command == stomp.CmdError {
@@ -245,7 +246,7 @@ func (s *session) runWrite() {
 				more = false
 			}
 		}
-		for part := range slices.Chunk(buf, 2*outBytesMax) { // a large message may take its time
+		for part := range slices.Chunk(buf, 2*outBytesMax) { // renew the deadline for each chunk of a large message
 			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 			if _, err := s.conn.Write(part); err != nil {
 				s.die(fmt.Errorf("connection to %s lost: %w", s.address, err))

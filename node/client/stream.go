@@ -6,24 +6,22 @@ import (
 	"fmt"
 )
 
-// Stream sends messages in their order with many receipts outstanding. What is
-// in doubt when a connection ends is sent again before anything that comes
-// behind it, under the same DedupHeader: a queue of a Baton cluster stores each
-// message once, and in the order of the calls. It is not safe for concurrent
-// use.
+// Stream sends messages in order without waiting for each receipt. After a connection failure, it
+// resends in-doubt messages with the same [DedupHeader] before any later message. A Baton queue
+// thus stores each message once and in order. A Stream is not safe for concurrent use.
 type Stream struct {
 	c      *Client
 	window int
-	s      *session    // of what is outstanding
-	flight []*outgoing // oldest first
-	bytes  int         // of their bodies
+	s      *session    // connection on which the unconfirmed messages were sent
+	flight []*outgoing // unconfirmed messages, oldest first
+	bytes  int         // total body size of the unconfirmed messages
 	sent   int
 }
 
-// streamBytes bounds the bodies that are outstanding, but for the newest.
+// streamBytes bounds the total body size of a stream's unconfirmed messages, excluding the newest.
 const streamBytes = 64 << 20
 
-// outgoing is a message that awaits its receipt.
+// streamMessage is a message that waits for its receipt.
 type outgoing struct {
 	to, contentType string
 	body            []byte
@@ -31,18 +29,19 @@ type outgoing struct {
 	receipt         chan error
 }
 
-// NewStream returns a stream with at most window receipts outstanding, at least
-// one, and fewer while their messages have more than 64 MiB. It ends with the client, and needs no end of its own.
+// NewStream returns a stream that allows up to window unconfirmed messages, but at least one. It
+// allows fewer if their bodies exceed 64 MiB. The stream need not be closed.
 func (c *Client) NewStream(window int) *Stream { return &Stream{c: c, window: max(window, 1)} }
 
-// Sent is how many messages are confirmed.
+// Sent returns the number of confirmed messages.
 func (t *Stream) Sent() int { return t.sent }
 
-// Send sends a message; body and headers are not to be changed until its receipt
-// has come.
-// It waits while the window is full. An error, as of Client.Send, may be that
-// of an earlier message; it says which, and what became of those behind it,
-// of which none is outstanding any more.
+// Send sends a message and blocks while the window is full. The caller must not modify body or
+// headers until the message is confirmed.
+//
+// The errors are those of [Client.Send], but may concern an earlier message. The error text
+// identifies that message and the outcome of the later ones. After an error, no message is in
+// flight.
 func (t *Stream) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) error {
 	m := &outgoing{to: destination, contentType: contentType, body: body, headers: t.c.named(headers), receipt: make(chan error, 1)}
 	for {
@@ -54,7 +53,7 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 		if !errors.Is(err, ErrStale) {
 			return errors.Join(t.awaitReceipts(ctx, 0), fmt.Errorf("send to %s: %w", destination, err))
 		}
-		// Nothing goes over a new connection while something is in doubt.
+		// Resolve the in-doubt messages before using a new connection, to preserve the order.
 		if err := t.awaitReceipts(ctx, 0); err != nil {
 			return err
 		}
@@ -72,11 +71,11 @@ func (t *Stream) start(ctx context.Context, m *outgoing) (err error) {
 	return err
 }
 
-// Flush waits until all is confirmed. Errors are those of Send.
+// Flush waits until all messages are confirmed. It returns the same errors as [Stream.Send].
 func (t *Stream) Flush(ctx context.Context) error { return t.awaitReceipts(ctx, 0) }
 
-// awaitReceipts waits until at most n receipts are outstanding and not too many bytes,
-// or none if one of them is in doubt.
+// awaitReceipts waits until at most n messages and streamBytes bytes are unconfirmed. If a message
+// is in doubt, it resends it and waits for all messages.
 func (t *Stream) awaitReceipts(ctx context.Context, n int) error {
 	for len(t.flight) > n || t.bytes > streamBytes {
 		m := t.flight[0]
@@ -103,7 +102,8 @@ func (m *outgoing) wait(ctx context.Context) error {
 	}
 }
 
-// fail says what became of the messages behind one that failed.
+// drainAfterFailure waits for the messages after the failed message m, and adds their outcomes to
+// err.
 func (t *Stream) fail(ctx context.Context, m *outgoing, err error) error {
 	stored, doubt := 0, 0
 	for _, m := range t.flight {

@@ -10,29 +10,30 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// AckMode of a subscription.
+// AckMode is the acknowledgement mode of a subscription.
 type AckMode string
 
-// Modes: a message is settled when it is delivered, with all before it, or alone.
+// AckAuto acknowledges on delivery. With AckClient an ACK is cumulative, and with AckIndividual it
+// covers one message.
 const (
 	AckAuto       AckMode = "auto"
 	AckClient     AckMode = "client"
 	AckIndividual AckMode = "client-individual"
 )
 
-// prefetchDefault and prefetchMax bound the messages that wait for a handler.
+// The prefetch bounds the number of messages that are buffered for a handler.
 const (
 	prefetchDefault = 100
 	prefetchMax     = 65536
 )
 
-// Message is one delivery.
+// Message is a message delivered to a subscription.
 type Message struct {
-	stomp.Frame // Body and Headers as they came
+	stomp.Frame // headers and body as received
 	ID          string
 	Destination string
-	Redelivered bool // the server says so
-	Connection  int  // number of the connection that it came over, from 1
+	Redelivered bool // value of the redelivered header
+	Connection  int  // sequence number of the delivering connection, starting at 1
 
 	sub *Subscription
 	s   *session
@@ -41,7 +42,7 @@ type Message struct {
 // Peer describes the server that delivered the message.
 func (m *Message) Peer() Peer { return m.s.peer() }
 
-// Subscription lasts until it is closed, over any number of connections.
+// Subscription receives messages until it is closed. It is renewed after each reconnect.
 type Subscription struct {
 	c       *Client
 	id      string
@@ -50,30 +51,31 @@ type Subscription struct {
 	headers map[string]string
 	handler func(*Message)
 	queue   chan *Message
-	ctx     context.Context // its lifecycle
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	done    chan struct{}
-	first   chan error // the answer to the first SUBSCRIBE
+	first   chan error // receives the response to the first SUBSCRIBE
 
 	mu  sync.Mutex
-	on  *session // renewed there last
+	on  *session // connection on which SUBSCRIBE was last sent
 	err error
 }
 
-// Option of a subscription.
+// Option configures a subscription.
 type Option func(*Subscription)
 
-// WithHeader adds a header to SUBSCRIBE: selector, browser and so on.
+// WithHeader adds a header, such as selector or browser, to the SUBSCRIBE frame.
 func WithHeader(name, value string) Option {
 	return func(s *Subscription) { s.headers[name] = value }
 }
 
-// Subscribe has handler called for every message, one at a time, until the
-// subscription is closed; it returns when the server confirmed it once. At
-// most prefetch messages (0: 100) wait for their ack. Messages that wait for
-// the handler when their connection is lost are dropped, except in mode auto:
-// they are not settled and come again. A handler in mode auto must not send
-// through this client: its queue may be full, and then nothing is read.
+// Subscribe calls handler for each message, one at a time, until the subscription is closed. It
+// returns after the server has confirmed the subscription. At most prefetch messages are
+// unacknowledged; 0 selects 100.
+//
+// When a connection is lost, its buffered messages are discarded and the server redelivers them. In
+// [AckAuto] mode they are still passed to the handler. A handler in that mode must not send through
+// this client, because a full buffer would block the receipt.
 func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode, prefetch int, handler func(*Message), opts ...Option) (*Subscription, error) {
 	if mode != AckAuto && mode != AckClient && mode != AckIndividual {
 		return nil, fmt.Errorf("client: unknown ack mode %q", mode)
@@ -113,7 +115,7 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	return sub, nil
 }
 
-// confirmed waits for the first answer, however many connections it takes.
+// awaitConfirmation waits for the first response to SUBSCRIBE, across reconnects.
 func (sub *Subscription) confirmed(ctx context.Context) error {
 	wait, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -122,7 +124,7 @@ func (sub *Subscription) confirmed(ctx context.Context) error {
 		defer cancel()
 	}
 	ended := make(chan error, 1)
-	go func() { // ends at once or with this call: session watches the client's end
+	go func() { // detects a closed client; exits when this call returns
 		for wait.Err() == nil {
 			s, err := sub.c.session(wait)
 			if err != nil {
@@ -144,7 +146,7 @@ func (sub *Subscription) confirmed(ctx context.Context) error {
 	}
 }
 
-// renew subscribes on s, unless that was done already.
+// subscribeOn sends SUBSCRIBE on s, at most once per session.
 func (sub *Subscription) renew(s *session) {
 	sub.mu.Lock()
 	if sub.on == s || sub.err != nil {
@@ -159,14 +161,14 @@ func (sub *Subscription) renew(s *session) {
 	for k, v := range sub.headers {
 		f.Set(k, v)
 	}
-	// An error means that s is dead; the next connection renews.
+	// An error means that s has ended. The next connection subscribes again.
 	_, _ = s.ask(sub.ctx, f, func(err error) {
 		if err != nil && !s.alive() {
 			return
 		}
 		select {
 		case sub.first <- err:
-		default: // answered before
+		default: // the first response was already reported
 		}
 		if err != nil {
 			sub.finish(err)
@@ -174,8 +176,8 @@ func (sub *Subscription) renew(s *session) {
 	})
 }
 
-// deliver queues a message for its handler. It waits while the queue is full,
-// which a server that keeps to the prefetch never lets happen.
+// deliverMessage queues a message for its subscription's handler. It blocks while the queue is
+// full, which cannot happen if the server respects the prefetch.
 func (c *Client) deliver(s *session, f *stomp.Frame) {
 	c.mu.Lock()
 	sub := c.subs[f.Get("subscription")]
@@ -188,7 +190,7 @@ func (c *Client) deliver(s *session, f *stomp.Frame) {
 		Redelivered: f.Get("redelivered") == "true", Connection: s.num, sub: sub, s: s,
 	}
 	select {
-	case sub.first <- nil: // as good as the receipt, which go-stomp's server never sends
+	case sub.first <- nil: // a message confirms the subscription; go-stomp's server sends no receipt
 	default:
 	}
 	select {
@@ -213,7 +215,8 @@ func (sub *Subscription) runHandle() {
 	}
 }
 
-// finish ends the subscription on this side.
+// closeLocally ends the subscription without sending UNSUBSCRIBE. The first call returns the
+// session on which it was last subscribed.
 func (sub *Subscription) finish(err error) (last *session) {
 	sub.mu.Lock()
 	if sub.err == nil {
@@ -228,8 +231,8 @@ func (sub *Subscription) finish(err error) (last *session) {
 	return last
 }
 
-// Close ends the subscription; messages not handled go to others. It does not
-// wait for a handler under way: Done does.
+// Close ends the subscription, and the server requeues its unacknowledged messages. Close does not
+// wait for a running handler; use [Subscription.Done] for that.
 func (sub *Subscription) Close() error {
 	last := sub.finish(ErrClosed)
 	if last == nil {
@@ -239,15 +242,16 @@ func (sub *Subscription) Close() error {
 	defer cancel()
 	err := last.queue(ctx, &stomp.Frame{Command: stomp.CmdUnsubscribe, Headers: []stomp.Header{{Name: "id", Value: sub.id}}})
 	if errors.Is(err, ErrStale) {
-		return nil // the connection ended, and the subscription with it
+		return nil // the subscription has already ended with its connection
 	}
 	return err
 }
 
-// Done is closed when the subscription ended and its handler returned.
+// Done returns a channel that is closed when the subscription has ended and its handler has
+// returned.
 func (sub *Subscription) Done() <-chan struct{} { return sub.done }
 
-// Err says why the subscription ended, nil while it lasts.
+// Err returns the reason why the subscription ended, or nil while it is active.
 func (sub *Subscription) Err() error {
 	sub.mu.Lock()
 	defer sub.mu.Unlock()

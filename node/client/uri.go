@@ -11,19 +11,19 @@ import (
 	"time"
 )
 
-// addressesMax bounds a failover list.
+// addressesMax is the maximum number of addresses in a URI.
 const addressesMax = 64
 
-// ParseURI understands the three ways to name a cluster:
+// ParseURI parses a broker URI in one of three forms:
 //
 //	failover:(stomp://a:61613,stomp://b:61623)?maxReconnectDelay=500
 //	stomp://user:secret@a:61613, or stomp+ssl:// for TLS
 //	a:61613,b:61623
 //
-// The options are ActiveMQ's, times in milliseconds: initialReconnectDelay,
-// maxReconnectDelay, maxReconnectAttempts (-1 = no limit), timeout (-1 = none)
-// and randomize, which changes nothing because all addresses are tried at once.
-// Any other option is an error.
+// It accepts these options of ActiveMQ's failover transport, with times in milliseconds:
+// initialReconnectDelay, maxReconnectDelay, maxReconnectAttempts, timeout and randomize. For
+// maxReconnectAttempts and timeout, -1 means no limit. The option randomize has no effect, because
+// all addresses are dialed concurrently. Any other option yields [ErrURI].
 func ParseURI(s string) (Config, error) {
 	list, failover := cutScheme(strings.TrimSpace(s), "failover:")
 	if failover {
@@ -52,7 +52,7 @@ func ParseURI(s string) (Config, error) {
 	return c, nil
 }
 
-// list takes a comma list of stomp://host:port or host:port.
+// parseAddressList adds the addresses of a comma-separated list of stomp://host:port or host:port.
 func (c *Config) list(s string) error {
 	parts := strings.Split(s, ",")
 	if len(parts) > addressesMax {
@@ -67,7 +67,7 @@ func (c *Config) list(s string) error {
 }
 
 func (c *Config) add(s string) error {
-	address, secure := s, !strings.Contains(s, "://") && c.Secure // without a scheme it is as those before
+	address, secure := s, !strings.Contains(s, "://") && c.Secure // an address without a scheme inherits the previous one
 	if rest, ok := cutScheme(s, "tcp://"); ok {
 		s = "stomp://" + rest
 	}

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// runWatch looks after a connection that stands but may lead nowhere: its
-// server is paused, or was cut off and replaced.
+// runMonitor detects a server that is frozen or partitioned while the connection stays open. It
+// enforces the heartbeat timeout and probes for a new leader.
 func (s *session) runWatch() {
 	tick := time.NewTicker(max(s.c.cfg.ProbeAfter/4, 5*time.Millisecond))
 	defer tick.Stop()
@@ -31,7 +31,8 @@ func (s *session) silence(now time.Time) time.Duration {
 	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.at.UnixNano())))
 }
 
-// suspicious says that an answer or a heart-beat is overdue.
+// isOverdue reports whether a receipt or heartbeat is late, or the connection has been idle for
+// IdleProbe.
 func (s *session) suspicious(now time.Time) bool {
 	if s.beatIn > 0 && s.silence(now) > s.beatIn*3/2 {
 		return true
@@ -50,10 +51,8 @@ func (s *session) suspicious(now time.Time) bool {
 	return false
 }
 
-// probe asks every other address for as long as ProbeAfter, again and again:
-// the next leader may be about to serve, and one that hangs must not keep the
-// others from being asked. If one serves, this connection has no future: only
-// one node serves at a time, and the last to begin is the one.
+// probeOtherNodes dials all other addresses for up to ProbeAfter. If one accepts, that node is the
+// newer leader, so the session ends and passes the new connection on as its successor.
 func (s *session) probe() {
 	var others []string
 	for _, a := range s.c.addresses() {
@@ -66,7 +65,7 @@ func (s *session) probe() {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.c.cfg.ProbeAfter)
 	defer cancel()
-	next, _ := s.c.race(ctx, others, 0, false) // nobody there: stay
+	next, _ := s.c.race(ctx, others, 0, false) // keep this connection if no other node accepts
 	if next == nil {
 		return
 	}
@@ -77,7 +76,7 @@ func (s *session) probe() {
 	}
 	s.mu.Unlock()
 	if dead {
-		next.discard() // runSessions looks for itself already
+		next.discard() // runSessions is already reconnecting
 		return
 	}
 	s.die(fmt.Errorf("connection to %s given up: %w", s.address, errMoved))

@@ -1,7 +1,6 @@
-// Package clienttest is a small STOMP broker for tests: queues with prefetch,
-// individual acks and redelivery, duplicate suppression, receipts for everything, heart-beats, and a
-// journal from which another server goes on. It can hold its tongue on
-// request, which real brokers do not.
+// Package clienttest is a small in-memory STOMP broker for client tests. It supports queues,
+// prefetch, individual acknowledgements, redelivery, deduplication, receipts and heartbeats. A
+// second server can resume from its journal. Tests can make it refuse sends or stop responding.
 package clienttest
 
 import (
@@ -19,25 +18,25 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// Config of a server.
+// Config configures a [Server].
 type Config struct {
-	Listener net.Listener // required; Close closes it
-	Passcode string       // "" accepts any
-	Journal  io.Writer    // gets a line per change before its receipt; may be nil
+	Listener net.Listener // required; closed by Server.Close
+	Passcode string       // required password; "" accepts any
+	Journal  io.Writer    // receives one JSON line per change, before the receipt; may be nil
 	Plain    bool         // behave like a broker without the shovel extension
 }
 
-// entry is one line of the journal.
+// entry is a stored message, or an acknowledgement in the journal.
 type entry struct {
 	Seq     uint64            `json:"seq"`
-	Queue   string            `json:"queue,omitempty"` // of a message; "" is an ack of Seq
+	Queue   string            `json:"queue,omitempty"` // "" marks an acknowledgement of message Seq
 	Headers map[string]string `json:"headers,omitempty"`
 	Body    []byte            `json:"body,omitempty"`
 	tries   int
-	holder  *subscription // pending there, nil if ready
+	holder  *subscription // subscription that has the message unacknowledged; nil if it is ready
 }
 
-// name is by what a queue knows the message again, "" if the producer gave none.
+// dedupKey returns the queue and deduplication ID of the message, or "" if it has no such ID.
 func (e *entry) name() string {
 	if id := e.Headers["baton-dedup-id"]; id != "" {
 		return e.Queue + "\x00" + id
@@ -63,29 +62,30 @@ type conn struct {
 	once   sync.Once
 }
 
-// Server is a broker with one lock.
+// Server is the test broker. Its methods are safe for concurrent use.
 type Server struct {
 	cfg Config
 	wg  sync.WaitGroup
 
 	mu     sync.Mutex
 	seq    uint64
-	queues map[string][]*entry // oldest first
+	queues map[string][]*entry // messages by queue, oldest first
 	bySeq  map[uint64]*entry
-	known  map[string]bool // queue and duplicate-suppression id
+	known  map[string]bool // dedupKey of every stored message
 	conns  map[*conn]bool
 	closed bool
-	mute   bool // takes everything, answers nothing
-	hold   bool // delivers nothing
+	mute   bool // process frames, but send nothing
+	hold   bool // delivery is paused
 	refuse string
-	doubt  bool // it stores what it refuses, and says that it is in doubt
+	doubt  bool // store refused messages and report them as in doubt
 	stats  Stats
 }
 
-// Stats count what happened.
+// Stats holds the server's event counters.
 type Stats struct{ Enqueued, Duplicates, Delivered, Acked, Connects int }
 
-// New serves until Close. journal, if not nil, is read first.
+// New starts a server, which the caller must close. If journal is not nil, the server first
+// restores its state from it.
 func New(cfg Config, journal io.Reader) (*Server, error) {
 	s := &Server{cfg: cfg, queues: map[string][]*entry{}, bySeq: map[uint64]*entry{}, known: map[string]bool{}, conns: map[*conn]bool{}}
 	if journal != nil {
@@ -104,53 +104,55 @@ func New(cfg Config, journal io.Reader) (*Server, error) {
 	return s, nil
 }
 
-// Addr returns where it listens.
+// Addr returns the listening address.
 func (s *Server) Addr() string { return s.cfg.Listener.Addr().String() }
 
-// Mute makes it take everything and answer nothing, CONNECT included.
+// Mute sets whether the server suppresses all output, including CONNECTED and heartbeats. It still
+// processes incoming frames.
 func (s *Server) Mute(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mute = on
 }
 
-// Refuse makes it answer every SEND with ERROR; "" ends that.
+// Refuse makes the server answer every SEND with an ERROR that contains text. An empty text
+// restores normal operation.
 func (s *Server) Refuse(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refuse, s.doubt = text, false
 }
 
-// Doubt is Refuse of a server that stores what it refuses, as one may that lost
-// its quorum, and says so.
+// Doubt is like [Server.Refuse], but the server stores each message and marks the ERROR as in
+// doubt. This simulates a loss of quorum.
 func (s *Server) Doubt(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.refuse, s.doubt = text, text != ""
 }
 
-// Hold makes it keep its messages to itself.
+// Hold pauses or resumes the delivery of messages.
 func (s *Server) Hold(on bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.hold = on
 }
 
-// Stats returns the counts so far.
+// Stats returns the current counters.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.stats
 }
 
-// Depth returns how many messages a queue holds.
+// Depth returns the number of messages in a queue.
 func (s *Server) Depth(queue string) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.queues[queue])
 }
 
-// Drop resets all connections and goes on listening.
+// Drop resets all connections. The server continues to listen.
 func (s *Server) Drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -159,7 +161,7 @@ func (s *Server) Drop() {
 	}
 }
 
-// Close stops listening and ends all connections.
+// Close stops listening and closes all connections.
 func (s *Server) Close() {
 	s.mu.Lock()
 	s.closed = true
@@ -208,7 +210,7 @@ func (c *conn) send(f *stomp.Frame) {
 	select {
 	case c.out <- f:
 	case <-c.closed:
-	default: // a test that lets 4096 frames pile up
+	default: // the output queue is full because the client does not read
 		c.close()
 	}
 }
@@ -260,7 +262,7 @@ func (c *conn) runRead() {
 	}
 }
 
-// gone gives back what the connection held.
+// removeConn closes a connection and requeues its unacknowledged messages.
 func (s *Server) gone(c *conn) {
 	c.close()
 	s.mu.Lock()
@@ -334,7 +336,7 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 	}
 }
 
-// backlog is the shovel extension's answer to a browser.
+// backlogFrame returns the message that the shovel extension sends to a queue browser.
 func (s *Server) backlog(subscription, queue string) *stomp.Frame {
 	f := answer(stomp.CmdMessage, "subscription", subscription)
 	if f.Body = []byte("[]"); len(s.queues[queue]) > 0 {
@@ -382,7 +384,7 @@ func (s *Server) ack(c *conn, id string) bool {
 
 func (s *Server) write(e *entry) {
 	if s.cfg.Journal != nil {
-		b, _ := json.Marshal(e) // strings and bytes always marshal
+		b, _ := json.Marshal(e) // an entry always marshals
 		_, _ = s.cfg.Journal.Write(append(b, '\n'))
 	}
 }
@@ -411,7 +413,8 @@ func (s *Server) apply(e *entry) {
 	}
 }
 
-// dispatch hands ready messages to subscriptions with room, in order.
+// dispatchQueue delivers ready messages in order to subscriptions that are below their prefetch
+// limit.
 func (s *Server) dispatch(queue string) {
 	for _, e := range append([]*entry(nil), s.queues[queue]...) {
 		if e.holder != nil {

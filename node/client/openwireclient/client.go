@@ -1,6 +1,6 @@
-// Package openwireclient is a client of OpenWire for programs of our own: a connection that
-// sends commands and hears answers and deliveries. It does not reconnect, and knows nothing
-// of sessions, acknowledge modes or transactions beyond the commands that there are for them.
+// Package openwireclient is a minimal OpenWire client for Baton's own tools. It sends commands, and
+// receives responses and deliveries. It does not reconnect. The caller implements acknowledgement
+// modes and transactions by sending the corresponding commands.
 package openwireclient
 
 import (
@@ -19,49 +19,48 @@ import (
 )
 
 const (
-	frameMax     = 256 << 20        // bytes that a broker may send at once
-	leaveTimeout = 10 * time.Second // for a broker that does not let its client go
-	dialTimeout  = 5 * time.Second  // for one of several addresses, so that a frozen node does not hide the others
-	dialPause    = time.Second      // when no address has taken a connection
+	frameMax     = 256 << 20        // maximum size of a frame from the broker, in bytes
+	leaveTimeout = 10 * time.Second // maximum wait for the broker during Close
+	dialTimeout  = 5 * time.Second  // limit per address in DialAny, so that a frozen node does not block the others
+	dialPause    = time.Second      // delay after all addresses have failed
 )
 
-// ErrRefused means that the broker answered with an exception. Any other error ends the
-// connection.
+// ErrRefused means that the broker responded with an exception. The connection remains usable.
 var ErrRefused = errors.New("refused by the broker")
 
-// Config says where to and as whom. Address must be set.
+// Config configures a connection. Address is required.
 type Config struct {
 	Address         string
-	TLS             *tls.Config // nil: none
+	TLS             *tls.Config // nil disables TLS
 	Login, Passcode string
 	// Shovel requests Baton's shovel extension. See package shovel.
 	Shovel bool
-	// Deliver gets what consumers of the client are sent, one after the other; its blocks of
-	// bytes are valid until it returns. Until then no answers are heard either.
+	// Deliver receives the deliveries for all consumers, one at a time. Byte slices in a delivery
+	// are valid only during the call. No responses are processed until it returns.
 	Deliver func(*openwire.MessageDispatch)
 }
 
-// Client is a connection. Anyone may call it.
+// Client is an OpenWire connection. Its methods are safe for concurrent use.
 type Client struct {
 	cfg  Config
 	id   openwire.ConnectionID
 	nc   net.Conn
 	dec  *openwire.Decoder
 	done chan struct{}      // closed when the connection has ended
-	peer openwire.Agreement // fixed by Dial
+	peer openwire.Agreement // result of the wire format negotiation; constant after Dial
 
 	brokerID  string        // from the first BrokerInfo
 	announced chan struct{} // closed when brokerID is set
 
-	mu      sync.Mutex // guards what follows, and writing
+	mu      sync.Mutex // guards the fields below and serializes writes
 	out     []byte
-	last    int32                 // command's number
-	waiting map[int32]func(error) // for an answer
-	err     error                 // why it ended
+	last    int32                 // ID of the latest command
+	waiting map[int32]func(error) // response callbacks by command ID
+	err     error                 // why the connection ended; nil while it is open
 }
 
-// Dial connects and logs in; there is a session with the number 1 then. The caller closes the
-// client. Errors: ErrRefused, openwire.ErrVersion, those of the network and of ctx.
+// Dial connects, logs in and opens session number 1. The caller must close the client. Dial returns
+// [ErrRefused], [openwire.ErrVersion], a network error or the context's error.
 func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", cfg.Address)
 	if err != nil {
@@ -94,8 +93,8 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 	return c, nil
 }
 
-// DialAny is Dial to the one of several addresses that takes a connection, in place of
-// cfg.Address. Errors: ErrRefused, and that of the last try when ctx is over.
+// DialAny is like [Dial], but ignores cfg.Address and tries addresses in turn until one succeeds.
+// It returns [ErrRefused] immediately. When ctx ends, it returns the error of the last attempt.
 func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, error) {
 	var last error
 	for {
@@ -109,7 +108,7 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 			if err == nil || errors.Is(err, ErrRefused) {
 				return c, err
 			}
-			end, ends := ctx.Deadline() // a dial notices it before ctx does
+			end, ends := ctx.Deadline() // a dial can time out just before ctx.Err is set
 			if last == nil || ctx.Err() == nil && (!ends || time.Now().Before(end)) {
 				last = err
 			}
@@ -120,14 +119,15 @@ func DialAny(ctx context.Context, addresses []string, cfg Config) (*Client, erro
 	}
 }
 
-// AckOf returns what settles a delivery, and no other.
+// AckOf returns an individual acknowledgement for a delivery.
 func AckOf(d *openwire.MessageDispatch) *openwire.MessageAck {
 	const individual = 4
 	id := d.Message.MessageID
 	return &openwire.MessageAck{Destination: d.Destination, ConsumerID: d.ConsumerID, AckType: individual, MessageCount: 1, FirstMessageID: id, LastMessageID: id}
 }
 
-// greet exchanges what both can. Nobody watches for silence: TCP does.
+// negotiateWireFormat exchanges WireFormatInfo commands. It disables the inactivity monitor, so
+// only TCP keep-alive detects a dead peer.
 func (c *Client) greet() error {
 	properties := primitive.Map{{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}
 	if c.cfg.Shovel {
@@ -169,22 +169,22 @@ func (c *Client) BrokerID(ctx context.Context) string {
 // Abort ends the connection at once, which unblocks all calls. The caller still calls Close.
 func (c *Client) Abort() { c.nc.Close() }
 
-// ID names the connection.
+// ID returns the connection ID.
 func (c *Client) ID() openwire.ConnectionID { return c.id }
 
-// ConsumerID names a consumer of this connection.
+// ConsumerID returns the ID for consumer number n of this connection.
 func (c *Client) ConsumerID(n int64) openwire.ConsumerID {
 	return openwire.ConsumerID{ConnectionID: c.id.Value, SessionID: 1, Value: n}
 }
 
-// ProducerID names a producer of this connection.
+// ProducerID returns the ID for producer number n of this connection.
 func (c *Client) ProducerID(n int64) openwire.ProducerID {
 	return openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: n}
 }
 
-// Tell sends a command. answered, if it is not nil, is told once what came of it: nil, an
-// ErrRefused, or why the connection has ended. It must not block. An error returned here is
-// told to nobody else.
+// SendAsync sends a command without waiting for a response. If done is not nil, it is called once
+// with nil, [ErrRefused] or the error that ended the connection. It must not block. If SendAsync
+// returns an error, done is not called.
 func (c *Client) Tell(cmd openwire.Command, answered func(error)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -200,7 +200,7 @@ func (c *Client) Tell(cmd openwire.Command, answered func(error)) error {
 	}
 	if _, err := c.nc.Write(c.out); err != nil {
 		delete(c.waiting, c.last)
-		c.nc.Close() // half a frame may have gone out
+		c.nc.Close() // a partial write has corrupted the stream
 		return err
 	}
 	if cap(c.out) > 1<<20 {
@@ -209,7 +209,8 @@ func (c *Client) Tell(cmd openwire.Command, answered func(error)) error {
 	return nil
 }
 
-// Ask sends a command and waits for its answer.
+// Request sends a command and waits for its response. It returns [ErrRefused], the error that ended
+// the connection or the context's error.
 func (c *Client) Ask(ctx context.Context, cmd openwire.Command) error {
 	answer := make(chan error, 1)
 	if err := c.Tell(cmd, func(err error) { answer <- err }); err != nil {
@@ -223,24 +224,25 @@ func (c *Client) Ask(ctx context.Context, cmd openwire.Command) error {
 	}
 }
 
-// Done is closed when the connection has ended; Err says why then.
+// Done returns a channel that is closed when the connection has ended. [Client.Err] then returns
+// the reason.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
-// Err says why the connection has ended, nil if it has not.
+// Err returns the reason why the connection ended, or nil while it is open.
 func (c *Client) Err() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.err
 }
 
-// Close takes leave and ends the connection. An error means that the broker may not have done
-// all that it was told before.
+// Close logs out and closes the connection. An error means that the broker may not have processed
+// all earlier commands.
 func (c *Client) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
 	c.nc.SetWriteDeadline(time.Now().Add(leaveTimeout))
 	err := c.Ask(ctx, &openwire.RemoveInfo{ObjectID: &c.id})
-	_ = c.Tell(&openwire.ShutdownInfo{}, nil) // it may be over already
+	_ = c.Tell(&openwire.ShutdownInfo{}, nil) // the connection may already be closed
 	c.nc.Close()
 	<-c.done
 	return err
@@ -266,7 +268,7 @@ func (c *Client) runRead() {
 	close(c.done)
 }
 
-// hear handles a command of the broker. An error ends the connection.
+// handleCommand handles a command from the broker. An error ends the connection.
 func (c *Client) hear(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.MessageDispatch:

@@ -45,13 +45,14 @@ func noQueueListError(baton bool) error {
 
 // catalog lists the destinations of a broker.
 type catalog struct {
-	queues []string // only the selected ones
-	topics []string // without system topics, and without topics that are known to have no subscriber
+	queues []string // queues that match OpenWireSource.Queues
+	topics []string // excludes system topics and topics known to have no subscriber
 	// complete is true if the statistics plugin has answered, so queues includes wildcard queues.
 	complete bool
 }
 
-// listDestinations returns the catalog. Error: errNoQueueList, among others.
+// listDestinations returns the catalog of the source broker. It returns errNoQueueList if the
+// broker cannot list its queues.
 func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error) {
 	selected := in.source.Queues
 	if slices.ContainsFunc(selected, isPattern) {
@@ -90,7 +91,7 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 			name, _ := fields.Get("destinationName").(string)
 			if queue, ok := strings.CutPrefix(name, "queue://"); ok {
 				c.queues = append(c.queues, queue)
-			} else if topic, ok := strings.CutPrefix(name, "topic://"); ok && fields.Get("consumerCount") != int64(0) { // counts offline subscribers too
+			} else if topic, ok := strings.CutPrefix(name, "topic://"); ok && fields.Get("consumerCount") != int64(0) { // consumerCount includes offline durable subscribers
 				c.topics = append(c.topics, topic)
 			}
 		})
@@ -104,7 +105,7 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 
 // listByAdvisories relies on the advisories for existing objects that a new consumer receives.
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
-	enabled := false // there is at least an advisory for this connection
+	enabled := false // if advisories are enabled, one arrives for this connection
 	for topic, names := range map[string]*[]string{connectionAdvisories: nil, queueAdvisories: &c.queues, topicAdvisories: &c.topics} {
 		err := in.run(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
 			const added = 0
@@ -143,7 +144,8 @@ func (s *OpenWireSource) findWildcardQueues(ctx context.Context) []string {
 	return slices.DeleteFunc(c.queues, func(name string) bool { return !isWildcardQueue(name) })
 }
 
-// activeMQBacklog also works with a Baton that lacks the shovel extension, if no pattern is selected.
+// activeMQBacklog counts the remaining messages by browsing each queue. If no pattern is selected,
+// it also works with a Baton broker that lacks the shovel extension.
 func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err error) {
 	c, err := in.listDestinations(ctx)
 	if err != nil {
@@ -164,7 +166,8 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	return backlog, err
 }
 
-// uncountable returns the places that may hold selected messages, but that no client can count.
+// uncountablePlaces returns the places that may hold selected messages, but that no client can
+// count.
 func uncountable(c catalog, selected []string) (left []adminapi.Backlog) {
 	if len(c.topics) > 0 && slices.Contains(selected, ">") {
 		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarize(c.topics), Unknown: true,
@@ -184,7 +187,7 @@ func coversConsumerGroups(pattern string) bool {
 	return isPattern(pattern) && !isWildcardQueue(pattern) && (first == "Consumer" || isPattern(first))
 }
 
-// summarize lists the first few names.
+// summarizeNames joins the first five names and counts the rest.
 func summarize(names []string) string {
 	const shown = 5
 	if len(names) <= shown {

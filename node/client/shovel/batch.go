@@ -4,7 +4,7 @@ import "time"
 
 const (
 	batchBytes  = 8 << 20              // a batch is complete when its messages reach this size
-	batchLinger = 2 * time.Millisecond // or when no message arrives for this long
+	batchLinger = 2 * time.Millisecond // a batch is also complete when no message arrives for this long
 )
 
 // collectBatch returns first and the deliveries that follow it without a pause, at most limit.
@@ -24,7 +24,7 @@ func collectBatch[D any](first D, deliveries <-chan D, limit int, size func(D) i
 	return batch
 }
 
-// after is like [time.After], but its channel never receives if d is 0.
+// afterOrNever is like [time.After], but its channel never receives if d is 0.
 func after(d time.Duration) <-chan time.Time {
 	if d == 0 {
 		return nil

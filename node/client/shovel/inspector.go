@@ -59,7 +59,7 @@ type query struct {
 	synchronous bool
 }
 
-// run performs a query. It does not call q.visit after it has returned.
+// runQuery performs a query. It does not call q.visit after it has returned.
 func (in *inspector) run(ctx context.Context, q query) error {
 	id, done, finished := in.client.ConsumerID(in.nextID()), make(chan struct{}), false
 	in.setHandler(id, func(d *openwire.MessageDispatch) {
@@ -71,7 +71,7 @@ func (in *inspector) run(ctx context.Context, q query) error {
 	defer in.setHandler(id, nil)
 	info := &openwire.ConsumerInfo{ConsumerID: id, Destination: q.from, Browser: q.browse, PrefetchSize: math.MaxInt32}
 	if q.browse {
-		info.PrefetchSize = browseLimit + 1 // room for the end marker
+		info.PrefetchSize = browseLimit + 1 // one extra message marks the end of the queue
 	}
 	return in.source.withDeadline(ctx, in.client, func(ctx context.Context) (err error) {
 		if err := in.client.Ask(ctx, info); err != nil {
@@ -94,14 +94,14 @@ func (in *inspector) run(ctx context.Context, q query) error {
 	})
 }
 
-// request sends a message to a management topic and passes each reply to visit. The broker
+// queryManagement sends a message to a management topic and passes each reply to visit. The broker
 // replies before it confirms the send. A message that the inspector then sends to its own reply
 // queue therefore marks the end. There are no replies if the broker does not serve the topic.
 func (in *inspector) request(ctx context.Context, topic string, properties primitive.Map, visit func(*openwire.Message)) error {
 	c, producer := in.client, in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
-	if err := c.Tell(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil { // a refusal shows below
+	if err := c.Tell(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil { // a refusal also fails the query below
 		return err
 	}
 	message := func(sequence int64, to openwire.Destination) *openwire.Message {

@@ -8,7 +8,8 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// keyOf returns the key of the copy that the values identify. It is the same in every process.
+// keyOf hashes the values that identify a copy into its key. The result is the same in every
+// process.
 func keyOf(identity ...any) string {
 	h := sha256.New()
 	for _, v := range identity {

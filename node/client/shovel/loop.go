@@ -13,8 +13,8 @@ import (
 // brokerIDWait bounds the wait for a broker that does not announce its ID.
 const brokerIDWait = 5 * time.Second
 
-// Feeds reports whether, on one broker, a message for the STOMP destination to can
-// reach a consumer of from. It considers composites, patterns and virtual topics.
+// Feeds reports whether a message sent to the first STOMP destination can reach a consumer of the
+// second on the same broker. It considers composites, patterns and virtual topics.
 func Feeds(to, from string) bool {
 	targets, _ := destination.Append(nil, to) // the broker reports an invalid destination
 	sources, _ := destination.Append(nil, from)

@@ -86,7 +86,7 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 // refusals holds the first refusal of a command that was sent without waiting for its answer.
 type refusals chan error
 
-// watch returns the callback for the answer to a command.
+// recordAs returns a response callback that records a refusal, prefixed with action.
 func (r refusals) watch(action string) func(error) {
 	return func(err error) {
 		if errors.Is(err, openwireclient.ErrRefused) {
@@ -98,7 +98,7 @@ func (r refusals) watch(action string) func(error) {
 	}
 }
 
-// first returns the first refusal, or nil.
+// takeFirst returns the first refusal, or nil.
 func (r refusals) first() error {
 	select {
 	case err := <-r:

@@ -39,7 +39,6 @@ type sourceConn struct {
 	refused    refusals
 }
 
-// connect connects and subscribes.
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(refusals, 1)}
 	if c.Client, err = s.dial(ctx, c.deliver); err != nil {
@@ -72,12 +71,12 @@ func (c *sourceConn) deliver(d *openwire.MessageDispatch) {
 	}
 }
 
-// Close ends the connection after the broker has processed all acknowledgements. The broker takes
-// back the other deliveries.
+// Close ends the connection after the broker has processed all acknowledgements. The broker
+// requeues the unacknowledged deliveries.
 func (s *OpenWireSource) Close() {
 	if s.conn != nil {
 		close(s.conn.closing)
-		_ = s.conn.Close() // a lost acknowledgement shows in the backlog
+		_ = s.conn.Close() // the backlog check detects a lost acknowledgement
 		s.conn = nil
 	}
 }
@@ -116,7 +115,7 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 		select {
 		case d := <-c.deliveries:
 			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
-				if queue, ok := targetQueue(d); ok { // any other message stays and shows in the backlog
+				if queue, ok := targetQueue(d); ok { // other messages stay at the source and appear in the backlog
 					batch = append(batch, c.newCopy(d, queue))
 				}
 			}
@@ -135,7 +134,7 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 	return batch, nil
 }
 
-// selects reports whether Queues includes the named queue.
+// selectsQueue reports whether Queues includes the named queue.
 func (s *OpenWireSource) selects(name string) bool {
 	return slices.ContainsFunc(s.Queues, func(pattern string) bool { return destination.Matches(pattern, name) })
 }
@@ -173,14 +172,14 @@ func (c *sourceConn) newCopy(d *openwire.MessageDispatch, queue string) OpenWire
 	return OpenWireCopy{Key: key, Queue: queue, Message: d}
 }
 
-// Ack implements [Source]. It does not wait for the broker, whose answer arrives behind further
-// deliveries. Receive reports a refusal.
+// Ack implements [Source]. It does not wait for the broker's response, which arrives only after
+// further deliveries. Receive reports a refusal.
 func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 	c := s.conn
 	err := s.withDeadline(ctx, c.Client, func(context.Context) error {
 		for i, x := range copies {
 			var answered func(error)
-			if i == len(copies)-1 { // ActiveMQ syncs its journal for each answer
+			if i == len(copies)-1 { // request one response per batch; ActiveMQ syncs its journal for each
 				answered = c.refused.watch("acknowledge messages that the target has stored")
 			}
 			if err := c.Tell(openwireclient.AckOf(x.Message), answered); err != nil {

@@ -11,8 +11,8 @@ import (
 // Operations of a TransactionInfo.
 const (
 	txBegin  = 0
-	txCommit = 2 // in one phase
-	txEnd    = 7 // answered after all earlier commands
+	txCommit = 2 // one-phase commit
+	txEnd    = 7 // the broker responds after all earlier commands
 )
 
 // OpenWireTarget is a [Target] that stores each batch in one transaction, each copy in the queue
@@ -24,7 +24,7 @@ type OpenWireTarget struct {
 	lastTransaction int64
 }
 
-// Connect connects unless there is a connection. Store calls it as needed.
+// Connect connects to the target unless it is already connected. Store calls it as needed.
 func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
 	if t.client != nil {
 		return nil
@@ -69,7 +69,7 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 	}
 }
 
-// commit sends copies in one transaction and commits it.
+// commitBatch sends copies in one transaction and commits it.
 func (t *OpenWireTarget) commit(ctx context.Context, copies []OpenWireCopy) error {
 	t.lastTransaction++
 	c, refused := t.client, make(refusals, 1)
@@ -98,7 +98,7 @@ func (t *OpenWireTarget) commit(ctx context.Context, copies []OpenWireCopy) erro
 	return nil
 }
 
-// outgoing returns the message to send for a copy.
+// outgoingMessage returns the message to send for a copy.
 func (t *OpenWireTarget) outgoing(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
 	m := *x.Message.Message
 	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())

@@ -25,7 +25,7 @@ var ErrAckInDoubt = errors.New("acknowledgement in doubt")
 // Copy is one delivery of one stored copy of a message. M is the protocol's message type.
 type Copy[M any] struct {
 	Key     string // never equal for different copies; see the package comment
-	Queue   string // the queue that it is counted under
+	Queue   string // queue name, used for Result.ByQueue
 	Message M
 	// Err is set if the delivery does not contain the whole message. Run stops at such a copy
 	// and leaves it at the source.
@@ -54,8 +54,8 @@ type Source[M any] interface {
 
 // Target stores copies.
 type Target[M any] interface {
-	// Store stores copies in order and returns how many of the first are confirmed. It returns
-	// an error if that is not all of them. The others may or may not be stored.
+	// Store stores copies in order and returns the length of the confirmed prefix. It returns an
+	// error if not all copies are confirmed. The unconfirmed copies may or may not be stored.
 	Store(ctx context.Context, copies []Copy[M]) (int, error)
 }
 
@@ -79,7 +79,7 @@ type Options struct {
 // Result is the outcome of [Run].
 type Result struct {
 	Stored  int            // number of copies that the target has confirmed
-	ByQueue map[string]int // the same by [Copy.Queue]
+	ByQueue map[string]int // confirmed copies by [Copy.Queue]
 	// Backlog is empty if Run failed or reached [Options.Count].
 	Backlog Backlog
 }
@@ -105,7 +105,7 @@ type shovel[M any] struct {
 	opts   Options
 
 	result     Result
-	stored     recentKeys // a redelivery of one of these copies is only acknowledged
+	stored     recentKeys // keys of stored copies; their redeliveries are only acknowledged
 	ackInDoubt bool       // at least one acknowledgement may have been lost
 }
 
@@ -143,7 +143,7 @@ func (s *shovel[M]) nextBatch(ctx context.Context) ([]Copy[M], error) {
 		return batch, err
 	}
 	backlog, err := s.checkBacklog(ctx)
-	if err == nil && len(backlog.Left) > 0 { // they may have arrived or been released just now
+	if err == nil && len(backlog.Left) > 0 { // the remaining messages may have just arrived or been requeued
 		batch, err = s.source.Receive(ctx, finalWait)
 	}
 	if err == nil && len(batch) == 0 {
@@ -160,7 +160,7 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 	return backlog, nil
 }
 
-// transfer stores the new copies of a batch, and then acknowledges all copies that are stored.
+// transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored.
 func (s *shovel[M]) transfer(ctx context.Context, batch []Copy[M]) error {
 	fresh, failure := s.selectFresh(batch)
 	if len(fresh) > 0 {

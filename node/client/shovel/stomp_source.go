@@ -38,17 +38,17 @@ type STOMPSource struct {
 	Destination string
 	Relay       bool              // the target is another broker; see [stomp.HeaderRelay]
 	MaxPrefetch int               // lowers the prefetch if it is not 0
-	Timeout     time.Duration     // for the answer to a backlog check; 0 means no limit
+	Timeout     time.Duration     // timeout of a backlog check; 0 means no limit
 	Warn        func(text string) // receives warnings for the user; may be nil
 
 	sub *subscription // nil before Receive and after Backlog
 
 	topicConnection int   // the connection that has the topic subscription; 0 if there is none
-	loss            error // see Loss
+	loss            error // error returned by Loss
 
 	ackFailures      int   // connections that have lost an acknowledgement since the last confirmed one
-	failedConnection int   // the latest of these connections
-	ackError         error // the latest reason for such a failure
+	failedConnection int   // latest connection that lost an acknowledgement
+	ackError         error // latest error of an acknowledgement
 }
 
 // subscription passes the messages of a client subscription to a channel.
@@ -118,7 +118,6 @@ func (s *STOMPSource) warn(text string) {
 	}
 }
 
-// open subscribes to Destination.
 func (s *STOMPSource) open(ctx context.Context) (err error) {
 	var peer client.Peer
 	if hasTopic(s.Destination) {
@@ -160,7 +159,7 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 			if err != nil || peer.Connection == connection {
 				return nil, err
 			}
-			connection = peer.Connection // a failover is not idle time
+			connection = peer.Connection // time spent in a failover does not count as idle
 		case <-s.sub.Done():
 			return nil, s.sub.Err()
 		case <-ctx.Done():
@@ -203,7 +202,7 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 				s.ackFailures, s.ackError = 0, nil
 			case errors.Is(err, client.ErrInDoubt):
 				doubt, s.ackError = ErrAckInDoubt, err
-			case errors.Is(err, client.ErrStale): // this error does not tell why the connection ended
+			case errors.Is(err, client.ErrStale): // ErrStale does not include the reason why the connection ended
 				doubt, s.ackError = ErrAckInDoubt, cmp.Or(s.ackError, err)
 			default:
 				return fmt.Errorf("the message was passed on, but also stays in the queue: %w", err)
@@ -262,7 +261,7 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 	return backlog, nil
 }
 
-// browse returns the backlog of one queue or pattern.
+// browseQueue returns the backlog of one queue or pattern.
 func (s *STOMPSource) browse(ctx context.Context, q destination.Destination) ([]adminapi.Backlog, error) {
 	sub, err := s.subscribe(ctx, q.String(), client.AckAuto, 2*browseLimit, client.WithHeader("browser", "true"))
 	if err != nil {

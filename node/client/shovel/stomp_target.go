@@ -38,7 +38,7 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 	return n, fmt.Errorf("forward message %s, which %s: %w", copies[n].Message.ID, copies[n].afterFailure(), errors.Join(errs...))
 }
 
-// send sends copies to one broker. The stream keeps their order and resends those in doubt.
+// sendCopies sends copies to one broker. The stream keeps their order and resends those in doubt.
 func (t *STOMPTarget) send(ctx context.Context, c *client.Client, copies []STOMPCopy) (int, error) {
 	peer, err := c.Peer(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func (t *STOMPTarget) send(ctx context.Context, c *client.Client, copies []STOMP
 	if hasTopic(t.Destination) && t.Warn != nil {
 		t.warnedTopic.Do(func() { t.Warn(t.topicWarning(ctx)) })
 	}
-	stream := c.NewStream(len(copies) + 1) // so that only Flush waits
+	stream := c.NewStream(len(copies) + 1) // the window exceeds the batch, so only Flush blocks
 	for _, x := range copies {
 		if err := stream.Send(ctx, t.Destination, x.Message.Get("content-type"), x.Message.Body, sendHeaders(x, peer.Shovel)); err != nil {
 			return stream.Sent(), err
@@ -122,10 +122,10 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 			headers[headerOriginalRedelivered] = "true"
 		}
 	}
-	if _, sized := m.Lookup("content-length"); !sized { // the client adds a length, which would make it a JMS bytes message
+	if _, sized := m.Lookup("content-length"); !sized { // the client adds content-length, which would otherwise select a JMS bytes message
 		setDefault("amq-msg-type", "text")
 	}
-	setDefault("persistent", "true") // ActiveMQ's default is false
+	setDefault("persistent", "true") // ActiveMQ treats STOMP messages as non-persistent by default
 	headers[client.DedupHeader] = c.Key
 	return headers
 }

@@ -6,37 +6,37 @@ import (
 	"sync/atomic"
 )
 
-// budget bounds what waits to be written to all clients together. The first
-// outputFree bytes of each are its own and are not counted. What a client that
-// has more than that waiting already may take on top ends at the first half:
-// the other half is for those who have read what they were given. So clients
-// that do not read cannot fill more than half of it and one message each, and
-// while others wait for what those messages hold, whoever reads too slowly is
-// cut off: see conn.writePart.
+// outputBudget bounds the total output that is buffered for all clients. The first unchargedOutput
+// bytes of each client are not charged.
 //
-// Only messages wait for it. Receipts, ERRORs and heart-beats are counted and
-// never held back; how many of them a client can cause is bounded by
-// outbox.waitRoom.
+// A client that is already charged can reserve only within the first half of the budget. The second
+// half is kept for clients that have read their output. Clients that do not read therefore hold at
+// most half of the budget plus one message each. Conn.writeSome disconnects them while other
+// clients wait for that memory.
+//
+// Only messages wait for the budget. Receipts, errors and heartbeats are charged but never delayed;
+// outbox.waitForDrain bounds their number.
 type budget struct {
 	max    int64
-	spares sync.Pool // of *[]byte: buffers of those that have nothing to write
+	spares sync.Pool // pool of *[]byte buffers from idle connections
 
-	used atomic.Int64 // changed with mu held
+	used atomic.Int64 // charged bytes; written only with mu held
 	mu   sync.Mutex
-	line []*outbox // those who read and found no room, in the order of their coming
+	line []*outbox // outboxes that wait for budget, oldest first
 }
 
-// OutputBodies is how many of the largest bodies Config.OutputMemory has to hold.
+// OutputBodies is the number of maximum-size bodies that [Limits.OutputMemory] must hold.
 const OutputBodies = 2
 
-// outputFree is what each client may have waiting in any case, in bytes.
+// unchargedOutput is the number of bytes that each client may buffer without using the shared
+// budget.
 const outputFree = 16 << 10
 
-// counted is what size bytes of one client count.
+// chargedBytes returns the budget used by a client that buffers size bytes.
 func counted(size int) int64 { return max(int64(size)-outputFree, 0) }
 
-// reserve lets an outbox go from what it counts to more. If there is no room, it
-// is woken when there may be.
+// tryReserve raises the charge of an outbox to the given number of bytes and reports whether the
+// budget allowed it. After a failure, an uncharged outbox is woken when budget is freed.
 func (b *budget) reserve(o *outbox, from, to int64) bool {
 	if from == to {
 		return true
@@ -45,7 +45,7 @@ func (b *budget) reserve(o *outbox, from, to int64) bool {
 	defer b.mu.Unlock()
 	most := b.max / 2
 	if from == 0 {
-		most = max(b.max, to) // alone anything fits
+		most = max(b.max, to) // an unused budget admits a message of any size
 	}
 	if b.used.Load()-from+to <= most {
 		b.used.Add(to - from)
@@ -58,7 +58,7 @@ func (b *budget) reserve(o *outbox, from, to int64) bool {
 	return false
 }
 
-// change notes what an outbox counts now, whether there is room or not.
+// adjustUsage changes the charge of an outbox, even if that exceeds the budget.
 func (b *budget) change(from, to int64) {
 	if from == to {
 		return
@@ -71,8 +71,8 @@ func (b *budget) change(from, to int64) {
 	}
 }
 
-// call wakes those in line for whom there is room now. They may find that
-// somebody else was faster, and get in line again.
+// wakeWaiters wakes, in order, the waiting outboxes that the free budget can satisfy. It reserves
+// nothing, so an outbox may have to wait again. The caller holds b.mu.
 func (b *budget) call() {
 	for used := b.used.Load(); len(b.line) > 0; b.line = b.line[1:] {
 		o := b.line[0]
@@ -85,19 +85,18 @@ func (b *budget) call() {
 	b.line = nil
 }
 
-// leave takes an outbox out of the line.
 func (b *budget) leave(o *outbox) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if o.wants > 0 {
 		o.wants = 0
 		b.line = slices.DeleteFunc(b.line, func(x *outbox) bool { return x == o })
-		b.call() // a smaller one behind it may fit
+		b.call() // the next waiter may need less memory
 	}
 }
 
-// leaveSpare takes a large buffer from a client that has nothing to write: of
-// many clients they would be much.
+// recycleBuffer returns buf if it is small. Otherwise it releases buf and returns nil, so that idle
+// connections do not keep large buffers.
 func (b *budget) leaveSpare(buf []byte) []byte {
 	if cap(buf) <= outputFree {
 		return buf
@@ -108,7 +107,7 @@ func (b *budget) leaveSpare(buf []byte) []byte {
 	return nil
 }
 
-// takeSpare returns such a buffer, or nil.
+// takeBuffer returns a recycled buffer, or nil if the pool is empty.
 func (b *budget) takeSpare() []byte {
 	if p, ok := b.spares.Get().(*[]byte); ok {
 		return *p
@@ -116,7 +115,6 @@ func (b *budget) takeSpare() []byte {
 	return nil
 }
 
-// waiting is how many clients that read wait for what others hold.
 func (b *budget) waiting() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()

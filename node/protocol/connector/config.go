@@ -14,58 +14,59 @@ import (
 	"baton/node/broker"
 )
 
-// Limits are what clients may cost a server, as operators set it. Sizes are in bytes.
+// Limits are the resource limits for clients that an operator can configure. Sizes are in bytes.
 type Limits struct {
-	MaxConnections           int           // 10000
-	MaxConnectionsPerAddress int           // 0: no limit of its own
-	MaxSubscriptions         int           // of one connection; 1000
-	ConnectTimeout           time.Duration // from accept to Conn.Enter; 30 s
-	WriteTimeout             time.Duration // for a client that does not read; 30 s
-	BodyMemory               int64         // bodies above 64 KiB that are being received, each counted twice; 256 MiB
-	OutputMemory             int64         // what waits to be written, of all connections, but for 16 KiB of each; 256 MiB
+	MaxConnections           int           // default 10000
+	MaxConnectionsPerAddress int           // 0 means no limit per IP address
+	MaxSubscriptions         int           // per connection; default 1000
+	ConnectTimeout           time.Duration // time allowed from accept to login; default 30 s
+	WriteTimeout             time.Duration // disconnects a client that does not read; default 30 s
+	BodyMemory               int64         // for receiving bodies above 64 KiB, each charged twice; default 256 MiB
+	OutputMemory             int64         // for the buffered output of all connections beyond 16 KiB each; default 256 MiB
 }
 
-// Protocol makes the handlers of connections.
+// Protocol creates the connection handlers for one wire protocol.
 type Protocol interface {
-	// Attach begins to serve a client, of which nothing was read yet.
+	// NewHandler returns the handler for a new connection, from which nothing has been read yet.
 	Attach(*Conn) Handler
-	// Refusal is what a client is told that cannot be served; it may be nothing.
+	// RejectionFrame returns the bytes to send to a client whose connection is rejected. The result
+	// may be empty.
 	Refusal(why string) []byte
 }
 
-// Listener is where clients of a protocol come in. The server closes it.
+// Listener accepts the clients of one protocol. The server closes it.
 type Listener struct {
 	net.Listener
 	Protocol
-	Port *certs.Port // TLS; nil: none, and who speaks it is let go
+	Port *certs.Port // TLS settings; nil disables TLS and rejects TLS clients
 }
 
-// Config of a server. Broker must be set; the zero value of any other field means its
+// Config configures a [Server]. Broker is required. The zero value of any other field selects its
 // default.
 type Config struct {
 	Broker *broker.Broker
-	Users  *auth.Gate // nil accepts any login, which then may do everything
+	Users  *auth.Gate // nil disables authentication and authorization
 	Limits
-	BodyMax int64 // bytes of the largest body; 16 MiB
+	BodyMax int64 // maximum body size in bytes; default 16 MiB
 
-	LingerTimeout time.Duration // for the client to read our last frame; 1 s
-	HolderTimeout time.Duration // for the connection of a client id to show that its client is there when another one wants the id; 2 s
-	MaxOutput     int           // bytes waiting to be written, per connection; 1 MiB and one message
-	ServerName    string        // tells clients who serves them, and begins their sessions, which nobody else should have; "baton"
+	LingerTimeout time.Duration // time for a client to read the last frame; default 1 s
+	HolderTimeout time.Duration // time for the holder of a contested client ID to prove it is alive; default 2 s
+	MaxOutput     int           // buffered bytes per connection at which deliveries pause; default 1 MiB
+	ServerName    string        // reported to clients and used in session IDs, so it should be unique; default "baton"
 
-	// Admit says why a new connection is turned away, in one sentence for the
-	// client, or nil. It runs on the goroutine that accepts. May be nil.
+	// Admit, if not nil, is called on the accepting goroutine for each new connection. An error
+	// rejects the connection, and its text is sent to the client.
 	Admit func(net.Conn) error
-	// Peer says what is known of the other end of a connection, or that nothing
-	// is. Default: it asks the operating system.
+	// TCPState returns the state of a connection's TCP socket, and whether it is known. The default
+	// queries the operating system.
 	Peer func(net.Conn) (p Peer, known bool)
-	// OnFirstReceipt is called once, when the first receipt for a committed message
-	// is on its way. It runs on the proposer's goroutine: it must not block.
+	// OnFirstReceipt is called once, when the first receipt for a committed message is queued. It
+	// runs on the proposer's goroutine and must not block.
 	OnFirstReceipt func()
-	Logger         *slog.Logger // nil discards
+	Logger         *slog.Logger // nil disables logging
 }
 
-// WithDefaults fills in what is not set.
+// WithDefaults returns a copy of c in which unset fields have their defaults.
 func (c Config) WithDefaults() Config {
 	c.ConnectTimeout, c.WriteTimeout = cmp.Or(c.ConnectTimeout, 30*time.Second), cmp.Or(c.WriteTimeout, 30*time.Second)
 	c.LingerTimeout, c.HolderTimeout = cmp.Or(c.LingerTimeout, time.Second), cmp.Or(c.HolderTimeout, 2*time.Second)
@@ -83,7 +84,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate reports the first value that cannot work.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Broker == nil {
 		return errors.New("connector: config lacks Broker")

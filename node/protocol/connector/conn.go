@@ -14,62 +14,62 @@ import (
 	"baton/node/internal/panics"
 )
 
-// Handler is what a protocol does for one connection. ServeClient and Left are called by
-// the connection's reader, the others by anybody.
+// Handler implements a wire protocol for one connection. The connection's reader goroutine calls
+// ServeClient and CloseConsumers. Any goroutine may call the other methods.
 type Handler interface {
 	// ServeClient reads and handles frames until the connection ends. If it returns nil, the
 	// connection ends gracefully and pending output is written first. The handler must call its
 	// parsers through package panics and return a [*panics.ParserError] that it receives.
 	ServeClient() error
-	// Left ends all consumers: the client has gone politely.
+	// CloseConsumers ends all subscriptions after a graceful disconnect.
 	Left()
-	// Answer is that of broker.Client.
+	// Answer sends the outcome of a batch of operations to the client; see [broker.Client].
 	Answer(ops []broker.Op, o broker.Outcome)
-	// Protocol is its name and version, for people.
+	// Protocol returns the protocol's name and version for display.
 	Protocol() string
-	// AppendBeat appends what tells a client that the server is there.
+	// AppendHeartbeat appends a heartbeat frame to b.
 	AppendBeat(b []byte) []byte
-	// AppendFarewell appends why the client is disconnected.
+	// AppendDisconnectError appends a frame with the reason why the server disconnects the client.
 	AppendFarewell(b []byte, why string) []byte
 }
 
-// Conn is one client. Its reader is the goroutine that runs Handler.ServeClient;
-// methods without another word are for that alone.
+// Conn is a client connection. Its reader is the goroutine that runs [Handler.ServeClient]. Only
+// the reader may call methods that are not documented as safe for concurrent use.
 type Conn struct {
 	*outbox
-	Session *broker.Session // Abort by anyone, the rest by the reader
-	// Silence is the longest silence of the client, 0 for any.
+	Session *broker.Session // used only by the reader, except for Session.Abort
+	// ReadTimeout is how long the client may send nothing. Zero means no limit.
 	Silence time.Duration
-	// Pace is the longest silence of the server in nanoseconds, 0 for any. Anybody may
-	// change it.
+	// HeartbeatInterval is the maximum time between two writes to the client, in nanoseconds. Zero
+	// disables heartbeats. Any goroutine may change it.
 	Pace atomic.Int64
-	Host string        // where the client is
-	Sent atomic.Uint64 // messages from the client
+	Host string        // IP address of the client
+	Sent atomic.Uint64 // number of messages that the client has sent
 
 	s       *Server
 	handler Handler
 	from    *Listener
-	number  uint64 // among all of the server
+	number  uint64 // connection ID, unique within the server
 	since   time.Time
 	socket  net.Conn
-	nc      net.Conn // the same, or TLS on it
+	nc      net.Conn // socket, wrapped in TLS if the listener has it
 
-	peer     atomic.Pointer[peer]      // what the client says of itself, set once by Enter
-	user     atomic.Pointer[auth.User] // who it is, nil if there are no logins; Server.Renew replaces it
-	evicted  atomic.Bool               // an operator or a policy ends the connection
-	heard    bool                      // something came from the client
-	deadline time.Time                 // of Enter
+	peer     atomic.Pointer[peer]      // set by Login; nil before the first login
+	user     atomic.Pointer[auth.User] // nil without authentication; replaced by Server.RefreshUsers
+	evicted  atomic.Bool               // the server is disconnecting the client
+	heard    bool                      // at least one byte has been read
+	deadline time.Time                 // deadline for the login
 
-	in intake // large bodies
+	in intake // reads large bodies within the memory limit
 
-	identity string      // client id that this connection holds, "" for none
-	tenure   *tenure     // of that
-	ends     atomic.Bool // the client has left: what it sent is still being stored
+	identity string      // key in clientIDTable; "" if the connection holds no client ID
+	tenure   *tenure     // lease on clientIDKey
+	ends     atomic.Bool // the client has disconnected, but its sends may still be in progress
 
-	taken    progress    // for whoever writes to the socket
-	caughtUp atomic.Bool // the client took all: its time begins anew
+	taken    progress    // owned by the goroutine that writes to the socket
+	caughtUp atomic.Bool // all output was written, so the write timeout restarts
 
-	gone       chan struct{} // closed when the socket is
+	gone       chan struct{} // closed when the socket is closed
 	cutOnce    sync.Once
 	writerDone chan struct{}
 }
@@ -89,27 +89,27 @@ func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 	return c
 }
 
-// client is a connection as its broker session sees it: messages go right into its
-// outbox.
+// brokerClient adapts a connection to [broker.Client]. Deliveries go directly to the outbox.
 type client struct {
 	*outbox
 	Handler
 	conn *Conn
 }
 
-// Evict implements broker.Client.
+// Evict implements [broker.Client].
 func (c client) Evict(why string) { c.conn.evict(why) }
 
-// Config of the connection's server.
+// Config returns the configuration of the server.
 func (c *Conn) Config() *Config { return &c.s.cfg }
 
-// Room is where a decoder asks for the memory of large bodies.
+// BodyMemory returns the limiter from which a decoder reserves memory for large bodies.
 func (c *Conn) Room() *intake { return &c.in }
 
-// Gone is closed when the socket is. Anybody may wait for it.
+// Gone returns a channel that is closed when the socket is closed. It is safe for concurrent use.
 func (c *Conn) Gone() <-chan struct{} { return c.gone }
 
-// runConn reads and handles frames until the connection ends.
+// runConn is the reader goroutine. It handles frames until the connection ends, and then releases
+// the connection's resources.
 func (c *Conn) runConn() {
 	defer c.s.wg.Done()
 	defer c.s.remove(c)
@@ -123,7 +123,7 @@ func (c *Conn) runConn() {
 		c.finishUp()
 	} else {
 		c.Cut()
-		<-c.writerDone // so that what the client took is settled, and the rest is not
+		<-c.writerDone // the writer must first record which auto-ack messages were written
 	}
 	err := c.Session.Leave(!polite && !c.s.closing() && !c.evicted.Load())
 	c.releaseID()
@@ -133,8 +133,8 @@ func (c *Conn) runConn() {
 	}
 	c.Cut()
 	<-c.writerDone
-	// What waits for room keeps its place among the connections meanwhile, so
-	// that it is bounded.
+	// Session.Close can wait for sends that flow control has blocked. The connection counts towards
+	// MaxConnections until then, which bounds such sends.
 	if err = errors.Join(err, c.Session.Close(false)); err != nil && !errors.Is(err, broker.ErrClosed) {
 		c.s.cfg.Logger.Warn("close session", "error", err)
 	}
@@ -159,7 +159,8 @@ func (c *Conn) exitOnPanic() {
 	}
 }
 
-// Denied notes that an answer refuses the client something, for whose log it may be.
+// RecordError counts an error response. If denial is not nil, it also logs the authorization
+// failure.
 func (c *Conn) Denied(denial *auth.Denial) {
 	c.s.errorsSent.Add(1)
 	if denial != nil {
@@ -167,8 +168,8 @@ func (c *Conn) Denied(denial *auth.Denial) {
 	}
 }
 
-// Confirmed notes that n receipts were sent. stored says that one of them is for
-// something that was committed. Anybody may call it.
+// RecordReceipts counts n receipts. stored is true if one of them confirms a committed message. It
+// is safe for concurrent use.
 func (c *Conn) Confirmed(n int, stored bool) {
 	if n > 0 {
 		c.s.receipts.Add(uint64(n))
@@ -178,9 +179,8 @@ func (c *Conn) Confirmed(n int, stored bool) {
 	}
 }
 
-// linger waits until the client has closed its side, for a moment: closing a
-// socket with unread input resets it, and the client might not see our last
-// frame.
+// lingerClose waits up to LingerTimeout for the client to close its side. Closing a socket with
+// unread input resets the connection, and the client could miss the last frame.
 func (c *Conn) linger() {
 	if closeWrite(c.nc) != nil {
 		return
@@ -189,14 +189,15 @@ func (c *Conn) linger() {
 	io.CopyN(io.Discard, c.nc, 4<<20)
 }
 
-// Abort ends the connection from outside, without a word. Anybody may call it.
+// Abort closes the socket without sending a frame, and aborts the broker session. It is safe for
+// concurrent use.
 func (c *Conn) Abort() {
 	c.Cut()
 	c.Session.Abort()
 }
 
-// Cut closes the socket; reader and writer find out by themselves. Anybody may call
-// it.
+// CloseSocket discards buffered output and closes the socket, which ends the reader and the writer.
+// It is safe for concurrent use.
 func (c *Conn) Cut() {
 	c.outbox.close()
 	c.cutOnce.Do(func() {
@@ -205,8 +206,8 @@ func (c *Conn) Cut() {
 	})
 }
 
-// Read reads from the client for a decoder. It proposes what was gathered before it
-// waits for more.
+// Read implements [io.Reader] for the protocol's decoder. It proposes the buffered operations
+// before it waits for more input.
 func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.prepareRead(); err != nil {
 		return 0, err
@@ -239,7 +240,8 @@ func (c *Conn) prepareRead() error {
 	return nil
 }
 
-// runWriter writes the outbox, and heart-beats when there was nothing else.
+// runWriter is the writer goroutine. It writes the outbox, and sends heartbeats while the outbox is
+// empty.
 func (c *Conn) runWriter() {
 	defer close(c.writerDone)
 	beat := time.NewTimer(time.Hour)
@@ -275,11 +277,12 @@ func (c *Conn) resume() {
 	}
 }
 
-// beatEarly is by how much a heart-beat is early, to be there in time.
+// heartbeatLead is how much earlier than its interval a heartbeat is sent, so that it arrives in
+// time.
 const beatEarly = 50 * time.Millisecond
 
-// awaitOutput returns when the outbox has something; true means that it is
-// time for a heart-beat instead.
+// awaitOutput blocks until the writer is woken or a heartbeat is due. It reports whether a
+// heartbeat is due.
 func (c *Conn) awaitOutput(beat *time.Timer) bool {
 	var due <-chan time.Time
 	if pace := time.Duration(c.Pace.Load()); pace > 0 {

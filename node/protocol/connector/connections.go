@@ -10,15 +10,14 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// ErrNoClient means that no connection has a number, or not any more.
+// ErrNoClient means that no connection has the given ID.
 var ErrNoClient = errors.New("no such client: see baton clients")
 
-// peer is who a client says that it is, and where it comes from. The name is for
-// people alone.
+// clientInfo identifies a logged-in client. The name is only for display.
 type peer struct{ clientID, login, name, host string }
 
-// Connections describes the clients that are connected, by their numbers: all of
-// them, or those that consume a queue, with what they have of it.
+// Connections describes the logged-in clients, ordered by connection ID. If queue is not empty, it
+// includes only the consumers of that queue.
 func (s *Server) Connections(queue string) []adminapi.Connection {
 	s.mu.Lock()
 	conns := make([]*Conn, 0, len(s.mu.conns))
@@ -54,11 +53,11 @@ func (c *Conn) view(who *peer, queue string) adminapi.Connection {
 	return v
 }
 
-// evictGrace is how long a client has to read why it is disconnected.
+// evictGrace is how long an evicted client has to read the error frame.
 const evictGrace = 200 * time.Millisecond
 
-// Disconnect ends a client's connection as an operator wants it, and refuses the
-// client for a while if it comes again. Error: ErrNoClient.
+// Disconnect closes the connection with the given ID on behalf of an operator, and blocks the
+// client's logins for the duration blockFor. It returns ErrNoClient if the ID is unknown.
 func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
 	s.mu.Lock()
 	var c *Conn
@@ -78,7 +77,7 @@ func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
 	return nil
 }
 
-// evict ends a connection from outside, and says why.
+// evict sends the reason to the client and aborts the connection after evictGrace.
 func (c *Conn) evict(why string) {
 	if !c.evicted.Swap(true) {
 		c.Write(func(b []byte) []byte { return c.handler.AppendFarewell(b, why) })
@@ -86,14 +85,14 @@ func (c *Conn) evict(why string) {
 	}
 }
 
-// exiles are clients that an operator keeps out.
+// banList holds the clients whose logins an operator has blocked temporarily.
 type exiles struct {
 	mu    sync.Mutex
 	until map[peer]time.Time
 }
 
-// key is what a client is known by when it comes again: its client id if it gives
-// one, which another login may have as well.
+// banKey identifies a client across connections. The key is the client ID and login, or all fields
+// if the client has no client ID.
 func (p *peer) key() peer {
 	if p.clientID != "" {
 		return peer{clientID: p.clientID, login: p.login}
@@ -115,7 +114,8 @@ func (e *exiles) add(who *peer, until time.Time) {
 	e.until[who.key()] = until
 }
 
-// left is for how long a client is kept out yet, 0 or less if it is not.
+// remainingTime returns how long a client stays blocked. The result is not positive if the client
+// is not blocked.
 func (e *exiles) left(who *peer, now time.Time) time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -1,28 +1,30 @@
-// Package connector is what all protocols of clients have in common. It accepts the
-// connections of a leader's clients, knows who they are, bounds what they may cost, and
-// writes to them. A protocol reads and answers frames; it is a Handler for each
-// connection. What is to be done with messages decides the broker.
+// Package connector implements the part of serving clients that all wire protocols share. It
+// accepts connections, authenticates clients, enforces resource limits and writes output. A
+// protocol supplies a [Handler] for each connection. The broker decides what happens to messages.
 //
-// A connection has two goroutines. runConn is the reader's: it handles frames, and while
-// earlier ones await their quorum it reads on, until the session's window is full.
-// runWriter writes what others have put into the outbox: receipts from the proposer's
-// goroutine, messages from the dispatchers, errors and answers from the reader. All that
-// waits in the outbox when the writer comes round goes out in one write, or a few large
-// ones.
+// # Goroutines
 //
-// What is proposed is flushed whenever the next read could block, so the frames of one
-// network read become one batch of the log and nothing waits for bytes that may never
-// come.
+// Each connection has a reader and a writer. The reader handles frames. It continues to read while
+// earlier operations wait for a quorum, until the session's window is full. The writer sends the
+// contents of the outbox: receipts from the proposer, messages from the dispatchers, and responses
+// from the reader. It combines all buffered output into a few large writes.
 //
-// A message of mode auto is settled when the socket has taken it. The kernel is
-// kept from taking much that it cannot send, so that little is lost with a client
-// which does not read. When a consumer leaves, what is being written counts as
-// taken, for the client may have read it; the rest is taken out of the outbox.
+// The reader flushes its operations before each read that could block. The frames of one network
+// read thus form one log batch, and no operation waits for further input.
 //
-// Bounds: a client that sends too fast is not read from; one that reads too
-// slowly gets no more messages, then is not read from either, and is cut when
-// a write makes no progress for Limits.WriteTimeout.
+// # Automatic acknowledgement
 //
-// When the leadership ends all sockets close without a word: what was sent and not
-// confirmed is in doubt, and the client finds out at the next leader.
+// In auto mode, a message is acknowledged when it has been written to the socket. The kernel's
+// buffer of unsent bytes is kept small, so a client that stops reading loses few messages. When a
+// consumer ends, a message that is being written counts as delivered, because the client may have
+// read it. Later messages are removed from the outbox.
+//
+// # Backpressure
+//
+// The server stops reading from a client that sends too fast. A client that reads too slowly first
+// receives no more messages, and then its frames are no longer read. It is disconnected when writes
+// make no progress for [Limits.WriteTimeout].
+//
+// When the leadership ends, all sockets are closed without an error frame. Unconfirmed sends are
+// then in doubt, and the client resolves them with the next leader.
 package connector

@@ -5,23 +5,22 @@ import (
 	"fmt"
 )
 
-// Errors of this package. Test with errors.Is.
 var (
-	// ErrClosed is what Serve returns after Close.
+	// ErrClosed is returned by [Server.Serve] after the server is closed.
 	ErrClosed = errors.New("connector: closed")
-	// ErrGone ends a connection whose client has gone, or is to be let go without an
-	// answer.
+	// ErrDisconnected means that the client has disconnected, or that the connection must end
+	// without a response.
 	ErrGone = errors.New("connector: the client has gone")
 )
 
-// Refused is why a client cannot be served any further, in one sentence for it.
+// RefusedError is a fatal error whose text is sent to the client.
 type Refused struct{ Why string }
 
 func (r *Refused) Error() string { return r.Why }
 
 func refuse(format string, args ...any) error { return &Refused{fmt.Sprintf(format, args...)} }
 
-// Taken means that another connection has the client's id.
+// ClientIDInUseError means that another connection holds the requested client ID.
 type Taken struct{ ClientID, Address string }
 
 func (t *Taken) Error() string {

@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// identities are the client ids of the connections: each is one connection's
-// at a time.
+// clientIDTable assigns each client ID to at most one connection.
 type identities struct {
 	mu      sync.Mutex
 	holders map[string]*tenure
 }
 
-// tenure is a client id in the hands of a connection.
+// clientIDLease records that a connection holds a client ID.
 type tenure struct {
 	*Conn
-	object string        // Client.Object
-	over   chan struct{} // closed when the connection has given it up
+	object string        // see LoginRequest.ConnectionID
+	over   chan struct{} // closed when the connection releases the client ID
 }
 
-// enter gives an id to a connection, or returns who has it.
+// tryAcquire assigns id to the lease c and returns nil. If id is in use, it returns the current
+// holder.
 func (i *identities) enter(id string, c *tenure) (holder *tenure) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -34,35 +34,36 @@ func (i *identities) enter(id string, c *tenure) (holder *tenure) {
 	return nil
 }
 
-// Peer is what the operating system knows of the other end of a connection.
+// TCPState is the operating system's view of the remote end of a TCP connection.
 type Peer struct {
-	Silence time.Duration // since anything came from its machine, an acknowledgement of TCP included
-	Closed  bool          // it has closed its side
+	Silence time.Duration // time since the last data or TCP acknowledgement arrived
+	Closed  bool          // the remote end has closed its side
 }
 
-// clockSlack is by how much Peer.Silence may be too short.
+// clockSlack is the measurement error allowed for TCPState.Idle.
 const clockSlack = 10 * time.Millisecond
 
-// presence is what becomes of a connection whose client id another one wants.
+// holderState is the result of probing the connection that holds a contested client ID.
 type presence int
 
 const (
-	absent  presence = iota // it has ended
-	present                 // its client is there, or it ends and takes its time
-	silent                  // nothing comes from its client's machine
+	absent  presence = iota // the holder has released the client ID
+	present                 // the holder's client responds, or the holder is still closing
+	silent                  // the host of the holder's client does not respond
 )
 
-// claim makes the client id of a client this connection's, and refuses the
-// connection if another one has it. But a client may be back before the server
-// has noticed that it was gone: a host without power, or a cut network, says no
-// good-bye. So the other connection has Config.HolderTimeout to show that its
-// client is there, or it is cut.
+// acquireClientID assigns a client ID to this connection. It fails if a live connection holds the
+// ID.
+//
+// A client can reconnect before the server notices that its old connection is dead, for example
+// after a power failure or a network partition. The old connection is therefore closed unless it
+// proves within Config.HolderTimeout that its client is alive.
 func (c *Conn) claim(id, object string) error {
 	if id == "" {
 		return nil
 	}
 	key := id
-	if u := c.user.Load(); u != nil { // nobody can take the id of another login
+	if u := c.user.Load(); u != nil { // client IDs are scoped to the user
 		key = u.Name + "\x00" + id
 	}
 	own := &tenure{c, object, make(chan struct{})}
@@ -91,11 +92,12 @@ func (c *Conn) claim(id, object string) error {
 	}
 }
 
-// observe waits until a connection has ended, or something came from its client.
+// probeHolder waits until the holder releases the client ID, its client responds, or HolderTimeout
+// expires.
 func (c *Conn) observe(holder *tenure) presence {
 	if tcp, ok := holder.socket.(interface {
 		SetKeepAliveConfig(net.KeepAliveConfig) error
-	}); ok { // so that a client that has nothing to say is asked
+	}); ok { // keep-alive probes make an idle client's host respond
 		tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 2})
 		defer tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 	}
@@ -117,7 +119,7 @@ func (c *Conn) observe(holder *tenure) presence {
 		case !ends && peer.Silence+clockSlack < elapsed:
 			return present
 		case elapsed < c.s.cfg.HolderTimeout:
-		case ends: // what its client has sent is still being stored
+		case ends: // the holder is still storing its client's last messages
 			return present
 		default:
 			return silent
@@ -125,9 +127,9 @@ func (c *Conn) observe(holder *tenure) presence {
 	}
 }
 
-// Leave gives the client id up, as soon as what the client has asked for is done: its next
-// connection may want it, or this one when it enters again. The caller has ended all
-// consumers. Errors: those of Session.Finish.
+// Logout waits for the client's pending operations and then releases its client ID. The caller must
+// have ended all consumers. Logout returns the broker's error if the operations cannot be
+// completed.
 func (c *Conn) Leave() error {
 	c.ends.Store(true)
 	if err := c.Session.Finish(); err != nil {
@@ -137,8 +139,8 @@ func (c *Conn) Leave() error {
 	return nil
 }
 
-// releaseID gives the client id up. The subscriptions have ended before: the
-// client's next connection may want them.
+// releaseID releases the client ID. The connection's subscriptions must have ended, because the
+// next holder of the ID may resume its durable subscriptions.
 func (c *Conn) releaseID() {
 	if c.identity == "" {
 		return

@@ -9,18 +9,19 @@ import (
 	"baton/node/broker/destination"
 )
 
-// Client is who a client says that it is. Name is for people alone.
+// LoginRequest holds the identity and credentials that a client presents. ID is the client ID, and
+// Name is only for display.
 type Client struct {
 	ID, Name, Login, Passcode string
-	// Object is the client's name of its connection if that outlives sockets, "" if it does
-	// not: who comes again under it, from the same machine and with the same login, has lost
-	// the socket before.
+	// ConnectionID names a logical connection that survives reconnects, or is empty if the protocol
+	// has none. A login with the same ConnectionID, host and user replaces the old socket
+	// immediately.
 	Object string
 }
 
-// Enter lets a client in that has said who it is: it logs in, and has its client id to
-// itself. After Leave a client may enter again, as another one. Errors: those of auth.Gate,
-// *Taken, *Refused, ErrGone.
+// Login authenticates a client and acquires its client ID. It may be called again after
+// [Conn.Logout], with a different identity. It returns an authentication error of package auth, a
+// [*ClientIDInUseError], a [*RefusedError] or [ErrDisconnected].
 func (c *Conn) Enter(who Client) error {
 	if c.ends.Swap(false) {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
@@ -39,13 +40,14 @@ func (c *Conn) Enter(who Client) error {
 		return err
 	}
 	c.peer.Store(p)
-	c.renew() // the users may have changed since
+	c.renew() // the users file may have been reloaded during the login
 	c.Session.Identify(who.ID)
 	c.nc.SetReadDeadline(time.Time{})
 	return nil
 }
 
-// login finds out who the client is. Errors: those of auth.Gate.
+// authenticate verifies the client's password or certificate, and sets the permissions of the
+// session.
 func (c *Conn) login(name, passcode string) error {
 	users, remote := c.s.cfg.Users, c.nc.RemoteAddr().String()
 	if users == nil {
@@ -67,7 +69,7 @@ func (c *Conn) login(name, passcode string) error {
 	return nil
 }
 
-// certified is the user that the client's certificate names, "" without one.
+// certificateUser returns the user named in the client's TLS certificate, or "" if there is none.
 func (c *Conn) certified() string {
 	if t, ok := c.nc.(*certs.Conn); ok {
 		if name, ok := t.Peer(); ok && name.Kind == certs.User {
@@ -77,7 +79,7 @@ func (c *Conn) certified() string {
 	return ""
 }
 
-// rights are those that the user of a connection has at the moment.
+// permissions checks access against the connection's current user, which a reload can replace.
 type rights struct{ c *Conn }
 
 func (r rights) MaySend(to destination.Destination) error { return r.c.user.Load().MaySend(to) }
@@ -86,13 +88,13 @@ func (r rights) MayReceive(from destination.Destination) error {
 	return r.c.user.Load().MayReceive(from)
 }
 
-// Renew is for when the users have changed: clients get the rights that they have
-// won, and those that have lost one, or their login, are disconnected.
+// RefreshUsers applies a changed users file to open connections. New permissions take effect
+// immediately. A client is disconnected if its user has lost a permission or can no longer log in.
 func (s *Server) Renew() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
-		if c.peer.Load() != nil { // else it does this itself
+		if c.peer.Load() != nil { // a connection that is still logging in refreshes itself
 			c.renew()
 		}
 	}

@@ -7,53 +7,52 @@ import (
 	"baton/store/record/reuse"
 )
 
-// outbox is what waits to be written to one client. Everybody appends; only
-// the connection's writer takes.
+// outbox buffers the output for one client. Any goroutine may append to it. Only the connection's
+// writer removes data.
 type outbox struct {
-	high   int           // no more messages above this many bytes
-	budget *budget       // that it shares with all others
-	wants  int64         // more than 0: it is in the budget's line; guarded by the budget
-	wake   chan struct{} // one token: there is something for the writer
+	high   int           // buffered bytes at which deliveries pause
+	budget *budget       // shared by all connections
+	wants  int64         // bytes requested while waiting for the budget, otherwise 0; guarded by budget.mu
+	wake   chan struct{} // wakes the writer; capacity 1
 
 	mu       sync.Mutex
-	room     *sync.Cond // output shrank, or the outbox closed
-	buf      stretch    // what came since the writer took out
+	room     *sync.Cond // signalled when output was written or the outbox was closed
+	buf      stretch    // output appended since the last swapBuffers
 	out      stretch
-	at       int   // what is before this in out is written
-	part     int   // what is before this in out is written or being written
-	told     int   // so many of out's messages are written, and settled if that does it
-	reserved int   // bytes of messages that are on their way here
-	counted  int64 // of the budget
+	at       int   // number of bytes of the writing buffer that are written
+	part     int   // end offset of the write in progress
+	told     int   // number of messages of the writing buffer that are completely written
+	reserved int   // bytes reserved for deliveries in progress
+	counted  int64 // bytes charged to the shared budget
 	stalled  []*broker.Subscription
-	finish   bool   // the writer ends when all is written
-	closed   bool   // nothing more is taken
-	messages uint64 // that came, ever
+	finish   bool   // the writer exits after it has written the buffered output
+	closed   bool   // further output is discarded
+	messages uint64 // total number of deliveries
 }
 
-// Consumer is a subscription as its connection knows it: the Data of a
-// broker.Subscription.
+// Consumer is the connection's state for one subscription. It is stored as the Data of a
+// [broker.Subscription].
 type Consumer struct {
-	ID string // for people; it may be ""
-	// Append appends the frame of a delivery. It is called in the order of the
-	// deliveries of the connection and must not block.
+	ID string // subscription ID for display; may be empty
+	// Append appends the frame for a delivery. It is called in delivery order and must not block.
 	Append func([]byte, *broker.Delivery) []byte
-	ended  bool // guarded by the outbox
+	ended  bool // guarded by outbox.mu
 }
 
-// stretch is output, and where the messages in it are.
+// frameBuffer holds encoded frames and the positions of the messages among them.
 type stretch struct {
 	bytes    []byte
 	messages []span
 }
 
-// span is a message's frame from one offset to another.
+// messageSpan locates a message frame at the offsets [from, to) of a frameBuffer.
 type span struct {
 	sub      *broker.Subscription
 	tag      uint64
 	from, to int
 }
 
-const spareMax = 256 << 10 // a larger buffer is not kept by its connection
+const spareMax = 256 << 10 // capacity in bytes above which a connection does not reuse a buffer
 
 func newOutbox(high int, shared *budget) *outbox {
 	o := &outbox{high: high, budget: shared, wake: make(chan struct{}, 1)}
@@ -61,12 +60,11 @@ func newOutbox(high int, shared *budget) *outbox {
 	return o
 }
 
-// unwritten is how many bytes the client has yet to take.
 func (o *outbox) unwritten() int { return len(o.buf.bytes) + len(o.out.bytes) - o.at }
 
 func (o *outbox) size() int { return o.unwritten() + o.reserved }
 
-// account tells the budget what there is now. The caller holds the lock.
+// updateBudget charges the current size of the outbox to the shared budget. The caller holds o.mu.
 func (o *outbox) account() {
 	now := counted(o.size())
 	if o.closed {
@@ -83,8 +81,8 @@ func (o *outbox) signal() {
 	}
 }
 
-// Write lets encode append something for the client. Anybody may call it; encode must
-// not block.
+// Write calls encode to append output for the client. encode must not block. Write is safe for
+// concurrent use.
 func (o *outbox) Write(encode func([]byte) []byte) {
 	o.mu.Lock()
 	if !o.closed && !o.finish {
@@ -95,8 +93,8 @@ func (o *outbox) Write(encode func([]byte) []byte) {
 	o.signal()
 }
 
-// Reserve implements broker.Client: if there is no room the subscription is resumed
-// when there is.
+// Reserve implements [broker.Client]. If it returns false because the outbox is full, the
+// subscription is resumed when space is available.
 func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -113,8 +111,7 @@ func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	return true
 }
 
-// Deliver implements broker.Client: it encodes a message, unless its subscription
-// has ended.
+// Deliver implements [broker.Client]. It encodes a message unless its subscription has ended.
 func (o *outbox) Deliver(d broker.Delivery) {
 	c := d.Subscription.Data.(*Consumer)
 	o.mu.Lock()
@@ -122,14 +119,14 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	if o.closed || o.finish || c.ended {
 		o.account()
 		o.mu.Unlock()
-		o.signal() // somebody may be stalled because of the reservation
+		o.signal() // the released reservation may unblock a stalled subscription
 		return
 	}
 	if cap(o.buf.bytes) == 0 {
 		o.buf.bytes = o.budget.takeSpare()
 	}
 	from := len(o.buf.bytes)
-	if old := o.buf.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 { // append would copy a backlog a dozen times
+	if old := o.buf.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 { // double the buffer; append would copy a large backlog many times
 		o.buf.bytes = append(reuse.Get(2*from+d.Reserved), old...)
 		reuse.Put(old)
 	}
@@ -141,9 +138,9 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	o.signal()
 }
 
-// End makes deliveries to a consumer stop: a message that is not on its way yet
-// will not be written. What is on its way the client may read, so that is settled
-// in mode Auto.
+// StopDelivery discards a consumer's buffered messages and ignores later deliveries. A message that
+// is already being written stays, because the client may read it. In auto mode that message counts
+// as acknowledged.
 func (o *outbox) End(c *Consumer) {
 	o.mu.Lock()
 	c.ended = true
@@ -161,9 +158,9 @@ func (o *outbox) End(c *Consumer) {
 	tellWritten(begun)
 }
 
-// remove takes out the messages of a consumer that begin at an offset or behind.
+// removeMessages removes the consumer's messages that start at or after offset.
 func (s *stretch) remove(c *Consumer, offset int) {
-	kept, to, removed := s.messages[:0], 0, 0 // bytes before to are where they belong
+	kept, to, removed := s.messages[:0], 0, 0 // bytes before the offset to are already compacted
 	for _, x := range s.messages {
 		if x.from >= offset && x.sub.Data == c {
 			if removed == 0 {
@@ -184,8 +181,8 @@ func (s *stretch) remove(c *Consumer, offset int) {
 	}
 }
 
-// after adds a message to those that the client has, if that settles it. The last
-// of each subscription stands for those before.
+// appendIfAutoAck appends x to list if its subscription is in auto mode. It keeps only the last of
+// consecutive messages of one subscription, because the notification is cumulative.
 func (x span) after(list []span) []span {
 	switch n := len(list); {
 	case x.sub.Mode() != broker.Auto:
@@ -197,24 +194,24 @@ func (x span) after(list []span) []span {
 	return append(list, x)
 }
 
-// tellWritten tells subscriptions what their client has. No lock of the outbox may
-// be held.
+// notifyWritten reports written messages to their subscriptions. The caller must not hold
+// outbox.mu.
 func tellWritten(list []span) {
 	for _, x := range list {
 		x.sub.Written(x.tag)
 	}
 }
 
-// unsentMax is how many bytes the kernel is to hold for a client that does not
-// read. They count as taken, so in mode Auto they are lost with it.
+// unsentMax limits the unsent bytes that the kernel buffers for a client. Messages in that buffer
+// count as delivered, so in auto mode they are lost if the client fails.
 const unsentMax = 64 << 10
 
-// partMax is how many bytes are written at a time, and how many a client must
-// take within Config.WriteTimeout.
+// partMax is the maximum size of one write, in bytes. A client must read this much within
+// Limits.WriteTimeout.
 const partMax = 256 << 10
 
-// next gives the writer what it is to write now, nothing if there is nothing.
-// begins says that all from before is written; last, that nothing will follow.
+// nextPart returns the bytes to write next, which may be none. begins is true if all earlier output
+// has been written. last is true if the writer must exit.
 func (o *outbox) next() (part []byte, begins, last bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -232,9 +229,9 @@ func (o *outbox) next() (part []byte, begins, last bool) {
 	return o.out.bytes[o.at:o.part], begins, o.finish && o.part == 0
 }
 
-// turn makes what has come the writer's, whose old buffers take what comes.
+// swapBuffers passes the queued output to the writer, and reuses the written buffer for new output.
 func (o *outbox) turn() {
-	clear(o.out.messages) // they hold subscriptions
+	clear(o.out.messages) // release the references to subscriptions
 	spare := stretch{o.out.bytes[:0], o.out.messages[:0]}
 	if cap(spare.bytes) > spareMax {
 		reuse.Put(spare.bytes)
@@ -247,8 +244,8 @@ func (o *outbox) turn() {
 	}
 }
 
-// written tells how much the client has taken of what next returned. It settles
-// the messages of mode Auto in that.
+// markWritten records that n bytes of the current part were written. It acknowledges the auto-mode
+// messages that are now complete.
 func (o *outbox) written(n int) {
 	o.mu.Lock()
 	o.at += n
@@ -265,10 +262,9 @@ func (o *outbox) written(n int) {
 	tellWritten(done)
 }
 
-// resumable returns the subscriptions that found no room, if there may be some
-// again: with nothing to write there is, or messages are on their way here,
-// which make the writer come round again, or the budget is used up, which will
-// wake it.
+// takeStalled returns the stalled subscriptions and clears the list, unless the outbox is still
+// more than half full with data to write. A subscription that stalls again is not forgotten: a
+// delivery in progress or freed budget wakes the writer.
 func (o *outbox) resumable() []*broker.Subscription {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -280,14 +276,14 @@ func (o *outbox) resumable() []*broker.Subscription {
 	return subs
 }
 
-// hoards says that it holds a part of what all share.
+// usesBudget reports whether the outbox is charged to the shared budget.
 func (o *outbox) hoards() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.counted > 0
 }
 
-// waitRoom blocks while a client that does not read has too much waiting.
+// waitForDrain blocks while the unwritten output is at least twice the high-water mark.
 func (o *outbox) waitRoom() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -296,7 +292,7 @@ func (o *outbox) waitRoom() {
 	}
 }
 
-// finishUp lets the writer write what there is and end.
+// closeAfterFlush makes the writer exit after it has written the buffered output.
 func (o *outbox) finishUp() {
 	o.mu.Lock()
 	o.finish = true
@@ -304,7 +300,7 @@ func (o *outbox) finishUp() {
 	o.signal()
 }
 
-// close drops what there is; the writer ends.
+// close discards the buffered output and makes the writer exit.
 func (o *outbox) close() {
 	o.mu.Lock()
 	o.closed = true
@@ -316,16 +312,15 @@ func (o *outbox) close() {
 	o.signal()
 }
 
-// figures are how many messages came, ever, and how many bytes the client has yet
-// to take.
+// outputStats returns the total number of deliveries and the number of unwritten bytes.
 func (o *outbox) figures() (messages uint64, unread int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.messages, o.unwritten()
 }
 
-// Behind says that the client has more to read than it can be given messages: what is not
-// held back must end.
+// Backlogged reports whether the unwritten output is at least twice the high-water mark. A source
+// of output without flow control must then disconnect the client.
 func (o *outbox) Behind() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const tcpCloseWait = 8 // TCP_CLOSE_WAIT of the kernel
+const tcpCloseWait = 8 // TCP_CLOSE_WAIT in the Linux kernel
 
-// peerOf asks the kernel. It is false if that does not know.
+// readTCPState reads the socket's TCP_INFO. known is false if that is unavailable.
 func peerOf(nc net.Conn) (p Peer, known bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {

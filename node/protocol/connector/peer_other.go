@@ -4,6 +4,6 @@ package connector
 
 import "net"
 
-// peerOf knows nothing: TCP's keep-alive finds out who is gone, a moment after
-// the client has come back for the first time.
+// readTCPState always reports an unknown state on this platform. TCP keep-alive detects a dead
+// connection shortly after the client's first attempt to reconnect.
 func peerOf(net.Conn) (Peer, bool) { return Peer{}, false }

@@ -10,21 +10,20 @@ import (
 	"baton/store/record/reuse"
 )
 
-// BodyCopies is how often a body is in memory while its frame is handled: as
-// it was received, and in the batch for the log.
+// BodyCopies is the number of copies of a body that exist while its frame is handled: one in the
+// decoder and one in the log batch.
 const BodyCopies = 2
 
 const (
-	roomWait     = 30 * time.Second // for the room that a large body needs
-	slowGrace    = 5 * time.Second  // in which a large body need not have come far
-	slowRate     = 64 << 10         // bytes per second that it must come at then
-	slowInterval = time.Second      // between two looks at that
+	roomWait     = 30 * time.Second // maximum wait for the memory for a large body
+	slowGrace    = 5 * time.Second  // time before a slow client can be disconnected
+	slowRate     = 64 << 10         // minimum rate of a large body after slowGrace, in bytes per second
+	slowInterval = time.Second      // interval between checks for a slow client
 )
 
-// room bounds the bytes of the large bodies that all connections receive at a
-// time. A body is let in when there is room for all of it, first come, first
-// served: so each one that was let in can be received to its end, and none of
-// many that arrive together is stuck halfway.
+// bodyLimiter bounds the total memory for large bodies that are being received. It admits bodies in
+// FIFO order and reserves the full size in advance, so concurrent bodies cannot deadlock when they
+// are half received.
 type room struct {
 	max int64
 
@@ -33,14 +32,15 @@ type room struct {
 	waiting []*roomClaim
 }
 
-// roomClaim is a body that waits to be let in.
+// bodyWaiter is a pending request for n bytes.
 type roomClaim struct {
 	n   int64
-	let chan struct{} // closed when it is
+	let chan struct{} // closed when the memory is reserved
 }
 
-// acquire sets n bytes aside. It waits for those before it, until end is closed or
-// patience is over, and is false then. Without patience it takes what is free.
+// acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until timeout
+// expires or end is closed. With a timeout of 0, it ignores other waiters and takes only memory
+// that is free now.
 func (r *room) acquire(n int64, patience time.Duration, end <-chan struct{}) bool {
 	r.mu.Lock()
 	if (len(r.waiting) == 0 || patience == 0) && r.used+n <= r.max {
@@ -67,10 +67,10 @@ func (r *room) acquire(n int64, patience time.Duration, end <-chan struct{}) boo
 	defer r.mu.Unlock()
 	i := slices.Index(r.waiting, x)
 	if i < 0 {
-		return true // let in at the last moment
+		return true // the request was granted just as the wait ended
 	}
 	r.waiting = slices.Delete(r.waiting, i, i+1)
-	r.admit() // a smaller one behind it may fit
+	r.admit() // the next waiter may need less memory
 	return false
 }
 
@@ -95,23 +95,24 @@ func (r *room) level() (used int64, waiting int) {
 	return r.used, len(r.waiting)
 }
 
-// intake is a connection's part of the room, for its reader alone.
+// bodyReader holds a connection's reservation in the bodyLimiter and reads large bodies. Only the
+// connection's reader uses it.
 type intake struct {
 	*Conn
-	since    time.Time // when the body that is read was let in
-	received int       // bytes of it since then
+	since    time.Time // when memory was last reserved for the current body
+	received int       // bytes read since the reservation
 	held     int64
 }
 
-// Reserve is that of the decoders' Room. A body whose end is not known in advance grows
-// only while there is room: to wait with a part of it could be for ever.
+// Reserve implements the decoders' MemoryLimiter. It does not wait when it extends a reservation,
+// because two partly received bodies could then wait for each other.
 func (in *intake) Reserve(n, held int) error {
 	defer in.exitOnPanic()
 	need, patience := BodyCopies*int64(n), roomWait
 	if held > 0 {
 		patience = 0
 	}
-	if err := in.Session.Flush(); err != nil { // it may take a while
+	if err := in.Session.Flush(); err != nil { // earlier operations must not wait for this reservation
 		return err
 	}
 	if !in.s.room.acquire(need, patience, in.gone) {
@@ -122,7 +123,7 @@ func (in *intake) Reserve(n, held int) error {
 	return nil
 }
 
-// Give is that of the decoders' Room.
+// Release implements the decoders' MemoryLimiter.
 func (in *intake) Give(int) {
 	defer in.exitOnPanic()
 	in.s.room.release(in.held)
@@ -130,8 +131,8 @@ func (in *intake) Give(int) {
 	in.nc.SetReadDeadline(time.Time{})
 }
 
-// read reads a part of a large body. Whoever sends it slowly while others wait
-// for its room is cut.
+// readPart reads part of a large body. It fails if the client sends too slowly while other
+// connections wait for body memory.
 func (in *intake) read(p []byte) (int, error) {
 	for began := time.Now(); ; {
 		in.nc.SetReadDeadline(time.Now().Add(slowInterval))
@@ -147,7 +148,8 @@ func (in *intake) read(p []byte) (int, error) {
 	}
 }
 
-// slow says that the body comes too slowly, and that others wait.
+// isTooSlow reports whether the body arrives below slowRate while other connections wait for
+// memory.
 func (in *intake) slow() bool {
 	allowed := time.Since(in.since) - slowGrace
 	if allowed <= 0 || float64(in.received) >= allowed.Seconds()*slowRate {
@@ -157,8 +159,8 @@ func (in *intake) slow() bool {
 	return waiting > 0
 }
 
-// Buffer implements stomp.Room.
+// Buffer implements the STOMP decoder's MemoryLimiter.
 func (in *intake) Buffer(n int) []byte { return reuse.Get(min(n, reuse.Largest)) }
 
-// Recycle implements stomp.Room.
+// Recycle implements the STOMP decoder's MemoryLimiter.
 func (in *intake) Recycle(b []byte) { reuse.Put(b) }

@@ -16,7 +16,7 @@ import (
 	"baton/node/sleep"
 )
 
-// Server serves clients on its listeners for as long as one leadership lasts.
+// Server serves clients on its listeners for the duration of one leadership.
 type Server struct {
 	cfg     Config
 	doors   []*Listener
@@ -32,21 +32,21 @@ type Server struct {
 		conns     map[*Conn]struct{}
 		addresses map[string]int
 	}
-	wg       sync.WaitGroup  // connections
-	ctx      context.Context // ends with CutOff
+	wg       sync.WaitGroup  // counts the connections' reader goroutines
+	ctx      context.Context // cancelled by Abort
 	end      context.CancelFunc
-	lastID   atomic.Uint64 // of sessions
-	lastConn atomic.Uint64 // number of the newest connection
+	lastID   atomic.Uint64 // number in the latest session ID
+	lastConn atomic.Uint64 // ID of the latest connection
 
 	receipts     atomic.Uint64
 	errorsSent   atomic.Uint64
 	refused      atomic.Uint64
-	turned       atomic.Int64 // clients that are being told why they are refused
+	turned       atomic.Int64 // number of TLS rejections in progress
 	panics       atomic.Uint64
 	firstReceipt sync.Once
 }
 
-// New returns a server; Serve makes it accept.
+// New returns a server for the given listeners. Call [Server.Serve] to accept connections.
 func New(cfg Config, doors ...*Listener) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -59,20 +59,20 @@ func New(cfg Config, doors ...*Listener) (*Server, error) {
 	return s, nil
 }
 
-// Stats are counters of a server's life and what it holds now.
+// Stats holds the counters and the current resource usage of a server.
 type Stats struct {
 	Connections   int
 	Receipts      uint64
-	Errors        uint64 // clients were told that something is refused
-	Refused       uint64 // connections above a limit
-	Panics        uint64 // connections ended by a fault of ours
-	BodyBytes     int64  // of memory for large bodies that are being received
-	BodyWaiting   int    // connections that wait for such memory
-	OutputBytes   int64  // of Config.OutputMemory
-	OutputWaiting int    // connections that have read all and wait for such memory
+	Errors        uint64 // error responses sent to clients
+	Refused       uint64 // connections rejected by a limit or by Config.Admit
+	Panics        uint64 // connections closed after a panic in a parser
+	BodyBytes     int64  // bytes of Limits.BodyMemory in use
+	BodyWaiting   int    // connections that wait for body memory
+	OutputBytes   int64  // bytes of Limits.OutputMemory in use
+	OutputWaiting int    // connections that wait for output memory
 }
 
-// Stats returns the counters.
+// Stats returns the current statistics.
 func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	n := len(s.mu.conns)
@@ -86,7 +86,7 @@ func (s *Server) Stats() Stats {
 	}
 }
 
-// Addresses are those of its listeners.
+// Addresses returns the TCP addresses of the listeners.
 func (s *Server) Addresses() (list []netip.AddrPort) {
 	for _, l := range s.doors {
 		if a, is := l.Addr().(*net.TCPAddr); is {
@@ -96,8 +96,8 @@ func (s *Server) Addresses() (list []netip.AddrPort) {
 	return list
 }
 
-// Serve accepts connections until Close, then returns ErrClosed; a listener
-// that fails for good ends it earlier with that error.
+// Serve accepts connections until the server is closed, and then returns [ErrClosed]. If a listener
+// fails permanently, Serve returns that error.
 func (s *Server) Serve() error {
 	ended := make(chan error, len(s.doors))
 	for _, l := range s.doors {
@@ -106,7 +106,6 @@ func (s *Server) Serve() error {
 	return <-ended
 }
 
-// runAccept accepts connections of one listener.
 func (s *Server) runAccept(l *Listener) error {
 	pause := time.Duration(0)
 	for {
@@ -124,11 +123,11 @@ func (s *Server) runAccept(l *Listener) error {
 		if errors.Is(err, net.ErrClosed) {
 			return fmt.Errorf("accept client: %w", err)
 		}
-		if errors.Is(err, syscall.EINVAL) { // it does not listen any more
+		if errors.Is(err, syscall.EINVAL) { // the socket was shut down by another process
 			s.CutOff("the watchdog closed the port while this process was stopped")
 			return ErrClosed
 		}
-		// Out of file descriptors, or a client that was gone already.
+		// The error is temporary, such as a lack of file descriptors or an aborted connection.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 		s.cfg.Logger.Warn("cannot accept client", "error", err, "retry_in", pause)
 		if !sleep.For(s.ctx, pause) {
@@ -137,7 +136,7 @@ func (s *Server) runAccept(l *Listener) error {
 	}
 }
 
-// admit starts a connection, or turns it away if there are too many.
+// admitConn starts serving a connection, or rejects it if a limit is reached.
 func (s *Server) admit(l *Listener, nc net.Conn) {
 	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
 	if err != nil {
@@ -172,12 +171,13 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 	}
 }
 
-// strangerMax is for how long a connection keeps its place without a CONNECT when others
-// want it.
+// loginGrace is how long a connection that has not logged in is safe from eviction when the server
+// is full.
 const strangerMax = time.Second
 
-// dropStranger makes room by cutting off the connection that has been silent for the longest
-// time: who cannot log in shall not keep out those who can. s.mu is held.
+// evictUnauthenticated closes the oldest connection that has not logged in within loginGrace, and
+// reports whether there was one. Unauthenticated connections thus cannot lock out valid clients.
+// The caller holds s.mu.
 func (s *Server) dropStranger() bool {
 	var oldest *Conn
 	for c := range s.mu.conns {
@@ -189,16 +189,15 @@ func (s *Server) dropStranger() bool {
 		return false
 	}
 	oldest.evicted.Store(true)
-	go oldest.Abort() // which may wait for its locks
+	go oldest.Abort() // Abort can block on the session's locks
 	return true
 }
 
-// turnAway tells a client why it cannot be served. A fresh socket takes these
-// few bytes at once, so the accept loop is not held up. The deadline is never
-// met but by a machine that stalls, and then the client is to be told as well.
+// rejectConn sends the reason for a rejection and closes the connection. Without TLS it does not
+// block the accept loop, because the send buffer of a new socket has space for the frame.
 //
-// With TLS there is a handshake before, for which the client has the same second,
-// on a goroutine of its own. More than turnedMax at a time hear nothing.
+// With TLS, the handshake runs on a new goroutine and must finish within one second. Beyond
+// maxRejecting concurrent handshakes, connections are closed without a reason.
 func (s *Server) turnAway(l *Listener, nc net.Conn, why string) {
 	text := l.Refusal(why)
 	if l.Port == nil {
@@ -212,7 +211,7 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, why string) {
 		nc.Close()
 		return
 	}
-	go func() { // ends by its deadline
+	go func() { // the socket deadline ends this goroutine
 		defer s.turned.Add(-1)
 		defer nc.Close()
 		nc.SetDeadline(time.Now().Add(time.Second))
@@ -223,11 +222,9 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, why string) {
 	}()
 }
 
-// turnedMax bounds the clients of a port with TLS that are being told why they
-// cannot be served.
+// maxRejecting bounds the concurrent TLS handshakes with rejected clients.
 const turnedMax = 64
 
-// closing says that the server cuts its clients off itself.
 func (s *Server) closing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -243,16 +240,15 @@ func (s *Server) remove(c *Conn) {
 	}
 }
 
-// Close is CutOff, and waits for the connections' goroutines.
+// Close calls [Server.Abort] and waits for the goroutines of all connections.
 func (s *Server) Close(reason string) {
 	s.CutOff(reason)
 	s.wg.Wait()
 }
 
-// CutOff stops accepting and closes all connections without a word. What
-// clients sent and saw no receipt for is in doubt. It does not wait: a
-// connection may be held up in a proposal until the leader is stopped. The
-// reason goes to the log. It may be called more than once.
+// Abort stops accepting and closes all connections without an error frame. Unconfirmed sends are
+// then in doubt. Abort does not wait for the connections, because they may be blocked in a proposal
+// until the leader stops. It logs the reason, and may be called more than once.
 func (s *Server) CutOff(reason string) {
 	s.mu.Lock()
 	first := !s.mu.closed
@@ -274,11 +270,11 @@ func (s *Server) CutOff(reason string) {
 	}
 }
 
-// NextSession is the session of a client that gives no client id. ActiveMQ's
-// begin with ID: as well.
+// NextSessionID returns a new session ID for a client that has no client ID. Like ActiveMQ's
+// session IDs, it starts with "ID:".
 func (s *Server) NextSession() string {
 	return "ID:" + s.cfg.ServerName + "-" + strconv.FormatUint(s.lastID.Add(1), 10)
 }
 
-// NextSession is that of the server.
+// NextSessionID calls [Server.NextSessionID].
 func (c *Conn) NextSession() string { return c.s.NextSession() }

@@ -4,7 +4,7 @@ package connector
 
 import "net"
 
-// boundUnsent bounds all that the kernel holds for a client.
+// limitUnsent limits the size of the socket's send buffer to unsentMax bytes.
 func boundUnsent(nc net.Conn) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		_ = tcp.SetWriteBuffer(unsentMax)

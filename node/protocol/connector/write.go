@@ -7,18 +7,18 @@ import (
 	"time"
 )
 
-// progress is how fast a client takes what it is sent.
+// writeProgress counts the bytes written since the write timeout last restarted.
 type progress struct {
 	since time.Time
 	bytes int
 }
 
-// recordMax is how much TLS encrypts at a time.
+// recordMax is the maximum payload of a TLS record, in bytes.
 const recordMax = 16 << 10
 
-// write returns how much of a part the client took, and false if it is to be cut
-// off. Without TLS that takes at most slowInterval; with it, until the client took
-// a record.
+// writePart writes a prefix of part and returns its length. ok is false if the client must be
+// disconnected. Without TLS it blocks for at most slowInterval. With TLS it blocks until one record
+// is written.
 func (c *Conn) write(part []byte) (n int, ok bool) {
 	if c.nc == c.socket {
 		n, err := c.writeSome(part)
@@ -31,9 +31,9 @@ func (c *Conn) write(part []byte) (n int, ok bool) {
 // errSlow ends the connection of a client that does not read.
 var errSlow = errors.New("the client does not take what it is sent")
 
-// writeSome writes to the socket for at most slowInterval. A client that does not
-// take partMax within WriteTimeout is cut off, and within slowGrace while one that
-// reads waits for the memory of such clients; then there is an error.
+// writeSome writes to the socket for at most slowInterval. It returns errSlow if the client has not
+// read partMax bytes within WriteTimeout. The limit is slowGrace instead if the client uses output
+// budget for which other clients wait.
 func (c *Conn) writeSome(b []byte) (n int, err error) {
 	p := &c.taken
 	if c.caughtUp.Swap(false) {
@@ -60,8 +60,8 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// steady is the socket below TLS, which cannot go on after a record that was
-// written in part. So a write ends when all is written, or the client is cut off.
+// fullWriter is the socket beneath a TLS connection. TLS cannot resume a partly written record, so
+// Write continues until all bytes are written or the client must be disconnected.
 type steady struct {
 	net.Conn
 	c *Conn
@@ -77,7 +77,7 @@ func (s steady) Write(b []byte) (n int, err error) {
 	return n, nil
 }
 
-// CloseWrite closes the half of the socket.
+// CloseWrite shuts down the writing side of the socket.
 func (s steady) CloseWrite() error { return closeWrite(s.Conn) }
 
 func closeWrite(nc net.Conn) error {

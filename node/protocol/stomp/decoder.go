@@ -8,29 +8,29 @@ import (
 )
 
 const (
-	bufferMin = 4 << 10  // first read buffer; idle connections keep it
-	bufferMax = 64 << 10 // grown to while reads fill the buffer
-	bodyStep  = 64 << 10 // a claimed length is believed in steps of this size
-	bodyKeep  = 64 << 10 // a larger body buffer is not kept for the next frame
+	bufferMin = 4 << 10  // initial size of the read buffer
+	bufferMax = 64 << 10 // size to which the read buffer grows under load
+	bodyStep  = 64 << 10 // minimum growth of a body buffer; content-length is not allocated in advance
+	bodyKeep  = 64 << 10 // larger body buffers are not reused for the next frame
 )
 
-// Room is memory that large bodies share, whose decoders ask for it before they
-// read them. A body of up to 64 KiB needs none.
+// MemoryLimiter bounds the memory that several decoders use for bodies above 64 KiB. A decoder
+// reserves the memory before it reads such a body.
 type Room interface {
-	// Reserve sets n bytes aside, beside held ones that the same body has. It may
-	// block if held is 0. The decoder returns its errors, and is spent.
+	// Reserve reserves n more bytes for a body that already has held bytes reserved. It may block
+	// only if held is 0. An error is returned by [Decoder.Next].
 	Reserve(n, held int) error
-	// Give takes n bytes back.
+	// Release frees n reserved bytes.
 	Give(n int)
-	// Buffer returns an empty slice for a body of n bytes that were set aside. It may have
-	// room for fewer.
+	// Buffer returns an empty slice for a reserved body of n bytes. Its capacity may be less than
+	// n.
 	Buffer(n int) []byte
-	// Recycle takes the memory of a body that nobody reads any more.
+	// Recycle takes ownership of a body buffer that is no longer used.
 	Recycle(b []byte)
 }
 
-// Decoder reads frames from a stream. It is not safe for concurrent use. It
-// calls Read of the stream only when it has no whole frame left in its buffer.
+// Decoder reads frames from a stream. It is not safe for concurrent use. It reads from the stream
+// only if its buffer holds no complete frame.
 type Decoder struct {
 	r       io.Reader
 	version Version
@@ -40,34 +40,36 @@ type Decoder struct {
 	begin, end int
 	full       bool // the last read filled the buffer
 
-	room Room // nil: any
+	room Room // nil means no memory limit
 
 	frame Frame
-	used  int // bytes of the frame so far
-	taken int // bytes of room for its body
+	used  int // bytes read of the current frame
+	taken int // bytes reserved for the current body
 	head  []byte
 	spans []span
 	body  []byte
 }
 
-// span is one header in head: name is [name, value), value is [value, end).
+// headerSpan locates a header in Decoder.head. The name is at [name, value) and the value at
+// [value, end).
 type span struct{ name, value, end int }
 
-// NewDecoder returns a decoder of version 1.0 over r.
+// NewDecoder returns a decoder that reads STOMP 1.0 from r. Use [Decoder.Configure] to change the
+// version.
 func NewDecoder(r io.Reader, l Limits) *Decoder {
 	return &Decoder{r: r, limits: l.WithDefaults(), buf: make([]byte, bufferMin)}
 }
 
-// Configure sets version and limits for the frames that follow.
+// Configure sets the version and the limits for subsequent frames.
 func (d *Decoder) Configure(v Version, l Limits) {
 	d.version, d.limits = v, l.WithDefaults()
 }
 
-// Share makes the decoder ask for room before it reads large bodies. The owner
-// must call Release when it is done with the decoder.
+// SetLimiter makes the decoder reserve memory from r before it reads a large body. The caller must
+// call [Decoder.Release] when it has finished decoding.
 func (d *Decoder) Share(r Room) { d.room = r }
 
-// Release gives the body of the last frame up, and its room back.
+// Release frees the memory of the last frame's body, which must not be used afterwards.
 func (d *Decoder) Release() {
 	if cap(d.body) > bodyKeep {
 		if d.room != nil {
@@ -81,8 +83,8 @@ func (d *Decoder) Release() {
 	}
 }
 
-// reserve makes sure that there is room for a body of n bytes. What is not known
-// in advance is asked for in steps.
+// reserveBody extends the reservation for the current body to n bytes. Small bodies need no
+// reservation.
 func (d *Decoder) reserve(n int) error {
 	if d.room == nil || n <= max(bodyKeep, d.taken) {
 		return nil
@@ -95,11 +97,12 @@ func (d *Decoder) reserve(n int) error {
 	return nil
 }
 
-// Next returns the next frame, skipping heart-beats. The frame's header list
-// and body are valid until the next call; its strings stay valid. Errors:
-// io.EOF between frames, io.ErrUnexpectedEOF within one, ErrMalformed,
-// ErrTooLarge, and those of the stream and of Room. After an error the decoder
-// is spent.
+// Next returns the next frame and skips heartbeats. The frame's header slice and body are valid
+// until the next call. Its strings remain valid.
+//
+// Next returns [io.EOF] between frames, [io.ErrUnexpectedEOF] within a frame, [ErrMalformed],
+// [ErrTooLarge], or an error of the stream or the [MemoryLimiter]. The decoder cannot be used after
+// an error.
 func (d *Decoder) Next() (*Frame, error) {
 	d.Release()
 	d.used = 0
@@ -115,8 +118,8 @@ func (d *Decoder) Next() (*Frame, error) {
 	return &d.frame, nil
 }
 
-// skipBeats skips what may stand between frames, and NULs, of which some clients
-// send more than one behind a frame.
+// skipHeartbeats skips line ends between frames. It also skips NUL bytes, because some clients send
+// more than one after a frame.
 func (d *Decoder) skipBeats() error {
 	for {
 		for d.begin < d.end {
@@ -146,8 +149,8 @@ func (d *Decoder) readFrame() error {
 	return d.readBody()
 }
 
-// readHeaders collects the unescaped headers in one buffer and turns them into
-// one string, of which all names and values are parts.
+// readHeaders reads and unescapes the headers. All names and values are substrings of one string,
+// which saves allocations.
 func (d *Decoder) readHeaders() error {
 	d.head, d.spans = d.head[:0], d.spans[:0]
 	version := d.version
@@ -181,7 +184,7 @@ func (d *Decoder) readHeaders() error {
 }
 
 func (d *Decoder) addHeader(v Version, line []byte) error {
-	name, value, _ := bytes.Cut(line, []byte{':'}) // without a colon it is a header without a value
+	name, value, _ := bytes.Cut(line, []byte{':'}) // a line without a colon is a header with an empty value
 	if len(name) == 0 {
 		return malformed("header without a name")
 	}
@@ -202,7 +205,7 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 	return nil
 }
 
-// line returns the next line without its end. It aliases the read buffer.
+// readLine returns the next line without its terminator. The result aliases the read buffer.
 func (d *Decoder) line(what string, limit int) ([]byte, error) {
 	for seen := 0; ; {
 		i := bytes.IndexByte(d.buf[d.begin+seen:d.end], '\n')
@@ -210,7 +213,7 @@ func (d *Decoder) line(what string, limit int) ([]byte, error) {
 		if i < 0 {
 			seen = d.end - d.begin
 		}
-		if seen > limit+1 { // one more for a carriage return
+		if seen > limit+1 { // allow one extra byte for a carriage return
 			return nil, tooLarge("bytes of "+what, limit)
 		}
 		if i < 0 {
@@ -249,7 +252,7 @@ func (d *Decoder) readBody() error {
 	return err
 }
 
-// sizedBody reads as many bytes as the header claims, and the NUL after them.
+// readSizedBody reads content-length bytes and the terminating NUL.
 func (d *Decoder) sizedBody(length string) error {
 	claimed, err := strconv.ParseUint(strings.TrimSpace(length), 10, 62)
 	if err != nil {
@@ -275,7 +278,7 @@ func (d *Decoder) sizedBody(length string) error {
 			d.begin += take
 			continue
 		}
-		if n-len(d.body) < bufferMin { // the frame's end and the next frame come with it
+		if n-len(d.body) < bufferMin { // use the read buffer, so that one read can also fetch the next frame
 			if err := d.fill(); err != nil {
 				return err
 			}
@@ -300,8 +303,8 @@ func (d *Decoder) sizedBody(length string) error {
 	return nil
 }
 
-// grow makes room for more bytes of a body that claims n: never much more than
-// twice what has arrived.
+// growBody enlarges a full body buffer, up to the declared length n. It at most doubles the
+// capacity, so a false content-length cannot cause a large allocation.
 func grow(body []byte, n int) []byte {
 	if len(body) < cap(body) {
 		return body
@@ -311,7 +314,7 @@ func grow(body []byte, n int) []byte {
 	return bigger
 }
 
-// openBody reads up to the first NUL.
+// readUnsizedBody reads a body that ends at the first NUL.
 func (d *Decoder) openBody() error {
 	for {
 		chunk := d.buf[d.begin:d.end]
@@ -326,7 +329,7 @@ func (d *Decoder) openBody() error {
 			return err
 		}
 		if n := len(d.body) + len(chunk); n > max(d.taken, bodyKeep) {
-			if err := d.reserve(min(2*n, d.limits.Body)); err != nil { // append doubles
+			if err := d.reserve(min(2*n, d.limits.Body)); err != nil { // append can double the capacity
 				return err
 			}
 		}
@@ -349,8 +352,8 @@ func (d *Decoder) count(n int) error {
 	return nil
 }
 
-// fill reads at least one byte into the buffer. The buffer doubles while reads
-// fill it, and whenever a single line needs more.
+// fillBuffer reads at least one byte. It doubles the buffer if reads keep filling it, or if a
+// single line needs more space.
 func (d *Decoder) fill() error {
 	if d.begin > 0 {
 		d.end = copy(d.buf, d.buf[d.begin:d.end])

@@ -1,21 +1,23 @@
-// Package stomp is the wire format of STOMP 1.0, 1.1 and 1.2: a decoder that
-// turns bytes into frames, functions that append frames to a buffer, and the
-// two negotiations of CONNECT. It has no goroutines, clock or sockets; every
-// limit is counted while bytes arrive, before memory is spent on them.
+// Package stomp implements the wire format of STOMP 1.0, 1.1 and 1.2 (https://stomp.github.io). It
+// provides a decoder, functions that append frames to a buffer, and the negotiation of version and
+// heartbeats. It uses no goroutines, clock or sockets. Limits are checked as bytes arrive, before
+// memory is allocated for them.
 //
-// Where the versions differ:
+// The versions differ as follows:
 //
-//	                      1.0            1.1          1.2
+//	                  1.0            1.1          1.2
 //	escapes               none           \\ \n \c     \\ \n \c \r
 //	end of line           LF or CRLF     LF           LF or CRLF
 //	spaces around values  trimmed        kept         kept
 //
-// CONNECT and CONNECTED are never escaped. An escape that the version does not
-// define makes the frame malformed, as the specification demands. Of a repeated
-// header the first counts; a header line without a colon is a header without a value. The body of
-// a SEND, MESSAGE or ERROR reaches to content-length if the frame has one; any
-// other ends at the first NUL, as those frames should have none. A NUL ends
-// every frame. Line ends between frames are heart-beats, and NULs there mean
-// nothing. An encoded frame has a line end behind it, because there are clients
-// that wait for it.
+// These rules apply to all versions:
+//
+//   - CONNECT and CONNECTED frames are never escaped.
+//   - An undefined escape makes the frame malformed, as the specification requires.
+//   - If a header is repeated, the first value is used. A line without a colon is a header with an
+//     empty value.
+//   - The content-length header determines the body length of SEND, MESSAGE and ERROR. Any other
+//     body ends at the first NUL.
+//   - Line ends between frames are heartbeats. Extra NUL bytes between frames are ignored.
+//   - The encoder adds a line end after each frame, because some clients wait for it.
 package stomp

@@ -2,7 +2,7 @@ package stomp
 
 import "strconv"
 
-// AppendHeader appends one header line, escaped as v demands.
+// AppendHeader appends a header line, escaped for version v.
 func AppendHeader(dst []byte, v Version, name, value string) []byte {
 	dst = appendEscaped(dst, v, name)
 	dst = append(dst, ':')
@@ -10,7 +10,7 @@ func AppendHeader(dst []byte, v Version, name, value string) []byte {
 	return append(dst, '\n')
 }
 
-// AppendNumber appends a header line with a number. name must need no escape.
+// AppendNumber appends a header line with a numeric value. It does not escape name.
 func AppendNumber(dst []byte, name string, n int64) []byte {
 	dst = append(dst, name...)
 	dst = append(dst, ':')
@@ -18,26 +18,27 @@ func AppendNumber(dst []byte, name string, n int64) []byte {
 	return append(dst, '\n')
 }
 
-// AppendCommand begins a frame: headers follow, then AppendBody.
+// AppendCommand appends the command line that starts a frame. Append the headers next, and finish
+// with [AppendBody].
 func AppendCommand(dst []byte, command string) []byte {
 	dst = append(dst, command...)
 	return append(dst, '\n')
 }
 
-// AppendBody ends the headers and the frame, and adds a line end: there are
-// clients that read one behind each frame before they believe that it is whole.
-// The caller has appended a content-length header if the body may hold a NUL.
+// AppendBody appends the blank line after the headers, the body and the terminating NUL. It also
+// adds a line end, because some clients wait for one. If the body can contain NUL, the caller must
+// have appended a content-length header.
 func AppendBody(dst, body []byte) []byte {
 	dst = append(dst, '\n')
 	dst = append(dst, body...)
 	return append(dst, 0, '\n')
 }
 
-// AppendFrame appends a whole frame. It adds content-length if there is a body
-// and the headers have none.
+// AppendFrame appends a complete frame. It adds a content-length header if the frame has a body and
+// lacks that header.
 func AppendFrame(dst []byte, v Version, f *Frame) []byte {
 	if f.Command == CmdConnect || f.Command == CmdConnected || f.Command == CmdStomp {
-		v = V10 // never escaped
+		v = V10 // connection frames are never escaped
 	}
 	dst = AppendCommand(dst, f.Command)
 	for i := range f.Headers {

@@ -5,15 +5,15 @@ import (
 	"fmt"
 )
 
-// Errors of this package. Test with errors.Is. Their text is meant for the
-// client that sent the frame: one sentence, without quotes of its content.
+// Errors of this package, to be tested with [errors.Is]. Their text is sent to the client and never
+// quotes the frame's content.
 var (
-	// ErrMalformed means that the bytes are not a STOMP frame. The stream has
-	// lost its framing: nothing after it can be understood.
+	// ErrMalformed means that the input is not a valid STOMP frame. The rest of the stream cannot
+	// be decoded.
 	ErrMalformed = errors.New("malformed STOMP frame")
-	// ErrTooLarge means that a frame exceeds a limit of the server.
+	// ErrTooLarge means that a frame exceeds one of the [Limits].
 	ErrTooLarge = errors.New("frame exceeds a limit")
-	// ErrVersion means that client and server have no version in common.
+	// ErrVersion means that the client and the server have no version in common.
 	ErrVersion = errors.New("no common protocol version")
 )
 

@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// escapable says whether s holds a byte that v escapes.
+// needsEscape reports whether s contains a byte that version v escapes.
 func escapable(v Version, s string) bool {
-	for i := range len(s) { // strings.ContainsAny builds a table each time
+	for i := range len(s) { // faster than strings.ContainsAny, which builds a table on each call
 		if c := s[i]; c == '\\' || c == '\n' || c == ':' || c == '\r' && v != V11 {
 			return v != V10
 		}
@@ -15,9 +15,8 @@ func escapable(v Version, s string) bool {
 	return false
 }
 
-// appendEscaped appends s as a header name or value of version v. STOMP 1.0
-// has no escapes: there a line end, which would begin another header, becomes
-// a space.
+// appendEscaped appends a header name or value, escaped for version v. STOMP 1.0 has no escapes, so
+// line ends are replaced by spaces to prevent header injection.
 func appendEscaped(dst []byte, v Version, s string) []byte {
 	if v == V10 {
 		if !strings.ContainsAny(s, "\n\r") {
@@ -52,8 +51,8 @@ func appendEscaped(dst []byte, v Version, s string) []byte {
 	return dst
 }
 
-// appendUnescaped appends the meaning of s, part of a header line of version
-// v. An escape that v does not define is an error.
+// appendUnescaped appends a header name or value with its escapes decoded. It fails on an escape
+// that version v does not define.
 func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 	if v == V10 {
 		return append(dst, s...), nil

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Commands of clients and of the server.
+// Frame commands.
 const (
 	CmdConnect     = "CONNECT"
 	CmdStomp       = "STOMP"
@@ -24,23 +24,23 @@ const (
 	CmdError       = "ERROR"
 )
 
-// Header is one header of a frame, unescaped.
+// Header is an unescaped frame header.
 type Header struct{ Name, Value string }
 
-// Frame is one frame. Repeated headers are kept, in their order.
+// Frame is a STOMP frame. Headers keeps the wire order and includes repeated headers.
 type Frame struct {
 	Command string
 	Headers []Header
 	Body    []byte
 }
 
-// Get returns the value of a header, the first one if it is repeated, or "".
+// Get returns the first value of a header, or "" if the header is absent.
 func (f *Frame) Get(name string) string {
 	v, _ := f.Lookup(name)
 	return v
 }
 
-// Lookup is Get that also tells whether the header is there.
+// Lookup returns the first value of a header and reports whether the header is present.
 func (f *Frame) Lookup(name string) (string, bool) {
 	for i := range f.Headers {
 		if f.Headers[i].Name == name {
@@ -50,24 +50,23 @@ func (f *Frame) Lookup(name string) (string, bool) {
 	return "", false
 }
 
-// Set gives a header its value in place of those that it has.
+// Set replaces all values of a header with one value.
 func (f *Frame) Set(name, value string) {
 	f.Headers = append(slices.DeleteFunc(f.Headers, func(h Header) bool { return h.Name == name }), Header{name, value})
 }
 
-// Clone returns a frame that outlives the next call of the decoder.
+// Clone returns a copy of f that remains valid after the next call of [Decoder.Next].
 func (f *Frame) Clone() *Frame {
 	return &Frame{Command: f.Command, Headers: slices.Clone(f.Headers), Body: bytes.Clone(f.Body)}
 }
 
-// hasBody says whether the specification lets a frame have a body, and so
-// whether its content-length means anything. Clients send other frames with the
-// headers of a message that they answer to, its length among them.
+// hasBody reports whether the specification allows a body for the command. For other commands
+// content-length is ignored, because some clients copy it from a MESSAGE into their ACK.
 func hasBody(command string) bool {
 	return command == CmdSend || command == CmdMessage || command == CmdError
 }
 
-// commandName returns the command without allocating for those that exist.
+// commandName converts line to a string. It does not allocate for the most frequent commands.
 func commandName(line []byte) string {
 	switch string(line) {
 	case CmdSend:

@@ -7,13 +7,15 @@ import (
 	"time"
 )
 
-// HeartBeat is the value of a heart-beat header. Zero means none.
+// HeartBeat is the value of a heart-beat header. A zero interval disables heartbeats in that
+// direction.
 type HeartBeat struct {
-	Offer time.Duration // the sender can send one at least this often
-	Want  time.Duration // the sender wants to receive one at least this often
+	Offer time.Duration // interval at which the sender can send heartbeats
+	Want  time.Duration // interval at which the sender wants to receive heartbeats
 }
 
-// ParseHeartBeat decodes "x,y" in milliseconds; "" is 0,0. Error: ErrMalformed.
+// ParseHeartBeat parses a header value "x,y" in milliseconds. The empty string means "0,0". Any
+// other input yields [ErrMalformed].
 func ParseHeartBeat(s string) (HeartBeat, error) {
 	if s == "" {
 		return HeartBeat{}, nil
@@ -31,14 +33,14 @@ func (h HeartBeat) String() string {
 	return fmt.Sprintf("%d,%d", h.Offer.Milliseconds(), h.Want.Milliseconds())
 }
 
-// Pace is what two sides have agreed on. Zero means no heart-beats that way.
+// Intervals are the negotiated heartbeat intervals. Zero disables heartbeats in that direction.
 type Pace struct {
-	Send    time.Duration // the server sends something at least this often
-	Receive time.Duration // the server may expect something at least this often
+	Send    time.Duration // maximum time between two writes of the server
+	Receive time.Duration // maximum time between two writes of the client
 }
 
-// AnswerHeartBeat is the server's side of the negotiation: it grants what the
-// client asks for, but neither sends nor expects beats more often than floor.
+// NegotiateHeartBeat returns the server's heart-beat header and the resulting intervals. It accepts
+// the client's intervals, but raises them to at least floor.
 func AnswerHeartBeat(client HeartBeat, floor time.Duration) (answer HeartBeat, p Pace) {
 	if client.Want > 0 {
 		answer.Offer = max(client.Want, floor)

@@ -1,17 +1,17 @@
 package stomp
 
-// Limits of the frames that a Decoder accepts, in bytes except Headers. The
-// zero value of a field means its default.
+// Limits bound the frames that a [Decoder] accepts. Sizes are in bytes. The zero value of a field
+// selects its default.
 type Limits struct {
-	Command     int // command line; 1 KiB
-	HeaderLine  int // one header line; 10 KiB
-	Headers     int // number of headers; 1000
-	HeaderBytes int // all header lines of a frame together; 256 KiB
-	Body        int // body; 16 MiB
-	Frame       int // the whole frame; the sum of the others
+	Command     int // length of the command line; default 1 KiB
+	HeaderLine  int // length of one header line; default 10 KiB
+	Headers     int // number of headers; default 1000
+	HeaderBytes int // total size of a frame's headers; default 256 KiB
+	Body        int // body size; default 16 MiB
+	Frame       int // total frame size; by default the sum of the other limits
 }
 
-// WithDefaults fills in what is not set.
+// WithDefaults returns a copy of l in which unset fields have their defaults.
 func (l Limits) WithDefaults() Limits {
 	set := func(p *int, v int) {
 		if *p <= 0 {
@@ -27,6 +27,6 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
-// ConnectLimits are for what a client sends before it is known: its first
-// frame has 16 KiB at most.
+// ConnectLimits returns the limits for a client that has not logged in. They allow a frame of at
+// most 16 KiB.
 func ConnectLimits() Limits { return Limits{Frame: 16 << 10}.WithDefaults() }

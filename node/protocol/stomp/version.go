@@ -5,11 +5,11 @@ import (
 	"strings"
 )
 
-// Version of the protocol. The zero value is 1.0, which is also what a client
-// speaks that names none.
+// Version is a STOMP protocol version. The zero value is 1.0, the default for a client that
+// specifies none.
 type Version uint8
 
-// The versions, in rising order.
+// Supported versions, in ascending order.
 const (
 	V10 Version = iota
 	V11
@@ -18,7 +18,7 @@ const (
 
 var versionNames = [...]string{V10: "1.0", V11: "1.1", V12: "1.2"}
 
-// Versions is the list of all, as a version or accept-version header has it.
+// Versions lists the supported versions in the format of the accept-version header.
 const Versions = "1.0,1.1,1.2"
 
 func (v Version) String() string {
@@ -28,9 +28,8 @@ func (v Version) String() string {
 	return fmt.Sprintf("version-%d", uint8(v))
 }
 
-// Negotiate picks the highest version that accept, the value of a client's
-// accept-version header, names. "" means that the client sent no such header
-// and so speaks 1.0. Error: ErrVersion.
+// Negotiate returns the highest supported version in accept, the value of an accept-version header.
+// An empty value selects 1.0. Negotiate returns [ErrVersion] if no listed version is supported.
 func Negotiate(accept string) (Version, error) {
 	if accept == "" {
 		return V10, nil

@@ -2,9 +2,9 @@ package stompserver
 
 import "baton/node/broker"
 
-// Answer implements broker.Client. It sends the receipts of what is committed. What was refused, or is in
-// doubt, gets an ERROR for each operation; when the leadership is over the socket
-// is closed without a word.
+// Answer implements [connector.Handler]. It sends receipts for committed operations, and ERROR
+// frames for operations that were refused or are in doubt. If the leadership has ended, it closes
+// the socket without a frame.
 func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch o.End {
 	case broker.Committed:
@@ -32,8 +32,8 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	c.Confirmed(n, sends > 0)
 }
 
-// refuse sends one ERROR for each operation that wanted a receipt, and one for
-// all the others together. What needed no commit is done.
+// refuseOps sends an ERROR for each operation that requested a receipt, and a single ERROR for all
+// others. Local operations need no commit, so they still get their receipts.
 func (c *conn) refuse(ops []broker.Op, o broker.Outcome) {
 	no, silent := &refusal{text: o.Why.Error(), inDoubt: o.End == broker.InDoubt}, false
 	for _, op := range ops {

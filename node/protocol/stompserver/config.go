@@ -7,19 +7,19 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// Config of the protocol. The zero value of a field means its default.
+// Config configures the STOMP protocol. The zero value of a field selects its default.
 type Config struct {
-	Limits         stomp.Limits  // of frames after CONNECT
-	HeartBeatFloor time.Duration // never more often than this; 100 ms
-	HeartBeatGrace float64       // silence is a fault after interval times this, which is at least 1; 2
-	Prefetch       int           // if the client names none; 1000
+	Limits         stomp.Limits  // limits for frames after CONNECT
+	HeartBeatFloor time.Duration // minimum heartbeat interval; default 100 ms
+	HeartBeatGrace float64       // read timeout as a multiple of the heartbeat interval; at least 1, default 2
+	Prefetch       int           // used if SUBSCRIBE specifies no prefetch; default 1000
 	BrokerID       string        // the value of [stomp.HeaderBrokerID]; "" means unknown
 }
 
-// Protocol implements connector.Protocol.
+// Protocol implements [connector.Protocol] for STOMP.
 type Protocol struct{ cfg Config }
 
-// New returns a protocol for a connector.Listener.
+// New returns the protocol for a [connector.Listener].
 func New(c Config) *Protocol {
 	c.Limits = c.Limits.WithDefaults()
 	c.HeartBeatFloor, c.HeartBeatGrace = cmp.Or(c.HeartBeatFloor, 100*time.Millisecond), max(cmp.Or(c.HeartBeatGrace, 2), 1)

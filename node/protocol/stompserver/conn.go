@@ -11,26 +11,27 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// conn is one client. Fields without a comment of their own belong to its reader.
+// conn handles one STOMP connection. Only the connection's reader uses its fields, except version
+// and aliases.
 type conn struct {
 	*connector.Conn
 	cfg *Config
 	dec *stomp.Decoder
 
-	version   atomic.Uint32 // stomp.Version, set once by CONNECT
+	version   atomic.Uint32 // negotiated stomp.Version, set by CONNECT
 	connected bool
 	shovel    bool // the client uses the shovel extension
 
-	consumers []*consumer          // by rising number
-	byID      map[string]*consumer // those that the client gave an id
+	consumers []*consumer          // sorted by consumer.number
+	byID      map[string]*consumer // consumers that have a subscription ID
 	lastSub   uint64
-	own       ownNames                  // shared
-	headers   []headerField             // scratch of SEND
-	to        []destination.Destination // scratch of SEND and SUBSCRIBE
-	plan      schedule.Plan             // of the last SEND
+	own       ownNames                  // safe for concurrent use
+	headers   []headerField             // buffer reused for each SEND
+	to        []destination.Destination // buffer reused for each SEND and SUBSCRIBE
+	plan      schedule.Plan             // schedule of the latest SEND
 }
 
-// Attach implements connector.Protocol.
+// NewHandler implements [connector.Protocol].
 func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, cfg: &p.cfg, byID: map[string]*consumer{}}
 	c.dec = stomp.NewDecoder(c, stomp.ConnectLimits())
@@ -38,21 +39,21 @@ func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
 	return c
 }
 
-// Refusal implements connector.Protocol.
+// RejectionFrame implements [connector.Protocol].
 func (p *Protocol) Refusal(why string) []byte { return appendError(nil, stomp.V10, why, "") }
 
 func (c *conn) v() stomp.Version { return stomp.Version(c.version.Load()) }
 
-// Protocol implements connector.Handler.
+// Protocol implements [connector.Handler].
 func (c *conn) Protocol() string { return "STOMP " + c.v().String() }
 
-// AppendBeat implements connector.Handler.
+// AppendHeartbeat implements [connector.Handler].
 func (c *conn) AppendBeat(b []byte) []byte { return append(b, '\n') }
 
-// AppendFarewell implements connector.Handler.
+// AppendDisconnectError implements [connector.Handler].
 func (c *conn) AppendFarewell(b []byte, why string) []byte { return appendError(b, c.v(), why, "") }
 
-// ServeClient implements connector.Handler.
+// ServeClient implements [connector.Handler].
 func (c *conn) ServeClient() error {
 	defer c.dec.Release()
 	for {

@@ -1,7 +1,7 @@
-// Package stompserver speaks STOMP with the clients of a leader: it checks their frames
-// and turns them into operations of the broker. What it has in common with other
-// protocols does package connector. It decides nothing about messages.
+// Package stompserver implements the server side of STOMP. It validates client frames and converts
+// them to broker operations. Package connector handles connections, authentication and resource
+// limits. FEATURES.md lists the supported features.
 //
-// An ERROR about one frame leaves the connection open, as ActiveMQ does; one
-// after which the stream cannot be trusted closes it.
+// As in ActiveMQ, an ERROR about a single frame leaves the connection open. The connection is
+// closed after a malformed frame or a failed login.
 package stompserver

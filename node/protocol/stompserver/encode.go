@@ -11,27 +11,27 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// deliveryCount is JMS's name for how often a message was delivered, this time
-// included, as far as it counts.
+// deliveryCount is the JMS header for the number of counted deliveries of a message, including the
+// current one.
 const deliveryCount = "JMSXDeliveryCount"
 
-// consumer is a subscription as its connection knows it.
+// consumer is the connection's state for one subscription.
 type consumer struct {
-	connector.Consumer        // its ID is "" in STOMP 1.0 if the client gave none
-	number             uint64 // on this connection, part of ack ids
+	connector.Consumer        // the ID may be empty in STOMP 1.0
+	number             uint64 // unique within the connection; the first part of each ack ID
 	places             []destination.Destination
 	version            stomp.Version
-	prefix             []byte // of its MESSAGE frames: command and subscription
-	from               []byte // destination header, if a delivery says no other
+	prefix             []byte // encoded command and subscription header of MESSAGE frames
+	from               []byte // encoded destination header for deliveries that specify none
 	own                *ownNames
-	shovel             bool // its connection uses the shovel extension
+	shovel             bool // the connection uses the shovel extension
 	sub                *broker.Subscription
-	// durable is the name of its durable subscription, "" if it has none.
+	// durable is the name of the durable subscription, or "" for a non-durable one.
 	durable string
 }
 
-// newConsumer returns a consumer of the connection, without its subscription.
-// Messages that do not say where they come from are from the first of places.
+// newConsumer returns a consumer whose broker subscription is not set yet. The first of
+// destinations is reported for deliveries that specify no destination.
 func (c *conn) newConsumer(id string, places []destination.Destination) *consumer {
 	c.lastSub++
 	prefix := stomp.AppendCommand(nil, stomp.CmdMessage)
@@ -46,9 +46,9 @@ func (c *conn) newConsumer(id string, places []destination.Destination) *consume
 	return co
 }
 
-// appendMessage appends a MESSAGE frame: the broker's headers, which come
-// first and so count, then those of the producer. The broker has put the
-// destination first among them if the message was published to a topic.
+// appendMessage appends a MESSAGE frame. The broker's headers precede the producer's, so they take
+// precedence. For a message that was published to a topic, the first stored header is the
+// destination.
 func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 	v := c.version
 	b = append(b, c.prefix...)
@@ -99,7 +99,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 		switch h.Name {
 		case contentLength:
 			sized = true
-		case jms.HeaderRedelivered: // part of d.Redelivered and d.Inherited
+		case jms.HeaderRedelivered: // already reflected in d.Redelivered and d.Inherited
 		case replyTo:
 			b = stomp.AppendHeader(b, v, h.Name, c.own.of(h.Value))
 		default:
@@ -122,8 +122,8 @@ func appendError(b []byte, v stomp.Version, text, receipt string) []byte {
 	return appendRefusal(b, v, &refusal{text: text}, receipt)
 }
 
-// appendRefusal appends an ERROR frame. It names the versions that the server
-// speaks to a client that speaks none of them, as the specification demands.
+// appendRefusal appends an ERROR frame. After a failed version negotiation the frame lists the
+// supported versions, as the specification requires.
 func appendRefusal(b []byte, v stomp.Version, no *refusal, receipt string) []byte {
 	f := stomp.Frame{
 		Command: stomp.CmdError,

@@ -6,22 +6,21 @@ import (
 	"baton/node/auth"
 )
 
-// OutcomeHeader of an ERROR, with the value OutcomeInDoubt, says that what was
-// refused may still come true: sent again under the same DedupHeader, it is
-// stored once.
+// An ERROR whose OutcomeHeader is OutcomeInDoubt means that the operation may still be committed. A
+// message that is resent with the same [DedupHeader] is stored only once.
 const (
 	OutcomeHeader  = "baton-outcome"
 	OutcomeInDoubt = "in-doubt"
 )
 
-// refusal is an answer to a frame that cannot be granted: one sentence for the
-// client. A fatal one also ends the connection.
+// refusal is an error that is sent to the client as an ERROR frame. A fatal refusal also closes the
+// connection.
 type refusal struct {
 	text     string
 	fatal    bool
-	versions string       // that the server speaks, if the client speaks none of them
-	inDoubt  bool         // it may still come true
-	denial   *auth.Denial // for the log; nil if it is no matter of rights
+	versions string       // supported versions; set only if version negotiation failed
+	inDoubt  bool         // the operation may still be committed
+	denial   *auth.Denial // authorization failure to log; nil for other errors
 }
 
 func (r *refusal) Error() string { return r.text }

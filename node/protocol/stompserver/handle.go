@@ -15,8 +15,8 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// handle does what one frame asks for. A *refusal is answered by an ERROR; any
-// other error ends the connection.
+// handleFrame executes one client frame. A *refusal is sent to the client as an ERROR. Any other
+// error ends the connection.
 func (c *conn) handle(f *stomp.Frame) error {
 	if !c.connected {
 		if f.Command == stomp.CmdConnect || f.Command == stomp.CmdStomp {
@@ -43,8 +43,9 @@ func (c *conn) handle(f *stomp.Frame) error {
 	return refuseFatally("unknown command")
 }
 
-// partOf makes the refusal of a frame that of its transaction, too. What comes
-// after it there is answered if it wants a receipt, and COMMIT is.
+// failTransaction converts the error of a frame to a refusal, and marks the frame's transaction, if
+// any, as failed. Later frames of that transaction get an ERROR only if they request a receipt.
+// COMMIT always gets one.
 func (c *conn) partOf(f *stomp.Frame, err error) error {
 	if err == nil || broker.ToldBefore(err) && f.Get("receipt") == "" {
 		return nil
@@ -56,10 +57,11 @@ func (c *conn) partOf(f *stomp.Frame, err error) error {
 	return err
 }
 
-// clientErrors are the broker's errors that a client causes.
+// clientErrors lists the broker errors that are caused by an invalid request.
 var clientErrors = []error{destination.ErrInvalid, selector.ErrInvalid, broker.ErrDestination, broker.ErrUnknownMessage, broker.ErrMessageSize, broker.ErrTransaction, schedule.ErrPlan}
 
-// clientError turns them into refusals.
+// clientError converts an error that the client should see to a *refusal. It returns other errors
+// unchanged.
 func clientError(err error) error {
 	if panics.InParser(err) {
 		return err
@@ -73,7 +75,7 @@ func clientError(err error) error {
 	return err
 }
 
-// transact handles BEGIN, COMMIT and ABORT.
+// handleTransaction handles BEGIN, COMMIT and ABORT.
 func (c *conn) transact(f *stomp.Frame) error {
 	name := f.Get("transaction")
 	if name == "" {
@@ -89,7 +91,7 @@ func (c *conn) transact(f *stomp.Frame) error {
 	return do(name, f.Get("receipt"))
 }
 
-// connect handles CONNECT: version, login, heart-beats.
+// handleConnect negotiates the version and heartbeats, and authenticates the client.
 func (c *conn) connect(f *stomp.Frame) error {
 	version, err := panics.Parse(stomp.Negotiate, f.Get("accept-version"))
 	if panics.InParser(err) {
@@ -136,16 +138,15 @@ func (c *conn) connect(f *stomp.Frame) error {
 	if !ok {
 		id, ok = f.Lookup("receipt")
 	}
-	if ok { // as ActiveMQ: a client that wants a receipt for its CONNECT gets it here
+	if ok { // like ActiveMQ, confirm a CONNECT receipt in the CONNECTED frame
 		reply.Headers = append(reply.Headers, stomp.Header{Name: "response-id", Value: id}, stomp.Header{Name: "receipt-id", Value: id})
 	}
 	c.Write(func(b []byte) []byte { return stomp.AppendFrame(b, version, &reply) })
 	return nil
 }
 
-// disconnect handles DISCONNECT. Its receipt comes when all is done that the
-// client has asked for, and when its client id and its durable subscriptions
-// are free for its next connection.
+// handleDisconnect sends the receipt for DISCONNECT after all earlier operations are complete. The
+// client ID and the durable subscriptions are then free for the client's next connection.
 func (c *conn) disconnect(f *stomp.Frame) error {
 	c.Left()
 	if err := c.Leave(); err != nil {

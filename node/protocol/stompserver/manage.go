@@ -8,7 +8,7 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// manage handles a SEND that is about the schedule.
+// manageSchedule handles a SEND to the scheduler's management topic.
 func (c *conn) manage(f *stomp.Frame, topic []destination.Destination) error {
 	err := c.Session.ManageSchedule(topic, f.Lookup, f.Get("transaction"))
 	if errors.Is(err, broker.ErrNoQuorum) {

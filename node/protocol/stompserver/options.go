@@ -12,11 +12,11 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// topicPrefetch is for consumers of topics that name none: what they have no
-// room for is dropped in the end.
+// topicPrefetch is the default prefetch of a non-durable topic subscription. It is large because
+// messages beyond the prefetch are eventually dropped.
 const topicPrefetch = 32766
 
-// subscribeOptions reads what a SUBSCRIBE asks for.
+// parseSubscribeOptions parses the headers of a SUBSCRIBE frame.
 func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err error) {
 	from, err := c.destinations(f)
 	if err != nil {
@@ -53,9 +53,9 @@ func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err 
 	return o, nil
 }
 
-// subscribeOption reads one header. Options that do not exist mean nothing, as
-// to ActiveMQ; activemq.retroactive means nothing there, either, unless topics
-// are configured to keep messages.
+// parseSubscribeOption applies one SUBSCRIBE header to o. Like ActiveMQ, it ignores unknown
+// options. That includes activemq.retroactive, which has no effect in ActiveMQ's default
+// configuration.
 func (c *conn) subscribeOption(o *broker.SubscribeOptions, name, value string) (err error) {
 	switch name {
 	case "ack":
@@ -71,7 +71,7 @@ func (c *conn) subscribeOption(o *broker.SubscribeOptions, name, value string) (
 	case "activemq.noLocal", "no-local":
 		o.NoLocal, err = truth(name, value)
 	case "activemq.dispatchAsync":
-		_, err = truth(name, value) // deliveries never wait for their consumer
+		_, err = truth(name, value) // dispatch is always asynchronous
 	case "activemq.exclusive":
 		o.Exclusive, err = truth(name, value)
 	case "activemq.priority":
@@ -96,14 +96,13 @@ func ackMode(value string) (broker.Mode, error) {
 	return broker.Auto, refuse("ack must be auto, client or client-individual")
 }
 
-// number reads a header that is a whole number.
+// parseIntHeader parses an integer header value in the range [least, most].
 func number(name, value string, least, most int64) (n int, err error) {
 	var v int64
 	err = bounded(&stomp.Header{Name: name, Value: value}, &v, least, most)
 	return int(v), err
 }
 
-// truth reads a header that is true or false.
 func truth(name, value string) (bool, error) {
 	switch strings.ToLower(value) {
 	case "true":

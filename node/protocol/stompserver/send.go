@@ -25,7 +25,7 @@ const (
 	priorityMax     = 9
 )
 
-// send handles SEND. The frame's bytes are copied once, into the batch.
+// handleSend handles SEND. The frame's bytes are copied only once, into the log batch.
 func (c *conn) send(f *stomp.Frame) error {
 	to, err := c.destinations(f)
 	if err != nil {
@@ -52,19 +52,20 @@ func (c *conn) send(f *stomp.Frame) error {
 	return c.Session.Send(to, m, tx, f.Get("receipt"))
 }
 
-// destinations parses the destination header. The list is scratch.
+// parseDestinations parses the destination header. The result is valid until the next call.
 func (c *conn) destinations(f *stomp.Frame) (_ []destination.Destination, err error) {
 	defer panics.Recover(&err)
 	text := f.Get("destination")
-	if text == "" { // ActiveMQ's words, which clients know it by
+	if text == "" { // clients match on ActiveMQ's exact error text
 		return nil, refuse("Invalid empty or 'null' Destination header")
 	}
 	c.to, err = destination.Append(c.to[:0], text)
 	return c.to, err
 }
 
-// replyTo gives an alias of this connection the name by which others can send
-// to it. What is no destination is the business of the clients.
+// resolveReplyTo returns the reply-to value to store. It replaces the connection's alias for a
+// temporary destination with the global name. A value that is not a valid destination is returned
+// unchanged.
 func (c *conn) replyTo(value string) (string, error) {
 	to, err := panics.Parse(destination.Parse, value)
 	if panics.InParser(err) {
@@ -86,9 +87,8 @@ func (c *conn) replyTo(value string) (string, error) {
 	return remote.String(), err
 }
 
-// ownNames are the aliases of a connection's temporary destinations, by the
-// names that others know. The connection itself is told the alias, as by
-// ActiveMQ.
+// tempAliases maps the global names of a connection's temporary destinations to the client's own
+// aliases. As in ActiveMQ, the owning connection sees the alias in reply-to headers.
 type ownNames struct {
 	mu      sync.RWMutex
 	aliases map[string]string
@@ -103,7 +103,7 @@ func (o *ownNames) add(name, alias string) {
 	o.aliases[name] = alias
 }
 
-// of returns what the connection calls a destination.
+// aliasFor returns the client's alias for a destination, or name if it has none.
 func (o *ownNames) of(name string) string {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
@@ -113,8 +113,7 @@ func (o *ownNames) of(name string) string {
 	return name
 }
 
-// transactionOf returns the transaction that a frame is part of, "" if it is of
-// none.
+// transactionOf returns the transaction header of a frame, or "" if the frame has none.
 func transactionOf(f *stomp.Frame) (string, error) {
 	tx, ok := f.Lookup("transaction")
 	if ok && tx == "" {
@@ -123,8 +122,8 @@ func transactionOf(f *stomp.Frame) (string, error) {
 	return tx, nil
 }
 
-// message turns a SEND into a message, and c.plan into when it is to be sent.
-// The message's header list is scratch.
+// parseMessage converts a SEND frame to a message and stores its schedule in c.plan. The message's
+// headers are valid until the next call.
 func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 	m := record.Message{Priority: priorityDefault, Body: f.Body}
 	c.headers, c.plan = c.headers[:0], schedule.Plan{}
@@ -138,11 +137,11 @@ func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 		switch h.Name {
 		case "destination", "receipt", "message-id", "redelivered", "subscription", "ack", "JMSXUserID", "transaction", deliveryCount, broker.HeaderJob, jms.Header,
 			stomp.HeaderInherited,
-			broker.HeaderOriginalDestination: // by which an operator moves dead letters back, wherever the client may not send
+			broker.HeaderOriginalDestination: // a forged origin would let a dead-letter retry bypass authorization
 		case contentLength:
 			sized = true
 		case "persistent":
-			if said := strings.TrimSpace(h.Value); strings.EqualFold(said, "true") { // goes out only if it came, as from ActiveMQ
+			if said := strings.TrimSpace(h.Value); strings.EqualFold(said, "true") { // like ActiveMQ, deliver persistent:true only if the producer sent it
 				c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
 			} else {
 				m.Transient = strings.EqualFold(said, "false")
@@ -176,7 +175,7 @@ func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 		}
 	}
 	if sized {
-		// Kept as a mark: its value is computed again at each delivery.
+		// Store only a marker. The length is computed for each delivery.
 		c.headers = append(c.headers, headerField{Name: contentLength})
 	}
 	if !timed {
@@ -186,21 +185,20 @@ func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 	return m, nil
 }
 
-// DedupHeader is the producer's own name of a message. A queue takes one
-// message of each, for as long as the broker remembers them: what is sent again
-// gets its receipt and is not stored.
+// DedupHeader carries the producer's deduplication ID. Within the deduplication window, a queue
+// stores only one message for each ID. A duplicate is confirmed but not stored.
 const DedupHeader = "baton-dedup-id"
 
-// dedupMax is its longest value, in bytes.
+// dedupMax is the maximum length of a deduplication ID, in bytes.
 const dedupMax = 256
 
-// order reads a header that says what is to be done with the message.
+// parseDeliveryHeader parses a header for priority, expiry, deduplication or scheduling.
 func (c *conn) order(m *record.Message, h *stomp.Header) error {
 	switch h.Name {
 	case "priority":
 		var n int64
 		err := bounded(h, &n, math.MinInt32, math.MaxInt32)
-		m.Priority = uint8(min(max(n, 0), priorityMax)) // as JMS has it
+		m.Priority = uint8(min(max(n, 0), priorityMax)) // JMS priorities range from 0 to 9
 		return err
 	case "expires":
 		return bounded(h, &m.Deadline, 0, math.MaxInt64)
@@ -220,7 +218,7 @@ func (c *conn) order(m *record.Message, h *stomp.Header) error {
 	return nil
 }
 
-// bounded reads a header that is a number between bounds.
+// parseBounded parses an integer header in the range [low, high] into *to.
 func bounded(h *stomp.Header, to *int64, low, high int64) error {
 	n, err := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 64)
 	if err != nil || n < low || n > high {
@@ -230,7 +228,7 @@ func bounded(h *stomp.Header, to *int64, low, high int64) error {
 	return nil
 }
 
-// refuseSendHeader refuses headers whose meaning would silently be lost.
+// refuseSendHeader rejects unsupported scheduling headers instead of ignoring them.
 func refuseSendHeader(name, value string) error {
 	if strings.HasPrefix(name, "AMQ_SCHEDULE") {
 		return refuse("%s is not supported", name)
@@ -238,8 +236,8 @@ func refuseSendHeader(name, value string) error {
 	return nil
 }
 
-// firsts tells whether the header at an index is the first of its name, which
-// is the one that counts.
+// firstOccurrences returns a function that reports whether the header at an index is the first with
+// its name. STOMP ignores later occurrences.
 func firsts(headers []stomp.Header) func(int) bool {
 	if len(headers) <= 16 {
 		return func(i int) bool {

@@ -11,7 +11,7 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// subscribe handles SUBSCRIBE. Its receipt is out before the first message.
+// handleSubscribe handles SUBSCRIBE. The receipt is sent before the first message.
 func (c *conn) subscribe(f *stomp.Frame) error {
 	o, err := c.subscribeOptions(f)
 	if err != nil {
@@ -37,8 +37,8 @@ func (c *conn) subscribe(f *stomp.Frame) error {
 		c.byID[id] = co
 	}
 	c.Session.Start(co.sub)
-	// In order after the receipts of earlier frames; and who browses wants to see
-	// what those frames have sent.
+	// Wait for earlier frames, so that receipts stay in order and a browser sees this client's
+	// earlier sends.
 	if receipt != "" || o.Browse {
 		if err := c.Session.Drain(); err != nil {
 			return err
@@ -51,8 +51,8 @@ func (c *conn) subscribe(f *stomp.Frame) error {
 	return nil
 }
 
-// meant returns the subscription that an UNSUBSCRIBE is about: that of its id
-// or, in STOMP 1.0 where it may have none, the oldest one to its destination.
+// findConsumer returns the consumer that an UNSUBSCRIBE frame names by ID. A STOMP 1.0 frame
+// without an ID selects the oldest consumer of its destination.
 func (c *conn) meant(f *stomp.Frame) (*consumer, error) {
 	if id := f.Get("id"); id != "" {
 		if co := c.byID[id]; co != nil {
@@ -75,8 +75,8 @@ func (c *conn) meant(f *stomp.Frame) (*consumer, error) {
 	return nil, refuse("there is no subscription to this destination")
 }
 
-// unsubscribe handles UNSUBSCRIBE. No message follows its receipt. With the
-// name of a durable subscription it removes that.
+// handleUnsubscribe handles UNSUBSCRIBE. No message of the subscription follows the receipt. If the
+// frame names a durable subscription, that subscription is deleted.
 func (c *conn) unsubscribe(f *stomp.Frame) error {
 	durable, err := durableName(f)
 	if err != nil {
@@ -103,8 +103,7 @@ func (c *conn) unsubscribe(f *stomp.Frame) error {
 	return nil
 }
 
-// durableName is the durable subscription that a frame is about, "" if
-// none.
+// durableName returns the name of the durable subscription in a frame, or "" if it names none.
 func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
 		if name, ok := f.Lookup(header); ok {
@@ -117,7 +116,6 @@ func durableName(f *stomp.Frame) (string, error) {
 	return "", nil
 }
 
-// drop ends a consumer.
 func (c *conn) drop(co *consumer) {
 	c.consumers = slices.DeleteFunc(c.consumers, func(x *consumer) bool { return x == co })
 	delete(c.byID, co.ID)
@@ -125,14 +123,14 @@ func (c *conn) drop(co *consumer) {
 	c.Session.Unsubscribe(co.sub)
 }
 
-// Left implements connector.Handler.
+// CloseConsumers implements [connector.Handler].
 func (c *conn) Left() {
 	for len(c.consumers) > 0 {
 		c.drop(c.consumers[0])
 	}
 }
 
-// settle handles ACK and NACK.
+// handleAck handles ACK and NACK.
 func (c *conn) settle(f *stomp.Frame) error {
 	tx, err := transactionOf(f)
 	if err != nil {
@@ -164,7 +162,7 @@ func (c *conn) settle(f *stomp.Frame) error {
 		}
 		return do(co.sub, ref, tx, receipt)
 	}
-	for _, ref.New = range []bool{true, false} { // STOMP 1.0 names the message alone, of which several may have a copy
+	for _, ref.New = range []bool{true, false} { // STOMP 1.0 names no subscription, so try each consumer
 		for _, co := range c.consumers {
 			if err := do(co.sub, ref, tx, receipt); !errors.Is(err, broker.ErrUnknownMessage) {
 				return err
@@ -174,7 +172,8 @@ func (c *conn) settle(f *stomp.Frame) error {
 	return refuse("%s", broker.ErrUnknownMessage)
 }
 
-// ackID finds what the id header of a STOMP 1.2 ACK means.
+// parseAckID returns the consumer and the delivery tag encoded in the id header of a STOMP 1.2 ACK
+// or NACK.
 func (c *conn) ackID(f *stomp.Frame) (*consumer, uint64, error) {
 	id, ok := f.Lookup("id")
 	if !ok {

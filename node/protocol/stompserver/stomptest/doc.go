@@ -1,23 +1,25 @@
-// Package stomptest holds what clients that were written for ActiveMQ count on,
-// as conversations that a test can have with any broker.
+// Package stomptest supports tests of STOMP brokers. [Conn] is a bare connection. [Run] executes
+// conformance scripts, which record the behaviour that clients of ActiveMQ rely on.
 //
-// A file of cases is text. A line "== NAME" begins a case; each other line is
-// one step on one connection, named by its first word:
+// In a script file, a line "== NAME" starts a test case. Every other line is one step. Its first
+// word names a connection, which is opened on first use:
 //
 //	a > SEND; destination:/queue/$Q; receipt:1 | body    sends a frame
-//	a < RECEIPT; receipt-id:1                            expects the next one
-//	a <* MESSAGE; !redelivered; message-id:$id | body    the same, in any order with the <* lines beside it
+//	a < RECEIPT; receipt-id:1                            expects the next frame
+//	a <* MESSAGE; !redelivered; message-id:$id | body    adjacent <* lines match in any order
 //	a < end                                              expects the end of the connection
-//	a < nothing                                          expects that no frame is on its way
-//	a connect 1.1; client-id:me                          connects, and expects to be
+//	a < nothing                                          expects that no frame is pending
+//	a connect 1.1; client-id:me                          sends CONNECT and expects CONNECTED
 //	a raw SEND␊a:b␊␊␀                                    sends bytes
-//	a close                                              ends the connection
+//	a close                                              closes the connection
 //
-// A connection is opened by its first step. An expected header has its value,
-// "*" for any, or a "!" before its name if it must not be there; headers that
-// are not named may be there. An expected frame without " | " has any body. A
-// name behind a dollar sign takes the value that it meets first, and stands for
-// it from then on; $Q is a word that no other case has. ␀, ␊ and ␍ are the
-// control characters. What one broker alone does stands in lines that begin with
-// "activemq:" or "baton:".
+// These rules apply:
+//
+//   - An expected header value of "*" matches any value. A "!" before the name requires the header
+//     to be absent. Unlisted headers are ignored.
+//   - An expected frame without " | " may have any body.
+//   - A variable such as $id is bound to the first value that it matches. $Q is a name unique to
+//     the test case.
+//   - ␀, ␊ and ␍ stand for NUL, LF and CR.
+//   - A line that starts with "activemq:" or "baton:" applies only to that broker.
 package stomptest

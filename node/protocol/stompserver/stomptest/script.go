@@ -14,27 +14,26 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// The files of cases.
+// Names of the script files.
 const (
-	Plain     = "plain"     // frames, headers, destinations
-	Consumers = "consumers" // subscriptions, ACKs, transactions
-	Like      = "like"      // what Baton does when it is told to be like ActiveMQ
+	Plain     = "plain"     // frames, headers and destinations
+	Consumers = "consumers" // subscriptions, acknowledgements and transactions
+	Like      = "like"      // Baton configured for ActiveMQ compatibility
 )
 
 //go:embed cases
 var cases embed.FS
 
-// Broker is who is spoken with.
+// Broker names the broker implementation under test.
 type Broker string
 
-// The brokers whose ways the cases know.
+// Brokers for which the scripts have specific expectations.
 const (
 	Baton    Broker = "baton"
 	ActiveMQ Broker = "activemq"
 )
 
-// Run has all conversations of a file with the broker at an address, each as a
-// subtest.
+// Run executes each test case of a script file as a subtest against the broker at address.
 func Run(t *testing.T, b Broker, address, file string) {
 	text, err := cases.ReadFile("cases/" + file + ".txt")
 	require.NoError(t, err)
@@ -120,7 +119,7 @@ func (s *script) step(c *scriptConn, verb, rest, line string) {
 		case "end":
 			f, err := c.Next()
 			require.Error(s.t, err, "%s, got %q", line, f)
-		case "nothing": // an ABORT without a transaction is refused by all
+		case "nothing": // every broker refuses an ABORT without a transaction
 			require.NoError(s.t, c.WriteRaw("ABORT\n\n\x00"))
 			s.expect(c, "ERROR", line)
 		default:
@@ -131,8 +130,8 @@ func (s *script) step(c *scriptConn, verb, rest, line string) {
 	}
 }
 
-// expect reads a frame and compares it. ActiveMQ sends a message to the same
-// consumer twice now and then; the second time does not count.
+// expectFrame reads a frame and fails unless it matches want. It skips the duplicate deliveries
+// that ActiveMQ occasionally makes.
 func (s *script) expect(c *scriptConn, want, line string) {
 	f := s.next(c, line)
 	err := s.match(f, want)
@@ -143,7 +142,7 @@ func (s *script) expect(c *scriptConn, want, line string) {
 	require.NoError(s.t, err, "%s\ngot %q", line, f)
 }
 
-// matchUnordered finds the frames of the <* lines before.
+// matchUnordered reads the frames that the preceding <* lines expect.
 func (s *script) matchUnordered(until string) {
 	for name, c := range s.conns {
 		for len(c.expected) > 0 {
@@ -172,12 +171,12 @@ func (s *script) next(c *scriptConn, line string) *stomp.Frame {
 	return f
 }
 
-// frame is the text of a frame to be sent.
+// encodeFrame converts the frame notation of a script to wire format.
 func (s *script) frame(line string) string {
 	head, body, _ := strings.Cut(line, " | ")
 	var b strings.Builder
 	for i, part := range strings.Split(head, ";") {
-		if i > 0 { // blanks behind it may be meant
+		if i > 0 { // keep trailing spaces, which may be part of the test
 			part = strings.TrimPrefix(part, " ")
 		}
 		b.WriteString(part + "\n")
@@ -187,7 +186,7 @@ func (s *script) frame(line string) string {
 
 var variable = regexp.MustCompile(`\$\w+`)
 
-// fill puts in what variables stand for.
+// expandVariables replaces the variables in text with their values.
 func (s *script) fill(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		value, ok := s.values[name]
@@ -196,7 +195,8 @@ func (s *script) fill(text string) string {
 	})
 }
 
-// match says in what a frame differs from an expectation.
+// matchFrame returns an error if f differs from want. After a match, it binds the new variables in
+// want.
 func (s *script) match(f *stomp.Frame, want string) error {
 	head, body, hasBody := strings.Cut(want, " | ")
 	parts := strings.Split(head, "; ")
