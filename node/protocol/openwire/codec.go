@@ -11,43 +11,43 @@ import (
 
 //go:generate go run ./generate
 
-// Errors of this package. Test with errors.Is.
+// Errors of this package, to be tested with [errors.Is].
 var (
-	// ErrMalformed means that bytes are not what they should be. A stream has lost its
-	// framing: nothing after it can be understood.
+	// ErrMalformed means that the input is not valid OpenWire. The rest of the stream cannot be
+	// decoded.
 	ErrMalformed = primitive.ErrMalformed
-	// ErrType means that a frame has a structure that clients and this server do not exchange.
+	// ErrType means that a frame has an unknown type or a type that is not a command.
 	ErrType = errors.New("unexpected OpenWire type")
 )
 
-// Type is the number of a structure on the wire.
+// Type is the number that identifies a structure on the wire.
 type Type uint8
 
-// Structure is whatever has a type number.
+// Structure is an OpenWire data structure that has a type number.
 type Structure interface {
 	Type() Type
 	fields(*codec)
 }
 
-// Command is what a frame can hold.
+// Command is a structure that can be sent as a frame.
 type Command interface {
 	Structure
-	// Base returns the fields that all commands have; of a WireFormatInfo they are empty.
+	// Base returns the fields common to all commands. For a WireFormatInfo they are zero.
 	Base() *BaseCommand
 }
 
-// Base implements Command.
+// Base implements [Command].
 func (b *BaseCommand) Base() *BaseCommand { return b }
 
-// Base implements Command.
+// Base implements [Command].
 func (*WireFormatInfo) Base() *BaseCommand { return &BaseCommand{} }
 
-// Throwable is an exception. Class is a Java name and no more than text here; the zero
-// value is null. Stack traces have to be off, which Answer sees to.
+// Throwable is a Java exception with its class name and message. The zero value encodes null. Stack
+// traces are not supported, so [ServerWireFormat] disables them.
 type Throwable struct{ Class, Message string }
 
-// Decode returns the command of a frame, without the size before it. Blocks of bytes in
-// the command alias frame. Errors: ErrMalformed, ErrType.
+// Decode decodes a frame without its size prefix. Byte slices in the command alias frame. Decode
+// returns [ErrMalformed] or [ErrType] for invalid input.
 func Decode(frame []byte) (Command, error) {
 	if len(frame) == 0 {
 		return nil, fmt.Errorf("%w: an empty frame", ErrMalformed)
@@ -64,8 +64,8 @@ func Decode(frame []byte) (Command, error) {
 	return cmd, nil
 }
 
-// Append appends the frame of a command, with its size. It only reads cmd. What the wire
-// cannot hold is cut: strings after 65535 bytes, arrays after 32767 elements.
+// Append appends the frame for cmd, including the size prefix. It does not modify cmd. Strings are
+// truncated to 65535 bytes and arrays to 32767 elements.
 func Append(dst []byte, cmd Command) []byte {
 	at := len(dst)
 	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true}
@@ -128,13 +128,13 @@ func (c *codec) int64(v *int64) {
 	}
 }
 
-// there reads or writes the byte that says whether a value follows.
+// presenceFlag reads or writes the byte that marks a value as non-null, and returns that flag.
 func (c *codec) there(is bool) bool {
 	c.bool(&is)
 	return is
 }
 
-// string has null and the empty string as one; it writes null.
+// visitString reads null as the empty string, and writes the empty string as null.
 func (c *codec) string(v *string) {
 	if !c.there(*v != "") {
 		return
@@ -146,7 +146,7 @@ func (c *codec) string(v *string) {
 	}
 }
 
-// text is a string whose null and empty string differ for applications.
+// visitText reads or writes a string for which null and the empty string are distinct.
 func (c *codec) text(v **string) {
 	if !c.there(*v != nil) {
 		return
@@ -172,7 +172,8 @@ func (c *codec) bytes(v *[]byte) {
 	}
 }
 
-// key is a block of bytes that is part of a name: it is never null.
+// visitKey reads or writes a non-null byte array. It is held as a string, so that the enclosing ID
+// is comparable.
 func (c *codec) key(v *string) {
 	b := []byte(*v)
 	c.bytes(&b)
@@ -186,7 +187,8 @@ func (c *codec) throwable(v *Throwable) {
 	}
 }
 
-// object reads or writes whether a structure of type t follows.
+// objectHeader reads or writes the presence flag and type number of a structure of type t. It
+// reports whether the structure's fields follow.
 func (c *codec) object(is bool, t Type) bool {
 	if is {
 		return c.variant(&t, t, t)
@@ -195,8 +197,8 @@ func (c *codec) object(is bool, t Type) bool {
 	return c.variant(&kind, t, t)
 }
 
-// variant reads or writes whether a structure follows whose type is one of first to last;
-// 0 is null.
+// variantHeader is like objectHeader for a structure whose type is in the range [first, last]. Type
+// 0 means null.
 func (c *codec) variant(t *Type, first, last Type) bool {
 	if !c.there(*t != 0) {
 		return false
@@ -249,7 +251,8 @@ func (c *codec) message(v **Message) {
 	}
 }
 
-// array reads an element at a time, so that its count allocates nothing.
+// visitArray reads or writes an array of structures. It appends one element at a time, so a false
+// count cannot cause a large allocation.
 func (c *codec) array(v *[]Structure) {
 	if !c.there(*v != nil) {
 		return

@@ -2,7 +2,7 @@
 
 package openwire
 
-// What the field Kind of a structure may be.
+// Values of the Kind field of Message, Destination and TransactionID.
 const (
 	ActiveMQMessage       Type = 23
 	ActiveMQBytesMessage  Type = 24
@@ -19,7 +19,7 @@ const (
 	XATransactionID       Type = 112
 )
 
-// newStructure returns an empty structure of type t, nil if there is none.
+// newStructure returns an empty structure of type t, or nil if t is unknown.
 func newStructure(t Type) Structure {
 	switch t {
 	case 1:
@@ -94,7 +94,7 @@ func newStructure(t Type) Structure {
 	return nil
 }
 
-// BaseCommand is OpenWire's structure of that name; see commands.txt.
+// BaseCommand is the OpenWire structure of the same name. It is defined in commands.txt.
 type BaseCommand struct {
 	CommandID        int32
 	ResponseRequired bool
@@ -105,7 +105,7 @@ func (s *BaseCommand) fields(c *codec) {
 	c.bool(&s.ResponseRequired)
 }
 
-// WireFormatInfo is OpenWire's structure of that name; see commands.txt.
+// WireFormatInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type WireFormatInfo struct {
 	Version    int32
 	Properties []byte
@@ -119,7 +119,7 @@ func (s *WireFormatInfo) fields(c *codec) {
 	c.bytes(&s.Properties)
 }
 
-// BrokerInfo is OpenWire's structure of that name; see commands.txt.
+// BrokerInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type BrokerInfo struct {
 	BaseCommand
 	BrokerID                   BrokerID
@@ -156,7 +156,7 @@ func (s *BrokerInfo) fields(c *codec) {
 	c.string(&s.NetworkProperties)
 }
 
-// ConnectionInfo is OpenWire's structure of that name; see commands.txt.
+// ConnectionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConnectionInfo struct {
 	BaseCommand
 	ConnectionID          ConnectionID
@@ -191,7 +191,7 @@ func (s *ConnectionInfo) fields(c *codec) {
 	c.string(&s.ClientIP)
 }
 
-// SessionInfo is OpenWire's structure of that name; see commands.txt.
+// SessionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type SessionInfo struct {
 	BaseCommand
 	SessionID SessionID
@@ -206,7 +206,7 @@ func (s *SessionInfo) fields(c *codec) {
 	}
 }
 
-// RemoveInfo is OpenWire's structure of that name; see commands.txt.
+// RemoveInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type RemoveInfo struct {
 	BaseCommand
 	ObjectID                Structure
@@ -221,7 +221,7 @@ func (s *RemoveInfo) fields(c *codec) {
 	c.int64(&s.LastDeliveredSequenceID)
 }
 
-// KeepAliveInfo is OpenWire's structure of that name; see commands.txt.
+// KeepAliveInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type KeepAliveInfo struct {
 	BaseCommand
 }
@@ -232,7 +232,7 @@ func (s *KeepAliveInfo) fields(c *codec) {
 	s.BaseCommand.fields(c)
 }
 
-// ShutdownInfo is OpenWire's structure of that name; see commands.txt.
+// ShutdownInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type ShutdownInfo struct {
 	BaseCommand
 }
@@ -243,7 +243,7 @@ func (s *ShutdownInfo) fields(c *codec) {
 	s.BaseCommand.fields(c)
 }
 
-// ControlCommand is OpenWire's structure of that name; see commands.txt.
+// ControlCommand is the OpenWire structure of the same name. It is defined in commands.txt.
 type ControlCommand struct {
 	BaseCommand
 	Command string
@@ -256,7 +256,7 @@ func (s *ControlCommand) fields(c *codec) {
 	c.string(&s.Command)
 }
 
-// FlushCommand is OpenWire's structure of that name; see commands.txt.
+// FlushCommand is the OpenWire structure of the same name. It is defined in commands.txt.
 type FlushCommand struct {
 	BaseCommand
 }
@@ -267,7 +267,7 @@ func (s *FlushCommand) fields(c *codec) {
 	s.BaseCommand.fields(c)
 }
 
-// ConnectionError is OpenWire's structure of that name; see commands.txt.
+// ConnectionError is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConnectionError struct {
 	BaseCommand
 	Exception    Throwable
@@ -284,7 +284,7 @@ func (s *ConnectionError) fields(c *codec) {
 	}
 }
 
-// ConnectionControl is OpenWire's structure of that name; see commands.txt.
+// ConnectionControl is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConnectionControl struct {
 	BaseCommand
 	Close               bool
@@ -313,7 +313,7 @@ func (s *ConnectionControl) fields(c *codec) {
 	c.bytes(&s.Token)
 }
 
-// DestinationInfo is OpenWire's structure of that name; see commands.txt.
+// DestinationInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type DestinationInfo struct {
 	BaseCommand
 	ConnectionID  ConnectionID
@@ -338,7 +338,7 @@ func (s *DestinationInfo) fields(c *codec) {
 	c.array(&s.BrokerPath)
 }
 
-// ProducerInfo is OpenWire's structure of that name; see commands.txt.
+// ProducerInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type ProducerInfo struct {
 	BaseCommand
 	ProducerID    ProducerID
@@ -363,7 +363,7 @@ func (s *ProducerInfo) fields(c *codec) {
 	c.int32(&s.WindowSize)
 }
 
-// ProducerAck is OpenWire's structure of that name; see commands.txt.
+// ProducerAck is the OpenWire structure of the same name. It is defined in commands.txt.
 type ProducerAck struct {
 	BaseCommand
 	ProducerID ProducerID
@@ -380,7 +380,7 @@ func (s *ProducerAck) fields(c *codec) {
 	c.int32(&s.Size)
 }
 
-// ConsumerInfo is OpenWire's structure of that name; see commands.txt.
+// ConsumerInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConsumerInfo struct {
 	BaseCommand
 	ConsumerID                 ConsumerID
@@ -433,7 +433,7 @@ func (s *ConsumerInfo) fields(c *codec) {
 	c.array(&s.NetworkConsumerPath)
 }
 
-// ConsumerControl is OpenWire's structure of that name; see commands.txt.
+// ConsumerControl is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConsumerControl struct {
 	BaseCommand
 	Destination Destination
@@ -462,7 +462,7 @@ func (s *ConsumerControl) fields(c *codec) {
 	c.bool(&s.Stop)
 }
 
-// MessagePull is OpenWire's structure of that name; see commands.txt.
+// MessagePull is the OpenWire structure of the same name. It is defined in commands.txt.
 type MessagePull struct {
 	BaseCommand
 	ConsumerID    ConsumerID
@@ -489,7 +489,7 @@ func (s *MessagePull) fields(c *codec) {
 	}
 }
 
-// RemoveSubscriptionInfo is OpenWire's structure of that name; see commands.txt.
+// RemoveSubscriptionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type RemoveSubscriptionInfo struct {
 	BaseCommand
 	ConnectionID     ConnectionID
@@ -508,7 +508,7 @@ func (s *RemoveSubscriptionInfo) fields(c *codec) {
 	c.string(&s.ClientID)
 }
 
-// Message is OpenWire's structure of that name; see commands.txt.
+// Message is the OpenWire structure of the same name. It is defined in commands.txt.
 type Message struct {
 	BaseCommand
 	Kind                  Type
@@ -608,7 +608,7 @@ func (s *Message) fields(c *codec) {
 	}
 }
 
-// MessageDispatch is OpenWire's structure of that name; see commands.txt.
+// MessageDispatch is the OpenWire structure of the same name. It is defined in commands.txt.
 type MessageDispatch struct {
 	BaseCommand
 	ConsumerID        ConsumerID
@@ -631,7 +631,7 @@ func (s *MessageDispatch) fields(c *codec) {
 	c.int32(&s.RedeliveryCounter)
 }
 
-// MessageAck is OpenWire's structure of that name; see commands.txt.
+// MessageAck is the OpenWire structure of the same name. It is defined in commands.txt.
 type MessageAck struct {
 	BaseCommand
 	Destination    Destination
@@ -668,7 +668,7 @@ func (s *MessageAck) fields(c *codec) {
 	c.throwable(&s.PoisonCause)
 }
 
-// TransactionInfo is OpenWire's structure of that name; see commands.txt.
+// TransactionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
 type TransactionInfo struct {
 	BaseCommand
 	ConnectionID  ConnectionID
@@ -689,7 +689,7 @@ func (s *TransactionInfo) fields(c *codec) {
 	c.int8(&s.Operation)
 }
 
-// Response is OpenWire's structure of that name; see commands.txt.
+// Response is the OpenWire structure of the same name. It is defined in commands.txt.
 type Response struct {
 	BaseCommand
 	CorrelationID int32
@@ -702,7 +702,7 @@ func (s *Response) fields(c *codec) {
 	c.int32(&s.CorrelationID)
 }
 
-// ExceptionResponse is OpenWire's structure of that name; see commands.txt.
+// ExceptionResponse is the OpenWire structure of the same name. It is defined in commands.txt.
 type ExceptionResponse struct {
 	BaseCommand
 	CorrelationID int32
@@ -717,7 +717,7 @@ func (s *ExceptionResponse) fields(c *codec) {
 	c.throwable(&s.Exception)
 }
 
-// DataArrayResponse is OpenWire's structure of that name; see commands.txt.
+// DataArrayResponse is the OpenWire structure of the same name. It is defined in commands.txt.
 type DataArrayResponse struct {
 	BaseCommand
 	CorrelationID int32
@@ -732,7 +732,7 @@ func (s *DataArrayResponse) fields(c *codec) {
 	c.array(&s.Data)
 }
 
-// IntegerResponse is OpenWire's structure of that name; see commands.txt.
+// IntegerResponse is the OpenWire structure of the same name. It is defined in commands.txt.
 type IntegerResponse struct {
 	BaseCommand
 	CorrelationID int32
@@ -747,7 +747,7 @@ func (s *IntegerResponse) fields(c *codec) {
 	c.int32(&s.Result)
 }
 
-// Destination is OpenWire's structure of that name; see commands.txt.
+// Destination is the OpenWire structure of the same name. It is defined in commands.txt.
 type Destination struct {
 	Kind         Type
 	PhysicalName string
@@ -759,7 +759,7 @@ func (s *Destination) fields(c *codec) {
 	c.string(&s.PhysicalName)
 }
 
-// MessageID is OpenWire's structure of that name; see commands.txt.
+// MessageID is the OpenWire structure of the same name. It is defined in commands.txt.
 type MessageID struct {
 	TextView           string
 	ProducerID         ProducerID
@@ -778,7 +778,7 @@ func (s *MessageID) fields(c *codec) {
 	c.int64(&s.BrokerSequenceID)
 }
 
-// TransactionID is OpenWire's structure of that name; see commands.txt.
+// TransactionID is the OpenWire structure of the same name. It is defined in commands.txt.
 type TransactionID struct {
 	Kind                Type
 	Value               int64
@@ -810,7 +810,7 @@ func (s *TransactionID) fields(c *codec) {
 	}
 }
 
-// ConnectionID is OpenWire's structure of that name; see commands.txt.
+// ConnectionID is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConnectionID struct {
 	Value string
 }
@@ -821,7 +821,7 @@ func (s *ConnectionID) fields(c *codec) {
 	c.string(&s.Value)
 }
 
-// SessionID is OpenWire's structure of that name; see commands.txt.
+// SessionID is the OpenWire structure of the same name. It is defined in commands.txt.
 type SessionID struct {
 	ConnectionID string
 	Value        int64
@@ -834,7 +834,7 @@ func (s *SessionID) fields(c *codec) {
 	c.int64(&s.Value)
 }
 
-// ConsumerID is OpenWire's structure of that name; see commands.txt.
+// ConsumerID is the OpenWire structure of the same name. It is defined in commands.txt.
 type ConsumerID struct {
 	ConnectionID string
 	SessionID    int64
@@ -849,7 +849,7 @@ func (s *ConsumerID) fields(c *codec) {
 	c.int64(&s.Value)
 }
 
-// ProducerID is OpenWire's structure of that name; see commands.txt.
+// ProducerID is the OpenWire structure of the same name. It is defined in commands.txt.
 type ProducerID struct {
 	ConnectionID string
 	Value        int64
@@ -864,7 +864,7 @@ func (s *ProducerID) fields(c *codec) {
 	c.int64(&s.SessionID)
 }
 
-// BrokerID is OpenWire's structure of that name; see commands.txt.
+// BrokerID is the OpenWire structure of the same name. It is defined in commands.txt.
 type BrokerID struct {
 	Value string
 }

@@ -9,37 +9,38 @@ import (
 )
 
 const (
-	bufferMin = 4 << 10  // first read buffer; idle connections keep it
-	bufferMax = 64 << 10 // grown to while reads fill the buffer; a larger one is not kept
+	bufferMin = 4 << 10  // initial size of the read buffer
+	bufferMax = 64 << 10 // largest read buffer that is kept between frames
 
-	sizeLength   = 4                  // of the size before each frame
-	headerLength = sizeLength + 1 + 5 // with the type and what all commands begin with
+	sizeLength   = 4                  // bytes in a frame's size prefix
+	headerLength = sizeLength + 1 + 5 // bytes in the size prefix, type number and BaseCommand
 )
 
-// Limits of frames before their sender is known, in bytes.
+// Frame size limits in bytes for a client that has not logged in.
 const (
-	NegotiationMax = 4 << 10  // the first frame, a WireFormatInfo
-	LoginMax       = 64 << 10 // those until there is a ConnectionInfo
+	NegotiationMax = 4 << 10  // applies to the first frame, a WireFormatInfo
+	LoginMax       = 64 << 10 // applies until the client has sent ConnectionInfo
 )
 
-// Room is memory that large frames share, whose decoders ask for it before they read
-// them. A frame of up to 64 KiB needs none.
+// MemoryLimiter bounds the memory that several decoders use for frames above 64 KiB. A decoder
+// reserves the memory before it reads such a frame.
 type Room interface {
-	// Reserve sets n bytes aside, beside held ones that the same frame has. It may block if
-	// held is 0. The decoder returns its errors, and is spent.
+	// Reserve reserves n more bytes for a frame that already has held bytes reserved. It may block
+	// only if held is 0. An error is returned by [Decoder.Next].
 	Reserve(n, held int) error
-	// Give takes n bytes back.
+	// Release frees n reserved bytes.
 	Give(n int)
 }
 
-// TooLargeError is about a frame above the limit, of which only the beginning was kept.
-// The decoder goes on behind it.
+// TooLargeError describes a frame that exceeds the size limit. The decoder reads only the start of
+// the frame, skips the rest and remains usable.
 type TooLargeError struct {
 	Type             Type
 	CommandID        int32
 	ResponseRequired bool
-	Size, Limit      int // bytes
-	// Of a message, if the limit is above LoginMax.
+	Size, Limit      int // in bytes
+	// Producer and Transaction are set only if the frame is a message and the limit exceeds
+	// LoginMax.
 	Producer    ProducerID
 	Transaction TransactionID
 }
@@ -48,33 +49,34 @@ func (e *TooLargeError) Error() string {
 	return fmt.Sprintf("a command of %d bytes, at most %d are allowed", e.Size, e.Limit)
 }
 
-// Decoder reads commands from a stream. It is not safe for concurrent use. It calls Read
-// of the stream only when it has no whole frame left in its buffer.
+// Decoder reads commands from a stream. It is not safe for concurrent use. It reads from the stream
+// only if its buffer holds no complete frame.
 type Decoder struct {
 	r     io.Reader
 	limit int
-	room  Room // nil: any
+	room  Room // nil means no memory limit
 
 	buf        []byte // unread bytes are buf[begin:end]
 	begin, end int
 	full       bool // the last read filled the buffer
-	skip       int  // bytes to come that belong to a frame above the limit
-	taken      int  // bytes of room for the last frame
+	skip       int  // remaining bytes of an oversized frame
+	taken      int  // bytes reserved for the last frame
 }
 
-// NewDecoder returns a decoder over r, whose frames have at most NegotiationMax bytes.
+// NewDecoder returns a decoder that reads from r. The initial frame size limit is [NegotiationMax].
 func NewDecoder(r io.Reader) *Decoder {
 	return &Decoder{r: r, limit: NegotiationMax, buf: make([]byte, bufferMin)}
 }
 
-// Limit sets how many bytes the frames that follow may have.
+// Limit sets the maximum size of subsequent frames, in bytes.
 func (d *Decoder) Limit(n int) { d.limit = n }
 
-// Share makes the decoder ask for room before it reads large frames. The owner must call
-// Release when it is done with the decoder.
+// SetLimiter makes the decoder reserve memory from r before it reads a large frame. The caller must
+// call [Decoder.Release] when it has finished decoding.
 func (d *Decoder) Share(r Room) { d.room = r }
 
-// Release gives the last command's bytes up, and their room back.
+// Release frees the memory of the last frame. The byte slices of that command must not be used
+// afterwards.
 func (d *Decoder) Release() {
 	if len(d.buf) > bufferMax {
 		rest := d.buf[d.begin:d.end]
@@ -87,10 +89,12 @@ func (d *Decoder) Release() {
 	}
 }
 
-// Next returns the next command; null commands, which mean nothing, are passed over.
-// Blocks of bytes in it are valid until the next call, strings stay valid. Errors: io.EOF
-// between frames, io.ErrUnexpectedEOF within one, those of Decode, of the stream and of
-// Room, after which the decoder is spent; and a *TooLargeError, after which it is not.
+// Next returns the next command and skips null commands. Byte slices in the command are valid until
+// the next call. Its strings remain valid.
+//
+// Next returns [io.EOF] between frames, [io.ErrUnexpectedEOF] within a frame, or an error of
+// [Decode], the stream or the [MemoryLimiter]. The decoder cannot be used after these errors. It
+// remains usable after a [*TooLargeError].
 func (d *Decoder) Next() (Command, error) {
 	for {
 		d.Release()
@@ -116,7 +120,7 @@ func (d *Decoder) Next() (Command, error) {
 	}
 }
 
-// frame returns the n bytes behind the size that comes next.
+// readFrame consumes the size prefix and returns the n bytes that follow it.
 func (d *Decoder) frame(n int) ([]byte, error) {
 	if n <= 0 {
 		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrMalformed, n)
@@ -151,8 +155,8 @@ func (d *Decoder) tooLarge(n int) error {
 		if err := d.fill(LoginMax); err != nil {
 			return err
 		}
-		m.fields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}}) // as far as they are there
-		if m.MessageID == (MessageID{}) {                                                         // which follows the transaction
+		m.fields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}}) // decode the leading fields that fit in the buffer
+		if m.MessageID == (MessageID{}) {                                                         // the ID follows the transaction field on the wire
 			return fmt.Errorf("%w: a message of %d bytes without an id at its beginning", ErrMalformed, n)
 		}
 		e.Producer, e.Transaction = m.ProducerID, m.TransactionID
@@ -162,7 +166,7 @@ func (d *Decoder) tooLarge(n int) error {
 	return e
 }
 
-// pass reads over what is left of a frame above the limit.
+// skipOversized discards the rest of a frame that exceeded the limit.
 func (d *Decoder) pass() error {
 	for d.skip > 0 {
 		n := min(d.skip, d.end-d.begin)
@@ -178,8 +182,8 @@ func (d *Decoder) pass() error {
 	return nil
 }
 
-// fill reads until there are n bytes in the buffer. It grows as bytes arrive, never to
-// much more than twice as many; behind a large frame nothing is read with it.
+// fillBuffer reads until n bytes are buffered. It at most doubles the buffer each time, so a false
+// size cannot cause a large allocation. It does not read beyond the end of a large frame.
 func (d *Decoder) fill(n int) error {
 	for empty := 0; d.end-d.begin < n; {
 		if d.begin > 0 {

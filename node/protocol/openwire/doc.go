@@ -1,12 +1,12 @@
-// Package openwire is the wire format of OpenWire, versions 10 to 12, as far as clients of
-// ActiveMQ exchange it with a broker: a decoder that turns bytes into commands, Append for
-// the way back, the negotiation, and the maps in which applications' properties travel. It
-// has no goroutines, clock or sockets. Every length is held against the bytes that are
-// there before memory is spent on it.
+// Package openwire implements the wire format of ActiveMQ's OpenWire protocol, versions 10 to 12,
+// for the commands that clients exchange with a broker. It provides a [Decoder], the encoder
+// [Append] and the wire format negotiation. It uses no goroutines, clock or sockets. Each length is
+// checked against the available input before memory is allocated.
 //
-// A frame is its size in four bytes, the number of a type, and that type's fields; all of
-// these stand in commands.txt, of which generate makes the Go types. Encoding is loose and
-// without a cache: Answer makes every client agree to that. Numbers are big-endian.
+// A frame consists of a 4-byte size, a type number and the fields of that type. The types are
+// listed in commands.txt, from which the Go types are generated. Only loose encoding without a
+// marshalling cache is supported, and [ServerWireFormat] makes every client use it. Numbers are
+// big-endian.
 //
 //	string      00 for null, or 01, length in two bytes, modified UTF-8
 //	block       00 for null, or 01, length in four bytes, bytes
@@ -15,6 +15,6 @@
 //	exception   00 for null, or 01, class and message as strings
 //	map         count in four bytes, then name and value of each; see primitive.Map
 //
-// Names of exceptions are text here, and serialised objects are bytes: nothing is ever
-// looked up or made by what a client says.
+// Exception class names are plain text, and serialized Java objects are opaque bytes. Client input
+// never selects code to load or run.
 package openwire

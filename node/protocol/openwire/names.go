@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The texts of names are those that ActiveMQ's clients show to applications.
+// The String methods return the text that ActiveMQ's clients show to applications.
 
 func (c ConnectionID) String() string { return c.Value }
 
@@ -25,7 +25,7 @@ func (m MessageID) String() string {
 	return join(p.ConnectionID, p.SessionID, p.Value, m.ProducerSequenceID)
 }
 
-// String returns the form with a scheme, as in queue://a.
+// String returns the destination as a URI, such as queue://a.
 func (d Destination) String() string {
 	switch d.Kind {
 	case ActiveMQQueue:
@@ -48,10 +48,10 @@ func join(connection string, numbers ...int64) string {
 	return string(b)
 }
 
-// ParseMessageID reads a text that MessageID.String made. Any other text becomes a
-// TextView: false.
+// ParseMessageID is the inverse of [MessageID.String]. If text is not in the standard format, it
+// returns an ID with only TextView set, and false.
 func ParseMessageID(text string) (MessageID, bool) {
-	var numbers [3]int64 // session, producer, sequence
+	var numbers [3]int64 // session ID, producer ID and sequence number
 	rest := text
 	for i := len(numbers) - 1; i >= 0; i-- {
 		at := strings.LastIndexByte(rest, ':')
@@ -59,7 +59,7 @@ func ParseMessageID(text string) (MessageID, bool) {
 			return MessageID{TextView: text}, false
 		}
 		n, err := strconv.ParseInt(rest[at+1:], 10, 64)
-		if err != nil || join("", n) != rest[at:] { // another way to write the same number
+		if err != nil || join("", n) != rest[at:] { // reject non-canonical numbers, which would not round-trip
 			return MessageID{TextView: text}, false
 		}
 		numbers[i], rest = n, rest[:at]

@@ -9,13 +9,13 @@ import (
 	"baton/node/broker/jms/primitive"
 )
 
-// Versions that this package speaks; they have the same fields.
+// VersionMin and VersionMax bound the supported OpenWire versions, which all have the same fields.
 const (
 	VersionMin = 10
 	VersionMax = 12
 )
 
-// ErrVersion means that a client speaks none of the versions from VersionMin on.
+// ErrVersion means that the peer's version is older than [VersionMin].
 var ErrVersion = errors.New("unknown OpenWire version")
 
 const (
@@ -23,33 +23,32 @@ const (
 	inactivityDelay = 10 * time.Second
 )
 
-// Answer is the server's WireFormatInfo. Each side takes the lower of both versions and of
-// both durations, and what both can: so this puts every client on loose encoding without
-// a cache and without stack traces. Name and version are those of the server's program.
-// The entries of extra are added to its properties.
+// ServerWireFormat returns the server's WireFormatInfo. An option is enabled only if both sides
+// enable it, so every client ends up with loose encoding, no cache and no stack traces. name and
+// version identify the server software. The entries of extra are added to the properties.
 func Answer(name, version string, extra ...primitive.Entry) *WireFormatInfo {
 	return &WireFormatInfo{Version: VersionMax, Properties: primitive.AppendMap(nil, append(primitive.Map{
 		{"TightEncodingEnabled", false},
 		{"CacheEnabled", false},
 		{"SizePrefixDisabled", false},
 		{"StackTraceEnabled", false},
-		{"TcpNoDelayEnabled", true}, // else clients switch Nagle's algorithm on
+		{"TcpNoDelayEnabled", true}, // otherwise clients enable Nagle's algorithm
 		{"CacheSize", int32(0)},
 		{"MaxInactivityDuration", inactivity.Milliseconds()},
-		{"MaxInactivityDurationInitalDelay", inactivityDelay.Milliseconds()}, // so spelt by Java
+		{"MaxInactivityDurationInitalDelay", inactivityDelay.Milliseconds()}, // the Java client uses this misspelled name
 		{"MaxInactivityDurationInitialDelay", inactivityDelay.Milliseconds()},
 		{"ProviderName", name},
 		{"ProviderVersion", version},
 	}, extra...), true)}
 }
 
-// Agreement is what both sides do after their WireFormatInfos.
+// WireFormat is the result of the wire format negotiation.
 type Agreement struct {
 	Version int
-	// Inactivity is the silence after which a side gives the other up; it says something
-	// after a third of it. 0 means that there is no such limit.
+	// Inactivity is the time without input after which a peer closes the connection. Each side
+	// sends a keep-alive after a third of it. Zero disables the timeout.
 	Inactivity time.Duration
-	// Jakarta tells that the client's exceptions are those of jakarta.jms.
+	// Jakarta is true if the client expects exceptions of package jakarta.jms instead of javax.jms.
 	Jakarta bool
 	// Baton is true if the peer is a Baton node.
 	Baton bool
@@ -57,8 +56,8 @@ type Agreement struct {
 	Shovel bool
 }
 
-// Agree returns what a client's WireFormatInfo and Answer come to. Errors: ErrVersion,
-// ErrMalformed.
+// Negotiate combines the peer's WireFormatInfo with the settings of [ServerWireFormat]. It returns
+// [ErrVersion] or [ErrMalformed] if the peer's settings are unusable.
 func Agree(client *WireFormatInfo) (Agreement, error) {
 	a := Agreement{Version: int(min(client.Version, VersionMax))}
 	if a.Version < VersionMin {

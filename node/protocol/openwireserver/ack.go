@@ -12,36 +12,36 @@ import (
 	"baton/store/record"
 )
 
-// Kinds of acknowledgements.
+// Values of MessageAck.AckType.
 const (
-	ackDelivered   = 0 // the application has them, and is at work
+	ackDelivered   = 0 // the application has received the messages but not finished them
 	ackPoison      = 1
 	ackStandard    = 2
-	ackRedelivered = 3 // the client gives them to the application again
+	ackRedelivered = 3 // the client redelivers the messages locally
 	ackIndividual  = 4
 	ackExpired     = 6
 )
 
-// suppressed reports whether the client withheld a delivery from the application as a duplicate.
-// The second text comes from the sessions of application servers.
+// isSuppressed reports whether the client withheld a delivery from the application as a duplicate.
+// Ordinary consumers and application server sessions report this with different texts.
 func suppressed(x *openwire.MessageAck) bool {
 	cause := x.PoisonCause.Message
 	return x.AckType == ackPoison && (strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to "))
 }
 
-// recognized reports whether the client withheld a delivery from the application because a
-// transaction has had the same message before.
+// isTransactionDuplicate reports whether the client withheld a delivery from the application
+// because a transaction had already received the same message.
 func recognized(x *openwire.MessageAck) bool {
 	return x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
 }
 
-// isPositive reports whether an acknowledgement says that the application consumed the messages.
+// isPositive reports whether an acknowledgement means that the application consumed the messages.
 func isPositive(x *openwire.MessageAck) bool {
 	return x.AckType == ackStandard || x.AckType == ackIndividual
 }
 
-// settle handles MessageAck. One for a consumer or a message that is not known is what a
-// failover leaves behind, and no error.
+// handleAck handles MessageAck. An unknown consumer or message is not an error, because failovers
+// leave such acknowledgements behind.
 func (c *conn) settle(x *openwire.MessageAck) error {
 	co := c.consumers[x.ConsumerID]
 	tx := transactionName(x.TransactionID)
@@ -51,7 +51,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	if co == nil || c.isPrepared(x.TransactionID) {
 		return c.answer(&x.BaseCommand)
 	}
-	if co.browser { // whatever it says, it has seen them and has room for more
+	if co.browser { // any acknowledgement from a browser only returns credit
 		return c.Session.Ack(co.sub, broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
 	if co.mayHaveWithheld(x) {
@@ -67,7 +67,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	case ackRedelivered:
 		err = c.answer(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extend(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window grows twice
+		co.extend(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window would grow twice
 		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}
@@ -84,7 +84,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 }
 
 // settleCovered settles the deliveries that an acknowledgement covers. It returns
-// broker.ErrUnknownMessage if it cannot prove which they are. Other errors: those of Session.Ack.
+// broker.ErrUnknownMessage if it cannot identify them, and otherwise any error of the session.
 func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 	ref, ok := co.covered(x)
 	if !ok {
@@ -115,8 +115,8 @@ func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 	return c.Session.Ack(co.sub, ref, "", receipt)
 }
 
-// miscounted reports whether a failover client's range differs from the n deliveries that it added
-// to a transaction. The client can discard a delivery inside a range, or retry out of order.
+// isMiscounted reports whether a failover client's range differs from the n deliveries that it
+// added to a transaction. The client can discard a delivery inside a range, or retry out of order.
 func (c *conn) miscounted(x *openwire.MessageAck, n int) bool {
 	count := int(x.MessageCount)
 	switch {
@@ -130,11 +130,12 @@ func (c *conn) miscounted(x *openwire.MessageAck, n int) bool {
 	return n != count
 }
 
-// causeMax bounds a cause in bytes: with one that is too long for a header the message could
-// not become a dead letter.
+// causeMax is the maximum length of a dead-letter cause, in bytes. A cause that does not fit in a
+// header would prevent dead-lettering.
 const causeMax = 8 << 10
 
-// causeOf is what a dead letter says: the exception as Java writes it, as from ActiveMQ.
+// causeOf formats an exception as a dead-letter cause. Like ActiveMQ, it uses Java's "class:
+// message" form.
 func causeOf(x openwire.Throwable) string {
 	cause := cmp.Or(x.Class+x.Message, "a consumer refused the message")
 	if x.Class != "" && x.Message != "" {
@@ -145,10 +146,10 @@ func causeOf(x openwire.Throwable) string {
 
 var errResync = errors.New("the client holds stale copies of messages")
 
-// resync requeues the connection's messages and returns the error that closes its socket. A
+// resyncClient requeues the connection's messages and returns the error that closes its socket. A
 // failover client then rolls back, discards its copies and reconnects.
 func (c *conn) resync() error {
-	c.Left() // so that the disconnection does not count as a failed delivery
+	c.Left() // the disconnect must not count as a failed delivery
 	return errResync
 }
 
@@ -175,8 +176,9 @@ func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
 	return c.answer(&x.BaseCommand)
 }
 
-// names reports whether a late acknowledgement names a stored message of a queue. The text of the
-// ID is not enough: a composite send stores it in several queues, and producers can choose it.
+// ackMatches reports whether a late acknowledgement refers to a stored message of a queue.
+// Comparing the ID text is not enough, because a composite send stores one ID in several queues and
+// producers can choose IDs.
 func names(x *openwire.MessageAck, queue string, stored *record.Message) bool {
 	if stored.ID != x.LastMessageID.String() {
 		return false

@@ -8,8 +8,8 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// responseTo is the receipt of an operation: the frame that answers its command, "" if that
-// wants no answer.
+// responseTo returns the encoded Response to cmd, which serves as the broker operation's receipt.
+// It returns "" if cmd requires no response.
 func responseTo(cmd *openwire.BaseCommand) string {
 	if !cmd.ResponseRequired {
 		return ""
@@ -23,14 +23,14 @@ func (c *conn) writeReceipt(receipt string) {
 	}
 }
 
-// Where a frame has its type and, if it is an answer, the number of the command.
+// Byte offsets of the type number and the correlation ID in an encoded response.
 const (
 	typeAt        = 4
 	correlationAt = typeAt + 1 + 5
 )
 
-// typeOf is that of the frame which is a receipt, 0 for none. An IntegerResponse answers a
-// transaction manager.
+// receiptType returns the frame type of an encoded receipt, or 0 if it is empty. An IntegerResponse
+// is the receipt of an XA operation.
 func typeOf(receipt string) openwire.Type {
 	if receipt == "" {
 		return 0
@@ -38,7 +38,7 @@ func typeOf(receipt string) openwire.Type {
 	return openwire.Type(receipt[typeAt])
 }
 
-// refusalOf is why an operation was not done, as its client has to hear it.
+// operationError converts the reason for a refused operation to the error that its client expects.
 func refusalOf(op *broker.Op, why error) error {
 	switch {
 	case op.Kind == broker.OpDecide:
@@ -51,7 +51,8 @@ func refusalOf(op *broker.Op, why error) error {
 	return why
 }
 
-// commandOf returns the command that a receipt answers, as far as a refusal needs it.
+// commandOf reconstructs the ID and the ResponseRequired flag of the command that a receipt
+// answers.
 func commandOf(receipt string) *openwire.BaseCommand {
 	if t := typeOf(receipt); t == 0 || t == (&openwire.ProducerAck{}).Type() {
 		return &openwire.BaseCommand{}
@@ -59,8 +60,9 @@ func commandOf(receipt string) *openwire.BaseCommand {
 	return &openwire.BaseCommand{CommandID: int32(binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))), ResponseRequired: true}
 }
 
-// Answer implements connector.Handler. Answers to what is committed are sent. If an operation
-// may still come true, or would if it were asked again, the socket is closed.
+// Answer implements [connector.Handler]. It sends the responses for committed and refused
+// operations. If an operation is in doubt or may succeed on a retry, it closes the socket so that
+// the client resends it.
 func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch {
 	case o.End == broker.Committed:

@@ -13,52 +13,53 @@ import (
 	"baton/store/record"
 )
 
-// conn is one client. Its fields belong to its reader, but for what is said to be fixed.
+// conn handles one OpenWire connection. Only the connection's reader changes its fields.
 type conn struct {
 	*connector.Conn
 	p      *Protocol
 	dec    *openwire.Decoder
-	agreed openwire.Agreement       // fixed by WireFormatInfo
-	client *openwire.ConnectionInfo // nil before there is one, and when the client has removed it; fixed while anything goes on
-	left   bool                     // it has removed one
-	base   int64                    // fixed: added to the tags of deliveries, so that a client which comes again has no number twice
+	agreed openwire.Agreement       // constant after the WireFormatInfo exchange
+	client *openwire.ConnectionInfo // nil while logged out; constant while logged in
+	left   bool                     // the client has logged out at least once on this socket
+	base   int64                    // constant offset of delivery tags, so that broker sequences differ between sockets
 
 	connected     time.Time   // when the client sent its ConnectionInfo
-	transactional atomic.Bool // it has used a transaction on this socket; dispatchers read it
+	transactional atomic.Bool // a transaction was used on this socket; read by dispatchers
 
 	consumers map[openwire.ConsumerID]*consumer
-	watchers  map[openwire.ConsumerID]func() // consumers that hear of temporary destinations, and what ends each
-	windows   map[openwire.ProducerID]bool   // those that want ProducerAcks
+	watchers  map[openwire.ConsumerID]func() // advisory consumers and their cancel functions
+	windows   map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
 	work      work
 	replay    replay
 
-	to      []destination.Destination // scratch
-	headers []record.HeaderField      // scratch
+	to      []destination.Destination // buffer reused by parseDestinations
+	headers []record.HeaderField      // buffer reused by parseMessage
 }
 
-// Protocol implements connector.Handler.
+// Protocol implements [connector.Handler].
 func (c *conn) Protocol() string { return "OpenWire " + strconv.Itoa(c.agreed.Version) }
 
-// AppendBeat implements connector.Handler.
+// AppendHeartbeat implements [connector.Handler].
 func (c *conn) AppendBeat(b []byte) []byte { return openwire.Append(b, &openwire.KeepAliveInfo{}) }
 
-// AppendFarewell implements connector.Handler.
+// AppendDisconnectError implements [connector.Handler].
 func (c *conn) AppendFarewell(b []byte, why string) []byte {
 	return openwire.Append(b, &openwire.ConnectionError{Exception: c.exception(errors.New(why))})
 }
 
-// modified says how the client reads strings in maps: NMS, which speaks version 10, in
-// another way than Java.
+// usesModifiedUTF8 reports whether the client expects modified UTF-8 in maps. The NMS client, which
+// uses version 10, does. The Java client expects standard UTF-8.
 func (c *conn) modified() bool { return c.agreed.Version == openwire.VersionMin }
 
-// tag is that of a delivery by its number, 0 for one of an earlier connection.
+// deliveryTag converts a broker sequence number to a delivery tag. It returns 0 for a number below
+// the range of this socket.
 func (c *conn) tag(number int64) uint64 { return uint64(max(number-c.base, 0)) }
 
 func (c *conn) write(cmd openwire.Command) {
 	c.Write(func(b []byte) []byte { return openwire.Append(b, cmd) })
 }
 
-// ServeClient implements connector.Handler.
+// ServeClient implements [connector.Handler].
 func (c *conn) ServeClient() error {
 	defer c.dec.Release()
 	for {
@@ -88,14 +89,14 @@ func (c *conn) ServeClient() error {
 			return err
 		default:
 			c.refuse(cmd.Base(), err)
-			if c.client == nil { // its login was refused
+			if c.client == nil { // the login was refused
 				return nil
 			}
 		}
 	}
 }
 
-// answer answers a command that wants it.
+// sendResponse sends a Response if cmd requires one. It always returns nil.
 func (c *conn) answer(cmd *openwire.BaseCommand) error {
 	if cmd.ResponseRequired {
 		c.write(&openwire.Response{CorrelationID: cmd.CommandID})
@@ -103,7 +104,7 @@ func (c *conn) answer(cmd *openwire.BaseCommand) error {
 	return nil
 }
 
-// handle does what a command asks for.
+// handleCommand executes one command of a logged-in client.
 func (c *conn) handle(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.Message:
@@ -127,13 +128,13 @@ func (c *conn) handle(cmd openwire.Command) error {
 	case *openwire.RemoveSubscriptionInfo:
 		return c.forget(x)
 	case *openwire.KeepAliveInfo:
-		if x.ResponseRequired { // to answer others as well is to be answered for ever
+		if x.ResponseRequired { // replying to every keep-alive would cause an endless exchange
 			c.write(&openwire.KeepAliveInfo{})
 		}
 		return nil
 	case *openwire.ShutdownInfo:
 		return connector.ErrGone
-	case *openwire.Response: // a failover client's answer to what nobody has asked
+	case *openwire.Response: // failover clients can send unsolicited responses
 		return nil
 	case *openwire.SessionInfo, *openwire.ConnectionControl, *openwire.ConnectionInfo:
 		return c.answer(cmd.Base())

@@ -10,10 +10,10 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// errUnexpected ends a connection whose client says what no client says.
+// errUnexpected ends a connection after a protocol violation.
 var errUnexpected = errors.New("unexpected command")
 
-// greet handles what comes before the client has said who it is.
+// handleBeforeLogin handles the commands that arrive while the client is not logged in.
 func (c *conn) greet(cmd openwire.Command) error {
 	if c.agreed.Version == 0 {
 		if x, ok := cmd.(*openwire.WireFormatInfo); ok {
@@ -26,22 +26,22 @@ func (c *conn) greet(cmd openwire.Command) error {
 		return c.connect(x)
 	case *openwire.KeepAliveInfo, *openwire.ShutdownInfo:
 		return c.handle(cmd)
-	case *openwire.ConnectionControl: // what a failover client says first when it is back
+	case *openwire.ConnectionControl: // a failover client sends this first after a reconnect
 		return nil
 	}
-	if c.left { // what it had is gone anyway
+	if c.left { // the logout has already released the client's resources
 		return c.answer(cmd.Base())
 	}
 	return errUnexpected
 }
 
-// frameExtra is what a message may have beside its body, in bytes.
+// frameOverhead is the number of bytes that a message frame may have in addition to its body.
 const frameExtra = 1 << 20
 
-// keepAlives is how often in the time after which it is given up a side says something.
+// keepAlives is the number of keep-alives sent per inactivity timeout.
 const keepAlives = 3
 
-// negotiate answers a WireFormatInfo.
+// handleWireFormat negotiates the wire format and sends the server's WireFormatInfo and BrokerInfo.
 func (c *conn) negotiate(x *openwire.WireFormatInfo) error {
 	agreed, err := panics.Parse(openwire.Agree, x)
 	if panics.InParser(err) {
@@ -64,7 +64,7 @@ func (c *conn) negotiate(x *openwire.WireFormatInfo) error {
 	return nil
 }
 
-// connect lets a client in.
+// handleConnectionInfo logs a client in.
 func (c *conn) connect(x *openwire.ConnectionInfo) error {
 	err := c.Enter(connector.Client{ID: x.ClientID, Login: x.UserName, Passcode: x.Password, Object: x.ConnectionID.Value})
 	if err != nil {
@@ -78,23 +78,24 @@ func (c *conn) connect(x *openwire.ConnectionInfo) error {
 	if x.FailoverReconnect {
 		c.replay = replay{room: replayMax, open: map[openwire.TransactionID]*replayed{}, numbers: map[int32]bool{}}
 	}
-	c.Session.OnExpiry(c.Cut) // the client holds messages that are another's, and would take them for dead ones when they come again
+	c.Session.OnExpiry(c.Cut) // otherwise the client would keep requeued messages and suppress their redelivery
 	c.Silence = 2 * c.agreed.Inactivity
 	c.dec.Limit(int(c.Config().BodyMax) + frameExtra)
 	return c.answer(&x.BaseCommand)
 }
 
-// Left implements connector.Handler.
+// CloseConsumers implements [connector.Handler].
 func (c *conn) Left() {
 	for _, co := range c.consumers {
 		c.drop(co, lastUnknown)
 	}
 }
 
-// lastUnknown is a client's word for not knowing what the last message was that anybody saw.
+// lastUnknown is the LastDeliveredSequenceID with which a client reports that it does not know the
+// last delivered message.
 const lastUnknown = -2
 
-// remove ends a consumer, a session with all its consumers, or the connection.
+// handleRemove removes a consumer, a producer, a session with its consumers, or the connection.
 func (c *conn) remove(x *openwire.RemoveInfo) error {
 	switch id := x.ObjectID.(type) {
 	case *openwire.ConsumerID:
@@ -125,8 +126,8 @@ func (c *conn) remove(x *openwire.RemoveInfo) error {
 	return c.answer(&x.BaseCommand)
 }
 
-// leave ends all that the client has. It closes the socket then, or begins anew on it: that is
-// how connections go back into a pool.
+// logOut releases all resources of the client. The client then closes the socket or, in a
+// connection pool, logs in again on it.
 func (c *conn) leave(last int64) error {
 	for _, co := range c.consumers {
 		c.drop(co, last)

@@ -17,31 +17,32 @@ import (
 	"baton/node/protocol/openwireserver/convert"
 )
 
-// consumer is a subscription as its connection knows it. Its fields belong to the reader, but
-// for those that are fixed.
+// consumer is the connection's state for one subscription. The fields conn, id, from and browser
+// are constant. Only the connection's reader uses the other fields, unless noted otherwise.
 type consumer struct {
 	connector.Consumer
-	conn    *conn                // fixed
-	id      openwire.ConsumerID  // fixed
-	from    openwire.Destination // fixed: of deliveries that say nothing else
-	browser bool                 // fixed
+	conn    *conn
+	id      openwire.ConsumerID
+	from    openwire.Destination // reported for deliveries that specify no destination
+	browser bool
 	sub     *broker.Subscription
 
-	credit   sync.Mutex // the reader holds it to change the next three fields, expireProbe to read them
-	prefetch int        // as the client has set it
-	extended int        // messages that it has reported as delivered and not yet settled
+	credit   sync.Mutex // held by the reader to write the next three fields, and by expireProbe to read them
+	prefetch int        // prefetch requested by the client
+	extended int        // messages that the client reported as delivered but has not acknowledged
 	dropped  bool
 
 	redelivery redelivery
 
-	patience *time.Timer           // ends its newest pull; nil if none had an end
-	pulled   *openwire.MessagePull // that pull; nil if there was none
+	patience *time.Timer           // ends the latest pull; nil if it has no timeout
+	pulled   *openwire.MessagePull // latest pull request; nil before the first
 
-	refusals map[int64]uint64 // broker sequence of an unmatched acknowledgement -> hash of its transaction
+	refusals map[int64]uint64 // maps the broker sequence of an unmatched acknowledgement to its transaction's hash
 	lastTag  atomic.Uint64    // tag of the latest delivery; written by any goroutine
 }
 
-// subscribe handles ConsumerInfo. One that is there already comes again after a failover.
+// handleConsumerInfo creates a consumer. It accepts a duplicate ID, because failover clients replay
+// the command.
 func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	if c.consumers[x.ConsumerID] != nil || c.watchers[x.ConsumerID] != nil {
 		return c.answer(&x.BaseCommand)
@@ -88,7 +89,7 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	}
 	c.consumers[co.id] = co
 	c.Session.Start(co.sub)
-	co.setPrefetch(co.prefetch) // probing lowers it
+	co.setPrefetch(co.prefetch) // applies the lower limit used while probing
 	if x.Browser {              // a browser must see earlier sends
 		if err := c.Session.Drain(); err != nil {
 			return err
@@ -99,7 +100,8 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 	return nil
 }
 
-// drop ends a consumer. last is the number of the last message that the application saw.
+// removeConsumer ends a consumer. last is the broker sequence of the last message that the
+// application received.
 func (c *conn) drop(co *consumer, last int64) {
 	delete(c.consumers, co.id)
 	co.credit.Lock()
@@ -114,8 +116,8 @@ func (c *conn) drop(co *consumer, last int64) {
 	c.Session.UnsubscribeAt(co.sub, c.tag(last))
 }
 
-// appendDelivery appends a MessageDispatch. One without a message ends a browser, and answers
-// a pull that found none.
+// appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse
+// or an empty pull.
 func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	out := openwire.MessageDispatch{ConsumerID: co.id}
 	if d.End {
@@ -141,7 +143,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	return openwire.Append(b, &out)
 }
 
-// control handles ConsumerControl: another prefetch.
+// handleConsumerControl changes the prefetch of a consumer.
 func (c *conn) control(x *openwire.ConsumerControl) error {
 	if co := c.consumers[x.ConsumerID]; co != nil {
 		co.setPrefetch(max(int(x.Prefetch), 0))
@@ -156,11 +158,12 @@ func (co *consumer) setPrefetch(n int) {
 	co.grant()
 }
 
-// grant lets the broker deliver as much as the consumer can take. The caller holds co.credit.
+// updateCredit passes the consumer's current delivery limit to the broker. The caller holds
+// co.credit.
 func (co *consumer) grant() { co.sub.SetPrefetch(co.redelivery.limit(co.prefetch, co.extended)) }
 
-// extend lets the consumer have n more messages than its prefetch says, or fewer again. One
-// that pulls gets none but those that it asks for.
+// extendPrefetch adds n, which may be negative, to the consumer's prefetch extension. A pull
+// consumer, whose prefetch is 0, gets no extension.
 func (co *consumer) extend(n int) {
 	if n = max(n, -co.extended); n < 0 || n > 0 && co.prefetch > 0 {
 		co.credit.Lock()
@@ -170,13 +173,14 @@ func (co *consumer) extend(n int) {
 	}
 }
 
-// pull handles MessagePull: one message, or after a time word that there is none.
+// handlePull requests one message. If none is available before the timeout, the client receives an
+// empty dispatch.
 func (c *conn) pull(x *openwire.MessagePull) error {
 	co := c.consumers[x.ConsumerID]
 	if co == nil {
 		return c.answer(&x.BaseCommand)
 	}
-	if x.Timeout < 0 { // what this client has sent is to be found
+	if x.Timeout < 0 { // a non-blocking pull must see this client's earlier sends
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
@@ -192,8 +196,8 @@ func (c *conn) pull(x *openwire.MessagePull) error {
 	return c.answer(&x.BaseCommand)
 }
 
-// wait ends a pull after some milliseconds, 0 for never, and forgets the one before it, which
-// is over or was replaced.
+// setPullTimeout replaces the pull timer with one that cancels the given pull after ms
+// milliseconds. A value of 0 only stops the old timer.
 func (co *consumer) wait(ms int64, number uint64) {
 	if co.patience != nil {
 		co.patience.Stop()
@@ -204,7 +208,7 @@ func (co *consumer) wait(ms int64, number uint64) {
 	}
 }
 
-// forget handles RemoveSubscriptionInfo: the end of a durable subscription.
+// handleRemoveSubscription deletes a durable subscription.
 func (c *conn) forget(x *openwire.RemoveSubscriptionInfo) error {
 	if err := c.Session.Forget(x.SubscriptionName); err != nil {
 		return err

@@ -20,7 +20,7 @@ func begin(c *client, number int64) openwire.TransactionID {
 	return id
 }
 
-// What a TransactionInfo wants.
+// Values of TransactionInfo.Operation.
 const (
 	prepare  = 1
 	onePhase = 2

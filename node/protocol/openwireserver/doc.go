@@ -1,20 +1,18 @@
-// Package openwireserver speaks OpenWire with the clients of a leader: it answers their
-// commands and turns them into operations of the broker. What it has in common with STOMP
-// does package connector; how a message is stored says package jms. It decides nothing
-// about messages.
+// Package openwireserver implements the server side of OpenWire. It validates client commands and
+// converts them to broker operations. Package connector handles connections, authentication and
+// resource limits. Package convert translates messages. FEATURES.md lists the supported features.
 //
-// A command that wants an answer gets exactly one. That to a message or to a commit is what
-// the client waits for, so it is written when the operation has its outcome: the
-// operation's receipt is the frame of the answer. Of any other command a failure is told by
-// a ConnectionError. When a request may still come true, as without a quorum, nothing is
-// said and the socket closes: a failover client asks again.
+// A command that requires a response gets exactly one. The response to a send or commit is written
+// when the operation's outcome is known; the encoded response is the operation's receipt. If a
+// command requires no response, its failure is reported as a ConnectionError. If the outcome is in
+// doubt, for example without a quorum, the socket is closed and a failover client resends the
+// command.
 //
-// Sessions and producers are names here and nothing is kept of them, but for producers that
-// count what they send. A consumer is a subscription; the number that a message gets on its
-// way out, its broker's sequence, is the tag of the delivery, by which the client's
-// acknowledgement finds it.
+// The server keeps no state for sessions, and none for producers without a flow control window.
+// Each consumer is a broker subscription. A delivery's broker sequence number encodes its delivery
+// tag, which later identifies the message in an acknowledgement.
 //
-// Two files handle the consumers of reconnected clients. stale.go decides which deliveries an
-// acknowledgement of older copies covers. redelivery.go delivers messages again that the client
-// suppresses as duplicates.
+// Three files handle reconnected clients. stale.go decides which deliveries an acknowledgement of
+// older copies covers. redelivery.go redelivers messages that the client suppresses as duplicates.
+// replay.go rolls back replayed transactions that may have lost an acknowledgement.
 package openwireserver

@@ -13,14 +13,14 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// unanswerable says of an error that the client is to find out by itself: a request that may
-// still come true is asked again by who has another node to ask.
+// closesConnection reports whether err must close the socket instead of being sent to the client. A
+// failover client then reconnects and retries its request.
 func unanswerable(err error) bool {
 	return errors.Is(err, errUnexpected) || errors.Is(err, errResync) || panics.InParser(err) ||
 		errors.Is(err, broker.ErrClosed) || errors.Is(err, broker.ErrNoQuorum) || errors.Is(err, broker.ErrBusy)
 }
 
-// classes are the exceptions that clients know, of package jms.
+// exceptionClasses maps errors to the JMS exception classes that clients recognize.
 var classes = []struct {
 	of   error
 	name string
@@ -35,7 +35,7 @@ var classes = []struct {
 	{broker.ErrMessageSize, "ResourceAllocationException"},
 }
 
-// exception is an error as the client's applications get it.
+// toException converts an error to the Java exception that the client application receives.
 func (c *conn) exception(err error) openwire.Throwable {
 	class := "JMSException"
 	for _, x := range classes {
@@ -64,7 +64,8 @@ func (c *conn) exception(err error) openwire.Throwable {
 	return openwire.Throwable{Class: "javax.jms." + class, Message: err.Error()}
 }
 
-// refuse tells the client why a command was not done: with the answer if it wants one.
+// sendError reports a failed command. It sends an ExceptionResponse if the command requires a
+// response, and a ConnectionError otherwise.
 func (c *conn) refuse(cmd *openwire.BaseCommand, err error) {
 	denied, _ := errors.AsType[*auth.Denial](err)
 	c.Denied(denied)
@@ -79,7 +80,7 @@ func (c *conn) refuse(cmd *openwire.BaseCommand, err error) {
 	c.write(x)
 }
 
-// idMax bounds the ids that a client makes up and the server keeps, in bytes.
+// idMax is the maximum length in bytes of a client-chosen ID that the server keeps.
 const idMax = 1024
 
 func checkID(of, id string) error {

@@ -9,29 +9,30 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// Config of the protocol. The zero value of a field means its default.
+// Config configures the OpenWire protocol. The zero value of a field selects its default.
 type Config struct {
-	// BrokerID is what clients know the cluster by, whoever leads it; "baton".
+	// BrokerID identifies the cluster to clients and is the same on all nodes. The default is
+	// "baton".
 	BrokerID string
-	// Version of this program, for people.
+	// Version is the software version reported to clients.
 	Version string
 }
 
-// Protocol implements connector.Protocol.
+// Protocol implements [connector.Protocol] for OpenWire.
 type Protocol struct {
 	cfg  Config
 	seed maphash.Seed
 
-	transacted connectionSet // connections whose consumers must not probe
+	transacted connectionSet // transacted connections, whose consumers skip probing after a reconnect
 }
 
-// New returns a protocol for a connector.Listener.
+// New returns the protocol for a [connector.Listener].
 func New(c Config) *Protocol {
 	c.BrokerID, c.Version = cmp.Or(c.BrokerID, "baton"), cmp.Or(c.Version, "1")
 	return &Protocol{cfg: c, seed: maphash.MakeSeed()}
 }
 
-// Attach implements connector.Protocol.
+// NewHandler implements [connector.Protocol].
 func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, p: p, consumers: map[openwire.ConsumerID]*consumer{}, windows: map[openwire.ProducerID]bool{},
 		watchers: map[openwire.ConsumerID]func(){}, base: time.Now().UnixMicro()}
@@ -40,5 +41,6 @@ func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
 	return c
 }
 
-// Refusal implements connector.Protocol. Who is told nothing tries again.
+// RejectionFrame implements [connector.Protocol]. It returns nil, because a client retries if the
+// socket is closed without an error.
 func (p *Protocol) Refusal(string) []byte { return nil }

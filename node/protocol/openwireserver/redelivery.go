@@ -147,7 +147,8 @@ func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
 	return r.probe != 0 && r.probe == co.conn.tag(x.LastMessageID.BrokerSequenceID)
 }
 
-// limit returns the number of unacknowledged messages allowed for a prefetch and its extension.
+// deliveryLimit returns the number of unacknowledged messages allowed for a prefetch and its
+// extension.
 func (r *redelivery) limit(prefetch, extended int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -183,8 +184,8 @@ func (co *consumer) expireProbe() {
 	co.grant()
 }
 
-// observe updates the delivery mode. It must run before the acknowledgement is applied, because
-// that allows the next delivery.
+// updateMode updates the delivery mode for an acknowledgement. It must run before the
+// acknowledgement is applied, because that allows the next delivery.
 func (co *consumer) observe(x *openwire.MessageAck) {
 	if !co.conn.client.FailoverReconnect && !suppressed(x) || co.isStale(x.LastMessageID) {
 		return
@@ -211,7 +212,7 @@ func (co *consumer) observe(x *openwire.MessageAck) {
 	}
 }
 
-// label sets the ID and the redelivery fields of an outgoing message.
+// setRedeliveryFields sets the ID and the redelivery fields of an outgoing message.
 func (co *consumer) label(m *openwire.Message, d *broker.Delivery) {
 	r := &co.redelivery
 	r.mu.Lock()
@@ -237,7 +238,7 @@ func (co *consumer) label(m *openwire.Message, d *broker.Delivery) {
 	}
 	switch {
 	case r.mode != probing:
-	case !d.Inherited: // the backlog has ended
+	case !d.Inherited: // no messages of the earlier leader remain
 		r.setTimer(0)
 	default:
 		r.setTimer(probeTimeout)

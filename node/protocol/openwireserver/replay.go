@@ -6,23 +6,23 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// replay is what a connection knows of the transactions that its client may have begun on an
-// earlier socket. Java's clients play their messages back, but not their acknowledgements. To
-// commit what is left would store what was made of a message, and deliver that again.
+// replayTracker tracks the transactions that a reconnected client may have begun on an earlier
+// socket. The Java client replays their sends, but not their acknowledgements. Committing such a
+// transaction would store its results and also redeliver the consumed messages.
 //
-// A client numbers all its commands. If a number is missing between the beginning and the end of
-// a transaction, and a consumer may have used it for an acknowledgement, the transaction is
-// rolled back.
+// A client numbers its commands consecutively. A transaction is therefore rolled back if a number
+// between its begin and its end is missing and a consumer may have used it for an acknowledgement.
 type replay struct {
-	room int // for how many more; 0 once the client has said something that it never plays back
+	room int // how many more transactions to track; 0 once the replay has ended
 	open map[openwire.TransactionID]*replayed
 
-	// A client can send a command twice, which must not hide a missing one.
-	numbers map[int32]bool // of the first numbersMax commands
+	// A client can send a command twice, and the duplicate must not hide a missing command.
+	numbers map[int32]bool // IDs of the first numbersMax commands
 	highest int32
 }
 
-// replayMax is as many as a connection can have open.
+// replayMax is the maximum number of tracked transactions. It equals the default limit on a
+// connection's open transactions.
 const replayMax = 1000
 
 const numbersMax = 1 << 14
@@ -39,16 +39,16 @@ func (r *replay) isNew(number int32) bool {
 }
 
 type replayed struct {
-	begin    int32 // number of its first command
-	heard    int32 // commands since with higher numbers
-	consumes bool  // a consumer may have worked in it
-	sends    bool  // it contains a message
-	voted    bool  // its coordinator has had it prepared
+	begin    int32 // command ID of the transaction's begin
+	heard    int32 // number of distinct later commands received
+	consumes bool  // a consumer may have taken part in the transaction
+	sends    bool  // the transaction contains a send
+	voted    bool  // the client has replayed the XA prepare
 }
 
 var errAckLost = errors.New("what it has acknowledged may have been lost in a failover")
 
-// follow looks at a command of a client that has come again, before that is handled.
+// trackReplay records a command of a reconnected client. Call it before handling the command.
 func (c *conn) follow(cmd openwire.Command) {
 	r, number := &c.replay, cmd.Base().CommandID
 	if r.room == 0 && len(r.open) == 0 {
@@ -78,7 +78,7 @@ func (c *conn) followTransaction(x *openwire.TransactionInfo) {
 	t, name, xa := r.open[id], transactionName(id), id.Kind == openwire.XATransactionID
 	switch {
 	case t == nil && x.Operation == txBegin && r.room > 0 && len(name) <= idMax:
-		t = &replayed{begin: x.CommandID, consumes: xa && len(c.consumers) > 0} // any session can work for a coordinator
+		t = &replayed{begin: x.CommandID, consumes: xa && len(c.consumers) > 0} // any session can take part in an XA transaction
 		r.open[id], r.room = t, r.room-1
 	case t == nil:
 	case x.Operation == txPrepare:
@@ -94,7 +94,7 @@ func (c *conn) followTransaction(x *openwire.TransactionInfo) {
 	}
 }
 
-// consumesIn says whether a session has a consumer.
+// sessionHasConsumer reports whether a session has a consumer other than a browser.
 func (c *conn) consumesIn(session int64) bool {
 	for id, co := range c.consumers {
 		if id.SessionID == session && !co.browser {
@@ -104,8 +104,8 @@ func (c *conn) consumesIn(session int64) bool {
 	return false
 }
 
-// end forgets a transaction that is committed or rolled back, and says whether its prepare was
-// played back.
+// endTransaction stops tracking a completed transaction, and reports whether its prepare was
+// replayed.
 func (r *replay) end(id openwire.TransactionID) (voted bool) {
 	t := r.open[id]
 	delete(r.open, id)

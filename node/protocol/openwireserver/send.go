@@ -17,7 +17,8 @@ import (
 	"baton/store/record"
 )
 
-// destinations reads a destination. The list is scratch.
+// parseDestinations parses a possibly composite destination. The result is valid until the next
+// call.
 func (c *conn) destinations(d openwire.Destination) (_ []destination.Destination, err error) {
 	defer panics.Recover(&err)
 	c.to, err = destination.Append(c.to[:0], convert.Text(d))
@@ -28,10 +29,10 @@ func parseDestination(d openwire.Destination) ([]destination.Destination, error)
 	return destination.Parse(convert.Text(d))
 }
 
-// advisories begin the names of topics on which ActiveMQ tells of itself.
+// advisoryPrefix starts the names of ActiveMQ's advisory topics.
 const advisories = "ActiveMQ.Advisory."
 
-// produce handles ProducerInfo: the client may be refused before it sends anything.
+// handleProducerInfo authorizes a new producer and registers its flow control window.
 func (c *conn) produce(x *openwire.ProducerInfo) error {
 	if x.Destination.Kind != 0 {
 		to, err := c.destinations(x.Destination)
@@ -54,7 +55,7 @@ func (c *conn) produce(x *openwire.ProducerInfo) error {
 	return c.answer(&x.BaseCommand)
 }
 
-// send handles a message. Its bytes are copied once, into the batch.
+// handleMessage handles a send. The message's bytes are copied only once, into the log batch.
 func (c *conn) send(x *openwire.Message) error {
 	if c.isPrepared(x.TransactionID) {
 		c.writeReceipt(c.receipt(x))
@@ -64,7 +65,7 @@ func (c *conn) send(x *openwire.Message) error {
 	if err == nil {
 		return nil
 	}
-	if !x.ResponseRequired { // what is refused leaves its producer's window too
+	if !x.ResponseRequired { // a refused message must also free its space in the producer window
 		c.writeReceipt(c.receipt(x))
 	}
 	if broker.ToldBefore(err) && !x.ResponseRequired {
@@ -73,13 +74,13 @@ func (c *conn) send(x *openwire.Message) error {
 	return c.Session.Refuse(transactionName(x.TransactionID), err)
 }
 
-// refuseLarge refuses a command that was not read. As with any message that is refused, its
-// transaction cannot be committed, and it leaves its producer's window.
+// refuseLarge refuses an oversized command that the decoder skipped. It frees the message's space
+// in the producer window and marks its transaction as failed.
 func (c *conn) refuseLarge(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
 		c.write(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
 	}
-	_ = c.Session.Refuse(transactionName(x.Transaction), errors.New(x.Error())) // its commit fails as a rollback
+	_ = c.Session.Refuse(transactionName(x.Transaction), errors.New(x.Error())) // a later commit then rolls back
 	c.refuse(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
 }
 
@@ -117,9 +118,9 @@ func (c *conn) post(x *openwire.Message) error {
 	if broker.ManagesSchedule(to) {
 		return c.manage(x, to, m.Headers)
 	}
-	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) { // it may come again
+	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) { // a failover client may resend this message
 		name := x.MessageID
-		name.TextView = "" // what applications see: others may have the same
+		name.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
 		m.DedupID = name.String()
 	}
 	c.Sent.Add(1)
@@ -144,7 +145,7 @@ func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedul
 	return m, plan, err
 }
 
-// manage handles a message that is about the schedule.
+// manageSchedule handles a message sent to the scheduler's management topic.
 func (c *conn) manage(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
 	headers := jms.Plain(&record.Message{Headers: stored}).Headers
 	err := c.Session.ManageSchedule(topic, func(name string) (string, bool) {
@@ -159,10 +160,12 @@ func (c *conn) manage(x *openwire.Message, topic []destination.Destination, stor
 	return err
 }
 
-// messageOverhead is what a message counts in a producer's window beside its content.
+// messageOverhead is the number of bytes charged to a producer window for each message, in addition
+// to its content and properties.
 const messageOverhead = 1024
 
-// receipt is what the client is to get when a message is stored, "" for nothing.
+// sendReceiptFor returns the encoded Response or ProducerAck that confirms a message, or "" if the
+// client expects neither.
 func (c *conn) receipt(x *openwire.Message) string {
 	if x.ResponseRequired {
 		return responseTo(&x.BaseCommand)

@@ -12,7 +12,7 @@ import (
 
 var errDeadline = os.ErrDeadlineExceeded
 
-// Kinds of acknowledgements.
+// Values of MessageAck.AckType.
 const (
 	delivered  = 0
 	poison     = 1

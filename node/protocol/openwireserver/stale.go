@@ -31,7 +31,8 @@ func (co *consumer) hasStaleEnd(x *openwire.MessageAck) bool {
 	return co.isStale(x.LastMessageID) || x.FirstMessageID != openwire.MessageID{} && co.isStale(x.FirstMessageID)
 }
 
-// covered returns the deliveries that an acknowledgement covers; ok is false if they are unknown.
+// coveredRange returns the deliveries that an acknowledgement covers. ok is false if they are
+// unknown.
 func (co *consumer) covered(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
 	first, last := x.FirstMessageID, x.LastMessageID
 	// Without a first ID, a standard acknowledgement is cumulative and the others cover one message.

@@ -10,15 +10,15 @@ import (
 	"baton/node/protocol/openwireserver/convert"
 )
 
-// What a DestinationInfo says.
+// Values of DestinationInfo.OperationType.
 const (
 	destinationAdd    = 0
 	destinationRemove = 1
 )
 
-// announce handles DestinationInfo: a client makes and ends temporary destinations, which it
-// names after its connection. Others come into being when they are used, and nobody ends them
-// this way.
+// handleDestinationInfo creates or deletes a temporary destination, whose name must start with the
+// client's connection ID. Other destinations are created on first use, and clients cannot delete
+// them.
 func (c *conn) announce(x *openwire.DestinationInfo) error {
 	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
 		if x.OperationType == destinationRemove {
@@ -41,24 +41,24 @@ func (c *conn) announce(x *openwire.DestinationInfo) error {
 	return c.answer(&x.BaseCommand)
 }
 
-// The topics on which clients hear of temporary destinations. A Java client sends to none of
-// which it has not heard.
+// advisoryTopics are the topics that announce temporary destinations. The Java client refuses to
+// send to a temporary destination that was not announced.
 var advisoryTopics = map[openwire.Type]string{
 	openwire.ActiveMQTempQueue: advisories + "TempQueue",
 	openwire.ActiveMQTempTopic: advisories + "TempTopic",
 }
 
-// isAdvisory says whether a consumer wants to hear of temporary destinations.
+// isAdvisory reports whether d is an advisory topic for temporary destinations.
 func isAdvisory(d openwire.Destination) bool {
 	return d.Kind == openwire.ActiveMQTopic && strings.HasPrefix(d.PhysicalName, advisories+"Temp")
 }
 
-// watchersMax bounds such consumers of one connection. Its client has one for itself, and two
-// if the application lists destinations.
+// watchersMax limits the advisory consumers of one connection. A client normally has one, or two if
+// the application lists destinations.
 const watchersMax = 8
 
-// watch handles the ConsumerInfo of such a consumer. It has no queue: what it hears goes
-// straight to its connection.
+// addAdvisoryConsumer subscribes a consumer to advisories about temporary destinations. Advisories
+// bypass the broker's queues and are written directly to the connection.
 func (c *conn) watch(x *openwire.ConsumerInfo) error {
 	if len(c.watchers) >= watchersMax {
 		return fmt.Errorf("%w: this connection has %d consumers of advisories, which is the limit", broker.ErrFull, len(c.watchers))
@@ -74,7 +74,7 @@ func (c *conn) watch(x *openwire.ConsumerInfo) error {
 			return
 		}
 		number++
-		if c.Behind() { // it does not read, and this is not held back
+		if c.Behind() { // advisories have no flow control, so disconnect a client that does not read
 			c.Cut()
 			return
 		}
@@ -83,7 +83,7 @@ func (c *conn) watch(x *openwire.ConsumerInfo) error {
 	return nil
 }
 
-// unwatch ends such a consumer, if it is one.
+// removeAdvisoryConsumer ends an advisory consumer. It ignores other IDs.
 func (c *conn) unwatch(id openwire.ConsumerID) {
 	if stop := c.watchers[id]; stop != nil {
 		delete(c.watchers, id)
@@ -91,7 +91,7 @@ func (c *conn) unwatch(id openwire.ConsumerID) {
 	}
 }
 
-// advisory tells a consumer that a temporary destination is there, or gone.
+// newAdvisory returns the advisory message for a temporary destination that was created or deleted.
 func advisory(to openwire.ConsumerID, broker string, number int64, d openwire.Destination, gone bool) *openwire.MessageDispatch {
 	what := &openwire.DestinationInfo{Destination: d, OperationType: destinationAdd}
 	if gone {

@@ -11,7 +11,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// What a TransactionInfo wants.
+// Values of TransactionInfo.Operation.
 const (
 	txBegin = iota
 	txPrepare
@@ -23,7 +23,7 @@ const (
 	txEnd
 )
 
-// transactionName is what the broker knows a transaction by, "" for none.
+// transactionName returns the broker's name for a transaction ID, or "" for the null ID.
 func transactionName(id openwire.TransactionID) string {
 	switch id.Kind {
 	case 0:
@@ -34,7 +34,7 @@ func transactionName(id openwire.TransactionID) string {
 	return fmt.Sprintf("%d:%x:%x", id.FormatID, id.GlobalTransactionID, id.BranchQualifier)
 }
 
-// parseXA is the way back, for those of a coordinator.
+// parseXA is the inverse of transactionName for XA transactions.
 func parseXA(name string) (*openwire.TransactionID, bool) {
 	parts := strings.Split(name, ":")
 	if len(parts) != 3 {
@@ -47,12 +47,13 @@ func parseXA(name string) (*openwire.TransactionID, bool) {
 		errors.Join(err, gerr, berr) == nil
 }
 
-// isPrepared says whether a client repeats what belongs to a transaction that is prepared.
+// isPrepared reports whether id names a prepared XA transaction. Sends and acknowledgements for
+// such a transaction are replays.
 func (c *conn) isPrepared(id openwire.TransactionID) bool {
 	return id.Kind == openwire.XATransactionID && c.Session.IsPrepared(transactionName(id))
 }
 
-// transact handles TransactionInfo.
+// handleTransaction handles TransactionInfo.
 func (c *conn) transact(x *openwire.TransactionInfo) error {
 	id, name := x.TransactionID, transactionName(x.TransactionID)
 	if err := checkID("transaction", name); err != nil {
@@ -64,7 +65,7 @@ func (c *conn) transact(x *openwire.TransactionInfo) error {
 	}
 	switch x.Operation {
 	case txBegin:
-		if c.Session.IsOpen(name) { // a failover client repeats itself
+		if c.Session.IsOpen(name) { // a failover client can send the begin twice
 			return c.answer(&x.BaseCommand)
 		}
 		return c.Session.Begin(name, responseTo(&x.BaseCommand))
@@ -83,10 +84,10 @@ func (c *conn) transact(x *openwire.TransactionInfo) error {
 	return fmt.Errorf("operation %d of a local transaction is unknown", x.Operation)
 }
 
-// readOnly is the answer to a prepare when there is nothing to commit: XA_RDONLY.
+// xaReadOnly is XA_RDONLY, the result of preparing a transaction that has nothing to commit.
 const readOnly = 3
 
-// coordinate does what a transaction manager wants.
+// handleXA executes an XA operation of a transaction manager, including XA recovery.
 func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 	receipt := ""
 	if x.ResponseRequired {
@@ -125,7 +126,7 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 		switch voted := c.replay.end(x.TransactionID); {
 		case prepared:
 			return c.decide(name, commit, receipt)
-		case voted && !open && x.Operation != txCommitOnePhase: // the leader before has done it, and its answer was lost
+		case voted && !open && x.Operation != txCommitOnePhase: // the previous leader completed the transaction, but its response was lost
 			c.writeReceipt(receipt)
 			return nil
 		case !open:
@@ -141,8 +142,8 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 	return &xaException{xaInvalid, fmt.Sprintf("operation %d is unknown", x.Operation)}
 }
 
-// decide ends a prepared transaction. A coordinator that hears "rolled back" never asks again,
-// so no failure is told as that.
+// completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
+// rollback, because the transaction manager would then not retry.
 func (c *conn) decide(name string, commit bool, receipt string) error {
 	switch err := c.Session.Decide(name, commit, receipt); {
 	case err == nil, unanswerable(err):
@@ -154,17 +155,17 @@ func (c *conn) decide(name string, commit bool, receipt string) error {
 	}
 }
 
-// Codes of XA.
+// Error codes of javax.transaction.xa.XAException.
 const (
 	xaRolledBack = 100
 	xaFailed     = -3
 	xaUnknown    = -4
 	xaInvalid    = -5
 	xaOrder      = -6
-	xaLater      = -7 // XAER_RMFAIL: nothing has changed, the coordinator tries again
+	xaLater      = -7 // XAER_RMFAIL: nothing has changed, and the transaction manager retries
 )
 
-// xaException is a refusal that a transaction manager reads: the code is part of the text.
+// xaException is an XA error. The client parses the error code from its text.
 type xaException struct {
 	code int
 	text string
@@ -172,7 +173,7 @@ type xaException struct {
 
 func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.text, x.code) }
 
-// xaError makes an error one that a transaction manager reads, if it can be answered.
+// xaError converts err to an *xaException, unless it is nil or must close the connection.
 func xaError(err error) error {
 	var x *xaException
 	switch {

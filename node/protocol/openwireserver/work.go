@@ -8,18 +8,20 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// work is what a connection remembers of its parts in transactions of coordinators, by their
-// names. Other connections may have parts in the same ones.
+// xaBranches tracks a connection's participation in XA transactions, by transaction name. Other
+// connections can join the same transactions.
 type work struct {
-	// refused could not begin. Nobody waits to hear that, and another connection may yet
-	// open the transaction: so the end of the work says it.
+	// refused lists the transactions that could not be joined. The client does not wait for a
+	// response to the begin, and another connection may still open the transaction. The failure is
+	// therefore reported when the client ends the branch.
 	refused []string
-	// done, the oldest first, is for a client that has come again. It plays back all that it
-	// has ever joined, as it has not seen the others commit. These make room for new ones.
+	// done lists the ended branches of a reconnected client, oldest first. Such a client replays
+	// every transaction that it has joined, including those that other connections have committed.
+	// These are rolled back when the connection reaches its transaction limit.
 	done []string
 }
 
-// workMax bounds each list.
+// branchesMax is the maximum length of each list in xaBranches.
 const workMax = 2 * replayMax
 
 func (c *conn) beginWork(x *openwire.TransactionInfo, name string) error {
@@ -33,13 +35,14 @@ func (c *conn) beginWork(x *openwire.TransactionInfo, name string) error {
 	return err
 }
 
-// join is Session.Join, at the cost of what is done if there is no room.
+// joinTransaction joins an XA transaction. At the transaction limit, it first rolls back the oldest
+// replayed branches.
 func (c *conn) join(name, receipt string) error {
 	for w := &c.work; ; w.done = w.done[1:] {
 		if err := c.Session.Join(name, receipt); !errors.Is(err, broker.ErrTransaction) || len(w.done) == 0 {
 			return err
 		}
-		_ = c.Session.Rollback(w.done[0], "") // it may be over
+		_ = c.Session.Rollback(w.done[0], "") // the transaction may already have ended
 	}
 }
 
@@ -47,8 +50,8 @@ func (c *conn) endWork(x *openwire.TransactionInfo, name string) error {
 	w := &c.work
 	if slices.Contains(w.refused, name) || !c.Session.IsOpen(name) {
 		w.refused = slices.DeleteFunc(w.refused, func(n string) bool { return n == name })
-		// So that there is something to roll back: a client whose rollback fails acknowledges
-		// what it has consumed with its next transaction.
+		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
+		// client would acknowledge the consumed messages in its next transaction.
 		_ = c.join(name, "")
 		return c.Session.Refuse(name, &xaException{xaRolledBack, "the work of this connection is not in the transaction"})
 	}

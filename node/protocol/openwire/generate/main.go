@@ -1,5 +1,5 @@
-// Command generate makes commands_gen.go of commands.txt, which says how to read it. With an
-// argument it prints it.
+// Command generate writes commands_gen.go from commands.txt, whose header documents the input
+// format. If it is given any argument, it prints the code instead.
 package main
 
 import (
@@ -79,9 +79,9 @@ func parse(line string) structure {
 
 func exported(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
 
-// writeKinds writes the numbers that have names, and what makes a structure of its number.
+// writeKinds writes the named type numbers and the function newStructure.
 func writeKinds(out *bytes.Buffer, all []structure) {
-	fmt.Fprint(out, "\n// What the field Kind of a structure may be.\nconst (\n")
+	fmt.Fprint(out, "\n// Values of the Kind field of Message, Destination and TransactionID.\nconst (\n")
 	for _, s := range all {
 		for _, k := range s.kinds {
 			if k.name != "" {
@@ -89,7 +89,7 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 			}
 		}
 	}
-	fmt.Fprint(out, ")\n\n// newStructure returns an empty structure of type t, nil if there is none.\nfunc newStructure(t Type) Structure {\nswitch t {\n")
+	fmt.Fprint(out, ")\n\n// newStructure returns an empty structure of type t, or nil if t is unknown.\nfunc newStructure(t Type) Structure {\nswitch t {\n")
 	for _, s := range all {
 		var numbers []string
 		for _, k := range s.kinds {
@@ -108,7 +108,7 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 
 func (s structure) write(out *bytes.Buffer, all []structure) {
 	many := len(s.kinds) > 1
-	fmt.Fprintf(out, "\n// %s is OpenWire's structure of that name; see commands.txt.\ntype %s struct {\n", s.name, s.name)
+	fmt.Fprintf(out, "\n// %s is the OpenWire structure of the same name. It is defined in commands.txt.\ntype %s struct {\n", s.name, s.name)
 	if s.base != "" {
 		fmt.Fprintln(out, s.base)
 	}
@@ -167,8 +167,8 @@ func writeField(out *bytes.Buffer, f field, all []structure) {
 	}
 }
 
-// goType is the type of a field. A block that is part of a name is a string, so that the
-// name can be the key of a map.
+// goType returns the Go type for a field kind. The kind key is a string, so that the enclosing ID
+// can be a map key.
 func goType(kind string) string {
 	switch kind {
 	case "bytes":

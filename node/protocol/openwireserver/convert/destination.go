@@ -27,8 +27,9 @@ func Destination(text string) openwire.Destination {
 	return openwire.Destination{Kind: destinationTypes[d.Kind], PhysicalName: d.Name}
 }
 
-// replyTo is Destination for what a producer has written. Its rights were looked at only if the
-// broker can read that, and clients read more: /queue/secret?a=b is the queue secret for them.
+// parseReplyTo converts a producer's reply-to header, or returns the zero value if the broker
+// cannot parse it. Such a value was not authorized, but a client might still use it: clients read
+// /queue/secret?a=b as the queue "secret".
 func replyTo(text string) openwire.Destination {
 	if _, err := destination.Append(nil, text); err != nil {
 		return openwire.Destination{}

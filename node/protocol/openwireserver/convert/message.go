@@ -12,18 +12,19 @@ import (
 	"baton/store/record"
 )
 
-// OpenWire returns a stored message as a consumer gets it by OpenWire: one that came so as
-// it came, one of STOMP as a TextMessage, or as a BytesMessage if it had a content-length or
-// is no text, with its other headers as string properties. modified is how its maps are
-// written; see primitive.AppendMap. The body may be that of m. The caller adds what belongs to
-// the delivery: Destination, unless it is that of a topic's copy, and the counters.
+// OpenWire converts a stored message for an OpenWire consumer. A message that arrived over OpenWire
+// is restored unchanged. A STOMP message becomes a TextMessage, or a BytesMessage if it had a
+// content-length or is not valid UTF-8. Its other headers become string properties.
+//
+// modified selects the string encoding in maps; see [primitive.AppendMap]. The result may share its
+// body with m. The caller sets the counters, and sets Destination if it is zero.
 func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	b := jms.EnvelopeOf(m.Headers)
 	out := &openwire.Message{
 		Kind: openwire.Type(b.Kind), MessageID: messageID(m.ID, b.Extra), Persistent: !m.Transient, Expiration: m.Deadline, Priority: int8(m.Priority),
 		Timestamp: m.Timestamp, Content: m.Body, Compressed: b.Compressed, Properties: b.Properties,
 	}
-	if len(m.Body) == 0 { // what is there and empty would be read as half an object
+	if len(m.Body) == 0 { // clients would decode empty content as a truncated object
 		out.Content = nil
 	}
 	if len(b.Properties) == 0 {
@@ -74,7 +75,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	return out
 }
 
-// merge adds entries to a map, in place of those that have their names.
+// mergeProperties adds entries to an encoded map and replaces entries with the same names.
 func merge(properties []byte, more primitive.Map, modified bool) []byte {
 	all, err := primitive.ParseMap(properties)
 	if err != nil {
@@ -89,7 +90,7 @@ func merge(properties []byte, more primitive.Map, modified bool) []byte {
 	return primitive.AppendMap(nil, append(kept, more...), modified)
 }
 
-// content is the body of a message of STOMP.
+// stompContent returns the OpenWire message type and content for the body of a STOMP message.
 func content(body []byte, sized bool) (openwire.Type, []byte) {
 	if sized || !utf8.Valid(body) {
 		return openwire.ActiveMQBytesMessage, body
@@ -101,9 +102,9 @@ func content(body []byte, sized bool) (openwire.Type, []byte) {
 	return openwire.ActiveMQTextMessage, append(text, body...)
 }
 
-// messageID returns what OpenWire calls the message of an id. Those that brokers and other
-// providers give are texts: applications see them as they are, and acknowledgements name the
-// number at their end.
+// messageID converts a stored message ID to its OpenWire form. An ID in a foreign format is kept as
+// TextView, which applications see unchanged. Its trailing digits become the producer sequence
+// number.
 func messageID(id string, rare primitive.Map) openwire.MessageID {
 	if connection, ok := rare.Get(rareConnection).(string); ok {
 		out := openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: connection}}

@@ -14,8 +14,8 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// DropUser takes that property out of a message: no client says who it is. Error:
-// openwire.ErrMalformed.
+// DropUser removes the JMSXUserID property, so that a client cannot forge its identity. It returns
+// [openwire.ErrMalformed] for invalid properties.
 func DropUser(m *openwire.Message, modified bool) error {
 	if !bytes.Contains(m.Properties, []byte(jms.PropertyUser)) {
 		return nil
@@ -28,7 +28,7 @@ func DropUser(m *openwire.Message, modified bool) error {
 	return nil
 }
 
-// parseChecked reads the properties of a client, if they are within the limits.
+// parseChecked parses a client's message properties after checking their limits.
 func parseChecked(properties []byte) (primitive.Map, error) {
 	if err := checkProperties(properties); err != nil {
 		return nil, err
@@ -36,9 +36,9 @@ func parseChecked(properties []byte) (primitive.Map, error) {
 	return primitive.ParseMap(properties)
 }
 
-// TakePlan takes the properties that schedule a message out of it, as ActiveMQ does, and
-// returns them as a plan, which has yet to be checked. Errors: openwire.ErrMalformed,
-// schedule.ErrPlan.
+// TakePlan removes the scheduling properties from a message, as ActiveMQ does, and returns them as
+// a plan that is not yet validated. It returns [openwire.ErrMalformed] or [schedule.ErrPlan] for
+// invalid properties.
 func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error) {
 	if !bytes.Contains(m.Properties, []byte("AMQ_SCHEDULED_")) {
 		return plan, nil
@@ -66,10 +66,10 @@ func TakePlan(m *openwire.Message, modified bool) (plan schedule.Plan, err error
 	return plan, nil
 }
 
-// Limits of properties. Selectors look through all of them again and again.
+// Limits on the number and size of message properties. They bound the cost of evaluating selectors.
 const (
 	propertiesMax     = 1000
-	propertiesSizeMax = 1 << 20 // bytes
+	propertiesSizeMax = 1 << 20 // in bytes
 )
 
 func checkProperties(b []byte) error {

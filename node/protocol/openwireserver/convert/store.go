@@ -9,20 +9,21 @@ import (
 	"baton/store/record"
 )
 
-// Names of rare fields.
+// Keys in jms.Envelope.Extra, for fields that few messages have. They are part of the stored
+// format.
 const (
-	rareConnection = "connection" // of the producer, if the message's id does not name it
+	rareConnection = "connection" // producer's connection ID, if the message ID does not contain it
 	rareSession    = "session"
 	rareProducer   = "producer"
 	rareSequence   = "sequence"
-	rareURL        = "url" // of a blob
+	rareURL        = "url" // location of a BlobMessage's content
 	rareMIME       = "mime"
 	rareDeleted    = "deleted"
 )
 
-// Store returns what is stored of a message that came by OpenWire. Its headers are appended
-// to dst, its body is that of m, its id the client's. Error: openwire.ErrMalformed, for
-// properties that those who get the message could not read, and for more than 1000 or 1 MiB.
+// Store converts an OpenWire message to its stored form and keeps the client's message ID. The
+// headers are appended to dst, and the body aliases m.Content. Store returns
+// [openwire.ErrMalformed] if the properties are invalid, number more than 1000 or exceed 1 MiB.
 func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error) {
 	if err := checkProperties(m.Properties); err != nil {
 		return record.Message{}, err
