@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
+	"baton/repl/internal/transport"
 	"baton/repl/quorum"
 	"baton/repl/suspicion"
-	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 )

@@ -7,8 +7,8 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"baton/repl/internal/transport"
 	"baton/repl/suspicion"
-	"baton/repl/transport"
 	"baton/repl/wire"
 )
 

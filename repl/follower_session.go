@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"baton/repl/accept"
-	"baton/repl/transport"
+	"baton/repl/internal/accept"
+	"baton/repl/internal/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 )

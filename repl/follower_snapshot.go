@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/repl/accept"
+	"baton/repl/internal/accept"
 	"baton/repl/wire"
 	"baton/store/record"
 )

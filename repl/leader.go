@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/repl/groupcommit"
+	"baton/repl/internal/groupcommit"
 	"baton/repl/progress"
 	"baton/repl/quorum"
 	"baton/repl/wire"

@@ -3,8 +3,8 @@ package repl
 import (
 	"time"
 
+	"baton/repl/internal/tally"
 	"baton/repl/progress"
-	"baton/repl/tally"
 	"baton/store/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"baton/repl/groupcommit"
+	"baton/repl/internal/groupcommit"
 	"baton/store/record"
 )
 

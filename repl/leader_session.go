@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"baton/repl/diverge"
-	"baton/repl/pace"
+	"baton/repl/internal/diverge"
+	"baton/repl/internal/pace"
+	"baton/repl/internal/transport"
 	"baton/repl/progress"
-	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 	"baton/store/record/reuse"

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"baton/repl/internal/transport"
 	"baton/repl/progress"
-	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 )

@@ -6,7 +6,7 @@ import (
 	"log/slog"
 	"net"
 
-	"baton/repl/transport"
+	"baton/repl/internal/transport"
 	"baton/store/record"
 	"baton/store/record/reuse"
 )

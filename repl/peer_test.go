@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"baton/repl"
-	"baton/repl/transport"
+	"baton/repl/internal/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 	"baton/store/record/reuse"

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"baton/repl/transport"
+	"baton/repl/internal/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 )

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"baton/repl/election"
+	"baton/repl/internal/tally"
 	"baton/repl/quorum"
-	"baton/repl/tally"
 	"baton/store/record"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strconv"
 	"time"
 
-	"baton/repl/diverge"
 	"baton/repl/election"
+	"baton/repl/internal/diverge"
 	"baton/repl/quorum"
 	"baton/store/record"
 )

@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/repl/diverge"
 	"baton/repl/election"
+	"baton/repl/internal/diverge"
 	"baton/store/record"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"baton/repl/accept"
 	"baton/repl/election"
+	"baton/repl/internal/accept"
 	"baton/repl/suspicion"
 	"baton/store/record"
 )

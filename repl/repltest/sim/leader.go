@@ -8,11 +8,11 @@ import (
 	"slices"
 	"time"
 
-	"baton/repl/diverge"
 	"baton/repl/election"
+	"baton/repl/internal/diverge"
+	"baton/repl/internal/tally"
 	"baton/repl/progress"
 	"baton/repl/quorum"
-	"baton/repl/tally"
 	"baton/store/record"
 )
 

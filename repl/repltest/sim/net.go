@@ -3,7 +3,7 @@ package sim
 import (
 	"time"
 
-	"baton/repl/diverge"
+	"baton/repl/internal/diverge"
 	"baton/store/record"
 )
 

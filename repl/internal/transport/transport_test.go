@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/repl/internal/transport"
 	"baton/repl/suspicion"
-	"baton/repl/transport"
 	"baton/repl/wire"
 	"baton/store/record"
 )

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/repl/groupcommit"
+	"baton/repl/internal/groupcommit"
 )
 
 var now = time.Unix(0, 0)

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/repl/pace"
+	"baton/repl/internal/pace"
 	"baton/store/record"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/repl/diverge"
+	"baton/repl/internal/diverge"
 	"baton/store/record"
 )
 

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/repl/internal/tally"
 	"baton/repl/progress"
 	"baton/repl/quorum"
-	"baton/repl/tally"
 )
 
 var t0 = time.Unix(1000, 0)

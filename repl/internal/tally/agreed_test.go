@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"baton/repl/internal/tally"
 	"baton/repl/quorum"
-	"baton/repl/tally"
 	"baton/store/record"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"baton/repl/accept"
+	"baton/repl/internal/accept"
 	"baton/store/record"
 )
 
