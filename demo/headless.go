@@ -16,18 +16,18 @@ import (
 	"baton/node/sleep"
 )
 
-// Config of a headless run.
+// Config configures a headless run.
 type Config struct {
 	Cluster cluster.Config
 	Load    load.Config
 	Faults  []fault.Fault
-	For     time.Duration // how long producers send; default 20 s
+	For     time.Duration // duration of the load; default 20 s
 
-	DrainTimeout  time.Duration // default 30 s
-	HealthTimeout time.Duration // after the drain; default 30 s
-	Progress      func(string)  // a line per step and fault, from several goroutines; may be nil
-	// Watch, if not nil, is called when cluster and load run. What it returns is
-	// called before they stop.
+	DrainTimeout  time.Duration // limit for draining the queues; default 30 s
+	HealthTimeout time.Duration // limit for becoming healthy after the drain; default 30 s
+	Progress      func(string)  // called concurrently with each progress line; may be nil
+	// Watch, if not nil, is called after the cluster and the load have started. The returned
+	// function is called before they stop.
 	Watch  func(*cluster.Cluster) (stop func(), err error)
 	Logger *slog.Logger
 }
@@ -55,7 +55,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports what makes the plan impossible, before anything is started.
+// Validate returns an error if the configuration or a planned fault is invalid. It starts nothing.
 func (c Config) Validate() error {
 	if err := c.Cluster.Validate(); err != nil {
 		return err
@@ -75,10 +75,9 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Headless runs the plan and reports. The error says that the run could not be
-// made; whether it went well is Report.Err. Cancelling ctx ends the run early:
-// what was measured until then is drained, judged and reported, unless the
-// cluster was not up yet.
+// Headless runs the demo and returns its report. An error means that the cluster could not be
+// started or stopped. Use [Report.Err] for the result of the run. If ctx is cancelled after
+// startup, Headless stops the load early and still drains, checks and reports.
 func Headless(ctx context.Context, cfg Config) (Report, error) {
 	if err := cfg.Validate(); err != nil {
 		return Report{}, err
@@ -118,7 +117,7 @@ func run(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Durat
 		cfg.Progress("interrupted")
 	}
 
-	// From here on the judge works, even if the run was interrupted.
+	// Drain and check even if the run was interrupted.
 	ctx = context.WithoutCancel(ctx)
 	cfg.Progress("draining")
 	drain, cancel := context.WithTimeout(ctx, cfg.DrainTimeout)
@@ -137,12 +136,13 @@ func run(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Durat
 	return r, nil
 }
 
-// faultTimeout bounds one fault: a transfer waits for the leader's answer.
+// faultTimeout limits the injection of one fault. A leadership transfer, for example, waits for the
+// leader.
 const faultTimeout = 15 * time.Second
 
-// play waits for the end of the run and injects the faults on the way, each on
-// time even if one before it takes long. One that cannot be injected is
-// recorded with its reason, and the run goes on.
+// injectPlan injects the faults and returns after cfg.For. Each fault runs in its own goroutine, so
+// a slow one does not delay the next. A failed injection is recorded in its result and does not
+// stop the run.
 func play(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) []FaultResult {
 	results := make([]FaultResult, len(cfg.Faults))
 	started := 0
@@ -178,8 +178,8 @@ func inject(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, 
 	return res
 }
 
-// awaitHealthy waits until the cluster is healthy and all its logs can be compared.
-// Those of one that is not healthy are compared as they are.
+// awaitHealthy waits until the cluster is healthy and then compares the logs. If the cluster stays
+// unhealthy, it compares the logs once without waiting.
 func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.HealthTimeout)
 	defer cancel()
@@ -194,5 +194,5 @@ func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report
 	}
 }
 
-// ErrFailed says that a run broke a promise of the broker or could not be judged.
+// ErrFailed is wrapped by [Report.Err] if a run violated a guarantee or could not be checked.
 var ErrFailed = errors.New("demo: run failed")

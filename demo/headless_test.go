@@ -85,7 +85,7 @@ func TestNodeLeftDownOnPurpose(t *testing.T) {
 }
 
 func TestLossFailsTheRun(t *testing.T) {
-	// The first leader confirms and delivers nothing; the next knows nothing of it.
+	// The first leader confirms messages without delivering them, and the next leader loses them.
 	cfg := plan(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
 	cfg.DrainTimeout = 500 * time.Millisecond
 	r := run(t, cfg)

@@ -12,32 +12,31 @@ import (
 	"baton/node/admin/failover"
 )
 
-// Report is the outcome of a run; as JSON it is what scripts read. Times of
-// failovers are milliseconds since the fault, null if the phase was not
-// reached (nobody suspects anybody in a planned transfer).
+// Report holds the results of a headless run. Its JSON form is the output of baton demo --json.
 type Report struct {
 	ledger.Summary
-	Lost      uint64 `json:"lost"`       // receipted and not received; certain only if drained
-	ElapsedMS int64  `json:"elapsed_ms"` // of the load, drain included
+	Lost      uint64 `json:"lost"`       // confirmed but not received; reliable only if Drained is true
+	ElapsedMS int64  `json:"elapsed_ms"` // duration of the load, including the drain
 
 	Failovers []Failover    `json:"failovers"`
 	Nodes     []NodeResult  `json:"nodes"`
 	Faults    []FaultResult `json:"faults"`
 
 	StartupMS    int64    `json:"startup_ms"`
-	LongestGapMS float64  `json:"longest_gap_ms"` // without a receipt
+	LongestGapMS float64  `json:"longest_gap_ms"` // longest period without a receipt
 	SendP50MS    float64  `json:"send_p50_ms"`
 	SendP99MS    float64  `json:"send_p99_ms"`
 	Drained      bool     `json:"drained"`
 	Healthy      bool     `json:"healthy"`
 	ChainsEqual  bool     `json:"chains_equal"`
 	Interrupted  bool     `json:"interrupted"`
-	ExpectedDown []string `json:"expected_down"` // by a fault that was not undone; not held against the run
+	ExpectedDown []string `json:"expected_down"` // nodes that a fault left down, paused or isolated
 	Missing      []string `json:"missing,omitempty"`
 	Problems     []string `json:"problems,omitempty"`
 }
 
-// Failover is one change of leader.
+// Failover describes one leader change. Times are in milliseconds since the fault. A time is nil if
+// its phase did not occur, such as failure detection in a planned transfer.
 type Failover struct {
 	Cause          string   `json:"cause"`
 	LeaderBefore   string   `json:"leader_before"`
@@ -50,10 +49,10 @@ type Failover struct {
 	FirstReceiptMS *float64 `json:"first_receipt_ms"`
 }
 
-// NodeResult is a node at the end.
+// NodeResult is the state of a node at the end of the run.
 type NodeResult struct {
 	Name          string `json:"name"`
-	Process       string `json:"process"` // running, paused, exited...
+	Process       string `json:"process"` // process state, such as running, paused or exited
 	Exit          string `json:"exit,omitempty"`
 	Starts        int    `json:"starts"`
 	Cut           bool   `json:"cut,omitempty"`
@@ -67,7 +66,7 @@ type NodeResult struct {
 	ChainHash     string `json:"chain_hash,omitempty"`
 }
 
-// FaultResult is one fault as it was injected; times since the start of the load.
+// FaultResult describes one injected fault. Times are relative to the start of the load.
 type FaultResult struct {
 	Name      string `json:"name"`
 	Node      string `json:"node,omitempty"`
@@ -94,7 +93,8 @@ func (r *Report) count(l *load.Load) {
 	r.Problems = append(r.Problems, s.Violations(true)...)
 }
 
-// failovers lists what the tracker timed, without false alarms.
+// addFailovers adds the measured failovers to the report. It skips false alarms, in which the
+// leader did not change.
 func (r *Report) failovers(runs []failover.Run) {
 	r.Failovers = []Failover{}
 	for _, run := range runs {
@@ -144,10 +144,9 @@ func (r *Report) nodes(c *cluster.Cluster) {
 	}
 }
 
-// Err is nil if nothing that was receipted is lost, nothing else that must not
-// happen happened, every fault of the plan was injected, and the cluster ended
-// healthy with equal logs. Nodes that a fault left down, paused or cut on
-// purpose are not held against it.
+// Err returns nil if no delivery guarantee was violated, every fault was injected, and the cluster
+// ended healthy with identical logs. It ignores nodes that a fault deliberately left down, paused
+// or isolated.
 func (r Report) Err() error {
 	if len(r.Problems) > 0 {
 		return fmt.Errorf("%w: %s", ErrFailed, strings.Join(r.Problems, "; "))

@@ -7,7 +7,7 @@ import (
 	"text/tabwriter"
 )
 
-// Text renders the report for people, 80 columns wide unless names are long.
+// Text formats the report for a terminal with 80 columns.
 func (r Report) Text() string {
 	var b strings.Builder
 	verdict := "PASSED: nothing receipted was lost, the cluster ended healthy"

@@ -19,24 +19,24 @@ import (
 	"baton/node/sleep"
 )
 
-// CatchUpConfig is a plan in which one follower is killed, the log grows by
-// Bytes, and the follower catches up beside producers at full speed.
+// CatchUpConfig configures the catch-up benchmark. The benchmark kills one follower, grows the log
+// by Bytes, and restarts the follower while producers send at full speed.
 type CatchUpConfig struct {
 	Cluster cluster.Config
-	Load    load.Config   // Addresses and Rate are filled in: producers wait for nothing but their receipts
-	Bytes   int64         // what the follower lacks, default 2 GiB
-	Measure time.Duration // of each rate to compare with, default 5 s
-	Settle  time.Duration // bound of filling, and of catching up; default 2 min
+	Load    load.Config   // Addresses and Rate are set by the benchmark
+	Bytes   int64         // amount of log that the follower misses; default 2 GiB
+	Measure time.Duration // duration of each baseline measurement; default 5 s
+	Settle  time.Duration // limit for growing the log and for catching up; default 2 min
 
 	Progress func(string)
 }
 
 const (
-	catchUpBytesMin = 16 << 20 // less is sent before anybody can look
+	catchUpBytesMin = 16 << 20 // a smaller gap closes before the first status poll
 	fillBody        = 256 << 10
 	fillQueue       = "/queue/bench.fill"
 	fillSenders     = 16
-	fullRate        = 1e9 // messages per second that nobody reaches
+	fullRate        = 1e9 // messages per second; effectively unlimited
 )
 
 func (c CatchUpConfig) withDefaults() CatchUpConfig {
@@ -57,7 +57,7 @@ func (c CatchUpConfig) withDefaults() CatchUpConfig {
 	return c
 }
 
-// Validate says what makes the plan impossible.
+// Validate returns an error if the configuration is invalid.
 func (c CatchUpConfig) Validate() error {
 	c = c.withDefaults()
 	if c.Bytes < catchUpBytesMin || c.Bytes > 1<<40 {
@@ -69,21 +69,20 @@ func (c CatchUpConfig) Validate() error {
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
 
-// CatchUpReport is the outcome of a CatchUpConfig. Rates of producers are
-// receipts per second.
+// CatchUpReport holds the results of [CatchUp]. Producer rates are in receipts per second.
 type CatchUpReport struct {
 	Follower string  `json:"follower"`
-	Bytes    uint64  `json:"bytes"`    // of log that it took in until it was in sync
-	Behind   uint64  `json:"behind"`   // what it lacked when it was started again
-	StartMS  float64 `json:"start_ms"` // from its start until it was attached
-	Seconds  float64 `json:"seconds"`  // from then until it was in sync
+	Bytes    uint64  `json:"bytes"`    // log bytes that the follower received until it was in sync
+	Behind   uint64  `json:"behind"`   // replication lag in bytes at the restart
+	StartMS  float64 `json:"start_ms"` // time from the restart until the follower connected
+	Seconds  float64 `json:"seconds"`  // time from connecting until the follower was in sync
 	Rate     float64 `json:"bytes_per_second"`
-	Samples  int     `json:"progress_samples"` // times that its progress was seen in the leader's status
+	Samples  int     `json:"progress_samples"` // status polls that showed catch-up progress
 
-	Before float64 `json:"producers_before"` // all in sync, before it was killed
-	Away   float64 `json:"producers_away"`   // while it was away
-	During float64 `json:"producers_during"` // while it caught up
-	After  float64 `json:"producers_after"`  // all in sync again
+	Before float64 `json:"producers_before"` // producer rate before the follower was killed
+	Away   float64 `json:"producers_away"`   // producer rate while the follower was down
+	During float64 `json:"producers_during"` // producer rate during the catch-up
+	After  float64 `json:"producers_after"`  // producer rate after the catch-up
 
 	ToBefore float64 `json:"ratio_to_before"` // During / Before
 	ToAway   float64 `json:"ratio_to_away"`   // During / Away
@@ -95,7 +94,7 @@ type CatchUpReport struct {
 	Problems    []string `json:"problems,omitempty"`
 }
 
-// Err is not nil if something was lost or is different on the nodes.
+// Err returns an error if a message was lost, a step failed, or the logs of the nodes differ.
 func (r CatchUpReport) Err() error {
 	switch {
 	case r.Lost > 0:
@@ -108,7 +107,7 @@ func (r CatchUpReport) Err() error {
 	return nil
 }
 
-// Text renders the report for people.
+// Text formats the report for a terminal.
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s was %.0f MB behind and took in %.0f MB in %.1f s: %.0f MB/s\n", r.Follower, mega(float64(r.Behind)), mega(float64(r.Bytes)), r.Seconds, mega(r.Rate))
@@ -120,7 +119,8 @@ func (r CatchUpReport) Text() string {
 
 func mega(b float64) float64 { return b / 1e6 }
 
-// CatchUp launches a cluster and measures.
+// CatchUp launches a cluster and measures how fast a follower catches up, and how much that slows
+// down the producers.
 func CatchUp(ctx context.Context, cfg CatchUpConfig) (CatchUpReport, error) {
 	if err := cfg.Validate(); err != nil {
 		return CatchUpReport{}, err
@@ -155,7 +155,7 @@ func (b *catchUpBench) run(ctx context.Context) error {
 	return nil
 }
 
-// rate is how fast producers are, over a while.
+// measureRate measures the producer rate for cfg.Measure.
 func (b *catchUpBench) rate(ctx context.Context, what string) (float64, error) {
 	m := b.begin()
 	if !sleep.For(ctx, b.cfg.Measure) {
@@ -166,7 +166,7 @@ func (b *catchUpBench) rate(ctx context.Context, what string) (float64, error) {
 	return r, nil
 }
 
-// mark is a moment from which a rate is measured.
+// rateMark is the starting point of a rate measurement.
 type mark struct {
 	at       time.Time
 	receipts uint64
@@ -179,14 +179,14 @@ func (m mark) rate(l *load.Load) float64 {
 }
 
 func (b *catchUpBench) before(ctx context.Context) (err error) {
-	if !sleep.For(ctx, time.Second) { // connections are made, caches are warm
+	if !sleep.For(ctx, time.Second) { // warm up connections and caches
 		return ctx.Err()
 	}
 	b.r.Before, err = b.rate(ctx, "with all in sync")
 	return err
 }
 
-// fall kills the follower and lets the log grow.
+// buildBacklog kills a follower, measures the producer rate without it, and grows the log.
 func (b *catchUpBench) fall(ctx context.Context) (err error) {
 	if b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"}); err != nil {
 		return err
@@ -203,7 +203,7 @@ func (b *catchUpBench) fall(ctx context.Context) (err error) {
 	return err
 }
 
-// fill sends large messages that nobody receives.
+// growLog sends cfg.Bytes of large messages to a queue without consumers.
 func (b *catchUpBench) fill(ctx context.Context) error {
 	body := make([]byte, fillBody)
 	var left atomic.Int64
@@ -226,7 +226,7 @@ func (b *catchUpBench) fill(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// view is the follower as its leader shows it, and the leader's end.
+// followerStatus returns the leader's view of the follower, and the append position of the leader.
 func (b *catchUpBench) view(ctx context.Context) (f adminapi.Follower, end uint64) {
 	for _, s := range b.c.Poll(ctx) {
 		if s.Err != nil || s.Status.Role != adminapi.RoleLeader {
@@ -244,10 +244,10 @@ func (b *catchUpBench) view(ctx context.Context) (f adminapi.Follower, end uint6
 func (b *catchUpBench) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
-	lost, end := b.view(ctx) // the leader remembers how far it was
+	lost, end := b.view(ctx) // the leader retains the last position of a disconnected follower
 	from := lost.Flushed
 	b.r.Behind = end - min(from, end)
-	m := b.begin() // a follower that is in sync before anybody looks took this long at the most
+	m := b.begin() // fallback start, in case the catch-up ends before the first poll
 	if err := b.c.Start(b.r.Follower); err != nil {
 		return err
 	}
@@ -255,7 +255,7 @@ func (b *catchUpBench) catchUp(ctx context.Context) error {
 	for {
 		f, end := b.view(ctx)
 		switch {
-		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // it may be called in sync for being late only
+		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // the state alone can be "in sync" before the backlog is replicated
 			b.r.Seconds = time.Since(m.at).Seconds()
 			b.r.During = m.rate(b.l)
 			b.r.Bytes = f.Flushed - from

@@ -20,22 +20,23 @@ import (
 	"baton/node/sleep"
 )
 
-// FailoverConfig is a plan of many failovers, one after the other.
+// FailoverConfig configures a benchmark of consecutive failovers.
 type FailoverConfig struct {
 	Cluster cluster.Config
-	Load    load.Config   // Addresses and OnReceipt are filled in
-	Clients int           // beside the load, which do nothing until the leader fails, and then send a message each
-	Runs    int           // default 20
+	Load    load.Config   // Addresses and OnReceipt are set by the benchmark
+	Clients int           // idle clients that each send one message when the leader fails
+	Runs    int           // number of failovers; default 20
 	Fault   string        // kill-leader (default), pause-leader, cut-leader or transfer
-	Settle  time.Duration // bound of coming back to health between two runs; default 30 s
+	Settle  time.Duration // limit for one failover and the recovery from it; default 30 s
 
 	Progress func(string)
 }
 
-// crowdMax leaves a node's usual limit of 10,000 connections some for the load.
+// maxIdleClients stays below the default limit of 10,000 connections per node, to leave room for
+// the load.
 const crowdMax = 9000
 
-// benchFaults are the faults that change the leader, and what undoes each.
+// undoFault maps each fault that causes a failover to the action that undoes it.
 var benchFaults = map[string]string{"kill-leader": "restart", "pause-leader": "resume", "cut-leader": "heal", "transfer": ""}
 
 func (c FailoverConfig) withDefaults() FailoverConfig {
@@ -50,7 +51,7 @@ func (c FailoverConfig) withDefaults() FailoverConfig {
 	return c
 }
 
-// Validate says what makes the plan impossible.
+// Validate returns an error if the configuration is invalid.
 func (c FailoverConfig) Validate() error {
 	c = c.withDefaults()
 	if _, ok := benchFaults[c.Fault]; !ok {
@@ -68,7 +69,7 @@ func (c FailoverConfig) Validate() error {
 	return errors.Join(c.Cluster.Validate(), c.Load.Validate())
 }
 
-// Spread is the spread of one figure over the runs, in milliseconds.
+// Spread summarizes one duration over all runs, in milliseconds.
 type Spread struct {
 	Min    float64 `json:"min_ms"`
 	Median float64 `json:"median_ms"`
@@ -83,8 +84,8 @@ func spread(v []float64) Spread {
 	return Spread{Min: v[0], Median: v[len(v)/2], Max: v[len(v)-1]}
 }
 
-// FailoverReport is the outcome of a FailoverConfig. Phases are since the fault; a
-// transfer has no suspicion.
+// FailoverReport holds the results of [Failover]. Each phase is measured from the time of the
+// fault. A planned transfer has no detection phase.
 type FailoverReport struct {
 	Fault     string            `json:"fault"`
 	Runs      int               `json:"runs"`
@@ -96,7 +97,7 @@ type FailoverReport struct {
 	Problems  []string          `json:"problems,omitempty"`
 }
 
-// Err is not nil if something was lost or a run could not be made.
+// Err returns an error if a message was lost or a run failed.
 func (r FailoverReport) Err() error {
 	problems := r.Problems
 	if r.Lost > 0 {
@@ -108,15 +109,15 @@ func (r FailoverReport) Err() error {
 	return nil
 }
 
-// Failover launches a cluster under load and makes its leader fail again
-// and again, each time from a healthy cluster.
+// Failover launches a cluster under load and makes its leader fail cfg.Runs times. It waits until
+// the cluster is healthy before each fault.
 func Failover(ctx context.Context, cfg FailoverConfig) (FailoverReport, error) {
 	if err := cfg.Validate(); err != nil {
 		return FailoverReport{}, err
 	}
 	cfg = cfg.withDefaults()
-	cfg.Cluster.Direct = cfg.Fault != "cut-leader"    // this process has other things to do than to carry what nodes say
-	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the clients that run here take the nodes' processors
+	cfg.Cluster.Direct = cfg.Fault != "cut-leader"    // proxies would add latency, so use them only for partitions
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // reduce GC work, because the clients share CPUs with the nodes
 	c, err := cluster.Launch(ctx, cfg.Cluster)
 	if err != nil {
 		return FailoverReport{}, err
@@ -169,11 +170,11 @@ func benchOn(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (Failo
 	return r, nil
 }
 
-// phaseBack is when the last client was served again.
+// phaseAllClients names the phase that ends when the last idle client has received its receipt.
 const phaseBack = "all clients"
 
-// benchOnce makes one failover from health to health. back is after how long the others
-// were served again.
+// measureFailover injects the fault, measures the failover, and waits until the cluster is healthy
+// again. back is the time from the fault until all idle clients had a receipt.
 func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others crowd) (run failover.Run, back time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()
@@ -202,7 +203,7 @@ func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, othe
 	return run, last.Sub(run.Fault), c.WaitHealthy(ctx)
 }
 
-// newest is the last failover of a cluster, the zero value if there was none.
+// lastFailover returns the latest failover of the cluster, or the zero value if there was none.
 func newest(c *cluster.Cluster) failover.Run {
 	runs := c.Tracker().Runs()
 	if len(runs) == 0 {
@@ -211,7 +212,7 @@ func newest(c *cluster.Cluster) failover.Run {
 	return runs[len(runs)-1]
 }
 
-// Text renders the report for people.
+// Text formats the report for a terminal.
 func (r FailoverReport) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s, %d runs, milliseconds since the fault\n\n", r.Fault, len(r.Failovers))

@@ -11,10 +11,10 @@ import (
 	"baton/node/client"
 )
 
-// crowd are clients that do nothing until the leader fails.
+// idleClients are connected clients that send nothing until the leader fails.
 type crowd []*client.Client
 
-// gather connects n clients.
+// connectIdleClients connects n clients. The caller must close the result, even after an error.
 func gather(ctx context.Context, cfg client.Config, n int) (c crowd, err error) {
 	for range n {
 		one, err := client.New(cfg)
@@ -31,8 +31,8 @@ func gather(ctx context.Context, cfg client.Config, n int) (c crowd, err error) 
 	return c, nil
 }
 
-// send has each of them send a message, as whoever waited for a leader does. done returns
-// when the last receipt came.
+// sendAll makes each client send one message in the background. The returned function waits for all
+// receipts and returns the time of the last one.
 func (c crowd) send(ctx context.Context) (done func() (last time.Time, err error)) {
 	var all errgroup.Group
 	at := make([]time.Time, len(c))
@@ -53,7 +53,7 @@ func (c crowd) send(ctx context.Context) (done func() (last time.Time, err error
 
 func (c crowd) leave() {
 	for _, one := range c {
-		go one.Close() // each waits for its goodbye
+		go one.Close() // close in parallel, because Close waits for a DISCONNECT receipt
 	}
 	for _, one := range c {
 		one.Close()

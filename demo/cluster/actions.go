@@ -14,7 +14,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// actions implements every verb of package fault.
+// actions returns the implementation of every verb of package fault, by name.
 func actions() map[string]deed {
 	slow, narrow := func(p *supervisor.Proxy) { p.Delay(fault.DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(fault.ThrottleAmount) }
 	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
@@ -74,10 +74,10 @@ func actions() map[string]deed {
 	}
 }
 
-// deed does a verb to a target, which is "" for all nodes, and notes it before.
+// action implements a verb. It must call recordFault. An empty target means all nodes.
 type deed func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
 
-// Do does a verb to a node or process; what is done to all needs no target.
+// Do applies the named verb to a node or ZooKeeper process. Cluster-wide verbs ignore target.
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	v, ok := fault.FindVerb(verb)
 	if !ok {
@@ -89,8 +89,8 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	return actions()[v.Name](ctx, c, v, target)
 }
 
-// note tells log and tracker what is about to be done. text is "" if verb and
-// target say it all; node is whose leadership may end by it.
+// recordFault adds a fault to the event log and the failover tracker. An empty text defaults to the
+// verb and the target. node names the node that may lose leadership.
 func (c *Cluster) note(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
@@ -100,7 +100,7 @@ func (c *Cluster) note(v fault.Verb, target, text, node string) {
 	c.log.add(adminapi.Event{At: now, Node: target, Kind: KindFault, Text: text, Fields: map[string]string{FieldVerb: v.Name}})
 }
 
-// onLoad does something to the clients.
+// onLoad returns an action that calls do on the running load.
 func onLoad(do func(context.Context, *load.Load) error) deed {
 	return func(ctx context.Context, c *Cluster, v fault.Verb, _ string) error {
 		l := c.Load()

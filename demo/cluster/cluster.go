@@ -22,30 +22,30 @@ import (
 	"baton/node/admin/failover"
 )
 
-// member is one node.
+// member holds the process, addresses and proxies of one node.
 type member struct {
 	name                         string
 	admin, stomp, openwire, repl string
 	proc                         *supervisor.Process
 	api                          *adminapi.Client
-	zk                           []*supervisor.Proxy // one per ZooKeeper server
-	clients                      *supervisor.Proxy   // nil unless Config.ClientProxies
-	changed                      chan struct{}       // a word that its process is another, or in another state
+	zk                           []*supervisor.Proxy // one proxy per ZooKeeper server
+	clients                      *supervisor.Proxy   // nil unless Config.ClientProxies is set
+	changed                      chan struct{}       // signals a restart or state change of the process
 
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	last  NodeStatus
-	drill diskfault.Faults // what its disk drill reads
+	drill diskfault.Faults // current contents of the disk fault file
 }
 
-// link names a direction of dialling between two nodes.
+// link identifies the replication connections that one node opens to another.
 type link struct{ from, to string }
 
-// Cluster is a running cluster. The caller closes it.
+// Cluster is a local cluster of child processes. The caller must close it.
 type Cluster struct {
 	cfg     Config
 	dir     string
-	temp    bool         // dir is removed at the end
-	claim   net.Listener // of the ports
+	temp    bool         // Close removes dir
+	claim   net.Listener // reserves the port range; see Config.reservePorts
 	zk      zooKeeper
 	members []*member
 	links   map[link]*supervisor.Proxy
@@ -53,23 +53,23 @@ type Cluster struct {
 	tracker failover.Tracker
 	load    atomic.Pointer[load.Load]
 
-	ctx    context.Context // its lifecycle
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	storage struct {
 		sync.Mutex // held while a storage fault is injected
 		rng        *rand.Rand
-		damage     []corruption.Damage // see TakeDamage
+		damage     []corruption.Damage // faults not yet returned by TakeDamage
 	}
 
-	mu    sync.Mutex // guards the rest
+	mu    sync.Mutex // guards the fields below
 	cut   map[string]bool
-	exits []string // see TakeUnexpectedExits
+	exits []string // exits not yet returned by TakeUnexpectedExits
 }
 
-// Launch starts everything and returns when a leader serves and all others
-// follow it in sync. After an error nothing is left running.
+// Launch starts a cluster and waits until it has a leader and all followers are in sync. After an
+// error, no process is left running.
 func Launch(ctx context.Context, cfg Config) (*Cluster, error) {
 	c, err := Open(cfg)
 	if err != nil {
@@ -94,8 +94,8 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 	return err
 }
 
-// Open prepares a cluster and starts nothing but its proxies: a console can
-// show it while Run brings it up.
+// Open prepares a cluster and starts only its proxies. The console can then display the cluster
+// while [Cluster.Run] starts the processes.
 func Open(cfg Config) (*Cluster, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func Open(cfg Config) (*Cluster, error) {
 
 func (c *Cluster) policyFile() string { return filepath.Join(c.dir, "policies.yaml") }
 
-// build makes processes and proxies, all still idle.
+// createMembers creates the proxies and the processes, but does not start the processes.
 func (c *Cluster) build() error {
 	if p := c.cfg.Policies; p != "" {
 		if err := os.WriteFile(c.policyFile(), []byte(p), 0o600); err != nil {
@@ -166,7 +166,8 @@ func (c *Cluster) build() error {
 	return nil
 }
 
-// wire opens the proxies through which m dials.
+// openProxies opens the proxies for the outgoing connections of m, and for its clients if
+// configured.
 func (c *Cluster) wire(m *member, zk []string) error {
 	if c.cfg.Direct {
 		return nil
@@ -240,8 +241,8 @@ func (c *Cluster) nodeArgs(m *member) []string {
 	return args
 }
 
-// noSecrets keeps from the nodes of a demo what the environment has for commands
-// that find a cluster of somebody else.
+// clearedEnv unsets the variables that hold credentials and TLS settings for other clusters, so
+// that demo nodes do not inherit them.
 var noSecrets = []string{"BATON_ZK_PASSWORD_FILE=", "BATON_TOKEN_FILE=", "BATON_ADMIN_TOKEN_FILE=", "BATON_TLS=", "BATON_PLAIN=", "BATON_ZK_TLS="}
 
 func (c *Cluster) process(name string, args []string, m *member) (*supervisor.Process, error) {
@@ -252,8 +253,8 @@ func (c *Cluster) process(name string, args []string, m *member) (*supervisor.Pr
 	})
 }
 
-// processChanged notes a change of state, and has the events of what is there
-// now followed at once.
+// handleProcessEvent logs a state change of a process. For a node, it also wakes runEvents so that
+// the event stream reconnects immediately.
 func (c *Cluster) processChanged(m *member, e supervisor.Event) {
 	text := fmt.Sprintf("%s is %s", e.Name, e.State)
 	if e.State == supervisor.StateExited && e.Exit != nil {
@@ -294,7 +295,7 @@ func (c *Cluster) TakeUnexpectedExits() []string {
 	return exits
 }
 
-// Run starts ZooKeeper, waits until it serves, and starts the nodes.
+// Run starts ZooKeeper, waits until it accepts clients, and then starts the nodes.
 func (c *Cluster) Run(ctx context.Context) error {
 	if err := c.zk.start(ctx); err != nil {
 		return err
@@ -309,8 +310,8 @@ func (c *Cluster) Run(ctx context.Context) error {
 	return nil
 }
 
-// StartLoad lets clients send and receive until the cluster is closed. Addresses
-// and OnReceipt are filled in.
+// StartLoad starts producers and consumers that run until the cluster is closed. It overwrites
+// cfg.Addresses and cfg.OnReceipt.
 func (c *Cluster) StartLoad(cfg load.Config) (*load.Load, error) {
 	cfg.Addresses, cfg.OnReceipt = c.ClientAddresses(), c.tracker.Receipt
 	l, err := load.Start(cfg)
@@ -321,7 +322,7 @@ func (c *Cluster) StartLoad(cfg load.Config) (*load.Load, error) {
 	return l, nil
 }
 
-// RenewLoad ends the load and starts one with a ledger of its own.
+// RestartLoad closes the current load and starts a new one with an empty ledger.
 func (c *Cluster) RenewLoad(cfg load.Config) error {
 	if l := c.Load(); l != nil {
 		if err := l.Close(); err != nil {
@@ -332,11 +333,11 @@ func (c *Cluster) RenewLoad(cfg load.Config) error {
 	return err
 }
 
-// Load is what StartLoad started last, nil before.
+// Load returns the most recently started load, or nil.
 func (c *Cluster) Load() *load.Load { return c.load.Load() }
 
-// Close stops everything in bounded time: the load and the nodes first, then
-// ZooKeeper, then the proxies; a temporary data directory is removed.
+// Close stops the load, the nodes, ZooKeeper and the proxies, in that order. It kills a process
+// that does not stop within StopTimeout, and removes the data directory if that is temporary.
 func (c *Cluster) Close() error {
 	c.cancel()
 	var errs []error

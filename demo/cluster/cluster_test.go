@@ -27,7 +27,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// patience bounds every wait: the machine may be busy.
+// waitTimeout limits every wait. It is generous because the machine may be busy.
 const patience = 90 * time.Second
 
 func within(t *testing.T) context.Context {
@@ -194,7 +194,7 @@ func TestLifeOfACluster(t *testing.T) {
 		p := process(c, "n2")
 		require.Equal(t, []any{supervisor.StateExited, syscall.SIGKILL, true}, []any{p.State, p.Exit.Signal, p.Exit.Requested})
 		require.ErrorIs(t, c.Do(t.Context(), "power-loss", "n2"), supervisor.ErrNotRunning)
-		inject(t, c, "start:n2") // and again before it has looked at its orders
+		inject(t, c, "start:n2") // the next fault arrives while the node is starting
 		inject(t, c, "power-loss:n2")
 		require.NoError(t, c.WaitHealthy(within(t)))
 		require.NoError(t, c.Start("n2"))
@@ -230,7 +230,7 @@ func TestLifeOfACluster(t *testing.T) {
 		}
 		require.Equal(t, 2, kills, "%v", all)
 		require.NoError(t, c.Heal(""))
-		require.Eventually(t, func() bool { // late words of the nodes may come in between
+		require.Eventually(t, func() bool { // late node events may be interleaved
 			newer, _ := c.Events(last)
 			return slices.ContainsFunc(newer, func(e adminapi.Event) bool { return e.Text == "heal everything" })
 		}, patience, time.Millisecond)
@@ -242,7 +242,7 @@ func TestLifeOfACluster(t *testing.T) {
 	})
 	t.Run("a node that fails by itself is held against it", func(t *testing.T) {
 		p := process(c, "n1")
-		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // not through the cluster
+		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
 		require.Eventually(t, func() bool { return process(c, "n1").State == supervisor.StateExited }, patience, time.Millisecond)
 		require.Contains(t, c.Health(within(t)).Problem, "n1 ended by itself: signal killed")
 	})
@@ -302,7 +302,7 @@ func TestLaunchFails(t *testing.T) {
 	})
 	t.Run("nobody answers", func(t *testing.T) {
 		cfg := config(t, "mute")
-		cfg.StartTimeout = 3 * time.Second // the processes have to be there
+		cfg.StartTimeout = 3 * time.Second // long enough for the processes to start
 		_, err := cluster.Launch(within(t), cfg)
 		require.ErrorIs(t, err, cluster.ErrNotReady)
 		require.ErrorContains(t, err, "n1 does not answer")
@@ -392,7 +392,7 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-// Every kind of link can be slow or narrow, and is as it was when it is healed.
+// Every kind of link can be delayed or throttled, and heal removes both.
 func TestDisturbedLinks(t *testing.T) {
 	cfg := config(t, "")
 	cfg.ClientProxies = true

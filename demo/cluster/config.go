@@ -17,51 +17,54 @@ import (
 )
 
 var (
-	// ErrPortTaken says that another program listens where the cluster should.
+	// ErrPortTaken is returned if another program listens on a port that the cluster needs.
 	ErrPortTaken = errors.New("cluster: port is taken")
-	// ErrUnknownNode says that no process has that name.
+	// ErrUnknownNode is returned for an unknown node or process name.
 	ErrUnknownNode = errors.New("cluster: no such process")
-	// ErrExternal says that ZooKeeper is not ours to stop.
+	// ErrExternal is returned for a fault that targets an external ZooKeeper.
 	ErrExternal = errors.New("cluster: ZooKeeper is external; stop and start it where it runs")
-	// ErrDirect says that there is no proxy by which a link could be cut.
+	// ErrDirect is returned for a network fault if Config.Direct disables the proxies.
 	ErrDirect = errors.New("cluster: the links are direct and cannot be cut")
-	// ErrNoLoad says that no clients send and receive.
+	// ErrNoLoad is returned for a load fault if no load is running.
 	ErrNoLoad = errors.New("cluster: no load runs")
-	// ErrNotReady says that the cluster did not come up, or back, in time.
+	// ErrNotReady is returned if the cluster does not become healthy in time.
 	ErrNotReady = errors.New("cluster: not healthy in time")
 )
 
-// DefaultBasePort is the first port of the cluster; see Config.BasePort.
+// DefaultBasePort is the default of Config.BasePort.
 const DefaultBasePort = 61610
 
 const nodesMax = 9
 
-// Config of a cluster. The zero value is three nodes on the default ports.
+// Config configures a local cluster. The zero value describes three nodes on the default ports.
+//
+// ZooKeeper listens on BasePort; see [ensemble.PortsAt] for a real ensemble. Node i uses
+// BasePort+10(i-1) plus 1 for the admin API, 3 for STOMP, 6 for OpenWire and 9 for replication.
 type Config struct {
-	Binary string   // that knows the subcommands node and zk; default this program
-	Env    []string // added to the children's environment
+	Binary string   // executable with the node and zk subcommands; default this program
+	Env    []string // added to the environment of the child processes
 
-	Nodes     int    // default 3
+	Nodes     int    // number of nodes; default 3
 	Sync      string // sync policy; default quorum_disk
-	BasePort  int    // B: ZooKeeper at B (of a real ensemble see ensemble.PortsAt), node i at B+10(i-1)+1 (admin), +3 (STOMP), +9 (replication)
-	NextPorts bool   // where BasePort's are taken, take the next free ones: see Cluster.BasePort
-	DataDir   string // kept at the end; "" is a temporary one that is removed
+	BasePort  int    // first port of the cluster
+	NextPorts bool   // use the next free port range if BasePort's is taken
+	DataDir   string // kept after Close; if empty, a temporary directory is used
 
-	ZooKeeper []string // host:port of an external ensemble
-	ZKRoot    string   // path on it that ZKPath is below, "" if it is its own root
-	Ensemble  int      // servers of a real ZooKeeper to start; 0, without an external one, starts the embedded server
-	ZKPath    string   // default /baton/demo, with an external ensemble a path of this run or data directory
+	ZooKeeper []string // addresses of an external ensemble, as host:port
+	ZKRoot    string   // chroot path that is prepended to ZKPath; may be empty
+	Ensemble  int      // number of real ZooKeeper servers to start; 0 uses the embedded server
+	ZKPath    string   // default /baton/demo, with a unique suffix on an external ensemble
 
-	ElectionTimeout  time.Duration // 0 leaves the node's default
-	ZKSessionTimeout time.Duration // 0 leaves the node's default
-	ClientProxies    bool          // put a proxy in front of each node's STOMP listener, for ClientAddresses
-	NodeArgs         []string      // added to every node's command line; {node} stands for its name
-	Admin            *http.Client  // for the nodes' admin ports, if they want to know who asks
-	Policies         string        // YAML for every node's --config: what holds for destinations
-	Direct           bool          // no proxies between the processes and no drill in front of the disks: for measurements; nothing can be cut or filled
+	ElectionTimeout  time.Duration // 0 uses the node's default
+	ZKSessionTimeout time.Duration // 0 uses the node's default
+	ClientProxies    bool          // proxy each STOMP listener, to allow client network faults
+	NodeArgs         []string      // extra node arguments; {node} expands to the node name
+	Admin            *http.Client  // HTTP client for the admin API, if that requires authentication
+	Policies         string        // destination policies in YAML, passed to each node with --config
+	Direct           bool          // disable proxies and disk fault injection, for benchmarks
 
-	StartTimeout time.Duration // of Launch; default 30 s
-	StopTimeout  time.Duration // of one process, then it is killed; default 3 s
+	StartTimeout time.Duration // limit for Launch; default 30 s
+	StopTimeout  time.Duration // delay between SIGTERM and SIGKILL; default 3 s
 	Logger       *slog.Logger
 }
 
@@ -91,8 +94,8 @@ func (c Config) withDefaults() (Config, error) {
 	return c, nil
 }
 
-// defaultZKPath keeps runs apart on an ensemble that outlives them: a kept data
-// directory finds its own cluster again, a temporary one never an old one.
+// defaultZKPath returns a path that separates runs on a shared external ensemble. A persistent data
+// directory always maps to the same path. A temporary one gets a new path.
 func (c Config) defaultZKPath() string {
 	if len(c.ZooKeeper) == 0 {
 		return "/baton/demo"
@@ -109,7 +112,7 @@ func (c Config) defaultZKPath() string {
 	return fmt.Sprintf("/baton/demo-%08x", h.Sum32())
 }
 
-// Validate reports what makes the configuration unusable.
+// Validate returns an error if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Nodes < 0 || c.Nodes > nodesMax {
 		return fmt.Errorf("cluster: %d nodes, want 1 to %d", c.Nodes, nodesMax)
@@ -152,13 +155,12 @@ func (c Config) ports(base int) []ensemble.Port {
 	return out
 }
 
-// portsStep is from one base to the next that is tried.
+// portsStep is the distance between the candidate base ports.
 const portsStep = 100
 
-// takePorts returns the base whose ports are the cluster's now: BasePort, or the
-// next free one if the configuration allows that. Its processes are not there yet,
-// so the claim, a listener that nobody talks to, keeps others away that start at
-// the same time. The caller closes it with the cluster.
+// reservePorts returns a base port whose range is free: BasePort, or a later one if NextPorts is
+// set. The returned listener reserves the range against other clusters that start at the same time.
+// The caller must close it with the cluster.
 func (c Config) takePorts() (base int, claim net.Listener, err error) {
 	var taken *ensemble.Port
 	for base = c.BasePort; base <= 65535-10*nodesMax && base < c.BasePort+100*portsStep; base += portsStep {
@@ -176,10 +178,11 @@ func (c Config) takePorts() (base int, claim net.Listener, err error) {
 	return 0, nil, fmt.Errorf("%w: %d (%s); choose other ports with --base-port", ErrPortTaken, taken.Number, taken.Use)
 }
 
-// claimPorts claims the ports of a base, or says which is taken. The claim comes first:
-// to try the ports of a cluster that starts would take them from its nodes for a moment.
+// claimPorts reserves the range at base, or returns the first port in use. It takes the reservation
+// before it probes the other ports, because probing could make the nodes of a starting cluster fail
+// to listen.
 func (c Config) claimPorts(base int) (net.Listener, *ensemble.Port) {
-	claim, err := net.Listen("tcp", loopback(base+2)) // which nobody uses
+	claim, err := net.Listen("tcp", loopback(base+2)) // no node or ZooKeeper server uses this port
 	if err != nil {
 		return nil, &ensemble.Port{Number: base + 2, Use: "claimed by a cluster"}
 	}

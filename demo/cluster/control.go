@@ -13,28 +13,28 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Process kinds.
+// Values of Process.Kind.
 const (
 	KindOfNode      = "node"
 	KindOfZooKeeper = "zookeeper"
 )
 
-// Process is one child as of now.
+// Process is a snapshot of one child process.
 type Process struct {
 	supervisor.Status
 	Kind string
-	Cut  bool   // from its peers and from ZooKeeper
-	Mode string // of a real ZooKeeper server: leader, follower, standalone, no quorum; else ""
+	Cut  bool   // partitioned from its peers and from ZooKeeper
+	Mode string // mode of a real ZooKeeper server, such as "leader"; otherwise empty
 }
 
-// OnPurpose says that the process is not expected to be there: somebody killed,
-// stopped, paused or cut it and did not undo that.
+// ExpectedDown reports whether the process is deliberately unavailable: not yet started, or killed,
+// stopped, paused or partitioned by a fault.
 func (p Process) OnPurpose() bool {
 	return p.Cut || p.State == supervisor.StatePaused || p.State == supervisor.StateIdle ||
 		p.State == supervisor.StateExited && p.Exit != nil && p.Exit.Requested
 }
 
-// Processes lists the children, ZooKeeper first.
+// Processes returns all child processes, with the ZooKeeper servers first.
 func (c *Cluster) Processes() []Process {
 	var out []Process
 	for _, s := range c.zk.servers() {
@@ -43,7 +43,7 @@ func (c *Cluster) Processes() []Process {
 	return append(out, c.Nodes()...)
 }
 
-// Nodes lists the nodes' processes, in the order of Statuses.
+// Nodes returns the node processes, in the same order as [Cluster.Statuses].
 func (c *Cluster) Nodes() []Process {
 	var out []Process
 	c.mu.Lock()
@@ -70,7 +70,7 @@ func (c *Cluster) find(name string) (*supervisor.Process, error) {
 	return m.proc, nil
 }
 
-// Logs returns the lines of a process with a sequence above after, and how many were dropped.
+// Logs returns the output of the named process. See [supervisor.Process.Logs].
 func (c *Cluster) Logs(name string, after uint64) (lines []adminapi.LogLine, dropped uint64, err error) {
 	p, err := c.find(name)
 	if err != nil {
@@ -80,7 +80,8 @@ func (c *Cluster) Logs(name string, after uint64) (lines []adminapi.LogLine, dro
 	return lines, dropped, nil
 }
 
-// onProcess does something to a process, which has to be there if it breaks it.
+// onProcess returns an action that calls do on the target process. If the verb affects
+// availability, the process must be alive.
 func onProcess(do func(*supervisor.Process) error) deed {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		p, err := c.find(name)
@@ -95,17 +96,17 @@ func onProcess(do func(*supervisor.Process) error) deed {
 	}
 }
 
-// Resume lets a paused process go on, "" every one.
+// Resume resumes the named paused process, or all paused processes if name is empty.
 func (c *Cluster) Resume(name string) error { return c.Do(c.ctx, "resume", name) }
 
-// Start starts a process that is not running.
+// Start starts the named process, which must be down.
 func (c *Cluster) Start(name string) error { return c.Do(c.ctx, "start", name) }
 
-// Heal ends the cuts, delays and limits of one node's links and what was done to
-// its disk and its log, "" of all. A link to a peer that is still cut stays so.
+// Heal undoes the network, disk and log output faults of the named node, or of all nodes if name is
+// empty. Links to a peer that is still partitioned stay blocked.
 func (c *Cluster) Heal(name string) error { return c.Do(c.ctx, "heal", name) }
 
-// StartAll starts every node that is down. It resumes none and heals nothing.
+// StartAll starts every node that is down. It does not resume or heal any node.
 func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 
 func start(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
@@ -162,7 +163,7 @@ func (c *Cluster) each(do func(*member) error) error {
 	return together(c.members, do)
 }
 
-// together does something to several members at once.
+// forEachParallel calls do concurrently for all given members and joins the errors.
 func together(members []*member, do func(*member) error) error {
 	errs := make([]error, len(members))
 	var all sync.WaitGroup
@@ -173,8 +174,8 @@ func together(members []*member, do func(*member) error) error {
 	return errors.Join(errs...)
 }
 
-// isolate cuts the links that a node dials in one mode, and those by which it is
-// dialled in another.
+// isolate returns an action that partitions a node from its peers and from ZooKeeper. The first
+// mode applies to outgoing connections and the second to incoming ones.
 func isolate(dials, dialled supervisor.CutMode) deed {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.member(name)
@@ -246,7 +247,7 @@ func heal(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	return errors.Join(errs...)
 }
 
-// healLinks ends what was done to the links to ZooKeeper and of the clients.
+// healLinks undoes the faults on the ZooKeeper and client links of the node.
 func (m *member) healLinks() {
 	own := m.zk
 	if m.clients != nil {
@@ -259,7 +260,7 @@ func (m *member) healLinks() {
 	}
 }
 
-// Links returns the state of every proxy: replication first, then ZooKeeper and clients.
+// Links returns the state of every proxy, with the replication proxies first.
 func (c *Cluster) Links() []supervisor.ProxyState {
 	var out []supervisor.ProxyState
 	for _, from := range c.members {
@@ -289,8 +290,8 @@ func (c *Cluster) member(name string) (*member, error) {
 	return nil, fmt.Errorf("%w: %q", ErrUnknownNode, name)
 }
 
-// Leader asks the nodes who leads. A node that claims it in an older epoch is a
-// deposed one that does not know yet.
+// Leader polls the nodes and returns the serving leader of the highest epoch, or
+// [fault.ErrNoLeader].
 func (c *Cluster) Leader(ctx context.Context) (string, error) {
 	h := c.Health(ctx)
 	if h.Leader == "" {
@@ -305,7 +306,8 @@ func (c *Cluster) isCut(name string) bool {
 	return c.cut[name]
 }
 
-// transfer asks the leader to hand over to a node; "", or itself, lets it choose.
+// transferLeadership asks the leader to transfer leadership to the given node. If that is empty or
+// the leader itself, the leader chooses.
 func transfer(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
 	leader, err := c.waitLeader(ctx)
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 	"baton/node/sleep"
 )
 
-// ErrNoDrill says that the disks are used directly here.
+// ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
 var ErrNoDrill = errors.New("cluster: the disks are used directly here; nothing can be done to them")
 
 func (c *Cluster) drillFile(name string) string { return filepath.Join(c.dir, name+".drill") }
 
-// onDisk makes the disk of a node worse, or of all if name is "". Whether a
-// leader hands over because of it is its own choice.
+// onDisk returns an action that changes the disk faults of the target node, or of all nodes if the
+// target is empty.
 func onDisk(change func(*diskfault.Faults)) deed {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" {
@@ -39,7 +39,7 @@ func onDisk(change func(*diskfault.Faults)) deed {
 	}
 }
 
-// setDrill changes what a node reads. It looks every few milliseconds.
+// setDiskFaults atomically rewrites the disk fault file that the node polls.
 func (c *Cluster) setDrill(m *member, change func(*diskfault.Faults)) error {
 	if c.cfg.Direct {
 		return ErrNoDrill
@@ -58,7 +58,7 @@ func (c *Cluster) setDrill(m *member, change func(*diskfault.Faults)) error {
 	return os.Rename(file+".new", file)
 }
 
-// mendDisk ends what was done to the disk of a node.
+// clearDiskFaults removes all disk faults of a node.
 func (c *Cluster) mendDisk(m *member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -69,18 +69,17 @@ func (c *Cluster) mendDisk(m *member) error {
 	return nil
 }
 
-// powerWait bounds how long a node may take to lose its power.
+// powerLossTimeout limits the wait for a node to exit after a simulated power loss.
 const powerWait = 10 * time.Second
 
-// powerLoss ends a node, or all that run if name is "", as a loss of power does:
-// what they had not synced is gone from their disks. All lose it at nearly the
-// same time.
+// powerLoss simulates a power loss on the named node, or on all running nodes at once if name is
+// empty. The nodes discard their unsynced writes and exit.
 func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	hit, err := c.powered(name)
 	if err != nil {
 		return err
 	}
-	for _, m := range hit { // one that starts takes what it reads first for an old order
+	for _, m := range hit { // a starting node would take the new value for the initial one
 		if err := m.waitStarted(ctx); err != nil {
 			return err
 		}
@@ -107,8 +106,8 @@ func (m *member) waitStarted(ctx context.Context) error {
 	return nil
 }
 
-// powered returns the members that can lose their power. One that is paused
-// cannot: it could not take back what it wrote.
+// powerLossTargets returns the live members among the targets. It fails if one is paused, because a
+// node must run to discard its unsynced writes.
 func (c *Cluster) powered(name string) ([]*member, error) {
 	of := c.members
 	if name != "" {
@@ -139,8 +138,8 @@ func (c *Cluster) powered(name string) ([]*member, error) {
 	return hit, nil
 }
 
-// wipe kills a node, empties its data directory and starts it again: the disk
-// that was replaced.
+// wipeDisk simulates a disk replacement. It kills the node, deletes its data directory and restarts
+// it.
 func wipe(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	m, err := c.member(name)
 	if err != nil {
@@ -151,7 +150,7 @@ func wipe(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		return err
 	}
 	deadline := time.Now().Add(c.cfg.StopTimeout)
-	for m.proc.Status().State.Alive() { // the kernel closes its files with it
+	for m.proc.Status().State.Alive() { // wait until the kernel has closed the node's files
 		if time.Now().After(deadline) || !sleep.For(c.ctx, time.Millisecond) {
 			return fmt.Errorf("%s was killed and does not end", name)
 		}

@@ -1,13 +1,11 @@
-// Package cluster runs a cluster on this machine: the embedded ZooKeeper (or a
-// real ensemble, unless an external one is given) and the nodes, each a child
-// process of its own, with a proxy in every replication link and every ZooKeeper
-// connection so that nodes can be cut off without root. It breaks things on
-// request, collects the events of all nodes in one log, times failovers, and
-// says whether the cluster is healthy.
+// Package cluster runs a cluster on the local machine and injects faults into it. ZooKeeper and
+// each node run as separate child processes. Every replication and ZooKeeper connection passes
+// through a proxy, so network faults need no root privileges. The package also merges the events of
+// all nodes, measures failovers and checks cluster health.
 //
-// Clients reach the nodes directly: a cut isolates a node from its peers and
-// from ZooKeeper, not from its clients, which is the harder case.
+// A partition isolates a node from its peers and from ZooKeeper, but not from its clients. That is
+// the harder case for a broker.
 //
-// Threads: per node runStatus and runEvents; the children's and the proxies'
-// own. All end in Close.
+// Each node has a runStatus and a runEvents goroutine, in addition to those of package supervisor.
+// Close stops all of them.
 package cluster

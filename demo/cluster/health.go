@@ -11,24 +11,25 @@ import (
 	"baton/node/sleep"
 )
 
-// Health is the verdict on a cluster.
+// Health is the result of a cluster health check.
 type Health struct {
 	OK           bool
-	Problem      string // one sentence if not OK
-	Leader       string // "" if none serves
+	Problem      string // describes the problem if OK is false
+	Leader       string // serving leader; empty if there is none
 	Epoch        uint64
-	ExpectedDown []string // killed, stopped, paused or cut on purpose; not held against it
+	ExpectedDown []string // nodes that a fault made unavailable; they do not affect OK
 }
 
-// Health asks the nodes and judges: one serves with a quorum, and every other
-// node that should be there follows it in sync.
+// Health polls the nodes and checks the cluster. It is healthy if a leader serves with a quorum and
+// all other expected nodes are in sync.
 func (c *Cluster) Health(ctx context.Context) Health {
 	statuses := c.Poll(ctx)
 	return Judge(c.Nodes(), statuses)
 }
 
-// Judge is Health without asking; procs and statuses are of the same nodes in
-// the same order. Whether the nodes reach ZooKeeper is not asked: a run may take it away.
+// EvaluateHealth is like [Cluster.Health], but uses the given statuses. procs and statuses must
+// list the same nodes in the same order. ZooKeeper connectivity is ignored, because a fault plan
+// may stop ZooKeeper.
 func Judge(procs []Process, statuses []NodeStatus) Health {
 	var h Health
 	var answers []adminapi.Answer
@@ -56,8 +57,8 @@ func Judge(procs []Process, statuses []NodeStatus) Health {
 	return h
 }
 
-// WaitEqual waits until the logs of the nodes that should be there can be
-// compared, and fails if they differ.
+// WaitLogsEqual waits until all available nodes report a log hash for a common position. It returns
+// an error if the hashes differ or ctx is cancelled.
 func (c *Cluster) WaitEqual(ctx context.Context) error {
 	for {
 		var chains []adminapi.Chain

@@ -13,7 +13,7 @@ import (
 	"baton/node/sleep"
 )
 
-// CheckFault says early whether a fault can ever be injected here.
+// CheckFault returns an error if a cluster with this configuration can never inject f.
 func (c Config) CheckFault(f fault.Fault) error {
 	n := cmp.Or(c.Nodes, 3)
 	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
@@ -46,10 +46,11 @@ func (c Config) CheckFault(f fault.Fault) error {
 	return fmt.Errorf("%w: %s: %w; the nodes are n1 to n%d, and leader", fault.ErrFault, f, ErrUnknownNode, n)
 }
 
-// leaderWait bounds how long a fault on the leader waits for there to be one.
+// leaderWait limits how long a fault that targets the leader waits for an election.
 const leaderWait = 5 * time.Second
 
-// Inject does what the fault says, now, and returns the node that it hit, if one.
+// Inject injects f immediately, ignoring f.At. It returns the name of the affected process, or ""
+// if the fault has no single target.
 func (c *Cluster) Inject(ctx context.Context, f fault.Fault) (node string, err error) {
 	if slices.Contains(fault.ZooKeeperFaultNames(), f.Name) {
 		return c.injectZooKeeper(ctx, f)
@@ -75,7 +76,7 @@ func (c *Cluster) ResolveNode(ctx context.Context, node string) (string, error) 
 
 func (c *Cluster) waitLeader(ctx context.Context) (string, error) { return await(ctx, c.Leader) }
 
-// await asks who leads until somebody does.
+// pollForLeader calls leader until it succeeds or leaderWait has elapsed.
 func await[T any](ctx context.Context, leader func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
@@ -87,7 +88,7 @@ func await[T any](ctx context.Context, leader func(context.Context) (T, error)) 
 	}
 }
 
-// anyFollower returns the first node that runs and does not lead.
+// anyFollower returns the first running node that is neither the leader nor partitioned.
 func (c *Cluster) anyFollower(ctx context.Context) (string, error) {
 	leader, err := c.waitLeader(ctx)
 	if err != nil {

@@ -8,13 +8,15 @@ import (
 	"baton/demo/supervisor"
 )
 
-// ErrNoClientProxy says that clients dial the nodes directly here.
+// ErrNoClientProxy is returned for a client network fault if the cluster has no client proxies.
 var ErrNoClientProxy = errors.New("cluster: clients dial the nodes directly here; their links cannot be cut")
 
-// ProxiesClients says whether the links of clients can be cut.
+// ProxiesClients reports whether client connections pass through proxies, which client network
+// faults require.
 func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.Direct }
 
-// onLinks does something to links of a node, as long as nobody is deposed by it.
+// onLinks returns an action that calls do on each proxy of the target node that the function of
+// selects.
 func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) deed {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.member(name)
@@ -33,7 +35,7 @@ func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*s
 	}
 }
 
-// toPeers are the replication links of a node, both ways.
+// peerProxies returns the proxies for the incoming and outgoing replication connections of a node.
 func toPeers(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
 	if c.cfg.Direct {
 		return nil, ErrDirect
@@ -60,8 +62,8 @@ func ofClients(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
 	return []*supervisor.Proxy{m.clients}, nil
 }
 
-// ClientAddresses returns where the clients of this program dial: proxies in
-// front of the nodes if Config.ClientProxies asked for them.
+// ClientAddresses returns the STOMP addresses for the load. They belong to the client proxies if
+// those are enabled.
 func (c *Cluster) ClientAddresses() []string {
 	var out []string
 	for _, m := range c.members {

@@ -7,20 +7,21 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Kinds of entries that no node wrote.
+// Kinds of the events that the cluster adds to those of the nodes. Event.Node names the affected
+// process, and is empty if a fault has no single target.
 const (
-	KindProcess = "demo.process" // a child changed state
-	KindFault   = "demo.fault"   // somebody broke or mended something
+	KindProcess = "demo.process" // a child process changed state
+	KindFault   = "demo.fault"   // a fault was injected or undone
 )
 
 // FieldVerb is the field of a KindFault event that holds the name of the verb.
 const FieldVerb = "verb"
 
-// entriesMax bounds the log.
+// entriesMax is the number of recent events that a reader can retrieve.
 const entriesMax = 5000
 
-// eventLog merges what all sources report. Readers that fall behind by more
-// than entriesMax miss the oldest.
+// eventLog merges the events of all nodes, processes and faults in arrival order. A reader that
+// falls more than entriesMax events behind misses the oldest ones.
 type eventLog struct {
 	mu      sync.Mutex
 	entries []adminapi.Event
@@ -34,7 +35,7 @@ func (l *eventLog) add(e adminapi.Event) {
 	if e.Kind == KindFault || e.Kind == KindProcess {
 		e.Seq = l.seq
 	}
-	if len(l.entries) >= 2*entriesMax { // trim seldom: every trim is a copy
+	if len(l.entries) >= 2*entriesMax { // trim rarely, because trimming copies the slice
 		l.entries = slices.Clone(l.entries[entriesMax+1:])
 	}
 	l.entries = append(l.entries, e)

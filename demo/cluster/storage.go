@@ -34,7 +34,8 @@ func (c *Cluster) TakeDamage() []corruption.Damage {
 	return damage
 }
 
-// onFiles injects a storage fault into one node, or into all nodes if name is "".
+// onFiles returns an action that damages the files of the target node. If the verb allows an empty
+// target, that selects all nodes.
 func onFiles(inject corruption.Func) deed {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" && v.OrAll {
@@ -63,7 +64,7 @@ func (c *Cluster) injectStorageFault(m *member, v fault.Verb, inject corruption.
 	return nil
 }
 
-// whilePaused stops a running node with SIGSTOP for the duration of do.
+// whilePaused returns an action that freezes a running node with SIGSTOP for the duration of do.
 func whilePaused(do deed) deed {
 	return func(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 		m, err := c.member(name)

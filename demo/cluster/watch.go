@@ -17,18 +17,18 @@ import (
 const (
 	statusEvery   = 100 * time.Millisecond
 	statusTimeout = 500 * time.Millisecond
-	startEvery    = 10 * time.Millisecond // while a process starts
+	startEvery    = 10 * time.Millisecond // polling interval while a process is starting
 )
 
-// NodeStatus is what a node said last, and what became of asking.
+// NodeStatus holds the latest status of a node and the result of the latest poll.
 type NodeStatus struct {
 	Node   string
-	Status adminapi.Status // zero until it answered once
-	At     time.Time       // of the answer
-	Err    error           // of the last attempt, nil if it answered
+	Status adminapi.Status // zero until the first successful poll
+	At     time.Time       // time of the latest successful poll
+	Err    error           // error of the latest poll; nil after a success
 }
 
-// runStatus keeps the last status of a node.
+// runStatus polls the status of a node until the cluster is closed.
 func (c *Cluster) runStatus(m *member) {
 	for c.ctx.Err() == nil {
 		every := statusEvery
@@ -57,7 +57,7 @@ func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 	_, _ = leader.api.ChangeMembers(ctx, missing, nil) // the next status poll retries
 }
 
-// ask asks a node for its status now.
+// pollStatus requests the status of a node and caches the result.
 func (c *Cluster) ask(ctx context.Context, m *member) NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
@@ -74,7 +74,8 @@ func (c *Cluster) ask(ctx context.Context, m *member) NodeStatus {
 	return m.last
 }
 
-// runEvents follows the events of a node over any number of its lives.
+// runEvents copies the events of a node to the event log and the failover tracker. It reconnects
+// after each restart of the node.
 func (c *Cluster) runEvents(m *member) {
 	m.api.Follow(c.ctx, startEvery, m.changed, func(e adminapi.Event) {
 		c.tracker.Observe(e)
@@ -82,8 +83,8 @@ func (c *Cluster) runEvents(m *member) {
 	})
 }
 
-// Status is what the node at an admin address said in the last moments, or says
-// when it is asked now.
+// Status returns the status of the node with the given admin address. It uses the cached status if
+// that is at most 200 ms old.
 func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, error) {
 	for _, m := range c.members {
 		if m.admin != admin {
@@ -100,8 +101,7 @@ func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, er
 	return adminapi.Status{}, fmt.Errorf("%w: nobody listens at %s", ErrUnknownNode, admin)
 }
 
-// Poll asks all nodes that run for their status now, and returns all statuses
-// in the order of the nodes.
+// Poll requests the status of all running nodes, and then returns [Cluster.Statuses].
 func (c *Cluster) Poll(ctx context.Context) []NodeStatus {
 	var asking sync.WaitGroup
 	for _, m := range c.members {
@@ -113,7 +113,7 @@ func (c *Cluster) Poll(ctx context.Context) []NodeStatus {
 	return c.Statuses()
 }
 
-// Queues asks the leader for all queues.
+// Queues requests the list of queues from the leader.
 func (c *Cluster) Queues(ctx context.Context) ([]adminapi.Queue, error) {
 	name, _ := c.tracker.Leader()
 	m, err := c.member(name)
@@ -123,7 +123,7 @@ func (c *Cluster) Queues(ctx context.Context) ([]adminapi.Queue, error) {
 	return m.api.Queues(ctx)
 }
 
-// Statuses returns the last status of each node, in the order of the nodes.
+// Statuses returns the cached status of each node, in node order.
 func (c *Cluster) Statuses() []NodeStatus {
 	out := make([]NodeStatus, 0, len(c.members))
 	for _, m := range c.members {
@@ -134,28 +134,29 @@ func (c *Cluster) Statuses() []NodeStatus {
 	return out
 }
 
-// Events returns the merged log's entries with a sequence above after, oldest
-// first, and a channel that is closed at the next entry.
+// Events returns the merged events after the cursor after, in arrival order, and the cursor for the
+// next call. The first cursor is 0. Events from a node keep the sequence numbers of that node.
 func (c *Cluster) Events(after uint64) (events []adminapi.Event, last uint64) {
 	return c.log.since(after)
 }
 
-// Tracker returns what times the failovers; receipts are to be told to it.
+// Tracker returns the failover tracker. Callers report producer receipts with its Receipt method.
 func (c *Cluster) Tracker() *failover.Tracker { return &c.tracker }
 
-// DataDir returns where nodes and logs are kept.
+// DataDir returns the directory that holds the data directories and log files of all processes.
 func (c *Cluster) DataDir() string { return c.dir }
 
-// BasePort returns the first port of the cluster.
+// BasePort returns the first port of the cluster. It can differ from Config.BasePort if NextPorts
+// is set.
 func (c *Cluster) BasePort() int { return c.cfg.BasePort }
 
 // ZKPath returns the cluster's path in ZooKeeper.
 func (c *Cluster) ZKPath() string { return c.cfg.ZKPath }
 
-// ZooKeeper returns the servers' addresses, not the proxies'.
+// ZooKeeper returns the addresses of the ZooKeeper servers, bypassing the proxies.
 func (c *Cluster) ZooKeeper() []string { return append([]string(nil), c.zk.addresses...) }
 
-// StompAddresses returns where the nodes serve clients when they lead.
+// StompAddresses returns the STOMP address of each node. Only the leader accepts clients.
 func (c *Cluster) StompAddresses() []string {
 	var out []string
 	for _, m := range c.members {
@@ -164,7 +165,7 @@ func (c *Cluster) StompAddresses() []string {
 	return out
 }
 
-// OpenWireAddresses returns where they serve those that speak OpenWire.
+// OpenWireAddresses returns the OpenWire address of each node.
 func (c *Cluster) OpenWireAddresses() []string {
 	var out []string
 	for _, m := range c.members {
@@ -173,7 +174,7 @@ func (c *Cluster) OpenWireAddresses() []string {
 	return out
 }
 
-// NodeNames lists the nodes in their order.
+// NodeNames returns the node IDs in order.
 func (c *Cluster) NodeNames() []string {
 	var out []string
 	for _, m := range c.members {
@@ -182,7 +183,7 @@ func (c *Cluster) NodeNames() []string {
 	return out
 }
 
-// AdminAddresses returns the admin listeners by node.
+// AdminAddresses returns the admin API addresses by node ID.
 func (c *Cluster) AdminAddresses() map[string]string {
 	out := map[string]string{}
 	for _, m := range c.members {
@@ -191,9 +192,9 @@ func (c *Cluster) AdminAddresses() map[string]string {
 	return out
 }
 
-// WaitHealthy waits until the cluster is healthy, and its Tracker has heard who
-// leads: it could not time a failover from a leader that it does not know. It
-// gives up early if a node ended that nobody stopped.
+// WaitHealthy waits until the cluster is healthy and the failover tracker knows the leader, which
+// it needs to measure the next failover. It returns [ErrNotReady] if ctx is cancelled or a process
+// exits unexpectedly.
 func (c *Cluster) WaitHealthy(ctx context.Context) error {
 	for {
 		h := c.Health(ctx)
@@ -214,7 +215,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 	}
 }
 
-// lastWords quotes every node, for a cluster that did not come up.
+// logTails returns the last log lines of every node, for the error message of a failed launch.
 func (c *Cluster) lastWords() string {
 	var b strings.Builder
 	for _, m := range c.members {

@@ -18,16 +18,16 @@ import (
 	"baton/zkclient/fourletter"
 )
 
-// ZooKeeperName is the name of the embedded ZooKeeper among the processes. The
-// servers of a real ensemble are called zookeeper1, zookeeper2, ...
+// ZooKeeperName is the process name of the embedded ZooKeeper server. The servers of a real
+// ensemble are named zookeeper1, zookeeper2 and so on.
 const ZooKeeperName = "zookeeper"
 
-// zooKeeper is what the nodes elect with: a server embedded in this program, a
-// real ensemble, or servers that are not ours.
+// zooKeeper is the ZooKeeper service of a cluster: the embedded server, a local ensemble, or
+// external servers.
 type zooKeeper struct {
 	addresses []string
-	embedded  *supervisor.Process // nil unless it is the embedded one
-	real      *ensemble.Ensemble  // nil unless it is real and ours
+	embedded  *supervisor.Process // nil unless the embedded server is used
+	real      *ensemble.Ensemble  // nil unless a local ensemble is used
 }
 
 func (c *Cluster) openZooKeeper() (zooKeeper, error) {
@@ -47,21 +47,22 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 	address := loopback(c.cfg.BasePort)
 	args := []string{"zk", "--listen", address, "--data-dir", filepath.Join(c.dir, "zk"),
 		"--parent-fd", strconv.Itoa(supervisor.ParentFD)}
-	if d := c.cfg.ZKSessionTimeout; d > 0 { // sessions last from 2 to 20 ticks
+	if d := c.cfg.ZKSessionTimeout; d > 0 { // ZooKeeper allows session timeouts of 2 to 20 ticks
 		args = append(args, "--tick-time", (d / 4).String())
 	}
 	p, err := c.process(ZooKeeperName, args, nil)
 	return zooKeeper{addresses: []string{address}, embedded: p}, err
 }
 
-// zkServer is one of our ZooKeeper servers.
+// zkServer is a ZooKeeper server that runs as a child process.
 type zkServer struct {
 	name string
 	proc *supervisor.Process
 	mode fourletter.Mode
 }
 
-// servers lists our servers; none if ZooKeeper is external.
+// localServers returns the servers that run as child processes. It returns nil for an external
+// ZooKeeper.
 func (z *zooKeeper) servers() []zkServer {
 	var out []zkServer
 	if z.embedded != nil {
@@ -75,7 +76,7 @@ func (z *zooKeeper) servers() []zkServer {
 	return out
 }
 
-// start starts every server that is not there and waits until they serve.
+// startServers starts every server that is down, and then calls waitReady.
 func (z *zooKeeper) start(ctx context.Context) error {
 	for _, s := range z.servers() {
 		if !s.proc.Status().State.Alive() {
@@ -87,8 +88,8 @@ func (z *zooKeeper) start(ctx context.Context) error {
 	return z.await(ctx)
 }
 
-// await waits until the servers that should be there serve. Too few of them to
-// be a quorum never would, and are not waited for.
+// waitReady waits until the live, unpaused servers accept clients. It returns immediately if they
+// are too few to form a quorum.
 func (z *zooKeeper) await(ctx context.Context) error {
 	up, all := 0, z.servers()
 	for _, s := range all {
@@ -136,7 +137,7 @@ func (z *zooKeeper) close() error {
 	return errors.Join(errs...)
 }
 
-// checkZooKeeperFault says early whether there will be such a server.
+// checkZooKeeperFault returns an error if the configuration has no server that f could target.
 func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	switch {
 	case len(c.ZooKeeper) > 0:
@@ -161,8 +162,8 @@ func (c Config) serverNumbers() []string {
 	return out
 }
 
-// injectZooKeeper does a fault of ZooKeeper and returns the server that it hit,
-// or the name of the whole.
+// injectZooKeeper injects a ZooKeeper fault. It returns the name of the affected server, or
+// ZooKeeperName if the fault affects all servers.
 func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, error) {
 	if err := c.cfg.checkZooKeeperFault(f); err != nil {
 		return ZooKeeperName, err
@@ -173,7 +174,7 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, e
 	}
 	name := ZooKeeperName + f.Node
 	if f.Node == fault.LeaderNode {
-		s, err := await(ctx, c.zk.real.Leader) // of the servers' own election
+		s, err := await(ctx, c.zk.real.Leader) // the leader of the ensemble, not of the brokers
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -182,9 +183,9 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, e
 	return name, c.Do(ctx, verb, name)
 }
 
-// allZooKeeper does something to all servers that it fits.
+// applyToAllZooKeepers applies a verb to every ZooKeeper server whose state allows it.
 func (c *Cluster) allZooKeeper(ctx context.Context, verb string) error {
-	if len(c.zk.servers()) == 1 { // with the words and errors of a process
+	if len(c.zk.servers()) == 1 { // a single server gets the usual process events and errors
 		return c.Do(ctx, verb, c.zk.servers()[0].name)
 	}
 	c.note(fault.Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")

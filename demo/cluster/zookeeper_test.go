@@ -27,14 +27,13 @@ func modes(c *cluster.Cluster) map[string]int {
 	return out
 }
 
-// wantModes waits: a server that is slow to answer is not known for a moment.
+// wantModes waits for the expected modes, because the mode of a slow server is briefly unknown.
 func wantModes(t *testing.T, c *cluster.Cluster, want map[string]int) {
 	t.Helper()
 	require.Eventually(t, func() bool { return maps.Equal(want, modes(c)) }, patience, 10*time.Millisecond, "want %v", want)
 }
 
-// TestRealEnsemble breaks and mends the servers of an ensemble, one, the leader
-// and all of them.
+// The faults target a single server, the leader of the ensemble, and all servers.
 func TestRealEnsemble(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensembletest.RequireInstalled(t)

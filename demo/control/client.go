@@ -14,13 +14,13 @@ import (
 	"syscall"
 )
 
-// Client asks the server at a socket.
+// Client sends requests to the control socket at Path.
 type Client struct{ Path string }
 
-// answerMax bounds an answer, in bytes.
+// responseMax is the maximum size of a response body in bytes.
 const answerMax = 1 << 20
 
-// Do has a verb done, or forecast.
+// Do asks the demo to apply a verb, or only to forecast its effect if r.DryRun is set.
 func (c Client) Do(ctx context.Context, r Request) (Answer, error) {
 	var a Answer
 	b, err := json.Marshal(r)
@@ -30,7 +30,7 @@ func (c Client) Do(ctx context.Context, r Request) (Answer, error) {
 	return a, c.call(ctx, http.MethodPost, "/v1/do", bytes.NewReader(b), &a)
 }
 
-// State tells what can be acted on.
+// State returns the health of the cluster and the possible targets.
 func (c Client) State(ctx context.Context) (State, error) {
 	var s State
 	return s, c.call(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
@@ -66,7 +66,7 @@ func (c Client) call(ctx context.Context, method, path string, body io.Reader, i
 	return nil
 }
 
-// refusal is the error that the server told, of the same kind.
+// decodeError converts an error response to an error that wraps the same sentinel as on the server.
 func refusal(code int, body []byte) error {
 	var f failure
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {

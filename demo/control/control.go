@@ -1,15 +1,13 @@
-// Package control lets another terminal do to a cluster what a console that
-// launched it can do: the same verbs, by the same table, with the same forecast
-// before and the same entries in the log. It speaks JSON over HTTP on a Unix
-// socket that only its owner can open.
+// Package control lets another process, such as baton chaos, inject faults into a running demo. It
+// serves JSON over HTTP on a Unix socket that only its owner can open.
 //
-//	POST /v1/do     {"verb":"kill","target":"n2","dry_run":false}  →  Answer
-//	GET  /v1/state                                                 →  State
+//	POST /v1/do     Request -> Response
+//	GET  /v1/state  State
 //
-// An error is answered with status 4xx and {"error":"..."}.
+// An error response has status 400 or 409 and the body {"error":"..."}.
 //
-// Threads: a Server has one, runServe, and one for each request; Close ends and
-// waits for all of them.
+// A [Server] runs one goroutine that accepts connections and one per request. Close cancels the
+// requests and waits for them.
 package control
 
 import (
@@ -17,13 +15,12 @@ import (
 	"errors"
 )
 
-// Errors of this package.
 var (
-	// ErrVerb says that there is no such verb, or that it has no such target.
+	// ErrInvalidRequest is returned for an unknown verb or an invalid target.
 	ErrVerb = errors.New("control: not understood")
-	// ErrNotNow says that the verb does not fit the cluster as it is.
+	// ErrNotApplicable is returned if the current state of the cluster does not allow the verb.
 	ErrNotNow = errors.New("control: not possible now")
-	// ErrNoCluster says that nobody listens at the socket.
+	// ErrNoCluster is returned if no server listens on the socket.
 	ErrNoCluster = errors.New("control: no demo runs there")
 )
 
@@ -36,24 +33,24 @@ type Handler interface {
 	State() State
 }
 
-// Request asks for a verb.
+// Request asks the demo to apply a verb.
 type Request struct {
 	Verb   string `json:"verb"`
-	Target string `json:"target,omitempty"` // a node, a process, "leader" or "follower"; none for what is done to all
+	Target string `json:"target,omitempty"` // process name, "leader" or "follower"; empty for the whole cluster
 	DryRun bool   `json:"dry_run,omitempty"`
 }
 
-// Answer says what was expected, and what was done.
+// Response holds the forecast and the result of a [Request].
 type Answer struct {
 	Verb     string   `json:"verb"`
 	Target   string   `json:"target"`
-	Forecast []string `json:"forecast"` // empty: nothing is put at risk
+	Forecast []string `json:"forecast"` // expected effects; empty if the verb carries no risk
 	Done     bool     `json:"done"`     // false after a dry run
 	TookMS   int64    `json:"took_ms"`
-	Undo     string   `json:"undo,omitempty"` // verb that takes it back
+	Undo     string   `json:"undo,omitempty"` // name of the verb that undoes this one
 }
 
-// State is what can be acted on.
+// State describes the health of a demo cluster and the targets that verbs accept.
 type State struct {
 	Cluster string   `json:"cluster"`
 	Health  string   `json:"health"`
@@ -62,7 +59,7 @@ type State struct {
 	Place
 }
 
-// Place is where ZooKeeper holds the cluster: what --zk and --zk-path say.
+// ZKLocation locates a cluster in ZooKeeper. Its fields are the values of --zk and --zk-path.
 type Place struct {
 	ZooKeeper []string `json:"zookeeper"`
 	Path      string   `json:"zookeeper_path"`

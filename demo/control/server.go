@@ -18,22 +18,22 @@ import (
 // requestMax is the maximum size of a request body in bytes.
 const requestMax = 4 << 10
 
-// pathMax is what a socket's name may have on every system.
+// pathMax is the longest Unix socket path that all supported systems accept.
 const pathMax = 103
 
-// Server answers on one socket. The caller closes it.
+// Server serves the control API on one Unix socket. The caller must close it.
 type Server struct {
 	handler Handler
 	place   Place
 	path    string
 	http    http.Server
-	ctx     context.Context // its lifecycle
+	ctx     context.Context // cancelled by Close
 	cancel  context.CancelFunc
 	wg      sync.WaitGroup
 }
 
-// Listen opens the socket for its owner alone, in a directory that it makes. A
-// socket that nobody listens at any more is replaced.
+// Listen serves h on a Unix socket with mode 0600, and creates its directory if necessary. It
+// replaces a stale socket, but fails if another server listens on it.
 func Listen(path string, h Handler, at Place, logger *slog.Logger) (*Server, error) {
 	if len(path) > pathMax {
 		return nil, fmt.Errorf("listen for other terminals: the name %s is longer than a socket's may be (%d)", path, pathMax)
@@ -72,12 +72,12 @@ func (s *Server) runServe(ln net.Listener, logger *slog.Logger) {
 	}
 }
 
-// Close ends what is under way and removes the socket.
+// Close cancels the pending requests and removes the socket.
 func (s *Server) Close() error {
 	s.cancel()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	err := s.http.Shutdown(ctx) // removes the socket, too
+	err := s.http.Shutdown(ctx) // also removes the socket file
 	if err != nil {
 		err = errors.Join(fmt.Errorf("close %s: %w", s.path, err), s.http.Close())
 	}
@@ -119,5 +119,5 @@ func fail(w http.ResponseWriter, code int, err error) { answer(w, code, failure{
 func answer(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	_ = json.NewEncoder(w).Encode(v) // who asked may be gone
+	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected
 }

@@ -35,8 +35,8 @@ func listen(t *testing.T, f control.Handler) (*control.Server, control.Client) {
 	return s, control.Client{Path: path}
 }
 
-// Only the owner may open the socket; one that was left behind is replaced, one
-// in use is not, and none is left at the end.
+// The socket is private to its owner and removed by Close. Listen replaces a stale socket but not a
+// live one.
 func TestSocket(t *testing.T) {
 	f := make(blockingHandler)
 	s, c := listen(t, f)
@@ -57,7 +57,7 @@ func TestSocket(t *testing.T) {
 	ln, err := net.ListenUnix("unix", &net.UnixAddr{Name: c.Path})
 	require.NoError(t, err)
 	ln.SetUnlinkOnClose(false)
-	require.NoError(t, ln.Close()) // a console that was killed
+	require.NoError(t, ln.Close()) // leaves a stale socket, like a killed demo
 	_, err = c.State(t.Context())
 	require.ErrorIs(t, err, control.ErrNoCluster)
 	again, err := control.Listen(c.Path, f, control.Place{}, slog.New(slog.DiscardHandler))
@@ -70,7 +70,6 @@ func TestSocket(t *testing.T) {
 	require.ErrorContains(t, err, "longer than")
 }
 
-// Close does not wait for an action that hangs.
 func TestCloseEndsWhatHangs(t *testing.T) {
 	f := make(blockingHandler)
 	s, c := listen(t, f)

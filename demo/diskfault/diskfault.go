@@ -17,31 +17,31 @@ import (
 	"baton/store/vfs"
 )
 
-// Faults is what a node reads of how bad its disk is, in the file of --disk-drill.
+// Faults is the JSON content of the control file, which a node receives with --disk-drill.
 type Faults struct {
-	Full        bool   `json:"full,omitempty"`          // writes fail: no space is left
-	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs do not return
-	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // every sync takes so much longer
-	PowerLoss   string `json:"power_loss,omitempty"`    // when another text stands here than at the start, the power is lost
+	Full        bool   `json:"full,omitempty"`          // writes fail with vfs.ErrFull
+	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs block
+	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // added to the duration of every sync
+	PowerLoss   string `json:"power_loss,omitempty"`    // any non-empty value other than the one at startup triggers a power loss
 }
 
-// FS is the operating system's file system, made full or slow, or standing
-// still, while a file says so, and ended as by a loss of power: how a cluster takes a bad disk
-// can be tried on one that is good.
+// FS wraps the file system of the operating system and injects the [Faults] that the control file
+// selects.
 type FS struct {
 	*Losable
 	full      atomic.Bool
-	room      atomic.Int64 // bytes that were removed since it is full, and not written again
+	room      atomic.Int64 // bytes freed, and not yet rewritten, since the disk became full
 	hangs     atomic.Bool
 	delay     atomic.Int64
-	powerLoss string // of the file at the start
+	powerLoss string // value of Faults.PowerLoss at startup
 }
 
-// drillEvery is how often the file is looked at. Several nodes that are to lose
-// their power together do so within about as much.
+// pollInterval is the interval between reads of the control file. It also bounds the time between
+// the power losses of several nodes in a blackout.
 const drillEvery = 20 * time.Millisecond
 
-// Start watches the file until ctx ends.
+// Start returns a file system that polls the control file until ctx is cancelled. A simulated power
+// loss kills the calling process.
 func Start(ctx context.Context, file string, logger *slog.Logger) *FS {
 	d := &FS{}
 	d.Losable = NewLosable(vfs.NewHook(vfs.OS{}, d.before))
@@ -59,8 +59,7 @@ func (d *FS) runWatch(ctx context.Context, file string, logger *slog.Logger) {
 	}
 }
 
-// losePower takes what was not synced from the disk and ends the process, with
-// no goodbye.
+// losePower discards all unsynced writes and kills the process with SIGKILL.
 func (d *FS) losePower(logger *slog.Logger) {
 	logger.Warn("disk drill: the power is lost, and with it what was not synced")
 	d.hangs.Store(false)
@@ -70,8 +69,8 @@ func (d *FS) losePower(logger *slog.Logger) {
 	_ = syscall.Kill(os.Getpid(), syscall.SIGKILL) // a process may always signal itself
 }
 
-// read looks at the file. One that is not there, or cannot be read, says nothing:
-// the disk is as good as it is.
+// reloadFaults reads the control file and activates its faults. A missing or invalid file selects
+// no faults.
 func (d *FS) read(file string, logger *slog.Logger) Faults {
 	var f Faults
 	if b, err := os.ReadFile(file); err == nil {
@@ -103,9 +102,9 @@ func (d *FS) before(op vfs.Op) error {
 	return nil
 }
 
-// whileFull lets a node live on what it gives up, such as its reserve. Every write
-// needs room, also one over what is there: a real disk refuses such a node its
-// next segment, and who watches a drill would have to wait for that.
+// chargeFullDisk allows writes to a full disk only up to the space that the node has freed, such as
+// its reserve file. Overwrites need space too. A real disk would fail only at the next segment,
+// which takes too long for a demonstration.
 func (d *FS) whileFull(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpRemove:
@@ -121,7 +120,7 @@ func (d *FS) whileFull(op vfs.Op) error {
 	return nil
 }
 
-// Free is what the disk can still take.
+// Free returns the free space in bytes, including the effect of a simulated full disk.
 func (d *FS) Free(dir string) (int64, bool) {
 	if d.full.Load() {
 		return max(0, d.room.Load()), true

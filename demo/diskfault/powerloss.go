@@ -11,44 +11,42 @@ import (
 	"baton/store/vfs"
 )
 
-// pageSize is what a Losable keeps or drops as a whole.
+// pageSize is the unit, in bytes, in which a PowerLossFS saves and restores file contents.
 const pageSize = 4096
 
-// Losable is an FS on which a power loss can be played to its end: PowerOff
-// takes back what was written and not synced, and lets nothing through from then
-// on. So the next process on the same files finds what a machine finds when its
-// power is back. vfstest.Mem does the same for tests of one process; a Losable does it
-// to real files, for drills with real processes.
+// PowerLossFS is a [vfs.FS] that can simulate a power loss on real files. [PowerLossFS.PowerOff]
+// reverts all unsynced writes, so the next process finds what it would find after a reboot.
+// vfstest.Mem does the same in memory, for tests within one process.
 //
-// Until a Sync it holds in memory what the pages that were written held before.
-// Names and truncations are durable at once; that is one of the outcomes that
-// the contract of FS allows.
+// PowerLossFS keeps the previous contents of each overwritten page in memory until the next Sync.
+// Name changes and truncations are durable immediately, which the contract of vfs.FS permits.
 type Losable struct {
-	*vfs.Hook // holds gate for the calls that need nothing else
-	// gate is held for reading by every call, but not while a file is synced,
-	// and for writing from PowerOff on.
+	*vfs.Hook // acquires gate for the methods that are not overridden
+	// Every operation holds gate for reading, except while it waits for a sync. PowerOff locks it
+	// for writing and never unlocks it.
 	gate sync.RWMutex
 	mu   struct {
 		sync.Mutex
-		files map[string]*volatile // by clean name
+		files map[string]*volatile // keyed by cleaned path
 	}
 }
 
-// volatile is what is known of a file, however often it is open.
+// fileState tracks the unsynced changes of a file. All handles of the file share it.
 type volatile struct {
-	syncing sync.Mutex // one Sync at a time
+	syncing sync.Mutex // serializes Sync calls
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	size   int64
-	synced int64            // size on the disk
-	before map[int64][]byte // pages written since the last Sync began, as they were
-	// Of the Sync in progress: the pages that it makes durable, and the size.
+	synced int64            // file size as of the last completed Sync
+	before map[int64][]byte // previous contents of the pages written since the last Sync began
+	// While a Sync is in progress, these fields hold the previous contents of the pages that it
+	// covers, and the file size that it makes durable.
 	older     map[int64][]byte
 	olderSize int64
 	inSync    bool
 }
 
-// NewLosable returns an FS whose files are all synced as of now.
+// NewPowerLossFS wraps fsys. It treats the current contents of all files as synced.
 func NewLosable(fsys vfs.FS) *Losable {
 	l := &Losable{}
 	l.mu.files = map[string]*volatile{}
@@ -60,13 +58,12 @@ func NewLosable(fsys vfs.FS) *Losable {
 	return l
 }
 
-// PowerOff takes back what was not synced and holds every later call, and those
-// under way, for ever: the process has to end. A Sync that has not returned
-// made nothing durable.
+// PowerOff reverts all unsynced writes, including those of a Sync that has not returned. All
+// pending and later operations block forever, so the caller must exit the process.
 func (l *Losable) PowerOff() error {
-	l.gate.Lock() // for good
+	l.gate.Lock() // never unlocked
 	var errs []error
-	for name, v := range l.mu.files { // nobody else comes past the gate
+	for name, v := range l.mu.files { // the gate excludes all other access
 		if err := l.takeBack(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("take back what was not synced in %s: %w", name, err))
 		}
@@ -75,7 +72,7 @@ func (l *Losable) PowerOff() error {
 }
 
 func (l *Losable) takeBack(name string, v *volatile) error {
-	for page, b := range v.older { // of two, the older is what the disk holds
+	for page, b := range v.older { // the copy from before the pending Sync is the durable one
 		v.before[page] = b
 	}
 	if len(v.before) == 0 && v.size == v.synced {
@@ -175,12 +172,12 @@ func (l *Losable) Remove(name string) error {
 // SyncDir implements FS.
 func (l *Losable) SyncDir(dir string) error {
 	err := l.Unwrap().SyncDir(dir)
-	l.gate.RLock() // what was not done when the power went was not done
+	l.gate.RLock() // do not report success after a power loss
 	defer l.gate.RUnlock()
 	return err
 }
 
-// losableFile is one handle of a file.
+// powerLossFile is an open file of a PowerLossFS.
 type losableFile struct {
 	l *Losable
 	f vfs.File
@@ -216,8 +213,8 @@ func (f *losableFile) Allocate(off, want int64) (int64, error) {
 	return n, err
 }
 
-// keep remembers the pages from one offset to another as they are on the disk,
-// or as the Sync in progress leaves them. The caller holds v.mu.
+// savePages saves the current contents of the pages in the byte range [from, to), unless they are
+// already saved. The caller must hold v.mu.
 func (v *volatile) keep(f vfs.File, from, to int64) error {
 	end := v.synced
 	if v.inSync {
@@ -250,7 +247,7 @@ func (f *losableFile) Truncate(size int64) error {
 	return nil
 }
 
-// shrink makes a smaller size durable. The caller holds v.mu.
+// truncateSynced records a durable truncation to size. The caller must hold v.mu.
 func (v *volatile) shrink(size int64) {
 	v.size, v.synced, v.olderSize = size, min(v.synced, size), min(v.olderSize, size)
 	for _, pages := range []map[int64][]byte{v.before, v.older} {
@@ -262,7 +259,7 @@ func (v *volatile) shrink(size int64) {
 	}
 }
 
-// Sync makes durable what was written before it began.
+// Sync makes all writes durable that completed before the call.
 func (f *losableFile) Sync() error {
 	v := f.v
 	v.syncing.Lock()
@@ -274,7 +271,7 @@ func (f *losableFile) Sync() error {
 	v.mu.Unlock()
 	f.l.gate.RUnlock()
 
-	err := f.f.Sync() // may be slow, and must not hold up the loss of power
+	err := f.f.Sync() // without the gate, so that a slow sync cannot delay PowerOff
 
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()

@@ -15,9 +15,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// A random history of writes, truncations, syncs, renames and second handles:
-// when the power is off, each file holds what it held at its last sync, or what
-// of it was left by a truncation since.
+// After a random sequence of writes, truncations, syncs and renames, a power loss leaves the contents
+// of the last sync, shortened by any later truncation.
 func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if s := os.Getenv("BATON_SEED"); s != "" {
@@ -68,7 +67,7 @@ func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-// A file that was removed, replaced or made anew is as it is now.
+// A power loss does not undo a removal, a rename or a truncating create.
 func TestPowerOffAndNames(t *testing.T) {
 	inner := vfstest.NewMem()
 	l := NewLosable(inner)
@@ -95,8 +94,8 @@ func TestPowerOffAndNames(t *testing.T) {
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// What is written while a sync runs is part of the next one; a sync that the
-// power loss overtakes, or that fails, made nothing durable.
+// A write during a sync belongs to the next sync. A sync that fails or is interrupted by the power
+// loss makes nothing durable.
 func TestPowerOffDuringASync(t *testing.T) {
 	errDisk := errors.New("broken")
 	for _, c := range []struct {
@@ -141,14 +140,14 @@ func TestPowerOffDuringASync(t *testing.T) {
 				select {
 				case <-synced:
 					t.Fatal("a sync returned when the power was off")
-				default: // it waits at the gate, for ever
+				default: // the sync blocks forever
 				}
 			}
 		})
 	}
 }
 
-// On real files, too, and a new one begins with all of it synced.
+// PowerOff also works on real files, and a new PowerLossFS treats existing contents as synced.
 func TestPowerOffOnRealFiles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "x")
 	l := NewLosable(vfs.OS{})

@@ -30,8 +30,7 @@ func TestFindNamesWhatIsMissing(t *testing.T) {
 	require.Equal(t, Installation{Java: java, ClassPath: []string{filepath.Join(dir, zookeeperJar), filepath.Join(dir, loggingJar)}}, found)
 }
 
-// TestPortsDoNotMeet checks the ports of a demo at one base: the nodes' are 1,
-// 3 and 9 above each ten.
+// The ports of an ensemble do not collide with those of demo nodes at the same base.
 func TestPortsDoNotMeet(t *testing.T) {
 	taken := map[int]string{}
 	for i := range 9 {

@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	patience = 2 * time.Minute // bounds every wait: the machine may be busy
+	patience = 2 * time.Minute // limits every wait; generous for busy machines
 	poll     = 10 * time.Millisecond
 )
 
@@ -50,9 +50,8 @@ func connect(t *testing.T, servers []string, timeout time.Duration) *zkclient.Cl
 	return c
 }
 
-// TestServersFailOneByOne kills, stops and freezes the servers of one ensemble
-// in turn, and then its leader. A client keeps its session and its ephemeral
-// node through all of it.
+// The test kills, stops and pauses single servers and then the leader. A client must keep its
+// session and its ephemeral znode throughout.
 func TestServersFailOneByOne(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
@@ -113,7 +112,7 @@ func TestServersFailOneByOne(t *testing.T) {
 	}
 }
 
-// repeat does what a connection that broke left undone.
+// retryOnDisconnect calls do until it returns something other than ErrDisconnected.
 func repeat(ctx context.Context, do func() error) error {
 	for {
 		if err := do(); !errors.Is(err, zkclient.ErrDisconnected) || ctx.Err() != nil {
@@ -122,8 +121,8 @@ func repeat(ctx context.Context, do func() error) error {
 	}
 }
 
-// TestLostQuorum takes two of three servers away: the third says so, Await
-// does not call it serving, and all comes back with its content.
+// With two of three servers down, the third reports no quorum and Await fails. The data survives
+// the restart.
 func TestLostQuorum(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
@@ -239,8 +238,7 @@ func orphanMaker(dir, base string) {
 	select {}
 }
 
-// TestNoOrphans kills the process that runs the servers with SIGKILL. It has no
-// time to say anything, and yet none of the three may stay.
+// After the parent is killed with SIGKILL, no server may keep running.
 func TestNoOrphans(t *testing.T) {
 	ensembletest.RequireInstalled(t)
 	base := ensembletest.FreeBase(t, 3)
@@ -267,8 +265,7 @@ func TestNoOrphans(t *testing.T) {
 	}
 }
 
-// gone says that a process does not run: it is not there, or is only waiting
-// to be reaped by whoever adopts it.
+// hasExited reports whether a process no longer exists or is a zombie.
 func gone(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {

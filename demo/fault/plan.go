@@ -10,29 +10,29 @@ import (
 	"time"
 )
 
-// ErrFault says that a fault cannot be understood.
+// ErrInvalid is wrapped by errors about an unknown or malformed fault.
 var ErrFault = errors.New("cluster: bad fault")
 
-// Fault is one verb of a plan, at a time after the start of the load.
+// Fault is one step of a fault plan. At is relative to the start of the load.
 type Fault struct {
-	Name string // one of FaultNames, or of NodeFaultNames with a node
-	Node string // LeaderNode and FollowerNode are who that is then; of ZooKeeperFaultNames a server's number, "leader", or "" for all
+	Name string // a name from FaultNames or NodeFaultNames
+	Node string // node ID, LeaderNode, FollowerNode or a ZooKeeper server number; may be empty
 	At   time.Duration
 }
 
-// Nodes that a plan names by what they are when the fault comes: pause:leader.
+// Symbolic targets, as in pause:leader. They are resolved when the fault is injected.
 const (
 	LeaderNode   = "leader"
 	FollowerNode = "follower"
 )
 
-// shorthands are older names of faults, without a node.
+// shorthands lists the fault names that imply their target, such as kill-leader.
 var shorthands = []struct{ name, verb, node string }{
 	{"kill-leader", "kill", LeaderNode}, {"kill-follower", "kill", FollowerNode}, {"pause-leader", "pause", LeaderNode},
 	{"cut-leader", "cut", LeaderNode}, {"restart", "start-all", ""},
 }
 
-// FaultNames are the faults that name no node.
+// FaultNames returns the names of the faults that need no target.
 func FaultNames() []string {
 	var out []string
 	for _, s := range shorthands {
@@ -46,7 +46,7 @@ func FaultNames() []string {
 	return append(out, ZooKeeperFaultNames()...)
 }
 
-// NodeFaultNames are the faults that name a node: kill:n2.
+// NodeFaultNames returns the names of the faults that accept a node as target, as in kill:n2.
 func NodeFaultNames() []string {
 	var out []string
 	for _, v := range Verbs() {
@@ -57,14 +57,15 @@ func NodeFaultNames() []string {
 	return out
 }
 
-// ZooKeeperFaultNames are the faults of ZooKeeper: of all its servers, or of
-// one of an ensemble by its number or as its leader: kill-zookeeper:2,
+// ZooKeeperFaultNames returns the names of the ZooKeeper faults. Without a target they affect all
+// servers. A target selects one server of an ensemble, as in kill-zookeeper:2 or
 // kill-zookeeper:leader.
 func ZooKeeperFaultNames() []string {
 	return []string{"stop-zookeeper", "start-zookeeper", "kill-zookeeper", "pause-zookeeper", "resume-zookeeper"}
 }
 
-// OnClients says whether a fault needs the proxies in front of the clients.
+// NeedsClientProxy reports whether the named fault requires proxies between the clients and the
+// nodes.
 func OnClients(name string) bool { return strings.HasSuffix(name, "-clients") }
 
 // Expand returns the verb and the target of f. It resolves shorthands such as kill-leader.
@@ -77,7 +78,7 @@ func (f Fault) Expand() (verb, node string) {
 	return f.Name, f.Node
 }
 
-// String is the form that ParseFaults reads.
+// String returns the fault in the syntax of [ParsePlan].
 func (f Fault) String() string {
 	s := f.Name
 	if f.Node != "" {
@@ -86,7 +87,7 @@ func (f Fault) String() string {
 	return s + "@" + f.At.String()
 }
 
-// FormatFaults is the reverse of ParseFaults.
+// FormatPlan returns the plan in the syntax of [ParsePlan].
 func FormatFaults(plan []Fault) string {
 	var list []string
 	for _, f := range plan {
@@ -95,11 +96,12 @@ func FormatFaults(plan []Fault) string {
 	return strings.Join(list, ",")
 }
 
-// faultsMax bounds one plan.
+// faultsMax is the maximum number of faults in a plan.
 const faultsMax = 1000
 
-// ParseFaults reads NAME@TIME[,NAME@TIME...], for example
-// kill-leader@5s,restart@10s,kill:n2@12.5s, and returns it in the order of time.
+// ParsePlan parses a comma-separated list of NAME[:TARGET]@TIME, such as
+// "kill-leader@5s,restart@10s,kill:n2@12.5s". It returns the faults sorted by time. Errors wrap
+// [ErrInvalid].
 func ParseFaults(s string) ([]Fault, error) {
 	if strings.TrimSpace(s) == "" {
 		return nil, nil

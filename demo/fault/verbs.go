@@ -10,96 +10,96 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// ErrNoLeader says that nobody serves.
+// ErrNoLeader is returned by operations that need a leader while the cluster has none.
 var ErrNoLeader = errors.New("cluster: no leader")
 
-// Verb is one thing that can be done to a cluster. The table of verbs is the
-// only place that says so: the console's keys, menu, help, palette, questions,
-// forecasts and undo, its read-only rule, baton chaos, plans of faults and
-// lessons all read it. A new verb is a new entry.
+// Verb describes a fault or a recovery action. The console, baton chaos, fault plans and lessons
+// all take their names, keys, help texts and forecasts from these descriptions.
 type Verb struct {
-	Name  string // in baton chaos, plans of faults and lessons
-	Key   string // in the console's menu; "": plans and lessons alone know it
+	Name  string // name in baton chaos, fault plans and lessons
+	Key   string // key in the console menu; if empty, the verb is only for plans and lessons
 	Label string
 	Help  string
-	Note  string // what the rules say about it, beside who leads
-	Asks  bool   // says what will happen and asks first
-	Undo  string // verb that takes it back, "" if none
+	Note  string // additional text for the forecast
+	Asks  bool   // the console shows a forecast and asks for confirmation
+	Undo  string // name of the verb that undoes this one; may be empty
 
 	Reach    Reach
 	Needs    Needs
 	Effect   Effect
-	OrAll    bool // a plan may name no node: it suits all, or chooses
-	Unsynced bool // what no disk had synced is lost
-	Damages  bool // the node may lose synced data
+	OrAll    bool // without a target, the verb affects all nodes or chooses one
+	Unsynced bool // the target loses its unsynced writes
+	Damages  bool // the target may lose synced data
 
-	Remote Remote // how it is done to a cluster of somebody else
+	Remote Remote // implementation for clusters that this process did not launch
 }
 
-// Reach says what a verb can be pointed at.
+// Scope is the kind of target that a verb accepts.
 type Reach uint8
 
-// What a verb can be pointed at.
+// Scopes of a verb.
 const (
-	ReachAny     Reach = iota // nodes and ZooKeeper processes
-	ReachNode                 // nodes only
-	ReachCluster              // all nodes at once
+	ReachAny     Reach = iota // one node or one ZooKeeper server
+	ReachNode                 // one node
+	ReachCluster              // the whole cluster, without a target
 )
 
-// Needs says how a target must be for a verb to fit.
+// Precondition is the state that the target of a verb must be in.
 type Needs uint8
 
-// How a target must be.
+// Preconditions of a verb.
 const (
-	NeedsProcess Needs = iota // there, maybe paused
-	NeedsRunning              // there and not paused
+	NeedsProcess Needs = iota // the process is running or paused
+	NeedsRunning              // the process is running and not paused
 	NeedsPaused
 	NeedsDown
-	NeedsInSync // able to lead, or leading with somebody who is able to
+	NeedsInSync // an in-sync follower, or a leader that has one
 	NeedsNothing
 )
 
-// Effect says what the others notice of a verb.
+// Effect describes how a verb affects the availability of its target.
 type Effect uint8
 
-// What the others notice.
+// Effects of a verb.
 const (
-	EffectNone   Effect = iota // nobody has to take over
-	EffectClosed               // out of service; its sockets close, and that is noticed at once
-	EffectSilent               // out of service, and only its silence tells
-	EffectLeaves               // out of service; a leader hands over first
-	EffectMoves                // leadership alone goes elsewhere
+	EffectNone   Effect = iota // no failover is expected
+	EffectClosed               // the sockets close, so peers detect the failure immediately
+	EffectSilent               // peers detect the failure only after a timeout
+	EffectLeaves               // clean shutdown; a leader transfers leadership first
+	EffectMoves                // leadership moves, and the target keeps running
 )
 
-// Silences says that the target is out of service afterwards.
+// TakesDown reports whether the target is unavailable afterwards.
 func (e Effect) Silences() bool { return e != EffectNone && e != EffectMoves }
 
-// Remote is how a verb is done to a cluster that this program did not launch.
+// Remote applies a verb through the admin API. It is zero if the verb requires control of the
+// process.
 type Remote struct {
-	Command []string // of another terminal, with TARGET in it; nil if there is no way
-	// Do asks the admin listener of a node that at finds.
+	Command []string // equivalent command line, with TARGET as a placeholder
+	// Do sends the request. at returns the admin client for a node ID.
 	Do func(ctx context.Context, at func(node string) *adminapi.Client, leader, target string) error
 }
 
-// SmallQueue holds SmallQueueMax messages, if the configuration has SmallPolicy.
+// SmallQueue is the bounded queue that demonstrates backpressure. [SmallPolicy] limits it to
+// SmallQueueMax messages.
 const (
 	SmallQueue    = "small"
 	SmallQueueMax = 100
 )
 
-// SmallPolicy is for Config.Policies: a producer waits for room in the small
-// queue for as long as it takes.
+// SmallPolicy is the YAML destination policy for [SmallQueue]. Producers block for up to 24 hours
+// while the queue is full.
 var SmallPolicy = fmt.Sprintf("destinations:\n  - match: /queue/%s\n    limits: {messages: %d, wait: 24h}\n", SmallQueue, SmallQueueMax)
 
-// What a disturbed link, disk or consumer does.
+// Magnitudes of the network, disk and consumer slowdowns.
 const (
 	DelayAmount    = 200 * time.Millisecond
-	ThrottleAmount = 64 << 10 // bytes per second, each way
+	ThrottleAmount = 64 << 10 // bytes per second in each direction
 	SyncDelay      = 200 * time.Millisecond
 	ConsumerDelay  = 50 * time.Millisecond
 )
 
-// Verbs is the table, in the order of the menu.
+// Verbs returns all verbs in menu order.
 func Verbs() []Verb {
 	return append([]Verb{
 		{Name: "kill", Key: "k", Label: "kill", Help: "SIGKILL: no goodbye, its sockets close at once", Asks: true, Undo: "start",
@@ -167,8 +167,8 @@ func Verbs() []Verb {
 	}, StorageVerbs()...)
 }
 
-// StorageVerbs returns the verbs that change the files of a node. They have no
-// key, because the console cannot forecast their effect.
+// StorageVerbs returns the verbs that change the files of a node. They have no key, because the
+// console cannot forecast their effect.
 func StorageVerbs() []Verb {
 	verb := func(name string, needs Needs, help string) Verb {
 		return Verb{Name: name, Help: help, Reach: ReachNode, Needs: needs, Damages: true}
@@ -189,7 +189,7 @@ func StorageVerbs() []Verb {
 	}
 }
 
-// FindVerb finds a verb by its name.
+// FindVerb returns the verb with the given name, and reports whether it exists.
 func FindVerb(name string) (Verb, bool) {
 	all := Verbs()
 	if i := slices.IndexFunc(all, func(v Verb) bool { return v.Name == name }); i >= 0 {
@@ -207,7 +207,7 @@ func remoteTransfer(ctx context.Context, at func(string) *adminapi.Client, leade
 	case "":
 		return ErrNoLeader
 	case target:
-		target = "" // away from it, to whom it chooses
+		target = "" // let the leader choose its successor
 	}
 	return at(leader).Transfer(ctx, target)
 }

@@ -19,17 +19,17 @@ const (
 
 func ms(n int) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// op is an operation of one millisecond.
+// op returns an operation that lasts one millisecond.
 func op(at int, o history.Outcome) history.Operation {
 	return history.Operation{Began: ms(at), Ended: ms(at + 1), Outcome: o}
 }
 
-// sent is a message that was sent at a time, and came as told.
+// sent returns a message that was sent at the given time and has the given deliveries.
 func sent(at int, o history.Outcome, came ...*history.Delivery) *history.Message {
 	return &history.Message{Number: at, To: []string{queue}, Times: 1, Sends: []history.Operation{op(at, o)}, Deliveries: came}
 }
 
-// came is a delivery on a connection; the broker's id is that of the copy.
+// delivery returns a delivery of the copy with the given broker ID.
 func came(at int, id string, connection int, settled ...*history.Settlement) *history.Delivery {
 	return &history.Delivery{At: ms(at), Place: queue, ID: id, Connection: connection, Redelivered: at >= 30, Settled: settled}
 }
@@ -65,7 +65,7 @@ func commit(at int, o history.Outcome, in ...*history.Message) *history.Transact
 	return t
 }
 
-// Time 10 is when a message is sent, from 20 on it is delivered, from 30 on again.
+// In these histories, messages are sent at 10 ms, delivered from 20 ms, and redelivered from 30 ms.
 func TestJudge(t *testing.T) {
 	const done, doubt, refused = history.Done, history.InDoubt, history.Refused
 	good := func() *history.Delivery { return came(20, "x", 1, ack(21, done)) }
@@ -207,7 +207,7 @@ func edit[T any](v *T, how func(*T)) *T {
 	return v
 }
 
-// What a durable subscription must get depends on when it was made.
+// A durable subscription must receive exactly the messages sent after it was created.
 func TestSubscriptions(t *testing.T) {
 	made := func(at int, o history.Outcome) *history.Subscription {
 		return &history.Subscription{Name: "s", Topic: topic, Made: op(at, o), Durable: true}
@@ -238,8 +238,7 @@ func TestSubscriptions(t *testing.T) {
 	}
 }
 
-// A leader that was paused while another one took over may deliver what was
-// settled there, and confirms nothing.
+// A stale leader may deliver acknowledged messages, but must not confirm operations.
 func TestDeposedLeader(t *testing.T) {
 	by := func(connection int, s *history.Settlement) *history.Settlement {
 		s.Connection = connection
@@ -264,7 +263,7 @@ func TestDeposedLeader(t *testing.T) {
 	}
 }
 
-// A consumer in mode auto that is lost takes with it what was on its way.
+// In auto-acknowledge mode, messages in flight may be lost with the connection.
 func TestAuto(t *testing.T) {
 	h := history.History{Messages: []*history.Message{sent(10, history.Done)}, Auto: map[string]bool{queue: true}, Losses: map[string]int{}}
 	_, got := h.Check()
@@ -273,7 +272,7 @@ func TestAuto(t *testing.T) {
 	_, got = h.Check()
 	require.Empty(t, got)
 
-	// What it settled may come again from the next leader, and from no other.
+	// Only a later leader may redeliver an auto-acknowledged message.
 	h.Connections = []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 1, Opened: ms(2)}, {Epoch: 2, Opened: ms(25)}}
 	settled := ack(21, history.Done)
 	settled.Auto = true

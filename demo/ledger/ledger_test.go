@@ -14,10 +14,10 @@ import (
 	"baton/demo/ledger"
 )
 
-// play runs a history of one ordered producer. Words: "s" sends the next
-// message; "r2" "x2" "d2" receipt, refuse, doubt message 2; "g2" delivers it,
-// with "!" flagged redelivered, "/3" on connection 3, "=b" with message-id b,
-// "~" corrupt; "a2" confirms its ack.
+// replayHistory applies a history of one ordered producer. "s" sends the next message. "r2", "x2"
+// and "d2" mark message 2 as confirmed, refused or in doubt. "a2" confirms its ACK. "g2" delivers
+// it, with these suffixes: "!" redelivered, "/3" on connection 3, "=b" with message ID b, "~"
+// corrupt.
 func play(t *testing.T, l *ledger.Ledger, history string) ledger.Summary {
 	p := l.AddProducer(true)
 	for w := range strings.FieldsSeq(history) {

@@ -9,7 +9,7 @@ import (
 	"baton/demo/ledger"
 )
 
-// finish sends n messages of which nothing can become any more.
+// completeMessages sends, delivers and acknowledges n messages.
 func finish(l *ledger.Ledger, p, n int) {
 	for range n {
 		k := l.Sent(p)
@@ -19,15 +19,14 @@ func finish(l *ledger.Ledger, p, n int) {
 	}
 }
 
-// A ledger holds the newest messages and those whose fate is open, however many
-// were sent.
+// The ledger retains only recent and incomplete messages.
 func TestALongRunIsHeldInBoundedMemory(t *testing.T) {
 	l := &ledger.Ledger{}
 	p := l.AddProducer(true)
 	open := 0
 	for i := range 250 {
 		finish(l, p, 4000)
-		if i%10 == 0 { // a failover leaves a doubt behind
+		if i%10 == 0 { // simulate an in-doubt send after a failover
 			l.InDoubt(l.Sent(p))
 			open++
 		}
@@ -37,7 +36,7 @@ func TestALongRunIsHeldInBoundedMemory(t *testing.T) {
 	require.Empty(t, l.Summary().Violations(true))
 }
 
-// What is said of a message does not depend on how many were sent since.
+// Messages outside of the window are classified like recent ones.
 func TestVerdictsOnOldMessages(t *testing.T) {
 	l := &ledger.Ledger{}
 	p := l.AddProducer(true)

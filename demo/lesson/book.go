@@ -9,13 +9,13 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Book is all lessons, in the order in which to take them.
+// Catalog returns all lessons in the recommended order.
 func Book() []Lesson {
 	return []Lesson{firstFailover(), transfer(), catchUp(), fencing(), noQuorum(), zooKeeperAway(), divergentTail(), wipedDisk(), syncLocal(), syncQuorum(), powerMem(), powerDisk(),
 		deadLetter(), slowConsumer(), fullQueue()}
 }
 
-// Find finds a lesson by its name.
+// Find returns the lesson with the given name, or [ErrUnknown].
 func Find(name string) (Lesson, error) {
 	var names []string
 	for _, l := range Book() {
@@ -27,21 +27,19 @@ func Find(name string) (Lesson, error) {
 	return Lesson{}, fmt.Errorf("%w: %q; there are %s", ErrUnknown, name, strings.Join(names, ", "))
 }
 
-// The words of facts that many lessons share.
-
 func healthy(s *Seen) bool { return s.Now.Healthy }
 
-// full: nothing is missing any more.
+// allInSync checks that all three nodes are in sync after the action.
 func full() Check {
 	return Check{"all three nodes are in sync again", func(s *Seen) bool { return s.Acted && s.Now.Full }}
 }
 
-// flowing: producers hear success, since the step's action.
+// sendsConfirmed checks that producers have received more than 20 receipts since the action.
 func flowing(text string) Check {
 	return Check{text, func(s *Seen) bool { return s.Acted && s.Now.Messages.Receipted > s.Done.Messages.Receipted+20 }}
 }
 
-// nothingLost: every receipted message has come, none came twice.
+// nothingLost checks that every confirmed message has been received.
 func nothingLost() Check {
 	return Check{"every receipted message was received, none was lost", func(s *Seen) bool {
 		m := s.Now.Messages
@@ -49,28 +47,29 @@ func nothingLost() Check {
 	}}
 }
 
-// twice must never become true.
+// duplicateSeen detects a duplicate delivery. It is meant for Step.Forbidden.
 func twice() Check {
 	return Check{"a message came twice", func(s *Seen) bool { return s.Now.Messages.Duplicates > 0 }}
 }
 
-// What lessons do beside what the table of verbs says of one node.
+// Verbs that the lessons use. The exported ones are not in package fault. They combine several
+// faults, and the [Environment] must implement them.
 const (
-	quiet             = "stop-producers" // the producers stop, so that what is under way can come to its end
-	holdConsumers     = "hold-consumers" // what is sent stays in the queues
+	quiet             = "stop-producers" // stop the producers, so that the queues drain
+	holdConsumers     = "hold-consumers" // pause the consumers, so that messages accumulate
 	slowConsumers     = "slow-consumers"
 	normalLoad        = "normal-load"
 	poison            = "poison"
-	VerbPoisonAndKill = "poison-and-kill" // when it has come twice
-	VerbCutAndSend    = "cut-and-send"    // so that its log goes on for certain
+	VerbPoisonAndKill = "poison-and-kill" // send a poison message and kill the target after its second NACK
+	VerbCutAndSend    = "cut-and-send"    // partition the target and send to it, so that its log diverges
 	fillQueue         = "fill-queue"
 	drainQueue        = "drain-queue"
 	slowAll           = "slow-disk"
 	blackout          = "blackout"
-	VerbPowerOn       = "power-on" // with good disks
+	VerbPowerOn       = "power-on" // clear all faults and start all nodes
 )
 
-// said is how people say what is done to no node in particular.
+// describeVerb returns the text that the lesson screen shows for a verb.
 func said(verb string) string {
 	text, ok := map[string]string{
 		quiet: "stop the producers", holdConsumers: "hold the consumers", slowConsumers: "slow the consumers down", normalLoad: "let the consumers be fast again",
@@ -85,7 +84,7 @@ func said(verb string) string {
 	return text
 }
 
-// opening is the first step of a lesson: the cluster as it stands.
+// introStep returns the first step of a lesson, which waits for a healthy cluster under load.
 func opening(story string) Step {
 	return Step{
 		Title: "The cluster and its quorum", Story: story,
@@ -99,7 +98,8 @@ func opening(story string) Step {
 	}
 }
 
-// audit is the last step: what became of the messages.
+// verifyStep returns the last step of a lesson, which stops the producers and checks that no
+// message was lost.
 func audit() Step {
 	return Step{
 		Title:  "Was anything lost?",
@@ -114,7 +114,8 @@ func audit() Step {
 	}
 }
 
-// leaderOf remembers who led when the lesson took its course.
+// rememberLeader returns the node that was the leader before the action, and stores it in the notes
+// for later steps.
 func leaderOf(s *Seen) string {
 	if s.Notes["leader"] == "" || !s.Acted {
 		s.Notes["leader"] = s.Now.Leader
@@ -122,7 +123,8 @@ func leaderOf(s *Seen) string {
 	return s.Notes["leader"]
 }
 
-// follower is one that is in sync, always the same within a lesson.
+// chosenFollower picks a follower on the first call, and returns the same node for the rest of the
+// lesson.
 func follower(s *Seen) string {
 	if s.Notes["follower"] == "" {
 		if f := s.Now.Followers(); len(f) > 0 {
@@ -132,14 +134,15 @@ func follower(s *Seen) string {
 	return s.Notes["follower"]
 }
 
-// anotherLeads: a node other than the one that led serves.
+// leaderChanged checks that a different node is the leader, in a higher epoch.
 func anotherLeads() Check {
 	return Check{"another node leads, in a higher epoch", func(s *Seen) bool {
 		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.Before.Epoch
 	}}
 }
 
-// outage is the measured time from the fault to the first receipt, -1 if unknown.
+// outageDuration returns the time from the fault to the first receipt, or -1 if the failover is
+// incomplete.
 func outage(s *Seen) time.Duration {
 	if r, ok := s.Run(); ok && r.Done() {
 		return r.FirstReceipt.Sub(r.Fault)
@@ -147,7 +150,7 @@ func outage(s *Seen) time.Duration {
 	return -1
 }
 
-// measured: the stopwatch of the failover ran to its end.
+// failoverComplete checks that a producer has received a receipt from the new leader.
 func measured() Check {
 	return Check{"a producer heard success from the new leader", func(s *Seen) bool { return outage(s) >= 0 }}
 }
@@ -197,7 +200,7 @@ func firstFailover() Lesson {
 		}}
 }
 
-// leaderOfLesson is who led when an earlier step asked.
+// rememberedLeader returns the node that rememberLeader stored in an earlier step.
 func leaderOfLesson(s *Seen) string { return s.Notes["leader"] }
 
 func transfer() Lesson {

@@ -8,9 +8,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// The lessons on what consumers and queues do to messages.
-
-// deadLetters is where messages go that came back too often.
+// deadLetters is the name of the default dead-letter queue.
 const deadLetters = "DLQ"
 
 func deadLetter() Lesson {
@@ -70,7 +68,7 @@ func deadLetter() Lesson {
 		}}
 }
 
-// waiting is how many messages lie in the queues, but for dead letters.
+// totalDepth returns the number of messages in all queues except the dead-letter queue.
 func waiting(f *Facts) uint64 {
 	var n uint64
 	for _, q := range f.Queues {
@@ -81,7 +79,7 @@ func waiting(f *Facts) uint64 {
 	return n
 }
 
-// oldest is how long the message has waited that waits the longest.
+// oldestMessageAge returns the age of the oldest message outside of the dead-letter queue.
 func oldest(f *Facts) time.Duration {
 	var ms int64
 	for _, q := range f.Queues {

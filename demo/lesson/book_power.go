@@ -5,8 +5,7 @@ import (
 	"slices"
 )
 
-// The two lessons on the loss of power do the same to clusters that differ in
-// one word of configuration.
+// The two power-loss lessons inject the same faults and differ only in the sync policy.
 
 func powerMem() Lesson {
 	return powerLesson("power-mem", "quorum_mem", "The power fails, under quorum_mem", "all nodes lose their power under sync quorum_mem: receipted messages are lost, and counted", true)
@@ -44,7 +43,7 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 	})
 }
 
-// slowDisks makes the time between a write and the disk long enough to matter.
+// slowDisksStep delays every sync, so that enough writes are unsynced when the power fails.
 func slowDisks(loses bool) Step {
 	return Step{
 		Title: "Slow disks",
@@ -65,8 +64,8 @@ func slowDisks(loses bool) Step {
 	}
 }
 
-// powerBack starts the nodes. The first two elect one of them; under quorum_mem
-// the third may have synced more than both, and keeps out with it.
+// powerOnStep restarts the nodes. The first two form a quorum and elect a leader. Under quorum_mem,
+// the third may have synced more than both of them. It then stops instead of truncating its log.
 func powerBack(loses bool) Step {
 	back := full()
 	if loses {
@@ -89,7 +88,8 @@ func powerBack(loses bool) Step {
 	}
 }
 
-// keptOut is the node that has stopped by itself since all were started.
+// stoppedNode returns a node that is down although the cluster has a leader, or "" if there is
+// none.
 func keptOut(s *Seen) string {
 	for _, n := range s.Now.Nodes {
 		if !n.Up && s.Now.Leader != "" {
@@ -111,7 +111,7 @@ func accountForPower(loses bool) Step {
 	return st
 }
 
-// choice is the second answer if it is so, else the first.
+// choiceIndex returns 1 if second is true, and 0 otherwise.
 func choice(second bool) int {
 	if second {
 		return 1

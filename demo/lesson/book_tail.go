@@ -95,7 +95,8 @@ func wipedDisk() Lesson {
 		}}
 }
 
-// registered says that the new incarnation of the wiped node was registered.
+// incarnationRegistered reports whether the leader has registered the new incarnation of the wiped
+// node.
 func registered(s *Seen) bool {
 	now := s.Now.Node(s.Notes["follower"]).Status
 	return now.Incarnation != s.Notes["incarnation"] && slices.ContainsFunc(s.Since(), func(e adminapi.Event) bool {
@@ -103,7 +104,7 @@ func registered(s *Seen) bool {
 	})
 }
 
-// messagesWait is a step of the lessons that count what is lost.
+// backlogStep pauses the consumers, so that the queues hold messages that a fault could lose.
 func messagesWait() Step {
 	return Step{
 		Title:  "Let messages wait",
@@ -113,7 +114,8 @@ func messagesWait() Step {
 	}
 }
 
-// underPolicy is a lesson on a cluster with a sync policy, whose messages wait.
+// policyLesson returns a lesson for a cluster with the given sync policy. It builds a backlog
+// before it runs steps.
 func underPolicy(name, policy, title, about, promise string, steps func() []Step) Lesson {
 	return Lesson{Name: name, Title: title, About: about,
 		Sync: policy,
@@ -124,8 +126,7 @@ func underPolicy(name, policy, title, about, promise string, steps func() []Step
 		}}
 }
 
-// The two lessons on sync policies do the same to clusters that differ in one
-// word of configuration.
+// The two sync policy lessons inject the same faults and differ only in the policy.
 
 func syncLocal() Lesson {
 	return syncLesson("sync-local", "local_disk", "What local_disk promises", "the same fault under sync local_disk: receipted messages are lost, and counted", true)
@@ -172,7 +173,8 @@ func syncLesson(name, policy, title, about string, loses bool) Lesson {
 	})
 }
 
-// account waits until nothing moves any more and judges what is missing.
+// countLossStep waits until the message counts have been stable for three seconds. It then checks
+// that confirmed messages are missing if and only if loses is true.
 func account(loses bool) Step {
 	text := "nothing that was receipted is missing"
 	if loses {

@@ -1,9 +1,8 @@
-// Package lesson teaches failover on a cluster that really runs. A lesson is a
-// list of steps; each tells its story, asks for a prediction, has something
-// done to the cluster, and goes on when the cluster itself shows what was to be
-// shown: nothing is staged, and a lesson whose cluster behaves otherwise fails.
-// The same lesson runs in the console, led by a learner, and without a
-// terminal, led by itself: there it is a test of the broker.
+// Package lesson defines interactive lessons about replication and failover. Each step of a lesson
+// explains a situation, may ask for a prediction, may inject a fault, and then waits until a real
+// cluster shows the expected behaviour. If the cluster behaves differently, the lesson fails. Run
+// without a learner, a lesson is therefore an end-to-end test of the broker.
 //
-// Threads: a Session has one, runWatch, which ends with its context.
+// The package starts no processes and no goroutines. Package runner connects it to a cluster. To
+// add a lesson, write a function that returns a [Lesson] and add it to [Catalog].
 package lesson

@@ -11,80 +11,81 @@ import (
 	"baton/node/admin/failover"
 )
 
-// Errors of lessons.
+// Errors for an unknown lesson name, a failed lesson, and a step without a pending action.
 var (
 	ErrUnknown = errors.New("lesson: there is no lesson of that name")
 	ErrNotHeld = errors.New("lesson: the cluster did not show what the lesson says")
 	ErrNotNow  = errors.New("lesson: nothing is to be done now")
 )
 
-// Lesson is one lesson. Its steps are made anew for each session, so that they
-// may remember what they saw.
+// Lesson is a named sequence of steps. Each session calls Steps once, so the steps may keep state
+// in closures.
 type Lesson struct {
 	Name  string
 	Title string
-	About string // one sentence for the list
-	// What the cluster has to be started with; "" and false are anything.
+	About string // one-sentence summary for the table of contents
+	// Sync and Policies are the sync policy and the destination policies that the cluster must use.
+	// An empty Sync means quorum_disk, and empty Policies accept any.
 	Sync         string
 	Policies     string
-	OwnZooKeeper bool // it is stopped
+	OwnZooKeeper bool // the lesson stops ZooKeeper, so it must not be external
 	Steps        func() []Step
 }
 
-// Step is one step of a lesson.
+// Step is one step of a lesson, with an optional question, an optional action and its checks.
 type Step struct {
 	Title string
 	Story string
 	Hint  string
 
-	Ask     string // the prediction; "" asks for none
+	Ask     string // prediction that the learner is asked for; may be empty
 	Choices []string
-	// Right is the choice that the measured run proved right.
+	// CorrectChoice returns the index of the choice that matches the observed behaviour.
 	Right func(*Seen) int
 
-	Verb   string             // what is done: a name of World.Do; "" is nothing
-	Target func(*Seen) string // to whom; nil is nobody in particular
+	Verb   string             // action passed to Environment.Do; may be empty
+	Target func(*Seen) string // returns the target of Verb; nil for cluster-wide verbs
 	Checks []Check
-	// Never must not become true while the step is under way.
+	// Forbidden lists conditions that fail the lesson if they become true after the action.
 	Never   []Check
-	Explain func(*Seen) string // said when all checks held
-	Timeout time.Duration      // for the checks once the action is done; default 45 s
+	Explain func(*Seen) string // returns the explanation shown after all checks have passed
+	Timeout time.Duration      // limit for the checks after the action; default 45 s
 }
 
-// Check is one fact that the cluster has to show. It is asked again and again;
-// once it held it counts as shown, for much of a failover is over in no time.
+// Check is a condition that the cluster must reach. It is polled repeatedly. Once it has been true,
+// it stays passed, because many failover states are brief.
 type Check struct {
 	Text  string
 	Holds func(*Seen) bool
 }
 
-// Node is one node as it is now.
+// Node is the observed state of one node.
 type Node struct {
 	ID      string
-	Up      bool // its process runs and is not paused
+	Up      bool // the process is running and not paused
 	Paused  bool
 	Cut     bool
 	Answers bool
-	Status  adminapi.Status // the last answer, maybe old
+	Status  adminapi.Status // latest status; may be stale unless Responding is true
 }
 
-// Facts are all that is known of a cluster at one moment.
+// State is a snapshot of the cluster and its load.
 type Facts struct {
 	At       time.Time
 	Nodes    []Node
-	Leader   string // serves in the highest epoch, "" if nobody does
+	Leader   string // serving leader of the highest epoch; empty if there is none
 	Epoch    uint64
-	Healthy  bool // a leader serves, and all that nobody took away follow it in sync
-	Full     bool // and nothing was taken away
+	Healthy  bool // a leader serves and all expected nodes are in sync
+	Full     bool // healthy, and no node is down, paused or partitioned
 	Runs     []failover.Run
 	Messages ledger.Summary
-	Events   []adminapi.Event // the newest, by sequence
+	Events   []adminapi.Event // recent events, with Seq renumbered in arrival order
 	ZKDown   bool
-	Queues   []adminapi.Queue // as the leader said in the last moments
-	Refused  uint64           // times that a consumer refused a message
+	Queues   []adminapi.Queue // recent queue statistics from the leader
+	Refused  uint64           // number of NACKs sent for poison messages
 }
 
-// Queue finds a queue.
+// Queue returns the statistics of the named queue. They are zero if the queue does not exist.
 func (f *Facts) Queue(name string) adminapi.Queue {
 	for _, q := range f.Queues {
 		if q.Name == name {
@@ -94,7 +95,7 @@ func (f *Facts) Queue(name string) adminapi.Queue {
 	return adminapi.Queue{Name: name}
 }
 
-// Node finds a node.
+// Node returns the state of the node with the given ID. An unknown node appears as down.
 func (f *Facts) Node(id string) Node {
 	for _, n := range f.Nodes {
 		if n.ID == id {
@@ -104,7 +105,7 @@ func (f *Facts) Node(id string) Node {
 	return Node{ID: id}
 }
 
-// Followers are the nodes that are up and do not lead.
+// Followers returns the IDs of the running nodes other than the leader.
 func (f *Facts) Followers() []string {
 	var out []string
 	for _, n := range f.Nodes {
@@ -115,25 +116,26 @@ func (f *Facts) Followers() []string {
 	return out
 }
 
-// World is what a lesson happens in.
+// Environment is the cluster that a lesson observes and acts on.
 type World interface {
-	// Facts tells what is so now. It may ask the nodes, within ctx.
+	// State returns the current state. It may query the nodes.
 	Facts(ctx context.Context) Facts
-	// Do does a verb to a target, within ctx.
+	// Do applies a verb to a target.
 	Do(ctx context.Context, verb, target string) error
 }
 
-// Seen is what the checks of a step look at: the cluster now, as it was when
-// the step began and when its action was done, and what earlier steps noted.
+// Observation is the input of the checks of a step. It holds the current and earlier states of the
+// cluster, and the notes of earlier steps.
 type Seen struct {
 	Now    Facts
-	Before Facts // when the step was opened
-	Done   Facts // when its action was done; Before until then
+	Before Facts // state when the step began
+	Done   Facts // state when the action started; equals AtStart until then
 	Acted  bool
 	Notes  map[string]string
 }
 
-// Since are the events after the step's action began.
+// NewEvents returns the events since the step began. After the action, it omits those that preceded
+// the action by more than one second.
 func (s *Seen) Since() []adminapi.Event {
 	from := s.Before.At
 	if s.Acted {
@@ -154,12 +156,14 @@ func lastSeq(f Facts) uint64 {
 	return f.Events[len(f.Events)-1].Seq
 }
 
-// Event says whether a node told of something since the step began; "" is any node.
+// HasEvent reports whether [Observation.NewEvents] includes an event of the given kind from node.
+// An empty node matches any node.
 func (s *Seen) Event(kind, node string) bool {
 	return slices.ContainsFunc(s.Since(), func(e adminapi.Event) bool { return e.Kind == kind && (node == "" || e.Node == node) })
 }
 
-// Run is the newest failover that began after the step was opened.
+// LastFailover returns the latest failover that started after the step began, and reports whether
+// there is one.
 func (s *Seen) Run() (failover.Run, bool) {
 	for i := len(s.Now.Runs) - 1; i >= 0; i-- {
 		if r := s.Now.Runs[i]; !r.FalseAlarm() && r.Fault.After(s.Before.At) {
@@ -169,7 +173,7 @@ func (s *Seen) Run() (failover.Run, bool) {
 	return failover.Run{}, false
 }
 
-// Elapsed is how long ago the action was done, 0 before.
+// Elapsed returns the time since the action, or 0 before the action.
 func (s *Seen) Elapsed() time.Duration {
 	if !s.Acted {
 		return 0

@@ -11,11 +11,11 @@ import (
 	"baton/node/sleep"
 )
 
-// Session is one learner's way through a lesson. It is safe for concurrent use.
+// Session tracks the progress of one run of a lesson. It is safe for concurrent use.
 type Session struct {
 	lesson Lesson
 	world  World
-	auto   bool // nobody leads it: it does and goes on by itself
+	auto   bool // act and advance without a learner
 
 	mu struct {
 		sync.Mutex
@@ -28,8 +28,8 @@ type Session struct {
 	}
 }
 
-// NewSession begins a lesson; Run brings it to life. auto leads it without a
-// learner: predictions are left out, actions done at once.
+// NewSession returns a session at the first step of l. The caller must drive it with Run or Poll.
+// If auto is true, the session skips the predictions, and acts and advances by itself.
 func NewSession(l Lesson, w World, auto bool) *Session {
 	s := &Session{lesson: l, world: w, auto: auto}
 	s.mu.steps = l.Steps()
@@ -45,17 +45,18 @@ func NewSession(l Lesson, w World, auto bool) *Session {
 	return s
 }
 
-// PollInterval is how often the facts are looked at.
+// PollInterval is the interval between two evaluations of the current step.
 const PollInterval = 50 * time.Millisecond
 
-// Run watches the cluster until the lesson is over or ctx ends.
+// Run calls Poll repeatedly until the lesson finishes or ctx is cancelled.
 func (s *Session) Run(ctx context.Context) {
 	for ok := true; ok && !s.Over(); ok = sleep.For(ctx, PollInterval) {
 		s.Watch(ctx)
 	}
 }
 
-// Watch looks at the cluster once.
+// Poll reads the cluster state once and evaluates the current step. In automatic mode, it also
+// performs a pending action.
 func (s *Session) Watch(ctx context.Context) {
 	facts := s.world.Facts(ctx)
 	if ctx.Err() != nil {
@@ -65,12 +66,12 @@ func (s *Session) Watch(ctx context.Context) {
 	act := s.look(facts)
 	s.mu.Unlock()
 	if act {
-		_ = s.Act(ctx) // a failure is in the view
+		_ = s.Act(ctx) // Act records any error in the view
 	}
 }
 
-// look checks the step under way against the facts and says whether its action
-// is to be done now.
+// evaluateStep runs the checks of the current step. It reports whether the action should be
+// performed now. The caller must hold s.mu.
 func (s *Session) look(facts Facts) (act bool) {
 	m := &s.mu
 	if m.over {
@@ -116,8 +117,8 @@ func (s *Session) look(facts Facts) (act bool) {
 	return false
 }
 
-// late says that a step whose action is done, or that has none, waits too long.
-// A learner may take any time to read.
+// timedOut reports whether the checks of a step have exceeded their timeout. The timeout does not
+// run while the session waits for the learner.
 func (s *Session) late(step *Step) bool {
 	m := &s.mu
 	if !s.auto && step.Verb == "" || step.Verb != "" && !m.seen.Acted {
@@ -136,7 +137,7 @@ func missing(v StepView) string {
 	return ""
 }
 
-// shown is called when every check of a step held.
+// completeStep marks a step as passed and computes its explanation and correct choice.
 func (s *Session) shown(step *Step, v *StepView) {
 	v.Ready, v.Do = true, ""
 	if step.Explain != nil {
@@ -168,14 +169,14 @@ func (s *Session) end() {
 	s.mu.over = true
 }
 
-// Over says that the lesson is done or has failed.
+// Finished reports whether the lesson has completed or failed.
 func (s *Session) Over() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.over
 }
 
-// Err is nil if everything held so far.
+// Err returns an error that wraps [ErrFailed] if a step has failed, and nil otherwise.
 func (s *Session) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -185,7 +186,7 @@ func (s *Session) Err() error {
 	return nil
 }
 
-// View is the lesson as it stands; it shares nothing with the session.
+// View returns a snapshot of the session that later progress does not modify.
 func (s *Session) View() *View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -197,7 +198,7 @@ func (s *Session) View() *View {
 	return &v
 }
 
-// Guess notes a prediction for the step under way. The first one counts.
+// Guess records a prediction for the current step. Only the first valid prediction counts.
 func (s *Session) Guess(choice int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -209,8 +210,8 @@ func (s *Session) Guess(choice int) {
 	}
 }
 
-// Act does what the step under way asks for; ErrNotNow if that is nothing. It
-// may block until ctx ends.
+// Act performs the action of the current step. It returns [ErrNoAction] if no action is pending. It
+// may block until ctx is cancelled.
 func (s *Session) Act(ctx context.Context) error {
 	s.mu.Lock()
 	m := &s.mu
@@ -238,7 +239,7 @@ func (s *Session) Act(ctx context.Context) error {
 	return err
 }
 
-// Next goes on to the next step if this one has shown all it had to.
+// Next advances to the next step if all checks of the current step have passed.
 func (s *Session) Next() {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -12,7 +12,7 @@ import (
 	"baton/demo/lesson"
 )
 
-// stage is a world made of words; the test moves it.
+// fakeEnvironment records the actions of a session and returns the state that the test sets.
 type stage struct {
 	facts lesson.Facts
 	did   []string
@@ -25,8 +25,7 @@ func (s *stage) Do(_ context.Context, verb, target string) error {
 	return s.err
 }
 
-// two is a lesson of two steps: the first waits for a leader, the second asks,
-// has n1 killed and waits for another.
+// twoStepLesson waits for a leader, and then kills it and waits for its successor.
 func two() lesson.Lesson {
 	return lesson.Lesson{Name: "two", Steps: func() []lesson.Step {
 		return []lesson.Step{

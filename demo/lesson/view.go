@@ -2,59 +2,60 @@ package lesson
 
 import "time"
 
-// View is a lesson under way, for a screen.
+// View is a snapshot of a running lesson for display. Recordings store it as JSON, so its field
+// names must not change.
 type View struct {
 	Name, Title string
 	Steps       []StepView
-	Step        int // index of the one under way; len(Steps) when all are done
+	Step        int // index of the current step; len(Steps) after the last one
 	Failed      string
 
 	Begun   time.Time
-	Watched bool // seen by an audience: it predicts, and cannot act
+	Watched bool // the view is for a viewer, who can vote but not act
 
-	// Of a Course.
+	// Only a runner.Course sets the following fields.
 	Book    []Entry // table of contents
-	Earlier []View  // lessons that were taken before this one
-	Scores  []Score // of the audience, the best first
+	Earlier []View  // lessons that ran before this one
+	Scores  []Score // scores of the audience, best first
 }
 
-// StepView is one step with what became of it.
+// StepView is the display state of one step.
 type StepView struct {
 	Title   string
 	Story   string
 	Ask     string
 	Choices []string
-	Right   int    // choice that the run proved right, -1 while it is not known
-	Guess   int    // -1 while none was made
-	Do      string // what is to be done now, "" if nothing
-	Did     string // what was done
+	Right   int    // index of the correct choice; -1 until the step has passed
+	Guess   int    // index of the predicted choice; -1 if there is no prediction
+	Do      string // description of the pending action; empty if there is none
+	Did     string // description of the performed action
 	Acted   bool
 	Hint    string
 	Checks  []CheckView
-	Explain string // set when all checks held
-	Ready   bool   // the learner may go on
+	Explain string // explanation; set after all checks have passed
+	Ready   bool   // all checks have passed, so the learner may continue
 
-	// Of the audience.
-	Open    bool   // it answers, and sees no other's answer yet
-	Tally   []int  // how many said each choice, nil if nobody did
-	Trainer string // the letter that the trainer chose, once it was revealed
+	// The following fields describe the audience poll.
+	Open    bool   // voting is open and the tally is hidden from viewers
+	Tally   []int  // votes per choice; nil if there are none
+	Trainer string // letter of the trainer's choice; set after the reveal
 }
 
-// CheckView is one fact that the cluster has to show.
+// CheckView is the display state of one check.
 type CheckView struct {
 	Text string
 	OK   bool
 }
 
-// Entry is one lesson of the table of contents.
+// CatalogEntry describes one lesson in the table of contents.
 type Entry struct {
 	Name, Title, About string
 	Passed             bool
-	Why                string // why it cannot be taken here, "" if it can
+	Why                string // reason why the lesson cannot run on this cluster; empty if it can
 }
 
-// Score is how somebody of the audience has done.
+// Score is the prediction score of one viewer.
 type Score struct {
 	Name         string
-	Right, Asked int // predictions that proved right, of those made
+	Right, Asked int // numbers of correct and of evaluated predictions
 }

@@ -15,7 +15,7 @@ import (
 	"baton/zkclient/porttest"
 )
 
-// patience bounds every wait: the machine may be busy.
+// waitTimeout limits every wait. It is generous because the machine may be busy.
 const patience = time.Minute
 
 func listen(t *testing.T, addr string) net.Listener {
@@ -104,15 +104,14 @@ func TestFailoverLosesNothing(t *testing.T) {
 	require.Eventually(t, func() bool { return b.Depth("/queue/demo.orders") == 0 }, patience, time.Millisecond, "acked")
 }
 
-// A producer that cannot know whether its message was stored sends it again,
-// and it is there once.
+// A producer resends an in-doubt message, and the broker stores it once.
 func TestResentIsStoredOnce(t *testing.T) {
 	journal := &bytes.Buffer{}
 	first, second := listen(t, "127.0.0.1:0"), porttest.Address(t)
 	a := serve(t, first, journal, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000})
 	received(t, l, 20)
-	a.Mute(true) // stores on, and tells nobody
+	a.Mute(true) // keep storing, but send no receipts
 	n := a.Stats().Enqueued
 	require.Eventually(t, func() bool { return a.Stats().Enqueued > n }, patience, time.Millisecond)
 	a.Close()
@@ -126,17 +125,17 @@ func TestResentIsStoredOnce(t *testing.T) {
 	require.Equal(t, sum.Sent, sum.Received)
 }
 
-// The judge must see what a broker that forgets does.
+// The ledger must detect a broker that loses confirmed messages.
 func TestLossIsSeen(t *testing.T) {
 	first, second := listen(t, "127.0.0.1:0"), porttest.Address(t)
 	a := serve(t, first, nil, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000, Prefetch: 1})
 	received(t, l, 50)
 	a.Hold(true) // stores and confirms, delivers nothing
-	// Some of them are on their way.
+	// Wait for more outstanding messages than can be in flight.
 	require.Eventually(t, func() bool { return l.Summary().Outstanding > 50 }, patience, time.Millisecond)
 	a.Close()
-	serve(t, listen(t, second), nil, false) // knows nothing of them
+	serve(t, listen(t, second), nil, false) // the new broker starts empty
 	require.ErrorIs(t, l.Drain(within(t, time.Second)), context.DeadlineExceeded)
 	sum := l.Summary()
 	require.Greater(t, sum.Outstanding, uint64(10))

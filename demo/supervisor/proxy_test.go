@@ -12,7 +12,7 @@ import (
 	"baton/demo/supervisor"
 )
 
-// echo serves connections that send back what they get.
+// startEchoServer starts a TCP server that echoes its input.
 func echo(t *testing.T) net.Listener {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -58,7 +58,7 @@ func hear(t *testing.T, c net.Conn, s string, d time.Duration) error {
 	return err
 }
 
-// refused says that a connection to addr ends at once, while it is made or after.
+// requireRefused checks that a connection to addr fails or is reset immediately.
 func refused(t *testing.T, addr string) {
 	c, err := net.Dial("tcp", addr)
 	if err == nil {
@@ -159,7 +159,7 @@ func TestProxy(t *testing.T) {
 		c := dial(t, p.Addr())
 		p.Cut(supervisor.CutSilent)
 		c.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
-		c.Write(make([]byte, 8<<20)) // more than the proxy will hold
+		c.Write(make([]byte, 8<<20)) // exceeds the buffer of the proxy
 		require.NoError(t, p.Close())
 		_, err := net.Dial("tcp", p.Addr())
 		require.Error(t, err)

@@ -17,10 +17,10 @@ import (
 	"baton/demo/supervisor"
 )
 
-// patience bounds every wait: the machine may be busy.
+// waitTimeout limits every wait. It is generous because the machine may be busy.
 const patience = time.Minute
 
-// The test binary plays the child: BATON_TEST_CHILD says which one.
+// If BATON_TEST_CHILD is set, the test binary acts as a child process with that role.
 func TestMain(m *testing.M) {
 	if role := os.Getenv("BATON_TEST_CHILD"); role != "" {
 		os.Exit(child(role))
@@ -223,7 +223,7 @@ func TestLogsAreBounded(t *testing.T) {
 	require.Equal(t, int64(20_000), fi.Size())
 }
 
-// A process whose output nobody reads stands still with it, and can be ended.
+// A process blocks while its output is not read, and can still be killed.
 func TestIgnoredOutput(t *testing.T) {
 	p, _ := start(t, "chatty", func(c *supervisor.Config) { c.LogRate = 1 << 30 })
 	written := func() uint64 {
@@ -273,7 +273,7 @@ func TestChildDiesWithParent(t *testing.T) {
 
 func TestWatchParent(t *testing.T) {
 	t.Run("end of file", func(t *testing.T) {
-		// Started by hand, so that the pipe alone and no signal can end it.
+		// Start the child without the supervisor, so that no parent-death signal is set.
 		r, w, err := os.Pipe()
 		require.NoError(t, err)
 		cmd := exec.Command(os.Args[0])

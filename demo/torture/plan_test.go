@@ -13,8 +13,7 @@ import (
 	"baton/demo/torture"
 )
 
-// A plan comes from its seed alone, can be made again from its text, and every
-// fault of it can be injected.
+// A plan depends only on its seed, survives formatting and parsing, and contains only valid faults.
 func TestPlan(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(200) {

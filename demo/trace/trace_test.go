@@ -17,7 +17,7 @@ import (
 	"baton/node/client/clienttest"
 )
 
-// steps are what a trace shows, in its order.
+// stepTexts returns the steps of a trace as text, in order.
 func steps(tr Trace) (out []string) {
 	for _, s := range tr.Steps {
 		out = append(out, strings.TrimSpace(s.Node+" "+s.What+" "+s.At.String()))
@@ -29,8 +29,8 @@ var begun = time.Date(2026, 5, 1, 12, 0, 0, 0, time.UTC)
 
 func at(ms int) time.Time { return begun.Add(time.Duration(ms) * time.Millisecond) }
 
-// TestStampsOfTheNodes: each node says when it was, the leader alone what is
-// committed, and what was not seen is said so.
+// Each node contributes its timestamps, only the leader contributes the commit, and missing steps
+// are marked as not seen.
 func TestStampsOfTheNodes(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
 	tr.addStep("receipted: the producer hears success", at(5))
@@ -44,8 +44,8 @@ func TestStampsOfTheNodes(t *testing.T) {
 	require.Contains(t, tr.Text(), "not seen")
 }
 
-// TestAnotherClock: a clock that is an hour ahead is set right by what a question
-// tells of it, and what is closer than that stands in the order of cause and effect.
+// A clock offset of one hour is corrected. Steps within the clock uncertainty appear in causal
+// order.
 func TestAnotherClock(t *testing.T) {
 	d, within := clockOffset(at(10), at(3_600_011), at(12))
 	require.Equal(t, []time.Duration{time.Hour, time.Millisecond}, []time.Duration{d, within})
@@ -62,16 +62,15 @@ func TestAnotherClock(t *testing.T) {
 	require.Contains(t, tr.Text(), "+5.0 ms ±1.0")
 }
 
-// TestANodeThatIsLateIsWaitedFor: the consumer has the message, and has
-// acknowledged it, before the follower has applied it. The queue is removed, however
-// often that takes asking.
+// The follower applies the message only after the consumer has acknowledged it. Deleting the queue
+// takes several attempts.
 func TestANodeThatIsLateIsWaitedFor(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	broker, err := clienttest.New(clienttest.Config{Listener: ln}, nil)
 	require.NoError(t, err)
 	t.Cleanup(broker.Close)
-	var asked, deleted atomic.Int64 // of n2 after the end; of the queue
+	var asked, deleted atomic.Int64 // requests to n2 after the ACK, and delete requests to n1
 	nodes := map[string]*adminapi.Client{}
 	for _, id := range []string{"n1", "n2"} {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -81,7 +80,7 @@ func TestANodeThatIsLateIsWaitedFor(t *testing.T) {
 				_ = json.NewEncoder(w).Encode(adminapi.Passage{Now: now})
 			case r.URL.Path == "/v1/passage":
 				_ = json.NewEncoder(w).Encode(adminapi.Passage{Now: now, Leads: id == "n1", Written: now, Flushed: now, Committed: now, Applied: now})
-			case r.Method == http.MethodDelete && id == "n1" && deleted.Add(1) > 2: // it has seen the consumer go by then
+			case r.Method == http.MethodDelete && id == "n1" && deleted.Add(1) > 2: // simulate a leader that notices the unsubscribe late
 				w.WriteHeader(http.StatusNoContent)
 			case strings.HasSuffix(r.URL.Path, "/messages") && broker.Stats().Enqueued > 0:
 				_ = json.NewEncoder(w).Encode(adminapi.Page{Messages: []adminapi.Message{{ID: "m", Position: 100}}})
@@ -103,7 +102,7 @@ func TestANodeThatIsLateIsWaitedFor(t *testing.T) {
 
 func TestPasscodeStaysHereWithoutTLS(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel() // nobody is to be dialled
+	cancel() // prevent any connection attempt
 	_, err := Run(ctx, Config{Stomp: []string{"localhost:1", "[::1]:1", "192.0.2.1:1"}, Login: "ann", Passcode: "secret"})
 	require.ErrorContains(t, err, `"192.0.2.1:1", which could be anybody's, and the passcode is not sent`)
 }

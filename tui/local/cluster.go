@@ -16,10 +16,10 @@ import (
 	"baton/tui/data"
 )
 
-// Cluster shows a launched cluster to the console.
+// Cluster adapts a [cluster.Cluster] to the [data.Local] interface of the console.
 type Cluster struct {
 	c     *cluster.Cluster
-	begun time.Time // of the run, from which plans of faults count
+	begun time.Time // origin of the times in recorded fault plans
 	cli   data.CLI
 }
 
@@ -83,8 +83,8 @@ func (l *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, er
 	return l.c.Status(ctx, admin)
 }
 
-// Events implements data.Watcher: what was done to the cluster comes with the
-// command that does the same and the form in which a plan would do it again.
+// Events implements data.Watcher. Each fault event includes the equivalent baton chaos command and
+// --fault flag.
 func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 	events, last := l.c.Events(after)
 	events = slices.DeleteFunc(events, func(e adminapi.Event) bool { return e.Kind == cluster.KindProcess })

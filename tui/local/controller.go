@@ -14,12 +14,12 @@ import (
 // doTimeout limits the execution of one verb.
 const doTimeout = 20 * time.Second
 
-// Source is the cluster: data.Source.
+// Source is the subset of [data.Source] that a [Controller] uses.
 type Source interface {
 	Snapshot() *data.Snapshot
-	// Do performs an action on a target, within ctx.
+	// Do applies a verb to a target.
 	Do(ctx context.Context, action, target string) error
-	// Can says whether the cluster supports an action, and if not why.
+	// Can reports whether the cluster supports a verb. If it does not, why holds the reason.
 	Can(action string) (ok bool, why string)
 }
 
@@ -32,8 +32,8 @@ func (c Controller) State() control.State {
 	return control.State{Cluster: s.Cluster, Health: s.Health.Word(), Leader: s.Leader, Targets: s.Targets()}
 }
 
-// Do finds the verb and the target that a request names, and does it within ctx,
-// unless it is a dry run.
+// Do validates the request and computes its forecast. It then applies the verb, unless the request
+// is a dry run.
 func (c Controller) Do(ctx context.Context, req control.Request) (control.Answer, error) {
 	v, target, snap, err := plan(c.Source, req)
 	if err != nil {
@@ -53,7 +53,8 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Answer
 	return a, nil
 }
 
-// plan finds verb and target, and whether they fit the cluster now.
+// resolveRequest looks up the verb and the target of a request, and checks that the current cluster
+// state allows the verb.
 func plan(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
 	v, ok := data.VerbByName(r.Verb)
 	if !ok {
@@ -73,7 +74,7 @@ func plan(src Source, r control.Request) (data.Verb, string, *data.Snapshot, err
 	return v, target, s, nil
 }
 
-// aim finds the target that was named.
+// resolveTarget validates a target name, and replaces "leader" or "follower" with a node ID.
 func aim(s *data.Snapshot, v data.Verb, name string) (string, error) {
 	if v.Reach == data.ReachCluster {
 		if name != "" && name != data.Everything {
@@ -83,7 +84,7 @@ func aim(s *data.Snapshot, v data.Verb, name string) (string, error) {
 	}
 	switch name {
 	case "":
-		if v.Name == data.ActionHeal { // all of them
+		if v.Name == data.ActionHeal { // heal without a target applies to all nodes
 			return "", nil
 		}
 		return "", fmt.Errorf("%w: %s what? There are leader, follower, %s", control.ErrVerb, v.Name, strings.Join(s.Targets(), ", "))

@@ -18,7 +18,7 @@ import (
 	"baton/tui/tuitest"
 )
 
-// fake is a healthy cluster that n1 leads.
+// fakeSource is a healthy cluster with leader n1.
 type fake struct {
 	mu  sync.Mutex
 	did []string

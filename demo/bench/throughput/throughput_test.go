@@ -17,7 +17,7 @@ import (
 	"baton/zkclient/porttest"
 )
 
-// rawEnv makes this program a process of the raw limit.
+// rawEnv makes the test binary act as a helper process of Raw.
 const rawEnv = "BATON_TEST_RAW"
 
 func TestMain(m *testing.M) {
@@ -30,8 +30,7 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// serve starts a broker that is none of the project's: any STOMP broker can be
-// measured.
+// startBroker starts a fake STOMP broker and returns its URI.
 func serve(t *testing.T) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")

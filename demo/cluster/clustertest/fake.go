@@ -1,12 +1,9 @@
-// Package clustertest plays the program that a cluster runs, so that launching,
-// breaking and judging can be tested without the broker: the subcommands zk
-// and node with the flags of the real ones.
+// Package clustertest is a fake of the baton executable, for testing launches, faults and health
+// checks without a real broker. It implements the zk and node subcommands with the real flags.
 //
-// A fake cluster elects by a file lock in the directory beside the nodes' data
-// directories, which the kernel gives to the next node the moment the holder
-// dies, and its "replication" is one journal in that directory. It pings
-// ZooKeeper and its leader through whatever addresses it is told to, so a cut
-// shows in its status.
+// The fake nodes elect a leader with a file lock in a shared directory, which the kernel passes on
+// when the holder dies. A journal in the same directory replaces replication. Each node pings
+// ZooKeeper and its leader through the configured addresses, so its status reflects partitions.
 package clustertest
 
 import (
@@ -34,13 +31,17 @@ import (
 	"baton/node/client/clienttest"
 )
 
-// Env makes a test binary play: TestMain calls Main if it is set. Its value is
-// a comma list of quirks: "die" (node n2 fails at start), "forget" (a new
-// leader does not know what the old one stored), "diverge" (n3 reports another
-// hash), "mute" (never ready), "hold" (the first leader delivers nothing).
+// Env names the environment variable that makes a test binary act as the fake. TestMain must call
+// [Main] if it is set. Its value is a comma-separated list of simulated defects:
+//
+//   - die: node n2 fails at startup.
+//   - forget: a new leader loses the messages of the previous one.
+//   - diverge: node n3 reports a different log hash.
+//   - mute: the nodes never serve the admin API.
+//   - hold: the first leader delivers no messages.
 const Env = "BATON_TEST_CLUSTER"
 
-// Main plays the program and returns its exit code.
+// Main runs the subcommand in args and returns its exit code.
 func Main(args []string) int {
 	var err error
 	switch args[0] {
@@ -52,7 +53,7 @@ func Main(args []string) int {
 		err = fmt.Errorf("unknown subcommand %q", args[0])
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stdout, err) // the log of the process
+		fmt.Fprintln(os.Stdout, err) // the supervisor captures stdout as the process log
 		return 1
 	}
 	return 0
@@ -73,7 +74,7 @@ func terminated() <-chan os.Signal {
 	return ch
 }
 
-// echo answers pings.
+// serveEcho starts a TCP echo server, which responds to ping.
 func echo(addr string) error {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -133,21 +134,21 @@ type node struct {
 	via               map[string]string
 	zkUp, linkUp      atomic.Bool
 	started           time.Time
-	release           chan struct{} // a transfer was asked for
+	release           chan struct{} // signals a request to transfer leadership
 
 	mu     sync.Mutex
 	events []adminapi.Event
 	server *clienttest.Server
-	epoch  uint64 // led
+	epoch  uint64 // epoch in which this node last led
 }
 
-// runDrill ends the process when its drill file says that the power is lost.
+// watchPowerLoss kills the process when the disk fault file signals a power loss.
 func runDrill(file string) {
 	lost := func() string {
 		var d struct {
 			PowerLoss string `json:"power_loss"`
 		}
-		b, _ := os.ReadFile(file) // a file that is not there says nothing
+		b, _ := os.ReadFile(file) // a missing file selects no faults
 		_ = json.Unmarshal(b, &d)
 		return d.PowerLoss
 	}
@@ -229,7 +230,7 @@ func (n *node) event(kind string, epoch uint64, fields map[string]string) {
 	})
 }
 
-// current reads who leads in which epoch.
+// currentLeader reads the epoch and the leader from the shared directory.
 func (n *node) current() (epoch uint64, leader string) {
 	b, _ := os.ReadFile(filepath.Join(n.shared, "leader"))
 	fmt.Sscan(string(b), &epoch, &leader)
@@ -242,7 +243,7 @@ func (n *node) runPings() {
 		_, leader := n.current()
 		addr, ok := n.via[leader]
 		n.linkUp.Store(len(n.via) == 0 || ok && ping(addr))
-		time.Sleep(20 * time.Millisecond) // a child process of a test, not a test
+		time.Sleep(20 * time.Millisecond)
 	}
 }
 
@@ -259,11 +260,11 @@ func (n *node) runElections() error {
 			return err
 		}
 		lock.Close()
-		time.Sleep(50 * time.Millisecond) // lets another node have the lock
+		time.Sleep(50 * time.Millisecond) // let another node acquire the lock
 	}
 }
 
-// lead serves until a transfer is asked for.
+// serveAsLeader accepts clients until a leadership transfer is requested.
 func (n *node) lead() error {
 	old, _ := n.current()
 	epoch := old + 1
@@ -277,7 +278,7 @@ func (n *node) lead() error {
 	if err != nil && !os.IsNotExist(err) {
 		return err
 	}
-	if i := bytes.LastIndexByte(b, '\n'); i+1 < len(b) { // torn by a kill, so never confirmed
+	if i := bytes.LastIndexByte(b, '\n'); i+1 < len(b) { // drop a torn last line, which was never confirmed
 		b = b[:i+1]
 		if err := os.Truncate(name, int64(len(b))); err != nil {
 			return err

@@ -6,8 +6,8 @@ import (
 	"baton/zkclient/porttest"
 )
 
-// FreeBase returns a base port for a cluster of up to six processes of a kind:
-// it and the 59 that follow are the test's.
+// FreeBase reserves 60 consecutive ports for the test and returns the first. They suffice for six
+// nodes and six ZooKeeper servers.
 func FreeBase(t *testing.T) int {
 	t.Helper()
 	return porttest.Base(t, 60)

@@ -9,19 +9,19 @@ import (
 	"baton/demo/lesson"
 )
 
-// ErrAudience says that somebody who looks on cannot do that.
+// ErrAudience is returned if a viewer attempts an action that only the trainer may perform.
 var ErrAudience = errors.New("lesson: who looks on predicts; the trainer does the rest")
 
-// poll is what the audience says to the question of one step.
+// poll holds the votes of the audience on the question of one step.
 type poll struct {
-	votes    map[string]int // by voter
+	votes    map[string]int // chosen answer by voter ID
 	revealed bool
 }
 
-// open says that votes are taken and nobody sees them but the trainer.
+// isOpen reports whether the poll accepts votes. While it does, only the trainer sees the tally.
 func (p poll) open(s lesson.StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
 
-// seen is the lesson with its polls, as the trainer sees it.
+// trainerView returns the view of the lesson with the tallies of all polls.
 func (n *class) seen() *lesson.View {
 	v := n.Session.View()
 	for i := range v.Steps {
@@ -40,7 +40,8 @@ func (n *class) seen() *lesson.View {
 	return v
 }
 
-// Reveal lets the audience see what it and the trainer have said.
+// Reveal closes the poll of the current step, and shows the tally and the trainer's choice to the
+// audience.
 func (c *Course) Reveal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,7 +52,8 @@ func (c *Course) Reveal() {
 	}
 }
 
-// scores adds up what every voter said in all lessons. The caller holds the lock.
+// scoresLocked returns the scores of all voters over all lessons, best first. The caller must hold
+// c.mu.
 func (c *Course) scores() []lesson.Score {
 	by := map[string]*lesson.Score{}
 	for _, n := range append(slices.Clone(c.mu.earlier), c.mu.now) {
@@ -84,15 +86,13 @@ func (c *Course) scores() []lesson.Score {
 	return out
 }
 
-// Voter is one of the audience: who answers as Teacher does, and sees no more
-// than an audience may.
+// Voter is one viewer in the audience. It has the same methods as a [Course], but can only vote.
 type Voter struct {
 	course *Course
 	id     string
 }
 
-// Voter returns somebody of the audience. id tells them from all others, name is
-// for the score.
+// Voter registers a viewer. id must be unique, and name appears in the scores.
 func (c *Course) Voter(id, name string) *Voter {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -100,8 +100,8 @@ func (c *Course) Voter(id, name string) *Voter {
 	return &Voter{c, id}
 }
 
-// Guess notes the vote for the step under way; until it is revealed the last one
-// counts.
+// Guess records a vote on the current step. While the poll is open, a later vote replaces an
+// earlier one.
 func (v *Voter) Guess(choice int) {
 	v.course.mu.Lock()
 	defer v.course.mu.Unlock()
@@ -123,20 +123,20 @@ func (v *Voter) Guess(choice int) {
 	p.votes[v.id] = choice
 }
 
-// Act is the trainer's.
+// Act returns [ErrAudience], because only the trainer may inject faults.
 func (v *Voter) Act(context.Context) error { return ErrAudience }
 
-// Start is the trainer's.
+// Start returns [ErrAudience], because only the trainer may start a lesson.
 func (v *Voter) Start(context.Context, string) error { return ErrAudience }
 
-// Next is the trainer's.
+// Next does nothing, because only the trainer may advance the lesson.
 func (v *Voter) Next() {}
 
-// Reveal is the trainer's.
+// Reveal does nothing, because only the trainer may close a poll.
 func (v *Voter) Reveal() {}
 
-// See returns a view as the voter may see it: with the own prediction, and what
-// the others said only when that is revealed. view is not changed.
+// FilterView returns a copy of view for this voter. The copy shows the voter's own prediction, and
+// hides the other votes while a poll is open.
 func (v *Voter) See(view *lesson.View) *lesson.View {
 	if view == nil {
 		return nil

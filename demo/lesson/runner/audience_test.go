@@ -10,15 +10,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// still is a world in which nothing happens but what the test says.
+// fixedEnvironment is an environment whose state only the test changes.
 type still struct{ facts lesson.Facts }
 
 func (s *still) Facts(context.Context) lesson.Facts       { return s.facts }
 func (s *still) Do(context.Context, string, string) error { return nil }
 
-// TestTheAudienceAnswers: nobody sees what others say, nor the trainer's choice,
-// until the trainer reveals it; then no vote counts any more, and the run decides
-// who was right.
+// Votes and the trainer's choice stay hidden until the reveal. Later votes are ignored, and the
+// observed behaviour determines the scores.
 func TestTheAudienceAnswers(t *testing.T) {
 	w := &still{facts: lesson.Facts{At: time.Now(), Leader: "n1"}}
 	l := lesson.Lesson{Name: "one", Steps: func() []lesson.Step {
@@ -63,7 +62,8 @@ func TestTheAudienceAnswers(t *testing.T) {
 	require.Equal(t, []lesson.Score{{Name: "anna", Right: 1, Asked: 1}, {Name: "bert", Asked: 1}}, c.View().Scores)
 }
 
-// TestWhatACourseCannotTake says why, and names the command that can.
+// For a lesson that cannot run on this cluster, the catalog gives the reason and the command to
+// use.
 func TestWhatACourseCannotTake(t *testing.T) {
 	c := NewCourse(t.Context(), CourseConfig{Passed: []string{"failover"}})
 	why := map[string]string{}

@@ -13,40 +13,41 @@ import (
 	"baton/demo/load"
 )
 
-// CourseConfig of a Course. Cluster is what the nodes run with.
+// CourseConfig configures a [Course]. Cluster must be the configuration with which Running was
+// started.
 type CourseConfig struct {
 	Running *cluster.Cluster
 	Cluster cluster.Config
 	Load    load.Config
-	Passed  []string          // names of lessons that were passed earlier
-	OnPass  func(name string) // hears of each that is passed; may be nil
+	Passed  []string          // names of the lessons passed in earlier runs
+	OnPass  func(name string) // called for each passed lesson; may be nil
 }
 
-// Course is the lessons of one running cluster: one at a time, any of them
-// again. It is safe for concurrent use. It has a thread per lesson under way;
-// all end with its context.
+// Course runs lessons on one cluster, one at a time and in any order. It is safe for concurrent
+// use. The current lesson has one goroutine, which exits when the context of the course is
+// cancelled.
 type Course struct {
 	cfg CourseConfig
-	ctx context.Context // its lifecycle
+	ctx context.Context // cancelled to stop the course
 
 	mu struct {
 		sync.Mutex
-		now      *class // nil before the first
+		now      *class // nil until the first lesson starts
 		earlier  []*class
 		passed   []string
 		starting bool
-		names    map[string]string // of voters
+		names    map[string]string // display names by voter ID
 	}
 }
 
-// class is one lesson that was started, with what its audience said.
+// lessonRun is one started lesson with the votes of its audience.
 type class struct {
 	*lesson.Session
 	stop  context.CancelFunc
-	polls []poll // by step
+	polls []poll // indexed by step
 }
 
-// NewCourse returns the course of a cluster, with no lesson under way.
+// NewCourse returns a course with no lesson running.
 func NewCourse(ctx context.Context, cfg CourseConfig) *Course {
 	c := &Course{cfg: cfg, ctx: ctx}
 	c.mu.passed = slices.Clone(cfg.Passed)
@@ -54,7 +55,7 @@ func NewCourse(ctx context.Context, cfg CourseConfig) *Course {
 	return c
 }
 
-// book is the table of contents. The caller holds the lock.
+// catalogLocked returns the table of contents. The caller must hold c.mu.
 func (c *Course) book() []lesson.Entry {
 	var out []lesson.Entry
 	for _, l := range lesson.Book() {
@@ -63,8 +64,8 @@ func (c *Course) book() []lesson.Entry {
 	return out
 }
 
-// unfit says why a lesson cannot be taken on a cluster as it was started, "" if
-// it can.
+// unsupportedReason explains why a lesson cannot run on a cluster with configuration c. It returns
+// "" if the lesson can run.
 func unfit(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
 	switch sync := cmp.Or(l.Sync, usual); {
@@ -80,7 +81,8 @@ func unfit(l lesson.Lesson, c cluster.Config) string {
 	return ""
 }
 
-// Begin takes a lesson on a cluster that nothing was done to yet.
+// Begin starts a lesson without resetting the cluster first. Use it only on a newly launched
+// cluster.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	n := &class{Session: lesson.NewSession(l, NewLive(c.cfg.Running), false), stop: cancel}
@@ -92,7 +94,7 @@ func (c *Course) Begin(l lesson.Lesson) {
 	}
 	c.mu.now = n
 	c.mu.Unlock()
-	go func() { // ends with the lesson, or with ctx
+	go func() { // exits when the lesson finishes or ctx is cancelled
 		defer cancel()
 		n.Run(ctx)
 		if v := n.View(); n.Err() == nil && v.Step == len(v.Steps) {
@@ -115,8 +117,8 @@ func (c *Course) pass(name string) {
 	}
 }
 
-// Start puts the cluster in order and takes a lesson on it, in place of the one
-// under way. It may block until ctx ends.
+// Start stops the current lesson, undoes all faults, restarts the load and starts the named lesson.
+// It may block until ctx is cancelled.
 func (c *Course) Start(ctx context.Context, name string) error {
 	l, err := lesson.Find(name)
 	if err != nil {
@@ -129,7 +131,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	busy := c.mu.starting
 	c.mu.starting = true
 	if n := c.mu.now; n != nil && !busy {
-		n.stop() // it must not judge what is put in order now
+		n.stop() // the old lesson must not evaluate the reset
 	}
 	c.mu.Unlock()
 	if busy {
@@ -155,14 +157,14 @@ func (c *Course) current() *class {
 	return c.mu.now
 }
 
-// Guess notes a prediction for the step under way, as Session.Guess.
+// Guess records the trainer's prediction for the current step. See [lesson.Session.Guess].
 func (c *Course) Guess(choice int) {
 	if n := c.current(); n != nil {
 		n.Guess(choice)
 	}
 }
 
-// Act does what the step under way asks for, as Session.Act.
+// Act performs the action of the current step. See [lesson.Session.Act].
 func (c *Course) Act(ctx context.Context) error {
 	if n := c.current(); n != nil {
 		return n.Act(ctx)
@@ -170,15 +172,15 @@ func (c *Course) Act(ctx context.Context) error {
 	return lesson.ErrNotNow
 }
 
-// Next goes on to the next step, as Session.Next.
+// Next advances to the next step. See [lesson.Session.Next].
 func (c *Course) Next() {
 	if n := c.current(); n != nil {
 		n.Next()
 	}
 }
 
-// View is the lesson under way, with the table of contents; its Name is "" while
-// there is none. It shares nothing with the course.
+// View returns a snapshot of the current lesson, the table of contents and the scores. Its Name is
+// empty before the first lesson.
 func (c *Course) View() *lesson.View {
 	c.mu.Lock()
 	defer c.mu.Unlock()

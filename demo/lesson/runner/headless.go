@@ -13,17 +13,17 @@ import (
 	"baton/node/sleep"
 )
 
-// Config of a lesson that nobody leads.
+// Config configures [Play].
 type Config struct {
 	Cluster  cluster.Config
 	Load     load.Config
 	Progress func(string)
-	// Watch, if not nil, is called when cluster and load run. What it returns is
-	// called before they stop.
+	// Watch, if not nil, is called after the cluster and the load have started. The returned
+	// function is called before they stop.
 	Watch func(*cluster.Cluster, *lesson.Session) (stop func(), err error)
 }
 
-// Outcome is what became of a lesson.
+// Outcome is the result of a headless lesson.
 type Outcome struct {
 	Name   string        `json:"lesson"`
 	Title  string        `json:"title"`
@@ -33,22 +33,22 @@ type Outcome struct {
 	TookMS int64         `json:"took_ms"`
 }
 
-// StepOutcome is what became of a step.
+// StepOutcome is the result of one step.
 type StepOutcome struct {
 	Title   string         `json:"title"`
 	Did     string         `json:"did,omitempty"`
 	Checks  []CheckOutcome `json:"checks"`
-	Answer  string         `json:"answer,omitempty"` // the prediction that proved right
+	Answer  string         `json:"answer,omitempty"` // text of the correct choice
 	Explain string         `json:"explanation,omitempty"`
 }
 
-// CheckOutcome is one fact and whether the cluster showed it.
+// CheckOutcome is the result of one check.
 type CheckOutcome struct {
 	Text string `json:"text"`
 	Held bool   `json:"held"`
 }
 
-// Err is nil if the cluster showed all of the lesson.
+// Err returns nil if all steps passed, and an error that wraps [lesson.ErrFailed] otherwise.
 func (o Outcome) Err() error {
 	if o.Held {
 		return nil
@@ -56,7 +56,7 @@ func (o Outcome) Err() error {
 	return fmt.Errorf("%w: %s: %s", lesson.ErrNotHeld, o.Name, o.Failed)
 }
 
-// Text renders the outcome for people.
+// Text formats the outcome for a terminal.
 func (o Outcome) Text() string {
 	var b strings.Builder
 	verdict := "HELD"
@@ -87,15 +87,15 @@ func (o Outcome) Text() string {
 	return b.String()
 }
 
-// lessonRate is what is sent during a lesson, in messages per second.
+// lessonRate is the default load of a lesson in messages per second.
 const lessonRate = 300
 
-// Prepare fills in what a lesson needs of cluster and load.
+// Prepare adjusts the cluster and load configurations to the requirements of a lesson.
 func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
 	if ld.Rate <= 0 {
 		ld.Rate = lessonRate
 	}
-	if l.Sync != "" { // these count what is lost: it has to be in the queues, not on its way
+	if l.Sync != "" { // these lessons count lost messages, so keep them queued instead of prefetched
 		c.Sync, ld.Prefetch = l.Sync, 1
 	}
 	if l.Policies != "" {
@@ -103,8 +103,8 @@ func Prepare(l lesson.Lesson, c *cluster.Config, ld *load.Config) {
 	}
 }
 
-// Play launches a cluster and takes the lesson without a learner. The error
-// says that it could not be taken; whether it held is Outcome.Err.
+// Play launches a cluster and runs a lesson without a learner. An error means that the lesson could
+// not run to its end. Use [Outcome.Err] for the result.
 func Play(ctx context.Context, l lesson.Lesson, cfg Config) (Outcome, error) {
 	Prepare(l, &cfg.Cluster, &cfg.Load)
 	if err := errors.Join(cfg.Cluster.Validate(), cfg.Load.Validate()); err != nil {

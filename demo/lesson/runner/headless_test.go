@@ -22,8 +22,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestPlayOnAFakeCluster takes a whole lesson with processes that only play
-// nodes: launching, load, facts, actions and the ledger are the real ones.
+// Only the nodes are fakes. The launcher, the load, the actions and the ledger are real.
 func TestPlayOnAFakeCluster(t *testing.T) {
 	play := func(quirks string) runner.Outcome {
 		l, err := lesson.Find("failover")

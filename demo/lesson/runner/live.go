@@ -17,45 +17,44 @@ import (
 	"baton/node/sleep"
 )
 
-// Live is a World made of a launched cluster and its load.
+// liveCluster implements [lesson.Environment] for a launched cluster and its load.
 type Live struct {
 	cluster *cluster.Cluster
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the fields below
 	events []adminapi.Event
 	last   uint64
 	queues []adminapi.Queue
-	asked  time.Time // for the queues
+	asked  time.Time // time of the latest request for queue statistics
 }
 
-// NewLive returns the world of a cluster.
 func NewLive(c *cluster.Cluster) *Live { return &Live{cluster: c} }
 
-// heardMax is how many entries of the cluster's log a lesson looks at. No step
-// brings as many; a session that is left open for days does.
+// eventsMax is the number of events that are kept when the list is trimmed. Only a session that
+// stays open for days reaches it.
 const heardMax = 20_000
 
-// heard returns the newest entries of the cluster's log; those returned are
-// never changed.
+// recentEvents returns the recent events of the cluster. Later calls do not modify the returned
+// elements.
 func (w *Live) heard() []adminapi.Event {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	fresh, last := w.cluster.Events(w.last)
-	for i := range fresh { // Number the events of all nodes consecutively.
+	for i := range fresh { // renumber, because each node has its own sequence
 		fresh[i].Seq = last - uint64(len(fresh)-1-i)
 	}
 	w.last = last
-	if len(w.events) >= 2*heardMax { // trim seldom: every trim is a copy
+	if len(w.events) >= 2*heardMax { // trim rarely, because trimming copies the slice
 		w.events = slices.Clone(w.events[len(w.events)-heardMax:])
 	}
 	w.events = append(w.events, fresh...)
 	return w.events
 }
 
-// freshFor is how old an answer may be to count as now.
+// freshFor is the maximum age of a status for its node to count as responding.
 const freshFor = 400 * time.Millisecond
 
-// Facts implements World from what the cluster keeps up to date.
+// State implements [lesson.Environment]. It uses the cached node statuses.
 func (w *Live) Facts(ctx context.Context) lesson.Facts {
 	f := lesson.Facts{At: time.Now(), Runs: w.cluster.Tracker().Runs()}
 	f.Events = w.heard()
@@ -81,8 +80,8 @@ func (w *Live) Facts(ctx context.Context) lesson.Facts {
 	return f
 }
 
-// told is what the leader says of its queues, asked for not much more often than
-// it counts them. While nobody answers it is what was said last.
+// queueStats returns the queue statistics of the leader, cached for freshFor/2. If the request
+// fails, it returns the previous result.
 func (w *Live) told(ctx context.Context) []adminapi.Queue {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -98,7 +97,7 @@ func (w *Live) told(ctx context.Context) []adminapi.Queue {
 	return w.queues
 }
 
-// tidy takes back all that was done to the cluster, and begins a new load.
+// resetCluster undoes all faults and restarts the load with an empty ledger.
 func (w *Live) tidy(ctx context.Context, ld load.Config) error {
 	errs := []error{w.cluster.Heal(""), w.cluster.Resume("")}
 	for _, p := range w.cluster.Processes() {
@@ -109,7 +108,7 @@ func (w *Live) tidy(ctx context.Context, ld load.Config) error {
 	return errors.Join(append(errs, w.cluster.StartAll(), w.cluster.RenewLoad(ld))...)
 }
 
-// poisonTwice sends a poisoned message and waits until it was refused twice.
+// sendPoisonAndWait sends a poison message and waits until a consumer has rejected it twice.
 func (w *Live) poisonTwice(ctx context.Context) error {
 	l := w.cluster.Load()
 	if l == nil {
@@ -127,7 +126,7 @@ func (w *Live) poisonTwice(ctx context.Context) error {
 	return nil
 }
 
-// Do implements World.
+// Do implements [lesson.Environment].
 func (w *Live) Do(ctx context.Context, verb, target string) error {
 	switch verb {
 	case lesson.VerbPowerOn:

@@ -1,14 +1,13 @@
 package adminapi
 
-// Chains is what comparing the running hashes of the replicas gave.
+// Chains is the result of comparing the running log hashes of several replicas.
 type Chains struct {
-	Replicas int    // that have the hash of Position; below 2 nothing could be compared
-	Position uint64 // the newest of those that most replicas have, or where they differ
-	Differ   bool   // two of them have different hashes there
+	Replicas int    // replicas with a hash at Position; fewer than 2 means no comparison
+	Position uint64 // latest mismatch, or else the latest position that the most replicas share
+	Differ   bool   // two replicas have different hashes at Position
 }
 
-// CompareChains compares the hashes of nodes at the positions that they have in
-// common.
+// CompareChains compares the running log hashes of replicas at the positions that they share.
 func CompareChains(chains []Chain) Chains {
 	type point struct {
 		hash  string
