@@ -66,7 +66,7 @@ func (c Config) Validate() error {
 	c = c.withDefaults()
 	for _, f := range c.Faults {
 		if f.At >= c.For {
-			return fmt.Errorf("%w: %s comes after the end of the run (%v)", fault.ErrFault, f, c.For)
+			return fmt.Errorf("%w: %s comes after the end of the run (%v)", fault.ErrInvalid, f, c.For)
 		}
 		if err := c.Cluster.CheckFault(f); err != nil {
 			return err
@@ -89,14 +89,14 @@ func Headless(ctx context.Context, cfg Config) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	r, err := run(ctx, cfg, c, time.Since(began))
+	r, err := runOnCluster(ctx, cfg, c, time.Since(began))
 	if cerr := c.Close(); err == nil && cerr != nil {
 		err = fmt.Errorf("stop the cluster: %w", cerr)
 	}
 	return r, err
 }
 
-func run(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Duration) (Report, error) {
+func runOnCluster(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Duration) (Report, error) {
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
 		return Report{}, err
@@ -111,7 +111,7 @@ func run(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Durat
 	began := time.Now()
 	cfg.Progress(fmt.Sprintf("cluster is up after %v; sending for %v", startup.Round(time.Millisecond), cfg.For))
 	r := Report{StartupMS: startup.Milliseconds()}
-	r.Faults = play(ctx, cfg, c, began)
+	r.Faults = injectPlan(ctx, cfg, c, began)
 	if ctx.Err() != nil {
 		r.Interrupted = true
 		cfg.Progress("interrupted")
@@ -130,9 +130,9 @@ func run(ctx context.Context, cfg Config, c *cluster.Cluster, startup time.Durat
 	r.ElapsedMS = time.Since(began).Milliseconds()
 	cfg.Progress("waiting for the cluster to be healthy")
 	awaitHealthy(ctx, cfg, c, &r)
-	r.count(l)
-	r.failovers(c.Tracker().Runs())
-	r.nodes(c)
+	r.addMessageCounts(l)
+	r.addFailovers(c.Tracker().Runs())
+	r.addNodes(c)
 	return r, nil
 }
 
@@ -143,7 +143,7 @@ const faultTimeout = 15 * time.Second
 // injectPlan injects the faults and returns after cfg.For. Each fault runs in its own goroutine, so
 // a slow one does not delay the next. A failed injection is recorded in its result and does not
 // stop the run.
-func play(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) []FaultResult {
+func injectPlan(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) []FaultResult {
 	results := make([]FaultResult, len(cfg.Faults))
 	started := 0
 	var injecting sync.WaitGroup
@@ -152,14 +152,14 @@ func play(ctx context.Context, cfg Config, c *cluster.Cluster, began time.Time) 
 			break
 		}
 		started++
-		injecting.Go(func() { results[i] = inject(ctx, cfg, c, f, began) })
+		injecting.Go(func() { results[i] = injectFault(ctx, cfg, c, f, began) })
 	}
 	sleep.For(ctx, time.Until(began.Add(cfg.For)))
 	injecting.Wait()
 	return results[:started]
 }
 
-func inject(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, began time.Time) FaultResult {
+func injectFault(ctx context.Context, cfg Config, c *cluster.Cluster, f fault.Fault, began time.Time) FaultResult {
 	ctx, cancel := context.WithTimeout(ctx, faultTimeout)
 	defer cancel()
 	at := time.Since(began)
@@ -188,7 +188,7 @@ func awaitHealthy(ctx context.Context, cfg Config, c *cluster.Cluster, r *Report
 		r.Problems = append(r.Problems, err.Error())
 		cancel()
 	}
-	err = c.WaitEqual(ctx)
+	err = c.WaitLogsEqual(ctx)
 	if r.ChainsEqual = err == nil; !r.ChainsEqual {
 		r.Problems = append(r.Problems, err.Error())
 	}

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) {
 }
 
 func plan(t *testing.T, d time.Duration, faults, quirks string) demo.Config {
-	f, err := fault.ParseFaults(faults)
+	f, err := fault.ParsePlan(faults)
 	require.NoError(t, err)
 	return demo.Config{
 		Cluster: cluster.Config{Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks}, BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second},
@@ -33,7 +33,7 @@ func plan(t *testing.T, d time.Duration, faults, quirks string) demo.Config {
 	}
 }
 
-func run(t *testing.T, cfg demo.Config) demo.Report {
+func runOnCluster(t *testing.T, cfg demo.Config) demo.Report {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	r, err := demo.Headless(ctx, cfg)
@@ -43,7 +43,7 @@ func run(t *testing.T, cfg demo.Config) demo.Report {
 }
 
 func TestKillAndRestart(t *testing.T) {
-	r := run(t, plan(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
+	r := runOnCluster(t, plan(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
 	require.NoError(t, r.Err())
 	require.Greater(t, r.Receipted, uint64(30))
 	require.Zero(t, r.Lost+r.Duplicates+r.OutOfOrder+r.Phantom+r.Corrupt)
@@ -78,7 +78,7 @@ func TestKillAndRestart(t *testing.T) {
 }
 
 func TestNodeLeftDownOnPurpose(t *testing.T) {
-	r := run(t, plan(t, time.Second, "kill:n3@300ms", ""))
+	r := runOnCluster(t, plan(t, time.Second, "kill:n3@300ms", ""))
 	require.NoError(t, r.Err())
 	require.Equal(t, []string{"n3"}, r.ExpectedDown)
 	require.Equal(t, "signal killed", r.Nodes[2].Exit)
@@ -88,7 +88,7 @@ func TestLossFailsTheRun(t *testing.T) {
 	// The first leader confirms messages without delivering them, and the next leader loses them.
 	cfg := plan(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
 	cfg.DrainTimeout = 500 * time.Millisecond
-	r := run(t, cfg)
+	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
 	require.NotZero(t, r.Lost)
 	require.NotEmpty(t, r.Missing)
@@ -99,7 +99,7 @@ func TestLossFailsTheRun(t *testing.T) {
 }
 
 func TestDivergedLogsFailTheRun(t *testing.T) {
-	r := run(t, plan(t, 300*time.Millisecond, "", "diverge"))
+	r := runOnCluster(t, plan(t, 300*time.Millisecond, "", "diverge"))
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
 	require.ErrorContains(t, r.Err(), "logs differ")
 	require.Zero(t, r.Lost)
@@ -109,7 +109,7 @@ func TestDivergedLogsFailTheRun(t *testing.T) {
 func TestNoLeaderFailsTheRun(t *testing.T) {
 	cfg := plan(t, 600*time.Millisecond, "kill-all@300ms", "")
 	cfg.DrainTimeout, cfg.HealthTimeout = 300*time.Millisecond, 200*time.Millisecond
-	r := run(t, cfg)
+	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
 	require.False(t, r.Healthy)
 	require.Contains(t, strings.Join(r.Problems, "\n"), "no node says that it leads")

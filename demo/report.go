@@ -83,7 +83,7 @@ func Millis(d time.Duration) float64 {
 
 const missingMax = 20
 
-func (r *Report) count(l *load.Load) {
+func (r *Report) addMessageCounts(l *load.Load) {
 	s, rates := l.Summary(), l.Rates()
 	r.Summary, r.Lost = s, s.Outstanding
 	r.LongestGapMS, r.SendP50MS, r.SendP99MS = Millis(rates.GapMax), Millis(rates.SendP50), Millis(rates.SendP99)
@@ -95,7 +95,7 @@ func (r *Report) count(l *load.Load) {
 
 // addFailovers adds the measured failovers to the report. It skips false alarms, in which the
 // leader did not change.
-func (r *Report) failovers(runs []failover.Run) {
+func (r *Report) addFailovers(runs []failover.Run) {
 	r.Failovers = []Failover{}
 	for _, run := range runs {
 		if run.FalseAlarm() {
@@ -117,7 +117,7 @@ func FailoverOf(run failover.Run) Failover {
 	return f
 }
 
-func (r *Report) nodes(c *cluster.Cluster) {
+func (r *Report) addNodes(c *cluster.Cluster) {
 	r.Nodes, r.ExpectedDown = []NodeResult{}, []string{}
 	if r.Faults == nil {
 		r.Faults = []FaultResult{}
@@ -130,7 +130,7 @@ func (r *Report) nodes(c *cluster.Cluster) {
 	statuses := c.Statuses()
 	for i, p := range c.Nodes() {
 		s := statuses[i].Status
-		n := NodeResult{Name: p.Name, Process: string(p.State), Starts: p.Generation, Cut: p.Cut, ExpectedDown: p.OnPurpose(), Epoch: s.Epoch,
+		n := NodeResult{Name: p.Name, Process: string(p.State), Starts: p.Generation, Cut: p.Cut, ExpectedDown: p.ExpectedDown(), Epoch: s.Epoch,
 			Commit: s.Positions.Commit, Append: s.Positions.Append, ChainPosition: s.Chain.Position, ChainHash: s.Chain.Hash}
 		if p.State.Alive() {
 			n.Role, n.State = s.Role, s.State

@@ -34,7 +34,7 @@ func (r Report) Text() string {
 		fmt.Fprintln(w, "  cause\tleader\tepoch\tsuspected\tsealed\telected\tpromoted\tfirst receipt")
 		for _, f := range r.Failovers {
 			fmt.Fprintf(w, "  %s\t%s -> %s\t%d\t%s\t%s\t%s\t%s\t%s\n", f.Cause, cmp.Or(f.LeaderBefore, "-"), cmp.Or(f.LeaderAfter, "-"), f.Epoch,
-				ms(f.DetectedMS), ms(f.SealedMS), ms(f.ElectedMS), ms(f.PromotedMS), ms(f.FirstReceiptMS))
+				formatMillis(f.DetectedMS), formatMillis(f.SealedMS), formatMillis(f.ElectedMS), formatMillis(f.PromotedMS), formatMillis(f.FirstReceiptMS))
 		}
 		w.Flush()
 	}
@@ -58,7 +58,7 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-func ms(v *float64) string {
+func formatMillis(v *float64) string {
 	if v == nil {
 		return "-"
 	}

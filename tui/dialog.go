@@ -219,7 +219,7 @@ func (d *menu) render(m *Model, f page.Frame) []string {
 	var rows []chaos.Row
 	actions, verbs := m.menuRows()
 	for i, a := range actions {
-		r := chaos.Row{Key: a.Key(), Label: a.Label, Help: a.Help, Asks: i < len(verbs) && verbs[i].Asks}
+		r := chaos.Row{Key: a.Key(), Label: a.Label, Help: a.Help, Asks: i < len(verbs) && verbs[i].Confirm}
 		if ok, why := a.Allowed(v); !ok && i < len(verbs) {
 			r.Why = why
 		}

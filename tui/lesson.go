@@ -107,7 +107,7 @@ func (m *Model) taught(msg taughtMsg) {
 		m.flash.text = ""
 		pressed("lesson.started")(m)
 	}
-	if msg.err != nil && !errors.Is(msg.err, lesson.ErrNotNow) {
+	if msg.err != nil && !errors.Is(msg.err, lesson.ErrNoAction) {
 		m.say(msg.err.Error(), true)
 	}
 }

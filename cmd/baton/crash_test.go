@@ -142,7 +142,7 @@ func await(t *testing.T, what string, condition func() bool) {
 
 func chainsEqual(t *testing.T, c *cluster.Cluster) {
 	t.Helper()
-	require.NoError(t, c.WaitEqual(within(t)))
+	require.NoError(t, c.WaitLogsEqual(within(t)))
 }
 
 func TestAllKilledAtOnceUnderLoad(t *testing.T) {

@@ -99,7 +99,7 @@ func TestFormKeepsTheLogOfALiveLeader(t *testing.T) {
 func TestFormWithOneNodeDownAndOneNewDisk(t *testing.T) {
 	o := newOutageTest(t, 3)
 	o.send(0, 20)
-	require.NoError(t, o.c.WaitEqual(within(t)))
+	require.NoError(t, o.c.WaitLogsEqual(within(t)))
 	o.do("kill", o.b)
 	o.send(20, 30)
 	o.do("kill", o.a, o.leader)
@@ -120,7 +120,7 @@ func TestFormWithOneNodeDownAndOneNewDisk(t *testing.T) {
 func TestFormSalvagesTheLongestIntactPrefix(t *testing.T) {
 	o := newOutageTest(t, 3)
 	o.send(0, 30)
-	require.NoError(t, o.c.WaitEqual(within(t)))
+	require.NoError(t, o.c.WaitLogsEqual(within(t)))
 	o.do("kill-all", "")
 	o.corrupt("n1", firstSegment, "message-005")
 	o.corrupt("n2", firstSegment, "message-025")

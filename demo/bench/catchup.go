@@ -110,14 +110,14 @@ func (r CatchUpReport) Err() error {
 // Text formats the report for a terminal.
 func (r CatchUpReport) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s was %.0f MB behind and took in %.0f MB in %.1f s: %.0f MB/s\n", r.Follower, mega(float64(r.Behind)), mega(float64(r.Bytes)), r.Seconds, mega(r.Rate))
+	fmt.Fprintf(&b, "%s was %.0f MB behind and took in %.0f MB in %.1f s: %.0f MB/s\n", r.Follower, toMB(float64(r.Behind)), toMB(float64(r.Bytes)), r.Seconds, toMB(r.Rate))
 	fmt.Fprintf(&b, "producers, receipts per second: %.0f before, %.0f while it was away, %.0f while it caught up, %.0f after\n", r.Before, r.Away, r.During, r.After)
 	fmt.Fprintf(&b, "that is %.0f %% of before, %.0f %% of while it was away\n", 100*r.ToBefore, 100*r.ToAway)
 	fmt.Fprintf(&b, "sent %d, receipted %d, lost %d\n", r.Sent, r.Receipted, r.Lost)
 	return b.String()
 }
 
-func mega(b float64) float64 { return b / 1e6 }
+func toMB(b float64) float64 { return b / 1e6 }
 
 // CatchUp launches a cluster and measures how fast a follower catches up, and how much that slows
 // down the producers.
@@ -147,7 +147,7 @@ func (b *catchUpBench) run(ctx context.Context) error {
 	if b.l, err = b.c.StartLoad(b.cfg.Load); err != nil {
 		return err
 	}
-	for _, step := range []func(context.Context) error{b.before, b.fall, b.catchUp, b.after} {
+	for _, step := range []func(context.Context) error{b.measureBefore, b.buildBacklog, b.measureCatchUp, b.measureAfter} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -156,55 +156,55 @@ func (b *catchUpBench) run(ctx context.Context) error {
 }
 
 // measureRate measures the producer rate for cfg.Measure.
-func (b *catchUpBench) rate(ctx context.Context, what string) (float64, error) {
-	m := b.begin()
+func (b *catchUpBench) measureRate(ctx context.Context, what string) (float64, error) {
+	m := b.newMark()
 	if !sleep.For(ctx, b.cfg.Measure) {
 		return 0, ctx.Err()
 	}
-	r := m.rate(b.l)
+	r := m.rateSince(b.l)
 	b.cfg.Progress(fmt.Sprintf("producers %s: %.0f receipts/s", what, r))
 	return r, nil
 }
 
 // rateMark is the starting point of a rate measurement.
-type mark struct {
+type rateMark struct {
 	at       time.Time
 	receipts uint64
 }
 
-func (b *catchUpBench) begin() mark { return mark{time.Now(), b.l.Summary().Receipted} }
+func (b *catchUpBench) newMark() rateMark { return rateMark{time.Now(), b.l.Summary().Receipted} }
 
-func (m mark) rate(l *load.Load) float64 {
+func (m rateMark) rateSince(l *load.Load) float64 {
 	return float64(l.Summary().Receipted-m.receipts) / time.Since(m.at).Seconds()
 }
 
-func (b *catchUpBench) before(ctx context.Context) (err error) {
+func (b *catchUpBench) measureBefore(ctx context.Context) (err error) {
 	if !sleep.For(ctx, time.Second) { // warm up connections and caches
 		return ctx.Err()
 	}
-	b.r.Before, err = b.rate(ctx, "with all in sync")
+	b.r.Before, err = b.measureRate(ctx, "with all in sync")
 	return err
 }
 
 // buildBacklog kills a follower, measures the producer rate without it, and grows the log.
-func (b *catchUpBench) fall(ctx context.Context) (err error) {
+func (b *catchUpBench) buildBacklog(ctx context.Context) (err error) {
 	if b.r.Follower, err = b.c.Inject(ctx, fault.Fault{Name: "kill-follower"}); err != nil {
 		return err
 	}
-	if b.r.Away, err = b.rate(ctx, "with "+b.r.Follower+" away"); err != nil {
+	if b.r.Away, err = b.measureRate(ctx, "with "+b.r.Follower+" away"); err != nil {
 		return err
 	}
 	b.l.SetRate(0)
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
 	b.cfg.Progress(fmt.Sprintf("letting the log grow by %d bytes", b.cfg.Bytes))
-	err = b.fill(ctx)
+	err = b.growLog(ctx)
 	b.l.SetRate(fullRate)
 	return err
 }
 
 // growLog sends cfg.Bytes of large messages to a queue without consumers.
-func (b *catchUpBench) fill(ctx context.Context) error {
+func (b *catchUpBench) growLog(ctx context.Context) error {
 	body := make([]byte, fillBody)
 	var left atomic.Int64
 	left.Store((b.cfg.Bytes + fillBody - 1) / fillBody)
@@ -227,7 +227,7 @@ func (b *catchUpBench) fill(ctx context.Context) error {
 }
 
 // followerStatus returns the leader's view of the follower, and the append position of the leader.
-func (b *catchUpBench) view(ctx context.Context) (f adminapi.Follower, end uint64) {
+func (b *catchUpBench) followerStatus(ctx context.Context) (f adminapi.Follower, end uint64) {
 	for _, s := range b.c.Poll(ctx) {
 		if s.Err != nil || s.Status.Role != adminapi.RoleLeader {
 			continue
@@ -241,37 +241,37 @@ func (b *catchUpBench) view(ctx context.Context) (f adminapi.Follower, end uint6
 	return f, 0
 }
 
-func (b *catchUpBench) catchUp(ctx context.Context) error {
+func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
 	defer cancel()
-	lost, end := b.view(ctx) // the leader retains the last position of a disconnected follower
+	lost, end := b.followerStatus(ctx) // the leader retains the last position of a disconnected follower
 	from := lost.Flushed
 	b.r.Behind = end - min(from, end)
-	m := b.begin() // fallback start, in case the catch-up ends before the first poll
+	m := b.newMark() // fallback start, in case the catch-up ends before the first poll
 	if err := b.c.Start(b.r.Follower); err != nil {
 		return err
 	}
 	seen := false
 	for {
-		f, end := b.view(ctx)
+		f, end := b.followerStatus(ctx)
 		switch {
 		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // the state alone can be "in sync" before the backlog is replicated
 			b.r.Seconds = time.Since(m.at).Seconds()
-			b.r.During = m.rate(b.l)
+			b.r.During = m.rateSince(b.l)
 			b.r.Bytes = f.Flushed - from
 			b.r.Rate = float64(b.r.Bytes) / b.r.Seconds
 			b.r.ToBefore, b.r.ToAway = b.r.During/b.r.Before, b.r.During/b.r.Away
-			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s, producers meanwhile: %.0f receipts/s", mega(b.r.Rate), b.r.During))
+			b.cfg.Progress(fmt.Sprintf("caught up at %.0f MB/s, producers meanwhile: %.0f receipts/s", toMB(b.r.Rate), b.r.During))
 			return nil
 		case f.CatchUp != nil && !seen:
 			seen, b.r.StartMS = true, demo.Millis(time.Since(m.at))
-			m, from = b.begin(), f.CatchUp.From
+			m, from = b.newMark(), f.CatchUp.From
 			b.r.Behind = end - from
 		case f.CatchUp != nil:
 			b.r.Samples++
 			if b.r.Samples%20 == 0 {
-				b.cfg.Progress(fmt.Sprintf("%.0f of %.0f MB, %.0f MB/s, %.0f s to go", mega(float64(f.CatchUp.Done-from)),
-					mega(float64(f.CatchUp.To-from)), mega(f.CatchUp.Rate), f.CatchUp.ETASecs))
+				b.cfg.Progress(fmt.Sprintf("%.0f of %.0f MB, %.0f MB/s, %.0f s to go", toMB(float64(f.CatchUp.Done-from)),
+					toMB(float64(f.CatchUp.To-from)), toMB(f.CatchUp.Rate), f.CatchUp.ETASecs))
 			}
 		}
 		if !sleep.For(ctx, 50*time.Millisecond) {
@@ -280,8 +280,8 @@ func (b *catchUpBench) catchUp(ctx context.Context) error {
 	}
 }
 
-func (b *catchUpBench) after(ctx context.Context) (err error) {
-	if b.r.After, err = b.rate(ctx, "with all in sync again"); err != nil {
+func (b *catchUpBench) measureAfter(ctx context.Context) (err error) {
+	if b.r.After, err = b.measureRate(ctx, "with all in sync again"); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, b.cfg.Settle)
@@ -291,7 +291,7 @@ func (b *catchUpBench) after(ctx context.Context) (err error) {
 	}
 	s := b.l.Summary()
 	b.r.Sent, b.r.Receipted, b.r.Lost = s.Sent, s.Receipted, s.Outstanding
-	err = b.c.WaitEqual(ctx)
+	err = b.c.WaitLogsEqual(ctx)
 	if b.r.ChainsEqual = err == nil; !b.r.ChainsEqual {
 		b.r.Problems = append(b.r.Problems, err.Error())
 	}

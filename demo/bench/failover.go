@@ -34,10 +34,10 @@ type FailoverConfig struct {
 
 // maxIdleClients stays below the default limit of 10,000 connections per node, to leave room for
 // the load.
-const crowdMax = 9000
+const maxIdleClients = 9000
 
 // undoFault maps each fault that causes a failover to the action that undoes it.
-var benchFaults = map[string]string{"kill-leader": "restart", "pause-leader": "resume", "cut-leader": "heal", "transfer": ""}
+var undoFault = map[string]string{"kill-leader": "restart", "pause-leader": "resume", "cut-leader": "heal", "transfer": ""}
 
 func (c FailoverConfig) withDefaults() FailoverConfig {
 	c.Runs = cmp.Or(c.Runs, 20)
@@ -54,14 +54,14 @@ func (c FailoverConfig) withDefaults() FailoverConfig {
 // Validate returns an error if the configuration is invalid.
 func (c FailoverConfig) Validate() error {
 	c = c.withDefaults()
-	if _, ok := benchFaults[c.Fault]; !ok {
-		return fmt.Errorf("%w: %q is no failover to measure; use kill-leader, pause-leader, cut-leader or transfer", fault.ErrFault, c.Fault)
+	if _, ok := undoFault[c.Fault]; !ok {
+		return fmt.Errorf("%w: %q is no failover to measure; use kill-leader, pause-leader, cut-leader or transfer", fault.ErrInvalid, c.Fault)
 	}
 	if c.Runs < 1 || c.Runs > 10000 {
 		return fmt.Errorf("demo: %d runs, want 1 to 10000", c.Runs)
 	}
-	if c.Clients < 0 || c.Clients > crowdMax {
-		return fmt.Errorf("demo: %d clients, want 0 to %d", c.Clients, crowdMax)
+	if c.Clients < 0 || c.Clients > maxIdleClients {
+		return fmt.Errorf("demo: %d clients, want 0 to %d", c.Clients, maxIdleClients)
 	}
 	if c.Load.Rate <= 0 {
 		return errors.New("demo: a failover is measured to the next receipt, so the rate must be above 0")
@@ -76,7 +76,7 @@ type Spread struct {
 	Max    float64 `json:"max_ms"`
 }
 
-func spread(v []float64) Spread {
+func spreadOf(v []float64) Spread {
 	slices.Sort(v)
 	if len(v) == 0 {
 		return Spread{}
@@ -122,25 +122,25 @@ func Failover(ctx context.Context, cfg FailoverConfig) (FailoverReport, error) {
 	if err != nil {
 		return FailoverReport{}, err
 	}
-	r, err := benchOn(ctx, cfg, c)
+	r, err := measureFailovers(ctx, cfg, c)
 	return r, errors.Join(err, c.Close())
 }
 
-func benchOn(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (FailoverReport, error) {
+func measureFailovers(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (FailoverReport, error) {
 	r := FailoverReport{Fault: cfg.Fault, Runs: cfg.Runs, Phases: map[string]Spread{}}
 	l, err := c.StartLoad(cfg.Load)
 	if err != nil {
 		return r, err
 	}
-	others, err := gather(ctx, client.Config{Name: "bystander", Resend: true, Addresses: c.ClientAddresses(), Login: cfg.Load.Login, Passcode: cfg.Load.Passcode,
+	others, err := connectIdleClients(ctx, client.Config{Name: "bystander", Resend: true, Addresses: c.ClientAddresses(), Login: cfg.Load.Login, Passcode: cfg.Load.Passcode,
 		Secure: cfg.Load.TLS != nil, TLS: cfg.Load.TLS, HeartBeat: 10 * time.Second, ProbeAfter: 2 * time.Second}, cfg.Clients)
-	defer others.leave()
+	defer others.closeAll()
 	if err != nil {
 		return r, err
 	}
 	figures := map[string][]float64{}
 	for i := range cfg.Runs {
-		run, back, err := benchOnce(ctx, cfg, c, others)
+		run, back, err := measureFailover(ctx, cfg, c, others)
 		if err != nil {
 			r.Problems = append(r.Problems, fmt.Sprintf("run %d: %v", i+1, err))
 			break
@@ -151,14 +151,14 @@ func benchOn(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (Failo
 			}
 		}
 		if len(others) > 0 {
-			figures[phaseBack] = append(figures[phaseBack], demo.Millis(back))
+			figures[phaseAllClients] = append(figures[phaseAllClients], demo.Millis(back))
 		}
 		cfg.Progress(fmt.Sprintf("run %d of %d: %s to %s in %.0f ms", i+1, cfg.Runs, run.LeaderBefore, run.LeaderAfter,
 			demo.Millis(run.FirstReceipt.Sub(run.Fault))))
 		r.Failovers = append(r.Failovers, demo.FailoverOf(run))
 	}
 	for name, v := range figures {
-		r.Phases[name] = spread(v)
+		r.Phases[name] = spreadOf(v)
 	}
 	drain, cancel := context.WithTimeout(context.WithoutCancel(ctx), cfg.Settle)
 	defer cancel()
@@ -171,20 +171,20 @@ func benchOn(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster) (Failo
 }
 
 // phaseAllClients names the phase that ends when the last idle client has received its receipt.
-const phaseBack = "all clients"
+const phaseAllClients = "all clients"
 
 // measureFailover injects the fault, measures the failover, and waits until the cluster is healthy
 // again. back is the time from the fault until all idle clients had a receipt.
-func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others crowd) (run failover.Run, back time.Duration, err error) {
+func measureFailover(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, others idleClients) (run failover.Run, back time.Duration, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cfg.Settle)
 	defer cancel()
-	before := newest(c).ID
+	before := lastFailover(c).ID
 	if _, err := c.Inject(ctx, fault.Fault{Name: cfg.Fault}); err != nil {
 		return run, 0, err
 	}
-	served := others.send(ctx)
+	served := others.sendAll(ctx)
 	for !run.Done() {
-		if r := newest(c); r.ID > before {
+		if r := lastFailover(c); r.ID > before {
 			run = r
 		}
 		if !sleep.For(ctx, 5*time.Millisecond) {
@@ -195,7 +195,7 @@ func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, othe
 	if err != nil {
 		return run, 0, err
 	}
-	if undo := benchFaults[cfg.Fault]; undo != "" {
+	if undo := undoFault[cfg.Fault]; undo != "" {
 		if _, err := c.Inject(ctx, fault.Fault{Name: undo}); err != nil {
 			return run, 0, err
 		}
@@ -204,7 +204,7 @@ func benchOnce(ctx context.Context, cfg FailoverConfig, c *cluster.Cluster, othe
 }
 
 // lastFailover returns the latest failover of the cluster, or the zero value if there was none.
-func newest(c *cluster.Cluster) failover.Run {
+func lastFailover(c *cluster.Cluster) failover.Run {
 	runs := c.Tracker().Runs()
 	if len(runs) == 0 {
 		return failover.Run{}
@@ -223,8 +223,8 @@ func (r FailoverReport) Text() string {
 			fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\t\n", p.Name, s.Min, s.Median, s.Max)
 		}
 	}
-	if s, ok := r.Phases[phaseBack]; ok {
-		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\t\n", phaseBack, s.Min, s.Median, s.Max)
+	if s, ok := r.Phases[phaseAllClients]; ok {
+		fmt.Fprintf(t, "%s\t%.1f\t%.1f\t%.1f\t\n", phaseAllClients, s.Min, s.Median, s.Max)
 	}
 	t.Flush()
 	fmt.Fprintf(&b, "\nsent %d, receipted %d, lost %d\n", r.Sent, r.Receipted, r.Lost)

@@ -12,10 +12,10 @@ import (
 )
 
 // idleClients are connected clients that send nothing until the leader fails.
-type crowd []*client.Client
+type idleClients []*client.Client
 
 // connectIdleClients connects n clients. The caller must close the result, even after an error.
-func gather(ctx context.Context, cfg client.Config, n int) (c crowd, err error) {
+func connectIdleClients(ctx context.Context, cfg client.Config, n int) (c idleClients, err error) {
 	for range n {
 		one, err := client.New(cfg)
 		if err != nil {
@@ -33,7 +33,7 @@ func gather(ctx context.Context, cfg client.Config, n int) (c crowd, err error) 
 
 // sendAll makes each client send one message in the background. The returned function waits for all
 // receipts and returns the time of the last one.
-func (c crowd) send(ctx context.Context) (done func() (last time.Time, err error)) {
+func (c idleClients) sendAll(ctx context.Context) (done func() (last time.Time, err error)) {
 	var all errgroup.Group
 	at := make([]time.Time, len(c))
 	for i, one := range c {
@@ -51,7 +51,7 @@ func (c crowd) send(ctx context.Context) (done func() (last time.Time, err error
 	}
 }
 
-func (c crowd) leave() {
+func (c idleClients) closeAll() {
 	for _, one := range c {
 		go one.Close() // close in parallel, because Close waits for a DISCONNECT receipt
 	}

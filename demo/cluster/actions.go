@@ -15,27 +15,27 @@ import (
 )
 
 // actions returns the implementation of every verb of package fault, by name.
-func actions() map[string]deed {
+func actions() map[string]action {
 	slow, narrow := func(p *supervisor.Proxy) { p.Delay(fault.DelayAmount) }, func(p *supervisor.Proxy) { p.Throttle(fault.ThrottleAmount) }
 	silent := func(p *supervisor.Proxy) { p.Cut(supervisor.CutSilent) }
-	return map[string]deed{
+	return map[string]action{
 		"kill":             onProcess((*supervisor.Process).Kill),
 		"stop":             onProcess((*supervisor.Process).Stop),
-		"start":            start,
+		"start":            startProcess,
 		"restart":          onProcess((*supervisor.Process).Restart),
 		"pause":            onProcess((*supervisor.Process).Pause),
-		"resume":           resume,
-		"transfer":         transfer,
+		"resume":           resumeProcess,
+		"transfer":         transferLeadership,
 		"cut":              isolate(supervisor.CutSilent, supervisor.CutSilent),
 		"cut-in":           isolate(supervisor.CutToDialler, supervisor.CutToTarget),
 		"cut-out":          isolate(supervisor.CutToTarget, supervisor.CutToDialler),
-		"cut-zookeeper":    onLinks(toZooKeeper, silent),
-		"cut-clients":      onLinks(ofClients, silent),
-		"delay":            onLinks(toPeers, slow),
-		"throttle":         onLinks(toPeers, narrow),
-		"delay-zookeeper":  onLinks(toZooKeeper, slow),
-		"delay-clients":    onLinks(ofClients, slow),
-		"throttle-clients": onLinks(ofClients, narrow),
+		"cut-zookeeper":    onLinks(zooKeeperProxies, silent),
+		"cut-clients":      onLinks(clientProxies, silent),
+		"delay":            onLinks(peerProxies, slow),
+		"throttle":         onLinks(peerProxies, narrow),
+		"delay-zookeeper":  onLinks(zooKeeperProxies, slow),
+		"delay-clients":    onLinks(clientProxies, slow),
+		"throttle-clients": onLinks(clientProxies, narrow),
 		"fill-disk":        onDisk(func(d *diskfault.Faults) { d.Full = true }),
 		"slow-disk":        onDisk(func(d *diskfault.Faults) { d.SyncDelayMS = fault.SyncDelay.Milliseconds() }),
 		"hang-disk":        onDisk(func(d *diskfault.Faults) { d.Hangs = true }),
@@ -43,8 +43,8 @@ func actions() map[string]deed {
 		"power-loss":       powerLoss,
 		"blackout":         powerLoss,
 		"start-all":        startAll,
-		"heal":             heal,
-		"wipe":             wipe,
+		"heal":             healNode,
+		"wipe":             wipeDisk,
 		"stop-producers": onLoad(func(_ context.Context, l *load.Load) error {
 			l.SetRate(0)
 			l.SetConsumerDelay(0)
@@ -75,15 +75,15 @@ func actions() map[string]deed {
 }
 
 // action implements a verb. It must call recordFault. An empty target means all nodes.
-type deed func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
+type action func(ctx context.Context, c *Cluster, v fault.Verb, target string) error
 
 // Do applies the named verb to a node or ZooKeeper process. Cluster-wide verbs ignore target.
 func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 	v, ok := fault.FindVerb(verb)
 	if !ok {
-		return fmt.Errorf("%w: %q is no verb", fault.ErrFault, verb)
+		return fmt.Errorf("%w: %q is no verb", fault.ErrInvalid, verb)
 	}
-	if v.Reach == fault.ReachCluster {
+	if v.Scope == fault.ScopeCluster {
 		target = ""
 	}
 	return actions()[v.Name](ctx, c, v, target)
@@ -91,7 +91,7 @@ func (c *Cluster) Do(ctx context.Context, verb, target string) error {
 
 // recordFault adds a fault to the event log and the failover tracker. An empty text defaults to the
 // verb and the target. node names the node that may lose leadership.
-func (c *Cluster) note(v fault.Verb, target, text, node string) {
+func (c *Cluster) recordFault(v fault.Verb, target, text, node string) {
 	text = cmp.Or(text, v.Name+" "+target)
 	now := time.Now()
 	if v.Effect != fault.EffectNone {
@@ -101,13 +101,13 @@ func (c *Cluster) note(v fault.Verb, target, text, node string) {
 }
 
 // onLoad returns an action that calls do on the running load.
-func onLoad(do func(context.Context, *load.Load) error) deed {
+func onLoad(do func(context.Context, *load.Load) error) action {
 	return func(ctx context.Context, c *Cluster, v fault.Verb, _ string) error {
 		l := c.Load()
 		if l == nil {
 			return ErrNoLoad
 		}
-		c.note(v, "", v.Name, "")
+		c.recordFault(v, "", v.Name, "")
 		return do(ctx, l)
 	}
 }

@@ -32,9 +32,9 @@ type member struct {
 	clients                      *supervisor.Proxy   // nil unless Config.ClientProxies is set
 	changed                      chan struct{}       // signals a restart or state change of the process
 
-	mu    sync.Mutex // guards the fields below
-	last  NodeStatus
-	drill diskfault.Faults // current contents of the disk fault file
+	mu         sync.Mutex // guards the fields below
+	last       NodeStatus
+	diskFaults diskfault.Faults // current contents of the disk fault file
 }
 
 // link identifies the replication connections that one node opens to another.
@@ -42,16 +42,16 @@ type link struct{ from, to string }
 
 // Cluster is a local cluster of child processes. The caller must close it.
 type Cluster struct {
-	cfg     Config
-	dir     string
-	temp    bool         // Close removes dir
-	claim   net.Listener // reserves the port range; see Config.reservePorts
-	zk      zooKeeper
-	members []*member
-	links   map[link]*supervisor.Proxy
-	log     eventLog
-	tracker failover.Tracker
-	load    atomic.Pointer[load.Load]
+	cfg         Config
+	dir         string
+	temp        bool         // Close removes dir
+	reservation net.Listener // reserves the port range; see Config.reservePorts
+	zk          zooKeeper
+	members     []*member
+	links       map[link]*supervisor.Proxy
+	log         eventLog
+	tracker     failover.Tracker
+	load        atomic.Pointer[load.Load]
 
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
@@ -75,13 +75,13 @@ func Launch(ctx context.Context, cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.bringUp(ctx); err != nil {
+	if err := c.runUntilHealthy(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return c, nil
 }
 
-func (c *Cluster) bringUp(ctx context.Context) error {
+func (c *Cluster) runUntilHealthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.StartTimeout)
 	defer cancel()
 	if err := c.Run(ctx); err != nil {
@@ -89,7 +89,7 @@ func (c *Cluster) bringUp(ctx context.Context) error {
 	}
 	err := c.WaitHealthy(ctx)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("%w%s", err, c.lastWords())
+		return fmt.Errorf("%w%s", err, c.logTails())
 	}
 	return err
 }
@@ -104,12 +104,12 @@ func Open(cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	base, claim, err := cfg.takePorts()
+	base, claim, err := cfg.reservePorts()
 	if err != nil {
 		return nil, err
 	}
 	cfg.BasePort = base
-	c := &Cluster{cfg: cfg, claim: claim, dir: cfg.DataDir, cut: map[string]bool{}, links: map[link]*supervisor.Proxy{}}
+	c := &Cluster{cfg: cfg, reservation: claim, dir: cfg.DataDir, cut: map[string]bool{}, links: map[link]*supervisor.Proxy{}}
 	c.SeedStorageFaults(rand.Uint64())
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if c.dir == "" {
@@ -122,7 +122,7 @@ func Open(cfg Config) (*Cluster, error) {
 		claim.Close()
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
-	if err := c.build(); err != nil {
+	if err := c.createMembers(); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func Open(cfg Config) (*Cluster, error) {
 func (c *Cluster) policyFile() string { return filepath.Join(c.dir, "policies.yaml") }
 
 // createMembers creates the proxies and the processes, but does not start the processes.
-func (c *Cluster) build() error {
+func (c *Cluster) createMembers() error {
 	if p := c.cfg.Policies; p != "" {
 		if err := os.WriteFile(c.policyFile(), []byte(p), 0o600); err != nil {
 			return fmt.Errorf("write policies: %w", err)
@@ -146,16 +146,16 @@ func (c *Cluster) build() error {
 	for i := range c.cfg.Nodes {
 		base := c.cfg.BasePort + 10*i
 		c.members = append(c.members, &member{
-			name: fmt.Sprintf("n%d", i+1), admin: loopback(base + 1), stomp: loopback(base + 3), openwire: loopback(base + 6), repl: loopback(base + 9), changed: make(chan struct{}, 1),
+			name: fmt.Sprintf("n%d", i+1), admin: loopbackAddr(base + 1), stomp: loopbackAddr(base + 3), openwire: loopbackAddr(base + 6), repl: loopbackAddr(base + 9), changed: make(chan struct{}, 1),
 		})
 	}
 	for _, m := range c.members {
-		if err := c.wire(m, zk.addresses); err != nil {
+		if err := c.openProxies(m, zk.addresses); err != nil {
 			return err
 		}
 	}
 	for _, m := range c.members {
-		p, err := c.process(m.name, c.nodeArgs(m), m)
+		p, err := c.newProcess(m.name, c.nodeArgs(m), m)
 		if err != nil {
 			return err
 		}
@@ -168,7 +168,7 @@ func (c *Cluster) build() error {
 
 // openProxies opens the proxies for the outgoing connections of m, and for its clients if
 // configured.
-func (c *Cluster) wire(m *member, zk []string) error {
+func (c *Cluster) openProxies(m *member, zk []string) error {
 	if c.cfg.Direct {
 		return nil
 	}
@@ -221,7 +221,7 @@ func (c *Cluster) nodeArgs(m *member) []string {
 		"--watchdog", // disconnects clients without heartbeats from a paused leader
 	}
 	if !c.cfg.Direct {
-		args = append(args, "--disk-drill", c.drillFile(m.name))
+		args = append(args, "--disk-drill", c.diskFaultFile(m.name))
 	}
 	if len(via) > 0 {
 		args = append(args, "--repl-via", strings.Join(via, ","))
@@ -243,19 +243,19 @@ func (c *Cluster) nodeArgs(m *member) []string {
 
 // clearedEnv unsets the variables that hold credentials and TLS settings for other clusters, so
 // that demo nodes do not inherit them.
-var noSecrets = []string{"BATON_ZK_PASSWORD_FILE=", "BATON_TOKEN_FILE=", "BATON_ADMIN_TOKEN_FILE=", "BATON_TLS=", "BATON_PLAIN=", "BATON_ZK_TLS="}
+var clearedEnv = []string{"BATON_ZK_PASSWORD_FILE=", "BATON_TOKEN_FILE=", "BATON_ADMIN_TOKEN_FILE=", "BATON_TLS=", "BATON_PLAIN=", "BATON_ZK_TLS="}
 
-func (c *Cluster) process(name string, args []string, m *member) (*supervisor.Process, error) {
+func (c *Cluster) newProcess(name string, args []string, m *member) (*supervisor.Process, error) {
 	return supervisor.New(supervisor.Config{
-		Name: name, Path: c.cfg.Binary, Args: args, Env: slices.Concat(noSecrets, c.cfg.Env), LogDir: c.dir,
+		Name: name, Path: c.cfg.Binary, Args: args, Env: slices.Concat(clearedEnv, c.cfg.Env), LogDir: c.dir,
 		StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
-		OnEvent: func(e supervisor.Event) { c.processChanged(m, e) },
+		OnEvent: func(e supervisor.Event) { c.handleProcessEvent(m, e) },
 	})
 }
 
 // handleProcessEvent logs a state change of a process. For a node, it also wakes runEvents so that
 // the event stream reconnects immediately.
-func (c *Cluster) processChanged(m *member, e supervisor.Event) {
+func (c *Cluster) handleProcessEvent(m *member, e supervisor.Event) {
 	text := fmt.Sprintf("%s is %s", e.Name, e.State)
 	if e.State == supervisor.StateExited && e.Exit != nil {
 		text = fmt.Sprintf("%s ended: %s", e.Name, e.Exit)
@@ -276,7 +276,7 @@ func (c *Cluster) processChanged(m *member, e supervisor.Event) {
 
 func (c *Cluster) recordUnexpectedExit(e supervisor.Event) {
 	text := fmt.Sprintf("%s ended by itself: %s", e.Name, e.Exit)
-	if p, err := c.find(e.Name); err == nil {
+	if p, err := c.findProcess(e.Name); err == nil {
 		text += p.LogTail()
 	}
 	c.mu.Lock()
@@ -297,7 +297,7 @@ func (c *Cluster) TakeUnexpectedExits() []string {
 
 // Run starts ZooKeeper, waits until it accepts clients, and then starts the nodes.
 func (c *Cluster) Run(ctx context.Context) error {
-	if err := c.zk.start(ctx); err != nil {
+	if err := c.zk.startServers(ctx); err != nil {
 		return err
 	}
 	for _, m := range c.members {
@@ -323,7 +323,7 @@ func (c *Cluster) StartLoad(cfg load.Config) (*load.Load, error) {
 }
 
 // RestartLoad closes the current load and starts a new one with an empty ledger.
-func (c *Cluster) RenewLoad(cfg load.Config) error {
+func (c *Cluster) RestartLoad(cfg load.Config) error {
 	if l := c.Load(); l != nil {
 		if err := l.Close(); err != nil {
 			return err
@@ -375,7 +375,7 @@ func (c *Cluster) Close() error {
 		p.Close()
 	}
 	c.wg.Wait()
-	c.claim.Close()
+	c.reservation.Close()
 	if c.temp {
 		errs = append(errs, os.RemoveAll(c.dir))
 	}

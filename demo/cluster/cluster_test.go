@@ -73,7 +73,7 @@ func process(c *cluster.Cluster, name string) cluster.Process {
 
 func inject(t *testing.T, c *cluster.Cluster, f string) string {
 	t.Helper()
-	plan, err := fault.ParseFaults(f + "@0s")
+	plan, err := fault.ParsePlan(f + "@0s")
 	require.NoError(t, err)
 	node, err := c.Inject(within(t), plan[0])
 	require.NoError(t, err)
@@ -174,7 +174,7 @@ func TestLifeOfACluster(t *testing.T) {
 		require.NoError(t, c.WaitHealthy(within(t)))
 		require.Empty(t, c.Health(within(t)).ExpectedDown)
 		require.ErrorIs(t, c.Do(within(t), "hold-consumers", ""), cluster.ErrNoLoad)
-		require.ErrorIs(t, c.Do(within(t), "explode", "n1"), fault.ErrFault)
+		require.ErrorIs(t, c.Do(within(t), "explode", "n1"), fault.ErrInvalid)
 	})
 	t.Run("leadership is handed over", func(t *testing.T) {
 		before := leader(t, c)
@@ -384,7 +384,7 @@ func TestJudge(t *testing.T) {
 			for _, p := range n {
 				procs, statuses = append(procs, p.p), append(statuses, p.s)
 			}
-			h := cluster.Judge(procs, statuses)
+			h := cluster.EvaluateHealth(procs, statuses)
 			require.Equal(t, c.problem, h.Problem)
 			require.Equal(t, c.problem == "", h.OK)
 			require.Equal(t, c.down, h.ExpectedDown)

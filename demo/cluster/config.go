@@ -139,7 +139,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-func (c Config) ports(base int) []ensemble.Port {
+func (c Config) requiredPorts(base int) []ensemble.Port {
 	var out []ensemble.Port
 	switch {
 	case c.Ensemble > 0:
@@ -161,7 +161,7 @@ const portsStep = 100
 // reservePorts returns a base port whose range is free: BasePort, or a later one if NextPorts is
 // set. The returned listener reserves the range against other clusters that start at the same time.
 // The caller must close it with the cluster.
-func (c Config) takePorts() (base int, claim net.Listener, err error) {
+func (c Config) reservePorts() (base int, claim net.Listener, err error) {
 	var taken *ensemble.Port
 	for base = c.BasePort; base <= 65535-10*nodesMax && base < c.BasePort+100*portsStep; base += portsStep {
 		claim, first := c.claimPorts(base)
@@ -182,15 +182,15 @@ func (c Config) takePorts() (base int, claim net.Listener, err error) {
 // before it probes the other ports, because probing could make the nodes of a starting cluster fail
 // to listen.
 func (c Config) claimPorts(base int) (net.Listener, *ensemble.Port) {
-	claim, err := net.Listen("tcp", loopback(base+2)) // no node or ZooKeeper server uses this port
+	claim, err := net.Listen("tcp", loopbackAddr(base+2)) // no node or ZooKeeper server uses this port
 	if err != nil {
 		return nil, &ensemble.Port{Number: base + 2, Use: "claimed by a cluster"}
 	}
-	if taken, _ := ensemble.FirstTaken(c.ports(base)); taken != nil {
+	if taken, _ := ensemble.FirstTaken(c.requiredPorts(base)); taken != nil {
 		claim.Close()
 		return nil, taken
 	}
 	return claim, nil
 }
 
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }

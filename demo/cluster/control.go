@@ -29,7 +29,7 @@ type Process struct {
 
 // ExpectedDown reports whether the process is deliberately unavailable: not yet started, or killed,
 // stopped, paused or partitioned by a fault.
-func (p Process) OnPurpose() bool {
+func (p Process) ExpectedDown() bool {
 	return p.Cut || p.State == supervisor.StatePaused || p.State == supervisor.StateIdle ||
 		p.State == supervisor.StateExited && p.Exit != nil && p.Exit.Requested
 }
@@ -37,7 +37,7 @@ func (p Process) OnPurpose() bool {
 // Processes returns all child processes, with the ZooKeeper servers first.
 func (c *Cluster) Processes() []Process {
 	var out []Process
-	for _, s := range c.zk.servers() {
+	for _, s := range c.zk.localServers() {
 		out = append(out, Process{Status: s.proc.Status(), Kind: KindOfZooKeeper, Mode: string(s.mode)})
 	}
 	return append(out, c.Nodes()...)
@@ -54,16 +54,16 @@ func (c *Cluster) Nodes() []Process {
 	return out
 }
 
-func (c *Cluster) find(name string) (*supervisor.Process, error) {
-	for _, s := range c.zk.servers() {
+func (c *Cluster) findProcess(name string) (*supervisor.Process, error) {
+	for _, s := range c.zk.localServers() {
 		if s.name == name {
 			return s.proc, nil
 		}
 	}
-	if name == ZooKeeperName && c.zk.real == nil {
+	if name == ZooKeeperName && c.zk.ensemble == nil {
 		return nil, ErrExternal
 	}
-	m, err := c.member(name)
+	m, err := c.findMember(name)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +72,7 @@ func (c *Cluster) find(name string) (*supervisor.Process, error) {
 
 // Logs returns the output of the named process. See [supervisor.Process.Logs].
 func (c *Cluster) Logs(name string, after uint64) (lines []adminapi.LogLine, dropped uint64, err error) {
-	p, err := c.find(name)
+	p, err := c.findProcess(name)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -82,16 +82,16 @@ func (c *Cluster) Logs(name string, after uint64) (lines []adminapi.LogLine, dro
 
 // onProcess returns an action that calls do on the target process. If the verb affects
 // availability, the process must be alive.
-func onProcess(do func(*supervisor.Process) error) deed {
+func onProcess(do func(*supervisor.Process) error) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		p, err := c.find(name)
+		p, err := c.findProcess(name)
 		if err != nil {
 			return err
 		}
 		if v.Effect != fault.EffectNone && !p.Status().State.Alive() {
 			return fmt.Errorf("%s: %w", name, supervisor.ErrNotRunning)
 		}
-		c.note(v, name, "", name)
+		c.recordFault(v, name, "", name)
 		return do(p)
 	}
 }
@@ -109,20 +109,20 @@ func (c *Cluster) Heal(name string) error { return c.Do(c.ctx, "heal", name) }
 // StartAll starts every node that is down. It does not resume or heal any node.
 func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 
-func start(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
+func startProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	err := onProcess((*supervisor.Process).Start)(ctx, c, v, name)
 	if err == nil && strings.HasPrefix(name, ZooKeeperName) {
 		ctx, cancel := context.WithTimeout(c.ctx, c.cfg.StartTimeout)
 		defer cancel()
-		return c.zk.await(ctx)
+		return c.zk.waitReady(ctx)
 	}
 	return err
 }
 
 func killAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	leader, _ := c.tracker.Leader()
-	c.note(v, "", "kill all", leader)
-	return c.each(func(m *member) error {
+	c.recordFault(v, "", "kill all", leader)
+	return c.forEachMember(func(m *member) error {
 		if err := m.proc.Kill(); !errors.Is(err, supervisor.ErrNotRunning) {
 			return err
 		}
@@ -131,8 +131,8 @@ func killAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 }
 
 func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
-	c.note(v, "", "start every node that is down", "")
-	return c.each(func(m *member) error {
+	c.recordFault(v, "", "start every node that is down", "")
+	return c.forEachMember(func(m *member) error {
 		if m.proc.Status().State.Alive() {
 			return nil
 		}
@@ -140,13 +140,13 @@ func startAll(_ context.Context, c *Cluster, v fault.Verb, _ string) error {
 	})
 }
 
-func resume(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
+func resumeProcess(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
 	if name != "" {
 		return onProcess((*supervisor.Process).Resume)(ctx, c, v, name)
 	}
-	c.note(v, "", "resume every paused process", "")
-	errs := []error{c.each(func(m *member) error { return resumePaused(m.proc) })}
-	for _, s := range c.zk.servers() {
+	c.recordFault(v, "", "resume every paused process", "")
+	errs := []error{c.forEachMember(func(m *member) error { return resumePaused(m.proc) })}
+	for _, s := range c.zk.localServers() {
 		errs = append(errs, resumePaused(s.proc))
 	}
 	return errors.Join(errs...)
@@ -159,12 +159,12 @@ func resumePaused(p *supervisor.Process) error {
 	return p.Resume()
 }
 
-func (c *Cluster) each(do func(*member) error) error {
-	return together(c.members, do)
+func (c *Cluster) forEachMember(do func(*member) error) error {
+	return forEachParallel(c.members, do)
 }
 
 // forEachParallel calls do concurrently for all given members and joins the errors.
-func together(members []*member, do func(*member) error) error {
+func forEachParallel(members []*member, do func(*member) error) error {
 	errs := make([]error, len(members))
 	var all sync.WaitGroup
 	for i, m := range members {
@@ -176,16 +176,16 @@ func together(members []*member, do func(*member) error) error {
 
 // isolate returns an action that partitions a node from its peers and from ZooKeeper. The first
 // mode applies to outgoing connections and the second to incoming ones.
-func isolate(dials, dialled supervisor.CutMode) deed {
+func isolate(dials, dialled supervisor.CutMode) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.member(name)
+		m, err := c.findMember(name)
 		if err != nil {
 			return err
 		}
 		if c.cfg.Direct {
 			return ErrDirect
 		}
-		c.note(v, name, "", name)
+		c.recordFault(v, name, "", name)
 		c.mu.Lock()
 		c.cut[name] = true
 		c.mu.Unlock()
@@ -204,14 +204,14 @@ func isolate(dials, dialled supervisor.CutMode) deed {
 	}
 }
 
-func heal(_ context.Context, c *Cluster, v fault.Verb, name string) error {
+func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	text := ""
 	if name == "" {
 		text = "heal everything"
-	} else if _, err := c.member(name); err != nil {
+	} else if _, err := c.findMember(name); err != nil {
 		return err
 	}
-	c.note(v, name, text, "")
+	c.recordFault(v, name, text, "")
 	c.mu.Lock()
 	for n := range c.cut {
 		if name == "" || n == name {
@@ -241,7 +241,7 @@ func heal(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 	var errs []error
 	for _, m := range c.members {
 		if name == "" || m.name == name {
-			errs = append(errs, c.mendDisk(m))
+			errs = append(errs, c.clearDiskFaults(m))
 		}
 	}
 	return errors.Join(errs...)
@@ -281,7 +281,7 @@ func (c *Cluster) Links() []supervisor.ProxyState {
 	return out
 }
 
-func (c *Cluster) member(name string) (*member, error) {
+func (c *Cluster) findMember(name string) (*member, error) {
 	for _, m := range c.members {
 		if m.name == name {
 			return m, nil
@@ -308,12 +308,12 @@ func (c *Cluster) isCut(name string) bool {
 
 // transferLeadership asks the leader to transfer leadership to the given node. If that is empty or
 // the leader itself, the leader chooses.
-func transfer(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
+func transferLeadership(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
 	leader, err := c.waitLeader(ctx)
 	if err != nil {
 		return err
 	}
-	m, err := c.member(leader)
+	m, err := c.findMember(leader)
 	if err != nil {
 		return err
 	}
@@ -323,11 +323,11 @@ func transfer(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
 		to = ""
 	case "":
 	default:
-		if _, err := c.member(to); err != nil {
+		if _, err := c.findMember(to); err != nil {
 			return err
 		}
 		cause += " to " + to
 	}
-	c.note(v, to, cause, leader)
+	c.recordFault(v, to, cause, leader)
 	return m.api.Transfer(ctx, to)
 }

@@ -18,40 +18,40 @@ import (
 )
 
 // ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
-var ErrNoDrill = errors.New("cluster: the disks are used directly here; nothing can be done to them")
+var ErrNoDiskFaults = errors.New("cluster: the disks are used directly here; nothing can be done to them")
 
-func (c *Cluster) drillFile(name string) string { return filepath.Join(c.dir, name+".drill") }
+func (c *Cluster) diskFaultFile(name string) string { return filepath.Join(c.dir, name+".drill") }
 
 // onDisk returns an action that changes the disk faults of the target node, or of all nodes if the
 // target is empty.
-func onDisk(change func(*diskfault.Faults)) deed {
+func onDisk(change func(*diskfault.Faults)) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
 		if name == "" {
-			c.note(v, name, v.Name+" of all nodes", "")
-			return c.each(func(m *member) error { return c.setDrill(m, change) })
+			c.recordFault(v, name, v.Name+" of all nodes", "")
+			return c.forEachMember(func(m *member) error { return c.setDiskFaults(m, change) })
 		}
-		m, err := c.member(name)
+		m, err := c.findMember(name)
 		if err != nil {
 			return err
 		}
-		c.note(v, name, "", name)
-		return c.setDrill(m, change)
+		c.recordFault(v, name, "", name)
+		return c.setDiskFaults(m, change)
 	}
 }
 
 // setDiskFaults atomically rewrites the disk fault file that the node polls.
-func (c *Cluster) setDrill(m *member, change func(*diskfault.Faults)) error {
+func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error {
 	if c.cfg.Direct {
-		return ErrNoDrill
+		return ErrNoDiskFaults
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	change(&m.drill)
-	b, err := json.Marshal(m.drill)
+	change(&m.diskFaults)
+	b, err := json.Marshal(m.diskFaults)
 	if err != nil {
 		return err
 	}
-	file := c.drillFile(m.name)
+	file := c.diskFaultFile(m.name)
 	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
 		return err
 	}
@@ -59,23 +59,23 @@ func (c *Cluster) setDrill(m *member, change func(*diskfault.Faults)) error {
 }
 
 // clearDiskFaults removes all disk faults of a node.
-func (c *Cluster) mendDisk(m *member) error {
+func (c *Cluster) clearDiskFaults(m *member) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.drill = diskfault.Faults{}
-	if err := os.Remove(c.drillFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+	m.diskFaults = diskfault.Faults{}
+	if err := os.Remove(c.diskFaultFile(m.name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("mend the disk of %s: %w", m.name, err)
 	}
 	return nil
 }
 
 // powerLossTimeout limits the wait for a node to exit after a simulated power loss.
-const powerWait = 10 * time.Second
+const powerLossTimeout = 10 * time.Second
 
 // powerLoss simulates a power loss on the named node, or on all running nodes at once if name is
 // empty. The nodes discard their unsynced writes and exit.
 func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
-	hit, err := c.powered(name)
+	hit, err := c.powerLossTargets(name)
 	if err != nil {
 		return err
 	}
@@ -89,10 +89,10 @@ func powerLoss(ctx context.Context, c *Cluster, v fault.Verb, name string) error
 		text = v.Name
 		node, _ = c.tracker.Leader()
 	}
-	c.note(v, name, text, node)
+	c.recordFault(v, name, text, node)
 	now := time.Now().Format(time.RFC3339Nano)
-	return together(hit, func(m *member) error {
-		return m.proc.ExpectExit(powerWait, func() error { return c.setDrill(m, func(d *diskfault.Faults) { d.PowerLoss = now }) })
+	return forEachParallel(hit, func(m *member) error {
+		return m.proc.ExpectExit(powerLossTimeout, func() error { return c.setDiskFaults(m, func(d *diskfault.Faults) { d.PowerLoss = now }) })
 	})
 }
 
@@ -108,10 +108,10 @@ func (m *member) waitStarted(ctx context.Context) error {
 
 // powerLossTargets returns the live members among the targets. It fails if one is paused, because a
 // node must run to discard its unsynced writes.
-func (c *Cluster) powered(name string) ([]*member, error) {
+func (c *Cluster) powerLossTargets(name string) ([]*member, error) {
 	of := c.members
 	if name != "" {
-		m, err := c.member(name)
+		m, err := c.findMember(name)
 		if err != nil {
 			return nil, err
 		}
@@ -129,7 +129,7 @@ func (c *Cluster) powered(name string) ([]*member, error) {
 	}
 	switch {
 	case c.cfg.Direct:
-		return nil, ErrNoDrill
+		return nil, ErrNoDiskFaults
 	case len(paused) > 0:
 		return nil, fmt.Errorf("%s: paused; resume it first, a paused process cannot lose what it wrote", strings.Join(paused, ", "))
 	case len(hit) == 0:
@@ -140,12 +140,12 @@ func (c *Cluster) powered(name string) ([]*member, error) {
 
 // wipeDisk simulates a disk replacement. It kills the node, deletes its data directory and restarts
 // it.
-func wipe(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-	m, err := c.member(name)
+func wipeDisk(_ context.Context, c *Cluster, v fault.Verb, name string) error {
+	m, err := c.findMember(name)
 	if err != nil {
 		return err
 	}
-	c.note(v, name, "", name)
+	c.recordFault(v, name, "", name)
 	if err := m.proc.Kill(); err != nil && !errors.Is(err, supervisor.ErrNotRunning) {
 		return err
 	}

@@ -24,17 +24,17 @@ type Health struct {
 // all other expected nodes are in sync.
 func (c *Cluster) Health(ctx context.Context) Health {
 	statuses := c.Poll(ctx)
-	return Judge(c.Nodes(), statuses)
+	return EvaluateHealth(c.Nodes(), statuses)
 }
 
 // EvaluateHealth is like [Cluster.Health], but uses the given statuses. procs and statuses must
 // list the same nodes in the same order. ZooKeeper connectivity is ignored, because a fault plan
 // may stop ZooKeeper.
-func Judge(procs []Process, statuses []NodeStatus) Health {
+func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 	var h Health
 	var answers []adminapi.Answer
 	for i, p := range procs {
-		a := adminapi.Answer{Node: p.Name, Status: &statuses[i].Status, Excused: p.OnPurpose()}
+		a := adminapi.Answer{Node: p.Name, Status: &statuses[i].Status, Excused: p.ExpectedDown()}
 		switch {
 		case a.Excused:
 			h.ExpectedDown = append(h.ExpectedDown, p.Name)
@@ -59,12 +59,12 @@ func Judge(procs []Process, statuses []NodeStatus) Health {
 
 // WaitLogsEqual waits until all available nodes report a log hash for a common position. It returns
 // an error if the hashes differ or ctx is cancelled.
-func (c *Cluster) WaitEqual(ctx context.Context) error {
+func (c *Cluster) WaitLogsEqual(ctx context.Context) error {
 	for {
 		var chains []adminapi.Chain
 		statuses := c.Poll(ctx)
 		for i, p := range c.Nodes() {
-			if s := statuses[i]; !p.OnPurpose() && s.Err == nil {
+			if s := statuses[i]; !p.ExpectedDown() && s.Err == nil {
 				chains = append(chains, s.Status.Chain)
 			}
 		}

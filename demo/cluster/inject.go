@@ -20,10 +20,10 @@ func (c Config) CheckFault(f fault.Fault) error {
 		return c.checkZooKeeperFault(f)
 	}
 	if f.Node == ZooKeeperName && len(c.ZooKeeper) > 0 {
-		return fmt.Errorf("%w: %s: %w", fault.ErrFault, f, ErrExternal)
+		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, f, ErrExternal)
 	}
-	if fault.OnClients(f.Name) && !c.ClientProxies {
-		return fmt.Errorf("%w: %s: %w", fault.ErrFault, f, ErrNoClientProxy)
+	if fault.NeedsClientProxy(f.Name) && !c.ClientProxies {
+		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, f, ErrNoClientProxy)
 	}
 	if f.Node == "" || f.Node == fault.LeaderNode || f.Node == fault.FollowerNode {
 		return nil
@@ -40,10 +40,10 @@ func (c Config) CheckFault(f fault.Fault) error {
 			ours = append(ours, ZooKeeperName+number)
 		}
 	}
-	if v, _ := fault.FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Reach == fault.ReachAny {
+	if v, _ := fault.FindVerb(f.Name); slices.Contains(ours, f.Node) && v.Scope == fault.ScopeProcess {
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %w; the nodes are n1 to n%d, and leader", fault.ErrFault, f, ErrUnknownNode, n)
+	return fmt.Errorf("%w: %s: %w; the nodes are n1 to n%d, and leader", fault.ErrInvalid, f, ErrUnknownNode, n)
 }
 
 // leaderWait limits how long a fault that targets the leader waits for an election.
@@ -74,10 +74,12 @@ func (c *Cluster) ResolveNode(ctx context.Context, node string) (string, error) 
 	return node, nil
 }
 
-func (c *Cluster) waitLeader(ctx context.Context) (string, error) { return await(ctx, c.Leader) }
+func (c *Cluster) waitLeader(ctx context.Context) (string, error) {
+	return pollForLeader(ctx, c.Leader)
+}
 
 // pollForLeader calls leader until it succeeds or leaderWait has elapsed.
-func await[T any](ctx context.Context, leader func(context.Context) (T, error)) (T, error) {
+func pollForLeader[T any](ctx context.Context, leader func(context.Context) (T, error)) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
 	for {

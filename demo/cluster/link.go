@@ -17,9 +17,9 @@ func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.D
 
 // onLinks returns an action that calls do on each proxy of the target node that the function of
 // selects.
-func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) deed {
+func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.member(name)
+		m, err := c.findMember(name)
 		if err != nil {
 			return err
 		}
@@ -27,7 +27,7 @@ func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*s
 		if err != nil {
 			return err
 		}
-		c.note(v, name, "", name)
+		c.recordFault(v, name, "", name)
 		for _, p := range links {
 			do(p)
 		}
@@ -36,7 +36,7 @@ func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*s
 }
 
 // peerProxies returns the proxies for the incoming and outgoing replication connections of a node.
-func toPeers(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
+func peerProxies(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
 	if c.cfg.Direct {
 		return nil, ErrDirect
 	}
@@ -48,14 +48,14 @@ func toPeers(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
 	return out, nil
 }
 
-func toZooKeeper(c *Cluster, m *member) ([]*supervisor.Proxy, error) {
+func zooKeeperProxies(c *Cluster, m *member) ([]*supervisor.Proxy, error) {
 	if c.cfg.Direct {
 		return nil, ErrDirect
 	}
 	return m.zk, nil
 }
 
-func ofClients(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
+func clientProxies(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
 	if m.clients == nil {
 		return nil, ErrNoClientProxy
 	}

@@ -41,7 +41,7 @@ func (l *eventLog) add(e adminapi.Event) {
 	l.entries = append(l.entries, e)
 }
 
-func (l *eventLog) since(after uint64) (events []adminapi.Event, last uint64) {
+func (l *eventLog) eventsAfter(after uint64) (events []adminapi.Event, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fresh := min(l.seq-min(after, l.seq), uint64(len(l.entries)), entriesMax)

@@ -36,12 +36,12 @@ func (c *Cluster) TakeDamage() []corruption.Damage {
 
 // onFiles returns an action that damages the files of the target node. If the verb allows an empty
 // target, that selects all nodes.
-func onFiles(inject corruption.Func) deed {
+func onFiles(inject corruption.Func) action {
 	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		if name == "" && v.OrAll {
-			return c.each(func(m *member) error { return c.injectStorageFault(m, v, inject) })
+		if name == "" && v.TargetOptional {
+			return c.forEachMember(func(m *member) error { return c.injectStorageFault(m, v, inject) })
 		}
-		m, err := c.member(name)
+		m, err := c.findMember(name)
 		if err != nil {
 			return err
 		}
@@ -60,14 +60,14 @@ func (c *Cluster) injectStorageFault(m *member, v fault.Verb, inject corruption.
 		return err
 	}
 	c.storage.damage = append(c.storage.damage, d)
-	c.note(v, m.name, fmt.Sprintf("%s %s: %s", v.Name, m.name, d.Text), "")
+	c.recordFault(v, m.name, fmt.Sprintf("%s %s: %s", v.Name, m.name, d.Text), "")
 	return nil
 }
 
 // whilePaused returns an action that freezes a running node with SIGSTOP for the duration of do.
-func whilePaused(do deed) deed {
+func whilePaused(do action) action {
 	return func(ctx context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.member(name)
+		m, err := c.findMember(name)
 		if err != nil {
 			return err
 		}
@@ -87,11 +87,11 @@ func whilePaused(do deed) deed {
 // ReachesZooKeeper reports whether no injected fault separates a node from any
 // ZooKeeper server. The node itself notices a silent partition only after a timeout.
 func (c *Cluster) ReachesZooKeeper(name string) bool {
-	m, err := c.member(name)
+	m, err := c.findMember(name)
 	if err != nil {
 		return false
 	}
-	for _, s := range c.zk.servers() {
+	for _, s := range c.zk.localServers() {
 		if state := s.proc.Status().State; !state.Alive() || state == supervisor.StatePaused {
 			return false
 		}

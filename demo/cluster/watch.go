@@ -35,9 +35,9 @@ func (c *Cluster) runStatus(m *member) {
 		switch m.proc.Status().State {
 		case supervisor.StateStarting:
 			every = startEvery
-			c.ask(c.ctx, m)
+			c.pollStatus(c.ctx, m)
 		case supervisor.StateRunning:
-			c.addMissingMembers(m, c.ask(c.ctx, m).Status)
+			c.addMissingMembers(m, c.pollStatus(c.ctx, m).Status)
 		}
 		sleep.For(c.ctx, every)
 	}
@@ -58,7 +58,7 @@ func (c *Cluster) addMissingMembers(leader *member, s adminapi.Status) {
 }
 
 // pollStatus requests the status of a node and caches the result.
-func (c *Cluster) ask(ctx context.Context, m *member) NodeStatus {
+func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
 	s, err := m.api.Status(ctx)
@@ -94,7 +94,7 @@ func (c *Cluster) Status(ctx context.Context, admin string) (adminapi.Status, er
 		s := m.last
 		m.mu.Unlock()
 		if s.Err != nil || time.Since(s.At) > 2*statusEvery {
-			s = c.ask(ctx, m)
+			s = c.pollStatus(ctx, m)
 		}
 		return s.Status, s.Err
 	}
@@ -106,7 +106,7 @@ func (c *Cluster) Poll(ctx context.Context) []NodeStatus {
 	var asking sync.WaitGroup
 	for _, m := range c.members {
 		if s := m.proc.Status().State; s == supervisor.StateStarting || s == supervisor.StateRunning {
-			asking.Go(func() { c.ask(ctx, m) })
+			asking.Go(func() { c.pollStatus(ctx, m) })
 		}
 	}
 	asking.Wait()
@@ -116,7 +116,7 @@ func (c *Cluster) Poll(ctx context.Context) []NodeStatus {
 // Queues requests the list of queues from the leader.
 func (c *Cluster) Queues(ctx context.Context) ([]adminapi.Queue, error) {
 	name, _ := c.tracker.Leader()
-	m, err := c.member(name)
+	m, err := c.findMember(name)
 	if err != nil {
 		return nil, err
 	}
@@ -137,7 +137,7 @@ func (c *Cluster) Statuses() []NodeStatus {
 // Events returns the merged events after the cursor after, in arrival order, and the cursor for the
 // next call. The first cursor is 0. Events from a node keep the sequence numbers of that node.
 func (c *Cluster) Events(after uint64) (events []adminapi.Event, last uint64) {
-	return c.log.since(after)
+	return c.log.eventsAfter(after)
 }
 
 // Tracker returns the failover tracker. Callers report producer receipts with its Receipt method.
@@ -205,7 +205,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 		}
 		for _, p := range c.Processes() {
 			if p.State == supervisor.StateExited && p.Exit != nil && !p.Exit.Requested {
-				proc, _ := c.find(p.Name)
+				proc, _ := c.findProcess(p.Name)
 				return fmt.Errorf("%w: %s ended by itself: %s%s", ErrNotReady, p.Name, p.Exit, proc.LogTail())
 			}
 		}
@@ -216,7 +216,7 @@ func (c *Cluster) WaitHealthy(ctx context.Context) error {
 }
 
 // logTails returns the last log lines of every node, for the error message of a failed launch.
-func (c *Cluster) lastWords() string {
+func (c *Cluster) logTails() string {
 	var b strings.Builder
 	for _, m := range c.members {
 		if t := m.proc.LogTail(); t != "" {

@@ -27,7 +27,7 @@ const ZooKeeperName = "zookeeper"
 type zooKeeper struct {
 	addresses []string
 	embedded  *supervisor.Process // nil unless the embedded server is used
-	real      *ensemble.Ensemble  // nil unless a local ensemble is used
+	ensemble  *ensemble.Ensemble  // nil unless a local ensemble is used
 }
 
 func (c *Cluster) openZooKeeper() (zooKeeper, error) {
@@ -37,20 +37,20 @@ func (c *Cluster) openZooKeeper() (zooKeeper, error) {
 	case c.cfg.Ensemble > 0:
 		e, err := ensemble.Open(ensemble.Config{
 			Servers: c.cfg.Ensemble, Dir: c.dir, BasePort: c.cfg.BasePort, StopTimeout: c.cfg.StopTimeout, Logger: c.cfg.Logger,
-			OnEvent: func(e supervisor.Event) { c.processChanged(nil, e) },
+			OnEvent: func(e supervisor.Event) { c.handleProcessEvent(nil, e) },
 		})
 		if err != nil {
 			return zooKeeper{}, err
 		}
-		return zooKeeper{addresses: e.Addresses(), real: e}, nil
+		return zooKeeper{addresses: e.Addresses(), ensemble: e}, nil
 	}
-	address := loopback(c.cfg.BasePort)
+	address := loopbackAddr(c.cfg.BasePort)
 	args := []string{"zk", "--listen", address, "--data-dir", filepath.Join(c.dir, "zk"),
 		"--parent-fd", strconv.Itoa(supervisor.ParentFD)}
 	if d := c.cfg.ZKSessionTimeout; d > 0 { // ZooKeeper allows session timeouts of 2 to 20 ticks
 		args = append(args, "--tick-time", (d / 4).String())
 	}
-	p, err := c.process(ZooKeeperName, args, nil)
+	p, err := c.newProcess(ZooKeeperName, args, nil)
 	return zooKeeper{addresses: []string{address}, embedded: p}, err
 }
 
@@ -63,13 +63,13 @@ type zkServer struct {
 
 // localServers returns the servers that run as child processes. It returns nil for an external
 // ZooKeeper.
-func (z *zooKeeper) servers() []zkServer {
+func (z *zooKeeper) localServers() []zkServer {
 	var out []zkServer
 	if z.embedded != nil {
 		out = append(out, zkServer{name: ZooKeeperName, proc: z.embedded})
 	}
-	if z.real != nil {
-		for _, s := range z.real.Servers() {
+	if z.ensemble != nil {
+		for _, s := range z.ensemble.Servers() {
 			out = append(out, zkServer{s.Name, s.Process, s.Mode()})
 		}
 	}
@@ -77,21 +77,21 @@ func (z *zooKeeper) servers() []zkServer {
 }
 
 // startServers starts every server that is down, and then calls waitReady.
-func (z *zooKeeper) start(ctx context.Context) error {
-	for _, s := range z.servers() {
+func (z *zooKeeper) startServers(ctx context.Context) error {
+	for _, s := range z.localServers() {
 		if !s.proc.Status().State.Alive() {
 			if err := s.proc.Start(); err != nil {
 				return err
 			}
 		}
 	}
-	return z.await(ctx)
+	return z.waitReady(ctx)
 }
 
 // waitReady waits until the live, unpaused servers accept clients. It returns immediately if they
 // are too few to form a quorum.
-func (z *zooKeeper) await(ctx context.Context) error {
-	up, all := 0, z.servers()
+func (z *zooKeeper) waitReady(ctx context.Context) error {
+	up, all := 0, z.localServers()
 	for _, s := range all {
 		if st := s.proc.Status().State; st.Alive() && st != supervisor.StatePaused {
 			up++
@@ -100,16 +100,16 @@ func (z *zooKeeper) await(ctx context.Context) error {
 	switch {
 	case up <= len(all)/2:
 		return nil
-	case z.real != nil:
-		if err := z.real.Await(ctx); err != nil {
+	case z.ensemble != nil:
+		if err := z.ensemble.Await(ctx); err != nil {
 			return fmt.Errorf("%w: %w", ErrNotReady, err)
 		}
 		return nil
 	}
-	return z.awaitEmbedded(ctx)
+	return z.waitEmbeddedReady(ctx)
 }
 
-func (z *zooKeeper) awaitEmbedded(ctx context.Context) error {
+func (z *zooKeeper) waitEmbeddedReady(ctx context.Context) error {
 	for {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", z.addresses[0])
 		if err == nil {
@@ -131,8 +131,8 @@ func (z *zooKeeper) close() error {
 	if z.embedded != nil {
 		errs = append(errs, z.embedded.Close())
 	}
-	if z.real != nil {
-		errs = append(errs, z.real.Close())
+	if z.ensemble != nil {
+		errs = append(errs, z.ensemble.Close())
 	}
 	return errors.Join(errs...)
 }
@@ -141,15 +141,15 @@ func (z *zooKeeper) close() error {
 func (c Config) checkZooKeeperFault(f fault.Fault) error {
 	switch {
 	case len(c.ZooKeeper) > 0:
-		return fmt.Errorf("%w: %s: %w", fault.ErrFault, f, ErrExternal)
+		return fmt.Errorf("%w: %s: %w", fault.ErrInvalid, f, ErrExternal)
 	case f.Node == "":
 		return nil
 	case c.Ensemble == 0:
-		return fmt.Errorf("%w: %s: the embedded ZooKeeper is one server; use --zk ensemble", fault.ErrFault, f)
+		return fmt.Errorf("%w: %s: the embedded ZooKeeper is one server; use --zk ensemble", fault.ErrInvalid, f)
 	case f.Node == fault.LeaderNode && f.Name != "start-zookeeper" && f.Name != "resume-zookeeper":
 		return nil
 	case !slices.Contains(c.serverNumbers(), f.Node):
-		return fmt.Errorf("%w: %s: %w; the servers are %s", fault.ErrFault, f, ErrUnknownNode, strings.Join(c.serverNumbers(), ", "))
+		return fmt.Errorf("%w: %s: %w; the servers are %s", fault.ErrInvalid, f, ErrUnknownNode, strings.Join(c.serverNumbers(), ", "))
 	}
 	return nil
 }
@@ -170,11 +170,11 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, e
 	}
 	verb := strings.TrimSuffix(f.Name, "-zookeeper")
 	if f.Node == "" {
-		return ZooKeeperName, c.allZooKeeper(ctx, verb)
+		return ZooKeeperName, c.applyToAllZooKeepers(ctx, verb)
 	}
 	name := ZooKeeperName + f.Node
 	if f.Node == fault.LeaderNode {
-		s, err := await(ctx, c.zk.real.Leader) // the leader of the ensemble, not of the brokers
+		s, err := pollForLeader(ctx, c.zk.ensemble.Leader) // the leader of the ensemble, not of the brokers
 		if err != nil {
 			return "", fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -184,19 +184,19 @@ func (c *Cluster) injectZooKeeper(ctx context.Context, f fault.Fault) (string, e
 }
 
 // applyToAllZooKeepers applies a verb to every ZooKeeper server whose state allows it.
-func (c *Cluster) allZooKeeper(ctx context.Context, verb string) error {
-	if len(c.zk.servers()) == 1 { // a single server gets the usual process events and errors
-		return c.Do(ctx, verb, c.zk.servers()[0].name)
+func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
+	if len(c.zk.localServers()) == 1 { // a single server gets the usual process events and errors
+		return c.Do(ctx, verb, c.zk.localServers()[0].name)
 	}
-	c.note(fault.Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")
+	c.recordFault(fault.Verb{Name: verb + "-zookeeper"}, "", verb+" every ZooKeeper server", "")
 	switch verb {
 	case "start":
-		return c.zk.start(ctx)
+		return c.zk.startServers(ctx)
 	case "stop":
-		return c.zk.real.Stop()
+		return c.zk.ensemble.Stop()
 	}
 	var errs []error
-	for _, s := range c.zk.servers() {
+	for _, s := range c.zk.localServers() {
 		st := s.proc.Status().State
 		switch {
 		case verb == "kill" && st.Alive():

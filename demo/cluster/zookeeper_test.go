@@ -101,7 +101,7 @@ func TestZooKeeperFaults(t *testing.T) {
 	}{
 		{"stop-zookeeper", cluster.Config{}, nil},
 		{"pause-zookeeper", cluster.Config{}, nil},
-		{"stop-zookeeper:1", cluster.Config{}, fault.ErrFault},
+		{"stop-zookeeper:1", cluster.Config{}, fault.ErrInvalid},
 		{"stop-zookeeper:1", three, nil},
 		{"kill-zookeeper:leader", three, nil},
 		{"start-zookeeper:leader", three, cluster.ErrUnknownNode},
@@ -114,7 +114,7 @@ func TestZooKeeperFaults(t *testing.T) {
 		{"pause-zookeeper:1", external, cluster.ErrExternal},
 		{"kill:zookeeper", external, cluster.ErrExternal},
 	} {
-		plan, err := fault.ParseFaults(c.fault + "@1s")
+		plan, err := fault.ParsePlan(c.fault + "@1s")
 		require.NoError(t, err, c.fault)
 		require.Equal(t, c.fault+"@1s", plan[0].String())
 		if err := c.cfg.CheckFault(plan[0]); c.want == nil {

@@ -18,25 +18,25 @@ import (
 type Client struct{ Path string }
 
 // responseMax is the maximum size of a response body in bytes.
-const answerMax = 1 << 20
+const responseMax = 1 << 20
 
 // Do asks the demo to apply a verb, or only to forecast its effect if r.DryRun is set.
-func (c Client) Do(ctx context.Context, r Request) (Answer, error) {
-	var a Answer
+func (c Client) Do(ctx context.Context, r Request) (Response, error) {
+	var a Response
 	b, err := json.Marshal(r)
 	if err != nil {
 		return a, err
 	}
-	return a, c.call(ctx, http.MethodPost, "/v1/do", bytes.NewReader(b), &a)
+	return a, c.roundTrip(ctx, http.MethodPost, "/v1/do", bytes.NewReader(b), &a)
 }
 
 // State returns the health of the cluster and the possible targets.
 func (c Client) State(ctx context.Context) (State, error) {
 	var s State
-	return s, c.call(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
+	return s, c.roundTrip(ctx, http.MethodGet, "/v1/state", http.NoBody, &s)
 }
 
-func (c Client) call(ctx context.Context, method, path string, body io.Reader, into any) error {
+func (c Client) roundTrip(ctx context.Context, method, path string, body io.Reader, into any) error {
 	transport := &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, "unix", c.Path)
 	}}
@@ -53,12 +53,12 @@ func (c Client) call(ctx context.Context, method, path string, body io.Reader, i
 		return fmt.Errorf("ask the demo at %s: %w", c.Path, err)
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, answerMax))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, responseMax))
 	if err != nil {
 		return fmt.Errorf("ask the demo at %s: %w", c.Path, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return refusal(resp.StatusCode, b)
+		return decodeError(resp.StatusCode, b)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
 		return fmt.Errorf("read the answer of the demo at %s: %w", c.Path, err)
@@ -67,14 +67,14 @@ func (c Client) call(ctx context.Context, method, path string, body io.Reader, i
 }
 
 // decodeError converts an error response to an error that wraps the same sentinel as on the server.
-func refusal(code int, body []byte) error {
-	var f failure
+func decodeError(code int, body []byte) error {
+	var f errorResponse
 	if json.Unmarshal(body, &f) != nil || f.Error == "" {
 		f.Error = http.StatusText(code)
 	}
-	kind := ErrNotNow
+	kind := ErrNotApplicable
 	if code == http.StatusBadRequest {
-		kind = ErrVerb
+		kind = ErrInvalidRequest
 	}
 	if rest, ok := strings.CutPrefix(f.Error, kind.Error()+": "); ok {
 		return fmt.Errorf("%w: %s", kind, rest)

@@ -17,18 +17,18 @@ import (
 
 var (
 	// ErrInvalidRequest is returned for an unknown verb or an invalid target.
-	ErrVerb = errors.New("control: not understood")
+	ErrInvalidRequest = errors.New("control: not understood")
 	// ErrNotApplicable is returned if the current state of the cluster does not allow the verb.
-	ErrNotNow = errors.New("control: not possible now")
+	ErrNotApplicable = errors.New("control: not possible now")
 	// ErrNoCluster is returned if no server listens on the socket.
 	ErrNoCluster = errors.New("control: no demo runs there")
 )
 
 // Handler executes the requests of a [Server].
 type Handler interface {
-	// Do executes a request. It returns [ErrVerb] if the request is invalid, and [ErrNotNow] if the
+	// Do executes a request. It returns [ErrInvalidRequest] if the request is invalid, and [ErrNotApplicable] if the
 	// state of the cluster does not allow it.
-	Do(ctx context.Context, r Request) (Answer, error)
+	Do(ctx context.Context, r Request) (Response, error)
 	// State returns the state of the cluster. The server fills in Place.
 	State() State
 }
@@ -41,7 +41,7 @@ type Request struct {
 }
 
 // Response holds the forecast and the result of a [Request].
-type Answer struct {
+type Response struct {
 	Verb     string   `json:"verb"`
 	Target   string   `json:"target"`
 	Forecast []string `json:"forecast"` // expected effects; empty if the verb carries no risk
@@ -56,11 +56,11 @@ type State struct {
 	Health  string   `json:"health"`
 	Leader  string   `json:"leader,omitempty"`
 	Targets []string `json:"targets"`
-	Place
+	ZKLocation
 }
 
 // ZKLocation locates a cluster in ZooKeeper. Its fields are the values of --zk and --zk-path.
-type Place struct {
+type ZKLocation struct {
 	ZooKeeper []string `json:"zookeeper"`
 	Path      string   `json:"zookeeper_path"`
 }

@@ -23,18 +23,18 @@ const pathMax = 103
 
 // Server serves the control API on one Unix socket. The caller must close it.
 type Server struct {
-	handler Handler
-	place   Place
-	path    string
-	http    http.Server
-	ctx     context.Context // cancelled by Close
-	cancel  context.CancelFunc
-	wg      sync.WaitGroup
+	handler  Handler
+	location ZKLocation
+	path     string
+	http     http.Server
+	ctx      context.Context // cancelled by Close
+	cancel   context.CancelFunc
+	wg       sync.WaitGroup
 }
 
 // Listen serves h on a Unix socket with mode 0600, and creates its directory if necessary. It
 // replaces a stale socket, but fails if another server listens on it.
-func Listen(path string, h Handler, at Place, logger *slog.Logger) (*Server, error) {
+func Listen(path string, h Handler, at ZKLocation, logger *slog.Logger) (*Server, error) {
 	if len(path) > pathMax {
 		return nil, fmt.Errorf("listen for other terminals: the name %s is longer than a socket's may be (%d)", path, pathMax)
 	}
@@ -55,11 +55,11 @@ func Listen(path string, h Handler, at Place, logger *slog.Logger) (*Server, err
 	if err := os.Chmod(path, 0o600); err != nil {
 		return nil, errors.Join(fmt.Errorf("listen for other terminals: %w", err), ln.Close())
 	}
-	s := &Server{handler: h, place: at, path: path}
+	s := &Server{handler: h, location: at, path: path}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /v1/do", s.do)
-	mux.HandleFunc("GET /v1/state", s.state)
+	mux.HandleFunc("POST /v1/do", s.handleDo)
+	mux.HandleFunc("GET /v1/state", s.handleState)
 	s.http = http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second,
 		BaseContext: func(net.Listener) context.Context { return s.ctx }}
 	s.wg.Go(func() { s.runServe(ln, logger) })
@@ -85,38 +85,40 @@ func (s *Server) Close() error {
 	return err
 }
 
-func (s *Server) state(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleState(w http.ResponseWriter, _ *http.Request) {
 	state := s.handler.State()
-	state.Place = s.place
-	answer(w, http.StatusOK, state)
+	state.ZKLocation = s.location
+	writeJSON(w, http.StatusOK, state)
 }
 
-func (s *Server) do(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleDo(w http.ResponseWriter, r *http.Request) {
 	var req Request
 	d := json.NewDecoder(io.LimitReader(r.Body, requestMax))
 	d.DisallowUnknownFields()
 	if err := d.Decode(&req); err != nil {
-		fail(w, http.StatusBadRequest, fmt.Errorf("%w: %w", ErrVerb, err))
+		writeError(w, http.StatusBadRequest, fmt.Errorf("%w: %w", ErrInvalidRequest, err))
 		return
 	}
 	a, err := s.handler.Do(r.Context(), req)
 	switch {
-	case errors.Is(err, ErrVerb):
-		fail(w, http.StatusBadRequest, err)
+	case errors.Is(err, ErrInvalidRequest):
+		writeError(w, http.StatusBadRequest, err)
 	case err != nil:
-		fail(w, http.StatusConflict, err)
+		writeError(w, http.StatusConflict, err)
 	default:
-		answer(w, http.StatusOK, a)
+		writeJSON(w, http.StatusOK, a)
 	}
 }
 
-type failure struct {
+type errorResponse struct {
 	Error string `json:"error"`
 }
 
-func fail(w http.ResponseWriter, code int, err error) { answer(w, code, failure{err.Error()}) }
+func writeError(w http.ResponseWriter, code int, err error) {
+	writeJSON(w, code, errorResponse{err.Error()})
+}
 
-func answer(w http.ResponseWriter, code int, v any) {
+func writeJSON(w http.ResponseWriter, code int, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
 	_ = json.NewEncoder(w).Encode(v) // the client may have disconnected

@@ -20,16 +20,16 @@ type blockingHandler chan struct{}
 
 func (blockingHandler) State() control.State { return control.State{} }
 
-func (h blockingHandler) Do(ctx context.Context, _ control.Request) (control.Answer, error) {
+func (h blockingHandler) Do(ctx context.Context, _ control.Request) (control.Response, error) {
 	close(h)
 	<-ctx.Done()
-	return control.Answer{}, ctx.Err()
+	return control.Response{}, ctx.Err()
 }
 
 func listen(t *testing.T, f control.Handler) (*control.Server, control.Client) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "run", "demo.sock")
-	s, err := control.Listen(path, f, control.Place{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	s, err := control.Listen(path, f, control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return s, control.Client{Path: path}
@@ -46,7 +46,7 @@ func TestSocket(t *testing.T) {
 	info, err = os.Stat(filepath.Dir(c.Path))
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())
-	_, err = control.Listen(c.Path, f, control.Place{}, slog.New(slog.DiscardHandler))
+	_, err = control.Listen(c.Path, f, control.ZKLocation{}, slog.New(slog.DiscardHandler))
 	require.ErrorContains(t, err, "somebody listens")
 	require.NoError(t, s.Close())
 	_, err = os.Stat(c.Path)
@@ -60,13 +60,13 @@ func TestSocket(t *testing.T) {
 	require.NoError(t, ln.Close()) // leaves a stale socket, like a killed demo
 	_, err = c.State(t.Context())
 	require.ErrorIs(t, err, control.ErrNoCluster)
-	again, err := control.Listen(c.Path, f, control.Place{}, slog.New(slog.DiscardHandler))
+	again, err := control.Listen(c.Path, f, control.ZKLocation{}, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	_, err = c.State(t.Context())
 	require.NoError(t, err)
 	require.NoError(t, again.Close())
 
-	_, err = control.Listen(filepath.Join(t.TempDir(), strings.Repeat("x", 120)), f, control.Place{}, slog.New(slog.DiscardHandler))
+	_, err = control.Listen(filepath.Join(t.TempDir(), strings.Repeat("x", 120)), f, control.ZKLocation{}, slog.New(slog.DiscardHandler))
 	require.ErrorContains(t, err, "longer than")
 }
 

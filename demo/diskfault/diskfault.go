@@ -28,9 +28,9 @@ type Faults struct {
 // FS wraps the file system of the operating system and injects the [Faults] that the control file
 // selects.
 type FS struct {
-	*Losable
+	*PowerLossFS
 	full      atomic.Bool
-	room      atomic.Int64 // bytes freed, and not yet rewritten, since the disk became full
+	freed     atomic.Int64 // bytes freed, and not yet rewritten, since the disk became full
 	hangs     atomic.Bool
 	delay     atomic.Int64
 	powerLoss string // value of Faults.PowerLoss at startup
@@ -38,22 +38,22 @@ type FS struct {
 
 // pollInterval is the interval between reads of the control file. It also bounds the time between
 // the power losses of several nodes in a blackout.
-const drillEvery = 20 * time.Millisecond
+const pollInterval = 20 * time.Millisecond
 
 // Start returns a file system that polls the control file until ctx is cancelled. A simulated power
 // loss kills the calling process.
 func Start(ctx context.Context, file string, logger *slog.Logger) *FS {
 	d := &FS{}
-	d.Losable = NewLosable(vfs.NewHook(vfs.OS{}, d.before))
+	d.PowerLossFS = NewPowerLossFS(vfs.NewHook(vfs.OS{}, d.injectFaults))
 	logger.Warn("disk drill: this node's disk fails when a file says so", "file", file)
-	d.powerLoss = d.read(file, logger).PowerLoss
+	d.powerLoss = d.reloadFaults(file, logger).PowerLoss
 	go d.runWatch(ctx, file, logger)
 	return d
 }
 
 func (d *FS) runWatch(ctx context.Context, file string, logger *slog.Logger) {
-	for sleep.For(ctx, drillEvery) {
-		if p := d.read(file, logger).PowerLoss; p != "" && p != d.powerLoss {
+	for sleep.For(ctx, pollInterval) {
+		if p := d.reloadFaults(file, logger).PowerLoss; p != "" && p != d.powerLoss {
 			d.losePower(logger)
 		}
 	}
@@ -71,7 +71,7 @@ func (d *FS) losePower(logger *slog.Logger) {
 
 // reloadFaults reads the control file and activates its faults. A missing or invalid file selects
 // no faults.
-func (d *FS) read(file string, logger *slog.Logger) Faults {
+func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 	var f Faults
 	if b, err := os.ReadFile(file); err == nil {
 		if err := json.Unmarshal(b, &f); err != nil {
@@ -81,7 +81,7 @@ func (d *FS) read(file string, logger *slog.Logger) Faults {
 	f.SyncDelayMS = max(0, min(f.SyncDelayMS, time.Minute.Milliseconds()))
 	full, hangs, delay := d.full.Swap(f.Full), d.hangs.Swap(f.Hangs), d.delay.Swap(f.SyncDelayMS)
 	if full != f.Full {
-		d.room.Store(0)
+		d.freed.Store(0)
 	}
 	if full != f.Full || hangs != f.Hangs || delay != f.SyncDelayMS {
 		logger.Warn("disk drill", "full", f.Full, "hangs", f.Hangs, "sync_delay_ms", f.SyncDelayMS)
@@ -89,15 +89,15 @@ func (d *FS) read(file string, logger *slog.Logger) Faults {
 	return f
 }
 
-func (d *FS) before(op vfs.Op) error {
+func (d *FS) injectFaults(op vfs.Op) error {
 	for d.hangs.Load() && op.Changes() {
-		time.Sleep(drillEvery)
+		time.Sleep(pollInterval)
 	}
 	switch {
 	case op.Kind == vfs.OpSync && d.delay.Load() > 0:
 		time.Sleep(time.Duration(d.delay.Load()) * time.Millisecond)
 	case d.full.Load():
-		return d.whileFull(op)
+		return d.chargeFullDisk(op)
 	}
 	return nil
 }
@@ -105,15 +105,15 @@ func (d *FS) before(op vfs.Op) error {
 // chargeFullDisk allows writes to a full disk only up to the space that the node has freed, such as
 // its reserve file. Overwrites need space too. A real disk would fail only at the next segment,
 // which takes too long for a demonstration.
-func (d *FS) whileFull(op vfs.Op) error {
+func (d *FS) chargeFullDisk(op vfs.Op) error {
 	switch op.Kind {
 	case vfs.OpRemove:
 		if info, err := (vfs.OS{}).Stat(op.Name); err == nil {
-			d.room.Add(info.Size)
+			d.freed.Add(info.Size)
 		}
 	case vfs.OpCreate, vfs.OpWrite:
-		if d.room.Add(-op.Length) <= 0 {
-			d.room.Add(op.Length)
+		if d.freed.Add(-op.Length) <= 0 {
+			d.freed.Add(op.Length)
 			return vfs.ErrFull
 		}
 	}
@@ -123,7 +123,7 @@ func (d *FS) whileFull(op vfs.Op) error {
 // Free returns the free space in bytes, including the effect of a simulated full disk.
 func (d *FS) Free(dir string) (int64, bool) {
 	if d.full.Load() {
-		return max(0, d.room.Load()), true
+		return max(0, d.freed.Load()), true
 	}
 	return vfs.Free(d.Unwrap(), dir)
 }

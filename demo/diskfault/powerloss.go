@@ -20,36 +20,36 @@ const pageSize = 4096
 //
 // PowerLossFS keeps the previous contents of each overwritten page in memory until the next Sync.
 // Name changes and truncations are durable immediately, which the contract of vfs.FS permits.
-type Losable struct {
+type PowerLossFS struct {
 	*vfs.Hook // acquires gate for the methods that are not overridden
 	// Every operation holds gate for reading, except while it waits for a sync. PowerOff locks it
 	// for writing and never unlocks it.
 	gate sync.RWMutex
 	mu   struct {
 		sync.Mutex
-		files map[string]*volatile // keyed by cleaned path
+		files map[string]*fileState // keyed by cleaned path
 	}
 }
 
 // fileState tracks the unsynced changes of a file. All handles of the file share it.
-type volatile struct {
+type fileState struct {
 	syncing sync.Mutex // serializes Sync calls
 
-	mu     sync.Mutex // guards the fields below
-	size   int64
-	synced int64            // file size as of the last completed Sync
-	before map[int64][]byte // previous contents of the pages written since the last Sync began
+	mu         sync.Mutex // guards the fields below
+	size       int64
+	synced     int64            // file size as of the last completed Sync
+	savedPages map[int64][]byte // previous contents of the pages written since the last Sync began
 	// While a Sync is in progress, these fields hold the previous contents of the pages that it
 	// covers, and the file size that it makes durable.
-	older     map[int64][]byte
-	olderSize int64
-	inSync    bool
+	syncingPages map[int64][]byte
+	syncingSize  int64
+	inSync       bool
 }
 
 // NewPowerLossFS wraps fsys. It treats the current contents of all files as synced.
-func NewLosable(fsys vfs.FS) *Losable {
-	l := &Losable{}
-	l.mu.files = map[string]*volatile{}
+func NewPowerLossFS(fsys vfs.FS) *PowerLossFS {
+	l := &PowerLossFS{}
+	l.mu.files = map[string]*fileState{}
 	l.Hook = vfs.Intercept(fsys, func(_ vfs.Op, do func() error) error {
 		l.gate.RLock()
 		defer l.gate.RUnlock()
@@ -60,22 +60,22 @@ func NewLosable(fsys vfs.FS) *Losable {
 
 // PowerOff reverts all unsynced writes, including those of a Sync that has not returned. All
 // pending and later operations block forever, so the caller must exit the process.
-func (l *Losable) PowerOff() error {
+func (l *PowerLossFS) PowerOff() error {
 	l.gate.Lock() // never unlocked
 	var errs []error
 	for name, v := range l.mu.files { // the gate excludes all other access
-		if err := l.takeBack(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := l.revertFile(name, v); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("take back what was not synced in %s: %w", name, err))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (l *Losable) takeBack(name string, v *volatile) error {
-	for page, b := range v.older { // the copy from before the pending Sync is the durable one
-		v.before[page] = b
+func (l *PowerLossFS) revertFile(name string, v *fileState) error {
+	for page, b := range v.syncingPages { // the copy from before the pending Sync is the durable one
+		v.savedPages[page] = b
 	}
-	if len(v.before) == 0 && v.size == v.synced {
+	if len(v.savedPages) == 0 && v.size == v.synced {
 		return nil
 	}
 	f, err := l.Unwrap().Open(name)
@@ -83,7 +83,7 @@ func (l *Losable) takeBack(name string, v *volatile) error {
 		return err
 	}
 	defer f.Close()
-	for page, b := range v.before {
+	for page, b := range v.savedPages {
 		off := page * pageSize
 		if b = b[:max(0, min(int64(len(b)), v.synced-off))]; len(b) == 0 {
 			continue
@@ -96,7 +96,7 @@ func (l *Losable) takeBack(name string, v *volatile) error {
 }
 
 // Create implements FS.
-func (l *Losable) Create(name string) (vfs.File, error) {
+func (l *PowerLossFS) Create(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
 	l.mu.Lock()
@@ -107,17 +107,17 @@ func (l *Losable) Create(name string) (vfs.File, error) {
 	}
 	v := l.mu.files[filepath.Clean(name)]
 	if v == nil {
-		v = &volatile{before: map[int64][]byte{}}
+		v = &fileState{savedPages: map[int64][]byte{}}
 		l.mu.files[filepath.Clean(name)] = v
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.shrink(0)
-	return &losableFile{l: l, f: f, v: v}, nil
+	v.truncateSynced(0)
+	return &powerLossFile{l: l, f: f, v: v}, nil
 }
 
 // Open implements FS.
-func (l *Losable) Open(name string) (vfs.File, error) {
+func (l *PowerLossFS) Open(name string) (vfs.File, error) {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
 	l.mu.Lock()
@@ -132,14 +132,14 @@ func (l *Losable) Open(name string) (vfs.File, error) {
 		if err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
-		v = &volatile{size: size, synced: size, before: map[int64][]byte{}}
+		v = &fileState{size: size, synced: size, savedPages: map[int64][]byte{}}
 		l.mu.files[filepath.Clean(name)] = v
 	}
-	return &losableFile{l: l, f: f, v: v}, nil
+	return &powerLossFile{l: l, f: f, v: v}, nil
 }
 
 // Rename implements FS.
-func (l *Losable) Rename(from, to string) error {
+func (l *PowerLossFS) Rename(from, to string) error {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
 	l.mu.Lock()
@@ -157,7 +157,7 @@ func (l *Losable) Rename(from, to string) error {
 }
 
 // Remove implements FS.
-func (l *Losable) Remove(name string) error {
+func (l *PowerLossFS) Remove(name string) error {
 	l.gate.RLock()
 	defer l.gate.RUnlock()
 	l.mu.Lock()
@@ -170,7 +170,7 @@ func (l *Losable) Remove(name string) error {
 }
 
 // SyncDir implements FS.
-func (l *Losable) SyncDir(dir string) error {
+func (l *PowerLossFS) SyncDir(dir string) error {
 	err := l.Unwrap().SyncDir(dir)
 	l.gate.RLock() // do not report success after a power loss
 	defer l.gate.RUnlock()
@@ -178,24 +178,24 @@ func (l *Losable) SyncDir(dir string) error {
 }
 
 // powerLossFile is an open file of a PowerLossFS.
-type losableFile struct {
-	l *Losable
+type powerLossFile struct {
+	l *PowerLossFS
 	f vfs.File
-	v *volatile
+	v *fileState
 }
 
-func (f *losableFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *powerLossFile) ReadAt(p []byte, off int64) (int, error) {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	return f.f.ReadAt(p, off)
 }
 
-func (f *losableFile) WriteAt(p []byte, off int64) (int, error) {
+func (f *powerLossFile) WriteAt(p []byte, off int64) (int, error) {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	f.v.mu.Lock()
 	defer f.v.mu.Unlock()
-	if err := f.v.keep(f.f, off, off+int64(len(p))); err != nil {
+	if err := f.v.savePages(f.f, off, off+int64(len(p))); err != nil {
 		return 0, err
 	}
 	n, err := f.f.WriteAt(p, off)
@@ -203,7 +203,7 @@ func (f *losableFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-func (f *losableFile) Allocate(off, want int64) (int64, error) {
+func (f *powerLossFile) Allocate(off, want int64) (int64, error) {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	f.v.mu.Lock()
@@ -215,13 +215,13 @@ func (f *losableFile) Allocate(off, want int64) (int64, error) {
 
 // savePages saves the current contents of the pages in the byte range [from, to), unless they are
 // already saved. The caller must hold v.mu.
-func (v *volatile) keep(f vfs.File, from, to int64) error {
+func (v *fileState) savePages(f vfs.File, from, to int64) error {
 	end := v.synced
 	if v.inSync {
-		end = max(end, v.olderSize)
+		end = max(end, v.syncingSize)
 	}
 	for page := from / pageSize; page*pageSize < min(to, end); page++ {
-		if _, known := v.before[page]; known {
+		if _, known := v.savedPages[page]; known {
 			continue
 		}
 		b := make([]byte, min(pageSize, end-page*pageSize))
@@ -229,12 +229,12 @@ func (v *volatile) keep(f vfs.File, from, to int64) error {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return err
 		}
-		v.before[page] = b[:n]
+		v.savedPages[page] = b[:n]
 	}
 	return nil
 }
 
-func (f *losableFile) Truncate(size int64) error {
+func (f *powerLossFile) Truncate(size int64) error {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	f.v.mu.Lock()
@@ -242,15 +242,15 @@ func (f *losableFile) Truncate(size int64) error {
 	if err := f.f.Truncate(size); err != nil {
 		return err
 	}
-	f.v.shrink(min(size, f.v.size))
+	f.v.truncateSynced(min(size, f.v.size))
 	f.v.size = size
 	return nil
 }
 
 // truncateSynced records a durable truncation to size. The caller must hold v.mu.
-func (v *volatile) shrink(size int64) {
-	v.size, v.synced, v.olderSize = size, min(v.synced, size), min(v.olderSize, size)
-	for _, pages := range []map[int64][]byte{v.before, v.older} {
+func (v *fileState) truncateSynced(size int64) {
+	v.size, v.synced, v.syncingSize = size, min(v.synced, size), min(v.syncingSize, size)
+	for _, pages := range []map[int64][]byte{v.savedPages, v.syncingPages} {
 		for page := range pages {
 			if page*pageSize >= size {
 				delete(pages, page)
@@ -260,14 +260,14 @@ func (v *volatile) shrink(size int64) {
 }
 
 // Sync makes all writes durable that completed before the call.
-func (f *losableFile) Sync() error {
+func (f *powerLossFile) Sync() error {
 	v := f.v
 	v.syncing.Lock()
 	defer v.syncing.Unlock()
 	f.l.gate.RLock()
 	v.mu.Lock()
-	v.older, v.before = v.before, map[int64][]byte{}
-	v.olderSize, v.inSync = v.size, true
+	v.syncingPages, v.savedPages = v.savedPages, map[int64][]byte{}
+	v.syncingSize, v.inSync = v.size, true
 	v.mu.Unlock()
 	f.l.gate.RUnlock()
 
@@ -278,23 +278,23 @@ func (f *losableFile) Sync() error {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if err == nil {
-		v.synced = v.olderSize
+		v.synced = v.syncingSize
 	} else {
-		for page, b := range v.older {
-			v.before[page] = b
+		for page, b := range v.syncingPages {
+			v.savedPages[page] = b
 		}
 	}
-	v.older, v.inSync = nil, false
+	v.syncingPages, v.inSync = nil, false
 	return err
 }
 
-func (f *losableFile) Size() (int64, error) {
+func (f *powerLossFile) Size() (int64, error) {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	return f.f.Size()
 }
 
-func (f *losableFile) Close() error {
+func (f *powerLossFile) Close() error {
 	f.l.gate.RLock()
 	defer f.l.gate.RUnlock()
 	return f.f.Close()

@@ -32,7 +32,7 @@ func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 		require.NoError(t, err)
 		vfstest.Write(t, f, 0, "old content, there before the drill began")
 		require.NoError(t, f.Close())
-		l := NewLosable(inner)
+		l := NewPowerLossFS(inner)
 		name, data, durable := "/old", []byte(vfstest.Content(t, inner, "/old")), []byte(vfstest.Content(t, inner, "/old"))
 		for range 1 + r.IntN(40) {
 			f, err := l.Open(name)
@@ -70,7 +70,7 @@ func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 // A power loss does not undo a removal, a rename or a truncating create.
 func TestPowerOffAndNames(t *testing.T) {
 	inner := vfstest.NewMem()
-	l := NewLosable(inner)
+	l := NewPowerLossFS(inner)
 	put := func(name, s string, sync bool) {
 		f, err := l.Create(name)
 		require.NoError(t, err)
@@ -111,7 +111,7 @@ func TestPowerOffDuringASync(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			inner := vfstest.NewMem()
 			held, entered, release := false, make(chan struct{}), make(chan struct{})
-			l := NewLosable(vfs.NewHook(inner, func(op vfs.Op) error {
+			l := NewPowerLossFS(vfs.NewHook(inner, func(op vfs.Op) error {
 				if op.Kind != vfs.OpSync || !held {
 					return nil
 				}
@@ -150,7 +150,7 @@ func TestPowerOffDuringASync(t *testing.T) {
 // PowerOff also works on real files, and a new PowerLossFS treats existing contents as synced.
 func TestPowerOffOnRealFiles(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "x")
-	l := NewLosable(vfs.OS{})
+	l := NewPowerLossFS(vfs.OS{})
 	f, err := l.Create(name)
 	require.NoError(t, err)
 	vfstest.Write(t, f, 0, "kept")
@@ -158,10 +158,10 @@ func TestPowerOffOnRealFiles(t *testing.T) {
 	vfstest.Write(t, f, 2, "lost and longer")
 	require.NoError(t, l.PowerOff())
 	require.Equal(t, "kept", vfstest.Content(t, vfs.OS{}, name))
-	again := NewLosable(vfs.OS{})
+	again := NewPowerLossFS(vfs.OS{})
 	require.Equal(t, "kept", vfstest.Content(t, again, name))
 	require.NoError(t, again.PowerOff())
 	require.Equal(t, "kept", vfstest.Content(t, vfs.OS{}, name))
 }
 
-func TestLosableContract(t *testing.T) { vfstest.CheckContract(t, NewLosable(vfstest.NewMem())) }
+func TestLosableContract(t *testing.T) { vfstest.CheckContract(t, NewPowerLossFS(vfstest.NewMem())) }

@@ -11,7 +11,7 @@ import (
 )
 
 // ErrInvalid is wrapped by errors about an unknown or malformed fault.
-var ErrFault = errors.New("cluster: bad fault")
+var ErrInvalid = errors.New("cluster: bad fault")
 
 // Fault is one step of a fault plan. At is relative to the start of the load.
 type Fault struct {
@@ -39,7 +39,7 @@ func FaultNames() []string {
 		out = append(out, s.name)
 	}
 	for _, v := range Verbs() {
-		if v.OrAll || v.Reach == ReachCluster {
+		if v.TargetOptional || v.Scope == ScopeCluster {
 			out = append(out, v.Name)
 		}
 	}
@@ -50,7 +50,7 @@ func FaultNames() []string {
 func NodeFaultNames() []string {
 	var out []string
 	for _, v := range Verbs() {
-		if v.Reach != ReachCluster {
+		if v.Scope != ScopeCluster {
 			out = append(out, v.Name)
 		}
 	}
@@ -66,7 +66,7 @@ func ZooKeeperFaultNames() []string {
 
 // NeedsClientProxy reports whether the named fault requires proxies between the clients and the
 // nodes.
-func OnClients(name string) bool { return strings.HasSuffix(name, "-clients") }
+func NeedsClientProxy(name string) bool { return strings.HasSuffix(name, "-clients") }
 
 // Expand returns the verb and the target of f. It resolves shorthands such as kill-leader.
 func (f Fault) Expand() (verb, node string) {
@@ -88,7 +88,7 @@ func (f Fault) String() string {
 }
 
 // FormatPlan returns the plan in the syntax of [ParsePlan].
-func FormatFaults(plan []Fault) string {
+func FormatPlan(plan []Fault) string {
 	var list []string
 	for _, f := range plan {
 		list = append(list, f.String())
@@ -102,13 +102,13 @@ const faultsMax = 1000
 // ParsePlan parses a comma-separated list of NAME[:TARGET]@TIME, such as
 // "kill-leader@5s,restart@10s,kill:n2@12.5s". It returns the faults sorted by time. Errors wrap
 // [ErrInvalid].
-func ParseFaults(s string) ([]Fault, error) {
+func ParsePlan(s string) ([]Fault, error) {
 	if strings.TrimSpace(s) == "" {
 		return nil, nil
 	}
 	parts := strings.Split(s, ",")
 	if len(parts) > faultsMax {
-		return nil, fmt.Errorf("%w: more than %d", ErrFault, faultsMax)
+		return nil, fmt.Errorf("%w: more than %d", ErrInvalid, faultsMax)
 	}
 	var out []Fault
 	for _, p := range parts {
@@ -125,11 +125,11 @@ func ParseFaults(s string) ([]Fault, error) {
 func parseFault(s string) (Fault, error) {
 	what, when, ok := strings.Cut(s, "@")
 	if !ok {
-		return Fault{}, fmt.Errorf("%w: %q lacks its time; write for example %s@5s", ErrFault, s, cmp.Or(s, "kill-leader"))
+		return Fault{}, fmt.Errorf("%w: %q lacks its time; write for example %s@5s", ErrInvalid, s, cmp.Or(s, "kill-leader"))
 	}
 	at, err := time.ParseDuration(when)
 	if err != nil || at < 0 {
-		return Fault{}, fmt.Errorf("%w: %q is not a time after the start; write for example 5s or 1500ms", ErrFault, when)
+		return Fault{}, fmt.Errorf("%w: %q is not a time after the start; write for example 5s or 1500ms", ErrInvalid, when)
 	}
 	name, node, named := strings.Cut(what, ":")
 	takes := slices.Concat(NodeFaultNames(), ZooKeeperFaultNames())
@@ -140,5 +140,5 @@ func parseFault(s string) (Fault, error) {
 		return Fault{Name: name, At: at}, nil
 	}
 	return Fault{}, fmt.Errorf("%w: %q is unknown; known are %s, with a node %s:n2, and with a ZooKeeper server %s:2",
-		ErrFault, what, strings.Join(FaultNames(), ", "), strings.Join(NodeFaultNames(), ":n2, "), strings.Join(ZooKeeperFaultNames(), ":2, "))
+		ErrInvalid, what, strings.Join(FaultNames(), ", "), strings.Join(NodeFaultNames(), ":n2, "), strings.Join(ZooKeeperFaultNames(), ":2, "))
 }

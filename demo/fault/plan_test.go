@@ -11,29 +11,29 @@ import (
 )
 
 func TestParseFaults(t *testing.T) {
-	got, err := fault.ParseFaults("restart@10s, kill-leader@5s,kill:n2@1.5s,heal@10s")
+	got, err := fault.ParsePlan("restart@10s, kill-leader@5s,kill:n2@1.5s,heal@10s")
 	require.NoError(t, err)
 	require.Equal(t, []fault.Fault{
 		{Name: "kill", Node: "n2", At: 1500 * time.Millisecond}, {Name: "kill-leader", At: 5 * time.Second},
 		{Name: "restart", At: 10 * time.Second}, {Name: "heal", At: 10 * time.Second},
 	}, got)
-	none, err := fault.ParseFaults(" ")
+	none, err := fault.ParsePlan(" ")
 	require.NoError(t, err)
 	require.Empty(t, none)
 	for _, name := range fault.FaultNames() {
-		_, err := fault.ParseFaults(name + "@1s")
+		_, err := fault.ParsePlan(name + "@1s")
 		require.NoError(t, err)
 	}
 	for _, name := range fault.NodeFaultNames() {
-		_, err := fault.ParseFaults(name + ":n2@1s")
+		_, err := fault.ParsePlan(name + ":n2@1s")
 		require.NoError(t, err)
 	}
 	for in, want := range map[string]string{
 		"kill-leader": "lacks its time", "kill-leader@5": "not a time", "kill-leader@-5s": "not a time", "explode@5s": "known are kill-leader, kill-follower",
 		"kill@5s": "unknown", "kill:@5s": "unknown", "kill-leader:n2@5s": "unknown", "kill-leader@5s,": "lacks its time", "@5s": "unknown",
 	} {
-		_, err := fault.ParseFaults(in)
-		require.ErrorIs(t, err, fault.ErrFault, in)
+		_, err := fault.ParsePlan(in)
+		require.ErrorIs(t, err, fault.ErrInvalid, in)
 		require.ErrorContains(t, err, want, in)
 	}
 }
@@ -42,16 +42,16 @@ func FuzzParseFaults(f *testing.F) {
 	f.Add("kill-leader@5s,restart@10s")
 	f.Add("kill:n2@1h2m3.5s")
 	f.Fuzz(func(t *testing.T, in string) {
-		plan, err := fault.ParseFaults(in)
+		plan, err := fault.ParsePlan(in)
 		if err != nil {
-			require.ErrorIs(t, err, fault.ErrFault)
+			require.ErrorIs(t, err, fault.ErrInvalid)
 			return
 		}
 		var said []string
 		for _, f := range plan {
 			said = append(said, f.String())
 		}
-		again, err := fault.ParseFaults(strings.Join(said, ","))
+		again, err := fault.ParsePlan(strings.Join(said, ","))
 		require.NoError(t, err)
 		require.Equal(t, plan, again)
 	})

@@ -7,11 +7,11 @@ import (
 
 // The two power-loss lessons inject the same faults and differ only in the sync policy.
 
-func powerMem() Lesson {
+func powerMemLesson() Lesson {
 	return powerLesson("power-mem", "quorum_mem", "The power fails, under quorum_mem", "all nodes lose their power under sync quorum_mem: receipted messages are lost, and counted", true)
 }
 
-func powerDisk() Lesson {
+func powerDiskLesson() Lesson {
 	return powerLesson("power-disk", "quorum_disk", "The power fails, under quorum_disk", "all nodes lose their power under sync quorum_disk: nothing receipted is lost", false)
 }
 
@@ -20,42 +20,42 @@ func powerLesson(name, policy, title, about string, loses bool) Lesson {
 	if loses {
 		promise = "A receipt means: two of three nodes have the message in the memory of their machines. The disks get it within some fraction of a second."
 	}
-	return underPolicy(name, policy, title, about, promise, func() []Step {
+	return policyLesson(name, policy, title, about, promise, func() []Step {
 		return []Step{
-			slowDisks(loses),
+			slowDisksStep(loses),
 			{
-				Title: "The power fails",
-				Story: "All three machines go off at the same moment. A killed process would leave its writes to the operating system; here that is gone, too: only what a disk was made to sync is there when the power is back.",
-				Ask:   "Will receipted messages be lost?", Choices: []string{"no", "yes: those that no disk had yet"},
-				Right: func(*Seen) int { return choice(loses) },
-				Hint:  "Three copies help against the loss of one machine. Where is each of the three?",
-				Verb:  blackout,
-				Checks: []Check{{"all three nodes are down", func(s *Seen) bool {
+				Title:    "The power fails",
+				Story:    "All three machines go off at the same moment. A killed process would leave its writes to the operating system; here that is gone, too: only what a disk was made to sync is there when the power is back.",
+				Question: "Will receipted messages be lost?", Choices: []string{"no", "yes: those that no disk had yet"},
+				CorrectChoice: func(*Observation) int { return choiceIndex(loses) },
+				Hint:          "Three copies help against the loss of one machine. Where is each of the three?",
+				Verb:          blackout,
+				Checks: []Check{{"all three nodes are down", func(s *Observation) bool {
 					return s.Acted && !slices.ContainsFunc(s.Now.Nodes, func(n Node) bool { return n.Up })
 				}}},
-				Explain: func(*Seen) string {
+				Explain: func(*Observation) string {
 					return "What was written and not synced has been taken from the files of each node, as a machine finds them when its power is back."
 				},
 			},
-			powerBack(loses),
-			accountForPower(loses),
+			powerOnStep(loses),
+			countPowerLossStep(loses),
 		}
 	})
 }
 
 // slowDisksStep delays every sync, so that enough writes are unsynced when the power fails.
-func slowDisks(loses bool) Step {
+func slowDisksStep(loses bool) Step {
 	return Step{
-		Title: "Slow disks",
-		Story: "Each sync takes 200 ms longer now, as on a disk that is busy.",
-		Ask:   "Will producers notice?", Choices: []string{"no: nobody waits for a disk", "yes: every receipt waits for the disks"},
-		Right: func(*Seen) int { return choice(!loses) },
-		Verb:  slowAll,
-		Checks: []Check{{"producers hear success while every disk is slow", func(s *Seen) bool {
-			return s.Acted && s.Now.Messages.Receipted > s.Done.Messages.Receipted+20
+		Title:    "Slow disks",
+		Story:    "Each sync takes 200 ms longer now, as on a disk that is busy.",
+		Question: "Will producers notice?", Choices: []string{"no: nobody waits for a disk", "yes: every receipt waits for the disks"},
+		CorrectChoice: func(*Observation) int { return choiceIndex(!loses) },
+		Verb:          slowAll,
+		Checks: []Check{{"producers hear success while every disk is slow", func(s *Observation) bool {
+			return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
 		}}},
-		Explain: func(s *Seen) string {
-			rate := float64(s.Now.Messages.Receipted-s.Done.Messages.Receipted) / max(0.1, s.Elapsed().Seconds())
+		Explain: func(s *Observation) string {
+			rate := float64(s.Now.Messages.Receipted-s.AtAction.Messages.Receipted) / max(0.1, s.Elapsed().Seconds())
 			if loses {
 				return fmt.Sprintf("%.0f receipts a second, as before: they do not wait for a disk. That is what quorum_mem buys.", rate)
 			}
@@ -66,21 +66,21 @@ func slowDisks(loses bool) Step {
 
 // powerOnStep restarts the nodes. The first two form a quorum and elect a leader. Under quorum_mem,
 // the third may have synced more than both of them. It then stops instead of truncating its log.
-func powerBack(loses bool) Step {
-	back := full()
+func powerOnStep(loses bool) Step {
+	back := allInSync()
 	if loses {
-		back = Check{"all three nodes are in sync again, or one has stopped because it has more than the others", func(s *Seen) bool {
-			return s.Acted && (s.Now.Full || keptOut(s) != "")
+		back = Check{"all three nodes are in sync again, or one has stopped because it has more than the others", func(s *Observation) bool {
+			return s.Acted && (s.Now.AllInSync || stoppedNode(s) != "")
 		}}
 	}
 	return Step{
-		Title:  "The power is back",
-		Story:  "The nodes start, with disks as good as ever. Each reads its log up to where it ends, they elect the one whose log is the longest, and the others follow it.",
-		Verb:   VerbPowerOn,
-		Checks: []Check{back, flowing("producers hear success again")},
-		Never:  []Check{twice()},
-		Explain: func(s *Seen) string {
-			if n := keptOut(s); n != "" {
+		Title:     "The power is back",
+		Story:     "The nodes start, with disks as good as ever. Each reads its log up to where it ends, they elect the one whose log is the longest, and the others follow it.",
+		Verb:      VerbPowerOn,
+		Checks:    []Check{back, sendsConfirmed("producers hear success again")},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			if n := stoppedNode(s); n != "" {
 				return fmt.Sprintf("%s leads. %s came after the election, with a log that ends later: it would have to cut off what was committed, and has stopped rather than do that. Take from its log what you need, then wipe it.", s.Now.Leader, n)
 			}
 			return fmt.Sprintf("%s leads epoch %d.", s.Now.Leader, s.Now.Epoch)
@@ -90,7 +90,7 @@ func powerBack(loses bool) Step {
 
 // stoppedNode returns a node that is down although the cluster has a leader, or "" if there is
 // none.
-func keptOut(s *Seen) string {
+func stoppedNode(s *Observation) string {
 	for _, n := range s.Now.Nodes {
 		if !n.Up && s.Now.Leader != "" {
 			return n.ID
@@ -99,9 +99,9 @@ func keptOut(s *Seen) string {
 	return ""
 }
 
-func accountForPower(loses bool) Step {
-	st := account(loses)
-	st.Explain = func(s *Seen) string {
+func countPowerLossStep(loses bool) Step {
+	st := countLossStep(loses)
+	st.Explain = func(s *Observation) string {
 		m := s.Now.Messages
 		if loses {
 			return fmt.Sprintf("%d messages were receipted and are lost: three machines had them in memory, and no disk. Replicas in one room share its fuse; with quorum_mem they need power supplies of their own, or senders that can send again.", m.Outstanding)
@@ -112,7 +112,7 @@ func accountForPower(loses bool) Step {
 }
 
 // choiceIndex returns 1 if second is true, and 0 otherwise.
-func choice(second bool) int {
+func choiceIndex(second bool) int {
 	if second {
 		return 1
 	}

@@ -13,9 +13,9 @@ import (
 
 // Errors for an unknown lesson name, a failed lesson, and a step without a pending action.
 var (
-	ErrUnknown = errors.New("lesson: there is no lesson of that name")
-	ErrNotHeld = errors.New("lesson: the cluster did not show what the lesson says")
-	ErrNotNow  = errors.New("lesson: nothing is to be done now")
+	ErrUnknown  = errors.New("lesson: there is no lesson of that name")
+	ErrFailed   = errors.New("lesson: the cluster did not show what the lesson says")
+	ErrNoAction = errors.New("lesson: nothing is to be done now")
 )
 
 // Lesson is a named sequence of steps. Each session calls Steps once, so the steps may keep state
@@ -38,55 +38,55 @@ type Step struct {
 	Story string
 	Hint  string
 
-	Ask     string // prediction that the learner is asked for; may be empty
-	Choices []string
+	Question string // prediction that the learner is asked for; may be empty
+	Choices  []string
 	// CorrectChoice returns the index of the choice that matches the observed behaviour.
-	Right func(*Seen) int
+	CorrectChoice func(*Observation) int
 
-	Verb   string             // action passed to Environment.Do; may be empty
-	Target func(*Seen) string // returns the target of Verb; nil for cluster-wide verbs
+	Verb   string                    // action passed to Environment.Do; may be empty
+	Target func(*Observation) string // returns the target of Verb; nil for cluster-wide verbs
 	Checks []Check
 	// Forbidden lists conditions that fail the lesson if they become true after the action.
-	Never   []Check
-	Explain func(*Seen) string // returns the explanation shown after all checks have passed
-	Timeout time.Duration      // limit for the checks after the action; default 45 s
+	Forbidden []Check
+	Explain   func(*Observation) string // returns the explanation shown after all checks have passed
+	Timeout   time.Duration             // limit for the checks after the action; default 45 s
 }
 
 // Check is a condition that the cluster must reach. It is polled repeatedly. Once it has been true,
 // it stays passed, because many failover states are brief.
 type Check struct {
 	Text  string
-	Holds func(*Seen) bool
+	Holds func(*Observation) bool
 }
 
 // Node is the observed state of one node.
 type Node struct {
-	ID      string
-	Up      bool // the process is running and not paused
-	Paused  bool
-	Cut     bool
-	Answers bool
-	Status  adminapi.Status // latest status; may be stale unless Responding is true
+	ID         string
+	Up         bool // the process is running and not paused
+	Paused     bool
+	Cut        bool
+	Responding bool
+	Status     adminapi.Status // latest status; may be stale unless Responding is true
 }
 
 // State is a snapshot of the cluster and its load.
-type Facts struct {
-	At       time.Time
-	Nodes    []Node
-	Leader   string // serving leader of the highest epoch; empty if there is none
-	Epoch    uint64
-	Healthy  bool // a leader serves and all expected nodes are in sync
-	Full     bool // healthy, and no node is down, paused or partitioned
-	Runs     []failover.Run
-	Messages ledger.Summary
-	Events   []adminapi.Event // recent events, with Seq renumbered in arrival order
-	ZKDown   bool
-	Queues   []adminapi.Queue // recent queue statistics from the leader
-	Refused  uint64           // number of NACKs sent for poison messages
+type State struct {
+	At        time.Time
+	Nodes     []Node
+	Leader    string // serving leader of the highest epoch; empty if there is none
+	Epoch     uint64
+	Healthy   bool // a leader serves and all expected nodes are in sync
+	AllInSync bool // healthy, and no node is down, paused or partitioned
+	Runs      []failover.Run
+	Messages  ledger.Summary
+	Events    []adminapi.Event // recent events, with Seq renumbered in arrival order
+	ZKDown    bool
+	Queues    []adminapi.Queue // recent queue statistics from the leader
+	Nacks     uint64           // number of NACKs sent for poison messages
 }
 
 // Queue returns the statistics of the named queue. They are zero if the queue does not exist.
-func (f *Facts) Queue(name string) adminapi.Queue {
+func (f *State) Queue(name string) adminapi.Queue {
 	for _, q := range f.Queues {
 		if q.Name == name {
 			return q
@@ -96,7 +96,7 @@ func (f *Facts) Queue(name string) adminapi.Queue {
 }
 
 // Node returns the state of the node with the given ID. An unknown node appears as down.
-func (f *Facts) Node(id string) Node {
+func (f *State) Node(id string) Node {
 	for _, n := range f.Nodes {
 		if n.ID == id {
 			return n
@@ -106,7 +106,7 @@ func (f *Facts) Node(id string) Node {
 }
 
 // Followers returns the IDs of the running nodes other than the leader.
-func (f *Facts) Followers() []string {
+func (f *State) Followers() []string {
 	var out []string
 	for _, n := range f.Nodes {
 		if n.Up && n.ID != f.Leader {
@@ -117,39 +117,39 @@ func (f *Facts) Followers() []string {
 }
 
 // Environment is the cluster that a lesson observes and acts on.
-type World interface {
+type Environment interface {
 	// State returns the current state. It may query the nodes.
-	Facts(ctx context.Context) Facts
+	State(ctx context.Context) State
 	// Do applies a verb to a target.
 	Do(ctx context.Context, verb, target string) error
 }
 
 // Observation is the input of the checks of a step. It holds the current and earlier states of the
 // cluster, and the notes of earlier steps.
-type Seen struct {
-	Now    Facts
-	Before Facts // state when the step began
-	Done   Facts // state when the action started; equals AtStart until then
-	Acted  bool
-	Notes  map[string]string
+type Observation struct {
+	Now      State
+	AtStart  State // state when the step began
+	AtAction State // state when the action started; equals AtStart until then
+	Acted    bool
+	Notes    map[string]string
 }
 
 // NewEvents returns the events since the step began. After the action, it omits those that preceded
 // the action by more than one second.
-func (s *Seen) Since() []adminapi.Event {
-	from := s.Before.At
+func (s *Observation) NewEvents() []adminapi.Event {
+	from := s.AtStart.At
 	if s.Acted {
-		from = s.Done.At
+		from = s.AtAction.At
 	}
 	for i, e := range s.Now.Events {
-		if !e.At.Before(from.Add(-time.Second)) && e.Seq > lastSeq(s.Before) {
+		if !e.At.Before(from.Add(-time.Second)) && e.Seq > lastSeq(s.AtStart) {
 			return s.Now.Events[i:]
 		}
 	}
 	return nil
 }
 
-func lastSeq(f Facts) uint64 {
+func lastSeq(f State) uint64 {
 	if len(f.Events) == 0 {
 		return 0
 	}
@@ -158,15 +158,15 @@ func lastSeq(f Facts) uint64 {
 
 // HasEvent reports whether [Observation.NewEvents] includes an event of the given kind from node.
 // An empty node matches any node.
-func (s *Seen) Event(kind, node string) bool {
-	return slices.ContainsFunc(s.Since(), func(e adminapi.Event) bool { return e.Kind == kind && (node == "" || e.Node == node) })
+func (s *Observation) HasEvent(kind, node string) bool {
+	return slices.ContainsFunc(s.NewEvents(), func(e adminapi.Event) bool { return e.Kind == kind && (node == "" || e.Node == node) })
 }
 
 // LastFailover returns the latest failover that started after the step began, and reports whether
 // there is one.
-func (s *Seen) Run() (failover.Run, bool) {
+func (s *Observation) LastFailover() (failover.Run, bool) {
 	for i := len(s.Now.Runs) - 1; i >= 0; i-- {
-		if r := s.Now.Runs[i]; !r.FalseAlarm() && r.Fault.After(s.Before.At) {
+		if r := s.Now.Runs[i]; !r.FalseAlarm() && r.Fault.After(s.AtStart.At) {
 			return r, true
 		}
 	}
@@ -174,9 +174,9 @@ func (s *Seen) Run() (failover.Run, bool) {
 }
 
 // Elapsed returns the time since the action, or 0 before the action.
-func (s *Seen) Elapsed() time.Duration {
+func (s *Observation) Elapsed() time.Duration {
 	if !s.Acted {
 		return 0
 	}
-	return s.Now.At.Sub(s.Done.At)
+	return s.Now.At.Sub(s.AtAction.At)
 }

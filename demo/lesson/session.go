@@ -14,14 +14,14 @@ import (
 // Session tracks the progress of one run of a lesson. It is safe for concurrent use.
 type Session struct {
 	lesson Lesson
-	world  World
+	env    Environment
 	auto   bool // act and advance without a learner
 
 	mu struct {
 		sync.Mutex
 		steps  []Step
 		view   View
-		seen   Seen
+		seen   Observation
 		opened bool
 		acting bool
 		over   bool
@@ -30,13 +30,13 @@ type Session struct {
 
 // NewSession returns a session at the first step of l. The caller must drive it with Run or Poll.
 // If auto is true, the session skips the predictions, and acts and advances by itself.
-func NewSession(l Lesson, w World, auto bool) *Session {
-	s := &Session{lesson: l, world: w, auto: auto}
+func NewSession(l Lesson, w Environment, auto bool) *Session {
+	s := &Session{lesson: l, env: w, auto: auto}
 	s.mu.steps = l.Steps()
 	s.mu.view = View{Name: l.Name, Title: l.Title, Begun: time.Now()}
 	s.mu.seen.Notes = map[string]string{}
 	for _, st := range s.mu.steps {
-		v := StepView{Title: st.Title, Story: st.Story, Ask: st.Ask, Choices: st.Choices, Right: -1, Guess: -1, Hint: st.Hint}
+		v := StepView{Title: st.Title, Story: st.Story, Ask: st.Question, Choices: st.Choices, Right: -1, Guess: -1, Hint: st.Hint}
 		for _, c := range st.Checks {
 			v.Checks = append(v.Checks, CheckView{Text: c.Text})
 		}
@@ -50,20 +50,20 @@ const PollInterval = 50 * time.Millisecond
 
 // Run calls Poll repeatedly until the lesson finishes or ctx is cancelled.
 func (s *Session) Run(ctx context.Context) {
-	for ok := true; ok && !s.Over(); ok = sleep.For(ctx, PollInterval) {
-		s.Watch(ctx)
+	for ok := true; ok && !s.Finished(); ok = sleep.For(ctx, PollInterval) {
+		s.Poll(ctx)
 	}
 }
 
 // Poll reads the cluster state once and evaluates the current step. In automatic mode, it also
 // performs a pending action.
-func (s *Session) Watch(ctx context.Context) {
-	facts := s.world.Facts(ctx)
+func (s *Session) Poll(ctx context.Context) {
+	facts := s.env.State(ctx)
 	if ctx.Err() != nil {
 		return
 	}
 	s.mu.Lock()
-	act := s.look(facts)
+	act := s.evaluateStep(facts)
 	s.mu.Unlock()
 	if act {
 		_ = s.Act(ctx) // Act records any error in the view
@@ -72,7 +72,7 @@ func (s *Session) Watch(ctx context.Context) {
 
 // evaluateStep runs the checks of the current step. It reports whether the action should be
 // performed now. The caller must hold s.mu.
-func (s *Session) look(facts Facts) (act bool) {
+func (s *Session) evaluateStep(facts State) (act bool) {
 	m := &s.mu
 	if m.over {
 		return false
@@ -82,20 +82,20 @@ func (s *Session) look(facts Facts) (act bool) {
 	m.seen.Now = facts
 	if !m.opened {
 		m.opened = true
-		m.seen.Before, m.seen.Done, m.seen.Acted = facts, facts, false
+		m.seen.AtStart, m.seen.AtAction, m.seen.Acted = facts, facts, false
 	}
 	if step.Verb != "" {
 		v.Do = ""
 		if !m.seen.Acted {
-			v.Do = said(step.Verb)
+			v.Do = describeVerb(step.Verb)
 			if step.Target != nil {
 				v.Do += " " + step.Target(&m.seen)
 			}
 		}
 	}
-	for _, c := range step.Never {
+	for _, c := range step.Forbidden {
 		if m.seen.Acted && c.Holds(&m.seen) {
-			s.fail("step " + fmt.Sprint(i+1) + ": " + c.Text)
+			s.failLesson("step " + fmt.Sprint(i+1) + ": " + c.Text)
 			return false
 		}
 	}
@@ -108,27 +108,27 @@ func (s *Session) look(facts Facts) (act bool) {
 	}
 	switch {
 	case all:
-		s.shown(step, v)
+		s.completeStep(step, v)
 	case s.auto && step.Verb != "" && !m.seen.Acted && !m.acting:
 		return true
-	case s.late(step):
-		s.fail(fmt.Sprintf("step %d: not seen in time: %s", i+1, missing(*v)))
+	case s.timedOut(step):
+		s.failLesson(fmt.Sprintf("step %d: not seen in time: %s", i+1, firstFailedCheck(*v)))
 	}
 	return false
 }
 
 // timedOut reports whether the checks of a step have exceeded their timeout. The timeout does not
 // run while the session waits for the learner.
-func (s *Session) late(step *Step) bool {
+func (s *Session) timedOut(step *Step) bool {
 	m := &s.mu
 	if !s.auto && step.Verb == "" || step.Verb != "" && !m.seen.Acted {
 		return false
 	}
 	limit := cmp.Or(step.Timeout, 45*time.Second)
-	return m.seen.Now.At.Sub(m.seen.Done.At) > limit
+	return m.seen.Now.At.Sub(m.seen.AtAction.At) > limit
 }
 
-func missing(v StepView) string {
+func firstFailedCheck(v StepView) string {
 	for _, c := range v.Checks {
 		if !c.OK {
 			return c.Text
@@ -138,39 +138,39 @@ func missing(v StepView) string {
 }
 
 // completeStep marks a step as passed and computes its explanation and correct choice.
-func (s *Session) shown(step *Step, v *StepView) {
+func (s *Session) completeStep(step *Step, v *StepView) {
 	v.Ready, v.Do = true, ""
 	if step.Explain != nil {
 		v.Explain = step.Explain(&s.mu.seen)
 	}
-	if step.Right != nil {
-		v.Right = step.Right(&s.mu.seen)
+	if step.CorrectChoice != nil {
+		v.Right = step.CorrectChoice(&s.mu.seen)
 	}
 	if s.auto {
-		s.next()
+		s.advanceStep()
 	}
 }
 
-func (s *Session) next() {
+func (s *Session) advanceStep() {
 	m := &s.mu
 	m.view.Step++
 	m.opened = false
 	if m.view.Step == len(m.steps) {
-		s.end()
+		s.finishLesson()
 	}
 }
 
-func (s *Session) fail(why string) {
+func (s *Session) failLesson(why string) {
 	s.mu.view.Failed = why
-	s.end()
+	s.finishLesson()
 }
 
-func (s *Session) end() {
+func (s *Session) finishLesson() {
 	s.mu.over = true
 }
 
 // Finished reports whether the lesson has completed or failed.
-func (s *Session) Over() bool {
+func (s *Session) Finished() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.over
@@ -181,7 +181,7 @@ func (s *Session) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.view.Failed != "" {
-		return fmt.Errorf("%w: %s: %s", ErrNotHeld, s.lesson.Name, s.mu.view.Failed)
+		return fmt.Errorf("%w: %s: %s", ErrFailed, s.lesson.Name, s.mu.view.Failed)
 	}
 	return nil
 }
@@ -217,24 +217,24 @@ func (s *Session) Act(ctx context.Context) error {
 	m := &s.mu
 	if m.over || !m.opened || m.acting || m.seen.Acted || m.steps[m.view.Step].Verb == "" {
 		s.mu.Unlock()
-		return ErrNotNow
+		return ErrNoAction
 	}
 	step, target := m.steps[m.view.Step], ""
 	if step.Target != nil {
 		target = step.Target(&m.seen)
 	}
 	m.acting = true
-	m.seen.Done, m.seen.Acted = m.seen.Now, true
-	m.seen.Done.At = time.Now()
+	m.seen.AtAction, m.seen.Acted = m.seen.Now, true
+	m.seen.AtAction.At = time.Now()
 	v := &m.view.Steps[m.view.Step]
-	v.Acted, v.Did = true, strings.TrimSpace(said(step.Verb)+" "+target)
+	v.Acted, v.Did = true, strings.TrimSpace(describeVerb(step.Verb)+" "+target)
 	s.mu.Unlock()
-	err := s.world.Do(ctx, step.Verb, target)
+	err := s.env.Do(ctx, step.Verb, target)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	m.acting = false
 	if err != nil && !m.over {
-		s.fail(fmt.Sprintf("%s %s: %v", step.Verb, target, err))
+		s.failLesson(fmt.Sprintf("%s %s: %v", step.Verb, target, err))
 	}
 	return err
 }
@@ -244,6 +244,6 @@ func (s *Session) Next() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.mu.over && s.mu.view.Steps[s.mu.view.Step].Ready {
-		s.next()
+		s.advanceStep()
 	}
 }

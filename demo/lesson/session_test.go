@@ -14,12 +14,12 @@ import (
 
 // fakeEnvironment records the actions of a session and returns the state that the test sets.
 type stage struct {
-	facts lesson.Facts
+	facts lesson.State
 	did   []string
 	err   error
 }
 
-func (s *stage) Facts(context.Context) lesson.Facts { return s.facts }
+func (s *stage) State(context.Context) lesson.State { return s.facts }
 func (s *stage) Do(_ context.Context, verb, target string) error {
 	s.did = append(s.did, verb+" "+target)
 	return s.err
@@ -29,31 +29,31 @@ func (s *stage) Do(_ context.Context, verb, target string) error {
 func two() lesson.Lesson {
 	return lesson.Lesson{Name: "two", Steps: func() []lesson.Step {
 		return []lesson.Step{
-			{Title: "look", Checks: []lesson.Check{{Text: "somebody leads", Holds: func(s *lesson.Seen) bool { return s.Now.Leader != "" }}}},
+			{Title: "look", Checks: []lesson.Check{{Text: "somebody leads", Holds: func(s *lesson.Observation) bool { return s.Now.Leader != "" }}}},
 			{
-				Title: "kill", Ask: "what then?", Choices: []string{"nothing", "another"}, Right: func(*lesson.Seen) int { return 1 },
-				Verb: "kill", Target: func(s *lesson.Seen) string { return s.Before.Leader }, Timeout: time.Minute,
-				Checks:  []lesson.Check{{Text: "n1 is gone", Holds: func(s *lesson.Seen) bool { return s.Acted && s.Now.Leader == "" }}, {Text: "another leads", Holds: func(s *lesson.Seen) bool { return s.Acted && s.Now.Leader == "n2" }}},
-				Never:   []lesson.Check{{Text: "something was lost", Holds: func(s *lesson.Seen) bool { return s.Now.Messages.Outstanding > 0 }}},
-				Explain: func(*lesson.Seen) string { return "so it is" },
+				Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, CorrectChoice: func(*lesson.Observation) int { return 1 },
+				Verb: "kill", Target: func(s *lesson.Observation) string { return s.AtStart.Leader }, Timeout: time.Minute,
+				Checks:    []lesson.Check{{Text: "n1 is gone", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "" }}, {Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}},
+				Forbidden: []lesson.Check{{Text: "something was lost", Holds: func(s *lesson.Observation) bool { return s.Now.Messages.Outstanding > 0 }}},
+				Explain:   func(*lesson.Observation) string { return "so it is" },
 			},
 		}
 	}}
 }
 
 func TestALearnerGoesThroughALesson(t *testing.T) {
-	w := &stage{facts: lesson.Facts{At: time.Now()}}
+	w := &stage{facts: lesson.State{At: time.Now()}}
 	s := lesson.NewSession(two(), w, false)
 	look := func(leader string) lesson.StepView {
 		w.facts.Leader, w.facts.At = leader, w.facts.At.Add(time.Second)
-		s.Watch(t.Context())
+		s.Poll(t.Context())
 		v := s.View()
 		return v.Steps[min(v.Step, len(v.Steps)-1)]
 	}
 	require.False(t, look("").Ready)
 	s.Next()
 	require.Equal(t, 0, s.View().Step, "what was not shown is not passed")
-	require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNotNow)
+	require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNoAction)
 	require.True(t, look("n1").Ready)
 	s.Next()
 	require.Equal(t, "kill n1", look("n1").Do)
@@ -62,15 +62,15 @@ func TestALearnerGoesThroughALesson(t *testing.T) {
 	s.Guess(1)
 	require.Equal(t, 0, look("n1").Guess, "the first prediction counts")
 	require.NoError(t, s.Act(t.Context()))
-	require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNotNow, "once")
+	require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNoAction, "once")
 	require.Equal(t, []string{"kill n1"}, w.did)
 	require.Equal(t, []bool{true, false}, held(look("")))
 	last := look("n2")
 	require.Equal(t, []bool{true, true}, held(last), "what was shown once stays shown")
 	require.Equal(t, []any{1, "so it is", true}, []any{last.Right, last.Explain, last.Ready})
-	require.False(t, s.Over(), "the learner reads")
+	require.False(t, s.Finished(), "the learner reads")
 	s.Next()
-	require.True(t, s.Over())
+	require.True(t, s.Finished())
 	require.NoError(t, s.Err())
 }
 
@@ -91,23 +91,23 @@ func TestALessonFails(t *testing.T) {
 		"when the action fails":        {func(w *stage) { w.err = errors.New("no such process") }, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &stage{facts: lesson.Facts{At: time.Now(), Leader: "n1"}}
+			w := &stage{facts: lesson.State{At: time.Now(), Leader: "n1"}}
 			s := lesson.NewSession(two(), w, true)
-			s.Watch(t.Context()) // the first step holds at once
+			s.Poll(t.Context()) // the first step holds at once
 			if w.err == nil {
 				c.then(w)
 			}
 			if name == "when the action fails" {
-				s.Watch(t.Context())
+				s.Poll(t.Context())
 				require.ErrorContains(t, s.Err(), c.says)
 				return
 			}
 			w.facts.Messages = ledger.Summary{}
-			s.Watch(t.Context()) // acts
+			s.Poll(t.Context()) // acts
 			c.then(w)
-			s.Watch(t.Context())
-			require.True(t, s.Over())
-			require.ErrorIs(t, s.Err(), lesson.ErrNotHeld)
+			s.Poll(t.Context())
+			require.True(t, s.Finished())
+			require.ErrorIs(t, s.Err(), lesson.ErrFailed)
 			require.ErrorContains(t, s.Err(), c.says)
 		})
 	}
@@ -115,8 +115,8 @@ func TestALessonFails(t *testing.T) {
 
 func TestTheBookIsWhole(t *testing.T) {
 	seen := map[string]bool{}
-	require.GreaterOrEqual(t, len(lesson.Book()), 8)
-	for _, l := range lesson.Book() {
+	require.GreaterOrEqual(t, len(lesson.Catalog()), 8)
+	for _, l := range lesson.Catalog() {
 		require.False(t, seen[l.Name])
 		seen[l.Name] = true
 		require.NotEmpty(t, l.About)
@@ -124,8 +124,8 @@ func TestTheBookIsWhole(t *testing.T) {
 			require.NotEmpty(t, s.Title)
 			require.NotEmpty(t, s.Story)
 			require.NotEmpty(t, s.Checks, "%s: a step that shows nothing teaches nothing", s.Title)
-			require.Equal(t, s.Ask != "", len(s.Choices) >= 2, s.Title)
-			require.Equal(t, s.Ask != "", s.Right != nil, s.Title)
+			require.Equal(t, s.Question != "", len(s.Choices) >= 2, s.Title)
+			require.Equal(t, s.Question != "", s.CorrectChoice != nil, s.Title)
 		}
 	}
 	_, err := lesson.Find("nonsense")

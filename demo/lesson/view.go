@@ -14,9 +14,9 @@ type View struct {
 	Watched bool // the view is for a viewer, who can vote but not act
 
 	// Only a runner.Course sets the following fields.
-	Book    []Entry // table of contents
-	Earlier []View  // lessons that ran before this one
-	Scores  []Score // scores of the audience, best first
+	Book    []CatalogEntry // table of contents
+	Earlier []View         // lessons that ran before this one
+	Scores  []Score        // scores of the audience, best first
 }
 
 // StepView is the display state of one step.
@@ -48,7 +48,7 @@ type CheckView struct {
 }
 
 // CatalogEntry describes one lesson in the table of contents.
-type Entry struct {
+type CatalogEntry struct {
 	Name, Title, About string
 	Passed             bool
 	Why                string // reason why the lesson cannot run on this cluster; empty if it can

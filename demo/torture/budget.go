@@ -65,7 +65,7 @@ func newBudget(nodes int) *budget {
 // isDamaging reports whether a fault counts against the budget.
 func isDamaging(name string) bool {
 	v, _ := fault.FindVerb(name)
-	return v.Damages
+	return v.LosesSynced
 }
 
 // check returns the reason why a fault on node would exceed the fault model, or nil.
@@ -166,11 +166,11 @@ func (b *budget) String() string {
 func healthyReplicas(procs []cluster.Process, statuses []cluster.NodeStatus, reachesZooKeeper func(node string) bool) map[string]replica {
 	current := map[string]cluster.NodeStatus{}
 	for i, p := range procs {
-		if s := statuses[i]; !p.OnPurpose() && s.Err == nil && s.Status.PID == p.PID {
+		if s := statuses[i]; !p.ExpectedDown() && s.Err == nil && s.Status.PID == p.PID {
 			current[p.Name] = s
 		}
 	}
-	leader, ok := current[cluster.Judge(procs, statuses).Leader]
+	leader, ok := current[cluster.EvaluateHealth(procs, statuses).Leader]
 	if !ok {
 		return nil
 	}

@@ -19,7 +19,7 @@ func TestPlan(t *testing.T) {
 	for seed := range uint64(200) {
 		plan := torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, true)
 		require.Equal(t, plan, torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, true))
-		again, err := fault.ParseFaults(fault.FormatFaults(plan))
+		again, err := fault.ParsePlan(fault.FormatPlan(plan))
 		require.NoError(t, err, "seed %d", seed)
 		require.Equal(t, plan, again)
 		for _, f := range plan {
@@ -50,7 +50,7 @@ func TestPlanOftenStartsADamagedNodeFirst(t *testing.T) {
 	for seed := range uint64(rounds) {
 		plan := torture.Plan(rand.New(rand.NewPCG(seed, 0)), 30*time.Second, 3, true)
 		for i, f := range plan[:max(len(plan)-1, 0)] {
-			if v, _ := fault.FindVerb(f.Name); v.Damages && plan[i+1] == (fault.Fault{Name: "start", Node: f.Node, At: f.At}) {
+			if v, _ := fault.FindVerb(f.Name); v.LosesSynced && plan[i+1] == (fault.Fault{Name: "start", Node: f.Node, At: f.At}) {
 				found++
 				break
 			}

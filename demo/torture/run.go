@@ -241,7 +241,7 @@ func (r *round) describeBacklog(ctx context.Context) string {
 func (r *round) checkHistory(plan []fault.Fault) {
 	ctx, cancel := context.WithTimeout(context.Background(), recoveryTimeout)
 	defer cancel()
-	if err := r.c.WaitEqual(ctx); err != nil {
+	if err := r.c.WaitLogsEqual(ctx); err != nil {
 		r.addProblem("%v", err)
 	}
 	counts, violations := r.w.rec.h.Check()
@@ -256,7 +256,7 @@ func (r *round) checkHistory(plan []fault.Fault) {
 	if r.report.Err() != nil {
 		faults := "none"
 		if len(plan) > 0 {
-			faults = fault.FormatFaults(plan)
+			faults = fault.FormatPlan(plan)
 		}
 		r.report.Again = fmt.Sprintf("--seed %d --round %v --rate %v --fault %s", r.seed, r.cfg.Round, r.cfg.Rate, faults)
 	}

@@ -32,7 +32,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	f.QuorumText = fmt.Sprintf("%d of %d nodes stay, a quorum is %d", f.Left, f.Replicas, f.Size)
 	effect := effectOf(action)
 	switch {
-	case !effect.Silences():
+	case !effect.TakesDown():
 	case f.Left < f.Size:
 		f.QuorumText += ": producers wait until a node is back"
 	case f.Left == f.Size:
@@ -41,7 +41,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	if s.Tree.Foreign {
 		return f
 	}
-	if effect == fault.EffectMoves && target != s.Leader {
+	if effect == fault.EffectTransfer && target != s.Leader {
 		f.Candidates = []string{target}
 		f.Who = target + ", if it is caught up: the leader waits for that, then hands over"
 		s.forecastStall(&f, action)
@@ -54,13 +54,13 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 		f.StallText = "producers wait, then get an error after the quorum timeout"
 	case f.Candidates[0] == s.Leader:
 		f.Who = s.Leader + " stays the leader"
-		if effect.Silences() {
+		if effect.TakesDown() {
 			f.StallText = "producers do not notice"
 		}
 	default:
 		s.forecastStall(&f, action)
 	}
-	if effect == fault.EffectMoves {
+	if effect == fault.EffectTransfer {
 		f.Who = strings.Replace(f.Who, "wins", "is asked", 1)
 	}
 	return f

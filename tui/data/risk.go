@@ -41,7 +41,7 @@ func (s *Snapshot) votes(n *Node) bool {
 
 // Remaining counts the nodes that could vote after an action on target.
 func (s *Snapshot) Remaining(action, target string) int {
-	have, stays := 0, !effectOf(action).Silences()
+	have, stays := 0, !effectOf(action).TakesDown()
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		if s.votes(n) && (n.ID != target || stays) {
@@ -54,7 +54,7 @@ func (s *Snapshot) Remaining(action, target string) int {
 // Risk says in sentences what an action puts at stake: leadership, quorum, or
 // the ability to fail over. None means that clients will not notice.
 func (s *Snapshot) Risk(action, target string) []string {
-	if !effectOf(action).Silences() {
+	if !effectOf(action).TakesDown() {
 		return nil
 	}
 	n := s.NodeByID(target)

@@ -124,22 +124,22 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 		if v.Undo != "" {
 			undo, ok := data.VerbByName(v.Undo)
 			require.True(t, ok, "%s is undone by %s", v.Name, v.Undo)
-			require.Equal(t, v.Reach == data.ReachCluster, undo.Reach == data.ReachCluster)
+			require.Equal(t, v.Scope == data.ScopeCluster, undo.Scope == data.ScopeCluster)
 		}
 		want := "baton chaos " + v.Name + " n2 --base-port 7000"
-		if v.Reach == data.ReachCluster {
+		if v.Scope == data.ScopeCluster {
 			want = "baton chaos " + v.Name + " --base-port 7000"
 		}
 		require.Equal(t, want, v.Command(demo, "n2", "n1"))
 		require.Equal(t, v.Remote.Do == nil, v.Command(attached, "n2", "n1") == "")
 		f := fault.Fault{Name: v.Name, Node: "n2", At: 12500 * time.Millisecond}
-		if v.Reach == data.ReachCluster {
+		if v.Scope == data.ScopeCluster {
 			f.Node = ""
 		}
-		plan, err := fault.ParseFaults(f.String())
+		plan, err := fault.ParsePlan(f.String())
 		require.NoError(t, err, v.Name)
 		require.Equal(t, []fault.Fault{f}, plan)
-		if v.Asks {
+		if v.Confirm {
 			require.NotEmpty(t, v.Warning(state(tuitest.Healthy()), v.Aim("n1")), "%s says nothing before it asks", v.Name)
 		}
 	}
@@ -153,7 +153,7 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 func TestVerbsOfTheLoad(t *testing.T) {
 	s := state(tuitest.Healthy())
 	s.Nodes[1].State = data.StatePaused
-	v := data.Verb{Verb: fault.Verb{Name: "faster", Reach: data.ReachCluster, Needs: fault.NeedsNothing, Asks: true, Note: "Twice as much is sent."}}
+	v := data.Verb{Verb: fault.Verb{Name: "faster", Scope: data.ScopeCluster, Needs: fault.NeedsNothing, Confirm: true, Note: "Twice as much is sent."}}
 	ok, why := v.Fits(s, data.Everything)
 	require.True(t, ok, why)
 	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.Everything))

@@ -152,7 +152,7 @@ func (s *Snapshot) after(action, target string) forecast.Situation {
 				sit.Cut[forecast.Way{From: target, To: n.ID}] = true
 			}
 		}
-	case effect.Silences(), effect == fault.EffectMoves:
+	case effect.TakesDown(), effect == fault.EffectTransfer:
 		return sit.Without(target)
 	}
 	return sit

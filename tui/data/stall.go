@@ -17,7 +17,7 @@ func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	for i := range s.Failovers {
 		r := &s.Failovers[i]
 		verb, rest, _ := strings.Cut(r.Cause, " ")
-		if v, ok := VerbByName(verb); ok && verb == action && v.Reach != ReachCluster && r.Heard && !strings.Contains(rest, ",") {
+		if v, ok := VerbByName(verb); ok && verb == action && v.Scope != ScopeCluster && r.Heard && !strings.Contains(rest, ",") {
 			stalls = append(stalls, r.Outage())
 		}
 	}
@@ -38,9 +38,9 @@ func (s *Snapshot) forecastStall(f *Forecast, action string) {
 		return
 	}
 	switch effectOf(action) {
-	case fault.EffectSilent:
+	case fault.EffectUnresponsive:
 		f.StallText = "producers wait for the election timeout and some tens of milliseconds: silence takes time to notice"
-	case fault.EffectMoves, fault.EffectLeaves:
+	case fault.EffectTransfer, fault.EffectShutdown:
 		f.StallText = "producers wait some tens of milliseconds: it is planned, nobody has to notice anything"
 	default:
 		f.StallText = "producers wait about a tenth of a second: closed sockets are noticed at once"

@@ -10,8 +10,8 @@ import (
 // Everything is the target of what is done to the whole cluster.
 const Everything = "all"
 
-// ReachCluster is the reach of verbs that are done to all nodes at once.
-const ReachCluster = fault.ReachCluster
+// ScopeCluster is the reach of verbs that are done to all nodes at once.
+const ScopeCluster = fault.ScopeCluster
 
 // Verb is one entry of the table of verbs, with what a Snapshot tells about it.
 type Verb struct{ fault.Verb }
@@ -35,7 +35,7 @@ func VerbByName(name string) (Verb, bool) {
 
 // Aim is what the verb acts on when the menu points at a target.
 func (v Verb) Aim(target string) string {
-	if v.Reach == ReachCluster {
+	if v.Scope == ScopeCluster {
 		return Everything
 	}
 	return target
@@ -52,13 +52,13 @@ type CLI struct {
 func (v Verb) Command(c CLI, target, leader string) string {
 	words := v.Remote.Command
 	switch {
-	case c.Launched && v.Reach == ReachCluster:
+	case c.Launched && v.Scope == ScopeCluster:
 		words = []string{"baton", "chaos", v.Name}
 	case c.Launched:
 		words = []string{"baton", "chaos", v.Name, target}
 	case words == nil:
 		return ""
-	case v.Effect == fault.EffectMoves && target == leader:
+	case v.Effect == fault.EffectTransfer && target == leader:
 		words = words[:2] // away from it, to whom it chooses
 	}
 	command := strings.ReplaceAll(strings.Join(words, " "), "TARGET", target)
@@ -75,7 +75,7 @@ func Done(e adminapi.Event) (v Verb, target string, ok bool) {
 	if v, ok = VerbByName(words[2]); !ok {
 		return v, "", false
 	}
-	if v.Reach == ReachCluster {
+	if v.Scope == ScopeCluster {
 		return v, Everything, true
 	}
 	return v, e.Node, e.Node != ""
@@ -83,11 +83,11 @@ func Done(e adminapi.Event) (v Verb, target string, ok bool) {
 
 // Fits says whether the verb can be done to a target as it is now, and if not why.
 func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
-	if v.Reach == ReachCluster {
+	if v.Scope == ScopeCluster {
 		return v.fitsAll(s)
 	}
 	n, p := s.NodeByID(target), s.ProcessByName(target)
-	if n == nil && v.Reach == fault.ReachNode {
+	if n == nil && v.Scope == fault.ScopeNode {
 		return false, "only a node can be the target"
 	}
 	state := ProcessRunning
@@ -151,13 +151,13 @@ func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 // Warning is what is said before a verb is done: what is at stake, what is
 // expected to happen, and for how long.
 func (v Verb) Warning(s *Snapshot, target string) []string {
-	if !v.Asks {
+	if !v.Confirm {
 		return nil
 	}
 	switch {
-	case v.Reach == ReachCluster && v.Effect.Silences():
+	case v.Scope == ScopeCluster && v.Effect.TakesDown():
 		return s.allAtRisk()
-	case v.Reach == ReachCluster:
+	case v.Scope == ScopeCluster:
 		return []string{v.Note}
 	}
 	f := s.Forecast(v.Name, target)
@@ -165,7 +165,7 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	if s.NodeByID(target) == nil {
 		return out
 	}
-	if len(out) == 0 && v.Effect.Silences() {
+	if len(out) == 0 && v.Effect.TakesDown() {
 		out = append(out, f.QuorumText+".")
 	}
 	if f.Who != "" {
@@ -180,7 +180,7 @@ func (v Verb) Warning(s *Snapshot, target string) []string {
 	if v.Note != "" {
 		out = append(out, v.Note)
 	}
-	if v.Unsynced {
+	if v.LosesUnsynced {
 		out = append(out, s.onPowerLoss(1))
 	}
 	return out

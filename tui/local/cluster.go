@@ -47,7 +47,7 @@ func (l *Cluster) Processes() []data.Process {
 
 // Supports implements data.Local.
 func (l *Cluster) Supports(action string) (bool, string) {
-	if fault.OnClients(action) && !l.c.ProxiesClients() {
+	if fault.NeedsClientProxy(action) && !l.c.ProxiesClients() {
 		return false, cluster.ErrNoClientProxy.Error()
 	}
 	return true, ""
@@ -100,7 +100,7 @@ func (l *Cluster) Events(after uint64) ([]adminapi.Event, uint64) {
 func (l *Cluster) consoleEvent(e adminapi.Event) adminapi.Event {
 	f := fault.Fault{Name: e.Fields[cluster.FieldVerb], Node: e.Node, At: max(0, e.At.Sub(l.begun)).Round(100 * time.Millisecond)}
 	e.Kind, e.Text, e.Fields = data.KindConsole, "you: "+e.Text, map[string]string{data.FieldPlan: "--fault " + f.String()}
-	if v, ok := data.VerbByName(f.Name); ok && (v.Reach == fault.ReachCluster || f.Node != "") {
+	if v, ok := data.VerbByName(f.Name); ok && (v.Scope == fault.ScopeCluster || f.Node != "") {
 		e.Fields[data.FieldCommand] = v.Command(l.cli, f.Node, "")
 	}
 	return e

@@ -34,12 +34,12 @@ func (c Controller) State() control.State {
 
 // Do validates the request and computes its forecast. It then applies the verb, unless the request
 // is a dry run.
-func (c Controller) Do(ctx context.Context, req control.Request) (control.Answer, error) {
-	v, target, snap, err := plan(c.Source, req)
+func (c Controller) Do(ctx context.Context, req control.Request) (control.Response, error) {
+	v, target, snap, err := resolveRequest(c.Source, req)
 	if err != nil {
-		return control.Answer{}, err
+		return control.Response{}, err
 	}
-	a := control.Answer{Verb: v.Name, Target: target, Forecast: v.Warning(snap, target), Undo: v.Undo}
+	a := control.Response{Verb: v.Name, Target: target, Forecast: v.Warning(snap, target), Undo: v.Undo}
 	if req.DryRun {
 		return a, nil
 	}
@@ -55,30 +55,30 @@ func (c Controller) Do(ctx context.Context, req control.Request) (control.Answer
 
 // resolveRequest looks up the verb and the target of a request, and checks that the current cluster
 // state allows the verb.
-func plan(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
+func resolveRequest(src Source, r control.Request) (data.Verb, string, *data.Snapshot, error) {
 	v, ok := data.VerbByName(r.Verb)
 	if !ok {
-		return v, "", nil, fmt.Errorf("%w: %q is no verb; there are %s", control.ErrVerb, r.Verb, strings.Join(verbNames(), ", "))
+		return v, "", nil, fmt.Errorf("%w: %q is no verb; there are %s", control.ErrInvalidRequest, r.Verb, strings.Join(verbNames(), ", "))
 	}
 	if ok, why := src.Can(v.Name); !ok {
-		return v, "", nil, fmt.Errorf("%w: %s: %s", control.ErrNotNow, v.Name, why)
+		return v, "", nil, fmt.Errorf("%w: %s: %s", control.ErrNotApplicable, v.Name, why)
 	}
 	s := src.Snapshot()
-	target, err := aim(s, v, r.Target)
+	target, err := resolveTarget(s, v, r.Target)
 	if err != nil {
 		return v, "", nil, err
 	}
 	if ok, why := v.Fits(s, target); !ok && target != "" {
-		return v, "", nil, fmt.Errorf("%w: %s %s: %s", control.ErrNotNow, v.Name, target, why)
+		return v, "", nil, fmt.Errorf("%w: %s %s: %s", control.ErrNotApplicable, v.Name, target, why)
 	}
 	return v, target, s, nil
 }
 
 // resolveTarget validates a target name, and replaces "leader" or "follower" with a node ID.
-func aim(s *data.Snapshot, v data.Verb, name string) (string, error) {
-	if v.Reach == data.ReachCluster {
+func resolveTarget(s *data.Snapshot, v data.Verb, name string) (string, error) {
+	if v.Scope == data.ScopeCluster {
 		if name != "" && name != data.Everything {
-			return "", fmt.Errorf("%w: %s is done to all nodes and takes no target", control.ErrVerb, v.Name)
+			return "", fmt.Errorf("%w: %s is done to all nodes and takes no target", control.ErrInvalidRequest, v.Name)
 		}
 		return data.Everything, nil
 	}
@@ -87,10 +87,10 @@ func aim(s *data.Snapshot, v data.Verb, name string) (string, error) {
 		if v.Name == data.ActionHeal { // heal without a target applies to all nodes
 			return "", nil
 		}
-		return "", fmt.Errorf("%w: %s what? There are leader, follower, %s", control.ErrVerb, v.Name, strings.Join(s.Targets(), ", "))
+		return "", fmt.Errorf("%w: %s what? There are leader, follower, %s", control.ErrInvalidRequest, v.Name, strings.Join(s.Targets(), ", "))
 	case "leader":
 		if s.Leader == "" {
-			return "", fmt.Errorf("%w: no leader", control.ErrNotNow)
+			return "", fmt.Errorf("%w: no leader", control.ErrNotApplicable)
 		}
 		return s.Leader, nil
 	case "follower":
@@ -99,10 +99,10 @@ func aim(s *data.Snapshot, v data.Verb, name string) (string, error) {
 				return s.Nodes[i].ID, nil
 			}
 		}
-		return "", fmt.Errorf("%w: no follower", control.ErrNotNow)
+		return "", fmt.Errorf("%w: no follower", control.ErrNotApplicable)
 	}
 	if targets := s.Targets(); !slices.Contains(targets, name) {
-		return "", fmt.Errorf("%w: %q is no target; there are leader, follower, %s", control.ErrVerb, name, strings.Join(targets, ", "))
+		return "", fmt.Errorf("%w: %q is no target; there are leader, follower, %s", control.ErrInvalidRequest, name, strings.Join(targets, ", "))
 	}
 	return name, nil
 }

@@ -44,7 +44,7 @@ func (f *fake) Can(action string) (bool, string) { return action != data.ActionW
 func listen(t *testing.T, f *fake) control.Client {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "run", "demo.sock")
-	s, err := control.Listen(path, local.Controller{Source: f}, control.Place{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
+	s, err := control.Listen(path, local.Controller{Source: f}, control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return control.Client{Path: path}
@@ -64,15 +64,15 @@ func TestVerbsFromAnotherTerminal(t *testing.T) {
 		{"kill", "zookeeper", "kill zookeeper", nil, ""},
 		{"blackout", "", "blackout all", nil, ""},
 		{"blackout", "all", "blackout all", nil, ""},
-		{"blackout", "n1", "", control.ErrVerb, "takes no target"},
-		{"explode", "n2", "", control.ErrVerb, "there are kill, stop"},
-		{"kill", "n9", "", control.ErrVerb, "there are leader, follower, n1, n2, n3, zookeeper"},
-		{"kill", "", "", control.ErrVerb, "kill what? There are leader, follower, n1"},
+		{"blackout", "n1", "", control.ErrInvalidRequest, "takes no target"},
+		{"explode", "n2", "", control.ErrInvalidRequest, "there are kill, stop"},
+		{"kill", "n9", "", control.ErrInvalidRequest, "there are leader, follower, n1, n2, n3, zookeeper"},
+		{"kill", "", "", control.ErrInvalidRequest, "kill what? There are leader, follower, n1"},
 		{"heal", "", "heal ", nil, ""},
-		{"cut", "zookeeper", "", control.ErrNotNow, "only a node"},
-		{"start", "n1", "", control.ErrNotNow, "n1 is running"},
-		{"start-all", "", "", control.ErrNotNow, "no node is down"},
-		{"wipe", "n1", "", control.ErrNotNow, "not here"},
+		{"cut", "zookeeper", "", control.ErrNotApplicable, "only a node"},
+		{"start", "n1", "", control.ErrNotApplicable, "n1 is running"},
+		{"start-all", "", "", control.ErrNotApplicable, "no node is down"},
+		{"wipe", "n1", "", control.ErrNotApplicable, "not here"},
 	} {
 		f.did = nil
 		a, err := c.Do(t.Context(), control.Request{Verb: r.verb, Target: r.target})
@@ -89,7 +89,7 @@ func TestVerbsFromAnotherTerminal(t *testing.T) {
 	}
 	s, err := c.State(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, control.State{Cluster: "demo", Health: "HEALTHY", Leader: "n1", Targets: []string{"n1", "n2", "n3", "zookeeper"}, Place: control.Place{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}}, s)
+	require.Equal(t, control.State{Cluster: "demo", Health: "HEALTHY", Leader: "n1", Targets: []string{"n1", "n2", "n3", "zookeeper"}, ZKLocation: control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}}, s)
 }
 
 func TestDryRunDoesNothing(t *testing.T) {

@@ -246,7 +246,7 @@ func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, fun
 	cfg.Lesson, cfg.Player, cfg.Queues = nil, nil, nil
 	if s.cfg.Course != nil {
 		voter := s.voter(sess)
-		cfg.Lesson, viewer.Sees = voter, voter.See
+		cfg.Lesson, viewer.Sees = voter, voter.FilterView
 	}
 	cfg.ReadOnlyWhy = "this screen is for looking only"
 	return cfg, func() {}, nil

@@ -98,8 +98,8 @@ func Lesson() *data.Snapshot {
 			Checks: []data.LessonCheck{{Text: "the cluster is healthy", OK: true}, {Text: "another node leads"}, {Text: "producers hear success again"}}},
 		{Title: "Was anything lost?", Guess: -1},
 	}}
-	for i, l := range lesson.Book() {
-		e := lesson.Entry{Name: l.Name, Title: l.Title, About: l.About, Passed: i < 3}
+	for i, l := range lesson.Catalog() {
+		e := lesson.CatalogEntry{Name: l.Name, Title: l.Title, About: l.About, Passed: i < 3}
 		if l.Sync != "" {
 			e.Why = "it needs nodes with sync " + l.Sync + ": baton demo --lesson " + l.Name
 		}

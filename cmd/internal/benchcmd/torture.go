@@ -50,7 +50,7 @@ flags that do the round again, and where the nodes' data and logs are.`,
 			cfg.NoStorageFaults = !storageFaults
 			if faults == "none" {
 				cfg.Faults = []fault.Fault{}
-			} else if cfg.Faults, err = fault.ParseFaults(faults); err != nil {
+			} else if cfg.Faults, err = fault.ParsePlan(faults); err != nil {
 				return cli.UsageError("--fault: %w", err)
 			}
 			return runTorture(cmd, cfg, asJSON)

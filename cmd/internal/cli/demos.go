@@ -11,20 +11,20 @@ import (
 )
 
 // findDemo is where the one demo is that runs on this machine.
-func findDemo(ctx context.Context) (control.Place, error) {
+func findDemo(ctx context.Context) (control.ZKLocation, error) {
 	switch all, names := RunningDemos(ctx); len(all) {
 	case 0:
-		return control.Place{}, UsageError("--zk is missing, and no demo runs here: say where your cluster is with --zk host:port,... or in the environment as BATON_ZK")
+		return control.ZKLocation{}, UsageError("--zk is missing, and no demo runs here: say where your cluster is with --zk host:port,... or in the environment as BATON_ZK")
 	case 1:
-		return all[0].Place, nil
+		return all[0].ZKLocation, nil
 	default:
-		return control.Place{}, UsageError("--zk is missing, and %d demos run here: choose with %s", len(all), strings.Join(names, ", or "))
+		return control.ZKLocation{}, UsageError("--zk is missing, and %d demos run here: choose with %s", len(all), strings.Join(names, ", or "))
 	}
 }
 
 // RunningDemo is one that takes commands from other terminals.
 type RunningDemo struct {
-	control.Place
+	control.ZKLocation
 	BasePort int // of its ports
 }
 
@@ -40,7 +40,7 @@ func RunningDemos(ctx context.Context) (all []RunningDemo, names []string) {
 	for _, s := range sockets {
 		if st, err := (control.Client{Path: s}).State(ctx); err == nil && len(st.ZooKeeper) > 0 {
 			base, _ := strconv.Atoi(strings.TrimSuffix(strings.TrimPrefix(filepath.Base(s), "demo-"), ".sock"))
-			all = append(all, RunningDemo{st.Place, base})
+			all = append(all, RunningDemo{st.ZKLocation, base})
 			names = append(names, "--zk "+strings.Join(st.ZooKeeper, ",")+" --zk-path "+st.Path)
 		}
 	}

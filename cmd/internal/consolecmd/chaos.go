@@ -96,7 +96,7 @@ func verbTable() string {
 	t := cli.NewTable(&b)
 	for _, v := range data.Verbs() {
 		target := ""
-		if v.Reach != data.ReachCluster {
+		if v.Scope != data.ScopeCluster {
 			target = "TARGET"
 		}
 		fmt.Fprintf(t, "  %s %s\t%s\n", v.Name, target, v.Help)
@@ -105,7 +105,7 @@ func verbTable() string {
 	return b.String()
 }
 
-func printAnswer(w io.Writer, a control.Answer, flags string) {
+func printAnswer(w io.Writer, a control.Response, flags string) {
 	for _, line := range a.Forecast {
 		fmt.Fprintln(w, "  "+line)
 	}
@@ -142,7 +142,7 @@ func chaosState(cmd *cobra.Command, client control.Client, asJSON bool) error {
 // controlError gives what went wrong its exit code.
 func controlError(err error) error {
 	switch {
-	case errors.Is(err, control.ErrVerb):
+	case errors.Is(err, control.ErrInvalidRequest):
 		return cli.Exit(cli.ExitUsage, errors.New(strings.TrimPrefix(err.Error(), "control: ")))
 	case errors.Is(err, control.ErrNoCluster):
 		return cli.Exit(cli.ExitUnreachable, fmt.Errorf("%w; start one with: baton demo", err))
@@ -173,7 +173,7 @@ func serveControl(c *cluster.Cluster, src local.Source, logger *slog.Logger) (st
 	path, err := controlPath(c.BasePort())
 	var s *control.Server
 	if err == nil {
-		s, err = control.Listen(path, local.Controller{Source: src}, control.Place{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
+		s, err = control.Listen(path, local.Controller{Source: src}, control.ZKLocation{ZooKeeper: c.ZooKeeper(), Path: c.ZKPath()}, logger)
 	}
 	if err != nil {
 		logger.Warn("no commands from other terminals", "err", err)

@@ -179,11 +179,11 @@ func (f *demoFlags) runHeadless(cmd *cobra.Command) error {
 		}
 		return f.runLesson(cmd, l)
 	}
-	faults, err := fault.ParseFaults(f.faults)
+	faults, err := fault.ParsePlan(f.faults)
 	if err != nil {
 		return cli.UsageError("--fault: %w", err)
 	}
-	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x fault.Fault) bool { return fault.OnClients(x.Name) })
+	f.cluster.ClientProxies = slices.ContainsFunc(faults, func(x fault.Fault) bool { return fault.NeedsClientProxy(x.Name) })
 	cfg := demo.Config{Cluster: f.cluster, Load: f.load, Faults: faults, For: f.duration}
 	if err := cfg.Validate(); err != nil {
 		return cli.Exit(cli.ExitUsage, err)

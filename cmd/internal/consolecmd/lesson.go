@@ -26,7 +26,7 @@ const exitLesson = 4
 // listLessons prints the book.
 func listLessons(w io.Writer) error {
 	t := cli.NewTable(w)
-	for _, l := range lesson.Book() {
+	for _, l := range lesson.Catalog() {
 		fmt.Fprintf(t, "%s\t%s\t%s\n", l.Name, l.Title, l.About)
 	}
 	return t.Flush()

@@ -46,7 +46,7 @@ func Main(args []string) int {
 	var err error
 	switch args[0] {
 	case "zk":
-		err = zk(args[1:])
+		err = runZooKeeper(args[1:])
 	case "node":
 		err = runNode(args[1:])
 	default:
@@ -59,7 +59,7 @@ func Main(args []string) int {
 	return 0
 }
 
-func quirk(name string) bool {
+func hasDefect(name string) bool {
 	for q := range strings.SplitSeq(os.Getenv(Env), ",") {
 		if q == name {
 			return true
@@ -68,14 +68,14 @@ func quirk(name string) bool {
 	return false
 }
 
-func terminated() <-chan os.Signal {
+func notifySIGTERM() <-chan os.Signal {
 	ch := make(chan os.Signal, 1)
 	signal.Notify(ch, syscall.SIGTERM)
 	return ch
 }
 
 // serveEcho starts a TCP echo server, which responds to ping.
-func echo(addr string) error {
+func serveEcho(addr string) error {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func ping(addr string) bool {
 	return err == nil
 }
 
-func zk(args []string) error {
+func runZooKeeper(args []string) error {
 	fs := flag.NewFlagSet("zk", flag.ContinueOnError)
 	listen := fs.String("listen", "", "")
 	fs.String("data-dir", "", "")
@@ -117,12 +117,12 @@ func zk(args []string) error {
 	if err != nil {
 		return err
 	}
-	if err := echo(*listen); err != nil {
+	if err := serveEcho(*listen); err != nil {
 		return err
 	}
 	select {
 	case <-gone:
-	case <-terminated():
+	case <-notifySIGTERM():
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ type node struct {
 }
 
 // watchPowerLoss kills the process when the disk fault file signals a power loss.
-func runDrill(file string) {
+func watchPowerLoss(file string) {
 	lost := func() string {
 		var d struct {
 			PowerLoss string `json:"power_loss"`
@@ -182,7 +182,7 @@ func runNode(args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	if quirk("die") && n.id == "n2" {
+	if hasDefect("die") && n.id == "n2" {
 		return fmt.Errorf("cannot open the store")
 	}
 	for pair := range strings.SplitSeq(*via, ",") {
@@ -198,31 +198,31 @@ func runNode(args []string) error {
 	if err := os.MkdirAll(n.shared, 0o700); err != nil {
 		return err
 	}
-	if err := echo(n.repl); err != nil {
+	if err := serveEcho(n.repl); err != nil {
 		return err
 	}
-	if !quirk("mute") {
+	if !hasDefect("mute") {
 		ln, err := net.Listen("tcp", n.http)
 		if err != nil {
 			return err
 		}
-		go http.Serve(ln, n.handler())
+		go http.Serve(ln, n.adminHandler())
 	}
-	n.event(adminapi.KindStarted, 0, nil)
+	n.addEvent(adminapi.KindStarted, 0, nil)
 	go n.runPings()
-	go runDrill(*drill)
+	go watchPowerLoss(*drill)
 	failed := make(chan error, 1)
 	go func() { failed <- n.runElections() }()
 	select {
 	case <-gone:
-	case <-terminated():
+	case <-notifySIGTERM():
 	case err := <-failed:
 		return fmt.Errorf("lead: %w", err)
 	}
 	return nil
 }
 
-func (n *node) event(kind string, epoch uint64, fields map[string]string) {
+func (n *node) addEvent(kind string, epoch uint64, fields map[string]string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.events = append(n.events, adminapi.Event{
@@ -231,7 +231,7 @@ func (n *node) event(kind string, epoch uint64, fields map[string]string) {
 }
 
 // currentLeader reads the epoch and the leader from the shared directory.
-func (n *node) current() (epoch uint64, leader string) {
+func (n *node) currentLeader() (epoch uint64, leader string) {
 	b, _ := os.ReadFile(filepath.Join(n.shared, "leader"))
 	fmt.Sscan(string(b), &epoch, &leader)
 	return epoch, leader
@@ -240,7 +240,7 @@ func (n *node) current() (epoch uint64, leader string) {
 func (n *node) runPings() {
 	for {
 		n.zkUp.Store(ping(strings.Split(n.zk, ",")[0]))
-		_, leader := n.current()
+		_, leader := n.currentLeader()
 		addr, ok := n.via[leader]
 		n.linkUp.Store(len(n.via) == 0 || ok && ping(addr))
 		time.Sleep(20 * time.Millisecond)
@@ -254,7 +254,7 @@ func (n *node) runElections() error {
 			err = syscall.Flock(int(lock.Fd()), syscall.LOCK_EX)
 		}
 		if err == nil {
-			err = n.lead()
+			err = n.serveAsLeader()
 		}
 		if err != nil {
 			return err
@@ -265,14 +265,14 @@ func (n *node) runElections() error {
 }
 
 // serveAsLeader accepts clients until a leadership transfer is requested.
-func (n *node) lead() error {
-	old, _ := n.current()
+func (n *node) serveAsLeader() error {
+	old, _ := n.currentLeader()
 	epoch := old + 1
 	if old > 0 {
-		n.event(adminapi.KindSuspected, old, nil)
+		n.addEvent(adminapi.KindSuspected, old, nil)
 	}
-	n.event(adminapi.KindQuorumSealed, epoch, nil)
-	n.event(adminapi.KindElected, epoch, map[string]string{"leader": n.id})
+	n.addEvent(adminapi.KindQuorumSealed, epoch, nil)
+	n.addEvent(adminapi.KindElected, epoch, map[string]string{"leader": n.id})
 	name := filepath.Join(n.shared, "journal")
 	b, err := os.ReadFile(name)
 	if err != nil && !os.IsNotExist(err) {
@@ -284,7 +284,7 @@ func (n *node) lead() error {
 			return err
 		}
 	}
-	if quirk("forget") {
+	if hasDefect("forget") {
 		b = nil
 	}
 	journal, err := os.OpenFile(name, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
@@ -300,25 +300,25 @@ func (n *node) lead() error {
 	if err != nil {
 		return err
 	}
-	s.Hold(quirk("hold") && epoch == 1)
+	s.Hold(hasDefect("hold") && epoch == 1)
 	if err := os.WriteFile(filepath.Join(n.shared, "leader"), fmt.Appendf(nil, "%d %s", epoch, n.id), 0o600); err != nil {
 		return err
 	}
 	n.mu.Lock()
 	n.server, n.epoch = s, epoch
 	n.mu.Unlock()
-	n.event(adminapi.KindServing, epoch, map[string]string{"leader": n.id})
+	n.addEvent(adminapi.KindServing, epoch, map[string]string{"leader": n.id})
 	<-n.release
 	n.mu.Lock()
 	n.server = nil
 	n.mu.Unlock()
 	s.Close()
-	n.event(adminapi.KindSteppedDown, epoch, nil)
+	n.addEvent(adminapi.KindSteppedDown, epoch, nil)
 	return nil
 }
 
 func (n *node) status() adminapi.Status {
-	epoch, leader := n.current()
+	epoch, leader := n.currentLeader()
 	s := adminapi.Status{
 		Node: n.id, PID: os.Getpid(), StartedAt: n.started, Now: time.Now(), Leader: leader, Epoch: epoch,
 		Addresses: adminapi.Addresses{Stomp: n.stomp, Repl: n.repl, Admin: n.http},
@@ -328,7 +328,7 @@ func (n *node) status() adminapi.Status {
 	b, _ := os.ReadFile(filepath.Join(n.shared, "journal"))
 	h := fnv.New64a()
 	h.Write(b)
-	if quirk("diverge") && n.id == "n3" {
+	if hasDefect("diverge") && n.id == "n3" {
 		h.Write([]byte("x"))
 	}
 	s.Positions.Append, s.Positions.Commit, s.Positions.Applied = uint64(len(b)), uint64(len(b)), uint64(len(b))
@@ -348,7 +348,7 @@ func (n *node) status() adminapi.Status {
 	return s
 }
 
-func (n *node) handler() http.Handler {
+func (n *node) adminHandler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/status", func(w http.ResponseWriter, _ *http.Request) { json.NewEncoder(w).Encode(n.status()) })
 	mux.HandleFunc("POST /v1/transfer", func(w http.ResponseWriter, _ *http.Request) {
@@ -367,12 +367,12 @@ func (n *node) handler() http.Handler {
 	})
 	mux.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) {
 		after, _ := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
-		n.stream(r.Context(), w, after)
+		n.streamEvents(r.Context(), w, after)
 	})
 	return mux
 }
 
-func (n *node) stream(ctx context.Context, w http.ResponseWriter, after uint64) {
+func (n *node) streamEvents(ctx context.Context, w http.ResponseWriter, after uint64) {
 	flush := w.(http.Flusher).Flush
 	flush()
 	for ctx.Err() == nil {

@@ -19,17 +19,17 @@ type poll struct {
 }
 
 // isOpen reports whether the poll accepts votes. While it does, only the trainer sees the tally.
-func (p poll) open(s lesson.StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
+func (p poll) isOpen(s lesson.StepView) bool { return s.Ask != "" && !s.Ready && !p.revealed }
 
 // trainerView returns the view of the lesson with the tallies of all polls.
-func (n *class) seen() *lesson.View {
+func (n *lessonRun) trainerView() *lesson.View {
 	v := n.Session.View()
 	for i := range v.Steps {
 		s, p := &v.Steps[i], n.polls[i]
 		if s.Ask == "" {
 			continue
 		}
-		s.Open = p.open(*s)
+		s.Open = p.isOpen(*s)
 		if len(p.votes) > 0 {
 			s.Tally = make([]int, len(s.Choices))
 		}
@@ -54,7 +54,7 @@ func (c *Course) Reveal() {
 
 // scoresLocked returns the scores of all voters over all lessons, best first. The caller must hold
 // c.mu.
-func (c *Course) scores() []lesson.Score {
+func (c *Course) scoresLocked() []lesson.Score {
 	by := map[string]*lesson.Score{}
 	for _, n := range append(slices.Clone(c.mu.earlier), c.mu.now) {
 		if n == nil {
@@ -114,7 +114,7 @@ func (v *Voter) Guess(choice int) {
 		return
 	}
 	s, p := view.Steps[view.Step], &n.polls[view.Step]
-	if !p.open(s) || choice < 0 || choice >= len(s.Choices) {
+	if !p.isOpen(s) || choice < 0 || choice >= len(s.Choices) {
 		return
 	}
 	if p.votes == nil {
@@ -137,7 +137,7 @@ func (v *Voter) Reveal() {}
 
 // FilterView returns a copy of view for this voter. The copy shows the voter's own prediction, and
 // hides the other votes while a poll is open.
-func (v *Voter) See(view *lesson.View) *lesson.View {
+func (v *Voter) FilterView(view *lesson.View) *lesson.View {
 	if view == nil {
 		return nil
 	}

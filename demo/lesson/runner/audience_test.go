@@ -11,22 +11,22 @@ import (
 )
 
 // fixedEnvironment is an environment whose state only the test changes.
-type still struct{ facts lesson.Facts }
+type still struct{ facts lesson.State }
 
-func (s *still) Facts(context.Context) lesson.Facts       { return s.facts }
+func (s *still) State(context.Context) lesson.State       { return s.facts }
 func (s *still) Do(context.Context, string, string) error { return nil }
 
 // Votes and the trainer's choice stay hidden until the reveal. Later votes are ignored, and the
 // observed behaviour determines the scores.
 func TestTheAudienceAnswers(t *testing.T) {
-	w := &still{facts: lesson.Facts{At: time.Now(), Leader: "n1"}}
+	w := &still{facts: lesson.State{At: time.Now(), Leader: "n1"}}
 	l := lesson.Lesson{Name: "one", Steps: func() []lesson.Step {
-		return []lesson.Step{{Title: "kill", Ask: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", Right: func(*lesson.Seen) int { return 1 },
-			Checks: []lesson.Check{{Text: "another leads", Holds: func(s *lesson.Seen) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
+		return []lesson.Step{{Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", CorrectChoice: func(*lesson.Observation) int { return 1 },
+			Checks: []lesson.Check{{Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
 	}}
 	c := NewCourse(t.Context(), CourseConfig{})
-	c.mu.now = &class{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
-	look := func() { c.mu.now.Watch(t.Context()) }
+	c.mu.now = &lessonRun{Session: lesson.NewSession(l, w, false), stop: func() {}, polls: make([]poll, 1)}
+	look := func() { c.mu.now.Poll(t.Context()) }
 	anna, bert, cleo := c.Voter("1", "anna"), c.Voter("2", "bert"), c.Voter("3", "cleo")
 	look()
 	anna.Guess(0)
@@ -38,17 +38,17 @@ func TestTheAudienceAnswers(t *testing.T) {
 	trainer := c.View()
 	require.Equal(t, []int{1, 1}, trainer.Steps[0].Tally)
 	require.Equal(t, 0, trainer.Steps[0].Guess)
-	seen := anna.See(trainer)
+	seen := anna.FilterView(trainer)
 	require.Equal(t, 1, seen.Steps[0].Guess, "one's own")
 	require.Nil(t, seen.Steps[0].Tally)
 	require.Empty(t, seen.Steps[0].Trainer)
-	require.Equal(t, -1, cleo.See(trainer).Steps[0].Guess)
+	require.Equal(t, -1, cleo.FilterView(trainer).Steps[0].Guess)
 	require.Equal(t, 0, trainer.Steps[0].Guess, "what the trainer sees is not changed")
 
 	c.Reveal()
 	cleo.Guess(1) // too late
 	trainer = c.View()
-	seen = cleo.See(trainer)
+	seen = cleo.FilterView(trainer)
 	require.Equal(t, []int{1, 1}, seen.Steps[0].Tally)
 	require.Equal(t, "a", seen.Steps[0].Trainer)
 	require.Equal(t, -1, seen.Steps[0].Guess)

@@ -32,8 +32,8 @@ type Course struct {
 
 	mu struct {
 		sync.Mutex
-		now      *class // nil until the first lesson starts
-		earlier  []*class
+		now      *lessonRun // nil until the first lesson starts
+		earlier  []*lessonRun
 		passed   []string
 		starting bool
 		names    map[string]string // display names by voter ID
@@ -41,7 +41,7 @@ type Course struct {
 }
 
 // lessonRun is one started lesson with the votes of its audience.
-type class struct {
+type lessonRun struct {
 	*lesson.Session
 	stop  context.CancelFunc
 	polls []poll // indexed by step
@@ -56,17 +56,17 @@ func NewCourse(ctx context.Context, cfg CourseConfig) *Course {
 }
 
 // catalogLocked returns the table of contents. The caller must hold c.mu.
-func (c *Course) book() []lesson.Entry {
-	var out []lesson.Entry
-	for _, l := range lesson.Book() {
-		out = append(out, lesson.Entry{Name: l.Name, Title: l.Title, About: l.About, Passed: slices.Contains(c.mu.passed, l.Name), Why: unfit(l, c.cfg.Cluster)})
+func (c *Course) catalogLocked() []lesson.CatalogEntry {
+	var out []lesson.CatalogEntry
+	for _, l := range lesson.Catalog() {
+		out = append(out, lesson.CatalogEntry{Name: l.Name, Title: l.Title, About: l.About, Passed: slices.Contains(c.mu.passed, l.Name), Why: unsupportedReason(l, c.cfg.Cluster)})
 	}
 	return out
 }
 
 // unsupportedReason explains why a lesson cannot run on a cluster with configuration c. It returns
 // "" if the lesson can run.
-func unfit(l lesson.Lesson, c cluster.Config) string {
+func unsupportedReason(l lesson.Lesson, c cluster.Config) string {
 	const usual = "quorum_disk"
 	switch sync := cmp.Or(l.Sync, usual); {
 	case sync != cmp.Or(c.Sync, usual):
@@ -85,7 +85,7 @@ func unfit(l lesson.Lesson, c cluster.Config) string {
 // cluster.
 func (c *Course) Begin(l lesson.Lesson) {
 	ctx, cancel := context.WithCancel(c.ctx)
-	n := &class{Session: lesson.NewSession(l, NewLive(c.cfg.Running), false), stop: cancel}
+	n := &lessonRun{Session: lesson.NewSession(l, newLiveCluster(c.cfg.Running), false), stop: cancel}
 	n.polls = make([]poll, len(n.View().Steps))
 	c.mu.Lock()
 	if c.mu.now != nil {
@@ -98,7 +98,7 @@ func (c *Course) Begin(l lesson.Lesson) {
 		defer cancel()
 		n.Run(ctx)
 		if v := n.View(); n.Err() == nil && v.Step == len(v.Steps) {
-			c.pass(l.Name)
+			c.markPassed(l.Name)
 		}
 		if ld := c.cfg.Running.Load(); ld != nil && ctx.Err() == nil {
 			ld.Reset() // the last step stopped the producers
@@ -106,7 +106,7 @@ func (c *Course) Begin(l lesson.Lesson) {
 	}()
 }
 
-func (c *Course) pass(name string) {
+func (c *Course) markPassed(name string) {
 	c.mu.Lock()
 	if !slices.Contains(c.mu.passed, name) {
 		c.mu.passed = append(c.mu.passed, name)
@@ -124,7 +124,7 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if why := unfit(l, c.cfg.Cluster); why != "" {
+	if why := unsupportedReason(l, c.cfg.Cluster); why != "" {
 		return fmt.Errorf("%s: %s", l.Title, why)
 	}
 	c.mu.Lock()
@@ -144,14 +144,14 @@ func (c *Course) Start(ctx context.Context, name string) error {
 	}()
 	of, ld := c.cfg.Cluster, c.cfg.Load
 	Prepare(l, &of, &ld)
-	if err := NewLive(c.cfg.Running).tidy(ctx, ld); err != nil {
+	if err := newLiveCluster(c.cfg.Running).resetCluster(ctx, ld); err != nil {
 		return fmt.Errorf("put the cluster in order for the lesson: %w", err)
 	}
 	c.Begin(l)
 	return nil
 }
 
-func (c *Course) current() *class {
+func (c *Course) currentRun() *lessonRun {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.now
@@ -159,22 +159,22 @@ func (c *Course) current() *class {
 
 // Guess records the trainer's prediction for the current step. See [lesson.Session.Guess].
 func (c *Course) Guess(choice int) {
-	if n := c.current(); n != nil {
+	if n := c.currentRun(); n != nil {
 		n.Guess(choice)
 	}
 }
 
 // Act performs the action of the current step. See [lesson.Session.Act].
 func (c *Course) Act(ctx context.Context) error {
-	if n := c.current(); n != nil {
+	if n := c.currentRun(); n != nil {
 		return n.Act(ctx)
 	}
-	return lesson.ErrNotNow
+	return lesson.ErrNoAction
 }
 
 // Next advances to the next step. See [lesson.Session.Next].
 func (c *Course) Next() {
-	if n := c.current(); n != nil {
+	if n := c.currentRun(); n != nil {
 		n.Next()
 	}
 }
@@ -186,11 +186,11 @@ func (c *Course) View() *lesson.View {
 	defer c.mu.Unlock()
 	v := &lesson.View{}
 	if c.mu.now != nil {
-		v = c.mu.now.seen()
+		v = c.mu.now.trainerView()
 	}
-	v.Book, v.Scores = c.book(), c.scores()
+	v.Book, v.Scores = c.catalogLocked(), c.scoresLocked()
 	for _, e := range c.mu.earlier {
-		v.Earlier = append(v.Earlier, *e.seen())
+		v.Earlier = append(v.Earlier, *e.trainerView())
 	}
 	return v
 }

@@ -53,7 +53,7 @@ func (o Outcome) Err() error {
 	if o.Held {
 		return nil
 	}
-	return fmt.Errorf("%w: %s: %s", lesson.ErrNotHeld, o.Name, o.Failed)
+	return fmt.Errorf("%w: %s: %s", lesson.ErrFailed, o.Name, o.Failed)
 }
 
 // Text formats the outcome for a terminal.
@@ -119,16 +119,16 @@ func Play(ctx context.Context, l lesson.Lesson, cfg Config) (Outcome, error) {
 	if err != nil {
 		return Outcome{}, err
 	}
-	o, err := play(ctx, l, cfg, c)
+	o, err := playOnCluster(ctx, l, cfg, c)
 	o.TookMS = time.Since(begun).Milliseconds()
 	return o, errors.Join(err, c.Close())
 }
 
-func play(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.Cluster) (Outcome, error) {
+func playOnCluster(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.Cluster) (Outcome, error) {
 	if _, err := c.StartLoad(cfg.Load); err != nil {
 		return Outcome{}, err
 	}
-	s := lesson.NewSession(l, NewLive(c), true)
+	s := lesson.NewSession(l, newLiveCluster(c), true)
 	if cfg.Watch != nil {
 		stop, err := cfg.Watch(c, s)
 		if err != nil {
@@ -137,20 +137,20 @@ func play(ctx context.Context, l lesson.Lesson, cfg Config, c *cluster.Cluster) 
 		defer stop()
 	}
 	shown := -1
-	for !s.Over() {
+	for !s.Finished() {
 		if v := s.View(); v.Step != shown && v.Step < len(v.Steps) {
 			shown = v.Step
 			cfg.Progress(fmt.Sprintf("step %d of %d: %s", shown+1, len(v.Steps), v.Steps[shown].Title))
 		}
-		s.Watch(ctx)
+		s.Poll(ctx)
 		if !sleep.For(ctx, lesson.PollInterval) {
-			return outcome(l, s), ctx.Err()
+			return outcomeOf(l, s), ctx.Err()
 		}
 	}
-	return outcome(l, s), nil
+	return outcomeOf(l, s), nil
 }
 
-func outcome(l lesson.Lesson, s *lesson.Session) Outcome {
+func outcomeOf(l lesson.Lesson, s *lesson.Session) Outcome {
 	v := s.View()
 	o := Outcome{Name: l.Name, Title: l.Title, Failed: v.Failed, Held: v.Failed == "" && v.Step == len(v.Steps)}
 	if !o.Held && o.Failed == "" {

@@ -18,25 +18,25 @@ import (
 )
 
 // liveCluster implements [lesson.Environment] for a launched cluster and its load.
-type Live struct {
+type liveCluster struct {
 	cluster *cluster.Cluster
 
-	mu     sync.Mutex // guards the fields below
-	events []adminapi.Event
-	last   uint64
-	queues []adminapi.Queue
-	asked  time.Time // time of the latest request for queue statistics
+	mu       sync.Mutex // guards the fields below
+	events   []adminapi.Event
+	last     uint64
+	queues   []adminapi.Queue
+	queuesAt time.Time // time of the latest request for queue statistics
 }
 
-func NewLive(c *cluster.Cluster) *Live { return &Live{cluster: c} }
+func newLiveCluster(c *cluster.Cluster) *liveCluster { return &liveCluster{cluster: c} }
 
 // eventsMax is the number of events that are kept when the list is trimmed. Only a session that
 // stays open for days reaches it.
-const heardMax = 20_000
+const eventsMax = 20_000
 
 // recentEvents returns the recent events of the cluster. Later calls do not modify the returned
 // elements.
-func (w *Live) heard() []adminapi.Event {
+func (w *liveCluster) recentEvents() []adminapi.Event {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	fresh, last := w.cluster.Events(w.last)
@@ -44,8 +44,8 @@ func (w *Live) heard() []adminapi.Event {
 		fresh[i].Seq = last - uint64(len(fresh)-1-i)
 	}
 	w.last = last
-	if len(w.events) >= 2*heardMax { // trim rarely, because trimming copies the slice
-		w.events = slices.Clone(w.events[len(w.events)-heardMax:])
+	if len(w.events) >= 2*eventsMax { // trim rarely, because trimming copies the slice
+		w.events = slices.Clone(w.events[len(w.events)-eventsMax:])
 	}
 	w.events = append(w.events, fresh...)
 	return w.events
@@ -55,9 +55,9 @@ func (w *Live) heard() []adminapi.Event {
 const freshFor = 400 * time.Millisecond
 
 // State implements [lesson.Environment]. It uses the cached node statuses.
-func (w *Live) Facts(ctx context.Context) lesson.Facts {
-	f := lesson.Facts{At: time.Now(), Runs: w.cluster.Tracker().Runs()}
-	f.Events = w.heard()
+func (w *liveCluster) State(ctx context.Context) lesson.State {
+	f := lesson.State{At: time.Now(), Runs: w.cluster.Tracker().Runs()}
+	f.Events = w.recentEvents()
 	for _, p := range w.cluster.Processes() {
 		f.ZKDown = f.ZKDown || p.Kind == cluster.KindOfZooKeeper && p.State != supervisor.StateRunning
 	}
@@ -65,27 +65,27 @@ func (w *Live) Facts(ctx context.Context) lesson.Facts {
 	for i, p := range nodes {
 		s := statuses[i]
 		n := lesson.Node{ID: p.Name, Up: p.State == supervisor.StateRunning, Paused: p.State == supervisor.StatePaused, Cut: p.Cut, Status: s.Status}
-		n.Answers = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
+		n.Responding = n.Up && s.Err == nil && f.At.Sub(s.At) < freshFor
 		f.Nodes = append(f.Nodes, n)
-		if n.Answers && !n.Cut && s.Status.Role == adminapi.RoleLeader && s.Status.State == adminapi.StateServing && s.Status.Epoch >= f.Epoch {
+		if n.Responding && !n.Cut && s.Status.Role == adminapi.RoleLeader && s.Status.State == adminapi.StateServing && s.Status.Epoch >= f.Epoch {
 			f.Leader, f.Epoch = n.ID, s.Status.Epoch
 		}
 	}
-	h := cluster.Judge(nodes, statuses)
-	f.Healthy, f.Full = h.OK, h.OK && len(h.ExpectedDown) == 0
+	h := cluster.EvaluateHealth(nodes, statuses)
+	f.Healthy, f.AllInSync = h.OK, h.OK && len(h.ExpectedDown) == 0
 	if l := w.cluster.Load(); l != nil {
-		f.Messages, f.Refused = l.Summary(), l.Nacks()
+		f.Messages, f.Nacks = l.Summary(), l.Nacks()
 	}
-	f.Queues = w.told(ctx)
+	f.Queues = w.queueStats(ctx)
 	return f
 }
 
 // queueStats returns the queue statistics of the leader, cached for freshFor/2. If the request
 // fails, it returns the previous result.
-func (w *Live) told(ctx context.Context) []adminapi.Queue {
+func (w *liveCluster) queueStats(ctx context.Context) []adminapi.Queue {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if time.Since(w.asked) < freshFor/2 {
+	if time.Since(w.queuesAt) < freshFor/2 {
 		return w.queues
 	}
 	ctx, cancel := context.WithTimeout(ctx, freshFor)
@@ -93,23 +93,23 @@ func (w *Live) told(ctx context.Context) []adminapi.Queue {
 	if q, err := w.cluster.Queues(ctx); err == nil {
 		w.queues = q
 	}
-	w.asked = time.Now()
+	w.queuesAt = time.Now()
 	return w.queues
 }
 
 // resetCluster undoes all faults and restarts the load with an empty ledger.
-func (w *Live) tidy(ctx context.Context, ld load.Config) error {
+func (w *liveCluster) resetCluster(ctx context.Context, ld load.Config) error {
 	errs := []error{w.cluster.Heal(""), w.cluster.Resume("")}
 	for _, p := range w.cluster.Processes() {
 		if p.Kind == cluster.KindOfZooKeeper && p.State == supervisor.StateExited {
 			errs = append(errs, w.cluster.Do(ctx, "start", p.Name))
 		}
 	}
-	return errors.Join(append(errs, w.cluster.StartAll(), w.cluster.RenewLoad(ld))...)
+	return errors.Join(append(errs, w.cluster.StartAll(), w.cluster.RestartLoad(ld))...)
 }
 
 // sendPoisonAndWait sends a poison message and waits until a consumer has rejected it twice.
-func (w *Live) poisonTwice(ctx context.Context) error {
+func (w *liveCluster) sendPoisonAndWait(ctx context.Context) error {
 	l := w.cluster.Load()
 	if l == nil {
 		return cluster.ErrNoLoad
@@ -127,12 +127,12 @@ func (w *Live) poisonTwice(ctx context.Context) error {
 }
 
 // Do implements [lesson.Environment].
-func (w *Live) Do(ctx context.Context, verb, target string) error {
+func (w *liveCluster) Do(ctx context.Context, verb, target string) error {
 	switch verb {
 	case lesson.VerbPowerOn:
 		return errors.Join(w.cluster.Heal(""), w.cluster.StartAll())
 	case lesson.VerbPoisonAndKill:
-		if err := w.poisonTwice(ctx); err != nil {
+		if err := w.sendPoisonAndWait(ctx); err != nil {
 			return err
 		}
 		verb = "kill"

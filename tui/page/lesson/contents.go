@@ -12,20 +12,20 @@ import (
 )
 
 // book is the table of contents. Without a course it names what a demo has.
-func book(l *data.Lesson) []lesson.Entry {
+func book(l *data.Lesson) []lesson.CatalogEntry {
 	if l != nil && len(l.Book) > 0 {
 		return l.Book
 	}
-	var out []lesson.Entry
-	for _, b := range lesson.Book() {
-		out = append(out, lesson.Entry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons are taken in a demo: baton demo --lesson " + b.Name})
+	var out []lesson.CatalogEntry
+	for _, b := range lesson.Catalog() {
+		out = append(out, lesson.CatalogEntry{Name: b.Name, Title: b.Title, About: b.About, Why: "lessons are taken in a demo: baton demo --lesson " + b.Name})
 	}
 	return out
 }
 
 // next is the lesson to take after this one: the first that was not passed and
 // can be taken here.
-func next(l *data.Lesson) (lesson.Entry, bool) {
+func next(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	from := 0
 	for i, e := range l.Book {
 		if e.Name == l.Name {
@@ -37,15 +37,15 @@ func next(l *data.Lesson) (lesson.Entry, bool) {
 			return e, true
 		}
 	}
-	return lesson.Entry{}, false
+	return lesson.CatalogEntry{}, false
 }
 
 // at is the row under the cursor.
-func (p *Page) at(all []lesson.Entry) int {
+func (p *Page) at(all []lesson.CatalogEntry) int {
 	if p.moved {
 		return min(p.row.At, len(all)-1)
 	}
-	return max(0, slices.IndexFunc(all, func(e lesson.Entry) bool { return !e.Passed && e.Why == "" }))
+	return max(0, slices.IndexFunc(all, func(e lesson.CatalogEntry) bool { return !e.Passed && e.Why == "" }))
 }
 
 // rows is how many lessons are shown at a time: what is said of one goes below.
