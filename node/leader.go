@@ -222,7 +222,7 @@ func (l *leadership) open() (*connector.Server, error) {
 	l.mu.opened++
 	l.mu.Unlock()
 	if l.ctx.Err() != nil { // stopped meanwhile: stop may have missed the server
-		s.CutOff("this node does not lead any more")
+		s.Abort("this node does not lead any more")
 		return s, nil
 	}
 	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s serves clients on %s in epoch %d", n.cfg.ID, n.cfg.ListenStomp, l.epoch), "leader", n.cfg.ID)

@@ -24,7 +24,7 @@ func (l *leadership) letGo(why string) {
 // cutOff closes the connections of clients and their port.
 func (l *leadership) cutOff() {
 	if _, s := l.service(); s != nil {
-		s.CutOff("this node does not serve any more")
+		s.Abort("this node does not serve any more")
 	}
 }
 

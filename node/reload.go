@@ -33,7 +33,7 @@ func (n *Node) runReload(ctx context.Context) {
 		}
 		if l, _ := n.state.leading(); l != nil {
 			if _, s := l.service(); s != nil {
-				s.Renew() // applies the new permissions to connected clients
+				s.RefreshUsers() // applies the new permissions to connected clients
 			}
 		}
 	}

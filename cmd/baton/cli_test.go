@@ -390,7 +390,7 @@ func TestCommandsOnALiveCluster(t *testing.T) {
 		consume(t, me, "/topic/news.>", "activemq.subscriptionName:all the news", "selector:n > 0")
 		require.Regexp(t, `(?m)^"me" +"all the news" +/topic/news\.> +0 +1 +"n > 0"$`, run(t, "", "subscriptions").stdout)
 		run(t, "", "unsubscribe", "me", "all the news", "--yes").refused(t, 1, `a consumer has the subscription "all the news" of client "me"`)
-		require.NoError(t, me.Ask("UNSUBSCRIBE", "", "id:/topic/news.>"))
+		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:/topic/news.>"))
 		require.Zero(t, baton(t, "x\ny\n", append([]string{"send", "/topic/news.today", "--header", "n=1"}, broker...)...).code)
 		var s adminapi.Subscription
 		await(t, "both wait for it", func() bool {

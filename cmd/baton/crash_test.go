@@ -83,7 +83,7 @@ func drain(t *testing.T, c *cluster.Cluster, queue string) map[string]int {
 		mu.Lock()
 		received[string(m.Body)]++
 		mu.Unlock()
-		_ = m.AckStart(func(error) {}) // the depth tells what became of it
+		_ = m.AckAsync(func(error) {}) // the depth tells what became of it
 	})
 	require.NoError(t, err)
 	await(t, "it is drained", func() bool {

@@ -178,7 +178,7 @@ func TestAlarm(t *testing.T) {
 	require.NoError(t, c.WaitHealthy(within(t)))
 	conn := connect(t, c)
 	for _, q := range []string{"orders.eu", "orders.eu", "other"} {
-		require.NoError(t, conn.Ask("SEND", "x", "destination:/queue/"+q))
+		require.NoError(t, conn.Request("SEND", "x", "destination:/queue/"+q))
 	}
 	const says = "has 2 messages, more than 1, has messages and no consumer"
 	await(t, "status warns", func() bool {

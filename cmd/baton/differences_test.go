@@ -27,7 +27,7 @@ func TestConversationsOfACluster(t *testing.T) {
 func TestConversationsOfActiveMQ(t *testing.T) {
 	longtest.Skip(t, "starts ActiveMQ")
 	address, _ := activeMQ(t)
-	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Like} {
+	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {
 		stomptest.Run(t, stomptest.ActiveMQ, address, file)
 	}
 }
@@ -39,7 +39,7 @@ func TestLikeActiveMQ(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n  - match: /queue/like.>\n    prefetch: 7\nlike: activemq\n"), 0o600))
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--config", file} })
-	stomptest.Run(t, stomptest.Baton, stompOf(t, c, leaderOf(t, c)), stomptest.Like)
+	stomptest.Run(t, stomptest.Baton, stompOf(t, c, leaderOf(t, c)), stomptest.Compatibility)
 
 	node := []string{"node", "--id", "n1", "--data-dir", t.TempDir(), "--zk", "127.0.0.1:1"}
 	baton(t, "", append(node, "--like", "rabbitmq")...).refused(t, 2, `--like: "rabbitmq" is no broker that Baton can be like: activemq is`)

@@ -56,13 +56,13 @@ func nextMessage(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
 
 func ackOf(t *testing.T, conn *stomptest.Conn, f *stomp.Frame) {
 	t.Helper()
-	require.NoError(t, conn.Ask("ACK", "", "id:"+f.Get("ack")))
+	require.NoError(t, conn.Request("ACK", "", "id:"+f.Get("ack")))
 }
 
 // consume subscribes with acknowledgement of each message.
 func consume(t *testing.T, conn *stomptest.Conn, destination string, headers ...string) {
 	t.Helper()
-	require.NoError(t, conn.Ask("SUBSCRIBE", "", append([]string{"id:" + destination, "destination:" + destination, "ack:client-individual"}, headers...)...))
+	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{"id:" + destination, "destination:" + destination, "ack:client-individual"}, headers...)...))
 }
 
 // What is published to a topic while a durable subscriber is away, and while
@@ -108,7 +108,7 @@ func TestDurableSubscriptionThroughKilledLeaders(t *testing.T) {
 		require.Equal(t, []string{fmt.Sprint(i), "/topic/news.today"}, []string{string(f.Body), f.Get("destination")})
 		ackOf(t, me, f)
 	}
-	require.NoError(t, me.Ask("SEND", "last", "destination:/topic/news.today", "n:0"))
+	require.NoError(t, me.Request("SEND", "last", "destination:/topic/news.today", "n:0"))
 	require.Equal(t, "last", string(nextMessage(t, me).Body), "each came once")
 	chainsEqual(t, c)
 }
@@ -121,7 +121,7 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("destinations:\n- match: /queue/work\n  redelivery: {max: 3, delay: 10ms}\n"), 0o600))
 	c := launch(t, func(cfg *cluster.Config) { cfg.NodeArgs = []string{"--config", file} })
 	conn := connect(t, c)
-	require.NoError(t, conn.Ask("SEND", "poison", "destination:/queue/work", "kind:bad"))
+	require.NoError(t, conn.Request("SEND", "poison", "destination:/queue/work", "kind:bad"))
 	redeliveries := func() (n uint32) {
 		api := adminapi.Client{Address: c.AdminAddresses()[leaderOf(t, c)]}
 		page, err := api.Browse(within(t), "work", adminapi.Browse{})
@@ -139,7 +139,7 @@ func TestRedeliveryCountsThroughKilledLeaders(t *testing.T) {
 		}
 		require.Equal(t, want, []string{string(f.Body), f.Get("redelivered"), f.Get("JMSXDeliveryCount")})
 		require.NoError(t, conn.Write("NACK", "", "id:"+f.Get("ack")))
-		require.NoError(t, conn.Ask("UNSUBSCRIBE", "", "id:/queue/work"))
+		require.NoError(t, conn.Request("UNSUBSCRIBE", "", "id:/queue/work"))
 		if came < 4 {
 			await(t, "the count is in the log", func() bool { return redeliveries() == came })
 			failOver(t, c)
@@ -166,7 +166,7 @@ func TestWhatADeadLeaderDeliveredIsMarked(t *testing.T) {
 	c := launch(t, nil)
 	sendAndSee := func(body string, want ...string) {
 		conn := connect(t, c)
-		require.NoError(t, conn.Ask("SEND", body, "destination:/queue/work"))
+		require.NoError(t, conn.Request("SEND", body, "destination:/queue/work"))
 		consume(t, conn, "/queue/work")
 		for _, w := range want {
 			f := nextMessage(t, conn)
@@ -216,7 +216,7 @@ func consumeGroups(t *testing.T, conns []*stomptest.Conn, most int, enough func(
 				if err != nil || f.Command != "MESSAGE" || !begin() {
 					return
 				}
-				err = conn.Ask("ACK", "", "id:"+f.Get("ack"))
+				err = conn.Request("ACK", "", "id:"+f.Get("ack"))
 				end(groupDelivery{i, f.Get("JMSXGroupID"), string(f.Body), err == nil})
 				if err != nil {
 					return
@@ -276,7 +276,7 @@ func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
 	for i := range 3 {
 		require.NoError(t, p.Write("SEND", fmt.Sprint(i), "destination:/queue/alone", "transaction:t"))
 	}
-	require.NoError(t, p.Ask("COMMIT", "", "transaction:t"))
+	require.NoError(t, p.Request("COMMIT", "", "transaction:t"))
 	first, second := connect(t, c), connect(t, c)
 	consume(t, first, "/queue/alone", "activemq.exclusive:true")
 	consume(t, second, "/queue/alone", "activemq.exclusive:true")
@@ -314,7 +314,7 @@ func TestConsumersOfAQueueThroughAKilledLeader(t *testing.T) {
 			ackOf(t, third, f)
 		}
 		third.Close()
-		require.NoError(t, connect(t, c).Ask("SEND", "next", "destination:/queue/alone"))
+		require.NoError(t, connect(t, c).Request("SEND", "next", "destination:/queue/alone"))
 		require.Equal(t, "next", string(nextMessage(t, fourth).Body), "it had nothing before")
 	})
 	chainsEqual(t, c)
@@ -352,7 +352,7 @@ func TestResentAfterAKilledLeaderIsStoredOnce(t *testing.T) {
 		conn = connect(t, c)
 		for i := range ahead {
 			if i%2 == 0 || !confirmed[name(i)] { // the others are confirmed, and must be there
-				require.NoError(t, conn.Ask("SEND", name(i), "destination:/queue/once", "baton-dedup-id:"+name(i)))
+				require.NoError(t, conn.Request("SEND", name(i), "destination:/queue/once", "baton-dedup-id:"+name(i)))
 			}
 		}
 		t.Logf("round %d: %d of %d had their receipt when the leader died", round, len(confirmed)+1, ahead)
@@ -375,7 +375,7 @@ func TestReplyToOverAKilledLeader(t *testing.T) {
 	c := launch(t, nil)
 	asks := connect(t, c)
 	consume(t, asks, "/temp-queue/mine")
-	require.NoError(t, asks.Ask("SEND", "question", "destination:/queue/questions", "reply-to:/temp-queue/mine", "baton-dedup-id:q1"))
+	require.NoError(t, asks.Request("SEND", "question", "destination:/queue/questions", "reply-to:/temp-queue/mine", "baton-dedup-id:q1"))
 	failOver(t, c)
 	_, err := asks.Next()
 	require.Error(t, err, "the connection is lost")
@@ -384,14 +384,14 @@ func TestReplyToOverAKilledLeader(t *testing.T) {
 	consume(t, answers, "/queue/questions")
 	f := nextMessage(t, answers)
 	require.Equal(t, "question", string(f.Body))
-	require.ErrorContains(t, answers.Ask("SEND", "answer", "destination:"+f.Get("reply-to")), "there is no such temporary destination; its connection may have ended")
+	require.ErrorContains(t, answers.Request("SEND", "answer", "destination:"+f.Get("reply-to")), "there is no such temporary destination; its connection may have ended")
 	ackOf(t, answers, f)
 
 	asks = connect(t, c)
 	consume(t, asks, "/temp-queue/mine")
-	require.NoError(t, asks.Ask("SEND", "question again", "destination:/queue/questions", "reply-to:/temp-queue/mine", "baton-dedup-id:q2"))
+	require.NoError(t, asks.Request("SEND", "question again", "destination:/queue/questions", "reply-to:/temp-queue/mine", "baton-dedup-id:q2"))
 	again := nextMessage(t, answers)
 	require.NotEqual(t, f.Get("reply-to"), again.Get("reply-to"))
-	require.NoError(t, answers.Ask("SEND", "answer", "destination:"+again.Get("reply-to")))
+	require.NoError(t, answers.Request("SEND", "answer", "destination:"+again.Get("reply-to")))
 	require.Equal(t, "answer", string(nextMessage(t, asks).Body))
 }

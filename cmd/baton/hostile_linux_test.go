@@ -166,7 +166,7 @@ func TestClientsLeaveOpenFilesForTheNode(t *testing.T) {
 	leader := leaderOf(t, c)
 	address := stompOf(t, c, leader)
 	conn := connect(t, c)
-	require.NoError(t, conn.Ask("SEND", "before", "destination:/queue/files"))
+	require.NoError(t, conn.Request("SEND", "before", "destination:/queue/files"))
 	refused, served := 0, 0
 	for range 3 * limit {
 		nc, err := net.Dial("tcp", address)
@@ -195,7 +195,7 @@ func TestClientsLeaveOpenFilesForTheNode(t *testing.T) {
 
 	large := strings.Repeat("x", 100<<10)
 	for i := range 100 { // ten segments of the log
-		require.NoError(t, conn.Ask("SEND", large, "destination:/queue/files"), "message %d", i)
+		require.NoError(t, conn.Request("SEND", large, "destination:/queue/files"), "message %d", i)
 	}
 	var follower string
 	for _, name := range c.NodeNames() {
@@ -204,7 +204,7 @@ func TestClientsLeaveOpenFilesForTheNode(t *testing.T) {
 		}
 	}
 	require.NoError(t, c.Do(t.Context(), "kill", follower))
-	require.NoError(t, conn.Ask("SEND", large, "destination:/queue/files"))
+	require.NoError(t, conn.Request("SEND", large, "destination:/queue/files"))
 	require.NoError(t, c.Start(follower))
 	require.NoError(t, c.WaitHealthy(within(t)), "the follower is back")
 	require.NoError(t, c.Do(t.Context(), "stop", "zookeeper"))

@@ -54,14 +54,14 @@ func moveThereAndBack(t *testing.T, there string) {
 	}})
 	require.NoError(t, err)
 	defer c.Close()
-	require.NoError(t, c.Ask(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
+	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(1)}))
 	want := map[string]int{}
 	for i := range messages {
 		m := migrated(i, openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i + 1)})
 		want[seen(m)]++
-		require.NoError(t, c.Tell(m, nil))
+		require.NoError(t, c.SendAsync(m, nil))
 	}
-	require.NoError(t, c.Ask(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(2)}), "all are sent")
+	require.NoError(t, c.Request(within(t), &openwire.ProducerInfo{ProducerID: c.ProducerID(2)}), "all are sent")
 
 	killed := exec.Command(os.Getenv(builtAs), "migrate", "--from", "tcp://"+there, "--to", "tcp://"+here)
 	killed.Env = cleanEnv()
@@ -77,13 +77,13 @@ func moveThereAndBack(t *testing.T, there string) {
 	require.Equal(t, fmt.Sprintf("q.0    %[1]d\nq.1    %[1]d\nmoved  %[2]d\n", messages/2, messages), out.stdout, out.stderr)
 	require.Zero(t, stored())
 
-	require.NoError(t, c.Tell(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: messages + 1, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"}}, nil))
+	require.NoError(t, c.SendAsync(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: messages + 1, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: ">"}}, nil))
 	got := map[string]int{}
 	for range messages {
 		select {
 		case m := <-dispatched:
 			got[m.seen]++
-			require.NoError(t, c.Tell(m.ack, nil)) // else ActiveMQ reads on only twice a minute
+			require.NoError(t, c.SendAsync(m.ack, nil)) // else ActiveMQ reads on only twice a minute
 		case <-within(t).Done():
 			require.Fail(t, "messages are missing", "%d of %d came", len(got), messages)
 		}

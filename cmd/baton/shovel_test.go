@@ -144,7 +144,7 @@ func TestForwardJoinsCopiesFromTwoClusters(t *testing.T) {
 	c, err := openwireclient.Dial(within(t), openwireclient.Config{Address: sink.openwire, Deliver: func(d *openwire.MessageDispatch) { ids <- d.Message.MessageID }})
 	require.NoError(t, err)
 	defer c.Close()
-	require.NoError(t, c.Ask(within(t), &openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: 4, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
+	require.NoError(t, c.Request(within(t), &openwire.ConsumerInfo{ConsumerID: c.ConsumerID(1), PrefetchSize: 4, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
 	require.Equal(t, 4, sink.log.Depth("q"))
 	texts, producers := map[string]bool{}, map[openwire.ProducerID]bool{}
 	for range 4 {
@@ -272,7 +272,7 @@ func TestSTOMPCommandsLeaveObjectMessages(t *testing.T) {
 	require.NoError(t, err)
 	defer c.Close()
 	for i, kind := range []openwire.Type{openwire.ActiveMQTextMessage, openwire.ActiveMQObjectMessage} {
-		require.NoError(t, c.Ask(within(t), &openwire.Message{Kind: kind, Persistent: true, Priority: 4, Content: []byte{0, 0, 0, 1, 'x'},
+		require.NoError(t, c.Request(within(t), &openwire.Message{Kind: kind, Persistent: true, Priority: 4, Content: []byte{0, 0, 0, 1, 'x'},
 			MessageID: openwire.MessageID{ProducerID: c.ProducerID(1), ProducerSequenceID: int64(i)}, Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: "q"}}))
 	}
 	for _, args := range [][]string{shovelCommands["forward"]("q", from, to), {"receive", "q", "--uri", from.stomp, "--idle", "300ms"}} {

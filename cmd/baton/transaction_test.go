@@ -26,7 +26,7 @@ func move(c *cluster.Cluster, from string, to []string, stop chan struct{}, comm
 		if err != nil {
 			continue
 		}
-		err = conn.Ask("SUBSCRIBE", "", "id:1", "destination:/queue/"+from, "ack:client-individual", "activemq.prefetchSize:3")
+		err = conn.Request("SUBSCRIBE", "", "id:1", "destination:/queue/"+from, "ack:client-individual", "activemq.prefetchSize:3")
 		for err == nil {
 			err = moveOne(conn, to)
 			if err == nil {
@@ -61,7 +61,7 @@ func moveOne(conn *stomptest.Conn, to []string) error {
 	if err := conn.Write("ACK", "", "id:"+f.Get("ack"), "transaction:t"); err != nil {
 		return err
 	}
-	return conn.Ask("COMMIT", "", "transaction:t")
+	return conn.Request("COMMIT", "", "transaction:t")
 }
 
 // A transaction that takes from one queue and puts into two happens wholly or
@@ -79,7 +79,7 @@ func TestTransactionsThroughKilledLeaders(t *testing.T) {
 	for i := range messages {
 		require.NoError(t, producer.Write("SEND", fmt.Sprint(i), "destination:/queue/from", "transaction:all"))
 	}
-	require.NoError(t, producer.Ask("COMMIT", "", "transaction:all"))
+	require.NoError(t, producer.Request("COMMIT", "", "transaction:all"))
 
 	var commits atomic.Int64
 	var movers sync.WaitGroup

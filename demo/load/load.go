@@ -140,7 +140,7 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 		return
 	}
 	if of := m.Get(runHeader); of != "" && of != l.name {
-		_ = m.AckStart(func(error) {})
+		_ = m.AckAsync(func(error) {})
 		return
 	}
 	k, err := ledger.ParseKey(m.Get(KeyHeader))
@@ -152,7 +152,7 @@ func (l *Load) handleMessage(number int, m *client.Message) {
 		Redelivered: m.Redelivered, Corrupt: err == nil && !bodyMatches(m.Body, k, l.cfg.BodySize),
 	})
 	// If the ACK fails, the broker redelivers the message and the ledger checks that delivery.
-	_ = m.AckStart(func(err error) {
+	_ = m.AckAsync(func(err error) {
 		if err == nil {
 			l.ledger.Acked(k)
 		}

@@ -43,13 +43,13 @@ func newFrame(command string, body []byte, headers []header) *stomp.Frame {
 
 // sendAsync sends a frame without waiting for its receipt.
 func (c *conn) sendAsync(command string, body []byte, headers ...header) {
-	_ = c.Tell(context.Background(), newFrame(command, body, headers)) // a failure surfaces in the next request
+	_ = c.SendAsync(context.Background(), newFrame(command, body, headers)) // a failure surfaces in the next request
 }
 
 // request sends a frame and waits for its receipt. If no response arrives, it closes the connection
 // and returns InDoubt. The error is nil only if the outcome is Done.
 func (c *conn) request(command string, body []byte, headers ...header) (history.Outcome, error) {
-	err := c.Ask(context.Background(), newFrame(command, body, headers))
+	err := c.Request(context.Background(), newFrame(command, body, headers))
 	switch {
 	case err == nil:
 		return history.Done, nil

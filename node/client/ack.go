@@ -10,14 +10,14 @@ import (
 
 // Ack acknowledges the message and waits for the server's receipt. After [ErrStale] the message
 // will be redelivered. After [ErrInDoubt] it may be redelivered.
-func (m *Message) Ack(ctx context.Context) error { return m.settle(ctx, stomp.CmdAck) }
+func (m *Message) Ack(ctx context.Context) error { return m.ackAndWait(ctx, stomp.CmdAck) }
 
 // Nack rejects the message and waits for the server's receipt. It returns the same errors as
 // [Message.Ack].
-func (m *Message) Nack(ctx context.Context) error { return m.settle(ctx, stomp.CmdNack) }
+func (m *Message) Nack(ctx context.Context) error { return m.ackAndWait(ctx, stomp.CmdNack) }
 
-func (m *Message) settle(ctx context.Context, command string) error {
-	if _, err := m.s.await(ctx, m.settlement(command)); err != nil {
+func (m *Message) ackAndWait(ctx context.Context, command string) error {
+	if _, err := m.s.roundTrip(ctx, m.ackFrame(command)); err != nil {
 		return fmt.Errorf("%s message %s: %w", command, m.ID, err)
 	}
 	return nil
@@ -26,8 +26,8 @@ func (m *Message) settle(ctx context.Context, command string) error {
 // AckAsync acknowledges the message without waiting for the receipt. done receives nil,
 // [ErrRefused] or [ErrInDoubt]. It runs on a goroutine of the connection and must not block. If
 // AckAsync returns an error, done is not called.
-func (m *Message) AckStart(done func(error)) error {
-	_, err := m.s.ask(m.sub.ctx, m.settlement(stomp.CmdAck), func(err error) {
+func (m *Message) AckAsync(done func(error)) error {
+	_, err := m.s.sendWithReceipt(m.sub.ctx, m.ackFrame(stomp.CmdAck), func(err error) {
 		if err != nil {
 			err = fmt.Errorf("ACK message %s: %w", m.ID, err)
 		}
@@ -39,7 +39,7 @@ func (m *Message) AckStart(done func(error)) error {
 	return nil
 }
 
-func (m *Message) settlement(command string) *stomp.Frame {
+func (m *Message) ackFrame(command string) *stomp.Frame {
 	f := &stomp.Frame{Command: command}
 	if m.s.version < stomp.V12 {
 		f.Headers = []stomp.Header{{Name: "message-id", Value: m.ID}, {Name: "subscription", Value: m.sub.id}}

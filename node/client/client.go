@@ -26,13 +26,13 @@ type Client struct {
 	wg     sync.WaitGroup
 	ids    atomic.Uint64
 
-	mu      sync.Mutex // guards the fields below
-	current *session   // nil while disconnected
-	changed chan struct{}
-	subs    map[string]*Subscription
-	ended   error // why runSessions exited; nil while it runs
-	reason  error // error of the latest failed connection attempt
-	moves   int   // number of connections established so far
+	mu          sync.Mutex // guards the fields below
+	current     *session   // nil while disconnected
+	changed     chan struct{}
+	subs        map[string]*Subscription
+	stopErr     error // why runSessions exited; nil while it runs
+	lastDialErr error // error of the latest failed connection attempt
+	connections int   // number of connections established so far
 
 	discovered []string // addresses returned by Config.Discover; guarded by mu
 }
@@ -64,7 +64,7 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 
 // Wait blocks until the client is connected, ctx ends or [Config.Timeout] expires.
 func (c *Client) Wait(ctx context.Context) error {
-	_, err := c.session(ctx)
+	_, err := c.awaitSession(ctx)
 	return err
 }
 
@@ -80,14 +80,14 @@ type Peer struct {
 
 // Peer waits for a connection, like Wait, and describes its server.
 func (c *Client) Peer(ctx context.Context) (Peer, error) {
-	s, err := c.session(ctx)
+	s, err := c.awaitSession(ctx)
 	if err != nil {
 		return Peer{}, err
 	}
-	return s.peer(), nil
+	return s.describePeer(), nil
 }
 
-func (s *session) peer() Peer {
+func (s *session) describePeer() Peer {
 	return Peer{Address: s.address, Remote: s.remote, BrokerID: s.brokerID, Software: s.software, Shovel: s.shovel, Connection: s.num}
 }
 
@@ -116,7 +116,7 @@ func (c *Client) ConnectedAt() time.Time {
 func (c *Client) Connections() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.moves
+	return c.connections
 }
 
 // runSessions connects, and reconnects after each failure, until the client is closed or runs out
@@ -128,17 +128,17 @@ func (c *Client) runSessions() {
 		if next == nil {
 			s, err := c.findLeader()
 			if err != nil {
-				c.end(err)
+				c.markStopped(err)
 				return
 			}
 			next = s
 		}
 		s := next
-		c.adopt(s)
+		c.activateSession(s)
 		select {
 		case <-s.done:
 		case <-c.ctx.Done():
-			c.goodbye(s)
+			c.disconnectGracefully(s)
 		}
 		s.wg.Wait()
 		c.mu.Lock()
@@ -154,22 +154,22 @@ func (c *Client) runSessions() {
 		c.cfg.Logger.Info("disconnected", "server", s.address, "err", err)
 		if c.ctx.Err() != nil {
 			if next != nil {
-				next.discard()
+				next.discardUnstarted()
 			}
-			c.end(ErrClosed)
+			c.markStopped(ErrClosed)
 			return
 		}
 	}
 }
 
 // activateSession makes s the current connection and resubscribes on it.
-func (c *Client) adopt(s *session) {
+func (c *Client) activateSession(s *session) {
 	c.mu.Lock()
-	c.moves++
-	s.num = c.moves
+	c.connections++
+	s.num = c.connections
 	c.mu.Unlock()
-	s.start(func(f *stomp.Frame) { c.deliver(s, f) })
-	s.wg.Go(s.runWatch)
+	s.start(func(f *stomp.Frame) { c.deliverMessage(s, f) })
+	s.wg.Go(s.runMonitor)
 	c.mu.Lock()
 	c.current = s
 	subs := make([]*Subscription, 0, len(c.subs))
@@ -184,33 +184,33 @@ func (c *Client) adopt(s *session) {
 	}
 	c.cfg.Logger.Info("connected", "server", s.address)
 	for _, sub := range subs {
-		sub.renew(s)
+		sub.subscribeOn(s)
 	}
 }
 
-func (c *Client) end(err error) {
+func (c *Client) markStopped(err error) {
 	if c.ctx.Err() != nil {
 		err = ErrClosed
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ended = err
+	c.stopErr = err
 	close(c.changed)
 	c.changed = make(chan struct{})
 }
 
-func (c *Client) setReason(err error) {
+func (c *Client) recordDialError(err error) {
 	if errors.Is(err, context.Canceled) {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.reason = err
+	c.lastDialErr = err
 }
 
 // awaitSession returns the current connection. It waits for one until ctx ends or Config.Timeout
 // expires.
-func (c *Client) session(ctx context.Context) (*session, error) {
+func (c *Client) awaitSession(ctx context.Context) (*session, error) {
 	if c.cfg.Timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.cfg.Timeout)
@@ -218,21 +218,21 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 	}
 	for {
 		c.mu.Lock()
-		s, ended, changed := c.current, c.ended, c.changed
+		s, ended, changed := c.current, c.stopErr, c.changed
 		c.mu.Unlock()
 		switch {
-		case errors.Is(ended, ErrClosed) || final(ended):
+		case errors.Is(ended, ErrClosed) || isPermanent(ended):
 			return nil, ended
 		case ended != nil:
 			return nil, fmt.Errorf("%w: %w", ErrNoServer, ended)
-		case s != nil && s.alive():
+		case s != nil && s.isAlive():
 			return s, nil
 		}
 		select {
 		case <-changed: // a connection was established or the client has stopped
 		case <-ctx.Done():
 			c.mu.Lock()
-			reason := c.reason
+			reason := c.lastDialErr
 			c.mu.Unlock()
 			if reason != nil {
 				return nil, fmt.Errorf("%w: %w (last attempt: %v)", ErrNoServer, ctx.Err(), reason)
@@ -243,18 +243,18 @@ func (c *Client) session(ctx context.Context) (*session, error) {
 }
 
 // disconnectGracefully sends DISCONNECT, waits up to closeWait for the receipt and closes s.
-func (c *Client) goodbye(s *session) {
+func (c *Client) disconnectGracefully(s *session) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
 	answered := make(chan struct{}, 1)
-	_, err := s.ask(ctx, &stomp.Frame{Command: stomp.CmdDisconnect}, func(error) { answered <- struct{}{} })
+	_, err := s.sendWithReceipt(ctx, &stomp.Frame{Command: stomp.CmdDisconnect}, func(error) { answered <- struct{}{} })
 	if err == nil {
 		select {
 		case <-answered:
 		case <-ctx.Done():
 		}
 	}
-	s.die(ErrClosed)
+	s.closeWithError(ErrClosed)
 }
 
 // Close closes the connection and all subscriptions. Unconfirmed sends fail with [ErrInDoubt].
@@ -268,7 +268,7 @@ func (c *Client) Close() error {
 	}
 	c.mu.Unlock()
 	for _, sub := range subs {
-		sub.finish(ErrClosed)
+		sub.closeLocally(ErrClosed)
 	}
 	c.wg.Wait()
 	return nil

@@ -321,7 +321,7 @@ func TestSubscriptionSurvives(t *testing.T) {
 			keep <- m // not acknowledged
 			return
 		}
-		if err := m.AckStart(func(err error) { confirmed <- err }); err != nil {
+		if err := m.AckAsync(func(err error) { confirmed <- err }); err != nil {
 			confirmed <- err
 		}
 	})
@@ -336,7 +336,7 @@ func TestSubscriptionSurvives(t *testing.T) {
 	t.Cleanup(b.Close)
 	require.NoError(t, <-confirmed, "only the message without ack comes again")
 	require.ErrorIs(t, stale.Ack(within(t)), client.ErrStale)
-	require.ErrorIs(t, stale.AckStart(nil), client.ErrStale)
+	require.ErrorIs(t, stale.AckAsync(nil), client.ErrStale)
 	require.Zero(t, b.Depth("/queue/a"))
 	mu.Lock()
 	require.Equal(t, []got{{"0", false, 1}, {"1", false, 1}, {"2", false, 1}, {"3", false, 1}, {"4", false, 1}, {"5", false, 1}, {"1", false, 2}}, all)

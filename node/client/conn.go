@@ -18,7 +18,7 @@ func Connect(ctx context.Context, cfg Config) (*Conn, error) {
 	}
 	c := &Client{cfg: cfg.withDefaults()}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	s, err := c.race(ctx, cfg.Addresses, cfg.MaxReconnectAttempts, false)
+	s, err := c.dialAny(ctx, cfg.Addresses, cfg.MaxReconnectAttempts, false)
 	if err != nil {
 		c.cancel()
 		return nil, err
@@ -39,22 +39,22 @@ func (c *Conn) Done() <-chan struct{} { return c.s.done }
 // Request sends a frame and waits for its receipt. Like [Client.Send], it can return [ErrRefused],
 // [ErrInDoubt] or both. It returns [ErrStale] if the connection had already ended, in which case
 // nothing was sent.
-func (c *Conn) Ask(ctx context.Context, f *stomp.Frame) error {
-	_, err := c.s.await(ctx, f)
+func (c *Conn) Request(ctx context.Context, f *stomp.Frame) error {
+	_, err := c.s.roundTrip(ctx, f)
 	return err
 }
 
 // SendAsync sends a frame and ignores the response. It still requests a receipt, so that an ERROR
 // for this frame is not mistaken for an error of the connection.
-func (c *Conn) Tell(ctx context.Context, f *stomp.Frame) error {
-	_, err := c.s.ask(ctx, f, func(error) {})
+func (c *Conn) SendAsync(ctx context.Context, f *stomp.Frame) error {
+	_, err := c.s.sendWithReceipt(ctx, f, func(error) {})
 	return err
 }
 
 // Close closes the connection without sending DISCONNECT, and waits until deliveries have stopped.
 // The deliver callback must not call it.
 func (c *Conn) Close() {
-	c.s.die(ErrClosed)
+	c.s.closeWithError(ErrClosed)
 	c.s.c.cancel()
 	c.s.wg.Wait()
 }

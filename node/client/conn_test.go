@@ -20,19 +20,19 @@ func TestOneConnection(t *testing.T) {
 	got := make(chan string, 9)
 	c.Start(func(f *stomp.Frame) { got <- string(f.Body) })
 	defer c.Close()
-	require.NoError(t, c.Tell(within(t), send("told")))
-	require.NoError(t, c.Ask(within(t), send("asked")))
-	require.NoError(t, c.Ask(within(t), &stomp.Frame{Command: stomp.CmdSubscribe, Headers: []stomp.Header{
+	require.NoError(t, c.SendAsync(within(t), send("told")))
+	require.NoError(t, c.Request(within(t), send("asked")))
+	require.NoError(t, c.Request(within(t), &stomp.Frame{Command: stomp.CmdSubscribe, Headers: []stomp.Header{
 		{Name: "id", Value: "s"}, {Name: "destination", Value: "/queue/a"}, {Name: "ack", Value: "client-individual"}, {Name: "activemq.prefetchSize", Value: "9"}}}))
 	require.Eventually(t, func() bool { return len(got) == 2 }, patience, time.Millisecond)
 	require.Equal(t, []string{"told", "asked"}, []string{<-got, <-got}, "in their order")
 
 	s.Mute(true)
 	doubt := make(chan error, 1)
-	go func() { doubt <- c.Ask(within(t), send("lost")) }()
+	go func() { doubt <- c.Request(within(t), send("lost")) }()
 	require.Eventually(t, func() bool { return s.Stats().Enqueued == 3 }, patience, time.Millisecond)
 	s.Drop()
 	require.ErrorIs(t, <-doubt, client.ErrInDoubt)
 	<-c.Done()
-	require.ErrorIs(t, c.Ask(within(t), send("late")), client.ErrStale, "it is not made again")
+	require.ErrorIs(t, c.Request(within(t), send("late")), client.ErrStale, "it is not made again")
 }

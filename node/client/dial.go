@@ -23,12 +23,12 @@ var frameLimits = stomp.Limits{HeaderLine: 1 << 20, Headers: 1 << 16, HeaderByte
 
 // activityConn records the time of the last successful read. The client thus sees activity even in
 // the middle of a long frame.
-type heardConn struct {
+type activityConn struct {
 	net.Conn
 	last atomic.Int64 // time of the last read, in Unix nanoseconds
 }
 
-func (h *heardConn) Read(b []byte) (int, error) {
+func (h *activityConn) Read(b []byte) (int, error) {
 	n, err := h.Conn.Read(b)
 	if n > 0 {
 		h.last.Store(time.Now().UnixNano())
@@ -39,7 +39,7 @@ func (h *heardConn) Read(b []byte) (int, error) {
 // dialAny dials all addresses concurrently, each with its own backoff, and returns the first
 // connection that receives CONNECTED. If tries is positive, it limits the attempts per address. If
 // fatal is true, a permanent error from any address ends all attempts.
-func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal bool) (*session, error) {
+func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fatal bool) (*session, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	won := make(chan *session, len(addresses))
@@ -47,12 +47,12 @@ func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal 
 	var wg sync.WaitGroup
 	for i, a := range addresses {
 		wg.Go(func() {
-			s, err := c.pursue(ctx, a, tries, fatal)
+			s, err := c.dialWithRetry(ctx, a, tries, fatal)
 			if s != nil {
 				won <- s
 			}
 			errs[i] = err
-			if s != nil || fatal && final(err) {
+			if s != nil || fatal && isPermanent(err) {
 				cancel()
 			}
 		})
@@ -61,13 +61,13 @@ func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal 
 	close(won)
 	first := <-won
 	for s := range won {
-		s.discard()
+		s.discardUnstarted()
 	}
 	if first != nil {
 		return first, nil
 	}
 	for _, err := range errs {
-		if final(err) {
+		if isPermanent(err) {
 			return nil, err
 		}
 	}
@@ -77,28 +77,28 @@ func (c *Client) race(ctx context.Context, addresses []string, tries int, fatal 
 // dialWithRetry dials one address until it succeeds. The backoff is an eighth of the time since the
 // first attempt, within the configured bounds. A new leader is thus found quickly, and a long
 // outage causes few attempts.
-func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bool) (*session, error) {
+func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, fatal bool) (*session, error) {
 	began, answer := time.Now(), c.cfg.ConnectTimeout
 	if c.cfg.Secure {
 		answer = secureTimeout
 	}
 	for n := 1; ; n++ {
-		leave, err := enter(ctx, address)
+		leave, err := acquireDialSlot(ctx, address)
 		if err != nil {
 			return nil, err
 		}
 		late := time.AfterFunc(c.cfg.ConnectTimeout, leave) // a hanging attempt must not block other clients
-		s, err := c.handshake(ctx, address, answer)
+		s, err := c.dialOnce(ctx, address, answer)
 		late.Stop()
 		if err == nil {
 			leave()
 			return s, nil
 		}
-		if errors.Is(err, errSilent) {
-			answer = min(2*answer, answerMax)
+		if errors.Is(err, errHandshakeTimeout) {
+			answer = min(2*answer, handshakeTimeoutMax)
 		}
-		c.setReason(err)
-		last := tries > 0 && n >= tries || fatal && final(err) || ctx.Err() != nil
+		c.recordDialError(err)
+		last := tries > 0 && n >= tries || fatal && isPermanent(err) || ctx.Err() != nil
 		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
 		if last {
 			leave()
@@ -108,7 +108,7 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 		if !sleep.For(ctx, time.Until(again)) {
 			// The dial was cancelled, usually because another address succeeded. Hold the slot a
 			// little longer, because the next client would fail at this address too.
-			time.AfterFunc(min(time.Until(again), vacantMax), leave)
+			time.AfterFunc(min(time.Until(again), maxSlotHold), leave)
 			return nil, err
 		}
 		leave()
@@ -119,15 +119,15 @@ func (c *Client) pursue(ctx context.Context, address string, tries int, fatal bo
 // expensive. With short timeouts every client would give up and retry before it is served. The
 // other addresses are still tried during these long waits.
 const (
-	secureTimeout = 10 * time.Second // replaces ConnectTimeout for the TLS and STOMP handshakes
-	answerMax     = 40 * time.Second // limit for the handshake timeout, which doubles after each expiry
+	secureTimeout       = 10 * time.Second // replaces ConnectTimeout for the TLS and STOMP handshakes
+	handshakeTimeoutMax = 40 * time.Second // limit for the handshake timeout, which doubles after each expiry
 )
 
-var errSilent = errors.New("no answer")
+var errHandshakeTimeout = errors.New("no answer")
 
 // dialOnce connects to one address within ConnectTimeout. The whole attempt, including the TLS and
 // STOMP handshakes, must finish within timeout.
-func (c *Client) handshake(ctx context.Context, address string, answer time.Duration) (_ *session, err error) {
+func (c *Client) dialOnce(ctx context.Context, address string, answer time.Duration) (_ *session, err error) {
 	began := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
 	raw, err := c.cfg.Dial(dialing, "tcp", address)
@@ -145,14 +145,14 @@ func (c *Client) handshake(ctx context.Context, address string, answer time.Dura
 	stop := context.AfterFunc(ctx, func() { raw.Close() })
 	wire := raw
 	if c.cfg.Secure {
-		if wire, err = c.secure(ctx, raw, address); err != nil {
+		if wire, err = c.handshakeTLS(ctx, raw, address); err != nil {
 			if ctx.Err() == context.DeadlineExceeded {
-				err = fmt.Errorf("%w within %v", errSilent, answer)
+				err = fmt.Errorf("%w within %v", errHandshakeTimeout, answer)
 			}
 			return nil, fmt.Errorf("connect to %s: %w", address, err)
 		}
 	}
-	conn := &heardConn{Conn: wire}
+	conn := &activityConn{Conn: wire}
 	if _, err := conn.Write(c.connectFrame(address)); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
@@ -166,7 +166,7 @@ func (c *Client) handshake(ctx context.Context, address string, answer time.Dura
 			err = fmt.Errorf("%w: the server does not accept the client's certificate, or that there is none (%w)", ErrUntrusted, err) // TLS 1.3 reports this only after the handshake
 		}
 		if ctx.Err() == context.DeadlineExceeded {
-			err = fmt.Errorf("%w within %v", errSilent, answer)
+			err = fmt.Errorf("%w within %v", errHandshakeTimeout, answer)
 		}
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
@@ -180,7 +180,7 @@ func (c *Client) handshake(ctx context.Context, address string, answer time.Dura
 	return newSession(c, conn, frames, address, f), nil
 }
 
-func (c *Client) secure(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
+func (c *Client) handshakeTLS(ctx context.Context, raw net.Conn, address string) (net.Conn, error) {
 	cfg := &tls.Config{}
 	if c.cfg.TLS != nil {
 		cfg = c.cfg.TLS.Clone()
@@ -203,7 +203,7 @@ func (c *Client) secure(ctx context.Context, raw net.Conn, address string) (net.
 }
 
 // isPermanent reports whether a retry would fail with the same error.
-func final(err error) bool { return errors.Is(err, ErrRefused) || errors.Is(err, ErrUntrusted) }
+func isPermanent(err error) bool { return errors.Is(err, ErrRefused) || errors.Is(err, ErrUntrusted) }
 
 // remoteError is the Op of a net.OpError that carries a TLS alert from the peer.
 const remoteError = "remote error"

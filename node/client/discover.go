@@ -16,7 +16,7 @@ const (
 )
 
 // knownAddresses returns the configured addresses and the most recently discovered ones.
-func (c *Client) addresses() []string {
+func (c *Client) knownAddresses() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Concat(c.cfg.Addresses, c.discovered)
@@ -25,16 +25,16 @@ func (c *Client) addresses() []string {
 // findLeader dials all known addresses, and starts again whenever discovery finds a new one.
 func (c *Client) findLeader() (*session, error) {
 	if first := c.Connections() == 0; first || c.cfg.Discover == nil {
-		return c.race(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, first)
+		return c.dialAny(c.ctx, c.cfg.Addresses, c.cfg.MaxReconnectAttempts, first)
 	}
 	for {
 		ctx, cancel := context.WithCancel(c.ctx)
-		known := c.addresses()
+		known := c.knownAddresses()
 		c.wg.Go(func() {
 			defer cancel()
-			c.discover(ctx, known)
+			c.awaitNewAddress(ctx, known)
 		})
-		s, err := c.race(ctx, known, c.cfg.MaxReconnectAttempts, false)
+		s, err := c.dialAny(ctx, known, c.cfg.MaxReconnectAttempts, false)
 		anew := s == nil && ctx.Err() != nil && c.ctx.Err() == nil
 		if cancel(); !anew {
 			return s, err
@@ -43,7 +43,7 @@ func (c *Client) findLeader() (*session, error) {
 }
 
 // awaitNewAddress polls Config.Discover until it returns an unknown address or ctx ends.
-func (c *Client) discover(ctx context.Context, known []string) {
+func (c *Client) awaitNewAddress(ctx context.Context, known []string) {
 	for wait := discoverFirst; sleep.For(ctx, wait); wait = min(2*wait, discoverMax) {
 		found := c.cfg.Discover(ctx)
 		if slices.ContainsFunc(found, func(a string) bool { return !slices.Contains(known, a) }) {

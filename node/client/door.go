@@ -11,19 +11,19 @@ import (
 // maxConcurrentDials limits how many clients in this process dial one address at a time. Thousands
 // of refused connections would overload a host and delay the election. They would also delay the
 // first successful connection to the new leader.
-const places = 16
+const maxConcurrentDials = 16
 
 // maxSlotHold is how long a dial slot can stay occupied after its client failed and stopped
 // dialing.
-const vacantMax = 100 * time.Millisecond
+const maxSlotHold = 100 * time.Millisecond
 
 // dialLimiters holds a FIFO semaphore for each address that has been dialed.
-var doors sync.Map // maps an address to its *semaphore.Weighted
+var dialLimiters sync.Map // maps an address to its *semaphore.Weighted
 
 // acquireDialSlot waits for permission to dial address. The caller must call release, which is
 // idempotent.
-func enter(ctx context.Context, address string) (leave func(), err error) {
-	at, _ := doors.LoadOrStore(address, semaphore.NewWeighted(places))
+func acquireDialSlot(ctx context.Context, address string) (leave func(), err error) {
+	at, _ := dialLimiters.LoadOrStore(address, semaphore.NewWeighted(maxConcurrentDials))
 	door := at.(*semaphore.Weighted)
 	if err := door.Acquire(ctx, 1); err != nil {
 		return nil, err

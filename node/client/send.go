@@ -36,18 +36,18 @@ type Receipt struct {
 // safely after Send has failed, the caller must set its own DedupHeader.
 func (c *Client) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	if c.cfg.Resend {
-		headers = c.named(headers)
+		headers = c.withDedupID(headers)
 	}
 	r, err := c.sendOnce(ctx, destination, contentType, body, headers)
 	r.Attempts = 1
 	if c.cfg.Resend && errors.Is(err, ErrInDoubt) {
-		return c.sendAgain(ctx, err, destination, contentType, body, headers)
+		return c.resendInDoubt(ctx, err, destination, contentType, body, headers)
 	}
 	return r, err
 }
 
 // withDedupID returns headers, or a copy with a generated DedupHeader if it has none.
-func (c *Client) named(headers map[string]string) map[string]string {
+func (c *Client) withDedupID(headers map[string]string) map[string]string {
 	if headers[DedupHeader] != "" {
 		return headers
 	}
@@ -60,7 +60,7 @@ func (c *Client) named(headers map[string]string) map[string]string {
 
 // resendInDoubt resends a message until its outcome is known, ctx ends or the client is closed.
 // headers must contain a DedupHeader. doubt is the error of the previous attempt.
-func (c *Client) sendAgain(ctx context.Context, doubt error, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
+func (c *Client) resendInDoubt(ctx context.Context, doubt error, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	for attempts := 2; ctx.Err() == nil && c.ctx.Err() == nil; attempts++ {
 		r, err := c.sendOnce(ctx, destination, contentType, body, headers)
 		r.Attempts = attempts
@@ -92,11 +92,11 @@ func sendFrame(destination, contentType string, body []byte, headers map[string]
 func (c *Client) sendOnce(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) (Receipt, error) {
 	f := sendFrame(destination, contentType, body, headers)
 	for {
-		s, err := c.session(ctx)
+		s, err := c.awaitSession(ctx)
 		if err != nil {
 			return Receipt{}, fmt.Errorf("send to %s: %w", destination, err)
 		}
-		at, err := s.await(ctx, f)
+		at, err := s.roundTrip(ctx, f)
 		if errors.Is(err, ErrStale) {
 			continue // the connection ended before the frame was queued
 		}
@@ -112,14 +112,14 @@ func (c *Client) sendOnce(ctx context.Context, destination, contentType string, 
 // an error, nothing was sent and done is not called.
 //
 // SendAsync ignores [Config.Resend]. The caller must limit the number of unconfirmed messages.
-func (c *Client) SendStart(ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error)) error {
+func (c *Client) SendAsync(ctx context.Context, destination, contentType string, body []byte, headers map[string]string, done func(error)) error {
 	f := sendFrame(destination, contentType, body, headers)
 	for {
-		s, err := c.session(ctx)
+		s, err := c.awaitSession(ctx)
 		if err != nil {
 			return fmt.Errorf("send to %s: %w", destination, err)
 		}
-		_, err = s.ask(ctx, f, func(err error) {
+		_, err = s.sendWithReceipt(ctx, f, func(err error) {
 			if err != nil {
 				err = fmt.Errorf("send to %s: %w", destination, err)
 			}
@@ -136,7 +136,7 @@ func (c *Client) SendStart(ctx context.Context, destination, contentType string,
 }
 
 // frameError converts an ERROR frame to an error.
-func refused(f *stomp.Frame) error {
+func frameError(f *stomp.Frame) error {
 	if f.Get("baton-outcome") == "in-doubt" {
 		return fmt.Errorf("%w: %w: %s", ErrInDoubt, ErrRefused, errorText(f))
 	}
@@ -145,13 +145,13 @@ func refused(f *stomp.Frame) error {
 
 // roundTrip sends f and returns the time at which its receipt arrived. ErrStale means that f was
 // not sent.
-func (s *session) await(ctx context.Context, f *stomp.Frame) (at time.Time, err error) {
+func (s *session) roundTrip(ctx context.Context, f *stomp.Frame) (at time.Time, err error) {
 	type answer struct {
 		err error
 		at  time.Time
 	}
 	ch := make(chan answer, 1)
-	id, err := s.ask(ctx, f, func(err error) { ch <- answer{err, time.Now()} })
+	id, err := s.sendWithReceipt(ctx, f, func(err error) { ch <- answer{err, time.Now()} })
 	if err != nil {
 		return at, err
 	}
@@ -165,6 +165,6 @@ func (s *session) await(ctx context.Context, f *stomp.Frame) (at time.Time, err 
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %w", ErrInDoubt, ctx.Err())
 	}
-	s.forget(id)
+	s.cancelReceipt(id)
 	return at, err
 }

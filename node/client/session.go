@@ -22,7 +22,7 @@ const (
 var errMoved = errors.New("another server took over")
 
 // pendingReceipt is a frame that waits for its RECEIPT or ERROR.
-type waiter struct {
+type pendingReceipt struct {
 	at   time.Time
 	done func(error) // called once with nil, ErrRefused or ErrInDoubt
 }
@@ -33,7 +33,7 @@ type session struct {
 	ctx     context.Context // cancelled when the session ends
 	cancel  context.CancelFunc
 	num     int // sequence number among the client's connections, starting at 1
-	conn    *heardConn
+	conn    *activityConn
 	frames  *stomp.Decoder
 	address string
 	at      time.Time // when CONNECTED arrived
@@ -53,16 +53,16 @@ type session struct {
 	lastFrame atomic.Int64 // arrival of the last frame other than a heartbeat, in Unix nanoseconds
 
 	mu        sync.Mutex // guards the fields below
-	pending   map[string]waiter
+	pending   map[string]pendingReceipt
 	err       error
 	errText   string   // text of the last ERROR frame without a receipt-id
 	successor *session // connection to a new leader, established by runMonitor
 }
 
-func newSession(c *Client, conn *heardConn, frames *stomp.Decoder, address string, connected *stomp.Frame) *session {
+func newSession(c *Client, conn *activityConn, frames *stomp.Decoder, address string, connected *stomp.Frame) *session {
 	s := &session{
 		c: c, conn: conn, frames: frames, address: address, at: time.Now(), software: connected.Get("server"),
-		out: make(chan *stomp.Frame, outMax), done: make(chan struct{}), pending: map[string]waiter{},
+		out: make(chan *stomp.Frame, outMax), done: make(chan struct{}), pending: map[string]pendingReceipt{},
 	}
 	s.shovel = connected.Get(stomp.HeaderShovel) == "true"
 	s.brokerID = connected.Get(stomp.HeaderBrokerID)
@@ -91,12 +91,12 @@ func (s *session) start(deliver func(*stomp.Frame)) {
 }
 
 // discardUnstarted closes a session whose goroutines were never started.
-func (s *session) discard() {
+func (s *session) discardUnstarted() {
 	s.cancel()
 	s.conn.Close()
 }
 
-func (s *session) alive() bool {
+func (s *session) isAlive() bool {
 	select {
 	case <-s.done:
 		return false
@@ -107,7 +107,7 @@ func (s *session) alive() bool {
 
 // closeWithError ends the session and fails all pending receipts with ErrInDoubt. Later calls have
 // no effect.
-func (s *session) die(err error) {
+func (s *session) closeWithError(err error) {
 	s.mu.Lock()
 	if s.err != nil {
 		s.mu.Unlock()
@@ -129,7 +129,7 @@ func (s *session) die(err error) {
 }
 
 // enqueueFrame passes a frame to the writer. If it returns an error, the frame is never sent.
-func (s *session) queue(ctx context.Context, f *stomp.Frame) error {
+func (s *session) enqueueFrame(ctx context.Context, f *stomp.Frame) error {
 	select {
 	case <-s.done:
 		return ErrStale
@@ -147,7 +147,7 @@ func (s *session) queue(ctx context.Context, f *stomp.Frame) error {
 
 // sendWithReceipt queues a frame with a new receipt ID. done receives the outcome and must not
 // block. If sendWithReceipt returns an error, done is not called.
-func (s *session) ask(ctx context.Context, f *stomp.Frame, done func(error)) (id string, err error) {
+func (s *session) sendWithReceipt(ctx context.Context, f *stomp.Frame, done func(error)) (id string, err error) {
 	id = s.c.nextID()
 	f.Set("receipt", id)
 	s.mu.Lock()
@@ -155,10 +155,10 @@ func (s *session) ask(ctx context.Context, f *stomp.Frame, done func(error)) (id
 		s.mu.Unlock()
 		return id, ErrStale
 	}
-	s.pending[id] = waiter{at: time.Now(), done: done}
+	s.pending[id] = pendingReceipt{at: time.Now(), done: done}
 	s.mu.Unlock()
-	if err := s.queue(ctx, f); err != nil {
-		if s.forget(id) {
+	if err := s.enqueueFrame(ctx, f); err != nil {
+		if s.cancelReceipt(id) {
 			return id, err
 		}
 		// The session has ended concurrently, and closeWithError calls done.
@@ -168,7 +168,7 @@ func (s *session) ask(ctx context.Context, f *stomp.Frame, done func(error)) (id
 
 // cancelReceipt stops waiting for a receipt. It returns false if the callback has been called or is
 // about to be called.
-func (s *session) forget(id string) bool {
+func (s *session) cancelReceipt(id string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, ok := s.pending[id]
@@ -176,7 +176,7 @@ func (s *session) forget(id string) bool {
 	return ok
 }
 
-func (s *session) popWaiter(id string) (waiter, bool) {
+func (s *session) takePending(id string) (pendingReceipt, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	w, ok := s.pending[id]
@@ -188,13 +188,13 @@ func (s *session) runRead() {
 	for {
 		f, err := s.frames.Next()
 		if err != nil {
-			s.die(fmt.Errorf("connection to %s lost: %w", s.address, err))
+			s.closeWithError(fmt.Errorf("connection to %s lost: %w", s.address, err))
 			return
 		}
 		s.lastFrame.Store(time.Now().UnixNano())
 		switch f.Command {
 		case stomp.CmdReceipt, stomp.CmdError:
-			s.answered(f)
+			s.handleResponse(f)
 		case stomp.CmdMessage:
 			s.deliver(f)
 		}
@@ -203,13 +203,13 @@ func (s *session) runRead() {
 
 // handleResponse passes a RECEIPT or ERROR frame to its callback. An ERROR without a receipt-id
 // concerns the whole connection. Its text is reported when the server closes the connection.
-func (s *session) answered(f *stomp.Frame) {
+func (s *session) handleResponse(f *stomp.Frame) {
 	var err error
 	if f.Command == stomp.CmdError {
-		err = refused(f)
+		err = frameError(f)
 	}
 	if id, ok := f.Lookup("receipt-id"); ok {
-		if w, ok := s.popWaiter(id); ok {
+		if w, ok := s.takePending(id); ok {
 			w.done(err)
 		}
 		return
@@ -249,7 +249,7 @@ func (s *session) runWrite() {
 		for part := range slices.Chunk(buf, 2*outBytesMax) { // renew the deadline for each chunk of a large message
 			_ = s.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 			if _, err := s.conn.Write(part); err != nil {
-				s.die(fmt.Errorf("connection to %s lost: %w", s.address, err))
+				s.closeWithError(fmt.Errorf("connection to %s lost: %w", s.address, err))
 				return
 			}
 		}

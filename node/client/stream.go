@@ -10,19 +10,19 @@ import (
 // resends in-doubt messages with the same [DedupHeader] before any later message. A Baton queue
 // thus stores each message once and in order. A Stream is not safe for concurrent use.
 type Stream struct {
-	c      *Client
-	window int
-	s      *session    // connection on which the unconfirmed messages were sent
-	flight []*outgoing // unconfirmed messages, oldest first
-	bytes  int         // total body size of the unconfirmed messages
-	sent   int
+	c        *Client
+	window   int
+	s        *session         // connection on which the unconfirmed messages were sent
+	inFlight []*streamMessage // unconfirmed messages, oldest first
+	bytes    int              // total body size of the unconfirmed messages
+	sent     int
 }
 
 // streamBytes bounds the total body size of a stream's unconfirmed messages, excluding the newest.
 const streamBytes = 64 << 20
 
 // streamMessage is a message that waits for its receipt.
-type outgoing struct {
+type streamMessage struct {
 	to, contentType string
 	body            []byte
 	headers         map[string]string
@@ -43,11 +43,11 @@ func (t *Stream) Sent() int { return t.sent }
 // identifies that message and the outcome of the later ones. After an error, no message is in
 // flight.
 func (t *Stream) Send(ctx context.Context, destination, contentType string, body []byte, headers map[string]string) error {
-	m := &outgoing{to: destination, contentType: contentType, body: body, headers: t.c.named(headers), receipt: make(chan error, 1)}
+	m := &streamMessage{to: destination, contentType: contentType, body: body, headers: t.c.withDedupID(headers), receipt: make(chan error, 1)}
 	for {
-		err := t.start(ctx, m)
+		err := t.startSend(ctx, m)
 		if err == nil {
-			t.flight, t.bytes = append(t.flight, m), t.bytes+len(body)
+			t.inFlight, t.bytes = append(t.inFlight, m), t.bytes+len(body)
 			return t.awaitReceipts(ctx, t.window-1)
 		}
 		if !errors.Is(err, ErrStale) {
@@ -61,13 +61,13 @@ func (t *Stream) Send(ctx context.Context, destination, contentType string, body
 	}
 }
 
-func (t *Stream) start(ctx context.Context, m *outgoing) (err error) {
+func (t *Stream) startSend(ctx context.Context, m *streamMessage) (err error) {
 	if t.s == nil {
-		if t.s, err = t.c.session(ctx); err != nil {
+		if t.s, err = t.c.awaitSession(ctx); err != nil {
 			return err
 		}
 	}
-	_, err = t.s.ask(ctx, sendFrame(m.to, m.contentType, m.body, m.headers), func(err error) { m.receipt <- err })
+	_, err = t.s.sendWithReceipt(ctx, sendFrame(m.to, m.contentType, m.body, m.headers), func(err error) { m.receipt <- err })
 	return err
 }
 
@@ -77,23 +77,23 @@ func (t *Stream) Flush(ctx context.Context) error { return t.awaitReceipts(ctx, 
 // awaitReceipts waits until at most n messages and streamBytes bytes are unconfirmed. If a message
 // is in doubt, it resends it and waits for all messages.
 func (t *Stream) awaitReceipts(ctx context.Context, n int) error {
-	for len(t.flight) > n || t.bytes > streamBytes {
-		m := t.flight[0]
-		err := m.wait(ctx)
+	for len(t.inFlight) > n || t.bytes > streamBytes {
+		m := t.inFlight[0]
+		err := m.awaitReceipt(ctx)
 		if errors.Is(err, ErrInDoubt) && ctx.Err() == nil {
 			n, t.s = 0, nil
-			_, err = t.c.sendAgain(ctx, err, m.to, m.contentType, m.body, m.headers)
+			_, err = t.c.resendInDoubt(ctx, err, m.to, m.contentType, m.body, m.headers)
 		}
-		t.flight, t.bytes = t.flight[1:], t.bytes-len(m.body)
+		t.inFlight, t.bytes = t.inFlight[1:], t.bytes-len(m.body)
 		if err != nil {
-			return t.fail(ctx, m, err)
+			return t.drainAfterFailure(ctx, m, err)
 		}
 		t.sent++
 	}
 	return nil
 }
 
-func (m *outgoing) wait(ctx context.Context) error {
+func (m *streamMessage) awaitReceipt(ctx context.Context) error {
 	select {
 	case err := <-m.receipt:
 		return err
@@ -104,17 +104,17 @@ func (m *outgoing) wait(ctx context.Context) error {
 
 // drainAfterFailure waits for the messages after the failed message m, and adds their outcomes to
 // err.
-func (t *Stream) fail(ctx context.Context, m *outgoing, err error) error {
+func (t *Stream) drainAfterFailure(ctx context.Context, m *streamMessage, err error) error {
 	stored, doubt := 0, 0
-	for _, m := range t.flight {
-		switch e := m.wait(ctx); {
+	for _, m := range t.inFlight {
+		switch e := m.awaitReceipt(ctx); {
 		case e == nil:
 			stored++
 		case errors.Is(e, ErrInDoubt):
 			doubt++
 		}
 	}
-	t.flight, t.bytes, t.s = nil, 0, nil
+	t.inFlight, t.bytes, t.s = nil, 0, nil
 	err = fmt.Errorf("send message %d to %s: %w", t.sent+1, m.to, err)
 	if stored+doubt > 0 {
 		err = fmt.Errorf("%w (of those behind it %d are stored all the same, and %d may be)", err, stored, doubt)

@@ -40,7 +40,7 @@ type Message struct {
 }
 
 // Peer describes the server that delivered the message.
-func (m *Message) Peer() Peer { return m.s.peer() }
+func (m *Message) Peer() Peer { return m.s.describePeer() }
 
 // Subscription receives messages until it is closed. It is renewed after each reconnect.
 type Subscription struct {
@@ -94,8 +94,8 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	}
 	sub.ctx, sub.cancel = context.WithCancel(c.ctx)
 	c.mu.Lock()
-	if c.ctx.Err() != nil || c.ended != nil {
-		err := c.ended
+	if c.ctx.Err() != nil || c.stopErr != nil {
+		err := c.stopErr
 		c.mu.Unlock()
 		sub.cancel()
 		return nil, fmt.Errorf("subscribe to %s: %w", destination, errors.Join(ErrClosed, err))
@@ -104,19 +104,19 @@ func (c *Client) Subscribe(ctx context.Context, destination string, mode AckMode
 	s := c.current
 	c.wg.Add(1)
 	c.mu.Unlock()
-	go sub.runHandle()
+	go sub.runHandler()
 	if s != nil {
-		sub.renew(s)
+		sub.subscribeOn(s)
 	}
-	if err := sub.confirmed(ctx); err != nil {
-		sub.finish(err)
+	if err := sub.awaitConfirmation(ctx); err != nil {
+		sub.closeLocally(err)
 		return nil, fmt.Errorf("subscribe to %s: %w", destination, err)
 	}
 	return sub, nil
 }
 
 // awaitConfirmation waits for the first response to SUBSCRIBE, across reconnects.
-func (sub *Subscription) confirmed(ctx context.Context) error {
+func (sub *Subscription) awaitConfirmation(ctx context.Context) error {
 	wait, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if t := sub.c.cfg.Timeout; t > 0 {
@@ -126,7 +126,7 @@ func (sub *Subscription) confirmed(ctx context.Context) error {
 	ended := make(chan error, 1)
 	go func() { // detects a closed client; exits when this call returns
 		for wait.Err() == nil {
-			s, err := sub.c.session(wait)
+			s, err := sub.c.awaitSession(wait)
 			if err != nil {
 				ended <- err
 				return
@@ -147,7 +147,7 @@ func (sub *Subscription) confirmed(ctx context.Context) error {
 }
 
 // subscribeOn sends SUBSCRIBE on s, at most once per session.
-func (sub *Subscription) renew(s *session) {
+func (sub *Subscription) subscribeOn(s *session) {
 	sub.mu.Lock()
 	if sub.on == s || sub.err != nil {
 		sub.mu.Unlock()
@@ -162,8 +162,8 @@ func (sub *Subscription) renew(s *session) {
 		f.Set(k, v)
 	}
 	// An error means that s has ended. The next connection subscribes again.
-	_, _ = s.ask(sub.ctx, f, func(err error) {
-		if err != nil && !s.alive() {
+	_, _ = s.sendWithReceipt(sub.ctx, f, func(err error) {
+		if err != nil && !s.isAlive() {
 			return
 		}
 		select {
@@ -171,14 +171,14 @@ func (sub *Subscription) renew(s *session) {
 		default: // the first response was already reported
 		}
 		if err != nil {
-			sub.finish(err)
+			sub.closeLocally(err)
 		}
 	})
 }
 
 // deliverMessage queues a message for its subscription's handler. It blocks while the queue is
 // full, which cannot happen if the server respects the prefetch.
-func (c *Client) deliver(s *session, f *stomp.Frame) {
+func (c *Client) deliverMessage(s *session, f *stomp.Frame) {
 	c.mu.Lock()
 	sub := c.subs[f.Get("subscription")]
 	c.mu.Unlock()
@@ -200,7 +200,7 @@ func (c *Client) deliver(s *session, f *stomp.Frame) {
 	}
 }
 
-func (sub *Subscription) runHandle() {
+func (sub *Subscription) runHandler() {
 	defer sub.c.wg.Done()
 	defer close(sub.done)
 	for {
@@ -208,7 +208,7 @@ func (sub *Subscription) runHandle() {
 		case <-sub.ctx.Done():
 			return
 		case m := <-sub.queue:
-			if sub.mode == AckAuto || m.s.alive() {
+			if sub.mode == AckAuto || m.s.isAlive() {
 				sub.handler(m)
 			}
 		}
@@ -217,7 +217,7 @@ func (sub *Subscription) runHandle() {
 
 // closeLocally ends the subscription without sending UNSUBSCRIBE. The first call returns the
 // session on which it was last subscribed.
-func (sub *Subscription) finish(err error) (last *session) {
+func (sub *Subscription) closeLocally(err error) (last *session) {
 	sub.mu.Lock()
 	if sub.err == nil {
 		sub.err = err
@@ -234,13 +234,13 @@ func (sub *Subscription) finish(err error) (last *session) {
 // Close ends the subscription, and the server requeues its unacknowledged messages. Close does not
 // wait for a running handler; use [Subscription.Done] for that.
 func (sub *Subscription) Close() error {
-	last := sub.finish(ErrClosed)
+	last := sub.closeLocally(ErrClosed)
 	if last == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
-	err := last.queue(ctx, &stomp.Frame{Command: stomp.CmdUnsubscribe, Headers: []stomp.Header{{Name: "id", Value: sub.id}}})
+	err := last.enqueueFrame(ctx, &stomp.Frame{Command: stomp.CmdUnsubscribe, Headers: []stomp.Header{{Name: "id", Value: sub.id}}})
 	if errors.Is(err, ErrStale) {
 		return nil // the subscription has already ended with its connection
 	}

@@ -43,30 +43,30 @@ func ParseURI(s string) (Config, error) {
 		list, options, _ = strings.Cut(list, "?")
 	}
 	var c Config
-	if err := c.options(options); err != nil {
+	if err := c.parseOptions(options); err != nil {
 		return Config{}, err
 	}
-	if err := c.list(list); err != nil {
+	if err := c.parseAddressList(list); err != nil {
 		return Config{}, err
 	}
 	return c, nil
 }
 
 // parseAddressList adds the addresses of a comma-separated list of stomp://host:port or host:port.
-func (c *Config) list(s string) error {
+func (c *Config) parseAddressList(s string) error {
 	parts := strings.Split(s, ",")
 	if len(parts) > addressesMax {
 		return fmt.Errorf("%w: more than %d addresses", ErrURI, addressesMax)
 	}
 	for _, p := range parts {
-		if err := c.add(strings.TrimSpace(p)); err != nil {
+		if err := c.addAddress(strings.TrimSpace(p)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Config) add(s string) error {
+func (c *Config) addAddress(s string) error {
 	address, secure := s, !strings.Contains(s, "://") && c.Secure // an address without a scheme inherits the previous one
 	if rest, ok := cutScheme(s, "tcp://"); ok {
 		s = "stomp://" + rest
@@ -124,20 +124,20 @@ func cutScheme(s, scheme string) (string, bool) {
 	return s, false
 }
 
-func (c *Config) options(query string) error {
+func (c *Config) parseOptions(query string) error {
 	q, err := url.ParseQuery(query)
 	if err != nil {
 		return fmt.Errorf("%w: options: %v", ErrURI, err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q)) {
-		if err := c.option(name, q.Get(name)); err != nil {
+		if err := c.parseOption(name, q.Get(name)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *Config) option(name, value string) error {
+func (c *Config) parseOption(name, value string) error {
 	millis := func(v *time.Duration) error {
 		n, err := strconv.ParseInt(value, 10, 32)
 		if err != nil || n < 0 {

@@ -8,7 +8,7 @@ import (
 
 // runMonitor detects a server that is frozen or partitioned while the connection stays open. It
 // enforces the heartbeat timeout and probes for a new leader.
-func (s *session) runWatch() {
+func (s *session) runMonitor() {
 	tick := time.NewTicker(max(s.c.cfg.ProbeAfter/4, 5*time.Millisecond))
 	defer tick.Stop()
 	for {
@@ -16,25 +16,25 @@ func (s *session) runWatch() {
 		case <-s.done:
 			return
 		case now := <-tick.C:
-			if s.beatIn > 0 && s.silence(now) > 3*s.beatIn {
-				s.die(fmt.Errorf("connection to %s lost: nothing heard for %v", s.address, s.silence(now).Round(time.Millisecond)))
+			if s.beatIn > 0 && s.sinceLastRead(now) > 3*s.beatIn {
+				s.closeWithError(fmt.Errorf("connection to %s lost: nothing heard for %v", s.address, s.sinceLastRead(now).Round(time.Millisecond)))
 				return
 			}
-			if s.suspicious(now) {
-				s.probe()
+			if s.isOverdue(now) {
+				s.probeOtherNodes()
 			}
 		}
 	}
 }
 
-func (s *session) silence(now time.Time) time.Duration {
+func (s *session) sinceLastRead(now time.Time) time.Duration {
 	return now.Sub(time.Unix(0, max(s.conn.last.Load(), s.at.UnixNano())))
 }
 
 // isOverdue reports whether a receipt or heartbeat is late, or the connection has been idle for
 // IdleProbe.
-func (s *session) suspicious(now time.Time) bool {
-	if s.beatIn > 0 && s.silence(now) > s.beatIn*3/2 {
+func (s *session) isOverdue(now time.Time) bool {
+	if s.beatIn > 0 && s.sinceLastRead(now) > s.beatIn*3/2 {
 		return true
 	}
 	idle := s.c.cfg.IdleProbe
@@ -53,9 +53,9 @@ func (s *session) suspicious(now time.Time) bool {
 
 // probeOtherNodes dials all other addresses for up to ProbeAfter. If one accepts, that node is the
 // newer leader, so the session ends and passes the new connection on as its successor.
-func (s *session) probe() {
+func (s *session) probeOtherNodes() {
 	var others []string
-	for _, a := range s.c.addresses() {
+	for _, a := range s.c.knownAddresses() {
 		if a != s.address {
 			others = append(others, a)
 		}
@@ -65,7 +65,7 @@ func (s *session) probe() {
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.c.cfg.ProbeAfter)
 	defer cancel()
-	next, _ := s.c.race(ctx, others, 0, false) // keep this connection if no other node accepts
+	next, _ := s.c.dialAny(ctx, others, 0, false) // keep this connection if no other node accepts
 	if next == nil {
 		return
 	}
@@ -76,8 +76,8 @@ func (s *session) probe() {
 	}
 	s.mu.Unlock()
 	if dead {
-		next.discard() // runSessions is already reconnecting
+		next.discardUnstarted() // runSessions is already reconnecting
 		return
 	}
-	s.die(fmt.Errorf("connection to %s given up: %w", s.address, errMoved))
+	s.closeWithError(fmt.Errorf("connection to %s given up: %w", s.address, errMoved))
 }

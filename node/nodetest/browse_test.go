@@ -16,13 +16,13 @@ func TestBrowserSeesWhatHasItsReceipt(t *testing.T) {
 	conn := dialLeader(t, c)
 	for i := range 100 {
 		queue := fmt.Sprintf("seen.%d", i)
-		require.NoError(t, conn.Ask("SEND", "a", "destination:/queue/"+queue))
+		require.NoError(t, conn.Request("SEND", "a", "destination:/queue/"+queue))
 		require.NoError(t, conn.Write("SEND", "b", "destination:/queue/"+queue)) // nobody has asked for its receipt
 		require.NoError(t, conn.Write("SUBSCRIBE", "", "id:"+queue, "destination:/queue/"+queue, "browser:true"))
 		for _, want := range []string{"a", "b"} {
 			require.Equal(t, want, string(message(t, conn).Body), queue)
 		}
 		require.Equal(t, "end", message(t, conn).Get("browser"), queue)
-		require.NoError(t, conn.Ask("UNSUBSCRIBE", "", "id:"+queue))
+		require.NoError(t, conn.Request("UNSUBSCRIBE", "", "id:"+queue))
 	}
 }

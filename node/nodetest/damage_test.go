@@ -128,7 +128,7 @@ func TestConsumerFindsDamage(t *testing.T) {
 		conn, err := stomptest.Dial([]string{c.Stomp("n1")})
 		require.NoError(t, err)
 		defer conn.Close()
-		require.NoError(t, conn.Ask("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))
+		require.NoError(t, conn.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))
 		found := c.AwaitEvent("n1", adminapi.KindDamaged, nil)
 		require.Contains(t, found.Text, "goes on without what it cannot read")
 		others := c.Traffic("others") // an error in one queue is that queue's

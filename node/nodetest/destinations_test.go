@@ -27,7 +27,7 @@ func dialAs(t *testing.T, c *nodetest.Cluster, id string) *stomptest.Conn {
 
 func send(t *testing.T, conn *stomptest.Conn, destination, body string, headers ...string) {
 	t.Helper()
-	require.NoError(t, conn.Ask("SEND", body, append(headers, "destination:"+destination)...))
+	require.NoError(t, conn.Request("SEND", body, append(headers, "destination:"+destination)...))
 }
 
 // bodies acknowledges the next messages and returns what was in them.
@@ -36,7 +36,7 @@ func bodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 	for range n {
 		f := message(t, conn)
 		all = append(all, string(f.Body))
-		require.NoError(t, conn.Ask("ACK", "", "id:"+f.Get("ack")))
+		require.NoError(t, conn.Request("ACK", "", "id:"+f.Get("ack")))
 	}
 	return all
 }
@@ -48,10 +48,10 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	durable := []string{"id:d", "destination:/topic/a.>", "selector:n > 0", "activemq.subscriptionName:s", "ack:client-individual"}
 	me := dialAs(t, c, "me")
-	require.NoError(t, me.Ask("SUBSCRIBE", "", durable...)) // it is there when the leader goes
+	require.NoError(t, me.Request("SUBSCRIBE", "", durable...)) // it is there when the leader goes
 	orders := []string{"id:v", "destination:/queue/Consumer.X.VirtualTopic.Orders", "ack:client-individual"}
 	x := dialLeader(t, c)
-	require.NoError(t, x.Ask("SUBSCRIBE", "", orders...))
+	require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
 	x.Close()
 	p := dialLeader(t, c)
 	send(t, p, "/queue/ask", "question", "reply-to:/temp-queue/mine")
@@ -72,14 +72,14 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 	send(t, p, "/topic/VirtualTopic.Orders", "order 2")
 	t.Run("durable subscription", func(t *testing.T) {
 		me := dialAs(t, c, "me")
-		require.NoError(t, me.Ask("SUBSCRIBE", "", durable...))
+		require.NoError(t, me.Request("SUBSCRIBE", "", durable...))
 		require.Equal(t, []string{"before", "after"}, bodies(t, me, 2))
-		require.NoError(t, me.Ask("UNSUBSCRIBE", "", "id:d", "activemq.subscriptionName:s"))
+		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:d", "activemq.subscriptionName:s"))
 		send(t, p, "/topic/a", "too late", "n:3")
 	})
 	t.Run("virtual topic", func(t *testing.T) {
 		x := dialLeader(t, c)
-		require.NoError(t, x.Ask("SUBSCRIBE", "", orders...))
+		require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
 		require.Equal(t, []string{"order 1", "order 2"}, bodies(t, x, 2))
 	})
 	t.Run("patterns", func(t *testing.T) {
@@ -94,7 +94,7 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 		r := dialLeader(t, c)
 		subscribe(t, r, "ask")
 		to := message(t, r).Get("reply-to")
-		require.ErrorContains(t, r.Ask("SEND", "answer", "destination:"+to), "its connection may have ended")
+		require.ErrorContains(t, r.Request("SEND", "answer", "destination:"+to), "its connection may have ended")
 	})
 	c.StartNodes(leader)
 	c.Converged()

@@ -54,7 +54,7 @@ func pass(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
 	defer cancel()
-	_, err := cl.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, 0, func(m *client.Message) { _ = m.AckStart(func(error) {}) })
+	_, err := cl.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, 0, func(m *client.Message) { _ = m.AckAsync(func(error) {}) })
 	require.NoError(t, err)
 	fill(t, c, queue, bytes)
 	leader := c.Leader()

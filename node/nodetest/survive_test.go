@@ -29,7 +29,7 @@ func dialLeader(t *testing.T, c *nodetest.Cluster) *stomptest.Conn {
 
 func subscribe(t *testing.T, conn *stomptest.Conn, queue string, headers ...string) {
 	t.Helper()
-	require.NoError(t, conn.Ask("SUBSCRIBE", "", append([]string{"id:" + queue, "destination:/queue/" + queue, "ack:client-individual"}, headers...)...))
+	require.NoError(t, conn.Request("SUBSCRIBE", "", append([]string{"id:" + queue, "destination:/queue/" + queue, "ack:client-individual"}, headers...)...))
 }
 
 func message(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
@@ -50,25 +50,25 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	conn := dialLeader(t, c)
 	for _, id := range []string{"a", "b"} {
-		require.NoError(t, conn.Ask("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
+		require.NoError(t, conn.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
 	}
 	const scheduled = 40
 	for i := range scheduled { // some before the change of leader, some while nobody leads, some after
-		require.NoError(t, conn.Ask("SEND", fmt.Sprint(i), "destination:/queue/later", fmt.Sprintf("AMQ_SCHEDULED_DELAY:%d", 100+i*50)))
+		require.NoError(t, conn.Request("SEND", fmt.Sprint(i), "destination:/queue/later", fmt.Sprintf("AMQ_SCHEDULED_DELAY:%d", 100+i*50)))
 	}
-	require.NoError(t, conn.Ask("SEND", "x", "destination:/queue/returned", "priority:7"))
-	require.NoError(t, conn.Ask("SEND", "short", "destination:/queue/short", "expires:"+unixMilli(2*time.Second)))
+	require.NoError(t, conn.Request("SEND", "x", "destination:/queue/returned", "priority:7"))
+	require.NoError(t, conn.Request("SEND", "short", "destination:/queue/short", "expires:"+unixMilli(2*time.Second)))
 	subscribe(t, conn, "returned")
-	require.NoError(t, conn.Ask("NACK", "", "id:"+message(t, conn).Get("ack")))
+	require.NoError(t, conn.Request("NACK", "", "id:"+message(t, conn).Get("ack")))
 	again := message(t, conn)
 	require.Equal(t, "2", again.Get("JMSXDeliveryCount"))
-	require.NoError(t, conn.Ask("NACK", "", "id:"+again.Get("ack")))
+	require.NoError(t, conn.Request("NACK", "", "id:"+again.Get("ack")))
 	conn.Close()
 	// A count is written soon, and not waited for: after this receipt it is.
 	conn = dialLeader(t, c)
 	subscribe(t, conn, "returned")
 	require.Equal(t, "3", message(t, conn).Get("JMSXDeliveryCount"))
-	require.NoError(t, conn.Ask("SEND", "marker", "destination:/queue/marker"))
+	require.NoError(t, conn.Request("SEND", "marker", "destination:/queue/marker"))
 
 	leader := c.Healthy()
 	c.Stop(leader)
@@ -78,13 +78,13 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 		f := message(t, next)
 		require.Equal(t, []string{"x", "true", "7"}, []string{string(f.Body), f.Get("redelivered"), f.Get("priority")})
 		require.Equal(t, "3", f.Get("JMSXDeliveryCount"), "the old leader's end does not count")
-		require.NoError(t, next.Ask("ACK", "", "id:"+f.Get("ack")))
+		require.NoError(t, next.Request("ACK", "", "id:"+f.Get("ack")))
 	})
 	t.Run("ids", func(t *testing.T) {
 		for _, id := range []string{"a", "b", "c"} {
-			require.NoError(t, next.Ask("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
+			require.NoError(t, next.Request("SEND", id, "destination:/queue/ids", "baton-dedup-id:"+id))
 		}
-		require.NoError(t, next.Ask("SEND", "last", "destination:/queue/ids"))
+		require.NoError(t, next.Request("SEND", "last", "destination:/queue/ids"))
 		c.Until("the queue has what was sent", func() string {
 			if q := c.Queue(c.Leader(), "ids"); q.Enqueued != 4 {
 				return fmt.Sprint(q.Enqueued, " of 4")
@@ -98,7 +98,7 @@ func TestBrokerStateSurvivesFailover(t *testing.T) {
 		for range scheduled {
 			f := message(t, next)
 			seen[string(f.Body)]++
-			require.NoError(t, next.Ask("ACK", "", "id:"+f.Get("ack")))
+			require.NoError(t, next.Request("ACK", "", "id:"+f.Get("ack")))
 		}
 		require.Len(t, seen, scheduled, "each once")
 		require.EqualValues(t, scheduled, c.Queue(c.Leader(), "later").Enqueued)

@@ -163,7 +163,7 @@ func (t *Traffic) Drain() {
 		// A body that does not parse yields 0, which the ledger counts as never sent.
 		seq, _ := strconv.ParseUint(strings.TrimPrefix(strings.TrimRight(body, "."), t.queue+"-"), 10, 64)
 		t.ledger.Received(ledger.Key{Producer: t.producer, Seq: seq}, ledger.Delivery{Corrupt: body != t.messageBody(seq)})
-		_ = m.AckStart(func(error) {}) // a failed acknowledgement shows as a duplicate
+		_ = m.AckAsync(func(error) {}) // a failed acknowledgement shows as a duplicate
 	})
 	if err != nil {
 		t.c.t.Fatalf("drain %s: %v", t.queue, err)

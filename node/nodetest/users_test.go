@@ -44,8 +44,8 @@ func TestUsers(t *testing.T) {
 	a, err := dial("a")
 	require.NoError(t, err)
 	defer a.Close()
-	require.NoError(t, a.Ask("SEND", "one", "destination:/queue/orders"))
-	require.ErrorContains(t, a.Ask("SUBSCRIBE", "", "id:1", "destination:/queue/orders"), "a may not receive from /queue/orders")
+	require.NoError(t, a.Request("SEND", "one", "destination:/queue/orders"))
+	require.ErrorContains(t, a.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders"), "a may not receive from /queue/orders")
 	_, err = dial("c")
 	require.ErrorContains(t, err, "login or passcode is not accepted")
 
@@ -65,7 +65,7 @@ func TestUsers(t *testing.T) {
 	b, err := dial("b")
 	require.NoError(t, err)
 	defer b.Close()
-	require.NoError(t, b.Ask("SUBSCRIBE", "", "id:1", "destination:/queue/orders"))
+	require.NoError(t, b.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders"))
 	require.Equal(t, []string{"one"}, []string{string(message(t, b).Body)})
 	c.StartNodes(leader)
 	leader = c.Healthy()
@@ -74,7 +74,7 @@ func TestUsers(t *testing.T) {
 	c.Reload(leader)
 	c.AwaitEvent(leader, adminapi.KindUsers, func(e nodetest.Event) bool { return strings.Contains(e.Text, "line 1: a passcode does not stand here") })
 	require.Contains(t, c.Status(leader).Users.Trouble, "users.yaml, line 1")
-	require.NoError(t, b.Ask("SEND", "", "destination:/temp-queue/x"), "it goes on")
+	require.NoError(t, b.Request("SEND", "", "destination:/temp-queue/x"), "it goes on")
 
 	write(auth.Entry{Name: "a", Send: orders})
 	c.Reload(leader)

@@ -47,13 +47,13 @@ type stompConn struct{ *client.Client }
 var persistent = map[string]string{"persistent": "true"}
 
 func (l stompConn) send(ctx context.Context, queue string, body []byte, done func(error)) error {
-	return l.SendStart(ctx, "/queue/"+queue, "application/octet-stream", body, persistent, done)
+	return l.SendAsync(ctx, "/queue/"+queue, "application/octet-stream", body, persistent, done)
 }
 
 func (l stompConn) consume(ctx context.Context, queue string, prefetch int, done func(time.Duration, error)) error {
 	_, err := l.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, prefetch, func(m *client.Message) {
 		began := time.Now()
-		err := m.AckStart(func(err error) { done(time.Since(began), err) })
+		err := m.AckAsync(func(err error) { done(time.Since(began), err) })
 		if err != nil && !errors.Is(err, client.ErrStale) && ctx.Err() == nil {
 			done(0, err)
 		}

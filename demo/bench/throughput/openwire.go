@@ -31,7 +31,7 @@ func connectOpenWire(ctx context.Context, at client.Config) (_ brokerConn, err e
 	if l.Client, err = openwireclient.DialAny(ctx, at.Addresses, cfg); err != nil {
 		return nil, err
 	}
-	if err := l.Ask(ctx, &openwire.ProducerInfo{ProducerID: l.ProducerID(1)}); err != nil {
+	if err := l.Request(ctx, &openwire.ProducerInfo{ProducerID: l.ProducerID(1)}); err != nil {
 		l.Close()
 		return nil, err
 	}
@@ -41,7 +41,7 @@ func connectOpenWire(ctx context.Context, at client.Config) (_ brokerConn, err e
 func (l *openWireConn) send(_ context.Context, queue string, body []byte, done func(error)) error {
 	l.sent++
 	p := l.ProducerID(1)
-	return l.Tell(&openwire.Message{
+	return l.SendAsync(&openwire.Message{
 		Kind: openwire.ActiveMQBytesMessage, ProducerID: p, MessageID: openwire.MessageID{ProducerID: p, ProducerSequenceID: l.sent},
 		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue},
 		Persistent:  true, Priority: 4, Timestamp: time.Now().UnixMilli(), Content: body,
@@ -54,7 +54,7 @@ func (l *openWireConn) consume(ctx context.Context, queue string, prefetch int, 
 		<-l.Done()
 		done(0, l.Err())
 	}()
-	return l.Ask(ctx, &openwire.ConsumerInfo{ConsumerID: l.ConsumerID(1), PrefetchSize: int32(prefetch), DispatchAsync: true,
+	return l.Request(ctx, &openwire.ConsumerInfo{ConsumerID: l.ConsumerID(1), PrefetchSize: int32(prefetch), DispatchAsync: true,
 		Destination: openwire.Destination{Kind: openwire.ActiveMQQueue, PhysicalName: queue}})
 }
 
@@ -63,5 +63,5 @@ func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {
 	if done == nil || d.Message == nil {
 		return
 	}
-	_ = l.Tell(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) }) // an error closes the connection, which consume reports
+	_ = l.SendAsync(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) }) // an error closes the connection, which consume reports
 }

@@ -37,7 +37,7 @@ type entry struct {
 }
 
 // dedupKey returns the queue and deduplication ID of the message, or "" if it has no such ID.
-func (e *entry) name() string {
+func (e *entry) dedupKey() string {
 	if id := e.Headers["baton-dedup-id"]; id != "" {
 		return e.Queue + "\x00" + id
 	}
@@ -96,7 +96,7 @@ func New(cfg Config, journal io.Reader) (*Server, error) {
 			if err := json.Unmarshal(sc.Bytes(), &e); err != nil {
 				return nil, fmt.Errorf("read journal: %w", err)
 			}
-			s.apply(&e)
+			s.applyEntry(&e)
 		}
 	}
 	s.wg.Add(1)
@@ -203,7 +203,7 @@ func (c *conn) close() {
 	})
 }
 
-func (c *conn) send(f *stomp.Frame) {
+func (c *conn) sendFrame(f *stomp.Frame) {
 	if c.s.mute {
 		return
 	}
@@ -249,7 +249,7 @@ func (c *conn) runWrite() {
 
 func (c *conn) runRead() {
 	defer c.s.wg.Done()
-	defer c.s.gone(c)
+	defer c.s.removeConn(c)
 	limits := stomp.Limits{Body: 1 << 30}
 	frames := stomp.NewDecoder(c.net, limits)
 	frames.Configure(stomp.V12, limits)
@@ -258,12 +258,12 @@ func (c *conn) runRead() {
 		if err != nil {
 			return
 		}
-		c.s.handle(c, f)
+		c.s.handleFrame(c, f)
 	}
 }
 
 // removeConn closes a connection and requeues its unacknowledged messages.
-func (s *Server) gone(c *conn) {
+func (s *Server) removeConn(c *conn) {
 	c.close()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -274,22 +274,22 @@ func (s *Server) gone(c *conn) {
 		}
 	}
 	for q := range s.queues {
-		s.dispatch(q)
+		s.dispatchQueue(q)
 	}
 }
 
-func (s *Server) handle(c *conn, f *stomp.Frame) {
+func (s *Server) handleFrame(c *conn, f *stomp.Frame) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	fail := func(text string) {
-		e := answer(stomp.CmdError, "message", text)
+		e := newFrame(stomp.CmdError, "message", text)
 		if id := f.Get("receipt"); id != "" {
 			e.Set("receipt-id", id)
 		}
 		if f.Command == stomp.CmdSend && s.doubt {
 			e.Set("baton-outcome", "in-doubt")
 		}
-		c.send(e)
+		c.sendFrame(e)
 	}
 	switch f.Command {
 	case stomp.CmdConnect, stomp.CmdStomp:
@@ -298,16 +298,16 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 			return
 		}
 		s.stats.Connects++
-		c.send(answer(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0", stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
+		c.sendFrame(newFrame(stomp.CmdConnected, "version", "1.2", "heart-beat", "50,0", stomp.HeaderShovel, strconv.FormatBool(!s.cfg.Plain)))
 	case stomp.CmdSend:
 		if s.doubt {
-			s.store(f)
+			s.storeMessage(f)
 		}
 		if s.refuse != "" {
 			fail(s.refuse)
 			return
 		}
-		s.store(f)
+		s.storeMessage(f)
 	case stomp.CmdSubscribe:
 		dest := f.Get("destination")
 		if !strings.HasPrefix(dest, "/queue/") {
@@ -315,7 +315,7 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 			return
 		}
 		if f.Get("browser") == "true" {
-			c.send(s.backlog(f.Get("id"), dest))
+			c.sendFrame(s.backlogFrame(f.Get("id"), dest))
 			break
 		}
 		n, _ := strconv.Atoi(f.Get("activemq.prefetchSize"))
@@ -323,29 +323,29 @@ func (s *Server) handle(c *conn, f *stomp.Frame) {
 	case stomp.CmdUnsubscribe:
 		delete(c.subs, f.Get("id"))
 	case stomp.CmdAck:
-		if !s.ack(c, f.Get("id")) {
+		if !s.ackMessage(c, f.Get("id")) {
 			fail("unknown ack id " + f.Get("id"))
 			return
 		}
 	}
 	if id, ok := f.Lookup("receipt"); ok && !s.mute {
-		c.send(answer(stomp.CmdReceipt, "receipt-id", id))
+		c.sendFrame(newFrame(stomp.CmdReceipt, "receipt-id", id))
 	}
 	for q := range s.queues {
-		s.dispatch(q)
+		s.dispatchQueue(q)
 	}
 }
 
 // backlogFrame returns the message that the shovel extension sends to a queue browser.
-func (s *Server) backlog(subscription, queue string) *stomp.Frame {
-	f := answer(stomp.CmdMessage, "subscription", subscription)
+func (s *Server) backlogFrame(subscription, queue string) *stomp.Frame {
+	f := newFrame(stomp.CmdMessage, "subscription", subscription)
 	if f.Body = []byte("[]"); len(s.queues[queue]) > 0 {
 		f.Body = fmt.Appendf(nil, `[{"place":%q,"messages":%d}]`, queue, len(s.queues[queue]))
 	}
 	return f
 }
 
-func answer(command string, headers ...string) *stomp.Frame {
+func newFrame(command string, headers ...string) *stomp.Frame {
 	f := &stomp.Frame{Command: command}
 	for i := 0; i < len(headers); i += 2 {
 		f.Set(headers[i], headers[i+1])
@@ -353,23 +353,23 @@ func answer(command string, headers ...string) *stomp.Frame {
 	return f
 }
 
-func (s *Server) store(f *stomp.Frame) {
+func (s *Server) storeMessage(f *stomp.Frame) {
 	e := &entry{Seq: s.seq + 1, Queue: f.Get("destination"), Body: bytes.Clone(f.Body), Headers: map[string]string{}}
 	for _, h := range f.Headers {
 		if h.Name != "receipt" && h.Name != "destination" && h.Name != "content-length" {
 			e.Headers[h.Name] = h.Value
 		}
 	}
-	if s.known[e.name()] {
+	if s.known[e.dedupKey()] {
 		s.stats.Duplicates++
 		return
 	}
 	s.stats.Enqueued++
-	s.write(e)
-	s.apply(e)
+	s.writeJournal(e)
+	s.applyEntry(e)
 }
 
-func (s *Server) ack(c *conn, id string) bool {
+func (s *Server) ackMessage(c *conn, id string) bool {
 	n, _ := strconv.ParseUint(strings.TrimPrefix(id, "m-"), 10, 64)
 	e := s.bySeq[n]
 	if e == nil || e.holder == nil || e.holder.c != c {
@@ -377,24 +377,24 @@ func (s *Server) ack(c *conn, id string) bool {
 	}
 	e.holder.pending--
 	s.stats.Acked++
-	s.write(&entry{Seq: n})
-	s.apply(&entry{Seq: n})
+	s.writeJournal(&entry{Seq: n})
+	s.applyEntry(&entry{Seq: n})
 	return true
 }
 
-func (s *Server) write(e *entry) {
+func (s *Server) writeJournal(e *entry) {
 	if s.cfg.Journal != nil {
 		b, _ := json.Marshal(e) // an entry always marshals
 		_, _ = s.cfg.Journal.Write(append(b, '\n'))
 	}
 }
 
-func (s *Server) apply(e *entry) {
+func (s *Server) applyEntry(e *entry) {
 	if e.Queue != "" {
 		s.seq = e.Seq
 		s.queues[e.Queue] = append(s.queues[e.Queue], e)
 		s.bySeq[e.Seq] = e
-		if n := e.name(); n != "" {
+		if n := e.dedupKey(); n != "" {
 			s.known[n] = true
 		}
 		return
@@ -415,17 +415,17 @@ func (s *Server) apply(e *entry) {
 
 // dispatchQueue delivers ready messages in order to subscriptions that are below their prefetch
 // limit.
-func (s *Server) dispatch(queue string) {
+func (s *Server) dispatchQueue(queue string) {
 	for _, e := range append([]*entry(nil), s.queues[queue]...) {
 		if e.holder != nil {
 			continue
 		}
-		sub := s.room(queue)
+		sub := s.findReadySubscription(queue)
 		if sub == nil || s.hold {
 			return
 		}
 		id := "m-" + strconv.FormatUint(e.Seq, 10)
-		f := answer(stomp.CmdMessage, "destination", queue, "message-id", id, "subscription", sub.id, "ack", id)
+		f := newFrame(stomp.CmdMessage, "destination", queue, "message-id", id, "subscription", sub.id, "ack", id)
 		if e.tries++; e.tries > 1 {
 			f.Set("redelivered", "true")
 		}
@@ -438,17 +438,17 @@ func (s *Server) dispatch(queue string) {
 		f.Body = e.Body
 		s.stats.Delivered++
 		if sub.auto {
-			s.write(&entry{Seq: e.Seq})
-			s.apply(&entry{Seq: e.Seq})
+			s.writeJournal(&entry{Seq: e.Seq})
+			s.applyEntry(&entry{Seq: e.Seq})
 		} else {
 			e.holder = sub
 			sub.pending++
 		}
-		sub.c.send(f)
+		sub.c.sendFrame(f)
 	}
 }
 
-func (s *Server) room(queue string) *subscription {
+func (s *Server) findReadySubscription(queue string) *subscription {
 	for c := range s.conns {
 		for _, sub := range c.subs {
 			if sub.dest == queue && sub.pending < sub.prefetch {

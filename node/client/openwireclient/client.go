@@ -20,7 +20,7 @@ import (
 
 const (
 	frameMax     = 256 << 20        // maximum size of a frame from the broker, in bytes
-	leaveTimeout = 10 * time.Second // maximum wait for the broker during Close
+	closeTimeout = 10 * time.Second // maximum wait for the broker during Close
 	dialTimeout  = 5 * time.Second  // limit per address in DialAny, so that a frozen node does not block the others
 	dialPause    = time.Second      // delay after all addresses have failed
 )
@@ -46,8 +46,8 @@ type Client struct {
 	id   openwire.ConnectionID
 	nc   net.Conn
 	dec  *openwire.Decoder
-	done chan struct{}      // closed when the connection has ended
-	peer openwire.Agreement // result of the wire format negotiation; constant after Dial
+	done chan struct{}       // closed when the connection has ended
+	peer openwire.WireFormat // result of the wire format negotiation; constant after Dial
 
 	brokerID  string        // from the first BrokerInfo
 	announced chan struct{} // closed when brokerID is set
@@ -77,14 +77,14 @@ func Dial(ctx context.Context, cfg Config) (*Client, error) {
 		done: make(chan struct{}), announced: make(chan struct{}), waiting: map[int32]func(error){}}
 	c.dec.Limit(frameMax)
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
-	if err := c.greet(); err != nil {
+	if err := c.negotiateWireFormat(); err != nil {
 		nc.Close()
 		return nil, fmt.Errorf("greet %s: %w", cfg.Address, errors.Join(err, ctx.Err()))
 	}
 	go c.runRead()
-	err = c.Ask(ctx, &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: c.id.Value, UserName: cfg.Login, Password: cfg.Passcode, FaultTolerant: true})
+	err = c.Request(ctx, &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: c.id.Value, UserName: cfg.Login, Password: cfg.Passcode, FaultTolerant: true})
 	if err == nil {
-		err = c.Tell(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: 1}}, nil)
+		err = c.SendAsync(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: 1}}, nil)
 	}
 	if err != nil {
 		c.Close()
@@ -128,7 +128,7 @@ func AckOf(d *openwire.MessageDispatch) *openwire.MessageAck {
 
 // negotiateWireFormat exchanges WireFormatInfo commands. It disables the inactivity monitor, so
 // only TCP keep-alive detects a dead peer.
-func (c *Client) greet() error {
+func (c *Client) negotiateWireFormat() error {
 	properties := primitive.Map{{Name: "TcpNoDelayEnabled", Value: true}, {Name: "MaxInactivityDuration", Value: int64(0)}, {Name: "ProviderName", Value: "baton"}}
 	if c.cfg.Shovel {
 		properties = append(properties, primitive.Entry{Name: openwire.ShovelProperty, Value: true})
@@ -145,7 +145,7 @@ func (c *Client) greet() error {
 	if !ok {
 		return fmt.Errorf("%w: no WireFormatInfo comes first", openwire.ErrMalformed)
 	}
-	c.peer, err = openwire.Agree(info)
+	c.peer, err = openwire.Negotiate(info)
 	return err
 }
 
@@ -185,7 +185,7 @@ func (c *Client) ProducerID(n int64) openwire.ProducerID {
 // SendAsync sends a command without waiting for a response. If done is not nil, it is called once
 // with nil, [ErrRefused] or the error that ended the connection. It must not block. If SendAsync
 // returns an error, done is not called.
-func (c *Client) Tell(cmd openwire.Command, answered func(error)) error {
+func (c *Client) SendAsync(cmd openwire.Command, answered func(error)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -211,9 +211,9 @@ func (c *Client) Tell(cmd openwire.Command, answered func(error)) error {
 
 // Request sends a command and waits for its response. It returns [ErrRefused], the error that ended
 // the connection or the context's error.
-func (c *Client) Ask(ctx context.Context, cmd openwire.Command) error {
+func (c *Client) Request(ctx context.Context, cmd openwire.Command) error {
 	answer := make(chan error, 1)
-	if err := c.Tell(cmd, func(err error) { answer <- err }); err != nil {
+	if err := c.SendAsync(cmd, func(err error) { answer <- err }); err != nil {
 		return err
 	}
 	select {
@@ -238,11 +238,11 @@ func (c *Client) Err() error {
 // Close logs out and closes the connection. An error means that the broker may not have processed
 // all earlier commands.
 func (c *Client) Close() error {
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	c.nc.SetWriteDeadline(time.Now().Add(leaveTimeout))
-	err := c.Ask(ctx, &openwire.RemoveInfo{ObjectID: &c.id})
-	_ = c.Tell(&openwire.ShutdownInfo{}, nil) // the connection may already be closed
+	c.nc.SetWriteDeadline(time.Now().Add(closeTimeout))
+	err := c.Request(ctx, &openwire.RemoveInfo{ObjectID: &c.id})
+	_ = c.SendAsync(&openwire.ShutdownInfo{}, nil) // the connection may already be closed
 	c.nc.Close()
 	<-c.done
 	return err
@@ -253,7 +253,7 @@ func (c *Client) runRead() {
 	for err == nil {
 		var cmd openwire.Command
 		if cmd, err = c.dec.Next(); err == nil {
-			err = c.hear(cmd)
+			err = c.handleCommand(cmd)
 		}
 	}
 	c.nc.Close()
@@ -269,7 +269,7 @@ func (c *Client) runRead() {
 }
 
 // handleCommand handles a command from the broker. An error ends the connection.
-func (c *Client) hear(cmd openwire.Command) error {
+func (c *Client) handleCommand(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.MessageDispatch:
 		if c.cfg.Deliver != nil {
@@ -283,20 +283,20 @@ func (c *Client) hear(cmd openwire.Command) error {
 			close(c.announced)
 		}
 	case *openwire.Response:
-		c.answered(x.CorrelationID, nil)
+		c.completeRequest(x.CorrelationID, nil)
 	case *openwire.ExceptionResponse:
-		c.answered(x.CorrelationID, fmt.Errorf("%w: %s (%s)", ErrRefused, x.Exception.Message, x.Exception.Class))
+		c.completeRequest(x.CorrelationID, fmt.Errorf("%w: %s (%s)", ErrRefused, x.Exception.Message, x.Exception.Class))
 	case *openwire.ConnectionError:
 		return fmt.Errorf("the broker reports: %s (%s)", x.Exception.Message, x.Exception.Class)
 	case *openwire.KeepAliveInfo:
 		if x.ResponseRequired {
-			return c.Tell(&openwire.KeepAliveInfo{}, nil)
+			return c.SendAsync(&openwire.KeepAliveInfo{}, nil)
 		}
 	}
 	return nil
 }
 
-func (c *Client) answered(number int32, err error) {
+func (c *Client) completeRequest(number int32, err error) {
 	c.mu.Lock()
 	answered := c.waiting[number]
 	delete(c.waiting, number)

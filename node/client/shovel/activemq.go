@@ -65,7 +65,7 @@ func (in *inspector) listDestinations(ctx context.Context) (c catalog, err error
 			c.queues = append(c.queues, name)
 		}
 	}
-	c.queues = slices.DeleteFunc(c.queues, func(name string) bool { return !in.source.selects(name) })
+	c.queues = slices.DeleteFunc(c.queues, func(name string) bool { return !in.source.selectsQueue(name) })
 	c.topics = slices.DeleteFunc(c.topics, func(name string) bool { return strings.HasPrefix(name, systemPrefix) })
 	slices.Sort(c.queues)
 	slices.Sort(c.topics)
@@ -82,11 +82,11 @@ func isWildcardQueue(name string) bool {
 // listByStatistics returns the zero catalog if the broker has no statistics plugin.
 func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error) {
 	installed := false
-	if err := in.request(ctx, brokerStatistics, nil, func(*openwire.Message) { installed = true }); err != nil || !installed {
+	if err := in.queryManagement(ctx, brokerStatistics, nil, func(*openwire.Message) { installed = true }); err != nil || !installed {
 		return c, err
 	}
 	for _, topic := range []string{queueStatistics, topicStatistics} {
-		err := in.request(ctx, topic, nil, func(m *openwire.Message) {
+		err := in.queryManagement(ctx, topic, nil, func(m *openwire.Message) {
 			fields, _ := primitive.ParseMap(m.Content)
 			name, _ := fields.Get("destinationName").(string)
 			if queue, ok := strings.CutPrefix(name, "queue://"); ok {
@@ -107,7 +107,7 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 func (in *inspector) listByAdvisories(ctx context.Context) (c catalog, err error) {
 	enabled := false // if advisories are enabled, one arrives for this connection
 	for topic, names := range map[string]*[]string{connectionAdvisories: nil, queueAdvisories: &c.queues, topicAdvisories: &c.topics} {
-		err := in.run(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
+		err := in.runQuery(ctx, query{from: topicNamed(topic), synchronous: true, visit: func(d *openwire.MessageDispatch) bool {
 			const added = 0
 			if enabled = true; d.Message != nil && names != nil {
 				if info, ok := d.Message.DataStructure.(*openwire.DestinationInfo); ok && info.OperationType == added {
@@ -162,20 +162,20 @@ func (in *inspector) activeMQBacklog(ctx context.Context) (backlog Backlog, err 
 	if errors.Is(err, openwireclient.ErrRefused) {
 		backlog.Unchecked, err = []string{fmt.Sprintf("Scheduled messages were not checked: %v.", err)}, nil
 	}
-	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountable(c, in.source.Queues))
+	backlog.Left = slices.Concat(backlog.Left, scheduled, uncountablePlaces(c, in.source.Queues))
 	return backlog, err
 }
 
 // uncountablePlaces returns the places that may hold selected messages, but that no client can
 // count.
-func uncountable(c catalog, selected []string) (left []adminapi.Backlog) {
+func uncountablePlaces(c catalog, selected []string) (left []adminapi.Backlog) {
 	if len(c.topics) > 0 && slices.Contains(selected, ">") {
-		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarize(c.topics), Unknown: true,
+		left = append(left, adminapi.Backlog{Place: "durable subscriptions to " + summarizeNames(c.topics), Unknown: true,
 			Reason: "ActiveMQ does not report them; let their subscribers finish, or name the queues to migrate"})
 	}
 	virtual := slices.DeleteFunc(slices.Clone(c.topics), func(name string) bool { return !strings.HasPrefix(name, "VirtualTopic.") })
 	if !c.complete && len(virtual) > 0 && slices.ContainsFunc(selected, coversConsumerGroups) {
-		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarize(virtual), Unknown: true,
+		left = append(left, adminapi.Backlog{Place: "queues of wildcard consumers of " + summarizeNames(virtual), Unknown: true,
 			Reason: "ActiveMQ lists them only with its statisticsBrokerPlugin; name each as its consumer does, such as 'Consumer.A.VirtualTopic.>'"})
 	}
 	return left
@@ -188,7 +188,7 @@ func coversConsumerGroups(pattern string) bool {
 }
 
 // summarizeNames joins the first five names and counts the rest.
-func summarize(names []string) string {
+func summarizeNames(names []string) string {
 	const shown = 5
 	if len(names) <= shown {
 		return strings.Join(names, ", ")
@@ -199,7 +199,7 @@ func summarize(names []string) string {
 // countQueue counts the messages of a queue, up to browseLimit.
 func (in *inspector) countQueue(ctx context.Context, queue string) (count int, err error) {
 	seen := 0
-	err = in.run(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
+	err = in.runQuery(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
 		if d.Message == nil {
 			return true
 		}
@@ -216,9 +216,9 @@ func (in *inspector) countQueue(ctx context.Context, queue string) (count int, e
 // destination if all queues are selected.
 func (in *inspector) countScheduled(ctx context.Context) (left []adminapi.Backlog, err error) {
 	counts, all := map[string]uint64{}, slices.Contains(in.source.Queues, ">")
-	err = in.request(ctx, schedulerTopic, primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
+	err = in.queryManagement(ctx, schedulerTopic, primitive.Map{{Name: "AMQ_SCHEDULER_ACTION", Value: "BROWSE"}}, func(m *openwire.Message) {
 		to := m.OriginalDestination
-		if all || to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(strings.Split(to.PhysicalName, ","), in.source.selects) {
+		if all || to.Kind == openwire.ActiveMQQueue && slices.ContainsFunc(strings.Split(to.PhysicalName, ","), in.source.selectsQueue) {
 			counts[to.String()]++
 		}
 	})

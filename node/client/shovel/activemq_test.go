@@ -40,7 +40,7 @@ func TestUncountablePlaces(t *testing.T) {
 		{catalog{topics: virtual}, "Consumer.A.VirtualTopic.>", 0},
 		{catalog{topics: virtual}, "orders.>", 0},
 	} {
-		require.Len(t, uncountable(x.catalog, []string{x.selected}), x.places, x)
+		require.Len(t, uncountablePlaces(x.catalog, []string{x.selected}), x.places, x)
 	}
 }
 

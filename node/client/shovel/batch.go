@@ -25,7 +25,7 @@ func collectBatch[D any](first D, deliveries <-chan D, limit int, size func(D) i
 }
 
 // afterOrNever is like [time.After], but its channel never receives if d is 0.
-func after(d time.Duration) <-chan time.Time {
+func afterOrNever(d time.Duration) <-chan time.Time {
 	if d == 0 {
 		return nil
 	}

@@ -24,7 +24,7 @@ type inspector struct {
 // newInspector connects to the source. The caller closes the inspector's client.
 func (s *OpenWireSource) newInspector(ctx context.Context) (in *inspector, err error) {
 	in = &inspector{source: s}
-	in.client, err = s.dial(ctx, in.deliver)
+	in.client, err = s.dial(ctx, in.handleDelivery)
 	return in, err
 }
 
@@ -33,7 +33,7 @@ func (in *inspector) nextID() int64 {
 	return in.lastID
 }
 
-func (in *inspector) deliver(d *openwire.MessageDispatch) {
+func (in *inspector) handleDelivery(d *openwire.MessageDispatch) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.handle != nil && d.ConsumerID == in.active {
@@ -60,7 +60,7 @@ type query struct {
 }
 
 // runQuery performs a query. It does not call q.visit after it has returned.
-func (in *inspector) run(ctx context.Context, q query) error {
+func (in *inspector) runQuery(ctx context.Context, q query) error {
 	id, done, finished := in.client.ConsumerID(in.nextID()), make(chan struct{}), false
 	in.setHandler(id, func(d *openwire.MessageDispatch) {
 		if !finished && q.visit(d) {
@@ -74,11 +74,11 @@ func (in *inspector) run(ctx context.Context, q query) error {
 		info.PrefetchSize = browseLimit + 1 // one extra message marks the end of the queue
 	}
 	return in.source.withDeadline(ctx, in.client, func(ctx context.Context) (err error) {
-		if err := in.client.Ask(ctx, info); err != nil {
+		if err := in.client.Request(ctx, info); err != nil {
 			return err
 		}
 		for i := 0; i < len(q.requests) && err == nil; i++ {
-			err = in.client.Ask(ctx, q.requests[i])
+			err = in.client.Request(ctx, q.requests[i])
 		}
 		if err == nil && !q.synchronous {
 			select {
@@ -87,7 +87,7 @@ func (in *inspector) run(ctx context.Context, q query) error {
 				return in.client.Err()
 			}
 		}
-		if removeErr := in.client.Ask(ctx, &openwire.RemoveInfo{ObjectID: &id}); err == nil {
+		if removeErr := in.client.Request(ctx, &openwire.RemoveInfo{ObjectID: &id}); err == nil {
 			err = removeErr
 		}
 		return err
@@ -97,11 +97,11 @@ func (in *inspector) run(ctx context.Context, q query) error {
 // queryManagement sends a message to a management topic and passes each reply to visit. The broker
 // replies before it confirms the send. A message that the inspector then sends to its own reply
 // queue therefore marks the end. There are no replies if the broker does not serve the topic.
-func (in *inspector) request(ctx context.Context, topic string, properties primitive.Map, visit func(*openwire.Message)) error {
+func (in *inspector) queryManagement(ctx context.Context, topic string, properties primitive.Map, visit func(*openwire.Message)) error {
 	c, producer := in.client, in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
-	if err := c.Tell(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil { // a refusal also fails the query below
+	if err := c.SendAsync(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil { // a refusal also fails the query below
 		return err
 	}
 	message := func(sequence int64, to openwire.Destination) *openwire.Message {
@@ -110,7 +110,7 @@ func (in *inspector) request(ctx context.Context, topic string, properties primi
 	}
 	request, end := message(1, topicNamed(topic)), message(2, replyTo)
 	request.ReplyTo, request.Properties = replyTo, primitive.AppendMap(nil, properties, false)
-	return in.run(ctx, query{from: replyTo, requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
+	return in.runQuery(ctx, query{from: replyTo, requests: []openwire.Command{&openwire.ProducerInfo{ProducerID: producer}, request, end},
 		visit: func(d *openwire.MessageDispatch) bool {
 			if d.Message == nil || d.Message.MessageID.String() == end.MessageID.String() {
 				return true

@@ -19,11 +19,11 @@ func Feeds(to, from string) bool {
 	targets, _ := destination.Append(nil, to) // the broker reports an invalid destination
 	sources, _ := destination.Append(nil, from)
 	return to == from || slices.ContainsFunc(targets, func(target destination.Destination) bool {
-		return slices.ContainsFunc(sources, func(source destination.Destination) bool { return feeds(target, source) })
+		return slices.ContainsFunc(sources, func(source destination.Destination) bool { return canReach(target, source) })
 	})
 }
 
-func feeds(target, source destination.Destination) bool {
+func canReach(target, source destination.Destination) bool {
 	name := target.Name
 	if target.Kind == destination.Topic && source.Kind == destination.Queue {
 		group := "any"

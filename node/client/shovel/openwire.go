@@ -87,7 +87,7 @@ func (e *Endpoint) retryAfter(ctx context.Context, err error, failures int) erro
 type refusals chan error
 
 // recordAs returns a response callback that records a refusal, prefixed with action.
-func (r refusals) watch(action string) func(error) {
+func (r refusals) recordAs(action string) func(error) {
 	return func(err error) {
 		if errors.Is(err, openwireclient.ErrRefused) {
 			select {
@@ -99,7 +99,7 @@ func (r refusals) watch(action string) func(error) {
 }
 
 // takeFirst returns the first refusal, or nil.
-func (r refusals) first() error {
+func (r refusals) takeFirst() error {
 	select {
 	case err := <-r:
 		return err

@@ -13,7 +13,7 @@ import (
 func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
 	s.Close()
 	for failures := 1; ; failures++ {
-		backlog, err := s.inspect(ctx)
+		backlog, err := s.inspectBacklog(ctx)
 		if err == nil || errors.Is(err, errNoQueueList) {
 			return backlog, err
 		}
@@ -23,7 +23,7 @@ func (s *OpenWireSource) Backlog(ctx context.Context) (Backlog, error) {
 	}
 }
 
-func (s *OpenWireSource) inspect(ctx context.Context) (Backlog, error) {
+func (s *OpenWireSource) inspectBacklog(ctx context.Context) (Backlog, error) {
 	in, err := s.newInspector(ctx)
 	if err != nil {
 		return Backlog{}, err
@@ -40,7 +40,7 @@ func (s *OpenWireSource) inspect(ctx context.Context) (Backlog, error) {
 func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err error) {
 	for _, queue := range in.source.Queues {
 		var body []byte
-		err := in.run(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
+		err := in.runQuery(ctx, query{from: queueNamed(queue), browse: true, visit: func(d *openwire.MessageDispatch) bool {
 			if d.Message != nil {
 				body = slices.Clone(d.Message.Content)
 			}

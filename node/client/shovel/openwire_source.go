@@ -41,7 +41,7 @@ type sourceConn struct {
 
 func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	c := &sourceConn{deliveries: make(chan *openwire.MessageDispatch), closing: make(chan struct{}), refused: make(refusals, 1)}
-	if c.Client, err = s.dial(ctx, c.deliver); err != nil {
+	if c.Client, err = s.dial(ctx, c.handleDelivery); err != nil {
 		return err
 	}
 	s.conn, c.since = c, time.Now()
@@ -51,8 +51,8 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	}
 	slices.Sort(queues)
 	for i, queue := range slices.Compact(queues) {
-		err := c.Tell(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(int64(i + 1)), PrefetchSize: 2 * openwireBatch, DispatchAsync: true,
-			Destination: queueNamed(queue)}, c.refused.watch("consume from "+queue))
+		err := c.SendAsync(&openwire.ConsumerInfo{ConsumerID: c.ConsumerID(int64(i + 1)), PrefetchSize: 2 * openwireBatch, DispatchAsync: true,
+			Destination: queueNamed(queue)}, c.refused.recordAs("consume from "+queue))
 		if err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func (s *OpenWireSource) connect(ctx context.Context) (err error) {
 	return nil
 }
 
-func (c *sourceConn) deliver(d *openwire.MessageDispatch) {
+func (c *sourceConn) handleDelivery(d *openwire.MessageDispatch) {
 	if d.Message == nil {
 		return
 	}
@@ -111,7 +111,7 @@ func (s *OpenWireSource) handleFailure(ctx context.Context, err error) error {
 func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (batch []OpenWireCopy, err error) {
 	c := s.conn
 	size := func(d *openwire.MessageDispatch) int { return len(d.Message.Content) + len(d.Message.Properties) }
-	for idle := after(wait); len(batch) == 0; {
+	for idle := afterOrNever(wait); len(batch) == 0; {
 		select {
 		case d := <-c.deliveries:
 			for _, d := range collectBatch(d, c.deliveries, openwireBatch, size) {
@@ -135,7 +135,7 @@ func (s *OpenWireSource) awaitBatch(ctx context.Context, wait time.Duration) (ba
 }
 
 // selectsQueue reports whether Queues includes the named queue.
-func (s *OpenWireSource) selects(name string) bool {
+func (s *OpenWireSource) selectsQueue(name string) bool {
 	return slices.ContainsFunc(s.Queues, func(pattern string) bool { return destination.Matches(pattern, name) })
 }
 
@@ -180,9 +180,9 @@ func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 		for i, x := range copies {
 			var answered func(error)
 			if i == len(copies)-1 { // request one response per batch; ActiveMQ syncs its journal for each
-				answered = c.refused.watch("acknowledge messages that the target has stored")
+				answered = c.refused.recordAs("acknowledge messages that the target has stored")
 			}
-			if err := c.Tell(openwireclient.AckOf(x.Message), answered); err != nil {
+			if err := c.SendAsync(openwireclient.AckOf(x.Message), answered); err != nil {
 				return err
 			}
 		}

@@ -36,7 +36,7 @@ func (t *OpenWireTarget) Connect(ctx context.Context) (err error) {
 		t.warnf("%s runs an older Baton, which does not keep the original destination and the redelivered flag of a message", t)
 	}
 	err = t.withDeadline(ctx, t.client, func(ctx context.Context) error {
-		return t.client.Ask(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(1)})
+		return t.client.Request(ctx, &openwire.ProducerInfo{ProducerID: t.client.ProducerID(1)})
 	})
 	if err != nil {
 		t.Close()
@@ -57,7 +57,7 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 	for failures := 1; ; failures++ {
 		err := t.Connect(ctx)
 		if err == nil {
-			err = t.withDeadline(ctx, t.client, func(ctx context.Context) error { return t.commit(ctx, copies) })
+			err = t.withDeadline(ctx, t.client, func(ctx context.Context) error { return t.commitBatch(ctx, copies) })
 		}
 		if err == nil {
 			return len(copies), nil
@@ -70,25 +70,25 @@ func (t *OpenWireTarget) Store(ctx context.Context, copies []OpenWireCopy) (int,
 }
 
 // commitBatch sends copies in one transaction and commits it.
-func (t *OpenWireTarget) commit(ctx context.Context, copies []OpenWireCopy) error {
+func (t *OpenWireTarget) commitBatch(ctx context.Context, copies []OpenWireCopy) error {
 	t.lastTransaction++
 	c, refused := t.client, make(refusals, 1)
 	id := openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.ID(), Value: t.lastTransaction}
 	operation := func(op int8) *openwire.TransactionInfo {
 		return &openwire.TransactionInfo{ConnectionID: c.ID(), TransactionID: id, Operation: op}
 	}
-	if err := c.Tell(operation(txBegin), refused.watch("begin a transaction")); err != nil {
+	if err := c.SendAsync(operation(txBegin), refused.recordAs("begin a transaction")); err != nil {
 		return err
 	}
 	for _, x := range copies {
-		m := t.outgoing(x, id)
-		if err := c.Tell(m, refused.watch(fmt.Sprintf("send message %s to %s", m.MessageID, x.Queue))); err != nil {
+		m := t.outgoingMessage(x, id)
+		if err := c.SendAsync(m, refused.recordAs(fmt.Sprintf("send message %s to %s", m.MessageID, x.Queue))); err != nil {
 			return err
 		}
 	}
 	for _, op := range []int8{txEnd, txCommit} { // ActiveMQ would commit a transaction in which it has refused a send
-		err := c.Ask(ctx, operation(op))
-		if refusal := refused.first(); refusal != nil {
+		err := c.Request(ctx, operation(op))
+		if refusal := refused.takeFirst(); refusal != nil {
 			return refusal
 		}
 		if err != nil {
@@ -99,7 +99,7 @@ func (t *OpenWireTarget) commit(ctx context.Context, copies []OpenWireCopy) erro
 }
 
 // outgoingMessage returns the message to send for a copy.
-func (t *OpenWireTarget) outgoing(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
+func (t *OpenWireTarget) outgoingMessage(x OpenWireCopy, tx openwire.TransactionID) *openwire.Message {
 	m := *x.Message.Message
 	m.MessageID = openwire.ShovelMessageID(x.Key, m.MessageID.String())
 	m.Destination, m.ProducerID, m.TransactionID = queueNamed(x.Queue), t.client.ProducerID(1), tx

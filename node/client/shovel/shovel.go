@@ -123,7 +123,7 @@ func (s *shovel[M]) run(ctx context.Context) error {
 		if err != nil || len(batch) == 0 {
 			return err
 		}
-		if err := s.transfer(work, batch); err != nil {
+		if err := s.transferBatch(work, batch); err != nil {
 			return err
 		}
 	}
@@ -161,7 +161,7 @@ func (s *shovel[M]) checkBacklog(ctx context.Context) (Backlog, error) {
 }
 
 // transferBatch stores the new copies of a batch, and then acknowledges all copies that are stored.
-func (s *shovel[M]) transfer(ctx context.Context, batch []Copy[M]) error {
+func (s *shovel[M]) transferBatch(ctx context.Context, batch []Copy[M]) error {
 	fresh, failure := s.selectFresh(batch)
 	if len(fresh) > 0 {
 		n, err := s.target.Store(ctx, fresh)

@@ -118,7 +118,7 @@ func (s *STOMPSource) warn(text string) {
 	}
 }
 
-func (s *STOMPSource) open(ctx context.Context) (err error) {
+func (s *STOMPSource) openSubscription(ctx context.Context) (err error) {
 	var peer client.Peer
 	if hasTopic(s.Destination) {
 		if peer, err = s.Client.Peer(ctx); err != nil {
@@ -141,7 +141,7 @@ func (s *STOMPSource) open(ctx context.Context) (err error) {
 // Receive implements [Source].
 func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPCopy, error) {
 	if s.sub == nil {
-		if err := s.open(ctx); err != nil {
+		if err := s.openSubscription(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -154,7 +154,7 @@ func (s *STOMPSource) Receive(ctx context.Context, wait time.Duration) ([]STOMPC
 				batch = append(batch, stompCopy(m))
 			}
 			return batch, nil
-		case <-after(wait):
+		case <-afterOrNever(wait):
 			peer, err := s.Client.Peer(ctx)
 			if err != nil || peer.Connection == connection {
 				return nil, err
@@ -189,7 +189,7 @@ func (s *STOMPSource) Ack(ctx context.Context, copies []STOMPCopy) error {
 		if hasTopic(c.Queue) {
 			s.sub.unacked.Add(-1)
 		}
-		if err := c.Message.AckStart(func(err error) { receipts <- err }); err != nil {
+		if err := c.Message.AckAsync(func(err error) { receipts <- err }); err != nil {
 			receipts <- err
 		}
 	}
@@ -252,7 +252,7 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 		default:
 			return Backlog{Unchecked: []string{"The source does not report whether messages are left."}}, nil
 		}
-		left, err := s.browse(ctx, q)
+		left, err := s.browseQueue(ctx, q)
 		if err != nil {
 			return backlog, err
 		}
@@ -262,7 +262,7 @@ func (s *STOMPSource) Backlog(ctx context.Context) (Backlog, error) {
 }
 
 // browseQueue returns the backlog of one queue or pattern.
-func (s *STOMPSource) browse(ctx context.Context, q destination.Destination) ([]adminapi.Backlog, error) {
+func (s *STOMPSource) browseQueue(ctx context.Context, q destination.Destination) ([]adminapi.Backlog, error) {
 	sub, err := s.subscribe(ctx, q.String(), client.AckAuto, 2*browseLimit, client.WithHeader("browser", "true"))
 	if err != nil {
 		return nil, err
@@ -283,7 +283,7 @@ func (s *STOMPSource) browse(ctx context.Context, q destination.Destination) ([]
 			if count++; count == browseLimit {
 				return browsedBacklog(q.Name, count), nil
 			}
-		case <-after(s.Timeout):
+		case <-afterOrNever(s.Timeout):
 			return nil, fmt.Errorf("browse %s: no answer within %v", q, s.Timeout)
 		case <-sub.Done():
 			return nil, sub.Err()

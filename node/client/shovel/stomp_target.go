@@ -28,7 +28,7 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 	counts, errs := make([]int, len(t.Clients)), make([]error, len(t.Clients))
 	var wg sync.WaitGroup
 	for i, c := range t.Clients {
-		wg.Go(func() { counts[i], errs[i] = t.send(ctx, c, copies) })
+		wg.Go(func() { counts[i], errs[i] = t.sendCopies(ctx, c, copies) })
 	}
 	wg.Wait()
 	n := slices.Min(counts)
@@ -39,7 +39,7 @@ func (t *STOMPTarget) Store(ctx context.Context, copies []STOMPCopy) (int, error
 }
 
 // sendCopies sends copies to one broker. The stream keeps their order and resends those in doubt.
-func (t *STOMPTarget) send(ctx context.Context, c *client.Client, copies []STOMPCopy) (int, error) {
+func (t *STOMPTarget) sendCopies(ctx context.Context, c *client.Client, copies []STOMPCopy) (int, error) {
 	peer, err := c.Peer(ctx)
 	if err != nil {
 		return 0, err

@@ -23,7 +23,7 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 	}
 	done := make(chan outcome, 1)
 	go func() {
-		n, err := t.write(copies)
+		n, err := t.writeCopies(copies)
 		if syncErr := syncRegularFile(t.Out); syncErr != nil {
 			n, err = 0, syncErr
 		}
@@ -41,7 +41,7 @@ func (t WriterTarget[M]) Store(ctx context.Context, copies []Copy[M]) (int, erro
 	return o.n, o.err
 }
 
-func (t WriterTarget[M]) write(copies []Copy[M]) (int, error) {
+func (t WriterTarget[M]) writeCopies(copies []Copy[M]) (int, error) {
 	for i, c := range copies {
 		b, err := t.Format(c.Message)
 		if err == nil {

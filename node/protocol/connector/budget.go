@@ -16,13 +16,13 @@ import (
 //
 // Only messages wait for the budget. Receipts, errors and heartbeats are charged but never delayed;
 // outbox.waitForDrain bounds their number.
-type budget struct {
+type outputBudget struct {
 	max    int64
 	spares sync.Pool // pool of *[]byte buffers from idle connections
 
-	used atomic.Int64 // charged bytes; written only with mu held
-	mu   sync.Mutex
-	line []*outbox // outboxes that wait for budget, oldest first
+	used    atomic.Int64 // charged bytes; written only with mu held
+	mu      sync.Mutex
+	waiters []*outbox // outboxes that wait for budget, oldest first
 }
 
 // OutputBodies is the number of maximum-size bodies that [Limits.OutputMemory] must hold.
@@ -30,14 +30,14 @@ const OutputBodies = 2
 
 // unchargedOutput is the number of bytes that each client may buffer without using the shared
 // budget.
-const outputFree = 16 << 10
+const unchargedOutput = 16 << 10
 
 // chargedBytes returns the budget used by a client that buffers size bytes.
-func counted(size int) int64 { return max(int64(size)-outputFree, 0) }
+func chargedBytes(size int) int64 { return max(int64(size)-unchargedOutput, 0) }
 
 // tryReserve raises the charge of an outbox to the given number of bytes and reports whether the
 // budget allowed it. After a failure, an uncharged outbox is woken when budget is freed.
-func (b *budget) reserve(o *outbox, from, to int64) bool {
+func (b *outputBudget) tryReserve(o *outbox, from, to int64) bool {
 	if from == to {
 		return true
 	}
@@ -51,15 +51,15 @@ func (b *budget) reserve(o *outbox, from, to int64) bool {
 		b.used.Add(to - from)
 		return true
 	}
-	if from == 0 && o.wants == 0 {
-		b.line = append(b.line, o)
-		o.wants = to
+	if from == 0 && o.needed == 0 {
+		b.waiters = append(b.waiters, o)
+		o.needed = to
 	}
 	return false
 }
 
 // adjustUsage changes the charge of an outbox, even if that exceeds the budget.
-func (b *budget) change(from, to int64) {
+func (b *outputBudget) adjustUsage(from, to int64) {
 	if from == to {
 		return
 	}
@@ -67,38 +67,38 @@ func (b *budget) change(from, to int64) {
 	defer b.mu.Unlock()
 	b.used.Add(to - from)
 	if to < from {
-		b.call()
+		b.wakeWaiters()
 	}
 }
 
 // wakeWaiters wakes, in order, the waiting outboxes that the free budget can satisfy. It reserves
 // nothing, so an outbox may have to wait again. The caller holds b.mu.
-func (b *budget) call() {
-	for used := b.used.Load(); len(b.line) > 0; b.line = b.line[1:] {
-		o := b.line[0]
-		if used += o.wants; used > max(b.max, o.wants) {
+func (b *outputBudget) wakeWaiters() {
+	for used := b.used.Load(); len(b.waiters) > 0; b.waiters = b.waiters[1:] {
+		o := b.waiters[0]
+		if used += o.needed; used > max(b.max, o.needed) {
 			return
 		}
-		o.wants = 0
-		o.signal()
+		o.needed = 0
+		o.wakeWriter()
 	}
-	b.line = nil
+	b.waiters = nil
 }
 
-func (b *budget) leave(o *outbox) {
+func (b *outputBudget) removeWaiter(o *outbox) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if o.wants > 0 {
-		o.wants = 0
-		b.line = slices.DeleteFunc(b.line, func(x *outbox) bool { return x == o })
-		b.call() // the next waiter may need less memory
+	if o.needed > 0 {
+		o.needed = 0
+		b.waiters = slices.DeleteFunc(b.waiters, func(x *outbox) bool { return x == o })
+		b.wakeWaiters() // the next waiter may need less memory
 	}
 }
 
 // recycleBuffer returns buf if it is small. Otherwise it releases buf and returns nil, so that idle
 // connections do not keep large buffers.
-func (b *budget) leaveSpare(buf []byte) []byte {
-	if cap(buf) <= outputFree {
+func (b *outputBudget) recycleBuffer(buf []byte) []byte {
+	if cap(buf) <= unchargedOutput {
 		return buf
 	}
 	if buf = buf[:0]; cap(buf) <= spareMax {
@@ -108,15 +108,15 @@ func (b *budget) leaveSpare(buf []byte) []byte {
 }
 
 // takeBuffer returns a recycled buffer, or nil if the pool is empty.
-func (b *budget) takeSpare() []byte {
+func (b *outputBudget) takeBuffer() []byte {
 	if p, ok := b.spares.Get().(*[]byte); ok {
 		return *p
 	}
 	return nil
 }
 
-func (b *budget) waiting() int {
+func (b *outputBudget) waiterCount() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.line)
+	return len(b.waiters)
 }

@@ -28,10 +28,10 @@ type Limits struct {
 // Protocol creates the connection handlers for one wire protocol.
 type Protocol interface {
 	// NewHandler returns the handler for a new connection, from which nothing has been read yet.
-	Attach(*Conn) Handler
+	NewHandler(*Conn) Handler
 	// RejectionFrame returns the bytes to send to a client whose connection is rejected. The result
 	// may be empty.
-	Refusal(why string) []byte
+	RejectionFrame(why string) []byte
 }
 
 // Listener accepts the clients of one protocol. The server closes it.
@@ -59,7 +59,7 @@ type Config struct {
 	Admit func(net.Conn) error
 	// TCPState returns the state of a connection's TCP socket, and whether it is known. The default
 	// queries the operating system.
-	Peer func(net.Conn) (p Peer, known bool)
+	TCPState func(net.Conn) (p TCPState, known bool)
 	// OnFirstReceipt is called once, when the first receipt for a committed message is queued. It
 	// runs on the proposer's goroutine and must not block.
 	OnFirstReceipt func()
@@ -74,8 +74,8 @@ func (c Config) WithDefaults() Config {
 	c.MaxOutput, c.BodyMax = cmp.Or(c.MaxOutput, 1<<20), cmp.Or(c.BodyMax, 16<<20)
 	c.BodyMemory, c.OutputMemory = cmp.Or(c.BodyMemory, 256<<20), cmp.Or(c.OutputMemory, 256<<20)
 	c.ServerName = cmp.Or(c.ServerName, "baton")
-	if c.Peer == nil {
-		c.Peer = peerOf
+	if c.TCPState == nil {
+		c.TCPState = readTCPState
 	}
 	if c.OnFirstReceipt == nil {
 		c.OnFirstReceipt = func() {}

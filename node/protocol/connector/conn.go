@@ -22,15 +22,15 @@ type Handler interface {
 	// parsers through package panics and return a [*panics.ParserError] that it receives.
 	ServeClient() error
 	// CloseConsumers ends all subscriptions after a graceful disconnect.
-	Left()
+	CloseConsumers()
 	// Answer sends the outcome of a batch of operations to the client; see [broker.Client].
 	Answer(ops []broker.Op, o broker.Outcome)
 	// Protocol returns the protocol's name and version for display.
 	Protocol() string
 	// AppendHeartbeat appends a heartbeat frame to b.
-	AppendBeat(b []byte) []byte
+	AppendHeartbeat(b []byte) []byte
 	// AppendDisconnectError appends a frame with the reason why the server disconnects the client.
-	AppendFarewell(b []byte, why string) []byte
+	AppendDisconnectError(b []byte, why string) []byte
 }
 
 // Conn is a client connection. Its reader is the goroutine that runs [Handler.ServeClient]. Only
@@ -39,99 +39,96 @@ type Conn struct {
 	*outbox
 	Session *broker.Session // used only by the reader, except for Session.Abort
 	// ReadTimeout is how long the client may send nothing. Zero means no limit.
-	Silence time.Duration
+	ReadTimeout time.Duration
 	// HeartbeatInterval is the maximum time between two writes to the client, in nanoseconds. Zero
 	// disables heartbeats. Any goroutine may change it.
-	Pace atomic.Int64
-	Host string        // IP address of the client
-	Sent atomic.Uint64 // number of messages that the client has sent
+	HeartbeatInterval atomic.Int64
+	Host              string        // IP address of the client
+	Sent              atomic.Uint64 // number of messages that the client has sent
 
-	s       *Server
-	handler Handler
-	from    *Listener
-	number  uint64 // connection ID, unique within the server
-	since   time.Time
-	socket  net.Conn
-	nc      net.Conn // socket, wrapped in TLS if the listener has it
+	s        *Server
+	handler  Handler
+	listener *Listener
+	number   uint64 // connection ID, unique within the server
+	since    time.Time
+	socket   net.Conn
+	nc       net.Conn // socket, wrapped in TLS if the listener has it
 
-	peer     atomic.Pointer[peer]      // set by Login; nil before the first login
-	user     atomic.Pointer[auth.User] // nil without authentication; replaced by Server.RefreshUsers
-	evicted  atomic.Bool               // the server is disconnecting the client
-	heard    bool                      // at least one byte has been read
-	deadline time.Time                 // deadline for the login
+	info         atomic.Pointer[clientInfo] // set by Login; nil before the first login
+	user         atomic.Pointer[auth.User]  // nil without authentication; replaced by Server.RefreshUsers
+	evicted      atomic.Bool                // the server is disconnecting the client
+	receivedData bool                       // at least one byte has been read
+	deadline     time.Time                  // deadline for the login
 
-	in intake // reads large bodies within the memory limit
+	body bodyReader // reads large bodies within the memory limit
 
-	identity string      // key in clientIDTable; "" if the connection holds no client ID
-	tenure   *tenure     // lease on clientIDKey
-	ends     atomic.Bool // the client has disconnected, but its sends may still be in progress
+	clientIDKey string         // key in clientIDTable; "" if the connection holds no client ID
+	lease       *clientIDLease // lease on clientIDKey
+	leaving     atomic.Bool    // the client has disconnected, but its sends may still be in progress
 
-	taken    progress    // owned by the goroutine that writes to the socket
-	caughtUp atomic.Bool // all output was written, so the write timeout restarts
+	progress writeProgress // owned by the goroutine that writes to the socket
+	caughtUp atomic.Bool   // all output was written, so the write timeout restarts
 
-	gone       chan struct{} // closed when the socket is closed
-	cutOnce    sync.Once
-	writerDone chan struct{}
+	socketClosed chan struct{} // closed when the socket is closed
+	closeOnce    sync.Once
+	writerDone   chan struct{}
 }
 
 func newConn(s *Server, from *Listener, nc net.Conn, host string) *Conn {
 	c := &Conn{
-		s: s, from: from, number: s.lastConn.Add(1), since: time.Now(), socket: nc, nc: nc, Host: host, outbox: newOutbox(s.cfg.MaxOutput, &s.outputs),
-		gone: make(chan struct{}), writerDone: make(chan struct{}),
+		s: s, listener: from, number: s.lastConn.Add(1), since: time.Now(), socket: nc, nc: nc, Host: host, outbox: newOutbox(s.cfg.MaxOutput, &s.outputs),
+		socketClosed: make(chan struct{}), writerDone: make(chan struct{}),
 	}
-	c.in.Conn = c
-	boundUnsent(nc)
+	c.body.Conn = c
+	limitUnsent(nc)
 	if from.Port != nil {
-		c.nc = from.Port.Conn(steady{nc, c})
+		c.nc = from.Port.Conn(fullWriter{nc, c})
 	}
-	c.handler = from.Attach(c)
-	c.Session = s.cfg.Broker.NewSession(client{c.outbox, c.handler, c})
+	c.handler = from.NewHandler(c)
+	c.Session = s.cfg.Broker.NewSession(brokerClient{c.outbox, c.handler, c})
 	return c
 }
 
 // brokerClient adapts a connection to [broker.Client]. Deliveries go directly to the outbox.
-type client struct {
+type brokerClient struct {
 	*outbox
 	Handler
 	conn *Conn
 }
 
 // Evict implements [broker.Client].
-func (c client) Evict(why string) { c.conn.evict(why) }
+func (c brokerClient) Evict(why string) { c.conn.evict(why) }
 
 // Config returns the configuration of the server.
 func (c *Conn) Config() *Config { return &c.s.cfg }
 
 // BodyMemory returns the limiter from which a decoder reserves memory for large bodies.
-func (c *Conn) Room() *intake { return &c.in }
-
-// Gone returns a channel that is closed when the socket is closed. It is safe for concurrent use.
-func (c *Conn) Gone() <-chan struct{} { return c.gone }
+func (c *Conn) BodyMemory() *bodyReader { return &c.body }
 
 // runConn is the reader goroutine. It handles frames until the connection ends, and then releases
 // the connection's resources.
 func (c *Conn) runConn() {
 	defer c.s.wg.Done()
-	defer c.s.remove(c)
+	defer c.s.removeConn(c)
 	c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	c.nc.SetReadDeadline(c.deadline)
 	go c.runWriter()
-	polite := c.serve()
-	c.ends.Store(true)
+	polite := c.runHandler()
+	c.leaving.Store(true)
 	if polite {
-		c.handler.Left()
-		c.finishUp()
+		c.handler.CloseConsumers()
+		c.closeAfterFlush()
 	} else {
-		c.Cut()
+		c.CloseSocket()
 		<-c.writerDone // the writer must first record which auto-ack messages were written
 	}
-	err := c.Session.Leave(!polite && !c.s.closing() && !c.evicted.Load())
+	err := c.Session.Leave(!polite && !c.s.isClosed() && !c.evicted.Load())
 	c.releaseID()
 	if polite {
 		<-c.writerDone
-		c.linger()
+		c.lingerClose()
 	}
-	c.Cut()
+	c.CloseSocket()
 	<-c.writerDone
 	// Session.Close can wait for sends that flow control has blocked. The connection counts towards
 	// MaxConnections until then, which bounds such sends.
@@ -140,8 +137,8 @@ func (c *Conn) runConn() {
 	}
 }
 
-// serve runs the handler and reports whether the connection ends gracefully.
-func (c *Conn) serve() (polite bool) {
+// runHandler runs the handler and reports whether the connection ends gracefully.
+func (c *Conn) runHandler() (polite bool) {
 	defer c.exitOnPanic()
 	err := c.handler.ServeClient()
 	if p, ok := errors.AsType[*panics.ParserError](err); ok {
@@ -161,7 +158,7 @@ func (c *Conn) exitOnPanic() {
 
 // RecordError counts an error response. If denial is not nil, it also logs the authorization
 // failure.
-func (c *Conn) Denied(denial *auth.Denial) {
+func (c *Conn) RecordError(denial *auth.Denial) {
 	c.s.errorsSent.Add(1)
 	if denial != nil {
 		c.s.cfg.Users.Denied(denial, c.Host)
@@ -170,7 +167,7 @@ func (c *Conn) Denied(denial *auth.Denial) {
 
 // RecordReceipts counts n receipts. stored is true if one of them confirms a committed message. It
 // is safe for concurrent use.
-func (c *Conn) Confirmed(n int, stored bool) {
+func (c *Conn) RecordReceipts(n int, stored bool) {
 	if n > 0 {
 		c.s.receipts.Add(uint64(n))
 	}
@@ -181,7 +178,7 @@ func (c *Conn) Confirmed(n int, stored bool) {
 
 // lingerClose waits up to LingerTimeout for the client to close its side. Closing a socket with
 // unread input resets the connection, and the client could miss the last frame.
-func (c *Conn) linger() {
+func (c *Conn) lingerClose() {
 	if closeWrite(c.nc) != nil {
 		return
 	}
@@ -192,16 +189,16 @@ func (c *Conn) linger() {
 // Abort closes the socket without sending a frame, and aborts the broker session. It is safe for
 // concurrent use.
 func (c *Conn) Abort() {
-	c.Cut()
+	c.CloseSocket()
 	c.Session.Abort()
 }
 
 // CloseSocket discards buffered output and closes the socket, which ends the reader and the writer.
 // It is safe for concurrent use.
-func (c *Conn) Cut() {
+func (c *Conn) CloseSocket() {
 	c.outbox.close()
-	c.cutOnce.Do(func() {
-		close(c.gone)
+	c.closeOnce.Do(func() {
+		close(c.socketClosed)
 		c.socket.Close()
 	})
 }
@@ -212,18 +209,18 @@ func (c *Conn) Read(p []byte) (int, error) {
 	if err := c.prepareRead(); err != nil {
 		return 0, err
 	}
-	if c.in.held > 0 {
-		return c.in.read(p)
+	if c.body.reservedBytes > 0 {
+		return c.body.readPart(p)
 	}
-	if c.Silence > 0 {
-		c.nc.SetReadDeadline(time.Now().Add(c.Silence))
+	if c.ReadTimeout > 0 {
+		c.nc.SetReadDeadline(time.Now().Add(c.ReadTimeout))
 	}
 	n, err := c.nc.Read(p)
-	if !c.heard && n > 0 {
-		c.heard = true
-		if c.from.Port == nil && p[0] == certs.FirstByte {
+	if !c.receivedData && n > 0 {
+		c.receivedData = true
+		if c.listener.Port == nil && p[0] == certs.FirstByte {
 			c.s.cfg.Logger.Warn("client refused: it speaks TLS, and this node has no certificate: start it with --tls", "remote", c.Host)
-			return 0, ErrGone
+			return 0, ErrDisconnected
 		}
 	}
 	return n, err
@@ -236,7 +233,7 @@ func (c *Conn) prepareRead() error {
 	if err := c.Session.Flush(); err != nil {
 		return err
 	}
-	c.waitRoom()
+	c.waitForDrain()
 	return nil
 }
 
@@ -247,7 +244,7 @@ func (c *Conn) runWriter() {
 	beat := time.NewTimer(time.Hour)
 	defer beat.Stop()
 	for {
-		part, begins, last := c.next()
+		part, begins, last := c.nextPart()
 		if last {
 			return
 		}
@@ -255,38 +252,38 @@ func (c *Conn) runWriter() {
 			c.caughtUp.Store(true)
 		}
 		if len(part) == 0 {
-			c.resume()
+			c.resumeStalled()
 			if c.awaitOutput(beat) {
-				c.Write(c.handler.AppendBeat)
+				c.Write(c.handler.AppendHeartbeat)
 			}
 			continue
 		}
-		n, ok := c.write(part)
-		c.written(n)
+		n, ok := c.writePart(part)
+		c.markWritten(n)
 		if !ok {
 			c.Abort()
 			return
 		}
-		c.resume()
+		c.resumeStalled()
 	}
 }
 
-func (c *Conn) resume() {
-	for _, sub := range c.resumable() {
+func (c *Conn) resumeStalled() {
+	for _, sub := range c.takeStalled() {
 		sub.Resume()
 	}
 }
 
 // heartbeatLead is how much earlier than its interval a heartbeat is sent, so that it arrives in
 // time.
-const beatEarly = 50 * time.Millisecond
+const heartbeatLead = 50 * time.Millisecond
 
 // awaitOutput blocks until the writer is woken or a heartbeat is due. It reports whether a
 // heartbeat is due.
 func (c *Conn) awaitOutput(beat *time.Timer) bool {
 	var due <-chan time.Time
-	if pace := time.Duration(c.Pace.Load()); pace > 0 {
-		beat.Reset(pace - min(pace/4, beatEarly))
+	if pace := time.Duration(c.HeartbeatInterval.Load()); pace > 0 {
+		beat.Reset(pace - min(pace/4, heartbeatLead))
 		due = beat.C
 	}
 	select {

@@ -14,7 +14,7 @@ import (
 var ErrNoClient = errors.New("no such client: see baton clients")
 
 // clientInfo identifies a logged-in client. The name is only for display.
-type peer struct{ clientID, login, name, host string }
+type clientInfo struct{ clientID, login, name, host string }
 
 // Connections describes the logged-in clients, ordered by connection ID. If queue is not empty, it
 // includes only the consumers of that queue.
@@ -28,8 +28,8 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 	slices.SortFunc(conns, func(x, y *Conn) int { return cmp.Compare(x.number, y.number) })
 	var list []adminapi.Connection
 	for _, c := range conns {
-		if who := c.peer.Load(); who != nil {
-			if v := c.view(who, queue); queue == "" || v.Subscriptions > 0 {
+		if who := c.info.Load(); who != nil {
+			if v := c.describeConn(who, queue); queue == "" || v.Subscriptions > 0 {
 				list = append(list, v)
 			}
 		}
@@ -37,10 +37,10 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 	return list
 }
 
-func (c *Conn) view(who *peer, queue string) adminapi.Connection {
+func (c *Conn) describeConn(who *clientInfo, queue string) adminapi.Connection {
 	v := adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: who.clientID, Login: who.login, Name: who.name,
 		Protocol: c.handler.Protocol(), Since: c.since, Sent: c.Sent.Load()}
-	v.Delivered, v.Unread = c.figures()
+	v.Delivered, v.Unread = c.outputStats()
 	consumers, data := c.Session.Consumers(queue)
 	for i := range consumers {
 		x := &consumers[i]
@@ -67,11 +67,11 @@ func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
 		}
 	}
 	s.mu.Unlock()
-	if c == nil || c.peer.Load() == nil {
+	if c == nil || c.info.Load() == nil {
 		return ErrNoClient
 	}
-	who := *c.peer.Load()
-	s.exiles.add(&who, time.Now().Add(keepOut))
+	who := *c.info.Load()
+	s.bans.add(&who, time.Now().Add(keepOut))
 	s.cfg.Logger.Info("an operator disconnects a client", "remote", c.nc.RemoteAddr(), "client", who.clientID, "login", who.login, "keep_out", keepOut)
 	c.evict("disconnected by an operator")
 	return nil
@@ -80,46 +80,46 @@ func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
 // evict sends the reason to the client and aborts the connection after evictGrace.
 func (c *Conn) evict(why string) {
 	if !c.evicted.Swap(true) {
-		c.Write(func(b []byte) []byte { return c.handler.AppendFarewell(b, why) })
+		c.Write(func(b []byte) []byte { return c.handler.AppendDisconnectError(b, why) })
 		time.AfterFunc(evictGrace, c.Abort)
 	}
 }
 
 // banList holds the clients whose logins an operator has blocked temporarily.
-type exiles struct {
+type banList struct {
 	mu    sync.Mutex
-	until map[peer]time.Time
+	until map[clientInfo]time.Time
 }
 
 // banKey identifies a client across connections. The key is the client ID and login, or all fields
 // if the client has no client ID.
-func (p *peer) key() peer {
+func (p *clientInfo) banKey() clientInfo {
 	if p.clientID != "" {
-		return peer{clientID: p.clientID, login: p.login}
+		return clientInfo{clientID: p.clientID, login: p.login}
 	}
 	return *p
 }
 
-func (e *exiles) add(who *peer, until time.Time) {
+func (e *banList) add(who *clientInfo, until time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.until == nil {
-		e.until = map[peer]time.Time{}
+		e.until = map[clientInfo]time.Time{}
 	}
 	for other, t := range e.until {
 		if time.Now().After(t) {
 			delete(e.until, other)
 		}
 	}
-	e.until[who.key()] = until
+	e.until[who.banKey()] = until
 }
 
 // remainingTime returns how long a client stays blocked. The result is not positive if the client
 // is not blocked.
-func (e *exiles) left(who *peer, now time.Time) time.Duration {
+func (e *banList) remainingTime(who *clientInfo, now time.Time) time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	until, is := e.until[who.key()]
+	until, is := e.until[who.banKey()]
 	if !is {
 		return 0
 	}

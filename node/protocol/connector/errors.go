@@ -10,19 +10,21 @@ var (
 	ErrClosed = errors.New("connector: closed")
 	// ErrDisconnected means that the client has disconnected, or that the connection must end
 	// without a response.
-	ErrGone = errors.New("connector: the client has gone")
+	ErrDisconnected = errors.New("connector: the client has gone")
 )
 
 // RefusedError is a fatal error whose text is sent to the client.
-type Refused struct{ Why string }
+type RefusedError struct{ Reason string }
 
-func (r *Refused) Error() string { return r.Why }
+func (r *RefusedError) Error() string { return r.Reason }
 
-func refuse(format string, args ...any) error { return &Refused{fmt.Sprintf(format, args...)} }
+func newRefusedError(format string, args ...any) error {
+	return &RefusedError{fmt.Sprintf(format, args...)}
+}
 
 // ClientIDInUseError means that another connection holds the requested client ID.
-type Taken struct{ ClientID, Address string }
+type ClientIDInUseError struct{ ClientID, Address string }
 
-func (t *Taken) Error() string {
+func (t *ClientIDInUseError) Error() string {
 	return fmt.Sprintf("client %s already connected from %s", t.ClientID, t.Address)
 }

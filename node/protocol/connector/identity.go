@@ -7,49 +7,49 @@ import (
 )
 
 // clientIDTable assigns each client ID to at most one connection.
-type identities struct {
+type clientIDTable struct {
 	mu      sync.Mutex
-	holders map[string]*tenure
+	holders map[string]*clientIDLease
 }
 
 // clientIDLease records that a connection holds a client ID.
-type tenure struct {
+type clientIDLease struct {
 	*Conn
-	object string        // see LoginRequest.ConnectionID
-	over   chan struct{} // closed when the connection releases the client ID
+	connectionID string        // see LoginRequest.ConnectionID
+	released     chan struct{} // closed when the connection releases the client ID
 }
 
 // tryAcquire assigns id to the lease c and returns nil. If id is in use, it returns the current
 // holder.
-func (i *identities) enter(id string, c *tenure) (holder *tenure) {
+func (i *clientIDTable) tryAcquire(id string, c *clientIDLease) (holder *clientIDLease) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if holder = i.holders[id]; holder != nil {
 		return holder
 	}
 	if i.holders == nil {
-		i.holders = map[string]*tenure{}
+		i.holders = map[string]*clientIDLease{}
 	}
 	i.holders[id] = c
 	return nil
 }
 
 // TCPState is the operating system's view of the remote end of a TCP connection.
-type Peer struct {
-	Silence time.Duration // time since the last data or TCP acknowledgement arrived
-	Closed  bool          // the remote end has closed its side
+type TCPState struct {
+	Idle   time.Duration // time since the last data or TCP acknowledgement arrived
+	Closed bool          // the remote end has closed its side
 }
 
 // clockSlack is the measurement error allowed for TCPState.Idle.
 const clockSlack = 10 * time.Millisecond
 
 // holderState is the result of probing the connection that holds a contested client ID.
-type presence int
+type holderState int
 
 const (
-	absent  presence = iota // the holder has released the client ID
-	present                 // the holder's client responds, or the holder is still closing
-	silent                  // the host of the holder's client does not respond
+	holderReleased    holderState = iota // the holder has released the client ID
+	holderAlive                          // the holder's client responds, or the holder is still closing
+	holderUnreachable                    // the host of the holder's client does not respond
 )
 
 // acquireClientID assigns a client ID to this connection. It fails if a live connection holds the
@@ -58,7 +58,7 @@ const (
 // A client can reconnect before the server notices that its old connection is dead, for example
 // after a power failure or a network partition. The old connection is therefore closed unless it
 // proves within Config.HolderTimeout that its client is alive.
-func (c *Conn) claim(id, object string) error {
+func (c *Conn) acquireClientID(id, object string) error {
 	if id == "" {
 		return nil
 	}
@@ -66,27 +66,27 @@ func (c *Conn) claim(id, object string) error {
 	if u := c.user.Load(); u != nil { // client IDs are scoped to the user
 		key = u.Name + "\x00" + id
 	}
-	own := &tenure{c, object, make(chan struct{})}
+	own := &clientIDLease{c, object, make(chan struct{})}
 	for {
-		holder := c.s.identities.enter(key, own)
+		holder := c.s.clientIDs.tryAcquire(key, own)
 		if holder == nil {
-			c.identity, c.tenure = key, own
+			c.clientIDKey, c.lease = key, own
 			return nil
 		}
-		was := silent
-		if object == "" || object != holder.object || c.Host != holder.Host {
-			was = c.observe(holder)
+		was := holderUnreachable
+		if object == "" || object != holder.connectionID || c.Host != holder.Host {
+			was = c.probeHolder(holder)
 		}
 		switch was {
-		case present:
-			return &Taken{id, holder.nc.RemoteAddr().String()}
-		case silent:
+		case holderAlive:
+			return &ClientIDInUseError{id, holder.nc.RemoteAddr().String()}
+		case holderUnreachable:
 			c.s.cfg.Logger.Warn("cut off a connection whose client is back on another one", "client", id, "remote", holder.Host)
 			holder.Abort()
 			select {
-			case <-holder.over:
-			case <-c.gone:
-				return ErrGone
+			case <-holder.released:
+			case <-c.socketClosed:
+				return ErrDisconnected
 			}
 		}
 	}
@@ -94,7 +94,7 @@ func (c *Conn) claim(id, object string) error {
 
 // probeHolder waits until the holder releases the client ID, its client responds, or HolderTimeout
 // expires.
-func (c *Conn) observe(holder *tenure) presence {
+func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 	if tcp, ok := holder.socket.(interface {
 		SetKeepAliveConfig(net.KeepAliveConfig) error
 	}); ok { // keep-alive probes make an idle client's host respond
@@ -106,23 +106,23 @@ func (c *Conn) observe(holder *tenure) presence {
 	defer look.Stop()
 	for {
 		select {
-		case <-holder.over:
-			return absent
-		case <-c.gone:
-			return present
+		case <-holder.released:
+			return holderReleased
+		case <-c.socketClosed:
+			return holderAlive
 		case <-look.C:
 		}
 		elapsed := time.Since(began)
-		peer, known := c.s.cfg.Peer(holder.socket)
-		ends := !known || peer.Closed || holder.ends.Load()
+		peer, known := c.s.cfg.TCPState(holder.socket)
+		ends := !known || peer.Closed || holder.leaving.Load()
 		switch {
-		case !ends && peer.Silence+clockSlack < elapsed:
-			return present
+		case !ends && peer.Idle+clockSlack < elapsed:
+			return holderAlive
 		case elapsed < c.s.cfg.HolderTimeout:
 		case ends: // the holder is still storing its client's last messages
-			return present
+			return holderAlive
 		default:
-			return silent
+			return holderUnreachable
 		}
 	}
 }
@@ -130,8 +130,8 @@ func (c *Conn) observe(holder *tenure) presence {
 // Logout waits for the client's pending operations and then releases its client ID. The caller must
 // have ended all consumers. Logout returns the broker's error if the operations cannot be
 // completed.
-func (c *Conn) Leave() error {
-	c.ends.Store(true)
+func (c *Conn) Logout() error {
+	c.leaving.Store(true)
 	if err := c.Session.Finish(); err != nil {
 		return err
 	}
@@ -142,13 +142,13 @@ func (c *Conn) Leave() error {
 // releaseID releases the client ID. The connection's subscriptions must have ended, because the
 // next holder of the ID may resume its durable subscriptions.
 func (c *Conn) releaseID() {
-	if c.identity == "" {
+	if c.clientIDKey == "" {
 		return
 	}
-	i := &c.s.identities
+	i := &c.s.clientIDs
 	i.mu.Lock()
-	delete(i.holders, c.identity)
+	delete(i.holders, c.clientIDKey)
 	i.mu.Unlock()
-	close(c.tenure.over)
-	c.identity, c.tenure = "", nil
+	close(c.lease.released)
+	c.clientIDKey, c.lease = "", nil
 }

@@ -11,36 +11,36 @@ import (
 
 // LoginRequest holds the identity and credentials that a client presents. ID is the client ID, and
 // Name is only for display.
-type Client struct {
+type LoginRequest struct {
 	ID, Name, Login, Passcode string
 	// ConnectionID names a logical connection that survives reconnects, or is empty if the protocol
 	// has none. A login with the same ConnectionID, host and user replaces the old socket
 	// immediately.
-	Object string
+	ConnectionID string
 }
 
 // Login authenticates a client and acquires its client ID. It may be called again after
 // [Conn.Logout], with a different identity. It returns an authentication error of package auth, a
 // [*ClientIDInUseError], a [*RefusedError] or [ErrDisconnected].
-func (c *Conn) Enter(who Client) error {
-	if c.ends.Swap(false) {
+func (c *Conn) Login(who LoginRequest) error {
+	if c.leaving.Swap(false) {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}
-	if err := c.login(who.Login, who.Passcode); err != nil {
+	if err := c.authenticate(who.Login, who.Passcode); err != nil {
 		return err
 	}
-	p := &peer{clientID: who.ID, login: who.Login, name: who.Name, host: c.Host}
+	p := &clientInfo{clientID: who.ID, login: who.Login, name: who.Name, host: c.Host}
 	if u := c.user.Load(); u != nil {
 		p.login = u.Name
 	}
-	if left := c.s.exiles.left(p, time.Now()); left > 0 {
-		return refuse("an operator keeps this client out for another %s", left.Round(time.Second))
+	if left := c.s.bans.remainingTime(p, time.Now()); left > 0 {
+		return newRefusedError("an operator keeps this client out for another %s", left.Round(time.Second))
 	}
-	if err := c.claim(who.ID, who.Object); err != nil {
+	if err := c.acquireClientID(who.ID, who.ConnectionID); err != nil {
 		return err
 	}
-	c.peer.Store(p)
-	c.renew() // the users file may have been reloaded during the login
+	c.info.Store(p)
+	c.refreshUser() // the users file may have been reloaded during the login
 	c.Session.Identify(who.ID)
 	c.nc.SetReadDeadline(time.Time{})
 	return nil
@@ -48,7 +48,7 @@ func (c *Conn) Enter(who Client) error {
 
 // authenticate verifies the client's password or certificate, and sets the permissions of the
 // session.
-func (c *Conn) login(name, passcode string) error {
+func (c *Conn) authenticate(name, passcode string) error {
 	users, remote := c.s.cfg.Users, c.nc.RemoteAddr().String()
 	if users == nil {
 		c.Session.Authorize("", remote, nil)
@@ -58,19 +58,19 @@ func (c *Conn) login(name, passcode string) error {
 	defer cancel()
 	who := auth.Credentials{Login: name, Passcode: passcode, Address: c.Host}
 	if name == "" {
-		who.Certified = c.certified()
+		who.Certified = c.certificateUser()
 	}
 	u, err := users.Login(ctx, who)
 	if err != nil {
 		return err
 	}
 	c.user.Store(u)
-	c.Session.Authorize(u.Name, remote, rights{c})
+	c.Session.Authorize(u.Name, remote, permissions{c})
 	return nil
 }
 
 // certificateUser returns the user named in the client's TLS certificate, or "" if there is none.
-func (c *Conn) certified() string {
+func (c *Conn) certificateUser() string {
 	if t, ok := c.nc.(*certs.Conn); ok {
 		if name, ok := t.Peer(); ok && name.Kind == certs.User {
 			return name.ID
@@ -80,27 +80,27 @@ func (c *Conn) certified() string {
 }
 
 // permissions checks access against the connection's current user, which a reload can replace.
-type rights struct{ c *Conn }
+type permissions struct{ c *Conn }
 
-func (r rights) MaySend(to destination.Destination) error { return r.c.user.Load().MaySend(to) }
+func (r permissions) MaySend(to destination.Destination) error { return r.c.user.Load().MaySend(to) }
 
-func (r rights) MayReceive(from destination.Destination) error {
+func (r permissions) MayReceive(from destination.Destination) error {
 	return r.c.user.Load().MayReceive(from)
 }
 
 // RefreshUsers applies a changed users file to open connections. New permissions take effect
 // immediately. A client is disconnected if its user has lost a permission or can no longer log in.
-func (s *Server) Renew() {
+func (s *Server) RefreshUsers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.mu.conns {
-		if c.peer.Load() != nil { // a connection that is still logging in refreshes itself
-			c.renew()
+		if c.info.Load() != nil { // a connection that is still logging in refreshes itself
+			c.refreshUser()
 		}
 	}
 }
 
-func (c *Conn) renew() {
+func (c *Conn) refreshUser() {
 	was := c.user.Load()
 	for was != nil {
 		now := c.s.cfg.Users.Renew(was)

@@ -10,24 +10,24 @@ import (
 // outbox buffers the output for one client. Any goroutine may append to it. Only the connection's
 // writer removes data.
 type outbox struct {
-	high   int           // buffered bytes at which deliveries pause
-	budget *budget       // shared by all connections
-	wants  int64         // bytes requested while waiting for the budget, otherwise 0; guarded by budget.mu
-	wake   chan struct{} // wakes the writer; capacity 1
+	highWater int           // buffered bytes at which deliveries pause
+	budget    *outputBudget // shared by all connections
+	needed    int64         // bytes requested while waiting for the budget, otherwise 0; guarded by budget.mu
+	wake      chan struct{} // wakes the writer; capacity 1
 
-	mu       sync.Mutex
-	room     *sync.Cond // signalled when output was written or the outbox was closed
-	buf      stretch    // output appended since the last swapBuffers
-	out      stretch
-	at       int   // number of bytes of the writing buffer that are written
-	part     int   // end offset of the write in progress
-	told     int   // number of messages of the writing buffer that are completely written
-	reserved int   // bytes reserved for deliveries in progress
-	counted  int64 // bytes charged to the shared budget
-	stalled  []*broker.Subscription
-	finish   bool   // the writer exits after it has written the buffered output
-	closed   bool   // further output is discarded
-	messages uint64 // total number of deliveries
+	mu              sync.Mutex
+	drained         *sync.Cond  // signalled when output was written or the outbox was closed
+	queued          frameBuffer // output appended since the last swapBuffers
+	writing         frameBuffer
+	writeOffset     int   // number of bytes of the writing buffer that are written
+	partEnd         int   // end offset of the write in progress
+	writtenMessages int   // number of messages of the writing buffer that are completely written
+	reserved        int   // bytes reserved for deliveries in progress
+	charged         int64 // bytes charged to the shared budget
+	stalled         []*broker.Subscription
+	draining        bool   // the writer exits after it has written the buffered output
+	closed          bool   // further output is discarded
+	messages        uint64 // total number of deliveries
 }
 
 // Consumer is the connection's state for one subscription. It is stored as the Data of a
@@ -40,13 +40,13 @@ type Consumer struct {
 }
 
 // frameBuffer holds encoded frames and the positions of the messages among them.
-type stretch struct {
+type frameBuffer struct {
 	bytes    []byte
-	messages []span
+	messages []messageSpan
 }
 
 // messageSpan locates a message frame at the offsets [from, to) of a frameBuffer.
-type span struct {
+type messageSpan struct {
 	sub      *broker.Subscription
 	tag      uint64
 	from, to int
@@ -54,27 +54,29 @@ type span struct {
 
 const spareMax = 256 << 10 // capacity in bytes above which a connection does not reuse a buffer
 
-func newOutbox(high int, shared *budget) *outbox {
-	o := &outbox{high: high, budget: shared, wake: make(chan struct{}, 1)}
-	o.room = sync.NewCond(&o.mu)
+func newOutbox(high int, shared *outputBudget) *outbox {
+	o := &outbox{highWater: high, budget: shared, wake: make(chan struct{}, 1)}
+	o.drained = sync.NewCond(&o.mu)
 	return o
 }
 
-func (o *outbox) unwritten() int { return len(o.buf.bytes) + len(o.out.bytes) - o.at }
+func (o *outbox) unwrittenBytes() int {
+	return len(o.queued.bytes) + len(o.writing.bytes) - o.writeOffset
+}
 
-func (o *outbox) size() int { return o.unwritten() + o.reserved }
+func (o *outbox) totalBytes() int { return o.unwrittenBytes() + o.reserved }
 
 // updateBudget charges the current size of the outbox to the shared budget. The caller holds o.mu.
-func (o *outbox) account() {
-	now := counted(o.size())
+func (o *outbox) updateBudget() {
+	now := chargedBytes(o.totalBytes())
 	if o.closed {
 		now = 0
 	}
-	o.budget.change(o.counted, now)
-	o.counted = now
+	o.budget.adjustUsage(o.charged, now)
+	o.charged = now
 }
 
-func (o *outbox) signal() {
+func (o *outbox) wakeWriter() {
 	select {
 	case o.wake <- struct{}{}:
 	default:
@@ -85,12 +87,12 @@ func (o *outbox) signal() {
 // concurrent use.
 func (o *outbox) Write(encode func([]byte) []byte) {
 	o.mu.Lock()
-	if !o.closed && !o.finish {
-		o.buf.bytes = encode(o.buf.bytes)
-		o.account()
+	if !o.closed && !o.draining {
+		o.queued.bytes = encode(o.queued.bytes)
+		o.updateBudget()
 	}
 	o.mu.Unlock()
-	o.signal()
+	o.wakeWriter()
 }
 
 // Reserve implements [broker.Client]. If it returns false because the outbox is full, the
@@ -98,16 +100,16 @@ func (o *outbox) Write(encode func([]byte) []byte) {
 func (o *outbox) Reserve(sub *broker.Subscription, n int) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.closed || o.finish {
+	if o.closed || o.draining {
 		return false
 	}
-	need := counted(o.size() + n)
-	if o.size() >= o.high || !o.budget.reserve(o, o.counted, need) {
+	need := chargedBytes(o.totalBytes() + n)
+	if o.totalBytes() >= o.highWater || !o.budget.tryReserve(o, o.charged, need) {
 		o.stalled = append(o.stalled, sub)
 		return false
 	}
 	o.reserved += n
-	o.counted = need
+	o.charged = need
 	return true
 }
 
@@ -116,50 +118,50 @@ func (o *outbox) Deliver(d broker.Delivery) {
 	c := d.Subscription.Data.(*Consumer)
 	o.mu.Lock()
 	o.reserved -= d.Reserved
-	if o.closed || o.finish || c.ended {
-		o.account()
+	if o.closed || o.draining || c.ended {
+		o.updateBudget()
 		o.mu.Unlock()
-		o.signal() // the released reservation may unblock a stalled subscription
+		o.wakeWriter() // the released reservation may unblock a stalled subscription
 		return
 	}
-	if cap(o.buf.bytes) == 0 {
-		o.buf.bytes = o.budget.takeSpare()
+	if cap(o.queued.bytes) == 0 {
+		o.queued.bytes = o.budget.takeBuffer()
 	}
-	from := len(o.buf.bytes)
-	if old := o.buf.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 { // double the buffer; append would copy a large backlog many times
-		o.buf.bytes = append(reuse.Get(2*from+d.Reserved), old...)
+	from := len(o.queued.bytes)
+	if old := o.queued.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 { // double the buffer; append would copy a large backlog many times
+		o.queued.bytes = append(reuse.Get(2*from+d.Reserved), old...)
 		reuse.Put(old)
 	}
-	o.buf.bytes = c.Append(o.buf.bytes, &d)
+	o.queued.bytes = c.Append(o.queued.bytes, &d)
 	o.messages++
-	o.buf.messages = append(o.buf.messages, span{d.Subscription, d.Tag, from, len(o.buf.bytes)})
-	o.account()
+	o.queued.messages = append(o.queued.messages, messageSpan{d.Subscription, d.Tag, from, len(o.queued.bytes)})
+	o.updateBudget()
 	o.mu.Unlock()
-	o.signal()
+	o.wakeWriter()
 }
 
 // StopDelivery discards a consumer's buffered messages and ignores later deliveries. A message that
 // is already being written stays, because the client may read it. In auto mode that message counts
 // as acknowledged.
-func (o *outbox) End(c *Consumer) {
+func (o *outbox) StopDelivery(c *Consumer) {
 	o.mu.Lock()
 	c.ended = true
-	var begun []span
-	for _, x := range o.out.messages[o.told:] {
-		if x.from < o.part && x.sub.Data == c {
-			begun = x.after(begun)
+	var begun []messageSpan
+	for _, x := range o.writing.messages[o.writtenMessages:] {
+		if x.from < o.partEnd && x.sub.Data == c {
+			begun = x.appendIfAutoAck(begun)
 		}
 	}
-	o.out.remove(c, o.part)
-	o.buf.remove(c, 0)
-	o.account()
+	o.writing.removeMessages(c, o.partEnd)
+	o.queued.removeMessages(c, 0)
+	o.updateBudget()
 	o.mu.Unlock()
-	o.signal()
-	tellWritten(begun)
+	o.wakeWriter()
+	notifyWritten(begun)
 }
 
 // removeMessages removes the consumer's messages that start at or after offset.
-func (s *stretch) remove(c *Consumer, offset int) {
+func (s *frameBuffer) removeMessages(c *Consumer, offset int) {
 	kept, to, removed := s.messages[:0], 0, 0 // bytes before the offset to are already compacted
 	for _, x := range s.messages {
 		if x.from >= offset && x.sub.Data == c {
@@ -183,7 +185,7 @@ func (s *stretch) remove(c *Consumer, offset int) {
 
 // appendIfAutoAck appends x to list if its subscription is in auto mode. It keeps only the last of
 // consecutive messages of one subscription, because the notification is cumulative.
-func (x span) after(list []span) []span {
+func (x messageSpan) appendIfAutoAck(list []messageSpan) []messageSpan {
 	switch n := len(list); {
 	case x.sub.Mode() != broker.Auto:
 		return list
@@ -196,7 +198,7 @@ func (x span) after(list []span) []span {
 
 // notifyWritten reports written messages to their subscriptions. The caller must not hold
 // outbox.mu.
-func tellWritten(list []span) {
+func notifyWritten(list []messageSpan) {
 	for _, x := range list {
 		x.sub.Written(x.tag)
 	}
@@ -212,63 +214,63 @@ const partMax = 256 << 10
 
 // nextPart returns the bytes to write next, which may be none. begins is true if all earlier output
 // has been written. last is true if the writer must exit.
-func (o *outbox) next() (part []byte, begins, last bool) {
+func (o *outbox) nextPart() (part []byte, begins, last bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.closed {
 		return nil, false, true
 	}
-	if o.at == len(o.out.bytes) {
+	if o.writeOffset == len(o.writing.bytes) {
 		begins = true
-		o.turn()
+		o.swapBuffers()
 	}
-	for o.told < len(o.out.messages) && o.out.messages[o.told].to <= o.at {
-		o.told++
+	for o.writtenMessages < len(o.writing.messages) && o.writing.messages[o.writtenMessages].to <= o.writeOffset {
+		o.writtenMessages++
 	}
-	o.part = min(o.at+partMax, len(o.out.bytes))
-	return o.out.bytes[o.at:o.part], begins, o.finish && o.part == 0
+	o.partEnd = min(o.writeOffset+partMax, len(o.writing.bytes))
+	return o.writing.bytes[o.writeOffset:o.partEnd], begins, o.draining && o.partEnd == 0
 }
 
 // swapBuffers passes the queued output to the writer, and reuses the written buffer for new output.
-func (o *outbox) turn() {
-	clear(o.out.messages) // release the references to subscriptions
-	spare := stretch{o.out.bytes[:0], o.out.messages[:0]}
+func (o *outbox) swapBuffers() {
+	clear(o.writing.messages) // release the references to subscriptions
+	spare := frameBuffer{o.writing.bytes[:0], o.writing.messages[:0]}
 	if cap(spare.bytes) > spareMax {
 		reuse.Put(spare.bytes)
-		spare = stretch{}
+		spare = frameBuffer{}
 	}
-	o.out, o.buf, o.at, o.told = o.buf, spare, 0, 0
-	if len(o.out.bytes) == 0 {
-		o.out.bytes, o.buf.bytes = o.budget.leaveSpare(o.out.bytes), o.budget.leaveSpare(o.buf.bytes)
-		o.out.messages, o.buf.messages = nil, nil
+	o.writing, o.queued, o.writeOffset, o.writtenMessages = o.queued, spare, 0, 0
+	if len(o.writing.bytes) == 0 {
+		o.writing.bytes, o.queued.bytes = o.budget.recycleBuffer(o.writing.bytes), o.budget.recycleBuffer(o.queued.bytes)
+		o.writing.messages, o.queued.messages = nil, nil
 	}
 }
 
 // markWritten records that n bytes of the current part were written. It acknowledges the auto-mode
 // messages that are now complete.
-func (o *outbox) written(n int) {
+func (o *outbox) markWritten(n int) {
 	o.mu.Lock()
-	o.at += n
-	o.account()
-	o.room.Broadcast()
-	var done []span
-	for _, x := range o.out.messages[o.told:] {
-		if x.to > o.at {
+	o.writeOffset += n
+	o.updateBudget()
+	o.drained.Broadcast()
+	var done []messageSpan
+	for _, x := range o.writing.messages[o.writtenMessages:] {
+		if x.to > o.writeOffset {
 			break
 		}
-		done = x.after(done)
+		done = x.appendIfAutoAck(done)
 	}
 	o.mu.Unlock()
-	tellWritten(done)
+	notifyWritten(done)
 }
 
 // takeStalled returns the stalled subscriptions and clears the list, unless the outbox is still
 // more than half full with data to write. A subscription that stalls again is not forgotten: a
 // delivery in progress or freed budget wakes the writer.
-func (o *outbox) resumable() []*broker.Subscription {
+func (o *outbox) takeStalled() []*broker.Subscription {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.size() > o.high/2 && o.unwritten() > 0 {
+	if o.totalBytes() > o.highWater/2 && o.unwrittenBytes() > 0 {
 		return nil
 	}
 	subs := o.stalled
@@ -277,52 +279,52 @@ func (o *outbox) resumable() []*broker.Subscription {
 }
 
 // usesBudget reports whether the outbox is charged to the shared budget.
-func (o *outbox) hoards() bool {
+func (o *outbox) usesBudget() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.counted > 0
+	return o.charged > 0
 }
 
 // waitForDrain blocks while the unwritten output is at least twice the high-water mark.
-func (o *outbox) waitRoom() {
+func (o *outbox) waitForDrain() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	for o.unwritten() >= 2*o.high && !o.closed {
-		o.room.Wait()
+	for o.unwrittenBytes() >= 2*o.highWater && !o.closed {
+		o.drained.Wait()
 	}
 }
 
 // closeAfterFlush makes the writer exit after it has written the buffered output.
-func (o *outbox) finishUp() {
+func (o *outbox) closeAfterFlush() {
 	o.mu.Lock()
-	o.finish = true
+	o.draining = true
 	o.mu.Unlock()
-	o.signal()
+	o.wakeWriter()
 }
 
 // close discards the buffered output and makes the writer exit.
 func (o *outbox) close() {
 	o.mu.Lock()
 	o.closed = true
-	o.buf, o.stalled = stretch{}, nil
-	o.account()
-	o.budget.leave(o)
-	o.room.Broadcast()
+	o.queued, o.stalled = frameBuffer{}, nil
+	o.updateBudget()
+	o.budget.removeWaiter(o)
+	o.drained.Broadcast()
 	o.mu.Unlock()
-	o.signal()
+	o.wakeWriter()
 }
 
 // outputStats returns the total number of deliveries and the number of unwritten bytes.
-func (o *outbox) figures() (messages uint64, unread int) {
+func (o *outbox) outputStats() (messages uint64, unread int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.messages, o.unwritten()
+	return o.messages, o.unwrittenBytes()
 }
 
 // Backlogged reports whether the unwritten output is at least twice the high-water mark. A source
 // of output without flow control must then disconnect the client.
-func (o *outbox) Behind() bool {
+func (o *outbox) Backlogged() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.unwritten() >= 2*o.high
+	return o.unwrittenBytes() >= 2*o.highWater
 }

@@ -11,7 +11,7 @@ import (
 const tcpCloseWait = 8 // TCP_CLOSE_WAIT in the Linux kernel
 
 // readTCPState reads the socket's TCP_INFO. known is false if that is unavailable.
-func peerOf(nc net.Conn) (p Peer, known bool) {
+func readTCPState(nc net.Conn) (p TCPState, known bool) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
 		return p, false
@@ -23,7 +23,7 @@ func peerOf(nc net.Conn) (p Peer, known bool) {
 	err = raw.Control(func(fd uintptr) {
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		if known = err == nil; known {
-			p.Silence = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
+			p.Idle = time.Duration(min(info.Last_ack_recv, info.Last_data_recv)) * time.Millisecond
 			p.Closed = info.State == tcpCloseWait
 		}
 	})

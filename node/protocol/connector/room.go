@@ -15,33 +15,33 @@ import (
 const BodyCopies = 2
 
 const (
-	roomWait     = 30 * time.Second // maximum wait for the memory for a large body
-	slowGrace    = 5 * time.Second  // time before a slow client can be disconnected
-	slowRate     = 64 << 10         // minimum rate of a large body after slowGrace, in bytes per second
-	slowInterval = time.Second      // interval between checks for a slow client
+	bodyMemoryTimeout = 30 * time.Second // maximum wait for the memory for a large body
+	slowGrace         = 5 * time.Second  // time before a slow client can be disconnected
+	slowRate          = 64 << 10         // minimum rate of a large body after slowGrace, in bytes per second
+	slowInterval      = time.Second      // interval between checks for a slow client
 )
 
 // bodyLimiter bounds the total memory for large bodies that are being received. It admits bodies in
 // FIFO order and reserves the full size in advance, so concurrent bodies cannot deadlock when they
 // are half received.
-type room struct {
+type bodyLimiter struct {
 	max int64
 
 	mu      sync.Mutex
 	used    int64
-	waiting []*roomClaim
+	waiting []*bodyWaiter
 }
 
 // bodyWaiter is a pending request for n bytes.
-type roomClaim struct {
-	n   int64
-	let chan struct{} // closed when the memory is reserved
+type bodyWaiter struct {
+	n       int64
+	granted chan struct{} // closed when the memory is reserved
 }
 
 // acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until timeout
 // expires or end is closed. With a timeout of 0, it ignores other waiters and takes only memory
 // that is free now.
-func (r *room) acquire(n int64, patience time.Duration, end <-chan struct{}) bool {
+func (r *bodyLimiter) acquire(n int64, patience time.Duration, end <-chan struct{}) bool {
 	r.mu.Lock()
 	if (len(r.waiting) == 0 || patience == 0) && r.used+n <= r.max {
 		r.used += n
@@ -52,13 +52,13 @@ func (r *room) acquire(n int64, patience time.Duration, end <-chan struct{}) boo
 		r.mu.Unlock()
 		return false
 	}
-	x := &roomClaim{n: n, let: make(chan struct{})}
+	x := &bodyWaiter{n: n, granted: make(chan struct{})}
 	r.waiting = append(r.waiting, x)
 	r.mu.Unlock()
 	timer := time.NewTimer(patience)
 	defer timer.Stop()
 	select {
-	case <-x.let:
+	case <-x.granted:
 		return true
 	case <-timer.C:
 	case <-end:
@@ -70,26 +70,26 @@ func (r *room) acquire(n int64, patience time.Duration, end <-chan struct{}) boo
 		return true // the request was granted just as the wait ended
 	}
 	r.waiting = slices.Delete(r.waiting, i, i+1)
-	r.admit() // the next waiter may need less memory
+	r.grantWaiters() // the next waiter may need less memory
 	return false
 }
 
-func (r *room) release(n int64) {
+func (r *bodyLimiter) release(n int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.used -= n
-	r.admit()
+	r.grantWaiters()
 }
 
-func (r *room) admit() {
+func (r *bodyLimiter) grantWaiters() {
 	for len(r.waiting) > 0 && r.used+r.waiting[0].n <= r.max {
 		r.used += r.waiting[0].n
-		close(r.waiting[0].let)
+		close(r.waiting[0].granted)
 		r.waiting = r.waiting[1:]
 	}
 }
 
-func (r *room) level() (used int64, waiting int) {
+func (r *bodyLimiter) currentUsage() (used int64, waiting int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.used, len(r.waiting)
@@ -97,51 +97,51 @@ func (r *room) level() (used int64, waiting int) {
 
 // bodyReader holds a connection's reservation in the bodyLimiter and reads large bodies. Only the
 // connection's reader uses it.
-type intake struct {
+type bodyReader struct {
 	*Conn
-	since    time.Time // when memory was last reserved for the current body
-	received int       // bytes read since the reservation
-	held     int64
+	since         time.Time // when memory was last reserved for the current body
+	received      int       // bytes read since the reservation
+	reservedBytes int64
 }
 
 // Reserve implements the decoders' MemoryLimiter. It does not wait when it extends a reservation,
 // because two partly received bodies could then wait for each other.
-func (in *intake) Reserve(n, held int) error {
+func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
-	need, patience := BodyCopies*int64(n), roomWait
+	need, patience := BodyCopies*int64(n), bodyMemoryTimeout
 	if held > 0 {
 		patience = 0
 	}
 	if err := in.Session.Flush(); err != nil { // earlier operations must not wait for this reservation
 		return err
 	}
-	if !in.s.room.acquire(need, patience, in.gone) {
-		return refuse("no memory for a large body: other large messages are on their way; send it again later")
+	if !in.s.bodies.acquire(need, patience, in.socketClosed) {
+		return newRefusedError("no memory for a large body: other large messages are on their way; send it again later")
 	}
-	in.held += need
+	in.reservedBytes += need
 	in.since, in.received = time.Now(), 0
 	return nil
 }
 
 // Release implements the decoders' MemoryLimiter.
-func (in *intake) Give(int) {
+func (in *bodyReader) Release(int) {
 	defer in.exitOnPanic()
-	in.s.room.release(in.held)
-	in.held = 0
+	in.s.bodies.release(in.reservedBytes)
+	in.reservedBytes = 0
 	in.nc.SetReadDeadline(time.Time{})
 }
 
 // readPart reads part of a large body. It fails if the client sends too slowly while other
 // connections wait for body memory.
-func (in *intake) read(p []byte) (int, error) {
+func (in *bodyReader) readPart(p []byte) (int, error) {
 	for began := time.Now(); ; {
 		in.nc.SetReadDeadline(time.Now().Add(slowInterval))
 		n, err := in.nc.Read(p)
 		in.received += n
-		if in.slow() {
-			return 0, refuse("a large body comes at less than %d bytes a second while others wait: send it again later", slowRate)
+		if in.isTooSlow() {
+			return 0, newRefusedError("a large body comes at less than %d bytes a second while others wait: send it again later", slowRate)
 		}
-		late := errors.Is(err, os.ErrDeadlineExceeded) && (in.Silence == 0 || time.Since(began) < in.Silence)
+		late := errors.Is(err, os.ErrDeadlineExceeded) && (in.ReadTimeout == 0 || time.Since(began) < in.ReadTimeout)
 		if n > 0 || !late {
 			return n, err
 		}
@@ -150,17 +150,17 @@ func (in *intake) read(p []byte) (int, error) {
 
 // isTooSlow reports whether the body arrives below slowRate while other connections wait for
 // memory.
-func (in *intake) slow() bool {
+func (in *bodyReader) isTooSlow() bool {
 	allowed := time.Since(in.since) - slowGrace
 	if allowed <= 0 || float64(in.received) >= allowed.Seconds()*slowRate {
 		return false
 	}
-	_, waiting := in.s.room.level()
+	_, waiting := in.s.bodies.currentUsage()
 	return waiting > 0
 }
 
 // Buffer implements the STOMP decoder's MemoryLimiter.
-func (in *intake) Buffer(n int) []byte { return reuse.Get(min(n, reuse.Largest)) }
+func (in *bodyReader) Buffer(n int) []byte { return reuse.Get(min(n, reuse.Largest)) }
 
 // Recycle implements the STOMP decoder's MemoryLimiter.
-func (in *intake) Recycle(b []byte) { reuse.Put(b) }
+func (in *bodyReader) Recycle(b []byte) { reuse.Put(b) }

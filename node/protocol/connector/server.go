@@ -18,13 +18,13 @@ import (
 
 // Server serves clients on its listeners for the duration of one leadership.
 type Server struct {
-	cfg     Config
-	doors   []*Listener
-	room    room
-	outputs budget
+	cfg       Config
+	listeners []*Listener
+	bodies    bodyLimiter
+	outputs   outputBudget
 
-	identities identities
-	exiles     exiles
+	clientIDs clientIDTable
+	bans      banList
 
 	mu struct {
 		sync.Mutex
@@ -32,16 +32,16 @@ type Server struct {
 		conns     map[*Conn]struct{}
 		addresses map[string]int
 	}
-	wg       sync.WaitGroup  // counts the connections' reader goroutines
-	ctx      context.Context // cancelled by Abort
-	end      context.CancelFunc
-	lastID   atomic.Uint64 // number in the latest session ID
-	lastConn atomic.Uint64 // ID of the latest connection
+	wg          sync.WaitGroup  // counts the connections' reader goroutines
+	ctx         context.Context // cancelled by Abort
+	cancel      context.CancelFunc
+	lastSession atomic.Uint64 // number in the latest session ID
+	lastConn    atomic.Uint64 // ID of the latest connection
 
 	receipts     atomic.Uint64
 	errorsSent   atomic.Uint64
 	refused      atomic.Uint64
-	turned       atomic.Int64 // number of TLS rejections in progress
+	rejecting    atomic.Int64 // number of TLS rejections in progress
 	panics       atomic.Uint64
 	firstReceipt sync.Once
 }
@@ -51,9 +51,9 @@ func New(cfg Config, doors ...*Listener) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg.WithDefaults(), doors: doors}
-	s.ctx, s.end = context.WithCancel(context.Background())
-	s.room.max, s.outputs.max = s.cfg.BodyMemory, s.cfg.OutputMemory
+	s := &Server{cfg: cfg.WithDefaults(), listeners: doors}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.bodies.max, s.outputs.max = s.cfg.BodyMemory, s.cfg.OutputMemory
 	s.mu.conns = map[*Conn]struct{}{}
 	s.mu.addresses = map[string]int{}
 	return s, nil
@@ -77,9 +77,9 @@ func (s *Server) Stats() Stats {
 	s.mu.Lock()
 	n := len(s.mu.conns)
 	s.mu.Unlock()
-	used, waiting := s.room.level()
+	used, waiting := s.bodies.currentUsage()
 	return Stats{
-		OutputBytes: s.outputs.used.Load(), OutputWaiting: s.outputs.waiting(),
+		OutputBytes: s.outputs.used.Load(), OutputWaiting: s.outputs.waiterCount(),
 		BodyBytes: used, BodyWaiting: waiting,
 		Connections: n, Receipts: s.receipts.Load(), Errors: s.errorsSent.Load(),
 		Refused: s.refused.Load(), Panics: s.panics.Load(),
@@ -88,7 +88,7 @@ func (s *Server) Stats() Stats {
 
 // Addresses returns the TCP addresses of the listeners.
 func (s *Server) Addresses() (list []netip.AddrPort) {
-	for _, l := range s.doors {
+	for _, l := range s.listeners {
 		if a, is := l.Addr().(*net.TCPAddr); is {
 			list = append(list, a.AddrPort())
 		}
@@ -99,8 +99,8 @@ func (s *Server) Addresses() (list []netip.AddrPort) {
 // Serve accepts connections until the server is closed, and then returns [ErrClosed]. If a listener
 // fails permanently, Serve returns that error.
 func (s *Server) Serve() error {
-	ended := make(chan error, len(s.doors))
-	for _, l := range s.doors {
+	ended := make(chan error, len(s.listeners))
+	for _, l := range s.listeners {
 		go func() { ended <- s.runAccept(l) }()
 	}
 	return <-ended
@@ -112,7 +112,7 @@ func (s *Server) runAccept(l *Listener) error {
 		nc, err := l.Accept()
 		if err == nil {
 			pause = 0
-			s.admit(l, nc)
+			s.admitConn(l, nc)
 			continue
 		}
 		select {
@@ -124,7 +124,7 @@ func (s *Server) runAccept(l *Listener) error {
 			return fmt.Errorf("accept client: %w", err)
 		}
 		if errors.Is(err, syscall.EINVAL) { // the socket was shut down by another process
-			s.CutOff("the watchdog closed the port while this process was stopped")
+			s.Abort("the watchdog closed the port while this process was stopped")
 			return ErrClosed
 		}
 		// The error is temporary, such as a lack of file descriptors or an aborted connection.
@@ -137,7 +137,7 @@ func (s *Server) runAccept(l *Listener) error {
 }
 
 // admitConn starts serving a connection, or rejects it if a limit is reached.
-func (s *Server) admit(l *Listener, nc net.Conn) {
+func (s *Server) admitConn(l *Listener, nc net.Conn) {
 	host, _, err := net.SplitHostPort(nc.RemoteAddr().String())
 	if err != nil {
 		host = nc.RemoteAddr().String()
@@ -148,7 +148,7 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 	}
 	c := newConn(s, l, nc, host)
 	s.mu.Lock()
-	full := len(s.mu.conns) >= s.cfg.MaxConnections && !s.dropStranger() ||
+	full := len(s.mu.conns) >= s.cfg.MaxConnections && !s.evictUnauthenticated() ||
 		s.cfg.MaxConnectionsPerAddress > 0 && s.mu.addresses[host] >= s.cfg.MaxConnectionsPerAddress
 	closed := s.mu.closed
 	if !full && !closed && refusal == nil {
@@ -162,10 +162,10 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 		nc.Close()
 	case refusal != nil:
 		s.refused.Add(1)
-		s.turnAway(l, nc, refusal.Error())
+		s.rejectConn(l, nc, refusal.Error())
 	case full:
 		s.refused.Add(1)
-		s.turnAway(l, nc, "too many connections")
+		s.rejectConn(l, nc, "too many connections")
 	default:
 		go c.runConn()
 	}
@@ -173,19 +173,19 @@ func (s *Server) admit(l *Listener, nc net.Conn) {
 
 // loginGrace is how long a connection that has not logged in is safe from eviction when the server
 // is full.
-const strangerMax = time.Second
+const loginGrace = time.Second
 
 // evictUnauthenticated closes the oldest connection that has not logged in within loginGrace, and
 // reports whether there was one. Unauthenticated connections thus cannot lock out valid clients.
 // The caller holds s.mu.
-func (s *Server) dropStranger() bool {
+func (s *Server) evictUnauthenticated() bool {
 	var oldest *Conn
 	for c := range s.mu.conns {
-		if c.peer.Load() == nil && !c.evicted.Load() && (oldest == nil || c.number < oldest.number) {
+		if c.info.Load() == nil && !c.evicted.Load() && (oldest == nil || c.number < oldest.number) {
 			oldest = c
 		}
 	}
-	if oldest == nil || time.Since(oldest.since) < strangerMax {
+	if oldest == nil || time.Since(oldest.since) < loginGrace {
 		return false
 	}
 	oldest.evicted.Store(true)
@@ -198,21 +198,21 @@ func (s *Server) dropStranger() bool {
 //
 // With TLS, the handshake runs on a new goroutine and must finish within one second. Beyond
 // maxRejecting concurrent handshakes, connections are closed without a reason.
-func (s *Server) turnAway(l *Listener, nc net.Conn, why string) {
-	text := l.Refusal(why)
+func (s *Server) rejectConn(l *Listener, nc net.Conn, why string) {
+	text := l.RejectionFrame(why)
 	if l.Port == nil {
 		nc.SetWriteDeadline(time.Now().Add(time.Second))
 		nc.Write(text)
 		nc.Close()
 		return
 	}
-	if s.turned.Add(1) > turnedMax {
-		s.turned.Add(-1)
+	if s.rejecting.Add(1) > maxRejecting {
+		s.rejecting.Add(-1)
 		nc.Close()
 		return
 	}
 	go func() { // the socket deadline ends this goroutine
-		defer s.turned.Add(-1)
+		defer s.rejecting.Add(-1)
 		defer nc.Close()
 		nc.SetDeadline(time.Now().Add(time.Second))
 		c := l.Port.Conn(nc)
@@ -223,15 +223,15 @@ func (s *Server) turnAway(l *Listener, nc net.Conn, why string) {
 }
 
 // maxRejecting bounds the concurrent TLS handshakes with rejected clients.
-const turnedMax = 64
+const maxRejecting = 64
 
-func (s *Server) closing() bool {
+func (s *Server) isClosed() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.closed
 }
 
-func (s *Server) remove(c *Conn) {
+func (s *Server) removeConn(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
@@ -242,14 +242,14 @@ func (s *Server) remove(c *Conn) {
 
 // Close calls [Server.Abort] and waits for the goroutines of all connections.
 func (s *Server) Close(reason string) {
-	s.CutOff(reason)
+	s.Abort(reason)
 	s.wg.Wait()
 }
 
 // Abort stops accepting and closes all connections without an error frame. Unconfirmed sends are
 // then in doubt. Abort does not wait for the connections, because they may be blocked in a proposal
 // until the leader stops. It logs the reason, and may be called more than once.
-func (s *Server) CutOff(reason string) {
+func (s *Server) Abort(reason string) {
 	s.mu.Lock()
 	first := !s.mu.closed
 	s.mu.closed = true
@@ -259,8 +259,8 @@ func (s *Server) CutOff(reason string) {
 	}
 	s.mu.Unlock()
 	if first {
-		s.end()
-		for _, l := range s.doors {
+		s.cancel()
+		for _, l := range s.listeners {
 			l.Close()
 		}
 		s.cfg.Logger.Info("closed to clients", "reason", reason, "connections", len(conns))
@@ -272,9 +272,9 @@ func (s *Server) CutOff(reason string) {
 
 // NextSessionID returns a new session ID for a client that has no client ID. Like ActiveMQ's
 // session IDs, it starts with "ID:".
-func (s *Server) NextSession() string {
-	return "ID:" + s.cfg.ServerName + "-" + strconv.FormatUint(s.lastID.Add(1), 10)
+func (s *Server) NextSessionID() string {
+	return "ID:" + s.cfg.ServerName + "-" + strconv.FormatUint(s.lastSession.Add(1), 10)
 }
 
 // NextSessionID calls [Server.NextSessionID].
-func (c *Conn) NextSession() string { return c.s.NextSession() }
+func (c *Conn) NextSessionID() string { return c.s.NextSessionID() }

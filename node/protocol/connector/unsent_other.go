@@ -5,7 +5,7 @@ package connector
 import "net"
 
 // limitUnsent limits the size of the socket's send buffer to unsentMax bytes.
-func boundUnsent(nc net.Conn) {
+func limitUnsent(nc net.Conn) {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		_ = tcp.SetWriteBuffer(unsentMax)
 	}

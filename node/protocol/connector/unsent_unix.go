@@ -11,7 +11,7 @@ import (
 
 // limitUnsent limits the bytes that the kernel buffers but cannot send yet to unsentMax. Bytes in
 // flight are not limited.
-func boundUnsent(nc net.Conn) {
+func limitUnsent(nc net.Conn) {
 	sc, ok := nc.(syscall.Conn)
 	if !ok {
 		return

@@ -8,7 +8,7 @@ import (
 )
 
 // writeProgress counts the bytes written since the write timeout last restarted.
-type progress struct {
+type writeProgress struct {
 	since time.Time
 	bytes int
 }
@@ -19,7 +19,7 @@ const recordMax = 16 << 10
 // writePart writes a prefix of part and returns its length. ok is false if the client must be
 // disconnected. Without TLS it blocks for at most slowInterval. With TLS it blocks until one record
 // is written.
-func (c *Conn) write(part []byte) (n int, ok bool) {
+func (c *Conn) writePart(part []byte) (n int, ok bool) {
 	if c.nc == c.socket {
 		n, err := c.writeSome(part)
 		return n, err == nil
@@ -35,14 +35,14 @@ var errSlow = errors.New("the client does not take what it is sent")
 // read partMax bytes within WriteTimeout. The limit is slowGrace instead if the client uses output
 // budget for which other clients wait.
 func (c *Conn) writeSome(b []byte) (n int, err error) {
-	p := &c.taken
+	p := &c.progress
 	if c.caughtUp.Swap(false) {
-		*p = progress{since: time.Now()}
+		*p = writeProgress{since: time.Now()}
 	}
 	c.socket.SetWriteDeadline(time.Now().Add(min(slowInterval, c.s.cfg.WriteTimeout)))
 	n, err = c.socket.Write(b)
 	if p.bytes += n; p.bytes >= partMax {
-		*p = progress{since: time.Now()}
+		*p = writeProgress{since: time.Now()}
 	}
 	if err == nil {
 		return n, nil
@@ -53,7 +53,7 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 		return n, err
 	case held >= c.s.cfg.WriteTimeout:
 		return n, errSlow
-	case held >= slowGrace && c.hoards() && c.s.outputs.waiting() > 0:
+	case held >= slowGrace && c.usesBudget() && c.s.outputs.waiterCount() > 0:
 		c.s.cfg.Logger.Warn("cut off a client that reads too slowly while others wait for its memory", "remote", c.Host)
 		return n, errSlow
 	}
@@ -62,12 +62,12 @@ func (c *Conn) writeSome(b []byte) (n int, err error) {
 
 // fullWriter is the socket beneath a TLS connection. TLS cannot resume a partly written record, so
 // Write continues until all bytes are written or the client must be disconnected.
-type steady struct {
+type fullWriter struct {
 	net.Conn
 	c *Conn
 }
 
-func (s steady) Write(b []byte) (n int, err error) {
+func (s fullWriter) Write(b []byte) (n int, err error) {
 	for n < len(b) {
 		m, err := s.c.writeSome(b[n:])
 		if n += m; err != nil {
@@ -78,7 +78,7 @@ func (s steady) Write(b []byte) (n int, err error) {
 }
 
 // CloseWrite shuts down the writing side of the socket.
-func (s steady) CloseWrite() error { return closeWrite(s.Conn) }
+func (s fullWriter) CloseWrite() error { return closeWrite(s.Conn) }
 
 func closeWrite(nc net.Conn) error {
 	if h, ok := nc.(interface{ CloseWrite() error }); ok {

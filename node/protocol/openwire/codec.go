@@ -26,7 +26,7 @@ type Type uint8
 // Structure is an OpenWire data structure that has a type number.
 type Structure interface {
 	Type() Type
-	fields(*codec)
+	visitFields(*codec)
 }
 
 // Command is a structure that can be sent as a frame.
@@ -57,7 +57,7 @@ func Decode(frame []byte) (Command, error) {
 		return nil, fmt.Errorf("%w: %d is no command", ErrType, frame[0])
 	}
 	c := codec{Cursor: primitive.Cursor{Buf: frame[1:]}}
-	cmd.fields(&c)
+	cmd.visitFields(&c)
 	if err := c.End(); err != nil {
 		return nil, fmt.Errorf("command of type %d: %w", frame[0], err)
 	}
@@ -69,7 +69,7 @@ func Decode(frame []byte) (Command, error) {
 func Append(dst []byte, cmd Command) []byte {
 	at := len(dst)
 	c := codec{Cursor: primitive.Cursor{Buf: append(dst, 0, 0, 0, 0, byte(cmd.Type()))}, writing: true}
-	cmd.fields(&c)
+	cmd.visitFields(&c)
 	binary.BigEndian.PutUint32(c.Buf[at:], uint32(len(c.Buf)-at-4))
 	return c.Buf
 }
@@ -81,7 +81,7 @@ type codec struct {
 	writing bool
 }
 
-func (c *codec) magic() {
+func (c *codec) visitMagic() {
 	const magic = "ActiveMQ"
 	if c.writing {
 		c.Buf = append(c.Buf, magic...)
@@ -90,7 +90,7 @@ func (c *codec) magic() {
 	}
 }
 
-func (c *codec) bool(v *bool) {
+func (c *codec) visitBool(v *bool) {
 	if c.writing {
 		c.Buf = append(c.Buf, 0)
 		if *v {
@@ -104,7 +104,7 @@ func (c *codec) bool(v *bool) {
 	}
 }
 
-func (c *codec) int8(v *int8) {
+func (c *codec) visitInt8(v *int8) {
 	if c.writing {
 		c.Buf = append(c.Buf, byte(*v))
 	} else if b := c.Next(1); b != nil {
@@ -112,7 +112,7 @@ func (c *codec) int8(v *int8) {
 	}
 }
 
-func (c *codec) int32(v *int32) {
+func (c *codec) visitInt32(v *int32) {
 	if c.writing {
 		c.Buf = binary.BigEndian.AppendUint32(c.Buf, uint32(*v))
 	} else if b := c.Next(4); b != nil {
@@ -120,7 +120,7 @@ func (c *codec) int32(v *int32) {
 	}
 }
 
-func (c *codec) int64(v *int64) {
+func (c *codec) visitInt64(v *int64) {
 	if c.writing {
 		c.Buf = binary.BigEndian.AppendUint64(c.Buf, uint64(*v))
 	} else if b := c.Next(8); b != nil {
@@ -129,14 +129,14 @@ func (c *codec) int64(v *int64) {
 }
 
 // presenceFlag reads or writes the byte that marks a value as non-null, and returns that flag.
-func (c *codec) there(is bool) bool {
-	c.bool(&is)
+func (c *codec) presenceFlag(is bool) bool {
+	c.visitBool(&is)
 	return is
 }
 
 // visitString reads null as the empty string, and writes the empty string as null.
-func (c *codec) string(v *string) {
-	if !c.there(*v != "") {
+func (c *codec) visitString(v *string) {
+	if !c.presenceFlag(*v != "") {
 		return
 	}
 	if c.writing {
@@ -147,8 +147,8 @@ func (c *codec) string(v *string) {
 }
 
 // visitText reads or writes a string for which null and the empty string are distinct.
-func (c *codec) text(v **string) {
-	if !c.there(*v != nil) {
+func (c *codec) visitText(v **string) {
+	if !c.presenceFlag(*v != nil) {
 		return
 	}
 	if c.writing {
@@ -159,12 +159,12 @@ func (c *codec) text(v **string) {
 	}
 }
 
-func (c *codec) bytes(v *[]byte) {
-	if !c.there(*v != nil) {
+func (c *codec) visitBytes(v *[]byte) {
+	if !c.presenceFlag(*v != nil) {
 		return
 	}
 	n := int32(len(*v))
-	c.int32(&n)
+	c.visitInt32(&n)
 	if c.writing {
 		c.Buf = append(c.Buf, *v...)
 	} else if c.Err == nil {
@@ -174,33 +174,33 @@ func (c *codec) bytes(v *[]byte) {
 
 // visitKey reads or writes a non-null byte array. It is held as a string, so that the enclosing ID
 // is comparable.
-func (c *codec) key(v *string) {
+func (c *codec) visitKey(v *string) {
 	b := []byte(*v)
-	c.bytes(&b)
+	c.visitBytes(&b)
 	*v = string(b)
 }
 
-func (c *codec) throwable(v *Throwable) {
-	if c.there(*v != Throwable{}) {
-		c.string(&v.Class)
-		c.string(&v.Message)
+func (c *codec) visitThrowable(v *Throwable) {
+	if c.presenceFlag(*v != Throwable{}) {
+		c.visitString(&v.Class)
+		c.visitString(&v.Message)
 	}
 }
 
 // objectHeader reads or writes the presence flag and type number of a structure of type t. It
 // reports whether the structure's fields follow.
-func (c *codec) object(is bool, t Type) bool {
+func (c *codec) objectHeader(is bool, t Type) bool {
 	if is {
-		return c.variant(&t, t, t)
+		return c.variantHeader(&t, t, t)
 	}
 	kind := Type(0)
-	return c.variant(&kind, t, t)
+	return c.variantHeader(&kind, t, t)
 }
 
 // variantHeader is like objectHeader for a structure whose type is in the range [first, last]. Type
 // 0 means null.
-func (c *codec) variant(t *Type, first, last Type) bool {
-	if !c.there(*t != 0) {
+func (c *codec) variantHeader(t *Type, first, last Type) bool {
+	if !c.presenceFlag(*t != 0) {
 		return false
 	}
 	if c.writing {
@@ -218,12 +218,12 @@ func (c *codec) variant(t *Type, first, last Type) bool {
 	return true
 }
 
-func (c *codec) any(v *Structure) {
+func (c *codec) visitAny(v *Structure) {
 	t := Type(0)
 	if c.writing && *v != nil {
 		t = (*v).Type()
 	}
-	if !c.variant(&t, 1, 255) {
+	if !c.variantHeader(&t, 1, 255) {
 		return
 	}
 	if !c.writing {
@@ -233,17 +233,17 @@ func (c *codec) any(v *Structure) {
 		}
 	}
 	if c.Enter() {
-		(*v).fields(c)
+		(*v).visitFields(c)
 		c.Leave()
 	}
 }
 
-func (c *codec) message(v **Message) {
+func (c *codec) visitMessage(v **Message) {
 	var s Structure
 	if *v != nil {
 		s = *v
 	}
-	c.any(&s)
+	c.visitAny(&s)
 	if m, ok := s.(*Message); ok {
 		*v = m
 	} else if s != nil {
@@ -253,15 +253,15 @@ func (c *codec) message(v **Message) {
 
 // visitArray reads or writes an array of structures. It appends one element at a time, so a false
 // count cannot cause a large allocation.
-func (c *codec) array(v *[]Structure) {
-	if !c.there(*v != nil) {
+func (c *codec) visitArray(v *[]Structure) {
+	if !c.presenceFlag(*v != nil) {
 		return
 	}
 	if c.writing {
 		all := (*v)[:min(len(*v), math.MaxInt16)]
 		c.Buf = binary.BigEndian.AppendUint16(c.Buf, uint16(len(all)))
 		for i := range all {
-			c.any(&all[i])
+			c.visitAny(&all[i])
 		}
 		return
 	}
@@ -277,7 +277,7 @@ func (c *codec) array(v *[]Structure) {
 	*v = []Structure{}
 	for ; n > 0 && c.Err == nil; n-- {
 		var s Structure
-		c.any(&s)
+		c.visitAny(&s)
 		*v = append(*v, s)
 	}
 }

@@ -100,9 +100,9 @@ type BaseCommand struct {
 	ResponseRequired bool
 }
 
-func (s *BaseCommand) fields(c *codec) {
-	c.int32(&s.CommandID)
-	c.bool(&s.ResponseRequired)
+func (s *BaseCommand) visitFields(c *codec) {
+	c.visitInt32(&s.CommandID)
+	c.visitBool(&s.ResponseRequired)
 }
 
 // WireFormatInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -113,10 +113,10 @@ type WireFormatInfo struct {
 
 func (*WireFormatInfo) Type() Type { return 1 }
 
-func (s *WireFormatInfo) fields(c *codec) {
-	c.magic()
-	c.int32(&s.Version)
-	c.bytes(&s.Properties)
+func (s *WireFormatInfo) visitFields(c *codec) {
+	c.visitMagic()
+	c.visitInt32(&s.Version)
+	c.visitBytes(&s.Properties)
 }
 
 // BrokerInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -138,22 +138,22 @@ type BrokerInfo struct {
 
 func (*BrokerInfo) Type() Type { return 2 }
 
-func (s *BrokerInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.BrokerID != (BrokerID{}), 124) {
-		s.BrokerID.fields(c)
+func (s *BrokerInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.BrokerID != (BrokerID{}), 124) {
+		s.BrokerID.visitFields(c)
 	}
-	c.string(&s.BrokerURL)
-	c.array(&s.PeerBrokerInfos)
-	c.string(&s.BrokerName)
-	c.bool(&s.SlaveBroker)
-	c.bool(&s.MasterBroker)
-	c.bool(&s.FaultTolerantConfiguration)
-	c.bool(&s.DuplexConnection)
-	c.bool(&s.NetworkConnection)
-	c.int64(&s.ConnectionID)
-	c.string(&s.BrokerUploadURL)
-	c.string(&s.NetworkProperties)
+	c.visitString(&s.BrokerURL)
+	c.visitArray(&s.PeerBrokerInfos)
+	c.visitString(&s.BrokerName)
+	c.visitBool(&s.SlaveBroker)
+	c.visitBool(&s.MasterBroker)
+	c.visitBool(&s.FaultTolerantConfiguration)
+	c.visitBool(&s.DuplexConnection)
+	c.visitBool(&s.NetworkConnection)
+	c.visitInt64(&s.ConnectionID)
+	c.visitString(&s.BrokerUploadURL)
+	c.visitString(&s.NetworkProperties)
 }
 
 // ConnectionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -174,21 +174,21 @@ type ConnectionInfo struct {
 
 func (*ConnectionInfo) Type() Type { return 3 }
 
-func (s *ConnectionInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.fields(c)
+func (s *ConnectionInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
+		s.ConnectionID.visitFields(c)
 	}
-	c.string(&s.ClientID)
-	c.string(&s.Password)
-	c.string(&s.UserName)
-	c.array(&s.BrokerPath)
-	c.bool(&s.BrokerMasterConnector)
-	c.bool(&s.Manageable)
-	c.bool(&s.ClientMaster)
-	c.bool(&s.FaultTolerant)
-	c.bool(&s.FailoverReconnect)
-	c.string(&s.ClientIP)
+	c.visitString(&s.ClientID)
+	c.visitString(&s.Password)
+	c.visitString(&s.UserName)
+	c.visitArray(&s.BrokerPath)
+	c.visitBool(&s.BrokerMasterConnector)
+	c.visitBool(&s.Manageable)
+	c.visitBool(&s.ClientMaster)
+	c.visitBool(&s.FaultTolerant)
+	c.visitBool(&s.FailoverReconnect)
+	c.visitString(&s.ClientIP)
 }
 
 // SessionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -199,10 +199,10 @@ type SessionInfo struct {
 
 func (*SessionInfo) Type() Type { return 4 }
 
-func (s *SessionInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.SessionID != (SessionID{}), 121) {
-		s.SessionID.fields(c)
+func (s *SessionInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.SessionID != (SessionID{}), 121) {
+		s.SessionID.visitFields(c)
 	}
 }
 
@@ -215,10 +215,10 @@ type RemoveInfo struct {
 
 func (*RemoveInfo) Type() Type { return 12 }
 
-func (s *RemoveInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.any(&s.ObjectID)
-	c.int64(&s.LastDeliveredSequenceID)
+func (s *RemoveInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitAny(&s.ObjectID)
+	c.visitInt64(&s.LastDeliveredSequenceID)
 }
 
 // KeepAliveInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -228,8 +228,8 @@ type KeepAliveInfo struct {
 
 func (*KeepAliveInfo) Type() Type { return 10 }
 
-func (s *KeepAliveInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
+func (s *KeepAliveInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
 }
 
 // ShutdownInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -239,8 +239,8 @@ type ShutdownInfo struct {
 
 func (*ShutdownInfo) Type() Type { return 11 }
 
-func (s *ShutdownInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
+func (s *ShutdownInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
 }
 
 // ControlCommand is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -251,9 +251,9 @@ type ControlCommand struct {
 
 func (*ControlCommand) Type() Type { return 14 }
 
-func (s *ControlCommand) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.string(&s.Command)
+func (s *ControlCommand) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitString(&s.Command)
 }
 
 // FlushCommand is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -263,8 +263,8 @@ type FlushCommand struct {
 
 func (*FlushCommand) Type() Type { return 15 }
 
-func (s *FlushCommand) fields(c *codec) {
-	s.BaseCommand.fields(c)
+func (s *FlushCommand) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
 }
 
 // ConnectionError is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -276,11 +276,11 @@ type ConnectionError struct {
 
 func (*ConnectionError) Type() Type { return 16 }
 
-func (s *ConnectionError) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.throwable(&s.Exception)
-	if c.object(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.fields(c)
+func (s *ConnectionError) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitThrowable(&s.Exception)
+	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
+		s.ConnectionID.visitFields(c)
 	}
 }
 
@@ -300,17 +300,17 @@ type ConnectionControl struct {
 
 func (*ConnectionControl) Type() Type { return 18 }
 
-func (s *ConnectionControl) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.bool(&s.Close)
-	c.bool(&s.Exit)
-	c.bool(&s.FaultTolerant)
-	c.bool(&s.Resume)
-	c.bool(&s.Suspend)
-	c.string(&s.ConnectedBrokers)
-	c.string(&s.ReconnectTo)
-	c.bool(&s.RebalanceConnection)
-	c.bytes(&s.Token)
+func (s *ConnectionControl) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitBool(&s.Close)
+	c.visitBool(&s.Exit)
+	c.visitBool(&s.FaultTolerant)
+	c.visitBool(&s.Resume)
+	c.visitBool(&s.Suspend)
+	c.visitString(&s.ConnectedBrokers)
+	c.visitString(&s.ReconnectTo)
+	c.visitBool(&s.RebalanceConnection)
+	c.visitBytes(&s.Token)
 }
 
 // DestinationInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -325,17 +325,17 @@ type DestinationInfo struct {
 
 func (*DestinationInfo) Type() Type { return 8 }
 
-func (s *DestinationInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.fields(c)
+func (s *DestinationInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
+		s.ConnectionID.visitFields(c)
 	}
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	c.int8(&s.OperationType)
-	c.int64(&s.Timeout)
-	c.array(&s.BrokerPath)
+	c.visitInt8(&s.OperationType)
+	c.visitInt64(&s.Timeout)
+	c.visitArray(&s.BrokerPath)
 }
 
 // ProducerInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -350,17 +350,17 @@ type ProducerInfo struct {
 
 func (*ProducerInfo) Type() Type { return 6 }
 
-func (s *ProducerInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.fields(c)
+func (s *ProducerInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
+		s.ProducerID.visitFields(c)
 	}
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	c.array(&s.BrokerPath)
-	c.bool(&s.DispatchAsync)
-	c.int32(&s.WindowSize)
+	c.visitArray(&s.BrokerPath)
+	c.visitBool(&s.DispatchAsync)
+	c.visitInt32(&s.WindowSize)
 }
 
 // ProducerAck is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -372,12 +372,12 @@ type ProducerAck struct {
 
 func (*ProducerAck) Type() Type { return 19 }
 
-func (s *ProducerAck) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.fields(c)
+func (s *ProducerAck) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
+		s.ProducerID.visitFields(c)
 	}
-	c.int32(&s.Size)
+	c.visitInt32(&s.Size)
 }
 
 // ConsumerInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -406,31 +406,31 @@ type ConsumerInfo struct {
 
 func (*ConsumerInfo) Type() Type { return 5 }
 
-func (s *ConsumerInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.fields(c)
+func (s *ConsumerInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
+		s.ConsumerID.visitFields(c)
 	}
-	c.bool(&s.Browser)
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+	c.visitBool(&s.Browser)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	c.int32(&s.PrefetchSize)
-	c.int32(&s.MaximumPendingMessageLimit)
-	c.bool(&s.DispatchAsync)
-	c.string(&s.Selector)
-	c.string(&s.ClientID)
-	c.string(&s.SubscriptionName)
-	c.bool(&s.NoLocal)
-	c.bool(&s.Exclusive)
-	c.bool(&s.Retroactive)
-	c.int8(&s.Priority)
-	c.array(&s.BrokerPath)
-	c.any(&s.AdditionalPredicate)
-	c.bool(&s.NetworkSubscription)
-	c.bool(&s.OptimizedAcknowledge)
-	c.bool(&s.NoRangeAcks)
-	c.array(&s.NetworkConsumerPath)
+	c.visitInt32(&s.PrefetchSize)
+	c.visitInt32(&s.MaximumPendingMessageLimit)
+	c.visitBool(&s.DispatchAsync)
+	c.visitString(&s.Selector)
+	c.visitString(&s.ClientID)
+	c.visitString(&s.SubscriptionName)
+	c.visitBool(&s.NoLocal)
+	c.visitBool(&s.Exclusive)
+	c.visitBool(&s.Retroactive)
+	c.visitInt8(&s.Priority)
+	c.visitArray(&s.BrokerPath)
+	c.visitAny(&s.AdditionalPredicate)
+	c.visitBool(&s.NetworkSubscription)
+	c.visitBool(&s.OptimizedAcknowledge)
+	c.visitBool(&s.NoRangeAcks)
+	c.visitArray(&s.NetworkConsumerPath)
 }
 
 // ConsumerControl is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -447,19 +447,19 @@ type ConsumerControl struct {
 
 func (*ConsumerControl) Type() Type { return 17 }
 
-func (s *ConsumerControl) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+func (s *ConsumerControl) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	c.bool(&s.Close)
-	if c.object(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.fields(c)
+	c.visitBool(&s.Close)
+	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
+		s.ConsumerID.visitFields(c)
 	}
-	c.int32(&s.Prefetch)
-	c.bool(&s.Flush)
-	c.bool(&s.Start)
-	c.bool(&s.Stop)
+	c.visitInt32(&s.Prefetch)
+	c.visitBool(&s.Flush)
+	c.visitBool(&s.Start)
+	c.visitBool(&s.Stop)
 }
 
 // MessagePull is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -474,18 +474,18 @@ type MessagePull struct {
 
 func (*MessagePull) Type() Type { return 20 }
 
-func (s *MessagePull) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.fields(c)
+func (s *MessagePull) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
+		s.ConsumerID.visitFields(c)
 	}
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	c.int64(&s.Timeout)
-	c.string(&s.CorrelationID)
-	if c.object(s.MessageID != (MessageID{}), 110) {
-		s.MessageID.fields(c)
+	c.visitInt64(&s.Timeout)
+	c.visitString(&s.CorrelationID)
+	if c.objectHeader(s.MessageID != (MessageID{}), 110) {
+		s.MessageID.visitFields(c)
 	}
 }
 
@@ -499,13 +499,13 @@ type RemoveSubscriptionInfo struct {
 
 func (*RemoveSubscriptionInfo) Type() Type { return 9 }
 
-func (s *RemoveSubscriptionInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.fields(c)
+func (s *RemoveSubscriptionInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
+		s.ConnectionID.visitFields(c)
 	}
-	c.string(&s.SubscriptionName)
-	c.string(&s.ClientID)
+	c.visitString(&s.SubscriptionName)
+	c.visitString(&s.ClientID)
 }
 
 // Message is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -549,62 +549,62 @@ type Message struct {
 
 func (s *Message) Type() Type { return s.Kind }
 
-func (s *Message) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.fields(c)
+func (s *Message) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
+		s.ProducerID.visitFields(c)
 	}
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	if c.variant(&s.TransactionID.Kind, 111, 112) {
-		s.TransactionID.fields(c)
+	if c.variantHeader(&s.TransactionID.Kind, 111, 112) {
+		s.TransactionID.visitFields(c)
 	}
-	if c.variant(&s.OriginalDestination.Kind, 100, 103) {
-		s.OriginalDestination.fields(c)
+	if c.variantHeader(&s.OriginalDestination.Kind, 100, 103) {
+		s.OriginalDestination.visitFields(c)
 	}
-	if c.object(s.MessageID != (MessageID{}), 110) {
-		s.MessageID.fields(c)
+	if c.objectHeader(s.MessageID != (MessageID{}), 110) {
+		s.MessageID.visitFields(c)
 	}
-	if c.variant(&s.OriginalTransactionID.Kind, 111, 112) {
-		s.OriginalTransactionID.fields(c)
+	if c.variantHeader(&s.OriginalTransactionID.Kind, 111, 112) {
+		s.OriginalTransactionID.visitFields(c)
 	}
-	c.text(&s.GroupID)
-	c.int32(&s.GroupSequence)
-	c.text(&s.CorrelationID)
-	c.bool(&s.Persistent)
-	c.int64(&s.Expiration)
-	c.int8(&s.Priority)
-	if c.variant(&s.ReplyTo.Kind, 100, 103) {
-		s.ReplyTo.fields(c)
+	c.visitText(&s.GroupID)
+	c.visitInt32(&s.GroupSequence)
+	c.visitText(&s.CorrelationID)
+	c.visitBool(&s.Persistent)
+	c.visitInt64(&s.Expiration)
+	c.visitInt8(&s.Priority)
+	if c.variantHeader(&s.ReplyTo.Kind, 100, 103) {
+		s.ReplyTo.visitFields(c)
 	}
-	c.int64(&s.Timestamp)
-	c.text(&s.JmsType)
-	c.bytes(&s.Content)
-	c.bytes(&s.Properties)
-	c.any(&s.DataStructure)
-	if c.object(s.TargetConsumerID != (ConsumerID{}), 122) {
-		s.TargetConsumerID.fields(c)
+	c.visitInt64(&s.Timestamp)
+	c.visitText(&s.JmsType)
+	c.visitBytes(&s.Content)
+	c.visitBytes(&s.Properties)
+	c.visitAny(&s.DataStructure)
+	if c.objectHeader(s.TargetConsumerID != (ConsumerID{}), 122) {
+		s.TargetConsumerID.visitFields(c)
 	}
-	c.bool(&s.Compressed)
-	c.int32(&s.RedeliveryCounter)
-	c.array(&s.BrokerPath)
-	c.int64(&s.Arrival)
-	c.string(&s.UserID)
-	c.bool(&s.ReceivedByBridge)
-	c.bool(&s.Droppable)
-	c.array(&s.Cluster)
-	c.int64(&s.BrokerInTime)
-	c.int64(&s.BrokerOutTime)
-	c.bool(&s.GroupFirstForConsumer)
+	c.visitBool(&s.Compressed)
+	c.visitInt32(&s.RedeliveryCounter)
+	c.visitArray(&s.BrokerPath)
+	c.visitInt64(&s.Arrival)
+	c.visitString(&s.UserID)
+	c.visitBool(&s.ReceivedByBridge)
+	c.visitBool(&s.Droppable)
+	c.visitArray(&s.Cluster)
+	c.visitInt64(&s.BrokerInTime)
+	c.visitInt64(&s.BrokerOutTime)
+	c.visitBool(&s.GroupFirstForConsumer)
 	if s.Kind == 29 {
-		c.string(&s.RemoteBlobURL)
-	}
-	if s.Kind == 29 {
-		c.string(&s.MimeType)
+		c.visitString(&s.RemoteBlobURL)
 	}
 	if s.Kind == 29 {
-		c.bool(&s.DeletedByBroker)
+		c.visitString(&s.MimeType)
+	}
+	if s.Kind == 29 {
+		c.visitBool(&s.DeletedByBroker)
 	}
 }
 
@@ -619,16 +619,16 @@ type MessageDispatch struct {
 
 func (*MessageDispatch) Type() Type { return 21 }
 
-func (s *MessageDispatch) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.fields(c)
+func (s *MessageDispatch) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
+		s.ConsumerID.visitFields(c)
 	}
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	c.message(&s.Message)
-	c.int32(&s.RedeliveryCounter)
+	c.visitMessage(&s.Message)
+	c.visitInt32(&s.RedeliveryCounter)
 }
 
 // MessageAck is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -646,26 +646,26 @@ type MessageAck struct {
 
 func (*MessageAck) Type() Type { return 22 }
 
-func (s *MessageAck) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.variant(&s.Destination.Kind, 100, 103) {
-		s.Destination.fields(c)
+func (s *MessageAck) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.variantHeader(&s.Destination.Kind, 100, 103) {
+		s.Destination.visitFields(c)
 	}
-	if c.variant(&s.TransactionID.Kind, 111, 112) {
-		s.TransactionID.fields(c)
+	if c.variantHeader(&s.TransactionID.Kind, 111, 112) {
+		s.TransactionID.visitFields(c)
 	}
-	if c.object(s.ConsumerID != (ConsumerID{}), 122) {
-		s.ConsumerID.fields(c)
+	if c.objectHeader(s.ConsumerID != (ConsumerID{}), 122) {
+		s.ConsumerID.visitFields(c)
 	}
-	c.int8(&s.AckType)
-	if c.object(s.FirstMessageID != (MessageID{}), 110) {
-		s.FirstMessageID.fields(c)
+	c.visitInt8(&s.AckType)
+	if c.objectHeader(s.FirstMessageID != (MessageID{}), 110) {
+		s.FirstMessageID.visitFields(c)
 	}
-	if c.object(s.LastMessageID != (MessageID{}), 110) {
-		s.LastMessageID.fields(c)
+	if c.objectHeader(s.LastMessageID != (MessageID{}), 110) {
+		s.LastMessageID.visitFields(c)
 	}
-	c.int32(&s.MessageCount)
-	c.throwable(&s.PoisonCause)
+	c.visitInt32(&s.MessageCount)
+	c.visitThrowable(&s.PoisonCause)
 }
 
 // TransactionInfo is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -678,15 +678,15 @@ type TransactionInfo struct {
 
 func (*TransactionInfo) Type() Type { return 7 }
 
-func (s *TransactionInfo) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	if c.object(s.ConnectionID != (ConnectionID{}), 120) {
-		s.ConnectionID.fields(c)
+func (s *TransactionInfo) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
+		s.ConnectionID.visitFields(c)
 	}
-	if c.variant(&s.TransactionID.Kind, 111, 112) {
-		s.TransactionID.fields(c)
+	if c.variantHeader(&s.TransactionID.Kind, 111, 112) {
+		s.TransactionID.visitFields(c)
 	}
-	c.int8(&s.Operation)
+	c.visitInt8(&s.Operation)
 }
 
 // Response is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -697,9 +697,9 @@ type Response struct {
 
 func (*Response) Type() Type { return 30 }
 
-func (s *Response) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.int32(&s.CorrelationID)
+func (s *Response) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitInt32(&s.CorrelationID)
 }
 
 // ExceptionResponse is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -711,10 +711,10 @@ type ExceptionResponse struct {
 
 func (*ExceptionResponse) Type() Type { return 31 }
 
-func (s *ExceptionResponse) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.int32(&s.CorrelationID)
-	c.throwable(&s.Exception)
+func (s *ExceptionResponse) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitInt32(&s.CorrelationID)
+	c.visitThrowable(&s.Exception)
 }
 
 // DataArrayResponse is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -726,10 +726,10 @@ type DataArrayResponse struct {
 
 func (*DataArrayResponse) Type() Type { return 33 }
 
-func (s *DataArrayResponse) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.int32(&s.CorrelationID)
-	c.array(&s.Data)
+func (s *DataArrayResponse) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitInt32(&s.CorrelationID)
+	c.visitArray(&s.Data)
 }
 
 // IntegerResponse is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -741,10 +741,10 @@ type IntegerResponse struct {
 
 func (*IntegerResponse) Type() Type { return 34 }
 
-func (s *IntegerResponse) fields(c *codec) {
-	s.BaseCommand.fields(c)
-	c.int32(&s.CorrelationID)
-	c.int32(&s.Result)
+func (s *IntegerResponse) visitFields(c *codec) {
+	s.BaseCommand.visitFields(c)
+	c.visitInt32(&s.CorrelationID)
+	c.visitInt32(&s.Result)
 }
 
 // Destination is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -755,8 +755,8 @@ type Destination struct {
 
 func (s *Destination) Type() Type { return s.Kind }
 
-func (s *Destination) fields(c *codec) {
-	c.string(&s.PhysicalName)
+func (s *Destination) visitFields(c *codec) {
+	c.visitString(&s.PhysicalName)
 }
 
 // MessageID is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -769,13 +769,13 @@ type MessageID struct {
 
 func (*MessageID) Type() Type { return 110 }
 
-func (s *MessageID) fields(c *codec) {
-	c.string(&s.TextView)
-	if c.object(s.ProducerID != (ProducerID{}), 123) {
-		s.ProducerID.fields(c)
+func (s *MessageID) visitFields(c *codec) {
+	c.visitString(&s.TextView)
+	if c.objectHeader(s.ProducerID != (ProducerID{}), 123) {
+		s.ProducerID.visitFields(c)
 	}
-	c.int64(&s.ProducerSequenceID)
-	c.int64(&s.BrokerSequenceID)
+	c.visitInt64(&s.ProducerSequenceID)
+	c.visitInt64(&s.BrokerSequenceID)
 }
 
 // TransactionID is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -790,23 +790,23 @@ type TransactionID struct {
 
 func (s *TransactionID) Type() Type { return s.Kind }
 
-func (s *TransactionID) fields(c *codec) {
+func (s *TransactionID) visitFields(c *codec) {
 	if s.Kind == 111 {
-		c.int64(&s.Value)
+		c.visitInt64(&s.Value)
 	}
 	if s.Kind == 111 {
-		if c.object(s.ConnectionID != (ConnectionID{}), 120) {
-			s.ConnectionID.fields(c)
+		if c.objectHeader(s.ConnectionID != (ConnectionID{}), 120) {
+			s.ConnectionID.visitFields(c)
 		}
 	}
 	if s.Kind == 112 {
-		c.int32(&s.FormatID)
+		c.visitInt32(&s.FormatID)
 	}
 	if s.Kind == 112 {
-		c.key(&s.GlobalTransactionID)
+		c.visitKey(&s.GlobalTransactionID)
 	}
 	if s.Kind == 112 {
-		c.key(&s.BranchQualifier)
+		c.visitKey(&s.BranchQualifier)
 	}
 }
 
@@ -817,8 +817,8 @@ type ConnectionID struct {
 
 func (*ConnectionID) Type() Type { return 120 }
 
-func (s *ConnectionID) fields(c *codec) {
-	c.string(&s.Value)
+func (s *ConnectionID) visitFields(c *codec) {
+	c.visitString(&s.Value)
 }
 
 // SessionID is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -829,9 +829,9 @@ type SessionID struct {
 
 func (*SessionID) Type() Type { return 121 }
 
-func (s *SessionID) fields(c *codec) {
-	c.string(&s.ConnectionID)
-	c.int64(&s.Value)
+func (s *SessionID) visitFields(c *codec) {
+	c.visitString(&s.ConnectionID)
+	c.visitInt64(&s.Value)
 }
 
 // ConsumerID is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -843,10 +843,10 @@ type ConsumerID struct {
 
 func (*ConsumerID) Type() Type { return 122 }
 
-func (s *ConsumerID) fields(c *codec) {
-	c.string(&s.ConnectionID)
-	c.int64(&s.SessionID)
-	c.int64(&s.Value)
+func (s *ConsumerID) visitFields(c *codec) {
+	c.visitString(&s.ConnectionID)
+	c.visitInt64(&s.SessionID)
+	c.visitInt64(&s.Value)
 }
 
 // ProducerID is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -858,10 +858,10 @@ type ProducerID struct {
 
 func (*ProducerID) Type() Type { return 123 }
 
-func (s *ProducerID) fields(c *codec) {
-	c.string(&s.ConnectionID)
-	c.int64(&s.Value)
-	c.int64(&s.SessionID)
+func (s *ProducerID) visitFields(c *codec) {
+	c.visitString(&s.ConnectionID)
+	c.visitInt64(&s.Value)
+	c.visitInt64(&s.SessionID)
 }
 
 // BrokerID is the OpenWire structure of the same name. It is defined in commands.txt.
@@ -871,6 +871,6 @@ type BrokerID struct {
 
 func (*BrokerID) Type() Type { return 124 }
 
-func (s *BrokerID) fields(c *codec) {
-	c.string(&s.Value)
+func (s *BrokerID) visitFields(c *codec) {
+	c.visitString(&s.Value)
 }

@@ -24,12 +24,12 @@ const (
 
 // MemoryLimiter bounds the memory that several decoders use for frames above 64 KiB. A decoder
 // reserves the memory before it reads such a frame.
-type Room interface {
+type MemoryLimiter interface {
 	// Reserve reserves n more bytes for a frame that already has held bytes reserved. It may block
 	// only if held is 0. An error is returned by [Decoder.Next].
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
-	Give(n int)
+	Release(n int)
 }
 
 // TooLargeError describes a frame that exceeds the size limit. The decoder reads only the start of
@@ -52,15 +52,15 @@ func (e *TooLargeError) Error() string {
 // Decoder reads commands from a stream. It is not safe for concurrent use. It reads from the stream
 // only if its buffer holds no complete frame.
 type Decoder struct {
-	r     io.Reader
-	limit int
-	room  Room // nil means no memory limit
+	r       io.Reader
+	limit   int
+	limiter MemoryLimiter // nil means no memory limit
 
 	buf        []byte // unread bytes are buf[begin:end]
 	begin, end int
 	full       bool // the last read filled the buffer
 	skip       int  // remaining bytes of an oversized frame
-	taken      int  // bytes reserved for the last frame
+	reserved   int  // bytes reserved for the last frame
 }
 
 // NewDecoder returns a decoder that reads from r. The initial frame size limit is [NegotiationMax].
@@ -73,7 +73,7 @@ func (d *Decoder) Limit(n int) { d.limit = n }
 
 // SetLimiter makes the decoder reserve memory from r before it reads a large frame. The caller must
 // call [Decoder.Release] when it has finished decoding.
-func (d *Decoder) Share(r Room) { d.room = r }
+func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
 // Release frees the memory of the last frame. The byte slices of that command must not be used
 // afterwards.
@@ -83,9 +83,9 @@ func (d *Decoder) Release() {
 		d.buf = make([]byte, max(bufferMin, len(rest)))
 		d.begin, d.end = 0, copy(d.buf, rest)
 	}
-	if d.taken > 0 {
-		d.room.Give(d.taken)
-		d.taken = 0
+	if d.reserved > 0 {
+		d.limiter.Release(d.reserved)
+		d.reserved = 0
 	}
 }
 
@@ -98,16 +98,16 @@ func (d *Decoder) Release() {
 func (d *Decoder) Next() (Command, error) {
 	for {
 		d.Release()
-		if err := d.pass(); err != nil {
+		if err := d.skipOversized(); err != nil {
 			return nil, err
 		}
-		if err := d.fill(sizeLength); err != nil {
+		if err := d.fillBuffer(sizeLength); err != nil {
 			if err == io.EOF && d.end > d.begin {
 				err = io.ErrUnexpectedEOF
 			}
 			return nil, err
 		}
-		frame, err := d.frame(int(int32(binary.BigEndian.Uint32(d.buf[d.begin:]))))
+		frame, err := d.readFrame(int(int32(binary.BigEndian.Uint32(d.buf[d.begin:]))))
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
@@ -121,20 +121,20 @@ func (d *Decoder) Next() (Command, error) {
 }
 
 // readFrame consumes the size prefix and returns the n bytes that follow it.
-func (d *Decoder) frame(n int) ([]byte, error) {
+func (d *Decoder) readFrame(n int) ([]byte, error) {
 	if n <= 0 {
 		return nil, fmt.Errorf("%w: a frame of %d bytes", ErrMalformed, n)
 	}
 	if n > d.limit {
-		return nil, d.tooLarge(n)
+		return nil, d.rejectOversized(n)
 	}
-	if d.room != nil && n > bufferMax {
-		if err := d.room.Reserve(n, 0); err != nil {
+	if d.limiter != nil && n > bufferMax {
+		if err := d.limiter.Reserve(n, 0); err != nil {
 			return nil, err
 		}
-		d.taken = n
+		d.reserved = n
 	}
-	if err := d.fill(sizeLength + n); err != nil {
+	if err := d.fillBuffer(sizeLength + n); err != nil {
 		return nil, err
 	}
 	b := d.buf[d.begin+sizeLength:][:n:n]
@@ -142,21 +142,21 @@ func (d *Decoder) frame(n int) ([]byte, error) {
 	return b, nil
 }
 
-func (d *Decoder) tooLarge(n int) error {
+func (d *Decoder) rejectOversized(n int) error {
 	if n < headerLength-sizeLength {
 		return fmt.Errorf("%w: a frame of %d bytes", ErrMalformed, n)
 	}
-	if err := d.fill(headerLength); err != nil {
+	if err := d.fillBuffer(headerLength); err != nil {
 		return err
 	}
 	b := d.buf[d.begin+sizeLength:]
 	e := &TooLargeError{Type: Type(b[0]), CommandID: int32(binary.BigEndian.Uint32(b[1:])), ResponseRequired: b[5] != 0, Size: n, Limit: d.limit}
 	if m, is := newStructure(e.Type).(*Message); is && d.limit > LoginMax {
-		if err := d.fill(LoginMax); err != nil {
+		if err := d.fillBuffer(LoginMax); err != nil {
 			return err
 		}
-		m.fields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}}) // decode the leading fields that fit in the buffer
-		if m.MessageID == (MessageID{}) {                                                         // the ID follows the transaction field on the wire
+		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}}) // decode the leading fields that fit in the buffer
+		if m.MessageID == (MessageID{}) {                                                              // the ID follows the transaction field on the wire
 			return fmt.Errorf("%w: a message of %d bytes without an id at its beginning", ErrMalformed, n)
 		}
 		e.Producer, e.Transaction = m.ProducerID, m.TransactionID
@@ -167,12 +167,12 @@ func (d *Decoder) tooLarge(n int) error {
 }
 
 // skipOversized discards the rest of a frame that exceeded the limit.
-func (d *Decoder) pass() error {
+func (d *Decoder) skipOversized() error {
 	for d.skip > 0 {
 		n := min(d.skip, d.end-d.begin)
 		d.begin += n
 		if d.skip -= n; d.skip > 0 {
-			if err := d.fill(1); err == io.EOF {
+			if err := d.fillBuffer(1); err == io.EOF {
 				return io.ErrUnexpectedEOF
 			} else if err != nil {
 				return err
@@ -184,7 +184,7 @@ func (d *Decoder) pass() error {
 
 // fillBuffer reads until n bytes are buffered. It at most doubles the buffer each time, so a false
 // size cannot cause a large allocation. It does not read beyond the end of a large frame.
-func (d *Decoder) fill(n int) error {
+func (d *Decoder) fillBuffer(n int) error {
 	for empty := 0; d.end-d.begin < n; {
 		if d.begin > 0 {
 			d.end = copy(d.buf, d.buf[d.begin:d.end])

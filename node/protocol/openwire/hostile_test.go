@@ -108,14 +108,14 @@ func (p *purse) Reserve(n, _ int) error {
 	return nil
 }
 
-func (p *purse) Give(n int) { p.left += n }
+func (p *purse) Release(n int) { p.left += n }
 
 func TestLargeFramesShareRoom(t *testing.T) {
 	frame := openwire.Append(nil, &openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: bytes.Repeat([]byte("x"), 100_000)})
 	d := openwire.NewDecoder(bytes.NewReader(append(append([]byte(nil), frame...), frame...)))
 	p := &purse{150_000}
 	d.Limit(1 << 20)
-	d.Share(p)
+	d.SetLimiter(p)
 	for range 2 {
 		cmd, err := d.Next()
 		require.NoError(t, err)
@@ -127,7 +127,7 @@ func TestLargeFramesShareRoom(t *testing.T) {
 	p.left = 10
 	d = openwire.NewDecoder(bytes.NewReader(frame))
 	d.Limit(1 << 20)
-	d.Share(p)
+	d.SetLimiter(p)
 	_, err := d.Next()
 	require.ErrorContains(t, err, "no room")
 }

@@ -11,18 +11,18 @@ func (c ConnectionID) String() string { return c.Value }
 
 func (b BrokerID) String() string { return b.Value }
 
-func (s SessionID) String() string { return join(s.ConnectionID, s.Value) }
+func (s SessionID) String() string { return formatID(s.ConnectionID, s.Value) }
 
-func (c ConsumerID) String() string { return join(c.ConnectionID, c.SessionID, c.Value) }
+func (c ConsumerID) String() string { return formatID(c.ConnectionID, c.SessionID, c.Value) }
 
-func (p ProducerID) String() string { return join(p.ConnectionID, p.SessionID, p.Value) }
+func (p ProducerID) String() string { return formatID(p.ConnectionID, p.SessionID, p.Value) }
 
 func (m MessageID) String() string {
 	if m.TextView != "" {
 		return m.TextView
 	}
 	p := m.ProducerID
-	return join(p.ConnectionID, p.SessionID, p.Value, m.ProducerSequenceID)
+	return formatID(p.ConnectionID, p.SessionID, p.Value, m.ProducerSequenceID)
 }
 
 // String returns the destination as a URI, such as queue://a.
@@ -40,7 +40,7 @@ func (d Destination) String() string {
 	return ""
 }
 
-func join(connection string, numbers ...int64) string {
+func formatID(connection string, numbers ...int64) string {
 	b := append(make([]byte, 0, len(connection)+12*len(numbers)), connection...)
 	for _, n := range numbers {
 		b = strconv.AppendInt(append(b, ':'), n, 10)
@@ -59,7 +59,7 @@ func ParseMessageID(text string) (MessageID, bool) {
 			return MessageID{TextView: text}, false
 		}
 		n, err := strconv.ParseInt(rest[at+1:], 10, 64)
-		if err != nil || join("", n) != rest[at:] { // reject non-canonical numbers, which would not round-trip
+		if err != nil || formatID("", n) != rest[at:] { // reject non-canonical numbers, which would not round-trip
 			return MessageID{TextView: text}, false
 		}
 		numbers[i], rest = n, rest[:at]

@@ -26,7 +26,7 @@ const (
 // ServerWireFormat returns the server's WireFormatInfo. An option is enabled only if both sides
 // enable it, so every client ends up with loose encoding, no cache and no stack traces. name and
 // version identify the server software. The entries of extra are added to the properties.
-func Answer(name, version string, extra ...primitive.Entry) *WireFormatInfo {
+func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireFormatInfo {
 	return &WireFormatInfo{Version: VersionMax, Properties: primitive.AppendMap(nil, append(primitive.Map{
 		{"TightEncodingEnabled", false},
 		{"CacheEnabled", false},
@@ -43,7 +43,7 @@ func Answer(name, version string, extra ...primitive.Entry) *WireFormatInfo {
 }
 
 // WireFormat is the result of the wire format negotiation.
-type Agreement struct {
+type WireFormat struct {
 	Version int
 	// Inactivity is the time without input after which a peer closes the connection. Each side
 	// sends a keep-alive after a third of it. Zero disables the timeout.
@@ -58,8 +58,8 @@ type Agreement struct {
 
 // Negotiate combines the peer's WireFormatInfo with the settings of [ServerWireFormat]. It returns
 // [ErrVersion] or [ErrMalformed] if the peer's settings are unusable.
-func Agree(client *WireFormatInfo) (Agreement, error) {
-	a := Agreement{Version: int(min(client.Version, VersionMax))}
+func Negotiate(client *WireFormatInfo) (WireFormat, error) {
+	a := WireFormat{Version: int(min(client.Version, VersionMax))}
 	if a.Version < VersionMin {
 		return a, fmt.Errorf("%w: %d, at least %d is needed, as since ActiveMQ 5.9", ErrVersion, client.Version, VersionMin)
 	}

@@ -46,31 +46,31 @@ func TestAgree(t *testing.T) {
 	}
 	for _, c := range []struct {
 		info *openwire.WireFormatInfo
-		want openwire.Agreement
+		want openwire.WireFormat
 	}{
-		{client(12, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(90000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "5.17.2"}}), openwire.Agreement{Version: 12, Inactivity: 30 * time.Second}},
-		{client(13, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(500)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "6.3.3"}}), openwire.Agreement{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true}},
-		{client(12, primitive.Map{{Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "10.0"}}), openwire.Agreement{Version: 12, Jakarta: true}},
-		{client(10, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.Agreement{Version: 10}},
-		{&openwire.WireFormatInfo{Version: 11}, openwire.Agreement{Version: 11}},
+		{client(12, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(90000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "5.17.2"}}), openwire.WireFormat{Version: 12, Inactivity: 30 * time.Second}},
+		{client(13, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(500)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "6.3.3"}}), openwire.WireFormat{Version: 12, Inactivity: 500 * time.Millisecond, Jakarta: true}},
+		{client(12, primitive.Map{{Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: "10.0"}}), openwire.WireFormat{Version: 12, Jakarta: true}},
+		{client(10, primitive.Map{{Name: "MaxInactivityDuration", Value: int64(-1)}}), openwire.WireFormat{Version: 10}},
+		{&openwire.WireFormatInfo{Version: 11}, openwire.WireFormat{Version: 11}},
 	} {
-		got, err := openwire.Agree(c.info)
+		got, err := openwire.Negotiate(c.info)
 		require.NoError(t, err)
 		require.Equal(t, c.want, got)
 	}
-	_, err := openwire.Agree(client(9, nil))
+	_, err := openwire.Negotiate(client(9, nil))
 	require.ErrorIs(t, err, openwire.ErrVersion)
-	_, err = openwire.Agree(&openwire.WireFormatInfo{Version: 12, Properties: []byte{1}})
+	_, err = openwire.Negotiate(&openwire.WireFormatInfo{Version: 12, Properties: []byte{1}})
 	require.ErrorIs(t, err, openwire.ErrMalformed)
 
 	for _, f := range frames(t) { // what real clients say
 		if cmd, err := openwire.Decode(f.frame[4:]); err == nil && cmd.Type() == 1 {
-			a, err := openwire.Agree(cmd.(*openwire.WireFormatInfo))
+			a, err := openwire.Negotiate(cmd.(*openwire.WireFormatInfo))
 			require.NoError(t, err)
 			require.Equal(t, 30*time.Second, a.Inactivity)
 		}
 	}
-	answer, err := primitive.ParseMap(openwire.Answer("Baton", "1").Properties)
+	answer, err := primitive.ParseMap(openwire.ServerWireFormat("Baton", "1").Properties)
 	require.NoError(t, err)
 	for name, want := range map[string]any{ // by its type, too: clients cast them
 		"TightEncodingEnabled": false, "CacheEnabled": false, "StackTraceEnabled": false, "TcpNoDelayEnabled": true, "CacheSize": int32(0), "MaxInactivityDuration": int64(30000),

@@ -24,14 +24,14 @@ const (
 
 // isSuppressed reports whether the client withheld a delivery from the application as a duplicate.
 // Ordinary consumers and application server sessions report this with different texts.
-func suppressed(x *openwire.MessageAck) bool {
+func isSuppressed(x *openwire.MessageAck) bool {
 	cause := x.PoisonCause.Message
 	return x.AckType == ackPoison && (strings.HasPrefix(cause, "Suppressing duplicate delivery") || strings.HasPrefix(cause, "Duplicate delivery to "))
 }
 
 // isTransactionDuplicate reports whether the client withheld a delivery from the application
 // because a transaction had already received the same message.
-func recognized(x *openwire.MessageAck) bool {
+func isTransactionDuplicate(x *openwire.MessageAck) bool {
 	return x.AckType == ackDelivered && x.FirstMessageID == openwire.MessageID{}
 }
 
@@ -42,32 +42,32 @@ func isPositive(x *openwire.MessageAck) bool {
 
 // handleAck handles MessageAck. An unknown consumer or message is not an error, because failovers
 // leave such acknowledgements behind.
-func (c *conn) settle(x *openwire.MessageAck) error {
+func (c *conn) handleAck(x *openwire.MessageAck) error {
 	co := c.consumers[x.ConsumerID]
 	tx := transactionName(x.TransactionID)
 	if co == nil && tx != "" {
 		return c.refuseTransaction(x)
 	}
 	if co == nil || c.isPrepared(x.TransactionID) {
-		return c.answer(&x.BaseCommand)
+		return c.sendResponse(&x.BaseCommand)
 	}
 	if co.browser { // any acknowledgement from a browser only returns credit
-		return c.Session.Ack(co.sub, broker.Ref{Tag: c.tag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
+		return c.Session.Ack(co.sub, broker.Ref{Tag: c.deliveryTag(x.LastMessageID.BrokerSequenceID)}, "", responseTo(&x.BaseCommand))
 	}
 	if co.mayHaveWithheld(x) {
 		c.p.transacted.add(c.hashID())
-		return c.resync()
+		return c.resyncClient()
 	}
-	co.observe(x)
+	co.updateMode(x)
 	var err error
 	switch x.AckType {
 	case ackDelivered:
-		co.extend(int(max(x.MessageCount, 0)))
-		err = c.answer(&x.BaseCommand)
+		co.extendPrefetch(int(max(x.MessageCount, 0)))
+		err = c.sendResponse(&x.BaseCommand)
 	case ackRedelivered:
-		err = c.answer(&x.BaseCommand)
+		err = c.sendResponse(&x.BaseCommand)
 	case ackStandard, ackIndividual, ackPoison, ackExpired:
-		co.extend(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window would grow twice
+		co.extendPrefetch(-int(max(x.MessageCount, 1))) // before settling, or the prefetch window would grow twice
 		if err = c.settleCovered(co, x); errors.Is(err, broker.ErrUnknownMessage) {
 			err = c.settleUnmatched(co, x)
 		}
@@ -77,8 +77,8 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 	if broker.ToldBefore(err) && !x.ResponseRequired {
 		return nil
 	}
-	if err == nil && suppressed(x) && co.prefetch == 0 && co.pulled != nil { // the application still waits for a message
-		return c.pull(co.pulled)
+	if err == nil && isSuppressed(x) && co.prefetch == 0 && co.lastPull != nil { // the application still waits for a message
+		return c.handlePull(co.lastPull)
 	}
 	return err
 }
@@ -86,7 +86,7 @@ func (c *conn) settle(x *openwire.MessageAck) error {
 // settleCovered settles the deliveries that an acknowledgement covers. It returns
 // broker.ErrUnknownMessage if it cannot identify them, and otherwise any error of the session.
 func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
-	ref, ok := co.covered(x)
+	ref, ok := co.coveredRange(x)
 	if !ok {
 		return broker.ErrUnknownMessage
 	}
@@ -95,14 +95,14 @@ func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 		if err != nil {
 			return err
 		}
-		if c.miscounted(x, n) {
+		if c.isMiscounted(x, n) {
 			return broker.ErrUnknownMessage
 		}
-		return c.answer(&x.BaseCommand)
+		return c.sendResponse(&x.BaseCommand)
 	}
 	receipt := responseTo(&x.BaseCommand)
 	switch {
-	case suppressed(x):
+	case isSuppressed(x):
 		return c.Session.Release(co.sub, ref, 0, receipt)
 	case x.AckType == ackPoison:
 		if failures, early := co.redelivery.rejectedEarly(x, ref.Tag); early {
@@ -117,7 +117,7 @@ func (c *conn) settleCovered(co *consumer, x *openwire.MessageAck) error {
 
 // isMiscounted reports whether a failover client's range differs from the n deliveries that it
 // added to a transaction. The client can discard a delivery inside a range, or retry out of order.
-func (c *conn) miscounted(x *openwire.MessageAck, n int) bool {
+func (c *conn) isMiscounted(x *openwire.MessageAck, n int) bool {
 	count := int(x.MessageCount)
 	switch {
 	case !c.client.FaultTolerant || x.FirstMessageID == openwire.MessageID{}:
@@ -148,8 +148,8 @@ var errResync = errors.New("the client holds stale copies of messages")
 
 // resyncClient requeues the connection's messages and returns the error that closes its socket. A
 // failover client then rolls back, discards its copies and reconnects.
-func (c *conn) resync() error {
-	c.Left() // the disconnect must not count as a failed delivery
+func (c *conn) resyncClient() error {
+	c.CloseConsumers() // the disconnect must not count as a failed delivery
 	return errResync
 }
 
@@ -161,25 +161,25 @@ func (c *conn) settleUnmatched(co *consumer, x *openwire.MessageAck) error {
 	// A client retries a transaction with the same stale copies until its redelivery policy
 	// gives up. It then discards the whole range, including deliveries of this socket.
 	retried := x.TransactionID.Kind != 0 && co.noteRefusal(x)
-	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !suppressed(x) && co.hasStaleEnd(x)
+	discarded := c.client.FailoverReconnect && x.AckType == ackPoison && !isSuppressed(x) && co.hasStaleEnd(x)
 	switch {
 	case retried, discarded:
-		return c.resync()
+		return c.resyncClient()
 	case x.TransactionID.Kind != 0:
 		return c.refuseTransaction(x)
 	case c.client.FailoverReconnect && isPositive(x) && x.MessageCount <= 1 && co.isStale(x.LastMessageID):
 		// A late acknowledgement: the application finished this message during the failover.
-		if err := c.Session.AckLate(co.sub, func(queue string, m *record.Message) bool { return names(x, queue, m) }); err != nil {
+		if err := c.Session.AckLate(co.sub, func(queue string, m *record.Message) bool { return ackMatches(x, queue, m) }); err != nil {
 			return err
 		}
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }
 
 // ackMatches reports whether a late acknowledgement refers to a stored message of a queue.
 // Comparing the ID text is not enough, because a composite send stores one ID in several queues and
 // producers can choose IDs.
-func names(x *openwire.MessageAck, queue string, stored *record.Message) bool {
+func ackMatches(x *openwire.MessageAck, queue string, stored *record.Message) bool {
 	if stored.ID != x.LastMessageID.String() {
 		return false
 	}
@@ -196,5 +196,5 @@ func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
 	if !c.isPrepared(x.TransactionID) {
 		_ = c.Session.Refuse(transactionName(x.TransactionID), errors.New("it acknowledges messages that were requeued, typically by a failover"))
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }

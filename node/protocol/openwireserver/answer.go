@@ -31,7 +31,7 @@ const (
 
 // receiptType returns the frame type of an encoded receipt, or 0 if it is empty. An IntegerResponse
 // is the receipt of an XA operation.
-func typeOf(receipt string) openwire.Type {
+func receiptType(receipt string) openwire.Type {
 	if receipt == "" {
 		return 0
 	}
@@ -39,11 +39,11 @@ func typeOf(receipt string) openwire.Type {
 }
 
 // operationError converts the reason for a refused operation to the error that its client expects.
-func refusalOf(op *broker.Op, why error) error {
+func operationError(op *broker.Op, why error) error {
 	switch {
 	case op.Kind == broker.OpDecide:
-		return &xaException{xaLater, why.Error()}
-	case typeOf(op.Receipt) == (&openwire.IntegerResponse{}).Type():
+		return &xaException{xaRetry, why.Error()}
+	case receiptType(op.Receipt) == (&openwire.IntegerResponse{}).Type():
 		return &xaException{xaRolledBack, why.Error()}
 	case op.Kind == broker.OpCommit:
 		return fmt.Errorf("%w: it was rolled back: %w", broker.ErrTransaction, why)
@@ -54,7 +54,7 @@ func refusalOf(op *broker.Op, why error) error {
 // commandOf reconstructs the ID and the ResponseRequired flag of the command that a receipt
 // answers.
 func commandOf(receipt string) *openwire.BaseCommand {
-	if t := typeOf(receipt); t == 0 || t == (&openwire.ProducerAck{}).Type() {
+	if t := receiptType(receipt); t == 0 || t == (&openwire.ProducerAck{}).Type() {
 		return &openwire.BaseCommand{}
 	}
 	return &openwire.BaseCommand{CommandID: int32(binary.BigEndian.Uint32([]byte(receipt[correlationAt:]))), ResponseRequired: true}
@@ -66,18 +66,18 @@ func commandOf(receipt string) *openwire.BaseCommand {
 func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch {
 	case o.End == broker.Committed:
-	case o.End == broker.Refused && !unanswerable(o.Why):
+	case o.End == broker.Refused && !closesConnection(o.Why):
 		for _, op := range ops {
 			if !op.Local {
-				c.refuse(commandOf(op.Receipt), refusalOf(&op, o.Why))
+				c.sendError(commandOf(op.Receipt), operationError(&op, o.Why))
 			}
-			if op.Local || typeOf(op.Receipt) == (&openwire.ProducerAck{}).Type() {
+			if op.Local || receiptType(op.Receipt) == (&openwire.ProducerAck{}).Type() {
 				c.writeReceipt(op.Receipt)
 			}
 		}
 		return
 	default:
-		c.Cut()
+		c.CloseSocket()
 		return
 	}
 	n, stored := 0, false
@@ -91,5 +91,5 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 		}
 		return b
 	})
-	c.Confirmed(n, stored)
+	c.RecordReceipts(n, stored)
 }

@@ -16,46 +16,46 @@ import (
 // conn handles one OpenWire connection. Only the connection's reader changes its fields.
 type conn struct {
 	*connector.Conn
-	p      *Protocol
-	dec    *openwire.Decoder
-	agreed openwire.Agreement       // constant after the WireFormatInfo exchange
-	client *openwire.ConnectionInfo // nil while logged out; constant while logged in
-	left   bool                     // the client has logged out at least once on this socket
-	base   int64                    // constant offset of delivery tags, so that broker sequences differ between sockets
+	p         *Protocol
+	dec       *openwire.Decoder
+	format    openwire.WireFormat      // constant after the WireFormatInfo exchange
+	client    *openwire.ConnectionInfo // nil while logged out; constant while logged in
+	loggedOut bool                     // the client has logged out at least once on this socket
+	tagOffset int64                    // constant offset of delivery tags, so that broker sequences differ between sockets
 
 	connected     time.Time   // when the client sent its ConnectionInfo
 	transactional atomic.Bool // a transaction was used on this socket; read by dispatchers
 
-	consumers map[openwire.ConsumerID]*consumer
-	watchers  map[openwire.ConsumerID]func() // advisory consumers and their cancel functions
-	windows   map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
-	work      work
-	replay    replay
+	consumers         map[openwire.ConsumerID]*consumer
+	advisoryConsumers map[openwire.ConsumerID]func() // advisory consumers and their cancel functions
+	windows           map[openwire.ProducerID]bool   // producers that require a ProducerAck for flow control
+	branches          xaBranches
+	replay            replayTracker
 
 	to      []destination.Destination // buffer reused by parseDestinations
 	headers []record.HeaderField      // buffer reused by parseMessage
 }
 
 // Protocol implements [connector.Handler].
-func (c *conn) Protocol() string { return "OpenWire " + strconv.Itoa(c.agreed.Version) }
+func (c *conn) Protocol() string { return "OpenWire " + strconv.Itoa(c.format.Version) }
 
 // AppendHeartbeat implements [connector.Handler].
-func (c *conn) AppendBeat(b []byte) []byte { return openwire.Append(b, &openwire.KeepAliveInfo{}) }
+func (c *conn) AppendHeartbeat(b []byte) []byte { return openwire.Append(b, &openwire.KeepAliveInfo{}) }
 
 // AppendDisconnectError implements [connector.Handler].
-func (c *conn) AppendFarewell(b []byte, why string) []byte {
-	return openwire.Append(b, &openwire.ConnectionError{Exception: c.exception(errors.New(why))})
+func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
+	return openwire.Append(b, &openwire.ConnectionError{Exception: c.toException(errors.New(why))})
 }
 
 // usesModifiedUTF8 reports whether the client expects modified UTF-8 in maps. The NMS client, which
 // uses version 10, does. The Java client expects standard UTF-8.
-func (c *conn) modified() bool { return c.agreed.Version == openwire.VersionMin }
+func (c *conn) usesModifiedUTF8() bool { return c.format.Version == openwire.VersionMin }
 
 // deliveryTag converts a broker sequence number to a delivery tag. It returns 0 for a number below
 // the range of this socket.
-func (c *conn) tag(number int64) uint64 { return uint64(max(number-c.base, 0)) }
+func (c *conn) deliveryTag(number int64) uint64 { return uint64(max(number-c.tagOffset, 0)) }
 
-func (c *conn) write(cmd openwire.Command) {
+func (c *conn) writeCommand(cmd openwire.Command) {
 	c.Write(func(b []byte) []byte { return openwire.Append(b, cmd) })
 }
 
@@ -69,26 +69,26 @@ func (c *conn) ServeClient() error {
 		case errors.As(err, &large) && c.client != nil:
 			c.refuseLarge(large)
 			continue
-		case err != nil && c.left && !panics.InParser(err):
+		case err != nil && c.loggedOut && !panics.InParser(err):
 			return nil
 		case err != nil:
 			c.Config().Logger.Debug("client refused", "remote", c.Host, "error", err)
 			return err
 		case c.client == nil:
-			err = c.greet(cmd)
+			err = c.handleBeforeLogin(cmd)
 		default:
-			c.follow(cmd)
-			err = c.handle(cmd)
+			c.trackReplay(cmd)
+			err = c.handleCommand(cmd)
 		}
 		switch {
 		case err == nil:
-		case errors.Is(err, connector.ErrGone):
+		case errors.Is(err, connector.ErrDisconnected):
 			return nil
-		case unanswerable(err):
+		case closesConnection(err):
 			c.Config().Logger.Debug("client cut off", "remote", c.Host, "command", int(cmd.Type()), "error", err)
 			return err
 		default:
-			c.refuse(cmd.Base(), err)
+			c.sendError(cmd.Base(), err)
 			if c.client == nil { // the login was refused
 				return nil
 			}
@@ -97,47 +97,47 @@ func (c *conn) ServeClient() error {
 }
 
 // sendResponse sends a Response if cmd requires one. It always returns nil.
-func (c *conn) answer(cmd *openwire.BaseCommand) error {
+func (c *conn) sendResponse(cmd *openwire.BaseCommand) error {
 	if cmd.ResponseRequired {
-		c.write(&openwire.Response{CorrelationID: cmd.CommandID})
+		c.writeCommand(&openwire.Response{CorrelationID: cmd.CommandID})
 	}
 	return nil
 }
 
 // handleCommand executes one command of a logged-in client.
-func (c *conn) handle(cmd openwire.Command) error {
+func (c *conn) handleCommand(cmd openwire.Command) error {
 	switch x := cmd.(type) {
 	case *openwire.Message:
-		return c.send(x)
+		return c.handleMessage(x)
 	case *openwire.MessageAck:
-		return c.settle(x)
+		return c.handleAck(x)
 	case *openwire.ConsumerInfo:
-		return c.subscribe(x)
+		return c.handleConsumerInfo(x)
 	case *openwire.ProducerInfo:
-		return c.produce(x)
+		return c.handleProducerInfo(x)
 	case *openwire.TransactionInfo:
-		return c.transact(x)
+		return c.handleTransaction(x)
 	case *openwire.MessagePull:
-		return c.pull(x)
+		return c.handlePull(x)
 	case *openwire.ConsumerControl:
-		return c.control(x)
+		return c.handleConsumerControl(x)
 	case *openwire.RemoveInfo:
-		return c.remove(x)
+		return c.handleRemove(x)
 	case *openwire.DestinationInfo:
-		return c.announce(x)
+		return c.handleDestinationInfo(x)
 	case *openwire.RemoveSubscriptionInfo:
-		return c.forget(x)
+		return c.handleRemoveSubscription(x)
 	case *openwire.KeepAliveInfo:
 		if x.ResponseRequired { // replying to every keep-alive would cause an endless exchange
-			c.write(&openwire.KeepAliveInfo{})
+			c.writeCommand(&openwire.KeepAliveInfo{})
 		}
 		return nil
 	case *openwire.ShutdownInfo:
-		return connector.ErrGone
+		return connector.ErrDisconnected
 	case *openwire.Response: // failover clients can send unsolicited responses
 		return nil
 	case *openwire.SessionInfo, *openwire.ConnectionControl, *openwire.ConnectionInfo:
-		return c.answer(cmd.Base())
+		return c.sendResponse(cmd.Base())
 	}
 	return errUnexpected
 }

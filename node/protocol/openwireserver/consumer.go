@@ -34,8 +34,8 @@ type consumer struct {
 
 	redelivery redelivery
 
-	patience *time.Timer           // ends the latest pull; nil if it has no timeout
-	pulled   *openwire.MessagePull // latest pull request; nil before the first
+	pullTimer *time.Timer           // ends the latest pull; nil if it has no timeout
+	lastPull  *openwire.MessagePull // latest pull request; nil before the first
 
 	refusals map[int64]uint64 // maps the broker sequence of an unmatched acknowledgement to its transaction's hash
 	lastTag  atomic.Uint64    // tag of the latest delivery; written by any goroutine
@@ -43,20 +43,20 @@ type consumer struct {
 
 // handleConsumerInfo creates a consumer. It accepts a duplicate ID, because failover clients replay
 // the command.
-func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
-	if c.consumers[x.ConsumerID] != nil || c.watchers[x.ConsumerID] != nil {
-		return c.answer(&x.BaseCommand)
+func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
+	if c.consumers[x.ConsumerID] != nil || c.advisoryConsumers[x.ConsumerID] != nil {
+		return c.sendResponse(&x.BaseCommand)
 	}
 	if err := checkID("consumer", x.ConsumerID.ConnectionID); err != nil {
 		return err
 	}
 	if isAdvisory(x.Destination) {
-		return c.watch(x)
+		return c.addAdvisoryConsumer(x)
 	}
 	if len(c.consumers) >= c.Config().MaxSubscriptions {
 		return fmt.Errorf("%w: this connection has %d consumers, which is the limit", broker.ErrFull, len(c.consumers))
 	}
-	from, err := c.destinations(x.Destination)
+	from, err := c.parseDestinations(x.Destination)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 		Browse: x.Browser, BrowseAhead: co.prefetch, NoLocal: x.NoLocal, Exclusive: x.Exclusive, Priority: int(x.Priority), Pending: -1,
 	}
 	o.ClientRedelivers = true
-	if c.agreed.Shovel {
+	if c.format.Shovel {
 		o.Backlog, o.Relay = x.Browser, true
 	}
 	if x.MaximumPendingMessageLimit > 0 {
@@ -95,25 +95,25 @@ func (c *conn) subscribe(x *openwire.ConsumerInfo) error {
 			return err
 		}
 	}
-	_ = c.answer(&x.BaseCommand)
+	_ = c.sendResponse(&x.BaseCommand)
 	co.sub.Resume()
 	return nil
 }
 
 // removeConsumer ends a consumer. last is the broker sequence of the last message that the
 // application received.
-func (c *conn) drop(co *consumer, last int64) {
+func (c *conn) removeConsumer(co *consumer, last int64) {
 	delete(c.consumers, co.id)
 	co.credit.Lock()
 	co.dropped = true
 	co.credit.Unlock()
-	co.wait(0, 0)
-	c.End(&co.Consumer)
+	co.setPullTimeout(0, 0)
+	c.StopDelivery(&co.Consumer)
 	if last == lastUnknown {
 		c.Session.Unsubscribe(co.sub)
 		return
 	}
-	c.Session.UnsubscribeAt(co.sub, c.tag(last))
+	c.Session.UnsubscribeAt(co.sub, c.deliveryTag(last))
 }
 
 // appendDelivery appends a MessageDispatch. A dispatch without a message marks the end of a browse
@@ -123,7 +123,7 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 	if d.End {
 		return openwire.Append(b, &out)
 	}
-	m := convert.OpenWire(d.Message, co.conn.modified())
+	m := convert.OpenWire(d.Message, co.conn.usesModifiedUTF8())
 	switch {
 	case m.Destination.Kind != 0:
 	case d.Destination != "":
@@ -132,11 +132,11 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 		m.Destination = co.from
 	}
 	co.lastTag.Store(d.Tag)
-	m.MessageID.BrokerSequenceID = co.conn.base + int64(d.Tag)
+	m.MessageID.BrokerSequenceID = co.conn.tagOffset + int64(d.Tag)
 	m.BrokerInTime, m.BrokerOutTime = m.Timestamp, time.Now().UnixMilli()
-	co.label(m, d)
+	co.setRedeliveryFields(m, d)
 	out.RedeliveryCounter = m.RedeliveryCounter
-	if co.conn.agreed.Shovel {
+	if co.conn.format.Shovel {
 		m.SetShovelInfo(openwire.ShovelInfo{CopyID: d.CopyID(), Inherited: d.Inherited, Padded: int(m.RedeliveryCounter) > d.Redeliveries})
 	}
 	out.Destination, out.Message = m.Destination, m
@@ -144,74 +144,76 @@ func (co *consumer) appendDelivery(b []byte, d *broker.Delivery) []byte {
 }
 
 // handleConsumerControl changes the prefetch of a consumer.
-func (c *conn) control(x *openwire.ConsumerControl) error {
+func (c *conn) handleConsumerControl(x *openwire.ConsumerControl) error {
 	if co := c.consumers[x.ConsumerID]; co != nil {
 		co.setPrefetch(max(int(x.Prefetch), 0))
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }
 
 func (co *consumer) setPrefetch(n int) {
 	co.credit.Lock()
 	defer co.credit.Unlock()
 	co.prefetch = n
-	co.grant()
+	co.updateCredit()
 }
 
 // updateCredit passes the consumer's current delivery limit to the broker. The caller holds
 // co.credit.
-func (co *consumer) grant() { co.sub.SetPrefetch(co.redelivery.limit(co.prefetch, co.extended)) }
+func (co *consumer) updateCredit() {
+	co.sub.SetPrefetch(co.redelivery.deliveryLimit(co.prefetch, co.extended))
+}
 
 // extendPrefetch adds n, which may be negative, to the consumer's prefetch extension. A pull
 // consumer, whose prefetch is 0, gets no extension.
-func (co *consumer) extend(n int) {
+func (co *consumer) extendPrefetch(n int) {
 	if n = max(n, -co.extended); n < 0 || n > 0 && co.prefetch > 0 {
 		co.credit.Lock()
 		defer co.credit.Unlock()
 		co.extended += n
-		co.grant()
+		co.updateCredit()
 	}
 }
 
 // handlePull requests one message. If none is available before the timeout, the client receives an
 // empty dispatch.
-func (c *conn) pull(x *openwire.MessagePull) error {
+func (c *conn) handlePull(x *openwire.MessagePull) error {
 	co := c.consumers[x.ConsumerID]
 	if co == nil {
-		return c.answer(&x.BaseCommand)
+		return c.sendResponse(&x.BaseCommand)
 	}
 	if x.Timeout < 0 { // a non-blocking pull must see this client's earlier sends
 		if err := c.Session.Drain(); err != nil {
 			return err
 		}
 	}
-	co.pulled = &openwire.MessagePull{ConsumerID: co.id, Timeout: x.Timeout}
+	co.lastPull = &openwire.MessagePull{ConsumerID: co.id, Timeout: x.Timeout}
 	number := co.sub.Ask()
 	switch {
 	case x.Timeout < 0:
 		co.sub.UnaskIfNone(number)
 	default:
-		co.wait(x.Timeout, number)
+		co.setPullTimeout(x.Timeout, number)
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }
 
 // setPullTimeout replaces the pull timer with one that cancels the given pull after ms
 // milliseconds. A value of 0 only stops the old timer.
-func (co *consumer) wait(ms int64, number uint64) {
-	if co.patience != nil {
-		co.patience.Stop()
-		co.patience = nil
+func (co *consumer) setPullTimeout(ms int64, number uint64) {
+	if co.pullTimer != nil {
+		co.pullTimer.Stop()
+		co.pullTimer = nil
 	}
 	if ms > 0 {
-		co.patience = time.AfterFunc(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond, func() { co.sub.Unask(number) })
+		co.pullTimer = time.AfterFunc(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond, func() { co.sub.Unask(number) })
 	}
 }
 
 // handleRemoveSubscription deletes a durable subscription.
-func (c *conn) forget(x *openwire.RemoveSubscriptionInfo) error {
+func (c *conn) handleRemoveSubscription(x *openwire.RemoveSubscriptionInfo) error {
 	if err := c.Session.Forget(x.SubscriptionName); err != nil {
 		return err
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }

@@ -15,13 +15,13 @@ import (
 
 // closesConnection reports whether err must close the socket instead of being sent to the client. A
 // failover client then reconnects and retries its request.
-func unanswerable(err error) bool {
+func closesConnection(err error) bool {
 	return errors.Is(err, errUnexpected) || errors.Is(err, errResync) || panics.InParser(err) ||
 		errors.Is(err, broker.ErrClosed) || errors.Is(err, broker.ErrNoQuorum) || errors.Is(err, broker.ErrBusy)
 }
 
 // exceptionClasses maps errors to the JMS exception classes that clients recognize.
-var classes = []struct {
+var exceptionClasses = []struct {
 	of   error
 	name string
 }{
@@ -36,15 +36,15 @@ var classes = []struct {
 }
 
 // toException converts an error to the Java exception that the client application receives.
-func (c *conn) exception(err error) openwire.Throwable {
+func (c *conn) toException(err error) openwire.Throwable {
 	class := "JMSException"
-	for _, x := range classes {
+	for _, x := range exceptionClasses {
 		if errors.Is(err, x.of) {
 			class = x.name
 			break
 		}
 	}
-	var taken *connector.Taken
+	var taken *connector.ClientIDInUseError
 	var large *openwire.TooLargeError
 	var denied *auth.Denial
 	var xa *xaException
@@ -58,7 +58,7 @@ func (c *conn) exception(err error) openwire.Throwable {
 	case errors.As(err, &denied), errors.Is(err, auth.ErrRefused):
 		return openwire.Throwable{Class: "java.lang.SecurityException", Message: err.Error()}
 	}
-	if c.agreed.Jakarta {
+	if c.format.Jakarta {
 		return openwire.Throwable{Class: "jakarta.jms." + class, Message: err.Error()}
 	}
 	return openwire.Throwable{Class: "javax.jms." + class, Message: err.Error()}
@@ -66,18 +66,18 @@ func (c *conn) exception(err error) openwire.Throwable {
 
 // sendError reports a failed command. It sends an ExceptionResponse if the command requires a
 // response, and a ConnectionError otherwise.
-func (c *conn) refuse(cmd *openwire.BaseCommand, err error) {
+func (c *conn) sendError(cmd *openwire.BaseCommand, err error) {
 	denied, _ := errors.AsType[*auth.Denial](err)
-	c.Denied(denied)
+	c.RecordError(denied)
 	if cmd.ResponseRequired {
-		c.write(&openwire.ExceptionResponse{CorrelationID: cmd.CommandID, Exception: c.exception(err)})
+		c.writeCommand(&openwire.ExceptionResponse{CorrelationID: cmd.CommandID, Exception: c.toException(err)})
 		return
 	}
-	x := &openwire.ConnectionError{Exception: c.exception(err)}
+	x := &openwire.ConnectionError{Exception: c.toException(err)}
 	if c.client != nil {
 		x.ConnectionID = c.client.ConnectionID
 	}
-	c.write(x)
+	c.writeCommand(x)
 }
 
 // idMax is the maximum length in bytes of a client-chosen ID that the server keeps.

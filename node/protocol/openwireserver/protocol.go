@@ -33,14 +33,14 @@ func New(c Config) *Protocol {
 }
 
 // NewHandler implements [connector.Protocol].
-func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
+func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, p: p, consumers: map[openwire.ConsumerID]*consumer{}, windows: map[openwire.ProducerID]bool{},
-		watchers: map[openwire.ConsumerID]func(){}, base: time.Now().UnixMicro()}
+		advisoryConsumers: map[openwire.ConsumerID]func(){}, tagOffset: time.Now().UnixMicro()}
 	c.dec = openwire.NewDecoder(c)
-	c.dec.Share(c.Room())
+	c.dec.SetLimiter(c.BodyMemory())
 	return c
 }
 
 // RejectionFrame implements [connector.Protocol]. It returns nil, because a client retries if the
 // socket is closed without an error.
-func (p *Protocol) Refusal(string) []byte { return nil }
+func (p *Protocol) RejectionFrame(string) []byte { return nil }

@@ -138,18 +138,18 @@ func (co *consumer) startProbing() {
 // is gone. With transactedIndividualAck, it then acknowledges the probe like a consumed message.
 // The caller must resynchronize the client, which then receives only aliases.
 func (co *consumer) mayHaveWithheld(x *openwire.MessageAck) bool {
-	if !recognized(x) && (x.AckType != ackIndividual || x.TransactionID.Kind == 0) {
+	if !isTransactionDuplicate(x) && (x.AckType != ackIndividual || x.TransactionID.Kind == 0) {
 		return false
 	}
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.probe != 0 && r.probe == co.conn.tag(x.LastMessageID.BrokerSequenceID)
+	return r.probe != 0 && r.probe == co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID)
 }
 
 // deliveryLimit returns the number of unacknowledged messages allowed for a prefetch and its
 // extension.
-func (r *redelivery) limit(prefetch, extended int) int {
+func (r *redelivery) deliveryLimit(prefetch, extended int) int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	switch {
@@ -181,22 +181,22 @@ func (co *consumer) expireProbe() {
 		r.mode = aliasing
 	}
 	r.mu.Unlock()
-	co.grant()
+	co.updateCredit()
 }
 
 // updateMode updates the delivery mode for an acknowledgement. It must run before the
 // acknowledgement is applied, because that allows the next delivery.
-func (co *consumer) observe(x *openwire.MessageAck) {
-	if !co.conn.client.FailoverReconnect && !suppressed(x) || co.isStale(x.LastMessageID) {
+func (co *consumer) updateMode(x *openwire.MessageAck) {
+	if !co.conn.client.FailoverReconnect && !isSuppressed(x) || co.isStale(x.LastMessageID) {
 		return
 	}
-	newest := co.conn.tag(x.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
+	newest := co.conn.deliveryTag(x.LastMessageID.BrokerSequenceID) == co.lastTag.Load()
 	r := &co.redelivery
 	r.mu.Lock()
 	before := r.mode
 	r.transacted = r.transacted || x.TransactionID.Kind != 0
 	switch {
-	case suppressed(x):
+	case isSuppressed(x):
 		if !r.suppressed || isAlias(x.LastMessageID) {
 			r.nonce = rand.Uint32()
 		}
@@ -213,7 +213,7 @@ func (co *consumer) observe(x *openwire.MessageAck) {
 }
 
 // setRedeliveryFields sets the ID and the redelivery fields of an outgoing message.
-func (co *consumer) label(m *openwire.Message, d *broker.Delivery) {
+func (co *consumer) setRedeliveryFields(m *openwire.Message, d *broker.Delivery) {
 	r := &co.redelivery
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -12,9 +12,9 @@ import (
 //
 // A client numbers its commands consecutively. A transaction is therefore rolled back if a number
 // between its begin and its end is missing and a consumer may have used it for an acknowledgement.
-type replay struct {
-	room int // how many more transactions to track; 0 once the replay has ended
-	open map[openwire.TransactionID]*replayed
+type replayTracker struct {
+	remaining int // how many more transactions to track; 0 once the replay has ended
+	open      map[openwire.TransactionID]*replayedTx
 
 	// A client can send a command twice, and the duplicate must not hide a missing command.
 	numbers map[int32]bool // IDs of the first numbersMax commands
@@ -28,7 +28,7 @@ const replayMax = 1000
 const numbersMax = 1 << 14
 
 // isNew records a command number and reports whether it is certain to be new on this socket.
-func (r *replay) isNew(number int32) bool {
+func (r *replayTracker) isNew(number int32) bool {
 	isNew := number > r.highest
 	r.highest = max(r.highest, number)
 	if len(r.numbers) < numbersMax {
@@ -38,64 +38,64 @@ func (r *replay) isNew(number int32) bool {
 	return isNew
 }
 
-type replayed struct {
+type replayedTx struct {
 	begin    int32 // command ID of the transaction's begin
-	heard    int32 // number of distinct later commands received
+	received int32 // number of distinct later commands received
 	consumes bool  // a consumer may have taken part in the transaction
 	sends    bool  // the transaction contains a send
-	voted    bool  // the client has replayed the XA prepare
+	prepared bool  // the client has replayed the XA prepare
 }
 
 var errAckLost = errors.New("what it has acknowledged may have been lost in a failover")
 
 // trackReplay records a command of a reconnected client. Call it before handling the command.
-func (c *conn) follow(cmd openwire.Command) {
+func (c *conn) trackReplay(cmd openwire.Command) {
 	r, number := &c.replay, cmd.Base().CommandID
-	if r.room == 0 && len(r.open) == 0 {
+	if r.remaining == 0 && len(r.open) == 0 {
 		r.numbers = nil
 		return
 	}
 	isNew := r.isNew(number)
 	for _, t := range r.open {
 		if isNew && number > t.begin {
-			t.heard++
+			t.received++
 		}
 	}
 	switch x := cmd.(type) {
 	case *openwire.Message:
 		if t := r.open[x.TransactionID]; t != nil {
-			t.sends, t.consumes = true, t.consumes || c.consumesIn(x.ProducerID.SessionID)
+			t.sends, t.consumes = true, t.consumes || c.sessionHasConsumer(x.ProducerID.SessionID)
 		}
 	case *openwire.MessageAck:
-		r.room = 0
+		r.remaining = 0
 	case *openwire.TransactionInfo:
-		c.followTransaction(x)
+		c.trackReplayedTransaction(x)
 	}
 }
 
-func (c *conn) followTransaction(x *openwire.TransactionInfo) {
+func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
 	r, id := &c.replay, x.TransactionID
 	t, name, xa := r.open[id], transactionName(id), id.Kind == openwire.XATransactionID
 	switch {
-	case t == nil && x.Operation == txBegin && r.room > 0 && len(name) <= idMax:
-		t = &replayed{begin: x.CommandID, consumes: xa && len(c.consumers) > 0} // any session can take part in an XA transaction
-		r.open[id], r.room = t, r.room-1
+	case t == nil && x.Operation == txBegin && r.remaining > 0 && len(name) <= idMax:
+		t = &replayedTx{begin: x.CommandID, consumes: xa && len(c.consumers) > 0} // any session can take part in an XA transaction
+		r.open[id], r.remaining = t, r.remaining-1
 	case t == nil:
 	case x.Operation == txPrepare:
-		t.voted = true
+		t.prepared = true
 	case x.Operation == txEnd, x.Operation == txCommitOnePhase && !xa:
 		// A client begins a local transaction with its first send or receive.
-		if (t.consumes || !xa && !t.sends) && t.heard < x.CommandID-t.begin {
+		if (t.consumes || !xa && !t.sends) && t.received < x.CommandID-t.begin {
 			_ = c.Session.Refuse(name, errAckLost)
 		}
 	}
 	if x.Operation == txCommitOnePhase {
-		r.room = 0
+		r.remaining = 0
 	}
 }
 
 // sessionHasConsumer reports whether a session has a consumer other than a browser.
-func (c *conn) consumesIn(session int64) bool {
+func (c *conn) sessionHasConsumer(session int64) bool {
 	for id, co := range c.consumers {
 		if id.SessionID == session && !co.browser {
 			return true
@@ -106,8 +106,8 @@ func (c *conn) consumesIn(session int64) bool {
 
 // endTransaction stops tracking a completed transaction, and reports whether its prepare was
 // replayed.
-func (r *replay) end(id openwire.TransactionID) (voted bool) {
+func (r *replayTracker) endTransaction(id openwire.TransactionID) (voted bool) {
 	t := r.open[id]
 	delete(r.open, id)
-	return t != nil && t.voted
+	return t != nil && t.prepared
 }

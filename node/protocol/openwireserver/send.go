@@ -19,7 +19,7 @@ import (
 
 // parseDestinations parses a possibly composite destination. The result is valid until the next
 // call.
-func (c *conn) destinations(d openwire.Destination) (_ []destination.Destination, err error) {
+func (c *conn) parseDestinations(d openwire.Destination) (_ []destination.Destination, err error) {
 	defer panics.Recover(&err)
 	c.to, err = destination.Append(c.to[:0], convert.Text(d))
 	return c.to, err
@@ -30,12 +30,12 @@ func parseDestination(d openwire.Destination) ([]destination.Destination, error)
 }
 
 // advisoryPrefix starts the names of ActiveMQ's advisory topics.
-const advisories = "ActiveMQ.Advisory."
+const advisoryPrefix = "ActiveMQ.Advisory."
 
 // handleProducerInfo authorizes a new producer and registers its flow control window.
-func (c *conn) produce(x *openwire.ProducerInfo) error {
+func (c *conn) handleProducerInfo(x *openwire.ProducerInfo) error {
 	if x.Destination.Kind != 0 {
-		to, err := c.destinations(x.Destination)
+		to, err := c.parseDestinations(x.Destination)
 		if err == nil {
 			err = c.Session.MaySend(to)
 		}
@@ -52,21 +52,21 @@ func (c *conn) produce(x *openwire.ProducerInfo) error {
 		}
 		c.windows[x.ProducerID] = true
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }
 
 // handleMessage handles a send. The message's bytes are copied only once, into the log batch.
-func (c *conn) send(x *openwire.Message) error {
+func (c *conn) handleMessage(x *openwire.Message) error {
 	if c.isPrepared(x.TransactionID) {
-		c.writeReceipt(c.receipt(x))
+		c.writeReceipt(c.messageReceipt(x))
 		return nil
 	}
-	err := c.post(x)
+	err := c.submitMessage(x)
 	if err == nil {
 		return nil
 	}
 	if !x.ResponseRequired { // a refused message must also free its space in the producer window
-		c.writeReceipt(c.receipt(x))
+		c.writeReceipt(c.messageReceipt(x))
 	}
 	if broker.ToldBefore(err) && !x.ResponseRequired {
 		return nil
@@ -78,23 +78,23 @@ func (c *conn) send(x *openwire.Message) error {
 // in the producer window and marks its transaction as failed.
 func (c *conn) refuseLarge(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
-		c.write(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
+		c.writeCommand(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
 	}
 	_ = c.Session.Refuse(transactionName(x.Transaction), errors.New(x.Error())) // a later commit then rolls back
-	c.refuse(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
+	c.sendError(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
 }
 
-func (c *conn) post(x *openwire.Message) error {
+func (c *conn) submitMessage(x *openwire.Message) error {
 	if most := c.Config().BodyMax; int64(len(x.Content)) > most {
 		return fmt.Errorf("%w (its body has %d bytes, at most %d are allowed)", broker.ErrMessageSize, len(x.Content), most)
 	}
-	to, err := c.destinations(x.Destination)
+	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
 		return err
 	}
 	c.Session.AwaitTemporaries(to)
 	if slices.ContainsFunc(to, func(d destination.Destination) bool {
-		return d.Kind == destination.Topic && strings.HasPrefix(d.Name, advisories)
+		return d.Kind == destination.Topic && strings.HasPrefix(d.Name, advisoryPrefix)
 	}) {
 		return fmt.Errorf("%w: nobody can send to %s", broker.ErrDestination, x.Destination)
 	}
@@ -108,7 +108,7 @@ func (c *conn) post(x *openwire.Message) error {
 		}
 	}
 	m, plan, err := c.parseMessage(x)
-	if err == nil && c.agreed.Shovel {
+	if err == nil && c.format.Shovel {
 		err = c.restoreHistory(x, to, &m)
 	}
 	if err != nil {
@@ -116,7 +116,7 @@ func (c *conn) post(x *openwire.Message) error {
 	}
 	c.headers = m.Headers
 	if broker.ManagesSchedule(to) {
-		return c.manage(x, to, m.Headers)
+		return c.manageSchedule(x, to, m.Headers)
 	}
 	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) { // a failover client may resend this message
 		name := x.MessageID
@@ -125,20 +125,20 @@ func (c *conn) post(x *openwire.Message) error {
 	}
 	c.Sent.Add(1)
 	tx := transactionName(x.TransactionID)
-	if plan.Later() && !c.agreed.Shovel { // a message that was in a queue is already due
-		return c.Session.SendLater(to, m, plan, tx, c.receipt(x))
+	if plan.Later() && !c.format.Shovel { // a message that was in a queue is already due
+		return c.Session.SendLater(to, m, plan, tx, c.messageReceipt(x))
 	}
-	return c.Session.Send(to, m, tx, c.receipt(x))
+	return c.Session.Send(to, m, tx, c.messageReceipt(x))
 }
 
 // parseMessage converts x to its stored form and extracts its schedule. The headers of the result
 // are valid until the next call.
 func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedule.Plan, err error) {
 	defer panics.Recover(&err)
-	if err = convert.DropUser(x, c.modified()); err != nil {
+	if err = convert.DropUser(x, c.usesModifiedUTF8()); err != nil {
 		return m, plan, err
 	}
-	if plan, err = convert.TakePlan(x, c.modified()); err != nil {
+	if plan, err = convert.TakePlan(x, c.usesModifiedUTF8()); err != nil {
 		return m, plan, err
 	}
 	m, err = convert.Store(x, c.headers[:0])
@@ -146,7 +146,7 @@ func (c *conn) parseMessage(x *openwire.Message) (m record.Message, plan schedul
 }
 
 // manageSchedule handles a message sent to the scheduler's management topic.
-func (c *conn) manage(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
+func (c *conn) manageSchedule(x *openwire.Message, topic []destination.Destination, stored []record.HeaderField) error {
 	headers := jms.Plain(&record.Message{Headers: stored}).Headers
 	err := c.Session.ManageSchedule(topic, func(name string) (string, bool) {
 		if i := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == name }); i >= 0 {
@@ -155,7 +155,7 @@ func (c *conn) manage(x *openwire.Message, topic []destination.Destination, stor
 		return "", false
 	}, transactionName(x.TransactionID))
 	if err == nil {
-		c.writeReceipt(c.receipt(x))
+		c.writeReceipt(c.messageReceipt(x))
 	}
 	return err
 }
@@ -164,9 +164,9 @@ func (c *conn) manage(x *openwire.Message, topic []destination.Destination, stor
 // to its content and properties.
 const messageOverhead = 1024
 
-// sendReceiptFor returns the encoded Response or ProducerAck that confirms a message, or "" if the
+// messageReceipt returns the encoded Response or ProducerAck that confirms a message, or "" if the
 // client expects neither.
-func (c *conn) receipt(x *openwire.Message) string {
+func (c *conn) messageReceipt(x *openwire.Message) string {
 	if x.ResponseRequired {
 		return responseTo(&x.BaseCommand)
 	}

@@ -22,7 +22,7 @@ const refusalsMax = 4096
 // isStale reports whether an ID belongs to a delivery of an earlier socket. Its broker sequence
 // can be too high as well as too low, because the clocks of leaders differ.
 func (co *consumer) isStale(id openwire.MessageID) bool {
-	tag := co.conn.tag(id.BrokerSequenceID)
+	tag := co.conn.deliveryTag(id.BrokerSequenceID)
 	return tag == 0 || tag > co.lastTag.Load()
 }
 
@@ -33,12 +33,12 @@ func (co *consumer) hasStaleEnd(x *openwire.MessageAck) bool {
 
 // coveredRange returns the deliveries that an acknowledgement covers. ok is false if they are
 // unknown.
-func (co *consumer) covered(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
+func (co *consumer) coveredRange(x *openwire.MessageAck) (ref broker.Ref, ok bool) {
 	first, last := x.FirstMessageID, x.LastMessageID
 	// Without a first ID, a standard acknowledgement is cumulative and the others cover one message.
-	ref = broker.Ref{Tag: co.conn.tag(last.BrokerSequenceID), ID: last.String(), UpTo: first != openwire.MessageID{} || x.AckType == ackStandard}
+	ref = broker.Ref{Tag: co.conn.deliveryTag(last.BrokerSequenceID), ID: last.String(), UpTo: first != openwire.MessageID{} || x.AckType == ackStandard}
 	if !co.hasStaleEnd(x) {
-		ref.From = co.conn.tag(first.BrokerSequenceID)
+		ref.From = co.conn.deliveryTag(first.BrokerSequenceID)
 		return ref, true
 	}
 	// Outside a transaction, the application has consumed the deliveries of this socket up to the

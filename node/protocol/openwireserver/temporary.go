@@ -19,14 +19,14 @@ const (
 // handleDestinationInfo creates or deletes a temporary destination, whose name must start with the
 // client's connection ID. Other destinations are created on first use, and clients cannot delete
 // them.
-func (c *conn) announce(x *openwire.DestinationInfo) error {
+func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 	if x.Destination.Kind != openwire.ActiveMQTempQueue && x.Destination.Kind != openwire.ActiveMQTempTopic {
 		if x.OperationType == destinationRemove {
 			return fmt.Errorf("%w: only temporary destinations can be removed by a client", broker.ErrDestination)
 		}
-		return c.answer(&x.BaseCommand)
+		return c.sendResponse(&x.BaseCommand)
 	}
-	to, err := c.destinations(x.Destination)
+	to, err := c.parseDestinations(x.Destination)
 	if err != nil {
 		return err
 	}
@@ -38,61 +38,61 @@ func (c *conn) announce(x *openwire.DestinationInfo) error {
 	} else if err := c.Session.Announce(to[0]); err != nil {
 		return err
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }
 
 // advisoryTopics are the topics that announce temporary destinations. The Java client refuses to
 // send to a temporary destination that was not announced.
 var advisoryTopics = map[openwire.Type]string{
-	openwire.ActiveMQTempQueue: advisories + "TempQueue",
-	openwire.ActiveMQTempTopic: advisories + "TempTopic",
+	openwire.ActiveMQTempQueue: advisoryPrefix + "TempQueue",
+	openwire.ActiveMQTempTopic: advisoryPrefix + "TempTopic",
 }
 
 // isAdvisory reports whether d is an advisory topic for temporary destinations.
 func isAdvisory(d openwire.Destination) bool {
-	return d.Kind == openwire.ActiveMQTopic && strings.HasPrefix(d.PhysicalName, advisories+"Temp")
+	return d.Kind == openwire.ActiveMQTopic && strings.HasPrefix(d.PhysicalName, advisoryPrefix+"Temp")
 }
 
-// watchersMax limits the advisory consumers of one connection. A client normally has one, or two if
+// advisoryConsumersMax limits the advisory consumers of one connection. A client normally has one, or two if
 // the application lists destinations.
-const watchersMax = 8
+const advisoryConsumersMax = 8
 
 // addAdvisoryConsumer subscribes a consumer to advisories about temporary destinations. Advisories
 // bypass the broker's queues and are written directly to the connection.
-func (c *conn) watch(x *openwire.ConsumerInfo) error {
-	if len(c.watchers) >= watchersMax {
-		return fmt.Errorf("%w: this connection has %d consumers of advisories, which is the limit", broker.ErrFull, len(c.watchers))
+func (c *conn) addAdvisoryConsumer(x *openwire.ConsumerInfo) error {
+	if len(c.advisoryConsumers) >= advisoryConsumersMax {
+		return fmt.Errorf("%w: this connection has %d consumers of advisories, which is the limit", broker.ErrFull, len(c.advisoryConsumers))
 	}
-	_ = c.answer(&x.BaseCommand)
-	id, number, wants := x.ConsumerID, c.base, map[openwire.Type]bool{}
+	_ = c.sendResponse(&x.BaseCommand)
+	id, number, wants := x.ConsumerID, c.tagOffset, map[openwire.Type]bool{}
 	for kind, topic := range advisoryTopics {
 		wants[kind] = strings.Contains(x.Destination.PhysicalName, topic)
 	}
-	c.watchers[id] = c.Session.WatchTemporaries(func(d destination.Destination, gone bool) {
+	c.advisoryConsumers[id] = c.Session.WatchTemporaries(func(d destination.Destination, gone bool) {
 		about := convert.Destination(d.String())
 		if !wants[about.Kind] {
 			return
 		}
 		number++
-		if c.Behind() { // advisories have no flow control, so disconnect a client that does not read
-			c.Cut()
+		if c.Backlogged() { // advisories have no flow control, so disconnect a client that does not read
+			c.CloseSocket()
 			return
 		}
-		c.write(advisory(id, c.p.cfg.BrokerID, number, about, gone))
+		c.writeCommand(newAdvisory(id, c.p.cfg.BrokerID, number, about, gone))
 	})
 	return nil
 }
 
 // removeAdvisoryConsumer ends an advisory consumer. It ignores other IDs.
-func (c *conn) unwatch(id openwire.ConsumerID) {
-	if stop := c.watchers[id]; stop != nil {
-		delete(c.watchers, id)
+func (c *conn) removeAdvisoryConsumer(id openwire.ConsumerID) {
+	if stop := c.advisoryConsumers[id]; stop != nil {
+		delete(c.advisoryConsumers, id)
 		stop()
 	}
 }
 
 // newAdvisory returns the advisory message for a temporary destination that was created or deleted.
-func advisory(to openwire.ConsumerID, broker string, number int64, d openwire.Destination, gone bool) *openwire.MessageDispatch {
+func newAdvisory(to openwire.ConsumerID, broker string, number int64, d openwire.Destination, gone bool) *openwire.MessageDispatch {
 	what := &openwire.DestinationInfo{Destination: d, OperationType: destinationAdd}
 	if gone {
 		what.OperationType = destinationRemove

@@ -54,23 +54,23 @@ func (c *conn) isPrepared(id openwire.TransactionID) bool {
 }
 
 // handleTransaction handles TransactionInfo.
-func (c *conn) transact(x *openwire.TransactionInfo) error {
+func (c *conn) handleTransaction(x *openwire.TransactionInfo) error {
 	id, name := x.TransactionID, transactionName(x.TransactionID)
 	if err := checkID("transaction", name); err != nil {
 		return err
 	}
 	c.transactional.Store(true)
 	if id.Kind == openwire.XATransactionID || x.Operation == txRecover {
-		return xaError(c.coordinate(x, name))
+		return xaError(c.handleXA(x, name))
 	}
 	switch x.Operation {
 	case txBegin:
 		if c.Session.IsOpen(name) { // a failover client can send the begin twice
-			return c.answer(&x.BaseCommand)
+			return c.sendResponse(&x.BaseCommand)
 		}
 		return c.Session.Begin(name, responseTo(&x.BaseCommand))
 	case txCommitOnePhase, txCommit, txRollback, txForget:
-		c.replay.end(id)
+		c.replay.endTransaction(id)
 		if !c.Session.IsOpen(name) {
 			return fmt.Errorf("transaction %s has not been started", name)
 		}
@@ -79,16 +79,16 @@ func (c *conn) transact(x *openwire.TransactionInfo) error {
 		}
 		return c.Session.Commit(name, responseTo(&x.BaseCommand))
 	case txEnd:
-		return c.answer(&x.BaseCommand)
+		return c.sendResponse(&x.BaseCommand)
 	}
 	return fmt.Errorf("operation %d of a local transaction is unknown", x.Operation)
 }
 
 // xaReadOnly is XA_RDONLY, the result of preparing a transaction that has nothing to commit.
-const readOnly = 3
+const xaReadOnly = 3
 
 // handleXA executes an XA operation of a transaction manager, including XA recovery.
-func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
+func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 	receipt := ""
 	if x.ResponseRequired {
 		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
@@ -102,37 +102,37 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 				list = append(list, id)
 			}
 		}
-		c.write(&openwire.DataArrayResponse{CorrelationID: x.CommandID, Data: list})
+		c.writeCommand(&openwire.DataArrayResponse{CorrelationID: x.CommandID, Data: list})
 		return nil
 	case txBegin, txEnd:
 		switch {
 		case prepared:
-			return c.answer(&x.BaseCommand)
+			return c.sendResponse(&x.BaseCommand)
 		case x.Operation == txBegin:
-			return c.beginWork(x, name)
+			return c.startBranch(x, name)
 		}
-		return c.endWork(x, name)
+		return c.endBranch(x, name)
 	case txPrepare:
 		if !open && !prepared {
 			return &xaException{xaUnknown, "there is no such transaction"}
 		}
 		work, err := c.Session.Prepare(name, receipt)
 		if err == nil && !work && receipt != "" {
-			c.write(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: readOnly})
+			c.writeCommand(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: xaReadOnly})
 		}
 		return err
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
-		switch voted := c.replay.end(x.TransactionID); {
+		switch voted := c.replay.endTransaction(x.TransactionID); {
 		case prepared:
-			return c.decide(name, commit, receipt)
+			return c.completePrepared(name, commit, receipt)
 		case voted && !open && x.Operation != txCommitOnePhase: // the previous leader completed the transaction, but its response was lost
 			c.writeReceipt(receipt)
 			return nil
 		case !open:
 			return &xaException{xaUnknown, "there is no such transaction"}
 		case x.Operation == txCommit:
-			return &xaException{xaOrder, "the transaction is not prepared"}
+			return &xaException{xaProtocol, "the transaction is not prepared"}
 		}
 		if commit {
 			return c.Session.Commit(name, receipt)
@@ -144,12 +144,12 @@ func (c *conn) coordinate(x *openwire.TransactionInfo, name string) error {
 
 // completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
 // rollback, because the transaction manager would then not retry.
-func (c *conn) decide(name string, commit bool, receipt string) error {
+func (c *conn) completePrepared(name string, commit bool, receipt string) error {
 	switch err := c.Session.Decide(name, commit, receipt); {
-	case err == nil, unanswerable(err):
+	case err == nil, closesConnection(err):
 		return err
 	case c.Session.IsPrepared(name):
-		return &xaException{xaLater, err.Error()}
+		return &xaException{xaRetry, err.Error()}
 	default:
 		return &xaException{xaUnknown, err.Error()}
 	}
@@ -161,8 +161,8 @@ const (
 	xaFailed     = -3
 	xaUnknown    = -4
 	xaInvalid    = -5
-	xaOrder      = -6
-	xaLater      = -7 // XAER_RMFAIL: nothing has changed, and the transaction manager retries
+	xaProtocol   = -6
+	xaRetry      = -7 // XAER_RMFAIL: nothing has changed, and the transaction manager retries
 )
 
 // xaException is an XA error. The client parses the error code from its text.
@@ -177,7 +177,7 @@ func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x
 func xaError(err error) error {
 	var x *xaException
 	switch {
-	case err == nil, unanswerable(err), errors.As(err, &x):
+	case err == nil, closesConnection(err), errors.As(err, &x):
 		return err
 	case errors.Is(err, broker.ErrTransaction):
 		return &xaException{xaRolledBack, err.Error()}

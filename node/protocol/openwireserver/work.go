@@ -10,7 +10,7 @@ import (
 
 // xaBranches tracks a connection's participation in XA transactions, by transaction name. Other
 // connections can join the same transactions.
-type work struct {
+type xaBranches struct {
 	// refused lists the transactions that could not be joined. The client does not wait for a
 	// response to the begin, and another connection may still open the transaction. The failure is
 	// therefore reported when the client ends the branch.
@@ -22,23 +22,23 @@ type work struct {
 }
 
 // branchesMax is the maximum length of each list in xaBranches.
-const workMax = 2 * replayMax
+const branchesMax = 2 * replayMax
 
-func (c *conn) beginWork(x *openwire.TransactionInfo, name string) error {
-	err := c.join(name, responseTo(&x.BaseCommand))
+func (c *conn) startBranch(x *openwire.TransactionInfo, name string) error {
+	err := c.joinTransaction(name, responseTo(&x.BaseCommand))
 	if err != nil && !x.ResponseRequired {
-		if len(c.work.refused) >= workMax {
+		if len(c.branches.refused) >= branchesMax {
 			return errUnexpected
 		}
-		c.work.refused = append(c.work.refused, name)
+		c.branches.refused = append(c.branches.refused, name)
 	}
 	return err
 }
 
 // joinTransaction joins an XA transaction. At the transaction limit, it first rolls back the oldest
 // replayed branches.
-func (c *conn) join(name, receipt string) error {
-	for w := &c.work; ; w.done = w.done[1:] {
+func (c *conn) joinTransaction(name, receipt string) error {
+	for w := &c.branches; ; w.done = w.done[1:] {
 		if err := c.Session.Join(name, receipt); !errors.Is(err, broker.ErrTransaction) || len(w.done) == 0 {
 			return err
 		}
@@ -46,20 +46,20 @@ func (c *conn) join(name, receipt string) error {
 	}
 }
 
-func (c *conn) endWork(x *openwire.TransactionInfo, name string) error {
-	w := &c.work
+func (c *conn) endBranch(x *openwire.TransactionInfo, name string) error {
+	w := &c.branches
 	if slices.Contains(w.refused, name) || !c.Session.IsOpen(name) {
 		w.refused = slices.DeleteFunc(w.refused, func(n string) bool { return n == name })
 		// Open the transaction so that the client's rollback succeeds. After a failed rollback, the
 		// client would acknowledge the consumed messages in its next transaction.
-		_ = c.join(name, "")
+		_ = c.joinTransaction(name, "")
 		return c.Session.Refuse(name, &xaException{xaRolledBack, "the work of this connection is not in the transaction"})
 	}
-	if len(w.done) >= workMax {
+	if len(w.done) >= branchesMax {
 		w.done = slices.DeleteFunc(w.done, func(n string) bool { return !c.Session.IsOpen(n) })
 	}
-	if c.client.FailoverReconnect && len(w.done) < workMax {
+	if c.client.FailoverReconnect && len(w.done) < branchesMax {
 		w.done = append(w.done, name)
 	}
-	return c.answer(&x.BaseCommand)
+	return c.sendResponse(&x.BaseCommand)
 }

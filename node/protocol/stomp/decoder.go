@@ -16,12 +16,12 @@ const (
 
 // MemoryLimiter bounds the memory that several decoders use for bodies above 64 KiB. A decoder
 // reserves the memory before it reads such a body.
-type Room interface {
+type MemoryLimiter interface {
 	// Reserve reserves n more bytes for a body that already has held bytes reserved. It may block
 	// only if held is 0. An error is returned by [Decoder.Next].
 	Reserve(n, held int) error
 	// Release frees n reserved bytes.
-	Give(n int)
+	Release(n int)
 	// Buffer returns an empty slice for a reserved body of n bytes. Its capacity may be less than
 	// n.
 	Buffer(n int) []byte
@@ -40,19 +40,19 @@ type Decoder struct {
 	begin, end int
 	full       bool // the last read filled the buffer
 
-	room Room // nil means no memory limit
+	limiter MemoryLimiter // nil means no memory limit
 
-	frame Frame
-	used  int // bytes read of the current frame
-	taken int // bytes reserved for the current body
-	head  []byte
-	spans []span
-	body  []byte
+	frame    Frame
+	used     int // bytes read of the current frame
+	reserved int // bytes reserved for the current body
+	head     []byte
+	spans    []headerSpan
+	body     []byte
 }
 
 // headerSpan locates a header in Decoder.head. The name is at [name, value) and the value at
 // [value, end).
-type span struct{ name, value, end int }
+type headerSpan struct{ name, value, end int }
 
 // NewDecoder returns a decoder that reads STOMP 1.0 from r. Use [Decoder.Configure] to change the
 // version.
@@ -67,33 +67,33 @@ func (d *Decoder) Configure(v Version, l Limits) {
 
 // SetLimiter makes the decoder reserve memory from r before it reads a large body. The caller must
 // call [Decoder.Release] when it has finished decoding.
-func (d *Decoder) Share(r Room) { d.room = r }
+func (d *Decoder) SetLimiter(r MemoryLimiter) { d.limiter = r }
 
 // Release frees the memory of the last frame's body, which must not be used afterwards.
 func (d *Decoder) Release() {
 	if cap(d.body) > bodyKeep {
-		if d.room != nil {
-			d.room.Recycle(d.body)
+		if d.limiter != nil {
+			d.limiter.Recycle(d.body)
 		}
 		d.body, d.frame.Body = nil, nil
 	}
-	if d.taken > 0 {
-		d.room.Give(d.taken)
-		d.taken = 0
+	if d.reserved > 0 {
+		d.limiter.Release(d.reserved)
+		d.reserved = 0
 	}
 }
 
 // reserveBody extends the reservation for the current body to n bytes. Small bodies need no
 // reservation.
-func (d *Decoder) reserve(n int) error {
-	if d.room == nil || n <= max(bodyKeep, d.taken) {
+func (d *Decoder) reserveBody(n int) error {
+	if d.limiter == nil || n <= max(bodyKeep, d.reserved) {
 		return nil
 	}
-	more := n - d.taken
-	if err := d.room.Reserve(more, d.taken); err != nil {
+	more := n - d.reserved
+	if err := d.limiter.Reserve(more, d.reserved); err != nil {
 		return err
 	}
-	d.taken += more
+	d.reserved += more
 	return nil
 }
 
@@ -106,7 +106,7 @@ func (d *Decoder) reserve(n int) error {
 func (d *Decoder) Next() (*Frame, error) {
 	d.Release()
 	d.used = 0
-	if err := d.skipBeats(); err != nil {
+	if err := d.skipHeartbeats(); err != nil {
 		return nil, err
 	}
 	if err := d.readFrame(); err != nil {
@@ -120,7 +120,7 @@ func (d *Decoder) Next() (*Frame, error) {
 
 // skipHeartbeats skips line ends between frames. It also skips NUL bytes, because some clients send
 // more than one after a frame.
-func (d *Decoder) skipBeats() error {
+func (d *Decoder) skipHeartbeats() error {
 	for {
 		for d.begin < d.end {
 			if c := d.buf[d.begin]; c != '\n' && c != '\r' && c != 0 {
@@ -128,20 +128,20 @@ func (d *Decoder) skipBeats() error {
 			}
 			d.begin++
 		}
-		if err := d.fill(); err != nil {
+		if err := d.fillBuffer(); err != nil {
 			return err
 		}
 	}
 }
 
 func (d *Decoder) readFrame() error {
-	line, err := d.line("command line", d.limits.Command)
+	line, err := d.readLine("command line", d.limits.Command)
 	if err != nil {
 		return err
 	}
 	d.frame.Command = commandName(bytes.TrimSpace(line))
 	if d.frame.Command == "" {
-		return malformed("empty command")
+		return malformedError("empty command")
 	}
 	if err := d.readHeaders(); err != nil {
 		return err
@@ -158,7 +158,7 @@ func (d *Decoder) readHeaders() error {
 		version = V10
 	}
 	for total := 0; ; {
-		line, err := d.line("header line", d.limits.HeaderLine)
+		line, err := d.readLine("header line", d.limits.HeaderLine)
 		if err != nil {
 			return err
 		}
@@ -166,10 +166,10 @@ func (d *Decoder) readHeaders() error {
 			break
 		}
 		if total += len(line) + 1; total > d.limits.HeaderBytes {
-			return tooLarge("bytes of headers", d.limits.HeaderBytes)
+			return tooLargeError("bytes of headers", d.limits.HeaderBytes)
 		}
 		if len(d.spans) == d.limits.Headers {
-			return tooLarge("number of headers", d.limits.Headers)
+			return tooLargeError("number of headers", d.limits.Headers)
 		}
 		if err := d.addHeader(version, line); err != nil {
 			return err
@@ -186,12 +186,12 @@ func (d *Decoder) readHeaders() error {
 func (d *Decoder) addHeader(v Version, line []byte) error {
 	name, value, _ := bytes.Cut(line, []byte{':'}) // a line without a colon is a header with an empty value
 	if len(name) == 0 {
-		return malformed("header without a name")
+		return malformedError("header without a name")
 	}
 	if d.version == V10 && v == V10 {
 		name, value = bytes.TrimSpace(name), bytes.TrimSpace(value)
 	}
-	s := span{name: len(d.head)}
+	s := headerSpan{name: len(d.head)}
 	var err error
 	if d.head, err = appendUnescaped(d.head, v, name); err != nil {
 		return err
@@ -206,7 +206,7 @@ func (d *Decoder) addHeader(v Version, line []byte) error {
 }
 
 // readLine returns the next line without its terminator. The result aliases the read buffer.
-func (d *Decoder) line(what string, limit int) ([]byte, error) {
+func (d *Decoder) readLine(what string, limit int) ([]byte, error) {
 	for seen := 0; ; {
 		i := bytes.IndexByte(d.buf[d.begin+seen:d.end], '\n')
 		seen += max(i, 0)
@@ -214,27 +214,27 @@ func (d *Decoder) line(what string, limit int) ([]byte, error) {
 			seen = d.end - d.begin
 		}
 		if seen > limit+1 { // allow one extra byte for a carriage return
-			return nil, tooLarge("bytes of "+what, limit)
+			return nil, tooLargeError("bytes of "+what, limit)
 		}
 		if i < 0 {
-			if err := d.fill(); err != nil {
+			if err := d.fillBuffer(); err != nil {
 				return nil, err
 			}
 			continue
 		}
 		line := d.buf[d.begin : d.begin+seen]
 		d.begin += seen + 1
-		if err := d.count(seen + 1); err != nil {
+		if err := d.countBytes(seen + 1); err != nil {
 			return nil, err
 		}
 		if n := len(line); n > 0 && line[n-1] == '\r' && d.version != V11 {
 			line = line[:n-1]
 		}
 		if len(line) > limit {
-			return nil, tooLarge("bytes of "+what, limit)
+			return nil, tooLargeError("bytes of "+what, limit)
 		}
 		if bytes.IndexByte(line, 0) >= 0 {
-			return nil, malformed("NUL in %s", what)
+			return nil, malformedError("NUL in %s", what)
 		}
 		return line, nil
 	}
@@ -244,47 +244,47 @@ func (d *Decoder) readBody() error {
 	d.body = d.body[:0]
 	err := error(nil)
 	if length, ok := d.frame.Lookup("content-length"); ok && hasBody(d.frame.Command) {
-		err = d.sizedBody(length)
+		err = d.readSizedBody(length)
 	} else {
-		err = d.openBody()
+		err = d.readUnsizedBody()
 	}
 	d.frame.Body = d.body
 	return err
 }
 
 // readSizedBody reads content-length bytes and the terminating NUL.
-func (d *Decoder) sizedBody(length string) error {
+func (d *Decoder) readSizedBody(length string) error {
 	claimed, err := strconv.ParseUint(strings.TrimSpace(length), 10, 62)
 	if err != nil {
-		return malformed("content-length is not a number")
+		return malformedError("content-length is not a number")
 	}
 	if claimed > uint64(d.limits.Body) {
-		return tooLarge("bytes of body", d.limits.Body)
+		return tooLargeError("bytes of body", d.limits.Body)
 	}
 	n := int(claimed)
-	if err := d.count(n + 1); err != nil {
+	if err := d.countBytes(n + 1); err != nil {
 		return err
 	}
-	if err := d.reserve(n); err != nil {
+	if err := d.reserveBody(n); err != nil {
 		return err
 	}
-	if d.taken > 0 {
-		d.body = d.room.Buffer(n)
+	if d.reserved > 0 {
+		d.body = d.limiter.Buffer(n)
 	}
 	for len(d.body) < n {
 		if d.begin < d.end {
 			take := min(d.end-d.begin, n-len(d.body))
-			d.body = append(grow(d.body, n), d.buf[d.begin:d.begin+take]...)
+			d.body = append(growBody(d.body, n), d.buf[d.begin:d.begin+take]...)
 			d.begin += take
 			continue
 		}
 		if n-len(d.body) < bufferMin { // use the read buffer, so that one read can also fetch the next frame
-			if err := d.fill(); err != nil {
+			if err := d.fillBuffer(); err != nil {
 				return err
 			}
 			continue
 		}
-		d.body = grow(d.body, n)
+		d.body = growBody(d.body, n)
 		got, err := d.r.Read(d.body[len(d.body):min(cap(d.body), n)])
 		d.body = d.body[:len(d.body)+got]
 		if got == 0 && err != nil {
@@ -292,12 +292,12 @@ func (d *Decoder) sizedBody(length string) error {
 		}
 	}
 	for d.begin == d.end {
-		if err := d.fill(); err != nil {
+		if err := d.fillBuffer(); err != nil {
 			return err
 		}
 	}
 	if d.buf[d.begin] != 0 {
-		return malformed("no NUL after the body of content-length bytes")
+		return malformedError("no NUL after the body of content-length bytes")
 	}
 	d.begin++
 	return nil
@@ -305,7 +305,7 @@ func (d *Decoder) sizedBody(length string) error {
 
 // growBody enlarges a full body buffer, up to the declared length n. It at most doubles the
 // capacity, so a false content-length cannot cause a large allocation.
-func grow(body []byte, n int) []byte {
+func growBody(body []byte, n int) []byte {
 	if len(body) < cap(body) {
 		return body
 	}
@@ -315,7 +315,7 @@ func grow(body []byte, n int) []byte {
 }
 
 // readUnsizedBody reads a body that ends at the first NUL.
-func (d *Decoder) openBody() error {
+func (d *Decoder) readUnsizedBody() error {
 	for {
 		chunk := d.buf[d.begin:d.end]
 		i := bytes.IndexByte(chunk, 0)
@@ -323,13 +323,13 @@ func (d *Decoder) openBody() error {
 			chunk = chunk[:i]
 		}
 		if len(d.body)+len(chunk) > d.limits.Body {
-			return tooLarge("bytes of body", d.limits.Body)
+			return tooLargeError("bytes of body", d.limits.Body)
 		}
-		if err := d.count(len(chunk)); err != nil {
+		if err := d.countBytes(len(chunk)); err != nil {
 			return err
 		}
-		if n := len(d.body) + len(chunk); n > max(d.taken, bodyKeep) {
-			if err := d.reserve(min(2*n, d.limits.Body)); err != nil { // append can double the capacity
+		if n := len(d.body) + len(chunk); n > max(d.reserved, bodyKeep) {
+			if err := d.reserveBody(min(2*n, d.limits.Body)); err != nil { // append can double the capacity
 				return err
 			}
 		}
@@ -339,22 +339,22 @@ func (d *Decoder) openBody() error {
 			d.begin++
 			return nil
 		}
-		if err := d.fill(); err != nil {
+		if err := d.fillBuffer(); err != nil {
 			return err
 		}
 	}
 }
 
-func (d *Decoder) count(n int) error {
+func (d *Decoder) countBytes(n int) error {
 	if d.used += n; d.used > d.limits.Frame {
-		return tooLarge("bytes of frame", d.limits.Frame)
+		return tooLargeError("bytes of frame", d.limits.Frame)
 	}
 	return nil
 }
 
 // fillBuffer reads at least one byte. It doubles the buffer if reads keep filling it, or if a
 // single line needs more space.
-func (d *Decoder) fill() error {
+func (d *Decoder) fillBuffer() error {
 	if d.begin > 0 {
 		d.end = copy(d.buf, d.buf[d.begin:d.end])
 		d.begin = 0

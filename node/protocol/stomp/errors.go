@@ -17,10 +17,10 @@ var (
 	ErrVersion = errors.New("no common protocol version")
 )
 
-func malformed(format string, args ...any) error {
+func malformedError(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrMalformed, fmt.Sprintf(format, args...))
 }
 
-func tooLarge(what string, limit int) error {
+func tooLargeError(what string, limit int) error {
 	return fmt.Errorf("%w (%s, at most %d)", ErrTooLarge, what, limit)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // needsEscape reports whether s contains a byte that version v escapes.
-func escapable(v Version, s string) bool {
+func needsEscape(v Version, s string) bool {
 	for i := range len(s) { // faster than strings.ContainsAny, which builds a table on each call
 		if c := s[i]; c == '\\' || c == '\n' || c == ':' || c == '\r' && v != V11 {
 			return v != V10
@@ -31,7 +31,7 @@ func appendEscaped(dst []byte, v Version, s string) []byte {
 		}
 		return dst
 	}
-	if !escapable(v, s) {
+	if !needsEscape(v, s) {
 		return append(dst, s...)
 	}
 	for i := range len(s) {
@@ -64,7 +64,7 @@ func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 		}
 		dst = append(dst, s[:i]...)
 		if i+1 == len(s) {
-			return dst, malformed("header ends within an escape")
+			return dst, malformedError("header ends within an escape")
 		}
 		switch c := s[i+1]; {
 		case c == '\\':
@@ -76,7 +76,7 @@ func appendUnescaped(dst []byte, v Version, s []byte) ([]byte, error) {
 		case c == 'r' && v == V12:
 			dst = append(dst, '\r')
 		default:
-			return dst, malformed("header has an escape that STOMP %s does not define", v)
+			return dst, malformedError("header has an escape that STOMP %s does not define", v)
 		}
 		s = s[i+2:]
 	}

@@ -24,7 +24,7 @@ func ParseHeartBeat(s string) (HeartBeat, error) {
 	x, errX := strconv.ParseUint(strings.TrimSpace(a), 10, 31)
 	y, errY := strconv.ParseUint(strings.TrimSpace(b), 10, 31)
 	if !ok || errX != nil || errY != nil {
-		return HeartBeat{}, malformed("heart-beat is not two numbers of milliseconds")
+		return HeartBeat{}, malformedError("heart-beat is not two numbers of milliseconds")
 	}
 	return HeartBeat{Offer: time.Duration(x) * time.Millisecond, Want: time.Duration(y) * time.Millisecond}, nil
 }
@@ -34,14 +34,14 @@ func (h HeartBeat) String() string {
 }
 
 // Intervals are the negotiated heartbeat intervals. Zero disables heartbeats in that direction.
-type Pace struct {
+type Intervals struct {
 	Send    time.Duration // maximum time between two writes of the server
 	Receive time.Duration // maximum time between two writes of the client
 }
 
 // NegotiateHeartBeat returns the server's heart-beat header and the resulting intervals. It accepts
 // the client's intervals, but raises them to at least floor.
-func AnswerHeartBeat(client HeartBeat, floor time.Duration) (answer HeartBeat, p Pace) {
+func NegotiateHeartBeat(client HeartBeat, floor time.Duration) (answer HeartBeat, p Intervals) {
 	if client.Want > 0 {
 		answer.Offer = max(client.Want, floor)
 		p.Send = answer.Offer

@@ -29,19 +29,19 @@ func TestHeartBeat(t *testing.T) {
 	for _, c := range []struct {
 		in     string
 		answer string
-		pace   stomp.Pace
+		pace   stomp.Intervals
 	}{
-		{"", "0,0", stomp.Pace{}},
-		{"0,0", "0,0", stomp.Pace{}},
-		{"1000,0", "0,1000", stomp.Pace{Receive: 1000 * ms}},
-		{"0,2000", "2000,0", stomp.Pace{Send: 2000 * ms}},
-		{"1000,2000", "2000,1000", stomp.Pace{Send: 2000 * ms, Receive: 1000 * ms}},
-		{"1,1", "100,100", stomp.Pace{Send: 100 * ms, Receive: 100 * ms}},
-		{" 500 , 500 ", "500,500", stomp.Pace{Send: 500 * ms, Receive: 500 * ms}},
+		{"", "0,0", stomp.Intervals{}},
+		{"0,0", "0,0", stomp.Intervals{}},
+		{"1000,0", "0,1000", stomp.Intervals{Receive: 1000 * ms}},
+		{"0,2000", "2000,0", stomp.Intervals{Send: 2000 * ms}},
+		{"1000,2000", "2000,1000", stomp.Intervals{Send: 2000 * ms, Receive: 1000 * ms}},
+		{"1,1", "100,100", stomp.Intervals{Send: 100 * ms, Receive: 100 * ms}},
+		{" 500 , 500 ", "500,500", stomp.Intervals{Send: 500 * ms, Receive: 500 * ms}},
 	} {
 		h, err := stomp.ParseHeartBeat(c.in)
 		require.NoError(t, err, c.in)
-		answer, pace := stomp.AnswerHeartBeat(h, 100*ms)
+		answer, pace := stomp.NegotiateHeartBeat(h, 100*ms)
 		require.Equal(t, c.answer, answer.String(), c.in)
 		require.Equal(t, c.pace, pace, c.in)
 	}

@@ -9,10 +9,10 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 	switch o.End {
 	case broker.Committed:
 	case broker.Deposed:
-		c.Cut()
+		c.CloseSocket()
 		return
 	default:
-		c.refuse(ops, o)
+		c.refuseOps(ops, o)
 		return
 	}
 	n, sends := 0, 0
@@ -21,7 +21,7 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 			if ops[i].Receipt == "" {
 				continue
 			}
-			b = appendReceipt(b, c.v(), ops[i].Receipt)
+			b = appendReceipt(b, c.stompVersion(), ops[i].Receipt)
 			n++
 			if (ops[i].Kind == broker.OpSend || ops[i].Kind == broker.OpCommit) && !ops[i].Local {
 				sends++
@@ -29,12 +29,12 @@ func (c *conn) Answer(ops []broker.Op, o broker.Outcome) {
 		}
 		return b
 	})
-	c.Confirmed(n, sends > 0)
+	c.RecordReceipts(n, sends > 0)
 }
 
 // refuseOps sends an ERROR for each operation that requested a receipt, and a single ERROR for all
 // others. Local operations need no commit, so they still get their receipts.
-func (c *conn) refuse(ops []broker.Op, o broker.Outcome) {
+func (c *conn) refuseOps(ops []broker.Op, o broker.Outcome) {
 	no, silent := &refusal{text: o.Why.Error(), inDoubt: o.End == broker.InDoubt}, false
 	for _, op := range ops {
 		switch {

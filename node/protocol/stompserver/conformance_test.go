@@ -31,7 +31,7 @@ func TestLikeActiveMQ(t *testing.T) {
 			b.Policies = policy.Table(nil).Otherwise(like)
 		})
 	})
-	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Like} {
+	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {
 		stomptest.Run(t, stomptest.Baton, address, file)
 	}
 }

@@ -25,33 +25,35 @@ type conn struct {
 	consumers []*consumer          // sorted by consumer.number
 	byID      map[string]*consumer // consumers that have a subscription ID
 	lastSub   uint64
-	own       ownNames                  // safe for concurrent use
+	aliases   tempAliases               // safe for concurrent use
 	headers   []headerField             // buffer reused for each SEND
 	to        []destination.Destination // buffer reused for each SEND and SUBSCRIBE
 	plan      schedule.Plan             // schedule of the latest SEND
 }
 
 // NewHandler implements [connector.Protocol].
-func (p *Protocol) Attach(shared *connector.Conn) connector.Handler {
+func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 	c := &conn{Conn: shared, cfg: &p.cfg, byID: map[string]*consumer{}}
 	c.dec = stomp.NewDecoder(c, stomp.ConnectLimits())
-	c.dec.Share(c.Room())
+	c.dec.SetLimiter(c.BodyMemory())
 	return c
 }
 
 // RejectionFrame implements [connector.Protocol].
-func (p *Protocol) Refusal(why string) []byte { return appendError(nil, stomp.V10, why, "") }
+func (p *Protocol) RejectionFrame(why string) []byte { return appendError(nil, stomp.V10, why, "") }
 
-func (c *conn) v() stomp.Version { return stomp.Version(c.version.Load()) }
+func (c *conn) stompVersion() stomp.Version { return stomp.Version(c.version.Load()) }
 
 // Protocol implements [connector.Handler].
-func (c *conn) Protocol() string { return "STOMP " + c.v().String() }
+func (c *conn) Protocol() string { return "STOMP " + c.stompVersion().String() }
 
 // AppendHeartbeat implements [connector.Handler].
-func (c *conn) AppendBeat(b []byte) []byte { return append(b, '\n') }
+func (c *conn) AppendHeartbeat(b []byte) []byte { return append(b, '\n') }
 
 // AppendDisconnectError implements [connector.Handler].
-func (c *conn) AppendFarewell(b []byte, why string) []byte { return appendError(b, c.v(), why, "") }
+func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
+	return appendError(b, c.stompVersion(), why, "")
+}
 
 // ServeClient implements [connector.Handler].
 func (c *conn) ServeClient() error {
@@ -59,18 +61,18 @@ func (c *conn) ServeClient() error {
 	for {
 		f, err := panics.Parse((*stomp.Decoder).Next, c.dec)
 		if err == nil {
-			err = c.handle(f)
+			err = c.handleFrame(f)
 		} else if errors.Is(err, stomp.ErrMalformed) || errors.Is(err, stomp.ErrTooLarge) {
-			f, err = nil, refuseFatally("%s", err)
+			f, err = nil, newFatalRefusal("%s", err)
 		}
 		switch {
 		case err == nil:
 			continue
-		case errors.Is(err, connector.ErrGone):
+		case errors.Is(err, connector.ErrDisconnected):
 			return nil
 		}
-		if r, ok := errors.AsType[*connector.Refused](err); ok {
-			err = refuseFatally("%s", r)
+		if r, ok := errors.AsType[*connector.RefusedError](err); ok {
+			err = newFatalRefusal("%s", r)
 		}
 		var no *refusal
 		if !errors.As(err, &no) {
@@ -89,14 +91,14 @@ func (c *conn) ServeClient() error {
 }
 
 func (c *conn) sendRefusal(no *refusal, receipt string) {
-	c.Denied(no.denial)
-	c.Write(func(b []byte) []byte { return appendRefusal(b, c.v(), no, receipt) })
+	c.RecordError(no.denial)
+	c.Write(func(b []byte) []byte { return appendRefusal(b, c.stompVersion(), no, receipt) })
 }
 
 func (c *conn) sendReceipt(id string) {
 	if id == "" {
 		return
 	}
-	c.Confirmed(1, false)
-	c.Write(func(b []byte) []byte { return appendReceipt(b, c.v(), id) })
+	c.RecordReceipts(1, false)
+	c.Write(func(b []byte) []byte { return appendReceipt(b, c.stompVersion(), id) })
 }

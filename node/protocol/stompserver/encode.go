@@ -19,11 +19,11 @@ const deliveryCount = "JMSXDeliveryCount"
 type consumer struct {
 	connector.Consumer        // the ID may be empty in STOMP 1.0
 	number             uint64 // unique within the connection; the first part of each ack ID
-	places             []destination.Destination
+	destinations       []destination.Destination
 	version            stomp.Version
 	prefix             []byte // encoded command and subscription header of MESSAGE frames
-	from               []byte // encoded destination header for deliveries that specify none
-	own                *ownNames
+	destinationHeader  []byte // encoded destination header for deliveries that specify none
+	aliases            *tempAliases
 	shovel             bool // the connection uses the shovel extension
 	sub                *broker.Subscription
 	// durable is the name of the durable subscription, or "" for a non-durable one.
@@ -36,11 +36,11 @@ func (c *conn) newConsumer(id string, places []destination.Destination) *consume
 	c.lastSub++
 	prefix := stomp.AppendCommand(nil, stomp.CmdMessage)
 	if id != "" {
-		prefix = stomp.AppendHeader(prefix, c.v(), "subscription", id)
+		prefix = stomp.AppendHeader(prefix, c.stompVersion(), "subscription", id)
 	}
 	co := &consumer{
-		number: c.lastSub, places: places, version: c.v(), prefix: prefix, own: &c.own, shovel: c.shovel,
-		from: stomp.AppendHeader(nil, c.v(), "destination", places[0].String()),
+		number: c.lastSub, destinations: places, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
+		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", places[0].String()),
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
 	return co
@@ -53,7 +53,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 	v := c.version
 	b = append(b, c.prefix...)
 	if d.End {
-		b = append(b, c.from...)
+		b = append(b, c.destinationHeader...)
 		return stomp.AppendBody(append(b, "message-id:0\nbrowser:end\n"...), nil)
 	}
 	m := jms.Plain(d.Message)
@@ -62,7 +62,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 	case d.Destination != "":
 		b = stomp.AppendHeader(b, v, "destination", d.Destination)
 	default:
-		b = append(b, c.from...)
+		b = append(b, c.destinationHeader...)
 	}
 	b = stomp.AppendHeader(b, v, "message-id", m.ID)
 	if v == stomp.V12 && d.Subscription.Mode() != broker.Auto {
@@ -101,7 +101,7 @@ func (c *consumer) appendMessage(b []byte, d *broker.Delivery) []byte {
 			sized = true
 		case jms.HeaderRedelivered: // already reflected in d.Redelivered and d.Inherited
 		case replyTo:
-			b = stomp.AppendHeader(b, v, h.Name, c.own.of(h.Value))
+			b = stomp.AppendHeader(b, v, h.Name, c.aliases.aliasFor(h.Value))
 		default:
 			b = stomp.AppendHeader(b, v, h.Name, h.Value)
 		}

@@ -25,10 +25,10 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.text }
 
-func refuse(format string, args ...any) error {
+func newRefusal(format string, args ...any) error {
 	return &refusal{text: fmt.Sprintf(format, args...)}
 }
 
-func refuseFatally(format string, args ...any) error {
+func newFatalRefusal(format string, args ...any) error {
 	return &refusal{text: fmt.Sprintf(format, args...), fatal: true}
 }

@@ -17,36 +17,36 @@ import (
 
 // handleFrame executes one client frame. A *refusal is sent to the client as an ERROR. Any other
 // error ends the connection.
-func (c *conn) handle(f *stomp.Frame) error {
+func (c *conn) handleFrame(f *stomp.Frame) error {
 	if !c.connected {
 		if f.Command == stomp.CmdConnect || f.Command == stomp.CmdStomp {
-			return c.connect(f)
+			return c.handleConnect(f)
 		}
-		return refuseFatally("the first frame must be CONNECT")
+		return newFatalRefusal("the first frame must be CONNECT")
 	}
 	switch f.Command {
 	case stomp.CmdSend:
-		return c.partOf(f, c.send(f))
+		return c.failTransaction(f, c.handleSend(f))
 	case stomp.CmdAck, stomp.CmdNack:
-		return c.partOf(f, c.settle(f))
+		return c.failTransaction(f, c.handleAck(f))
 	case stomp.CmdSubscribe:
-		return clientError(c.subscribe(f))
+		return clientError(c.handleSubscribe(f))
 	case stomp.CmdUnsubscribe:
-		return clientError(c.unsubscribe(f))
+		return clientError(c.handleUnsubscribe(f))
 	case stomp.CmdDisconnect:
-		return c.disconnect(f)
+		return c.handleDisconnect(f)
 	case stomp.CmdBegin, stomp.CmdCommit, stomp.CmdAbort:
-		return clientError(c.transact(f))
+		return clientError(c.handleTransaction(f))
 	case stomp.CmdConnect, stomp.CmdStomp:
-		return refuse("already connected")
+		return newRefusal("already connected")
 	}
-	return refuseFatally("unknown command")
+	return newFatalRefusal("unknown command")
 }
 
 // failTransaction converts the error of a frame to a refusal, and marks the frame's transaction, if
 // any, as failed. Later frames of that transaction get an ERROR only if they request a receipt.
 // COMMIT always gets one.
-func (c *conn) partOf(f *stomp.Frame, err error) error {
+func (c *conn) failTransaction(f *stomp.Frame, err error) error {
 	if err == nil || broker.ToldBefore(err) && f.Get("receipt") == "" {
 		return nil
 	}
@@ -67,7 +67,7 @@ func clientError(err error) error {
 		return err
 	}
 	if broker.Retryable(err) || slices.ContainsFunc(clientErrors, func(known error) bool { return errors.Is(err, known) }) {
-		return refuse("%s", err)
+		return newRefusal("%s", err)
 	}
 	if no, ok := errors.AsType[*auth.Denial](err); ok {
 		return &refusal{text: no.Error(), denial: no}
@@ -76,10 +76,10 @@ func clientError(err error) error {
 }
 
 // handleTransaction handles BEGIN, COMMIT and ABORT.
-func (c *conn) transact(f *stomp.Frame) error {
+func (c *conn) handleTransaction(f *stomp.Frame) error {
 	name := f.Get("transaction")
 	if name == "" {
-		return refuse("%s needs a transaction header", f.Command)
+		return newRefusal("%s needs a transaction header", f.Command)
 	}
 	do := c.Session.Begin
 	switch f.Command {
@@ -92,7 +92,7 @@ func (c *conn) transact(f *stomp.Frame) error {
 }
 
 // handleConnect negotiates the version and heartbeats, and authenticates the client.
-func (c *conn) connect(f *stomp.Frame) error {
+func (c *conn) handleConnect(f *stomp.Frame) error {
 	version, err := panics.Parse(stomp.Negotiate, f.Get("accept-version"))
 	if panics.InParser(err) {
 		return err
@@ -106,22 +106,22 @@ func (c *conn) connect(f *stomp.Frame) error {
 		return err
 	}
 	if err != nil {
-		return refuseFatally("%s", err)
+		return newFatalRefusal("%s", err)
 	}
-	answer, pace := stomp.AnswerHeartBeat(wish, c.cfg.HeartBeatFloor)
-	c.Pace.Store(int64(pace.Send))
-	c.Silence = time.Duration(float64(pace.Receive) * c.cfg.HeartBeatGrace)
+	answer, pace := stomp.NegotiateHeartBeat(wish, c.cfg.HeartBeatFloor)
+	c.HeartbeatInterval.Store(int64(pace.Send))
+	c.ReadTimeout = time.Duration(float64(pace.Receive) * c.cfg.HeartBeatGrace)
 	client := f.Get("client-id")
-	switch err := c.Enter(connector.Client{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode")}); {
-	case errors.Is(err, connector.ErrGone):
+	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode")}); {
+	case errors.Is(err, connector.ErrDisconnected):
 		return err
 	case err != nil:
-		return refuseFatally("%s", err)
+		return newFatalRefusal("%s", err)
 	}
 	c.connected = true
 	c.dec.Configure(version, c.cfg.Limits)
 	if client == "" {
-		client = c.NextSession()
+		client = c.NextSessionID()
 	}
 	reply := stomp.Frame{Command: stomp.CmdConnected, Headers: []stomp.Header{
 		{Name: "version", Value: version.String()},
@@ -147,11 +147,11 @@ func (c *conn) connect(f *stomp.Frame) error {
 
 // handleDisconnect sends the receipt for DISCONNECT after all earlier operations are complete. The
 // client ID and the durable subscriptions are then free for the client's next connection.
-func (c *conn) disconnect(f *stomp.Frame) error {
-	c.Left()
-	if err := c.Leave(); err != nil {
+func (c *conn) handleDisconnect(f *stomp.Frame) error {
+	c.CloseConsumers()
+	if err := c.Logout(); err != nil {
 		return err
 	}
 	c.sendReceipt(f.Get("receipt"))
-	return connector.ErrGone
+	return connector.ErrDisconnected
 }

@@ -82,11 +82,11 @@ func TestClientIsBackBeforeItsConnectionIsMissed(t *testing.T) {
 	_, address := startServer(t, log, func(c *config) {
 		c.HolderTimeout, br = 50*time.Millisecond, c.Broker
 		began := time.Now()
-		c.Peer = func(net.Conn) (connector.Peer, bool) {
+		c.TCPState = func(net.Conn) (connector.TCPState, bool) {
 			if cut.Load() {
-				return connector.Peer{Silence: time.Since(began)}, true
+				return connector.TCPState{Idle: time.Since(began)}, true
 			}
-			return connector.Peer{}, true
+			return connector.TCPState{}, true
 		}
 	})
 	a := dial(t, address, "1.2", "client-id:me")

@@ -9,7 +9,7 @@ import (
 )
 
 // manageSchedule handles a SEND to the scheduler's management topic.
-func (c *conn) manage(f *stomp.Frame, topic []destination.Destination) error {
+func (c *conn) manageSchedule(f *stomp.Frame, topic []destination.Destination) error {
 	err := c.Session.ManageSchedule(topic, f.Lookup, f.Get("transaction"))
 	if errors.Is(err, broker.ErrNoQuorum) {
 		return &refusal{text: err.Error(), inDoubt: true}

@@ -17,8 +17,8 @@ import (
 const topicPrefetch = 32766
 
 // parseSubscribeOptions parses the headers of a SUBSCRIBE frame.
-func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err error) {
-	from, err := c.destinations(f)
+func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err error) {
+	from, err := c.parseDestinations(f)
 	if err != nil {
 		return o, err
 	}
@@ -34,12 +34,12 @@ func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err 
 	if n := c.Config().Broker.Prefetch(from); n > 0 {
 		o.Prefetch = n
 	}
-	first := firsts(f.Headers)
+	first := firstOccurrences(f.Headers)
 	for i, h := range f.Headers {
 		if !first(i) {
 			continue
 		}
-		if err := c.subscribeOption(&o, h.Name, strings.TrimSpace(h.Value)); err != nil {
+		if err := c.parseSubscribeOption(&o, h.Name, strings.TrimSpace(h.Value)); err != nil {
 			return o, err
 		}
 	}
@@ -48,7 +48,7 @@ func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err 
 		o.NoSilentDrops = true
 	}
 	if o.NoLocal && !onTopics {
-		return o, refuse("activemq.noLocal is for topics")
+		return o, newRefusal("activemq.noLocal is for topics")
 	}
 	return o, nil
 }
@@ -56,35 +56,35 @@ func (c *conn) subscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions, err 
 // parseSubscribeOption applies one SUBSCRIBE header to o. Like ActiveMQ, it ignores unknown
 // options. That includes activemq.retroactive, which has no effect in ActiveMQ's default
 // configuration.
-func (c *conn) subscribeOption(o *broker.SubscribeOptions, name, value string) (err error) {
+func (c *conn) parseSubscribeOption(o *broker.SubscribeOptions, name, value string) (err error) {
 	switch name {
 	case "ack":
-		o.Mode, err = ackMode(value)
+		o.Mode, err = parseAckMode(value)
 	case "selector":
 		if value != "" {
 			o.Selector, err = panics.Parse(selector.Parse, value)
 		}
 	case "activemq.prefetchSize":
-		o.Prefetch, err = number(name, value, 1, math.MaxInt32)
+		o.Prefetch, err = parseIntHeader(name, value, 1, math.MaxInt32)
 	case "activemq.maximumPendingMessageLimit":
-		o.Pending, err = number(name, value, -1, math.MaxInt32)
+		o.Pending, err = parseIntHeader(name, value, -1, math.MaxInt32)
 	case "activemq.noLocal", "no-local":
-		o.NoLocal, err = truth(name, value)
+		o.NoLocal, err = parseBoolHeader(name, value)
 	case "activemq.dispatchAsync":
-		_, err = truth(name, value) // dispatch is always asynchronous
+		_, err = parseBoolHeader(name, value) // dispatch is always asynchronous
 	case "activemq.exclusive":
-		o.Exclusive, err = truth(name, value)
+		o.Exclusive, err = parseBoolHeader(name, value)
 	case "activemq.priority":
-		o.Priority, err = number(name, value, math.MinInt8, math.MaxInt8)
+		o.Priority, err = parseIntHeader(name, value, math.MinInt8, math.MaxInt8)
 	case "browser":
-		if o.Browse, err = truth(name, value); o.Browse && c.v() == stomp.V10 {
-			err = refuse("STOMP 1.0 has no queue browser")
+		if o.Browse, err = parseBoolHeader(name, value); o.Browse && c.stompVersion() == stomp.V10 {
+			err = newRefusal("STOMP 1.0 has no queue browser")
 		}
 	}
 	return err
 }
 
-func ackMode(value string) (broker.Mode, error) {
+func parseAckMode(value string) (broker.Mode, error) {
 	switch value {
 	case "", "auto":
 		return broker.Auto, nil
@@ -93,22 +93,22 @@ func ackMode(value string) (broker.Mode, error) {
 	case "client-individual":
 		return broker.Individual, nil
 	}
-	return broker.Auto, refuse("ack must be auto, client or client-individual")
+	return broker.Auto, newRefusal("ack must be auto, client or client-individual")
 }
 
 // parseIntHeader parses an integer header value in the range [least, most].
-func number(name, value string, least, most int64) (n int, err error) {
+func parseIntHeader(name, value string, least, most int64) (n int, err error) {
 	var v int64
-	err = bounded(&stomp.Header{Name: name, Value: value}, &v, least, most)
+	err = parseBounded(&stomp.Header{Name: name, Value: value}, &v, least, most)
 	return int(v), err
 }
 
-func truth(name, value string) (bool, error) {
+func parseBoolHeader(name, value string) (bool, error) {
 	switch strings.ToLower(value) {
 	case "true":
 		return true, nil
 	case "false":
 		return false, nil
 	}
-	return false, refuse("%s must be true or false", name)
+	return false, newRefusal("%s must be true or false", name)
 }

@@ -80,5 +80,5 @@ func sendOne(address, headers string) error {
 		return err
 	}
 	defer c.Close()
-	return c.Ask("SEND", "hello", "destination:/queue/q")
+	return c.Request("SEND", "hello", "destination:/queue/q")
 }

@@ -351,7 +351,7 @@ func TestUsersChange(t *testing.T) {
 	changed, err := u.gate.Reload()
 	require.NoError(t, err)
 	require.True(t, changed)
-	s.Renew()
+	s.RefreshUsers()
 	for _, name := range []string{"removed", "less"} {
 		clients[name].wantError("connect again")
 		clients[name].wantClosed()

@@ -189,7 +189,7 @@ func TestNoRoomForALargeBody(t *testing.T) {
 		ask("until the leadership ends")
 		synctest.Wait()
 		require.Equal(t, 1, s.Stats().BodyWaiting)
-		s.CutOff("end of test")
+		s.Abort("end of test")
 		synctest.Wait()
 		<-time.After(time.Second) // the slow ones find out
 		require.Equal(t, connector.Stats{}, connector.Stats{BodyBytes: s.Stats().BodyBytes, BodyWaiting: s.Stats().BodyWaiting})

@@ -26,15 +26,15 @@ const (
 )
 
 // handleSend handles SEND. The frame's bytes are copied only once, into the log batch.
-func (c *conn) send(f *stomp.Frame) error {
-	to, err := c.destinations(f)
+func (c *conn) handleSend(f *stomp.Frame) error {
+	to, err := c.parseDestinations(f)
 	if err != nil {
 		return err
 	}
 	if broker.ManagesSchedule(to) {
-		return c.manage(f, to)
+		return c.manageSchedule(f, to)
 	}
-	m, err := c.message(f)
+	m, err := c.parseMessage(f)
 	if err == nil && c.shovel {
 		err = c.restoreHistory(f, to, &m)
 	}
@@ -53,11 +53,11 @@ func (c *conn) send(f *stomp.Frame) error {
 }
 
 // parseDestinations parses the destination header. The result is valid until the next call.
-func (c *conn) destinations(f *stomp.Frame) (_ []destination.Destination, err error) {
+func (c *conn) parseDestinations(f *stomp.Frame) (_ []destination.Destination, err error) {
 	defer panics.Recover(&err)
 	text := f.Get("destination")
 	if text == "" { // clients match on ActiveMQ's exact error text
-		return nil, refuse("Invalid empty or 'null' Destination header")
+		return nil, newRefusal("Invalid empty or 'null' Destination header")
 	}
 	c.to, err = destination.Append(c.to[:0], text)
 	return c.to, err
@@ -66,7 +66,7 @@ func (c *conn) destinations(f *stomp.Frame) (_ []destination.Destination, err er
 // resolveReplyTo returns the reply-to value to store. It replaces the connection's alias for a
 // temporary destination with the global name. A value that is not a valid destination is returned
 // unchanged.
-func (c *conn) replyTo(value string) (string, error) {
+func (c *conn) resolveReplyTo(value string) (string, error) {
 	to, err := panics.Parse(destination.Parse, value)
 	if panics.InParser(err) {
 		return value, err
@@ -82,19 +82,19 @@ func (c *conn) replyTo(value string) (string, error) {
 	}
 	remote, err := c.Session.Temporary(to[0])
 	if err == nil && remote != to[0] {
-		c.own.add(remote.String(), to[0].String())
+		c.aliases.add(remote.String(), to[0].String())
 	}
 	return remote.String(), err
 }
 
 // tempAliases maps the global names of a connection's temporary destinations to the client's own
 // aliases. As in ActiveMQ, the owning connection sees the alias in reply-to headers.
-type ownNames struct {
+type tempAliases struct {
 	mu      sync.RWMutex
 	aliases map[string]string
 }
 
-func (o *ownNames) add(name, alias string) {
+func (o *tempAliases) add(name, alias string) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.aliases == nil {
@@ -104,7 +104,7 @@ func (o *ownNames) add(name, alias string) {
 }
 
 // aliasFor returns the client's alias for a destination, or name if it has none.
-func (o *ownNames) of(name string) string {
+func (o *tempAliases) aliasFor(name string) string {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	if alias, ok := o.aliases[name]; ok {
@@ -117,18 +117,18 @@ func (o *ownNames) of(name string) string {
 func transactionOf(f *stomp.Frame) (string, error) {
 	tx, ok := f.Lookup("transaction")
 	if ok && tx == "" {
-		return "", refuse("the transaction header is empty")
+		return "", newRefusal("the transaction header is empty")
 	}
 	return tx, nil
 }
 
 // parseMessage converts a SEND frame to a message and stores its schedule in c.plan. The message's
 // headers are valid until the next call.
-func (c *conn) message(f *stomp.Frame) (record.Message, error) {
+func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 	m := record.Message{Priority: priorityDefault, Body: f.Body}
 	c.headers, c.plan = c.headers[:0], schedule.Plan{}
 	sized, timed := false, false
-	first := firsts(f.Headers)
+	first := firstOccurrences(f.Headers)
 	for i := range f.Headers {
 		h := &f.Headers[i]
 		if !first(i) {
@@ -148,15 +148,15 @@ func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 			}
 		case "timestamp":
 			timed = true
-			if err := bounded(h, &m.Timestamp, 0, math.MaxInt64); err != nil {
+			if err := parseBounded(h, &m.Timestamp, 0, math.MaxInt64); err != nil {
 				return m, err
 			}
 		case "priority", "expires", DedupHeader, schedule.HeaderDelay, schedule.HeaderPeriod, schedule.HeaderRepeat, schedule.HeaderCron:
-			if err := c.order(&m, h); err != nil {
+			if err := c.parseDeliveryHeader(&m, h); err != nil {
 				return m, err
 			}
 		case replyTo:
-			to, err := c.replyTo(h.Value)
+			to, err := c.resolveReplyTo(h.Value)
 			if err != nil {
 				return m, err
 			}
@@ -171,7 +171,7 @@ func (c *conn) message(f *stomp.Frame) (record.Message, error) {
 	if kind, ok := f.Lookup("amq-msg-type"); ok {
 		switch sized = strings.EqualFold(kind, "bytes"); {
 		case !sized && !strings.EqualFold(kind, "text"):
-			return m, refuse("amq-msg-type must be text or bytes")
+			return m, newRefusal("amq-msg-type must be text or bytes")
 		}
 	}
 	if sized {
@@ -193,25 +193,25 @@ const DedupHeader = "baton-dedup-id"
 const dedupMax = 256
 
 // parseDeliveryHeader parses a header for priority, expiry, deduplication or scheduling.
-func (c *conn) order(m *record.Message, h *stomp.Header) error {
+func (c *conn) parseDeliveryHeader(m *record.Message, h *stomp.Header) error {
 	switch h.Name {
 	case "priority":
 		var n int64
-		err := bounded(h, &n, math.MinInt32, math.MaxInt32)
+		err := parseBounded(h, &n, math.MinInt32, math.MaxInt32)
 		m.Priority = uint8(min(max(n, 0), priorityMax)) // JMS priorities range from 0 to 9
 		return err
 	case "expires":
-		return bounded(h, &m.Deadline, 0, math.MaxInt64)
+		return parseBounded(h, &m.Deadline, 0, math.MaxInt64)
 	case DedupHeader:
 		if m.DedupID = h.Value; h.Value == "" || len(h.Value) > dedupMax {
-			return refuse("%s has %d bytes, it needs 1 to %d", h.Name, len(h.Value), dedupMax)
+			return newRefusal("%s has %d bytes, it needs 1 to %d", h.Name, len(h.Value), dedupMax)
 		}
 	case schedule.HeaderDelay:
-		return bounded(h, &c.plan.Delay, 0, math.MaxInt64)
+		return parseBounded(h, &c.plan.Delay, 0, math.MaxInt64)
 	case schedule.HeaderPeriod:
-		return bounded(h, &c.plan.Period, 0, math.MaxInt64)
+		return parseBounded(h, &c.plan.Period, 0, math.MaxInt64)
 	case schedule.HeaderRepeat:
-		return bounded(h, &c.plan.Repeat, schedule.Forever, math.MaxInt32)
+		return parseBounded(h, &c.plan.Repeat, schedule.Forever, math.MaxInt32)
 	case schedule.HeaderCron:
 		c.plan.Cron = strings.TrimSpace(h.Value)
 	}
@@ -219,10 +219,10 @@ func (c *conn) order(m *record.Message, h *stomp.Header) error {
 }
 
 // parseBounded parses an integer header in the range [low, high] into *to.
-func bounded(h *stomp.Header, to *int64, low, high int64) error {
+func parseBounded(h *stomp.Header, to *int64, low, high int64) error {
 	n, err := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 64)
 	if err != nil || n < low || n > high {
-		return refuse("%s must be a number from %d to %d", h.Name, low, high)
+		return newRefusal("%s must be a number from %d to %d", h.Name, low, high)
 	}
 	*to = n
 	return nil
@@ -231,14 +231,14 @@ func bounded(h *stomp.Header, to *int64, low, high int64) error {
 // refuseSendHeader rejects unsupported scheduling headers instead of ignoring them.
 func refuseSendHeader(name, value string) error {
 	if strings.HasPrefix(name, "AMQ_SCHEDULE") {
-		return refuse("%s is not supported", name)
+		return newRefusal("%s is not supported", name)
 	}
 	return nil
 }
 
 // firstOccurrences returns a function that reports whether the header at an index is the first with
 // its name. STOMP ignores later occurrences.
-func firsts(headers []stomp.Header) func(int) bool {
+func firstOccurrences(headers []stomp.Header) func(int) bool {
 	if len(headers) <= 16 {
 		return func(i int) bool {
 			for j := range i {

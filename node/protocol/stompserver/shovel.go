@@ -23,7 +23,7 @@ func appendShovelHeaders(b []byte, v stomp.Version, d *broker.Delivery) []byte {
 func (c *conn) restoreHistory(f *stomp.Frame, to []destination.Destination, m *record.Message) error {
 	deliveries := int64(1)
 	if value, ok := f.Lookup(deliveryCount); ok {
-		if err := bounded(&stomp.Header{Name: deliveryCount, Value: value}, &deliveries, 1, math.MaxInt32); err != nil {
+		if err := parseBounded(&stomp.Header{Name: deliveryCount, Value: value}, &deliveries, 1, math.MaxInt32); err != nil {
 			return err
 		}
 	}

@@ -12,19 +12,19 @@ import (
 )
 
 // handleSubscribe handles SUBSCRIBE. The receipt is sent before the first message.
-func (c *conn) subscribe(f *stomp.Frame) error {
-	o, err := c.subscribeOptions(f)
+func (c *conn) handleSubscribe(f *stomp.Frame) error {
+	o, err := c.parseSubscribeOptions(f)
 	if err != nil {
 		return err
 	}
 	id := f.Get("id")
 	switch {
-	case id == "" && c.v() != stomp.V10:
-		return refuse("SUBSCRIBE needs an id header")
+	case id == "" && c.stompVersion() != stomp.V10:
+		return newRefusal("SUBSCRIBE needs an id header")
 	case c.byID[id] != nil:
-		return refuse("a subscription with this id exists already")
+		return newRefusal("a subscription with this id exists already")
 	case len(c.consumers) >= c.Config().MaxSubscriptions:
-		return refuse("too many subscriptions on this connection, at most %d", c.Config().MaxSubscriptions)
+		return newRefusal("too many subscriptions on this connection, at most %d", c.Config().MaxSubscriptions)
 	}
 	receipt := f.Get("receipt")
 	co := c.newConsumer(id, o.From)
@@ -53,41 +53,41 @@ func (c *conn) subscribe(f *stomp.Frame) error {
 
 // findConsumer returns the consumer that an UNSUBSCRIBE frame names by ID. A STOMP 1.0 frame
 // without an ID selects the oldest consumer of its destination.
-func (c *conn) meant(f *stomp.Frame) (*consumer, error) {
+func (c *conn) findConsumer(f *stomp.Frame) (*consumer, error) {
 	if id := f.Get("id"); id != "" {
 		if co := c.byID[id]; co != nil {
 			return co, nil
 		}
-		return nil, refuse("there is no subscription with this id")
+		return nil, newRefusal("there is no subscription with this id")
 	}
-	if c.v() != stomp.V10 {
-		return nil, refuse("UNSUBSCRIBE needs an id header")
+	if c.stompVersion() != stomp.V10 {
+		return nil, newRefusal("UNSUBSCRIBE needs an id header")
 	}
-	places, err := c.destinations(f)
+	places, err := c.parseDestinations(f)
 	if err != nil {
 		return nil, err
 	}
 	for _, co := range c.consumers {
-		if slices.Equal(co.places, places) {
+		if slices.Equal(co.destinations, places) {
 			return co, nil
 		}
 	}
-	return nil, refuse("there is no subscription to this destination")
+	return nil, newRefusal("there is no subscription to this destination")
 }
 
 // handleUnsubscribe handles UNSUBSCRIBE. No message of the subscription follows the receipt. If the
 // frame names a durable subscription, that subscription is deleted.
-func (c *conn) unsubscribe(f *stomp.Frame) error {
+func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 	durable, err := durableName(f)
 	if err != nil {
 		return err
 	}
-	co, err := c.meant(f)
+	co, err := c.findConsumer(f)
 	if err != nil && durable == "" {
 		return err
 	}
 	if co != nil && (durable == "" || co.durable == durable) {
-		c.drop(co)
+		c.removeConsumer(co)
 	}
 	if durable != "" {
 		if err := c.Session.Forget(durable); err != nil {
@@ -108,7 +108,7 @@ func durableName(f *stomp.Frame) (string, error) {
 	for _, header := range []string{"activemq.subscriptionName", "durable-subscription-name"} {
 		if name, ok := f.Lookup(header); ok {
 			if name = strings.TrimSpace(name); name == "" {
-				return "", refuse("%s is empty", header)
+				return "", newRefusal("%s is empty", header)
 			}
 			return name, nil
 		}
@@ -116,36 +116,36 @@ func durableName(f *stomp.Frame) (string, error) {
 	return "", nil
 }
 
-func (c *conn) drop(co *consumer) {
+func (c *conn) removeConsumer(co *consumer) {
 	c.consumers = slices.DeleteFunc(c.consumers, func(x *consumer) bool { return x == co })
 	delete(c.byID, co.ID)
-	c.End(&co.Consumer)
+	c.StopDelivery(&co.Consumer)
 	c.Session.Unsubscribe(co.sub)
 }
 
 // CloseConsumers implements [connector.Handler].
-func (c *conn) Left() {
+func (c *conn) CloseConsumers() {
 	for len(c.consumers) > 0 {
-		c.drop(c.consumers[0])
+		c.removeConsumer(c.consumers[0])
 	}
 }
 
 // handleAck handles ACK and NACK.
-func (c *conn) settle(f *stomp.Frame) error {
+func (c *conn) handleAck(f *stomp.Frame) error {
 	tx, err := transactionOf(f)
 	if err != nil {
 		return err
 	}
 	do := c.Session.Ack
 	if f.Command == stomp.CmdNack {
-		if c.v() == stomp.V10 {
-			return refuse("STOMP 1.0 has no NACK")
+		if c.stompVersion() == stomp.V10 {
+			return newRefusal("STOMP 1.0 has no NACK")
 		}
 		do = c.Session.Nack
 	}
 	receipt := f.Get("receipt")
-	if c.v() == stomp.V12 {
-		co, tag, err := c.ackID(f)
+	if c.stompVersion() == stomp.V12 {
+		co, tag, err := c.parseAckID(f)
 		if err != nil {
 			return err
 		}
@@ -153,12 +153,12 @@ func (c *conn) settle(f *stomp.Frame) error {
 	}
 	ref := broker.Ref{ID: f.Get("message-id")}
 	if ref.ID == "" {
-		return refuse("%s needs a message-id header", f.Command)
+		return newRefusal("%s needs a message-id header", f.Command)
 	}
-	if id := f.Get("subscription"); id != "" || c.v() == stomp.V11 {
+	if id := f.Get("subscription"); id != "" || c.stompVersion() == stomp.V11 {
 		co := c.byID[id]
 		if co == nil {
-			return refuse("there is no subscription with this id")
+			return newRefusal("there is no subscription with this id")
 		}
 		return do(co.sub, ref, tx, receipt)
 	}
@@ -169,22 +169,22 @@ func (c *conn) settle(f *stomp.Frame) error {
 			}
 		}
 	}
-	return refuse("%s", broker.ErrUnknownMessage)
+	return newRefusal("%s", broker.ErrUnknownMessage)
 }
 
 // parseAckID returns the consumer and the delivery tag encoded in the id header of a STOMP 1.2 ACK
 // or NACK.
-func (c *conn) ackID(f *stomp.Frame) (*consumer, uint64, error) {
+func (c *conn) parseAckID(f *stomp.Frame) (*consumer, uint64, error) {
 	id, ok := f.Lookup("id")
 	if !ok {
-		return nil, 0, refuse("%s needs an id header", f.Command)
+		return nil, 0, newRefusal("%s needs an id header", f.Command)
 	}
 	a, b, _ := strings.Cut(id, "-")
 	number, errA := strconv.ParseUint(a, 10, 64)
 	tag, errB := strconv.ParseUint(b, 10, 64)
 	i, found := slices.BinarySearchFunc(c.consumers, number, func(co *consumer, n uint64) int { return cmp.Compare(co.number, n) })
 	if errA != nil || errB != nil || tag == 0 || !found {
-		return nil, 0, refuse("%s", broker.ErrUnknownMessage)
+		return nil, 0, newRefusal("%s", broker.ErrUnknownMessage)
 	}
 	return c.consumers[i], tag, nil
 }

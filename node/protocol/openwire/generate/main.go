@@ -37,12 +37,12 @@ func main() {
 	var all []structure
 	for line := range strings.Lines(strings.ReplaceAll(string(text), "\n\t", " ")) {
 		if line = strings.TrimSpace(line); line != "" && line[0] != '#' {
-			all = append(all, parse(line))
+			all = append(all, parseStructure(line))
 		}
 	}
 	writeKinds(&out, all)
 	for _, s := range all {
-		s.write(&out, all)
+		s.writeType(&out, all)
 	}
 	src, err := format.Source(out.Bytes())
 	if err != nil {
@@ -55,7 +55,7 @@ func main() {
 	}
 }
 
-func parse(line string) structure {
+func parseStructure(line string) structure {
 	m := lineForm.FindStringSubmatch(line)
 	if m == nil {
 		panic(fmt.Sprintf("commands.txt: cannot read %q", line))
@@ -77,7 +77,7 @@ func parse(line string) structure {
 	return s
 }
 
-func exported(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
+func exportedName(name string) string { return strings.ToUpper(name[:1]) + name[1:] }
 
 // writeKinds writes the named type numbers and the function newStructure.
 func writeKinds(out *bytes.Buffer, all []structure) {
@@ -106,7 +106,7 @@ func writeKinds(out *bytes.Buffer, all []structure) {
 	fmt.Fprint(out, "}\nreturn nil\n}\n")
 }
 
-func (s structure) write(out *bytes.Buffer, all []structure) {
+func (s structure) writeType(out *bytes.Buffer, all []structure) {
 	many := len(s.kinds) > 1
 	fmt.Fprintf(out, "\n// %s is the OpenWire structure of the same name. It is defined in commands.txt.\ntype %s struct {\n", s.name, s.name)
 	if s.base != "" {
@@ -117,7 +117,7 @@ func (s structure) write(out *bytes.Buffer, all []structure) {
 	}
 	for _, f := range s.fields {
 		if f.name != "_" {
-			fmt.Fprintln(out, exported(f.name), goType(f.kind))
+			fmt.Fprintln(out, exportedName(f.name), goType(f.kind))
 		}
 	}
 	fmt.Fprintln(out, "}")
@@ -127,9 +127,9 @@ func (s structure) write(out *bytes.Buffer, all []structure) {
 	case len(s.kinds) == 1:
 		fmt.Fprintf(out, "\nfunc (*%s) Type() Type { return %s }\n", s.name, s.kinds[0].number)
 	}
-	fmt.Fprintf(out, "\nfunc (s *%s) fields(c *codec) {\n", s.name)
+	fmt.Fprintf(out, "\nfunc (s *%s) visitFields(c *codec) {\n", s.name)
 	if s.base != "" {
-		fmt.Fprintf(out, "s.%s.fields(c)\n", s.base)
+		fmt.Fprintf(out, "s.%s.visitFields(c)\n", s.base)
 	}
 	for _, f := range s.fields {
 		if f.only != "" {
@@ -144,26 +144,26 @@ func (s structure) write(out *bytes.Buffer, all []structure) {
 }
 
 func writeField(out *bytes.Buffer, f field, all []structure) {
-	name := exported(f.name)
+	name := exportedName(f.name)
 	for _, of := range all {
 		if of.name != f.kind {
 			continue
 		}
 		if len(of.kinds) > 1 {
 			first, last := of.kinds[0].number, of.kinds[len(of.kinds)-1].number
-			fmt.Fprintf(out, "if c.variant(&s.%s.Kind, %s, %s) {\ns.%s.fields(c)\n}\n", name, first, last, name)
+			fmt.Fprintf(out, "if c.variantHeader(&s.%s.Kind, %s, %s) {\ns.%s.visitFields(c)\n}\n", name, first, last, name)
 		} else {
-			fmt.Fprintf(out, "if c.object(s.%s != (%s{}), %s) {\ns.%s.fields(c)\n}\n", name, of.name, of.kinds[0].number, name)
+			fmt.Fprintf(out, "if c.objectHeader(s.%s != (%s{}), %s) {\ns.%s.visitFields(c)\n}\n", name, of.name, of.kinds[0].number, name)
 		}
 		return
 	}
 	switch f.kind {
 	case "magic":
-		fmt.Fprintln(out, "c.magic()")
+		fmt.Fprintln(out, "c.visitMagic()")
 	case "[]any":
-		fmt.Fprintf(out, "c.array(&s.%s)\n", name)
+		fmt.Fprintf(out, "c.visitArray(&s.%s)\n", name)
 	default:
-		fmt.Fprintf(out, "c.%s(&s.%s)\n", f.kind, name)
+		fmt.Fprintf(out, "c.visit%s(&s.%s)\n", exportedName(f.kind), name)
 	}
 }
 

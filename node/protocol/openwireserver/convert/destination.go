@@ -30,7 +30,7 @@ func Destination(text string) openwire.Destination {
 // parseReplyTo converts a producer's reply-to header, or returns the zero value if the broker
 // cannot parse it. Such a value was not authorized, but a client might still use it: clients read
 // /queue/secret?a=b as the queue "secret".
-func replyTo(text string) openwire.Destination {
+func parseReplyTo(text string) openwire.Destination {
 	if _, err := destination.Append(nil, text); err != nil {
 		return openwire.Destination{}
 	}

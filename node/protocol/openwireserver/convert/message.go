@@ -34,9 +34,9 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID
-	out.RemoteBlobURL, _ = b.Extra.Get(rareURL).(string)
-	out.MimeType, _ = b.Extra.Get(rareMIME).(string)
-	out.DeletedByBroker, _ = b.Extra.Get(rareDeleted).(bool)
+	out.RemoteBlobURL, _ = b.Extra.Get(extraURL).(string)
+	out.MimeType, _ = b.Extra.Get(extraMIME).(string)
+	out.DeletedByBroker, _ = b.Extra.Get(extraDeleted).(bool)
 	var more primitive.Map
 	sized := false
 	for i := range m.Headers {
@@ -59,7 +59,7 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 			n, _ := strconv.ParseInt(strings.TrimSpace(h.Value), 10, 32)
 			out.GroupSequence = int32(n)
 		case jms.HeaderReplyTo:
-			if out.ReplyTo = replyTo(h.Value); out.ReplyTo.Kind == 0 {
+			if out.ReplyTo = parseReplyTo(h.Value); out.ReplyTo.Kind == 0 {
 				more = append(more, primitive.Entry{Name: h.Name, Value: h.Value})
 			}
 		default:
@@ -67,16 +67,16 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 		}
 	}
 	if len(more) > 0 {
-		out.Properties = merge(b.Properties, more, modified)
+		out.Properties = mergeProperties(b.Properties, more, modified)
 	}
 	if b.Kind == 0 {
-		out.Kind, out.Content = content(m.Body, sized)
+		out.Kind, out.Content = stompContent(m.Body, sized)
 	}
 	return out
 }
 
 // mergeProperties adds entries to an encoded map and replaces entries with the same names.
-func merge(properties []byte, more primitive.Map, modified bool) []byte {
+func mergeProperties(properties []byte, more primitive.Map, modified bool) []byte {
 	all, err := primitive.ParseMap(properties)
 	if err != nil {
 		return properties
@@ -91,7 +91,7 @@ func merge(properties []byte, more primitive.Map, modified bool) []byte {
 }
 
 // stompContent returns the OpenWire message type and content for the body of a STOMP message.
-func content(body []byte, sized bool) (openwire.Type, []byte) {
+func stompContent(body []byte, sized bool) (openwire.Type, []byte) {
 	if sized || !utf8.Valid(body) {
 		return openwire.ActiveMQBytesMessage, body
 	}
@@ -106,11 +106,11 @@ func content(body []byte, sized bool) (openwire.Type, []byte) {
 // TextView, which applications see unchanged. Its trailing digits become the producer sequence
 // number.
 func messageID(id string, rare primitive.Map) openwire.MessageID {
-	if connection, ok := rare.Get(rareConnection).(string); ok {
+	if connection, ok := rare.Get(extraConnection).(string); ok {
 		out := openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: connection}}
-		out.ProducerID.SessionID, _ = rare.Get(rareSession).(int64)
-		out.ProducerID.Value, _ = rare.Get(rareProducer).(int64)
-		out.ProducerSequenceID, _ = rare.Get(rareSequence).(int64)
+		out.ProducerID.SessionID, _ = rare.Get(extraSession).(int64)
+		out.ProducerID.Value, _ = rare.Get(extraProducer).(int64)
+		out.ProducerSequenceID, _ = rare.Get(extraSequence).(int64)
 		return out
 	}
 	if out, ok := openwire.ParseMessageID(id); ok {

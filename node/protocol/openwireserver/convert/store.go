@@ -12,13 +12,13 @@ import (
 // Keys in jms.Envelope.Extra, for fields that few messages have. They are part of the stored
 // format.
 const (
-	rareConnection = "connection" // producer's connection ID, if the message ID does not contain it
-	rareSession    = "session"
-	rareProducer   = "producer"
-	rareSequence   = "sequence"
-	rareURL        = "url" // location of a BlobMessage's content
-	rareMIME       = "mime"
-	rareDeleted    = "deleted"
+	extraConnection = "connection" // producer's connection ID, if the message ID does not contain it
+	extraSession    = "session"
+	extraProducer   = "producer"
+	extraSequence   = "sequence"
+	extraURL        = "url" // location of a BlobMessage's content
+	extraMIME       = "mime"
+	extraDeleted    = "deleted"
 )
 
 // Store converts an OpenWire message to its stored form and keeps the client's message ID. The
@@ -56,11 +56,11 @@ func envelopeOf(m *openwire.Message) jms.Envelope {
 	var rare primitive.Map
 	if id := m.MessageID; id.TextView != "" {
 		p := id.ProducerID
-		rare = primitive.Map{{Name: rareConnection, Value: p.ConnectionID}, {Name: rareSession, Value: p.SessionID},
-			{Name: rareProducer, Value: p.Value}, {Name: rareSequence, Value: id.ProducerSequenceID}}
+		rare = primitive.Map{{Name: extraConnection, Value: p.ConnectionID}, {Name: extraSession, Value: p.SessionID},
+			{Name: extraProducer, Value: p.Value}, {Name: extraSequence, Value: id.ProducerSequenceID}}
 	}
 	if m.Kind == openwire.ActiveMQBlobMessage {
-		rare = append(rare, primitive.Map{{Name: rareURL, Value: m.RemoteBlobURL}, {Name: rareMIME, Value: m.MimeType}, {Name: rareDeleted, Value: m.DeletedByBroker}}...)
+		rare = append(rare, primitive.Map{{Name: extraURL, Value: m.RemoteBlobURL}, {Name: extraMIME, Value: m.MimeType}, {Name: extraDeleted, Value: m.DeletedByBroker}}...)
 	}
 	return jms.Envelope{Kind: jms.Kind(m.Kind), Compressed: m.Compressed, Extra: rare, Properties: m.Properties}
 }

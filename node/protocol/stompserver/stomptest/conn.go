@@ -63,8 +63,8 @@ func (c *Conn) Write(command, body string, headers ...string) error {
 	return c.WriteRaw(command + "\n" + strings.Join(append(headers, ""), "\n") + "\n" + body + "\x00")
 }
 
-// Ask sends a frame and waits for its receipt, as [Conn.Await] does.
-func (c *Conn) Ask(command, body string, headers ...string) error {
+// Request sends a frame and waits for its receipt, as [Conn.Await] does.
+func (c *Conn) Request(command, body string, headers ...string) error {
 	if err := c.Write(command, body, append(headers, "receipt:asked")...); err != nil {
 		return err
 	}

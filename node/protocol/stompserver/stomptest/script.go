@@ -16,9 +16,9 @@ import (
 
 // Names of the script files.
 const (
-	Plain     = "plain"     // frames, headers and destinations
-	Consumers = "consumers" // subscriptions, acknowledgements and transactions
-	Like      = "like"      // Baton configured for ActiveMQ compatibility
+	Plain         = "plain"     // frames, headers and destinations
+	Consumers     = "consumers" // subscriptions, acknowledgements and transactions
+	Compatibility = "like"      // Baton configured for ActiveMQ compatibility
 )
 
 //go:embed cases
@@ -43,7 +43,7 @@ func Run(t *testing.T, b Broker, address, file string) {
 		name, steps, _ := strings.Cut(part, "\n")
 		t.Run(name, func(t *testing.T) {
 			s := &script{t: t, broker: b, address: address, conns: map[string]*scriptConn{}, values: map[string]string{"$Q": fmt.Sprintf("%s.%d", file, i)}}
-			s.run(strings.Split(steps, "\n"))
+			s.runLines(strings.Split(steps, "\n"))
 		})
 	}
 }
@@ -63,9 +63,9 @@ type scriptConn struct {
 	seen     map[string]int // number of deliveries by message ID
 }
 
-var pictures = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
+var controlChars = strings.NewReplacer("␀", "\x00", "␊", "\n", "␍", "\r")
 
-func (s *script) run(lines []string) {
+func (s *script) runLines(lines []string) {
 	for i := 0; i < len(lines); i++ {
 		line := lines[i]
 		for _, b := range []Broker{Baton, ActiveMQ} {
@@ -93,23 +93,23 @@ func (s *script) run(lines []string) {
 		if verb != "<*" {
 			s.matchUnordered(line)
 		}
-		s.step(c, verb, rest, line)
+		s.runStep(c, verb, rest, line)
 	}
 	s.matchUnordered("the end of the case")
 }
 
-func (s *script) step(c *scriptConn, verb, rest, line string) {
+func (s *script) runStep(c *scriptConn, verb, rest, line string) {
 	switch verb {
 	case ">":
-		require.NoError(s.t, c.WriteRaw(s.frame(rest)))
+		require.NoError(s.t, c.WriteRaw(s.encodeFrame(rest)))
 	case "connect":
 		version, headers, _ := strings.Cut(rest, ";")
-		require.NoError(s.t, c.WriteRaw(s.frame("CONNECT; host:x; accept-version:"+version+";"+headers)))
-		f := s.next(c, line)
+		require.NoError(s.t, c.WriteRaw(s.encodeFrame("CONNECT; host:x; accept-version:"+version+";"+headers)))
+		f := s.nextFrame(c, line)
 		require.Equal(s.t, "CONNECTED", f.Command, "%s\ngot %q", line, f)
 		require.Equal(s.t, version, f.Get("version"), line)
 	case "raw":
-		require.NoError(s.t, c.WriteRaw(s.fill(pictures.Replace(rest))))
+		require.NoError(s.t, c.WriteRaw(s.expandVariables(controlChars.Replace(rest))))
 	case "close":
 		c.Close()
 	case "<*":
@@ -121,9 +121,9 @@ func (s *script) step(c *scriptConn, verb, rest, line string) {
 			require.Error(s.t, err, "%s, got %q", line, f)
 		case "nothing": // every broker refuses an ABORT without a transaction
 			require.NoError(s.t, c.WriteRaw("ABORT\n\n\x00"))
-			s.expect(c, "ERROR", line)
+			s.expectFrame(c, "ERROR", line)
 		default:
-			s.expect(c, rest, line)
+			s.expectFrame(c, rest, line)
 		}
 	default:
 		require.Fail(s.t, "no such step", line)
@@ -132,12 +132,12 @@ func (s *script) step(c *scriptConn, verb, rest, line string) {
 
 // expectFrame reads a frame and fails unless it matches want. It skips the duplicate deliveries
 // that ActiveMQ occasionally makes.
-func (s *script) expect(c *scriptConn, want, line string) {
-	f := s.next(c, line)
-	err := s.match(f, want)
+func (s *script) expectFrame(c *scriptConn, want, line string) {
+	f := s.nextFrame(c, line)
+	err := s.matchFrame(f, want)
 	for err != nil && s.broker == ActiveMQ && c.seen[f.Get("message-id")] > 1 {
-		f = s.next(c, line)
-		err = s.match(f, want)
+		f = s.nextFrame(c, line)
+		err = s.matchFrame(f, want)
 	}
 	require.NoError(s.t, err, "%s\ngot %q", line, f)
 }
@@ -146,10 +146,10 @@ func (s *script) expect(c *scriptConn, want, line string) {
 func (s *script) matchUnordered(until string) {
 	for name, c := range s.conns {
 		for len(c.expected) > 0 {
-			f := s.next(c, until)
+			f := s.nextFrame(c, until)
 			var why []string
 			for i, want := range c.expected {
-				err := s.match(f, want)
+				err := s.matchFrame(f, want)
 				if err == nil {
 					c.expected = append(c.expected[:i], c.expected[i+1:]...)
 					why = nil
@@ -162,7 +162,7 @@ func (s *script) matchUnordered(until string) {
 	}
 }
 
-func (s *script) next(c *scriptConn, line string) *stomp.Frame {
+func (s *script) nextFrame(c *scriptConn, line string) *stomp.Frame {
 	f, err := c.Next()
 	require.NoError(s.t, err, line)
 	if f.Command == stomp.CmdMessage {
@@ -172,7 +172,7 @@ func (s *script) next(c *scriptConn, line string) *stomp.Frame {
 }
 
 // encodeFrame converts the frame notation of a script to wire format.
-func (s *script) frame(line string) string {
+func (s *script) encodeFrame(line string) string {
 	head, body, _ := strings.Cut(line, " | ")
 	var b strings.Builder
 	for i, part := range strings.Split(head, ";") {
@@ -181,13 +181,13 @@ func (s *script) frame(line string) string {
 		}
 		b.WriteString(part + "\n")
 	}
-	return s.fill(pictures.Replace(b.String() + "\n" + body + "\x00"))
+	return s.expandVariables(controlChars.Replace(b.String() + "\n" + body + "\x00"))
 }
 
 var variable = regexp.MustCompile(`\$\w+`)
 
 // expandVariables replaces the variables in text with their values.
-func (s *script) fill(text string) string {
+func (s *script) expandVariables(text string) string {
 	return variable.ReplaceAllStringFunc(text, func(name string) string {
 		value, ok := s.values[name]
 		require.True(s.t, ok, "%s has no value yet", name)
@@ -197,7 +197,7 @@ func (s *script) fill(text string) string {
 
 // matchFrame returns an error if f differs from want. After a match, it binds the new variables in
 // want.
-func (s *script) match(f *stomp.Frame, want string) error {
+func (s *script) matchFrame(f *stomp.Frame, want string) error {
 	head, body, hasBody := strings.Cut(want, " | ")
 	parts := strings.Split(head, "; ")
 	if f.Command != parts[0] {
@@ -215,7 +215,7 @@ func (s *script) match(f *stomp.Frame, want string) error {
 		got, there := f.Lookup(name)
 		if _, known := s.values[value]; variable.FindString(value) == value && value != "" && !known {
 			found[value] = got
-		} else if value = s.fill(pictures.Replace(value)); value != "*" && value != got {
+		} else if value = s.expandVariables(controlChars.Replace(value)); value != "*" && value != got {
 			return fmt.Errorf("want %s:%s", name, value)
 		}
 		if !there {
@@ -224,7 +224,7 @@ func (s *script) match(f *stomp.Frame, want string) error {
 	}
 	before := maps.Clone(s.values)
 	maps.Copy(s.values, found)
-	if body = s.fill(pictures.Replace(body)); hasBody && body != string(f.Body) {
+	if body = s.expandVariables(controlChars.Replace(body)); hasBody && body != string(f.Body) {
 		s.values = before
 		return fmt.Errorf("want the body %q", body)
 	}
