@@ -124,7 +124,7 @@ func (l *lines) lost(p []byte, n int, told uint64) {
 	l.drop(count)
 }
 
-// Close writes what waits, for as long as logTails lasts.
+// Close writes what waits, for as long as lastWords lasts.
 func (l *lines) Close() {
 	l.mu.Lock()
 	l.mu.closed = true
