@@ -209,3 +209,18 @@ func (c *Cluster) applyToAllZooKeepers(ctx context.Context, verb string) error {
 	}
 	return errors.Join(errs...)
 }
+
+// ReachesZooKeeper reports whether no injected fault separates a node from any
+// ZooKeeper server. The node itself notices a silent partition only after a timeout.
+func (c *Cluster) ReachesZooKeeper(name string) bool {
+	m, err := c.findMember(name)
+	if err != nil {
+		return false
+	}
+	for _, s := range c.zk.localServers() {
+		if state := s.proc.Status().State; !state.Alive() || state == supervisor.StatePaused {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(m.zk, func(p *supervisor.Proxy) bool { return p.State().Cut })
+}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
-	"slices"
 
 	"baton/demo/corruption"
 	"baton/demo/fault"
@@ -82,19 +81,4 @@ func whilePaused(do action) action {
 		}
 		return errors.Join(do(ctx, c, v, name), m.proc.Resume())
 	}
-}
-
-// ReachesZooKeeper reports whether no injected fault separates a node from any
-// ZooKeeper server. The node itself notices a silent partition only after a timeout.
-func (c *Cluster) ReachesZooKeeper(name string) bool {
-	m, err := c.findMember(name)
-	if err != nil {
-		return false
-	}
-	for _, s := range c.zk.localServers() {
-		if state := s.proc.Status().State; !state.Alive() || state == supervisor.StatePaused {
-			return false
-		}
-	}
-	return !slices.ContainsFunc(m.zk, func(p *supervisor.Proxy) bool { return p.State().Cut })
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"sync"
 
@@ -102,10 +101,6 @@ func (c *Cluster) Resume(name string) error { return c.Do(c.ctx, "resume", name)
 // Start starts the named process, which must be down.
 func (c *Cluster) Start(name string) error { return c.Do(c.ctx, "start", name) }
 
-// Heal undoes the network, disk and log output faults of the named node, or of all nodes if name is
-// empty. Links to a peer that is still partitioned stay blocked.
-func (c *Cluster) Heal(name string) error { return c.Do(c.ctx, "heal", name) }
-
 // StartAll starts every node that is down. It does not resume or heal any node.
 func (c *Cluster) StartAll() error { return c.Do(c.ctx, "start-all", "") }
 
@@ -174,113 +169,6 @@ func forEachParallel(members []*member, do func(*member) error) error {
 	return errors.Join(errs...)
 }
 
-// isolate returns an action that partitions a node from its peers and from ZooKeeper. The first
-// mode applies to outgoing connections and the second to incoming ones.
-func isolate(dials, dialled supervisor.CutMode) action {
-	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-		m, err := c.findMember(name)
-		if err != nil {
-			return err
-		}
-		if c.cfg.Direct {
-			return ErrDirect
-		}
-		c.recordFault(v, name, "", name)
-		c.mu.Lock()
-		c.cut[name] = true
-		c.mu.Unlock()
-		for _, p := range m.zk {
-			p.Cut(dials)
-		}
-		for l, p := range c.links {
-			switch name {
-			case l.from:
-				p.Cut(dials)
-			case l.to:
-				p.Cut(dialled)
-			}
-		}
-		return nil
-	}
-}
-
-func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
-	text := ""
-	if name == "" {
-		text = "heal everything"
-	} else if _, err := c.findMember(name); err != nil {
-		return err
-	}
-	c.recordFault(v, name, text, "")
-	c.mu.Lock()
-	for n := range c.cut {
-		if name == "" || n == name {
-			delete(c.cut, n)
-		}
-	}
-	still := map[string]bool{}
-	for n := range c.cut {
-		still[n] = true
-	}
-	c.mu.Unlock()
-	for _, m := range c.members {
-		if name == "" || m.name == name {
-			m.healLinks()
-			m.proc.ReadOutput()
-		}
-	}
-	for l, p := range c.links {
-		if !still[l.from] && !still[l.to] {
-			p.Heal()
-		}
-		if name == "" || l.from == name || l.to == name {
-			p.Delay(0)
-			p.Throttle(0)
-		}
-	}
-	var errs []error
-	for _, m := range c.members {
-		if name == "" || m.name == name {
-			errs = append(errs, c.clearDiskFaults(m))
-		}
-	}
-	return errors.Join(errs...)
-}
-
-// healLinks undoes the faults on the ZooKeeper and client links of the node.
-func (m *member) healLinks() {
-	own := m.zk
-	if m.clients != nil {
-		own = append(slices.Clone(own), m.clients)
-	}
-	for _, p := range own {
-		p.Heal()
-		p.Delay(0)
-		p.Throttle(0)
-	}
-}
-
-// Links returns the state of every proxy, with the replication proxies first.
-func (c *Cluster) Links() []supervisor.ProxyState {
-	var out []supervisor.ProxyState
-	for _, from := range c.members {
-		for _, to := range c.members {
-			if p := c.links[link{from.name, to.name}]; p != nil {
-				out = append(out, p.State())
-			}
-		}
-	}
-	for _, m := range c.members {
-		for _, p := range m.zk {
-			out = append(out, p.State())
-		}
-		if m.clients != nil {
-			out = append(out, m.clients.State())
-		}
-	}
-	return out
-}
-
 func (c *Cluster) findMember(name string) (*member, error) {
 	for _, m := range c.members {
 		if m.name == name {
@@ -288,46 +176,4 @@ func (c *Cluster) findMember(name string) (*member, error) {
 		}
 	}
 	return nil, fmt.Errorf("%w: %q", ErrUnknownNode, name)
-}
-
-// Leader polls the nodes and returns the serving leader of the highest epoch, or
-// [fault.ErrNoLeader].
-func (c *Cluster) Leader(ctx context.Context) (string, error) {
-	h := c.Health(ctx)
-	if h.Leader == "" {
-		return "", fault.ErrNoLeader
-	}
-	return h.Leader, nil
-}
-
-func (c *Cluster) isCut(name string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.cut[name]
-}
-
-// transferLeadership asks the leader to transfer leadership to the given node. If that is empty or
-// the leader itself, the leader chooses.
-func transferLeadership(ctx context.Context, c *Cluster, v fault.Verb, to string) error {
-	leader, err := c.waitLeader(ctx)
-	if err != nil {
-		return err
-	}
-	m, err := c.findMember(leader)
-	if err != nil {
-		return err
-	}
-	cause := "transfer from " + leader
-	switch to {
-	case leader:
-		to = ""
-	case "":
-	default:
-		if _, err := c.findMember(to); err != nil {
-			return err
-		}
-		cause += " to " + to
-	}
-	c.recordFault(v, to, cause, leader)
-	return m.api.Transfer(ctx, to)
 }

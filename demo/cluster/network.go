@@ -1,0 +1,195 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"baton/demo/fault"
+	"baton/demo/supervisor"
+)
+
+// ErrNoClientProxy is returned for a client network fault if the cluster has no client proxies.
+var ErrNoClientProxy = errors.New("cluster: clients dial the nodes directly here; their links cannot be cut")
+
+// ProxiesClients reports whether client connections pass through proxies, which client network
+// faults require.
+func (c *Cluster) ProxiesClients() bool { return c.cfg.ClientProxies && !c.cfg.Direct }
+
+// onLinks returns an action that calls do on each proxy of the target node that the function of
+// selects.
+func onLinks(of func(*Cluster, *member) ([]*supervisor.Proxy, error), do func(*supervisor.Proxy)) action {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
+		m, err := c.findMember(name)
+		if err != nil {
+			return err
+		}
+		links, err := of(c, m)
+		if err != nil {
+			return err
+		}
+		c.recordFault(v, name, "", name)
+		for _, p := range links {
+			do(p)
+		}
+		return nil
+	}
+}
+
+// peerProxies returns the proxies for the incoming and outgoing replication connections of a node.
+func peerProxies(c *Cluster, m *member) (out []*supervisor.Proxy, err error) {
+	if c.cfg.Direct {
+		return nil, ErrDirect
+	}
+	for l, p := range c.links {
+		if l.from == m.name || l.to == m.name {
+			out = append(out, p)
+		}
+	}
+	return out, nil
+}
+
+func zooKeeperProxies(c *Cluster, m *member) ([]*supervisor.Proxy, error) {
+	if c.cfg.Direct {
+		return nil, ErrDirect
+	}
+	return m.zk, nil
+}
+
+func clientProxies(_ *Cluster, m *member) ([]*supervisor.Proxy, error) {
+	if m.clients == nil {
+		return nil, ErrNoClientProxy
+	}
+	return []*supervisor.Proxy{m.clients}, nil
+}
+
+// ClientAddresses returns the STOMP addresses for the load. They belong to the client proxies if
+// those are enabled.
+func (c *Cluster) ClientAddresses() []string {
+	var out []string
+	for _, m := range c.members {
+		if m.clients != nil {
+			out = append(out, m.clients.Addr())
+		} else {
+			out = append(out, m.stomp)
+		}
+	}
+	return out
+}
+
+// isolate returns an action that partitions a node from its peers and from ZooKeeper. The first
+// mode applies to outgoing connections and the second to incoming ones.
+func isolate(dials, dialled supervisor.CutMode) action {
+	return func(_ context.Context, c *Cluster, v fault.Verb, name string) error {
+		m, err := c.findMember(name)
+		if err != nil {
+			return err
+		}
+		if c.cfg.Direct {
+			return ErrDirect
+		}
+		c.recordFault(v, name, "", name)
+		c.mu.Lock()
+		c.cut[name] = true
+		c.mu.Unlock()
+		for _, p := range m.zk {
+			p.Cut(dials)
+		}
+		for l, p := range c.links {
+			switch name {
+			case l.from:
+				p.Cut(dials)
+			case l.to:
+				p.Cut(dialled)
+			}
+		}
+		return nil
+	}
+}
+
+func healNode(_ context.Context, c *Cluster, v fault.Verb, name string) error {
+	text := ""
+	if name == "" {
+		text = "heal everything"
+	} else if _, err := c.findMember(name); err != nil {
+		return err
+	}
+	c.recordFault(v, name, text, "")
+	c.mu.Lock()
+	for n := range c.cut {
+		if name == "" || n == name {
+			delete(c.cut, n)
+		}
+	}
+	still := map[string]bool{}
+	for n := range c.cut {
+		still[n] = true
+	}
+	c.mu.Unlock()
+	for _, m := range c.members {
+		if name == "" || m.name == name {
+			m.healLinks()
+			m.proc.ReadOutput()
+		}
+	}
+	for l, p := range c.links {
+		if !still[l.from] && !still[l.to] {
+			p.Heal()
+		}
+		if name == "" || l.from == name || l.to == name {
+			p.Delay(0)
+			p.Throttle(0)
+		}
+	}
+	var errs []error
+	for _, m := range c.members {
+		if name == "" || m.name == name {
+			errs = append(errs, c.clearDiskFaults(m))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// healLinks undoes the faults on the ZooKeeper and client links of the node.
+func (m *member) healLinks() {
+	own := m.zk
+	if m.clients != nil {
+		own = append(slices.Clone(own), m.clients)
+	}
+	for _, p := range own {
+		p.Heal()
+		p.Delay(0)
+		p.Throttle(0)
+	}
+}
+
+// Links returns the state of every proxy, with the replication proxies first.
+func (c *Cluster) Links() []supervisor.ProxyState {
+	var out []supervisor.ProxyState
+	for _, from := range c.members {
+		for _, to := range c.members {
+			if p := c.links[link{from.name, to.name}]; p != nil {
+				out = append(out, p.State())
+			}
+		}
+	}
+	for _, m := range c.members {
+		for _, p := range m.zk {
+			out = append(out, p.State())
+		}
+		if m.clients != nil {
+			out = append(out, m.clients.State())
+		}
+	}
+	return out
+}
+
+func (c *Cluster) isCut(name string) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.cut[name]
+}
+
+// Heal undoes the network, disk and log output faults of the named node, or of all nodes if name is
+// empty. Links to a peer that is still partitioned stay blocked.
+func (c *Cluster) Heal(name string) error { return c.Do(c.ctx, "heal", name) }

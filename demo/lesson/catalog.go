@@ -1,0 +1,24 @@
+package lesson
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Catalog returns all lessons in the recommended order.
+func Catalog() []Lesson {
+	return []Lesson{failoverLesson(), transferLesson(), catchUpLesson(), fencingLesson(), noQuorumLesson(), zooKeeperOutageLesson(), divergentTailLesson(), wipedDiskLesson(), syncLocalLesson(), syncQuorumLesson(), powerMemLesson(), powerDiskLesson(),
+		deadLetterLesson(), slowConsumerLesson(), fullQueueLesson()}
+}
+
+// Find returns the lesson with the given name, or [ErrUnknown].
+func Find(name string) (Lesson, error) {
+	var names []string
+	for _, l := range Catalog() {
+		if l.Name == name {
+			return l, nil
+		}
+		names = append(names, l.Name)
+	}
+	return Lesson{}, fmt.Errorf("%w: %q; there are %s", ErrUnknown, name, strings.Join(names, ", "))
+}

@@ -1,0 +1,141 @@
+package lesson
+
+import (
+	"fmt"
+	"time"
+
+	"baton/demo/fault"
+)
+
+func isHealthy(s *Observation) bool { return s.Now.Healthy }
+
+// allInSync checks that all three nodes are in sync after the action.
+func allInSync() Check {
+	return Check{"all three nodes are in sync again", func(s *Observation) bool { return s.Acted && s.Now.AllInSync }}
+}
+
+// sendsConfirmed checks that producers have received more than 20 receipts since the action.
+func sendsConfirmed(text string) Check {
+	return Check{text, func(s *Observation) bool {
+		return s.Acted && s.Now.Messages.Receipted > s.AtAction.Messages.Receipted+20
+	}}
+}
+
+// nothingLost checks that every confirmed message has been received.
+func nothingLost() Check {
+	return Check{"every receipted message was received, none was lost", func(s *Observation) bool {
+		m := s.Now.Messages
+		return s.Acted && m.Outstanding == 0 && m.Receipted > 0
+	}}
+}
+
+// duplicateSeen detects a duplicate delivery. It is meant for Step.Forbidden.
+func duplicateSeen() Check {
+	return Check{"a message came twice", func(s *Observation) bool { return s.Now.Messages.Duplicates > 0 }}
+}
+
+// Verbs that the lessons use. The exported ones are not in package fault. They combine several
+// faults, and the [Environment] must implement them.
+const (
+	stopProducers     = "stop-producers" // stop the producers, so that the queues drain
+	holdConsumers     = "hold-consumers" // pause the consumers, so that messages accumulate
+	slowConsumers     = "slow-consumers"
+	normalLoad        = "normal-load"
+	poison            = "poison"
+	VerbPoisonAndKill = "poison-and-kill" // send a poison message and kill the target after its second NACK
+	VerbCutAndSend    = "cut-and-send"    // partition the target and send to it, so that its log diverges
+	fillQueue         = "fill-queue"
+	drainQueue        = "drain-queue"
+	slowAll           = "slow-disk"
+	blackout          = "blackout"
+	VerbPowerOn       = "power-on" // clear all faults and start all nodes
+)
+
+// describeVerb returns the text that the lesson screen shows for a verb.
+func describeVerb(verb string) string {
+	text, ok := map[string]string{
+		stopProducers: "stop the producers", holdConsumers: "hold the consumers", slowConsumers: "slow the consumers down", normalLoad: "let the consumers be fast again",
+		VerbCutAndSend: "cut", poison: "send a poisoned message", VerbPoisonAndKill: "send another one, and then kill",
+		fillQueue: "send to the queue " + fault.SmallQueue, drainQueue: "consume from the queue " + fault.SmallQueue,
+		slowAll: "slow down every disk", blackout: "take the power from all nodes", VerbPowerOn: "heal the disks and start all nodes",
+		"start-all": "start every node that is down", "stop-zookeeper": "stop ZooKeeper", "start-zookeeper": "start ZooKeeper",
+	}[verb]
+	if !ok {
+		return verb
+	}
+	return text
+}
+
+// introStep returns the first step of a lesson, which waits for a healthy cluster under load.
+func introStep(story string) Step {
+	return Step{
+		Title: "The cluster and its quorum", Story: story,
+		Checks: []Check{
+			{"a leader serves and two followers are in sync", func(s *Observation) bool { return s.Now.AllInSync && s.Now.Leader != "" }},
+			{"producers hear success", func(s *Observation) bool { return s.Now.Messages.Receipted > 50 }},
+		},
+		Explain: func(s *Observation) string {
+			return fmt.Sprintf("%s leads epoch %d. Three replicas, so a quorum is two: every receipt so far means that two disks hold the message.", s.Now.Leader, s.Now.Epoch)
+		},
+	}
+}
+
+// verifyStep returns the last step of a lesson, which stops the producers and checks that no
+// message was lost.
+func verifyStep() Step {
+	return Step{
+		Title:     "Was anything lost?",
+		Story:     "The producers stop now, and the consumers take what is left. Every message carries a number, so a ledger knows which were receipted and which arrived.",
+		Verb:      stopProducers,
+		Checks:    []Check{nothingLost(), {"the cluster is healthy", isHealthy}},
+		Forbidden: []Check{duplicateSeen()},
+		Explain: func(s *Observation) string {
+			m := s.Now.Messages
+			return fmt.Sprintf("%d sent, %d receipted, %d received. %d were in doubt: their connection broke before the receipt, and of those nobody was promised anything. Lost: %d.", m.Sent, m.Receipted, m.Received, m.InDoubt, m.Outstanding)
+		},
+	}
+}
+
+// rememberLeader returns the node that was the leader before the action, and stores it in the notes
+// for later steps.
+func rememberLeader(s *Observation) string {
+	if s.Notes["leader"] == "" || !s.Acted {
+		s.Notes["leader"] = s.Now.Leader
+	}
+	return s.Notes["leader"]
+}
+
+// chosenFollower picks a follower on the first call, and returns the same node for the rest of the
+// lesson.
+func chosenFollower(s *Observation) string {
+	if s.Notes["follower"] == "" {
+		if f := s.Now.Followers(); len(f) > 0 {
+			s.Notes["follower"] = f[0]
+		}
+	}
+	return s.Notes["follower"]
+}
+
+// leaderChanged checks that a different node is the leader, in a higher epoch.
+func leaderChanged() Check {
+	return Check{"another node leads, in a higher epoch", func(s *Observation) bool {
+		return s.Acted && s.Now.Leader != "" && s.Now.Leader != s.Notes["leader"] && s.Now.Epoch > s.AtStart.Epoch
+	}}
+}
+
+// outageDuration returns the time from the fault to the first receipt, or -1 if the failover is
+// incomplete.
+func outageDuration(s *Observation) time.Duration {
+	if r, ok := s.LastFailover(); ok && r.Done() {
+		return r.FirstReceipt.Sub(r.Fault)
+	}
+	return -1
+}
+
+// failoverComplete checks that a producer has received a receipt from the new leader.
+func failoverComplete() Check {
+	return Check{"a producer heard success from the new leader", func(s *Observation) bool { return outageDuration(s) >= 0 }}
+}
+
+// rememberedLeader returns the node that rememberLeader stored in an earlier step.
+func rememberedLeader(s *Observation) string { return s.Notes["leader"] }
