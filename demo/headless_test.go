@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func plan(t *testing.T, d time.Duration, faults, quirks string) demo.Config {
+func headlessConfig(t *testing.T, d time.Duration, faults, quirks string) demo.Config {
 	f, err := fault.ParsePlan(faults)
 	require.NoError(t, err)
 	return demo.Config{
@@ -42,8 +42,8 @@ func runOnCluster(t *testing.T, cfg demo.Config) demo.Report {
 	return r
 }
 
-func TestKillAndRestart(t *testing.T) {
-	r := runOnCluster(t, plan(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
+func TestHeadlessReportsFailovers(t *testing.T) {
+	r := runOnCluster(t, headlessConfig(t, 2*time.Second, "kill-leader@500ms,restart@1s,transfer@1500ms", ""))
 	require.NoError(t, r.Err())
 	require.Greater(t, r.Receipted, uint64(30))
 	require.Zero(t, r.Lost+r.Duplicates+r.OutOfOrder+r.Phantom+r.Corrupt)
@@ -77,16 +77,16 @@ func TestKillAndRestart(t *testing.T) {
 	}
 }
 
-func TestNodeLeftDownOnPurpose(t *testing.T) {
-	r := runOnCluster(t, plan(t, time.Second, "kill:n3@300ms", ""))
+func TestHeadlessIgnoresKilledNode(t *testing.T) {
+	r := runOnCluster(t, headlessConfig(t, time.Second, "kill:n3@300ms", ""))
 	require.NoError(t, r.Err())
 	require.Equal(t, []string{"n3"}, r.ExpectedDown)
 	require.Equal(t, "signal killed", r.Nodes[2].Exit)
 }
 
-func TestLossFailsTheRun(t *testing.T) {
+func TestHeadlessFailsOnMessageLoss(t *testing.T) {
 	// The first leader confirms messages without delivering them, and the next leader loses them.
-	cfg := plan(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
+	cfg := headlessConfig(t, 1500*time.Millisecond, "kill-leader@700ms", "forget,hold")
 	cfg.DrainTimeout = 500 * time.Millisecond
 	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
@@ -98,16 +98,16 @@ func TestLossFailsTheRun(t *testing.T) {
 	require.Contains(t, r.Err().Error(), " lost")
 }
 
-func TestDivergedLogsFailTheRun(t *testing.T) {
-	r := runOnCluster(t, plan(t, 300*time.Millisecond, "", "diverge"))
+func TestHeadlessFailsOnDivergedLogs(t *testing.T) {
+	r := runOnCluster(t, headlessConfig(t, 300*time.Millisecond, "", "diverge"))
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
 	require.ErrorContains(t, r.Err(), "logs differ")
 	require.Zero(t, r.Lost)
 	require.False(t, r.ChainsEqual)
 }
 
-func TestNoLeaderFailsTheRun(t *testing.T) {
-	cfg := plan(t, 600*time.Millisecond, "kill-all@300ms", "")
+func TestHeadlessFailsWithoutLeader(t *testing.T) {
+	cfg := headlessConfig(t, 600*time.Millisecond, "kill-all@300ms", "")
 	cfg.DrainTimeout, cfg.HealthTimeout = 300*time.Millisecond, 200*time.Millisecond
 	r := runOnCluster(t, cfg)
 	require.ErrorIs(t, r.Err(), demo.ErrFailed)
@@ -115,9 +115,9 @@ func TestNoLeaderFailsTheRun(t *testing.T) {
 	require.Contains(t, strings.Join(r.Problems, "\n"), "no node says that it leads")
 }
 
-func TestInterrupted(t *testing.T) {
+func TestHeadlessReportsAfterInterrupt(t *testing.T) {
 	ctx, cancel := context.WithCancel(context.Background())
-	cfg := plan(t, time.Hour, "kill-leader@59m", "")
+	cfg := headlessConfig(t, time.Hour, "kill-leader@59m", "")
 	cfg.Progress = func(s string) {
 		if strings.Contains(s, "sending for") {
 			cancel()
@@ -131,7 +131,7 @@ func TestInterrupted(t *testing.T) {
 	require.Contains(t, r.Text(), "interrupted")
 }
 
-func TestPlanIsChecked(t *testing.T) {
+func TestHeadlessConfigValidation(t *testing.T) {
 	for name, change := range map[string]func(*demo.Config){
 		"fault after the end": func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "heal", At: time.Hour}} },
 		"unknown node":        func(c *demo.Config) { c.Faults = []fault.Fault{{Name: "kill", Node: "n7"}} },

@@ -28,10 +28,10 @@ func TestMain(m *testing.M) {
 }
 
 // waitTimeout limits every wait. It is generous because the machine may be busy.
-const patience = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
-func within(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func testContext(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -39,13 +39,13 @@ func within(t *testing.T) context.Context {
 func config(t *testing.T, quirks string) cluster.Config {
 	return cluster.Config{
 		Binary: os.Args[0], Env: []string{clustertest.Env + "=on," + quirks},
-		BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second, StartTimeout: patience,
+		BasePort: clustertest.FreeBase(t), StopTimeout: 2 * time.Second, StartTimeout: waitTimeout,
 	}
 }
 
 func launch(t *testing.T, cfg cluster.Config) *cluster.Cluster {
 	t.Helper()
-	c, err := cluster.Launch(within(t), cfg)
+	c, err := cluster.Launch(testContext(t), cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c
@@ -56,9 +56,9 @@ func leader(t *testing.T, c *cluster.Cluster) string {
 	var l string
 	require.Eventually(t, func() bool {
 		var err error
-		l, err = c.Leader(within(t))
+		l, err = c.Leader(testContext(t))
 		return err == nil
-	}, patience, 10*time.Millisecond, "no leader")
+	}, waitTimeout, 10*time.Millisecond, "no leader")
 	return l
 }
 
@@ -75,7 +75,7 @@ func inject(t *testing.T, c *cluster.Cluster, f string) string {
 	t.Helper()
 	plan, err := fault.ParsePlan(f + "@0s")
 	require.NoError(t, err)
-	node, err := c.Inject(within(t), plan[0])
+	node, err := c.Inject(testContext(t), plan[0])
 	require.NoError(t, err)
 	return node
 }
@@ -84,7 +84,7 @@ func TestUnexpectedExitIsReportedAfterARestart(t *testing.T) {
 	c := launch(t, config(t, ""))
 	inject(t, c, "kill:n1")
 	require.NoError(t, syscall.Kill(process(c, "n2").PID, syscall.SIGKILL))
-	require.Eventually(t, func() bool { return !process(c, "n2").State.Alive() }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return !process(c, "n2").State.Alive() }, waitTimeout, time.Millisecond)
 	inject(t, c, "restart")
 	exits := c.TakeUnexpectedExits()
 	require.Len(t, exits, 1)
@@ -100,7 +100,7 @@ func TestRollbackNeedsAStoppedNode(t *testing.T) {
 	inject(t, c, "copy-dir:n1")
 	require.Equal(t, supervisor.StateRunning, process(c, "n1").State)
 	require.NoError(t, os.Remove(file))
-	require.ErrorIs(t, c.Do(within(t), "roll-back-dir", "n1"), supervisor.ErrRunning)
+	require.ErrorIs(t, c.Do(testContext(t), "roll-back-dir", "n1"), supervisor.ErrRunning)
 	require.NoFileExists(t, file)
 	inject(t, c, "kill:n1")
 	inject(t, c, "roll-back-dir:n1")
@@ -108,31 +108,31 @@ func TestRollbackNeedsAStoppedNode(t *testing.T) {
 	require.Len(t, c.TakeDamage(), 2)
 }
 
-func TestLifeOfACluster(t *testing.T) {
+func TestClusterRecoversFromFaults(t *testing.T) {
 	c := launch(t, config(t, ""))
 	first := leader(t, c)
 	require.Len(t, c.Processes(), 4)
 	require.Equal(t, cluster.KindOfZooKeeper, c.Processes()[0].Kind)
 	require.Len(t, c.StompAddresses(), 3)
 	require.Len(t, c.Links(), 6+3)
-	require.Eventually(t, func() bool { l, _ := c.Tracker().Leader(); return l == first }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { l, _ := c.Tracker().Leader(); return l == first }, waitTimeout, time.Millisecond)
 
 	t.Run("the leader is killed and comes back", func(t *testing.T) {
 		require.Equal(t, first, inject(t, c, "kill-leader"))
-		require.NoError(t, c.WaitHealthy(within(t)), "the killed node is not held against it")
+		require.NoError(t, c.WaitHealthy(testContext(t)), "the killed node is not held against it")
 		second := leader(t, c)
 		require.NotEqual(t, first, second)
-		require.Eventually(t, func() bool { return slices.Equal([]string{first}, c.Health(within(t)).ExpectedDown) }, patience, 10*time.Millisecond)
-		require.Eventually(t, func() bool { r := c.Tracker().Runs(); return len(r) == 1 && !r[0].Promoted.IsZero() }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return slices.Equal([]string{first}, c.Health(testContext(t)).ExpectedDown) }, waitTimeout, 10*time.Millisecond)
+		require.Eventually(t, func() bool { r := c.Tracker().Runs(); return len(r) == 1 && !r[0].Promoted.IsZero() }, waitTimeout, time.Millisecond)
 		r := c.Tracker().Runs()[0]
 		require.Equal(t, []any{"kill " + first, first, second}, []any{r.Cause, r.LeaderBefore, r.LeaderAfter})
 		require.False(t, r.Detected.Before(r.Fault))
 
 		inject(t, c, "restart")
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.Equal(t, 2, process(c, first).Generation)
-		require.Empty(t, c.Health(within(t)).ExpectedDown)
-		require.Eventually(t, func() bool { return count(c, first, adminapi.KindStarted) == 2 }, patience, time.Millisecond, "its second life's events, from sequence 1")
+		require.Empty(t, c.Health(testContext(t)).ExpectedDown)
+		require.Eventually(t, func() bool { return countEvents(c, first, adminapi.KindStarted) == 2 }, waitTimeout, time.Millisecond, "its second life's events, from sequence 1")
 	})
 	t.Run("a follower is paused and resumed", func(t *testing.T) {
 		var follower string
@@ -143,10 +143,10 @@ func TestLifeOfACluster(t *testing.T) {
 		}
 		require.Equal(t, follower, inject(t, c, "pause:"+follower))
 		require.Equal(t, supervisor.StatePaused, process(c, follower).State)
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		inject(t, c, "resume")
 		require.Equal(t, supervisor.StateRunning, process(c, follower).State)
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.ErrorIs(t, c.Resume(follower), supervisor.ErrNotPaused)
 	})
 	t.Run("the leader is cut off and healed", func(t *testing.T) {
@@ -154,16 +154,16 @@ func TestLifeOfACluster(t *testing.T) {
 		require.True(t, process(c, l).Cut)
 		require.Eventually(t, func() bool {
 			down := 0
-			for _, s := range c.Poll(within(t)) {
+			for _, s := range c.Poll(testContext(t)) {
 				if s.Node == l && !s.Status.ZooKeeper.Connected || s.Status.State == adminapi.StateProbing {
 					down++
 				}
 			}
 			return down == 3
-		}, patience, 10*time.Millisecond, "ZooKeeper from the leader, the leader from the followers")
-		require.False(t, c.Health(within(t)).OK)
+		}, waitTimeout, 10*time.Millisecond, "ZooKeeper from the leader, the leader from the followers")
+		require.False(t, c.Health(testContext(t)).OK)
 		inject(t, c, "heal")
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		for _, p := range c.Links() {
 			require.False(t, p.Cut)
 		}
@@ -171,16 +171,16 @@ func TestLifeOfACluster(t *testing.T) {
 	t.Run("a follower is restarted, by the name that baton chaos takes", func(t *testing.T) {
 		follower := inject(t, c, "restart:follower")
 		require.NotEqual(t, leader(t, c), follower)
-		require.NoError(t, c.WaitHealthy(within(t)))
-		require.Empty(t, c.Health(within(t)).ExpectedDown)
-		require.ErrorIs(t, c.Do(within(t), "hold-consumers", ""), cluster.ErrNoLoad)
-		require.ErrorIs(t, c.Do(within(t), "explode", "n1"), fault.ErrInvalid)
+		require.NoError(t, c.WaitHealthy(testContext(t)))
+		require.Empty(t, c.Health(testContext(t)).ExpectedDown)
+		require.ErrorIs(t, c.Do(testContext(t), "hold-consumers", ""), cluster.ErrNoLoad)
+		require.ErrorIs(t, c.Do(testContext(t), "explode", "n1"), fault.ErrInvalid)
 	})
-	t.Run("leadership is handed over", func(t *testing.T) {
+	t.Run("leadership is transferred", func(t *testing.T) {
 		before := leader(t, c)
 		inject(t, c, "transfer")
-		require.Eventually(t, func() bool { l, err := c.Leader(within(t)); return err == nil && l != before }, patience, time.Millisecond)
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.Eventually(t, func() bool { l, err := c.Leader(testContext(t)); return err == nil && l != before }, waitTimeout, time.Millisecond)
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 	})
 	t.Run("zookeeper is stopped and started", func(t *testing.T) {
 		inject(t, c, "stop-zookeeper")
@@ -196,27 +196,27 @@ func TestLifeOfACluster(t *testing.T) {
 		require.ErrorIs(t, c.Do(t.Context(), "power-loss", "n2"), supervisor.ErrNotRunning)
 		inject(t, c, "start:n2") // the next fault arrives while the node is starting
 		inject(t, c, "power-loss:n2")
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.NoError(t, c.Start("n2"))
-		require.NoError(t, c.WaitHealthy(within(t)), "it does not lose it again, though the file still says so")
+		require.NoError(t, c.WaitHealthy(testContext(t)), "it does not lose it again, though the file still says so")
 
 		require.NoError(t, c.Do(t.Context(), "pause", "n3"))
 		require.ErrorContains(t, c.Do(t.Context(), "blackout", ""), "n3: paused")
 		require.NoError(t, c.Resume("n3"))
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		inject(t, c, "blackout")
-		require.False(t, c.Health(within(t)).OK)
-		require.Len(t, c.Health(within(t)).ExpectedDown, 3)
+		require.False(t, c.Health(testContext(t)).OK)
+		require.Len(t, c.Health(testContext(t)).ExpectedDown, 3)
 		inject(t, c, "restart")
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 		require.NoError(t, c.Heal(""))
 	})
 	t.Run("all are killed", func(t *testing.T) {
 		inject(t, c, "kill-follower")
 		inject(t, c, "kill-all")
-		require.False(t, c.Health(within(t)).OK)
+		require.False(t, c.Health(testContext(t)).OK)
 		inject(t, c, "restart")
-		require.NoError(t, c.WaitHealthy(within(t)))
+		require.NoError(t, c.WaitHealthy(testContext(t)))
 	})
 	t.Run("everything is in the log", func(t *testing.T) {
 		all, last := c.Events(0)
@@ -233,22 +233,22 @@ func TestLifeOfACluster(t *testing.T) {
 		require.Eventually(t, func() bool { // late node events may be interleaved
 			newer, _ := c.Events(last)
 			return slices.ContainsFunc(newer, func(e adminapi.Event) bool { return e.Text == "heal everything" })
-		}, patience, time.Millisecond)
+		}, waitTimeout, time.Millisecond)
 		lines, _, err := c.Logs("n1", 0)
 		require.NoError(t, err)
 		require.Empty(t, lines)
 		_, _, err = c.Logs("n9", 0)
 		require.ErrorIs(t, err, cluster.ErrUnknownNode)
 	})
-	t.Run("a node that fails by itself is held against it", func(t *testing.T) {
+	t.Run("an unexpected exit makes the cluster unhealthy", func(t *testing.T) {
 		p := process(c, "n1")
 		require.NoError(t, syscall.Kill(p.PID, syscall.SIGKILL)) // bypass the cluster, so that the exit is unexpected
-		require.Eventually(t, func() bool { return process(c, "n1").State == supervisor.StateExited }, patience, time.Millisecond)
-		require.Contains(t, c.Health(within(t)).Problem, "n1 ended by itself: signal killed")
+		require.Eventually(t, func() bool { return process(c, "n1").State == supervisor.StateExited }, waitTimeout, time.Millisecond)
+		require.Contains(t, c.Health(testContext(t)).Problem, "n1 ended by itself: signal killed")
 	})
 }
 
-func count(c *cluster.Cluster, source, kind string) int {
+func countEvents(c *cluster.Cluster, source, kind string) int {
 	n := 0
 	all, _ := c.Events(0)
 	for _, e := range all {
@@ -261,7 +261,7 @@ func count(c *cluster.Cluster, source, kind string) int {
 
 func TestDataDirectory(t *testing.T) {
 	t.Run("temporary", func(t *testing.T) {
-		c, err := cluster.Launch(within(t), config(t, ""))
+		c, err := cluster.Launch(testContext(t), config(t, ""))
 		require.NoError(t, err)
 		require.DirExists(t, c.DataDir())
 		pids := []int{}
@@ -289,35 +289,35 @@ func TestLaunchFails(t *testing.T) {
 		ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+13))
 		require.NoError(t, err)
 		defer ln.Close()
-		_, err = cluster.Launch(within(t), cfg)
+		_, err = cluster.Launch(testContext(t), cfg)
 		require.ErrorIs(t, err, cluster.ErrPortTaken)
 		require.ErrorContains(t, err, fmt.Sprintf("%d (STOMP of n2)", cfg.BasePort+13))
 		require.ErrorContains(t, err, "--base-port ")
 	})
 	t.Run("a node ends at once", func(t *testing.T) {
-		_, err := cluster.Launch(within(t), config(t, "die"))
+		_, err := cluster.Launch(testContext(t), config(t, "die"))
 		require.ErrorIs(t, err, cluster.ErrNotReady)
 		require.ErrorContains(t, err, "n2 ended by itself: exit 1")
 		require.ErrorContains(t, err, "cannot open the store")
 	})
-	t.Run("nobody answers", func(t *testing.T) {
+	t.Run("no node responds", func(t *testing.T) {
 		cfg := config(t, "mute")
 		cfg.StartTimeout = 3 * time.Second // long enough for the processes to start
-		_, err := cluster.Launch(within(t), cfg)
+		_, err := cluster.Launch(testContext(t), cfg)
 		require.ErrorIs(t, err, cluster.ErrNotReady)
 		require.ErrorContains(t, err, "n1 does not answer")
 	})
 	t.Run("no such program", func(t *testing.T) {
 		cfg := config(t, "")
 		cfg.Binary = "/nowhere/baton"
-		_, err := cluster.Launch(within(t), cfg)
+		_, err := cluster.Launch(testContext(t), cfg)
 		require.ErrorContains(t, err, "start zookeeper: ")
 	})
 	for name, cfg := range map[string]cluster.Config{
 		"nodes": {Nodes: 10}, "negative": {Nodes: -1}, "port": {BasePort: 65500}, "zk": {ZooKeeper: []string{"x"}}, "path": {ZKPath: "a/"},
 	} {
 		t.Run("bad "+name, func(t *testing.T) {
-			_, err := cluster.Launch(within(t), cfg)
+			_, err := cluster.Launch(testContext(t), cfg)
 			require.Error(t, err)
 		})
 	}
@@ -335,11 +335,11 @@ func TestExternalZooKeeper(t *testing.T) {
 	require.Regexp(t, `^/baton/demo-\d+-\d+$`, c.ZKPath())
 	f := fault.Fault{Name: "stop-zookeeper"}
 	require.ErrorIs(t, cfg.CheckFault(f), cluster.ErrExternal)
-	_, err = c.Inject(within(t), f)
+	_, err = c.Inject(testContext(t), f)
 	require.ErrorIs(t, err, cluster.ErrExternal)
 }
 
-func TestJudge(t *testing.T) {
+func TestEvaluateHealth(t *testing.T) {
 	type pair struct {
 		p cluster.Process
 		s cluster.NodeStatus
@@ -393,7 +393,7 @@ func TestJudge(t *testing.T) {
 }
 
 // Every kind of link can be delayed or throttled, and heal removes both.
-func TestDisturbedLinks(t *testing.T) {
+func TestLinksAreDelayedThrottledAndHealed(t *testing.T) {
 	cfg := config(t, "")
 	cfg.ClientProxies = true
 	c := launch(t, cfg)

@@ -30,11 +30,11 @@ func modes(c *cluster.Cluster) map[string]int {
 // wantModes waits for the expected modes, because the mode of a slow server is briefly unknown.
 func wantModes(t *testing.T, c *cluster.Cluster, want map[string]int) {
 	t.Helper()
-	require.Eventually(t, func() bool { return maps.Equal(want, modes(c)) }, patience, 10*time.Millisecond, "want %v", want)
+	require.Eventually(t, func() bool { return maps.Equal(want, modes(c)) }, waitTimeout, 10*time.Millisecond, "want %v", want)
 }
 
 // The faults target a single server, the leader of the ensemble, and all servers.
-func TestRealEnsemble(t *testing.T) {
+func TestEnsembleFaults(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	ensembletest.RequireInstalled(t)
 	cfg := config(t, "")
@@ -69,30 +69,30 @@ func TestRealEnsemble(t *testing.T) {
 	inject(t, c, "resume-zookeeper")
 	inject(t, c, "kill-zookeeper")
 	inject(t, c, "start-zookeeper:1")
-	require.Eventually(t, func() bool { return process(c, "zookeeper1").Mode == "no quorum" }, patience, 10*time.Millisecond,
+	require.Eventually(t, func() bool { return process(c, "zookeeper1").Mode == "no quorum" }, waitTimeout, 10*time.Millisecond,
 		"one of three was not waited for, for it cannot serve")
 	inject(t, c, "start-zookeeper")
 	wantModes(t, c, map[string]int{"leader": 1, "follower": 2})
 	inject(t, c, "stop-zookeeper")
 	inject(t, c, "start-zookeeper")
 	inject(t, c, "kill:zookeeper3")
-	require.NoError(t, c.WaitHealthy(within(t)), "nodes are judged, not ZooKeeper")
+	require.NoError(t, c.WaitHealthy(testContext(t)), "nodes are judged, not ZooKeeper")
 }
 
-func TestRealEnsembleCannotStart(t *testing.T) {
+func TestEnsembleReportsTakenPort(t *testing.T) {
 	ensembletest.RequireInstalled(t)
 	cfg := config(t, "")
 	cfg.Ensemble = 3
 	ln, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", cfg.BasePort+18))
 	require.NoError(t, err)
 	defer ln.Close()
-	_, err = cluster.Launch(within(t), cfg)
+	_, err = cluster.Launch(testContext(t), cfg)
 	require.ErrorIs(t, err, cluster.ErrPortTaken)
 	require.ErrorContains(t, err, fmt.Sprintf("%d (elections of ZooKeeper server 2)", cfg.BasePort+18))
 	require.ErrorContains(t, err, "--base-port ")
 }
 
-func TestZooKeeperFaults(t *testing.T) {
+func TestZooKeeperFaultValidation(t *testing.T) {
 	three, external := cluster.Config{Ensemble: 3}, cluster.Config{ZooKeeper: []string{"h:1"}}
 	for _, c := range []struct {
 		fault string

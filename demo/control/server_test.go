@@ -37,7 +37,7 @@ func listen(t *testing.T, f control.Handler) (*control.Server, control.Client) {
 
 // The socket is private to its owner and removed by Close. Listen replaces a stale socket but not a
 // live one.
-func TestSocket(t *testing.T) {
+func TestSocketPermissionsAndCleanup(t *testing.T) {
 	f := make(blockingHandler)
 	s, c := listen(t, f)
 	info, err := os.Stat(c.Path)
@@ -70,7 +70,7 @@ func TestSocket(t *testing.T) {
 	require.ErrorContains(t, err, "longer than")
 }
 
-func TestCloseEndsWhatHangs(t *testing.T) {
+func TestCloseCancelsPendingRequest(t *testing.T) {
 	f := make(blockingHandler)
 	s, c := listen(t, f)
 	done := make(chan error, 1)

@@ -17,7 +17,7 @@ import (
 
 // After a random sequence of writes, truncations, syncs and renames, a power loss leaves the contents
 // of the last sync, shortened by any later truncation.
-func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
+func TestPowerOffRevertsUnsyncedWrites(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if s := os.Getenv("BATON_SEED"); s != "" {
 		var err error
@@ -68,7 +68,7 @@ func TestPowerOffTakesBackWhatWasNotSynced(t *testing.T) {
 }
 
 // A power loss does not undo a removal, a rename or a truncating create.
-func TestPowerOffAndNames(t *testing.T) {
+func TestPowerOffKeepsNameChanges(t *testing.T) {
 	inner := vfstest.NewMem()
 	l := NewPowerLossFS(inner)
 	put := func(name, s string, sync bool) {
@@ -164,4 +164,6 @@ func TestPowerOffOnRealFiles(t *testing.T) {
 	require.Equal(t, "kept", vfstest.Content(t, vfs.OS{}, name))
 }
 
-func TestLosableContract(t *testing.T) { vfstest.CheckContract(t, NewPowerLossFS(vfstest.NewMem())) }
+func TestPowerLossFSContract(t *testing.T) {
+	vfstest.CheckContract(t, NewPowerLossFS(vfstest.NewMem()))
+}

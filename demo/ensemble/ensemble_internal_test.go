@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFindNamesWhatIsMissing(t *testing.T) {
+func TestFindReportsMissingFiles(t *testing.T) {
 	dir := t.TempDir()
 	java := filepath.Join(dir, "bin", "java")
 	require.NoError(t, os.MkdirAll(filepath.Dir(java), 0o700))
@@ -31,7 +31,7 @@ func TestFindNamesWhatIsMissing(t *testing.T) {
 }
 
 // The ports of an ensemble do not collide with those of demo nodes at the same base.
-func TestPortsDoNotMeet(t *testing.T) {
+func TestPortsDoNotCollide(t *testing.T) {
 	taken := map[int]string{}
 	for i := range 9 {
 		for _, p := range []int{1, 3, 9} {

@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	patience = 2 * time.Minute // limits every wait; generous for busy machines
-	poll     = 10 * time.Millisecond
+	waitTimeout = 2 * time.Minute // limits every wait; generous for busy machines
+	poll        = 10 * time.Millisecond
 )
 
-func within(t *testing.T, d time.Duration) context.Context {
+func timeoutContext(t *testing.T, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
@@ -37,7 +37,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(orphanDir); dir != "" {
-		orphanMaker(dir, os.Getenv(orphanBase))
+		runEnsembleParent(dir, os.Getenv(orphanBase))
 	}
 	os.Exit(m.Run())
 }
@@ -52,28 +52,28 @@ func connect(t *testing.T, servers []string, timeout time.Duration) *zkclient.Cl
 
 // The test kills, stops and pauses single servers and then the leader. A client must keep its
 // session and its ephemeral znode throughout.
-func TestServersFailOneByOne(t *testing.T) {
+func TestSessionSurvivesServerFailures(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
 	c := connect(t, e.Addresses(), 10*time.Second)
-	s, err := c.Session(within(t, patience))
+	s, err := c.Session(timeoutContext(t, waitTimeout))
 	require.NoError(t, err)
-	_, err = c.Create(within(t, patience), "/held", nil, zkclient.Ephemeral)
+	_, err = c.Create(timeoutContext(t, waitTimeout), "/held", nil, zkclient.Ephemeral)
 	require.NoError(t, err)
 	first := c.State().SessionID
 	write := 0
 	survives := func(what string) {
 		t.Helper()
-		ctx := within(t, patience)
+		ctx := timeoutContext(t, waitTimeout)
 		write++
-		require.NoError(t, repeat(ctx, func() error {
+		require.NoError(t, retryOnDisconnect(ctx, func() error {
 			_, err := s.Create(ctx, fmt.Sprintf("/w%d", write), nil, zkclient.Persistent)
 			if errors.Is(err, zkclient.ErrNodeExists) {
 				return nil // the reply was lost
 			}
 			return err
 		}), what)
-		require.NoError(t, repeat(ctx, func() error {
+		require.NoError(t, retryOnDisconnect(ctx, func() error {
 			_, stat, err := s.Get(ctx, "/held")
 			if err == nil && stat.EphemeralOwner != first {
 				return fmt.Errorf("owner is 0x%x, not 0x%x", stat.EphemeralOwner, first)
@@ -95,25 +95,25 @@ func TestServersFailOneByOne(t *testing.T) {
 		require.NoError(t, b.doing(server.Process))
 		survives(server.Name + " " + b.name)
 		require.NoError(t, b.undo(server.Process))
-		require.NoError(t, e.Await(within(t, patience)))
+		require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
 	}
 	for _, b := range breaks {
-		leader, err := e.Leader(within(t, patience))
+		leader, err := e.Leader(timeoutContext(t, waitTimeout))
 		require.NoError(t, err)
 		require.NoError(t, b.doing(leader.Process))
-		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeUnknown }, patience, poll)
+		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeUnknown }, waitTimeout, poll)
 		survives("leader " + leader.Name + " " + b.name)
-		next, err := e.Leader(within(t, patience))
+		next, err := e.Leader(timeoutContext(t, waitTimeout))
 		require.NoError(t, err)
 		require.NotEqual(t, leader.Number, next.Number)
 		require.NoError(t, b.undo(leader.Process))
-		require.NoError(t, e.Await(within(t, patience)))
-		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeFollower }, patience, poll)
+		require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
+		require.Eventually(t, func() bool { return leader.Mode() == fourletter.ModeFollower }, waitTimeout, poll)
 	}
 }
 
 // retryOnDisconnect calls do until it returns something other than ErrDisconnected.
-func repeat(ctx context.Context, do func() error) error {
+func retryOnDisconnect(ctx context.Context, do func() error) error {
 	for {
 		if err := do(); !errors.Is(err, zkclient.ErrDisconnected) || ctx.Err() != nil {
 			return err
@@ -123,7 +123,7 @@ func repeat(ctx context.Context, do func() error) error {
 
 // With two of three servers down, the third reports no quorum and Await fails. The data survives
 // the restart.
-func TestLostQuorum(t *testing.T) {
+func TestEnsembleRecoversFromQuorumLoss(t *testing.T) {
 	longtest.Skip(t, "starts three Java processes")
 	e := ensembletest.Start(t, 3)
 	pace, ok := fourletter.QueryTiming(t.Context(), e.Addresses())
@@ -131,30 +131,30 @@ func TestLostQuorum(t *testing.T) {
 	require.Positive(t, pace.SyncLimit)
 	require.Empty(t, pace.Advice())
 	c := connect(t, e.Addresses(), 30*time.Second)
-	_, err := c.Create(within(t, patience), "/kept", []byte("x"), zkclient.Persistent)
+	_, err := c.Create(timeoutContext(t, waitTimeout), "/kept", []byte("x"), zkclient.Persistent)
 	require.NoError(t, err)
 	for _, s := range e.Servers()[:2] {
 		require.NoError(t, s.Process.Kill())
 	}
 	last := e.Servers()[2]
-	require.Eventually(t, func() bool { return last.Mode() == fourletter.ModeNoQuorum }, patience, poll)
-	err = e.Await(within(t, 50*time.Millisecond))
+	require.Eventually(t, func() bool { return last.Mode() == fourletter.ModeNoQuorum }, waitTimeout, poll)
+	err = e.Await(timeoutContext(t, 50*time.Millisecond))
 	require.ErrorIs(t, err, ensemble.ErrNotServing)
 	require.ErrorContains(t, err, last.Address)
-	_, err = e.Leader(within(t, patience))
+	_, err = e.Leader(timeoutContext(t, waitTimeout))
 	require.ErrorIs(t, err, ensemble.ErrNoServer)
 	require.NoError(t, e.Start(), "starts those that are not there")
-	require.NoError(t, e.Await(within(t, patience)))
+	require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
 	require.NoError(t, e.Stop())
-	require.ErrorContains(t, e.Await(within(t, 100*time.Millisecond)), "none of its servers is running")
+	require.ErrorContains(t, e.Await(timeoutContext(t, 100*time.Millisecond)), "none of its servers is running")
 	require.NoError(t, e.Start())
-	require.NoError(t, e.Await(within(t, patience)))
-	data, _, err := c.Get(within(t, patience), "/kept")
+	require.NoError(t, e.Await(timeoutContext(t, waitTimeout)))
+	data, _, err := c.Get(timeoutContext(t, waitTimeout), "/kept")
 	require.NoError(t, err)
 	require.Equal(t, "x", string(data))
 }
 
-func TestOpenRefuses(t *testing.T) {
+func TestOpenRejectsInvalidSetup(t *testing.T) {
 	base := ensembletest.FreeBase(t, 3)
 	installed := ensemble.Installation{Java: "/bin/false", ClassPath: []string{"none"}}
 	open := func(t *testing.T, cfg ensemble.Config) error {
@@ -201,7 +201,7 @@ func TestOpenRefuses(t *testing.T) {
 		require.NoError(t, err)
 		defer e.Close()
 		require.NoError(t, e.Start())
-		err = e.Await(within(t, patience))
+		err = e.Await(timeoutContext(t, waitTimeout))
 		require.ErrorIs(t, err, ensemble.ErrNotServing)
 		require.ErrorContains(t, err, "server 1 ended by itself: exit 3; it said last:\n  no memory")
 	})
@@ -220,7 +220,7 @@ const (
 	orphanBase = "BATON_TEST_ENSEMBLE_BASE"
 )
 
-func orphanMaker(dir, base string) {
+func runEnsembleParent(dir, base string) {
 	var port int
 	fmt.Sscan(base, &port)
 	e, err := ensemble.Open(ensemble.Config{Servers: 3, Dir: dir, BasePort: port})
@@ -239,7 +239,7 @@ func orphanMaker(dir, base string) {
 }
 
 // After the parent is killed with SIGKILL, no server may keep running.
-func TestNoOrphans(t *testing.T) {
+func TestServersExitWithParent(t *testing.T) {
 	ensembletest.RequireInstalled(t)
 	base := ensembletest.FreeBase(t, 3)
 	cmd := exec.Command(os.Args[0])
@@ -261,12 +261,12 @@ func TestNoOrphans(t *testing.T) {
 		var pid int
 		fmt.Sscan(field, &pid)
 		require.NotZero(t, pid)
-		require.Eventually(t, func() bool { return gone(pid) }, patience, poll, "server with pid %d is an orphan", pid)
+		require.Eventually(t, func() bool { return hasExited(pid) }, waitTimeout, poll, "server with pid %d is an orphan", pid)
 	}
 }
 
 // hasExited reports whether a process no longer exists or is a zombie.
-func gone(pid int) bool {
+func hasExited(pid int) bool {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return syscall.Kill(pid, 0) != nil

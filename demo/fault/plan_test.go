@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestParseFaults(t *testing.T) {
+func TestParsePlan(t *testing.T) {
 	got, err := fault.ParsePlan("restart@10s, kill-leader@5s,kill:n2@1.5s,heal@10s")
 	require.NoError(t, err)
 	require.Equal(t, []fault.Fault{
@@ -38,7 +38,7 @@ func TestParseFaults(t *testing.T) {
 	}
 }
 
-func FuzzParseFaults(f *testing.F) {
+func FuzzParsePlan(f *testing.F) {
 	f.Add("kill-leader@5s,restart@10s")
 	f.Add("kill:n2@1h2m3.5s")
 	f.Fuzz(func(t *testing.T, in string) {

@@ -30,7 +30,7 @@ func sent(at int, o history.Outcome, came ...*history.Delivery) *history.Message
 }
 
 // delivery returns a delivery of the copy with the given broker ID.
-func came(at int, id string, connection int, settled ...*history.Settlement) *history.Delivery {
+func delivery(at int, id string, connection int, settled ...*history.Settlement) *history.Delivery {
 	return &history.Delivery{At: ms(at), Place: queue, ID: id, Connection: connection, Redelivered: at >= 30, Settled: settled}
 }
 
@@ -42,7 +42,7 @@ func nack(at int) *history.Settlement {
 	return &history.Settlement{Operation: op(at, history.Done), Nack: true}
 }
 
-func within(t *history.Transaction, s *history.Settlement) *history.Settlement {
+func inTransaction(t *history.Transaction, s *history.Settlement) *history.Settlement {
 	s.Transaction = t
 	return s
 }
@@ -66,14 +66,14 @@ func commit(at int, o history.Outcome, in ...*history.Message) *history.Transact
 }
 
 // In these histories, messages are sent at 10 ms, delivered from 20 ms, and redelivered from 30 ms.
-func TestJudge(t *testing.T) {
+func TestCheckFindsViolations(t *testing.T) {
 	const done, doubt, refused = history.Done, history.InDoubt, history.Refused
-	good := func() *history.Delivery { return came(20, "x", 1, ack(21, done)) }
+	good := func() *history.Delivery { return delivery(20, "x", 1, ack(21, done)) }
 	schedule := func(o history.Outcome, at ...int) *history.Message {
 		return edit(sent(10, o), func(m *history.Message) {
 			m.Delay, m.Period, m.Times = ms(100), ms(50), 3
 			for i, at := range at {
-				m.Deliveries = append(m.Deliveries, came(at, string(rune('x'+i)), 1, ack(at+1, done)))
+				m.Deliveries = append(m.Deliveries, delivery(at, string(rune('x'+i)), 1, ack(at+1, done)))
 			}
 		})
 	}
@@ -81,10 +81,10 @@ func TestJudge(t *testing.T) {
 		a, b := sent(10, o), sent(11, o)
 		commit(12, o, a, b)
 		if first {
-			a.Deliveries = append(a.Deliveries, came(20, "x", 1, ack(21, done)))
+			a.Deliveries = append(a.Deliveries, delivery(20, "x", 1, ack(21, done)))
 		}
 		if second {
-			b.Deliveries = append(b.Deliveries, came(20, "y", 1, ack(21, done)))
+			b.Deliveries = append(b.Deliveries, delivery(20, "y", 1, ack(21, done)))
 		}
 		return []*history.Message{a, b}
 	}
@@ -92,11 +92,11 @@ func TestJudge(t *testing.T) {
 		moved := edit(sent(22, o), func(m *history.Message) { m.To = []string{other} })
 		tx := commit(23, o, moved)
 		if arrived {
-			moved.Deliveries = append(moved.Deliveries, from(other, came(25, "y", 2, ack(26, done))))
+			moved.Deliveries = append(moved.Deliveries, from(other, delivery(25, "y", 2, ack(26, done))))
 		}
-		m := sent(10, done, came(20, "x", 1, within(tx, ack(22, o))))
+		m := sent(10, done, delivery(20, "x", 1, inTransaction(tx, ack(22, o))))
 		if again {
-			m.Deliveries = append(m.Deliveries, came(30, "x", 3, ack(31, done)))
+			m.Deliveries = append(m.Deliveries, delivery(30, "x", 3, ack(31, done)))
 		}
 		return []*history.Message{m, moved}
 	}
@@ -105,7 +105,7 @@ func TestJudge(t *testing.T) {
 	}
 	refusals := func(n int) (all []*history.Delivery) {
 		for i := range n {
-			all = append(all, came(20+i, "x", i, nack(20+i)))
+			all = append(all, delivery(20+i, "x", i, nack(20+i)))
 		}
 		return all
 	}
@@ -124,21 +124,21 @@ func TestJudge(t *testing.T) {
 		"sent again until it is done": {[]*history.Message{edit(sent(10, doubt, good()), func(m *history.Message) { m.Sends = append(m.Sends, op(15, done)) })}, nil},
 		"refused":                     {[]*history.Message{sent(10, refused)}, nil},
 		"refused and there":           {[]*history.Message{sent(10, refused, good())}, is(history.NotRefused)},
-		"stored twice":                {[]*history.Message{sent(10, done, good(), came(22, "y", 1, ack(23, done)))}, is(history.Twice)},
-		"from elsewhere":              {[]*history.Message{sent(10, done, good(), from(other, came(22, "x", 1, ack(23, done))))}, is(history.Phantom)},
+		"stored twice":                {[]*history.Message{sent(10, done, good(), delivery(22, "y", 1, ack(23, done)))}, is(history.Twice)},
+		"from elsewhere":              {[]*history.Message{sent(10, done, good(), from(other, delivery(22, "x", 1, ack(23, done))))}, is(history.Phantom)},
 		"corrupt":                     {[]*history.Message{sent(10, done, edit(good(), func(d *history.Delivery) { d.Corrupt = true }))}, is(history.Corrupted)},
 
-		"again after a lost consumer":   {[]*history.Message{sent(10, done, came(20, "x", 1), came(30, "x", 2, ack(31, done)))}, nil},
-		"again after an ACK in doubt":   {[]*history.Message{sent(10, done, came(20, "x", 1, ack(21, doubt)), came(30, "x", 2, ack(31, done)))}, nil},
-		"an ACK in doubt is the last":   {[]*history.Message{sent(10, done, came(20, "x", 1, ack(21, doubt)))}, nil},
-		"not again after lost consumer": {[]*history.Message{sent(10, done, came(20, "x", 1))}, is(history.Lost)},
-		"not again after a NACK":        {[]*history.Message{sent(10, done, came(20, "x", 1, nack(21)))}, is(history.Lost)},
-		"not again after a refused ACK": {[]*history.Message{sent(10, done, came(20, "x", 1, ack(21, refused)))}, is(history.Lost)},
-		"after a confirmed ACK":         {[]*history.Message{sent(10, done, good(), came(30, "x", 2, ack(31, done)))}, is(history.AfterAck)},
-		"to two at once":                {[]*history.Message{sent(10, done, came(20, "x", 1, ack(25, done)), came(21, "x", 2, ack(24, refused)))}, is(history.AfterAck, history.Lost)},
-		"to one who left, read late":    {[]*history.Message{sent(10, done, good(), edit(came(21, "x", 2), func(d *history.Delivery) { d.Left = true }))}, nil},
-		"to one who left alone":         {[]*history.Message{sent(10, done, edit(came(21, "x", 2), func(d *history.Delivery) { d.Left = true }))}, is(history.Lost)},
-		"again and not marked":          {[]*history.Message{sent(10, done, came(20, "x", 1, nack(21)), came(22, "x", 1, ack(23, done)))}, is(history.Unmarked)},
+		"again after a lost consumer":   {[]*history.Message{sent(10, done, delivery(20, "x", 1), delivery(30, "x", 2, ack(31, done)))}, nil},
+		"again after an ACK in doubt":   {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, doubt)), delivery(30, "x", 2, ack(31, done)))}, nil},
+		"an ACK in doubt is the last":   {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, doubt)))}, nil},
+		"not again after lost consumer": {[]*history.Message{sent(10, done, delivery(20, "x", 1))}, is(history.Lost)},
+		"not again after a NACK":        {[]*history.Message{sent(10, done, delivery(20, "x", 1, nack(21)))}, is(history.Lost)},
+		"not again after a refused ACK": {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, refused)))}, is(history.Lost)},
+		"after a confirmed ACK":         {[]*history.Message{sent(10, done, good(), delivery(30, "x", 2, ack(31, done)))}, is(history.AfterAck)},
+		"to two at once":                {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(25, done)), delivery(21, "x", 2, ack(24, refused)))}, is(history.AfterAck, history.Lost)},
+		"to one who left, read late":    {[]*history.Message{sent(10, done, good(), edit(delivery(21, "x", 2), func(d *history.Delivery) { d.Left = true }))}, nil},
+		"to one who left alone":         {[]*history.Message{sent(10, done, edit(delivery(21, "x", 2), func(d *history.Delivery) { d.Left = true }))}, is(history.Lost)},
+		"again and not marked":          {[]*history.Message{sent(10, done, delivery(20, "x", 1, nack(21)), delivery(22, "x", 1, ack(23, done)))}, is(history.Unmarked)},
 
 		"committed":                 {pair(done, true, true), nil},
 		"committed, and lost":       {pair(done, true, false), is(history.Lost)},
@@ -169,19 +169,19 @@ func TestJudge(t *testing.T) {
 		"schedule in doubt":         {[]*history.Message{schedule(doubt)}, nil},
 		"schedule in doubt, partly": {[]*history.Message{schedule(doubt, 111)}, is(history.Lost)},
 
-		"dead letter":            {[]*history.Message{sent(10, done, append(refusals(3), dead(came(35, "x", 9, ack(36, done)), 3, false))...)}, nil},
+		"dead letter":            {[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)}, nil},
 		"dead letter is missing": {[]*history.Message{sent(10, done, refusals(3)...)}, is(history.Lost)},
-		"dead letter with a wrong count": {[]*history.Message{sent(10, done, append(refusals(3), dead(came(35, "x", 9, ack(36, done)), 2, false))...)},
+		"dead letter with a wrong count": {[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9, ack(36, done)), 2, false))...)},
 			is(history.DeadLetter)},
-		"dead letter too early":     {[]*history.Message{sent(10, done, append(refusals(1), dead(came(35, "x", 9, ack(36, done)), 3, false))...)}, is(history.DeadLetter)},
-		"dead letter too late":      {[]*history.Message{sent(10, done, append(refusals(5), dead(came(35, "x", 9, ack(36, done)), 3, false))...)}, is(history.DeadLetter)},
-		"dead letter comes to life": {[]*history.Message{sent(10, done, append(refusals(3), dead(came(35, "x", 9), 3, false), came(40, "x", 10, ack(41, done)))...)}, is(history.DeadLetter)},
-		"expired":                   {[]*history.Message{expiring(dead(came(120, "x", 1, ack(121, done)), 0, true))}, nil},
-		"expired before its time":   {[]*history.Message{expiring(dead(came(50, "x", 1, ack(51, done)), 0, true))}, is(history.DeadLetter)},
-		"delivered long after":      {[]*history.Message{expiring(came(60_000, "x", 1, ack(60_001, done)))}, is(history.TooLate)},
+		"dead letter too early":     {[]*history.Message{sent(10, done, append(refusals(1), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)}, is(history.DeadLetter)},
+		"dead letter too late":      {[]*history.Message{sent(10, done, append(refusals(5), dead(delivery(35, "x", 9, ack(36, done)), 3, false))...)}, is(history.DeadLetter)},
+		"dead letter comes to life": {[]*history.Message{sent(10, done, append(refusals(3), dead(delivery(35, "x", 9), 3, false), delivery(40, "x", 10, ack(41, done)))...)}, is(history.DeadLetter)},
+		"expired":                   {[]*history.Message{expiring(dead(delivery(120, "x", 1, ack(121, done)), 0, true))}, nil},
+		"expired before its time":   {[]*history.Message{expiring(dead(delivery(50, "x", 1, ack(51, done)), 0, true))}, is(history.DeadLetter)},
+		"delivered long after":      {[]*history.Message{expiring(delivery(60_000, "x", 1, ack(60_001, done)))}, is(history.TooLate)},
 
-		"in order": {[]*history.Message{sent(10, done, came(20, "x", 1, ack(21, done))), sent(11, done, came(22, "y", 1, ack(23, done)))}, nil},
-		"out of order": {[]*history.Message{sent(10, done, came(22, "x", 1, ack(23, done))), sent(11, done, came(20, "y", 1, ack(21, done)))},
+		"in order": {[]*history.Message{sent(10, done, delivery(20, "x", 1, ack(21, done))), sent(11, done, delivery(22, "y", 1, ack(23, done)))}, nil},
+		"out of order": {[]*history.Message{sent(10, done, delivery(22, "x", 1, ack(23, done))), sent(11, done, delivery(20, "y", 1, ack(21, done)))},
 			is(history.OutOfOrder)},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -208,7 +208,7 @@ func edit[T any](v *T, how func(*T)) *T {
 }
 
 // A durable subscription must receive exactly the messages sent after it was created.
-func TestSubscriptions(t *testing.T) {
+func TestCheckSubscriptions(t *testing.T) {
 	made := func(at int, o history.Outcome) *history.Subscription {
 		return &history.Subscription{Name: "s", Topic: topic, Made: op(at, o), Durable: true}
 	}
@@ -229,7 +229,7 @@ func TestSubscriptions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := edit(sent(10, history.Done), func(m *history.Message) { m.To = []string{topic} })
 			if c.arrives {
-				m.Deliveries = []*history.Delivery{from("s", came(20, "x", 1, ack(21, history.Done)))}
+				m.Deliveries = []*history.Delivery{from("s", delivery(20, "x", 1, ack(21, history.Done)))}
 			}
 			h := history.History{Messages: []*history.Message{m}, Subscriptions: []*history.Subscription{c.s}}
 			_, got := h.Check()
@@ -239,7 +239,7 @@ func TestSubscriptions(t *testing.T) {
 }
 
 // A stale leader may deliver acknowledged messages, but must not confirm operations.
-func TestDeposedLeader(t *testing.T) {
+func TestCheckStaleLeader(t *testing.T) {
 	by := func(connection int, s *history.Settlement) *history.Settlement {
 		s.Connection = connection
 		return s
@@ -248,14 +248,14 @@ func TestDeposedLeader(t *testing.T) {
 		last *history.Delivery
 		want map[string]int
 	}{
-		"delivers":          {came(40, "x", 1), map[string]int{}},
-		"and confirms":      {came(40, "x", 1, by(1, ack(41, history.Done))), map[string]int{history.TwoLeaders: 1}},
-		"the new one again": {came(40, "x", 2, by(2, ack(41, history.Done))), map[string]int{history.AfterAck: 1}},
+		"delivers":          {delivery(40, "x", 1), map[string]int{}},
+		"and confirms":      {delivery(40, "x", 1, by(1, ack(41, history.Done))), map[string]int{history.TwoLeaders: 1}},
+		"the new one again": {delivery(40, "x", 2, by(2, ack(41, history.Done))), map[string]int{history.AfterAck: 1}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := history.History{
 				Connections: []history.Connection{{Epoch: 1, Opened: ms(5)}, {Epoch: 2, Opened: ms(15)}},
-				Messages:    []*history.Message{sent(10, history.Done, came(20, "x", 2, by(2, ack(21, history.Done))), c.last)},
+				Messages:    []*history.Message{sent(10, history.Done, delivery(20, "x", 2, by(2, ack(21, history.Done))), c.last)},
 			}
 			_, got := h.Check()
 			require.Equal(t, c.want, kinds(got), "%v", got)
@@ -264,7 +264,7 @@ func TestDeposedLeader(t *testing.T) {
 }
 
 // In auto-acknowledge mode, messages in flight may be lost with the connection.
-func TestAuto(t *testing.T) {
+func TestCheckAutoAcknowledge(t *testing.T) {
 	h := history.History{Messages: []*history.Message{sent(10, history.Done)}, Auto: map[string]bool{queue: true}, Losses: map[string]int{}}
 	_, got := h.Check()
 	require.Equal(t, map[string]int{history.Lost: 1}, kinds(got))
@@ -276,26 +276,26 @@ func TestAuto(t *testing.T) {
 	h.Connections = []history.Connection{{Epoch: 1, Opened: ms(1)}, {Epoch: 1, Opened: ms(2)}, {Epoch: 2, Opened: ms(25)}}
 	settled := ack(21, history.Done)
 	settled.Auto = true
-	h.Messages = []*history.Message{sent(10, history.Done, came(20, "x", 1, settled), came(30, "x", 3, ack(31, history.Done)))}
+	h.Messages = []*history.Message{sent(10, history.Done, delivery(20, "x", 1, settled), delivery(30, "x", 3, ack(31, history.Done)))}
 	_, got = h.Check()
 	require.Empty(t, got)
-	h.Messages = []*history.Message{sent(10, history.Done, came(20, "x", 1, settled), came(22, "x", 2, ack(31, history.Done)))}
+	h.Messages = []*history.Message{sent(10, history.Done, delivery(20, "x", 1, settled), delivery(22, "x", 2, ack(31, history.Done)))}
 	_, got = h.Check()
 	require.NotEmpty(t, got)
 }
 
-func TestStrangersArePhantoms(t *testing.T) {
-	h := history.History{Unknown: []*history.Delivery{came(20, "x", 1)}}
+func TestUnknownDeliveriesArePhantoms(t *testing.T) {
+	h := history.History{Unknown: []*history.Delivery{delivery(20, "x", 1)}}
 	_, got := h.Check()
 	require.Equal(t, map[string]int{history.Phantom: 1}, kinds(got))
 }
 
-func TestMissing(t *testing.T) {
-	h := history.History{Messages: []*history.Message{sent(10, history.Done), sent(11, history.InDoubt), sent(12, history.Done, came(20, "x", 1))}}
+func TestMissingCountsConfirmedCopies(t *testing.T) {
+	h := history.History{Messages: []*history.Message{sent(10, history.Done), sent(11, history.InDoubt), sent(12, history.Done, delivery(20, "x", 1))}}
 	require.Equal(t, 1, h.Missing())
 }
 
-func TestOutage(t *testing.T) {
+func TestOutageIsLongestConfirmationGap(t *testing.T) {
 	h := history.History{Messages: []*history.Message{sent(70, history.Done), sent(10, history.Done), sent(30, history.InDoubt), sent(40, history.Refused)}}
 	require.Equal(t, ms(60), h.Outage())
 }

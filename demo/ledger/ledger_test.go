@@ -18,7 +18,7 @@ import (
 // and "d2" mark message 2 as confirmed, refused or in doubt. "a2" confirms its ACK. "g2" delivers
 // it, with these suffixes: "!" redelivered, "/3" on connection 3, "=b" with message ID b, "~"
 // corrupt.
-func play(t *testing.T, l *ledger.Ledger, history string) ledger.Summary {
+func replayHistory(t *testing.T, l *ledger.Ledger, history string) ledger.Summary {
 	p := l.AddProducer(true)
 	for w := range strings.FieldsSeq(history) {
 		if w == "s" {
@@ -61,7 +61,7 @@ func play(t *testing.T, l *ledger.Ledger, history string) ledger.Summary {
 	return l.Summary()
 }
 
-func TestVerdicts(t *testing.T) {
+func TestLedgerClassifiesHistories(t *testing.T) {
 	for _, c := range []struct {
 		name, history string
 		want          ledger.Summary
@@ -90,7 +90,7 @@ func TestVerdicts(t *testing.T) {
 		{"acked twice counts once", "s r1 g1 a1 a1", ledger.Summary{Sent: 1, Receipted: 1, Received: 1, Acked: 1}, nil},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			got := play(t, &ledger.Ledger{}, c.history)
+			got := replayHistory(t, &ledger.Ledger{}, c.history)
 			require.Equal(t, c.want, got)
 			require.Equal(t, c.violations, got.Violations(true))
 		})
@@ -99,7 +99,7 @@ func TestVerdicts(t *testing.T) {
 
 func TestOutstandingIsLostOnlyAfterTheDrain(t *testing.T) {
 	l := &ledger.Ledger{}
-	s := play(t, l, "s r1 s r2 s r3 g2")
+	s := replayHistory(t, l, "s r1 s r2 s r3 g2")
 	require.Empty(t, s.Violations(false))
 	require.Equal(t, []string{"2 lost"}, s.Violations(true))
 	require.Equal(t, []ledger.Key{{Seq: 1}, {Seq: 3}}, l.Missing(10))
@@ -117,7 +117,7 @@ func TestOrderNeedsOneConsumer(t *testing.T) {
 	require.Zero(t, l.Summary().OutOfOrder)
 }
 
-func TestOneOutcome(t *testing.T) {
+func TestSecondOutcomePanics(t *testing.T) {
 	l := &ledger.Ledger{}
 	k := l.Sent(l.AddProducer(true))
 	l.Receipted(k)
@@ -170,7 +170,7 @@ func TestRandomHistories(t *testing.T) {
 	}
 }
 
-func TestKeys(t *testing.T) {
+func TestParseKey(t *testing.T) {
 	k := ledger.Key{Producer: 3, Seq: 1042}
 	got, err := ledger.ParseKey(k.String())
 	require.NoError(t, err)

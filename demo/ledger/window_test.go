@@ -10,7 +10,7 @@ import (
 )
 
 // completeMessages sends, delivers and acknowledges n messages.
-func finish(l *ledger.Ledger, p, n int) {
+func completeMessages(l *ledger.Ledger, p, n int) {
 	for range n {
 		k := l.Sent(p)
 		l.Receipted(k)
@@ -20,12 +20,12 @@ func finish(l *ledger.Ledger, p, n int) {
 }
 
 // The ledger retains only recent and incomplete messages.
-func TestALongRunIsHeldInBoundedMemory(t *testing.T) {
+func TestLedgerMemoryIsBounded(t *testing.T) {
 	l := &ledger.Ledger{}
 	p := l.AddProducer(true)
 	open := 0
 	for i := range 250 {
-		finish(l, p, 4000)
+		completeMessages(l, p, 4000)
 		if i%10 == 0 { // simulate an in-doubt send after a failover
 			l.InDoubt(l.Sent(p))
 			open++
@@ -37,7 +37,7 @@ func TestALongRunIsHeldInBoundedMemory(t *testing.T) {
 }
 
 // Messages outside of the window are classified like recent ones.
-func TestVerdictsOnOldMessages(t *testing.T) {
+func TestLedgerClassifiesMessagesOutsideWindow(t *testing.T) {
 	l := &ledger.Ledger{}
 	p := l.AddProducer(true)
 	at := ledger.Delivery{MessageID: "m", Connection: 1}
@@ -51,7 +51,7 @@ func TestVerdictsOnOldMessages(t *testing.T) {
 		l.Received(k, at)
 	}
 	l.Acked(over)
-	finish(l, p, 50_000)
+	completeMessages(l, p, 50_000)
 	require.Equal(t, []ledger.Key{lost, late}, l.Missing(10))
 	require.Equal(t, []ledger.Key{lost}, l.Missing(1))
 
@@ -74,7 +74,7 @@ func TestVerdictsOnOldMessages(t *testing.T) {
 	require.Equal(t, []ledger.Key{lost, waiting}, l.Missing(10))
 	require.Equal(t, uint64(2), l.Summary().Outstanding)
 	require.Panics(t, func() { l.Receipted(over) }, "it has its outcome")
-	finish(l, p, 50_000)
+	completeMessages(l, p, 50_000)
 	require.Equal(t, []ledger.Key{lost, waiting}, l.Missing(10), "and after as many again")
 }
 
@@ -85,9 +85,9 @@ func TestOverdueCountsOnlyOvertakenMessages(t *testing.T) {
 	l.Receipted(missing)
 	require.Zero(t, l.Overdue(now))
 	require.Zero(t, l.Overdue(now.Add(time.Hour)), "an outage is not a loss")
-	finish(l, p, 2001)
+	completeMessages(l, p, 2001)
 	require.Zero(t, l.Overdue(now.Add(2*time.Hour)))
-	finish(l, p, 1)
+	completeMessages(l, p, 1)
 	require.Equal(t, uint64(1), l.Overdue(now.Add(3*time.Hour)))
 	l.Received(missing, ledger.Delivery{})
 	require.Zero(t, l.Overdue(now.Add(4*time.Hour)))

@@ -13,20 +13,20 @@ import (
 )
 
 // fakeEnvironment records the actions of a session and returns the state that the test sets.
-type stage struct {
+type fakeEnvironment struct {
 	facts lesson.State
 	did   []string
 	err   error
 }
 
-func (s *stage) State(context.Context) lesson.State { return s.facts }
-func (s *stage) Do(_ context.Context, verb, target string) error {
+func (s *fakeEnvironment) State(context.Context) lesson.State { return s.facts }
+func (s *fakeEnvironment) Do(_ context.Context, verb, target string) error {
 	s.did = append(s.did, verb+" "+target)
 	return s.err
 }
 
 // twoStepLesson waits for a leader, and then kills it and waits for its successor.
-func two() lesson.Lesson {
+func twoStepLesson() lesson.Lesson {
 	return lesson.Lesson{Name: "two", Steps: func() []lesson.Step {
 		return []lesson.Step{
 			{Title: "look", Checks: []lesson.Check{{Text: "somebody leads", Holds: func(s *lesson.Observation) bool { return s.Now.Leader != "" }}}},
@@ -41,9 +41,9 @@ func two() lesson.Lesson {
 	}}
 }
 
-func TestALearnerGoesThroughALesson(t *testing.T) {
-	w := &stage{facts: lesson.State{At: time.Now()}}
-	s := lesson.NewSession(two(), w, false)
+func TestSessionAdvancesThroughSteps(t *testing.T) {
+	w := &fakeEnvironment{facts: lesson.State{At: time.Now()}}
+	s := lesson.NewSession(twoStepLesson(), w, false)
 	look := func(leader string) lesson.StepView {
 		w.facts.Leader, w.facts.At = leader, w.facts.At.Add(time.Second)
 		s.Poll(t.Context())
@@ -52,7 +52,7 @@ func TestALearnerGoesThroughALesson(t *testing.T) {
 	}
 	require.False(t, look("").Ready)
 	s.Next()
-	require.Equal(t, 0, s.View().Step, "what was not shown is not passed")
+	require.Equal(t, 0, s.View().Step, "Next requires passed checks")
 	require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNoAction)
 	require.True(t, look("n1").Ready)
 	s.Next()
@@ -64,9 +64,9 @@ func TestALearnerGoesThroughALesson(t *testing.T) {
 	require.NoError(t, s.Act(t.Context()))
 	require.ErrorIs(t, s.Act(t.Context()), lesson.ErrNoAction, "once")
 	require.Equal(t, []string{"kill n1"}, w.did)
-	require.Equal(t, []bool{true, false}, held(look("")))
+	require.Equal(t, []bool{true, false}, checkResults(look("")))
 	last := look("n2")
-	require.Equal(t, []bool{true, true}, held(last), "what was shown once stays shown")
+	require.Equal(t, []bool{true, true}, checkResults(last), "a passed check stays passed")
 	require.Equal(t, []any{1, "so it is", true}, []any{last.Right, last.Explain, last.Ready})
 	require.False(t, s.Finished(), "the learner reads")
 	s.Next()
@@ -74,25 +74,25 @@ func TestALearnerGoesThroughALesson(t *testing.T) {
 	require.NoError(t, s.Err())
 }
 
-func held(v lesson.StepView) (out []bool) {
+func checkResults(v lesson.StepView) (out []bool) {
 	for _, c := range v.Checks {
 		out = append(out, c.OK)
 	}
 	return out
 }
 
-func TestALessonFails(t *testing.T) {
+func TestSessionReportsFailures(t *testing.T) {
 	for name, c := range map[string]struct {
-		then func(*stage)
+		then func(*fakeEnvironment)
 		says string
 	}{
-		"when what must not be is":     {func(w *stage) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
-		"when the cluster is too slow": {func(w *stage) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "not seen in time: n1 is gone"},
-		"when the action fails":        {func(w *stage) { w.err = errors.New("no such process") }, "no such process"},
+		"a forbidden condition holds":  {func(w *fakeEnvironment) { w.facts.Messages = ledger.Summary{Outstanding: 1} }, "something was lost"},
+		"when the cluster is too slow": {func(w *fakeEnvironment) { w.facts.At = w.facts.At.Add(2 * time.Minute) }, "not seen in time: n1 is gone"},
+		"when the action fails":        {func(w *fakeEnvironment) { w.err = errors.New("no such process") }, "no such process"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &stage{facts: lesson.State{At: time.Now(), Leader: "n1"}}
-			s := lesson.NewSession(two(), w, true)
+			w := &fakeEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
+			s := lesson.NewSession(twoStepLesson(), w, true)
 			s.Poll(t.Context()) // the first step holds at once
 			if w.err == nil {
 				c.then(w)
@@ -113,7 +113,7 @@ func TestALessonFails(t *testing.T) {
 	}
 }
 
-func TestTheBookIsWhole(t *testing.T) {
+func TestCatalogLessonsAreComplete(t *testing.T) {
 	seen := map[string]bool{}
 	require.GreaterOrEqual(t, len(lesson.Catalog()), 8)
 	for _, l := range lesson.Catalog() {

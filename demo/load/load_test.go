@@ -16,7 +16,7 @@ import (
 )
 
 // waitTimeout limits every wait. It is generous because the machine may be busy.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 func listen(t *testing.T, addr string) net.Listener {
 	ln, err := net.Listen("tcp", addr)
@@ -48,18 +48,18 @@ func start(t *testing.T, cfg load.Config) *load.Load {
 	return l
 }
 
-func within(t *testing.T, d time.Duration) context.Context {
+func timeoutContext(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-func received(t *testing.T, l *load.Load, n uint64) {
+func waitReceived(t *testing.T, l *load.Load, n uint64) {
 	t.Helper()
-	require.Eventually(t, func() bool { return l.Summary().Received >= n }, patience, 5*time.Millisecond, "%+v", l.Summary())
+	require.Eventually(t, func() bool { return l.Summary().Received >= n }, waitTimeout, 5*time.Millisecond, "%+v", l.Summary())
 }
 
-func TestAllWell(t *testing.T) {
+func TestLoadDeliversEveryMessage(t *testing.T) {
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	var receipts atomic.Int64
 	l := start(t, load.Config{
@@ -70,15 +70,15 @@ func TestAllWell(t *testing.T) {
 			}
 		},
 	})
-	received(t, l, 500)
-	require.Eventually(t, func() bool { return l.Rates().Sent > 0 }, patience, 10*time.Millisecond)
-	require.NoError(t, l.Drain(within(t, patience)))
+	waitReceived(t, l, 500)
+	require.Eventually(t, func() bool { return l.Rates().Sent > 0 }, waitTimeout, 10*time.Millisecond)
+	require.NoError(t, l.Drain(timeoutContext(t, waitTimeout)))
 	sum := l.Summary()
 	require.Empty(t, sum.Violations(true))
 	require.Equal(t, sum.Sent, sum.Receipted)
 	require.Equal(t, sum.Sent, sum.Received)
 	require.Equal(t, int64(sum.Receipted), receipts.Load())
-	require.Eventually(t, func() bool { return s.Depth("/queue/a")+s.Depth("/queue/b") == 0 }, patience, time.Millisecond, "acked")
+	require.Eventually(t, func() bool { return s.Depth("/queue/a")+s.Depth("/queue/b") == 0 }, waitTimeout, time.Millisecond, "acked")
 	r := l.Rates()
 	require.Greater(t, r.SendP50, time.Duration(0))
 	require.GreaterOrEqual(t, r.SendP99, r.SendP50)
@@ -90,34 +90,34 @@ func TestFailoverLosesNothing(t *testing.T) {
 	first, second := listen(t, "127.0.0.1:0"), porttest.Address(t)
 	a := serve(t, first, journal, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000})
-	received(t, l, 200)
+	waitReceived(t, l, 200)
 	a.Close()
 	n := l.Summary().Received
 	b := serve(t, listen(t, second), journal, true)
-	received(t, l, n+200)
-	require.NoError(t, l.Drain(within(t, patience)))
+	waitReceived(t, l, n+200)
+	require.NoError(t, l.Drain(timeoutContext(t, waitTimeout)))
 	sum := l.Summary()
 	require.Empty(t, sum.Violations(true), "%+v", sum)
 	require.Zero(t, sum.InDoubt, "what was in doubt was sent again")
 	require.LessOrEqual(t, sum.Resent, uint64(4), "one per producer at most")
 	require.Equal(t, sum.Receipted, sum.Received)
-	require.Eventually(t, func() bool { return b.Depth("/queue/demo.orders") == 0 }, patience, time.Millisecond, "acked")
+	require.Eventually(t, func() bool { return b.Depth("/queue/demo.orders") == 0 }, waitTimeout, time.Millisecond, "acked")
 }
 
 // A producer resends an in-doubt message, and the broker stores it once.
-func TestResentIsStoredOnce(t *testing.T) {
+func TestResentMessageIsDeduplicated(t *testing.T) {
 	journal := &bytes.Buffer{}
 	first, second := listen(t, "127.0.0.1:0"), porttest.Address(t)
 	a := serve(t, first, journal, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000})
-	received(t, l, 20)
+	waitReceived(t, l, 20)
 	a.Mute(true) // keep storing, but send no receipts
 	n := a.Stats().Enqueued
-	require.Eventually(t, func() bool { return a.Stats().Enqueued > n }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return a.Stats().Enqueued > n }, waitTimeout, time.Millisecond)
 	a.Close()
 	b := serve(t, listen(t, second), journal, true)
-	received(t, l, l.Summary().Received+50)
-	require.NoError(t, l.Drain(within(t, patience)))
+	waitReceived(t, l, l.Summary().Received+50)
+	require.NoError(t, l.Drain(timeoutContext(t, waitTimeout)))
 	sum := l.Summary()
 	require.Empty(t, sum.Violations(true), "%+v", sum)
 	require.Positive(t, sum.Resent)
@@ -126,17 +126,17 @@ func TestResentIsStoredOnce(t *testing.T) {
 }
 
 // The ledger must detect a broker that loses confirmed messages.
-func TestLossIsSeen(t *testing.T) {
+func TestLoadDetectsMessageLoss(t *testing.T) {
 	first, second := listen(t, "127.0.0.1:0"), porttest.Address(t)
 	a := serve(t, first, nil, false)
 	l := start(t, load.Config{Addresses: []string{a.Addr(), second}, Rate: 1000, Prefetch: 1})
-	received(t, l, 50)
+	waitReceived(t, l, 50)
 	a.Hold(true) // stores and confirms, delivers nothing
 	// Wait for more outstanding messages than can be in flight.
-	require.Eventually(t, func() bool { return l.Summary().Outstanding > 50 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return l.Summary().Outstanding > 50 }, waitTimeout, time.Millisecond)
 	a.Close()
 	serve(t, listen(t, second), nil, false) // the new broker starts empty
-	require.ErrorIs(t, l.Drain(within(t, time.Second)), context.DeadlineExceeded)
+	require.ErrorIs(t, l.Drain(timeoutContext(t, time.Second)), context.DeadlineExceeded)
 	sum := l.Summary()
 	require.Greater(t, sum.Outstanding, uint64(10))
 	require.NotEmpty(t, sum.Violations(true))
@@ -144,33 +144,33 @@ func TestLossIsSeen(t *testing.T) {
 	require.Len(t, l.Missing(5), 5)
 }
 
-func TestRefusedAndRate(t *testing.T) {
+func TestLoadCountsRefusedSends(t *testing.T) {
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	s.Refuse("no quorum")
 	l := start(t, load.Config{Addresses: []string{s.Addr()}})
 	require.Zero(t, l.Rate())
 	l.SetRate(500)
-	require.Eventually(t, func() bool { return l.Summary().Refused > 10 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return l.Summary().Refused > 10 }, waitTimeout, time.Millisecond)
 	s.Refuse("")
-	received(t, l, 10)
+	waitReceived(t, l, 10)
 	l.SetRate(0)
-	require.NoError(t, l.Drain(within(t, patience)))
+	require.NoError(t, l.Drain(timeoutContext(t, waitTimeout)))
 	sum := l.Summary()
 	require.Equal(t, sum.Sent, sum.Receipted+sum.Refused)
 	require.Empty(t, sum.Violations(true))
 }
 
-func TestDrainThatFails(t *testing.T) {
+func TestDrainTimesOutWithoutBroker(t *testing.T) {
 	s := serve(t, listen(t, "127.0.0.1:0"), nil, false)
 	l := start(t, load.Config{Addresses: []string{s.Addr()}, Rate: 500})
-	received(t, l, 20)
+	waitReceived(t, l, 20)
 	s.Hold(true)
-	require.Eventually(t, func() bool { return l.Summary().Outstanding > 0 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return l.Summary().Outstanding > 0 }, waitTimeout, time.Millisecond)
 	s.Close()
-	require.ErrorIs(t, l.Drain(within(t, 400*time.Millisecond)), context.DeadlineExceeded, "nobody serves")
+	require.ErrorIs(t, l.Drain(timeoutContext(t, 400*time.Millisecond)), context.DeadlineExceeded, "nobody serves")
 }
 
-func TestConfig(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	for name, c := range map[string]load.Config{
 		"no address":        {},
 		"bad address":       {Addresses: []string{"x"}},

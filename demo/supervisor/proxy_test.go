@@ -13,7 +13,7 @@ import (
 )
 
 // startEchoServer starts a TCP server that echoes its input.
-func echo(t *testing.T) net.Listener {
+func startEchoServer(t *testing.T) net.Listener {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { ln.Close() })
@@ -43,12 +43,12 @@ func dial(t *testing.T, addr string) net.Conn {
 	return c
 }
 
-func say(t *testing.T, c net.Conn, s string) {
+func writeString(t *testing.T, c net.Conn, s string) {
 	_, err := c.Write([]byte(s))
 	require.NoError(t, err)
 }
 
-func hear(t *testing.T, c net.Conn, s string, d time.Duration) error {
+func expectString(t *testing.T, c net.Conn, s string, d time.Duration) error {
 	require.NoError(t, c.SetReadDeadline(time.Now().Add(d)))
 	b := make([]byte, len(s))
 	_, err := io.ReadFull(c, b)
@@ -59,43 +59,43 @@ func hear(t *testing.T, c net.Conn, s string, d time.Duration) error {
 }
 
 // requireRefused checks that a connection to addr fails or is reset immediately.
-func refused(t *testing.T, addr string) {
+func requireRefused(t *testing.T, addr string) {
 	c, err := net.Dial("tcp", addr)
 	if err == nil {
 		defer c.Close()
-		err = hear(t, c, "x", patience)
+		err = expectString(t, c, "x", waitTimeout)
 	}
 	require.Error(t, err)
 	require.NotErrorIs(t, err, os.ErrDeadlineExceeded)
 }
 
-func TestProxy(t *testing.T) {
-	const long, short = patience, 30 * time.Millisecond
+func TestProxyForwardsAndInjectsFaults(t *testing.T) {
+	const long, short = waitTimeout, 30 * time.Millisecond
 	t.Run("passes bytes and the end of the stream", func(t *testing.T) {
-		p := proxy(t, echo(t).Addr().String())
+		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
-		say(t, c, "hello")
-		require.NoError(t, hear(t, c, "hello", long))
+		writeString(t, c, "hello")
+		require.NoError(t, expectString(t, c, "hello", long))
 		require.NoError(t, c.(*net.TCPConn).CloseWrite())
-		require.ErrorIs(t, hear(t, c, "x", long), io.EOF)
+		require.ErrorIs(t, expectString(t, c, "x", long), io.EOF)
 		require.Eventually(t, func() bool { return p.State().Connections == 0 }, long, time.Millisecond)
 		require.Equal(t, uint64(10), p.State().Bytes)
 	})
 	t.Run("silent cut holds everything until healed", func(t *testing.T) {
-		p := proxy(t, echo(t).Addr().String())
+		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
-		say(t, c, "a")
-		require.NoError(t, hear(t, c, "a", long))
+		writeString(t, c, "a")
+		require.NoError(t, expectString(t, c, "a", long))
 		p.Cut(supervisor.CutSilent)
 		require.True(t, p.State().Cut)
-		say(t, c, "b")
+		writeString(t, c, "b")
 		fresh := dial(t, p.Addr())
-		say(t, fresh, "c")
-		require.ErrorIs(t, hear(t, c, "b", short), os.ErrDeadlineExceeded)
-		require.ErrorIs(t, hear(t, fresh, "c", short), os.ErrDeadlineExceeded)
+		writeString(t, fresh, "c")
+		require.ErrorIs(t, expectString(t, c, "b", short), os.ErrDeadlineExceeded)
+		require.ErrorIs(t, expectString(t, fresh, "c", short), os.ErrDeadlineExceeded)
 		p.Heal()
-		require.NoError(t, hear(t, c, "b", long))
-		require.NoError(t, hear(t, fresh, "c", long))
+		require.NoError(t, expectString(t, c, "b", long))
+		require.NoError(t, expectString(t, fresh, "c", long))
 	})
 	t.Run("a peer that dies behind a silent cut is not noticed until healed", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -107,55 +107,55 @@ func TestProxy(t *testing.T) {
 		require.NoError(t, err)
 		p.Cut(supervisor.CutSilent)
 		peer.Close()
-		require.ErrorIs(t, hear(t, c, "x", short), os.ErrDeadlineExceeded)
+		require.ErrorIs(t, expectString(t, c, "x", short), os.ErrDeadlineExceeded)
 		p.Heal()
-		require.ErrorIs(t, hear(t, c, "x", long), io.EOF)
+		require.ErrorIs(t, expectString(t, c, "x", long), io.EOF)
 	})
 	t.Run("reset cut ends connections and refuses new ones", func(t *testing.T) {
-		p := proxy(t, echo(t).Addr().String())
+		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
-		say(t, c, "a")
-		require.NoError(t, hear(t, c, "a", long))
+		writeString(t, c, "a")
+		require.NoError(t, expectString(t, c, "a", long))
 		p.Cut(supervisor.CutReset)
-		require.Error(t, hear(t, c, "b", long))
-		refused(t, p.Addr())
+		require.Error(t, expectString(t, c, "b", long))
+		requireRefused(t, p.Addr())
 		p.Heal()
 		c = dial(t, p.Addr())
-		say(t, c, "d")
-		require.NoError(t, hear(t, c, "d", long))
+		writeString(t, c, "d")
+		require.NoError(t, expectString(t, c, "d", long))
 	})
 	t.Run("target down ends the connection at once", func(t *testing.T) {
-		ln := echo(t)
+		ln := startEchoServer(t)
 		require.NoError(t, ln.Close())
-		refused(t, proxy(t, ln.Addr().String()).Addr())
+		requireRefused(t, proxy(t, ln.Addr().String()).Addr())
 	})
 	t.Run("delays and throttles", func(t *testing.T) {
-		p := proxy(t, echo(t).Addr().String())
+		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		p.Delay(20 * time.Millisecond)
 		began := time.Now()
-		say(t, c, "slow")
-		require.NoError(t, hear(t, c, "slow", long))
+		writeString(t, c, "slow")
+		require.NoError(t, expectString(t, c, "slow", long))
 		require.GreaterOrEqual(t, time.Since(began), 40*time.Millisecond, "each way")
 		p.Delay(0)
 		p.Throttle(10_000)
 		began = time.Now()
 		msg := string(make([]byte, 1000))
-		say(t, c, msg)
-		require.NoError(t, hear(t, c, msg, long))
+		writeString(t, c, msg)
+		require.NoError(t, expectString(t, c, msg, long))
 		require.GreaterOrEqual(t, time.Since(began), 90*time.Millisecond)
 	})
 	t.Run("refuses beyond its bound", func(t *testing.T) {
-		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Target: echo(t).Addr().String(), ConnectionsMax: 1})
+		p, err := supervisor.NewProxy(supervisor.ProxyConfig{Target: startEchoServer(t).Addr().String(), ConnectionsMax: 1})
 		require.NoError(t, err)
 		defer p.Close()
 		c := dial(t, p.Addr())
-		say(t, c, "a")
-		require.NoError(t, hear(t, c, "a", long))
-		refused(t, p.Addr())
+		writeString(t, c, "a")
+		require.NoError(t, expectString(t, c, "a", long))
+		requireRefused(t, p.Addr())
 	})
 	t.Run("closes while cut and busy", func(t *testing.T) {
-		p := proxy(t, echo(t).Addr().String())
+		p := proxy(t, startEchoServer(t).Addr().String())
 		c := dial(t, p.Addr())
 		p.Cut(supervisor.CutSilent)
 		c.SetWriteDeadline(time.Now().Add(50 * time.Millisecond))
@@ -167,7 +167,7 @@ func TestProxy(t *testing.T) {
 	t.Run("needs a target and a free port", func(t *testing.T) {
 		_, err := supervisor.NewProxy(supervisor.ProxyConfig{})
 		require.Error(t, err)
-		ln := echo(t)
+		ln := startEchoServer(t)
 		_, err = supervisor.NewProxy(supervisor.ProxyConfig{Name: "x", Listen: ln.Addr().String(), Target: "127.0.0.1:1"})
 		require.ErrorContains(t, err, "open proxy x")
 	})

@@ -18,7 +18,7 @@ import (
 )
 
 // waitTimeout limits every wait. It is generous because the machine may be busy.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // If BATON_TEST_CHILD is set, the test binary acts as a child process with that role.
 func TestMain(m *testing.M) {
@@ -95,7 +95,7 @@ func start(t *testing.T, role string, change func(*supervisor.Config)) (*supervi
 	r := &recorder{}
 	cfg := supervisor.Config{
 		Name: role, Path: os.Args[0], Env: []string{"BATON_TEST_CHILD=" + role},
-		LogDir: t.TempDir(), OnEvent: r.add, StopTimeout: patience,
+		LogDir: t.TempDir(), OnEvent: r.add, StopTimeout: waitTimeout,
 	}
 	if change != nil {
 		change(&cfg)
@@ -116,9 +116,9 @@ func text(p *supervisor.Process) string {
 	return b.String()
 }
 
-func says(t *testing.T, p *supervisor.Process, want string) {
+func waitForOutput(t *testing.T, p *supervisor.Process, want string) {
 	t.Helper()
-	require.Eventually(t, func() bool { return strings.Contains(text(p), want) }, patience, 2*time.Millisecond, "log: %s", text(p))
+	require.Eventually(t, func() bool { return strings.Contains(text(p), want) }, waitTimeout, 2*time.Millisecond, "log: %s", text(p))
 }
 
 func procState(t *testing.T, pid int) string {
@@ -130,10 +130,10 @@ func procState(t *testing.T, pid int) string {
 	return rest[:1]
 }
 
-func TestProcess(t *testing.T) {
+func TestProcessLifecycle(t *testing.T) {
 	t.Run("lives, stops when asked, starts again", func(t *testing.T) {
 		p, r := start(t, "polite", nil)
-		says(t, p, "up")
+		waitForOutput(t, p, "up")
 		p.Ready()
 		require.ErrorIs(t, p.Start(), supervisor.ErrRunning)
 		require.NoError(t, p.Stop())
@@ -141,7 +141,7 @@ func TestProcess(t *testing.T) {
 		require.Equal(t, supervisor.StateExited, s.State)
 		require.Equal(t, supervisor.Exit{Code: 0, At: s.Exit.At, Requested: true}, *s.Exit)
 		require.Zero(t, s.PID)
-		says(t, p, "bye")
+		waitForOutput(t, p, "bye")
 		require.ErrorIs(t, p.Stop(), supervisor.ErrNotRunning)
 		require.NoError(t, p.Restart())
 		require.Equal(t, 2, p.Status().Generation)
@@ -158,13 +158,13 @@ func TestProcess(t *testing.T) {
 	})
 	t.Run("is paused and resumed", func(t *testing.T) {
 		p, r := start(t, "polite", nil)
-		says(t, p, "up")
+		waitForOutput(t, p, "up")
 		require.ErrorIs(t, p.Resume(), supervisor.ErrNotPaused)
 		require.NoError(t, p.Pause())
 		pid := p.Status().PID
-		require.Eventually(t, func() bool { return procState(t, pid) == "T" }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return procState(t, pid) == "T" }, waitTimeout, time.Millisecond)
 		require.NoError(t, p.Resume())
-		require.Eventually(t, func() bool { return procState(t, pid) == "S" }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return procState(t, pid) == "S" }, waitTimeout, time.Millisecond)
 		require.Equal(t, []supervisor.State{"starting", "paused", "running"}, r.all())
 		require.NoError(t, p.Pause())
 		require.NoError(t, p.Stop(), "a paused process is continued to stop")
@@ -172,16 +172,16 @@ func TestProcess(t *testing.T) {
 	})
 	t.Run("is killed when it does not stop", func(t *testing.T) {
 		p, _ := start(t, "stubborn", func(c *supervisor.Config) { c.StopTimeout = 50 * time.Millisecond })
-		says(t, p, "up")
+		waitForOutput(t, p, "up")
 		require.NoError(t, p.Stop())
 		require.Equal(t, syscall.SIGKILL, p.Status().Exit.Signal)
 	})
 	t.Run("ends by itself", func(t *testing.T) {
 		p, r := start(t, "fail", nil)
-		require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, waitTimeout, time.Millisecond)
 		require.Equal(t, 3, p.Status().Exit.Code)
 		require.False(t, p.Status().Exit.Requested)
-		says(t, p, "cannot go on")
+		waitForOutput(t, p, "cannot go on")
 		require.Equal(t, []supervisor.State{"starting", "exited"}, r.all())
 		p.Ready()
 		require.Equal(t, supervisor.StateExited, p.Status().State)
@@ -209,7 +209,7 @@ func TestLogsAreBounded(t *testing.T) {
 	p, _ := start(t, "noisy", func(c *supervisor.Config) {
 		c.LogDir, c.LogLines, c.LogRate, c.LogFileMax, c.LogLineMax = dir, 50, 10_000, 20_000, 200
 	})
-	require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return p.Status().State == supervisor.StateExited }, waitTimeout, time.Millisecond)
 	lines, dropped := p.Logs(0)
 	require.Len(t, lines, 50)
 	require.Greater(t, dropped, uint64(10_000), "2 MB at once against a burst of 40 kB")
@@ -224,7 +224,7 @@ func TestLogsAreBounded(t *testing.T) {
 }
 
 // A process blocks while its output is not read, and can still be killed.
-func TestIgnoredOutput(t *testing.T) {
+func TestIgnoreOutputBlocksProcess(t *testing.T) {
 	p, _ := start(t, "chatty", func(c *supervisor.Config) { c.LogRate = 1 << 30 })
 	written := func() uint64 {
 		lines, _ := p.Logs(0)
@@ -239,20 +239,20 @@ func TestIgnoredOutput(t *testing.T) {
 		last = written()
 		return last > before
 	}
-	require.Eventually(t, grows, patience, time.Millisecond)
+	require.Eventually(t, grows, waitTimeout, time.Millisecond)
 	require.NoError(t, p.IgnoreOutput())
-	require.Eventually(t, func() bool { return !grows() }, patience, 50*time.Millisecond)
+	require.Eventually(t, func() bool { return !grows() }, waitTimeout, 50*time.Millisecond)
 	p.ReadOutput()
-	require.Eventually(t, grows, patience, time.Millisecond)
+	require.Eventually(t, grows, waitTimeout, time.Millisecond)
 	require.NoError(t, p.IgnoreOutput())
 	require.NoError(t, p.Kill())
 	require.Equal(t, supervisor.StateExited, p.Status().State)
 	require.ErrorIs(t, p.IgnoreOutput(), supervisor.ErrNotRunning)
 }
 
-func TestLongLineIsCut(t *testing.T) {
+func TestLongLineIsTruncated(t *testing.T) {
 	p, _ := start(t, "noisy", func(c *supervisor.Config) { c.LogRate, c.LogLineMax = 100<<20, 200 })
-	says(t, p, strings.Repeat("y", 200)+" [cut]\n")
+	waitForOutput(t, p, strings.Repeat("y", 200)+" [cut]\n")
 }
 
 func TestChildDiesWithParent(t *testing.T) {
@@ -268,7 +268,7 @@ func TestChildDiesWithParent(t *testing.T) {
 	require.NotEqual(t, "gone", procState(t, pid))
 	require.NoError(t, cmd.Process.Kill())
 	_ = cmd.Wait()
-	require.Eventually(t, func() bool { s := procState(t, pid); return s == "gone" || s == "Z" }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { s := procState(t, pid); return s == "gone" || s == "Z" }, waitTimeout, time.Millisecond)
 }
 
 func TestWatchParent(t *testing.T) {
@@ -292,7 +292,7 @@ func TestWatchParent(t *testing.T) {
 	})
 }
 
-func TestConfig(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	for _, c := range []supervisor.Config{{}, {Name: "a/b", Path: "x"}, {Name: "a"}} {
 		_, err := supervisor.New(c)
 		require.Error(t, err)

@@ -14,7 +14,7 @@ import (
 )
 
 // A plan depends only on its seed, survives formatting and parsing, and contains only valid faults.
-func TestPlan(t *testing.T) {
+func TestPlanIsDeterministicAndValid(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(200) {
 		plan := torture.Plan(rand.New(rand.NewPCG(seed, 0)), time.Minute, 3, true)

@@ -18,7 +18,7 @@ import (
 )
 
 // stepTexts returns the steps of a trace as text, in order.
-func steps(tr Trace) (out []string) {
+func stepTexts(tr Trace) (out []string) {
 	for _, s := range tr.Steps {
 		out = append(out, strings.TrimSpace(s.Node+" "+s.What+" "+s.At.String()))
 	}
@@ -31,7 +31,7 @@ func at(ms int) time.Time { return begun.Add(time.Duration(ms) * time.Millisecon
 
 // Each node contributes its timestamps, only the leader contributes the commit, and missing steps
 // are marked as not seen.
-func TestStampsOfTheNodes(t *testing.T) {
+func TestTraceMergesNodeTimestamps(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
 	tr.addStep("receipted: the producer hears success", at(5))
 	tr.addNodeSteps([]nodeTimes{
@@ -40,13 +40,13 @@ func TestStampsOfTheNodes(t *testing.T) {
 		{node: "n3"},
 	})
 	require.Equal(t, []string{"sent 0s", "n1 in the log 1ms", "n2 in the log 2ms", "n1 on disk 3ms", "n2 on disk 4ms", "n1 committed: a quorum has it 4ms", "n1 applied to the index 4ms",
-		"receipted: the producer hears success 5ms", "n2 applied to the index 6ms", "n3 in the log -1ns", "n3 on disk -1ns", "n3 applied to the index -1ns"}, steps(tr))
+		"receipted: the producer hears success 5ms", "n2 applied to the index 6ms", "n3 in the log -1ns", "n3 on disk -1ns", "n3 applied to the index -1ns"}, stepTexts(tr))
 	require.Contains(t, tr.Text(), "not seen")
 }
 
 // A clock offset of one hour is corrected. Steps within the clock uncertainty appear in causal
 // order.
-func TestAnotherClock(t *testing.T) {
+func TestTraceCorrectsClockOffset(t *testing.T) {
 	d, within := clockOffset(at(10), at(3_600_011), at(12))
 	require.Equal(t, []time.Duration{time.Hour, time.Millisecond}, []time.Duration{d, within})
 	d, within = clockOffset(at(10), at(11), at(12))
@@ -58,13 +58,13 @@ func TestAnotherClock(t *testing.T) {
 		{node: "n2", offset: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(5).Add(time.Hour)}},
 		{node: "n3", offset: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(6).Add(time.Hour)}},
 	})
-	require.Equal(t, []string{"n1 on disk 3ms", "n2 on disk 5ms", "n1 committed: a quorum has it 4ms", "n3 on disk 6ms"}, steps(tr)[:4])
+	require.Equal(t, []string{"n1 on disk 3ms", "n2 on disk 5ms", "n1 committed: a quorum has it 4ms", "n3 on disk 6ms"}, stepTexts(tr)[:4])
 	require.Contains(t, tr.Text(), "+5.0 ms ±1.0")
 }
 
 // The follower applies the message only after the consumer has acknowledged it. Deleting the queue
 // takes several attempts.
-func TestANodeThatIsLateIsWaitedFor(t *testing.T) {
+func TestRunWaitsForSlowFollower(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	broker, err := clienttest.New(clienttest.Config{Listener: ln}, nil)
@@ -100,7 +100,7 @@ func TestANodeThatIsLateIsWaitedFor(t *testing.T) {
 	require.Greater(t, deleted.Load(), int64(2), "the queue is removed")
 }
 
-func TestPasscodeStaysHereWithoutTLS(t *testing.T) {
+func TestRunRefusesPlaintextPasswordToRemoteHost(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel() // prevent any connection attempt
 	_, err := Run(ctx, Config{Stomp: []string{"localhost:1", "[::1]:1", "192.0.2.1:1"}, Login: "ann", Passcode: "secret"})

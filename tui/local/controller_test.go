@@ -19,19 +19,19 @@ import (
 )
 
 // fakeSource is a healthy cluster with leader n1.
-type fake struct {
+type fakeSource struct {
 	mu  sync.Mutex
 	did []string
 	err error
 }
 
-func (f *fake) Snapshot() *data.Snapshot {
+func (f *fakeSource) Snapshot() *data.Snapshot {
 	s := tuitest.Healthy()
 	s.Derive()
 	return s
 }
 
-func (f *fake) Do(_ context.Context, action, target string) error {
+func (f *fakeSource) Do(_ context.Context, action, target string) error {
 	f.mu.Lock()
 	f.did = append(f.did, action+" "+target)
 	err := f.err
@@ -39,9 +39,9 @@ func (f *fake) Do(_ context.Context, action, target string) error {
 	return err
 }
 
-func (f *fake) Can(action string) (bool, string) { return action != data.ActionWipe, "not here" }
+func (f *fakeSource) Can(action string) (bool, string) { return action != data.ActionWipe, "not here" }
 
-func listen(t *testing.T, f *fake) control.Client {
+func listen(t *testing.T, f *fakeSource) control.Client {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "run", "demo.sock")
 	s, err := control.Listen(path, local.Controller{Source: f}, control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}, slog.New(slog.NewTextHandler(io.Discard, nil)))
@@ -50,8 +50,8 @@ func listen(t *testing.T, f *fake) control.Client {
 	return control.Client{Path: path}
 }
 
-func TestVerbsFromAnotherTerminal(t *testing.T) {
-	f := &fake{}
+func TestControllerResolvesVerbsAndTargets(t *testing.T) {
+	f := &fakeSource{}
 	c := listen(t, f)
 	for _, r := range []struct {
 		verb, target, did string
@@ -92,8 +92,8 @@ func TestVerbsFromAnotherTerminal(t *testing.T) {
 	require.Equal(t, control.State{Cluster: "demo", Health: "HEALTHY", Leader: "n1", Targets: []string{"n1", "n2", "n3", "zookeeper"}, ZKLocation: control.ZKLocation{ZooKeeper: []string{"127.0.0.1:1"}, Path: "/demo"}}, s)
 }
 
-func TestDryRunDoesNothing(t *testing.T) {
-	f := &fake{}
+func TestControllerDryRunAppliesNothing(t *testing.T) {
+	f := &fakeSource{}
 	c := listen(t, f)
 	a, err := c.Do(t.Context(), control.Request{Verb: "kill", Target: "n1", DryRun: true})
 	require.NoError(t, err)
@@ -103,8 +103,8 @@ func TestDryRunDoesNothing(t *testing.T) {
 	require.Empty(t, f.did)
 }
 
-func TestFailuresAreTold(t *testing.T) {
-	f := &fake{err: errors.New("the process does not end")}
+func TestControllerReturnsActionError(t *testing.T) {
+	f := &fakeSource{err: errors.New("the process does not end")}
 	c := listen(t, f)
 	_, err := c.Do(t.Context(), control.Request{Verb: "kill", Target: "n1"})
 	require.EqualError(t, err, "the process does not end")

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 }
 
 // startBroker starts a fake STOMP broker and returns its URI.
-func serve(t *testing.T) string {
+func startBroker(t *testing.T) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -41,8 +41,8 @@ func serve(t *testing.T) string {
 	return "stomp://" + s.Addr()
 }
 
-func TestEveryWorkloadIsMeasuredAndLeavesNothing(t *testing.T) {
-	uri, dir := serve(t), t.TempDir()
+func TestRunMeasuresWorkloadsAndCleansUp(t *testing.T) {
+	uri, dir := startBroker(t), t.TempDir()
 	t.Setenv(rawEnv, "1")
 	cfg := throughput.Config{
 		Targets: []throughput.Target{{Name: "a", URI: uri, PIDs: []int{os.Getpid()}}, {Name: "b", URI: uri}},
@@ -80,13 +80,13 @@ func TestEveryWorkloadIsMeasuredAndLeavesNothing(t *testing.T) {
 	require.Positive(t, out.Workloads[0].Brokers[1].Median)
 }
 
-func TestAProcessOfTheRawLimitThatFails(t *testing.T) {
+func TestRawReportsHelperFailure(t *testing.T) {
 	t.Setenv(rawEnv, "1")
 	_, err := throughput.Raw(t.Context(), os.Args[:1], filepath.Join(t.TempDir(), "gone"), 1024, 1, time.Second)
 	require.ErrorContains(t, err, "make a file for the raw limit", "what the process said")
 }
 
-func TestADeadBrokerIsAnError(t *testing.T) {
+func TestRunFailsOnUnreachableBroker(t *testing.T) {
 	addr := porttest.Address(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -96,7 +96,7 @@ func TestADeadBrokerIsAnError(t *testing.T) {
 	require.ErrorIs(t, err, context.DeadlineExceeded)
 }
 
-func TestPlansThatCannotBeMeasured(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	a := []throughput.Target{{Name: "a", URI: "127.0.0.1:1"}}
 	for name, cfg := range map[string]throughput.Config{
 		"no target":        {},

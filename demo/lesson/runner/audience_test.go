@@ -11,15 +11,15 @@ import (
 )
 
 // fixedEnvironment is an environment whose state only the test changes.
-type still struct{ facts lesson.State }
+type fixedEnvironment struct{ facts lesson.State }
 
-func (s *still) State(context.Context) lesson.State       { return s.facts }
-func (s *still) Do(context.Context, string, string) error { return nil }
+func (s *fixedEnvironment) State(context.Context) lesson.State       { return s.facts }
+func (s *fixedEnvironment) Do(context.Context, string, string) error { return nil }
 
 // Votes and the trainer's choice stay hidden until the reveal. Later votes are ignored, and the
 // observed behaviour determines the scores.
-func TestTheAudienceAnswers(t *testing.T) {
-	w := &still{facts: lesson.State{At: time.Now(), Leader: "n1"}}
+func TestAudienceVotesAreHiddenUntilReveal(t *testing.T) {
+	w := &fixedEnvironment{facts: lesson.State{At: time.Now(), Leader: "n1"}}
 	l := lesson.Lesson{Name: "one", Steps: func() []lesson.Step {
 		return []lesson.Step{{Title: "kill", Question: "what then?", Choices: []string{"nothing", "another"}, Verb: "kill", CorrectChoice: func(*lesson.Observation) int { return 1 },
 			Checks: []lesson.Check{{Text: "another leads", Holds: func(s *lesson.Observation) bool { return s.Acted && s.Now.Leader == "n2" }}}}}
@@ -64,7 +64,7 @@ func TestTheAudienceAnswers(t *testing.T) {
 
 // For a lesson that cannot run on this cluster, the catalog gives the reason and the command to
 // use.
-func TestWhatACourseCannotTake(t *testing.T) {
+func TestCourseRejectsUnsupportedLesson(t *testing.T) {
 	c := NewCourse(t.Context(), CourseConfig{Passed: []string{"failover"}})
 	why := map[string]string{}
 	for _, e := range c.View().Book {
