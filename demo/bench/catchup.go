@@ -255,7 +255,7 @@ func (b *catchUpBench) measureCatchUp(ctx context.Context) error {
 	for {
 		f, end := b.followerStatus(ctx)
 		switch {
-		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // the state alone can be "in sync" before the backlog is replicated
+		case f.State == adminapi.StateInSync && f.Flushed >= from+b.r.Behind: // the state alone may be stale
 			b.r.Seconds = time.Since(m.at).Seconds()
 			b.r.During = m.rateSince(b.l)
 			b.r.Bytes = f.Flushed - from

@@ -22,7 +22,7 @@ type Faults struct {
 	Full        bool   `json:"full,omitempty"`          // writes fail with vfs.ErrFull
 	Hangs       bool   `json:"hangs,omitempty"`         // writes and syncs block
 	SyncDelayMS int64  `json:"sync_delay_ms,omitempty"` // added to the duration of every sync
-	PowerLoss   string `json:"power_loss,omitempty"`    // any non-empty value other than the one at startup triggers a power loss
+	PowerLoss   string `json:"power_loss,omitempty"`    // a new non-empty value triggers a power loss
 }
 
 // FS wraps the file system of the operating system and injects the [Faults] that the control file

@@ -38,7 +38,7 @@ func (w *workers) dial(ctx context.Context, clientID string) (*conn, error) {
 }
 
 func newFrame(command string, body []byte, headers []header) *stomp.Frame {
-	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // clipped, because each attempt appends headers
+	return &stomp.Frame{Command: command, Body: body, Headers: slices.Clip(headers)} // retries append headers
 }
 
 // sendAsync sends a frame without waiting for its receipt.

@@ -63,5 +63,6 @@ func (l *openWireConn) acknowledge(d *openwire.MessageDispatch) {
 	if done == nil || d.Message == nil {
 		return
 	}
-	_ = l.SendAsync(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) }) // an error closes the connection, which consume reports
+	// An error closes the connection, which consume reports.
+	_ = l.SendAsync(openwireclient.AckOf(d), func(err error) { (*done)(time.Since(began), err) })
 }
