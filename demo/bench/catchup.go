@@ -84,8 +84,8 @@ type CatchUpReport struct {
 	During float64 `json:"producers_during"` // producer rate during the catch-up
 	After  float64 `json:"producers_after"`  // producer rate after the catch-up
 
-	ToBefore float64 `json:"ratio_to_before"` // During / Before
-	ToAway   float64 `json:"ratio_to_away"`   // During / Away
+	ToBefore float64 `json:"ratio_to_before"` // During divided by Before
+	ToAway   float64 `json:"ratio_to_away"`   // During divided by Away
 
 	Sent        uint64   `json:"sent"`
 	Receipted   uint64   `json:"receipted"`

@@ -173,7 +173,7 @@ func (c Config) zooCfg(number int) string {
 	put("admin.enableServer", false)
 	put("4lw.commands.whitelist", "*")
 	put("autopurge.snapRetainCount", 3)
-	put("autopurge.purgeInterval", 1) // hours
+	put("autopurge.purgeInterval", 1) // purge interval in hours
 	if c.Servers == 1 {
 		return b.String()
 	}

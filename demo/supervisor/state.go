@@ -23,7 +23,7 @@ type State string
 
 // Process states.
 const (
-	StateIdle     State = "idle"     // never started
+	StateIdle     State = "idle"     // the process has never been started
 	StateStarting State = "starting" // started, but Ready has not been called
 	StateRunning  State = "running"
 	StatePaused   State = "paused" // frozen by SIGSTOP
