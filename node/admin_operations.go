@@ -18,10 +18,11 @@ import (
 	"baton/store/record"
 )
 
-// operator does what operators ask for with messages. Only a leader can.
+// operator implements [admin.Operator]. Its methods fail unless this node leads.
 type operator struct{ n *Node }
 
-// lead returns the leadership and what serves its clients, or says who leads.
+// requireLeader returns the leadership with its broker and client server. It returns [ErrNotLeader]
+// if this node has no open broker.
 func (o operator) lead() (*leadership, *broker.Broker, *connector.Server, error) {
 	l, leader := o.n.state.leading()
 	if l != nil {
@@ -32,8 +33,8 @@ func (o operator) lead() (*leadership, *broker.Broker, *connector.Server, error)
 	return nil, nil, nil, o.n.notLeader(leader)
 }
 
-// ask does something with the broker of a leader. If that changes queues it waits
-// until the index has it: who looks next sees what was done.
+// callBroker calls do with the leader's broker. If changes is true, it also waits until the index
+// reflects the change, so that later reads see it.
 func ask[T any](o operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
 	l, b, _, err := o.lead()
 	if err == nil {
@@ -50,7 +51,8 @@ func (o operator) change(do func(*broker.Admin) error) error {
 	return err
 }
 
-// refusal gives an error its code.
+// toAPIError attaches an HTTP status and an API error code to known errors. It returns other errors
+// unchanged.
 func refusal(err error) error {
 	for _, c := range []struct {
 		is     error
@@ -125,7 +127,7 @@ func (o operator) PauseQueue(ctx context.Context, queue string, paused bool) err
 	return o.change(func(a *broker.Admin) error { return a.PauseQueue(ctx, queue, paused) })
 }
 
-// Backup is that of a leader: its log has everything that any client was told is stored.
+// Backup returns a snapshot of the leader's log, which contains every confirmed message.
 func (o operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
 	if _, _, _, err := o.lead(); err != nil {
 		return nil, nil, refusal(err)

@@ -21,11 +21,11 @@ import (
 	"baton/zkclient"
 )
 
-// Defaults of the settings that operators change most.
+// Default values of [Config] fields.
 const (
 	DefaultSessionTimeout  = 4 * time.Second
 	DefaultElectionTimeout = time.Second
-	defaultLeastSilence    = 400 * time.Millisecond // a heartbeat, a packet that TCP sends again, and some more
+	defaultLeastSilence    = 400 * time.Millisecond // covers a heartbeat and one TCP retransmission
 	DefaultQuorumTimeout   = 10 * time.Second
 	DefaultZKPath          = "/baton"
 	DefaultSegmentSize     = wal.DefaultSegmentSize
@@ -36,98 +36,101 @@ const (
 	compactSegments        = 8
 )
 
-// Config of a Node. The zero value of a field means its default; Validate
-// says which have none.
+// Config configures a [Node]. A zero field selects the default. ID, DataDir and ZK are required.
 type Config struct {
-	ID       string // node id, unique in the cluster, the same at every start
-	Group    string // name of the cluster in the member nodes, default "baton"
+	ID       string // unique in the cluster and stable across restarts
+	Group    string // cluster name in the member znodes; default "baton"
 	DataDir  string
-	FS       vfs.FS // of DataDir; nil: the operating system's
-	Replicas int    // size of the cluster until its members are changed, default 3
-	Sync     string // sync policy, default quorum_disk
-	Weight   int    // breaks ties in an election, default 1
+	FS       vfs.FS // file system of DataDir; nil means the operating system's
+	Replicas int    // initial cluster size; default 3
+	Sync     string // sync policy; default "quorum_disk"
+	Weight   int    // the higher weight wins a tied election; default 1
 
-	ZK             []string      // host:port of the ZooKeeper servers
-	ZKPath         string        // default DefaultZKPath
-	ZKPassword     string        // user:password, "" = none
-	ZKTLS          string        // directory of certificates for TLS to ZooKeeper, "" = no TLS
-	SessionTimeout time.Duration // default 4 s; servers clamp it
+	ZK             []string      // ZooKeeper servers as host:port
+	ZKPath         string        // root znode of the cluster; default DefaultZKPath
+	ZKPassword     string        // user:password; empty disables authentication
+	ZKTLS          string        // certificate directory for ZooKeeper; empty disables TLS
+	SessionTimeout time.Duration // ZooKeeper session timeout; default 4 s; servers may adjust it
 
-	ListenStomp string // opened only while leading
-	// ListenOpenwire is opened only while leading: "" = beside ListenStomp, three ports
-	// above, if that is free; NoOpenwire = nowhere.
+	ListenStomp string // STOMP address; open only while this node leads
+	// ListenOpenwire is the OpenWire address, which is open only while this node leads. If it is
+	// empty, the node uses the STOMP port plus 3, provided that port is free. [NoOpenwire] disables
+	// OpenWire.
 	ListenOpenwire string
 	ListenRepl     string
 	ListenAdmin    string
-	// Advertise* are told to others in place of the listener's address.
+	// The Advertise fields, if set, are published instead of the listen addresses.
 	AdvertiseStomp string
 	AdvertiseRepl  string
 	AdvertiseAdmin string
-	// ReplVia maps a node id to the address to dial in place of the one that
-	// this node advertises: for address translation and for tests.
+	// ReplVia maps a node ID to the address to dial instead of that node's published replication
+	// address. It supports address translation and tests.
 	ReplVia map[string]string
 
-	// TLS is the directory of the node's certificates, "" = no TLS. Plain are the
-	// ports, of Ports, that take connections without it all the same.
+	// TLS is the directory with the node's certificates; empty disables TLS. Plain lists the
+	// [Ports] that accept plaintext connections.
 	TLS   string
 	Plain []string
 
-	Token           string        // shared secret of the cluster, proved and never sent
-	AdminToken      string        // bearer token of the control verbs
-	Users           string        // file of package access: who may do what; "" = anybody everything
-	ElectionTimeout time.Duration // election-timeout, default 1 s; then a leader that was always on time is suspected sooner
+	Token           string        // shared secret of the replication handshake; never transmitted
+	AdminToken      string        // bearer token of the admin API
+	Users           string        // path of the users file; empty disables authentication
+	ElectionTimeout time.Duration // default 1 s; if unset, the timeout adapts down to 400 ms
 	leastSilence    time.Duration
-	QuorumTimeout   time.Duration // how long a producer waits for a quorum, default 10 s
-	SegmentSize     int64         // default 64 MiB
-	// RetainBytes is how much log that no queue needs any more a leader keeps
-	// for members that lack it, default 1 GiB.
+	QuorumTimeout   time.Duration // how long a send waits for a quorum; default 10 s
+	SegmentSize     int64         // size of a log segment in bytes; default 64 MiB
+	// RetainBytes limits the log that a leader retains only for lagging members. The default is 1
+	// GiB.
 	RetainBytes int64
-	// CompactBytes is how much log the oldest messages may keep behind them
-	// before they are moved up, default 8 segments.
+	// CompactBytes is the log size above which the leader considers compaction. The default is 8
+	// segments.
 	CompactBytes int64
-	// DedupWindow, DedupCount and DedupBytes bound how long the id that a
-	// producer gave to a message suppresses another one of the same id: until
-	// it is so old, default 10 minutes, until there are so many newer ones,
-	// default 1,000,000, or until so much log lies behind it, default as
-	// CompactBytes. The log keeps what came since the oldest id.
+	// DedupWindow, DedupCount and DedupBytes bound the deduplication window. A deduplication ID
+	// expires when it reaches any of these limits:
+	//   - its age exceeds DedupWindow (default 10 minutes)
+	//   - there are DedupCount newer IDs (default 1,000,000)
+	//   - DedupBytes of log follow it (default CompactBytes)
+	//
+	// The log is retained from the oldest unexpired ID onward.
 	DedupWindow time.Duration
 	DedupCount  int64
 	DedupBytes  int64
-	// RetentionInterval is how often the node looks what it can free, default
-	// 1 s.
+	// RetentionInterval is the period of retention, compaction and deduplication expiry. The
+	// default is 1 s.
 	RetentionInterval time.Duration
-	// ScrubRate is how fast the log is read to find damage, in bytes per second,
-	// default 4 MiB.
+	// ScrubRate is the rate at which the scrubber reads the log, in bytes per second. The default
+	// is 4 MiB.
 	ScrubRate int64
-	// ScrubPause is the least time between the beginnings of two readings of the
-	// whole log, default 1 min.
+	// ScrubPause is the minimum time between the starts of two scrubber passes. The default is 1
+	// minute.
 	ScrubPause time.Duration
-	Limits     Limits // of clients
-	// StoreLimit is how many bytes all queues may hold before producers wait,
-	// default 0: any.
+	Limits     Limits // resource limits for clients
+	// StoreLimit is the total size of all queues, in bytes, at which producers are blocked. Zero
+	// means unlimited.
 	StoreLimit int64
-	// Policies of queues and topics, while this node leads, and the broker whose
-	// ways hold where they say nothing, as policy.Like has it. Give all nodes the
-	// same.
+	// Policies configures queues and topics while this node leads. Like names the broker whose
+	// defaults apply to unset policy fields; see [policy.Like]. Both should be equal on all nodes.
 	Policies policy.Table
 	Like     string
-	// CronTimeZone is the time zone of cron schedules that are created while this
-	// node leads, default UTC. Give all nodes the same.
+	// CronTimeZone is the time zone of cron schedules that are created while this node leads. The
+	// default is UTC. It should be equal on all nodes.
 	CronTimeZone string
 
-	// Watchdog lets a leader start this program once more, which has to call watchdog.Main.
+	// Watchdog makes a leader run this program again as a watchdog child process. The program's
+	// main function must call [RunWatchdogProcess].
 	Watchdog bool
 
-	Version string // shown in the status
-	// Logger must not wait for whoever reads the log. LogDropped is how many lines
-	// it left out instead; may be nil.
+	Version string // program version, reported in the status
+	// Logger must not block when its output is slow. LogDropped, if not nil, returns the number of
+	// lines that the logger has dropped for that reason.
 	Logger     *slog.Logger
 	LogDropped func() uint64
-	// Log has the newest lines of the log, for those who look from afar; nil: none.
+	// Log, if not nil, holds the most recent log lines for GET /v1/log.
 	Log *events.Lines
 }
 
-// idPattern keeps node ids usable in znodes, file names, flags and metrics.
+// idPattern restricts node IDs to characters that are safe in znodes, file names, flags and
+// metrics.
 var idPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 func (c Config) withDefaults() Config {
@@ -154,16 +157,17 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// policies are those of a valid configuration, for all queues and topics.
+// destinationPolicies returns the policies with the defaults of c.Like filled in. It panics if c is
+// invalid.
 func (c Config) policies() policy.Table {
 	otherwise, err := policy.Like(c.Like)
 	if err != nil {
-		panic(err) // Validate has seen it
+		panic(err) // Validate rejects an unknown value
 	}
 	return c.Policies.Otherwise(otherwise)
 }
 
-// Validate says in one sentence per option what cannot work.
+// Validate returns an error that describes each invalid option. The error matches [ErrConfig].
 func (c Config) Validate() error {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -228,16 +232,16 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// ErrConfig means that an option cannot work; the text says which and why.
+// ErrConfig means that an option is invalid. The error text names the option and the reason.
 var ErrConfig = errors.New("node: bad configuration")
 
-// configError is an ErrConfig whose text is the sentences for the operator.
+// configError matches [ErrConfig] without adding that error's text to the message.
 type configError struct{ error }
 
 func (configError) Is(target error) bool { return target == ErrConfig }
 func (e configError) Unwrap() error      { return e.error }
 
-// checkListen refuses what would open a port to everyone without a secret.
+// checkListen rejects a listen address that would expose an unprotected port to the network.
 func (c Config) checkListen(name, addr string) error {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -247,12 +251,12 @@ func (c Config) checkListen(name, addr string) error {
 	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
 	port := strings.TrimPrefix(name, "--listen-")
 	switch {
-	case loopback, c.TLS != "" && !c.plain(port): // who comes needs a certificate, or a login
+	case loopback, c.TLS != "" && !c.plain(port): // TLS clients need a certificate or a login
 		return nil
 	case !c.plain(port):
 		return fmt.Errorf("%s %s is reachable from outside, and what passes there could be read on its way: make certificates with baton init and give their folder with --tls, "+
 			"or say --plain %s if something else encrypts it", name, addr, port)
-	case c.Users != "" && port != portRepl: // something else encrypts, and who comes needs a login
+	case c.Users != "" && port != portRepl: // encrypted externally, and clients need a login
 		return nil
 	case port == portRepl && c.Token == "":
 		return fmt.Errorf("%s %s takes plain connections from outside: give the cluster a shared secret with --token-file, or leave out --plain repl", name, addr)

@@ -10,8 +10,8 @@ import (
 	"baton/node/broker/policy"
 )
 
-// settings are what all nodes should have alike, as adminapi.Differences compares it.
-// The configuration is valid and has its defaults.
+// settingsDigest summarizes the settings that should be equal on all nodes, in the format of
+// [adminapi.Differences]. The configuration must be valid and have its defaults applied.
 func (c Config) settings() string {
 	digest := func(v ...any) string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%+v", v))
@@ -24,9 +24,9 @@ func (c Config) settings() string {
 			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))
 }
 
-// splitRules formats the rules without their slow-subscriber sections, and returns
-// those separately. Earlier versions lack the section. Their digest of the same
-// configuration must match, or a rolling upgrade would report a difference.
+// splitRules formats the rules without their slow-subscriber sections, and returns those sections
+// separately. Earlier versions lack them. The digest of the rules must not change, or a rolling
+// upgrade would report different settings.
 func splitRules(t policy.Table) (rules string, slow []policy.SlowSubscriber) {
 	rules = fmt.Sprintf("%+v", t)
 	for _, r := range t {

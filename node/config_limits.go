@@ -10,29 +10,28 @@ import (
 	"baton/store/record"
 )
 
-// Limits are what clients may cost while this node leads. The zero value of a
-// field means its default, as DefaultLimits has it. Sizes are in bytes.
+// Limits bounds the resources that clients can use while this node leads. A zero field selects the
+// value from [DefaultLimits]. Sizes are in bytes.
 type Limits struct {
-	Body       int64 // of one message
+	Body       int64 // maximum size of a message body
 	HeaderLine int64
-	Headers    int // number of one frame
+	Headers    int // maximum number of headers in a frame
 
 	Server connector.Limits
 	Broker broker.Limits
 }
 
-// DefaultLimits are those of the packages that enforce them. They are safe on a
-// machine with 2 GiB for the node.
+// DefaultLimits returns the default limits. They are safe for a node with 2 GiB of memory.
 func DefaultLimits() Limits { return Limits{}.withDefaults() }
 
 const (
-	roomyMemory = 2 << 30 // what DefaultLimits are for
+	roomyMemory = 2 << 30 // memory for which DefaultLimits is sized
 	budgetMin   = 32 << 20
 )
 
-// Within returns the limits with the memory for each use scaled down to a node that
-// may have so many bytes in all, 0 if that is not known. No use gets less than
-// 32 MiB: two bodies of the default size.
+// Within scales the memory budgets down for a node that has the given memory in bytes. Zero means
+// unknown and changes nothing. No budget falls below 32 MiB, which holds two bodies of the default
+// maximum size.
 func (l Limits) Within(memory int64) Limits {
 	if memory <= 0 || memory >= roomyMemory {
 		return l
@@ -57,12 +56,12 @@ func (l Limits) withDefaults() Limits {
 	}
 }
 
-// frames are the limits of what clients send.
+// frameLimits returns the limits for the STOMP decoder.
 func (l *Limits) frames() stomp.Limits {
 	return stomp.Limits{Body: int(l.Body), HeaderLine: int(l.HeaderLine), Headers: l.Headers}
 }
 
-// validate says in one sentence per limit what cannot work.
+// validate returns one error for each invalid limit.
 func (l Limits) validate() (errs []error) {
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	const count, size, duration = "a number", "a size in bytes", "a time"
@@ -70,7 +69,7 @@ func (l Limits) validate() (errs []error) {
 	for _, x := range []struct {
 		flag, unit string
 		value      int64
-		most       int64 // 0: any
+		most       int64 // 0 means no upper bound
 	}{
 		{"max-connections", count, int64(s.MaxConnections), 0},
 		{"max-connections-per-address", count, int64(s.MaxConnectionsPerAddress), 0},

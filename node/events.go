@@ -76,7 +76,8 @@ func (n *Node) noteRecovery() {
 	n.events.Add(adminapi.KindRecovered, uint64(p.Epoch), text, "append", fmt.Sprint(p.Append))
 }
 
-// claimedBy notes that another process asked for this node's id.
+// reportIDClaim emits an event when the process at the admin address by tries to join with this
+// node's ID.
 func (n *Node) claimedBy(by string) {
 	if n.repeats.allow("claim " + by) {
 		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealed()),

@@ -12,25 +12,25 @@ import (
 	"baton/store/vfs"
 )
 
-// handOverTimeouts is how long a hand-over because of this node's disk may take, and
-// how long none is tried after it has begun, in election timeouts.
+// transferTimeouts bounds a leadership transfer that a full disk causes, in election timeouts. It
+// is also the minimum time between two attempts.
 const handOverTimeouts = 5
 
-// healthState is what runWatch has found out about this node. Its parts are set by
-// that goroutine and read by any.
+// healthMonitor detects that this node cannot serve, and makes a leader give way to healthy nodes.
+// Package health holds the rules.
 type healthMonitor struct {
 	n *Node
 
-	reason    atomic.Pointer[string] // why it had better not lead, nil if it may
-	confirmed atomic.Int64           // when ZooKeeper was last asked and took a write, Unix nanoseconds
+	reason    atomic.Pointer[string] // why this node should not lead; nil if it is healthy
+	confirmed atomic.Int64           // start of the last successful ZooKeeper probe, in Unix nanoseconds
 	asking    atomic.Bool
 	handing   atomic.Bool
-	handOver  time.Time // runWatch's: none is tried before
+	handOver  time.Time // earliest time of the next transfer attempt; owned by run
 }
 
-// runWatch looks whether this node can serve, and lets go of its clients if it
-// cannot and others could. Nothing that it does waits for the disk, for a lock
-// that is held over I/O, or for the role loop, which may be waiting for them.
+// run checks the node's health until ctx ends. It must never wait for the disk, for a lock that is
+// held during I/O, or for the role loop. Any of these may be blocked by the fault that it has to
+// detect.
 func (m *healthMonitor) run(ctx context.Context) {
 	j := health.New(health.Config{ElectionTimeout: m.n.cfg.ElectionTimeout})
 	tick := time.NewTicker(j.Every())
@@ -51,7 +51,8 @@ func (m *healthMonitor) run(ctx context.Context) {
 	}
 }
 
-// sight gathers what the judge wants to see.
+// observeNode collects the input for the health rules. The argument call is the oldest pending disk
+// operation.
 func (m *healthMonitor) sight(l *leadership, call vfs.Call) health.Sight {
 	log := m.n.store.Log()
 	s := health.Sight{Call: call.Number, Full: log.Full()}
@@ -74,7 +75,7 @@ func (m *healthMonitor) sight(l *leadership, call vfs.Call) health.Sight {
 	return s
 }
 
-// troubleOf is a verdict in words, "" if the disk is well.
+// describeVerdict describes the disk problem in v, or returns "" if there is none.
 func (m *healthMonitor) troubleOf(v health.Verdict, call vfs.Call) string {
 	switch {
 	case v.Still >= m.n.cfg.ElectionTimeout:
@@ -85,7 +86,8 @@ func (m *healthMonitor) troubleOf(v health.Verdict, call vfs.Call) string {
 	return ""
 }
 
-// setTrouble lets the others know when trouble comes or goes.
+// setUnhealthyReason stores the reason. When the node becomes healthy or unhealthy, it wakes the
+// role loop to publish that.
 func (m *healthMonitor) setTrouble(why string) {
 	was := m.trouble()
 	if why == "" {
@@ -98,7 +100,7 @@ func (m *healthMonitor) setTrouble(why string) {
 	}
 }
 
-// trouble says why this node had better not lead, "" if it may.
+// unhealthyReason returns why this node should not lead, or "" if it is healthy.
 func (m *healthMonitor) trouble() string {
 	if why := m.reason.Load(); why != nil {
 		return *why
@@ -106,7 +108,7 @@ func (m *healthMonitor) trouble() string {
 	return ""
 }
 
-// act does what the judge says of this leadership.
+// enforceVerdict carries out the actions that v requires of the leader.
 func (m *healthMonitor) act(ctx context.Context, l *leadership, v health.Verdict) {
 	if v.Resign {
 		l.letGo(fmt.Sprintf("%s (%s)", m.trouble(), max(v.Still, m.n.cfg.ElectionTimeout).Round(time.Millisecond)))
@@ -127,7 +129,7 @@ func (m *healthMonitor) act(ctx context.Context, l *leadership, v health.Verdict
 	}
 }
 
-// handOverTo gives leadership to a node whose disk has room.
+// transferTo transfers leadership to a node that has free disk space.
 func (m *healthMonitor) handOverTo(ctx context.Context, to string) {
 	defer m.handing.Store(false)
 	ctx, cancel := context.WithTimeout(ctx, handOverTimeouts*m.n.cfg.ElectionTimeout)
@@ -137,8 +139,8 @@ func (m *healthMonitor) handOverTo(ctx context.Context, to string) {
 	}
 }
 
-// askZooKeeper finds out whether this node would hear of another leader. It is
-// done once in half an election timeout.
+// probeZooKeeper checks that ZooKeeper accepts a write, which shows that this node would learn of a
+// new leader. It runs at most twice per election timeout.
 func (m *healthMonitor) askZooKeeper(ctx context.Context) {
 	defer m.asking.Store(false)
 	began := time.Now()

@@ -20,12 +20,12 @@ import (
 	"baton/store/record"
 )
 
-// errSteppedDown is what proposals get whose leadership ended: whether they
-// were committed is for the next leader to know.
+// errSteppedDown fails the proposals that are pending when a leadership ends. They may still be
+// committed under the next leader.
 var errSteppedDown = errors.New("node: not the leader any more")
 
-// leadership is one epoch led by this node: the replicating leader, and once
-// its first record is committed, the broker and its connectors.
+// leadership holds the state of one epoch that this node leads. Replication starts at once. The
+// broker and the client listeners start after the epoch's first record is committed.
 type leadership struct {
 	n        *Node
 	epoch    record.Epoch
@@ -33,23 +33,23 @@ type leadership struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
-	commits  atomic.Uint64          // proposals of clients that were committed
-	gone     atomic.Pointer[string] // why clients and followers were let go for good, nil if they were not
-	away     atomic.Pointer[string] // why there are no clients for now, nil if there may be
-	back     chan struct{}          // capacity 1: away is nil again
+	commits  atomic.Uint64          // number of committed client proposals
+	gone     atomic.Pointer[string] // why the leadership was aborted; nil if it was not
+	away     atomic.Pointer[string] // why client service is suspended; nil if it is not
+	back     chan struct{}          // capacity 1; signals the end of a suspension
 	draining atomic.Bool            // the log is corrupt, and the leader is about to resign
-	handed   bool                   // it began by a hand-over to this node
+	handed   bool                   // leadership was transferred to this node
 	mu       struct {
 		sync.Mutex
 		broker  *broker.Broker
 		server  *connector.Server
-		opened  int    // how many there were
-		earlier totals // of those before
+		opened  int    // number of brokers opened in this epoch
+		earlier totals // counters of this epoch's closed brokers
 	}
 }
 
-// Lead implements election.Leader. Followers find this node by the address that is
-// published next; clients when its first record is committed.
+// Lead implements [election.Leader]. Followers can connect once the role loop publishes the
+// replication address. Clients can connect once the epoch's first record is committed.
 func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
@@ -92,12 +92,12 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	return nil
 }
 
-// StopLeading implements election.Leader: clients are cut off without an ERROR, so
-// that they fail over, then followers, then what waits for a quorum.
+// StopLeading implements [election.Leader]. It disconnects clients without an ERROR frame, so that
+// they fail over. Then it disconnects followers and fails pending proposals.
 func (r *role) StopLeading(why string) {
 	l := r.leadership
 	r.leadership = nil
-	r.n.state.setStatus(r.outside(why)) // the disk may hold up what follows
+	r.n.state.setStatus(r.outside(why)) // update the status first, because stopping may block on the disk
 	r.n.state.setLeadership(nil)
 	r.n.server.SetLeader(nil)
 	l.stop()
@@ -107,8 +107,8 @@ func (r *role) StopLeading(why string) {
 
 func (l *leadership) stop() {
 	l.cancel()
-	l.cutOff()                    // clients first, so that they see a closed socket and no ERROR
-	l.leader.Stop(errSteppedDown) // what waits in a proposal comes back
+	l.cutOff()                    // first, so that clients see a closed socket instead of an ERROR
+	l.leader.Stop(errSteppedDown) // fails pending proposals
 	l.wg.Wait()
 	b, s := l.service()
 	if s != nil {
@@ -120,9 +120,8 @@ func (l *leadership) stop() {
 	}
 }
 
-// runServe opens the connectors when the epoch's first record is committed and
-// everything committed is in the index, and again after clients had to be let go
-// for a while.
+// runServe serves clients once the epoch's first record is committed and applied. It starts a new
+// broker after each suspension.
 func (l *leadership) runServe() {
 	select {
 	case <-l.leader.Ready():
@@ -131,10 +130,10 @@ func (l *leadership) runServe() {
 	}
 	l.n.applier.Commit(l.leader.Commit())
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
-		// What was proposed for clients that were let go is in doubt until it is
-		// applied; the next broker must not deliver what they have acknowledged.
+		// Proposals from before a suspension may still commit. Wait until they are applied, so that
+		// the new broker does not redeliver acknowledged messages.
 		if l.awaitDoor() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
-			return // stepping down, or the node is failing and says why itself
+			return // stepping down, or the node is failing and reports the error elsewhere
 		}
 		s, err := l.open()
 		if err == nil {
@@ -151,7 +150,8 @@ func (l *leadership) runServe() {
 	}
 }
 
-// closeService ends what open began, after clients were let go.
+// closeService closes the broker and the client server after a suspension, and keeps their
+// counters.
 func (l *leadership) closeService() {
 	b, s := l.service()
 	s.Close("this node does not serve at the moment")
@@ -164,7 +164,7 @@ func (l *leadership) closeService() {
 	l.mu.broker, l.mu.server = nil, nil
 }
 
-// open makes a broker and a server that is ready to serve.
+// openService creates a broker, opens the client ports and returns the server for them.
 func (l *leadership) open() (*connector.Server, error) {
 	n, name := l.n, l.name()
 	bc := broker.Config{
@@ -172,7 +172,7 @@ func (l *leadership) open() (*connector.Server, error) {
 		IDPrefix: "ID-" + name + "-", Policies: n.cfg.policies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:  n.cfg.CronTimeZone,
 		ClusterID: n.store.Meta().ClusterID,
-		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership, which says so itself
+		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership and is reported there
 		OnFailure: l.cannotRead,
 		OnChange:  func(c adminapi.Change) { n.audit.Add(c) },
 	}
@@ -221,18 +221,18 @@ func (l *leadership) open() (*connector.Server, error) {
 	l.mu.broker, l.mu.server = b, s
 	l.mu.opened++
 	l.mu.Unlock()
-	if l.ctx.Err() != nil { // stopped meanwhile: stop may have missed the server
+	if l.ctx.Err() != nil { // a concurrent stop may have missed the new server
 		s.Abort("this node does not lead any more")
 		return s, nil
 	}
 	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s serves clients on %s in epoch %d", n.cfg.ID, n.cfg.ListenStomp, l.epoch), "leader", n.cfg.ID)
-	l.post(func(r *role) {}) // the status changed
+	l.post(func(r *role) {}) // wakes the role loop to update the status
 	return s, nil
 }
 
-// name tells clients who serves them. It begins the ids of sessions and messages,
-// so a broker that is not the first of its leadership has its number in it, with a
-// letter between: the names of two nodes may differ by a number at the end.
+// brokerName returns the name of the next broker, which prefixes session and message IDs. Later
+// brokers of the same epoch get the suffix "r" and a number. The letter prevents collisions with
+// node IDs that end in a number.
 func (l *leadership) name() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -243,33 +243,33 @@ func (l *leadership) name() string {
 	return name
 }
 
-// leadershipName is unique, for an epoch is led once; the node is there for
-// people.
+// leadershipName returns a name that is unique in the cluster, because each epoch has one leader.
+// The node ID is included for readability.
 func leadershipName(node string, epoch record.Epoch) string {
 	plain := strings.Map(func(c rune) rune {
 		if c == '.' || c == '_' {
-			return '-' // some clients escape or cut ids at other characters
+			return '-' // some clients escape or truncate IDs at these characters
 		}
 		return c
 	}, node)
 	return fmt.Sprintf("%s-%d", plain, epoch)
 }
 
-// service returns what serves clients, nil while nothing does.
+// currentService returns the broker and the client server, or nil if they are not open.
 func (l *leadership) service() (*broker.Broker, *connector.Server) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.broker, l.mu.server
 }
 
-// serving says whether the connectors are open.
+// isServing reports whether the client ports are open.
 func (l *leadership) serving() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.server != nil && l.away.Load() == nil && l.gone.Load() == nil
 }
 
-// post runs f in the role loop if this leadership is still the current one.
+// postToLoop runs f in the role loop, unless this leadership has ended by then.
 func (l *leadership) post(f func(*role)) {
 	l.n.mail.post(func(r *role) {
 		if r.leadership == l {
@@ -324,12 +324,12 @@ func (l *leadership) listener() repl.LeaderListener {
 	}
 }
 
-// Count implements election.Leader.
+// Count implements [election.Leader].
 func (r *role) Count(changed map[string]string, roster election.Roster) bool {
 	return r.leadership.leader.SetRoster(changed, roster) == nil
 }
 
-// Followers implements election.Leader.
+// Followers implements [election.Leader].
 func (r *role) Followers() election.Followers { return r.leadership.followers() }
 
 func (l *leadership) followers() election.Followers {

@@ -13,7 +13,7 @@ import (
 
 var processID = os.Getpid()
 
-// Propose gives the broker the leader.
+// Propose implements [broker.Proposer]. It refuses a batch that a running member could not decode.
 func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 	if err := l.readable(b); err != nil {
 		done(broker.Outcome{End: broker.Refused, Why: err})
@@ -27,7 +27,7 @@ func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
 	})
 }
 
-// outcomeOf says what an error of repl.Leader.Propose means.
+// outcomeOf maps an error from [repl.Leader.Propose] to the broker's outcome.
 func outcomeOf(err error) broker.Outcome {
 	switch {
 	case err == nil:
@@ -44,8 +44,8 @@ func outcomeOf(err error) broker.Outcome {
 	return broker.Outcome{End: broker.Deposed, Why: err}
 }
 
-// proposeAndWait returns when a batch of this node's own is committed, or its
-// outcome is in doubt.
+// proposeAndWait proposes an internal batch and waits for its commit. After an error, the batch may
+// still be committed.
 func (l *leadership) proposeAndWait(b *record.Batch) error {
 	if err := l.readable(b); err != nil {
 		return err
@@ -63,8 +63,8 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 	}
 }
 
-// brokerIndex gives the broker the store's index. It asks the store each time,
-// for a damaged index is replaced by a new one.
+// brokerIndex adapts the store's index for the broker. It looks up the index on every call, because
+// the store replaces a corrupt index.
 type brokerIndex struct{ store *store.Store }
 
 func (b brokerIndex) Queues() []broker.QueueInfo {
@@ -92,7 +92,7 @@ func queueInfo(q index.QueueInfo) broker.QueueInfo {
 func (b brokerIndex) Scan(queue string, from record.Sequence, limit int) ([]broker.Entry, error) {
 	list, err := b.store.Index().Scan(queue, from, limit)
 	if errors.Is(err, index.ErrNoQueue) {
-		return nil, nil // nothing is in it: it was deleted, or never made
+		return nil, nil // a missing queue has no messages
 	}
 	return convert(list, brokerEntry), err
 }

@@ -5,8 +5,8 @@ import (
 	"baton/node/sleep"
 )
 
-// letGo ends at once what clients and followers have of this leadership, and
-// waits for nothing. The role loop does the rest, when the disk lets it.
+// abortLeadership disconnects clients and followers at once, without waiting for the disk. The role
+// loop completes the step-down when it can run.
 func (l *leadership) letGo(why string) {
 	if !l.gone.CompareAndSwap(nil, &why) {
 		return
@@ -21,21 +21,21 @@ func (l *leadership) letGo(why string) {
 	})
 }
 
-// cutOff closes the connections of clients and their port.
+// closeConnections closes the client ports and all client connections.
 func (l *leadership) cutOff() {
 	if _, s := l.service(); s != nil {
 		s.Abort("this node does not serve any more")
 	}
 }
 
-// closeDoor lets clients go until openDoor, and goes on leading: if nobody else
-// was elected meanwhile, this node serves again as soon as it hears a quorum,
-// whether ZooKeeper is there or not.
+// suspendServing disconnects clients until resumeServing is called. The node stays the leader. If
+// no other leader was elected, it serves again as soon as a quorum is connected, even without
+// ZooKeeper.
 func (l *leadership) closeDoor(why string) {
 	if l.away.CompareAndSwap(nil, &why) {
 		l.n.events.Add(adminapi.KindNoQuorum, uint64(l.epoch), why)
 	}
-	l.cutOff() // each time: it may have been about to open
+	l.cutOff() // on every call, because the ports may have been about to open
 }
 
 func (l *leadership) openDoor() {
@@ -44,7 +44,7 @@ func (l *leadership) openDoor() {
 	}
 }
 
-// awaitDoor returns when clients may come.
+// waitUntilResumed blocks while service is suspended. It returns an error if the leadership ends.
 func (l *leadership) awaitDoor() error {
 	for l.away.Load() != nil {
 		select {

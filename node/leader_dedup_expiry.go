@@ -7,17 +7,17 @@ import (
 	"baton/store/record"
 )
 
-// forgetBatch is how many ids one record makes every index forget.
+// dedupExpiryBatch is the maximum number of deduplication IDs that one record expires.
 const forgetBatch = 4096
 
-// runForget ends the time in which ids suppress duplicates: a leader decides
-// it by its clock, and says so in the log. It begins when everything committed
-// is in the index.
+// runDedupExpiry expires old deduplication IDs. The leader decides by its own clock and writes the
+// decision to the log, so that all nodes expire the same IDs.
 func (l *leadership) runForget() {
 	l.periodically("could not forget the ids of old messages; trying again", l.forget)
 }
 
-// forget writes records until what is remembered keeps to the window.
+// expireDedupIDs proposes expiry records until all remaining IDs are within the deduplication
+// window.
 func (l *leadership) forget() error {
 	cfg := &l.n.cfg
 	for l.ctx.Err() == nil {

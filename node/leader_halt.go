@@ -14,8 +14,9 @@ import (
 	"baton/store/record"
 )
 
-// runYield hands leadership over, while this node cannot serve, to a follower
-// that was able to apply what this one was not: another program runs there.
+// runHaltedTransfer runs until this leader serves clients. While the leader is halted at a batch,
+// it transfers leadership to a follower that has applied the batch, such as one with a newer
+// version.
 func (l *leadership) runYield() {
 	tick := time.NewTicker(l.n.cfg.ElectionTimeout)
 	defer tick.Stop()
@@ -40,7 +41,8 @@ func (l *leadership) runYield() {
 	}
 }
 
-// ahead finds a follower that is past the batch.
+// followerPastHalt returns an in-sync voter that has applied the batch at which this leader is
+// halted.
 func (l *leadership) ahead(h *adminapi.Halt) (string, bool) {
 	for _, f := range l.leader.Status().Followers {
 		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {
@@ -50,12 +52,11 @@ func (l *leadership) ahead(h *adminapi.Halt) (string, bool) {
 	return "", false
 }
 
-// errNotHalted means that an operator named a batch at which the leader does not
-// stand.
+// errNotHalted means that a skip request names a batch at which the leader is not halted.
 var errNotHalted = errors.New("node: nothing is to be passed over")
 
-// Skip has a quorum decide that the batch in front of which this leader stands
-// does nothing. It returns when the leader is past it.
+// Skip commits a record that tells all nodes to ignore the batch at which the leader is halted. It
+// returns when the leader has passed that batch.
 func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	l, leader := o.n.state.leading()
 	h := o.n.halt.current.Load()

@@ -12,25 +12,23 @@ import (
 )
 
 const (
-	// A batch of moves ends at either of these.
+	// A batch of move records ends when it reaches either limit.
 	moveBatchBytes   = 256 << 10
 	moveBatchRecords = 512
-	// moveRate bounds what is moved per second, in bytes. One batch is under
-	// way at a time, so producers come first.
+	// moveRate limits compaction, in bytes per second. Only one batch is in flight, so that
+	// producers keep priority.
 	moveRate = 16 << 20
-	// A segment is sparse if less than 1/sparse of it is live, and a log is if
-	// that is true of all of it.
+	// A segment or a log is sparse if less than 1/sparseRatio of its bytes belong to live messages.
 	sparse = 4
 )
 
-// runCompact empties the oldest segment of a leader's log, when its last live
-// messages keep too much behind them: it writes them to the end of the log
-// once more, as moves, so that every node can free the segment.
+// runCompaction compacts the log while this node leads. It rewrites the live messages of the oldest
+// segment at the end of the log, as move records, so that every node can delete that segment.
 func (l *leadership) runCompact() {
 	l.periodically("could not empty the oldest segment; trying again", l.compact)
 }
 
-// compact empties segments until there is no reason to go on.
+// compactLog compacts the oldest segment repeatedly, until compaction is no longer worthwhile.
 func (l *leadership) compact() error {
 	for l.ctx.Err() == nil {
 		if err := l.awaitApplied(); err != nil {
@@ -41,7 +39,7 @@ func (l *leadership) compact() error {
 			return err
 		}
 		moved, err := l.emptySegment(seg)
-		if err != nil || moved == 0 { // it was acknowledged meanwhile
+		if err != nil || moved == 0 { // the messages were acknowledged in the meantime
 			return err
 		}
 		if err := l.awaitApplied(); err != nil {
@@ -53,18 +51,18 @@ func (l *leadership) compact() error {
 	return nil
 }
 
-// awaitApplied waits until what is committed now is in the index: so nothing is moved
-// twice, and who has a receipt finds the message.
+// awaitApplied waits until all currently committed records are in the index. Afterwards, a read of
+// the index sees every confirmed message.
 func (l *leadership) awaitApplied() error {
 	at := l.leader.Commit()
 	l.n.applier.Commit(at)
 	return l.n.applier.Wait(l.ctx, at)
 }
 
-// sparseSegment says whether the oldest segment is to be emptied. It is if it is
-// sparse, or if the log as a whole is: then a dense segment at its front, of a
-// queue that nobody reads, may not keep what passed by it. Either way what is
-// moved is at most a third of what is freed.
+// segmentToCompact returns the oldest segment and reports whether to compact it. The log must be
+// longer than Config.CompactBytes, and either the segment or the whole log must be sparse. The
+// second case keeps the dense segment of an idle queue from retaining all later segments. In both
+// cases, compaction rewrites at most a third of the bytes that it frees.
 func (l *leadership) sparseSegment() (store.Segment, bool, error) {
 	n := l.n
 	seg, ok, err := n.store.Front()
@@ -82,7 +80,8 @@ func (l *leadership) sparseSegment() (store.Segment, bool, error) {
 	return seg, ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparse, nil
 }
 
-// emptySegment moves the live messages of a segment to the end of the log.
+// compactSegment moves the live messages of seg to the end of the log. It returns the number of
+// bytes proposed.
 func (l *leadership) emptySegment(seg store.Segment) (moved int, err error) {
 	b := record.NewBatch(moveBatchBytes)
 	send := func() error {
@@ -101,7 +100,7 @@ func (l *leadership) emptySegment(seg store.Segment) (moved int, err error) {
 		return nil
 	})
 	if errors.Is(err, wal.ErrBelowStart) {
-		err = nil // the rest was acknowledged and freed since
+		err = nil // the remaining messages were acknowledged and their segment deleted
 	}
 	if err == nil && b.Count() > 0 {
 		err = send()
@@ -109,9 +108,8 @@ func (l *leadership) emptySegment(seg store.Segment) (moved int, err error) {
 	return moved, err
 }
 
-// proposeMoves returns when the batch is committed, and as much time has passed as
-// its size deserves. A move whose outcome is in doubt is proposed again: the
-// second one finds nothing to move.
+// proposeMoves commits b and then sleeps to keep to moveRate. A move with an unknown outcome is
+// safe to repeat, because the second move finds no message at the old position.
 func (l *leadership) proposeMoves(b *record.Batch) error {
 	size := b.Len()
 	if err := l.proposeAndWait(b); err != nil {

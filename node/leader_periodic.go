@@ -2,9 +2,9 @@ package node
 
 import "time"
 
-// periodically calls round every RetentionInterval, from when everything committed is
-// in the index until the leadership ends. What keeps it from its work is said
-// once, with complaint, and again when it is something else.
+// runPeriodically calls round every Config.RetentionInterval, from the epoch's first commit until
+// the leadership ends. It logs errors with the message complaint, and suppresses repetitions of the
+// same error.
 func (l *leadership) periodically(complaint string, round func() error) {
 	select {
 	case <-l.leader.Ready():

@@ -11,18 +11,17 @@ import (
 )
 
 const (
-	moveInterval = time.Second     // between two looks whether there is a reason to move
-	moveTimeout  = 5 * time.Second // for the hand-over
+	moveInterval = time.Second     // period of the placement check
+	moveTimeout  = 5 * time.Second // timeout of the leadership transfer
 )
 
-// runMove keeps clients from being served on the machine that leads ZooKeeper. If it
-// failed or was cut off, nobody could take over until ZooKeeper has noticed and elected
-// a leader of its own, which is 2 s at best and 10 with its usual settings. An operator
-// who hands over to that machine all the same is not contradicted.
+// runLeaderPlacement transfers leadership away from the machine that runs ZooKeeper's leader. If
+// that machine failed, failover would have to wait for ZooKeeper's own election, which takes 2 to
+// 10 s. Leadership stays if it was explicitly transferred to this node.
 func (l *leadership) runMove() {
 	n := l.n
 	own := host.LocalServer(n.cfg.ZK)
-	if own == "" || n.cfg.ZKTLS != "" { // the port for TLS does not say who leads
+	if own == "" || n.cfg.ZKTLS != "" { // ZooKeeper's TLS port does not answer four-letter commands
 		return
 	}
 	tick := time.NewTicker(moveInterval)
@@ -36,7 +35,7 @@ func (l *leadership) runMove() {
 		}
 		snap := n.group.Snapshot()
 		if !l.serving() || !snap.Connected || snap.Reads == asked {
-			continue // when ZooKeeper gets another leader, all its clients are disconnected
+			continue // a new ZooKeeper leader disconnects all clients, which changes Reads
 		}
 		switch fourletter.QueryMode(l.ctx, own) {
 		case fourletter.ModeLeader:
@@ -52,7 +51,7 @@ func (l *leadership) runMove() {
 	}
 }
 
-// elsewhere is a follower on another machine that could lead at once, "" if there is none.
+// followerOnOtherMachine returns a healthy, in-sync follower on another machine, or "".
 func (l *leadership) elsewhere(snap group.Snapshot) string {
 	ready := l.followers().InSync
 	for _, m := range snap.Members {

@@ -25,13 +25,13 @@ func (l *leadership) runProgress() {
 			sleep.For(l.ctx, progressAckDelay)
 		}
 		if _, changed := n.progress.merge(l.progress()); changed && n.group.Snapshot().Connected {
-			_, _ = n.progress.sync(l.ctx) // runProgressCopy repeats a write that failed
+			_, _ = n.progress.sync(l.ctx) // the next periodic save retries a failed write
 			sleep.For(l.ctx, progressInterval-progressAckDelay)
 		}
 	}
 }
 
-// progress returns the flushed ends that the leader knows.
+// flushedEnds returns the flushed log end of the leader and of each known follower.
 func (l *leadership) progress() election.Progress {
 	log, followers := l.n.store.Log(), l.leader.Status().Followers
 	p := election.Progress{l.n.cfg.ID: {Incarnation: l.n.store.Meta().Incarnation, End: log.FlushedEnd()}}

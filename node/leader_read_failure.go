@@ -8,10 +8,9 @@ import (
 	"baton/store/wal"
 )
 
-// cannotRead is told by the broker of what it cannot read in this node's index or
-// log. Another node's log mends a damaged one, and another node leads if one is
-// in sync. If none is, to resign would help nobody: all but what cannot be read
-// goes on.
+// handleReadError handles the broker's failure to read the index or the log. A corrupt log is
+// repaired from a peer. After other errors the leader resigns if a follower is in sync. Otherwise
+// it keeps serving the queues that it can read.
 func (l *leadership) cannotRead(err error) {
 	l.post(func(r *role) {
 		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {

@@ -8,10 +8,10 @@ import (
 	"baton/zkclient/group"
 )
 
-// errOlderMember means that a member has to be upgraded before something can be done.
+// errOlderMember means that an operation requires an upgrade of a member.
 var errOlderMember = errors.New("an older version runs on a member")
 
-// readable returns an error if a member could not read a batch.
+// checkRecordFormat returns an error if a running member is too old to decode b.
 func (l *leadership) readable(b *record.Batch) error {
 	if b.Newer() == 0 {
 		return nil
@@ -22,9 +22,9 @@ func (l *leadership) readable(b *record.Batch) error {
 	return nil
 }
 
-// older names a member that is there and does not know records of a type, "" if all do. One
-// that is away is not asked, or a dead one would hold up the others for good: should it be as
-// old when it is back, it keeps what it cannot read.
+// memberTooOldFor returns the ID of a running member that cannot decode records of type t, or "".
+// Absent members are ignored, so that a dead node cannot block new features. An old node that
+// returns later stores such records, but halts before it applies them.
 func older(s group.Snapshot, t record.Type) string {
 	if s.Cluster == nil {
 		return ""

@@ -12,16 +12,16 @@ import (
 	"baton/repl/quorum"
 )
 
-// ErrNotLeader means that a verb of the leader was sent to another node.
+// ErrNotLeader means that an operation that requires the leader was requested from another node.
 var ErrNotLeader = errors.New("node: this node does not lead")
 
-// handOverTimeout bounds how long a leader that is being stopped tries to hand
-// over before it just stops, which costs clients a little more.
+// stopTransferTimeout bounds the leadership transfer during shutdown. After it, the leader stops
+// and the cluster fails over as usual.
 const handOverTimeout = 2 * time.Second
 
-// Transfer hands leadership to a follower, "" = the best one. It returns when
-// the new leader has published its address. A follower that is not caught up
-// is waited for until ctx ends; if it fails this node goes on leading.
+// Transfer transfers leadership to the follower to, or to the best follower if to is empty. It
+// waits for the follower to catch up, and returns when the new leader has published its address. If
+// the follower does not catch up before ctx ends, this node remains the leader.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	l, leader := n.state.leading()
 	if l == nil || !l.serving() && n.halt.current.Load() == nil {
@@ -42,8 +42,8 @@ func (n *Node) Transfer(ctx context.Context, to string) error {
 	return l.awaitSuccessor(ctx)
 }
 
-// writeTransfer begins the next epoch with chosen as the winner of a tie. It
-// runs the write from here, for the role loop must stay free to see it.
+// writeTransfer starts the next epoch in ZooKeeper, with chosen as the winner of a tie. It runs
+// outside the role loop, which must stay free to observe the write.
 func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	n := l.n
 	snap := n.group.Snapshot()
@@ -55,7 +55,7 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	return n.group.WriteClusterNow(ctx, ClusterData(election.Next(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
 }
 
-// awaitSuccessor waits until another node has published that it leads.
+// awaitSuccessor waits until the leader of a later epoch has published its address.
 func (l *leadership) awaitSuccessor(ctx context.Context) error {
 	n := l.n
 	tick := time.NewTicker(5 * time.Millisecond)
@@ -78,7 +78,7 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 	}
 }
 
-// handOver gives leadership away before a clean stop, if somebody can take it.
+// transferBeforeStop transfers leadership during a graceful shutdown, if a follower is in sync.
 func (n *Node) handOver() {
 	l, _ := n.state.leading()
 	if l == nil || !l.serving() || len(l.followers().InSync) == 0 {

@@ -11,8 +11,8 @@ import (
 	"baton/node/internal/watchdog"
 )
 
-// watchdogEvery is how often a leader looks whether it needs a watchdog, or another one.
-// The first look is when a failover is over, which a new process would slow down.
+// watchdogInterval is the period at which a leader checks whether to start or restart its watchdog.
+// It also delays the first start, because creating a process would slow down the failover.
 const watchdogEvery = 200 * time.Millisecond
 
 // RunWatchdogProcess runs the watchdog if args show that a leader started this process as its
@@ -28,10 +28,11 @@ func RunWatchdogProcess(args []string, stderr io.Writer) (exitCode int, ran bool
 	return 0, true
 }
 
-// runWatchdog keeps a watchdog on this process while it serves.
+// runWatchdog keeps a watchdog process running while this node serves clients. It restarts the
+// watchdog when a new member appears.
 func (l *leadership) runWatchdog() {
 	var cfg watchdog.Config
-	var ended chan error // nil while there is none
+	var ended chan error // nil while no watchdog runs
 	stop := func() {}
 	for tick := time.Tick(watchdogEvery); ; {
 		select {
@@ -70,8 +71,9 @@ func (l *leadership) startWatchdog(cfg watchdog.Config) (ended chan error, stop 
 	return ended, cancel
 }
 
-// withClientAddresses adds those of the other nodes to a list. One that this node has too,
-// of a load balancer, does not tell who serves.
+// withClientAddresses appends the STOMP addresses of the other members to list, without duplicates.
+// It skips this node's advertised address, because a shared load balancer does not show which node
+// serves.
 func (l *leadership) withClientAddresses(list []string) []string {
 	n := l.n
 	for _, m := range n.group.Snapshot().Members {

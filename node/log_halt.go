@@ -14,7 +14,7 @@ import (
 	"baton/store/record"
 )
 
-// haltContents is how many records of a batch are shown.
+// maxHaltRecords is the maximum number of records that a halt report lists.
 const haltContents = 100
 
 // haltTracker describes the committed batch that the applier cannot apply, if there is one. A halted
@@ -46,13 +46,13 @@ func (t *haltTracker) update(e *store.HaltError) {
 	})
 }
 
-// describeHalt says what operators have to know of the batch.
+// describeBatch builds the operator's report on the batch that cannot be applied.
 func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 	h := &adminapi.Halt{Position: uint64(e.Header.Position), Epoch: uint64(e.Header.Epoch), Checksum: e.Header.BodyCRC,
 		Bytes: int(e.Header.Length), Records: int(e.Header.Count), At: e.Header.Time, Newer: errors.Is(e.Err, record.ErrVersion), Error: strings.TrimPrefix(e.Err.Error(), index.ErrRecord.Error()+": "), Command: t.skipCommand(e.Header.Position)}
 	raw, err := t.store.Log().Read(e.Header.Position, 1)
 	if err != nil || len(raw) == 0 {
-		return h // it was cut off or replaced meanwhile: the next round tells
+		return h // the log was truncated or replaced; the next round reports again
 	}
 	for _, l := range inspect.Lines(e.Header, raw, haltContents) {
 		h.Contents = append(h.Contents, adminapi.HaltRecord{Type: l.Type, Queue: l.Queue, ID: l.ID, Bytes: l.Size, Detail: l.Detail, Error: l.Error})
@@ -60,7 +60,7 @@ func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 	return h
 }
 
-// skipCommand is what an operator types.
+// skipCommand returns the command line that skips the batch at the given position.
 func (t *haltTracker) skipCommand(at record.Position) string {
 	c := "baton skip --zk " + strings.Join(t.cfg.ZK, ",")
 	if t.cfg.ZKPath != DefaultZKPath {

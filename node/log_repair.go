@@ -14,7 +14,7 @@ import (
 	"baton/store/wal"
 )
 
-// Identity implements election.Repairer, as do the next four methods.
+// Identity implements [election.Repairer], as do Commit, ClearLoss, Quarantine and Salvage.
 func (r *role) Identity() (string, record.Loss) {
 	m := r.n.store.Meta()
 	return m.Incarnation, m.Loss
@@ -56,7 +56,8 @@ func (r *role) Salvage() bool {
 	})
 }
 
-// replaceLog runs replace while nothing is applied. An error ends the node.
+// replaceLog runs replace while the applier is paused, and reports whether it succeeded. An error
+// stops the node.
 func (r *role) replaceLog(replace func() error) bool {
 	n := r.n
 	if err := n.applier.ReplaceLog(0, replace); err != nil {
@@ -71,14 +72,14 @@ func (r *role) replaceLog(replace func() error) bool {
 	return true
 }
 
-// repairable reports whether err is corruption that a peer's copy can repair.
+// isRepairable reports whether err is log corruption that a peer's copy can repair.
 func (n *Node) repairable(err error) bool {
 	var c *wal.CorruptionError
 	return n.replicas() > 1 && errors.As(err, &c)
 }
 
-// damage makes the node give up its role until its log is replaced. A leader
-// first lets its followers catch up, so that an intact log can be elected.
+// handleCorruption makes the node give up its role until its log is replaced. A leader first lets
+// its followers catch up, so that a node with an intact log can be elected.
 func (r *role) damage(err error) {
 	l := r.leadership
 	if l == nil || r.Self.Donor {
@@ -92,7 +93,7 @@ func (r *role) damage(err error) {
 	r.n.wg.Go(func() {
 		l.drain()
 		l.n.mail.post(func(r *role) {
-			if r.n.store.Log() == log { // not replaced meanwhile
+			if r.n.store.Log() == log { // the log was not replaced in the meantime
 				r.markDamaged(err)
 			}
 		})
@@ -111,8 +112,8 @@ func (r *role) markDamaged(err error) {
 	r.Damage(err.Error(), after)
 }
 
-// drain stops proposals and waits, for at most one election timeout, until every
-// follower that is in sync has flushed the whole log.
+// drainToFollowers stops proposals and waits until every in-sync follower has flushed the whole
+// log. It waits at most one election timeout.
 func (l *leadership) drain() {
 	ctx, cancel := context.WithTimeout(l.ctx, l.n.cfg.ElectionTimeout)
 	defer cancel()
@@ -129,7 +130,8 @@ func (l *leadership) drain() {
 	}
 }
 
-// logFailed ends the node, or only its role if another node's log can help.
+// handleLogError handles a log failure in replication. It starts a repair if a peer can help, and
+// stops the node otherwise.
 func (n *Node) logFailed(err error) {
 	if n.repairable(err) {
 		n.mail.post(func(r *role) { r.damage(err) })
@@ -143,12 +145,12 @@ func (n *Node) logFailed(err error) {
 	n.fail(fmt.Errorf("write the log: %w", err))
 }
 
-// scrubFound has damage of a log repaired if another node can help, and
-// otherwise says what an operator can do.
+// handleScrubError starts the repair of a corrupt log. If the node has no peers, it only reports
+// the corruption.
 func (n *Node) scrubFound(log *wal.Log, err error) {
 	if n.repairable(err) {
 		n.mail.post(func(r *role) {
-			if n.store.Log() == log { // not repaired meanwhile
+			if n.store.Log() == log { // the log was not replaced in the meantime
 				r.damage(err)
 			}
 		})

@@ -15,15 +15,15 @@ import (
 )
 
 const (
-	// followerKeeps is how many free segments a node keeps that does not lead:
-	// if it comes to lead, the others may be a little behind it.
+	// followerSpareSegments is the number of obsolete segments that a follower retains. If it
+	// becomes leader, slightly lagging members can then catch up without a snapshot.
 	followerKeeps = 2
-	// trimStep is about how many bytes one trim frees. Space is given back slowly, and a
-	// snapshot or the end of the node waits for a trim.
+	// trimStep is the approximate number of bytes that one trim deletes. It is bounded because
+	// deletion is slow, and snapshots and shutdown wait for a running trim.
 	trimStep = 256 << 20
-	// trimEventInterval is the least time between two events of trims.
+	// trimEventInterval is the minimum time between two trim events.
 	trimEventInterval = 5 * time.Second
-	// trimTimeout bounds a wait for the disk; the next round tries again.
+	// trimTimeout bounds one trim. The next round retries.
 	trimTimeout = 10 * time.Second
 )
 
@@ -42,7 +42,7 @@ type trimmer struct {
 	pending trimReport    // owned by run
 }
 
-// runTrim frees what no queue needs any more, on every node by its own index.
+// run trims the log every Config.RetentionInterval until ctx ends.
 func (t *trimmer) run(ctx context.Context) {
 	tick := time.NewTicker(t.cfg.RetentionInterval)
 	defer tick.Stop()
@@ -83,9 +83,9 @@ func (t *trimmer) trim(ctx context.Context) (store.Trimmed, error) {
 	return t.store.Trim(ctx, to)
 }
 
-// retainFrom is where the log must begin at the latest, when everything below
-// free could go. A leader keeps what a member still lacks, up to a bound: a
-// member that is behind it needs a copy of everything.
+// retainFrom returns the lowest position to retain, given that no queue needs the log below free. A
+// leader also retains up to Config.RetainBytes for lagging members. A member that lags further
+// needs a snapshot.
 func (t *trimmer) retainFrom(free record.Position) record.Position {
 	need, leading := t.followerNeed()
 	if !leading {
@@ -98,10 +98,11 @@ func below(p record.Position, bytes int64) record.Position {
 	return p - min(p, record.Position(bytes))
 }
 
-// trimSoon lets runTrim look again.
+// trimSoon starts the next round of retention early.
 func (t *trimmer) trimSoon() { sleep.Wake(t.wake) }
 
-// trimReport gathers trims into few events, and says an error once.
+// trimReport accumulates trims for the next event, and remembers the last error so that it is
+// logged once.
 type trimReport struct {
 	from, to record.Position
 	segments int

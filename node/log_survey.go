@@ -12,21 +12,22 @@ import (
 	"baton/store/record"
 )
 
-// logSurvey describes the corrupt and quarantined logs for the status. runSurvey
-// reads them in the background, because that takes time.
+// logSurvey describes the corrupt and quarantined logs for the status. It reads them in the
+// background, because that is slow.
 type logSurvey struct {
 	store *store.Store
 	dir   store.Config  // locates the data directory
-	wake  chan struct{} // capacity 1
+	wake  chan struct{} // capacity 1; requests a new survey
 
 	mu      sync.Mutex
-	damage  string // corruption in the current log, "" if none is known
-	changes int    // calls of setDamage
-	current bool   // logs reflects the last change
+	damage  string // corruption in the current log; empty if none is known
+	changes int    // incremented each time a survey is requested
+	current bool   // logs is up to date with the last change
 	logs    []adminapi.LogCopy
 }
 
-// setDamage records the state of the current log and requests a new survey.
+// setDamage records the corruption in the current log and requests a new survey. An empty string
+// clears it. If corruption is already recorded, the first description stays.
 func (s *logSurvey) setDamage(why string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -38,7 +39,7 @@ func (s *logSurvey) setDamage(why string) {
 	sleep.Wake(s.wake)
 }
 
-// surveyInterval is how soon the status stops listing a deleted quarantined log.
+// surveyInterval is the period at which the survey looks for deleted quarantined logs.
 const surveyInterval = 5 * time.Second
 
 func (s *logSurvey) run(ctx context.Context) {
@@ -51,7 +52,7 @@ func (s *logSurvey) run(ctx context.Context) {
 			known = nil
 		}
 		s.mu.Unlock()
-		names, _ := store.QuarantinedLogs(s.dir) // the store reports an unreadable directory
+		names, _ := store.QuarantinedLogs(s.dir) // the store itself reports an unreadable directory
 		if damaged {
 			names = append(names, store.CurrentLog)
 		}
@@ -68,7 +69,7 @@ func (s *logSurvey) run(ctx context.Context) {
 	}
 }
 
-// surveyLogs describes the named logs. It reads only those that are not known.
+// surveyLogs describes the named logs. It reuses the error-free descriptions in known.
 func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []adminapi.LogCopy) (logs []adminapi.LogCopy) {
 	for _, name := range names {
 		if i := slices.IndexFunc(known, func(c adminapi.LogCopy) bool { return c.Name == name && c.Error == "" }); i >= 0 {
@@ -85,7 +86,7 @@ func surveyLogs(ctx context.Context, cfg store.Config, names []string, known []a
 	return logs
 }
 
-// storage is the value of Status.Storage.
+// describe returns the value of Status.Storage.
 func (s *logSurvey) describe() *adminapi.Storage {
 	p, loss := s.store.Log().Positions(), s.store.Meta().Loss
 	s.mu.Lock()

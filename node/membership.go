@@ -15,7 +15,7 @@ import (
 	"baton/store/wal"
 )
 
-// CheckID says why no node can have this id, nil if one can.
+// CheckID returns an error if id is not a valid node ID.
 func CheckID(id string) error {
 	if !idPattern.MatchString(id) {
 		return fmt.Errorf("%q cannot be the --id of a node: use letters, digits, '.', '-' and '_', as in n4", id)
@@ -23,8 +23,9 @@ func CheckID(id string) error {
 	return nil
 }
 
-// ChangeMembers asks for nodes to join the cluster and for members to leave it. It returns
-// who the members are to be, when that is written down.
+// ChangeMembers starts a membership change that adds the nodes in join and removes those in leave.
+// It returns the target members once the request is stored in ZooKeeper. The change completes
+// later.
 func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]string, error) {
 	for _, id := range slices.Concat(join, leave) {
 		if err := CheckID(id); err != nil {
@@ -54,7 +55,8 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	}
 }
 
-// replicas is the size of the cluster, as far as this node knows.
+// clusterSize returns the number of members as last seen by the role loop, or Config.Replicas
+// before that.
 func (n *Node) replicas() int {
 	if size := n.size.Load(); size > 0 {
 		return int(size)
@@ -93,34 +95,33 @@ func (r *role) checkClusterSize() {
 	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Changed == 0}
 }
 
-// History implements election.Disk. Known to be committed or not, the newest record tells
-// of every disk that could count; a node that went by the applied ones alone would not
-// know of a change that it has agreed to, when ZooKeeper has forgotten it.
+// History implements [election.Disk]. It returns the membership in the log's newest epoch-start
+// record, even if that record is not known to be committed. Otherwise the node could forget a
+// change that it has acknowledged, if ZooKeeper loses its data.
 func (r *role) History() (election.Roster, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
-		newest, _, _ := r.n.store.LastEpochStart() // at that position or behind it
+		newest, _, _ := r.n.store.LastEpochStart() // reflects at least the position read above
 		if !r.tail.read(r.n.store.Log(), applied) {
 			continue
 		}
 		if r.tail.start.Replicas > 0 {
 			newest = r.tail.start
 		}
-		// A log that was restored from a backup begins with the records of another cluster.
+		// A log that was restored from a backup starts with the records of another cluster.
 		return quorum.RosterOf(newest), newest.Replicas > 0 && newest.ClusterID == r.n.store.Meta().ClusterID
 	}
 }
 
-// tail is what was read of the part of the log that is not applied, so that none of it
-// is read twice.
+// unappliedTail caches a scan of the unapplied part of the log, so that no batch is read twice.
 type tail struct {
-	epoch record.Epoch // of the last batch, 0 if none was read
+	epoch record.Epoch // epoch of the last scanned batch; 0 if there is none
 	end   record.Position
-	start record.EpochStart // the newest, zero if there is none
+	start record.EpochStart // newest epoch-start record found; zero if there is none
 }
 
-// read goes on to the end of the log, or to damage, which is for the applier to report.
-// It is false if the log was cut at either end meanwhile.
+// scanToEnd continues the scan to the end of the log. It stops silently at corruption, which the
+// applier reports. It returns false if the log was trimmed or truncated during the scan.
 func (t *tail) read(log *wal.Log, applied record.Position) bool {
 	p := log.Positions()
 	if from := max(applied, p.Start); t.epoch == 0 || t.end <= from || !t.in(log) {
@@ -150,7 +151,8 @@ func (t *tail) read(log *wal.Log, applied record.Position) bool {
 	return true
 }
 
-// in says that what was read is in the log still: equal epoch and position mean equal content.
+// stillInLog reports whether the scanned batches are still in log. Batches with the same epoch and
+// position have the same content.
 func (t *tail) in(log *wal.Log) bool {
 	for _, b := range slices.Backward(log.EpochBoundaries()) {
 		if b.Start < t.end {

@@ -81,13 +81,12 @@ type Node struct {
 	unplug   sync.Once      // closes the listeners and the ZooKeeper session
 }
 
-// eventsKept is how many events a node remembers for consoles that come late.
+// maxEvents is the number of events that a node keeps for consoles that connect later.
 const eventsKept = 4096
 
-// Start opens the store and the ports and begins to join the cluster. It fails
-// with one clear sentence on what an operator can mend: bad options, a
-// directory that is in use or corrupt, a taken port. A ZooKeeper that does not
-// answer is waited for.
+// Start opens the store and the listeners, and begins to connect to ZooKeeper. It fails if the
+// configuration is invalid, the data directory is locked or corrupt, or a port is in use. An
+// unreachable ZooKeeper is not an error; the node keeps retrying.
 func Start(cfg Config) (*Node, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.Validate(); err != nil {
@@ -111,7 +110,8 @@ func Start(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// open starts the parts in their order. What it opened is closed by close.
+// openComponents starts the components in dependency order. After an error, the caller must call
+// close.
 func (n *Node) open() error {
 	cfg := n.cfg
 	if err := errors.Join(n.certs.load(), n.users.load()); err != nil {
@@ -198,12 +198,11 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	return nil
 }
 
-// Run takes part in the cluster until ctx ends, Shutdown is called or the
-// store fails, then stops everything. The error says why it failed; nil means
-// that it was asked to stop.
+// Run takes part in the cluster until ctx ends, [Node.Shutdown] is called or a fatal error occurs.
+// It then stops all components. It returns nil after a requested, clean stop.
 func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.Shutdown)()
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the loops are needed for the hand-over
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the leadership transfer at shutdown still needs the loops
 	defer cancel()
 	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubPause, Logger: n.cfg.Logger, OnCorruption: n.scrubFound}
 	var loops sync.WaitGroup
@@ -237,10 +236,10 @@ func (n *Node) Run(ctx context.Context) error {
 	}))
 }
 
-// Shutdown begins to stop the node and returns at once.
+// Shutdown asks the node to stop. It does not wait.
 func (n *Node) Shutdown() { n.once.Do(func() { close(n.stop) }) }
 
-// fail ends the node with its first error.
+// fail stops the node. [Node.Run] returns the first error passed to fail.
 func (n *Node) fail(err error) {
 	select {
 	case n.failed <- err:
@@ -248,13 +247,13 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// durableCommits reports whether the sync policy puts every committed batch on
-// stable storage that the next election takes into account.
+// durableCommits reports whether the sync policy puts every committed batch on stable storage that
+// the next election takes into account.
 func (n *Node) durableCommits(hasPeers bool) bool {
 	return n.policy&quorum.QuorumDisk != 0 || n.policy&quorum.LocalDisk != 0 && !hasPeers
 }
 
-// flushInterval lets the log flush lazily when no policy waits for a disk.
+// flushInterval returns the delay of log flushes. It is zero if the sync policy waits for a disk.
 func (n *Node) flushInterval() time.Duration {
 	if n.policy&(quorum.LocalDisk|quorum.RemoteDisk|quorum.QuorumDisk) != 0 {
 		return 0
@@ -267,16 +266,16 @@ func (n *Node) identity() repl.Identity {
 	return repl.Identity{ClusterID: m.ClusterID, Node: n.cfg.ID, Incarnation: m.Incarnation, Token: []byte(n.cfg.Token)}
 }
 
-// sealed is the highest epoch sealed on disk.
+// sealedEpoch returns the highest epoch that this node has sealed on disk.
 func (n *Node) sealed() record.Epoch { return n.store.Meta().Sealed }
 
-// knownCommit is how much of the own log is known to be committed.
+// knownCommit returns the position up to which the local log is known to be committed.
 func (n *Node) knownCommit() record.Position {
 	return min(n.applier.Committed(), n.store.Log().Positions().Append)
 }
 
-// replLog is the log as replication may use it: a truncation goes through the
-// applier, which keeps the index from pointing above the cut.
+// replLog returns the log for use by replication. Its truncations go through the applier, so that
+// the index never refers to truncated records.
 func (n *Node) replLog() repl.Log { return truncatingLog{n.store.Log(), n.applier} }
 
 type truncatingLog struct {
@@ -288,7 +287,7 @@ func (l truncatingLog) TruncateTo(to record.Position) error {
 	return l.applier.Truncate(to)
 }
 
-// notLeader is ErrNotLeader for people.
+// notLeader returns [ErrNotLeader], with the leader's ID added if it is known.
 func (n *Node) notLeader(leader string) error {
 	if leader != "" && leader != n.cfg.ID {
 		return fmt.Errorf("%w: %s does; ask it", ErrNotLeader, leader)
@@ -304,8 +303,8 @@ func listen(flag, addr string) (net.Listener, error) {
 	return ln, nil
 }
 
-// portFree finds out at start, not at the first failover, that a port that
-// is opened only while leading is taken.
+// checkPortFree returns an error if addr is in use. Client ports open only on promotion, so without
+// this check a conflict would show only at the first failover.
 func portFree(flag, addr string) error {
 	ln, err := listen(flag, addr)
 	if err != nil {
@@ -314,8 +313,8 @@ func portFree(flag, addr string) error {
 	return ln.Close()
 }
 
-// runApplier applies what is committed. If the log turns out to be damaged it
-// waits for another one.
+// runApplier runs the applier until ctx ends. After repairable corruption, it waits for the log to
+// be replaced and then continues. Other errors stop the node.
 func (n *Node) runApplier(ctx context.Context) {
 	for {
 		err := n.applier.Run(ctx)

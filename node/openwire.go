@@ -9,15 +9,15 @@ import (
 	"baton/node/protocol/openwireserver"
 )
 
-// NoOpenwire is for Config.ListenOpenwire.
+// NoOpenwire is the value of Config.ListenOpenwire that disables OpenWire.
 const NoOpenwire = "none"
 
-// openwireAbove is how far the port for OpenWire is above that for STOMP, if nothing else
-// is said: 61616 and 61613 are the ports that ActiveMQ has.
+// openwirePortOffset is the default OpenWire port minus the STOMP port. ActiveMQ uses 61616 and
+// 61613.
 const openwireAbove = 3
 
-// openwire returns where OpenWire is spoken, "" for nowhere. If nobody has asked for it, it
-// goes along with STOMP, as long as the port is free.
+// openwireAddress returns the OpenWire listen address, or "" if OpenWire is disabled. The result
+// asked is true if the address was configured explicitly.
 func (c Config) openwire() (address string, asked bool) {
 	switch c.ListenOpenwire {
 	case NoOpenwire:
@@ -29,7 +29,8 @@ func (c Config) openwire() (address string, asked bool) {
 	return OpenwireBeside(c.ListenStomp), false
 }
 
-// OpenwireBeside is the address for OpenWire that goes along with one for STOMP, "" if none does.
+// OpenwireBeside returns the default OpenWire address for a STOMP address. It returns "" if the
+// STOMP port is 0, invalid or too high.
 func OpenwireBeside(stomp string) string {
 	host, port, err := net.SplitHostPort(stomp)
 	n, perr := strconv.Atoi(port)
@@ -39,7 +40,7 @@ func OpenwireBeside(stomp string) string {
 	return net.JoinHostPort(host, strconv.Itoa(n+openwireAbove))
 }
 
-// clientPortsFree finds out early what a leader would fail at.
+// checkClientPorts returns an error if a configured client port is in use.
 func (c Config) clientPortsFree() error {
 	err := portFree("--listen-stomp", c.ListenStomp)
 	if a, asked := c.openwire(); asked && err == nil {
@@ -48,7 +49,8 @@ func (c Config) clientPortsFree() error {
 	return err
 }
 
-// openwireDoor listens for clients that speak OpenWire; nil if there are none.
+// openwireListener opens the OpenWire port. It returns nil if OpenWire is disabled, or if the
+// default port is in use.
 func (n *Node) openwireDoor() (*connector.Listener, error) {
 	address, asked := n.cfg.openwire()
 	if address == "" {
@@ -66,5 +68,5 @@ func (n *Node) openwireDoor() (*connector.Listener, error) {
 	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.port(portOpenwire)}, nil
 }
 
-// brokerID is the cluster's name for clients, which stays the same whoever leads.
+// brokerID returns the ID that clients see. It identifies the cluster and survives failover.
 func (n *Node) brokerID() string { return fmt.Sprintf("%s-%s", n.cfg.Group, n.store.Meta().ClusterID) }

@@ -16,18 +16,18 @@ import (
 	"baton/zkclient/group"
 )
 
-// A data directory cannot tell that it is an older copy of itself. The evidence
-// is kept elsewhere: the leader records every member's flushed position in
-// ZooKeeper, and each node keeps a copy of that record in case ZooKeeper is wiped.
+// A node cannot detect by itself that its data directory was rolled back to an older copy. The
+// leader therefore records every member's flushed position in ZooKeeper. Each node keeps a local
+// copy of this progress record, in case ZooKeeper loses its data.
 const (
 	progressFileName = "PROGRESS"
-	// progressInterval is the least time between two writes of the leader. If the
-	// leader fails, the progress of about this much time goes unrecorded.
+	// progressInterval is the minimum time between the leader's writes of the progress record. If
+	// the leader fails, about this much progress is unrecorded.
 	progressInterval = 100 * time.Millisecond
-	// progressAckDelay is the part of that interval that follows a flush. It lets
-	// the followers acknowledge the first write after an idle period.
+	// progressAckDelay is the wait between a flush and the write of the progress record. It lets
+	// followers acknowledge the first batch after an idle period.
 	progressAckDelay = 10 * time.Millisecond
-	// progressCopyInterval is the period at which a node refreshes its copy.
+	// progressCopyInterval is the period at which a node saves its copy of the progress record.
 	progressCopyInterval = 2 * time.Second
 )
 
@@ -81,7 +81,8 @@ func (r *progressRecord) run(ctx context.Context, afterSave func()) {
 	}
 }
 
-// merge adds p to the record and returns the result.
+// merge adds the positions in p to the record. It returns the result and whether the record
+// changed.
 func (r *progressRecord) merge(p election.Progress) (merged election.Progress, changed bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -90,8 +91,8 @@ func (r *progressRecord) merge(p election.Progress) (merged election.Progress, c
 	return merged, changed
 }
 
-// syncProgress merges the record in ZooKeeper with the local copy, in both
-// directions, and returns the result. It fails only if the record cannot be read.
+// sync merges the record in ZooKeeper and the record in memory in both directions, and returns the
+// result. It fails only if ZooKeeper cannot be read.
 func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.SessionTimeout)
 	defer cancel()
@@ -117,13 +118,13 @@ func (r *progressRecord) sync(ctx context.Context) (election.Progress, error) {
 		}
 		err = r.group.WriteProgress(ctx, progressData(id, merged), version)
 		if !errors.Is(err, zkclient.ErrVersion) && !errors.Is(err, zkclient.ErrNodeExists) {
-			return merged, nil // runProgressCopy repeats a write that failed
+			return merged, nil // the next periodic save retries a failed write
 		}
 	}
 }
 
-// copyProgress synchronizes the record and saves the local copy. A failure only
-// leaves an older record in place, and the next call repeats the attempt.
+// save synchronizes the record with ZooKeeper and writes the local file. It ignores errors, because
+// they only leave an older record in place and the next call retries.
 func (r *progressRecord) save(ctx context.Context) {
 	if r.group.Snapshot().Connected {
 		_, _ = r.sync(ctx)
@@ -133,7 +134,7 @@ func (r *progressRecord) save(ctx context.Context) {
 	}
 }
 
-// ProgressOf converts the record in ZooKeeper to the election's type.
+// ProgressOf converts the progress record from its stored form to the type of package election.
 func ProgressOf(d group.ProgressData) election.Progress {
 	p := election.Progress{}
 	for node, f := range d.Members {

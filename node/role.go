@@ -14,21 +14,21 @@ import (
 	"baton/zkclient/group"
 )
 
-// role is the role loop of this node with the parts that it moves, touched by its
-// goroutine alone.
+// role is the state of the role loop. It implements [election.Parts], through which the election
+// loop controls the disk, replication and ZooKeeper. Only the loop's goroutine may use it.
 type role struct {
 	*election.Loop
 	n   *Node
 	ctx context.Context
 
-	snap       group.Snapshot // ZooKeeper as last seen
+	snap       group.Snapshot // latest ZooKeeper state
 	leadership *leadership
 	follower   *repl.Follower
-	patience   suspicion.Patience // handed from one follower to the next
-	followGen  uint64             // counts links, so that the last words of an old one are known
+	patience   suspicion.Patience // adaptive timeout; kept across leader changes
+	followGen  uint64             // incremented for each link, to detect stale callbacks
 
-	handed    record.Epoch // the newest in which leadership was to be handed to this node
-	wonFor    string       // eid that this node wrote as elected, for readers of ActiveMQ's tree
+	handed    record.Epoch // newest epoch whose election prefers this node
+	wonFor    string       // znode ID of the winner that this node wrote, for ActiveMQ's tools
 	last      election.Decision
 	published group.MemberData
 	claim     claim
@@ -41,8 +41,7 @@ type role struct {
 	sizeMismatch *adminapi.SizeMismatch
 }
 
-// runRole is the role loop. It returns when ctx ends, after it has given up
-// whatever role it had.
+// runRole runs the role loop. When ctx ends, it gives up the current role and returns.
 func (n *Node) runRole(ctx context.Context) {
 	r := &role{n: n, ctx: ctx}
 	meta := n.store.Meta()
@@ -68,7 +67,7 @@ func (n *Node) runRole(ctx context.Context) {
 	}
 }
 
-// see takes a new picture of ZooKeeper.
+// observeZooKeeper processes a new snapshot of the ZooKeeper state.
 func (r *role) see(s group.Snapshot) {
 	if s.Connected != r.snap.Connected {
 		if s.Connected {
@@ -88,7 +87,7 @@ func (r *role) see(s group.Snapshot) {
 	r.showSnapshot()
 }
 
-// turn lets the loop act, and says after how long to look again.
+// runTurn runs one iteration of the election loop and returns the delay until the next.
 func (r *role) turn() time.Duration {
 	if !r.joined {
 		if why, ok := r.mayJoin(); !ok {
@@ -113,7 +112,7 @@ func (r *role) turn() time.Duration {
 	return wake
 }
 
-// note reports what changed since the last decision.
+// reportDecision emits events for the differences between d and the previous decision.
 func (r *role) note(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
 		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing, has room for it and has the same --replicas; "+
@@ -129,8 +128,7 @@ func (r *role) note(d election.Decision) {
 	r.last = d
 }
 
-// Now implements election.Parts, as what follows does, and the files lead.go,
-// follow.go, members.go, repair.go, write.go and publish.go.
+// Now implements [election.Parts]. So do the other exported methods of role.
 func (r *role) Now() time.Time { return time.Now() }
 
 func (r *role) Resigns(why string) {

@@ -9,15 +9,15 @@ import (
 	"baton/node/internal/host"
 )
 
-// astray is since when members on other machines cannot reach this node, or it them.
-// Touched by the role loop alone.
+// addressProblem tracks published addresses that members on other machines cannot reach. It is
+// owned by the role loop.
 type astray struct {
-	since time.Time // that this node's own addresses were of no use, zero if they are
+	since time.Time // when this node's addresses became unusable; zero if they are usable
 	said  string
 }
 
-// apart says why this node and the members on other machines could not find each
-// other, "" if they can. own: it is this node that has to be started otherwise.
+// findAddressProblem explains why this node and a member on another machine cannot reach each
+// other, or returns "". The result own is true if this node's addresses are at fault.
 func (r *role) apart() (why string, own bool) {
 	n := r.n
 	for _, m := range r.snap.Members {
@@ -44,9 +44,9 @@ func port(address string) string {
 	return p
 }
 
-// placed says whether the addresses of this node and of the members are of any use
-// to each other. A node that has to be started with other ones ends, unless it
-// leads; before that it waits until members that are dead have left ZooKeeper.
+// checkAddresses reports whether this node and the other members can reach each other. If this
+// node's addresses are at fault and it does not lead, the node fails. It first waits two session
+// timeouts, so that the znodes of dead members can expire.
 func (r *role) placed() (why string, ok bool) {
 	why, own := r.apart()
 	if why != "" && why != r.astray.said {

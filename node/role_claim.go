@@ -12,32 +12,30 @@ import (
 	"baton/zkclient/group"
 )
 
-// A data directory that was copied and started twice makes two processes with
-// one id. They would cut off each other's links for ever, and a seal that
-// one of them made would not bind the other. So a process joins only when no
-// other one with its id is there; and if one joins all the same, because it
-// could not reach this one, this one ends: the newest counts.
+// Starting a copy of a data directory creates two processes with the same node ID. They would
+// displace each other's replication links, and a seal made by one would not bind the other. A
+// process therefore joins only if no other process has its ID. If a second process joins anyway,
+// because it could not reach the first, the older process stops.
 
 const (
-	claimTimeout  = time.Second // to ask the process that holds the id
-	claimInterval = time.Second // between two questions
+	claimTimeout  = time.Second // timeout of a probe of the process that holds the ID
+	claimInterval = time.Second // minimum time between two probes
 )
 
-// claim is how a process finds out whether its id is free. Touched by the role
-// loop alone.
+// idClaim tracks the check that no other process uses this node's ID. It is owned by the role loop.
 type claim struct {
 	asking bool
-	asked  string // process id in the member node that was asked about
-	gone   bool   // nobody is there: the node is what a dead process left
-	// lost says that another process has answered with this id. That is final: it goes on
-	// to confirm what this directory lacks, so this one must never vote in its place.
+	asked  string // process ID in the member znode being probed
+	gone   bool   // the probed process is dead, and its znode is stale
+	// lost is set when a live process has answered with this node's ID. This is permanent. That
+	// process confirms records that this data directory lacks, so this process must never vote in
+	// its place.
 	lost   bool
 	reason string
 	at     time.Time
 }
 
-// mayJoin says whether this process may make its member node, and otherwise
-// why not.
+// mayJoin reports whether this process may create its member znode. If not, it returns the reason.
 func (r *role) mayJoin() (reason string, ok bool) {
 	if r.claim.lost {
 		return r.claim.reason, false
@@ -69,10 +67,10 @@ func (r *role) mayJoin() (reason string, ok bool) {
 	return c.reason, false
 }
 
-// namesake is the newest member node, from a sequence on, that another process
-// made with this node's id. The first member of a path has the sequence 0.
+// findDuplicate returns the newest member znode that another process created with this node's ID.
+// It considers only sequence numbers of at least from. Sequence numbers start at 0.
 func (r *role) namesake(from uint64) (found group.Member, ok bool) {
-	for _, m := range r.snap.Members { // by sequence
+	for _, m := range r.snap.Members { // sorted by sequence number
 		if m.Data.Node == r.n.cfg.ID && m.Data.State != adminapi.RoleRefused && m.Data.Process != r.n.process && m.Sequence >= from {
 			found, ok = m, true
 		}
@@ -80,13 +78,13 @@ func (r *role) namesake(from uint64) (found group.Member, ok bool) {
 	return found, ok
 }
 
-// errElsewhere: a member node was published by another machine, and nothing that
-// answers here can be its process.
+// errNotProbeable means that a member on another machine published an admin address that does not
+// reach it from here.
 var errElsewhere = errors.New("node: cannot be asked from this machine")
 
-// ask finds out whether the process behind a member node lives. One that had
-// this process's own admin address on the same machine does not. An answer from
-// oneself proves nothing.
+// probeDuplicate checks in the background whether the process that created m is alive. The process
+// is dead if it had this process's admin address on this machine. A response from this process
+// itself is inconclusive.
 func (r *role) ask(m group.Member) {
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
@@ -112,7 +110,7 @@ func (r *role) claimed(m group.Member, node string, err error) {
 	c.asking = false
 	id, was := r.n.cfg.ID, c.reason
 	switch {
-	case c.asked != m.Data.Process: // about another process than now
+	case c.asked != m.Data.Process: // the result is about an earlier process
 		return
 	case errors.Is(err, syscall.ECONNREFUSED) || err == nil && node != id:
 		c.gone = true
@@ -132,16 +130,16 @@ func (r *role) claimed(m group.Member, node string, err error) {
 	}
 }
 
-// sighting is when this process last saw its own member node.
+// ownZnode records the last observation of this process's member znode.
 type sighting struct {
 	sequence, reads uint64
 	seen            bool
 }
 
-// superseded ends this process if another one has joined with its id. That one
-// may have removed the member node of this process, which it took for a dead
-// one's: then what counts is where that node was, if the tree has been followed
-// without a gap since, or this process would come again as the newest.
+// failIfSuperseded stops this process if a newer process has joined with the same ID. The newer
+// process may have deleted this process's znode as stale. The check therefore uses the last seen
+// sequence number, as long as the ZooKeeper connection is the same. Otherwise this process would
+// rejoin and appear to be the newer one.
 func (r *role) superseded() {
 	if !r.snap.Connected {
 		return

@@ -12,7 +12,7 @@ import (
 	"baton/store/record"
 )
 
-// Follow implements election.Link.
+// Follow implements [election.Link].
 func (r *role) Follow(s election.Step) bool {
 	address, secure := strings.CutPrefix(s.Address, secureScheme)
 	if via := r.n.cfg.ReplVia[s.Leader]; via != "" {
@@ -40,10 +40,10 @@ func (r *role) Follow(s election.Step) bool {
 	return true
 }
 
-// StopFollowing implements election.Link.
+// StopFollowing implements [election.Link].
 func (r *role) StopFollowing() {
 	if r.follower == nil {
-		return // it could not begin, which ends the node
+		return // Follow failed, and the node is stopping
 	}
 	r.follower.Stop()
 	r.n.applier.LimitCommit(r.n.store.Log().Positions().Append)
@@ -52,9 +52,9 @@ func (r *role) StopFollowing() {
 	r.n.state.setFollower(nil, adminapi.Addresses{})
 }
 
-// addressesOf are those that a member has published.
+// addressesOf returns the STOMP and admin addresses that a node has published.
 func (r *role) addressesOf(node string) (a adminapi.Addresses) {
-	for _, m := range r.snap.Members { // two of one node: the newest counts
+	for _, m := range r.snap.Members { // the newest znode of the node wins
 		if m.Data.Node == node {
 			a.Stomp, a.Admin = m.Data.Clients, m.Data.Admin
 		}
@@ -62,8 +62,8 @@ func (r *role) addressesOf(node string) (a adminapi.Addresses) {
 	return a
 }
 
-// followerListener turns the link's callbacks into events and posts to the
-// role loop. gen guards against the last words of a link that was replaced.
+// followerListener returns the callbacks for a new replication link. They emit events and notify
+// the role loop. The loop ignores notifications from a link that has since been replaced.
 func (r *role) followerListener(s election.Step) repl.FollowerListener {
 	n, gen := r.n, r.followGen
 	post := func(f func(*role)) {
@@ -109,7 +109,7 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 		},
 		Refused: func(code wire.Code, text string) {
 			if code == wire.CodeNotLeader {
-				return // as in many a change of leader: the suspicion tells of it
+				return // normal during a leader change; reported as a suspicion
 			}
 			n.events.Add(adminapi.KindRefused, epoch, fmt.Sprintf("%s refuses this node: %s", s.Leader, text), "code", fmt.Sprint(code))
 		},
@@ -117,11 +117,10 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 	}
 }
 
-// verifyZooKeeper is for a leader that is gone: the ZooKeeper server that this
-// node talks to may have gone with it, as when a host loses its power or network.
-// Without ZooKeeper there is no election.
+// verifyZooKeeper checks the ZooKeeper connection after the leader has failed. The connected server
+// may have failed with the leader's host, and an election needs a working connection.
 func (n *Node) verifyZooKeeper() {
-	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ElectionTimeout/4) // for a read, which one server answers by itself
+	ctx, cancel := context.WithTimeout(context.Background(), n.cfg.ElectionTimeout/4) // a read involves only one server
 	defer cancel()
 	n.zk.Verify(ctx)
 }

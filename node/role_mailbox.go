@@ -6,14 +6,13 @@ import (
 	"baton/node/sleep"
 )
 
-// mailbox carries what happened elsewhere into the role loop. Posting never
-// blocks, for the posters are goroutines of the replication and ZooKeeper
-// clients. What is posted are changes of links and outcomes of writes, a few
-// per election, so the list stays short without a bound of its own.
+// mailbox queues functions for the role loop to run. Posting never blocks, because replication and
+// ZooKeeper goroutines post to it. The queue needs no bound, because each election adds only a few
+// entries.
 type mailbox struct {
 	mu     sync.Mutex
 	list   []func(*role)
-	signal chan struct{} // capacity 1: there is something to take
+	signal chan struct{} // capacity 1; signals that the list is not empty
 }
 
 func newMailbox() *mailbox { return &mailbox{signal: make(chan struct{}, 1)} }

@@ -5,25 +5,26 @@ import (
 	"baton/repl/election"
 )
 
-// progressCheck makes the role loop read the record before it acts on a snapshot
-// that may come with new evidence. A restart and a restored VM snapshot both begin
-// with a new connection, and a peer merges its copy before it joins.
+// progressCheck makes the role loop read the progress record before it acts on a ZooKeeper view
+// that may bring evidence of a rollback. That is the case after a new connection, which follows
+// every restart or VM restore. It is also the case after a peer joins, because the peer first
+// merges its copy.
 type progressCheck struct {
 	reading  bool
 	done     bool
-	key      progressKey // of the snapshot for which the record was read
+	key      progressKey // identifies the view for which the record was read
 	evidence election.Progress
 }
 
 type progressKey struct {
 	reads  uint64
 	exists bool
-	newest uint64 // highest sequence of a member node so far on this connection
+	newest uint64 // highest member znode sequence seen on this connection
 }
 
-// showSnapshot passes the newest snapshot to the loop once the record has been read
-// for it. Until then the loop keeps its previous view, or waits if that view is of
-// an earlier connection.
+// passViewToLoop passes the newest ZooKeeper view to the election loop, once the progress record
+// has been read for it. Until then the loop keeps its previous view. If that view is from an
+// earlier connection, the loop sees ZooKeeper as disconnected.
 func (r *role) showSnapshot() {
 	v, c := ViewOf(r.snap), &r.progress
 	key := progressKey{reads: v.Reads, exists: v.Exists}
@@ -58,8 +59,8 @@ func (r *role) showSnapshot() {
 	})
 }
 
-// noteOwnProgress adds a follower's own position to the record, because a leader
-// of an earlier version records none.
+// noteOwnProgress adds a follower's own position to the progress record, because leaders of earlier
+// versions do not record it.
 func (r *role) noteOwnProgress() {
 	if r.Self.LinkUp {
 		r.n.progress.merge(election.Progress{r.Self.Node: {Incarnation: r.Self.Incarnation, End: r.n.store.Log().FlushedEnd()}})

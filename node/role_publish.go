@@ -11,15 +11,14 @@ import (
 	"baton/zkclient/group"
 )
 
-// addressScheme stands before the replication address in ZooKeeper, as in
-// ActiveMQ's member nodes.
+// addressScheme prefixes the replication address in ZooKeeper, as in ActiveMQ's member znodes.
 const addressScheme = "tcp://"
 
-// ViewOf is what ZooKeeper shows, as the rules of elections see it.
+// ViewOf converts a ZooKeeper snapshot to the input of the election rules.
 func ViewOf(s group.Snapshot) election.View {
 	v := election.View{Connected: s.Connected, Reads: s.Reads, Exists: s.Cluster != nil, Version: s.ClusterVersion}
 	if s.Cluster == nil && errors.Is(s.Err, group.ErrMalformed) {
-		v.Connected = false // somebody wrote rubbish: hold still rather than form another cluster
+		v.Connected = false // the cluster znode is malformed; wait instead of bootstrapping a new cluster
 	}
 	if s.Cluster != nil {
 		v.Cluster = election.Cluster{ID: s.Cluster.ClusterID, Replicas: s.Cluster.Replicas, Members: map[string]string{},
@@ -40,16 +39,16 @@ func ViewOf(s group.Snapshot) election.View {
 	for _, m := range s.Members {
 		d := m.Data
 		if d.Node == "" {
-			continue // a member of ActiveMQ's kind below the same path
+			continue // an ActiveMQ member under the same path
 		}
 		if d.State == adminapi.RoleRefused {
-			continue // takes no part, and must not hide one with the same id that does
+			continue // a refused process must not hide an active one with the same ID
 		}
 		e := election.Member{Node: d.Node, Incarnation: d.Incarnation, Sequence: m.Sequence,
 			LastEpoch: record.Epoch(d.Epoch), Position: d.Position, Sealed: record.Epoch(d.Sealed), Ballot: d.Ballot,
 			Suspect: record.Epoch(d.Suspect), Weight: d.Weight, Replicas: d.Replicas,
 			Loss: record.Loss{Known: logEndOf(d.Loss.Known), Possible: logEndOf(d.Loss.Possible)}}
-		e.Address = strings.TrimPrefix(d.Address, addressScheme) // secureScheme stays, for Follow
+		e.Address = strings.TrimPrefix(d.Address, addressScheme) // Follow needs secureScheme, so that prefix stays
 		v.Members = append(v.Members, e)
 	}
 	return v
@@ -81,7 +80,8 @@ func ClusterData(c election.Cluster) group.ClusterData {
 	return d
 }
 
-// Publish implements election.ZooKeeper. It writes when something has changed.
+// Publish implements [election.ZooKeeper]. It writes the member znode only if its content has
+// changed.
 func (r *role) Publish(decision election.Decision) {
 	r.note(decision)
 	cfg := r.n.cfg
@@ -93,7 +93,7 @@ func (r *role) Publish(decision election.Decision) {
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.trouble(), Replicas: cfg.Replicas,
 		Format: int(record.Newest), Restored: r.restoredEnd(),
 	}
-	if r.n.halt.current.Load() != nil { // it could not serve: whoever can wins a tie
+	if r.n.halt.current.Load() != nil { // a halted node cannot serve, so it must lose every tie
 		d.Weight = math.MinInt32
 	}
 	if d.Trouble == "" {

@@ -10,12 +10,12 @@ import (
 	"baton/zkclient/group"
 )
 
-// Empty nodes may form a cluster before a restored node has started. As long as
-// that cluster has stored nothing, its leader hands it over to the restored log,
-// by the mechanism of a forced recovery. The restored node then adopts its id.
+// Empty nodes may bootstrap a cluster before a node with a restored backup starts. As long as that
+// cluster has stored nothing, its leader transfers it to the restored node by a forced recovery.
+// The restored node then adopts the cluster's ID.
 
-// restoredEnd is the value of MemberData.Restored: the end of this node's log if
-// it is a restored backup that no other node has joined yet.
+// restoredEnd returns the value of MemberData.Restored. That is the end of this node's log if the
+// log is a restored backup that no other node has joined, and zero otherwise.
 func (r *role) restoredEnd() group.LogEnd {
 	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.History.Replicas != 1 {
 		return group.LogEnd{}
@@ -23,8 +23,8 @@ func (r *role) restoredEnd() group.LogEnd {
 	return logEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})
 }
 
-// yieldToRestored starts the hand-over if this node leads an unused cluster and a
-// restored node is waiting.
+// transferToRestored starts the forced recovery if this node leads an unused cluster and a node
+// with a restored backup is waiting.
 func (r *role) yieldToRestored() {
 	if r.leadership == nil || !r.View.Connected || r.View.Cluster.Epoch != r.Self.Leading {
 		return
@@ -40,8 +40,8 @@ func (r *role) yieldToRestored() {
 			continue
 		}
 		why := d.Node + " has a restored backup, and the cluster has stored nothing"
-		// The log is final only after the step-down. If another node is elected
-		// before the write, the write fails.
+		// Check the log again, because it is final only after the step-down. The write fails if
+		// another node is elected first.
 		if r.StepDown(why); r.n.logIsUnused() {
 			r.Write(election.Step{Kind: election.StartElection, Cluster: next, Reason: why}, func(error) {})
 		}

@@ -10,8 +10,8 @@ import (
 	"baton/repl/election"
 )
 
-// install replaces the log by the one that the link has received, and lets the
-// role loop follow again.
+// installSnapshot replaces the log with the snapshot that the replication link has received. The
+// role loop then reconnects to the leader.
 func (r *role) install(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
 	if !r.Install(s.Epoch, func() bool {
@@ -31,8 +31,8 @@ func (r *role) install(s election.Step, e repl.SnapshotEvent) {
 	}
 }
 
-// makeRoom removes a log of which nothing is needed, for that of the leader finds
-// no room beside it.
+// clearLogForSnapshot deletes the local log because the disk has no space for the leader's
+// snapshot. The snapshot starts after the end of the local log, so that log is obsolete.
 func (r *role) makeRoom(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
 	r.Replace(func() bool {

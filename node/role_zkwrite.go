@@ -10,7 +10,8 @@ import (
 	"baton/zkclient"
 )
 
-// Write implements election.ZooKeeper. The outcome comes back through the mailbox.
+// Write implements [election.ZooKeeper]. It writes in the background and calls then from the role
+// loop.
 func (r *role) Write(s election.Step, then func(error)) {
 	n, ctx, version, reads := r.n, r.ctx, r.View.Version, r.View.Reads
 	switch {
@@ -71,7 +72,7 @@ func (r *role) eidOf(node string) (string, bool) {
 	eid := ""
 	for _, m := range r.snap.Members {
 		if m.Data.Node == node {
-			eid = m.Eid // the newest comes last
+			eid = m.Eid // the newest znode is last
 		}
 	}
 	return eid, eid != ""

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// stopPatience is how long one call to the disk may hold up the end of a node.
+// stopDiskTimeout is how long a single disk operation may delay shutdown.
 const stopPatience = 5 * time.Second
 
-// finish closes everything. A disk that stands still keeps that from ending: then
-// the node at least disappears for the others, since even a process that is
-// killed keeps its sockets open until the disk lets it go.
+// closeWithDiskTimeout runs closeAll and waits for it. If a disk operation hangs, it closes the
+// network connections and returns an error instead. Exiting would not be enough, because a process
+// that is blocked on a disk keeps its sockets open.
 func (n *Node) finish(closeAll func()) error {
 	done := make(chan struct{})
 	go func() {
@@ -34,7 +34,8 @@ func (n *Node) finish(closeAll func()) error {
 	}
 }
 
-// abandon closes what others reach, without waiting for those who serve them.
+// forceDisconnect closes all listeners and connections without waiting for goroutines that are
+// blocked on the disk.
 func (n *Node) abandon() {
 	l, _ := n.state.leading()
 	if l != nil {
@@ -52,7 +53,7 @@ func (n *Node) abandon() {
 	}
 }
 
-// close stops what open started, in the opposite order.
+// close stops all components. It also works after a failed start.
 func (n *Node) close() {
 	n.disconnect()
 	n.audit.Close()
@@ -62,7 +63,8 @@ func (n *Node) close() {
 	}
 }
 
-// disconnect closes what others reach.
+// closeNetwork leaves the ZooKeeper group and closes the admin and replication listeners. Only the
+// first call has an effect.
 func (n *Node) disconnect() {
 	n.unplug.Do(func() {
 		if n.group != nil {
@@ -91,8 +93,7 @@ func (n *Node) logClosed(what string, err error) {
 	}
 }
 
-// runPatience says for what a node waits that does not come up, until it has
-// opened its store.
+// warnWhileDiskBlocks logs disk operations that hang during startup, until opened is closed.
 func (n *Node) runPatience(opened <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.ElectionTimeout)
 	defer tick.Stop()

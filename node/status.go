@@ -14,7 +14,7 @@ import (
 	"baton/store/record"
 )
 
-// roleStatus is what the role loop tells about itself.
+// roleStatus is the role loop's part of the node status.
 type roleStatus struct {
 	role, state, reason string
 	leader              string
@@ -24,7 +24,7 @@ type roleStatus struct {
 	sizeMismatch        *adminapi.SizeMismatch
 }
 
-// status describes the role after a decision.
+// statusAfter returns the role status after decision d.
 func (r *role) status(d election.Decision) roleStatus {
 	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self, sizeMismatch: r.sizeMismatch,
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
@@ -48,7 +48,7 @@ func (r *role) status(d election.Decision) roleStatus {
 	return s
 }
 
-// outside is the status of a node that may not join yet.
+// waitingStatus returns the status of a node that has no role, with the reason why.
 func (r *role) outside(why string) roleStatus {
 	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, sealed: uint64(r.Self.Sealed),
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
@@ -58,7 +58,7 @@ func (r *role) outside(why string) roleStatus {
 	return s
 }
 
-// roleName derives the role from what the node does.
+// roleName returns the adminapi.Role constant for the node's current activity.
 func (r *role) roleName() string {
 	switch {
 	case r.leadership != nil:
@@ -73,12 +73,12 @@ func (r *role) roleName() string {
 	return adminapi.RoleElecting
 }
 
-// Status answers GET /v1/status.
+// Status returns the node's status for GET /v1/status.
 func (n *Node) Status() adminapi.Status {
 	v := n.state.currentView()
 	rs, l, f := v.status, v.leadership, v.follower
 	if why := n.health.trouble(); why != "" && (l == nil || rs.reason == "") {
-		rs.reason = why // whatever else there is waits for it
+		rs.reason = why // a disk problem takes precedence over other reasons
 	}
 	meta := n.store.Meta()
 	s := adminapi.Status{
@@ -106,7 +106,7 @@ func (n *Node) Status() adminapi.Status {
 	return s
 }
 
-// usage returns what is used of the limits, by the other figures of a status.
+// computeUsage derives the usage of the memory and store limits from the other fields of s.
 func (n *Node) usage(s *adminapi.Status) (u adminapi.Usage) {
 	l, m := n.cfg.Limits.withDefaults(), s.Clients.Memory
 	for _, x := range []adminapi.Share{
@@ -127,7 +127,8 @@ func (n *Node) usage(s *adminapi.Status) (u adminapi.Usage) {
 	return u
 }
 
-// Passage answers GET /v1/passage.
+// Passage returns when the record at position was written, flushed, committed and applied on this
+// node.
 func (n *Node) Passage(position uint64) adminapi.Passage {
 	p := record.Position(position)
 	l, _ := n.state.leading()
@@ -155,7 +156,7 @@ func (n *Node) zookeeper(rs roleStatus) adminapi.ZooKeeper {
 		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: rs.eid, Expiries: int(st.Expiries)}
 }
 
-// totals are the counters of leaderships that have ended.
+// totals accumulates the counters of finished brokers or leaderships.
 type totals struct{ delivered, receipts, commits uint64 }
 
 func (t *totals) add(l *leadership) {
@@ -165,7 +166,7 @@ func (t *totals) add(l *leadership) {
 	t.commits += commits
 }
 
-// figures are the counters of one leadership.
+// readCounters returns the counters of this leadership, including those of its closed brokers.
 func (l *leadership) figures() (b broker.Stats, receipts, commits uint64) {
 	l.mu.Lock()
 	br, srv, earlier := l.mu.broker, l.mu.server, l.mu.earlier
@@ -197,7 +198,7 @@ func (n *Node) counters(s *adminapi.Status, t totals, l *leadership) {
 	}
 }
 
-// Queues answers GET /v1/queues. A follower knows what its index holds.
+// Queues returns all queues for GET /v1/queues. A follower reports only the figures in its index.
 func (n *Node) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
 	if _, b, _, err := (operator{n}).lead(); err == nil {
@@ -212,7 +213,7 @@ func (n *Node) Queues() []adminapi.Queue {
 func (n *Node) replAddress() string  { return n.host.Advertise(n.cfg.AdvertiseRepl, n.replAddr) }
 func (n *Node) adminAddress() string { return n.host.Advertise(n.cfg.AdvertiseAdmin, n.adminAddr) }
 
-// showHalt adds to a status that the node stands in front of a batch.
+// addHalt adds the halt report to s if the applier is halted.
 func (n *Node) addHalt(s *adminapi.Status) {
 	h := n.halt.current.Load()
 	if h == nil {
@@ -225,10 +226,10 @@ func (n *Node) addHalt(s *adminapi.Status) {
 	}
 }
 
-// alarmsShown is how many queues the status names.
+// maxAlarms is the maximum number of queues whose alarms the status lists.
 const alarmsShown = 5
 
-// alarms says which queues are over the thresholds of their policies, nil unless this node
+// queueAlarms describes the queues that exceed an alarm threshold. It returns nil unless this node
 // leads.
 func (n *Node) alarms() (list []string) {
 	if l, _ := n.state.leading(); l == nil || !slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm != policy.Alarm{} }) {

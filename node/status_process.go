@@ -55,11 +55,11 @@ func (s *sampler) latestSample() (p adminapi.Process, alarms []string) {
 	return p, s.lastAlarms
 }
 
-// processFigures reads what the operating system says about this process and
-// about the file system below dir. Figures that cannot be read stay 0.
+// readProcessStats returns the resource usage of this process and of the file system that holds
+// dir. Unavailable values are zero.
 func processFigures(dir string) adminapi.Process {
 	p := adminapi.Process{Goroutines: runtime.NumGoroutine()}
-	if self, err := procfs.Self(); err == nil { // on Linux only
+	if self, err := procfs.Self(); err == nil { // succeeds only on Linux
 		if stat, err := self.Stat(); err == nil {
 			p.RSSBytes = uint64(stat.ResidentMemory())
 		}

@@ -9,7 +9,7 @@ import (
 	"baton/repl"
 )
 
-// describe adds what only a leader knows.
+// addLeaderStatus adds the leader's quorum, followers and clients to s.
 func (l *leadership) describe(s *adminapi.Status) {
 	st := l.leader.Status()
 	s.Positions.Commit = uint64(st.Commit)
@@ -47,7 +47,7 @@ func follower(f repl.FollowerStatus) adminapi.Follower {
 	return out
 }
 
-// describeLink adds what a follower knows.
+// describeLink adds the state of a follower's replication link to s.
 func describeLink(s *adminapi.Status, f *repl.Follower) {
 	st := f.Status()
 	s.Link = &adminapi.Link{Leader: st.Leader, Address: st.Address, Connected: st.Connected, Since: st.Since,
@@ -62,7 +62,7 @@ func describeLink(s *adminapi.Status, f *repl.Follower) {
 	}
 }
 
-// linkState is the follower's own word for how far it is.
+// linkState returns the adminapi.State constant for a follower's own view of its link.
 func linkState(st repl.FollowerLink) string {
 	switch {
 	case !st.Connected:

@@ -17,7 +17,7 @@ import (
 	"baton/repl/wire"
 )
 
-// Ports of a node, as --plain names them.
+// Port names for --plain.
 const (
 	portStomp    = "stomp"
 	portOpenwire = "openwire"
@@ -25,12 +25,12 @@ const (
 	portAdmin    = "admin"
 )
 
-// Ports are all that Config.Plain may name.
+// Ports lists the valid entries of Config.Plain.
 var Ports = []string{portStomp, portOpenwire, portRepl, portAdmin}
 
-// secureScheme stands before the replication address of a leader with TLS. One that
-// takes plain connections as well publishes it, too: who has no certificate
-// dials it without TLS.
+// secureScheme prefixes the replication address of a leader that has TLS. The leader publishes it
+// even if it also accepts plaintext. A follower without certificates ignores it and dials
+// plaintext.
 const secureScheme = "tls://"
 
 // certificates holds the node's TLS keys, and applies them to listeners and outgoing connections.
@@ -82,8 +82,8 @@ func (c *certificates) warnOfExpiry() {
 	}
 }
 
-// plain says whether a port takes connections without TLS. That for OpenWire is as that for
-// STOMP, if nobody has asked for it.
+// allowsPlaintext reports whether a port accepts connections without TLS. The default OpenWire port
+// follows the setting for STOMP.
 func (c Config) plain(port string) bool {
 	if port == portOpenwire && c.ListenOpenwire == "" {
 		port = portStomp
@@ -91,7 +91,7 @@ func (c Config) plain(port string) bool {
 	return slices.Contains(c.Plain, port)
 }
 
-// port is what a listener speaks; nil without certificates: then no TLS.
+// portConfig returns the TLS configuration of the named port, or nil if TLS is disabled.
 func (c *certificates) port(name string) *certs.Port {
 	if c.keys == nil {
 		return nil
@@ -101,7 +101,7 @@ func (c *certificates) port(name string) *certs.Port {
 	switch name {
 	case portStomp, portOpenwire:
 		if !c.cfg.plain(name) && c.cfg.Users == "" {
-			ask = certs.AskMember // there are no logins
+			ask = certs.AskMember // without a users file, the certificate is the only authentication
 		}
 		if name == portOpenwire {
 			break
@@ -120,7 +120,7 @@ func (c *certificates) port(name string) *certs.Port {
 	}}
 }
 
-// secured puts TLS on a listener, if the node has certificates.
+// wrapListener adds TLS to the listener of the named port, if TLS is enabled.
 func (c *certificates) secured(name string, ln net.Listener) net.Listener {
 	if p := c.port(name); p != nil {
 		return p.Listen(ln)
@@ -128,11 +128,11 @@ func (c *certificates) secured(name string, ln net.Listener) net.Listener {
 	return ln
 }
 
-// vouch lets a follower in whose certificate is that of the node it says it is.
+// verifyPeer checks that a follower's certificate matches the node ID in its handshake.
 func (*certificates) vouch(nc net.Conn, node string) error {
 	conn, ok := nc.(*certs.Conn)
 	if !ok || conn.State() == nil {
-		return nil // it was let in without TLS
+		return nil // the port accepted a plaintext connection
 	}
 	if name, _ := conn.Peer(); name.ID != node {
 		return fmt.Errorf("node %s shows the certificate of node %s: give each node the files of its own", node, name.ID)
@@ -140,8 +140,8 @@ func (*certificates) vouch(nc net.Conn, node string) error {
 	return nil
 }
 
-// dialLeader returns how a follower reaches its leader, whose address in ZooKeeper
-// says whether it speaks TLS.
+// dialLeader returns the dial function for a leader. The argument secure is true if the leader's
+// published address starts with secureScheme.
 func (c *certificates) dialLeader(leader string, secure bool) func(context.Context, string) (net.Conn, error) {
 	switch {
 	case c.keys == nil || !secure && c.cfg.plain(portRepl):
@@ -155,7 +155,7 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 	return func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
 }
 
-// peerHTTP speaks to the admin ports of other nodes.
+// peerHTTP returns the client for the admin ports of other nodes. A nil result selects plaintext.
 func (c *certificates) peerHTTP() *http.Client {
 	if c.keys == nil || c.cfg.plain(portAdmin) {
 		return nil
@@ -163,7 +163,7 @@ func (c *certificates) peerHTTP() *http.Client {
 	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.ToNode("")})
 }
 
-// security is what the status says of certificates and plain ports.
+// describe returns the value of Status.Security.
 func (c *certificates) describe() adminapi.Security {
 	s := adminapi.Security{Plain: c.cfg.Plain}
 	if c.keys == nil {

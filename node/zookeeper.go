@@ -8,11 +8,11 @@ import (
 	"baton/zkclient"
 )
 
-// resolveMax bounds how long a start waits for the addresses of ZooKeeper.
+// resolveTimeout bounds the DNS lookup of the ZooKeeper servers at startup.
 const resolveMax = 5 * time.Second
 
-// resolveZooKeeper refuses names of which none has an address. A server that does
-// not answer is waited for, but this is more likely a mistake than a fault.
+// resolveZooKeeper returns an error if no ZooKeeper host name resolves. That is more likely a
+// typing error than an outage, so the node does not retry.
 func resolveZooKeeper(cfg Config) error {
 	ctx, cancel := context.WithTimeout(context.Background(), resolveMax)
 	defer cancel()

@@ -1,10 +1,9 @@
-// Package admin is the HTTP face of a node: status, queues, the event stream,
-// metrics, health and the control verbs. Paths and types stand in package
-// adminapi. Each route names the role that it needs. Where there are no users, what
-// needs no more than view is open to whoever can reach the listener, which is the
-// loopback interface unless configured otherwise, and the rest needs the
-// bearer token if the node has one. Control verbs are never accepted from a web page of
-// another origin.
+// Package admin implements a node's admin HTTP server: status, queues, events, metrics, health
+// checks and operator actions. Package adminapi documents the paths and types.
+//
+// Each route requires a role; see routes.go. On a plaintext port without a users file, anonymous
+// clients may use the routes that require the view role. The other routes then require the bearer
+// token, if the node has one. Those routes always reject cross-origin requests from browsers.
 package admin
 
 import (
@@ -27,51 +26,52 @@ import (
 	"baton/repl/election"
 )
 
-// Node is what the server shows and controls.
+// Node is the node that the server reports on and controls.
 type Node interface {
-	// Status and Queues are snapshots; they must not block on other nodes.
+	// Status and Queues return snapshots. They must not wait for other nodes.
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
 	Passage(position uint64) adminapi.Passage
-	// Transfer hands leadership to a follower, "" = any. It blocks until it
-	// is done or failed.
+	// Transfer transfers leadership to the follower to, or to any follower if to is empty. It
+	// blocks until the transfer ends.
 	Transfer(ctx context.Context, to string) error
-	// ChangeMembers asks for nodes to join and for members to leave, and returns who the members are to be.
+	// ChangeMembers starts a membership change and returns the target members.
 	ChangeMembers(ctx context.Context, join, leave []string) ([]string, error)
-	// Shutdown begins to stop the node and returns at once.
+	// Shutdown asks the node to stop. It does not wait.
 	Shutdown()
 }
 
-// Config of a Server.
+// Config configures a [Server].
 type Config struct {
-	Listener net.Listener // closed by Close
+	Listener net.Listener // closed by Server.Close
 	Node     Node
 	Operator Operator
 	Events   *events.Ring
-	Log      *events.Lines // of GET /v1/log
-	Audit    *audit.Log    // what was changed, and by whom; may be nil
-	Metrics  http.Handler  // of GET /metrics
-	Token    string        // bearer token, which is as good as the role admin; "" = there is none
-	Users    *auth.Gate    // nil: without the token everybody may do what needs the role view, and all if there is no token
-	Process  string        // random id of this process
-	// Claimed hears that a process at another admin address would join with this
-	// node's id. It must not block; may be nil.
+	Log      *events.Lines // source of GET /v1/log
+	Audit    *audit.Log    // may be nil
+	Metrics  http.Handler  // serves GET /metrics
+	Token    string        // bearer token that grants the admin role; empty disables it
+	Users    *auth.Gate    // nil if there is no users file
+	Process  string        // random ID of this process
+	// Claimed, if not nil, is called when the process at the admin address by tries to join with
+	// this node's ID. It must not block.
 	Claimed func(by string)
 	Logger  *slog.Logger
 }
 
-// Server serves until Close.
+// Server is a running admin HTTP server.
 type Server struct {
 	cfg    Config
 	http   *http.Server
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// Refusals are noted within two quotas, so that strangers cannot hide those of users.
+	// Denied requests are logged under two separate rate limits, so that anonymous requests cannot
+	// crowd out those of known users.
 	refused struct{ known, strangers auth.Quota }
 }
 
-// Start begins to serve.
+// Start serves on cfg.Listener in the background until [Server.Close] is called.
 func Start(cfg Config) *Server {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -116,7 +116,7 @@ func (s *Server) runServe() {
 	}
 }
 
-// Close ends event streams and waits shortly for answers under way.
+// Close ends the event streams and waits up to one second for running requests.
 func (s *Server) Close() error {
 	s.cancel()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -140,7 +140,7 @@ func (s *Server) passage(w http.ResponseWriter, r *http.Request) {
 	answer(w, s.cfg.Node.Passage(p))
 }
 
-// identity answers a process that has the same id as this node.
+// handleIdentity answers the probe of a process that has the same node ID.
 func (s *Server) identity(w http.ResponseWriter, r *http.Request) {
 	by := r.URL.Query().Get("claimed-by")
 	if _, _, err := net.SplitHostPort(by); err == nil && len(by) <= addressMax && s.cfg.Claimed != nil {
@@ -150,7 +150,7 @@ func (s *Server) identity(w http.ResponseWriter, r *http.Request) {
 	answer(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process})
 }
 
-// addressMax bounds a host:port in bytes.
+// maxAddressLen is the maximum length of a host:port pair, in bytes.
 const addressMax = 300
 
 func (s *Server) queues(w http.ResponseWriter, _ *http.Request) {
@@ -161,18 +161,18 @@ func (s *Server) queues(w http.ResponseWriter, _ *http.Request) {
 	answer(w, q)
 }
 
-// serves says whether clients can rely on this node.
+// isServing reports whether the node is a leader that accepts clients.
 func serves(st adminapi.Status) bool {
 	return st.Halt == nil && st.Role == adminapi.RoleLeader && st.State == adminapi.StateServing
 }
 
-// leads answers 200 on the one node that serves clients, for what sends them there.
+// handleLeaderCheck responds with 200 only on the node that serves clients. Load balancers use it.
 func (s *Server) leads(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
 	health(w, st, serves(st))
 }
 
-// ready answers 200 while clients or followers can rely on this node.
+// handleReadyCheck responds with 200 on a serving leader and on a connected follower.
 func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
 	health(w, st, serves(st) || st.Halt == nil && st.Role == adminapi.RoleFollower && st.Link != nil && st.Link.Connected)
@@ -185,8 +185,8 @@ func health(w http.ResponseWriter, st adminapi.Status, ok bool) {
 	fmt.Fprintf(w, "%s, %s %s\n", st.Role, st.State, st.Reason)
 }
 
-// events streams server-sent events. A comment every few seconds lets both
-// sides notice a dead connection.
+// handleEvents streams server-sent events. It writes a comment line after five idle seconds, so
+// that both sides can detect a dead connection.
 func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil && r.URL.Query().Has("after") {
@@ -203,7 +203,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 		if u := callerOf(r).user; r.Context().Err() != nil || u != nil && s.cfg.Users.Renew(u) == nil {
 			return
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // a reader that hangs is cut
+		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // disconnects a client that stops reading
 		if err != nil {
 			fmt.Fprintf(w, ": %v\n\n", err)
 		}
@@ -259,7 +259,7 @@ func (s *Server) shutdown(w http.ResponseWriter, _ *http.Request) {
 
 func answer(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(v) // the client went away: nothing to tell it
+	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
 func fail(w http.ResponseWriter, status int, code, text string) {

@@ -8,14 +8,15 @@ import (
 	"baton/node/auth/certs"
 )
 
-// connKey is the connection of a request in its context.
+// connKey is the context key of a request's connection.
 type connKey struct{}
 
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
 }
 
-// secure says whether a request came by TLS, and with which certificate of the cluster, if any.
+// peerCertificate returns the name in the client's cluster certificate. It also reports whether
+// there is such a certificate, and whether the request came over TLS.
 func secure(r *http.Request) (name certs.Name, certified, is bool) {
 	c, ok := r.Context().Value(connKey{}).(*certs.Conn)
 	if !ok || c.State() == nil {

@@ -16,20 +16,21 @@ import (
 	"baton/node/auth/certs"
 )
 
-// caller is who asks.
+// caller is the authenticated sender of a request.
 type caller struct {
-	name string // for the log
+	name string // name in the audit log
 	role auth.Role
-	user *auth.User // nil if it is none of the file
+	user *auth.User // nil unless the caller is in the users file
 }
 
 type callerKey struct{}
 
-// callerOf returns who a request comes from.
+// callerOf returns the caller that requireRole stored in the request's context.
 func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(caller) }
 
-// identify finds out who asks: by the token, a login, or the certificate of a node or
-// a user. Errors: those of auth.Gate, and of a proof.
+// authenticateRequest identifies the caller by the bearer token, a password, or a node or user
+// certificate. A request without valid credentials yields the anonymous caller. The error is from a
+// failed login.
 func (s *Server) identify(r *http.Request) (caller, error) {
 	anybody := caller{name: adminapi.Anybody}
 	name, certified, tls := secure(r)
@@ -67,7 +68,8 @@ func (s *Server) hasToken(r *http.Request) bool {
 	return ok && s.cfg.Token != "" && subtle.ConstantTimeCompare([]byte(got), []byte(s.cfg.Token)) == 1
 }
 
-// guard lets those ask who have the role, and logs each change with who made it.
+// requireRole wraps the handler of rt. It authenticates the caller, checks the role, and records
+// changes and denials in the audit log.
 func (s *Server) guard(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if rt.role == auth.NoRole {
@@ -91,7 +93,7 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 			}
 			return
 		}
-		if rt.role == auth.View { // a console without a login asks again and again
+		if rt.role == auth.View { // a console without credentials polls constantly
 			s.cfg.Logger.Debug("refused: "+rt.verb, "user", who.name, "remote", r.RemoteAddr, "outcome", out.failure)
 		} else if more, ok := s.quota(who).Next(time.Now()); ok {
 			s.audit(rt, r, out, more...)
@@ -99,7 +101,7 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 	}
 }
 
-// quota bounds how many refusals of a caller are noted.
+// denialLimiter returns the rate limit for logging the denied requests of a caller.
 func (s *Server) quota(who caller) *auth.Quota {
 	if who.user == nil && who.name == adminapi.Anybody {
 		return &s.refused.strangers
@@ -107,8 +109,8 @@ func (s *Server) quota(who caller) *auth.Quota {
 	return &s.refused.known
 }
 
-// literal says whether a request names the node by an address, or as localhost. A web page
-// can have its own name mean this machine, and then it is of no other origin.
+// isLiteralHost reports whether a Host header is an IP address or "localhost". Other names allow
+// DNS rebinding, with which a web page reaches this port without a cross-origin request.
 func literal(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
@@ -116,8 +118,7 @@ func literal(host string) bool {
 	return host == "localhost" || net.ParseIP(strings.Trim(host, "[]")) != nil
 }
 
-// allowed says whether a request may have what needs a role, or answers that it may
-// not.
+// checkRole reports whether the caller has the role need. If not, it writes the error response.
 func (s *Server) allowed(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
 	who := callerOf(r)
 	_, _, tls := secure(r)
@@ -141,8 +142,8 @@ func (s *Server) unknown(w http.ResponseWriter, why string) {
 	fail(w, http.StatusUnauthorized, "login", why)
 }
 
-// audit notes what came of a change, or of a request that was refused. One of somebody
-// who may be anybody is in the log alone.
+// auditRequest records the outcome of a change or of a denied request. Requests of unauthenticated
+// callers go only to the node's log, so that they cannot flood the audit log.
 func (s *Server) audit(rt route, r *http.Request, o *outcome, more ...any) {
 	who := callerOf(r)
 	c := adminapi.Change{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: subject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.ChangeDone)}
@@ -158,11 +159,11 @@ func (s *Server) audit(rt route, r *http.Request, o *outcome, more ...any) {
 	}
 }
 
-// The audit keeps so many bytes of a text that a caller chooses, or a few long requests
-// would push all else out of its files.
+// These limits, in bytes, apply to caller-supplied text in the audit log. Without them, a few long
+// requests could displace all other entries.
 const (
-	textMax        = 4096 // room for a selector
-	refusedTextMax = 128  // of who lacks the role
+	textMax        = 4096 // enough for a selector
+	refusedTextMax = 128  // for callers that lack the required role
 )
 
 func clip(text string, limit int) string {
@@ -172,7 +173,7 @@ func clip(text string, limit int) string {
 	return strings.ToValidUTF8(text[:limit], "") + "..."
 }
 
-// subject is what a request is about: the names in its path, and what it asks for of them.
+// auditSubject describes the target of a request by its path parameters and its query.
 func subject(r *http.Request) string {
 	var parts []string
 	for _, segment := range []string{"queue", "client", "name", "id"} {
@@ -186,32 +187,32 @@ func subject(r *http.Request) string {
 	return strings.Join(parts, " ")
 }
 
-// outcome is an answer, and what the log tells of it.
+// auditWriter is a response writer that collects the details for the audit entry.
 type outcome struct {
 	http.ResponseWriter
-	failure  string  // "" if it was done
-	messages *uint64 // that were changed
-	detail   string  // after the subject
+	failure  string  // error message; empty on success
+	messages *uint64 // number of affected messages; nil if not applicable
+	detail   string  // appended to the subject
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap supports [http.ResponseController].
 func (o *outcome) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
-// count notes how many messages a change was about.
+// auditCount records the number of messages that a request affected.
 func count(w http.ResponseWriter, n uint64) {
 	if o, ok := w.(*outcome); ok {
 		o.messages = &n
 	}
 }
 
-// detail notes what a change was about that its path does not say.
+// auditDetail records details of a request that are not in its URL.
 func detail(w http.ResponseWriter, text string) {
 	if o, ok := w.(*outcome); ok {
 		o.detail = text
 	}
 }
 
-// failed notes why a change was not made, or not to its end.
+// auditFailure records why a request failed or was only partly carried out.
 func failed(w http.ResponseWriter, why string) {
 	if o, ok := w.(*outcome); ok {
 		o.failure = why

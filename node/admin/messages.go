@@ -15,51 +15,52 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Operator is what the server does with messages. Queues and messages are
-// named as adminapi says.
+// Operator performs the operations on queues, messages and clients. Package adminapi defines the
+// formats of queue names and message references.
 type Operator interface {
-	// Browse returns a page. o has its defaults and is within the bounds.
+	// Browse returns one page of a queue. The server has validated o and applied its defaults.
 	Browse(ctx context.Context, queue string, o adminapi.Browse) (adminapi.Page, error)
-	// Publish returns the id of the message when it is committed.
+	// Publish stores a message and returns its ID after the commit.
 	Publish(ctx context.Context, queue string, m adminapi.Publish) (id string, err error)
-	// Purge and Move call tell now and then, on the caller's goroutine, and
-	// return how far they came.
-	// Without refs Purge means all messages.
+	// Purge and Move report their progress by calling tell on the caller's goroutine. They return
+	// the final progress, also after an error. Purge removes all messages if refs is empty.
 	Purge(ctx context.Context, queue string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error)
 	Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error)
-	// DeleteQueue returns when the queue is gone.
+	// DeleteQueue returns after the deletion is committed.
 	DeleteQueue(ctx context.Context, queue string) error
 	PauseQueue(ctx context.Context, queue string, paused bool) error
-	// Connections returns the clients, by id: those that consume a queue, or all.
+	// Connections returns the consumers of a queue, or all clients if queue is empty, sorted by ID.
 	Connections(queue string) ([]adminapi.Connection, error)
 	Disconnect(id uint64, keepOut time.Duration) error
 	Subscriptions() ([]adminapi.Subscription, error)
 	Unsubscribe(ctx context.Context, clientID, name string) error
-	// Skip returns when the batch is passed over.
+	// Skip returns after the leader has passed the skipped batch.
 	Skip(ctx context.Context, s adminapi.Skip) error
-	// Schedules returns a page. l has its defaults and is within the bounds.
+	// Schedules returns one page of scheduled messages. The server has validated l and applied its
+	// defaults.
 	Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error)
-	// Backup returns everything that is stored. The caller releases it.
+	// Backup returns a snapshot of the whole store. The caller must call release.
 	Backup(ctx context.Context) (backup io.WriterTo, release func(), err error)
-	// Transactions returns those that are prepared and not decided, the oldest first.
+	// Transactions returns the prepared XA transactions, oldest first.
 	Transactions() ([]adminapi.Transaction, error)
-	// Decide returns when one of them is committed, or rolled back.
+	// Decide commits or rolls back a prepared transaction, and waits for the result.
 	Decide(ctx context.Context, id string, commit bool) error
-	// RemoveSchedules returns how many are gone for good. p is valid.
+	// RemoveSchedules deletes scheduled messages and returns their number. The server has validated
+	// p.
 	RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (removed int, err error)
 }
 
-// Refusal is an error of a verb that has a status and a code of its own.
+// Refusal is an error with an HTTP status and an API error code.
 type Refusal struct {
-	Status int    // of HTTP
-	Code   string // of adminapi.Error
+	Status int    // HTTP status code
+	Code   string // value of adminapi.Error.Code
 	Err    error
 }
 
 func (r *Refusal) Error() string { return r.Err.Error() }
 func (r *Refusal) Unwrap() error { return r.Err }
 
-// refusalOf is what an error of an Operator becomes.
+// toStatusError returns the [Refusal] in err's chain, or wraps err as an internal server error.
 func refusalOf(err error) *Refusal {
 	var r *Refusal
 	if errors.As(err, &r) {
@@ -77,10 +78,11 @@ func badRequest(w http.ResponseWriter, format string, args ...any) {
 	fail(w, http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...))
 }
 
-// name reads a name that is a segment of the path.
+// pathName returns the unescaped name in a path parameter.
 func name(r *http.Request, segment string) string { return adminapi.ParseName(r.PathValue(segment)) }
 
-// number reads a query parameter between 0 and most.
+// queryInt parses a query parameter in the range 0 to most. It returns def if the parameter is
+// absent.
 func number(r *http.Request, name string, def, most int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
@@ -108,7 +110,8 @@ func (s *Server) browse(w http.ResponseWriter, r *http.Request) {
 	reply(w, page, err)
 }
 
-// decode reads a request of at most so many bytes. It has answered if false.
+// decodeBody parses a JSON request body of at most most bytes. On failure, it writes the error
+// response and returns false.
 func decode(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
 	d.DisallowUnknownFields()
@@ -141,8 +144,8 @@ func (s *Server) publish(w http.ResponseWriter, r *http.Request) {
 	}{id}, err)
 }
 
-// hasBody reports whether a request has a body of at least one byte, also if its
-// length is unknown. A read error counts as a body, so that decode reports it.
+// hasBody reports whether a request has a body of at least one byte, even if its length is unknown.
+// A read error counts as a body, so that decodeBody reports it.
 func hasBody(r *http.Request) bool {
 	body := bufio.NewReader(r.Body)
 	_, err := body.Peek(1)
@@ -181,8 +184,8 @@ func (s *Server) move(w http.ResponseWriter, r *http.Request) {
 	})
 }
 
-// stream answers with a line of progress now and then, and one at the end. The
-// status says how it began.
+// streamProgress runs do and streams its progress as JSON lines, ending with the final result. An
+// error after the first line is reported in the last line, because the HTTP status is already sent.
 func (s *Server) stream(w http.ResponseWriter, do func(tell func(adminapi.Progress)) (adminapi.Progress, error)) {
 	const interval = 200 * time.Millisecond
 	rc := http.NewResponseController(w)
@@ -192,8 +195,8 @@ func (s *Server) stream(w http.ResponseWriter, do func(tell func(adminapi.Progre
 			w.Header().Set("Content-Type", "application/x-ndjson")
 			begun = true
 		}
-		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // a reader that hangs is cut
-		_ = json.NewEncoder(w).Encode(p)                          // one that went away ends the request's context
+		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // disconnects a client that stops reading
+		_ = json.NewEncoder(w).Encode(p)                          // a disconnected client cancels the request's context
 		_ = rc.Flush()
 	}
 	p, err := do(func(p adminapi.Progress) {
@@ -226,8 +229,8 @@ func (s *Server) pause(paused bool) http.HandlerFunc {
 	}
 }
 
-// backup sends a file. If that fails in the middle the connection breaks: then it is
-// shorter than it says.
+// handleBackup streams a backup file. If that fails midway, it aborts the connection, so that the
+// client sees an incomplete response.
 func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	out := &outcome{ResponseWriter: w}
 	defer func() { s.audit(route{verb: "backup"}, r, out) }()
@@ -285,7 +288,7 @@ func (s *Server) skip(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// reply answers with what came out of a verb, or with its error.
+// writeResult writes err if it is not nil, and otherwise out as JSON.
 func reply(w http.ResponseWriter, out any, err error) {
 	if err != nil {
 		refuse(w, err)

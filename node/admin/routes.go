@@ -9,12 +9,11 @@ import (
 	"baton/node/auth"
 )
 
-// route is something that can be asked for, and the role that it needs. What needs
-// View or nothing is open where there are no users, as it shows no message and
-// changes nothing.
+// route is an endpoint and the role that it requires. Routes that require at most auth.View neither
+// reveal message content nor change anything.
 type route struct {
-	verb    string // in the log
-	pattern string // of http.ServeMux
+	verb    string // operation name in the audit log
+	pattern string // http.ServeMux pattern
 	role    auth.Role
 	do      http.HandlerFunc
 }
@@ -29,7 +28,7 @@ func (s *Server) routes() []route {
 		{"health", "GET /healthz", auth.NoRole, func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") }},
 		{"ready", "GET /readyz", auth.NoRole, s.ready},
 		{"leader", "GET /leaderz", auth.NoRole, s.leads},
-		{"identity", "GET /v1/identity", auth.NoRole, s.identity}, // nodes ask each other
+		{"identity", "GET /v1/identity", auth.NoRole, s.identity}, // nodes use it to detect duplicate IDs
 
 		{"status", "GET /v1/status", auth.View, s.status},
 		{"queues", "GET /v1/queues", auth.View, s.queues},
@@ -38,7 +37,7 @@ func (s *Server) routes() []route {
 		{"metrics", "GET /metrics", auth.View, s.cfg.Metrics.ServeHTTP},
 		{"clients", "GET /v1/clients", auth.View, s.clients},
 		{"subscriptions", "GET /v1/subscriptions", auth.View, s.subscriptions},
-		{"schedules", "GET /v1/schedules", auth.View, s.schedules}, // bodies need more, see there
+		{"schedules", "GET /v1/schedules", auth.View, s.schedules}, // bodies require auth.Operate; the handler checks that
 		{"transactions", "GET /v1/transactions", auth.View, s.transactions},
 
 		{"queues", "GET /admin/xml/queues.jsp", auth.View, watch.QueuePage},
@@ -46,7 +45,7 @@ func (s *Server) routes() []route {
 		{"subscribers", "GET /admin/xml/subscribers.jsp", auth.View, watch.SubscriberPage},
 		{"jolokia", "GET /api/jolokia", auth.View, watch.Jolokia},
 		{"jolokia", "GET /api/jolokia/{path...}", auth.View, watch.Jolokia},
-		{"jolokia", "POST /api/jolokia", auth.View, watch.Jolokia}, // reads, too
+		{"jolokia", "POST /api/jolokia", auth.View, watch.Jolokia}, // Jolokia uses POST for reads too
 		{"jolokia", "POST /api/jolokia/{path...}", auth.View, watch.Jolokia},
 
 		{"audit", "GET /v1/audit", auth.Operate, s.changes},
@@ -63,7 +62,7 @@ func (s *Server) routes() []route {
 		{"rollback", "POST /v1/transactions/{id}/rollback", auth.Operate, s.decide(false)},
 		{"transfer", "POST /v1/transfer", auth.Operate, s.transfer},
 
-		{"backup", "GET /v1/backup", auth.Admin, s.backup}, // with all messages
+		{"backup", "GET /v1/backup", auth.Admin, s.backup}, // contains all messages
 		{"delete queue", "DELETE /v1/queues/{queue}", auth.Admin, s.deleteQueue},
 		{"unsubscribe", "DELETE /v1/subscriptions/{client}/{name}", auth.Admin, s.unsubscribe},
 		{"skip", "POST /v1/skip", auth.Admin, s.skip},

@@ -10,7 +10,8 @@ import (
 	"baton/node/auth"
 )
 
-// schedules lists what is scheduled. Bodies need the role that those in a queue do.
+// handleSchedules lists scheduled messages. Reading their bodies requires the same role as browsing
+// a queue.
 func (s *Server) schedules(w http.ResponseWriter, r *http.Request) {
 	limit, err := number(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
@@ -50,7 +51,8 @@ func (s *Server) removeSchedules(w http.ResponseWriter, r *http.Request) {
 	reply(w, adminapi.Removed{Removed: n}, err)
 }
 
-// moment reads a query parameter in Unix milliseconds, 0 if it is not there.
+// queryMillis parses a query parameter in Unix milliseconds. It returns 0 if the parameter is
+// absent.
 func moment(r *http.Request, name string) (int64, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {

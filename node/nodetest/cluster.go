@@ -16,52 +16,52 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// Patience bounds every wait of a test. It is long, for the machine may be
-// busy; what has to be fast is measured where it is promised.
+// Patience is the timeout of every wait in a test. It is long because the machine may be busy.
+// Tests of timing guarantees use their own limits.
 const Patience = 3 * time.Minute
 
-// ElectionTimeout of the nodes, if a test does not choose another. It is longer
-// than a busy machine stalls: a leader that is only slow must not be deposed in
-// a test of something else. A leader that ends is noticed without it.
+// ElectionTimeout is the default election timeout of test nodes. It is long, so that a busy machine
+// does not cause elections in unrelated tests. Followers detect a stopped leader without waiting
+// for it.
 const ElectionTimeout = 5 * time.Second
 
-// Config of a cluster under test. The zero value is three members.
+// Config configures a test cluster. The zero value is a cluster of three nodes.
 type Config struct {
-	Nodes     int      // default 3; node ids are n1, n2, ...
-	ZooKeeper []string // use these servers; default is an embedded one
-	// VolatileZooKeeper keeps the embedded server's tree in memory, so that
-	// stopping it loses everything.
+	Nodes     int      // default 3; the node IDs are n1, n2, ...
+	ZooKeeper []string // external servers; the default is an embedded server
+	// VolatileZooKeeper keeps the embedded server's data in memory, so that stopping it loses all
+	// znodes.
 	VolatileZooKeeper bool
-	// Links puts a proxy into each direction of replication, for Link.
+	// Links routes each direction of replication through a proxy; see [Cluster.Link].
 	Links bool
-	// Edit changes what a node is started with, at every start. May be nil.
+	// Edit, if not nil, modifies a node's configuration before each start.
 	Edit func(*node.Config)
 }
 
-// Cluster is a cluster under test. Its methods fail the test that made it, so
-// they are called from the test's goroutine.
+// Cluster is a cluster of in-process nodes. Its methods can fail the test, so call them from the
+// test's goroutine.
 type Cluster struct {
 	t     testing.TB
 	cfg   Config
 	dir   string
-	zk    *devserver.Server // nil when it is stopped, or not ours
+	zk    *devserver.Server // nil while stopped, or if ZooKeeper is external
 	zkAt  string
 	log   *recorder
 	nodes map[string]*member
-	links map[[2]string]*supervisor.Proxy // from whom to whom, of Config.Links
+	links map[[2]string]*supervisor.Proxy // keyed by dialing node and target node
 
-	basePort, ports int // the first port, and how many are in use
+	basePort, ports int // first reserved port, and the number of ports in use
 }
 
-// member is a node over any number of its lives.
+// member is the state of one node that persists across restarts.
 type member struct {
 	id, dir, stomp string
-	repl           string     // "" unless Config.Links
-	node           *node.Node // nil while it is stopped
-	ended          chan error // what Run returned
+	repl           string     // fixed replication address; set only with Config.Links
+	node           *node.Node // nil while the node is stopped
+	ended          chan error // receives the result of Run
 }
 
-// New makes a cluster and starts its ZooKeeper, but no node.
+// New creates a cluster and starts its ZooKeeper server, but no nodes.
 func New(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	if cfg.Nodes == 0 {
@@ -83,7 +83,7 @@ func New(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// link makes a proxy for each node and each that it may dial.
+// createLinks creates a proxy for each ordered pair of nodes.
 func (c *Cluster) link() {
 	for _, m := range c.nodes {
 		m.repl = address(c.port())
@@ -103,7 +103,7 @@ func (c *Cluster) link() {
 	}
 }
 
-// Link is the proxy through which one node dials another that leads.
+// Link returns the proxy through which the node from dials the leader to. It requires Config.Links.
 func (c *Cluster) Link(from, to string) *supervisor.Proxy {
 	c.t.Helper()
 	p := c.links[[2]string{from, to}]
@@ -113,14 +113,14 @@ func (c *Cluster) Link(from, to string) *supervisor.Proxy {
 	return p
 }
 
-// HealLinks ends all cuts.
+// HealLinks ends all network partitions.
 func (c *Cluster) HealLinks() {
 	for _, p := range c.links {
 		p.Heal()
 	}
 }
 
-// Start makes a cluster, starts all its nodes and waits until it is healthy.
+// Start creates a cluster, starts all nodes and waits until it is healthy.
 func Start(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	c := New(t, cfg)
@@ -129,7 +129,7 @@ func Start(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// StartZooKeeper starts the embedded server, again at the same address.
+// StartZooKeeper starts the embedded server. Its address stays the same across restarts.
 func (c *Cluster) StartZooKeeper() {
 	c.t.Helper()
 	cfg := devserver.Config{Listen: c.zkAt, MinSessionTimeout: zktest.MinSessionTimeout, MaxSessionTimeout: zktest.MaxSessionTimeout}
@@ -152,7 +152,7 @@ func (c *Cluster) StopZooKeeper() {
 	c.zk = nil
 }
 
-// NodeConfig is what a node is started with.
+// NodeConfig returns the configuration with which StartNodes starts a node.
 func (c *Cluster) NodeConfig(id string) node.Config {
 	m := c.member(id)
 	cfg := node.Config{
@@ -177,7 +177,7 @@ func (c *Cluster) NodeConfig(id string) node.Config {
 	return cfg
 }
 
-// StartNodes starts nodes and does not wait for them to find each other.
+// StartNodes starts nodes. It does not wait for them to join the cluster.
 func (c *Cluster) StartNodes(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
@@ -185,7 +185,7 @@ func (c *Cluster) StartNodes(ids ...string) {
 	}
 }
 
-// StartAs starts a node with another configuration than its own.
+// StartAs starts a node with the given configuration.
 func (c *Cluster) StartAs(id string, cfg node.Config) {
 	c.t.Helper()
 	m := c.member(id)
@@ -201,7 +201,7 @@ func (c *Cluster) StartAs(id string, cfg node.Config) {
 	m.node, m.ended = n, ended
 }
 
-// Stop stops nodes cleanly, one after the other.
+// Stop stops nodes gracefully, one at a time.
 func (c *Cluster) Stop(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
@@ -211,13 +211,13 @@ func (c *Cluster) Stop(ids ...string) {
 	}
 }
 
-// Shutdown tells a node to stop and does not wait for it.
+// Shutdown asks a node to stop. It does not wait.
 func (c *Cluster) Shutdown(id string) {
 	c.t.Helper()
 	c.member(id).node.Shutdown()
 }
 
-// StopAll stops every node that runs, all at once: nobody is left to take over.
+// StopAll stops all running nodes at once, so that none takes over leadership.
 func (c *Cluster) StopAll() {
 	c.t.Helper()
 	for _, m := range c.nodes {
@@ -245,7 +245,7 @@ func (c *Cluster) await(m *member) {
 	m.node = nil
 }
 
-// Ended waits until a node has ended by itself, and returns with what error.
+// Ended waits until a node stops by itself, and returns its error.
 func (c *Cluster) Ended(id string) error {
 	c.t.Helper()
 	m := c.member(id)
@@ -259,7 +259,7 @@ func (c *Cluster) Ended(id string) error {
 	}
 }
 
-// CopyData gives a node that does not run a copy of another's data directory.
+// CopyData copies the data directory of the node from to the stopped node to.
 func (c *Cluster) CopyData(from, to string) {
 	c.t.Helper()
 	m := c.member(to)
@@ -271,13 +271,13 @@ func (c *Cluster) CopyData(from, to string) {
 	}
 }
 
-// Wipe gives a stopped node a new disk.
+// Wipe deletes the data directory of a stopped node.
 func (c *Cluster) Wipe(id string) {
 	c.t.Helper()
 	c.Remove(id, "")
 }
 
-// Remove deletes a file or directory of a stopped node's data.
+// Remove deletes a path within the data directory of a stopped node.
 func (c *Cluster) Remove(id, path string) {
 	c.t.Helper()
 	m := c.member(id)
@@ -289,7 +289,7 @@ func (c *Cluster) Remove(id, path string) {
 	}
 }
 
-// close ends what still runs, and shows the log of a test that failed.
+// close stops the cluster, and prints the nodes' logs if the test has failed.
 func (c *Cluster) close() {
 	c.HealLinks()
 	c.StopAll()
@@ -313,15 +313,15 @@ func (c *Cluster) member(id string) *member {
 	return m
 }
 
-// Add makes one more node, which StartNodes can start.
+// Add defines another node and returns its ID. It does not start the node.
 func (c *Cluster) Add() string {
 	id := fmt.Sprintf("n%d", len(c.nodes)+1)
 	c.nodes[id] = &member{id: id, dir: filepath.Join(c.dir, id), stomp: address(c.port())}
 	return id
 }
 
-// portsMax is how many ports a cluster may use: STOMP and ZooKeeper listeners
-// are opened later, or again, at an address that must be known before.
+// portsMax is the number of ports reserved for a cluster. STOMP and ZooKeeper need fixed ports,
+// because their listeners open late or reopen.
 const portsMax = 40
 
 func (c *Cluster) port() int {
@@ -335,7 +335,7 @@ func (c *Cluster) port() int {
 
 func address(port int) string { return porttest.Loopback(port) }
 
-// Reload has a node look at once whether its files have changed.
+// Reload asks a node to reload its certificate and user files.
 func (c *Cluster) Reload(id string) {
 	c.t.Helper()
 	c.member(id).node.Reload()

@@ -1,7 +1,5 @@
-// Package nodetest runs whole clusters inside one test: real nodes on loopback
-// ports, real data directories, the embedded ZooKeeper, and clients that keep
-// account of every message. Nothing is replaced by a fake, so what its tests
-// show is how the parts of a node work together. Nodes are stopped cleanly;
-// killed and paused processes are tested where there are processes, with the
-// command.
+// Package nodetest runs whole clusters inside one test process. It uses real nodes on loopback
+// ports, real data directories and the embedded ZooKeeper server. Its clients track every message.
+//
+// Nodes can only be stopped gracefully. The tests in cmd/baton cover killed and paused processes.
 package nodetest

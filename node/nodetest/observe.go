@@ -10,7 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// IDs lists the nodes, running or not, in their order.
+// IDs returns the sorted IDs of all nodes, including stopped ones.
 func (c *Cluster) IDs() []string {
 	var out []string
 	for id := range c.nodes {
@@ -20,15 +20,15 @@ func (c *Cluster) IDs() []string {
 	return out
 }
 
-// Running lists the nodes that run, in their order.
+// Running returns the sorted IDs of the running nodes.
 func (c *Cluster) Running() []string {
 	return slices.DeleteFunc(c.IDs(), func(id string) bool { return c.nodes[id].node == nil })
 }
 
-// Stomp is where a node serves clients while it leads.
+// Stomp returns the STOMP address of a node.
 func (c *Cluster) Stomp(id string) string { return c.member(id).stomp }
 
-// Status of a running node.
+// Status returns the status of a running node.
 func (c *Cluster) Status(id string) adminapi.Status {
 	c.t.Helper()
 	m := c.member(id)
@@ -38,7 +38,7 @@ func (c *Cluster) Status(id string) adminapi.Status {
 	return m.node.Status()
 }
 
-// Queue is a queue as a node knows it; zero if it does not.
+// Queue returns a node's figures for a queue, or the zero value if the node has no such queue.
 func (c *Cluster) Queue(id, name string) adminapi.Queue {
 	c.t.Helper()
 	for _, q := range c.member(id).node.Queues() {
@@ -49,14 +49,14 @@ func (c *Cluster) Queue(id, name string) adminapi.Queue {
 	return adminapi.Queue{}
 }
 
-// Transfer hands leadership over.
+// Transfer asks the leader from to transfer leadership to the node to.
 func (c *Cluster) Transfer(from, to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	return c.member(from).node.Transfer(ctx, to)
 }
 
-// ChangeMembers asks for nodes to join and to leave, once there is a leader that can see to it.
+// ChangeMembers requests a membership change, and retries until a leader accepts it.
 func (c *Cluster) ChangeMembers(join, leave []string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
@@ -69,8 +69,8 @@ func (c *Cluster) ChangeMembers(join, leave []string) {
 	})
 }
 
-// Until waits for a condition. problem says what is missing, "" when nothing
-// is; it is called again and again.
+// Until polls problem until it returns "". If that takes longer than [Patience], the test fails
+// with the last result.
 func (c *Cluster) Until(what string, problem func() string) {
 	c.t.Helper()
 	deadline := time.NewTimer(Patience)
@@ -90,7 +90,7 @@ func (c *Cluster) Until(what string, problem func() string) {
 	}
 }
 
-// Leader waits until one of the running nodes serves clients with a quorum.
+// Leader waits until a node serves clients with a quorum, and returns its ID.
 func (c *Cluster) Leader() string {
 	c.t.Helper()
 	var leader string
@@ -118,8 +118,8 @@ func (c *Cluster) leader() (best adminapi.Status, ok bool) {
 	return best, ok
 }
 
-// Healthy waits until one node serves and every other that runs follows it in
-// sync, as both sides see it, and returns the leader.
+// Healthy waits until one node serves and all other running nodes are in sync, as seen from both
+// sides. It returns the leader's ID.
 func (c *Cluster) Healthy() string {
 	c.t.Helper()
 	var leader string
@@ -143,7 +143,7 @@ func (c *Cluster) Healthy() string {
 	return leader
 }
 
-// Followers lists the running nodes but the leader.
+// Followers returns the IDs of the running nodes other than leader.
 func (c *Cluster) Followers(leader string) []string {
 	return slices.DeleteFunc(c.Running(), func(id string) bool { return id == leader })
 }
@@ -157,9 +157,8 @@ func (c *Cluster) describe() string {
 	return strings.Join(out, "; ")
 }
 
-// Converged waits until all running nodes have applied what the leader has, and
-// fails if their running hashes differ then. Nobody should write meanwhile but
-// the nodes themselves.
+// Converged waits until all running nodes have applied the leader's whole log. It fails the test if
+// their running hashes differ. Clients must not write during the call.
 func (c *Cluster) Converged() {
 	c.t.Helper()
 	leader := c.Healthy()
@@ -184,15 +183,16 @@ func (c *Cluster) Converged() {
 	}
 }
 
-// Events returns what a node has reported in all its lives, oldest first.
+// Events returns a node's events across all restarts, oldest first. If kinds are given, it returns
+// only events of those kinds.
 func (c *Cluster) Events(id string, kinds ...string) []Event {
 	return slices.DeleteFunc(c.log.events(), func(e Event) bool {
 		return e.Node != id || len(kinds) > 0 && !slices.Contains(kinds, e.Kind)
 	})
 }
 
-// AwaitEvent waits until a node has reported an event of a kind that fits, in
-// any of its lives; fits may be nil.
+// AwaitEvent waits for an event of the given kind for which fits returns true, and returns it.
+// Earlier events count too. A nil fits matches any event.
 func (c *Cluster) AwaitEvent(id, kind string, fits func(Event) bool) Event {
 	c.t.Helper()
 	var found Event

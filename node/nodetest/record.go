@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// Event is one that a node reported. Nodes log every event, and the log
-// outlives them, which their own memory of events does not.
+// Event is a node event, parsed from the node's log. Unlike the node's event ring, the recorded log
+// survives restarts.
 type Event struct {
 	At     time.Time
 	Node   string
@@ -21,10 +21,10 @@ type Event struct {
 	Fields map[string]string
 }
 
-// recorder keeps what all nodes of a cluster log.
+// recorder collects the log output of all nodes of a cluster.
 type recorder struct {
 	mu    sync.Mutex
-	lines []Event // those without a Kind are other lines of the log
+	lines []Event // ordinary log lines have an empty Kind
 }
 
 func (r *recorder) events() []Event {
@@ -43,26 +43,23 @@ func (r *recorder) String() string {
 	return b.String()
 }
 
-// nodeHandler is the slog.Handler of one node.
+// nodeHandler is the [slog.Handler] of one node.
 type nodeHandler struct {
 	rec   *recorder
 	node  string
 	attrs []slog.Attr
 }
 
-// Enabled implements slog.Handler.
 func (h nodeHandler) Enabled(_ context.Context, l slog.Level) bool { return l >= slog.LevelInfo }
 
-// WithAttrs implements slog.Handler.
 func (h nodeHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	h.attrs = slices.Concat(h.attrs, attrs)
 	return h
 }
 
-// WithGroup implements slog.Handler; groups are not told apart.
+// WithGroup ignores the group name.
 func (h nodeHandler) WithGroup(string) slog.Handler { return h }
 
-// Handle implements slog.Handler.
 func (h nodeHandler) Handle(_ context.Context, r slog.Record) error {
 	e := Event{At: r.Time, Node: h.node, Text: r.Message, Fields: map[string]string{}}
 	take := func(a slog.Attr) bool {

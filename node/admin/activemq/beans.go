@@ -13,17 +13,17 @@ const (
 	brokerDefault = "localhost"
 )
 
-// object is an MBean. Attributes are made when somebody asks for them.
+// mbean is a JMX MBean. Its attributes are computed on demand.
 type object struct {
 	name       objectName
 	class      string
 	attributes func() map[string]any
 }
 
-// named returns a reference to an object.
+// asReference returns the MBean's name in the form in which other MBeans refer to it.
 func (o *object) named() any { return map[string]any{"objectName": o.name.String()} }
 
-// objects are the MBeans of a node whose broker has a name.
+// buildMBeans returns all MBeans of the node, with broker as their brokerName.
 func (s Source) objects(broker string) []*object {
 	st, every := s.Status(), s.Queues()
 	queues, durables := realQueues(every), s.subscribers(every)
@@ -37,7 +37,7 @@ func (s Source) objects(broker string) []*object {
 	all := []*object{
 		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": condition(st)} }},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
-			used := st.Process.RSSBytes // there is no limit that the process knows
+			used := st.Process.RSSBytes // reported as the heap, with no maximum
 			return map[string]any{"HeapMemoryUsage": map[string]any{"init": 0, "used": used, "committed": used, "max": -1}}
 		}},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Runtime"}}, "sun.management.RuntimeImpl", func() map[string]any {
@@ -52,7 +52,7 @@ func (s Source) objects(broker string) []*object {
 		add("Queues", &object{name("destinationType", "Queue", "destinationName", inName(queues[i].Name)), domain + ".broker.jmx.QueueView",
 			func() map[string]any { return queueAttributes(&queues[i]) }})
 	}
-	subscriptions := map[string][]any{} // by topic
+	subscriptions := map[string][]any{} // keyed by topic
 	for i := range durables {
 		d, list := &durables[i], "DurableTopicSubscribers"
 		if d.Consumers == 0 {
@@ -80,7 +80,7 @@ func (s Source) objects(broker string) []*object {
 	}})
 }
 
-// realQueues leaves out those that belong to durable subscriptions.
+// realQueues returns the queues that do not belong to a durable subscription.
 func realQueues(all []adminapi.Queue) (out []adminapi.Queue) {
 	for _, q := range all {
 		if q.Subscription == "" {
@@ -106,7 +106,7 @@ func average(bytes, n uint64) uint64 {
 	return bytes / n
 }
 
-// dispatched is how often a message was given to a consumer.
+// dispatchCount returns the number of deliveries from q, including redeliveries.
 func dispatched(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Pending) + q.Redelivered }
 
 func queueAttributes(q *adminapi.Queue) map[string]any {
@@ -114,7 +114,7 @@ func queueAttributes(q *adminapi.Queue) map[string]any {
 		"Name": q.Name, "QueueSize": q.Depth, "ConsumerCount": q.Consumers, "EnqueueCount": q.Enqueued, "DequeueCount": q.Acked,
 		"DispatchCount": dispatched(*q), "InFlightCount": q.Pending, "ExpiredCount": q.Expired, "Paused": q.Paused,
 		"MemoryPercentUsage": 0, // messages are on disk
-		"ProducerCount":      0, // as ActiveMQ says it of STOMP's
+		"ProducerCount":      0, // ActiveMQ also reports 0 for STOMP producers
 		"BlockedSends":       q.BlockedProducers, "StoreMessageSize": q.Bytes, "AverageMessageSize": average(q.Bytes, q.Depth), "DuplicateFromStoreCount": q.Duplicates,
 	}
 }
@@ -128,7 +128,7 @@ func brokerAttributes(st adminapi.Status, queues []adminapi.Queue) map[string]an
 		"BrokerId": st.ClusterID, "BrokerVersion": st.Version, "Slave": st.Role != adminapi.RoleLeader, "Persistent": true, "StatisticsEnabled": true,
 		"Uptime": fmt.Sprint(uptime(st).Round(time.Second)), "UptimeMillis": uptime(st).Milliseconds(),
 		"MemoryPercentUsage": st.Usage.Memory.Percent(), "MemoryLimit": st.Usage.Memory.Limit,
-		"StorePercentUsage": st.Usage.Store.Percent(), "StoreLimit": st.Usage.Store.Limit, "TempPercentUsage": 0, "TempLimit": 0, // all of it is in the store
+		"StorePercentUsage": st.Usage.Store.Percent(), "StoreLimit": st.Usage.Store.Limit, "TempPercentUsage": 0, "TempLimit": 0, // Baton has no temporary store
 		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": average(bytes, depth),
 		"TotalConsumerCount": st.Clients.Subscriptions, "TotalProducerCount": 0, "CurrentConnectionsCount": st.Clients.Connections,
 		"TotalConnectionsCount": st.Clients.Connections, "TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses.Stomp},

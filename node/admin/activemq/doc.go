@@ -1,12 +1,12 @@
-// Package activemq answers those who watch a broker as they watch ActiveMQ: the XML pages of
-// its web console, and the MBeans of the broker, its queues and its durable subscriptions with
-// their topics, by the protocol of Jolokia 7.2 (read, search, list and version, by GET and
-// POST). It only reads.
+// Package activemq emulates ActiveMQ's read-only monitoring interfaces, so that existing tools keep
+// working. It serves the XML pages of the web console. It also serves MBeans for the broker, its
+// queues, and its durable subscriptions with their topics, over Jolokia protocol 7.2 (read, search,
+// list and version, by GET and POST).
 //
-// brokerName may be any: it is answered as it was asked for, and as localhost where it was a
-// pattern. Attributes have ActiveMQ's names and the figures that fit them best. Every node
-// answers; a follower has Slave true and no consumers.
+// Any brokerName is accepted and echoed; a pattern resolves to "localhost". Attributes have
+// ActiveMQ's names and the closest Baton values. Every node responds. A follower reports Slave as
+// true and has no consumers.
 //
-// As with Jolokia, errors have the HTTP status 200 and a status of their own, and a slash is
-// escaped.
+// As in Jolokia, errors have HTTP status 200 with the real status in the body, and slashes in JSON
+// strings are escaped.
 package activemq

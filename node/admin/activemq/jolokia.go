@@ -16,36 +16,36 @@ import (
 )
 
 const (
-	bodyMax = 1 << 20 // bytes of the requests in a POST
+	bodyMax = 1 << 20 // maximum size of a POST body, in bytes
 
-	// workMax bounds what one call can cost, as there may be many requests in it and many
-	// queues: so many MBeans are looked at, or a fiftieth of that answered.
+	// workBudget bounds the cost of one HTTP request, which may contain many Jolokia requests.
+	// Examining an MBean costs 1, and returning one costs resultCost.
 	workMax     = 5_000_000
 	workAnswers = 50
 )
 
-// Source is where the figures come from. All must be set.
+// Source supplies the node's figures. All fields are required.
 type Source struct {
 	Status        func() adminapi.Status
 	Queues        func() []adminapi.Queue
-	Subscriptions func() ([]adminapi.Subscription, error) // durable ones
+	Subscriptions func() ([]adminapi.Subscription, error) // returns the durable subscriptions
 }
 
-// request is what Jolokia is asked for. Answers repeat it.
+// request is a Jolokia request. The response echoes it.
 type request struct {
 	Path      string `json:"path,omitempty"`
 	MBean     string `json:"mbean,omitempty"`
-	Attribute any    `json:"attribute,omitempty"` // nil: all; else a name or several
+	Attribute any    `json:"attribute,omitempty"` // a string, a []string, or nil for all attributes
 	Type      string `json:"type"`
 	Config    config `json:"-"`
 }
 
 type config struct {
-	MaxDepth     int  `json:"maxDepth"` // 0: any
+	MaxDepth     int  `json:"maxDepth"` // 0 means unlimited
 	IgnoreErrors bool `json:"ignoreErrors"`
 }
 
-// answer is Jolokia's to one request.
+// response is the result of a successful Jolokia request.
 type answer struct {
 	Request   *request `json:"request,omitempty"`
 	Value     any      `json:"value"`
@@ -53,7 +53,7 @@ type answer struct {
 	Status    int      `json:"status"`
 }
 
-// refusal is the answer to a request that fails.
+// errorResponse is the result of a failed Jolokia request.
 type refusal struct {
 	Request *request `json:"request,omitempty"`
 	Type    string   `json:"error_type"`
@@ -63,7 +63,8 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.Text }
 
-// refuse returns an error that names a class of Java, which is what some tools look at.
+// jolokiaError returns an errorResponse that names a Java exception class, because some tools check
+// it.
 func refuse(status int, class, format string, args ...any) error {
 	return &refusal{Type: class, Text: class + " : " + fmt.Sprintf(format, args...), Status: status}
 }
@@ -74,7 +75,8 @@ const (
 	noAttribute     = "javax.management.AttributeNotFoundException"
 )
 
-// Jolokia answers requests below a path, which the request's PathValue "path" does not have.
+// Jolokia serves the Jolokia protocol. The route must put the part of the URL after the agent's
+// path into the path value "path".
 func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	v := view{source: s, left: workMax}
 	var out any
@@ -101,10 +103,10 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", kind+";charset=utf-8")
 	w.Header().Set("Cache-Control", "no-cache")
-	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(b.Bytes()), []byte("/"), []byte(`\/`))) // only strings have slashes
+	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(b.Bytes()), []byte("/"), []byte(`\/`))) // in JSON, slashes occur only inside strings
 }
 
-// parsePath reads the form of a GET. An exclamation mark is before what would end a part.
+// parsePath parses the path of a GET request. An exclamation mark escapes the next character.
 func parsePath(path string) (request, error) {
 	var parts []string
 	part, escaped := "", false
@@ -143,7 +145,7 @@ func parsePath(path string) (request, error) {
 	return q, nil
 }
 
-// posted is the answer to a POST, of one request or of a list.
+// handlePost returns the response to a POST body, which holds one request or a list of requests.
 func (v *view) posted(r *http.Request) any {
 	type form struct {
 		request
@@ -178,7 +180,7 @@ func (v *view) posted(r *http.Request) any {
 	return out
 }
 
-// attributeOf reads a name, several, or none.
+// attributeOf parses the attribute field of a request. It returns a string, a []string or nil.
 func attributeOf(b json.RawMessage) (any, error) {
 	var one *string
 	if len(b) == 0 || json.Unmarshal(b, &one) == nil {
@@ -197,7 +199,8 @@ func attributeOf(b json.RawMessage) (any, error) {
 	return all, nil
 }
 
-// answer returns what comes of a request, which may have been refused already.
+// respondTo executes q and returns its response. If err, a parse error, is not nil, it returns an
+// error response instead.
 func (v *view) answer(q request, err error, r *http.Request) any {
 	if depth, e := strconv.Atoi(r.URL.Query().Get("maxDepth")); e == nil {
 		q.Config.MaxDepth = depth

@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// objectName is the name of an MBean, or a pattern for several.
+// objectName is a JMX object name or name pattern.
 type objectName struct {
 	domain string
 	keys   map[string]string
-	more   bool // other keys may be there too
+	more   bool // the pattern allows additional keys
 }
 
 func parseName(text string) (objectName, error) {
@@ -34,7 +34,7 @@ func parseName(text string) (objectName, error) {
 	return n, nil
 }
 
-// properties are the keys in the order of Jolokia.
+// keyProperties formats the keys in sorted order, as Jolokia does.
 func (n objectName) properties() string {
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(n.keys)) {
@@ -50,7 +50,7 @@ func (n objectName) String() string { return n.domain + ":" + n.properties() }
 
 func (n objectName) pattern() bool { return n.more || strings.ContainsAny(n.String(), "*?") }
 
-// matches says whether a pattern stands for a name.
+// matchesName reports whether the pattern n matches name.
 func (n objectName) matches(name objectName) bool {
 	if !glob(n.domain, name.domain) || len(n.keys) > len(name.keys) || len(n.keys) < len(name.keys) && !n.more {
 		return false
@@ -63,9 +63,10 @@ func (n objectName) matches(name objectName) bool {
 	return true
 }
 
-// glob matches * with any text and ? with any byte.
+// matchGlob reports whether text matches pattern, in which * matches any text and ? matches any
+// byte.
 func glob(pattern, text string) bool {
-	star, from := -1, 0 // the last * in pattern, and where in text what it stands for ends
+	star, from := -1, 0 // index of the last * in pattern, and the end of its match in text
 	p := 0
 	for t := 0; t < len(text); {
 		switch {
@@ -85,5 +86,5 @@ func glob(pattern, text string) bool {
 	return strings.Trim(pattern[p:], "*") == ""
 }
 
-// inName writes a text as ActiveMQ does in the name of an MBean.
+// encodeNamePart escapes text for use in an MBean name, as ActiveMQ does.
 var inName = strings.NewReplacer(":", "_", ",", "_", "'", "_", `"`, "_", "?", "&qe;", "=", "&amp;", "*", "&ast;").Replace

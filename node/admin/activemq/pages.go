@@ -7,7 +7,7 @@ import (
 	"text/template"
 )
 
-// pages are laid out as ActiveMQ's, for there are scripts that read them by the line.
+// pages copies the line layout of ActiveMQ's pages, because some scripts parse them line by line.
 var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": escape, "dispatched": dispatched}).Parse(`<queues>
 {{range .}}
 <queue name="{{xml .Name}}">
@@ -57,19 +57,19 @@ func escape(s string) (string, error) {
 	return b.String(), err
 }
 
-// QueuePage is /admin/xml/queues.jsp.
+// QueuePage serves /admin/xml/queues.jsp.
 func (s Source) QueuePage(w http.ResponseWriter, _ *http.Request) {
 	write(w, "queues", realQueues(s.Queues()))
 }
 
-// TopicPage is /admin/xml/topics.jsp: the topics that have durable subscriptions. Others
-// keep nothing and have no figures.
+// TopicPage serves /admin/xml/topics.jsp. It lists only topics with durable subscriptions, because
+// other topics have no stored figures.
 func (s Source) TopicPage(w http.ResponseWriter, _ *http.Request) {
 	write(w, "topics", topics(s.subscribers(s.Queues())))
 }
 
-// SubscriberPage is /admin/xml/subscribers.jsp: the durable subscriptions. A follower has
-// none.
+// SubscriberPage serves /admin/xml/subscribers.jsp, which lists the durable subscriptions. The list
+// is empty on a follower.
 func (s Source) SubscriberPage(w http.ResponseWriter, _ *http.Request) {
 	write(w, "subscribers", s.subscribers(s.Queues()))
 }

@@ -9,11 +9,11 @@ import (
 
 // subscriber is a durable subscription with the figures of its queue.
 type subscriber struct {
-	adminapi.Subscription // Destination is the topic's bare name
+	adminapi.Subscription // Destination has no "/topic/" prefix
 	Figures               adminapi.Queue
 }
 
-// subscribers are in the order of their topics.
+// listSubscribers returns the durable subscriptions, sorted by topic.
 func (s Source) subscribers(queues []adminapi.Queue) []subscriber {
 	figures := map[[2]string]adminapi.Queue{}
 	for _, q := range queues {
@@ -21,7 +21,7 @@ func (s Source) subscribers(queues []adminapi.Queue) []subscriber {
 			figures[[2]string{q.ClientID, q.Subscription}] = q
 		}
 	}
-	list, _ := s.Subscriptions() // an error means that this node does not lead
+	list, _ := s.Subscriptions() // fails only if this node is not the leader
 	all := make([]subscriber, len(list))
 	for i, d := range list {
 		d.Destination = strings.TrimPrefix(d.Destination, "/topic/")
@@ -31,8 +31,8 @@ func (s Source) subscribers(queues []adminapi.Queue) []subscriber {
 	return all
 }
 
-// topics returns what durable subscriptions say of their topics. One that takes all messages
-// knows how many were published.
+// aggregateTopics derives topic figures from durable subscriptions, which must be sorted by topic.
+// The enqueue count is the maximum over the subscriptions, which is exact if one has no selector.
 func topics(all []subscriber) (out []adminapi.Queue) {
 	for _, d := range all {
 		if len(out) == 0 || out[len(out)-1].Name != d.Destination {

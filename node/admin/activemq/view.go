@@ -7,16 +7,16 @@ import (
 	"strings"
 )
 
-// view is what the requests of one call look at: the MBeans as they are at its beginning.
+// view is the snapshot of MBeans that all Jolokia requests of one HTTP request share.
 type view struct {
 	source Source
-	broker string // whose name the objects have
+	broker string // brokerName in the loaded MBeans
 	all    []*object
 	byName map[string]*object
-	left   int // of workMax
+	left   int // remaining part of workBudget
 }
 
-// load gets the objects, with the broker's name that a request has.
+// loadMBeans builds the MBeans for the brokerName in asked, unless they are already loaded.
 func (v *view) load(asked objectName) {
 	broker := asked.keys[brokerKey]
 	if broker == "" || strings.ContainsAny(broker, "*?") {
@@ -34,7 +34,8 @@ func (v *view) load(asked objectName) {
 	}
 }
 
-// find returns the objects that a name or a pattern stands for. Error: a refusal.
+// findMBeans returns the MBeans that match a name or pattern. It fails when the work budget is
+// exhausted.
 func (v *view) find(n objectName) ([]*object, error) {
 	v.load(n)
 	var found []*object
@@ -56,7 +57,7 @@ func (v *view) find(n objectName) ([]*object, error) {
 	return found, nil
 }
 
-// do answers a request, whose name it puts into Jolokia's order.
+// executeRequest returns the value that q asks for. It also normalizes q.MBean to sorted key order.
 func (v *view) do(q *request) (any, error) {
 	switch q.Type {
 	case "version":
@@ -98,7 +99,7 @@ func (v *view) do(q *request) (any, error) {
 	return readAll(found, asked, q)
 }
 
-// read returns an attribute, or a map of several.
+// readAttributes returns the requested attribute of o, or a map if q requests several.
 func read(o *object, q *request) (any, error) {
 	all := o.attributes()
 	switch want := q.Attribute.(type) {
@@ -125,7 +126,8 @@ func read(o *object, q *request) (any, error) {
 	return walk(all, q.Path)
 }
 
-// readAll returns the attributes of each object that has one of them, by its name.
+// readAll returns the requested attributes, keyed by MBean name. It omits MBeans that have none of
+// them.
 func readAll(found []*object, asked string, q *request) (any, error) {
 	want, _ := q.Attribute.([]string)
 	if one, ok := q.Attribute.(string); ok {
@@ -153,7 +155,7 @@ func readAll(found []*object, asked string, q *request) (any, error) {
 	return walk(out, q.Path)
 }
 
-// walk returns what a path leads to within a value. Error: a refusal.
+// selectPath returns the element of value at a Jolokia inner path.
 func walk(value any, path string) (any, error) {
 	if path == "" {
 		return value, nil
@@ -176,7 +178,7 @@ func walk(value any, path string) (any, error) {
 	return value, nil
 }
 
-// list describes all MBeans: by domain, and by the rest of the name.
+// listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties.
 func (v *view) list(q *request) (any, error) {
 	found, err := v.find(objectName{domain: "*", more: true})
 	if err != nil {
@@ -202,7 +204,7 @@ func (v *view) list(q *request) (any, error) {
 	return cut(value, q.Config.MaxDepth), nil
 }
 
-// cut replaces what is deeper than some levels of maps, as Jolokia does.
+// limitDepth replaces maps that are nested deeper than depth with "1", as Jolokia does.
 func cut(value any, depth int) any {
 	in, ok := value.(map[string]any)
 	if !ok {

@@ -6,25 +6,26 @@ import (
 	"time"
 )
 
-// Change is something that somebody changed, by the admin port or as a client, or tried to.
+// Change is an audit log entry. It records a change, or an attempted change, by an operator or a
+// client.
 type Change struct {
 	At       time.Time `json:"at"`
 	Node     string    `json:"node"`
-	User     string    `json:"user"`   // "anybody" where nobody has to say who he is
-	Remote   string    `json:"remote"` // host:port
+	User     string    `json:"user"`   // "anybody" for an anonymous caller
+	Remote   string    `json:"remote"` // caller's address as host:port
 	Verb     string    `json:"verb"`
-	What     string    `json:"what,omitempty"`     // a queue, mostly
-	Messages *uint64   `json:"messages,omitempty"` // how many it was about; nil: it was not about messages
-	Outcome  string    `json:"outcome"`            // ChangeDone, or why not
+	What     string    `json:"what,omitempty"`     // target of the operation, usually a queue
+	Messages *uint64   `json:"messages,omitempty"` // number of affected messages; nil if not applicable
+	Outcome  string    `json:"outcome"`            // ChangeDone, or the error message
 }
 
-// ChangeDone is the outcome of a change that was made.
+// ChangeDone is the outcome of a successful change.
 const ChangeDone = "done"
 
-// Anybody is the user where nobody has to say who he is.
+// Anybody is the user name of an anonymous caller.
 const Anybody = "anybody"
 
-// Audit asks for the newest changes that were made by this node, the oldest first.
+// Audit returns the node's most recent audit log entries, oldest first.
 func (c *Client) Audit(ctx context.Context) ([]Change, error) {
 	var list []Change
 	return list, c.call(ctx, http.MethodGet, "/v1/audit", nil, &list)

@@ -3,7 +3,8 @@ package adminapi
 // Backlog counts messages that a broker still holds in one place. A node returns a JSON array of
 // these to a client that uses the shovel extension.
 type Backlog struct {
-	// Place is a description for people, such as "queue orders" or "the schedule for /queue/orders".
+	// Place is a human-readable location, such as "queue orders" or "the schedule for
+	// /queue/orders".
 	Place    string `json:"place"`
 	Messages uint64 `json:"messages"`
 	// AtLeast is set if counting stopped at Messages.

@@ -6,8 +6,8 @@ import (
 	"net/http"
 )
 
-// Backup asks the leader for everything that is stored, as one file. It is whole only if
-// its own checks say so. The caller closes it.
+// Backup streams a backup file from the leader. The caller must close the reader, and should verify
+// the file's checksums.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
 	resp, err := c.do(ctx, http.MethodGet, "/v1/backup", nil, nil)
 	if err != nil {

@@ -16,72 +16,75 @@ import (
 	"time"
 )
 
-// Client calls one node. It holds no connection of its own that needs closing.
+// Client calls the admin API of one node. It does not need to be closed.
 type Client struct {
-	Address string       // host:port of the admin listener
+	Address string       // admin address as host:port
 	HTTP    *http.Client // from NewHTTPClient; nil means anonymous and without TLS
 }
 
-// answerMax bounds what a node may answer to one request, in bytes.
+// maxResponseSize is the maximum size of a JSON response, in bytes.
 const answerMax = 64 << 20
 
-// Status asks for the node's status.
+// Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
 	return s, c.call(ctx, http.MethodGet, "/v1/status", nil, &s)
 }
 
-// Passage asks when the record that begins at a position went through the node.
+// Passage returns when the node wrote, flushed, committed and applied the record that starts at
+// position.
 func (c *Client) Passage(ctx context.Context, position uint64) (Passage, error) {
 	var p Passage
 	return p, c.call(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
 }
 
-// Claim tells the node that a process at the admin address by would join with
-// its id, and returns who answers: if it is a process of that id, the id is taken.
+// Claim announces that the process at the admin address by wants to join with the node's ID. It
+// returns the identity of the responding process. The ID is in use if that process has it.
 func (c *Client) Claim(ctx context.Context, by string) (id Identity, err error) {
 	return id, c.call(ctx, http.MethodGet, "/v1/identity", url.Values{"claimed-by": {by}}, &id)
 }
 
-// Queues asks for all queues, sorted by name.
+// Queues returns all queues, sorted by name.
 func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
 	var q []Queue
 	return q, c.call(ctx, http.MethodGet, "/v1/queues", nil, &q)
 }
 
-// Log asks for the newest lines of the node's log with a number above after; for
-// all of them, if it is a number of an earlier process.
+// Log returns the retained log lines with a sequence number greater than after. If after is beyond
+// the last line, as it can be after a restart, Log returns all lines.
 func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {
 	var l []LogLine
 	return l, c.call(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
 }
 
-// Transfer asks the leader to hand over to a node; "" lets it choose.
+// Transfer asks the leader to transfer leadership to the node to. If to is empty, the leader
+// chooses a follower.
 func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.call(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
 }
 
-// CodeNotNow is the code of an Error after which the same may be asked again, of whoever leads then.
+// CodeNotNow is the [Error] code of a temporary failure. The caller may retry with the current
+// leader.
 const CodeNotNow = "not_now"
 
-// ErrNotNow is what a Client makes of CodeNotNow.
+// ErrNotNow is the error that a [Client] returns for [CodeNotNow].
 var ErrNotNow = errors.New("cannot do that now")
 
-// ChangeMembers asks the leader to let nodes join the cluster and members leave it, as
-// soon as the new ones have caught up. It returns who the members are to be.
+// ChangeMembers asks the leader to add the nodes in join and remove those in leave. It returns the
+// target members. The change completes later, when the new nodes have caught up.
 func (c *Client) ChangeMembers(ctx context.Context, join, leave []string) (wanted []string, err error) {
 	err = c.call(ctx, http.MethodPost, "/v1/members", url.Values{"join": join, "leave": leave}, &wanted)
 	return wanted, err
 }
 
-// Shutdown asks the node to stop cleanly. It answers before it stops.
+// Shutdown asks the node to stop gracefully. It returns before the node has stopped.
 func (c *Client) Shutdown(ctx context.Context) error {
 	return c.call(ctx, http.MethodPost, "/v1/shutdown", nil, nil)
 }
 
-// Events streams the node's events with a sequence above after, oldest first,
-// until ctx ends or the node goes away; it always returns an error that says
-// which. fn runs on the caller's goroutine.
+// Events calls fn for each event with a sequence number greater than after, oldest first, on the
+// caller's goroutine. It runs until ctx ends or the connection breaks, and always returns a non-nil
+// error.
 func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}}
 	resp, err := c.do(ctx, http.MethodGet, "/v1/events", q, nil)
@@ -108,13 +111,13 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 	return fmt.Errorf("read events of %s: %w", c.Address, io.ErrUnexpectedEOF)
 }
 
-// askTimeout bounds the question that Follow begins with.
+// statusTimeout bounds the status request that precedes each event stream.
 const askTimeout = time.Second
 
-// Follow passes on the events of a node over any number of its lives, each once,
-// until ctx ends. After a stream that ended it waits, first for retry and then
-// longer, up to 2 s; a word on again makes it begin anew at once. Sequences count
-// from one in each process, so it asks first which process it talks to.
+// Follow calls fn once for each event of the node until ctx ends, across reconnections and node
+// restarts. It reconnects with exponential backoff from retry up to 2 s. A receive from again
+// triggers an immediate reconnection. Sequence numbers restart with each process, so it checks the
+// process before each stream.
 func (c *Client) Follow(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
 	after, of, wait := uint64(0), Status{}, retry
 	for ctx.Err() == nil {
@@ -141,12 +144,12 @@ func (c *Client) Follow(ctx context.Context, retry time.Duration, again <-chan s
 	}
 }
 
-// stream reads one stream to its end, or until a word on again, and returns the
-// last sequence that it saw.
+// readEventStream reads events until the stream ends or again is signaled. It returns the last
+// sequence number seen.
 func (c *Client) stream(ctx context.Context, after uint64, again <-chan struct{}, fn func(Event)) uint64 {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
-	go func() { // ends with this call
+	go func() { // exits before this function returns
 		defer close(ended)
 		select {
 		case <-again:
@@ -154,7 +157,7 @@ func (c *Client) stream(ctx context.Context, after uint64, again <-chan struct{}
 		case <-ctx.Done():
 		}
 	}()
-	_ = c.Events(ctx, after, func(e Event) { // its end needs no word: the node is gone, or is asked again
+	_ = c.Events(ctx, after, func(e Event) { // the caller reconnects after any error
 		after = max(after, e.Seq)
 		fn(e)
 	})
@@ -182,7 +185,8 @@ func (c *Client) call(ctx context.Context, method, path string, q url.Values, ou
 	return nil
 }
 
-// do sends a request to a path that is escaped already.
+// doRequest sends a request and converts a status other than 2xx to an error. The path must already
+// be escaped.
 func (c *Client) do(ctx context.Context, method, path string, q url.Values, body io.Reader) (*http.Response, error) {
 	u := "http://" + c.Address + path
 	if len(q) > 0 {
@@ -200,7 +204,7 @@ func (c *Client) do(ctx context.Context, method, path string, q url.Values, body
 	}
 	resp, err := cmp.Or(c.HTTP, anonymousClient).Do(req)
 	if u, ok := errors.AsType[*url.Error](err); ok {
-		err = u.Err // it names the address once more
+		err = u.Err // the wrapper would repeat the address
 	}
 	if errors.Is(err, ErrCredentialsWithheld) {
 		return nil, err

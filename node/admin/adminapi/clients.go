@@ -9,53 +9,52 @@ import (
 	"time"
 )
 
-// Connection is a client of the leader.
+// Connection describes a client connection to the leader.
 type Connection struct {
-	ID       uint64    `json:"id"` // among all since the node began to serve
+	ID       uint64    `json:"id"` // unique since the node started serving
 	Address  string    `json:"address"`
-	ClientID string    `json:"client_id,omitempty"` // as the client gave it
-	Login    string    `json:"login,omitempty"`     // the same
-	Name     string    `json:"name,omitempty"`      // the same: header client-name
+	ClientID string    `json:"client_id,omitempty"` // set by the client
+	Login    string    `json:"login,omitempty"`     // set by the client
+	Name     string    `json:"name,omitempty"`      // value of the client-name header
 	Protocol string    `json:"protocol"`
 	Since    time.Time `json:"since"`
 
-	Sent      uint64  `json:"sent"`      // messages from it
-	Delivered uint64  `json:"delivered"` // messages to it
-	InRate    float64 `json:"in_rate"`   // of Sent, messages per second, recently
-	OutRate   float64 `json:"out_rate"`  // of Delivered
+	Sent      uint64  `json:"sent"`      // messages sent by the client
+	Delivered uint64  `json:"delivered"` // messages delivered to the client
+	InRate    float64 `json:"in_rate"`   // recent rate of Sent, per second
+	OutRate   float64 `json:"out_rate"`  // recent rate of Delivered, per second
 
-	Unsettled   int   `json:"unsettled"`    // messages that it has and has not acknowledged
-	UnsettledMS int64 `json:"unsettled_ms"` // since it was given the oldest of them
-	Unread      int   `json:"unread"`       // bytes that it has yet to read
+	Unsettled   int   `json:"unsettled"`    // delivered but unacknowledged messages
+	UnsettledMS int64 `json:"unsettled_ms"` // age of the oldest unacknowledged delivery
+	Unread      int   `json:"unread"`       // bytes waiting to be written to the client
 
-	// Consumers are its subscriptions, ConsumersMax at most; Subscriptions is how
-	// many there are.
+	// Consumers lists up to [ConsumersMax] subscriptions of the connection. Subscriptions is their
+	// total number.
 	Consumers     []Consumer `json:"consumers,omitempty"`
 	Subscriptions int        `json:"subscriptions"`
 }
 
-// ConsumersMax bounds what is told of one connection's subscriptions.
+// ConsumersMax is the maximum length of Connection.Consumers.
 const ConsumersMax = 100
 
-// Who is what the client says of itself: its client id, name or login; "" if it
-// says nothing.
+// Who returns the first non-empty value among the client ID, the name and the login.
 func (c Connection) Who() string { return cmp.Or(c.ClientID, c.Name, c.Login) }
 
 // Consumer is a subscription that receives messages.
 type Consumer struct {
-	ID          string `json:"id,omitempty"` // as the client gave it
+	ID          string `json:"id,omitempty"` // set by the client
 	Destination string `json:"destination"`
 	Selector    string `json:"selector,omitempty"`
-	Ack         string `json:"ack"` // auto, cumulative or individual
+	Ack         string `json:"ack"` // acknowledgement mode: auto, cumulative or individual
 	Prefetch    int    `json:"prefetch"`
 	Unsettled   int    `json:"unsettled"`
 	UnsettledMS int64  `json:"unsettled_ms"`
 	Delivered   uint64 `json:"delivered"`
-	Browser     bool   `json:"browser,omitempty"` // it looks, and takes nothing
+	Browser     bool   `json:"browser,omitempty"` // a queue browser, which does not consume
 }
 
-// Connections asks the leader for its clients, by ID: all, or those that consume
-// a queue, with what they have of that.
+// Connections returns the leader's client connections, sorted by ID. If queue is not empty, it
+// returns only the consumers of that queue, with the figures for that queue.
 func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, error) {
 	q := url.Values{}
 	set(q, "queue", queue)
@@ -63,15 +62,14 @@ func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, e
 	return list, c.call(ctx, http.MethodGet, "/v1/clients", q, &list)
 }
 
-// Disconnect asks the leader to end a client's connection. What the client has not
-// settled goes back to its queues. For as long as keepOut says, at most
-// KeepOutMax, the leader refuses the client if it comes again: by its client id
-// or, if it gave none, by its login, its name and the address of its host.
+// Disconnect closes a client connection. Its unacknowledged messages return to their queues. The
+// leader blocks reconnections for keepOut, which is at most [KeepOutMax]. It recognizes the client
+// by its client ID, or else by its login, name and host address.
 func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duration) error {
 	q := url.Values{}
 	setNumber(q, "keep-out-ms", keepOut.Milliseconds())
 	return c.call(ctx, http.MethodDelete, "/v1/clients/"+strconv.FormatUint(id, 10), q, nil)
 }
 
-// KeepOutMax bounds for how long a client can be kept out.
+// KeepOutMax is the longest time for which a disconnected client can be blocked.
 const KeepOutMax = 24 * time.Hour

@@ -2,64 +2,64 @@ package adminapi
 
 import "time"
 
-// Event is one thing that happened, as a node saw it.
+// Event is a notable occurrence on a node.
 type Event struct {
-	Seq    uint64            `json:"seq"` // per process, from 1, without gaps
+	Seq    uint64            `json:"seq"` // starts at 1 in each process; has no gaps
 	At     time.Time         `json:"at"`
 	Node   string            `json:"node"`
 	Kind   string            `json:"kind"`
 	Epoch  uint64            `json:"epoch,omitempty"`
-	Text   string            `json:"text"` // one sentence for people
+	Text   string            `json:"text"` // human-readable description
 	Fields map[string]string `json:"fields,omitempty"`
 }
 
-// Kinds of events. The failover phases are Suspected, QuorumSealed, Elected,
-// Serving and FirstReceipt of one epoch.
+// Event kinds. The phases of a failover are KindSuspected, KindQuorumSealed, KindElected,
+// KindServing and KindFirstReceipt.
 const (
 	KindStarted      = "node.started"
-	KindRecovered    = "store.recovered" // fields: append, truncated
-	KindTrimmed      = "store.trimmed"   // segments were freed; fields: from, to
+	KindRecovered    = "store.recovered" // the store was opened; field: append
+	KindTrimmed      = "store.trimmed"   // retention deleted segments; fields: from, to
 	KindStopping     = "node.stopping"
-	KindFailed       = "node.failed"       // the store failed for good
-	KindRefused      = "node.refused"      // may not join the cluster
-	KindPeerRefused  = "repl.refused"      // a replication peer was refused, or refused this node; fields: peer, code
-	KindCertificates = "node.certificates" // the node's files were replaced, or cannot be taken in
+	KindFailed       = "node.failed"       // a fatal error stops the node
+	KindRefused      = "node.refused"      // the node may not join the cluster
+	KindPeerRefused  = "repl.refused"      // a replication handshake was rejected; fields: peer, code
+	KindCertificates = "node.certificates" // certificates were reloaded, are invalid or expire soon
 	KindZKConnected  = "zk.connected"
 	KindZKLost       = "zk.disconnected"
 	KindZKExpired    = "zk.expired"
-	KindJoined       = "zk.joined"     // member node created; fields: eid
-	KindFormed       = "zk.formed"     // cluster node created
-	KindRegistered   = "zk.registered" // fields: member, incarnation
-	KindLinkUp       = "repl.link_up"  // follower attached to its leader
+	KindJoined       = "zk.joined"     // the member znode was created; field: eid
+	KindFormed       = "zk.formed"     // the cluster znode was created
+	KindRegistered   = "zk.registered" // the membership changed; fields: member, incarnation
+	KindLinkUp       = "repl.link_up"  // this follower connected to its leader
 	KindLinkLost     = "repl.link_lost"
-	KindAttached     = "repl.follower_attached" // leader's side; fields: follower
+	KindAttached     = "repl.follower_attached" // a follower connected to this leader; field: follower
 	KindDetached     = "repl.follower_lost"
-	KindCatchUp      = "repl.catch_up" // fields: from, to
+	KindCatchUp      = "repl.catch_up" // a follower started to catch up; fields: from, to
 	KindInSync       = "repl.in_sync"
-	KindTruncated    = "repl.truncated" // a divergent tail was moved aside; fields: from, to
-	// A follower gets its leader's whole log, on both sides. Fields: follower or
-	// leader, start, end.
+	KindTruncated    = "repl.truncated" // a divergent log tail was truncated; fields: from, to
+	// The leader and the follower both emit the snapshot events. Their fields are start, end, and
+	// either follower or leader.
 	KindSnapshotStarted  = "repl.snapshot_started"
 	KindSnapshotFinished = "repl.snapshot_finished"
-	KindDamaged          = "store.damaged" // the log is damaged and will be replaced
-	KindHalted           = "store.halted"  // a committed batch cannot be applied; fields: position
-	KindWentOn           = "store.went_on" // it can, or is passed over; fields: position
+	KindDamaged          = "store.damaged" // log corruption was detected
+	KindHalted           = "store.halted"  // a committed batch cannot be applied; field: position
+	KindWentOn           = "store.went_on" // the halted batch was applied or skipped; field: position
 
 	KindSuspected    = "election.suspected"
-	KindSealing      = "election.sealing"       // the new epoch was written
-	KindSealed       = "election.sealed"        // this node promised it; fields: position, last_epoch
-	KindQuorumSealed = "election.quorum_sealed" // seen by the one that elects
-	KindElected      = "election.elected"       // fields: leader, rule
-	KindServing      = "election.serving"       // connectors are open; fields: leader
+	KindSealing      = "election.sealing"       // a new epoch was written to ZooKeeper
+	KindSealed       = "election.sealed"        // this node sealed the epoch; fields: position, last_epoch
+	KindQuorumSealed = "election.quorum_sealed" // emitted by the node that writes the winner
+	KindElected      = "election.elected"       // a leader was elected; fields: leader, rule
+	KindServing      = "election.serving"       // the leader accepts clients; field: leader
 	KindFirstReceipt = "election.first_receipt"
-	KindFollowing    = "election.following" // fields: leader
-	KindFenced       = "election.fenced"    // a higher epoch was met
+	KindFollowing    = "election.following" // this node started to follow; field: leader
+	KindFenced       = "election.fenced"    // a peer reported a higher epoch
 	KindSteppedDown  = "election.stepped_down"
 	KindResigned     = "election.resigned"
 	KindTransfer     = "election.transfer"
 	KindNoQuorum     = "quorum.lost"
 	KindQuorumBack   = "quorum.back"
-	KindUsers        = "node.users" // the file of users has changed, or a bad one was left aside; fields: digest
+	KindUsers        = "node.users" // the users file was reloaded or is invalid; field: digest
 )
 
 // LogLine is one line of the log output of a process. A node sends only Seq and Text.

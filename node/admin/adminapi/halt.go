@@ -7,26 +7,26 @@ import (
 	"time"
 )
 
-// Halt is a committed batch that a node cannot apply. The node stays in front of
-// it, a member like any other, and serves no clients.
+// Halt describes a committed batch that a node cannot apply. The node stops applying at that batch.
+// It still replicates and votes, but serves no clients.
 type Halt struct {
-	Position uint64       `json:"position"` // of the batch in the log
+	Position uint64       `json:"position"` // log position of the batch
 	Epoch    uint64       `json:"epoch"`
 	Checksum uint32       `json:"checksum"`
 	Bytes    int          `json:"bytes"`
 	Records  int          `json:"records"`
-	At       time.Time    `json:"at"`                 // when its leader wrote it
-	Newer    bool         `json:"newer,omitempty"`    // a newer version wrote it: the node has to be upgraded
-	Error    string       `json:"error"`              // why it cannot be applied
-	Contents []HaltRecord `json:"contents,omitempty"` // the first of its records
-	Command  string       `json:"command"`            // shows the batch, and drops it
+	At       time.Time    `json:"at"`                 // when the leader wrote the batch
+	Newer    bool         `json:"newer,omitempty"`    // the batch requires a newer version of Baton
+	Error    string       `json:"error"`              // why the batch cannot be applied
+	Contents []HaltRecord `json:"contents,omitempty"` // first records of the batch
+	Command  string       `json:"command"`            // command line that inspects and skips the batch
 }
 
-// HaltRecord is a record of such a batch, as far as it can be read.
+// HaltRecord describes one record of a halted batch, as far as it can be decoded.
 type HaltRecord struct {
 	Type   string `json:"type"`
 	Queue  string `json:"queue,omitempty"`
-	ID     string `json:"id,omitempty"` // of the message
+	ID     string `json:"id,omitempty"` // message ID
 	Bytes  int    `json:"bytes"`
 	Detail string `json:"detail,omitempty"`
 	Error  string `json:"error,omitempty"`
@@ -43,7 +43,7 @@ func (r HaltRecord) String() string {
 	return out
 }
 
-// String is one sentence for people, which follows the name of the node.
+// String describes the halt for operators. The caller prefixes the node ID.
 func (h *Halt) String() string {
 	what := fmt.Sprintf("%d records", h.Records)
 	for _, r := range h.Contents {
@@ -60,19 +60,18 @@ func (h *Halt) String() string {
 		h.Position, h.Epoch, what, h.Error, h.Command)
 }
 
-// Skip names the batch.
+// Skip returns the request that skips this batch.
 func (h *Halt) Skip() Skip { return Skip{h.Position, h.Epoch, h.Checksum} }
 
-// Skip asks the leader to pass over a batch that it cannot apply.
+// Skip identifies a batch that all nodes are to ignore.
 type Skip struct {
 	Position uint64 `json:"position"`
 	Epoch    uint64 `json:"epoch"`
 	Checksum uint32 `json:"checksum"`
 }
 
-// Skip asks the leader to have a quorum decide that a batch does nothing. It
-// returns when the leader is past it; then it serves, or stands in front of
-// another one.
+// Skip asks the leader to commit the decision to ignore a batch. It returns when the leader has
+// passed the batch. The leader then serves clients, unless it halts at another batch.
 func (c *Client) Skip(ctx context.Context, s Skip) error {
 	resp, err := c.send(ctx, http.MethodPost, "/v1/skip", nil, s)
 	if err != nil {

@@ -8,41 +8,40 @@ import (
 	"time"
 )
 
-// Condition is how a cluster fares.
+// Condition is the overall health of a cluster.
 type Condition string
 
-// Conditions. With the first three a leader serves, with the others nobody does.
+// Cluster conditions. Clients are served only in the first three.
 const (
-	Healthy   Condition = "healthy"    // all that should follow it in sync
-	NoSession Condition = "no session" // so they do, but somebody has lost ZooKeeper
-	Degraded  Condition = "degraded"   // a replica is missing or behind, or a queue is over its threshold
-	Promoting Condition = "promoting"  // a leader is elected, and waits for its quorum
-	LeftAlone Condition = "no quorum"  // a leader is there, and lacks followers
+	Healthy   Condition = "healthy"    // all followers are in sync
+	NoSession Condition = "no session" // all followers are in sync, but a node has lost ZooKeeper
+	Degraded  Condition = "degraded"   // a replica is missing or lagging, or a queue has an alarm
+	Promoting Condition = "promoting"  // a new leader is waiting for its quorum
+	LeftAlone Condition = "no quorum"  // the leader has too few followers
 	NoLeader  Condition = "no leader"
 )
 
-// Serves says that clients can send and receive.
+// Serves reports whether clients can send and receive.
 func (c Condition) Serves() bool { return c == Healthy || c == NoSession || c == Degraded }
 
-// Answer is what became of asking a node that should be there.
+// Answer is the result of a status request to one node.
 type Answer struct {
 	Node    string
-	Status  *Status // nil if it did not answer
-	Silence string  // why it did not: "is down"
-	Excused bool    // it is away on purpose, which is not held against the cluster
+	Status  *Status // nil if the node did not respond
+	Silence string  // why there is no status, such as "is down"
+	Excused bool    // the node is down on purpose, which does not degrade the cluster
 }
 
-// Health is a verdict on a cluster.
+// Health is the assessment of a cluster.
 type Health struct {
 	Condition Condition
-	Reason    string  // all that is wrong, "" if healthy
-	Leader    *Status // of the newest epoch, nil if there is none
+	Reason    string  // description of all problems; empty if healthy
+	Leader    *Status // leader of the newest epoch; nil if there is none
 }
 
-// Judge says how a cluster fares. Without a leader that serves nobody can send;
-// without all replicas in sync the next failure may stop the cluster; and who has lost
-// ZooKeeper takes part in no election. members are those that the cluster counts, none
-// if that is not known: whoever is not among them, and was refused or waits, is left out.
+// Judge derives the health of a cluster from the status of its nodes. The argument members lists
+// the cluster's members, or is empty if they are unknown. Non-members are ignored unless they lead,
+// follow or learn.
 func Judge(members []string, nodes []Answer) Health {
 	h := Health{Condition: NoLeader}
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Answer) bool {
@@ -85,7 +84,7 @@ func (s *Status) takesPart() bool {
 	return s.Role == RoleLeader || s.Role == RoleFollower || s.Role == RoleLearner
 }
 
-// leaderless is why nobody leads, as far as nodes say so, and who says nothing.
+// explainNoLeader explains why there is no leader, and lists the unreachable nodes.
 func leaderless(nodes []Answer) string {
 	why, silent := "no node says that it leads", ""
 	for _, n := range nodes {
@@ -100,7 +99,7 @@ func leaderless(nodes []Answer) string {
 	return why + silent
 }
 
-// replicas says which of them a leader that serves cannot rely on, "" if it can on all.
+// replicaProblems describes the replicas that are not in sync with leader l, or returns "".
 func replicas(nodes []Answer, l *Status) string {
 	var bad []string
 	excused := 0
@@ -118,7 +117,7 @@ func replicas(nodes []Answer, l *Status) string {
 	return all
 }
 
-// fault is why a node is no replica to rely on, "" if it is one.
+// replicaProblem explains why the node is not an in-sync replica of leader l, or returns "".
 func (n Answer) fault(l *Status) string {
 	s := n.Status
 	switch {
@@ -145,8 +144,8 @@ func (n Answer) fault(l *Status) string {
 	return ""
 }
 
-// Misfits is what nodes have set in another way than the leader, which shows when one of
-// them leads, and which of their files they cannot use. l is nil if nobody leads.
+// Misfits lists configuration and file problems: settings that differ from the leader's, unusable
+// certificates or users files, and a leader's corrupt log. The leader l may be nil.
 func Misfits(nodes []Answer, l *Status) (list []string) {
 	l = cmp.Or(l, &Status{})
 	for _, n := range nodes {
@@ -173,13 +172,13 @@ func Misfits(nodes []Answer, l *Status) (list []string) {
 	return list
 }
 
-// sessions says who has lost ZooKeeper, "" if nobody has.
+// sessionProblems describes the nodes that have lost their ZooKeeper session, or returns "".
 func sessions(nodes []Answer, l *Status) string {
 	var lost []string
-	others := false // have a session
+	others := false // at least one node has a session
 	for _, n := range nodes {
 		switch {
-		case n.Excused, n.Status == nil, n.fault(l) != "": // that was said
+		case n.Excused, n.Status == nil, n.fault(l) != "": // already reported as a replica problem
 		case n.Status.ZooKeeper.Connected:
 			others = true
 		default:
@@ -197,8 +196,8 @@ func sessions(nodes []Answer, l *Status) string {
 	return strings.Join(lost, " and ") + " cannot vote: no session in ZooKeeper"
 }
 
-// Cautions are what an operator has chosen that others may read, and a certificate that
-// ends soon.
+// Cautions lists the node's security warnings: plaintext ports, and a certificate that expires
+// soon.
 func (s *Status) Cautions(now time.Time) (list []string) {
 	sec := s.Security
 	if m := s.SizeMismatch; m != nil && !m.Degraded {

@@ -13,15 +13,15 @@ import (
 	"strings"
 )
 
-// Bounds of browsing.
+// Limits and defaults of message operations.
 const (
 	BrowseLimitMax = 1000
-	BrowseLimit    = 50 // messages of a page, if none is asked for
+	BrowseLimit    = 50 // default number of messages per page
 	BrowseBodyMax  = 64 << 10
-	BrowseBody     = 1 << 10 // bytes of each body, if none are asked for
-	BrowseSearch   = 20_000  // messages that one page of a search looks at
-	PublishMax     = 8 << 20 // bytes of a request to publish
-	MoveMax        = 4 << 20 // bytes of a request to move
+	BrowseBody     = 1 << 10 // default number of bytes returned of each body
+	BrowseSearch   = 20_000  // maximum number of messages scanned for one page of a search
+	PublishMax     = 8 << 20 // maximum size of a publish request, in bytes
+	MoveMax        = 4 << 20 // maximum size of a move or purge request, in bytes
 )
 
 // Header is one header of a message.
@@ -30,84 +30,84 @@ type Header struct {
 	Value string `json:"value"`
 }
 
-// Message is a message that is in a queue.
+// Message describes a message in a queue.
 type Message struct {
-	// Ref names the message among those of its queue: priority, a dash, and the
-	// sequence among the messages of this priority.
+	// Ref identifies the message within its queue. The format is PRIORITY-SEQUENCE, where each
+	// priority has its own sequence.
 	Ref          string   `json:"ref"`
 	ID           string   `json:"id"`
 	Priority     uint8    `json:"priority"`
 	Sequence     uint64   `json:"sequence"`
-	Position     uint64   `json:"position"`          // of its record in the log
-	Size         int      `json:"size"`              // of its record, bytes
+	Position     uint64   `json:"position"`          // log position of the record
+	Size         int      `json:"size"`              // record size in bytes
 	Timestamp    int64    `json:"timestamp"`         // Unix milliseconds
-	Expires      int64    `json:"expires,omitempty"` // Unix milliseconds, 0 = never
+	Expires      int64    `json:"expires,omitempty"` // Unix milliseconds; 0 means never
 	Redeliveries uint32   `json:"redeliveries"`
 	Persistent   bool     `json:"persistent"`
-	Pending      bool     `json:"pending"` // a consumer has it
+	Pending      bool     `json:"pending"` // delivered but unacknowledged
 	Headers      []Header `json:"headers,omitempty"`
-	BodySize     int      `json:"body_size"` // bytes of all of it
-	// Text is the beginning of the body, if that is UTF-8, and Body if not.
+	BodySize     int      `json:"body_size"` // size of the whole body in bytes
+	// Text holds the start of the body if that is valid UTF-8. Otherwise Body holds it.
 	Text string `json:"text,omitempty"`
-	Body []byte `json:"body,omitempty"` // base64
-	// Cut means that the body goes on.
+	Body []byte `json:"body,omitempty"` // base64 in JSON
+	// Cut is set if Text or Body holds only part of the body.
 	Cut bool `json:"cut,omitempty"`
 }
 
-// Page is a part of a queue, in the order of delivery. Next is where the next
-// one begins, "" if this is the last.
+// Page is a part of a queue, in delivery order. Next is the cursor of the next page, or empty on
+// the last page.
 type Page struct {
 	Messages []Message `json:"messages"`
 	Next     string    `json:"next,omitempty"`
 }
 
-// Browse says which part of a queue is wanted.
+// Browse selects a page of a queue.
 type Browse struct {
-	After string // Next of the page before, "" = from the start
-	Limit int    // messages, 0 = BrowseLimit
-	Body  int    // bytes of each body, 0 = BrowseBody, -1 = none
+	After string // Next cursor of the previous page; empty for the first page
+	Limit int    // messages per page; 0 means BrowseLimit
+	Body  int    // bytes of each body; 0 means BrowseBody, -1 means none
 
-	// Selector and Text search: only messages that fit both are wanted. A page ends
-	// after BrowseSearch messages were looked at, also if none fits.
-	Selector string // as of a consumer
-	Text     string // in the id, a header or the body, upper and lower case alike
+	// Selector and Text filter the messages; a message must match both. A page ends after
+	// [BrowseSearch] scanned messages, even if none matched.
+	Selector string // JMS message selector
+	Text     string // case-insensitive substring of the ID, a header or the body
 }
 
-// Move says which messages are to be moved, and where.
+// Move selects messages to move to another destination.
 type Move struct {
-	// To is the destination; "" = where each message came from before it became
-	// a dead letter.
+	// To is the target destination. If it is empty, each dead letter returns to its original
+	// destination.
 	To   string   `json:"to,omitempty"`
-	Refs []string `json:"refs,omitempty"` // these
-	All  bool     `json:"all,omitempty"`  // or all that are there
+	Refs []string `json:"refs,omitempty"` // messages to move; excludes All
+	All  bool     `json:"all,omitempty"`  // move all messages; excludes Refs
 }
 
-// Purge says which messages are to be removed, at least one. A request without it
-// means all.
+// Purge selects at least one message to delete. A purge request without a body deletes all
+// messages.
 type Purge struct {
 	Refs []string `json:"refs"`
 }
 
-// Publish is a message to be put into a queue.
+// Publish is a message to add to a queue.
 type Publish struct {
 	Headers   []Header `json:"headers,omitempty"`
-	Text      string   `json:"text,omitempty"` // the body, or
-	Body      []byte   `json:"body,omitempty"` // the body in base64
+	Text      string   `json:"text,omitempty"` // text body; excludes Body
+	Body      []byte   `json:"body,omitempty"` // binary body, base64 in JSON; excludes Text
 	Priority  *uint8   `json:"priority,omitempty"`
 	Expires   int64    `json:"expires,omitempty"` // Unix milliseconds
 	Transient bool     `json:"transient,omitempty"`
-	DedupID   string   `json:"dedup_id,omitempty"` // suppresses another one of the same id
+	DedupID   string   `json:"dedup_id,omitempty"` // deduplication ID
 }
 
-// Progress of a purge or a move. The last one is Finished, or has an Error:
-// what is Done then stays done.
+// Progress reports on a running purge or move. The last report has Finished or Error set. Messages
+// that are counted in Done are not restored after an error.
 type Progress struct {
 	Done     uint64 `json:"done"`
-	Kept     uint64 `json:"kept"`  // left alone: consumers have them, or they cannot go where they should
-	Total    uint64 `json:"total"` // messages when it began
+	Kept     uint64 `json:"kept"`  // messages skipped because they are unacknowledged or cannot be moved
+	Total    uint64 `json:"total"` // number of messages at the start
 	Finished bool   `json:"finished,omitempty"`
 	Error    *Error `json:"error,omitempty"`
-	// Why says why messages were kept, if that is known.
+	// Why explains why messages were skipped, if that is known.
 	Why string `json:"why,omitempty"`
 }
 
@@ -118,17 +118,17 @@ type Subscription struct {
 	Destination string `json:"destination"`
 	Selector    string `json:"selector,omitempty"`
 	NoLocal     bool   `json:"no_local,omitempty"`
-	Queue       string `json:"queue"` // of the log, which holds what is for it
+	Queue       string `json:"queue"` // internal queue that stores the subscription's messages
 	Depth       uint64 `json:"depth"`
 	Consumers   int    `json:"consumers"`
 }
 
-// queuePath makes a path of a queue's name, which may hold anything.
+// queuePath returns the URL path for an operation on a queue. The name may contain any character.
 func queuePath(queue, verb string) string { return "/v1/queues/" + escape(queue) + verb }
 
-// escape makes a segment of a path of a name. One that a server could take for
-// a step of the path has a tilde put before it, and so has one that begins with
-// a tilde; ParseName takes it away.
+// escapeName encodes a name as a path segment. It prefixes a tilde to ".", ".." and "/", which
+// servers would normalize away, and to names that start with a tilde. [ParseName] removes the
+// prefix.
 func escape(name string) string {
 	if name == "." || name == ".." || name == "/" || strings.HasPrefix(name, "~") {
 		name = "~" + name
@@ -136,10 +136,11 @@ func escape(name string) string {
 	return url.PathEscape(name)
 }
 
-// ParseName returns the name that a decoded segment of a path stands for.
+// ParseName returns the name in a URL-decoded path segment, without the tilde that [Client] may
+// have prefixed.
 func ParseName(segment string) string { return strings.TrimPrefix(segment, "~") }
 
-// Browse asks the leader for a part of a queue.
+// Browse returns one page of a queue from the leader, without consuming messages.
 func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, error) {
 	q := url.Values{}
 	set(q, "after", b.After)
@@ -153,8 +154,7 @@ func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, erro
 	return p, c.call(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &p)
 }
 
-// Publish asks the leader to put a message into a queue, and returns its id
-// when it is committed.
+// Publish adds a message to a queue, and returns its ID after the commit.
 func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id string, err error) {
 	var out struct {
 		ID string `json:"id"`
@@ -168,19 +168,18 @@ func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id strin
 	return out.ID, err
 }
 
-// Purge asks the leader to remove all messages that are in a queue and with no
-// consumer. fn hears how far it is; may be nil.
+// Purge deletes all messages of a queue, except delivered ones that await acknowledgement. It
+// reports progress to fn, which may be nil.
 func (c *Client) Purge(ctx context.Context, queue string, fn func(Progress)) (Progress, error) {
 	return c.follow(ctx, queuePath(queue, "/purge"), nil, fn)
 }
 
-// Remove is Purge for the messages that refs name, at least one.
+// Remove is like [Client.Purge], but deletes only the messages in refs, which must not be empty.
 func (c *Client) Remove(ctx context.Context, queue string, refs []string, fn func(Progress)) (Progress, error) {
 	return c.follow(ctx, queuePath(queue, "/purge"), Purge{refs}, fn)
 }
 
-// PauseQueue asks the leader to stop the deliveries from a queue, or to let them
-// go on. It holds for later leaders too.
+// PauseQueue pauses or resumes delivery from a queue. The setting survives failover.
 func (c *Client) PauseQueue(ctx context.Context, queue string, paused bool) error {
 	verb := "/resume"
 	if paused {
@@ -189,30 +188,28 @@ func (c *Client) PauseQueue(ctx context.Context, queue string, paused bool) erro
 	return c.call(ctx, http.MethodPost, queuePath(queue, verb), nil, nil)
 }
 
-// MoveMessages asks the leader to move messages of a queue. fn is as with
-// Purge.
+// MoveMessages moves messages out of a queue. It reports progress to fn, which may be nil.
 func (c *Client) MoveMessages(ctx context.Context, queue string, m Move, fn func(Progress)) (Progress, error) {
 	return c.follow(ctx, queuePath(queue, "/move"), m, fn)
 }
 
-// DeleteQueue asks the leader to remove a queue that is empty.
+// DeleteQueue deletes an empty queue.
 func (c *Client) DeleteQueue(ctx context.Context, queue string) error {
 	return c.call(ctx, http.MethodDelete, queuePath(queue, ""), nil, nil)
 }
 
-// Subscriptions asks for the durable subscriptions, by client id and name.
+// Subscriptions returns the durable subscriptions, sorted by client ID and name.
 func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	var s []Subscription
 	return s, c.call(ctx, http.MethodGet, "/v1/subscriptions", nil, &s)
 }
 
-// Unsubscribe asks the leader to remove a durable subscription that nobody
-// uses, with the messages for it.
+// Unsubscribe deletes an inactive durable subscription and its messages.
 func (c *Client) Unsubscribe(ctx context.Context, clientID, name string) error {
 	return c.call(ctx, http.MethodDelete, "/v1/subscriptions/"+escape(clientID)+"/"+escape(name), nil, nil)
 }
 
-// follow sends a verb and reads its progress to the end.
+// postWithProgress sends a POST request and reads the progress reports until the last one.
 func (c *Client) follow(ctx context.Context, path string, body any, fn func(Progress)) (p Progress, err error) {
 	resp, err := c.send(ctx, http.MethodPost, path, nil, body)
 	if err != nil {
@@ -242,7 +239,7 @@ func (c *Client) follow(ctx context.Context, path string, body any, fn func(Prog
 	return p, fmt.Errorf("node at %s did not finish, %d messages are done: %w", c.Address, p.Done, err)
 }
 
-// send is do with a body in JSON, which may be nil.
+// sendJSON is like doRequest, but encodes body as JSON. The body may be nil.
 func (c *Client) send(ctx context.Context, method, path string, q url.Values, body any) (*http.Response, error) {
 	if body == nil {
 		return c.do(ctx, method, path, q, nil)

@@ -10,27 +10,26 @@ import (
 	"time"
 )
 
-// Schedule is a message that is sent later, once or again and again. Times are
-// Unix milliseconds.
+// Schedule is a scheduled message, which may be recurring. Times are in Unix milliseconds.
 type Schedule struct {
-	// ID is that of the message which asked for it. Those that are sent have it in
-	// their header scheduledJobId.
+	// ID is the ID of the message that created the schedule. Each delivery carries it in the
+	// scheduledJobId header.
 	ID          string `json:"id"`
 	Destination string `json:"destination"`
-	Next        int64  `json:"next"`      // when it is sent
-	Timestamp   int64  `json:"timestamp"` // of the producer
+	Next        int64  `json:"next"`      // time of the next delivery
+	Timestamp   int64  `json:"timestamp"` // producer's timestamp
 	Period      int64  `json:"period_ms,omitempty"`
-	Repeat      int64  `json:"repeat,omitempty"` // how often after the next time, -1 for ever
+	Repeat      int64  `json:"repeat,omitempty"` // repetitions after the next delivery; -1 means unlimited
 	Cron        string `json:"cron,omitempty"`
-	Zone        string `json:"time_zone,omitempty"` // of Cron
+	Zone        string `json:"time_zone,omitempty"` // time zone of Cron
 	BodySize    int    `json:"body_size"`
-	// Text, Body and Cut are as those of a Message.
+	// Text, Body and Cut have the same meaning as in [Message].
 	Text string `json:"text,omitempty"`
 	Body []byte `json:"body,omitempty"`
 	Cut  bool   `json:"cut,omitempty"`
 }
 
-// Again says in a few words when it is sent after the next time, "-" for never.
+// Again describes the recurrence in a few words. It returns "-" for a single delivery.
 func (s Schedule) Again() string {
 	every := (time.Duration(s.Period) * time.Millisecond).String()
 	cron := strings.TrimSpace(fmt.Sprintf("%q %s", s.Cron, s.Zone))
@@ -47,38 +46,37 @@ func (s Schedule) Again() string {
 	return "-"
 }
 
-// SchedulePage is a part of the schedule, the next one first. Next is where the
-// next page begins, "" if this is the last.
+// SchedulePage is a page of scheduled messages, sorted by next delivery. Next is the cursor of the
+// next page, or empty on the last page.
 type SchedulePage struct {
 	Schedules []Schedule `json:"schedules"`
 	Next      string     `json:"next,omitempty"`
 }
 
-// ListSchedules says which part of the schedule is wanted.
+// ListSchedules selects a page of scheduled messages.
 type ListSchedules struct {
-	Queue string // only what is sent to this queue, "" = all
-	After string // Next of the page before, "" = from the start
-	Limit int    // schedules, 0 = BrowseLimit
-	Body  int    // bytes of each body, 0 = none; others need the token
+	Queue string // destination queue; empty means all
+	After string // Next cursor of the previous page; empty for the first page
+	Limit int    // entries per page; 0 means BrowseLimit
+	Body  int    // bytes of each body; more than 0 requires the operate role
 }
 
-// PickSchedules says which schedules are to be removed: those that fit all that
-// is given.
+// PickSchedules selects scheduled messages to delete. A message must match all fields that are set.
 type PickSchedules struct {
 	ID          string
-	Queue       string // those that are sent to this queue and nowhere else
-	From, Until int64  // those whose next time is in between, Unix milliseconds; 0 = any
-	All         bool   // must be set if nothing else is
+	Queue       string // matches messages whose only destination is this queue
+	From, Until int64  // range of the next delivery, in Unix milliseconds; 0 means unbounded
+	All         bool   // selects all messages; excludes the other fields
 }
 
-// Valid says whether it names some, or all.
+// Valid reports whether either All or at least one other field is set, but not both.
 func (p PickSchedules) Valid() bool {
 	all := p.All
 	p.All = false
 	return all == (p == PickSchedules{})
 }
 
-// Schedules asks the leader for a part of the schedule.
+// Schedules returns one page of scheduled messages from the leader.
 func (c *Client) Schedules(ctx context.Context, l ListSchedules) (SchedulePage, error) {
 	q := url.Values{}
 	set(q, "queue", l.Queue)
@@ -89,8 +87,8 @@ func (c *Client) Schedules(ctx context.Context, l ListSchedules) (SchedulePage, 
 	return p, c.call(ctx, http.MethodGet, "/v1/schedules", q, &p)
 }
 
-// RemoveSchedules asks the leader to remove schedules, and returns how many are
-// gone: none of them is sent any more.
+// RemoveSchedules deletes scheduled messages and returns their number. None of them is delivered
+// afterwards.
 func (c *Client) RemoveSchedules(ctx context.Context, p PickSchedules) (removed int, err error) {
 	q := url.Values{}
 	set(q, "id", p.ID)
@@ -105,7 +103,7 @@ func (c *Client) RemoveSchedules(ctx context.Context, p PickSchedules) (removed 
 	return out.Removed, err
 }
 
-// Removed is the answer to a removal.
+// Removed is the response to DELETE /v1/schedules.
 type Removed struct {
 	Removed int `json:"removed"`
 }

@@ -2,9 +2,9 @@ package adminapi
 
 import "strings"
 
-// Differences names what two nodes have set in different ways, by their
-// Status.Settings: words like "destinations=1f0c77ab". What one of them does not
-// tell is no difference.
+// Differences compares two values of Status.Settings and returns the names of the settings that
+// differ. Each value is a list of pairs such as "destinations=1f0c77ab". A setting that only one
+// value contains is ignored.
 func Differences(a, b string) []string {
 	of := map[string]string{}
 	for _, word := range strings.Fields(a) {

@@ -6,30 +6,30 @@ import (
 	"unicode"
 )
 
-// Role of a node.
+// Values of Status.Role.
 const (
-	RoleStarting = "starting" // recovering its store, not yet in ZooKeeper
-	RoleElecting = "electing" // no leader that it could follow
+	RoleStarting = "starting" // recovering its store; not yet in ZooKeeper
+	RoleElecting = "electing" // has no leader to follow
 	RoleFollower = "follower"
-	RoleLearner  = "learner" // follows, but counts in no quorum until re-registered
+	RoleLearner  = "learner" // replicates, but does not count toward a quorum
 	RoleLeader   = "leader"
-	RoleRefused  = "refused" // may not join; Reason says why
-	RoleFailed   = "failed"  // its store failed; Reason says why
+	RoleRefused  = "refused" // may not join the cluster; see Status.Reason
+	RoleFailed   = "failed"  // its store has failed; see Status.Reason
 	RoleStopping = "stopping"
 )
 
-// State of a node within its role, and of a follower as its leader sees it.
+// Values of Status.State and Follower.State.
 const (
-	StateServing    = "serving"     // leader with its client connectors open
-	StatePromoting  = "promoting"   // leader whose first record is not committed yet
-	StateHalted     = "halted"      // leader that cannot apply its log, see Status.Halt
-	StateNoQuorum   = "no quorum"   // leader that lacks followers
-	StateProbing    = "probing"     // follower: finding where its log continues
-	StateCatchingUp = "catching up" // follower: behind, being sent older records
-	StateInSync     = "in sync"     // follower: within the lag bound
-	StateLagging    = "lagging"     // follower: was in sync, is too far behind
-	StateSealed     = "sealed"      // promised an epoch, waits for its leader
-	StateWaiting    = "waiting"     // for ZooKeeper, for members, for an address
+	StateServing    = "serving"     // the leader accepts clients
+	StatePromoting  = "promoting"   // the leader's first record is not committed yet
+	StateHalted     = "halted"      // the leader cannot apply its log; see Status.Halt
+	StateNoQuorum   = "no quorum"   // the leader has too few followers
+	StateProbing    = "probing"     // the follower is finding the end of the common log prefix
+	StateCatchingUp = "catching up" // the follower is receiving older records
+	StateInSync     = "in sync"     // the follower is within the lag limit
+	StateLagging    = "lagging"     // the follower was in sync, but now exceeds the lag limit
+	StateSealed     = "sealed"      // the node has sealed an epoch and waits for its leader
+	StateWaiting    = "waiting"     // the node waits for ZooKeeper, members or the leader's address
 )
 
 // Status is one node's view of itself and of the cluster.
@@ -40,34 +40,34 @@ type Status struct {
 	Version     string    `json:"version"`
 	PID         int       `json:"pid"`
 	StartedAt   time.Time `json:"started_at"`
-	Now         time.Time `json:"now"` // the node's clock when it answered
+	Now         time.Time `json:"now"` // the node's clock at the time of the response
 
 	Role   string `json:"role"`
 	State  string `json:"state"`
-	Reason string `json:"reason,omitempty"` // one sentence when not healthy
-	Leader string `json:"leader,omitempty"` // node id, "" if unknown
-	Epoch  uint64 `json:"epoch"`            // of the leader followed, or led
-	Sealed uint64 `json:"sealed"`           // highest epoch promised on disk
+	Reason string `json:"reason,omitempty"` // explains a problem; empty if healthy
+	Leader string `json:"leader,omitempty"` // leader's node ID; empty if unknown
+	Epoch  uint64 `json:"epoch"`            // epoch that the node leads or follows
+	Sealed uint64 `json:"sealed"`           // highest epoch sealed on disk
 
 	Addresses Addresses  `json:"addresses"`
 	Positions Positions  `json:"positions"`
 	Chain     Chain      `json:"chain"`
 	Sync      string     `json:"sync"`
-	Settings  string     `json:"settings"` // what all nodes should have alike, see Differences
+	Settings  string     `json:"settings"` // digests of settings that should match on all nodes
 	Quorum    Quorum     `json:"quorum"`
-	Followers []Follower `json:"followers,omitempty"` // leader only
-	Link      *Link      `json:"link,omitempty"`      // follower only
-	Halt      *Halt      `json:"halt,omitempty"`      // nil while the node can apply its log
-	Storage   *Storage   `json:"storage,omitempty"`   // nil from versions that do not report it
-	Users     *Users     `json:"users,omitempty"`     // nil if anybody may connect
+	Followers []Follower `json:"followers,omitempty"` // set only on the leader
+	Link      *Link      `json:"link,omitempty"`      // set only on a follower
+	Halt      *Halt      `json:"halt,omitempty"`      // nil unless the node cannot apply its log
+	Storage   *Storage   `json:"storage,omitempty"`   // nil if the node's version does not report it
+	Users     *Users     `json:"users,omitempty"`     // nil if authentication is disabled
 	ZooKeeper ZooKeeper  `json:"zookeeper"`
 	Clients   Clients    `json:"clients"`
 	Counters  Counters   `json:"counters"`
 	Process   Process    `json:"process"`
 	Usage     Usage      `json:"usage"`
 	Security  Security   `json:"security"`
-	// Alarms are what is wrong with queues by the thresholds of their policies, a sentence
-	// for each of the first, and how many more there are; leader only.
+	// Alarms describes the first few queues that exceed an alarm threshold, followed by the number
+	// of further ones. It is set only on the leader.
 	Alarms []string `json:"alarms,omitempty"`
 	// SizeMismatch is nil unless the node is a member whose --replicas exceeds the cluster size.
 	SizeMismatch *SizeMismatch `json:"size_mismatch,omitempty"`
@@ -82,45 +82,45 @@ type SizeMismatch struct {
 	Degraded bool `json:"degraded"`
 }
 
-// Security is how a node protects what it sends.
+// Security describes a node's TLS configuration.
 type Security struct {
 	TLS bool `json:"tls"`
-	// Plain are the ports at which it takes connections without TLS by order of an
-	// operator: stomp, repl, admin.
+	// Plain lists the ports that are configured to accept plaintext: stomp, openwire, repl or
+	// admin.
 	Plain   []string  `json:"plain,omitempty"`
-	File    string    `json:"file,omitempty"` // of its certificates, the one that ends first
+	File    string    `json:"file,omitempty"` // certificate file that expires first
 	Ends    time.Time `json:"ends,omitzero"`
-	Trouble string    `json:"trouble,omitempty"` // why certificates have to be replaced now, one sentence
+	Trouble string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
 }
 
-// ExpiryWarning is how long before a certificate's end people are told.
+// ExpiryWarning is how long before a certificate expires the warnings begin.
 const ExpiryWarning = 30 * 24 * time.Hour
 
-// Users are those of the file that a node uses. It is the same on all nodes.
+// Users describes the users file that a node has loaded. It should be equal on all nodes.
 type Users struct {
-	Digest  string `json:"digest"` // of the file
+	Digest  string `json:"digest"` // hash of the file
 	Count   int    `json:"count"`
-	Refused uint64 `json:"refused"`           // logins of clients and operators, since the process started
-	Trouble string `json:"trouble,omitempty"` // why the file that is there now is not in use, one sentence
+	Refused uint64 `json:"refused"`           // failed logins since the process started
+	Trouble string `json:"trouble,omitempty"` // why the current file could not be loaded; empty if it was
 }
 
-// Identity is who a process is.
+// Identity identifies a node process.
 type Identity struct {
 	Node        string `json:"node"`
 	Incarnation string `json:"incarnation"`
 	PID         int    `json:"pid"`
-	Process     string `json:"process"` // random id of the process
+	Process     string `json:"process"` // random ID of the process
 }
 
-// Addresses at which the node can be reached; STOMP answers on the leader only.
+// Addresses lists a node's published addresses. Only the leader listens on the STOMP address.
 type Addresses struct {
 	Stomp string `json:"stomp"`
 	Repl  string `json:"repl"`
 	Admin string `json:"admin"`
 }
 
-// Positions of the node's log, in bytes.
-// Start <= Checkpoint <= Applied <= Commit <= Append and Flush <= Append.
+// Positions holds byte offsets in the node's log. They satisfy Start <= Checkpoint <= Applied <=
+// Commit <= Append, and Flush <= Append.
 type Positions struct {
 	Start        uint64 `json:"start"`
 	Checkpoint   uint64 `json:"checkpoint"`
@@ -128,22 +128,23 @@ type Positions struct {
 	Commit       uint64 `json:"commit"`
 	Flush        uint64 `json:"flush"`
 	Append       uint64 `json:"append"`
-	LeaderCommit uint64 `json:"leader_commit"` // may be ahead of Append on a follower
+	LeaderCommit uint64 `json:"leader_commit"` // may exceed Append on a follower
 }
 
-// Passage is when a record went through a node, by the node's clock. A time is zero
-// if that has not happened, or is more than some thousand steps of the log ago.
+// Passage holds the times at which a node processed a record, by that node's clock. A time is zero
+// if the step has not happened yet. It is also zero for old records, because a node remembers only
+// the last few thousand positions.
 type Passage struct {
-	Now       time.Time `json:"now"` // when it answered
+	Now       time.Time `json:"now"` // time of the response
 	Leads     bool      `json:"leads"`
 	Written   time.Time `json:"written,omitzero"`
 	Flushed   time.Time `json:"flushed,omitzero"`
-	Committed time.Time `json:"committed,omitzero"` // known to this node
+	Committed time.Time `json:"committed,omitzero"` // when this node learned of the commit
 	Applied   time.Time `json:"applied,omitzero"`
 }
 
-// Chain is the running hash of the applied records, comparable between nodes
-// at equal positions. Recent holds earlier points, oldest first.
+// Chain is the running hash of all applied records. It must be equal on all nodes at the same
+// position. Recent holds earlier values, oldest first.
 type Chain struct {
 	Position uint64       `json:"position"`
 	Hash     string       `json:"hash"` // 16 hexadecimal digits
@@ -156,32 +157,32 @@ type ChainPoint struct {
 	Hash     string `json:"hash"`
 }
 
-// Quorum says how many replicas hold what the leader writes.
+// Quorum describes how many replicas are in sync with the leader.
 type Quorum struct {
-	Replicas int      `json:"replicas"` // configured
-	Size     int      `json:"size"`     // replicas/2+1
-	Have     int      `json:"have"`     // in-sync voters, leader included
+	Replicas int      `json:"replicas"` // number of members
+	Size     int      `json:"size"`     // majority: Replicas/2+1
+	Have     int      `json:"have"`     // in-sync voters, including the leader
 	OK       bool     `json:"ok"`
-	Missing  []string `json:"missing,omitempty"` // registered members that are not in sync
+	Missing  []string `json:"missing,omitempty"` // members that are not in sync
 }
 
-// Follower is one follower as its leader sees it.
+// Follower is the leader's view of one follower.
 type Follower struct {
 	Node       string   `json:"node"`
 	State      string   `json:"state"`
-	Voter      bool     `json:"voter"` // false: learner
+	Voter      bool     `json:"voter"` // false for a learner
 	Connected  bool     `json:"connected"`
 	Remote     string   `json:"remote,omitempty"`
-	Received   uint64   `json:"received"` // acknowledged as written
-	Flushed    uint64   `json:"flushed"`  // acknowledged as on stable storage
-	Next       uint64   `json:"next"`     // sent up to here
+	Received   uint64   `json:"received"` // position acknowledged as written
+	Flushed    uint64   `json:"flushed"`  // position acknowledged as synced to disk
+	Next       uint64   `json:"next"`     // next position to send
 	LagBytes   uint64   `json:"lag_bytes"`
-	LagSeconds float64  `json:"lag_seconds"`        // since it held all that the leader had
-	RTTMillis  float64  `json:"rtt_ms"`             // last append to its flushed ack
-	CatchUp    *CatchUp `json:"catch_up,omitempty"` // while catching up
+	LagSeconds float64  `json:"lag_seconds"`        // time since the follower last had the leader's whole log
+	RTTMillis  float64  `json:"rtt_ms"`             // time from the last append to its flush acknowledgement
+	CatchUp    *CatchUp `json:"catch_up,omitempty"` // nil unless the follower is catching up
 }
 
-// CatchUp is the progress of a follower that is being brought up to date.
+// CatchUp is the progress of a follower that is catching up.
 type CatchUp struct {
 	From    uint64  `json:"from"`
 	To      uint64  `json:"to"`
@@ -190,61 +191,61 @@ type CatchUp struct {
 	ETASecs float64 `json:"eta_seconds"`
 }
 
-// Link is the replication link of a follower.
+// Link describes a follower's replication link.
 type Link struct {
 	Leader      string    `json:"leader"`
 	Address     string    `json:"address"`
-	Stomp       string    `json:"stomp,omitempty"` // of the leader, as it had published it, also
-	Admin       string    `json:"admin,omitempty"` // when it has no session in ZooKeeper any more
+	Stomp       string    `json:"stomp,omitempty"` // leader's published STOMP address
+	Admin       string    `json:"admin,omitempty"` // leader's published admin address; outlives its ZooKeeper session
 	Connected   bool      `json:"connected"`
 	Since       time.Time `json:"since"`
-	LastHeardMS int64     `json:"last_heard_ms"` // milliseconds ago
+	LastHeardMS int64     `json:"last_heard_ms"` // milliseconds since the last message from the leader
 	LagBytes    uint64    `json:"lag_bytes"`
 	LagSeconds  float64   `json:"lag_seconds"`
-	Error       string    `json:"error,omitempty"` // why the last attempt failed
+	Error       string    `json:"error,omitempty"` // why the last connection attempt failed
 }
 
-// ZooKeeper is the node's session.
+// ZooKeeper describes the node's ZooKeeper session.
 type ZooKeeper struct {
 	Servers   []string `json:"servers"`
 	Path      string   `json:"path"`
 	Connected bool     `json:"connected"`
 	Server    string   `json:"server,omitempty"`
-	SessionID string   `json:"session_id,omitempty"` // hexadecimal
-	TimeoutMS int      `json:"timeout_ms"`           // negotiated
-	Eid       string   `json:"eid,omitempty"`        // ten digits: the member node is PATH/0 + Eid
+	SessionID string   `json:"session_id,omitempty"` // in hexadecimal
+	TimeoutMS int      `json:"timeout_ms"`           // negotiated session timeout
+	Eid       string   `json:"eid,omitempty"`        // ten digits; the member znode is Path + "/0" + Eid
 	Expiries  int      `json:"expiries"`
 }
 
-// Clients of the node; all zero on a follower.
+// Clients holds the figures of client connections. They are all zero on a follower.
 type Clients struct {
 	Connections   int    `json:"connections"`
 	Subscriptions int    `json:"subscriptions"`
-	Refused       uint64 `json:"refused"` // connections turned away by this leadership
-	// Dropped is how many messages of subscribers of topics, and of temporary
-	// destinations, nobody got, since this leadership began.
+	Refused       uint64 `json:"refused"` // connections rejected since this node became leader
+	// Dropped is the number of messages for topic subscribers and temporary destinations that were
+	// dropped since this node became leader.
 	Dropped uint64 `json:"dropped"`
 	// BlockedBySubscribers is the number of senders that wait for a slow topic subscriber.
 	BlockedBySubscribers int `json:"blocked_by_subscribers,omitempty"`
-	// EvictedSubscribers is the number of slow topic subscribers that were
-	// disconnected since this leadership began.
+	// EvictedSubscribers is the number of slow topic subscribers that were disconnected since this
+	// node became leader.
 	EvictedSubscribers uint64 `json:"evicted_subscribers,omitempty"`
 
 	Memory ClientMemory `json:"memory"`
 }
 
-// ClientMemory is what clients cost at the moment, in bytes, by the limit that
-// bounds it.
+// ClientMemory is the memory currently used for clients, in bytes. Each field has its own limit.
 type ClientMemory struct {
-	Bodies       int64 `json:"bodies"` // large ones that are being received
+	Bodies       int64 `json:"bodies"` // large message bodies being received
 	Transactions int64 `json:"transactions"`
-	Outputs      int64 `json:"outputs"` // what waits to be written, but for 16 KiB of each client
+	Outputs      int64 `json:"outputs"` // pending output beyond 16 KiB per client
 	Topics       int64 `json:"topics"`
 	Proposals    int64 `json:"proposals"`
-	Waiting      int64 `json:"waiting"` // for room in full queues
+	Waiting      int64 `json:"waiting"` // sends blocked by flow control
 }
 
-// Counters since the process started.
+// Counters holds a node's totals. Enqueued and Acked come from the index and survive restarts. The
+// other totals start at zero in each process.
 type Counters struct {
 	Enqueued   uint64  `json:"enqueued"` // messages committed to queues
 	Acked      uint64  `json:"acked"`    // messages removed by consumers
@@ -253,24 +254,24 @@ type Counters struct {
 	Batches    uint64  `json:"batches"`
 	Flushes    uint64  `json:"flushes"`
 	Commits    uint64  `json:"commits"`
-	CommitP50  float64 `json:"commit_p50_ms"` // proposal to commit, recent
+	CommitP50  float64 `json:"commit_p50_ms"` // recent median time from proposal to commit
 	CommitP99  float64 `json:"commit_p99_ms"`
-	NoQuorumMS int64   `json:"no_quorum_ms"` // current spell, 0 if there is quorum
+	NoQuorumMS int64   `json:"no_quorum_ms"` // duration of the current quorum loss; 0 if there is a quorum
 }
 
-// Usage is what a node uses of what it may. Producers wait when one of these is full.
+// Usage shows how close a node is to its limits. Producers are blocked when a limit is reached.
 type Usage struct {
-	Memory Share `json:"memory"` // the fullest of the limits of ClientMemory
-	Store  Share `json:"store"`  // of --store-limit, or of the disk if there is none
+	Memory Share `json:"memory"` // the ClientMemory budget with the highest utilization
+	Store  Share `json:"store"`  // relative to --store-limit, or to the disk if that is not set
 }
 
-// Share is how many bytes are used of those there are.
+// Share is a number of used bytes and their limit.
 type Share struct {
 	Used  int64 `json:"used"`
-	Limit int64 `json:"limit"` // 0 if it is not known
+	Limit int64 `json:"limit"` // 0 if unknown
 }
 
-// Percent is the share in percent.
+// Percent returns Used as a percentage of Limit, or 0 if the limit is unknown.
 func (s Share) Percent() int {
 	if s.Limit <= 0 {
 		return 0
@@ -278,7 +279,7 @@ func (s Share) Percent() int {
 	return int(float64(s.Used) / float64(s.Limit) * 100)
 }
 
-// Process figures.
+// Process holds the resource usage of the node's process.
 type Process struct {
 	CPUSeconds float64 `json:"cpu_seconds"`
 	RSSBytes   uint64  `json:"rss_bytes"`
@@ -286,53 +287,53 @@ type Process struct {
 	StoreBytes uint64  `json:"store_bytes"`
 	DiskFree   uint64  `json:"disk_free"`
 	DiskTotal  uint64  `json:"disk_total"`
-	LogDropped uint64  `json:"log_dropped"` // lines of the node's own log that nobody took in time
+	LogDropped uint64  `json:"log_dropped"` // log lines dropped because the output was too slow
 }
 
-// Queue is one queue. Followers report depth and counts from their index;
-// consumers and pending are known to the leader only.
+// Queue holds the figures of one queue. Followers report only the figures in their index.
+// Consumers, Pending and the delivery figures are known only to the leader.
 type Queue struct {
 	Name      string `json:"name"`
-	Depth     uint64 `json:"depth"` // stored and not acknowledged
+	Depth     uint64 `json:"depth"` // stored messages, including unacknowledged deliveries
 	Bytes     uint64 `json:"bytes"`
-	Pending   int    `json:"pending"` // delivered, not yet settled
+	Pending   int    `json:"pending"` // delivered but unacknowledged messages
 	Consumers int    `json:"consumers"`
-	Enqueued  uint64 `json:"enqueued"`  // ever
-	Acked     uint64 `json:"acked"`     // ever
-	OldestMS  int64  `json:"oldest_ms"` // age of the message at the head, 0 if empty
+	Enqueued  uint64 `json:"enqueued"`  // total since the queue was created
+	Acked     uint64 `json:"acked"`     // total since the queue was created
+	OldestMS  int64  `json:"oldest_ms"` // age of the first message; 0 if the queue is empty
 
-	// Of the queue of a durable subscription; "" of others.
+	// ClientID and Subscription are set only for the queue of a durable subscription.
 	ClientID     string `json:"client_id,omitempty"`
 	Subscription string `json:"subscription,omitempty"`
 
-	InRate     float64 `json:"in_rate"`    // messages per second, recently
-	OutRate    float64 `json:"out_rate"`   // the same of those that left
-	Duplicates uint64  `json:"duplicates"` // ever: not taken, for their id was there
+	InRate     float64 `json:"in_rate"`    // recent enqueue rate, per second
+	OutRate    float64 `json:"out_rate"`   // recent acknowledgement rate, per second
+	Duplicates uint64  `json:"duplicates"` // total of messages suppressed by deduplication
 
-	// Since this leadership began.
-	Redelivered  uint64 `json:"redelivered"`   // times that a message came back and that counted
-	Expired      uint64 `json:"expired"`       // messages
-	DeadLettered uint64 `json:"dead_lettered"` // messages that came back too often, or were refused for good
-	Discarded    uint64 `json:"discarded"`     // of these two, those that no dead-letter queue keeps
+	// The next four counters start at zero when a node becomes leader.
+	Redelivered  uint64 `json:"redelivered"`   // redeliveries that count toward the redelivery limit
+	Expired      uint64 `json:"expired"`       // number of messages
+	DeadLettered uint64 `json:"dead_lettered"` // messages that were rejected or exceeded the redelivery limit
+	Discarded    uint64 `json:"discarded"`     // expired or dead-lettered messages that no dead-letter queue kept
 
-	Delayed int  `json:"delayed,omitempty"` // messages that came back and wait for their time
-	Paused  bool `json:"paused,omitempty"`  // nothing is delivered from it until it is resumed
-	// Waiting says why messages that are in the queue are not delivered, "" if
-	// they are, and Blocked why its producers wait, "" if they do not.
+	Delayed int  `json:"delayed,omitempty"` // messages waiting for their redelivery delay
+	Paused  bool `json:"paused,omitempty"`  // delivery is paused
+	// Waiting explains why stored messages are not being delivered. Blocked explains why producers
+	// are blocked. Each is empty if it does not apply.
 	Waiting          string `json:"waiting,omitempty"`
 	Blocked          string `json:"blocked,omitempty"`
-	BlockedProducers int    `json:"blocked_producers,omitempty"` // connections that wait
+	BlockedProducers int    `json:"blocked_producers,omitempty"` // number of blocked connections
 
-	Alarms []Alarm `json:"alarms,omitempty"` // by the thresholds of its policy
+	Alarms []Alarm `json:"alarms,omitempty"` // exceeded thresholds of the queue's policy
 }
 
-// Alarm is something about a queue that its policy wants operators to know.
+// Alarm is an exceeded threshold of a queue's policy.
 type Alarm struct {
-	Kind string `json:"kind"` // messages, oldest or no-consumer
-	Text string `json:"text"` // after the name of the queue
+	Kind string `json:"kind"` // "messages", "oldest" or "no-consumer"
+	Text string `json:"text"` // description, to be printed after the queue name
 }
 
-// Alarmed is what is wrong with the queue, in one line, "" if nothing is.
+// Alarmed returns the texts of all alarms on one line, or "" if there are none.
 func (q Queue) Alarmed() string {
 	var texts []string
 	for _, a := range q.Alarms {
@@ -341,7 +342,7 @@ func (q Queue) Alarmed() string {
 	return strings.Join(texts, ", ")
 }
 
-// Label names the queue for people and for metrics: printable characters only.
+// Label returns the queue's name for display and for metrics. Unprintable characters are replaced.
 func (q Queue) Label() string {
 	name := q.Name
 	if q.Subscription != "" {
@@ -355,7 +356,7 @@ func (q Queue) Label() string {
 	}, name)
 }
 
-// Error is the answer to a request that failed.
+// Error is the response body of a failed request.
 type Error struct {
 	Code    string `json:"code"`
 	Message string `json:"message"`

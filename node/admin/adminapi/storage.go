@@ -18,7 +18,7 @@ type Storage struct {
 	Corruption string `json:"corruption,omitempty"`
 	// Logs are the quarantined logs, and the current log if it is corrupt.
 	Logs []LogCopy `json:"logs,omitempty"`
-	// Surveyed is false while the node is still reading them.
+	// Surveyed is false while the node is still reading the logs listed in Logs.
 	Surveyed bool `json:"surveyed"`
 }
 

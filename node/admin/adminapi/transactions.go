@@ -6,23 +6,22 @@ import (
 	"net/url"
 )
 
-// Transaction is one that a coordinator has prepared and not decided. It stays until
-// somebody decides: what it sends is invisible, and what it acknowledges is delivered to
-// nobody.
+// Transaction is a prepared XA transaction that awaits its commit or rollback. Until then, its
+// sends are invisible and the messages that it acknowledges are not redelivered.
 type Transaction struct {
 	ID       string `json:"id"`
-	Login    string `json:"login,omitempty"` // who has prepared it
-	Prepared int64  `json:"prepared"`        // when, Unix milliseconds
-	Sends    int    `json:"sends"`           // messages
-	Acks     int    `json:"acks"`            // the same
+	Login    string `json:"login,omitempty"` // user that prepared the transaction
+	Prepared int64  `json:"prepared"`        // time of the prepare, in Unix milliseconds
+	Sends    int    `json:"sends"`           // number of messages
+	Acks     int    `json:"acks"`            // number of acknowledgements
 }
 
-// Transactions asks the leader for the prepared transactions, the oldest first.
+// Transactions returns the prepared transactions, oldest first.
 func (c *Client) Transactions(ctx context.Context) (list []Transaction, err error) {
 	return list, c.call(ctx, http.MethodGet, "/v1/transactions", nil, &list)
 }
 
-// Decide asks the leader to commit a prepared transaction, or to roll it back.
+// Decide commits a prepared transaction, or rolls it back if commit is false.
 func (c *Client) Decide(ctx context.Context, id string, commit bool) error {
 	verb := "rollback"
 	if commit {

@@ -1,8 +1,8 @@
-// Package audit keeps who changed what: as lines of the node's log, in memory for those who
-// ask, and in a file that outlives the process. Nobody who changes something waits for it.
+// Package audit records administrative changes in the node's log, in memory and in a file.
+// Recording never waits for the disk.
 //
-// The file has one JSON object a line, as adminapi.Change. When it is full it takes the
-// place of the one before it, whose name ends with .1.
+// The file holds one [adminapi.Change] per line, in JSON. When it is full, it is renamed with the
+// suffix ".1", which replaces the previous such file.
 package audit
 
 import (
@@ -21,25 +21,25 @@ import (
 )
 
 const (
-	kept     = 1000    // changes in memory
-	fileMax  = 1 << 20 // bytes of one file
-	waitMost = 1000    // changes that wait for the disk
+	kept     = 1000    // entries kept in memory
+	fileMax  = 1 << 20 // bytes per file
+	waitMost = 1000    // entries queued for the file
 	patience = time.Second
 )
 
-// Log is the audit of one node. A nil Log keeps nothing.
+// Log is the audit log of one node. It is safe for concurrent use. A nil Log discards all entries.
 type Log struct {
 	node, path string
 	log        *slog.Logger
-	lines      chan []byte // for runWrite
+	lines      chan []byte // input of runWrite
 	end, done  chan struct{}
 
 	mu   sync.Mutex
-	list []adminapi.Change // the newest, oldest first
+	list []adminapi.Change // most recent entries, oldest first
 }
 
-// Open reads what earlier processes left in a file, and goes on there. A file that cannot be
-// read or written is no reason not to serve: the log says so. The caller closes it.
+// Open loads the existing entries from path and appends new ones to it. File errors are only
+// logged, because they must not stop the node. The caller must call [Log.Close].
 func Open(path, node string, log *slog.Logger) *Log {
 	l := &Log{node: node, path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler)),
 		lines: make(chan []byte, waitMost), end: make(chan struct{}), done: make(chan struct{})}
@@ -50,7 +50,7 @@ func Open(path, node string, log *slog.Logger) *Log {
 		}
 		for line := range bytes.Lines(text) {
 			var c adminapi.Change
-			if json.Unmarshal(line, &c) == nil { // else the process ended while it wrote
+			if json.Unmarshal(line, &c) == nil { // skips a line that a crash left incomplete
 				l.keep(c)
 			}
 		}
@@ -72,7 +72,7 @@ func (l *Log) keep(c adminapi.Change) {
 	}
 }
 
-// Add notes a change that was made now. more are fields for the line in the log alone.
+// Add records c with the current time. The key-value pairs in more appear only in the node's log.
 func (l *Log) Add(c adminapi.Change, more ...any) {
 	if l == nil {
 		return
@@ -82,7 +82,7 @@ func (l *Log) Add(c adminapi.Change, more ...any) {
 	l.keep(c)
 	line, err := json.Marshal(c)
 	if err != nil {
-		panic(err) // it has nothing but texts and numbers
+		panic(err) // an entry contains only strings and numbers
 	}
 	select {
 	case l.lines <- append(line, '\n'):
@@ -91,8 +91,8 @@ func (l *Log) Add(c adminapi.Change, more ...any) {
 	}
 }
 
-// Tell writes the line of a change to the node's log and keeps it nowhere else: for those
-// that anybody can cause as often as he likes.
+// Tell writes c only to the node's log. Use it for entries that unauthenticated callers can cause
+// at will.
 func (l *Log) Tell(c adminapi.Change, more ...any) {
 	if l == nil {
 		return
@@ -104,7 +104,7 @@ func (l *Log) Tell(c adminapi.Change, more ...any) {
 	l.log.Info("audit: "+c.Verb, append(append(args, "outcome", c.Outcome), more...)...)
 }
 
-// List returns the newest changes, oldest first.
+// List returns the most recent entries, oldest first.
 func (l *Log) List() []adminapi.Change {
 	if l == nil {
 		return []adminapi.Change{}
@@ -114,7 +114,7 @@ func (l *Log) List() []adminapi.Change {
 	return append([]adminapi.Change{}, l.list...)
 }
 
-// Close writes what waits, for a second at most.
+// Close writes the queued entries. It waits at most one second.
 func (l *Log) Close() {
 	if l == nil {
 		return
@@ -126,11 +126,11 @@ func (l *Log) Close() {
 	}
 }
 
-// runWrite is the only one that waits for the disk.
+// runWrite writes queued entries to the file. After Close, it drains the queue and returns.
 func (l *Log) runWrite() {
 	defer close(l.done)
 	var f *os.File
-	defer func() { f.Close() }() // nil says that it is none
+	defer func() { f.Close() }() // Close is safe on a nil file
 	for {
 		var line []byte
 		select {
@@ -149,7 +149,8 @@ func (l *Log) runWrite() {
 	}
 }
 
-// write adds a line to the file, which it opens at the first one, and when it is full.
+// appendLine appends line to the file, and rotates the file first if it is full. It opens the file
+// if f is nil, and returns the file for the next call.
 func (l *Log) write(f *os.File, line []byte) (*os.File, error) {
 	if st, err := os.Stat(l.path); err == nil && st.Size()+int64(len(line)) > fileMax {
 		if err := os.Rename(l.path, earlier(l.path)); err != nil {

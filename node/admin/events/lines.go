@@ -7,21 +7,21 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Bounds of what Lines keeps.
+// Limits of a Lines buffer.
 const (
 	linesMax = 1000
-	lineMax  = 4 << 10 // bytes of one line; what is longer is cut
+	lineMax  = 4 << 10 // bytes per line; longer lines are truncated
 )
 
-// Lines keeps the newest lines of a node's log, for those who look from afar. The
-// zero value is ready. Write never waits.
+// Lines keeps the most recent lines of a node's log for the admin API. The zero value is ready to
+// use. It is safe for concurrent use.
 type Lines struct {
 	mu   sync.Mutex
-	kept [linesMax]string // kept[(seq-1) % linesMax] has the line of that number
+	kept [linesMax]string // line seq is at index (seq-1) % linesMax
 	last uint64
 }
 
-// Write takes whole lines. It never fails.
+// Write stores p, which must consist of whole lines. It never fails.
 func (l *Lines) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,9 +33,9 @@ func (l *Lines) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// After returns the lines with a number above seq that are still there, oldest
-// first. A number that was not given yet is one of an earlier process: all are
-// returned then. nil has none.
+// After returns the retained lines with a sequence number greater than seq, oldest first. If seq is
+// beyond the last line, it is from an earlier process, and After returns all lines. A nil Lines is
+// empty.
 func (l *Lines) After(seq uint64) []adminapi.LogLine {
 	if l == nil {
 		return []adminapi.LogLine{}

@@ -1,6 +1,5 @@
-// Package events keeps the newest events of a node and hands them to any
-// number of readers, each at its own pace. A reader that is slower than the
-// ring loses the oldest events, never holds up the node, and is told.
+// Package events keeps a node's most recent events and log lines for any number of readers. A slow
+// reader never blocks the node. It loses the oldest events instead, and receives [ErrMissed].
 package events
 
 import (
@@ -13,10 +12,10 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// ErrMissed means that events were overwritten before the reader took them.
+// ErrMissed means that events were overwritten before the reader fetched them.
 var ErrMissed = errors.New("events: reader was too slow, older events are gone")
 
-// Ring is the bounded log of events. The zero value is not usable; see New.
+// Ring is a bounded event log that is safe for concurrent use. Create it with [New].
 type Ring struct {
 	node string
 	log  *slog.Logger
@@ -24,14 +23,14 @@ type Ring struct {
 
 	mu struct {
 		sync.Mutex
-		buf   []adminapi.Event // buf[(seq-1) % len] holds the event with that seq
-		next  uint64           // sequence of the next event
+		buf   []adminapi.Event // event seq is at index (seq-1) % len(buf)
+		next  uint64           // sequence number of the next event
 		moved chan struct{}    // closed and replaced whenever an event is added
 	}
 }
 
-// New returns a ring for size events of the named node. Every event is logged
-// too: as an error if the node is of no use until somebody helps it.
+// New returns a ring that holds size events of the named node. It also writes each event to log,
+// which may be nil. Events that require an operator are logged as errors.
 func New(node string, size int, log *slog.Logger) *Ring {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -43,7 +42,7 @@ func New(node string, size int, log *slog.Logger) *Ring {
 	return r
 }
 
-// Add records an event now. fields are pairs of name and value.
+// Add records an event with the current time. The fields alternate between name and value.
 func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) {
 	e := adminapi.Event{At: r.now(), Node: r.node, Kind: kind, Epoch: epoch, Text: text}
 	args := []any{"kind", kind, "epoch", epoch}
@@ -68,15 +67,15 @@ func (r *Ring) Add(kind string, epoch uint64, text string, fields ...string) {
 	r.log.Log(context.Background(), level, text, args...)
 }
 
-// After returns the retained events with a sequence above seq, oldest first,
-// waiting for at least one until ctx ends. The error is ctx's, or ErrMissed
-// beside events if some between seq and the first of them are gone.
+// After returns the retained events with a sequence number greater than seq, oldest first. It waits
+// for at least one event, or returns the error of ctx. If some of the requested events were
+// overwritten, it returns the rest together with [ErrMissed].
 func (r *Ring) After(ctx context.Context, seq uint64) ([]adminapi.Event, error) {
 	for {
 		r.mu.Lock()
 		size := uint64(len(r.mu.buf))
 		moved, next := r.mu.moved, r.mu.next
-		if seq >= next { // a number of an earlier process: begin anew
+		if seq >= next { // seq is from an earlier process
 			seq = 0
 		}
 		oldest := uint64(1)

@@ -1,6 +1,6 @@
-// Package failover turns the events of a cluster into timed failovers: what
-// began it, who led before and after, and how long each phase took. It is
-// pure: it never asks for the time, so a recorded run gives the same result.
+// Package failover reconstructs failovers from cluster events: the cause, the old and the new
+// leader, and the duration of each phase. It never reads the clock, so a recording gives the same
+// result as the live run.
 package failover
 
 import (
@@ -13,53 +13,53 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Run is one failover. A zero time means that the phase was not reached (yet).
+// Run is one failover. A zero time means that the phase has not been reached.
 type Run struct {
-	ID           int       // from 1, in the order of the faults
-	Cause        string    // "kill n1", "transfer to n2", or "suspected" if nobody owned up
-	Fault        time.Time // when the cause was injected, or when it was first noticed
+	ID           int       // starts at 1, in the order of the faults
+	Cause        string    // such as "kill n1" or "transfer to n2"; "suspected" if unknown
+	Fault        time.Time // when the fault was injected or first noticed
 	LeaderBefore string
 	LeaderAfter  string
 	EpochBefore  uint64
-	Epoch        uint64 // of the leader after it, 0 until one is being elected
+	Epoch        uint64 // the new leader's epoch; 0 until an election starts
 
-	Detected     time.Time // first follower suspects the leader
-	Sealed       time.Time // a quorum has sealed the new epoch
-	Elected      time.Time // the new leader is written to ZooKeeper
-	Promoted     time.Time // its first record is committed and its connectors are open
-	FirstReceipt time.Time // the first producer hears success again
+	Detected     time.Time // the first follower suspected the leader
+	Sealed       time.Time // a quorum sealed the new epoch
+	Elected      time.Time // the winner was written to ZooKeeper
+	Promoted     time.Time // the new leader opened its client ports
+	FirstReceipt time.Time // the new leader confirmed the first send
 
-	Alarm   bool // begun by a suspicion or an intention alone
-	Planned bool // leadership was handed over: nobody had to suspect anybody
-	// Heard: a producer that is watched got the first receipt. Else the leader told
-	// of it, and nobody knows whether that producer had waited or came later.
+	Alarm   bool // started by a suspicion or an announced stop or transfer, not by a known fault
+	Planned bool // leadership was transferred, so there is no suspicion phase
+	// Heard is set if a monitored producer received a receipt from the new leader. Otherwise
+	// FirstReceipt comes from the leader's event, and that producer may have connected long after
+	// the failover.
 	Heard bool
 
-	early []time.Time // receipts that came before the word of the promotion, at most earlyMax
+	early []time.Time // receipts reported before the promotion event; at most earlyMax
 }
 
-// FalseAlarm says that a follower suspected the leader, or a leader was about to
-// hand over, and nothing came of it.
+// FalseAlarm reports whether a suspicion or an announced transfer has led to no election.
 func (r Run) FalseAlarm() bool {
 	return r.Alarm && r.Sealed.IsZero() && r.Elected.IsZero() && r.Promoted.IsZero()
 }
 
-// Phase is one step of a failover with its time since the fault.
+// Phase is one step of a failover.
 type Phase struct {
 	Name string
-	At   time.Duration // -1 if not reached
+	At   time.Duration // time since the fault; -1 if not reached
 }
 
-// Done says that the failover is over: producers hear success again.
+// Done reports whether the new leader has confirmed a send.
 func (r Run) Done() bool { return !r.FirstReceipt.IsZero() }
 
-// Served says that a new leader serves. What happens next is another run, even
-// if no producer was there to hear success.
+// Served reports whether the new leader accepts clients. Later faults start a new run, even if no
+// send has been confirmed.
 func (r Run) Served() bool { return r.Done() || !r.Promoted.IsZero() }
 
-// Outage is how long nobody was served: until a producer that was watched heard
-// success, else until the new leader had opened its connectors. It is -1 while
-// nobody serves.
+// Outage returns the time from the fault to the first receipt of a monitored producer. Without such
+// a receipt, it returns the time until the new leader accepted clients. It returns -1 while the
+// outage lasts.
 func (r Run) Outage() time.Duration {
 	switch {
 	case r.Done() && (r.Heard || r.Promoted.IsZero()):
@@ -70,13 +70,13 @@ func (r Run) Outage() time.Duration {
 	return -1
 }
 
-// Causes of runs that nobody owned up to.
+// Causes of runs for which no fault was reported.
 const (
 	suspected = "suspected"
 	election  = "election"
 )
 
-// Phases lists the five phases in their order.
+// Phases returns the five phases in order.
 func (r Run) Phases() []Phase {
 	since := func(t time.Time) time.Duration {
 		if t.IsZero() {
@@ -93,8 +93,8 @@ func (r Run) Phases() []Phase {
 	}
 }
 
-// Running is the index of the phase that everybody waits for, -1 if a leader serves. In a
-// planned change nobody waits for a suspicion.
+// Running returns the index of the phase in progress, or -1 if the new leader serves. A planned
+// transfer skips the suspicion phase.
 func (r Run) Running() (phase int) {
 	if r.Served() {
 		return -1
@@ -107,41 +107,41 @@ func (r Run) Running() (phase int) {
 	return phase
 }
 
-// runsMax is how many runs a Tracker remembers, the newest.
+// runsMax is the number of most recent runs that a Tracker keeps.
 const runsMax = 500
 
-// Tracker collects runs from faults, node events and receipts. It is safe for
-// concurrent use. The events of one node must come in their order; those of
-// different nodes may be interleaved in any way.
+// Tracker builds runs from faults, node events and receipts. It is safe for concurrent use, and the
+// zero value is ready to use. The events of one node must arrive in order. Events of different
+// nodes may be interleaved in any way.
 type Tracker struct {
 	mu     sync.Mutex
 	leader string
-	epoch  uint64 // of the last leader seen serving, 0 before the first
-	runs   []Run  // the last of them may be under way, no other
-	begun  int    // runs ever
-	given  []Run  // what Runs returned, until something changes
+	epoch  uint64 // epoch of the last serving leader; 0 before the first
+	runs   []Run  // only the last run can be in progress
+	begun  int    // total number of runs started
+	given  []Run  // cached result of Runs; nil after a change
 }
 
-// Leader returns who served last and in which epoch.
+// Leader returns the last leader that served clients, and its epoch.
 func (t *Tracker) Leader() (node string, epoch uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.leader, t.epoch
 }
 
-// causeMax bounds how long a run's cause grows while faults are added to it.
+// causeMax is the length at which a run's cause stops growing with further faults.
 const causeMax = 200
 
-// earlyMax bounds what a run remembers while it waits for the promotion.
+// earlyMax is the number of receipts that a run buffers until the promotion event arrives.
 const earlyMax = 4096
 
-// alarmMax is how long a suspicion alone counts as the beginning of what
-// follows it.
+// alarmMax is the longest time by which a suspicion can precede an election and still count as its
+// start.
 const alarmMax = 10 * time.Second
 
-// Fault notes that somebody did something to a node. It opens a run if that
-// node leads; a run still under way stays the one that counts, with the new
-// cause added to it. Call it before the fault is done, with the time of then.
+// Fault records a fault that is injected into node at the time at. It starts a run if that node is
+// the leader. If a run is already in progress, it appends cause to that run instead. Call it before
+// injecting the fault.
 func (t *Tracker) Fault(at time.Time, cause, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -161,7 +161,7 @@ func (t *Tracker) Fault(at time.Time, cause, node string) {
 	}
 }
 
-// Observe takes one event of a node.
+// Observe processes one event of a node.
 func (t *Tracker) Observe(e adminapi.Event) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -180,7 +180,7 @@ func (t *Tracker) Observe(e adminapi.Event) {
 			r.Planned, r.Detected = true, time.Time{}
 		}
 	case adminapi.KindFollowing:
-		if t.epoch == 0 { // who led may be gone, and tell nothing any more
+		if t.epoch == 0 { // the leader may be gone before its own events are read
 			t.leader, t.epoch = e.Fields["leader"], e.Epoch
 		}
 	case adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt:
@@ -189,10 +189,10 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	}
 }
 
-// Receipt notes a receipt that a producer got over a connection opened at
-// connected. Only one opened after the fault can come from the new leader, and
-// only after the promotion: before a planned transfer is done the old leader
-// still answers. The word of the promotion may be slower than the receipt.
+// Receipt records that a producer received a receipt at the time at, on a connection opened at the
+// time connected. A receipt counts only if the connection is newer than the fault and the receipt
+// follows the promotion, because the old leader still confirms sends during a transfer. The
+// promotion event may arrive after this call.
 func (t *Tracker) Receipt(connected, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -211,8 +211,8 @@ func (t *Tracker) Receipt(connected, at time.Time) {
 	}
 }
 
-// Runs returns the newest 500 runs, oldest first. The caller must not change
-// them: as long as nothing happens all callers get the same.
+// Runs returns up to 500 of the most recent runs, oldest first. Callers share the slice and must
+// not modify it.
 func (t *Tracker) Runs() []Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -241,14 +241,13 @@ func (t *Tracker) begin(at time.Time, cause string) *Run {
 	return t.current()
 }
 
-// intended notes what the leader of an epoch is about to do, which may be heard
-// after what the others tell of it. It returns the run that this belongs to, nil
-// if there is none.
+// observeIntent records that the leader of epoch announced a stop or a transfer. That event may
+// arrive after the resulting events of other nodes. It returns the affected run, or nil.
 func (t *Tracker) intended(e adminapi.Event, epoch uint64, cause string) *Run {
 	r := t.current()
 	if r == nil || r.EpochBefore != epoch {
 		if epoch != t.epoch || epoch == 0 {
-			return nil // a late word about an older leader
+			return nil // a late event about an earlier leader
 		}
 		r = t.begin(e.At, cause)
 		r.Alarm = true
@@ -263,13 +262,13 @@ func (t *Tracker) intended(e adminapi.Event, epoch uint64, cause string) *Run {
 
 func (t *Tracker) suspected(e adminapi.Event) {
 	if t.epoch == 0 {
-		return // the first election
+		return // the first election is not a failover
 	}
 	r := t.current()
 	if r != nil && r.Planned && e.Epoch == r.EpochBefore {
-		return // it is gone because it handed over
+		return // the old leader is gone because of the transfer
 	}
-	if e.Epoch < t.epoch { // a late word about an older leader
+	if e.Epoch < t.epoch { // a late event about an earlier leader
 		if r == nil || e.Epoch != r.EpochBefore || e.Epoch == 0 {
 			return
 		}
@@ -292,7 +291,7 @@ func (t *Tracker) phase(e adminapi.Event) {
 		r = t.begin(e.At, election)
 	}
 	if r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch {
-		if e.Epoch > r.Epoch { // an election that failed is followed by the next
+		if e.Epoch > r.Epoch { // a later election supersedes a failed one
 			r.Epoch, r.Sealed, r.Elected, r.Promoted, r.LeaderAfter = e.Epoch, time.Time{}, time.Time{}, time.Time{}, ""
 		}
 		r.set(e)
@@ -302,8 +301,7 @@ func (t *Tracker) phase(e adminapi.Event) {
 	}
 }
 
-// receipt says whether it tells something new: it is the first, or the first of a
-// producer that is watched.
+// addReceipt records a monitored producer's receipt, and reports whether that changed the run.
 func (r *Run) receipt(at time.Time) bool {
 	first := !at.Before(r.Promoted) && (r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt))
 	if first {
@@ -334,7 +332,7 @@ func (r *Run) set(e adminapi.Event) {
 		}
 		r.early = nil
 	case adminapi.KindFirstReceipt:
-		if r.FirstReceipt.IsZero() { // what a client saw counts more
+		if r.FirstReceipt.IsZero() { // a time that a client observed takes precedence
 			r.FirstReceipt = e.At
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Concerns says whether Of has any use for an event.
+// Concerns reports whether [Of] uses events of this kind.
 func Concerns(e adminapi.Event) bool {
 	return slices.Contains([]string{
 		adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing, adminapi.KindSealed,
@@ -14,9 +14,9 @@ func Concerns(e adminapi.Event) bool {
 	}, e.Kind)
 }
 
-// Of returns the runs in what nodes remember, which is in the order of its time. A node
-// that was started again has forgotten that it led: it is taken to have served from when
-// a follower was in sync with it, or else its whole time would count as an outage.
+// Of reconstructs the runs from the events that nodes have retained, which must be sorted by time.
+// A restarted node has lost the events of its own leadership. Such a leadership is assumed to have
+// served from the moment a follower was in sync; otherwise all of it would count as an outage.
 func Of(events []adminapi.Event) []Run {
 	type leadership struct {
 		node  string

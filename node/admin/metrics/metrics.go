@@ -1,6 +1,5 @@
-// Package metrics shows a node's status to Prometheus. It keeps no numbers of
-// its own: each scrape asks the node once, so metrics, status and console
-// never disagree.
+// Package metrics exports a node's status to Prometheus. It keeps no counters of its own. Each
+// scrape reads the status once, so metrics, status and console agree.
 package metrics
 
 import (
@@ -13,7 +12,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Source is what a scrape asks.
+// Source supplies the values for a scrape.
 type Source interface {
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
@@ -37,7 +36,7 @@ func desc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("baton_"+name, help, labels, nil)
 }
 
-// The metrics. Labels: node is constant per process and left to the scraper.
+// Node metrics. They have no node label, because the scraper identifies the instance.
 var (
 	leader      = desc("leader", "1 while this node leads and serves clients.")
 	usersStale  = desc("users_file_refused", "1 while the file of users is bad, and the one before is in use.")
@@ -73,10 +72,11 @@ var (
 	diskFree    = desc("disk_free_bytes", "Free bytes on the data directory's file system.")
 )
 
-// Describe sends nothing: which queues and followers there are changes.
+// Describe sends no descriptors, which makes this an unchecked collector. The set of queues and
+// followers changes at run time.
 func (collector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect asks the node once.
+// Collect reads the status and the queues once and sends all metrics.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)

@@ -8,11 +8,11 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// QueuesMax is how many queues have series of their own. More than that cost
-// every scrape and every store of them too much; the others are summed up.
+// QueuesMax is the maximum number of queues that have their own time series. It bounds the
+// cardinality. The remaining queues are reported as sums.
 const QueuesMax = 1000
 
-// The metrics of queues, by the label queue.
+// Queue metrics.
 var (
 	depth        = desc("queue_depth", "Messages stored and not acknowledged.", "queue")
 	queueBytes   = desc("queue_bytes", "Bytes stored and not acknowledged.", "queue")
@@ -38,15 +38,15 @@ var (
 	unlistedBytes = desc("queues_unlisted_bytes", "Bytes in queues without series of their own.")
 )
 
-// listed remembers which queues have series, so that the series of a queue do
-// not come and go with the depth of others.
+// seriesSet remembers which queues have their own time series. A queue keeps its series even if
+// other queues become deeper.
 type listed struct {
 	mu    sync.Mutex
 	names map[string]bool
 }
 
-// pick splits queues into those that have series and the others. A place that
-// is free goes to the deepest.
+// splitQueues separates the queues that have their own series from the others. It assigns free
+// slots to the deepest queues.
 func (l *listed) pick(all []adminapi.Queue) (own, others []adminapi.Queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -84,7 +84,7 @@ func (c collector) queues(gauge func(*description, float64, ...string), count fu
 		q := &own[i]
 		label := q.Label()
 		if used[label] {
-			others = append(others, *q) // names that differ in what cannot be shown
+			others = append(others, *q) // names that differ only in unprintable characters share a label
 			continue
 		}
 		used[label] = true
@@ -116,7 +116,7 @@ func (c collector) queues(gauge func(*description, float64, ...string), count fu
 	gauge(unlistedBytes, float64(restBytes))
 }
 
-// alarms shows the queues that are over a threshold, those without other series as well.
+// collectAlarms reports the alarms of all queues, including queues that have no other series.
 func (c collector) alarms(gauge func(*description, float64, ...string), all []adminapi.Queue) {
 	seen := map[[2]string]bool{}
 	for i := range all {

@@ -17,36 +17,32 @@ import (
 	"baton/store/timeline"
 )
 
-// Store is the part of the store that the applier drives.
+// Store is the part of [store.Store] that the applier uses.
 type Store interface {
 	Apply(to record.Position, sink index.Sink) error
 	Applied() (record.Position, uint64)
 	Truncate(to record.Position) error
 }
 
-// Applier moves committed records into the index: on a leader and on
-// followers, by the same code, so a follower is ready to lead without replay.
-// On a leader the broker is told of each record as it is applied.
+// Applier applies the committed records of one store. It is safe for concurrent use.
 type Applier struct {
-	store Store
-	wake  chan struct{} // there is more to apply; capacity 1
-	hurry chan struct{} // somebody waits for it; capacity 1
-	// onHalt hears of the batch that cannot be applied when it is another one, nil
-	// when there is none any more. Set before the first round; called with no lock.
+	store  Store
+	wake   chan struct{} // capacity 1; signals new work
+	hurry  chan struct{} // capacity 1; ends the batching delay
 	onHalt func(*store.HaltError)
 
-	// applying excludes applying and truncating. It is held across I/O; nothing
-	// else is taken under it but mu.
+	// applying serializes applying, truncation and log replacement. It is held during I/O. The lock
+	// mu and the sink's locks are acquired after it.
 	applying sync.Mutex
 
 	committed, applied timeline.Marks
 
 	mu struct {
 		sync.Mutex
-		target  record.Position // committed up to here
+		target  record.Position // commit position
 		sink    index.Sink
-		moved   chan struct{} // closed after the next round, nil if nobody waits for it
-		waiting int           // calls of wait
+		moved   chan struct{} // closed after the next round; nil without waiters
+		waiting int           // number of running Wait calls
 		halt    *store.HaltError
 		err     error
 	}
@@ -60,7 +56,7 @@ func New(s Store, onHalt func(*store.HaltError)) *Applier {
 	return a
 }
 
-// Commit raises the position up to which records may be applied.
+// Commit raises the commit position to p. A lower p has no effect.
 func (a *Applier) Commit(p record.Position) {
 	a.mu.Lock()
 	more := p > a.mu.target
@@ -74,26 +70,25 @@ func (a *Applier) Commit(p record.Position) {
 	}
 }
 
-// Committed is what is known to be committed.
+// Committed returns the commit position. It may exceed the end of the local log.
 func (a *Applier) Committed() record.Position {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.mu.target
 }
 
-// Wake makes the applier look again.
+// Wake schedules another round of applying.
 func (a *Applier) Wake() { sleep.Wake(a.wake) }
 
-// SetSink sends what is applied from now on to s, nil = to nobody. When it
-// returns no call of the old sink is under way.
+// SetSink passes all records applied from now on to s, which may be nil. When it returns, no call
+// to the previous sink is running.
 func (a *Applier) SetSink(s index.Sink) {
 	_ = a.BuildSink(func() (index.Sink, error) { return s, nil })
 }
 
-// BuildSink sends what is applied from now on to the sink that build returns.
-// Nothing is applied while it does, so a sink that begins with what the
-// index has is told of everything else, also of what it proposes itself at
-// once.
+// BuildSink calls build and installs the resulting sink. No record is applied during the call. A
+// sink that initializes itself from the index therefore misses no record, not even one that it
+// proposes at once.
 func (a *Applier) BuildSink(build func() (index.Sink, error)) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -107,7 +102,8 @@ func (a *Applier) BuildSink(build func() (index.Sink, error)) error {
 	return nil
 }
 
-// Wait returns when everything below p is applied.
+// Wait blocks until all records below p are applied. It returns an error if ctx ends or applying
+// has failed.
 func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 	a.mu.Lock()
 	a.mu.waiting++
@@ -139,8 +135,8 @@ func (a *Applier) Wait(ctx context.Context, p record.Position) error {
 	}
 }
 
-// Truncate cuts the log while nothing is applied. What was believed committed
-// above the cut is not: that happens under local_* policies only.
+// Truncate truncates the log at to and lowers the commit position accordingly. Only the local_*
+// sync policies can commit records that are later truncated.
 func (a *Applier) Truncate(to record.Position) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -148,17 +144,16 @@ func (a *Applier) Truncate(to record.Position) error {
 	return a.store.Truncate(to)
 }
 
-// LimitCommit forgets a commit position above end. A later leader may fill that range
-// with other records, after a forced recovery.
+// LimitCommit lowers the commit position to at most end. After a forced recovery, a later leader
+// may write different records above end.
 func (a *Applier) LimitCommit(end record.Position) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.target = min(a.mu.target, end)
 }
 
-// ReplaceLog lets f replace the log, which then ends at end, while nothing is
-// applied. What is known to be committed is applied from the new log without
-// being told again.
+// ReplaceLog pauses applying and calls f, which replaces the log with one that ends at end. The
+// commit position is kept up to end, and the new log is applied up to it.
 func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	a.applying.Lock()
 	defer a.applying.Unlock()
@@ -169,18 +164,17 @@ func (a *Applier) ReplaceLog(end record.Position, f func() error) error {
 	return f()
 }
 
-// followerDelay is how long commits gather for one round while nobody is told of
-// them: a round has a price of its own, on a quiet cluster many times that of
-// the record in it. It is also how much, in time, a follower is behind, and
-// has to apply before it can serve.
+// followerDelay is how long commits are batched when there is no sink and no waiter. Batching saves
+// the fixed cost of a round. The delay also bounds the backlog that a follower must apply on
+// promotion.
 const followerDelay = 20 * time.Millisecond
 
-// haltRetryDelay is how often a node that cannot apply a batch looks whether it is to be
-// passed over.
+// haltRetryDelay is the period at which a halted applier checks whether its batch has been skipped.
 const haltRetryDelay = 100 * time.Millisecond
 
-// Run applies until ctx ends. An error is final: an index that could not
-// be written must not be served from.
+// Run applies committed records until ctx ends, and then returns nil. It returns early with the
+// store's error if applying fails. The index must not be used after that, until the log is
+// replaced.
 func (a *Applier) Run(ctx context.Context) error {
 	pause := time.NewTimer(followerDelay)
 	defer pause.Stop()
@@ -193,8 +187,8 @@ func (a *Applier) Run(ctx context.Context) error {
 			case <-a.wake:
 			}
 		}
-		// One that is behind waits for records that are known to be committed
-		// and not yet in the log.
+		// If the applier is behind, some committed records have not reached the local log yet. Poll
+		// for them.
 		if wait := a.batchDelay(); behind || wait > 0 {
 			pause.Reset(max(wait, followerDelay))
 			select {
@@ -211,8 +205,8 @@ func (a *Applier) Run(ctx context.Context) error {
 	}
 }
 
-// batchDelay is how long commits may gather: not at all if somebody waits for what is
-// applied.
+// batchDelay returns how long to batch commits before the next round. It is zero if there is a sink
+// or a waiter.
 func (a *Applier) batchDelay() time.Duration {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -225,7 +219,7 @@ func (a *Applier) batchDelay() time.Duration {
 	return 0
 }
 
-// applyCommitted applies once. behind says that there is more that is committed.
+// applyCommitted runs one round. The result behind is true if committed records remain unapplied.
 func (a *Applier) applyCommitted() (behind bool, err error) {
 	a.applying.Lock()
 	a.mu.Lock()
@@ -238,7 +232,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 
 	var halt *store.HaltError
 	if errors.As(err, &halt) {
-		err = nil // who waits for what is behind it waits on
+		err = nil // a halt is not fatal; waiters keep waiting
 	}
 	a.mu.Lock()
 	was := a.mu.halt

@@ -1,14 +1,10 @@
-// Package health judges whether a node that leads can serve, and whether others
-// could in its place. It is pure: a Judge is shown what the node sees, every now
-// and then, and says what to do. Three things end the service of a node that
-// lives: a disk that stands still, a disk that is full, and a network that has cut
-// the node off from everybody.
+// Package health decides when a leader should give way to another node. It does no I/O: the node
+// passes periodic observations to an [Evaluator] and carries out the verdict. The rules cover a
+// stalled disk, a full disk and a network partition that isolates the leader.
 //
-// To give way costs clients a failover, so it must help: only a leader that a
-// quorum of well members can do without gives way. When all are as bad, nothing
-// moves. A disk is not called still because the machine is busy: time counts only
-// while the node itself ran, and a call that others outpace gets three times as
-// long.
+// A failover disrupts clients, so a leader gives way for a disk problem only if a quorum of healthy
+// members can serve without it. To tolerate a busy machine, only time during which the process ran
+// is counted. A slow disk operation gets three times as long while commits still advance.
 package health
 
 import (
@@ -17,65 +13,67 @@ import (
 	"baton/store/record"
 )
 
-// Config of a Judge.
+// Config configures an [Evaluator].
 type Config struct {
-	// ElectionTimeout is how long clients may be without service before
-	// something is done about it.
+	// ElectionTimeout is the unit of all time limits. A problem must last about this long to cause
+	// an action.
 	ElectionTimeout time.Duration
 }
 
-// Sight is what a node sees at one moment. Followers show Call and Full alone.
+// Observation is the state of a node at one moment. A follower sets only Call and Full.
 type Sight struct {
-	Call uint64 // number of the call to the disk that is under way for longest, 0 = none
-	Full bool   // the disk has no room for messages
+	Call uint64 // ID of the oldest pending disk operation; 0 if there is none
+	Full bool   // the disk has no space for messages
 
 	Leads          bool
-	Quorum         int  // members that make one
+	Quorum         int  // number of members that form a quorum
 	Succeeded      bool // ZooKeeper shows a later epoch
 	Commit, Append record.Position
-	Others         []Other   // the other voters
-	Confirmed      time.Time // when ZooKeeper last was asked and took a write afterwards
+	Others         []Other   // the leader's followers
+	Confirmed      time.Time // start of the last successful ZooKeeper probe
 }
 
-// Other is another voter.
+// Peer is the leader's view of a follower.
 type Other struct {
 	Node          string
-	Fit           bool            // ZooKeeper shows it, with no reason why it had better not lead
-	Attached      bool            // to this leader
-	Sent, Flushed record.Position // while it is; Flushed is 0 until it has told
+	Fit           bool            // registered in ZooKeeper, and reports no problem
+	Attached      bool            // a voter that is connected to this leader
+	Sent, Flushed record.Position // valid while attached; Flushed is 0 before the first acknowledgement
 }
 
-// Verdict is what to do now.
+// Verdict holds the disk's condition and the actions that the node must take.
 type Verdict struct {
-	Still time.Duration // how long the disk has not finished a call; 0 = it does
-	Full  bool          // the disk has been full, and not for a moment
+	Still time.Duration // how long the same disk operation has been pending
+	Full  bool          // the disk has been full for a sustained period
 
-	Resign   bool   // others can serve: stop at once
-	HandOver string // the same in good order, to this node; "" = no
-	// Ask: find out whether ZooKeeper takes a write. The leader hears no quorum.
+	Resign   bool   // stop leading at once
+	HandOver string // transfer leadership to this node; empty for no transfer
+	// ProbeZooKeeper asks the node to check that ZooKeeper accepts a write. It is set while the
+	// leader has no quorum.
 	Ask bool
-	// Close: others may serve, and nobody could tell this node. Clients must not
-	// be kept until a quorum is heard again.
+	// Suspend asks the node to disconnect its clients until a quorum is back. The leader is
+	// isolated, so another leader may exist without its knowledge.
 	Close bool
 }
 
-// Judge remembers what it saw. It has one owner.
+// Evaluator applies the health rules to a series of observations. It is not safe for concurrent
+// use.
 type Judge struct {
 	cfg Config
-	at  time.Time // of the last look
+	at  time.Time // time of the last observation
 
 	call   uint64
-	still  spell // the disk does not finish call
+	still  spell // how long the operation in call has been pending
 	full   spell
-	room   spell // the disk has had room again
+	room   spell // how long the disk has had free space
 	isFull bool
 
-	commit  progress            // while this node leads
-	flushed map[string]progress // by others, meanwhile
-	alone   time.Time           // no quorum is heard since; zero = one is
+	commit  progress            // commit position while this node leads
+	flushed map[string]progress // flushed position of each follower
+	alone   time.Time           // when the quorum was lost; zero while there is one
 }
 
-// spell is how long something has been so, as far as the node saw.
+// streak measures how long a condition has held without interruption.
 type spell struct{ lasts time.Duration }
 
 func (s *spell) add(so bool, d time.Duration) {
@@ -86,7 +84,7 @@ func (s *spell) add(so bool, d time.Duration) {
 	}
 }
 
-// progress is a position, and for how long it has been the same.
+// progress tracks a position and how long it has been unchanged.
 type progress struct {
 	at   record.Position
 	same spell
@@ -97,18 +95,18 @@ func (p *progress) see(at record.Position, d time.Duration) {
 	p.at = at
 }
 
-// New returns a judge that has seen nothing.
+// New returns an evaluator without observations.
 func New(cfg Config) *Judge { return &Judge{cfg: cfg, flushed: map[string]progress{}} }
 
-// Every is how often the judge wants to look.
+// Interval returns the period at which the node should call Evaluate.
 func (j *Judge) Every() time.Duration { return j.cfg.ElectionTimeout / 8 }
 
 const (
-	outpaced   = 3  // times an election timeout that a disk may take while commits go on
-	roomProven = 10 // election timeouts for which a disk must have room to count as well again
+	outpaced   = 3  // stall limit in election timeouts, while commits still advance
+	roomProven = 10 // election timeouts with free space before a full disk counts as healthy
 )
 
-// Look judges what is seen now.
+// Evaluate records the observation s, made at the time now, and returns the verdict.
 func (j *Judge) Look(now time.Time, s Sight) Verdict {
 	passed := j.passed(now)
 	same := s.Call != 0 && s.Call == j.call
@@ -132,9 +130,8 @@ func (j *Judge) Look(now time.Time, s Sight) Verdict {
 	return v
 }
 
-// passed is the time since the last look, or as much of it as this process
-// surely ran: one that was stopped, or got no processor, cannot say what the disk
-// did meanwhile.
+// elapsedRunning returns the time since the last observation, capped at two intervals. A process
+// that was stopped or starved of CPU cannot know whether the disk made progress in that time.
 func (j *Judge) passed(now time.Time) time.Duration {
 	d := now.Sub(j.at)
 	if j.at.IsZero() {
@@ -144,8 +141,8 @@ func (j *Judge) passed(now time.Time) time.Duration {
 	return min(d, 2*j.Every())
 }
 
-// follow sees who moves. All that counts is the last election timeout: what went
-// on when the disk began to stand still may have ended because of it.
+// trackPositions updates how long the commit position and each follower's flushed position have
+// been unchanged.
 func (j *Judge) follow(s Sight, passed time.Duration) {
 	j.commit.see(s.Commit, passed)
 	for _, o := range s.Others {
@@ -158,13 +155,13 @@ func (j *Judge) follow(s Sight, passed time.Duration) {
 	}
 }
 
-// stands says that a position has not moved for an election timeout.
+// isStuck reports whether a position has not advanced for an election timeout.
 func (j *Judge) stands(p progress) bool { return p.same.lasts >= j.cfg.ElectionTimeout }
 
-// disk says whether to give way because of the disk.
+// checkDisk sets the actions in v that a stalled or full disk requires.
 func (j *Judge) disk(s Sight, v *Verdict) {
 	if s.Succeeded && j.still.lasts >= j.cfg.ElectionTimeout {
-		v.Resign = true // whoever should end this leadership waits for the disk
+		v.Resign = true // the role loop would step down, but it is blocked on the disk
 		return
 	}
 	limit := j.cfg.ElectionTimeout
@@ -180,16 +177,16 @@ func (j *Judge) disk(s Sight, v *Verdict) {
 	case j.still.lasts >= limit:
 		v.Resign = true
 	case j.full.lasts >= j.cfg.ElectionTimeout && stuck && s.Append > s.Commit:
-		v.Resign = true // it cannot even write what it has accepted
+		v.Resign = true // the leader cannot even write the records that it has accepted
 	case j.full.lasts >= j.cfg.ElectionTimeout:
 		v.HandOver = successor
 	}
 }
 
-// well counts the others that could serve without this node, and names one that
-// could take over. Their disks have what was sent to them, or get on with it. One
-// that is not attached may be so because this node's disk keeps whoever should send
-// to it: it counts while nothing is committed anyway.
+// countHealthyPeers counts the followers that could serve without this node, and returns one that
+// could take over. A follower qualifies if it has flushed everything sent to it, or is making
+// progress. A detached follower counts only while commits are stuck, because this node's disk may
+// be what blocks its connection.
 func (j *Judge) well(s Sight, stuck bool) (count int, successor string) {
 	for _, o := range s.Others {
 		able := o.Attached && (o.Flushed >= o.Sent || !j.stands(j.flushed[o.Node]))
@@ -204,9 +201,8 @@ func (j *Judge) well(s Sight, stuck bool) (count int, successor string) {
 	return count, successor
 }
 
-// network says whether clients have to be let go because others may serve and
-// nobody could tell. As long as ZooKeeper takes writes of this node it would hear
-// of another leader.
+// checkPartition sets the actions in v for a leader without a quorum. Clients may stay as long as
+// ZooKeeper accepts this node's writes, because the node would then learn of a new leader.
 func (j *Judge) network(now time.Time, s Sight, v *Verdict) {
 	heard := 1
 	for _, o := range s.Others {
@@ -226,7 +222,7 @@ func (j *Judge) network(now time.Time, s Sight, v *Verdict) {
 	since := j.alone
 	if s.Confirmed.After(since) {
 		since = s.Confirmed
-		patience += j.cfg.ElectionTimeout // it is asked once in so long
+		patience += j.cfg.ElectionTimeout // allow for the time between two probes
 	}
 	v.Close = now.Sub(since) >= patience
 }

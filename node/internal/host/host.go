@@ -24,8 +24,8 @@ type Identity struct {
 // ZooKeeper servers zk, which are host:port pairs.
 func Detect(zk []string) Identity { return Identity{Machine: machineID(), IP: outboundIP(zk)} }
 
-// machineID tells apart the machines, and the containers on one, in each of which
-// 127.0.0.1 is somebody else.
+// machineID returns a hash that identifies the network namespace on Linux, and the host name
+// elsewhere. Processes with the same ID share a loopback interface.
 func machineID() string {
 	name, _ := os.Hostname()
 	boot, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
@@ -36,10 +36,10 @@ func machineID() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// route is the address of this machine on the way to another one. here says that it
-// is the same one.
+// routeTo returns the local IP address that is used to reach the address to, or nil if there is no
+// route. The result here reports whether the destination is this machine.
 func route(to string) (own net.IP, here bool) {
-	c, err := net.DialTimeout("udp", to, time.Second) // which sends nothing
+	c, err := net.DialTimeout("udp", to, time.Second) // dialing UDP sends no packet
 	if err != nil {
 		return nil, false
 	}
@@ -48,8 +48,8 @@ func route(to string) (own net.IP, here bool) {
 	return own, own.Equal(c.RemoteAddr().(*net.UDPAddr).IP)
 }
 
-// beside is the ZooKeeper server on this machine, "" if there is none or several. A
-// node that is connected to it loses nothing when another machine is cut off.
+// LocalServer returns the one server in zk that runs on this machine, or "" if there are none or
+// several. A session with that server is not affected when another machine is partitioned.
 func LocalServer(zk []string) (server string) {
 	for _, to := range zk {
 		switch _, here := route(to); {
@@ -62,10 +62,10 @@ func LocalServer(zk []string) (server string) {
 	return server
 }
 
-// ownHost is the address of this machine on the way to ZooKeeper or, if that runs
-// here, to the rest of the world.
+// outboundIP returns the local IP address on the route to ZooKeeper. If ZooKeeper is on loopback,
+// it uses the default route, and then any global unicast address.
 func outboundIP(zk []string) string {
-	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") { // nobody's
+	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") { // reserved for documentation; they select the default route
 		if ip, _ := route(to); ip != nil && !ip.IsLoopback() {
 			return ip.String()
 		}
@@ -79,7 +79,8 @@ func outboundIP(zk []string) string {
 	return "127.0.0.1"
 }
 
-// published is what others are told of a listener.
+// Advertise returns the address to publish for a listener. That is advertise if it is set.
+// Otherwise it is listen, with a wildcard host replaced by id.IP.
 func (id Identity) Advertise(advertise, listen string) string {
 	if advertise != "" {
 		return advertise
@@ -91,7 +92,8 @@ func (id Identity) Advertise(advertise, listen string) string {
 	return net.JoinHostPort(id.IP, port)
 }
 
-// onLoopback says whether an address can be reached from its own machine only.
+// IsLoopback reports whether address, a host:port pair, has a loopback IP address. It is false for
+// all host names.
 func IsLoopback(address string) bool {
 	host, _, _ := net.SplitHostPort(address)
 	ip := net.ParseIP(host)

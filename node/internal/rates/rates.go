@@ -9,11 +9,11 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// rateInterval is the least time over which a rate is taken.
+// minInterval is the minimum time over which a rate is measured.
 const rateInterval = time.Second
 
-// rates turns counters of queues, or of clients, into messages per second, from one
-// look to another that is some time later. It knows of no more than there are.
+// Tracker computes rates from successive readings of counters. Use one Tracker for queues and
+// another for connections. The zero value is ready to use, and it is safe for concurrent use.
 type Tracker struct {
 	mu sync.Mutex
 	of map[string]rate
@@ -25,11 +25,12 @@ type rate struct {
 	in, out    float64
 }
 
-// since is the rate at a time, of what had another one before.
+// withRates returns r with rates computed from the previous sample was. It returns was unchanged if
+// that is less than minInterval old.
 func (r rate) since(was rate, known bool) rate {
 	passed := r.at.Sub(was.at)
 	switch {
-	case !known || r.came < was.came || r.went < was.went: // or it was deleted and made anew
+	case !known || r.came < was.came || r.went < was.went: // counters fall when a queue is deleted and recreated
 		return r
 	case passed < rateInterval:
 		return was
@@ -38,7 +39,8 @@ func (r rate) since(was rate, known bool) rate {
 	return r
 }
 
-// fill sets the rates of queues as they are at a time.
+// FillQueues sets InRate and OutRate of each queue. The list must be complete, because the tracker
+// forgets all other queues.
 func (r *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	r.look(len(queues), true, func(i int, next func(string, rate, rate) rate) {
 		q := &queues[i]
@@ -47,7 +49,8 @@ func (r *Tracker) FillQueues(queues []adminapi.Queue, now time.Time) {
 	})
 }
 
-// fillConnections does the same for clients, of which there may be more than these.
+// FillConnections sets InRate and OutRate of each connection. If all is true, the list is complete
+// and the tracker forgets all other connections.
 func (r *Tracker) FillConnections(list []adminapi.Connection, all bool, now time.Time) {
 	r.look(len(list), all, func(i int, next func(string, rate, rate) rate) {
 		c := &list[i]
@@ -56,9 +59,9 @@ func (r *Tracker) FillConnections(list []adminapi.Connection, all bool, now time
 	})
 }
 
-// look calls each for those of which there are counters, which may be all that
-// there are. next gives the new rate of one, whose counters began as first says if
-// that has a time.
+// updateSamples calls each for the indexes below n, with the lock held. The function next stores
+// the sample now under name and returns it with rates. For an unknown name, next uses first as the
+// previous sample if that has a time. If all is true, names that were not updated are removed.
 func (r *Tracker) look(n int, all bool, each func(i int, next func(name string, first, now rate) rate)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -28,9 +28,7 @@ type Scrubber struct {
 	OnCorruption func(log *wal.Log, err error)
 }
 
-// runScrub reads the whole log again and again, slowly, for damage shows only
-// when somebody reads, and cold records may be needed when no other copy is left.
-// A damaged node stands for no election and gets a whole log from its leader.
+// Run verifies the whole log repeatedly until ctx ends.
 func (s Scrubber) Run(ctx context.Context) {
 	for {
 		began := time.Now()
@@ -48,8 +46,7 @@ func (s Scrubber) Run(ctx context.Context) {
 	}
 }
 
-// scrub reads what is on stable storage once, at ScrubRate. The log verifies
-// what it reads.
+// verifyLog reads the flushed part of log once, at s.Rate. The log verifies checksums on each read.
 func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
 	if err := s.Store.VerifyFiles(); err != nil {
 		return err
@@ -60,12 +57,12 @@ func (s Scrubber) verifyLog(ctx context.Context, log *wal.Log) error {
 		b, err := log.Read(at, scrubChunk)
 		switch {
 		case s.Store.Log() != log:
-			return nil // another log was installed meanwhile
+			return nil // the log was replaced in the meantime
 		case errors.Is(err, wal.ErrBelowStart):
-			at = log.Positions().Start // trimmed meanwhile
+			at = log.Positions().Start // retention deleted the segment
 			continue
 		case errors.Is(err, wal.ErrPosition) || err == nil && len(b) == 0:
-			return nil // cut off meanwhile
+			return nil // the log was truncated in the meantime
 		case err != nil:
 			return err
 		}

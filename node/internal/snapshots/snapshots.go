@@ -55,7 +55,7 @@ func (s *Service) Close() {
 	s.pins.releaseLocked(false)
 }
 
-// Snapshot implements repl.SnapshotSource.
+// Snapshot implements [repl.SnapshotSource].
 func (s *Service) Snapshot(ctx context.Context) (repl.OutgoingSnapshot, error) {
 	snap, err := s.store.Snapshot(ctx)
 	if err != nil {
@@ -65,7 +65,7 @@ func (s *Service) Snapshot(ctx context.Context) (repl.OutgoingSnapshot, error) {
 	return outgoing{snap, &s.pins}, nil
 }
 
-// Receive implements repl.SnapshotSink.
+// Receive implements [repl.SnapshotSink].
 func (s *Service) Receive(manifest []byte) (repl.IncomingSnapshot, error) {
 	m, err := snapshot.Decode(manifest)
 	if err != nil {
@@ -83,7 +83,7 @@ type outgoing struct {
 	pins *pinSet
 }
 
-// Release implements repl.OutgoingSnapshot.
+// Release implements [repl.OutgoingSnapshot]. The log stays pinned for the grace period.
 func (g outgoing) Release() { g.pins.startGrace(g.Snapshot) }
 
 func (g outgoing) Describe() (start, end record.Position, manifest []byte) {
@@ -118,8 +118,8 @@ func (t incoming) Write(c wire.Chunk) error {
 
 func (t incoming) Finish(ctx context.Context) error { return mapDiskFull(t.Receiver.Finish(ctx)) }
 
-// noRoomError is the word of replication for a snapshot that finds the disk full.
-// Other than in the log in use, a file that could not be written does no harm here.
+// mapDiskFull wraps a disk-full error in [repl.ErrFull]. A failed write of an incoming snapshot is
+// recoverable, unlike a failed write of the live log.
 func mapDiskFull(err error) error {
 	if vfs.IsFull(err) {
 		return fmt.Errorf("%w: %w", repl.ErrFull, err)

@@ -18,13 +18,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Run keeps a watchdog on this process until ctx ends, or the watchdog does, and says why.
-// The program must call Main if it is Called. One at a time.
+// Run starts a watchdog for this process and waits until it exits or ctx ends. The error wraps
+// [ErrUnavailable] if the system does not permit a watchdog. The program must call [Main] when
+// [Called] is true. Only one watchdog may run at a time.
 func Run(ctx context.Context, cfg Config) error {
 	var said strings.Builder
-	cmd := exec.CommandContext(ctx, "/proc/self/exe") // this version, also after an upgrade of the file
+	cmd := exec.CommandContext(ctx, "/proc/self/exe") // the running binary, even if an upgrade replaced the file
 	cmd.Args, cmd.Stderr = []string{processName}, &said
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // ctrl+z stops a whole group
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // own process group, because Ctrl+Z stops a whole group
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -32,7 +33,8 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	// For kernels with Yama. If either call fails and it matters, the watchdog says so.
+	// Kernels with Yama require this permission. If either call fails and that matters, the
+	// watchdog reports it.
 	_ = unix.Prctl(unix.PR_SET_PTRACER, uintptr(cmd.Process.Pid), 0, 0, 0)
 	_ = json.NewEncoder(stdin).Encode(cfg)
 	if err = cmd.Wait(); cmd.ProcessState.ExitCode() == ExitUnavailable {
@@ -41,11 +43,11 @@ func Run(ctx context.Context, cfg Config) error {
 	return err
 }
 
-// Main is all that a process does which is Called: it reads a Config from its standard input
-// and watches its parent until that is closed. An error is for the standard error, with
-// the exit code ExitUnavailable.
+// Main runs the watchdog process. It reads a [Config] from standard input, and watches its parent
+// until standard input is closed. After an error, the caller must print it to standard error and
+// exit with [ExitUnavailable].
 func Main() error {
-	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // for top, which would say "exe"
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // top would otherwise show "exe"
 	var cfg Config
 	if err := json.NewDecoder(os.Stdin).Decode(&cfg); err != nil {
 		return err
@@ -73,7 +75,7 @@ func Main() error {
 	}
 }
 
-// process is one whose sockets may be borrowed.
+// process is a process whose file descriptors can be duplicated with pidfd_getfd(2).
 type process struct {
 	procfs.Proc
 	pidfd int
@@ -86,7 +88,8 @@ func open(pid int) (p process, err error) {
 	if p.pidfd, err = unix.PidfdOpen(pid, 0); err != nil {
 		return p, os.NewSyscallError("pidfd_open", err)
 	}
-	// The permission is checked before the descriptor is.
+	// The kernel checks the permission before the descriptor, so EBADF means that access is
+	// allowed.
 	if _, err := unix.PidfdGetfd(p.pidfd, -1, 0); !errors.Is(err, unix.EBADF) {
 		return p, os.NewSyscallError("pidfd_getfd", err)
 	}
@@ -95,17 +98,18 @@ func open(pid int) (p process, err error) {
 
 func (p process) stopped() bool {
 	stat, err := p.Stat()
-	return err == nil && strings.EqualFold(stat.State, "T") // t: by a debugger
+	return err == nil && strings.EqualFold(stat.State, "T") // lowercase t means stopped by a debugger
 }
 
-// cutOff ends the listeners for clients, then their connections, so that none comes back.
+// closeClientSockets shuts down the client listeners and then the client connections. This order
+// prevents clients from reconnecting.
 func (p process) cutOff(cfg Config) error {
 	all, err := p.FileDescriptors()
 	for _, listens := range []int{1, 0} {
 		for _, theirs := range all {
 			fd, err := unix.PidfdGetfd(p.pidfd, int(theirs), 0)
 			if err != nil {
-				continue // it runs again, and has closed it
+				continue // the process has resumed and closed the descriptor
 			}
 			is, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_ACCEPTCONN)
 			if err == nil && is == listens && cfg.isOwn(localAddress(fd)) {
@@ -117,7 +121,7 @@ func (p process) cutOff(cfg Config) error {
 	return err
 }
 
-// localAddress is zero for what is no socket of the internet.
+// localAddress returns the local address of an IP socket, or the zero value for other descriptors.
 func localAddress(fd int) netip.AddrPort {
 	address, _ := unix.Getsockname(fd)
 	switch a := address.(type) {
@@ -129,12 +133,12 @@ func localAddress(fd int) netip.AddrPort {
 	return netip.AddrPort{}
 }
 
-// hangUp does to a socket what the death of its owner would: it ends in order if all was
-// read, else with a reset, which also wakes a client that waits to write.
+// hangUp ends a connection as the death of its owner would. It sends a reset if there is unread
+// data, which also wakes a client that is blocked in a write. Otherwise it shuts down normally.
 func hangUp(fd int) {
 	if unread, _ := unix.IoctlGetInt(fd, unix.SIOCINQ); unread > 0 {
-		nobody := unix.RawSockaddr{Family: unix.AF_UNSPEC} // see connect(2)
+		nobody := unix.RawSockaddr{Family: unix.AF_UNSPEC} // connect(2) with AF_UNSPEC resets the connection
 		_, _, _ = unix.Syscall(unix.SYS_CONNECT, uintptr(fd), uintptr(unsafe.Pointer(&nobody)), unsafe.Sizeof(nobody))
 	}
-	_ = unix.Shutdown(fd, unix.SHUT_RDWR) // the client may have gone by itself
+	_ = unix.Shutdown(fd, unix.SHUT_RDWR) // fails if the client has already disconnected
 }

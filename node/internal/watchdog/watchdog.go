@@ -1,11 +1,11 @@
-// Package watchdog cuts off the clients of a leader whose process is stopped, by SIGSTOP,
-// ctrl+z or a debugger, once another node serves.
+// Package watchdog disconnects the clients of a stopped leader process once another node serves.
+// SIGSTOP, Ctrl+Z and debuggers stop a process in this way.
 //
-// The kernel keeps the connections of a stopped process alive and accepts new ones for it,
-// so a client without heart-beats would wait for ever. Only another process can help: the
-// watchdog is a child of the leader. It holds none of its sockets, so they cost nothing more
-// and close at once if the leader dies; when its time comes it borrows them with
-// pidfd_getfd(2), of Linux 5.6. No safety rests on it: a deposed leader gets no quorum.
+// The kernel keeps a stopped process's connections open and accepts new ones, so a client without
+// heartbeats would wait forever. The watchdog is a child process of the leader. It holds none of
+// the leader's sockets, so they still close at once if the leader dies. When needed, it duplicates
+// them with pidfd_getfd(2), which requires Linux 5.6 and ptrace rights. Safety does not depend on
+// the watchdog, because a stale leader cannot reach a quorum.
 package watchdog
 
 import (
@@ -17,17 +17,17 @@ import (
 	"time"
 )
 
-// Config says what a watchdog looks at.
+// Config lists the addresses that a watchdog needs.
 type Config struct {
-	Own    []netip.AddrPort // where the leader listens for clients
-	Others []string         // host:port where each other node does for STOMP while it serves, and only then
+	Own    []netip.AddrPort // the leader's client listeners
+	Others []string         // STOMP addresses of the other nodes, as host:port
 }
 
-// ErrUnavailable means that this system has no watchdogs, or does not allow them.
+// ErrUnavailable means that the operating system does not support or permit a watchdog.
 var ErrUnavailable = errors.New("no watchdog on this system")
 
-// ExitUnavailable is the exit code that says so (EX_UNAVAILABLE of sysexits.h). With any
-// other a watchdog has crashed, and the next one may work.
+// ExitUnavailable is the watchdog's exit code for [ErrUnavailable] (EX_UNAVAILABLE in sysexits.h).
+// Any other failure is a crash, after which a restart may succeed.
 const ExitUnavailable = 69
 
 const (
@@ -35,13 +35,13 @@ const (
 	probeTimeout = 500 * time.Millisecond
 )
 
-// processName is the whole command line of a watchdog.
+// processName is the complete command line of a watchdog process.
 const processName = "baton-watchdog"
 
-// Called tells whether a command line is that of a process which Run has started.
+// Called reports whether args is the command line of a process that [Run] started.
 func Called(args []string) bool { return len(args) == 1 && args[0] == processName }
 
-// isOwn tells whether a socket with this local address is for clients.
+// isOwn reports whether a socket with this local address belongs to a client listener.
 func (c Config) isOwn(local netip.AddrPort) bool {
 	return slices.ContainsFunc(c.Own, func(own netip.AddrPort) bool {
 		ip := own.Addr().Unmap().WithZone("")
@@ -49,7 +49,7 @@ func (c Config) isOwn(local netip.AddrPort) bool {
 	})
 }
 
-// anotherServes tells whether one of the others does.
+// anotherServes reports whether any other node serves clients.
 func (c Config) anotherServes() bool {
 	open := make(chan bool, len(c.Others))
 	for _, address := range c.Others {
@@ -63,9 +63,9 @@ func (c Config) anotherServes() bool {
 	return false
 }
 
-// serves tells whether a node answers at its port for STOMP. That a connection is accepted
-// says too little: a proxy does that, and the kernel for another process that is stopped.
-// The question needs no login and no certificate, for it is refused with and without TLS.
+// answersSTOMP reports whether a node responds on its STOMP port. An accepted connection is not
+// enough, because proxies and stopped processes also accept connections. The probe needs no
+// credentials, because a serving node rejects it with an ERROR frame, with or without TLS.
 func serves(address string) bool {
 	const question, refusal = "DISCONNECT\n\n\x00", "ERROR\n"
 	conn, err := net.DialTimeout("tcp", address, probeTimeout)
