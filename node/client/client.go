@@ -246,11 +246,11 @@ func (c *Client) awaitSession(ctx context.Context) (*session, error) {
 func (c *Client) disconnectGracefully(s *session) {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
-	answered := make(chan struct{}, 1)
-	_, err := s.sendWithReceipt(ctx, &stomp.Frame{Command: stomp.CmdDisconnect}, func(error) { answered <- struct{}{} })
+	receipt := make(chan struct{}, 1)
+	_, err := s.sendWithReceipt(ctx, &stomp.Frame{Command: stomp.CmdDisconnect}, func(error) { receipt <- struct{}{} })
 	if err == nil {
 		select {
-		case <-answered:
+		case <-receipt:
 		case <-ctx.Done():
 		}
 	}

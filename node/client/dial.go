@@ -78,40 +78,40 @@ func (c *Client) dialAny(ctx context.Context, addresses []string, tries int, fat
 // first attempt, within the configured bounds. A new leader is thus found quickly, and a long
 // outage causes few attempts.
 func (c *Client) dialWithRetry(ctx context.Context, address string, tries int, fatal bool) (*session, error) {
-	began, answer := time.Now(), c.cfg.ConnectTimeout
+	began, timeout := time.Now(), c.cfg.ConnectTimeout
 	if c.cfg.Secure {
-		answer = secureTimeout
+		timeout = secureTimeout
 	}
 	for n := 1; ; n++ {
-		leave, err := acquireDialSlot(ctx, address)
+		release, err := acquireDialSlot(ctx, address)
 		if err != nil {
 			return nil, err
 		}
-		late := time.AfterFunc(c.cfg.ConnectTimeout, leave) // a hanging attempt must not block other clients
-		s, err := c.dialOnce(ctx, address, answer)
+		late := time.AfterFunc(c.cfg.ConnectTimeout, release) // a hanging attempt must not block other clients
+		s, err := c.dialOnce(ctx, address, timeout)
 		late.Stop()
 		if err == nil {
-			leave()
+			release()
 			return s, nil
 		}
 		if errors.Is(err, errHandshakeTimeout) {
-			answer = min(2*answer, handshakeTimeoutMax)
+			timeout = min(2*timeout, handshakeTimeoutMax)
 		}
 		c.recordDialError(err)
 		last := tries > 0 && n >= tries || fatal && isPermanent(err) || ctx.Err() != nil
 		next := min(max(time.Since(began)/8, c.cfg.InitialReconnectDelay), c.cfg.MaxReconnectDelay)
 		if last {
-			leave()
+			release()
 			return nil, err
 		}
 		again := time.Now().Add(time.Duration(float64(next) * (0.75 + rand.Float64()/2)))
 		if !sleep.For(ctx, time.Until(again)) {
 			// The dial was cancelled, usually because another address succeeded. Hold the slot a
 			// little longer, because the next client would fail at this address too.
-			time.AfterFunc(min(time.Until(again), maxSlotHold), leave)
+			time.AfterFunc(min(time.Until(again), maxSlotHold), release)
 			return nil, err
 		}
-		leave()
+		release()
 	}
 }
 
@@ -127,7 +127,7 @@ var errHandshakeTimeout = errors.New("no answer")
 
 // dialOnce connects to one address within ConnectTimeout. The whole attempt, including the TLS and
 // STOMP handshakes, must finish within timeout.
-func (c *Client) dialOnce(ctx context.Context, address string, answer time.Duration) (_ *session, err error) {
+func (c *Client) dialOnce(ctx context.Context, address string, timeout time.Duration) (_ *session, err error) {
 	began := time.Now()
 	dialing, cancel := context.WithTimeout(ctx, c.cfg.ConnectTimeout)
 	raw, err := c.cfg.Dial(dialing, "tcp", address)
@@ -135,7 +135,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, answer time.Durat
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}
-	ctx, cancel = context.WithDeadline(ctx, began.Add(answer))
+	ctx, cancel = context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
 	defer func() {
 		if err != nil {
@@ -147,7 +147,7 @@ func (c *Client) dialOnce(ctx context.Context, address string, answer time.Durat
 	if c.cfg.Secure {
 		if wire, err = c.handshakeTLS(ctx, raw, address); err != nil {
 			if ctx.Err() == context.DeadlineExceeded {
-				err = fmt.Errorf("%w within %v", errHandshakeTimeout, answer)
+				err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
 			}
 			return nil, fmt.Errorf("connect to %s: %w", address, err)
 		}
@@ -163,10 +163,11 @@ func (c *Client) dialOnce(ctx context.Context, address string, answer time.Durat
 	}
 	if err != nil {
 		if no, ok := errors.AsType[*net.OpError](err); ok && no.Op == remoteError {
-			err = fmt.Errorf("%w: the server does not accept the client's certificate, or that there is none (%w)", ErrUntrusted, err) // TLS 1.3 reports this only after the handshake
+			// TLS 1.3 reports this only after the handshake.
+			err = fmt.Errorf("%w: the server does not accept the client's certificate, or that there is none (%w)", ErrUntrusted, err)
 		}
 		if ctx.Err() == context.DeadlineExceeded {
-			err = fmt.Errorf("%w within %v", errHandshakeTimeout, answer)
+			err = fmt.Errorf("%w within %v", errHandshakeTimeout, timeout)
 		}
 		return nil, fmt.Errorf("connect to %s: %w", address, err)
 	}

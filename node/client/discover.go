@@ -35,8 +35,8 @@ func (c *Client) findLeader() (*session, error) {
 			c.awaitNewAddress(ctx, known)
 		})
 		s, err := c.dialAny(ctx, known, c.cfg.MaxReconnectAttempts, false)
-		anew := s == nil && ctx.Err() != nil && c.ctx.Err() == nil
-		if cancel(); !anew {
+		restart := s == nil && ctx.Err() != nil && c.ctx.Err() == nil
+		if cancel(); !restart {
 			return s, err
 		}
 	}

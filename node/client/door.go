@@ -22,11 +22,11 @@ var dialLimiters sync.Map // maps an address to its *semaphore.Weighted
 
 // acquireDialSlot waits for permission to dial address. The caller must call release, which is
 // idempotent.
-func acquireDialSlot(ctx context.Context, address string) (leave func(), err error) {
+func acquireDialSlot(ctx context.Context, address string) (release func(), err error) {
 	at, _ := dialLimiters.LoadOrStore(address, semaphore.NewWeighted(maxConcurrentDials))
-	door := at.(*semaphore.Weighted)
-	if err := door.Acquire(ctx, 1); err != nil {
+	limiter := at.(*semaphore.Weighted)
+	if err := limiter.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}
-	return sync.OnceFunc(func() { door.Release(1) }), nil
+	return sync.OnceFunc(func() { limiter.Release(1) }), nil
 }

@@ -155,12 +155,12 @@ func (s *session) roundTrip(ctx context.Context, f *stomp.Frame) (at time.Time, 
 	if err != nil {
 		return at, err
 	}
-	patience := time.NewTimer(s.c.cfg.ReceiptTimeout)
-	defer patience.Stop()
+	timeout := time.NewTimer(s.c.cfg.ReceiptTimeout)
+	defer timeout.Stop()
 	select {
 	case a := <-ch:
 		return a.at, a.err
-	case <-patience.C:
+	case <-timeout.C:
 		err = fmt.Errorf("%w within %v", ErrInDoubt, s.c.cfg.ReceiptTimeout)
 	case <-ctx.Done():
 		err = fmt.Errorf("%w: %w", ErrInDoubt, ctx.Err())

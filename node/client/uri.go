@@ -67,7 +67,8 @@ func (c *Config) parseAddressList(s string) error {
 }
 
 func (c *Config) addAddress(s string) error {
-	address, secure := s, !strings.Contains(s, "://") && c.Secure // an address without a scheme inherits the previous one
+	// An address without a scheme inherits the previous one.
+	address, secure := s, !strings.Contains(s, "://") && c.Secure
 	if rest, ok := cutScheme(s, "tcp://"); ok {
 		s = "stomp://" + rest
 	}

@@ -185,7 +185,7 @@ func (c *Client) ProducerID(n int64) openwire.ProducerID {
 // SendAsync sends a command without waiting for a response. If done is not nil, it is called once
 // with nil, [ErrRefused] or the error that ended the connection. It must not block. If SendAsync
 // returns an error, done is not called.
-func (c *Client) SendAsync(cmd openwire.Command, answered func(error)) error {
+func (c *Client) SendAsync(cmd openwire.Command, done func(error)) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.err != nil {
@@ -193,10 +193,10 @@ func (c *Client) SendAsync(cmd openwire.Command, answered func(error)) error {
 	}
 	c.last++
 	b := cmd.Base()
-	b.CommandID, b.ResponseRequired = c.last, answered != nil
+	b.CommandID, b.ResponseRequired = c.last, done != nil
 	c.out = openwire.Append(c.out[:0], cmd)
-	if answered != nil {
-		c.waiting[c.last] = answered
+	if done != nil {
+		c.waiting[c.last] = done
 	}
 	if _, err := c.nc.Write(c.out); err != nil {
 		delete(c.waiting, c.last)
@@ -262,8 +262,8 @@ func (c *Client) runRead() {
 	waiting := c.waiting
 	c.waiting = nil
 	c.mu.Unlock()
-	for _, answered := range waiting {
-		answered(c.err)
+	for _, done := range waiting {
+		done(c.err)
 	}
 	close(c.done)
 }
@@ -298,10 +298,10 @@ func (c *Client) handleCommand(cmd openwire.Command) error {
 
 func (c *Client) completeRequest(number int32, err error) {
 	c.mu.Lock()
-	answered := c.waiting[number]
+	done := c.waiting[number]
 	delete(c.waiting, number)
 	c.mu.Unlock()
-	if answered != nil {
-		answered(err)
+	if done != nil {
+		done(err)
 	}
 }

@@ -91,7 +91,8 @@ func (in *inspector) listByStatistics(ctx context.Context) (c catalog, err error
 			name, _ := fields.Get("destinationName").(string)
 			if queue, ok := strings.CutPrefix(name, "queue://"); ok {
 				c.queues = append(c.queues, queue)
-			} else if topic, ok := strings.CutPrefix(name, "topic://"); ok && fields.Get("consumerCount") != int64(0) { // consumerCount includes offline durable subscribers
+			} else if topic, ok := strings.CutPrefix(name, "topic://"); ok && fields.Get("consumerCount") != int64(0) {
+				// consumerCount includes offline durable subscribers.
 				c.topics = append(c.topics, topic)
 			}
 		})

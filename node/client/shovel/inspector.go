@@ -101,7 +101,8 @@ func (in *inspector) queryManagement(ctx context.Context, topic string, properti
 	c, producer := in.client, in.client.ProducerID(in.nextID())
 	// Replies are never acknowledged, so each request needs a new queue.
 	replyTo := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: producer.String()}
-	if err := c.SendAsync(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil { // a refusal also fails the query below
+	// A refusal also fails the query below.
+	if err := c.SendAsync(&openwire.DestinationInfo{ConnectionID: c.ID(), Destination: replyTo}, func(error) {}); err != nil {
 		return err
 	}
 	message := func(sequence int64, to openwire.Destination) *openwire.Message {

@@ -59,6 +59,7 @@ func SameOpenWireBroker(ctx context.Context, source *OpenWireSource, target *Ope
 	ctx, cancel := context.WithTimeout(ctx, brokerIDWait)
 	defer cancel()
 	id := c.BrokerID(ctx)
-	unique := c.Baton() || strings.HasPrefix(id, "ID:") // other ActiveMQ IDs come from a configuration file, which may be a copy
+	// Other ActiveMQ IDs come from a configuration file, which may be a copy.
+	unique := c.Baton() || strings.HasPrefix(id, "ID:")
 	return unique && id != "" && id == target.client.BrokerID(ctx), nil
 }

@@ -54,7 +54,8 @@ func (in *inspector) batonBacklog(ctx context.Context) (backlog Backlog, err err
 			return backlog, err
 		}
 		for _, b := range left {
-			if !slices.ContainsFunc(backlog.Left, func(known adminapi.Backlog) bool { return known.Place == b.Place }) { // patterns may overlap
+			// Patterns may overlap.
+			if !slices.ContainsFunc(backlog.Left, func(known adminapi.Backlog) bool { return known.Place == b.Place }) {
 				backlog.Left = append(backlog.Left, b)
 			}
 		}

@@ -178,11 +178,11 @@ func (s *OpenWireSource) Ack(ctx context.Context, copies []OpenWireCopy) error {
 	c := s.conn
 	err := s.withDeadline(ctx, c.Client, func(context.Context) error {
 		for i, x := range copies {
-			var answered func(error)
+			var done func(error)
 			if i == len(copies)-1 { // request one response per batch; ActiveMQ syncs its journal for each
-				answered = c.refused.recordAs("acknowledge messages that the target has stored")
+				done = c.refused.recordAs("acknowledge messages that the target has stored")
 			}
-			if err := c.SendAsync(openwireclient.AckOf(x.Message), answered); err != nil {
+			if err := c.SendAsync(openwireclient.AckOf(x.Message), done); err != nil {
 				return err
 			}
 		}

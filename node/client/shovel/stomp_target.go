@@ -122,7 +122,8 @@ func sendHeaders(c STOMPCopy, extension bool) map[string]string {
 			headers[headerOriginalRedelivered] = "true"
 		}
 	}
-	if _, sized := m.Lookup("content-length"); !sized { // the client adds content-length, which would otherwise select a JMS bytes message
+	// The client adds content-length, which would otherwise select a JMS bytes message.
+	if _, sized := m.Lookup("content-length"); !sized {
 		setDefault("amq-msg-type", "text")
 	}
 	setDefault("persistent", "true") // ActiveMQ treats STOMP messages as non-persistent by default

@@ -22,7 +22,7 @@ type Limits struct {
 	ConnectTimeout           time.Duration // time allowed from accept to login; default 30 s
 	WriteTimeout             time.Duration // disconnects a client that does not read; default 30 s
 	BodyMemory               int64         // for receiving bodies above 64 KiB, each charged twice; default 256 MiB
-	OutputMemory             int64         // for the buffered output of all connections beyond 16 KiB each; default 256 MiB
+	OutputMemory             int64         // buffered output beyond 16 KiB per connection; default 256 MiB
 }
 
 // Protocol creates the connection handlers for one wire protocol.
@@ -31,7 +31,7 @@ type Protocol interface {
 	NewHandler(*Conn) Handler
 	// RejectionFrame returns the bytes to send to a client whose connection is rejected. The result
 	// may be empty.
-	RejectionFrame(why string) []byte
+	RejectionFrame(reason string) []byte
 }
 
 // Listener accepts the clients of one protocol. The server closes it.

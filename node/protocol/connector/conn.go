@@ -30,7 +30,7 @@ type Handler interface {
 	// AppendHeartbeat appends a heartbeat frame to b.
 	AppendHeartbeat(b []byte) []byte
 	// AppendDisconnectError appends a frame with the reason why the server disconnects the client.
-	AppendDisconnectError(b []byte, why string) []byte
+	AppendDisconnectError(b []byte, reason string) []byte
 }
 
 // Conn is a client connection. Its reader is the goroutine that runs [Handler.ServeClient]. Only
@@ -97,7 +97,7 @@ type brokerClient struct {
 }
 
 // Evict implements [broker.Client].
-func (c brokerClient) Evict(why string) { c.conn.evict(why) }
+func (c brokerClient) Evict(reason string) { c.conn.evict(reason) }
 
 // Config returns the configuration of the server.
 func (c *Conn) Config() *Config { return &c.s.cfg }
@@ -113,18 +113,18 @@ func (c *Conn) runConn() {
 	c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	c.nc.SetReadDeadline(c.deadline)
 	go c.runWriter()
-	polite := c.runHandler()
+	graceful := c.runHandler()
 	c.leaving.Store(true)
-	if polite {
+	if graceful {
 		c.handler.CloseConsumers()
 		c.closeAfterFlush()
 	} else {
 		c.CloseSocket()
 		<-c.writerDone // the writer must first record which auto-ack messages were written
 	}
-	err := c.Session.Leave(!polite && !c.s.isClosed() && !c.evicted.Load())
+	err := c.Session.Leave(!graceful && !c.s.isClosed() && !c.evicted.Load())
 	c.releaseID()
-	if polite {
+	if graceful {
 		<-c.writerDone
 		c.lingerClose()
 	}
@@ -138,7 +138,7 @@ func (c *Conn) runConn() {
 }
 
 // runHandler runs the handler and reports whether the connection ends gracefully.
-func (c *Conn) runHandler() (polite bool) {
+func (c *Conn) runHandler() (graceful bool) {
 	defer c.exitOnPanic()
 	err := c.handler.ServeClient()
 	if p, ok := errors.AsType[*panics.ParserError](err); ok {

@@ -28,8 +28,8 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 	slices.SortFunc(conns, func(x, y *Conn) int { return cmp.Compare(x.number, y.number) })
 	var list []adminapi.Connection
 	for _, c := range conns {
-		if who := c.info.Load(); who != nil {
-			if v := c.describeConn(who, queue); queue == "" || v.Subscriptions > 0 {
+		if info := c.info.Load(); info != nil {
+			if v := c.describeConn(info, queue); queue == "" || v.Subscriptions > 0 {
 				list = append(list, v)
 			}
 		}
@@ -37,8 +37,8 @@ func (s *Server) Connections(queue string) []adminapi.Connection {
 	return list
 }
 
-func (c *Conn) describeConn(who *clientInfo, queue string) adminapi.Connection {
-	v := adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: who.clientID, Login: who.login, Name: who.name,
+func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection {
+	v := adminapi.Connection{ID: c.number, Address: c.nc.RemoteAddr().String(), ClientID: info.clientID, Login: info.login, Name: info.name,
 		Protocol: c.handler.Protocol(), Since: c.since, Sent: c.Sent.Load()}
 	v.Delivered, v.Unread = c.outputStats()
 	consumers, data := c.Session.Consumers(queue)
@@ -58,7 +58,7 @@ const evictGrace = 200 * time.Millisecond
 
 // Disconnect closes the connection with the given ID on behalf of an operator, and blocks the
 // client's logins for the duration blockFor. It returns ErrNoClient if the ID is unknown.
-func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
+func (s *Server) Disconnect(number uint64, blockFor time.Duration) error {
 	s.mu.Lock()
 	var c *Conn
 	for x := range s.mu.conns {
@@ -70,17 +70,17 @@ func (s *Server) Disconnect(number uint64, keepOut time.Duration) error {
 	if c == nil || c.info.Load() == nil {
 		return ErrNoClient
 	}
-	who := *c.info.Load()
-	s.bans.add(&who, time.Now().Add(keepOut))
-	s.cfg.Logger.Info("an operator disconnects a client", "remote", c.nc.RemoteAddr(), "client", who.clientID, "login", who.login, "keep_out", keepOut)
+	info := *c.info.Load()
+	s.bans.add(&info, time.Now().Add(blockFor))
+	s.cfg.Logger.Info("an operator disconnects a client", "remote", c.nc.RemoteAddr(), "client", info.clientID, "login", info.login, "keep_out", blockFor)
 	c.evict("disconnected by an operator")
 	return nil
 }
 
 // evict sends the reason to the client and aborts the connection after evictGrace.
-func (c *Conn) evict(why string) {
+func (c *Conn) evict(reason string) {
 	if !c.evicted.Swap(true) {
-		c.Write(func(b []byte) []byte { return c.handler.AppendDisconnectError(b, why) })
+		c.Write(func(b []byte) []byte { return c.handler.AppendDisconnectError(b, reason) })
 		time.AfterFunc(evictGrace, c.Abort)
 	}
 }
@@ -100,7 +100,7 @@ func (p *clientInfo) banKey() clientInfo {
 	return *p
 }
 
-func (e *banList) add(who *clientInfo, until time.Time) {
+func (e *banList) add(info *clientInfo, until time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.until == nil {
@@ -111,15 +111,15 @@ func (e *banList) add(who *clientInfo, until time.Time) {
 			delete(e.until, other)
 		}
 	}
-	e.until[who.banKey()] = until
+	e.until[info.banKey()] = until
 }
 
 // remainingTime returns how long a client stays blocked. The result is not positive if the client
 // is not blocked.
-func (e *banList) remainingTime(who *clientInfo, now time.Time) time.Duration {
+func (e *banList) remainingTime(info *clientInfo, now time.Time) time.Duration {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	until, is := e.until[who.banKey()]
+	until, is := e.until[info.banKey()]
 	if !is {
 		return 0
 	}

@@ -58,7 +58,7 @@ const (
 // A client can reconnect before the server notices that its old connection is dead, for example
 // after a power failure or a network partition. The old connection is therefore closed unless it
 // proves within Config.HolderTimeout that its client is alive.
-func (c *Conn) acquireClientID(id, object string) error {
+func (c *Conn) acquireClientID(id, connectionID string) error {
 	if id == "" {
 		return nil
 	}
@@ -66,18 +66,18 @@ func (c *Conn) acquireClientID(id, object string) error {
 	if u := c.user.Load(); u != nil { // client IDs are scoped to the user
 		key = u.Name + "\x00" + id
 	}
-	own := &clientIDLease{c, object, make(chan struct{})}
+	own := &clientIDLease{c, connectionID, make(chan struct{})}
 	for {
 		holder := c.s.clientIDs.tryAcquire(key, own)
 		if holder == nil {
 			c.clientIDKey, c.lease = key, own
 			return nil
 		}
-		was := holderUnreachable
-		if object == "" || object != holder.connectionID || c.Host != holder.Host {
-			was = c.probeHolder(holder)
+		state := holderUnreachable
+		if connectionID == "" || connectionID != holder.connectionID || c.Host != holder.Host {
+			state = c.probeHolder(holder)
 		}
-		switch was {
+		switch state {
 		case holderAlive:
 			return &ClientIDInUseError{id, holder.nc.RemoteAddr().String()}
 		case holderUnreachable:
@@ -102,24 +102,24 @@ func (c *Conn) probeHolder(holder *clientIDLease) holderState {
 		defer tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true})
 	}
 	began := time.Now()
-	look := time.NewTicker(20 * time.Millisecond)
-	defer look.Stop()
+	ticker := time.NewTicker(20 * time.Millisecond)
+	defer ticker.Stop()
 	for {
 		select {
 		case <-holder.released:
 			return holderReleased
 		case <-c.socketClosed:
 			return holderAlive
-		case <-look.C:
+		case <-ticker.C:
 		}
 		elapsed := time.Since(began)
 		peer, known := c.s.cfg.TCPState(holder.socket)
-		ends := !known || peer.Closed || holder.leaving.Load()
+		closing := !known || peer.Closed || holder.leaving.Load()
 		switch {
-		case !ends && peer.Idle+clockSlack < elapsed:
+		case !closing && peer.Idle+clockSlack < elapsed:
 			return holderAlive
 		case elapsed < c.s.cfg.HolderTimeout:
-		case ends: // the holder is still storing its client's last messages
+		case closing: // the holder is still storing its client's last messages
 			return holderAlive
 		default:
 			return holderUnreachable

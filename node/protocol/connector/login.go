@@ -22,26 +22,26 @@ type LoginRequest struct {
 // Login authenticates a client and acquires its client ID. It may be called again after
 // [Conn.Logout], with a different identity. It returns an authentication error of package auth, a
 // [*ClientIDInUseError], a [*RefusedError] or [ErrDisconnected].
-func (c *Conn) Login(who LoginRequest) error {
+func (c *Conn) Login(req LoginRequest) error {
 	if c.leaving.Swap(false) {
 		c.deadline = time.Now().Add(c.s.cfg.ConnectTimeout)
 	}
-	if err := c.authenticate(who.Login, who.Passcode); err != nil {
+	if err := c.authenticate(req.Login, req.Passcode); err != nil {
 		return err
 	}
-	p := &clientInfo{clientID: who.ID, login: who.Login, name: who.Name, host: c.Host}
+	p := &clientInfo{clientID: req.ID, login: req.Login, name: req.Name, host: c.Host}
 	if u := c.user.Load(); u != nil {
 		p.login = u.Name
 	}
 	if left := c.s.bans.remainingTime(p, time.Now()); left > 0 {
 		return newRefusedError("an operator keeps this client out for another %s", left.Round(time.Second))
 	}
-	if err := c.acquireClientID(who.ID, who.ConnectionID); err != nil {
+	if err := c.acquireClientID(req.ID, req.ConnectionID); err != nil {
 		return err
 	}
 	c.info.Store(p)
 	c.refreshUser() // the users file may have been reloaded during the login
-	c.Session.Identify(who.ID)
+	c.Session.Identify(req.ID)
 	c.nc.SetReadDeadline(time.Time{})
 	return nil
 }
@@ -56,11 +56,11 @@ func (c *Conn) authenticate(name, passcode string) error {
 	}
 	ctx, cancel := context.WithDeadline(c.s.ctx, c.deadline)
 	defer cancel()
-	who := auth.Credentials{Login: name, Passcode: passcode, Address: c.Host}
+	req := auth.Credentials{Login: name, Passcode: passcode, Address: c.Host}
 	if name == "" {
-		who.Certified = c.certificateUser()
+		req.Certified = c.certificateUser()
 	}
-	u, err := users.Login(ctx, who)
+	u, err := users.Login(ctx, req)
 	if err != nil {
 		return err
 	}

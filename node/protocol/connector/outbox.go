@@ -128,7 +128,8 @@ func (o *outbox) Deliver(d broker.Delivery) {
 		o.queued.bytes = o.budget.takeBuffer()
 	}
 	from := len(o.queued.bytes)
-	if old := o.queued.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 { // double the buffer; append would copy a large backlog many times
+	// Double the buffer; append would copy a large backlog many times.
+	if old := o.queued.bytes; from+2*d.Reserved > cap(old) && from > spareMax/8 {
 		o.queued.bytes = append(reuse.Get(2*from+d.Reserved), old...)
 		reuse.Put(old)
 	}

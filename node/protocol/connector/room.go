@@ -41,21 +41,21 @@ type bodyWaiter struct {
 // acquire reserves n bytes and reports whether it succeeded. It waits in FIFO order until timeout
 // expires or end is closed. With a timeout of 0, it ignores other waiters and takes only memory
 // that is free now.
-func (r *bodyLimiter) acquire(n int64, patience time.Duration, end <-chan struct{}) bool {
+func (r *bodyLimiter) acquire(n int64, timeout time.Duration, end <-chan struct{}) bool {
 	r.mu.Lock()
-	if (len(r.waiting) == 0 || patience == 0) && r.used+n <= r.max {
+	if (len(r.waiting) == 0 || timeout == 0) && r.used+n <= r.max {
 		r.used += n
 		r.mu.Unlock()
 		return true
 	}
-	if patience == 0 {
+	if timeout == 0 {
 		r.mu.Unlock()
 		return false
 	}
 	x := &bodyWaiter{n: n, granted: make(chan struct{})}
 	r.waiting = append(r.waiting, x)
 	r.mu.Unlock()
-	timer := time.NewTimer(patience)
+	timer := time.NewTimer(timeout)
 	defer timer.Stop()
 	select {
 	case <-x.granted:
@@ -108,14 +108,14 @@ type bodyReader struct {
 // because two partly received bodies could then wait for each other.
 func (in *bodyReader) Reserve(n, held int) error {
 	defer in.exitOnPanic()
-	need, patience := BodyCopies*int64(n), bodyMemoryTimeout
+	need, timeout := BodyCopies*int64(n), bodyMemoryTimeout
 	if held > 0 {
-		patience = 0
+		timeout = 0
 	}
 	if err := in.Session.Flush(); err != nil { // earlier operations must not wait for this reservation
 		return err
 	}
-	if !in.s.bodies.acquire(need, patience, in.socketClosed) {
+	if !in.s.bodies.acquire(need, timeout, in.socketClosed) {
 		return newRefusedError("no memory for a large body: other large messages are on their way; send it again later")
 	}
 	in.reservedBytes += need

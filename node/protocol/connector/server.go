@@ -47,11 +47,11 @@ type Server struct {
 }
 
 // New returns a server for the given listeners. Call [Server.Serve] to accept connections.
-func New(cfg Config, doors ...*Listener) (*Server, error) {
+func New(cfg Config, listeners ...*Listener) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg.WithDefaults(), listeners: doors}
+	s := &Server{cfg: cfg.WithDefaults(), listeners: listeners}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.bodies.max, s.outputs.max = s.cfg.BodyMemory, s.cfg.OutputMemory
 	s.mu.conns = map[*Conn]struct{}{}
@@ -198,8 +198,8 @@ func (s *Server) evictUnauthenticated() bool {
 //
 // With TLS, the handshake runs on a new goroutine and must finish within one second. Beyond
 // maxRejecting concurrent handshakes, connections are closed without a reason.
-func (s *Server) rejectConn(l *Listener, nc net.Conn, why string) {
-	text := l.RejectionFrame(why)
+func (s *Server) rejectConn(l *Listener, nc net.Conn, reason string) {
+	text := l.RejectionFrame(reason)
 	if l.Port == nil {
 		nc.SetWriteDeadline(time.Now().Add(time.Second))
 		nc.Write(text)

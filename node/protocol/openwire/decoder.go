@@ -155,8 +155,10 @@ func (d *Decoder) rejectOversized(n int) error {
 		if err := d.fillBuffer(LoginMax); err != nil {
 			return err
 		}
-		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}}) // decode the leading fields that fit in the buffer
-		if m.MessageID == (MessageID{}) {                                                              // the ID follows the transaction field on the wire
+		// Decode the leading fields that fit in the buffer.
+		m.visitFields(&codec{Cursor: primitive.Cursor{Buf: d.buf[d.begin:][sizeLength+1 : LoginMax]}})
+		// The ID follows the transaction field on the wire.
+		if m.MessageID == (MessageID{}) {
 			return fmt.Errorf("%w: a message of %d bytes without an id at its beginning", ErrMalformed, n)
 		}
 		e.Producer, e.Transaction = m.ProducerID, m.TransactionID

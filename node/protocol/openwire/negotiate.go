@@ -35,7 +35,8 @@ func ServerWireFormat(name, version string, extra ...primitive.Entry) *WireForma
 		{"TcpNoDelayEnabled", true}, // otherwise clients enable Nagle's algorithm
 		{"CacheSize", int32(0)},
 		{"MaxInactivityDuration", inactivity.Milliseconds()},
-		{"MaxInactivityDurationInitalDelay", inactivityDelay.Milliseconds()}, // the Java client uses this misspelled name
+		// The Java client uses this misspelled name.
+		{"MaxInactivityDurationInitalDelay", inactivityDelay.Milliseconds()},
 		{"MaxInactivityDurationInitialDelay", inactivityDelay.Milliseconds()},
 		{"ProviderName", name},
 		{"ProviderVersion", version},

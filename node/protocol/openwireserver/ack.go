@@ -77,7 +77,8 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 	if broker.ToldBefore(err) && !x.ResponseRequired {
 		return nil
 	}
-	if err == nil && isSuppressed(x) && co.prefetch == 0 && co.lastPull != nil { // the application still waits for a message
+	// The application still waits for a message.
+	if err == nil && isSuppressed(x) && co.prefetch == 0 && co.lastPull != nil {
 		return c.handlePull(co.lastPull)
 	}
 	return err

@@ -21,7 +21,7 @@ type conn struct {
 	format    openwire.WireFormat      // constant after the WireFormatInfo exchange
 	client    *openwire.ConnectionInfo // nil while logged out; constant while logged in
 	loggedOut bool                     // the client has logged out at least once on this socket
-	tagOffset int64                    // constant offset of delivery tags, so that broker sequences differ between sockets
+	tagOffset int64                    // constant added to delivery tags, to keep them unique across sockets
 
 	connected     time.Time   // when the client sent its ConnectionInfo
 	transactional atomic.Bool // a transaction was used on this socket; read by dispatchers

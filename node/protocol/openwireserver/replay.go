@@ -78,7 +78,8 @@ func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
 	t, name, xa := r.open[id], transactionName(id), id.Kind == openwire.XATransactionID
 	switch {
 	case t == nil && x.Operation == txBegin && r.remaining > 0 && len(name) <= idMax:
-		t = &replayedTx{begin: x.CommandID, consumes: xa && len(c.consumers) > 0} // any session can take part in an XA transaction
+		// Any session can take part in an XA transaction.
+		t = &replayedTx{begin: x.CommandID, consumes: xa && len(c.consumers) > 0}
 		r.open[id], r.remaining = t, r.remaining-1
 	case t == nil:
 	case x.Operation == txPrepare:
@@ -106,7 +107,7 @@ func (c *conn) sessionHasConsumer(session int64) bool {
 
 // endTransaction stops tracking a completed transaction, and reports whether its prepare was
 // replayed.
-func (r *replayTracker) endTransaction(id openwire.TransactionID) (voted bool) {
+func (r *replayTracker) endTransaction(id openwire.TransactionID) (prepared bool) {
 	t := r.open[id]
 	delete(r.open, id)
 	return t != nil && t.prepared

@@ -118,7 +118,8 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	if broker.ManagesSchedule(to) {
 		return c.manageSchedule(x, to, m.Headers)
 	}
-	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) { // a failover client may resend this message
+	// A failover client may resend this message.
+	if c.client.FaultTolerant && (x.Persistent || x.ResponseRequired || x.TransactionID.Kind == openwire.XATransactionID) {
 		name := x.MessageID
 		name.TextView = "" // TextView is not unique, so it is excluded from the deduplication ID
 		m.DedupID = name.String()

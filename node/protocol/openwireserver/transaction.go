@@ -123,10 +123,11 @@ func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
 		return err
 	case txCommitOnePhase, txCommit, txRollback, txForget:
 		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
-		switch voted := c.replay.endTransaction(x.TransactionID); {
+		switch prepareReplayed := c.replay.endTransaction(x.TransactionID); {
 		case prepared:
 			return c.completePrepared(name, commit, receipt)
-		case voted && !open && x.Operation != txCommitOnePhase: // the previous leader completed the transaction, but its response was lost
+		case prepareReplayed && !open && x.Operation != txCommitOnePhase:
+			// The previous leader completed the transaction, but its response was lost.
 			c.writeReceipt(receipt)
 			return nil
 		case !open:

@@ -40,7 +40,9 @@ func (p *Protocol) NewHandler(shared *connector.Conn) connector.Handler {
 }
 
 // RejectionFrame implements [connector.Protocol].
-func (p *Protocol) RejectionFrame(why string) []byte { return appendError(nil, stomp.V10, why, "") }
+func (p *Protocol) RejectionFrame(reason string) []byte {
+	return appendError(nil, stomp.V10, reason, "")
+}
 
 func (c *conn) stompVersion() stomp.Version { return stomp.Version(c.version.Load()) }
 
@@ -51,8 +53,8 @@ func (c *conn) Protocol() string { return "STOMP " + c.stompVersion().String() }
 func (c *conn) AppendHeartbeat(b []byte) []byte { return append(b, '\n') }
 
 // AppendDisconnectError implements [connector.Handler].
-func (c *conn) AppendDisconnectError(b []byte, why string) []byte {
-	return appendError(b, c.stompVersion(), why, "")
+func (c *conn) AppendDisconnectError(b []byte, reason string) []byte {
+	return appendError(b, c.stompVersion(), reason, "")
 }
 
 // ServeClient implements [connector.Handler].

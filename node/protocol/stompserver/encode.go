@@ -32,15 +32,15 @@ type consumer struct {
 
 // newConsumer returns a consumer whose broker subscription is not set yet. The first of
 // destinations is reported for deliveries that specify no destination.
-func (c *conn) newConsumer(id string, places []destination.Destination) *consumer {
+func (c *conn) newConsumer(id string, destinations []destination.Destination) *consumer {
 	c.lastSub++
 	prefix := stomp.AppendCommand(nil, stomp.CmdMessage)
 	if id != "" {
 		prefix = stomp.AppendHeader(prefix, c.stompVersion(), "subscription", id)
 	}
 	co := &consumer{
-		number: c.lastSub, destinations: places, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
-		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", places[0].String()),
+		number: c.lastSub, destinations: destinations, version: c.stompVersion(), prefix: prefix, aliases: &c.aliases, shovel: c.shovel,
+		destinationHeader: stomp.AppendHeader(nil, c.stompVersion(), "destination", destinations[0].String()),
 	}
 	co.Consumer = connector.Consumer{ID: id, Append: co.appendMessage}
 	return co
@@ -124,17 +124,17 @@ func appendError(b []byte, v stomp.Version, text, receipt string) []byte {
 
 // appendRefusal appends an ERROR frame. After a failed version negotiation the frame lists the
 // supported versions, as the specification requires.
-func appendRefusal(b []byte, v stomp.Version, no *refusal, receipt string) []byte {
+func appendRefusal(b []byte, v stomp.Version, r *refusal, receipt string) []byte {
 	f := stomp.Frame{
 		Command: stomp.CmdError,
-		Headers: []stomp.Header{{Name: "message", Value: no.text}, {Name: "content-type", Value: "text/plain"}},
-		Body:    []byte(no.text),
+		Headers: []stomp.Header{{Name: "message", Value: r.text}, {Name: "content-type", Value: "text/plain"}},
+		Body:    []byte(r.text),
 	}
-	if no.inDoubt {
+	if r.inDoubt {
 		f.Headers = append(f.Headers, stomp.Header{Name: OutcomeHeader, Value: OutcomeInDoubt})
 	}
-	if no.versions != "" {
-		f.Headers = append(f.Headers, stomp.Header{Name: "version", Value: no.versions})
+	if r.versions != "" {
+		f.Headers = append(f.Headers, stomp.Header{Name: "version", Value: r.versions})
 	}
 	if receipt != "" {
 		f.Headers = append(f.Headers, stomp.Header{Name: "receipt-id", Value: receipt})

@@ -101,16 +101,16 @@ func (c *conn) handleConnect(f *stomp.Frame) error {
 		return &refusal{text: err.Error(), fatal: true, versions: stomp.Versions}
 	}
 	c.version.Store(uint32(version))
-	wish, err := panics.Parse(stomp.ParseHeartBeat, f.Get("heart-beat"))
+	requested, err := panics.Parse(stomp.ParseHeartBeat, f.Get("heart-beat"))
 	if panics.InParser(err) {
 		return err
 	}
 	if err != nil {
 		return newFatalRefusal("%s", err)
 	}
-	answer, pace := stomp.NegotiateHeartBeat(wish, c.cfg.HeartBeatFloor)
-	c.HeartbeatInterval.Store(int64(pace.Send))
-	c.ReadTimeout = time.Duration(float64(pace.Receive) * c.cfg.HeartBeatGrace)
+	answer, intervals := stomp.NegotiateHeartBeat(requested, c.cfg.HeartBeatFloor)
+	c.HeartbeatInterval.Store(int64(intervals.Send))
+	c.ReadTimeout = time.Duration(float64(intervals.Receive) * c.cfg.HeartBeatGrace)
 	client := f.Get("client-id")
 	switch err := c.Login(connector.LoginRequest{ID: client, Name: f.Get("client-name"), Login: f.Get("login"), Passcode: f.Get("passcode")}); {
 	case errors.Is(err, connector.ErrDisconnected):

@@ -141,10 +141,11 @@ func (c *conn) parseMessage(f *stomp.Frame) (record.Message, error) {
 		case contentLength:
 			sized = true
 		case "persistent":
-			if said := strings.TrimSpace(h.Value); strings.EqualFold(said, "true") { // like ActiveMQ, deliver persistent:true only if the producer sent it
+			// Like ActiveMQ, deliver persistent:true only if the producer sent it.
+			if value := strings.TrimSpace(h.Value); strings.EqualFold(value, "true") {
 				c.headers = append(c.headers, headerField{Name: h.Name, Value: "true"})
 			} else {
-				m.Transient = strings.EqualFold(said, "false")
+				m.Transient = strings.EqualFold(value, "false")
 			}
 		case "timestamp":
 			timed = true

@@ -63,12 +63,12 @@ func (c *conn) findConsumer(f *stomp.Frame) (*consumer, error) {
 	if c.stompVersion() != stomp.V10 {
 		return nil, newRefusal("UNSUBSCRIBE needs an id header")
 	}
-	places, err := c.parseDestinations(f)
+	destinations, err := c.parseDestinations(f)
 	if err != nil {
 		return nil, err
 	}
 	for _, co := range c.consumers {
-		if slices.Equal(co.destinations, places) {
+		if slices.Equal(co.destinations, destinations) {
 			return co, nil
 		}
 	}

@@ -30,7 +30,8 @@ func OpenWire(m *record.Message, modified bool) *openwire.Message {
 	if len(b.Properties) == 0 {
 		out.Properties = nil
 	}
-	if b.Kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) { // another stored message may have the same ID
+	// Another stored message may have the same ID.
+	if b.Kind == 0 && strings.HasPrefix(m.DedupID, openwire.ShovelKeyPrefix) {
 		out.MessageID = openwire.ShovelMessageID(m.DedupID, m.ID)
 	}
 	out.ProducerID = out.MessageID.ProducerID
@@ -105,12 +106,12 @@ func stompContent(body []byte, sized bool) (openwire.Type, []byte) {
 // messageID converts a stored message ID to its OpenWire form. An ID in a foreign format is kept as
 // TextView, which applications see unchanged. Its trailing digits become the producer sequence
 // number.
-func messageID(id string, rare primitive.Map) openwire.MessageID {
-	if connection, ok := rare.Get(extraConnection).(string); ok {
+func messageID(id string, extra primitive.Map) openwire.MessageID {
+	if connection, ok := extra.Get(extraConnection).(string); ok {
 		out := openwire.MessageID{TextView: id, ProducerID: openwire.ProducerID{ConnectionID: connection}}
-		out.ProducerID.SessionID, _ = rare.Get(extraSession).(int64)
-		out.ProducerID.Value, _ = rare.Get(extraProducer).(int64)
-		out.ProducerSequenceID, _ = rare.Get(extraSequence).(int64)
+		out.ProducerID.SessionID, _ = extra.Get(extraSession).(int64)
+		out.ProducerID.Value, _ = extra.Get(extraProducer).(int64)
+		out.ProducerSequenceID, _ = extra.Get(extraSequence).(int64)
 		return out
 	}
 	if out, ok := openwire.ParseMessageID(id); ok {

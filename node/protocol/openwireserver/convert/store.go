@@ -53,14 +53,14 @@ func Store(m *openwire.Message, dst []record.HeaderField) (record.Message, error
 const priorityMax = 9
 
 func envelopeOf(m *openwire.Message) jms.Envelope {
-	var rare primitive.Map
+	var extra primitive.Map
 	if id := m.MessageID; id.TextView != "" {
 		p := id.ProducerID
-		rare = primitive.Map{{Name: extraConnection, Value: p.ConnectionID}, {Name: extraSession, Value: p.SessionID},
+		extra = primitive.Map{{Name: extraConnection, Value: p.ConnectionID}, {Name: extraSession, Value: p.SessionID},
 			{Name: extraProducer, Value: p.Value}, {Name: extraSequence, Value: id.ProducerSequenceID}}
 	}
 	if m.Kind == openwire.ActiveMQBlobMessage {
-		rare = append(rare, primitive.Map{{Name: extraURL, Value: m.RemoteBlobURL}, {Name: extraMIME, Value: m.MimeType}, {Name: extraDeleted, Value: m.DeletedByBroker}}...)
+		extra = append(extra, primitive.Map{{Name: extraURL, Value: m.RemoteBlobURL}, {Name: extraMIME, Value: m.MimeType}, {Name: extraDeleted, Value: m.DeletedByBroker}}...)
 	}
-	return jms.Envelope{Kind: jms.Kind(m.Kind), Compressed: m.Compressed, Extra: rare, Properties: m.Properties}
+	return jms.Envelope{Kind: jms.Kind(m.Kind), Compressed: m.Compressed, Extra: extra, Properties: m.Properties}
 }

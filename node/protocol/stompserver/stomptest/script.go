@@ -79,15 +79,15 @@ func (s *script) runLines(lines []string) {
 		if line == "" || line[0] == '#' {
 			continue
 		}
-		who, step, ok := strings.Cut(line, " ")
+		connName, step, ok := strings.Cut(line, " ")
 		require.True(s.t, ok, "no step: %s", line)
-		c := s.conns[who]
+		c := s.conns[connName]
 		if c == nil {
 			nc, err := net.Dial("tcp", s.address)
 			require.NoError(s.t, err)
 			c = &scriptConn{Conn: NewConn(nc), seen: map[string]int{}}
 			s.t.Cleanup(c.Close)
-			s.conns[who] = c
+			s.conns[connName] = c
 		}
 		verb, rest, _ := strings.Cut(step, " ")
 		if verb != "<*" {
