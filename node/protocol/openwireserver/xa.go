@@ -1,0 +1,133 @@
+package openwireserver
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"baton/node/broker"
+	"baton/node/protocol/openwire"
+)
+
+// parseXA is the inverse of transactionName for XA transactions.
+func parseXA(name string) (*openwire.TransactionID, bool) {
+	parts := strings.Split(name, ":")
+	if len(parts) != 3 {
+		return nil, false
+	}
+	format, err := strconv.ParseInt(parts[0], 10, 32)
+	global, gerr := hex.DecodeString(parts[1])
+	branch, berr := hex.DecodeString(parts[2])
+	return &openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: int32(format), GlobalTransactionID: string(global), BranchQualifier: string(branch)},
+		errors.Join(err, gerr, berr) == nil
+}
+
+// isPrepared reports whether id names a prepared XA transaction. Sends and acknowledgements for
+// such a transaction are replays.
+func (c *conn) isPrepared(id openwire.TransactionID) bool {
+	return id.Kind == openwire.XATransactionID && c.Session.IsPrepared(transactionName(id))
+}
+
+// xaReadOnly is XA_RDONLY, the result of preparing a transaction that has nothing to commit.
+const xaReadOnly = 3
+
+// handleXA executes an XA operation of a transaction manager, including XA recovery.
+func (c *conn) handleXA(x *openwire.TransactionInfo, name string) error {
+	receipt := ""
+	if x.ResponseRequired {
+		receipt = string(openwire.Append(nil, &openwire.IntegerResponse{CorrelationID: x.CommandID}))
+	}
+	open, prepared := c.Session.IsOpen(name), c.Session.IsPrepared(name)
+	switch x.Operation {
+	case txRecover:
+		list := []openwire.Structure{}
+		for _, name := range c.Session.Prepared() {
+			if id, ok := parseXA(name); ok {
+				list = append(list, id)
+			}
+		}
+		c.writeCommand(&openwire.DataArrayResponse{CorrelationID: x.CommandID, Data: list})
+		return nil
+	case txBegin, txEnd:
+		switch {
+		case prepared:
+			return c.sendResponse(&x.BaseCommand)
+		case x.Operation == txBegin:
+			return c.startBranch(x, name)
+		}
+		return c.endBranch(x, name)
+	case txPrepare:
+		if !open && !prepared {
+			return &xaException{xaUnknown, "there is no such transaction"}
+		}
+		work, err := c.Session.Prepare(name, receipt)
+		if err == nil && !work && receipt != "" {
+			c.writeCommand(&openwire.IntegerResponse{CorrelationID: x.CommandID, Result: xaReadOnly})
+		}
+		return err
+	case txCommitOnePhase, txCommit, txRollback, txForget:
+		commit := x.Operation == txCommitOnePhase || x.Operation == txCommit
+		switch prepareReplayed := c.replay.endTransaction(x.TransactionID); {
+		case prepared:
+			return c.completePrepared(name, commit, receipt)
+		case prepareReplayed && !open && x.Operation != txCommitOnePhase:
+			// The previous leader completed the transaction, but its response was lost.
+			c.writeReceipt(receipt)
+			return nil
+		case !open:
+			return &xaException{xaUnknown, "there is no such transaction"}
+		case x.Operation == txCommit:
+			return &xaException{xaProtocol, "the transaction is not prepared"}
+		}
+		if commit {
+			return c.Session.Commit(name, receipt)
+		}
+		return c.Session.Rollback(name, receipt)
+	}
+	return &xaException{xaInvalid, fmt.Sprintf("operation %d is unknown", x.Operation)}
+}
+
+// completePrepared commits or rolls back a prepared transaction. It never reports a failure as a
+// rollback, because the transaction manager would then not retry.
+func (c *conn) completePrepared(name string, commit bool, receipt string) error {
+	switch err := c.Session.Decide(name, commit, receipt); {
+	case err == nil, closesConnection(err):
+		return err
+	case c.Session.IsPrepared(name):
+		return &xaException{xaRetry, err.Error()}
+	default:
+		return &xaException{xaUnknown, err.Error()}
+	}
+}
+
+// Error codes of javax.transaction.xa.XAException.
+const (
+	xaRolledBack = 100
+	xaFailed     = -3
+	xaUnknown    = -4
+	xaInvalid    = -5
+	xaProtocol   = -6
+	xaRetry      = -7 // XAER_RMFAIL: nothing has changed, and the transaction manager retries
+)
+
+// xaException is an XA error. The client parses the error code from its text.
+type xaException struct {
+	code int
+	text string
+}
+
+func (x *xaException) Error() string { return fmt.Sprintf("%s xaErrorCode:%d", x.text, x.code) }
+
+// xaError converts err to an *xaException, unless it is nil or must close the connection.
+func xaError(err error) error {
+	var x *xaException
+	switch {
+	case err == nil, closesConnection(err), errors.As(err, &x):
+		return err
+	case errors.Is(err, broker.ErrTransaction):
+		return &xaException{xaRolledBack, err.Error()}
+	}
+	return &xaException{xaFailed, err.Error()}
+}
