@@ -10,8 +10,8 @@ import (
 	"baton/store/vfs"
 )
 
-// openIndex opens the index, or makes it anew if it does not fit the log, and
-// brings it up to what the log knows to be committed.
+// openIndex opens the index and applies the log up to its last known commit position. It rebuilds
+// the index if the index is corrupt or does not match the log.
 func (s *Store) openIndex() error {
 	ix, err := s.openIndexFiles()
 	why := ""
@@ -38,18 +38,17 @@ func (s *Store) openIndex() error {
 	if why := s.recovered.IndexRebuilt; why != "" {
 		s.cfg.Logger.Warn("rebuilding the index from the log", "why", why, "position", s.recovered.Log.Commit)
 	}
-	// What the start of the log stands on was applied, so it is committed; up
-	// to there the index may still name messages from below the start.
+	// Apply at least up to the position recorded by the last trim, which is known to be committed.
+	// Below it, the index may still refer to trimmed messages.
 	err = s.Apply(max(s.recovered.Log.Commit, s.start.Applied), nil)
 	if halt := (*HaltError)(nil); errors.As(err, &halt) {
-		return nil // whoever applies next hears of it too
+		return nil // the next call of Apply reports the halt
 	}
 	return err
 }
 
-// misfit says why an index is not one of this log, "" if it is: the byte
-// before its applied position must be of the epoch that it remembers, which
-// makes the logs equal up to there.
+// indexMismatch describes why an index does not belong to this log, or returns "". The index
+// matches if the log has the index's epoch at the applied position.
 func (s *Store) misfit(ix *index.Index) string {
 	applied, _ := ix.Applied()
 	pos := s.log.Positions()
@@ -80,8 +79,8 @@ func (s *Store) misfit(ix *index.Index) string {
 	return ""
 }
 
-// openIndexFiles opens the index, on a full disk with its reserve: the index
-// writes a little when it is opened.
+// openIndexFiles opens the index. Opening writes some data, so it releases the index reserve if the
+// disk is full.
 func (s *Store) openIndexFiles() (*index.Index, error) {
 	ix, err := index.Open(s.cfg.FS, s.indexPath())
 	if vfs.IsFull(err) && s.useReserve(s.reserves.index, 0) {
@@ -92,8 +91,8 @@ func (s *Store) openIndexFiles() (*index.Index, error) {
 
 func (s *Store) indexPath() string { return filepath.Join(s.cfg.Dir, indexDir) }
 
-// Index returns the index for reading. After a Truncate or a repair it is
-// another one, and the earlier one answers with errors: do not keep it.
+// Index returns the current index, for reading. Do not keep the result: truncation and repair
+// replace the index, and the old one then returns errors.
 func (s *Store) Index() *index.Index {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,13 +105,11 @@ func (s *Store) setIndex(ix *index.Index) {
 	s.mu.index = ix
 }
 
-// discardIndex replaces the index by one that is made from the log up to a
-// position, without the batches that are known to be passed over, and reflects at
-// least what the start of the log stands on. s.applying is held, or the store is
-// being opened.
+// rebuildIndex replaces the index with one rebuilt from the log up to a position. The new index
+// ignores the skipped batches. The caller holds s.applying or is opening the store.
 func (s *Store) discardIndex(upTo record.Position, skipped ...index.Skipped) error {
 	if ix := s.Index(); ix != nil {
-		ix.Close() // what it failed to write is wiped anyway
+		ix.Close() // the error is irrelevant, because the index is wiped next
 	}
 	if err := index.Wipe(s.cfg.FS, s.indexPath()); err != nil {
 		return err
@@ -121,7 +118,7 @@ func (s *Store) discardIndex(upTo record.Position, skipped ...index.Skipped) err
 	if err != nil {
 		return err
 	}
-	defer s.setIndex(ix) // readers of the one before get an error, and do not miss what is not there yet
+	defer s.setIndex(ix) // publish last, so that readers never see a half-built index
 	if err := s.beginIndex(ix); err != nil {
 		return err
 	}
@@ -132,12 +129,12 @@ func (s *Store) discardIndex(upTo record.Position, skipped ...index.Skipped) err
 	return s.apply(ix, upTo, nil)
 }
 
-// Apply brings the index up to a position that is known to be committed: whole
-// batches with an end at or below to, from where the index is. What is there
-// already is not applied again, and what the log has not written yet is left
-// for the next time. sink may be nil. An error is final for this node, but for
-// a HaltError, a damaged index, which Apply makes anew, and a full disk, which
-// it waits out.
+// Apply applies the batches that end at or below the committed position to. Batches that are
+// already applied are skipped, and batches that are not yet written are left for the next call.
+// sink may be nil.
+//
+// Apply rebuilds a corrupt index and waits while the disk is full. It returns a [*HaltError] for a
+// batch that cannot be applied. Any other error is fatal for the node.
 func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -153,7 +150,7 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 	if !errors.Is(err, index.ErrCorrupt) {
 		return err
 	}
-	// The sink has seen everything up to where the index was last.
+	// Do not replay to the sink the batches that it has already received.
 	if at, _ := ix.Applied(); at > before {
 		before = at
 	}
@@ -177,7 +174,7 @@ func (s *Store) apply(ix *index.Index, to record.Position, sink index.Sink) erro
 				return err
 			}
 		}
-		s.keepBase(ix, at) // a chunk never reaches over the end of a segment
+		s.keepBase(ix, at) // a read never crosses a segment boundary, so no base is missed
 		raw, err := s.log.ReadInto(&s.applyBuf, at, int(min(to-at, applyChunk)))
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", at, err)
@@ -193,7 +190,7 @@ func (s *Store) apply(ix *index.Index, to record.Position, sink index.Sink) erro
 	}
 }
 
-// upTo cuts off the batches that end above to.
+// batchesUpTo returns the leading batches of raw that end at or below to.
 func upTo(raw []byte, to record.Position) []byte {
 	n := 0
 	for h := range record.Batches(raw) {
@@ -205,8 +202,8 @@ func upTo(raw []byte, to record.Position) []byte {
 	return raw[:n]
 }
 
-// Applied returns the position up to which the index reflects the log, and the
-// running hash of the log there (record.Chain).
+// Applied returns the applied position and the running hash of the log (record.Chain) at that
+// position.
 func (s *Store) Applied() (record.Position, uint64) {
 	ix := s.Index()
 	if ix == nil {
@@ -215,8 +212,8 @@ func (s *Store) Applied() (record.Position, uint64) {
 	return ix.Applied()
 }
 
-// LastEpochStart returns the newest applied epoch-start record and its epoch;
-// false if there is none.
+// LastEpochStart returns the most recently applied epoch-start record and its epoch. The last
+// result is false if there is none.
 func (s *Store) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 	ix := s.Index()
 	if ix == nil {
@@ -225,8 +222,7 @@ func (s *Store) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 	return ix.LastEpochStart()
 }
 
-// Enqueued reads the message whose record, an enqueue or a move, is at a
-// position.
+// Enqueued reads the message in the enqueue or move record at a position.
 func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 	r, err := s.Log().ReadRecord(at)
 	if err != nil {
@@ -235,8 +231,8 @@ func (s *Store) Enqueued(at record.Position) (record.Enqueue, error) {
 	return messageOf(r, at)
 }
 
-// ReadAhead reads the messages at the first few positions, as many as come with one read
-// of the log. It stops in front of one that cannot be read: Enqueued says why.
+// ReadAhead reads the messages at the leading positions that a single log read covers. It stops
+// before the first unreadable message; call [Store.Enqueued] to get that error.
 func (s *Store) ReadAhead(at []record.Position) []record.Enqueue {
 	records, _ := s.Log().ReadRecords(at)
 	list := make([]record.Enqueue, 0, len(records))
@@ -257,10 +253,9 @@ func messageOf(r record.Record, at record.Position) (record.Enqueue, error) {
 	return record.ParseMessage(r)
 }
 
-// Truncate cuts the log as wal.Log.TruncateTo does. If the index reflects
-// something of what is cut it starts again from the log's start, and the next
-// Apply replays the log. ErrTrimmed if the log's start stands on what is to be
-// cut.
+// Truncate removes the end of the log, like [wal.Log.TruncateTo]. If the index depends on removed
+// batches, it is reset, and the next Apply replays the log. Truncate returns [ErrTrimmed] if an
+// earlier trim relied on those batches.
 func (s *Store) Truncate(to record.Position) error {
 	s.applying.Lock()
 	defer s.applying.Unlock()

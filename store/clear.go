@@ -7,22 +7,22 @@ import (
 	"baton/store/snapshot"
 )
 
-// ErrAbandoned is what an Apply gets that waited for space in vain.
+// ErrAbandoned is returned by an Apply that was waiting for disk space when [Store.Abandon] was
+// called.
 var ErrAbandoned = errors.New("store: the log is about to be removed")
 
-// Abandon ends an Apply that waits for space, and every later one. Clear has to
-// follow, for which such an Apply would never make way.
+// Abandon makes current and future Apply calls fail instead of waiting for disk space. Call it
+// before [Store.Clear], which a waiting Apply would block forever.
 func (s *Store) Abandon() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.abandoned = true
 }
 
-// Clear removes the log and what was received of another one, and begins an empty
-// log as a new incarnation: what this directory acknowledged is gone, so it must
-// count in no quorum until a leader has brought it up to date. What META
-// seals stays. It is for a log of which nothing is needed and that takes the room of its
-// successor. Its rules for callers, and after an error, are those of Install.
+// Clear deletes the log and any partly received snapshot, to free disk space for a replacement log.
+// It starts an empty log under a new incarnation, so the node counts in no quorum until a leader
+// has caught it up. The sealed epoch is kept. Preconditions and error handling are as for
+// [Store.Install].
 func (s *Store) Clear() error {
 	err := s.beginEmptyLog((*Meta).becomeNewDisk, func() error { return snapshot.RemoveLog(s.cfg.FS, s.cfg.Dir) })
 	if err != nil {
@@ -32,9 +32,8 @@ func (s *Store) Clear() error {
 	return nil
 }
 
-// beginEmptyLog applies change to META, calls remove to take the closed log
-// away, and opens an empty log. META is saved first, so that an empty log is
-// never mistaken for everything that the node acknowledged.
+// beginEmptyLog applies change to META, calls remove to dispose of the closed log, and opens an
+// empty log. It saves META first, so that a crash cannot make the empty log look complete.
 func (s *Store) beginEmptyLog(change func(*Meta), remove func() error) error {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
@@ -48,7 +47,7 @@ func (s *Store) beginEmptyLog(change func(*Meta), remove func() error) error {
 		return err
 	}
 	if r := s.lastReceiver(); r != nil {
-		r.Close() // the transfer is abandoned
+		r.Close() // the snapshot transfer is abandoned
 	}
 	if err := s.replaceLog(ix, remove); err != nil {
 		return err

@@ -14,8 +14,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// A log of which nothing is needed makes room for its successor, and an Apply that
-// waits for space makes way for that.
+// Clear frees the space of an unneeded log and starts a new incarnation.
 func TestClear(t *testing.T) {
 	disk, cfg := takerDisk(t)
 	faults := vfstest.NewFaults(disk)
@@ -65,7 +64,7 @@ func TestAbandonEndsAnApplyThatWaitsForSpace(t *testing.T) {
 		return vfs.ErrFull
 	})})
 	at := []record.Position{0}
-	for i := range 60 { // the index waits for many messages before it writes
+	for i := range 60 { // the index buffers many messages before it writes
 		b := record.NewBatch(1 << 16)
 		for range 2000 {
 			enqueue(b, "q1", "m", nil)
@@ -86,8 +85,7 @@ func TestAbandonEndsAnApplyThatWaitsForSpace(t *testing.T) {
 	require.NoError(t, s.Apply(0, nil))
 }
 
-// Wherever it is interrupted: what is left of the old log is all of it, or this is
-// another incarnation.
+// After a crash during Clear, either the old log is complete or the store has a new incarnation.
 func TestClearCrash(t *testing.T) {
 	_, cfg := takerDisk(t)
 	s := openStore(t, cfg)

@@ -24,23 +24,23 @@ import (
 type modelBatch struct {
 	at, end record.Position
 	epoch   record.Epoch
-	id      string // of its first message
+	id      string // ID of the batch's first message
 }
 
-// model is what the store must hold.
+// model is the expected content of the store.
 type model struct {
 	batches []modelBatch
-	flushed record.Position // reported as flushed
-	sealed  record.Epoch    // reported as sealed
+	flushed record.Position // highest position reported as flushed
+	sealed  record.Epoch    // highest epoch reported as sealed
 	commit  record.Position
 
-	// In flight when the crash came: either outcome is right.
+	// Operations in progress at the crash. They may or may not have taken effect.
 	sealing    record.Epoch
 	truncating bool
 	truncateTo record.Position
 
-	next    int                        // message ids
-	depth   map[string]record.Sequence // messages ever, by queue
+	next    int                        // next message ID
+	depth   map[string]record.Sequence // total messages enqueued, by queue
 	history []string
 }
 
@@ -69,9 +69,8 @@ func seedOf(t *testing.T) uint64 {
 	return seed
 }
 
-// TestCrash runs a random workload until the machine or the process dies at a
-// random call to the disk, opens the store again and compares it with the
-// model, many times over on the same directory.
+// TestRandomCrashes runs a random workload until a simulated crash at a random disk call. It then
+// reopens the store and compares it with the model, repeatedly on the same directory.
 func TestCrash(t *testing.T) {
 	seed := seedOf(t)
 	lives := 40
@@ -119,7 +118,8 @@ func TestCrash(t *testing.T) {
 	}
 }
 
-// requireCrash: the key-value store passes on some errors as text.
+// requireCrash checks that err was caused by the simulated crash. It compares text, because
+// goleveldb does not wrap all errors.
 func requireCrash(t *testing.T, err error, where string) {
 	if !strings.Contains(err.Error(), vfstest.ErrCrashed.Error()) {
 		require.ErrorIs(t, err, vfstest.ErrCrashed, where)
@@ -130,7 +130,7 @@ func crashConfig(fs vfs.FS) store.Config {
 	return store.Config{Dir: "/node/data", FS: fs, SegmentSize: 4 << 10}
 }
 
-// workload ends with the first error, which must be that of the crash.
+// runRandomWorkload runs until the first error, which must be the simulated crash.
 func workload(t *testing.T, where string, rng *rand.Rand, s *store.Store, m *model) {
 	for range 150 {
 		var err error
@@ -148,7 +148,7 @@ func workload(t *testing.T, where string, rng *rand.Rand, s *store.Store, m *mod
 				m.sealed = m.sealing
 			}
 		case n < 83 && len(m.batches) > 0:
-			// Mostly the end is cut, seldom nearly everything.
+			// Usually truncate a few batches, and occasionally almost all.
 			i := len(m.batches) - 1 - rng.IntN(min(len(m.batches), 1+rng.IntN(20)))
 			m.truncating, m.truncateTo = true, m.batches[i].at
 			if err = s.Truncate(m.truncateTo); err == nil {
@@ -211,8 +211,8 @@ func appendSome(rng *rand.Rand, s *store.Store, m *model) error {
 	return err
 }
 
-// check compares a store that was just opened with the model, and takes over
-// what the crash decided.
+// checkAgainstModel compares a reopened store with the model, and updates the model with the
+// outcome of in-flight operations.
 func check(t *testing.T, where string, s *store.Store, m *model) {
 	pos := s.Log().Positions()
 	require.Equal(t, pos.Append, pos.Flush, where)
@@ -265,10 +265,10 @@ func firstID(t *testing.T, b []byte, otherwise string) string {
 			return e.Message.ID
 		}
 	}
-	return otherwise // a batch of acks has none
+	return otherwise // a batch of acknowledgements has no message ID
 }
 
-// checkIndex compares the index with one made from the log from nothing.
+// checkIndex compares the index with one rebuilt from the log.
 func checkIndex(t *testing.T, where string, s *store.Store, applied record.Position) {
 	live, err := s.Index().Dump()
 	require.NoError(t, err, where)

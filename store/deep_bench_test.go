@@ -17,30 +17,30 @@ import (
 	"baton/store/vfs"
 )
 
-// deep is an index with one queue, "q", from head up to next.
+// deepQueue is an index with one queue, "q", that holds the sequences from head to next.
 type deep struct {
 	feeder
 	head, next record.Sequence
-	heap       int64 // after the messages came, bytes more than before
+	heap       int64 // heap growth in bytes after the queue was filled
 	built      spent
 	opened     spent
 }
 
-// spent is what something took: processor time and time that passed.
+// timing is the CPU time and wall time of an operation.
 type spent struct{ cpu, wall time.Duration }
 
 func (s *spent) add(o spent) { s.cpu, s.wall = s.cpu+o.cpu, s.wall+o.wall }
 
-// measure counts the processor time of the whole process: merges in the
-// background are part of what a write costs.
+// measure times a function. It counts the CPU time of the whole process, to include background
+// compactions.
 func measure(do func()) spent {
 	cpu, began := processorTime(syscall.RUSAGE_SELF), time.Now()
 	do()
 	return spent{processorTime(syscall.RUSAGE_SELF) - cpu, time.Since(began)}
 }
 
-// measureRead counts the calling thread alone: a merge that an earlier write
-// left behind is no part of what a read costs.
+// measureRead times a function. It counts only the calling thread, to exclude compactions from
+// earlier writes.
 func measureRead(do func()) spent {
 	const thread = 1 // RUSAGE_THREAD, which package syscall lacks
 	runtime.LockOSThread()
@@ -50,8 +50,8 @@ func measureRead(do func()) spent {
 	return spent{processorTime(thread) - cpu, time.Since(began)}
 }
 
-// processorTime is that of the whole process or of the calling thread, 0 where
-// the system does not tell.
+// processorTime returns the CPU time of the process or the calling thread, or 0 if it is
+// unavailable.
 func processorTime(who int) time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(who, &u) != nil {
@@ -60,8 +60,8 @@ func processorTime(who int) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// calmDown waits until the process has had next to nothing to do for a while: the
-// merges that one measurement leaves behind would count in the next.
+// waitForIdle waits until background compactions have finished, so that they do not affect the next
+// measurement.
 func calmDown() {
 	const tick = 50 * time.Millisecond
 	every := time.NewTicker(tick)
@@ -76,7 +76,7 @@ func calmDown() {
 	}
 }
 
-// buildDeep makes a queue of a depth, closes the index and opens it again.
+// buildDeep fills a queue to the given depth and reopens the index.
 func buildDeep(tb testing.TB, depth int) *deep {
 	dir := tb.TempDir()
 	before := heapNow()
@@ -92,7 +92,7 @@ func buildDeep(tb testing.TB, depth int) *deep {
 	return d
 }
 
-// pass enqueues n messages and takes as many out at the head.
+// cycleAtHead enqueues n messages and acknowledges the n oldest.
 func (d *deep) pass(tb testing.TB, n int) (enqueue, ack spent) {
 	enqueue = measure(func() { d.enqueue(tb, "q", n) })
 	ack = measure(func() { d.ack(tb, "q", d.head, n) })
@@ -100,7 +100,7 @@ func (d *deep) pass(tb testing.TB, n int) (enqueue, ack spent) {
 	return enqueue, ack
 }
 
-// turn enqueues n messages and takes the same out, at the tail.
+// cycleAtTail enqueues n messages and acknowledges the same messages.
 func (d *deep) turn(tb testing.TB, n int) (enqueue, ack spent) {
 	enqueue = measure(func() { d.enqueue(tb, "q", n) })
 	ack = measure(func() { d.ack(tb, "q", d.next, n) })
@@ -121,8 +121,7 @@ func (d *deep) scan(tb testing.TB) {
 	}
 }
 
-// ratios reports what a message costs, and how much more than it did in the
-// benchmark of the same name of the depth before.
+// ratios reports the cost per message, and its ratio to the same benchmark at the previous depth.
 type ratios struct {
 	before map[string]float64
 	deep   bool
@@ -131,7 +130,7 @@ type ratios struct {
 func (r ratios) report(b *testing.B, what string, s spent) {
 	n := float64(1000 * b.N)
 	cpu := float64(s.cpu.Nanoseconds()) / n
-	b.ReportMetric(0, "ns/op") // would be of 1000 messages
+	b.ReportMetric(0, "ns/op") // suppress the default metric, which would be per 1000 messages
 	b.ReportMetric(cpu, what+"-cpu-ns")
 	b.ReportMetric(float64(s.wall.Nanoseconds())/n, what+"-ns")
 	key := filepath.Base(b.Name()) + what
@@ -142,12 +141,10 @@ func (r ratios) report(b *testing.B, what string, s spent) {
 	}
 }
 
-// BenchmarkDeep says what a message costs at the ends of a shallow queue and of
-// a deep one, and how much more the deep one costs ("x-shallow"). The depth
-// stays: each operation is 1000 messages in at the tail and 1000 out, at the
-// head or at the tail, or 1000 read at the head. "all" is both, with the merges
-// that are still to be done afterwards. BATON_DEEP sets the depth of
-// the deep one, such as 10000000.
+// BenchmarkDeep compares the cost per message in a shallow and a deep queue ("x-shallow"). Each
+// operation enqueues and acknowledges 1000 messages at the head or the tail, or reads 1000 at the
+// head. "all" includes the deferred compactions. BATON_DEEP sets the depth of the deep queue, such
+// as 10000000.
 func BenchmarkDeep(b *testing.B) {
 	depths := []int{10_000, 1_000_000}
 	if s := os.Getenv("BATON_DEEP"); s != "" {
@@ -164,7 +161,7 @@ func BenchmarkDeep(b *testing.B) {
 
 func benchmarkDepth(b *testing.B, depth int, r ratios) {
 	d := buildDeep(b, depth)
-	b.Run("build", func(b *testing.B) { // once, whatever b.N is
+	b.Run("build", func(b *testing.B) { // runs once, regardless of b.N
 		b.ReportMetric(0, "ns/op")
 		b.ReportMetric(float64(depth)/d.built.wall.Seconds(), "messages/s")
 		b.ReportMetric(float64(d.built.cpu.Nanoseconds())/float64(depth), "build-cpu-ns")
@@ -185,7 +182,7 @@ func benchmarkDepth(b *testing.B, depth int, r ratios) {
 			require.EqualValues(b, depth, q.Depth)
 			r.report(b, "enqueue", in)
 			r.report(b, "ack", out)
-			// What is left to merge was put off, not saved.
+			// Include the deferred compactions in the total.
 			in.add(out)
 			in.add(measure(calmDown))
 			r.report(b, "all", in)
@@ -200,5 +197,5 @@ func benchmarkDepth(b *testing.B, depth int, r ratios) {
 		r.report(b, "scan", all)
 	})
 	ends("head", d.pass)
-	ends("tail", d.turn) // last: it leaves holes in front of later heads
+	ends("tail", d.turn) // run last, because it leaves gaps in the sequences
 }

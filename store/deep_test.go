@@ -17,7 +17,7 @@ import (
 	"baton/store/vfs"
 )
 
-// feeder makes a log without keeping it, and applies it to an index.
+// feeder generates batches and applies them to an index without storing a log.
 type feeder struct {
 	ix  *index.Index
 	end record.Position
@@ -41,7 +41,7 @@ func (f *feeder) enqueue(tb testing.TB, queue string, n int) {
 	}
 }
 
-// ack takes n messages out from sequence from on.
+// ack acknowledges n messages starting at sequence from.
 func (f *feeder) ack(tb testing.TB, queue string, from record.Sequence, n int) {
 	for ; n > 0; n -= min(n, 1000) {
 		f.apply(tb, func(b *record.Batch) {
@@ -62,8 +62,8 @@ func heapNow() uint64 {
 	return m.HeapAlloc
 }
 
-// TestDeepQueue: heap does not grow with depth, and a queue is as deep after a
-// restart as it was. What its ends cost is BenchmarkDeep's matter.
+// TestDeepQueue checks that the heap does not grow with queue depth, and that the depth survives a
+// restart.
 func TestDeepQueue(t *testing.T) {
 	longtest.Skip(t, "takes seconds")
 	for _, depth := range []int{10_000, 300_000} {
@@ -82,7 +82,7 @@ func TestDeepQueue(t *testing.T) {
 	}
 }
 
-// TestManyQueues: queues cost a bounded amount each, and opening reads them.
+// TestManyQueues checks that memory per queue is bounded, and that all queues survive a restart.
 func TestManyQueues(t *testing.T) {
 	longtest.Skip(t, "takes seconds")
 	const queues = 100_000
@@ -110,8 +110,7 @@ func TestManyQueues(t *testing.T) {
 	t.Logf("%d queues: heap %+.1f MiB, opened in %s", queues, float64(heap)/(1<<20), opened.Round(time.Millisecond))
 }
 
-// BenchmarkOpen opens stores of some sizes, closed cleanly, with their index
-// and without it, which is then made from the log.
+// BenchmarkOpen opens cleanly closed stores of several sizes, with and without an index rebuild.
 func BenchmarkOpen(b *testing.B) {
 	for _, mib := range []int{16, 256} {
 		cfg := store.Config{Dir: b.TempDir(), FS: vfs.OS{}}

@@ -18,7 +18,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// crashModes are what a crash leaves of what was not synced.
+// crashModes lists the ways in which a crash treats unsynced data.
 var crashModes = []struct {
 	name  string
 	crash func(m *vfstest.Mem, seed uint64) *vfstest.Mem
@@ -28,7 +28,7 @@ var crashModes = []struct {
 	{"any sector and name is lost, kept or garbled", func(m *vfstest.Mem, seed uint64) *vfstest.Mem { return m.Tear(seed) }},
 }
 
-// countdown is a file system that dies at the nth call that changes something.
+// crashAtCall returns a file system that crashes at the given mutating call.
 func countdown(disk *vfstest.Mem, dieAt int) (*vfs.Hook, func() int) {
 	var mu sync.Mutex
 	calls := 0
@@ -50,8 +50,8 @@ func countdown(disk *vfstest.Mem, dieAt int) (*vfs.Hook, func() int) {
 	}
 }
 
-// script is a small fixed workload with everything in it that a store does to
-// its disk. It ends with the first error.
+// runScript runs a small fixed workload that covers every disk operation of the store. It stops at
+// the first error.
 func script(s *store.Store, m *model) error {
 	rng := rand.New(rand.NewPCG(1, 2))
 	group := func(n int) error {
@@ -83,7 +83,7 @@ func script(s *store.Store, m *model) error {
 		func() error { return seal(1) },
 		func() error { return group(3) },
 		apply,
-		func() error { return group(6) }, // rolls
+		func() error { return group(6) }, // rolls to a new segment
 		func() error { return seal(2) },
 		apply,
 		func() error { return group(2) },
@@ -106,10 +106,8 @@ func script(s *store.Store, m *model) error {
 	return nil
 }
 
-// live runs the script on a disk that dies at a call, and returns the disk and
-// what must be on it. The calls that the log's goroutines make in the background
-// may come in another order in another run, so which call dies is counted, and
-// what it is differs a little from run to run.
+// runUntilCrash runs the script until a crash at the given call, and returns the disk and its
+// expected content. Background goroutines make the order of calls vary slightly between runs.
 func live(t *testing.T, dieAt int) (*vfstest.Mem, *model, int) {
 	disk := vfstest.NewMem()
 	hook, calls := countdown(disk, dieAt)
@@ -128,21 +126,20 @@ func live(t *testing.T, dieAt int) (*vfstest.Mem, *model, int) {
 	return disk, m, calls()
 }
 
-// clone keeps the model for another recovery of the same disk.
+// clone copies the model for another recovery of the same disk.
 func (m *model) clone() *model {
 	c := *m
 	c.batches = append([]modelBatch(nil), m.batches...)
 	return &c
 }
 
-// TestCrashAtEveryCall ends the machine at every single call of the script that
-// changes the disk, in every mode, and compares what a restart finds with the
-// model. Of one restart in 20 (of all with BATON_EXHAUSTIVE) every call is ended
-// as well, and it is started again. Without the long tests it is every third call.
+// TestCrashAtEveryCall crashes the script at each mutating disk call, in each crash mode, and
+// compares the recovered store with the model. It also crashes one recovery in 20 at each of its
+// calls, or all of them with BATON_EXHAUSTIVE. Without the long tests, it uses every third call.
 func TestCrashAtEveryCall(t *testing.T) {
 	_, _, total := live(t, 0)
 	require.Greater(t, total, 80, "the script is too small to tell anything")
-	sample := 20 // one recovery in so many
+	sample := 20 // crash one recovery in this many
 	if os.Getenv("BATON_EXHAUSTIVE") != "" {
 		sample = 1
 	}
@@ -170,7 +167,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 	require.Greater(t, again.Load(), points.Load()/int64(sample), "recoveries that were crashed at every one of their calls")
 }
 
-// crashRecovery ends a recovery at each of its calls.
+// crashRecovery crashes a recovery at each of its disk calls.
 func crashRecovery(t *testing.T, where string, found *vfstest.Mem, m *model, mode int) (crashes int) {
 	for dieAt := 1; ; dieAt++ {
 		at := fmt.Sprintf("%s, then call %d of the recovery", where, dieAt)
@@ -178,7 +175,7 @@ func crashRecovery(t *testing.T, where string, found *vfstest.Mem, m *model, mod
 		hook, _ := countdown(disk, dieAt)
 		s, err := store.Open(crashConfig(hook))
 		if err == nil {
-			s.Close() // its background work dies somewhere in between
+			s.Close() // the crash may hit the store's background work
 			return crashes
 		}
 		requireCrash(t, err, at)
@@ -187,7 +184,7 @@ func crashRecovery(t *testing.T, where string, found *vfstest.Mem, m *model, mod
 	}
 }
 
-// reopenTwice: a second recovery finds what the first one left.
+// reopenTwice checks that a second recovery finds the same state as the first.
 func reopenTwice(t *testing.T, where string, disk *vfstest.Mem, m *model) {
 	var first string
 	for i := range 2 {

@@ -12,19 +12,18 @@ import (
 )
 
 const (
-	// spacePause is how often Apply looks for space when the disk is full.
+	// spacePollInterval is how often Apply checks for free space while the disk is full.
 	spacePause = 100 * time.Millisecond
-	// spaceProbe is how many bytes must be free before the index is tried
-	// again, or half of its reserve if that is less.
+	// spaceProbe is the number of bytes that must be free before an index write is retried. It is
+	// capped at half of the index reserve.
 	spaceProbe = 1 << 20
 	probeFile  = "probe" + vfs.TempSuffix
 )
 
-// outwait goes on with an Apply that the full disk has stopped, when there is
-// space again. The log is the truth and has all of it, so waiting loses
-// nothing. The index is of no use for writing after a failed write and is opened
-// anew, but not before there is space: until then it can be read. before is how
-// far the sink was told. s.applying is held.
+// retryApplyWhenSpaceFrees resumes an Apply that failed on a full disk, once space is available.
+// Waiting loses nothing, because the log has all the data. The index stays readable until there is
+// space to reopen it. before is the position up to which the sink has been notified. The caller
+// holds s.applying.
 func (s *Store) outwait(before, to record.Position, sink index.Sink, err error) error {
 	s.cfg.Logger.Warn("the disk is full: the index waits for space", "dir", s.cfg.Dir, "error", err)
 	for vfs.IsFull(err) {
@@ -41,7 +40,7 @@ func (s *Store) outwait(before, to record.Position, sink index.Sink, err error) 
 			return fmt.Errorf("%w: the disk was full: %w", ErrClosed, err)
 		}
 		if s.probe() != nil {
-			continue // whatever it was, the index has not been touched
+			continue // any probe error leaves the index untouched, so keep waiting
 		}
 		if at, _ := s.Index().Applied(); at > before {
 			before = at
@@ -50,7 +49,7 @@ func (s *Store) outwait(before, to record.Position, sink index.Sink, err error) 
 			err = s.discardIndex(before)
 		}
 		if err == nil {
-			err = s.apply(s.Index(), before, nil) // nothing to do, unless that stopped half-way
+			err = s.apply(s.Index(), before, nil) // completes an interrupted rebuild, without notifying the sink
 		}
 		if err == nil {
 			err = s.apply(s.Index(), to, sink)
@@ -59,7 +58,7 @@ func (s *Store) outwait(before, to record.Position, sink index.Sink, err error) 
 	return err
 }
 
-// probe finds out whether there is space.
+// probeFreeSpace writes and removes a temporary file to test whether the disk has space.
 func (s *Store) probe() error {
 	path := filepath.Join(s.cfg.Dir, probeFile)
 	f, err := s.cfg.FS.Create(path)

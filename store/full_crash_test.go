@@ -14,8 +14,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// fullScript fills a disk, and seals epochs, acknowledges and trims on it
-// without a free byte. It notes what was sealed and what was flushed.
+// fullScript fills a disk, and then seals epochs, acknowledges messages and trims the log. It
+// records the sealed epoch and the flushed position.
 type fullScript struct {
 	disk    *vfstest.Disk
 	sealed  record.Epoch
@@ -75,8 +75,8 @@ func (f *fullScript) run(s *store.Store) error {
 	return err
 }
 
-// TestFullDiskCrashPoints ends the machine at each call that changes the disk
-// while it is full: what was sealed and flushed is there afterwards.
+// TestFullDiskCrashPoints crashes at each mutating call on a full disk, and checks that seals and
+// flushed data survive.
 func TestFullDiskCrashPoints(t *testing.T) {
 	seed := seedOf(t)
 	points := 0

@@ -16,14 +16,14 @@ import (
 	"baton/store/wal"
 )
 
-// TestIndexOutwaitsAFullDisk: Apply waits for space and goes on, and what the
-// index holds then is what the log says.
+// TestApplyWaitsForDiskSpace checks that Apply resumes when space is freed, and that the index then
+// matches the log.
 func TestIndexOutwaitsAFullDisk(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
 	cfg := store.Config{Dir: "/data", FS: faults}
 	s := openStore(t, cfg)
-	// The index waits for many messages before it writes.
+	// The index buffers many messages before it writes.
 	many := func(n int) []record.Position {
 		at := []record.Position{s.Log().Positions().Append}
 		for i := range n {
@@ -54,7 +54,7 @@ func TestIndexOutwaitsAFullDisk(t *testing.T) {
 	}})
 	done := make(chan error, 1)
 	go func() { done <- s.Apply(at[60], nil) }()
-	for range 3 { // the write, and some looks for space
+	for range 3 { // the failed write and two probes for space
 		select {
 		case <-full:
 		case err := <-done:
@@ -82,7 +82,7 @@ func TestIndexOutwaitsAFullDisk(t *testing.T) {
 		}})
 		go func() { done <- s.Apply(more[40], nil) }()
 		<-full
-		s.Close() // the index cannot be closed well either
+		s.Close() // Close fails too, because the disk is still full
 		require.ErrorIs(t, <-done, store.ErrClosed)
 		faults.Set()
 		s := openStore(t, cfg)
@@ -91,9 +91,8 @@ func TestIndexOutwaitsAFullDisk(t *testing.T) {
 	})
 }
 
-// TestFullDiskIsDrained: on a disk without one free byte acks are stored and
-// take effect, a seal is kept, the log is shortened, and what that frees
-// lets the log take messages again. Nothing is lost.
+// TestFullDiskIsDrained checks that acknowledgements, seals and trims work on a full disk, and that
+// the freed space lets the log accept messages again.
 func TestFullDiskIsDrained(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 48<<20)
 	cfg := store.Config{Dir: "/data", FS: disk, SegmentSize: 8 << 20}
@@ -163,15 +162,15 @@ func TestFullDiskIsDrained(t *testing.T) {
 	require.Equal(t, live, dump(t, s))
 }
 
-// TestFullIndexUsesItsReserve: the index goes on with the space that its file
-// held, and the file is made again when there is space.
+// TestFullIndexUsesItsReserve checks that the index uses its reserve on a full disk, and that the
+// reserve is refilled later.
 func TestFullIndexUsesItsReserve(t *testing.T) {
 	const reserve = 8 << 20
 	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<30)
 	s := openStore(t, store.Config{Dir: "/data", FS: disk, SegmentSize: 2 * reserve})
 	path := filepath.Join("/data", "reserve-index")
 	var at []record.Position
-	for range 60 { // of which the index holds back the last part
+	for range 60 { // the index buffers the last of these messages
 		b := record.NewBatch(1 << 20)
 		for range 2000 {
 			enqueue(b, "q1", "m", make([]byte, 200))
@@ -204,8 +203,7 @@ func TestFullIndexUsesItsReserve(t *testing.T) {
 	require.Equal(t, rebuild(t, s, end), dump(t, s))
 }
 
-// TestOpenOnAFullDisk: the space that the reserve took is there for what the
-// index writes when it is opened.
+// TestOpenOnAFullDisk checks that the reserve covers the writes needed to open the index.
 func TestOpenOnAFullDisk(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<30)
 	cfg := store.Config{Dir: "/data", FS: disk}
@@ -224,13 +222,13 @@ func TestOpenOnAFullDisk(t *testing.T) {
 	require.EqualValues(t, 1, q.Depth)
 }
 
-// TestBaseFileLeavesRoomForASeal: the small files of retention use a part of
-// the reserve only, or no seal could be made until the disk has space again.
+// TestBaseFileLeavesRoomForASeal checks that base files use only part of the META reserve, so that
+// a seal still succeeds on a full disk.
 func TestBaseFileLeavesRoomForASeal(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 64<<20)
 	full := false
 	fs := vfs.NewHook(disk, func(op vfs.Op) error {
-		// The disk is full from the moment at which a base file is made.
+		// The disk becomes full when the first base file is created.
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, ".base") && !full {
 			full = true
 			disk.SetFree(0)
@@ -246,7 +244,7 @@ func TestBaseFileLeavesRoomForASeal(t *testing.T) {
 		require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
 		require.NoError(t, s.Apply(end, nil))
 	}
-	disk.SetFree(0) // somebody else took what was left
+	disk.SetFree(0) // another process used the remaining space
 	require.NoError(t, s.Seal(5))
 	require.NoError(t, s.Close())
 }

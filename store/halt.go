@@ -11,30 +11,30 @@ import (
 	"baton/store/wal"
 )
 
-// HaltError means that the log holds a batch that cannot be applied: the index
-// stays in front of it, and with it the node, until the log says further on
-// that the batch is to be passed over (record.Skip), or another program can
-// apply it. The log itself goes on.
+// HaltError reports a committed batch that cannot be applied. The index stops before the batch
+// until a [record.Skip] for it is committed, or until a version that can apply it is started. The
+// log keeps accepting appends.
 type HaltError struct {
-	Header record.Header // of the batch
-	Err    error         // why
+	Header record.Header // header of the batch that cannot be applied
+	Err    error         // reason why the batch cannot be applied
 }
 
 func (e *HaltError) Error() string {
 	return fmt.Sprintf("the batch at position %d of epoch %d cannot be applied: %v", e.Header.Position, e.Header.Epoch, e.Err)
 }
 
-// Unwrap returns the cause.
+// Unwrap returns the underlying error.
 func (e *HaltError) Unwrap() error { return e.Err }
 
-// halt is where Apply stands, and how far it has looked for a way on.
+// haltState records the batch at which Apply is halted, and how far the log has been searched for a
+// Skip record.
 type halt struct {
-	err  *HaltError // nil: nowhere
+	err  *HaltError // nil if Apply is not halted
 	seen record.Position
 }
 
-// goOn handles what stopped an index, if that is a batch that cannot be applied
-// or must not have been, and returns the index to go on with.
+// handleApplyError handles an index error caused by a batch that cannot be applied, or that should
+// have been skipped. It returns the index to continue with.
 func (s *Store) goOn(ix *index.Index, to record.Position, sink index.Sink, err error) (*index.Index, error) {
 	var bad *index.BatchError
 	var late *index.SkipError
@@ -45,15 +45,15 @@ func (s *Store) goOn(ix *index.Index, to record.Position, sink index.Sink, err e
 		}
 		return ix, s.passOver(ix, &HaltError{bad.Header, bad.Err}, to)
 	case errors.As(err, &late) && sink != nil:
-		return ix, &HaltError{late.Header, err} // what the sink was told cannot be taken back
+		return ix, &HaltError{late.Header, err} // events already delivered to the sink cannot be undone
 	case errors.As(err, &late):
 		return s.undo(ix, late.Skipped)
 	}
 	return ix, err
 }
 
-// passOver looks for the decision to pass over a batch in what is committed,
-// and lets the index know of it. A HaltError means that there is none yet.
+// findSkipDecision searches the committed log for a Skip record for the bad batch, and registers it
+// with the index. It returns a HaltError if there is none yet.
 func (s *Store) passOver(ix *index.Index, bad *HaltError, to record.Position) error {
 	if s.halt.err == nil || s.halt.err.Header != bad.Header {
 		s.halt = halt{bad, bad.Header.End()}
@@ -79,7 +79,7 @@ func (s *Store) passOver(ix *index.Index, bad *HaltError, to record.Position) er
 	return s.halt.err
 }
 
-// decides tells whether a batch holds the decision to pass over another.
+// containsSkip reports whether a batch contains the given Skip record.
 func decides(batch []byte, skip record.Skip) bool {
 	for r := range record.Records(batch) {
 		if r.Type != record.TypeSkip {
@@ -92,9 +92,8 @@ func decides(batch []byte, skip record.Skip) bool {
 	return false
 }
 
-// undo makes the index anew without a batch that it has applied, and that is to
-// be passed over: the other nodes may have been unable to apply it. It returns
-// the new one, which is where the old one was.
+// rebuildWithoutBatch rebuilds the index without a batch that this node has applied but the cluster
+// has decided to skip. It returns the new index, at the same applied position.
 func (s *Store) undo(ix *index.Index, late index.Skipped) (*index.Index, error) {
 	if start := s.log.Positions().Start; late.Position < start {
 		return ix, &wal.CorruptionError{File: filepath.Join(s.cfg.Dir, logDir), Position: late.Position,
@@ -114,8 +113,8 @@ func (s *Store) undo(ix *index.Index, late index.Skipped) (*index.Index, error) 
 	return s.Index(), err
 }
 
-// hasBatch tells whether a batch is in the log. The position may be none at
-// which one begins, so it goes there from where one does.
+// hasBatch reports whether the log contains the batch that skip identifies. It scans from the
+// segment base, because skip.Position may not be a batch boundary.
 func (s *Store) hasBatch(skip record.Skip) (bool, error) {
 	var at record.Position
 	for _, base := range s.log.Bases() {

@@ -18,14 +18,13 @@ import (
 	"baton/store/wal"
 )
 
-// passedLog is a log in which some batches are to be passed over, and the
-// decisions on them.
+// skipLog is a log that contains bad batches and the Skip records for them.
 type passedLog struct {
 	s        *store.Store
 	decided  []index.Skipped
-	open     []record.Skip            // no decision yet
-	readable map[record.Position]bool // those that this program could apply
-	sent     [3]record.Sequence       // messages into each queue
+	open     []record.Skip            // bad batches without a Skip record
+	readable map[record.Position]bool // bad batches that this version could apply
+	sent     [3]record.Sequence       // number of messages sent to each queue
 }
 
 func (l *passedLog) add(t *testing.T, fill func(b *record.Batch)) record.Header {
@@ -33,7 +32,7 @@ func (l *passedLog) add(t *testing.T, fill func(b *record.Batch)) record.Header 
 	b := record.NewBatch(100)
 	fill(b)
 	at := l.s.Log().Positions().Append
-	end, err := l.s.Log().AppendRaw(b.Seal(1, at, 0, time.UnixMicro(1), b.Prepare())) // as another program wrote it
+	end, err := l.s.Log().AppendRaw(b.Seal(1, at, 0, time.UnixMicro(1), b.Prepare())) // bypass validation, like a batch from another version
 	require.NoError(t, err)
 	require.NoError(t, l.s.Log().WaitFlushed(context.Background(), end))
 	raw, err := l.s.Log().Read(at, 1)
@@ -48,7 +47,7 @@ func unreadable(b *record.Batch) {
 	b.Add(record.TypeEnqueue, func(b []byte) []byte { return append(b, 0xff) })
 }
 
-// bad adds a batch that is to be passed over.
+// addBadBatch appends a batch that will be skipped.
 func (l *passedLog) bad(t *testing.T, readable bool) record.Skip {
 	t.Helper()
 	fill := unreadable
@@ -67,7 +66,7 @@ func (l *passedLog) decide(t *testing.T, skip record.Skip) {
 	l.decided = append(l.decided, index.Skipped{Skip: skip, Decided: h.End()})
 }
 
-// want is the index of a node that knew of every decision from the beginning.
+// expectedDump returns the index dump of a node that knew all Skip records from the start.
 func (l *passedLog) want(t *testing.T) string {
 	t.Helper()
 	ix, err := index.Open(vfstest.NewMem(), "/index")
@@ -120,7 +119,7 @@ func TestHalt(t *testing.T) {
 	require.ErrorAs(t, l.s.Apply(everywhere, nil), &halt, "the decision is gone")
 }
 
-// passedNode is one copy of the log, applied by a node in its own way.
+// skipNode is one node's copy of the log and its index.
 type passedNode struct {
 	disk *vfstest.Mem
 	s    *store.Store
@@ -130,7 +129,7 @@ func (n *passedNode) config() store.Config {
 	return store.Config{Dir: "/d", FS: n.disk, SegmentSize: 4 << 10}
 }
 
-// copyFrom copies up to n bytes of what the node lacks.
+// copyFrom replicates up to max bytes that the node lacks.
 func (n *passedNode) copyFrom(t *testing.T, from *store.Store, max int) {
 	t.Helper()
 	raw, err := from.Log().Read(n.s.Log().Positions().Append, max)
@@ -143,8 +142,8 @@ func (n *passedNode) copyFrom(t *testing.T, from *store.Store, max int) {
 	require.NoError(t, n.s.Log().WaitFlushed(context.Background(), end))
 }
 
-// needsCopy checks an error. True: the node has applied a batch, and freed it,
-// before it heard of the decision, so that it needs another one's log.
+// needsCopy reports whether err means that the node has applied and trimmed a skipped batch, so
+// that it needs a snapshot.
 func (l *passedLog) needsCopy(t *testing.T, err error) bool {
 	t.Helper()
 	var halt *store.HaltError
@@ -160,7 +159,8 @@ func (l *passedLog) needsCopy(t *testing.T, err error) bool {
 	return false
 }
 
-// turn does one thing that a node may do. False: it needs a copy.
+// randomStep performs one random operation on the node. It returns false if the node needs a
+// snapshot.
 func (n *passedNode) turn(t *testing.T, rng *rand.Rand, l *passedLog) bool {
 	t.Helper()
 	var err error
@@ -186,7 +186,7 @@ func (n *passedNode) turn(t *testing.T, rng *rand.Rand, l *passedLog) bool {
 	return !l.needsCopy(t, err)
 }
 
-// copyOf is a node that begins with another one's whole log.
+// copyOf returns a node that starts from a snapshot of another node's log.
 func copyOf(t *testing.T, from *store.Store) *passedNode {
 	t.Helper()
 	n := newPassedNode(t)
@@ -203,7 +203,7 @@ func newPassedNode(t *testing.T) *passedNode {
 	return n
 }
 
-// grow adds a random batch.
+// addRandomBatch appends a random batch.
 func (l *passedLog) grow(t *testing.T, rng *rand.Rand) {
 	t.Helper()
 	queue := rng.IntN(len(l.sent))
@@ -213,12 +213,12 @@ func (l *passedLog) grow(t *testing.T, rng *rand.Rand) {
 		l.bad(t, rng.IntN(3) == 0)
 	case n < 10 && len(l.open) > 0:
 		l.decide(t, l.open[0])
-		if rng.IntN(4) > 0 { // else it is decided twice
+		if rng.IntN(4) > 0 { // otherwise the batch gets a second Skip record
 			l.open = l.open[1:]
 		}
 	case n == 10 && rng.IntN(4) == 0:
 		never := record.Position(rng.Uint64N(uint64(l.s.Log().Positions().Append) + 900))
-		l.readable[never] = true // nobody can tell once it is freed
+		l.readable[never] = true // indistinguishable from an applied batch once it is trimmed
 		l.decide(t, record.Skip{Position: never, Epoch: 1, BodyCRC: 5})
 	case n < 55:
 		l.sent[queue]++
@@ -232,9 +232,8 @@ func (l *passedLog) grow(t *testing.T, rng *rand.Rand) {
 	}
 }
 
-// TestSkipIsTheSameEverywhere lets nodes apply, free, reopen and rebuild in
-// different orders, hearing of decisions before and after they come to the batch,
-// some of which they could apply: all come to the same index.
+// TestSkipConvergesOnAllNodes lets nodes apply, trim, reopen and rebuild in different orders, and
+// learn of Skip records early or late. All nodes must end with the same index.
 func TestSkipIsTheSameEverywhere(t *testing.T) {
 	seed := seedOf(t)
 	decided, copies, freed := 0, 0, record.Position(0)

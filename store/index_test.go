@@ -11,8 +11,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// rebuild applies the log of a store to an empty index, batch by batch, and
-// returns its dump.
+// rebuild applies a store's log to an empty index, batch by batch, and returns the dump.
 func rebuild(t *testing.T, s *store.Store, to record.Position) string {
 	ix, err := index.Open(vfstest.NewMem(), "/index")
 	require.NoError(t, err)

@@ -10,15 +10,15 @@ import (
 	"baton/store/snapshot"
 )
 
-// Snapshot holds the log for another node to copy: from its start up to its
-// append position, when that is on stable storage; ctx bounds the wait for it.
-// It takes no copy and does not hold up appends. The caller releases it.
+// Snapshot returns a snapshot of the log from its start to its append position. It waits until that
+// position is flushed, or until ctx ends. It copies no log data and does not block appends. The
+// caller must release the snapshot.
 func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
-	// The index first: what it has applied is below the end that is read next.
+	// Read the applied position first, so that it cannot exceed the end of the snapshot.
 	check, chain := s.Applied()
-	s.trimming.Lock() // the pin is there before a trim looks for it, or after it has ended
+	s.trimming.Lock() // a concurrent Trim either sees the pin or has already finished
 	log := s.Log()
-	release := s.pin(0) // of any start that the log has when it is read next
+	release := s.pin(0) // pin the whole log, because its start is not yet known
 	s.trimming.Unlock()
 	p := log.Positions()
 	m := snapshot.Manifest{ClusterID: s.Meta().ClusterID, Start: p.Start, End: p.Append, Epoch: p.Epoch, Check: check, Chain: chain}
@@ -51,9 +51,8 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	return snap, nil
 }
 
-// Receive begins or resumes to take in a snapshot of another node's log, aside
-// from this one's, which stays in use. Install puts it in place. The caller
-// closes the Receiver.
+// Receive starts or resumes receiving a snapshot from another node. The current log stays in use
+// until [Store.Install]. The caller must close the Receiver.
 func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
 	if has := s.Meta().ClusterID; has != m.ClusterID {
 		return nil, fmt.Errorf("%w: the snapshot is of cluster %q, this directory of %q", snapshot.ErrForeign, m.ClusterID, has)
@@ -65,14 +64,13 @@ func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
 	return r, err
 }
 
-// Install replaces the log by the one that a Receiver has finished, atomically
-// and durably, and begins a new index, which the next Apply fills. META stays
-// as it is. No role may be using the log, and nobody may keep what Log
-// and Index returned before.
+// Install atomically and durably replaces the log with the snapshot that a Receiver has finished.
+// It starts an empty index, which the next Apply fills. META is unchanged. No other goroutine may
+// use the log during the call, and earlier results of Log and Index become invalid.
 //
-// ErrIncomplete, of package snapshot, means that there is none and nothing was
-// changed. After another error the store is of no more use; the directory holds the old log
-// or the new one, and is opened as usual.
+// If no snapshot is complete, Install changes nothing and returns [snapshot.ErrIncomplete]. After
+// any other error the Store is unusable. The directory then holds either the old or the new log,
+// and can be opened as usual.
 func (s *Store) Install() error {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
@@ -93,7 +91,7 @@ func (s *Store) Install() error {
 	return nil
 }
 
-// installIncoming puts the incoming log in the place of the closed log.
+// installIncoming replaces the closed log with the incoming log.
 func (s *Store) installIncoming() error {
 	if err := s.removeMarkFile(); err != nil {
 		return err
@@ -105,7 +103,7 @@ func (s *Store) installIncoming() error {
 	return err
 }
 
-// lastReceiver returns the last Receiver begun, once; nil if there is none.
+// takeReceiver returns and clears the most recent Receiver. It returns nil if there is none.
 func (s *Store) lastReceiver() *snapshot.Receiver {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -114,11 +112,10 @@ func (s *Store) lastReceiver() *snapshot.Receiver {
 	return r
 }
 
-// replaceLog closes log and index, has replace put other files in their place,
-// and opens these.
+// replaceLog closes the log and index, calls replace to change their files, and reopens them.
 func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
-	ix.Close()    // it is wiped next
-	s.log.Close() // it may have failed, or be damaged: that is why it goes
+	ix.Close()    // the error is irrelevant, because the index is wiped next
+	s.log.Close() // ignore the error: a failed or corrupt log may be the reason for replacing it
 	if err := replace(); err != nil {
 		return err
 	}
@@ -142,14 +139,13 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	return nil
 }
 
-// baseChain is the running hash of the log below its start, which the base
-// file knows.
+// baseChain returns the running hash of the log that an encoded base file records.
 func baseChain(base []byte) (uint64, error) {
 	b, err := index.DecodeBase(base)
 	return b.Chain, err
 }
 
-// pin keeps the log from a position on until the function is called.
+// pinLog prevents trimming at or above a position until release is called.
 func (s *Store) pin(from record.Position) (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,8 +162,8 @@ func (s *Store) pin(from record.Position) (release func()) {
 	}
 }
 
-// Pinned is the lowest position that a snapshot still needs, or limit if that
-// is lower: nothing at or above it may be freed.
+// Pinned returns the lowest position that a snapshot has pinned, or limit if that is lower. The log
+// must not be trimmed beyond the result.
 func (s *Store) Pinned(limit record.Position) record.Position {
 	s.mu.Lock()
 	defer s.mu.Unlock()

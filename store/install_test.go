@@ -20,10 +20,10 @@ import (
 
 const segmentSize = 4 << 10
 
-// stopped is a clock that makes logs comparable.
+// fixedClock returns a constant time, so that logs are comparable.
 func stopped() time.Time { return time.UnixMicro(1700000000000000) }
 
-// giver is a store of 60 messages in two epochs, all applied but the last.
+// senderStore returns a store with 60 messages in two epochs, all applied except the last.
 func giver(t testing.TB) *store.Store {
 	s := openStore(t, store.Config{Dir: "/giver", FS: vfstest.NewMem(), SegmentSize: segmentSize})
 	require.NoError(t, s.SetIdentity("c1", "n1"))
@@ -33,8 +33,7 @@ func giver(t testing.TB) *store.Store {
 	return s
 }
 
-// takerDisk is a disk with a store whose log went another way: 8 messages of
-// epoch 2, all applied.
+// receiverDisk returns a disk whose store has a divergent log of 8 applied messages in epoch 2.
 func takerDisk(t testing.TB) (*vfstest.Mem, store.Config) {
 	disk := vfstest.NewMem()
 	cfg := store.Config{Dir: "/node/data", FS: disk, SegmentSize: segmentSize, Now: stopped}
@@ -47,7 +46,7 @@ func takerDisk(t testing.TB) (*vfstest.Mem, store.Config) {
 	return disk, cfg
 }
 
-// copyAll ships what is missing and returns the bytes that were.
+// copyAll transfers the missing chunks and returns their total size.
 func copyAll(r *snapshot.Receiver, from *snapshot.Snapshot, chunk int) (shipped int, err error) {
 	for !r.Complete() {
 		part, at := r.Next()
@@ -82,7 +81,7 @@ func makeSnapshot(t testing.TB, s *store.Store) *snapshot.Snapshot {
 	return snap
 }
 
-// logBytes is the content of a log.
+// logBytes returns the content of a store's log.
 func logBytes(t testing.TB, s *store.Store) (out []byte) {
 	p := s.Log().Positions()
 	for at := p.Start; at < p.Append; {
@@ -116,7 +115,7 @@ func TestInstall(t *testing.T) {
 		require.Equal(t, dump(t, from), dump(t, s))
 	}
 	check(s)
-	fill(t, s, 7, 3) // it goes on
+	fill(t, s, 7, 3) // the installed log accepts appends
 	require.NoError(t, s.Truncate(from.Log().Positions().Append))
 	require.NoError(t, s.Close())
 	check(openStore(t, cfg))
@@ -232,10 +231,9 @@ func TestReceiveRefuses(t *testing.T) {
 	})
 }
 
-// TestInstallCrash dies before each call that changes the disk, in turn, while
-// a snapshot is received and installed, and with several outcomes of what the
-// disk kept: the directory must then hold the old log or the new one, whole,
-// with an index of its own, and the same must be possible again.
+// TestInstallCrash crashes at each mutating call while a snapshot is received and installed. The
+// directory must then hold the complete old or new log with a matching index, and a retry must
+// succeed.
 func TestInstallCrash(t *testing.T) {
 	from := giver(t)
 	snap := makeSnapshot(t, from)
@@ -287,7 +285,8 @@ func TestInstallCrash(t *testing.T) {
 	require.Positive(t, outcomes[1])
 }
 
-// afterCrash returns 0 for the old log, 1 for the new one.
+// afterCrash verifies the recovered store. It returns 0 if the store has the old log and 1 if it
+// has the new one.
 func afterCrash(t *testing.T, where string, disk *vfstest.Mem, oldLog, newLog []byte, snap *snapshot.Snapshot) int {
 	t.Helper()
 	s, err := store.Open(store.Config{Dir: "/node/data", FS: disk, SegmentSize: segmentSize})

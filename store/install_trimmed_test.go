@@ -14,8 +14,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestInstallTrimmedLog copies logs that were shortened, and that hold moved
-// messages and void moves, and gets the same index from the copy.
+// TestInstallTrimmedLog checks that a snapshot of a trimmed log with moves and void moves produces
+// the same index.
 func TestInstallTrimmedLog(t *testing.T) {
 	seed := seedOf(t)
 	for run := range uint64(6) {
@@ -46,7 +46,7 @@ func TestInstallTrimmedLog(t *testing.T) {
 		require.Equal(t, did.From, did.To, "%s: the snapshot holds on to it", k.where)
 		snap.Release()
 
-		// The copy goes on as the original does.
+		// The copy must also behave like the original afterwards.
 		require.NoError(t, k.add(s, append(k.ackOld(), op{queue: "q0", acks: sequences(1, 400)}), nil))
 		end = s.Log().Positions().Append
 		require.NoError(t, s.Log().WaitFlushed(context.Background(), end))

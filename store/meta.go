@@ -17,24 +17,23 @@ import (
 
 const (
 	metaFile = "META"
-	// metaVersion is the newest version. It adds Loss, and is written only while
-	// a loss is recorded: a program that ignored the loss must not vote.
+	// metaVersion is the newest META version, which adds Loss. It is written only while a loss is
+	// recorded, so that older versions refuse to start instead of ignoring the loss.
 	metaVersion = 2
 	metaLimit   = 64 << 10
 )
 
-// Meta is what a node must remember besides its log.
+// Meta is the node's durable state outside the log. It is stored in the file META.
 type Meta struct {
-	ClusterID string `json:"clusterId"` // "" until the node joined a cluster
-	Node      string `json:"node"`      // node id, "" until set
-	// Incarnation names the content of this directory: random, made with it,
-	// and made anew if the log was lost. What a node sealed under another
-	// incarnation is forgotten.
+	ClusterID string `json:"clusterId"` // empty until the node joins a cluster
+	Node      string `json:"node"`      // node ID; empty until SetIdentity sets it
+	// Incarnation is a random ID of this directory's content. It is regenerated when the log or
+	// META is lost, because promises made under the old incarnation no longer hold.
 	Incarnation string `json:"incarnation"`
-	// Sealed is the highest epoch that the node sealed: it accepts nothing
-	// of a lower one.
+	// Sealed is the highest epoch that the node has sealed. The node rejects data from leaders of
+	// lower epochs.
 	Sealed record.Epoch `json:"sealed"`
-	// HasLog tells that the log was created: if there is none, it was lost.
+	// HasLog records that a log was created, so that a missing log is recognized as data loss.
 	HasLog bool `json:"hasLog"`
 	// Loss is set while the log may lack batches that this incarnation has
 	// acknowledged. Elections use it in place of the end of the log.
@@ -89,7 +88,8 @@ func decodeMeta(b []byte) (Meta, error) {
 	return m, nil
 }
 
-// loadMeta returns the META of a directory; false if there is none.
+// loadMeta reads the META file of a data directory. The second result is false if the file does not
+// exist.
 func loadMeta(fsys vfs.FS, dir string) (Meta, bool, error) {
 	path := filepath.Join(dir, metaFile)
 	b, err := vfs.ReadFile(fsys, path, metaLimit)
@@ -119,7 +119,7 @@ func saveMeta(fsys vfs.FS, dir string, m Meta) error {
 
 func newIncarnation() string {
 	var b [16]byte
-	rand.Read(b[:]) // never fails
+	rand.Read(b[:]) // crypto/rand.Read never returns an error
 	return hex.EncodeToString(b[:])
 }
 

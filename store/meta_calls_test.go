@@ -12,8 +12,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestMetaCallsInOrder: META is replaced as a whole, durably, before a seal
-// is given.
+// TestMetaCallsInOrder checks that META is replaced atomically and durably before Seal returns.
 func TestMetaCallsInOrder(t *testing.T) {
 	var mu sync.Mutex
 	var calls []string

@@ -33,9 +33,9 @@ func (s *Store) ClearLoss() error {
 	return s.updateMeta(func(m *Meta) { m.Loss = record.Loss{} })
 }
 
-// recordSuspectTail runs before Open cuts a tail that may hold acknowledged
-// batches, and records the loss. It refuses the cut if the log is better kept
-// whole: no peer has a copy, or a committed batch is corrupt and not just torn.
+// recordSuspectTail records a possible loss before Open cuts a log tail that may hold acknowledged
+// batches. It refuses the cut if committed data would be lost and no peer has a copy, or if a
+// committed batch is corrupt rather than torn.
 func (s *Store) recordSuspectTail(segment string, t wal.Tail) error {
 	corrupt := &wal.CorruptionError{File: segment, Position: t.From.Position, Found: "no valid batch", Hint: wal.HintRepair,
 		Expected: fmt.Sprintf("valid batches up to the committed position %d", t.Commit)}
@@ -64,7 +64,7 @@ func (s *Store) canQuarantine(err error) bool {
 // reopenWithoutLog quarantines a log that Open refused and opens the store with
 // an empty one. Meta.Loss keeps the last known end of the old log.
 func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
-	err := s.shut() // before the directory moves: the log makes spare files in it
+	err := s.shut() // close the log before moving its directory, where it creates files
 	var moved string
 	if err == nil {
 		moved, err = s.quarantineUnreadable()
@@ -97,11 +97,10 @@ func (s *Store) quarantineUnreadable() (moved string, err error) {
 	return s.moveLogAside()
 }
 
-// Quarantine moves the log into a new directory damaged-N, whose path it
-// returns, and begins an empty log. Meta.Loss records the end of the old log.
-// With newDisk the store gets a new incarnation instead, for a log whose end
-// is not a bound on the acknowledged position. The rules for callers and for
-// errors are those of Install.
+// Quarantine moves the log into a new directory damaged-N, returns that path, and starts an empty
+// log. Meta.Loss records the end of the old log. Set newDisk if that end is not an upper bound of
+// the acknowledged position; the store then gets a new incarnation instead. Preconditions and error
+// handling are as for [Store.Install].
 func (s *Store) Quarantine(newDisk bool) (moved string, err error) {
 	p := s.Log().Positions()
 	end := record.LogEnd{Epoch: p.Epoch, Position: p.Append}

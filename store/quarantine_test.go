@@ -14,8 +14,8 @@ import (
 	"baton/store/vfs"
 )
 
-// TestDamagedLogIsMovedAsideWhole: the log is still making a spare file when it
-// turns out that it is damaged.
+// TestQuarantineWaitsForSpareCreation covers corruption that is detected while the log is creating
+// a spare file.
 func TestDamagedLogIsMovedAsideWhole(t *testing.T) {
 	cfg := store.Config{Dir: t.TempDir(), SegmentSize: 16 << 10}
 	s := openStore(t, cfg)
@@ -24,7 +24,7 @@ func TestDamagedLogIsMovedAsideWhole(t *testing.T) {
 	require.NoError(t, s.Apply(end, nil))
 	before := s.Meta().Incarnation
 	require.NoError(t, s.Close())
-	require.NoError(t, os.RemoveAll(filepath.Join(cfg.Dir, "index"))) // so that all of the log is read
+	require.NoError(t, os.RemoveAll(filepath.Join(cfg.Dir, "index"))) // force Open to read the whole log
 	logs, err := filepath.Glob(filepath.Join(cfg.Dir, "log", "*.log"))
 	require.NoError(t, err)
 	f, err := os.OpenFile(logs[0], os.O_RDWR, 0)
@@ -36,7 +36,7 @@ func TestDamagedLogIsMovedAsideWhole(t *testing.T) {
 	spare := make(chan struct{}, 100)
 	cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
 		if op.Kind == vfs.OpCreate && strings.Contains(op.Name, "spare") {
-			<-time.After(50 * time.Millisecond) // long enough for all that does not wait for it
+			<-time.After(50 * time.Millisecond) // give Open time to move the directory too early
 			spare <- struct{}{}
 		}
 		return nil

@@ -11,36 +11,32 @@ import (
 	"baton/store/wal"
 )
 
-// A disk that is full must still take what frees it: acks have to reach the
-// index, which decides what the log may drop, and a seal has to reach META.
-// Therefore two files hold space for the two. When one of them runs out of it
-// its file shrinks or is removed, and the log, which would take the space at once, is held
-// until the file is back. The content of these files means nothing, so
-// they are not synced.
+// Two reserve files hold disk space for the index and for META, so that acknowledgements and seals
+// can be recorded on a full disk. When the index or META runs out of space, its reserve file is
+// shrunk or removed. The log then allocates no space until the reserves are refilled. The content
+// of the files is irrelevant, so they are not synced.
 const (
 	indexReserveFile = "reserve-index"
 	metaReserveFile  = "reserve-meta"
 
-	// The index writes a journal and a table of its write buffer at a time,
-	// and merges tables.
+	// indexReserveBytes must cover one goleveldb journal, one table and a compaction.
 	indexReserveBytes = 32 << 20
-	indexReserveLeast = 1 << 20 // before the first segment is full
+	indexReserveLeast = 1 << 20 // size of the index reserve until the first segment is full
 	metaReserveBytes  = 256 << 10
 	reserveChunk      = 1 << 20
 
-	reservePause = 250 * time.Millisecond // between two attempts to fill them
+	reservePause = 250 * time.Millisecond // interval between attempts to refill the reserves
 )
 
-// reserve is a file that holds space. Guarded by Store.reserves.
+// reserve is a file that holds disk space for emergencies. It is guarded by Store.reserves.
 type reserve struct {
 	fs    vfs.FS
 	path  string
-	bytes int64 // how large the file should be
-	has   int64 // how large it is
+	bytes int64 // target size of the file in bytes
+	has   int64 // current size of the file in bytes
 }
 
-// fill makes the file as large as it should be. What it got of a full disk
-// beyond what the file had it gives back.
+// fill grows the file to its target size. If that fails, it releases the partly allocated space.
 func (r *reserve) fill() error {
 	if r.has >= r.bytes {
 		return nil
@@ -73,7 +69,7 @@ func (r *reserve) fill() error {
 	return err
 }
 
-// shrink gives the space back but for some of it.
+// shrinkTo truncates the file to keep bytes, or removes it if keep is 0.
 func (r *reserve) shrink(keep int64) error {
 	if keep == 0 {
 		return r.drop()
@@ -88,7 +84,7 @@ func (r *reserve) shrink(keep int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// drop gives the space back.
+// removeFile deletes the reserve file to free its space.
 func (r *reserve) drop() error {
 	r.has = 0
 	err := r.fs.Remove(r.path)
@@ -112,9 +108,8 @@ func (s *Store) segmentSize() int64 {
 	return s.cfg.SegmentSize
 }
 
-// growReserve makes the reserve of the index as large as it may become, in the
-// background: a store that has filled a segment is in use, one that has not
-// should be small and open fast.
+// growReserve grows the index reserve to its full size in the background. It is called once a
+// segment is full, so that an unused store stays small and opens quickly.
 func (s *Store) growReserve() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -124,7 +119,7 @@ func (s *Store) growReserve() {
 	}
 }
 
-// openReserves fills both files, or lets that be done when there is space.
+// openReserves fills both reserve files. If the disk is full, it schedules a refill instead.
 func (s *Store) openReserves() error {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -144,8 +139,7 @@ func (s *Store) openReserves() error {
 	return err
 }
 
-// holdLog keeps a log that was just opened from taking the space that the
-// reserves wait for.
+// holdLogSpace stops a newly opened log from allocating space while the reserves are incomplete.
 func (s *Store) holdLog() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -161,8 +155,8 @@ func (s *Store) fillReserves() error {
 	return s.reserves.index.fill()
 }
 
-// useReserve gives the space of a reserve but for keep bytes to whoever found
-// the disk full; false if there is no more left.
+// useReserve frees all but keep bytes of a reserve after a write failed on a full disk. It returns
+// false if there was nothing left to free.
 func (s *Store) useReserve(r *reserve, keep int64) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
@@ -182,23 +176,22 @@ func (s *Store) useReserve(r *reserve, keep int64) bool {
 	return true
 }
 
-// keptForSeals is what other small files leave of META's reserve, in bytes:
-// a node whose seal finds no room cannot vote.
+// keptForSeals returns the number of bytes of the META reserve that other files must not use. A
+// node that cannot record a seal cannot vote.
 func (s *Store) keptForSeals() int64 { return s.reserves.meta.bytes / 2 }
 
-// withReserve does a write that needs a little space, and once more with the
-// reserve of META but for keep bytes of it if the disk is full. do must have no
-// effect when it finds that.
+// withReserve runs a small write. If the disk is full, it frees all but keep bytes of the META
+// reserve and retries once. do must have no effect when it fails on a full disk.
 func (s *Store) withReserve(keep int64, do func() error) error {
 	err := do()
 	if vfs.IsFull(err) {
-		s.useReserve(s.reserves.meta, keep) // if it is gone, an attempt to fill it may have been in the way
+		s.useReserve(s.reserves.meta, keep) // retry even if nothing was freed, because a refill may have held the space
 		err = do()
 	}
 	return err
 }
 
-// refillLater starts runRefill if it is not running. s.reserves is held.
+// startRefill starts runRefill unless it is already running. The caller holds s.reserves.
 func (s *Store) refillLater() {
 	if s.reserves.refilling || s.reserves.closed {
 		return
@@ -207,8 +200,8 @@ func (s *Store) refillLater() {
 	s.reserves.wg.Go(s.runRefill)
 }
 
-// runRefill fills the reserves again when there is space, and then lets the
-// log take some too.
+// runRefill refills the reserves when disk space is available, and then lets the log allocate space
+// again.
 func (s *Store) runRefill() {
 	tick := time.NewTicker(reservePause)
 	defer tick.Stop()
@@ -225,11 +218,11 @@ func (s *Store) runRefill() {
 	}
 }
 
-// refill returns whether the reserves are whole.
+// tryRefill attempts to refill the reserves and reports whether they are complete.
 func (s *Store) refill(said *string) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	// Not the last space there is: whoever writes meanwhile would not find any.
+	// Wait for twice the missing space, so that the refill does not make concurrent writes fail.
 	missing := s.reserves.meta.bytes - s.reserves.meta.has + s.reserves.index.bytes - s.reserves.index.has
 	if free, known := vfs.Free(s.cfg.FS, s.cfg.Dir); known && free < 2*missing {
 		return false
@@ -248,7 +241,7 @@ func (s *Store) refill(said *string) bool {
 	return true
 }
 
-// closeReserves ends runRefill. What the files hold stays for the next Open.
+// closeReserves stops runRefill. The reserve files remain for the next Open.
 func (s *Store) closeReserves() {
 	s.reserves.Lock()
 	closed := s.reserves.closed

@@ -16,25 +16,26 @@ import (
 	"baton/store/vfs"
 )
 
-// restoredLeap keeps the epochs of a restored cluster apart from those that the old one
-// may have begun since: one number must not stand for two histories.
+// restoredEpochGap is added to the epoch of a restored cluster. It avoids epochs that the original
+// cluster may have used after the backup, because an epoch must identify one history.
 const restoredLeap = 1000
 
-// restoringFile is in a data directory until it is restored whole. That is done in place:
-// it may be a mount point or a link, or all that its owner can write to.
+// restoringFile marks a data directory as partly restored. Restore works in place, because the
+// directory may be a mount point, a symbolic link or the only writable location.
 const restoringFile = "RESTORING"
 
-// lostAndFound is in a file system that is new.
+// lostAndFound exists in a newly created file system, so Restore ignores it.
 const lostAndFound = "lost+found"
 
-// Restore makes cfg.Dir, which must not be there or be empty, the data directory of a node
-// that begins a new cluster with what a backup holds. The cluster has one replica until
-// members are added. Nodes of the old cluster are strangers to it.
-// A backup that is not whole leaves the directory empty; Open refuses one in
-// which Restore was interrupted. Errors: those of snapshot.ReadBackup, of Open, of ctx.
+// Restore fills cfg.Dir from a backup. The directory must be missing or empty. It becomes the data
+// directory of a new cluster with one member and a new cluster ID, which nodes of the original
+// cluster cannot join.
+//
+// An invalid backup leaves the directory empty. Open refuses a directory in which Restore was
+// interrupted. Errors come from [snapshot.ReadBackup], [Open] and ctx.
 func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Meta, error) {
 	fsys, dir := cfg.withDefaults().FS, cfg.Dir
-	list, _ := fsys.List(dir) // Open makes it, or says what is wrong with it
+	list, _ := fsys.List(dir) // Open creates the directory or reports the error
 	if slices.ContainsFunc(list, func(e vfs.Info) bool { return e.Name != lostAndFound }) {
 		return Meta{}, fmt.Errorf("%s is not empty", dir)
 	}
@@ -55,10 +56,10 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 	return m, errors.Join(err, fsys.Remove(mark), fsys.SyncDir(dir))
 }
 
-// restoredPrefix begins the id of a cluster that Restore has created.
+// restoredPrefix is the prefix of cluster IDs that Restore generates.
 const restoredPrefix = "restored-"
 
-// Restored reports whether the directory's cluster began with a backup.
+// Restored reports whether the directory's cluster was created from a backup.
 func (m Meta) Restored() bool { return strings.HasPrefix(m.ClusterID, restoredPrefix) }
 
 // AdoptCluster durably replaces the cluster id of a restored directory. It is for
@@ -107,9 +108,9 @@ func (s *Store) restore(ctx context.Context, node string, backup io.Reader) (m M
 	return s.Meta(), s.begin(ctx, from.Epoch+restoredLeap)
 }
 
-// begin ends the log with the beginning of an epoch whose only voter is this node: an
-// election of more nodes needs this one. The log itself says that everything up to it is
-// committed, by the batch behind it, which says the same again.
+// appendRestoredEpoch starts an epoch in which this node is the only voter, so that no leader can
+// be elected without it. It appends the epoch-start record twice, because the second batch header
+// marks the first batch as committed.
 func (s *Store) begin(ctx context.Context, epoch record.Epoch) error {
 	m := s.Meta()
 	start := record.EpochStart{ClusterID: m.ClusterID, Leader: m.Node, Replicas: 1, Members: map[string]string{m.Node: m.Incarnation}}

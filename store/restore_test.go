@@ -19,7 +19,7 @@ func verifyBackup(b []byte) error {
 	return snapshot.ReadBackup(bytes.NewReader(b), func(m snapshot.Manifest) (snapshot.Taker, error) { return snapshot.NewCheck(m), nil })
 }
 
-// trimmed is a store whose log does not begin at 0 any more.
+// trimmedStore returns a store whose log has been trimmed.
 func trimmed(t *testing.T) *store.Store { return trimmedOn(t, vfstest.NewMem()) }
 
 func trimmedOn(t *testing.T, disk *vfstest.Mem) *store.Store {
@@ -36,8 +36,7 @@ func trimmedOn(t *testing.T, disk *vfstest.Mem) *store.Store {
 	return s
 }
 
-// A backup becomes a new cluster of one node, which has everything, and which the
-// nodes of the old one do not belong to.
+// Restore creates a single-node cluster with all messages and a new cluster ID.
 func TestRestore(t *testing.T) {
 	for name, from := range map[string]*store.Store{"from its start": giver(t), "after a trim": trimmed(t)} {
 		t.Run(name, func(t *testing.T) {
@@ -68,7 +67,7 @@ func TestRestore(t *testing.T) {
 	}
 }
 
-// messages is what an index says of queues and their messages.
+// listMessages describes the queues and messages in a store's index.
 func messages(t *testing.T, s *store.Store) (lines []string) {
 	for line := range strings.Lines(dump(t, s)) {
 		if !strings.Contains(line, "epoch") && !strings.Contains(line, "applied") {
@@ -94,7 +93,7 @@ func TestDamagedBackup(t *testing.T) {
 	require.ErrorIs(t, verifyBackup([]byte("PK\x03\x04 something else altogether")), snapshot.ErrNoBackup)
 }
 
-// The data comes to the very directory that was named, also after a try that failed.
+// Restore writes into the named directory itself, even after a failed attempt.
 func TestRestoreToAVolume(t *testing.T) {
 	var backup bytes.Buffer
 	_, err := makeSnapshot(t, trimmed(t)).WriteTo(&backup)
@@ -115,7 +114,7 @@ type readerFunc func([]byte) (int, error)
 
 func (f readerFunc) Read(b []byte) (int, error) { return f(b) }
 
-// No node begins an empty cluster where its operator believes a backup to be.
+// Open must refuse a partly restored directory instead of starting an empty cluster.
 func TestInterruptedRestore(t *testing.T) {
 	disk := vfstest.NewMem()
 	cfg := store.Config{Dir: "/new", FS: disk, SegmentSize: segmentSize}

@@ -12,8 +12,8 @@ import (
 	"baton/store/wal"
 )
 
-// openLog opens the log. A trim that a crash cut short is finished: START
-// moves first, so what is below it was on its way out.
+// openLog opens the log and completes a trim that a crash interrupted. A trim writes START first,
+// so segments below START can be removed.
 func (s *Store) openLog() (rec wal.Recovery, err error) {
 	hasLog, err := s.hasSegments()
 	if err != nil {
@@ -39,7 +39,7 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 	return rec, s.dropBases(func(base record.Position) bool { return base < s.start.Base })
 }
 
-// mainLogConfig is the configuration of the log that is in use.
+// mainLogConfig returns the configuration of the current log.
 func (s *Store) mainLogConfig() wal.Config {
 	cfg := s.cfg.wal()
 	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
@@ -47,9 +47,9 @@ func (s *Store) mainLogConfig() wal.Config {
 	return cfg
 }
 
-// Free is the position below which no message is live, no id suppresses
-// duplicates and nothing waits to be applied, to the precision of a segment:
-// what Trim could free at the most.
+// TrimLimit returns the highest position that [Store.Trim] could trim to. Below it there are no
+// live messages, retained deduplication IDs or unapplied batches. The result is accurate to one
+// segment.
 func (s *Store) Free() (record.Position, error) {
 	ix := s.Index()
 	if ix == nil {
@@ -70,17 +70,18 @@ func free(ix *index.Index) (record.Position, error) {
 	return free, err
 }
 
-// Trimmed is what a Trim did. From == To: nothing.
+// TrimResult describes the effect of [Store.Trim]. From equals To if nothing was removed.
 type Trimmed struct {
-	From, To record.Position // where the log began and begins
+	From, To record.Position // start of the log before and after the trim
 	Segments int
 }
 
-// Trim removes whole segments from the start of the log that hold no live
-// message and no id that suppresses duplicates, none that reaches above limit. Acks go with the segments that hold
-// them: what they acknowledged was in an earlier one, or in the same. ctx
-// bounds the wait for the disk to have all that is applied. After an error
-// nothing is lost, and a later call goes on.
+// Trim removes the leading segments that end at or below limit and hold no live messages or
+// retained deduplication IDs. Their acknowledgements are no longer needed, because they refer to
+// messages in the same or earlier segments.
+//
+// ctx limits the wait for the applied position to be flushed. An error loses no data, and a later
+// call resumes the trim.
 func (s *Store) Trim(ctx context.Context, limit record.Position) (Trimmed, error) {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
@@ -106,7 +107,7 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (Trimmed, error
 	return t, ErrClosed
 }
 
-// moveStart says durably that the log begins higher up, if it can.
+// advanceStart durably records the highest possible log start in START. It removes no segments.
 func (s *Store) moveStart(ctx context.Context, limit record.Position) (Trimmed, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
@@ -129,7 +130,7 @@ func (s *Store) moveStart(ctx context.Context, limit record.Position) (Trimmed, 
 	if n == 0 {
 		return t, nil
 	}
-	// A start must not stand on an ack that a crash may take back.
+	// Flush first, so that the trim never relies on an acknowledgement that a crash could lose.
 	applied, _ := ix.Applied()
 	if err := s.log.WaitFlushed(ctx, applied); err != nil {
 		return t, err
@@ -139,7 +140,7 @@ func (s *Store) moveStart(ctx context.Context, limit record.Position) (Trimmed, 
 		return t, err
 	}
 	old := s.start.Base
-	s.start = start // also if it is in doubt what the disk has: it is true
+	s.start = start // the new start is valid even if writing START fails
 	if err := s.writeStart(old); err != nil {
 		return t, err
 	}
@@ -147,9 +148,8 @@ func (s *Store) moveStart(ctx context.Context, limit record.Position) (Trimmed, 
 	return t, nil
 }
 
-// writeStart makes START durable. A full disk must not keep the log from being
-// shortened, so room is made for it if need be: the bases between the old
-// start and the new one will be of no use.
+// writeStart durably writes START. Trimming must work on a full disk. After a failure, writeStart
+// therefore deletes the obsolete base files and retries with the META reserve.
 func (s *Store) writeStart(old record.Position) error {
 	path, data := wal.StartPath(s.cfg.Dir), s.start.Encode()
 	err := vfs.WriteFile(s.cfg.FS, path, data)
@@ -169,14 +169,14 @@ func (s *Store) isClosed() bool {
 	return s.mu.closed
 }
 
-// Segment is a part of the log in a file of its own.
+// Segment is the position range of one log segment file.
 type Segment struct {
 	From, To record.Position
 }
 
-// Front is the sealed segment that holds the oldest live message, and so keeps
-// everything behind it; false if there is none, or if the segment would not go
-// without its messages, since an id in it or before it suppresses duplicates.
+// OldestLiveSegment returns the sealed segment that holds the oldest live message, which is the
+// next candidate for log compaction. The second result is false if there is no such segment, or if
+// deduplication IDs would retain it anyway.
 func (s *Store) Front() (Segment, bool, error) {
 	ix := s.Index()
 	if ix == nil {
@@ -199,12 +199,12 @@ func (s *Store) Front() (Segment, bool, error) {
 	return Segment{}, false, nil
 }
 
-// Live calls yield for each live record with from <= position < to that the
-// index reflects, in the order of the log, until yield returns an error, which
-// it returns. e aliases what was read. It reads the log from the last segment
-// base at or below from whose base file is there. A record may have ceased to
-// be live when yield gets it. wal.ErrBelowStart if the log was trimmed beyond
-// what was to be read.
+// ScanLive calls yield, in log order, for each applied record in [from, to) that holds a live
+// message. It stops at the first error from yield and returns it. e aliases the read buffer, and
+// the message may be acknowledged concurrently.
+//
+// The scan starts at the nearest base file at or below from. It returns [wal.ErrBelowStart] if the
+// range has been trimmed.
 func (s *Store) Live(from, to record.Position, yield func(l index.Live, e record.Enqueue) error) error {
 	ix, log := s.Index(), s.Log()
 	if ix == nil {
@@ -251,7 +251,7 @@ func show(f *index.Finder, r record.Record, from record.Position, yield func(ind
 	return yield(l, e)
 }
 
-// baseFor reads the nearest base at or below a position.
+// baseFor reads the nearest base file at or below a position.
 func (s *Store) baseFor(log *wal.Log, at record.Position) (index.Base, error) {
 	bases := log.Bases()
 	for i := len(bases) - 1; i > 0; i-- {
@@ -268,8 +268,8 @@ func (s *Store) baseFor(log *wal.Log, at record.Position) (index.Base, error) {
 	return s.readBase(bases[0])
 }
 
-// Checkpoint is the highest segment base from which the index could be made,
-// if the log below it were gone.
+// Checkpoint returns the highest segment base from which the index can be rebuilt without the
+// earlier log.
 func (s *Store) Checkpoint() record.Position {
 	return max(record.Position(s.checkpoint.Load()), s.Log().Positions().Start)
 }

@@ -14,13 +14,12 @@ import (
 )
 
 const (
-	startLimit = 64 << 20 // bytes of START
-	baseLimit  = 1 << 30  // bytes of a base
+	startLimit = 64 << 20 // maximum size of START in bytes
+	baseLimit  = 1 << 30  // maximum size of a base file in bytes
 )
 
-// keepBase writes down the base at a position, if a segment begins there,
-// before anything behind it is applied. A disk that cannot take it is no
-// reason to stop: the log can begin at another segment.
+// writeBase writes a base file if a segment starts at the applied position. A write error is only
+// logged, because the log can be trimmed to a later segment instead.
 func (s *Store) keepBase(ix *index.Index, at record.Position) {
 	if at == 0 || at == s.kept || !s.log.IsBase(at) {
 		return
@@ -38,7 +37,7 @@ func (s *Store) keepBase(ix *index.Index, at record.Position) {
 	s.checkpoint.Store(max(s.checkpoint.Load(), uint64(at)))
 }
 
-// readBase reads the base of a segment.
+// readBase reads the base file of the segment that starts at a position.
 func (s *Store) readBase(at record.Position) (index.Base, error) {
 	path := wal.BasePath(s.cfg.Dir, at)
 	data, err := vfs.ReadFile(s.cfg.FS, path, baseLimit)
@@ -64,7 +63,7 @@ func (s *Store) hasBase(at record.Position) bool {
 	return err == nil
 }
 
-// beginIndex gives an empty index what the start of the log stands on.
+// seedIndex initializes an empty index from the base file at the start of a trimmed log.
 func (s *Store) beginIndex(ix *index.Index) error {
 	s.kept = 0
 	if s.start.Base == 0 {
@@ -77,7 +76,7 @@ func (s *Store) beginIndex(ix *index.Index) error {
 	return ix.Begin(b, s.start)
 }
 
-// dropBases removes the bases that gone picks, durably.
+// dropBases durably removes the base files for which gone returns true.
 func (s *Store) dropBases(gone func(record.Position) bool) error {
 	return s.dropFiles(func(name string) bool {
 		base, ok := wal.ParseBaseName(name)
@@ -88,7 +87,7 @@ func (s *Store) dropBases(gone func(record.Position) bool) error {
 	})
 }
 
-// dropSideFiles removes what belongs to a log that is gone.
+// dropSideFiles removes START and all base files after their log has been lost.
 func (s *Store) dropSideFiles() error {
 	return s.dropFiles(func(name string) bool {
 		_, isBase := wal.ParseBaseName(name)

@@ -18,44 +18,44 @@ import (
 	"baton/store/vfs"
 )
 
-// everywhere is a limit that keeps nothing.
+// noTrimLimit is a limit that lets Trim remove as much as possible.
 const everywhere = ^record.Position(0)
 
-// history is what was appended, so that what must be in the queues can be
-// told for every position of the log.
+// history records all appended operations, so that the expected queues can be computed for any log
+// position.
 type history struct {
 	ops []op
-	now contents // of all of them
+	now contents // result of all operations
 }
 
-// op is a record with an effect on the queues, in a batch that ends at end.
+// op is a record that affects the queues, in a batch that ends at end.
 type op struct {
 	end, at record.Position
 	queue   string
-	seq     record.Sequence // an enqueue, if not 0; then it may have an id
+	seq     record.Sequence // sequence of an enqueue, or 0 for other records
 	id      string
-	message string // its message id
+	message string // message ID of an enqueue
 	acks    []record.Sequence
 	counts  []record.Redelivered
 	move    *record.Move
-	deletes bool            // the queue
-	below   record.Position // ids are forgotten, if not 0
+	deletes bool            // the record deletes the queue
+	below   record.Position // if not 0, expires deduplication IDs below this position
 }
 
-// held is a message in a queue.
+// queuedMessage is a message in a queue.
 type held struct {
 	message string
 	at      record.Position
 	count   uint32
 }
 
-// contents is what records add up to.
+// queueContents is the state that results from a sequence of operations.
 type contents struct {
 	live  map[string]map[record.Sequence]held
 	next  map[string]record.Sequence
-	ids   map[string]record.Position // by queue and id
+	ids   map[string]record.Position // keyed by queue and deduplication ID
 	floor record.Sequence
-	saved int // messages that were not put into a queue twice
+	saved int // number of duplicates dropped
 }
 
 func (h *history) at(p record.Position) contents {
@@ -110,13 +110,13 @@ func (c *contents) apply(o op) {
 	}
 }
 
-// cutTo forgets what the log lost.
+// cutTo removes the operations above a position.
 func (h *history) cutTo(p record.Position) {
 	h.ops = slices.DeleteFunc(h.ops, func(o op) bool { return o.end > p })
 	h.now = h.at(p)
 }
 
-// opened takes note of what a crash took from the end of the log.
+// syncWithLog removes from the history the operations that a crash has lost.
 func (k *keeper) opened(s *store.Store) {
 	end := s.Log().Positions().Append
 	require.GreaterOrEqual(k.t, end, k.flushed, "%s: lost what was flushed", k.where)
@@ -125,17 +125,17 @@ func (k *keeper) opened(s *store.Store) {
 	k.stale = slices.DeleteFunc(k.stale, func(m record.Move) bool { return m.From >= end })
 }
 
-// keeper drives a store through a life of many crashes.
+// retentionDriver runs a random workload on a store across many crashes.
 type keeper struct {
 	t       *testing.T
 	where   string
 	rng     *rand.Rand
 	h       history
 	flushed record.Position
-	stale   []record.Move // moves of earlier, to be tried again
+	stale   []record.Move // earlier moves, to be repeated as void moves
 	trims   int
 
-	messages int // made, so that each has an id of its own
+	messages int // counter for unique message IDs
 }
 
 func newKeeper(t *testing.T, seed, run uint64) *keeper {
@@ -191,8 +191,8 @@ func (k *keeper) encode(b *record.Batch, o *op) {
 	}
 }
 
-// randomOps makes new messages, and acks of old ones. One queue is hardly ever
-// acknowledged, so that it holds on to old segments.
+// randomOps generates enqueues and acknowledgements. One queue is rarely acknowledged, so that it
+// retains old segments.
 func (k *keeper) randomOps() (ops []op) {
 	for range 1 + k.rng.IntN(4) {
 		name := fmt.Sprintf("q%d", k.rng.IntN(4))
@@ -224,7 +224,7 @@ func (k *keeper) randomOps() (ops []op) {
 	return ops
 }
 
-// ackOld acknowledges most of what is live and old, and forgets old ids.
+// ackOld acknowledges most old messages and expires old deduplication IDs.
 func (k *keeper) ackOld() (ops []op) {
 	for _, name := range slices.Sorted(maps.Keys(k.h.now.live)) {
 		live := slices.Sorted(maps.Keys(k.h.now.live[name]))
@@ -238,8 +238,7 @@ func (k *keeper) ackOld() (ops []op) {
 	return ops
 }
 
-// someMoves makes moves of what the index holds at the moment, oldest first;
-// and some that were made before.
+// someMoves generates moves of the oldest live messages, and repeats some earlier moves.
 func (k *keeper) someMoves(s *store.Store) (moves []record.Move, err error) {
 	if len(k.stale) > 0 && k.rng.IntN(4) == 0 {
 		moves = append(moves, k.stale[k.rng.IntN(len(k.stale))])
@@ -261,7 +260,7 @@ func (k *keeper) someMoves(s *store.Store) (moves []record.Move, err error) {
 	return moves, err
 }
 
-// work does random things until the machine dies; the error is that.
+// runSteps performs random operations until the simulated crash, and returns its error.
 func (k *keeper) work(s *store.Store, steps int) error {
 	for range steps {
 		var err error
@@ -275,7 +274,7 @@ func (k *keeper) work(s *store.Store, steps int) error {
 		case n < 65:
 			var moves []record.Move
 			if moves, err = k.someMoves(s); err == nil && len(moves) > 0 {
-				if k.rng.IntN(2) == 0 { // acks and more may come in between
+				if k.rng.IntN(2) == 0 { // let other records come between creating and appending a move
 					err = k.add(s, append(k.ackOld(), k.randomOps()...), nil)
 				}
 				if err == nil {
@@ -303,8 +302,8 @@ func (k *keeper) work(s *store.Store, steps int) error {
 	return nil
 }
 
-// check compares a store that was opened with the history, and its index with
-// one that is made anew. It returns the store, which it opened again.
+// check compares a reopened store with the history, and its index with a rebuilt one. It returns
+// the store, reopened again.
 func (k *keeper) check(fs vfs.FS, s *store.Store) *store.Store {
 	k.opened(s)
 	pos := s.Log().Positions()
@@ -320,7 +319,7 @@ func (k *keeper) check(fs vfs.FS, s *store.Store) *store.Store {
 	return s
 }
 
-// compare compares what is applied with the history.
+// compare checks the applied state against the history.
 func (k *keeper) compare(s *store.Store) {
 	at, _ := s.Applied()
 	type place struct {
@@ -328,7 +327,7 @@ func (k *keeper) compare(s *store.Store) {
 		seq   record.Sequence
 		at    record.Position
 	}
-	var entered, found []place // by the index, and by a look at the log
+	var entered, found []place // according to the index and to a scan of the log
 	want := k.h.at(at)
 	require.Len(k.t, s.Index().Queues(), len(want.live), k.where)
 	require.EqualValues(k.t, len(want.ids), s.Index().IDs(), k.where)

@@ -20,8 +20,8 @@ import (
 	"baton/store/wal"
 )
 
-// TestRetentionModel puts stores through random lives with acks, moves, trims,
-// crashes and rebuilds.
+// TestRetentionModel runs random workloads with acknowledgements, moves, trims, crashes and
+// rebuilds.
 func TestRetentionModel(t *testing.T) {
 	seed := seedOf(t)
 	lives := 25
@@ -31,7 +31,7 @@ func TestRetentionModel(t *testing.T) {
 	for run := range uint64(3) {
 		k := newKeeper(t, seed, run)
 		disk := vfstest.NewMem()
-		// A run in which no message was put twice yet shows little and goes on.
+		// Continue until at least one duplicate has been dropped.
 		for life := 0; life < lives || life < 4*lives && k.h.now.saved == 0; life++ {
 			k.where = fmt.Sprintf("seed %d run %d life %d", seed, run, life)
 			var calls atomic.Int64
@@ -71,8 +71,7 @@ func TestRetentionModel(t *testing.T) {
 	}
 }
 
-// TestRetentionCrashPoints runs one small workload with three trims and crashes
-// it before every single call that changes the disk.
+// TestRetentionCrashPoints crashes a small workload with three trims at each mutating disk call.
 func TestRetentionCrashPoints(t *testing.T) {
 	seed := seedOf(t)
 	script := func(k *keeper, s *store.Store) error {
@@ -84,8 +83,8 @@ func TestRetentionCrashPoints(t *testing.T) {
 				return k.add(s, []op{{queue: "q1", seq: i + 2}, {queue: "q1", acks: []record.Sequence{i + 1}}}, nil)
 			}, func() error { return s.Apply(s.Log().Positions().Written, nil) })
 		}
-		// Two ids, each twice, before and behind the end of a segment; a queue that
-		// is deleted, and one that is not since it has a message.
+		// Send two IDs twice each, across a segment boundary. Delete one empty queue, and try to
+		// delete one that has a message.
 		for at, ops := range map[int][]op{
 			2:  {{queue: "q2", seq: 1, id: "a"}, {queue: "q0", counts: []record.Redelivered{{Sequence: 1, Count: 3}}}},
 			12: {{queue: "q2", seq: 1, id: "a"}, {queue: "q2", seq: 1, id: "b"}, {queue: "q0", deletes: true}},
@@ -119,7 +118,7 @@ func TestRetentionCrashPoints(t *testing.T) {
 				moves = append(moves, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e})
 				return nil
 			})
-			if err == nil && len(moves) > 0 { // one is acknowledged before its move
+			if err == nil && len(moves) > 0 { // acknowledge one message before its move
 				err = k.add(s, []op{{queue: "q1", acks: []record.Sequence{25}}}, nil)
 			}
 			if err == nil && len(moves) > 0 {
@@ -181,8 +180,7 @@ func TestRetentionCrashPoints(t *testing.T) {
 	t.Logf("%d crash points", points)
 }
 
-// TestTrimOnFullDisk: there is not even room for START, and the log is
-// shortened all the same.
+// TestTrimOnFullDisk checks that a trim succeeds even if there is no free space for START.
 func TestTrimOnFullDisk(t *testing.T) {
 	var full atomic.Bool
 	mem := vfstest.NewMem()
@@ -254,7 +252,7 @@ func TestTrimKeepsWhatIsNeeded(t *testing.T) {
 	front, ok, err := s.Front()
 	require.NoError(t, err)
 	oldest, _ := s.Index().OldestLive()
-	if ok { // else the live one is in the active segment
+	if ok { // otherwise the live message is in the active segment
 		require.Equal(t, did.To, front.From, "the segment of the live message is the first")
 	}
 	require.LessOrEqual(t, did.To, oldest)
@@ -305,10 +303,9 @@ func TestTrimKeepsWhatIsNeeded(t *testing.T) {
 	})
 }
 
-// TestStuckMessage: one message that nobody acknowledges does not hold on to
-// what passes by it. As many segments pass as 100 GB have of the usual size;
-// they are smaller, which changes nothing in what is decided for each of them.
-// BATON_PASS is another number of bytes.
+// TestCompactionMovesStuckMessage checks that one unacknowledged message does not retain the later
+// log. It writes as many small segments as 100 GB would fill at the default size. BATON_PASS sets
+// another number of bytes.
 func TestStuckMessage(t *testing.T) {
 	const segment, body, batch = 64 << 10, 8 << 10, 3
 	through := int64(100e9 / wal.DefaultSegmentSize * segment)

@@ -18,8 +18,9 @@ import (
 type LogCopy struct {
 	// Name is the directory of the log within the data directory.
 	Name string
-	// Usable is the end of the intact prefix, which Salvage can keep. Batches
-	// with one flipped bit count as intact, because Salvage corrects them. It is zero if the prefix is too short to rebuild the queues from.
+	// Usable is the end of the intact prefix, which Salvage can keep. Batches with one flipped bit
+	// count as intact, because Salvage corrects them. Usable is zero if the prefix is too short to
+	// rebuild the queues.
 	Usable record.LogEnd
 	// End is the last end that the log is known to have had.
 	End record.LogEnd
@@ -34,9 +35,9 @@ func QuarantinedLogs(cfg Config) (names []string, err error) {
 	return names, err
 }
 
-// SurveyLog reads the log in the directory name of cfg.Dir, which is CurrentLog
-// or one of QuarantinedLogs. It changes nothing and needs no lock. Its time is
-// proportional to the size of the log. Errors are I/O errors and those of ctx.
+// SurveyLog determines how much of a log is intact. name is [CurrentLog] or a result of
+// [QuarantinedLogs]. It reads the whole log, changes nothing and needs no lock. It returns I/O
+// errors and errors from ctx.
 func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 	c := LogCopy{Name: name}
 	src, err := openSalvageSource(cfg.withDefaults(), name)
@@ -62,7 +63,7 @@ type salvageSource struct {
 	log      *wal.Damaged
 	start    index.Trim
 	side     snapshot.Side
-	hasStart bool // start and side are intact
+	hasStart bool // START and the base file are intact
 }
 
 func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
@@ -90,10 +91,10 @@ func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 	return src, err
 }
 
-// Salvage replaces the log, which must be empty, with a copy of the usable
-// prefix of the newest quarantined log. It returns that log's description, or
-// the zero LogCopy if none is usable. It leaves the quarantined logs and
-// Meta.Loss unchanged. The rules for callers and for errors are those of Install.
+// Salvage replaces the log, which must be empty, with the usable prefix of the newest quarantined
+// log. It returns that log's description, or the zero LogCopy if none is usable. It leaves the
+// quarantined logs and Meta.Loss unchanged. Preconditions and error handling are as for
+// [Store.Install].
 func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 	if s.Log().Positions().Append != 0 {
 		return LogCopy{}, errors.New("salvage: the current log is not empty")
@@ -111,7 +112,7 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 		return LogCopy{}, ErrClosed
 	}
 	if r := s.lastReceiver(); r != nil {
-		r.Close() // its files are discarded next
+		r.Close() // the partly received snapshot is discarded next
 	}
 	if err = s.copyIntact(ctx, best.Name); err == nil {
 		err = s.updateMeta(func(m *Meta) { m.Sealed = max(m.Sealed, best.Usable.Epoch) })
@@ -170,9 +171,9 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	return src.side.Write(s.cfg.FS, filepath.Join(s.cfg.Dir, w.Name), w.Start)
 }
 
-// Repair quarantines the log in cfg.Dir and replaces it as Salvage does, so that a
-// node without peers can start. Meta.Loss stays set: if data is missing, only a
-// forced recovery accepts that. Errors are those of Open and Salvage.
+// Repair quarantines the log in cfg.Dir and salvages its intact prefix, so that a node without
+// peers can start. Meta.Loss stays set, so missing data must still be accepted with a forced
+// recovery. Errors come from [Open] and [Store.Salvage].
 func Repair(ctx context.Context, cfg Config) (kept LogCopy, err error) {
 	cfg.Quarantine, cfg.repairing = true, true
 	s, err := Open(cfg)

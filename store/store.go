@@ -20,11 +20,11 @@ import (
 	"baton/store/wal"
 )
 
-// Names in a data directory.
+// File names in a data directory.
 const (
 	// CurrentLog is the directory of the log that is in use.
 	CurrentLog = "log"
-	// MarkFile records the flush position of that log; see package wal.
+	// MarkFile records the flush position of the current log; see package wal.
 	MarkFile = "FLUSHED"
 )
 
@@ -35,38 +35,38 @@ const (
 	applyChunk = 1 << 20
 )
 
-// Errors. Test with errors.Is.
+// Errors returned by this package. Test for them with errors.Is.
 var (
 	// ErrLocked means that another process has the directory open.
 	ErrLocked = errors.New("store: data directory is in use")
-	// ErrMeta means that META is damaged.
+	// ErrMeta means that the META file is corrupt.
 	ErrMeta = errors.New("store: META is damaged")
-	// ErrVersion means that a newer program wrote META.
+	// ErrVersion means that a newer version of Baton wrote META.
 	ErrVersion = errors.New("store: unknown META version")
 	// ErrForeign means that the directory belongs to another cluster or node.
 	ErrForeign = errors.New("store: data directory belongs to another")
 	// ErrSealed means that a higher epoch was sealed.
 	ErrSealed = errors.New("store: a higher epoch is sealed")
-	// ErrTrimmed means that records cannot be cut off, because segments were
-	// removed on the strength of them.
+	// ErrTrimmed means that the log cannot be truncated, because an earlier trim relied on the
+	// records to be removed.
 	ErrTrimmed = errors.New("store: the start of the log stands on these records")
-	// ErrClosed means that Close was called.
+	// ErrClosed means that the Store has been closed.
 	ErrClosed = errors.New("store: closed")
 )
 
-// Config says where the store is. Dir is required.
+// Config configures a Store. Dir is required.
 type Config struct {
 	Dir           string
-	FS            vfs.FS        // nil: the operating system's
-	SegmentSize   int64         // see wal.Config
-	FlushInterval time.Duration // see wal.Config
-	// Quarantine lets Open move a corrupt log aside and begin an empty one. It
-	// is for a node that has peers to repair it from.
+	FS            vfs.FS        // file system; nil means the operating system's
+	SegmentSize   int64         // segment size in bytes; see wal.Config
+	FlushInterval time.Duration // minimum time between syncs; see wal.Config
+	// Quarantine lets Open move a corrupt log aside and start an empty one. Set it if the node has
+	// peers from which it can repair its log.
 	Quarantine bool
 	// DurableCommits states that a committed batch is on stable storage, on this
 	// node or a quorum. An invalid batch below a commit position is then a known loss.
 	DurableCommits bool
-	Logger         *slog.Logger // nil: silent
+	Logger         *slog.Logger // nil disables logging
 	Now            func() time.Time
 
 	repairing bool // Open quarantines a log instead of cutting a suspect tail
@@ -80,7 +80,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports the first setting that cannot work.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Dir == "" {
 		return errors.New("store: no data directory given")
@@ -95,59 +95,56 @@ func (c Config) wal() wal.Config {
 	}
 }
 
-// Recovered tells what Open found.
+// Recovered describes the recovery that Open performed.
 type Recovered struct {
 	Log wal.Recovery
-	// LogLost means that the directory had a log and it is gone: the store is
-	// empty and has a new incarnation.
+	// LogLost means that META records a log but none was found. The store is empty and has a new
+	// incarnation.
 	LogLost bool
-	// MetaLost is why META could not be used, "" if it could. The store keeps
-	// its log and has a new incarnation.
+	// MetaLost is the reason why META was unusable, or "". The store then keeps its log and has a
+	// new incarnation.
 	MetaLost string
-	// Quarantined is the corruption because of which the log was moved aside,
-	// "" if it was not. Meta.Loss then bounds the end of that log.
+	// Quarantined describes the corruption that made Open quarantine the log, or is "". Meta.Loss
+	// then bounds the end of that log.
 	Quarantined string
-	// IndexRebuilt is why the index was made anew from the log, "" if it was
-	// not.
+	// IndexRebuilt is the reason why the index was rebuilt from the log, or "".
 	IndexRebuilt string
-	// Applied is the position that the index had reached before Open brought
-	// it up to Log.Commit.
+	// Applied is the applied position of the index before Open replayed the log up to Log.Commit.
 	Applied record.Position
 	Took    time.Duration
 }
 
-// Store is an open data directory. Its methods may be called from several
-// goroutines.
+// Store is an open data directory. It is safe for concurrent use.
 type Store struct {
 	cfg       Config
 	lock      io.Closer
-	log       *wal.Log // replaced by Install; for those who hold applying
+	log       *wal.Log // guarded by applying; replaced by Install
 	recovered Recovered
 
 	meta struct {
-		saving     sync.Mutex // held while META is written; comes before the other
-		sync.Mutex            // guards the rest, never held over I/O
+		saving     sync.Mutex // held while META is written; acquire before meta.Mutex
+		sync.Mutex            // guards Meta; never held during I/O
 		Meta
-		err error // META may be the old or the new one; nothing is written after it; guarded by saving
+		err error // failed save, after which all saves fail; guarded by saving
 	}
 
-	trimming sync.Mutex // held by Trim; comes before applying
-	applying sync.Mutex // held by Apply, Truncate, Trim and Close, which take turns
+	trimming sync.Mutex // held by Trim; acquire before applying
+	applying sync.Mutex // serializes Apply, Truncate, Trim and Close
 
-	// Guarded by applying, or nobody else is there yet.
-	start index.Trim      // why the log begins where it does; zero if it is whole
-	kept  record.Position // the base that keepBase saw last
+	// The following fields are guarded by applying, except during Open.
+	start index.Trim      // content of START; zero if the log was never trimmed
+	kept  record.Position // position of the last base that writeBase handled
 	halt  halt
 
-	applyBuf reuse.Buffer // what Apply has read
+	applyBuf reuse.Buffer // read buffer of Apply
 
-	checkpoint atomic.Uint64 // newest durable base
+	checkpoint atomic.Uint64 // position of the newest durable base file
 
 	reserves struct {
-		sync.Mutex  // held across I/O on the two files; comes after all but mu
+		sync.Mutex  // held during reserve file I/O; only mu may be acquired after it
 		index, meta *reserve
-		refilling   bool // runRefill runs
-		held        bool // the log takes no space until they are whole
+		refilling   bool // runRefill is running
+		held        bool // the log may not allocate space until the reserves are refilled
 		closed      bool
 		closing     chan struct{}
 		wg          sync.WaitGroup
@@ -155,21 +152,21 @@ type Store struct {
 
 	mu struct {
 		sync.Mutex
-		log    *wal.Log // the same, for everybody
+		log    *wal.Log // same as Store.log, for callers that do not hold applying
 		index  *index.Index
 		closed bool
-		// abandoned is set from Abandon to Clear.
+		// abandoned is set by Abandon and reset by Clear.
 		abandoned bool
 
-		pins     map[uint64]record.Position // the log from there on is kept for a snapshot
+		pins     map[uint64]record.Position // lowest position that each snapshot needs, by pin ID
 		pinID    uint64
-		receiver *snapshot.Receiver // the last one begun, nil if none since Install
+		receiver *snapshot.Receiver // most recent snapshot receiver; nil after Install
 	}
 }
 
-// Open opens or creates the data directory: lock, META, log, index, in this
-// order. When it returns the index reflects the log up to the highest commit
-// position that the log itself tells of. The caller closes the Store.
+// Open opens or creates a data directory. It takes the lock and then opens META, the log and the
+// index. It applies the log up to the highest commit position found in batch headers. The caller
+// must close the Store.
 func Open(cfg Config) (*Store, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -236,8 +233,7 @@ func (s *Store) open() error {
 	return s.rebuildMeta()
 }
 
-// openMeta loads META or makes it, and finds out whether it and the log belong
-// together.
+// openMeta loads or creates META, and detects whether META or the log has been lost.
 func (s *Store) openMeta() error {
 	hasLog, err := s.hasSegments()
 	if err != nil {
@@ -258,18 +254,18 @@ func (s *Store) openMeta() error {
 		s.cfg.Logger.Warn("the log is gone: starting empty, as a new incarnation", "dir", s.cfg.Dir)
 	}
 	if s.recovered.MetaLost != "" && hasLog {
-		s.meta.HasLog, s.meta.Incarnation = true, newIncarnation() // saved by rebuildMeta
+		s.meta.HasLog, s.meta.Incarnation = true, newIncarnation() // rebuildMeta saves these values later
 		return nil
 	}
 	if !found || s.recovered.LogLost {
 		return s.updateMeta(func(m *Meta) { m.becomeNewDisk(); m.HasLog = false })
 	}
-	// The name may not be durable yet if the process was killed while saving.
+	// Sync the directory, because a killed process may have renamed META without syncing.
 	return s.cfg.FS.SyncDir(s.cfg.Dir)
 }
 
-// rebuildMeta replaces a missing or corrupt META with the facts that the log has.
-// The node has forgotten its seals, so it is a new incarnation.
+// rebuildMeta recreates a missing or corrupt META from the log. The node gets a new incarnation,
+// because its seals are lost.
 func (s *Store) rebuildMeta() error {
 	if s.recovered.MetaLost == "" {
 		return nil
@@ -295,25 +291,24 @@ func (s *Store) hasSegments() (bool, error) {
 	return false, nil
 }
 
-// Meta returns what META holds. It does not wait for one that is being written:
-// what that says is not durable yet.
+// Meta returns the last durable content of META. It does not wait for a save in progress.
 func (s *Store) Meta() Meta {
 	s.meta.Lock()
 	defer s.meta.Unlock()
 	return s.meta.Meta
 }
 
-// updateMeta changes META durably. After an error, other than of a full disk,
-// nobody knows what the disk holds, so every later change fails with it.
+// updateMeta durably changes META. After any error other than a full disk, the content on disk is
+// unknown, so all later changes fail too.
 func (s *Store) updateMeta(change func(*Meta)) error {
 	s.meta.saving.Lock()
 	defer s.meta.saving.Unlock()
 	return s.saveMeta(change)
 }
 
-// saveMeta is updateMeta with meta.saving held.
+// saveMeta implements updateMeta. The caller holds s.meta.saving.
 func (s *Store) saveMeta(change func(*Meta)) error {
-	if s.meta.err != nil { // written with saving held alone
+	if s.meta.err != nil { // s.meta.err is guarded by s.meta.saving
 		return s.meta.err
 	}
 	was := s.Meta()
@@ -323,7 +318,7 @@ func (s *Store) saveMeta(change func(*Meta)) error {
 	}
 	err := s.withReserve(0, func() error { return saveMeta(s.cfg.FS, s.cfg.Dir, m) })
 	if vfs.IsFull(err) {
-		return err // META is as it was, and may be written when there is space
+		return err // META is unchanged, so a later save may succeed
 	}
 	if err != nil {
 		s.meta.err = err
@@ -335,8 +330,8 @@ func (s *Store) saveMeta(change func(*Meta)) error {
 	return nil
 }
 
-// SetIdentity sets cluster id and node id durably where they are not set yet.
-// "" leaves one as it is. A different value that is set already is ErrForeign.
+// SetIdentity durably sets the cluster ID and node ID. An empty argument leaves its value
+// unchanged. It returns [ErrForeign] if a different value is already set.
 func (s *Store) SetIdentity(clusterID, node string) error {
 	s.meta.saving.Lock()
 	defer s.meta.saving.Unlock()
@@ -358,8 +353,8 @@ func (s *Store) SetIdentity(clusterID, node string) error {
 	})
 }
 
-// Seal is this node's word to accept nothing of a lower epoch: it is durable
-// when Seal returns. ErrSealed if a higher one was sealed.
+// Seal durably records the node's promise to reject data from epochs below e. It returns
+// [ErrSealed] if a higher epoch is already sealed.
 func (s *Store) Seal(e record.Epoch) error {
 	s.meta.saving.Lock()
 	defer s.meta.saving.Unlock()
@@ -369,22 +364,22 @@ func (s *Store) Seal(e record.Epoch) error {
 	return s.saveMeta(func(m *Meta) { m.Sealed = e })
 }
 
-// Log returns the log. The Store closes it. Truncate the Store, not the Log.
-// After an Install it is another one: do not keep it.
+// Log returns the current log, which the Store owns. Use [Store.Truncate] instead of truncating it
+// directly. Do not keep the result, because Install replaces the log.
 func (s *Store) Log() *wal.Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.log
 }
 
-// Recovered tells what Open found and did.
+// Recovered returns a description of the recovery that Open performed.
 func (s *Store) Recovered() Recovered { return s.recovered }
 
-// DiskBytes is the size of everything in the directory.
+// DiskBytes returns the total size of the files in the data directory.
 func (s *Store) DiskBytes() (int64, error) { return vfs.DiskBytes(s.cfg.FS, s.cfg.Dir) }
 
-// Close flushes the log, closes everything and releases the directory. It
-// waits for an Apply in progress.
+// Close flushes the log, closes all files and unlocks the directory. It waits for an Apply in
+// progress.
 func (s *Store) Close() error {
 	s.mu.Lock()
 	closed := s.mu.closed
@@ -396,7 +391,7 @@ func (s *Store) Close() error {
 	return s.release()
 }
 
-// release closes everything, the lock last.
+// closeAndUnlock closes all files and then releases the directory lock.
 func (s *Store) release() error {
 	err := s.shut()
 	if s.lock != nil {
@@ -405,7 +400,7 @@ func (s *Store) release() error {
 	return err
 }
 
-// shut closes all that reads or writes the directory, and keeps the lock.
+// closeFiles closes the reserves, the index and the log, but keeps the directory lock.
 func (s *Store) shut() error {
 	s.closeReserves()
 	s.applying.Lock()

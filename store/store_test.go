@@ -33,8 +33,8 @@ func openStore(t testing.TB, cfg store.Config) *store.Store {
 	return s
 }
 
-// fill appends n messages, each in a batch of its own that knows all before it
-// to be committed, and returns where the batches begin, and the end.
+// fill appends n single-message batches, each of which commits its predecessors. It returns their
+// start positions and the end of the log.
 func fill(t testing.TB, s *store.Store, epoch record.Epoch, n int) []record.Position {
 	t.Helper()
 	at := []record.Position{s.Log().Positions().Append}
@@ -100,7 +100,7 @@ func TestDoubleOpen(t *testing.T) {
 			if name == "os" {
 				require.ErrorContains(t, err, "pid "+strconv.Itoa(os.Getpid()))
 			}
-			fill(t, s, 1, 3) // unharmed
+			fill(t, s, 1, 3) // the first store still works
 			require.NoError(t, s.Close())
 			openStore(t, cfg)
 		})
@@ -124,7 +124,7 @@ func TestMeta(t *testing.T) {
 	want := store.Meta{ClusterID: "c1", Node: "n1", Incarnation: incarnation, Sealed: 5, HasLog: true}
 	require.Equal(t, want, s.Meta())
 
-	mem = mem.Crash(1) // all of it was durable at once
+	mem = mem.Crash(1) // every change was durable when its call returned
 	cfg.FS = mem
 	s = openStore(t, cfg)
 	require.Equal(t, want, s.Meta())
@@ -132,8 +132,7 @@ func TestMeta(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// TestLogLost: a node that lost its log has forgotten what it acknowledged and
-// must not be taken for the one it was.
+// TestLostLogGetsNewIncarnation checks that a node without its log does not keep its identity.
 func TestLogLost(t *testing.T) {
 	mem := vfstest.NewMem()
 	cfg := store.Config{Dir: "/data", FS: mem}
@@ -227,7 +226,7 @@ func TestIndexIsRebuilt(t *testing.T) {
 			require.NoError(t, vfs.WriteFile(mem, "/data/index/CURRENT", []byte("what?")))
 		}},
 		{"of an earlier format", "format 4", func(t *testing.T, mem *vfstest.Mem, _ []record.Position) {
-			const old = "testdata/index-format-4" // made by the program that had it
+			const old = "testdata/index-format-4" // written by a version that used index format 4
 			require.NoError(t, index.Wipe(mem, "/data/index"))
 			infos, err := vfs.OS{}.List(old)
 			require.NoError(t, err)
@@ -269,10 +268,9 @@ func TestIndexIsRebuilt(t *testing.T) {
 	}
 }
 
-// Whoever reads while a damaged index is made anew sees the one before, or all
-// of what was applied, and never a part of it.
+// During a rebuild, readers see the old index or the complete new one, never a partial one.
 func TestDamagedIndexIsReplacedAsAWhole(t *testing.T) {
-	const many = 5000 // so that not all of the index is in memory once it is opened
+	const many = 5000 // large enough that the reopened index is not all in memory
 	faults := vfstest.NewFaults(vfstest.NewMem())
 	cfg := store.Config{Dir: "/data", FS: faults}
 	s := openStore(t, cfg)
@@ -303,7 +301,7 @@ func TestDamagedIndexIsReplacedAsAWhole(t *testing.T) {
 	require.Equal(t, rebuild(t, s, end), dump(t, s))
 }
 
-// cutLog truncates a closed store's log behind its back.
+// cutLog truncates the log of a closed store without updating the index.
 func cutLog(t *testing.T, mem *vfstest.Mem, to record.Position) *wal.Log {
 	l, _, err := wal.Open(wal.Config{Dir: "/data", FS: mem, MarkFile: "/data/" + store.MarkFile})
 	require.NoError(t, err)

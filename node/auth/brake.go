@@ -8,15 +8,15 @@ import (
 )
 
 const (
-	failuresFree  = 10              // of an address in a minute, before it is slowed down
-	failurePause  = time.Second     // of each one after these
-	addressesKept = 4096            // which failed lately; all others share one place
-	sharedAddress = "other address" // when there are more
+	failuresFree  = 10              // failed logins per address and minute before throttling starts
+	failurePause  = time.Second     // delay after each further failed login
+	addressesKept = 4096            // maximum number of addresses tracked individually
+	sharedAddress = "other address" // key shared by all addresses beyond that maximum
 )
 
-// brake slows down those who try passcodes. An address that failed often has one
-// attempt at a time, and waits after each that fails. Who is known at once never
-// comes here.
+// loginThrottle slows down passcode guessing. An address with many recent failures gets one login
+// attempt at a time, and each further failure is delayed. Logins that succeed on the fast path
+// bypass the throttle.
 type brake struct {
 	mu sync.Mutex
 	by map[string]*failures
@@ -25,12 +25,13 @@ type brake struct {
 type failures struct {
 	since time.Time
 	n     int
-	turn  chan struct{} // capacity 1: has a token while somebody tries
+	turn  chan struct{} // semaphore of capacity 1, held during a login attempt
 }
 
 func (f *failures) old(now time.Time) bool { return now.Sub(f.since) >= time.Minute }
 
-// network is what counts as one address: of IPv6 everybody has many.
+// throttleKey returns the key under which failed logins from an address are counted. IPv6 addresses
+// are grouped by /64 prefix, because one host can use many of them.
 func network(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if err != nil || ip.Unmap().Is4() {
@@ -40,7 +41,8 @@ func network(address string) string {
 	return p.String()
 }
 
-// enter waits for the turn of an address that failed often. The caller calls leave.
+// acquire serializes the login attempts of a throttled address. It returns at once for other
+// addresses. The caller must call leave when the attempt ends.
 func (b *brake) enter(ctx context.Context, address string) (leave func(), err error) {
 	b.mu.Lock()
 	f := b.by[network(address)]
@@ -60,7 +62,7 @@ func (b *brake) enter(ctx context.Context, address string) (leave func(), err er
 	}
 }
 
-// failed counts a failure, and waits if there were too many.
+// recordFailure counts a failed login, and sleeps if the address has exceeded its limit.
 func (b *brake) failed(ctx context.Context, address string) {
 	if !b.count(network(address), time.Now()) {
 		return
@@ -101,19 +103,19 @@ func (b *brake) count(address string, now time.Time) (slow bool) {
 	return f.n > failuresFree
 }
 
-// quotaLines is how many lines of one kind the log gets in a minute, for others can
-// cause as many as they like.
+// logLinesPerMinute limits each kind of log line that remote clients can trigger.
 const quotaLines = 30
 
-// Quota bounds such lines. The zero value is ready.
+// LogLimiter limits the rate of log lines that remote clients can trigger. The zero value is ready
+// to use, and it is safe for concurrent use.
 type Quota struct {
 	mu      sync.Mutex
 	since   time.Time
 	n, left int
 }
 
-// Next says whether there may be another line. more are fields for it: how many there
-// were none for since the last one, if any.
+// Allow reports whether another line may be logged. If lines were suppressed since the last one,
+// more holds slog attributes with their number.
 func (q *Quota) Next(now time.Time) (more []any, ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

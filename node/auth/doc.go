@@ -1,26 +1,24 @@
-// Package auth knows who may do what: the users of a cluster, their passcodes,
-// what each may send to and receive from, and their roles for operators. It reads
-// one file, which is the same on all nodes:
+// Package auth implements authentication and authorization: users, passcodes, send and receive
+// permissions, and operator roles. It reads one users file, which must be the same on all nodes:
 //
 //	users:
 //	  - name: billing
-//	    passcode: s1:SALT:HASH        # baton user add makes it
+//	    passcode: s1:SALT:HASH        # written by baton user add
 //	    send: [/queue/invoices.>, /topic/audit]
 //	    receive: [/queue/orders.billing]
 //	  - {name: ann, passcode: "p1:600000:SALT:HASH", role: operate}
 //
-// A user may do what is listed, and nothing else. A rule is a queue or a topic, or
-// a pattern of them, as in the policies of destinations. Who subscribes to a
-// pattern needs one rule that covers all that the pattern can ever stand for.
+// A user has only the listed permissions. Each rule is a queue, a topic or a wildcard pattern, as
+// in destination policies. A wildcard subscription requires one rule that covers every destination
+// that the pattern can match.
 //
 // # Passcodes
 //
-// Those that Baton makes have 130 random bits. Nobody can try so many, so one
-// round of SHA-256 keeps them (s1), and thousands of clients that come back
-// after a failover cost nothing. What people choose is kept by PBKDF2 (p1), which is
-// slow on purpose; a Gate remembers which passcode was right, and never uses more
-// than half of the processors.
+// Generated passcodes have 130 random bits and cannot be guessed, so they are stored as one round
+// of salted SHA-256 (s1). This keeps logins cheap when thousands of clients reconnect after a
+// failover. User-chosen passcodes are stored with PBKDF2 (p1), which is deliberately slow. An
+// [Authenticator] caches successful verifications and uses at most half of the CPUs for PBKDF2.
 //
-// Whoever fails learns nothing from the time that it takes: if there is a p1 in the
-// file, each failure costs as much as the slowest of them, an unknown name too.
+// To prevent timing attacks, every failed login takes as long as the slowest hash in the file, even
+// if the user name is unknown.
 package auth

@@ -13,16 +13,16 @@ import (
 	"baton/store/strictyaml"
 )
 
-// Entry is a user to be written into a file.
+// Entry is a user to add to a users file.
 type Entry struct {
 	Name     string   `yaml:"name"`
-	Passcode string   `yaml:"passcode,omitempty"` // as NewPasscode and KeepOwn return it
+	Passcode string   `yaml:"passcode,omitempty"` // hash returned by NewPasscode or HashPassword
 	Role     string   `yaml:"role,omitempty"`
 	Send     []string `yaml:"send,omitempty,flow"`
 	Receive  []string `yaml:"receive,omitempty,flow"`
 }
 
-// ErrNoUser means that a file has no user of a name.
+// ErrNoUser is returned when the users file has no user with the given name.
 var ErrNoUser = errors.New("there is no such user")
 
 var errSideEffect = errors.New("the change would affect other users through YAML aliases: edit the file by hand")
@@ -127,7 +127,7 @@ func editUser(text []byte, name string, change func(key, list *yaml.Node, i int)
 	if err != nil {
 		return nil, err
 	}
-	doc, _ := strictyaml.Parse(text) // validated above
+	doc, _ := strictyaml.Parse(text) // Parse has already validated the text
 	top, isNamed := doc.Content[0], func(u *User) bool { return u.Name == name }
 	k := keyIndex(top, "users")
 	if k < 0 || top.Content[k+1].Kind == yaml.AliasNode {
@@ -170,7 +170,7 @@ func repairAliases(n *yaml.Node, seen map[*yaml.Node]bool) {
 			} else {
 				target.Content[0].HeadComment = strings.TrimSpace(child.LineComment + "\n" + target.Content[0].HeadComment)
 			}
-		case seen[child]: // moved earlier, out of the value that is being moved now
+		case seen[child]: // this anchored value was already moved, so refer to it by alias
 			n.Content[i] = &yaml.Node{Kind: yaml.AliasNode, Value: child.Anchor, Alias: child}
 		}
 		repairAliases(n.Content[i], seen)

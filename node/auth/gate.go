@@ -14,46 +14,47 @@ import (
 	"time"
 )
 
-// Errors of Login. Their texts are for the client.
+// Errors returned by [Authenticator.Login]. Their text is safe to send to the client.
 var (
 	ErrRefused = errors.New("login or passcode is not accepted")
 	ErrBusy    = errors.New("the login could not be checked in time: try again")
 )
 
-// Credentials are what somebody who wants to come in shows.
+// Credentials are the data that a client presents to log in.
 type Credentials struct {
 	Login, Passcode string
-	// Certified is the user that a client certificate names which was verified, ""
-	// without one. It needs no passcode.
+	// Certified is the user name in a verified client certificate, or "" if there is none. A
+	// certified user needs no passcode.
 	Certified string
-	Address   string // of the host it comes from
+	Address   string // IP address of the client
 }
 
-// Gate lets users in. It may be used by many at once.
+// Authenticator verifies logins against a users file. It is safe for concurrent use.
 type Gate struct {
 	path  string
 	log   *slog.Logger
 	users atomic.Pointer[Users]
 
-	work    chan struct{} // a token for each processor that may check slow passcodes
+	work    chan struct{} // semaphore that limits concurrent PBKDF2 computations
 	brake   brake
 	failed  atomic.Uint64
-	refused Quota // of log lines
+	refused Quota // limits log lines about refused logins
 	denied  Quota
 
 	seen struct {
 		sync.Mutex
-		from map[string]bool // users and their addresses, at most addressesKept
+		from map[string]bool // known "user address" pairs, at most maxTrackedAddresses
 	}
 
-	key    string // of proofs
+	key    string // random HMAC key for the passcode cache
 	proofs struct {
 		sync.Mutex
-		of map[string]string // by the hash in the file: the passcode that fitted, under key
+		of map[string]string // HMAC of the verified passcode, keyed by stored hash
 	}
 }
 
-// Open reads the file of users. The error names it and, if it can, the line.
+// Open returns an Authenticator for a users file. log may be nil. Errors include the file name and,
+// if known, the line number.
 func Open(path string, log *slog.Logger) (*Gate, error) {
 	g := &Gate{path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler)), key: rand.Text(), work: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2))}
 	g.proofs.of = map[string]string{}
@@ -65,11 +66,11 @@ func Open(path string, log *slog.Logger) (*Gate, error) {
 	return g, nil
 }
 
-// Users returns those of the file as it was read last.
+// Users returns the most recently loaded users.
 func (g *Gate) Users() *Users { return g.users.Load() }
 
-// Reload reads the file again. It says whether that changed anything; after an error
-// all stays as it was.
+// Reload reads the users file again and reports whether it has changed. After an error, the
+// previous users remain in effect.
 func (g *Gate) Reload() (changed bool, err error) {
 	before := g.Users()
 	u, err := reload(g.path, before)
@@ -83,11 +84,11 @@ func (g *Gate) Reload() (changed bool, err error) {
 	return true, nil
 }
 
-// Refused is how many logins were refused.
+// RefusedLogins returns the number of failed logins since Open.
 func (g *Gate) Refused() uint64 { return g.failed.Load() }
 
-// Renew returns what has become of a user who is in: nil if the name is gone, has
-// another passcode or lost a right, and so has to log in again.
+// Revalidate returns the current definition of a logged-in user. It returns nil if the user was
+// removed, has a new passcode or has lost a permission. The client must then log in again.
 func (g *Gate) Renew(u *User) *User {
 	if now := g.Users().Find(u.Name); now != nil && now.Keeps(u) {
 		return now
@@ -95,8 +96,8 @@ func (g *Gate) Renew(u *User) *User {
 	return nil
 }
 
-// Login returns the user. It may take seconds if somebody at the same address tries
-// passcodes, and ends with ctx. Errors: ErrRefused, ErrBusy.
+// Login authenticates a client and returns its user, or [ErrRefused]. It can take seconds if the
+// client's address is throttled. It returns [ErrBusy] if ctx ends first.
 func (g *Gate) Login(ctx context.Context, c Credentials) (*User, error) {
 	u, err := g.login(ctx, c)
 	if err == nil {
@@ -114,8 +115,8 @@ func (g *Gate) login(ctx context.Context, c Credentials) (*User, error) {
 		return nil, g.refuse(c, "the certificate is for no user of the file")
 	}
 	u := users.Find(c.Login)
-	// A passcode that a person chose can be guessed. If the right one passed the brake from
-	// anywhere, nobody would have to wait for the answer to a wrong one.
+	// A user-chosen passcode bypasses the throttle only from a known address. Otherwise an attacker
+	// could treat any slow answer as a wrong guess and skip the delay.
 	if g.knows(u, c.Passcode) && (u.passcode.rounds == 0 || g.cameFrom(u.Name, c.Address)) {
 		return u, nil
 	}
@@ -133,7 +134,7 @@ func (g *Gate) login(ctx context.Context, c Credentials) (*User, error) {
 		case <-ctx.Done():
 			return nil, ErrBusy
 		}
-		fits := g.knows(u, c.Passcode) || users.check(u, c.Passcode) // somebody else with this login may have been first
+		fits := g.knows(u, c.Passcode) || users.check(u, c.Passcode) // a concurrent login may have filled the cache
 		<-g.work
 		if fits {
 			g.remember(u, c.Passcode)
@@ -149,11 +150,11 @@ func (g *Gate) login(ctx context.Context, c Credentials) (*User, error) {
 	return nil, err
 }
 
-// nobody is whom an unknown name is compared with.
+// dummyUser stands in for an unknown user name, so that the login takes the usual time.
 var nobody = &User{passcode: secret{salt: "0123456789abcdef"}}
 
-// knows is the quick part of a login: made passcodes, and chosen ones that were right
-// before.
+// verifyCached is the fast path of a login. It verifies generated passcodes, and user-chosen
+// passcodes that are in the cache.
 func (g *Gate) knows(u *User, passcode string) bool {
 	u = cmp.Or(u, nobody)
 	if u.passcode.rounds == 0 {
@@ -165,8 +166,8 @@ func (g *Gate) knows(u *User, passcode string) bool {
 	return ok && hmac.Equal([]byte(proof), []byte(g.proof(passcode)))
 }
 
-// entered logs a login from where the user has not been yet: after a failover thousands come
-// back at once.
+// recordLogin remembers a user's address. It logs only the first login from each address, because
+// thousands of clients reconnect after a failover.
 func (g *Gate) entered(user, address string) {
 	g.seen.Lock()
 	defer g.seen.Unlock()
@@ -179,7 +180,7 @@ func (g *Gate) entered(user, address string) {
 	}
 }
 
-// cameFrom says whether a user has logged in from an address before.
+// hasLoggedInFrom reports whether a user has logged in from an address before.
 func (g *Gate) cameFrom(user, address string) bool {
 	g.seen.Lock()
 	defer g.seen.Unlock()
@@ -198,8 +199,8 @@ func (g *Gate) remember(u *User, passcode string) {
 	g.proofs.of[u.passcode.hash] = g.proof(passcode)
 }
 
-// check is the slow part: it takes the same time for everybody, whether there is such
-// a user or not.
+// verifySlow verifies a passcode with PBKDF2. It takes the same time for every user, including an
+// unknown (nil) one.
 func (u *Users) check(x *User, passcode string) (fits bool) {
 	done := 0
 	if x != nil && x.passcode.rounds > 0 {
@@ -211,7 +212,7 @@ func (u *Users) check(x *User, passcode string) (fits bool) {
 	return fits
 }
 
-// nameShown bounds what the log says of a login, which may be anything, in bytes.
+// maxLoggedName is the number of bytes of an untrusted user name that are logged.
 const nameShown = 64
 
 func (g *Gate) refuse(c Credentials, why string) error {
@@ -223,7 +224,7 @@ func (g *Gate) refuse(c Credentials, why string) error {
 	return ErrRefused
 }
 
-// Denied logs what a user was refused, and which rule would nearly have allowed it.
+// LogDenial logs a denied operation together with the user's closest matching rule.
 func (g *Gate) Denied(d *Denial, address string) {
 	if more, ok := g.denied.Next(time.Now()); ok {
 		if d.Closest != "" {

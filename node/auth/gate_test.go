@@ -20,7 +20,7 @@ import (
 	"baton/node/auth"
 )
 
-// written writes a file of users, and returns its path.
+// writeUsersFile writes a users file and returns its path.
 func written(t testing.TB, entries ...auth.Entry) string {
 	t.Helper()
 	var text []byte
@@ -34,8 +34,7 @@ func written(t testing.TB, entries ...auth.Entry) string {
 	return path
 }
 
-// chosen is what the file keeps of a passcode that a person chose, with as few rounds as
-// it may have. Files that exist look like this.
+// fastPBKDF2Hash returns a hash in the stored p1 format, with the minimum number of iterations.
 func chosen(t testing.TB, passcode string) string {
 	t.Helper()
 	const salt, rounds = "sixteen bytes...", 100_000
@@ -61,7 +60,7 @@ func TestLogin(t *testing.T) {
 	}{
 		{auth.Credentials{Login: "made", Passcode: made}, "made"},
 		{auth.Credentials{Login: "own", Passcode: "correct horse battery"}, "own"},
-		{auth.Credentials{Login: "own", Passcode: "correct horse battery"}, "own"}, // as remembered
+		{auth.Credentials{Login: "own", Passcode: "correct horse battery"}, "own"}, // served from the cache
 		{auth.Credentials{Certified: "certified"}, "certified"},
 		{auth.Credentials{Login: "own", Passcode: "correct horse"}, ""},
 		{auth.Credentials{Login: "own", Passcode: made}, ""},
@@ -83,7 +82,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// A thousand clients with one chosen passcode cost one check of it.
+// A thousand logins with the same user-chosen passcode run PBKDF2 only once.
 func TestChosenPasscodeIsCheckedOnce(t *testing.T) {
 	own := chosen(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "own", Passcode: own})
@@ -103,7 +102,8 @@ func TestChosenPasscodeIsCheckedOnce(t *testing.T) {
 	require.Less(t, time.Since(begin), 200*once, "of 1000 times as much, if each were checked")
 }
 
-// With a chosen passcode in the file it takes as long to fail with an unknown name, and with a made passcode.
+// If the file contains a PBKDF2 hash, failed logins take the same time for unknown users and
+// generated passcodes.
 func TestFailuresTakeTheSameTime(t *testing.T) {
 	_, kept := auth.NewPasscode()
 	own := chosen(t, "correct horse battery")
@@ -125,8 +125,8 @@ func TestFailuresTakeTheSameTime(t *testing.T) {
 	}
 }
 
-// Whoever tries passcodes gets one answer a second; others, and those who have the
-// right one, wait for nothing.
+// An address that guesses passcodes gets one answer per second. Other addresses and valid logins
+// are not delayed.
 func TestFailuresAreSlowedDown(t *testing.T) {
 	made, kept := auth.NewPasscode()
 	path := written(t, auth.Entry{Name: "made", Passcode: kept})
@@ -168,7 +168,7 @@ func TestFailuresAreSlowedDown(t *testing.T) {
 	require.Contains(t, log.String(), "remote=10.0.0.1")
 }
 
-// Who guesses learns nothing by not waiting for the answers.
+// A correct guess is throttled like a wrong one, so an attacker cannot skip the delay.
 func TestRightGuessWaitsLikeAWrongOne(t *testing.T) {
 	const right = "correct horse battery"
 	path := written(t, auth.Entry{Name: "ann", Passcode: chosen(t, right)})

@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	// OwnPasscodeMin is the fewest characters of a passcode that a person chooses.
+	// MinPasswordLength is the minimum number of characters in a user-chosen passcode.
 	OwnPasscodeMin = 12
-	// roundsNew is how many rounds of PBKDF2 a new passcode gets, and the others
-	// are what a file may ask for.
+	// roundsNew is the PBKDF2 iteration count for new hashes. A users file may contain counts from
+	// roundsMin to roundsMax.
 	roundsNew = 600_000
 	roundsMin = 100_000
 	roundsMax = 10_000_000
@@ -25,23 +25,23 @@ const (
 	saltBytes = 16
 )
 
-// secret is what is kept of a passcode. The zero secret fits none.
+// passcodeHash is the salted hash of a passcode. The zero value matches no passcode.
 type secret struct {
-	rounds     int // of PBKDF2; 0: a made passcode, hashed once
+	rounds     int // PBKDF2 iterations; 0 means a single SHA-256
 	salt, hash string
 }
 
-// NewPasscode makes a passcode, and what stands in the file for it.
-func NewPasscode() (passcode, kept string) {
+// NewPasscode generates a random passcode. It also returns the hash to store in the users file.
+func NewPasscode() (passcode, hash string) {
 	passcode = rand.Text()
 	s := secret{salt: newSalt()}
 	s.hash = s.of(passcode)
 	return passcode, s.String()
 }
 
-// KeepOwn returns what stands in the file for a passcode that a person chose. The
-// error says why it cannot be one.
-func KeepOwn(passcode string) (kept string, err error) {
+// HashPassword returns the PBKDF2 hash of a user-chosen passcode, formatted for the users file. It
+// fails if the passcode is shorter than [MinPasswordLength].
+func KeepOwn(passcode string) (hash string, err error) {
 	if n := utf8.RuneCountInString(passcode); n < OwnPasscodeMin {
 		return "", fmt.Errorf("the passcode has %d characters: it needs at least %d", n, OwnPasscodeMin)
 	}
@@ -64,7 +64,7 @@ func (s secret) String() string {
 	return "p1:" + strconv.Itoa(s.rounds) + ":" + text
 }
 
-// errPlain does not repeat what may be a passcode.
+// errNotHashed omits the rejected value, which may be a plaintext passcode.
 var errPlain = errors.New("a passcode does not stand here in clear, but as baton user add and baton user passcode write it")
 
 func parseSecret(text string) (s secret, err error) {
@@ -90,7 +90,7 @@ func parseSecret(text string) (s secret, err error) {
 	return s, nil
 }
 
-// of is the hash of a passcode, whether it is the right one or not.
+// computeHash hashes a passcode with the salt and iteration count of s.
 func (s secret) of(passcode string) string {
 	if s.rounds == 0 {
 		sum := sha256.Sum256([]byte(s.salt + passcode))
@@ -103,11 +103,11 @@ func (s secret) fits(passcode string) bool {
 	return subtle.ConstantTimeCompare([]byte(s.of(passcode)), []byte(s.hash)) == 1 && passcode != ""
 }
 
-// stretch takes its time: about 0.1 s for roundsNew.
+// deriveKey runs PBKDF2-SHA-256. It takes about 0.1 s with roundsNew iterations.
 func stretch(passcode, salt string, rounds int) string {
 	b, err := pbkdf2.Key(sha256.New, passcode, []byte(salt), rounds, sha256.Size)
 	if err != nil {
-		panic(err) // only for lengths that FIPS 140 forbids, and these are constant
+		panic(err) // unreachable: the key and salt lengths satisfy FIPS 140
 	}
 	return string(b)
 }

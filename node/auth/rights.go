@@ -8,12 +8,14 @@ import (
 	"baton/node/broker/destination"
 )
 
-// Denial is the error of what a user may not do. Its text is for the client.
+// Denial is the error for an operation that a user has no permission for. Its text is safe to send
+// to the client.
 type Denial struct {
 	User        string
 	Verb        string // "send to" or "receive from"
 	Destination destination.Destination
-	// Closest is the rule that nearly allows it, for operators; "" if none does.
+	// Closest describes the user's most similar rule, to help operators find mistakes. It is "" if
+	// no rule is similar.
 	Closest string
 }
 
@@ -26,14 +28,13 @@ const (
 	verbReceive = "receive from"
 )
 
-// MaySend returns a *Denial if the user may not send to a destination. Temporary
-// ones are open to whoever knows their names: those are in reply-to headers, and JMS
-// clients are told all of them, as by ActiveMQ.
+// MaySend returns a [*Denial] if the user may not send to a destination. Every user may send to
+// temporary destinations, as in ActiveMQ, so that replies work.
 func (u *User) MaySend(to destination.Destination) error { return u.may(verbSend, to) }
 
-// MayReceive returns a *Denial if the user may not receive from a destination, or
-// not from all that a pattern can stand for. Whose a temporary one is the broker
-// knows.
+// MayReceive returns a [*Denial] if the user may not receive from a destination, or from every
+// destination that a pattern can match. It allows temporary destinations, because the broker checks
+// their ownership.
 func (u *User) MayReceive(from destination.Destination) error { return u.may(verbReceive, from) }
 
 func (u *User) may(verb string, d destination.Destination) error {
@@ -56,9 +57,9 @@ func covered(rules []destination.Destination, d destination.Destination) bool {
 	})
 }
 
-// closest finds the rule that an operator probably meant: one for the same name with
-// the other verb, or for a topic in place of a queue, or else the one that has the
-// most levels in common.
+// closestRule describes the rule that the operator probably intended. It prefers a rule that
+// matches the name but has the wrong verb or destination kind. Otherwise it picks the rule with the
+// longest common prefix.
 func (u *User) closest(verb string, d destination.Destination) string {
 	best, found := 0, ""
 	for _, v := range []string{verb, verbSend, verbReceive} {
@@ -78,7 +79,7 @@ func (u *User) closest(verb string, d destination.Destination) string {
 	return found
 }
 
-// common is how many levels two names begin with in common.
+// commonLevels returns the number of leading dot-separated levels that two names share.
 func common(a, b string) (n int) {
 	x, y := strings.Split(a, "."), strings.Split(b, ".")
 	for n < min(len(x), len(y)) && x[n] == y[n] {
@@ -87,8 +88,8 @@ func common(a, b string) (n int) {
 	return n
 }
 
-// Keeps says whether a user may still do all that an earlier version of the same
-// user could, with the same passcode.
+// RetainsAccessOf reports whether u has the same passcode as an earlier version of the user, and at
+// least the same role and permissions.
 func (u *User) Keeps(earlier *User) bool {
 	lost := func(now, before []destination.Destination) bool {
 		return slices.ContainsFunc(before, func(d destination.Destination) bool { return !covered(now, d) })

@@ -13,22 +13,22 @@ import (
 	"baton/store/strictyaml"
 )
 
-// Role is what a user may do as an operator. Each includes those before it.
+// Role is a user's level of access to the admin API. Each role includes the lower ones.
 type Role uint8
 
-// Roles.
+// Roles, in order of increasing privilege.
 const (
 	NoRole  Role = iota
-	View         // see the cluster, its queues and clients, but no message
-	Operate      // read, send, move and remove messages; pause queues, end connections, change the leader
-	Admin        // stop nodes, delete queues and subscriptions, pass over what cannot be applied
+	View         // view the cluster, queues and clients, but not messages
+	Operate      // manage messages, pause queues, disconnect clients, transfer leadership
+	Admin        // stop nodes, delete queues and subscriptions, skip batches
 )
 
 var roles = [...]string{NoRole: "none", View: "view", Operate: "operate", Admin: "admin"}
 
 func (r Role) String() string { return roles[r] }
 
-// ParseRole is the reverse of String.
+// ParseRole returns the role named "none", "view", "operate" or "admin".
 func ParseRole(text string) (Role, error) {
 	for r, name := range roles {
 		if name == text {
@@ -38,32 +38,33 @@ func ParseRole(text string) (Role, error) {
 	return NoRole, fmt.Errorf("%q is no role: it is view, operate or admin", text)
 }
 
-// User is one entry of the file. It never changes.
+// User is one entry of the users file. It is immutable.
 type User struct {
 	Name    string
 	Role    Role
-	Send    []destination.Destination // queues and topics, and patterns of them
+	Send    []destination.Destination // queues, topics and patterns that the user may send to
 	Receive []destination.Destination
 
 	passcode secret
 }
 
-// Users are those of one file. They never change.
+// Users is the parsed content of a users file. It is immutable.
 type Users struct {
-	Digest string // of the file: 16 hexadecimal digits
+	Digest string // hash of the file content, 16 hexadecimal digits
 	List   []*User
 
 	byName map[string]*User
-	rounds int // the most of any passcode
+	rounds int // highest PBKDF2 iteration count of any user
 }
 
-// usersMax bounds the size of a file, in bytes.
+// maxFileSize is the maximum size of a users file in bytes.
 const usersMax = 16 << 20
 
-// Load reads a file. The error names the file and, if it can, the line.
+// Load reads a users file. It rejects a world-writable file. Errors include the file name and, if
+// known, the line number.
 func Load(path string) (*Users, error) { return reload(path, nil) }
 
-// reload is Load, and returns what was read before if the file is the same.
+// loadIfChanged is like Load, but returns before if the file content is unchanged.
 func reload(path string, before *Users) (*Users, error) {
 	st, err := os.Stat(path)
 	if err != nil {
@@ -135,11 +136,11 @@ func isBlank(text []byte) bool {
 	return doc == nil && err == nil
 }
 
-// namePattern has no colon, which ends the name in a Basic login, and nothing that
-// a certificate's URI would have to escape.
+// namePattern matches valid user names. It excludes colons, which end the name in HTTP Basic
+// authentication, and characters that need escaping in a certificate URI.
 var namePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._@-]{0,62}$`)
 
-// CheckName refuses what cannot be the name of a user.
+// CheckName returns an error if name is not a valid user name.
 func CheckName(name string) error {
 	if !namePattern.MatchString(name) {
 		return fmt.Errorf("%q is no name of a user: it has 1 to 63 letters, digits, dots, dashes, underscores or @, and begins with a letter or digit", name)
@@ -169,5 +170,5 @@ func parseRules(dst *[]destination.Destination, items []strictyaml.Scalar) error
 	return nil
 }
 
-// Find returns a user, nil if there is none of this name.
+// Find returns the user with the given name, or nil.
 func (u *Users) Find(name string) *User { return u.byName[name] }

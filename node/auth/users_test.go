@@ -84,7 +84,7 @@ func TestRights(t *testing.T) {
 		{"", "/topic/prices.*.eu", ""},
 		{"", "/topic/prices.>", ""},
 		{"", "/queue/out.>", "may receive from /queue/out.*"},
-		{"", "/queue/x.*", "may receive from /queue/x.a"}, // each of x.a and x.b is there, but not x.c
+		{"", "/queue/x.*", "may receive from /queue/x.a"}, // rules cover x.a and x.b, but the pattern also matches x.c
 		{"", "/queue/>", "none"},
 		{"", "/topic/>", "none"},
 		{"", "/queue/in.a", "may send to /queue/in.>"},

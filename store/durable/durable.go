@@ -1,9 +1,9 @@
-// Package durable writes files that survive a power loss once the call returns:
-// backups, keys, settings and other output of commands. It syncs the content of a
-// file, its directory, and the parent of each directory that it creates.
+// Package durable atomically writes files that survive a power loss, such as backups, keys and
+// configuration files. It syncs each file, its directory, and the parent of each directory that it
+// creates. Atomic replacement uses github.com/google/renameio.
 //
-// New files and directories are accessible only to their owner. The files of a data
-// directory use package vfs instead.
+// New files and directories are accessible only to their owner. Files in a data directory use
+// package vfs instead, so that tests can inject faults.
 package durable
 
 import (
@@ -19,7 +19,7 @@ import (
 	"baton/store/vfs"
 )
 
-// private is the operating system's file system with owner-only directories.
+// privateFS is the operating system's file system, but creates directories with mode 0700.
 type private struct{ vfs.OS }
 
 func (private) Mkdir(name string) error {

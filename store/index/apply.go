@@ -10,46 +10,46 @@ import (
 	"baton/store/record"
 )
 
-// Sink learns what Apply did, in the order of the log, after the index holds
-// it. The calls come from Apply's goroutine.
+// Sink receives the effects of Apply in log order, after they are visible in the index. Its methods
+// are called from the goroutine that calls Apply.
 type Sink interface {
-	// Enqueued: a message entered a queue. at and size are those of its
-	// record. e and its body are good until the call returns.
+	// Enqueued reports that a message was added to a queue. at and size describe its record. e and
+	// its body are valid only during the call.
 	Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue)
-	// Acked: messages that were in a queue left it.
+	// Acked reports that acknowledged messages were removed from a queue.
 	Acked(queue string, seqs []record.Sequence)
-	// Duplicate: a message did not enter its queue, for the queue was given one
-	// with the same DedupID before. e is as with Enqueued.
+	// Duplicate reports that a message was dropped because the queue had already seen its DedupID.
+	// e is valid only during the call.
 	Duplicate(queue string, e *record.Enqueue)
-	// Moved: a message that is in a queue is now in another record. The old
-	// one may be gone from the log soon after.
+	// Moved reports that log compaction moved a message to a new record. The old record may be
+	// trimmed soon afterwards.
 	Moved(queue string, seq record.Sequence, at record.Position, size int)
-	// Redelivered: messages that are in a queue have these counts now.
+	// Redelivered reports the new redelivery counts of messages in a queue.
 	Redelivered(queue string, messages []record.Redelivered)
-	// QueueDeleted: a queue that was empty is gone.
+	// QueueDeleted reports that an empty queue was deleted.
 	QueueDeleted(queue string)
-	// Paused: deliveries from a queue stop, or go on.
+	// Paused reports that delivery from a queue was paused or resumed.
 	Paused(queue string, paused bool)
-	// Subscribed: there is a durable subscription, instead of the one of the
-	// same client and name if there was one. at is the position of its record.
+	// Subscribed reports that a durable subscription was created or replaced. at is the position of
+	// its record.
 	Subscribed(at record.Position, s *record.Subscribe)
-	// Unsubscribed: a durable subscription that was there is gone.
+	// Unsubscribed reports that a durable subscription was deleted.
 	Unsubscribed(clientID, name string)
 }
 
-// headSlack is how many acked sequences may lie above a queue's head before it
-// is looked up anew.
+// headSlack is the number of acknowledged sequences above a queue's head at which the head is
+// recomputed.
 const headSlack = 1024
 
-// maxEdited is about how many blocks one change may touch: what a call of Apply
-// does beyond that is another one.
+// maxEdited is the approximate number of blocks that one changeSet may edit. Apply splits larger
+// inputs into several change sets.
 const maxEdited = 256
 
-// Apply applies whole, verified batches that continue what is applied; those
-// that are applied already are skipped. After an error what was applied, and
-// what the sink was told of, are some batches from the front of raw, or none.
-// sink may be nil. Errors: ErrGap, BatchError, which is an ErrRecord, SkipError,
-// ErrCorrupt, and those of the disk.
+// Apply applies verified batches that continue the applied log, and skips those that are already
+// applied. sink may be nil. After an error, a prefix of the batches may have been applied and
+// reported to the sink.
+//
+// Errors: ErrGap, *BatchError (which wraps ErrRecord), *SkipError, ErrCorrupt and I/O errors.
 func (ix *Index) Apply(raw []byte, sink Sink) error {
 	if len(ix.mu.spans) == 0 {
 		ix.Divide()
@@ -67,8 +67,8 @@ func (ix *Index) Apply(raw []byte, sink Sink) error {
 	return nil
 }
 
-// applyBefore applies what stands in front of the batch that cannot be applied,
-// if that is what the error says.
+// applyBefore applies the batches that precede the failing batch if err is a BatchError. It returns
+// err unless those batches fail too.
 func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 	var bad *BatchError
 	if !errors.As(err, &bad) {
@@ -86,8 +86,8 @@ func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 	return err
 }
 
-// applySome applies batches until they touch too much, or to the end, and
-// returns those that are left. Either all that it takes are applied or none.
+// applyChangeSet atomically applies leading batches of raw until maxEdited blocks are edited, and
+// returns the remaining batches.
 func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
 	c := &change{ix: ix, lists: ix.lists, created: map[string]*queue{}, idAts: map[string]record.Position{},
 		spans: map[int]*span{}, sink: sink}
@@ -119,35 +119,36 @@ func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
 	return rest, c.refreshHeads()
 }
 
-// change is the effect of some batches, kept apart until all of it is known.
+// changeSet accumulates the effect of several batches, so that it can be published atomically or
+// discarded.
 type change struct {
 	ix *Index
 	state
 	lists
 	start   *epochStart
-	skips   []Skipped                    // as Index.Skips
-	paused  []string                     // as Index.Paused
-	created map[string]*queue            // those that the index does not have yet
-	last    *block                       // looked at last
-	subs    map[subscriber]*Subscription // those that change, and with nil those deleted
-	time    int64                        // of the batch, Unix milliseconds
-	kv      leveldb.Batch                // what is pending once it is published
-	key     [25]byte                     // scratch
-	spans   map[int]*span                // those that change, by their number in the index
+	skips   []Skipped                    // skipped batches; see Index.Skips
+	paused  []string                     // sorted names of the paused queues
+	created map[string]*queue            // new queues that are not yet in the index
+	last    *block                       // most recently used block
+	subs    map[subscriber]*Subscription // changed subscriptions; nil marks a deletion
+	time    int64                        // time of the current batch in Unix milliseconds
+	kv      leveldb.Batch                // writes that are added to Index.mu.pending on publish
+	key     [25]byte                     // scratch buffer
+	spans   map[int]*span                // drafts of the changed spans, by index in Index.mu.spans
 	sink    Sink
 
-	forgotten record.Position            // ids of records below are gone
-	newIDs    []rememberedID             // by rising position
-	idAts     map[string]record.Position // theirs, by key
-	goneIDs   leveldb.Batch              // deletes what is written of ids that are gone
+	forgotten record.Position            // deduplication IDs below this position have expired
+	newIDs    []rememberedID             // new deduplication IDs in ascending position order
+	idAts     map[string]record.Position // positions of the new deduplication IDs, by key
+	goneIDs   leveldb.Batch              // deletions of expired deduplication IDs from the database
 }
 
-// lists are those of a change whose memory the next one uses again.
+// scratchLists holds the slices of a changeSet that are reused by the next one.
 type lists struct {
 	editedQueues []*queue
 	editedBlocks []*block
 	points       []Point
-	events       []func(Sink) // nil stands for the next of enqueued
+	events       []func(Sink) // sink calls in order; nil means the next entry of enqueued
 	enqueued     []enqueued
 }
 
@@ -156,7 +157,7 @@ type enqueued struct {
 	record.Enqueue
 }
 
-// tell tells the sink what the change did.
+// notifySink reports the effects of the change set to the sink.
 func (c *change) tell() {
 	next := c.enqueued
 	for _, event := range c.events {
@@ -170,7 +171,8 @@ func (c *change) tell() {
 	}
 }
 
-// end gives up the drafts. If they were not published, the index is as it was.
+// releaseDrafts discards the drafts and recycles the scratch lists. If the change set was not
+// published, the index is unchanged.
 func (c *change) end() {
 	for _, q := range c.editedQueues {
 		q.edited = false
@@ -181,7 +183,7 @@ func (c *change) end() {
 	c.ix.lists = lists{emptied(c.editedQueues), emptied(c.editedBlocks), emptied(c.points), emptied(c.events), emptied(c.enqueued)}
 }
 
-// emptied returns the memory of a list, unless it is unusually long.
+// clearForReuse returns list emptied for reuse, or nil if it is unusually long.
 func emptied[T any](list []T) []T {
 	if len(list) > 2048 {
 		return nil
@@ -306,13 +308,13 @@ func (c *change) ack(r record.Record) error {
 	return nil
 }
 
-// entryOf is the entry of a message whose record is r.
+// entryOf returns the index entry for message m in record r.
 func entryOf(seq record.Sequence, r record.Record, m *record.Message) Entry {
 	return Entry{Seq: seq, Position: r.Position, Size: record.RecordHeaderSize + len(r.Body),
 		Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
 }
 
-// put puts an entry into its block and counts its record.
+// putEntry stores an entry in its block and counts its record as live.
 func (c *change) put(b *block, e Entry) error {
 	c.putDeadline(b.queue, e)
 	c.edit(b).set(message{b.queue, e.Seq}.offset(), e.place())
@@ -342,7 +344,7 @@ func decodeEpochStart(value []byte) (*epochStart, error) {
 	return &epochStart{e, epoch}, nil
 }
 
-// publish makes the change what the index says.
+// publish makes the change set visible to readers of the index.
 func (c *change) publish() {
 	ix := c.ix
 	ix.mu.Lock()
@@ -364,9 +366,9 @@ func (c *change) publish() {
 	}
 }
 
-// refreshHeads looks for the oldest message of queues whose head fell behind
-// because acks came out of order. The new head is written with the queue's
-// next change; until then a restart only looks from further back.
+// refreshHeads recomputes the head of queues whose head lags because of out-of-order
+// acknowledgements. The new head is saved with the queue's next change. A stale head only makes
+// scans slower.
 func (c *change) refreshHeads() error {
 	for _, q := range c.editedQueues {
 		if q.ID == 0 || uint64(q.Next-q.Head) <= q.Depth+headSlack {
@@ -376,7 +378,7 @@ func (c *change) refreshHeads() error {
 		if err != nil {
 			return err
 		}
-		// With a message in front of many holes there is nothing to gain.
+		// The head cannot advance while its own message is unacknowledged.
 		if len(entries) == 0 || entries[0].Seq == q.Head {
 			continue
 		}

@@ -13,30 +13,29 @@ import (
 	"baton/store/record"
 )
 
-// Base is what must be known at a position of the log to apply what comes
-// behind it: everything that is not a live message. With it an index can be
-// made from a log whose beginning is gone.
+// Base is the index state at a log position, excluding the live messages. It allows the index to be
+// rebuilt from a log that was trimmed to that position.
 type Base struct {
 	Position record.Position
-	Epoch    record.Epoch // of the batch before Position
-	Chain    uint64       // running hash up to Position
-	// Start is the newest epoch-start record before Position and StartEpoch
-	// its epoch; 0 if there was none.
+	Epoch    record.Epoch // epoch of the batch before Position
+	Chain    uint64       // running hash of the log at Position
+	// Start is the last epoch-start record before Position, and StartEpoch is its epoch. StartEpoch
+	// is 0 if there is no such record.
 	Start      record.EpochStart
 	StartEpoch record.Epoch
-	IDs        uint64          // queue ids given, those of deleted queues too
-	Floor      record.Sequence // no deleted queue gave this sequence or a higher one
-	Queues     []BaseQueue     // by rising id
-	// Subscriptions are the durable ones, by client id and name.
+	IDs        uint64          // number of queue IDs assigned, including deleted queues
+	Floor      record.Sequence // lowest sequence above all those used by deleted queues
+	Queues     []BaseQueue     // queues in ascending ID order
+	// Subscriptions lists the durable subscriptions, sorted by client ID and name.
 	Subscriptions []Subscription
-	// Skips are the batches that are passed over, as far as that was known: also
-	// some whose decision comes behind Position.
+	// Skips lists the known skipped batches. It may include batches whose Skip record comes after
+	// Position.
 	Skips []Skipped
-	// Paused are the queues from which nothing is delivered, by name.
+	// Paused lists the names of the paused queues in sorted order.
 	Paused []string
 }
 
-// BaseQueue is a queue as of a Base.
+// BaseQueue is the state of one queue in a [Base].
 type BaseQueue struct {
 	Name     string
 	ID       uint64
@@ -46,17 +45,15 @@ type BaseQueue struct {
 	Duplicates uint64
 }
 
-// Trim is why the log may begin at a position: the index was at Applied when
-// no live message lay below Base, and no id that suppresses duplicates. Void
-// are those records from Base up to Applied that did nothing because of what
-// was or was not below Base, so that the rest of the log does not tell:
+// Trim records that the log was trimmed to Base when the index was at Applied. At that time, no
+// live message or retained deduplication ID was below Base.
 //
-//   - moves of a message from below Base which did not find it there; the other
-//     moves from below did;
-//   - enqueues of a message whose DedupID came with a record below Base;
-//   - deletes of a queue that was not empty.
+// Void lists, in ascending order, the records between Base and Applied that had no effect because
+// of data below Base. A replay of the trimmed log cannot detect these cases:
 //
-// Ascending.
+//   - a move from below Base whose message was no longer there;
+//   - an enqueue whose DedupID first appeared below Base;
+//   - a deletion of a queue that was not empty.
 type Trim struct {
 	Base, Applied record.Position
 	Void          []record.Position
@@ -67,10 +64,10 @@ const (
 	trimMagic   = "BTNTRIM1"
 	baseVersion = 4
 	trimVersion = 1
-	frameSize   = 16 // magic, version, CRC
+	frameSize   = 16 // bytes of the magic, version and CRC
 )
 
-// ErrBase means that an encoded Base or Trim is not what was written.
+// ErrBase means that an encoded Base or Trim is corrupt or has an unknown version.
 var ErrBase = errors.New("index: damaged base")
 
 var (
@@ -78,7 +75,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// Base returns the base at the applied position.
+// Base returns the index state at the applied position.
 func (ix *Index) Base() Base {
 	ix.mu.RLock()
 	s := ix.mu.state
@@ -94,16 +91,23 @@ func (ix *Index) Base() Base {
 	return b
 }
 
-// Encode returns b as bytes: magic "BTNBASE1", version (4, little-endian),
-// uvarints position, epoch, chain, epoch of the epoch start, length of its
-// body, the body, queue ids given, floor, number of queues; of each id, next,
-// enqueued, duplicates, length of the name, name; number of subscriptions; of
-// each the position, length of its record's body, the body; number of batches
-// passed over; of each position, epoch, checksum, end of the decision; number of
-// paused queues; of each length of the name, name; CRC-32C of all before (4).
-// Version 3, which is written while none is paused, ends before these, and
-// version 2 before the batches passed over, if there are none either. Version 1 had no queue ids given, floor, duplicates and
-// subscriptions either: no queue was ever deleted then.
+// Encode returns b in the base file format. Fields are uvarints unless a size is given, and strings
+// and record bodies are prefixed with their length.
+//
+//	magic "BTNBASE1" (8 bytes), version (4 bytes, little-endian)
+//	position, epoch, running hash, epoch of the epoch-start record, its body
+//	queue IDs assigned, sequence floor, queue count
+//	  per queue: ID, next sequence, enqueued, duplicates, name
+//	subscription count
+//	  per subscription: position, record body
+//	skipped batch count (version 3 and later)
+//	  per batch: position, epoch, checksum, end of the batch with the Skip record
+//	paused queue count (version 4)
+//	  per queue: name
+//	CRC-32C of all preceding bytes (4 bytes)
+//
+// Encode writes the lowest of versions 2 to 4 that can represent b. Version 1 is only read. It
+// lacks the assigned IDs, the floor, the duplicate counts and the subscriptions.
 func (b Base) Encode() []byte {
 	out := make([]byte, 0, 256+32*len(b.Queues))
 	version := uint32(baseVersion)
@@ -154,8 +158,7 @@ func (b Base) Encode() []byte {
 	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
-// DecodeBase checks and decodes what Encode returned, or an earlier version of
-// it. ErrBase.
+// DecodeBase verifies and decodes a base file of any supported version. Errors wrap [ErrBase].
 func DecodeBase(data []byte) (Base, error) {
 	body, version, err := unframe(data, baseMagic, baseVersion)
 	if err != nil {
@@ -231,7 +234,7 @@ func (b *Base) decodeSubscriptions(d *fields) error {
 		s := Subscription{Position: record.Position(d.next())}
 		body := d.bytes(d.next())
 		if d.err != nil {
-			return nil // close tells
+			return nil // the caller's d.finishValue reports the error
 		}
 		var err error
 		if s.Subscribe, err = record.ParseSubscribe(body); err != nil {
@@ -242,8 +245,9 @@ func (b *Base) decodeSubscriptions(d *fields) error {
 	return nil
 }
 
-// Encode returns t as bytes, framed as Base.Encode does with the magic
-// "BTNTRIM1": uvarints base, applied, number of void records, each of them.
+// Encode returns t in the START file format. The framing is as in [Base.Encode], with the magic
+// "BTNTRIM1". The uvarint fields are the base, the applied position, the number of void records and
+// their positions.
 func (t Trim) Encode() []byte {
 	out := binary.LittleEndian.AppendUint32([]byte(trimMagic), trimVersion)
 	for _, v := range append([]record.Position{t.Base, t.Applied, record.Position(len(t.Void))}, t.Void...) {
@@ -252,7 +256,7 @@ func (t Trim) Encode() []byte {
 	return binary.LittleEndian.AppendUint32(out, crc32.Checksum(out, castagnoli))
 }
 
-// DecodeTrim checks and decodes what Encode returned. ErrBase.
+// DecodeTrim verifies and decodes a START file. Errors wrap [ErrBase].
 func DecodeTrim(data []byte) (Trim, error) {
 	body, _, err := unframe(data, trimMagic, trimVersion)
 	if err != nil {
@@ -276,7 +280,8 @@ func DecodeTrim(data []byte) (Trim, error) {
 	return t, nil
 }
 
-// unframe checks the frame, and that the version is from 1 up to the newest.
+// parseFrame verifies the magic, checksum and version of an encoded Base or Trim, and returns its
+// body.
 func unframe(data []byte, magic string, newest uint32) (body []byte, version uint32, err error) {
 	if len(data) < frameSize || string(data[:8]) != magic {
 		return nil, 0, fmt.Errorf("%w: %d bytes that do not begin with %s", ErrBase, len(data), magic)
@@ -291,7 +296,7 @@ func unframe(data []byte, magic string, newest uint32) (body []byte, version uin
 	return body[12:], version, nil
 }
 
-// bytes returns the next n bytes.
+// nextBytes returns the next n bytes without copying them.
 func (d *fields) bytes(n uint64) []byte {
 	if d.err != nil || n > uint64(len(d.b)) {
 		d.b, d.err = nil, errField
@@ -302,9 +307,9 @@ func (d *fields) bytes(n uint64) []byte {
 	return out
 }
 
-// Begin makes an empty index one of the log from t.Base on, where b is the
-// base. It speaks the truth when the log is applied to t.Applied or beyond:
-// before that, messages below t.Base which were still there are missing.
+// InitFromBase initializes an empty index with the state b of a log that was trimmed to t.Base. The
+// index is accurate only after the log is applied up to t.Applied. Until then, it lacks messages
+// from below t.Base that were still live.
 func (ix *Index) Begin(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("index: begin at position %d with a trim at %d, applied %d", b.Position, t.Base, at))
@@ -313,7 +318,7 @@ func (ix *Index) Begin(b Base, t Trim) error {
 	queues := make([]*QueueInfo, 0, len(b.Queues))
 	var kv leveldb.Batch
 	for _, q := range b.Queues {
-		// All that is gone counts as acknowledged, until a move says otherwise.
+		// Count all trimmed messages as acknowledged. A later move record restores its message.
 		info := &QueueInfo{Name: q.Name, ID: q.ID, Next: q.Next, Head: q.Next, Enqueued: q.Enqueued, Acked: q.Enqueued,
 			Duplicates: q.Duplicates}
 		queues = append(queues, info)

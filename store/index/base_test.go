@@ -51,7 +51,7 @@ func TestBaseBytes(t *testing.T) {
 	}
 }
 
-// refused: nothing but the whole is accepted.
+// requireRejectsCorruption checks that decode rejects altered versions of b.
 func refused(t *testing.T, b []byte, decode func([]byte) error) {
 	for n := range b {
 		require.ErrorIs(t, decode(b[:n]), index.ErrBase, "cut to %d bytes", n)
@@ -62,7 +62,7 @@ func refused(t *testing.T, b []byte, decode func([]byte) error) {
 	require.ErrorIs(t, decode(append(append([]byte{}, b...), 0)), index.ErrBase)
 }
 
-// TestEarlierBase: a directory of an earlier version can still be opened.
+// TestDecodeBaseVersion1 checks that base files of an earlier version remain readable.
 func TestEarlierBase(t *testing.T) {
 	want := sampleBase()
 	want.IDs, want.Floor, want.Subscriptions = 3, 0, nil
@@ -121,7 +121,7 @@ func FuzzDecodeTrim(f *testing.F) {
 	})
 }
 
-// move makes the batch b move an entry of what l holds.
+// addMove adds a move record for a message of l to batch b.
 func move(l *log, b *record.Batch, queue string, seq record.Sequence, from record.Position) {
 	r, err := record.ParseRecord(l.raw[from:], from)
 	if err != nil {
@@ -144,8 +144,8 @@ func positions(t *testing.T, ix *index.Index, queue string) map[record.Sequence]
 	return out
 }
 
-// TestMove: what was acknowledged before its move stays gone, also where the
-// ack is not in the log any more.
+// TestMove checks that a move does not restore an acknowledged message, even after the
+// acknowledgement is trimmed.
 func TestMove(t *testing.T) {
 	var l log
 	mem := vfstest.NewMem()
@@ -158,7 +158,7 @@ func TestMove(t *testing.T) {
 	at := positions(t, ix, "q")
 	before, _ := ix.Queue("q")
 	apply(func(b *record.Batch) { ack(b, "q", 2) })
-	cut := l.end // what is below goes
+	cut := l.end // the log is trimmed to this position
 	base := ix.Base()
 	ix.Divide()
 	apply(func(b *record.Batch) {
@@ -174,7 +174,7 @@ func TestMove(t *testing.T) {
 	}
 	require.Contains(t, told.lines, fmt.Sprintf("~q/1 at %d", moved[1]))
 	apply(func(b *record.Batch) {
-		move(&l, b, "q", 1, at[1]) // was moved already
+		move(&l, b, "q", 1, at[1]) // the message was already moved
 		ack(b, "q", 3)
 		move(&l, b, "q", 3, moved[3]) // acknowledged above the cut
 	})
@@ -192,7 +192,7 @@ func TestMove(t *testing.T) {
 	require.True(t, ok)
 	require.Len(t, trim.Void, 2, "of 2, and the second of 1")
 	apply(func(b *record.Batch) {
-		move(&l, b, "q", 2, at[2]) // and after the trim
+		move(&l, b, "q", 2, at[2]) // a void move after the trim
 		put(b, "q", "five")
 	})
 
@@ -234,8 +234,7 @@ func TestMove(t *testing.T) {
 	require.Empty(t, trim.Void)
 }
 
-// BenchmarkBase is what each end of a segment costs the applier, but for the
-// disk.
+// BenchmarkBase measures the cost of encoding a base at a segment boundary, without disk I/O.
 func BenchmarkBase(b *testing.B) {
 	const queues = 100_000
 	ix := open(b, vfstest.NewMem())

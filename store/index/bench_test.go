@@ -12,9 +12,8 @@ import (
 	"baton/store/vfs"
 )
 
-// BenchmarkKeepUp applies messages that are enqueued and, some thousands
-// later, acknowledged, in batches of several sizes: what a queue costs an
-// index that keeps up.
+// BenchmarkKeepUp measures Apply for a queue whose consumers keep up. Messages are acknowledged a
+// few thousand messages later, in batches of several sizes.
 func BenchmarkKeepUp(b *testing.B) {
 	for _, size := range []int{1, 16, 1000} {
 		for _, lag := range []int{1000, 200_000} {
@@ -59,8 +58,7 @@ func BenchmarkKeepUp(b *testing.B) {
 	}
 }
 
-// BenchmarkIDs is what it costs on top to suppress duplicates: messages with
-// and without ids, of which the newest 200,000 are remembered, in one run.
+// BenchmarkIDs measures the extra cost of deduplication, with a window of 200,000 IDs.
 func BenchmarkIDs(b *testing.B) {
 	const size, kept = 100, 200_000
 	for _, ids := range []bool{false, true} {

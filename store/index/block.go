@@ -10,24 +10,23 @@ import (
 	"baton/store/record"
 )
 
-// blockSize is how many sequences a block spans. A bitmap of them is one word.
+// blockSize is the number of sequences per block, so that a block's bitmap is one uint64.
 const blockSize = 64
 
-// message names an entry.
+// messageID identifies a message by queue ID and sequence.
 type message struct {
 	queue uint64
 	seq   record.Sequence
 }
 
-// blockID names a block: that of the sequences from number*blockSize on.
+// blockID identifies the block of a queue that starts at sequence number*blockSize.
 type blockID struct{ queue, number uint64 }
 
 func (m message) block() blockID { return blockID{m.queue, uint64(m.seq) / blockSize} }
 
 func (m message) offset() int { return int(m.seq % blockSize) }
 
-// place is what an entry says: where its record is, and the rest; size 0 means
-// that there is no entry.
+// slot is the compact form of an Entry within a block. A size of 0 means that the slot is empty.
 type place struct {
 	at           record.Position
 	timestamp    int64
@@ -44,11 +43,11 @@ func (p place) entry(seq record.Sequence) Entry {
 	return Entry{Seq: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries}
 }
 
-// places are the entries of a block.
+// slotSet holds the entries of one block.
 type places struct {
-	present uint64  // bit i: list[i] is an entry
-	list    []place // by offset, up to the highest that ever was an entry
-	shared  int     // so many of list are read by others, and are copied before one is changed
+	present uint64  // bit i is set if list[i] holds an entry
+	list    []place // slots by offset, up to the highest offset ever used
+	shared  int     // number of leading slots that readers share; copy before writing
 }
 
 func (s *places) get(offset int) place {
@@ -71,7 +70,7 @@ func (s *places) set(offset int, p place) {
 
 func (s *places) remove(offset int) { s.present &^= 1 << offset }
 
-// appendEntries appends the entries with sequences from on to out.
+// appendEntries appends to out the entries whose sequence is at least from.
 func (s *places) appendEntries(out []Entry, number uint64, from record.Sequence) []Entry {
 	first := record.Sequence(number * blockSize)
 	for left := s.present; left != 0; left &= left - 1 {
@@ -83,7 +82,7 @@ func (s *places) appendEntries(out []Entry, number uint64, from record.Sequence)
 	return out
 }
 
-// special has a bit for each entry with a deadline or redeliveries.
+// extendedMask returns a bitmap of the entries that have a deadline or redeliveries.
 func (s *places) special() (set uint64) {
 	for left := s.present; left != 0; left &= left - 1 {
 		offset := bits.TrailingZeros64(left)
@@ -94,8 +93,8 @@ func (s *places) special() (set uint64) {
 	return set
 }
 
-// appendTo appends the value of a block, see the package comment. Messages that
-// came one after the other differ little, so most numbers take a byte.
+// appendTo appends the encoded block, as described in the package comment. Delta encoding keeps
+// most numbers to one byte.
 func (s *places) appendTo(b []byte) []byte {
 	special := s.special()
 	b = binary.LittleEndian.AppendUint64(b, s.present)
@@ -116,10 +115,10 @@ func (s *places) appendTo(b []byte) []byte {
 	return b
 }
 
-// end is the position behind the record.
+// end returns the log position after the slot's record.
 func (p place) end() record.Position { return p.at + record.Position(p.size) }
 
-// decode reads what appendTo wrote, into the memory that s has.
+// decode parses an encoded block into s, reusing its memory.
 func (s *places) decode(value []byte) error {
 	d := fields{b: value}
 	present, special := d.nextWord(), d.nextWord()

@@ -26,13 +26,13 @@ func randomPlaces(rng *rand.Rand) *places {
 	return s
 }
 
-// TestBlockBytes: a block comes back as it was, and nothing but the whole of its
-// bytes is accepted.
+// TestBlockEncoding checks that a block round-trips, and that truncated or extended encodings are
+// rejected.
 func TestBlockBytes(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	got := randomPlaces(rng) // decode uses its memory again
+	got := randomPlaces(rng) // decode must overwrite the existing content
 	for range 100 {
 		want := randomPlaces(rng)
 		value := want.appendTo(nil)
@@ -53,8 +53,7 @@ func TestBlockBytes(t *testing.T) {
 	require.Equal(t, id, back)
 }
 
-// FuzzDecodeBlock: whatever the bytes are, decode says that they are damaged or
-// returns entries that are written and read again without a difference.
+// FuzzDecodeBlock checks that decode either rejects its input or returns entries that round-trip.
 func FuzzDecodeBlock(f *testing.F) {
 	rng := rand.New(rand.NewPCG(1, 0))
 	f.Add(randomPlaces(rng).appendTo(nil))

@@ -7,29 +7,29 @@ import (
 	"github.com/syndtr/goleveldb/leveldb"
 )
 
-// block is a block of entries in memory. Apply alone changes it: the places and
-// flags with Index.mu held, since readers look into those that are unwritten.
+// block is a cached block of entries. Only Apply modifies it. Apply holds Index.mu to change its
+// slots and flags, because readers access unwritten blocks.
 type block struct {
 	blockID
 	places
-	stored    bool   // the key-value store has a state of it
-	unwritten bool   // that is not this one
-	edited    bool   // Apply's: by the change that is being made
-	young     bool   // Apply's: it is in that generation of the cache
-	draft     places // Apply's: what that change turns it into
+	stored    bool   // the database contains a version of this block
+	unwritten bool   // the block differs from the database
+	edited    bool   // the current change set has a draft; owned by Apply
+	young     bool   // the block is in the cache's young generation; owned by Apply
+	draft     places // unpublished new content; owned by Apply
 }
 
-// cacheBlocks is how many blocks a generation of the cache holds, of 2 KiB each
-// at the most, beside one for each busy queue.
+// cacheBlocks is the capacity of one cache generation, in addition to one block per busy queue. A
+// block takes at most 2 KiB.
 const cacheBlocks = 512
 
-// blockCache holds the blocks that Apply used last, and all that are unwritten.
-// It is Apply's. There are two generations: when the younger one is full, what
-// was not used since the last time goes.
+// blockCache holds recently used blocks and all unwritten blocks. It is owned by Apply. It has two
+// generations. When the young generation is full, it replaces the old one, whose clean blocks are
+// evicted.
 type blockCache struct {
 	young, old map[blockID]*block
-	entered    int // into young, since it began
-	busy       int // queues whose blocks changed between the last two writes
+	entered    int // blocks added to the current young generation
+	busy       int // number of queues changed between the last two database writes
 }
 
 func newBlockCache() *blockCache {
@@ -59,7 +59,7 @@ func (c *blockCache) put(b *block) {
 			if b.unwritten || b.edited {
 				c.young[id], b.young = b, true
 			} else {
-				b.list = nil // a queue may still point at b
+				b.list = nil // free the slots, because a queue may still refer to b
 			}
 		}
 	}
@@ -72,7 +72,7 @@ func (c *blockCache) drop(b *block) {
 	b.young, b.list = false, nil
 }
 
-// edit returns the draft of a block, which it makes if there is none.
+// editBlock returns the draft of a block, and creates the draft if necessary.
 func (c *change) edit(b *block) *places {
 	if !b.edited {
 		b.edited, b.draft = true, places{b.present, b.list, len(b.list)}
@@ -81,7 +81,7 @@ func (c *change) edit(b *block) *places {
 	return &b.draft
 }
 
-// block returns a block, empty if none of its messages is there.
+// loadBlock returns a block from the cache or the database. A missing block is returned empty.
 func (c *change) block(id blockID) (*block, error) {
 	if b := c.last; b != nil && b.blockID == id {
 		return b, nil
@@ -104,12 +104,12 @@ func (c *change) block(id blockID) (*block, error) {
 	return b, nil
 }
 
-// tail is block for the next sequence of a queue.
+// tailBlock returns the block for the next sequence of a queue.
 func (c *change) tail(q *queueDraft) (b *block, err error) {
 	switch m := (message{q.ID, q.Next}); {
-	case m.offset() == 0: // no entry can be there
+	case m.offset() == 0: // the first sequence of a block, so no lookup is needed
 		b = &block{blockID: m.block()}
-		if q.tail != nil && q.tail.edited { // it is going to be full soon
+		if q.tail != nil && q.tail.edited { // the queue is busy, so this block will fill soon
 			b.list = make([]place, 0, blockSize)
 		}
 		c.ix.blocks.put(b)
@@ -122,8 +122,8 @@ func (c *change) tail(q *queueDraft) (b *block, err error) {
 	return b, err
 }
 
-// place returns where an entry is, and its block, to be edited before another is
-// looked at; the zero place if it is not there.
+// findSlot returns a message's block and slot. The slot is zero if the message does not exist. The
+// caller must edit the block before it loads another, which could evict this one.
 func (c *change) place(m message) (*block, place, error) {
 	b, err := c.block(m.block())
 	if err != nil {
@@ -135,7 +135,7 @@ func (c *change) place(m message) (*block, place, error) {
 	return b, b.get(m.offset()), nil
 }
 
-// publishBlocks is a part of publish.
+// publishBlocks replaces the edited blocks with their drafts. The caller holds Index.mu.
 func (c *change) publishBlocks() {
 	ix := c.ix
 	for _, b := range c.editedBlocks {
@@ -146,20 +146,21 @@ func (c *change) publishBlocks() {
 		case !has && b.unwritten:
 			ix.removeUnwritten(b)
 		}
-		// A block that has come and gone in memory is not heard of any more, once
-		// all of its sequences were given.
+		// Drop a block that was filled and emptied without ever being written. It cannot be used
+		// again.
 		if b.present == 0 && !b.stored && len(b.list) == blockSize {
 			ix.blocks.drop(b)
 		} else if b.present == 0 && b.stored {
-			b.list = nil // it waits to be deleted
+			b.list = nil // the next database write deletes the block
 		}
 	}
 }
 
-// findUnwritten looks for a block among those of its queue that are unwritten.
+// findUnwritten returns the index of a block in its queue's list of unwritten blocks, or the index
+// at which to insert it.
 func (ix *Index) findUnwritten(id blockID) (i int, found bool) {
 	list := ix.mu.unwritten[id.queue]
-	// Most are behind all others.
+	// Fast path: most blocks are added at the end.
 	if n := len(list); n == 0 || list[n-1].number < id.number {
 		return n, false
 	}
@@ -187,7 +188,8 @@ func (ix *Index) removeUnwritten(b *block) {
 	ix.unwritten--
 }
 
-// entry returns an entry; false if it is not there. For readers.
+// lookupEntry returns a message's published entry. ok is false if the message does not exist. Any
+// goroutine may call it.
 func (ix *Index) entry(m message) (e Entry, ok bool, err error) {
 	ix.mu.RLock()
 	db := ix.mu.db

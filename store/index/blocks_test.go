@@ -13,10 +13,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestColdBlocks: an index that remembers nothing of what it wrote, and so reads
-// the blocks that it changes, comes to the same as one that has written nothing
-// yet, whatever the order of acks is and whatever happens to messages of a block
-// in the same batch.
+// TestUncachedBlocksMatchCachedBlocks compares an index that must read every block from the
+// database with one that has all blocks in memory, under random acknowledgements.
 func TestColdBlocks(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -55,7 +53,8 @@ func TestColdBlocks(t *testing.T) {
 			for range 100 {
 				q := queues[rng.IntN(2)]
 				for range rng.IntN(10) {
-					// Ahead of the acks, so also within a block that is changed.
+					// Choose a message ahead of the acknowledgements, so that it may be in an
+					// edited block.
 					seq := next[q] + record.Sequence(rng.IntN(20))
 					switch rng.IntN(40) {
 					case 0:
@@ -79,7 +78,7 @@ func TestColdBlocks(t *testing.T) {
 	require.Equal(t, dump(t, warm), dump(t, cold))
 }
 
-// Drafts share memory with what the index says.
+// Drafts share memory with published blocks, so a failed batch must not modify that memory.
 func TestABatchThatFailsLeavesNoTrace(t *testing.T) {
 	var l log
 	ix, spared := open(t, vfstest.NewMem()), open(t, vfstest.NewMem())

@@ -8,8 +8,8 @@ import (
 	"baton/store/record"
 )
 
-// stateFormat 5 has blocks of entries where 4 had a key for each; an index of
-// another format is made anew.
+// stateFormat is the version of the index format. An index of any other version is rebuilt from the
+// log.
 const stateFormat = 5
 
 var (
@@ -44,8 +44,8 @@ func (s state) encode() []byte {
 	return b
 }
 
-// decodeState: an unknown format is as good as damage, since the index can be
-// made again from the log.
+// decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the
+// index is rebuilt from the log.
 func decodeState(value []byte) (state, error) {
 	d := fields{b: value}
 	if f := d.next(); d.err == nil && f != stateFormat {
@@ -56,7 +56,7 @@ func decodeState(value []byte) (state, error) {
 	return s, d.close("state")
 }
 
-// fields reads uvarints; after the first error it returns zeros.
+// fieldReader decodes the fields of a database value. After the first error it returns zeros.
 type fields struct {
 	b   []byte
 	err error
@@ -84,7 +84,7 @@ func (d *fields) nextSigned() int64 {
 	return v
 }
 
-// nextWord reads 8 bytes, little-endian.
+// nextWord reads a little-endian uint64.
 func (d *fields) nextWord() uint64 {
 	if len(d.b) < 8 {
 		d.b, d.err = nil, errField

@@ -7,7 +7,7 @@ import (
 	"baton/store/record"
 )
 
-// Due is a message with a deadline.
+// Due is a queued message that has a deadline.
 type Due struct {
 	Queue   string
 	QueueID uint64
@@ -44,11 +44,10 @@ func (c *change) dropDeadline(queue uint64, seq record.Sequence, deadline int64)
 
 func (ix *Index) deadlines(from []byte) *cursor { return ix.cursor(from, prefixEnd('x')) }
 
-// DueBefore returns up to limit messages with deadlines at or before t (Unix
-// milliseconds), the earliest first, of the same deadline by queue id and
-// sequence. It begins behind after, which is the last of an earlier call, or
-// the zero Due to begin with the first. The first message of a queue may be left
-// out until the Sink has heard of it.
+// DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds.
+// They are ordered by deadline, queue ID and sequence. To page, pass the last result of the
+// previous call as after; the zero Due starts at the beginning. The first message of a new queue
+// may be omitted until the Sink has been notified of it.
 func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 	it := ix.deadlines(appendDeadlineKey(nil, after.Deadline, message{after.QueueID, after.Seq + 1}))
 	defer it.Release()
@@ -65,14 +64,14 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 		name, known := ix.mu.names[m.queue]
 		ix.mu.RUnlock()
 		if !known {
-			continue // its queue is being made, or has just gone
+			continue // the queue is being created or was just deleted
 		}
 		e, ok, err := ix.entry(m)
 		if err != nil {
 			return out, fmt.Errorf("read message that is due: %w", err)
 		}
 		if !ok || e.Deadline != deadline {
-			continue // acknowledged or moved since the cursor was made
+			continue // the message was acknowledged or moved after the cursor was created
 		}
 		out = append(out, Due{Queue: name, QueueID: m.queue, Entry: e})
 	}
@@ -82,7 +81,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 	return out, nil
 }
 
-// countDeadlines counts the messages that have one.
+// countDeadlines returns the number of keys in the deadline table.
 func (ix *Index) countDeadlines() (n uint64, err error) {
 	it := ix.deadlines([]byte{'x'})
 	defer it.Release()
@@ -92,7 +91,7 @@ func (ix *Index) countDeadlines() (n uint64, err error) {
 	return n, it.Error()
 }
 
-// checkDeadline makes sure that an entry with a deadline is in the table.
+// checkDeadline returns ErrCorrupt if an entry with a deadline is missing from the deadline table.
 func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 	if e.Deadline == 0 {
 		return nil

@@ -15,14 +15,14 @@ import (
 	"baton/store/record"
 )
 
-// rememberedID is an id that suppresses duplicates.
+// dedupEntry is a retained deduplication ID.
 type rememberedID struct {
-	at        record.Position // of the record that brought it
-	time      int64           // of that record's batch, Unix milliseconds
+	at        record.Position // position of the record that introduced the ID
+	time      int64           // time of that record's batch in Unix milliseconds
 	queue, id string
 }
 
-// key is where the id is looked up.
+// key returns the database key for looking up the ID by queue and value.
 func (r rememberedID) key() []byte { return idKey(r.queue, r.id) }
 
 func idKey(queue, id string) []byte {
@@ -31,7 +31,7 @@ func idKey(queue, id string) []byte {
 	return append(append(b, queue...), id...)
 }
 
-// orderKey is where the id is found by its age.
+// orderKey returns the database key that orders deduplication IDs by log position.
 func orderKey(at record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'o'}, uint64(at))
 }
@@ -53,16 +53,16 @@ func decodeRememberedID(key, value []byte) (rememberedID, error) {
 	return r, d.close("id")
 }
 
-// unwrittenIDs are ids that the key-value store does not have yet. All that is
-// below Index.mu.forgotten is gone, whatever it and these say.
+// unwrittenIDs holds the deduplication IDs that are not yet in the database. IDs below
+// Index.mu.forgotten have expired, even if they are still stored here or in the database.
 type unwrittenIDs struct {
-	list []rememberedID             // by rising position; readers keep parts of it
-	at   map[string]record.Position // by key
+	list []rememberedID             // ascending by position; readers keep subslices of it
+	at   map[string]record.Position // position of each ID, by database key
 }
 
-// suppress tells whether a queue was given a message with the same id that is
-// not forgotten; if not, it remembers the id. In an index that was begun
-// without the start of the log that message may be below: then the trim knows.
+// checkDuplicate reports whether the queue has already seen the message's deduplication ID. If not,
+// it records the ID. During a replay of a trimmed log, it also consults Trim.Void, because the
+// original message may have been trimmed.
 func (c *change) suppress(at record.Position, e record.Enqueue) (bool, error) {
 	r := rememberedID{at: at, time: c.time, queue: e.Queue, id: e.Message.DedupID}
 	key := r.key()
@@ -81,14 +81,14 @@ func (c *change) suppress(at record.Position, e record.Enqueue) (bool, error) {
 		q.Duplicates++
 	}
 	if c.sink != nil {
-		e := e // this one alone is on the heap
+		e := e // copy, so that e escapes to the heap only on this path
 		c.events = append(c.events, func(s Sink) { s.Duplicate(e.Queue, &e) })
 	}
 	return true, nil
 }
 
-// idAt returns the position of the record that brought an id, 0 if it is not
-// remembered.
+// idPosition returns the position of the record that introduced a deduplication ID, or 0 if the ID
+// is not retained.
 func (c *change) idAt(key []byte) (record.Position, error) {
 	if at := c.idAts[string(key)]; at > 0 && at >= c.forgotten {
 		return at, nil
@@ -106,7 +106,7 @@ func (c *change) idAt(key []byte) (record.Position, error) {
 	return at, err
 }
 
-// writtenID returns what the key-value store says of an id, 0 if it has none.
+// writtenID returns the position that the database stores for a deduplication ID, or 0.
 func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 	value, err := db.Get(key, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
@@ -120,8 +120,7 @@ func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 	return at, d.close("position of an id")
 }
 
-// forget drops the ids of records below a position. All that there are came
-// before this record.
+// applyForget expires the deduplication IDs below the position in a Forget record.
 func (c *change) forget(r record.Record) error {
 	f, err := record.ParseForget(r.Body)
 	if err != nil {
@@ -153,7 +152,7 @@ func (c *change) forget(r record.Record) error {
 	return err
 }
 
-// loadFilter takes in all ids that are remembered.
+// loadFilter adds all retained deduplication IDs to the Bloom filter.
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(r rememberedID) bool {
@@ -162,7 +161,7 @@ func (ix *Index) loadFilter() error {
 	})
 }
 
-// publishIDs is a part of publish.
+// publishIDs publishes the new and expired deduplication IDs. The caller holds Index.mu.
 func (c *change) publishIDs() {
 	m := &c.ix.mu
 	if m.forgotten < c.forgotten {
@@ -187,7 +186,7 @@ func (c *change) publishIDs() {
 	}
 }
 
-// putIDs adds to a batch what is unwritten of ids.
+// putIDs adds the unwritten changes to deduplication IDs to a database batch.
 func (ix *Index) putIDs(kv *leveldb.Batch) {
 	if err := ix.changed.ids.Replay(kv); err != nil {
 		panic("index: batch that was never a file: " + err.Error())
@@ -198,13 +197,13 @@ func (ix *Index) putIDs(kv *leveldb.Batch) {
 	}
 }
 
-// idsFrom calls yield for the ids that are remembered, the oldest first, until
+// idsFrom calls yield for each retained deduplication ID at or above from, oldest first, until
 // yield returns false.
 func (ix *Index) idsFrom(from record.Position, yield func(rememberedID) bool) error {
 	ix.mu.RLock()
 	from = max(from, ix.mu.forgotten, record.Position(ix.oldestID.Load()))
 	unwritten := ix.mu.newIDs.list
-	snap, err := ix.mu.db.GetSnapshot() // of the same moment: none is missed, none comes twice
+	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so no ID is missed or repeated
 	ix.mu.RUnlock()
 	if err != nil {
 		return fmt.Errorf("scan ids: %w", err)
@@ -226,8 +225,7 @@ func (ix *Index) idsFrom(from record.Position, yield func(rememberedID) bool) er
 	return nil
 }
 
-// writtenIDs is idsFrom for those of the key-value store, as of a snapshot, nil
-// for now.
+// writtenIDs is like idsFrom, but reads only the database. A nil snap reads the current state.
 func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield func(rememberedID) bool) error {
 	keys := &util.Range{Start: orderKey(from), Limit: prefixEnd('o')}
 	var it iterator.Iterator
@@ -252,16 +250,15 @@ func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield 
 	return nil
 }
 
-// IDs is how many ids are remembered to suppress duplicates.
+// DedupIDs returns the number of retained deduplication IDs.
 func (ix *Index) IDs() uint64 {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return ix.mu.ids
 }
 
-// OldestID returns the lowest position of a record whose id is remembered;
-// false if none is. It never goes down while an index is open, so a call costs
-// one look from where the last one ended.
+// OldestDedupID returns the position of the oldest retained deduplication ID. ok is false if there
+// is none. The result never decreases, so each call resumes from the previous result.
 func (ix *Index) OldestID() (at record.Position, ok bool, err error) {
 	if ix.IDs() == 0 {
 		return 0, false, nil
@@ -276,8 +273,8 @@ func (ix *Index) OldestID() (at record.Position, ok bool, err error) {
 	return at, ok, err
 }
 
-// raiseOldestID notes that no id of a record below is remembered: what was
-// deleted there is in the way of whoever looks for the oldest.
+// raiseOldestID records that no retained ID is below at, so that later scans skip the database's
+// tombstones.
 func (ix *Index) raiseOldestID(at record.Position) {
 	for {
 		was := ix.oldestID.Load()
@@ -287,16 +284,17 @@ func (ix *Index) raiseOldestID(at record.Position) {
 	}
 }
 
-// IDWindow is what is kept of ids, as far as all of its bounds allow.
+// DedupWindow limits the retained deduplication IDs. An ID expires when it exceeds any of the
+// limits.
 type IDWindow struct {
-	Count uint64          // ids
-	Bytes record.Position // of the log, from the oldest id on
-	Since time.Time       // ids of batches from before go
+	Count uint64          // maximum number of IDs
+	Bytes record.Position // maximum bytes of log after the oldest ID
+	Since time.Time       // IDs from batches before this time expire
 }
 
-// Outside returns the position below which ids have to be forgotten to keep to
-// a window, 0 if all may stay. It looks at no more than limit ids, the oldest
-// ones, so that a record.Forget does not remove more at once.
+// DedupCutoff returns the position below which deduplication IDs must expire to satisfy w, or 0 if
+// none must. It considers at most limit IDs, oldest first, which bounds the work of the resulting
+// [record.Forget].
 func (ix *Index) Outside(w IDWindow, limit int) (below record.Position, err error) {
 	ix.mu.RLock()
 	applied, n := ix.mu.applied, ix.mu.ids

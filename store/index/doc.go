@@ -1,77 +1,68 @@
-// Package index is the state that the log adds up to: which queues there are
-// and which messages are in them, as positions in the log. It is derived, so
-// it is written without sync, and deleting it loses nothing.
+// Package index holds the state that results from applying the log: the queues, and the log
+// positions of their messages. It can be rebuilt from the log, so deleting it loses nothing.
 //
-// Apply is the only way in, for replay and live alike. It changes what is in
-// memory, a batch wholly or not at all, and applying one again does nothing. What
-// has changed is written to a key-value store when there is much of it: in one
-// atomic write, with the position, the epoch and the running hash of the log up
-// to which it is the effect. A process that dies loses what was not written, and
-// the next applies that part of the log again.
+// [Index.Apply] is the only way to change the index, both for replay and in normal operation. It
+// applies each batch atomically and idempotently in memory. Accumulated changes are written to a
+// goleveldb database in one atomic write, together with the applied position, its epoch and the
+// running hash. After a crash, the unwritten part of the log is applied again.
 //
 // # Keys
 //
-// Numbers in keys are big-endian; values are uvarints in the order given.
+// Numbers in keys are big-endian, with their size in bytes in parentheses. Values are uvarints in
+// the order given.
 //
-//	'e' queue id (8) number (8)     a block: the messages in a queue with sequences from
-//	                                number*64 on, below (number+1)*64
-//	's' position (8)                records, bytes: what is live in the segment that begins there
-//	'x' deadline (8) queue id (8)   nothing: a message in a queue that has a deadline
+//	key                             value
+//	'e' queue ID (8) number (8)     block of messages with sequences from number*64
+//	's' position (8)                live records and bytes in the segment at position
+//	'x' deadline (8) queue ID (8)   empty; orders messages by deadline
 //	    sequence (8)
-//	'u' length of queue name,       position of its record: an id that suppresses duplicates
-//	    queue name, id
-//	'o' position (8)                time (zigzag), length of queue name, queue name, id: the
-//	                                same by age
-//	'c' length of client id,        position, body of its record: a durable subscription
-//	    client id, name
-//	'v' position (8)                position: a record that did nothing because of another
-//	'k' position (8) epoch (8)      end of the batch with the decision: a batch that is passed
-//	    checksum (4)                over
-//	'p' queue name                  nothing: a queue from which nothing is delivered
-//	'q' queue name                  id, next sequence, head, depth, bytes, enqueued, acked,
-//	                                duplicates
-//	'm' "state"                     format, applied position, epoch, chain hash, number of
-//	                                queue ids given, of deleted queues, floor, ids that
-//	                                suppress duplicates, acks ignored
-//	'm' "epoch"                     epoch, body of the newest epoch-start record
-//	'm' "trim"                      what the index was begun with, see Trim
+//	'u' queue name length,          position of the record that introduced the
+//	    queue name, ID              deduplication ID
+//	'o' position (8)                time (zigzag), queue name length, queue name, ID;
+//	                                orders deduplication IDs by age
+//	'c' client ID length,           position and record body of a durable subscription
+//	    client ID, name
+//	'v' position (8)                position of the record that made this record void
+//	'k' position (8) epoch (8)      end of the batch with the Skip record for this
+//	    checksum (4)                skipped batch
+//	'p' queue name                  empty; the queue is paused
+//	'q' queue name                  ID, next sequence, head, depth, bytes, enqueued,
+//	                                acked, duplicates
+//	'm' "state"                     format, applied position, epoch, running hash, queue
+//	                                IDs assigned, deleted queues, sequence floor,
+//	                                deduplication IDs, ignored acknowledgements
+//	'm' "epoch"                     epoch and body of the last epoch-start record
+//	'm' "trim"                      the Trim that the index was initialized with
 //
-// A block is two words (8 bytes, little-endian): bit i of the first is set if the
-// message of sequence number*64+i is in the queue, bit i of the second if it has
-// a deadline or redeliveries. Then, of each message in the queue by rising
-// sequence, zigzag: its position less the end of the record before (0 for the
-// first), its size less the one before, its timestamp less the one before; and
-// if its bit in the second word is set, uvarints deadline, redeliveries. A block
-// without messages is not there.
+// A block starts with two little-endian 64-bit bitmaps. Bit i of the first is set if sequence
+// number*64+i is in the queue. Bit i of the second is set if that message has a deadline or
+// redeliveries. Each message then has three zigzag varints: its position minus the end of the
+// previous record, and the differences of its size and timestamp from the previous message. If its
+// second bit is set, the deadline and the redelivery count follow as uvarints. Empty blocks are
+// deleted.
 //
-// # A log without its beginning
+// # Trimmed logs
 //
-// Retention cuts the log off at its start when nothing live is there, and no
-// id that suppresses duplicates. An index can still be made from the rest, with
-// a Base: the queues, and how many messages each had been given, and the durable
-// subscriptions, as of the new start. What was live below the start is gone from
-// every queue by now or has been moved up, and the ids from below are
-// forgotten; so a replay comes to the same state, if it knows of some records
-// whether they did something when they were applied for the first time, which
-// depended on what is gone: moves of a message from below, messages with an id,
-// deletes of queues. The index that has seen both notes those that did nothing
-// under 'v', and a Trim carries those that count.
+// Retention removes leading segments that hold no live message and no retained deduplication ID.
+// The index can still be rebuilt from the remaining log and a [Base], which holds the queues and
+// durable subscriptions at the new start.
 //
-// Everything else about a message that must outlive its first record is in each
-// of its records: a move carries deadline and redeliveries, and sets them.
+// Three kinds of record may be void, meaning that they had no effect, because of trimmed data:
+// moves, enqueues with a deduplication ID, and queue deletions. The index records void records
+// under 'v'. A [Trim] lists those that a replay could not detect.
+//
+// A move record repeats the message's deadline and redelivery count, so these survive the trimming
+// of the original record.
 //
 // # Memory
 //
-// Blocks that Apply has looked at or changed stay in memory for a while. Those
-// that have changed, with all else that the key-value store does not know yet,
-// are what readers see instead of what it says. A message that comes and goes
-// between two writes never gets there, and a deep queue whose ends move costs it
-// one key for 64 messages.
+// Recently used blocks are cached. Readers see unwritten changes layered over the database. A
+// message that is enqueued and acknowledged between two database writes is never written. A deep
+// queue costs one key per 64 messages.
 //
 // # Storage
 //
-// goleveldb works on store/vfs. Each write is handed to the operating system,
-// so that it outlives the process. It is synced once in 64 MiB of log; together
-// with its strict mode that makes the index after a power loss a state that it
-// once had, or visibly damaged, but never one with a hole in it.
+// goleveldb runs on package vfs. Each write reaches the operating system, so it survives a process
+// crash. The database is synced once per 64 MiB of log. Together with goleveldb's strict mode, this
+// leaves the index either in an earlier consistent state or detectably corrupt after a power loss.
 package index

@@ -1,4 +1,4 @@
 package index
 
-// Write writes what is unwritten, as if enough of it had come together.
+// Write writes all unwritten changes to the database.
 func (ix *Index) Write() error { return ix.write() }

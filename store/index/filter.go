@@ -13,28 +13,27 @@ const (
 	filterProbes   = 5
 )
 
-// idFilter tells of nearly all ids that are new that they are, without a look
-// into the key-value store: it never denies one that is there. It takes two
-// bytes for each id. Ids are forgotten in the order in which they came, so it
-// drops whole generations of them. It is Apply's.
+// idFilter is a Bloom filter of deduplication IDs, which avoids a database lookup for almost every
+// new ID. It uses two bytes per ID. IDs expire in insertion order, so it drops whole generations at
+// a time. It is owned by Apply.
 type idFilter struct {
 	seed        maphash.Seed
 	generations []*generation
 }
 
 type generation struct {
-	last record.Position // of its ids
+	last record.Position // highest log position of an ID in this generation
 	n    int
 	bits [generationBits / 64]uint64
 }
 
-// hash returns where the first probe is, and the step from one to the next.
+// hashKey returns the first probe position and the step between probes.
 func (f *idFilter) hash(key []byte) (at, step uint64) {
 	h := maphash.Bytes(f.seed, key)
 	return h, h>>32 | 1
 }
 
-// add takes in an id. Positions rise, but for those of one Apply.
+// add inserts a deduplication ID that was introduced at the given log position.
 func (f *idFilter) add(key []byte, at record.Position) {
 	n := len(f.generations)
 	if n == 0 || f.generations[n-1].n == generationIDs {
@@ -52,7 +51,7 @@ func (f *idFilter) add(key []byte, at record.Position) {
 	}
 }
 
-// mayHave is false if an id is certainly not remembered.
+// mayHave reports whether an ID may be in the filter. It has no false negatives.
 func (f *idFilter) mayHave(key []byte) bool {
 	h, step := f.hash(key)
 	return slices.ContainsFunc(f.generations, func(g *generation) bool { return g.has(h, step) })
@@ -69,7 +68,7 @@ func (g *generation) has(h, step uint64) bool {
 	return true
 }
 
-// drop lets those generations go of which all ids are forgotten.
+// dropBelow removes the generations whose IDs have all expired.
 func (f *idFilter) drop(below record.Position) {
 	n := 0
 	for n < len(f.generations) && f.generations[n].last < below {

@@ -10,8 +10,7 @@ import (
 	"baton/store/record"
 )
 
-// TestFilter: it never denies what it was given and not told to drop, and
-// rarely takes what it was not given for that.
+// TestFilter checks that the Bloom filter has no false negatives and few false positives.
 func TestFilter(t *testing.T) {
 	f := idFilter{seed: maphash.MakeSeed()}
 	key := func(i int) []byte { return idKey("orders", fmt.Sprint("producer-1-", i)) }

@@ -5,8 +5,8 @@ import (
 	"hash/crc32"
 )
 
-// framed puts magic, version and checksum around what a fuzzer made, so that
-// it comes to the fields.
+// withFrame adds the magic, version and checksum to fuzzer input, so that it reaches the field
+// decoder.
 func framed(magic string, version uint32, body []byte) []byte {
 	b := binary.LittleEndian.AppendUint32([]byte(magic), version)
 	b = append(b, body...)

@@ -21,44 +21,41 @@ import (
 	"baton/store/vfs"
 )
 
-// Errors. Test with errors.Is.
+// Errors returned by this package. Test for them with errors.Is.
 var (
-	// ErrCorrupt means that the index is damaged: wipe it and apply the log
-	// again.
+	// ErrCorrupt means that the index is corrupt. Wipe it and apply the log again.
 	ErrCorrupt = errors.New("index: damaged")
-	// ErrGap means that the batches do not continue what was applied.
+	// ErrGap means that the batches do not start at the applied position.
 	ErrGap = errors.New("index: batch does not continue what is applied")
-	// ErrRecord means that a record is not understood, so that nothing behind
-	// it may be applied.
+	// ErrRecord means that a record cannot be decoded or applied. No later record may be applied.
 	ErrRecord = errors.New("index: record cannot be applied")
-	// ErrNoQueue means that no message was ever put into the queue.
+	// ErrNoQueue means that the queue does not exist.
 	ErrNoQueue = errors.New("index: no such queue")
 )
 
 // QueueInfo describes a queue as of the applied position.
 type QueueInfo struct {
 	Name string
-	ID   uint64          // names the queue in keys; in order of creation, from 1
-	Next record.Sequence // of the next message
-	// Head is a hint where to look for the oldest message: none is below it.
+	ID   uint64          // identifies the queue in database keys; assigned from 1 upwards
+	Next record.Sequence // sequence of the next enqueued message
+	// Head is a lower bound for the sequence of the oldest message in the queue.
 	Head     record.Sequence
-	Depth    uint64 // messages in the queue
-	Bytes    uint64 // of their records
-	Enqueued uint64 // messages ever
-	Acked    uint64 // messages ever
-	// Duplicates counts the messages that the queue did not take, since it was
-	// given one with the same DedupID before.
+	Depth    uint64 // number of messages in the queue
+	Bytes    uint64 // total size of the queued messages' records
+	Enqueued uint64 // total number of messages enqueued
+	Acked    uint64 // total number of messages acknowledged
+	// Duplicates is the number of messages dropped because their DedupID had already been seen.
 	Duplicates uint64
 }
 
-// Entry is a message in a queue.
+// Entry describes a queued message and the location of its log record.
 type Entry struct {
 	Seq       record.Sequence
-	Position  record.Position // of its record
-	Size      int             // of its record, bytes
-	Timestamp int64           // of the message, Unix milliseconds
-	Deadline  int64           // of the message, Unix milliseconds; 0 = none
-	// Redeliveries is how often the message came back from a consumer.
+	Position  record.Position // log position of the message's record
+	Size      int             // size of the message's record in bytes
+	Timestamp int64           // message timestamp in Unix milliseconds
+	Deadline  int64           // message deadline in Unix milliseconds; 0 means none
+	// Redeliveries is the message's redelivery count.
 	Redeliveries uint32
 }
 
@@ -68,16 +65,16 @@ type Point struct {
 	Chain    uint64
 }
 
-// state is what every write of the index carries.
+// state holds the global counters that are saved with every database write.
 type state struct {
 	applied record.Position
-	epoch   record.Epoch // of the batch that ends at applied
+	epoch   record.Epoch // epoch of the last applied batch
 	chain   uint64
-	queues  uint64          // ids given
-	deleted uint64          // of these
-	floor   record.Sequence // a new queue begins here: no deleted one came this far
-	ids     uint64          // that suppress duplicates
-	ignored uint64          // acks of messages that were not there
+	queues  uint64          // number of queue IDs assigned
+	deleted uint64          // number of deleted queues
+	floor   record.Sequence // first sequence of a new queue, above those of all deleted queues
+	ids     uint64          // number of retained deduplication IDs
+	ignored uint64          // number of acknowledgements for messages that did not exist
 }
 
 type epochStart struct {
@@ -85,49 +82,50 @@ type epochStart struct {
 	epoch record.Epoch
 }
 
-// Index is an open index. Apply, Begin, Divide, ForgetBelow and Close are for
-// one goroutine at a time; the other methods may be called from any.
+// Index is an open index. Calls of Apply, InitFromBase, StartSegment, ForgetBelow and Close must be
+// serialized. All other methods are safe for concurrent use.
 type Index struct {
 	storage  *fileStorage
-	blocks   *blockCache   // Apply's
-	lists    lists         // Apply's
-	filter   idFilter      // Apply's
-	trim     *Trim         // Apply's: see Begin; nil if the index saw the whole log
-	oldestID atomic.Uint64 // no record whose id is remembered is below: where to look for the oldest
+	blocks   *blockCache   // block cache; owned by Apply
+	lists    lists         // reusable slices; owned by Apply
+	filter   idFilter      // Bloom filter of deduplication IDs; owned by Apply
+	trim     *Trim         // set by InitFromBase; nil if the index was built from position 0
+	oldestID atomic.Uint64 // lower bound for the position of the oldest deduplication ID
 
-	// Apply's: how far the key-value store lags behind what is applied.
-	written   record.Position // what it reflects
-	synced    record.Position // what the disk has for certain
-	unwritten int             // blocks
-	changed   struct {        // what else is unwritten, apart from mu.pending
-		queues map[string]*queue // with ID 0: deleted
+	// The following fields track how far the database lags behind the applied position. They are
+	// owned by Apply.
+	written   record.Position // applied position as of the last database write
+	synced    record.Position // applied position as of the last database sync
+	unwritten int             // number of unwritten blocks
+	changed   struct {        // unwritten changes other than blocks and mu.pending
+		queues map[string]*queue // changed queues by name; ID 0 marks a deletion
 		spans  map[record.Position]struct{}
-		ids    leveldb.Batch // deletes those that are gone
+		ids    leveldb.Batch // deletions of expired deduplication IDs
 	}
-	failed error // of a write, after which the key-value store is of no use
+	failed error // write error; the database is unusable until Reopen
 
 	mu struct {
 		sync.RWMutex
 		db *leveldb.DB // replaced by Reopen
 		state
 		queues map[string]*queue
-		names  map[uint64]string // of queues, by id
-		start  *epochStart       // nil: none applied yet
+		names  map[uint64]string // queue names by ID
+		start  *epochStart       // last applied epoch-start record, or nil
 		subs   map[subscriber]Subscription
-		skips  []Skipped // replaced, never changed
-		paused []string  // the same
-		spans  []span    // ascending
+		skips  []Skipped // skipped batches; copy-on-write
+		paused []string  // sorted names of paused queues; copy-on-write
+		spans  []span    // live data per segment, in ascending order
 		points points
 
-		unwritten map[uint64][]*block // by queue id, then by rising number
-		pending   *pending            // replaced when it is written
-		newIDs    unwrittenIDs        // the same
-		forgotten record.Position     // ids of records below are gone
+		unwritten map[uint64][]*block // unwritten blocks by queue ID, sorted by block number
+		pending   *pending            // unwritten keys; replaced after each database write
+		newIDs    unwrittenIDs        // unwritten deduplication IDs; replaced after each database write
+		forgotten record.Position     // deduplication IDs below this position have expired
 	}
 }
 
-// Open opens or creates the index in a directory. The caller closes it.
-// ErrCorrupt means that Wipe helps.
+// Open opens or creates the index in a directory. The caller must close it. After [ErrCorrupt],
+// call [Wipe] and open it again.
 func Open(fsys vfs.FS, dir string) (*Index, error) {
 	if err := vfs.MkdirAll(fsys, dir); err != nil {
 		return nil, fmt.Errorf("make index directory: %w", err)
@@ -155,27 +153,25 @@ func openDB(storage *fileStorage) (*leveldb.DB, error) {
 	db, err := leveldb.Open(storage, &opt.Options{
 		Strict:                 opt.StrictAll,
 		WriteBuffer:            8 << 20,
-		BlockCacheCapacity:     4 << 20, // the operating system has the files, and Apply its own blocks
+		BlockCacheCapacity:     4 << 20, // small, because the page cache and blockCache also hold the data
 		OpenFilesCacheCapacity: 128,
 		DisableSeeksCompaction: true,
-		// Every level is one more merge for every deletion on its way to its block:
-		// the second one, of 300 MiB, holds some 60 million messages. All of the
-		// first one is merged with what comes from level 0, since each of those
-		// tables reaches from the oldest block to the newest counters: so it is small.
+		// Use few levels, because each level adds a compaction step to every deletion. Level 2 (300
+		// MiB) holds about 60 million messages. Level 1 is small, because every level-0 table spans
+		// the whole key range and is merged with all of it.
 		CompactionTotalSize:           3 << 20,
 		CompactionTotalSizeMultiplier: 100,
 	})
 	return db, classify(err)
 }
 
-// Reopen goes on with an index that failed to write, a full disk for one, when
-// the cause is gone. It is as it was, for readers too: what was not written is
-// still in memory. ErrCorrupt as with Open; after any error readers fail until
-// a later call succeeds.
+// Reopen reopens the database after a failed write, for example once a full disk has space again.
+// Unwritten changes are still in memory, so the content of the index is unchanged. It returns
+// [ErrCorrupt] as Open does. After any error, reads fail until a later Reopen succeeds.
 func (ix *Index) Reopen() error {
-	ix.mu.Lock() // readers wait, rather than fail
+	ix.mu.Lock() // block readers instead of letting them fail
 	defer ix.mu.Unlock()
-	ix.mu.db.Close() // it has failed already
+	ix.mu.db.Close() // ignore the error, because the database has already failed
 	db, err := openDB(ix.storage)
 	if err != nil {
 		return fmt.Errorf("open index again: %w", err)
@@ -188,8 +184,8 @@ func (ix *Index) Reopen() error {
 	return nil
 }
 
-// checkWritten makes sure that the key-value store has what was written, with or
-// without the write that failed.
+// checkWritten verifies that the reopened database contains all successful writes. It may also
+// contain the failed write.
 func (ix *Index) checkWritten() error {
 	var has state
 	value, err := ix.mu.db.Get(stateKey, nil)
@@ -204,7 +200,7 @@ func (ix *Index) checkWritten() error {
 	return classify(err)
 }
 
-// Wipe removes an index, durably: no part of it comes back after a crash.
+// Wipe durably removes the index in a directory.
 func Wipe(fsys vfs.FS, dir string) error {
 	infos, err := fsys.List(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -213,13 +209,13 @@ func Wipe(fsys vfs.FS, dir string) error {
 	if err != nil {
 		return fmt.Errorf("list index: %w", err)
 	}
-	// Without its entry point the rest is never taken for an index.
+	// Remove CURRENT first, so that the remaining files are never opened as an index.
 	slices.SortStableFunc(infos, func(a, b vfs.Info) int {
 		return cmp.Compare(entryPointLast(a.Name), entryPointLast(b.Name))
 	})
 	for _, info := range infos {
 		if info.Dir {
-			continue // not part of the index
+			continue // subdirectories are not part of the index
 		}
 		if err := fsys.Remove(filepath.Join(dir, info.Name)); err != nil {
 			return fmt.Errorf("wipe index: %w", err)
@@ -243,7 +239,7 @@ func entryPointLast(name string) int {
 	return 1
 }
 
-// classify marks what the key-value store calls corruption as ErrCorrupt.
+// classifyError wraps goleveldb's corruption errors and missing files in ErrCorrupt.
 func classify(err error) error {
 	var a *ldberrors.ErrCorrupted
 	var b *storage.ErrCorrupted
@@ -282,8 +278,8 @@ func (ix *Index) load() error {
 	return ix.loadQueues()
 }
 
-// loadEach calls load for all that is written under a prefix, while the index is
-// being opened.
+// loadEach calls load for each database key with a prefix. It is used only while the index is being
+// opened.
 func (ix *Index) loadEach(prefix byte, load func(key, value []byte) error) error {
 	it := ix.mu.db.NewIterator(util.BytesPrefix([]byte{prefix}), &opt.ReadOptions{DontFillCache: true})
 	defer it.Release()
@@ -316,11 +312,10 @@ func (ix *Index) loadQueues() error {
 	return nil
 }
 
-// Close writes what is not written and closes the files. It syncs nothing.
+// Close writes the unwritten changes and closes the database. It does not sync.
 func (ix *Index) Close() error { return errors.Join(ix.write(), ix.mu.db.Close()) }
 
-// Applied returns the position up to which the log is applied, and the running
-// hash of the log there.
+// Applied returns the applied position and the running hash of the log at that position.
 func (ix *Index) Applied() (record.Position, uint64) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -334,17 +329,17 @@ func (ix *Index) AppliedEpoch() record.Epoch {
 	return ix.mu.epoch
 }
 
-// Points returns some 256 recent points of the running hash, ascending: the
-// newest batch ends, and before them one each MiB or so, at the same positions
-// on every node that applied live.
+// Points returns up to 256 recent samples of the running hash in ascending order. The newest are at
+// batch ends, and older ones are about 1 MiB apart. Nodes that applied the same log sample the same
+// positions, so they can compare hashes.
 func (ix *Index) Points() []Point {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return ix.mu.points.all()
 }
 
-// LastEpochStart returns the newest epoch-start record and its epoch; false if
-// none was applied yet.
+// LastEpochStart returns the most recently applied epoch-start record and its epoch. The last
+// result is false if there is none.
 func (ix *Index) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -357,7 +352,7 @@ func (ix *Index) LastEpochStart() (record.EpochStart, record.Epoch, bool) {
 	return e, s.epoch, true
 }
 
-// IgnoredAcks counts acks of messages that were not in their queue.
+// IgnoredAcks returns the number of acknowledgements for messages that were not in their queue.
 func (ix *Index) IgnoredAcks() uint64 {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -376,7 +371,7 @@ func (ix *Index) Queues() []QueueInfo {
 	return out
 }
 
-// Queue returns one queue; false if it does not exist.
+// Queue returns the named queue and reports whether it exists.
 func (ix *Index) Queue(name string) (QueueInfo, bool) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()

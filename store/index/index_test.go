@@ -15,7 +15,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// log builds batches that continue each other.
+// logBuilder builds consecutive batches.
 type log struct {
 	end record.Position
 	raw []byte
@@ -56,7 +56,7 @@ func dump(t testing.TB, ix *index.Index) string {
 	return d
 }
 
-// story is what a sink was told, one line each.
+// recordingSink records each Sink call as a line of text.
 type story struct{ lines []string }
 
 func (s *story) Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
@@ -195,8 +195,8 @@ func TestApplyStopsAtWhatItDoesNotKnow(t *testing.T) {
 	}
 }
 
-// TestAnyCut applies a random log in pieces of every kind, with reopening, and
-// always gets the same index.
+// TestApplyIsIndependentOfChunking applies a random log in random pieces, with restarts, and always
+// expects the same index.
 func TestAnyCut(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -229,7 +229,7 @@ func TestAnyCut(t *testing.T) {
 			n := 1 + rng.IntN(30)
 			j := min(len(ends)-1, i+n)
 			require.NoError(t, ix.Apply(l.raw[ends[i]:ends[j]], nil))
-			i = max(0, j-rng.IntN(3)) // some of it again
+			i = max(0, j-rng.IntN(3)) // apply some batches twice
 			if j == len(ends)-1 {
 				break
 			}
@@ -242,8 +242,8 @@ func TestAnyCut(t *testing.T) {
 	}
 }
 
-// TestHeadFollowsAcksOutOfOrder: with acks out of order the head must not stay
-// behind for ever, or each scan would walk over all that was ever acked.
+// TestHeadFollowsAcksOutOfOrder checks that the head advances after out-of-order acknowledgements.
+// Otherwise scans would get slower over time.
 func TestHeadFollowsAcksOutOfOrder(t *testing.T) {
 	var l log
 	mem := vfstest.NewMem()
@@ -294,7 +294,7 @@ func TestDamage(t *testing.T) {
 			if err != nil {
 				require.ErrorIs(t, err, index.ErrCorrupt)
 			} else {
-				// A lost journal is a loss of the end: an older state.
+				// A lost journal leaves an older but consistent state.
 				at, _ := ix.Applied()
 				require.Zero(t, at)
 				require.NoError(t, ix.Close())

@@ -17,10 +17,10 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// model is what an index should say, kept in the plainest way.
+// model is a simple reference implementation of the index.
 type model struct {
 	queues  map[string]*modelQueue
-	ids     map[[2]string]record.Position // queue and id
+	ids     map[[2]string]record.Position // keyed by queue and deduplication ID
 	subs    map[[2]string]index.Subscription
 	paused  map[string]bool
 	floor   record.Sequence
@@ -142,7 +142,7 @@ func (m *model) forget(below record.Position) {
 	maps.DeleteFunc(m.ids, func(_ [2]string, at record.Position) bool { return at < below })
 }
 
-// oldest is the lowest position that must stay.
+// oldest returns the lowest position that must be retained.
 func (m *model) oldest(end record.Position) record.Position {
 	for _, at := range m.ids {
 		end = min(end, at)
@@ -155,7 +155,7 @@ func (m *model) oldest(end record.Position) record.Position {
 	return end
 }
 
-// compare compares an index with the model, through the calls of its readers.
+// compare checks the results of the index's read methods against the model.
 func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 	t.Helper()
 	var due []index.Due
@@ -177,7 +177,7 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 				due = append(due, index.Due{Queue: name, QueueID: q.id, Entry: e})
 			}
 		}
-		info.Head = 0 // a hint
+		info.Head = 0 // the head is only a hint
 		require.Equal(t, index.QueueInfo{Name: name, ID: q.id, Next: q.next, Depth: uint64(len(want)), Bytes: uint64(bytes),
 			Enqueued: q.enqueued, Acked: q.acked, Duplicates: q.doubles}, info, where)
 		got, err := ix.Scan(name, 0, 1<<20)
@@ -231,7 +231,7 @@ func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where
 	}
 }
 
-// compareFound looks for live records in the log from a base on.
+// compareFound checks the results of a LiveFinder against the model.
 func (w *writer) compareFound(t *testing.T, ix *index.Index, base index.Base, where string) {
 	t.Helper()
 	var want, got []index.Live
@@ -258,17 +258,17 @@ func (w *writer) compareFound(t *testing.T, ix *index.Index, base index.Base, wh
 	require.Equal(t, want, got, "%s: from %d", where, base.Position)
 }
 
-// writer makes a random log, and tells the model.
+// logGenerator generates a random log and updates the model.
 type writer struct {
 	log
 	*model
 	rng   *rand.Rand
-	moves []record.Move // some that were made before
+	moves []record.Move // earlier moves, to be repeated as void moves
 }
 
 func (w *writer) queueName() string { return fmt.Sprint("q", w.rng.IntN(4)) }
 
-// sequences picks some of a queue, some of which are not there.
+// sequences picks random sequences of a queue, including some that do not exist.
 func (w *writer) sequences(queue string, n int) (seqs []record.Sequence) {
 	q := w.queues[queue]
 	if q == nil {
@@ -337,7 +337,7 @@ func (w *writer) record(b *record.Batch) {
 	}
 }
 
-// someMoves moves messages, and tries some moves of earlier once more.
+// someMoves moves random messages and repeats some earlier moves.
 func (w *writer) someMoves(b *record.Batch, queue string, n int) {
 	q := w.queues[queue]
 	if q == nil {
@@ -365,8 +365,8 @@ func (w *writer) someMoves(b *record.Batch, queue string, n int) {
 	}
 }
 
-// finishOld acknowledges or moves everything old and forgets old ids, so that the
-// log can begin higher up.
+// finishOld acknowledges or moves all old messages and expires old IDs, so that the log can be
+// trimmed.
 func (w *writer) finishOld(b *record.Batch) {
 	b.Add(record.TypeForget, record.Forget{Below: w.end}.AppendTo)
 	w.forget(w.end)
@@ -388,9 +388,8 @@ func (w *writer) finishOld(b *record.Batch) {
 	}
 }
 
-// TestModel applies random logs of all types of records and compares the index
-// with the model; it makes indexes anew from logs whose beginning is gone, and
-// goes on with these.
+// TestIndexMatchesModel applies random logs with all record types and compares the index with the
+// model. It also rebuilds the index from trimmed logs and continues with the result.
 func TestModel(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -428,7 +427,7 @@ func TestModel(t *testing.T) {
 			case 0:
 				require.NoError(t, ix.Close())
 				ix = open(t, mem)
-			case 1: // the process dies, and with it what was not written
+			case 1: // simulate a process crash, which loses the unwritten changes
 				dead := ix
 				mem = mem.Kill()
 				dead.Close()

@@ -13,9 +13,9 @@ func voidKey(at record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'v'}, uint64(at))
 }
 
-// move gives an entry another position, if it is where the record says, or
-// notes that it was not. In an index that was begun without the start of the
-// log a message from below may have to be put back in its place.
+// applyMove updates a message's position if the message is still at the record's From position.
+// Otherwise it marks the record as void. During a replay of a trimmed log, it restores a message
+// whose original record was trimmed.
 func (c *change) move(r record.Record) error {
 	m, err := record.ParseMove(r.Body)
 	if err != nil {
@@ -56,19 +56,19 @@ func (c *change) move(r record.Record) error {
 	return nil
 }
 
-// isNoted tells whether a record that is applied did nothing.
+// isVoid reports whether the applied record at a position had no effect.
 func (ix *Index) isNoted(at record.Position) (bool, error) {
 	_, ok, err := ix.get(voidKey(at))
 	return ok, err
 }
 
-// movedBack tells whether a move record at a position, of a message from
-// below the start of the log, moved it when it was applied for the first time.
+// restoresMessage reports whether the move record at position at originally moved a message out of
+// the trimmed part of the log.
 func (t *Trim) movedBack(at, from record.Position) bool {
 	return t != nil && from < t.Base && at < t.Applied && !t.isVoid(at)
 }
 
-// isVoid tells whether a record at a position is known to have done nothing.
+// isVoid reports whether the trim lists the record at a position as having had no effect.
 func (t *Trim) isVoid(at record.Position) bool {
 	if t == nil {
 		return false
@@ -77,16 +77,16 @@ func (t *Trim) isVoid(at record.Position) bool {
 	return void
 }
 
-// note remembers that a record did nothing because of one at from: an index
-// that is made from a log without the latter could not tell.
+// markVoid records that the record at position at had no effect because of the record at from. A
+// replay could not detect this once from is trimmed.
 func (c *change) note(at, from record.Position) {
 	c.kv.Put(voidKey(at), binary.AppendUvarint(nil, uint64(from)))
 }
 
-// TrimAt returns what must be kept to make an index from the log from base on,
-// when everything below goes. The caller makes sure that nothing below base is
-// live and no id is remembered, and that nothing is applied meanwhile. False if the index cannot tell
-// yet: it was made after an earlier trim, and has not come to where it was.
+// TrimAt returns the Trim needed to rebuild the index from a log that is trimmed to base. The
+// caller must ensure that no live message or retained deduplication ID is below base, and that
+// Apply does not run concurrently. The second result is false while the index is still replaying up
+// to the previous trim's applied position.
 func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	t := Trim{Base: base}
 	t.Applied, _ = ix.Applied()
@@ -111,7 +111,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	return t, true, nil
 }
 
-// ForgetBelow drops notes on records that the log does not have any more.
+// ForgetBelow drops the void markers and empty spans below the new start of a trimmed log.
 func (ix *Index) ForgetBelow(base record.Position) error {
 	it := ix.cursor(voidKey(0), voidKey(base))
 	defer it.Release()

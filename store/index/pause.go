@@ -8,8 +8,7 @@ import (
 
 func pausedKey(queue string) []byte { return append([]byte{'p'}, queue...) }
 
-// Paused returns the queues from which nothing is delivered, by name. It is not
-// to be changed.
+// Paused returns the sorted names of the paused queues. The caller must not modify the result.
 func (ix *Index) Paused() []string {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()

@@ -12,12 +12,11 @@ import (
 	"github.com/syndtr/goleveldb/leveldb/util"
 )
 
-// pending is what the key-value store will be told with the next write, of all
-// keys that are not kept in memory in a form of their own. Values begin with a
-// byte that says whether the key is put or deleted.
+// pendingWrites buffers the unwritten keys that have no dedicated in-memory structure. The first
+// byte of each value is keyPut or keyDeleted.
 type pending struct {
 	*memdb.DB
-	value []byte // scratch
+	value []byte // scratch buffer
 }
 
 const (
@@ -27,7 +26,7 @@ const (
 
 func newPending() *pending { return &pending{DB: memdb.New(comparer.DefaultComparer, 4<<10)} }
 
-// Put and Delete take in a change, see leveldb.Batch.Replay.
+// Put buffers a write. Put and Delete implement leveldb.BatchReplay.
 func (p *pending) Put(key, value []byte) {
 	p.value = append(append(p.value[:0], keyPut), value...)
 	p.set(key)
@@ -40,11 +39,11 @@ func (p *pending) Delete(key []byte) {
 
 func (p *pending) set(key []byte) {
 	if err := p.DB.Put(key, p.value); err != nil {
-		panic("index: table in memory: " + err.Error()) // it knows no errors
+		panic("index: table in memory: " + err.Error()) // unreachable: memdb.Put never fails
 	}
 }
 
-// addTo adds all to a batch.
+// addTo adds all buffered writes to a database batch.
 func (p *pending) addTo(kv *leveldb.Batch) {
 	it := p.NewIterator(nil)
 	defer it.Release()
@@ -57,12 +56,14 @@ func (p *pending) addTo(kv *leveldb.Batch) {
 	}
 }
 
-// get returns the value of a key as of what is applied; false if there is none.
+// getValue returns the value of a key, including unwritten changes. ok is false if the key does not
+// exist.
 func (ix *Index) get(key []byte) (value []byte, ok bool, err error) {
 	ix.mu.RLock()
 	p, db := ix.mu.pending, ix.mu.db
 	ix.mu.RUnlock()
-	// What p does not have is written: it was before p began, or p has been.
+	// A key that is not in p is up to date in the database, even if p has been written and replaced
+	// meanwhile.
 	if v, err := p.Get(key); err == nil {
 		return v[1:], v[0] == keyPut, nil
 	}
@@ -73,21 +74,21 @@ func (ix *Index) get(key []byte) (value []byte, ok bool, err error) {
 	return value, err == nil, classify(err)
 }
 
-// cursor steps through keys as of what is applied when it is made, or somewhat
-// later. The caller releases it.
+// cursor iterates over the database merged with the pending writes. It sees the state at its
+// creation, and possibly later pending writes. The caller must release it.
 type cursor struct {
 	mem, db       iterator.Iterator
-	inMem, inDB   bool // they stand at a key that is still to come
+	inMem, inDB   bool // the iterator is positioned at a key that is not yet consumed
 	began, useMem bool
 	snap          *leveldb.Snapshot
 	err           error
 }
 
-// cursor returns one of the keys from start on and below limit.
+// newCursor returns a cursor over the keys in [start, limit).
 func (ix *Index) cursor(start, limit []byte) *cursor {
 	ix.mu.RLock()
 	p := ix.mu.pending
-	snap, err := ix.mu.db.GetSnapshot() // with the lock held, so that what leaves p is in it
+	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so that it is consistent with p
 	ix.mu.RUnlock()
 	if err != nil {
 		return &cursor{err: err}
@@ -98,7 +99,7 @@ func (ix *Index) cursor(start, limit []byte) *cursor {
 
 func prefixEnd(prefix byte) []byte { return []byte{prefix + 1} }
 
-// Next goes on to the next key; false at the end, or after an error.
+// Next advances to the next key. It returns false at the end or after an error.
 func (c *cursor) Next() bool {
 	if c.err != nil {
 		return false
@@ -119,7 +120,7 @@ func (c *cursor) Next() bool {
 			break
 		}
 		if order == 0 {
-			c.inDB = c.db.Next() // what is pending counts
+			c.inDB = c.db.Next() // a pending write overrides the database
 		}
 		if c.mem.Value()[0] == keyPut {
 			c.useMem = true
@@ -131,7 +132,7 @@ func (c *cursor) Next() bool {
 	return c.inDB
 }
 
-// Key and Value are good until the next call of Next.
+// Key returns the current key. The results of Key and Value are valid until the next call of Next.
 func (c *cursor) Key() []byte {
 	if c.useMem {
 		return c.mem.Key()

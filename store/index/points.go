@@ -11,8 +11,8 @@ const (
 	coarseBytes = 1 << 20
 )
 
-// points keeps two rings: the newest batch ends, and the first one in each
-// MiB of the log, so that nodes that differ by some MiB have points in common.
+// hashSamples keeps samples of the running hash: the most recent batch ends, and the first batch
+// end in each MiB of log. Nodes that are several MiB apart therefore still have samples in common.
 type points struct {
 	fine, coarse []Point
 }
@@ -25,7 +25,7 @@ func (p *points) add(at record.Position, chain uint64) {
 	p.fine = keepNewest(append(p.fine, pt))
 }
 
-// keepNewest drops old points, rarely, so that add costs little.
+// keepNewest drops old samples in bulk, so that the amortized cost of add is constant.
 func keepNewest(s []Point) []Point {
 	if len(s) < 2*pointsKept {
 		return s

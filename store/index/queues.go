@@ -2,24 +2,24 @@ package index
 
 import "baton/store/record"
 
-// queue is a queue in memory. Readers take copies of QueueInfo; the rest is Apply's. With
-// thousands of queues each look into a map misses the processor's caches, so all that a
-// message needs is found with one.
+// queue is the in-memory state of a queue. Readers copy QueueInfo, and Apply owns the other fields.
+// They share one struct so that each message needs only one map lookup.
 type queue struct {
 	QueueInfo
-	edited    bool       // by the change that is being made
-	unwritten bool       // it is in Index.changed
-	draft     queueDraft // what that change turns it into
+	edited    bool       // the current change set has a draft of this queue
+	unwritten bool       // the queue is listed in Index.changed
+	draft     queueDraft // unpublished new state of the queue
 }
 
 type queueDraft struct {
-	QueueInfo        // with ID 0 the queue is deleted
-	tail      *block // a hint: where its last message went
+	QueueInfo        // ID 0 marks a deleted queue
+	tail      *block // block of the last enqueued message; only a hint
 }
 
-// draft returns that of a queue, nil if neither the index nor this change knows the name.
+// draftOf returns the draft of a queue, which may be marked as deleted. It returns nil if the name
+// is unknown.
 func (c *change) draft(name string) *queueDraft {
-	q := c.ix.mu.queues[name] // Apply alone changes them, so it reads without the lock
+	q := c.ix.mu.queues[name] // no lock is needed, because only Apply modifies the map
 	if q == nil {
 		if q = c.created[name]; q == nil {
 			return nil
@@ -32,7 +32,7 @@ func (c *change) draft(name string) *queueDraft {
 	return &q.draft
 }
 
-// queue returns the copy of a queue that may be changed, or nil.
+// editQueue returns the modifiable draft of a queue, or nil if the queue does not exist.
 func (c *change) queue(name string) *queueDraft {
 	if q := c.draft(name); q != nil && q.ID != 0 {
 		return q
@@ -40,8 +40,8 @@ func (c *change) queue(name string) *queueDraft {
 	return nil
 }
 
-// newQueue makes a queue. Its sequences begin above those of every queue that
-// was deleted, so that a late ack of a message of its forerunner hits nothing.
+// newQueue creates a queue. Its sequences start above those of all deleted queues, so that a late
+// acknowledgement for a deleted queue cannot remove a new message.
 func (c *change) newQueue(name string) *queueDraft {
 	if c.draft(name) == nil {
 		c.created[name] = new(queue)
@@ -53,8 +53,8 @@ func (c *change) newQueue(name string) *queueDraft {
 	return q
 }
 
-// deleteQueue removes a queue if it is empty. If it is not, that is noted: made
-// from a log without the messages that were in it, an index would find it empty.
+// applyDeleteQueue deletes a queue if it is empty. Otherwise it marks the record as void, because
+// the queue could appear empty in a replay of a trimmed log.
 func (c *change) deleteQueue(r record.Record) error {
 	d, err := record.ParseDeleteQueue(r.Body)
 	if err != nil {
@@ -77,7 +77,7 @@ func (c *change) deleteQueue(r record.Record) error {
 	return nil
 }
 
-// publishQueues is a part of publish.
+// publishQueues replaces the edited queues with their drafts. The caller holds Index.mu.
 func (c *change) publishQueues() {
 	ix := c.ix
 	for _, q := range c.editedQueues {
@@ -96,10 +96,10 @@ func (c *change) publishQueues() {
 	}
 }
 
-// addQueue needs ix.mu, unless the index is being opened.
+// addQueue registers a queue by name and ID. The caller holds ix.mu or is opening the index.
 func (ix *Index) addQueue(q *queue) { ix.mu.queues[q.Name], ix.mu.names[q.ID] = q, q.Name }
 
-// redeliver sets how often messages came back.
+// applyRedeliver sets the redelivery counts of messages that are still queued.
 func (c *change) redeliver(r record.Record) error {
 	d, err := record.ParseRedeliver(r.Body)
 	if err != nil {

@@ -13,16 +13,15 @@ import (
 	"baton/store/record"
 )
 
-// run is what a block that is unwritten holds, as far as a scan wants it.
+// blockEntries holds the entries that a scan copied from one unwritten block.
 type run struct {
-	number  uint64 // of the block
+	number  uint64 // block number
 	entries []Entry
 }
 
-// view returns what is needed to read a queue from a sequence on: the blocks
-// that are unwritten, up to the one that makes limit entries full, and the rest.
-// Both are of the same moment: a reader must not see a message and miss one in
-// front of it. The caller releases the snapshot.
+// snapshotQueue returns a queue's unwritten blocks starting at from, up to about limit entries, and
+// a database snapshot. It takes both under one lock, so that a reader cannot see a message and miss
+// an earlier one. The caller must release the snapshot.
 func (ix *Index) view(queue string, from record.Sequence, limit int) (QueueInfo, []run, *leveldb.Snapshot, error) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -43,8 +42,8 @@ func (ix *Index) view(queue string, from record.Sequence, limit int) (QueueInfo,
 	return q.QueueInfo, runs, snap, err
 }
 
-// Scan returns the messages of a queue with sequences from on, ascending, at
-// most limit. ErrNoQueue if the queue does not exist.
+// Scan returns up to limit messages of a queue in ascending order, starting at sequence from. It
+// returns [ErrNoQueue] if the queue does not exist.
 func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, error) {
 	q, runs, snap, err := ix.view(queue, from, limit)
 	if err != nil {
@@ -68,7 +67,7 @@ func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, e
 		for len(runs) > 0 && runs[0].number < id.number {
 			out, runs = append(out, runs[0].entries...), runs[1:]
 		}
-		// What is unwritten counts instead of what is written.
+		// An unwritten block overrides the stored version.
 		if len(runs) == 0 || runs[0].number != id.number {
 			out = s.appendEntries(out, id.number, from)
 		}
@@ -82,9 +81,8 @@ func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, e
 	return out[:min(len(out), max(limit, 0))], nil
 }
 
-// Dump writes out all that the index says, the same text for the same log
-// whatever way it was applied, and whether or not its beginning was still
-// there. For tests and checkers.
+// Dump returns the whole index as text and checks its consistency, for tests and checkers. The same
+// log always gives the same text, however it was applied or trimmed.
 func (ix *Index) Dump() (string, error) {
 	var b strings.Builder
 	ix.mu.RLock()
@@ -143,8 +141,8 @@ func (ix *Index) Dump() (string, error) {
 	return b.String(), nil
 }
 
-// dumpIDs writes out the ids that suppress duplicates, by position, and makes
-// sure that each is found by its name as well.
+// dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked
+// up by value.
 func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	n, bad := uint64(0), error(nil)
 	err := ix.idsFrom(0, func(r rememberedID) bool {
@@ -171,7 +169,7 @@ func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	return err
 }
 
-// countNamedIDs counts the ids that are found by their names.
+// countNamedIDs returns the number of deduplication IDs that can be looked up by value.
 func (ix *Index) countNamedIDs() (n uint64, err error) {
 	ix.mu.RLock()
 	forgotten := ix.mu.forgotten
@@ -193,7 +191,7 @@ func (ix *Index) countNamedIDs() (n uint64, err error) {
 	return n, classify(it.Error())
 }
 
-// recount counts again what spans say.
+// spanTotals recomputes the live data per span from the entries, to verify the stored counters.
 type recount []span
 
 func (ix *Index) recount() recount {

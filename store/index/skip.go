@@ -10,30 +10,30 @@ import (
 	"baton/store/record"
 )
 
-// Skipped is a batch that does nothing, since the log says so further on.
+// Skipped identifies a batch that is ignored because of a later Skip record.
 type Skipped struct {
 	record.Skip
-	Decided record.Position // end of the batch with the decision
+	Decided record.Position // end of the batch that contains the Skip record
 }
 
-// BatchError is an ErrRecord: Apply has applied everything before the batch, and
-// cannot apply it.
+// BatchError reports a batch that cannot be applied. It wraps [ErrRecord]. All earlier batches have
+// been applied.
 type BatchError struct {
 	Header record.Header
 	Err    error
-	Stack  string // of a panic, "" if there was none
+	Stack  string // stack trace if applying the batch panicked, or ""
 }
 
 func (e *BatchError) Error() string { return e.Err.Error() }
 
-// Unwrap returns the cause.
+// Unwrap returns the underlying error.
 func (e *BatchError) Unwrap() error { return e.Err }
 
-// SkipError means that Apply has come to the decision to pass over a batch which
-// it may have applied: the index has to be made anew, with Skip called first.
+// SkipError reports a Skip record for a batch that this index may already have applied. The caller
+// must rebuild the index, and call [Index.Skip] before replaying the log.
 type SkipError struct {
 	Skipped
-	Header record.Header // of the batch with the decision
+	Header record.Header // header of the batch that contains the Skip record
 }
 
 func (e *SkipError) Error() string {
@@ -45,7 +45,7 @@ func (s Skipped) key() []byte {
 	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(b, uint64(s.Epoch)), s.BodyCRC)
 }
 
-// Skip makes Apply pass over a batch when it comes to it.
+// Skip makes Apply ignore the given batch.
 func (ix *Index) Skip(s Skipped) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -55,9 +55,8 @@ func (ix *Index) Skip(s Skipped) {
 	}
 }
 
-// Skips returns the batches that do nothing, as far as Apply has come to them or
-// to the decision. They are few, for each is an operator's, and are never
-// forgotten: a log whose beginning is gone may tell of one once more.
+// Skips returns all known skipped batches. They are kept forever, because a trimmed log may still
+// contain their Skip records. The list is short, because only operators skip batches.
 func (ix *Index) Skips() []Skipped {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -81,8 +80,8 @@ func (ix *Index) loadSkips() error {
 	})
 }
 
-// SkippedUpTo returns where the log has to end at the least for what the index
-// passes over, 0 if that is nothing.
+// SkippedUpTo returns the end of the last Skip record that the index depends on, or 0. The index is
+// invalid for a shorter log.
 func (ix *Index) SkippedUpTo() (end record.Position) {
 	for _, s := range ix.Skips() {
 		end = max(end, s.Decided)
@@ -90,14 +89,15 @@ func (ix *Index) SkippedUpTo() (end record.Position) {
 	return end
 }
 
-// PassesOver tells whether a batch does nothing.
+// IsSkipped reports whether the batch with header h is skipped.
 func (ix *Index) PassesOver(h record.Header) bool { return names(ix.Skips(), record.SkipOf(h)) }
 
 func names(skips []Skipped, batch record.Skip) bool {
 	return slices.ContainsFunc(skips, func(s Skipped) bool { return s.Skip == batch })
 }
 
-// skip comes to the decision to pass over a batch.
+// applySkip returns a SkipError if a Skip record names an earlier batch that the index has not
+// skipped.
 func (c *change) skip(h record.Header, r record.Record) error {
 	s, err := record.ParseSkip(r.Body)
 	if err != nil || s.Position >= h.Position || names(c.skips, s) {
@@ -106,9 +106,8 @@ func (c *change) skip(h record.Header, r record.Record) error {
 	return &SkipError{Skipped{s, h.End()}, h}
 }
 
-// records applies the records of a batch. What they change is kept apart, so
-// nothing is left of a batch that fails, or panics: a record of which this
-// program makes that must not end one node after the other.
+// applyRecords applies the records of a batch to the change set. It converts a panic into a
+// BatchError, so that one bad record cannot crash every node in turn.
 func (c *change) records(h record.Header, b []byte) (err error) {
 	at := h.Position
 	defer func() {
@@ -124,7 +123,7 @@ func (c *change) records(h record.Header, b []byte) (err error) {
 		case err == nil:
 		case errors.As(err, &late):
 			return late
-		case errors.Is(err, ErrCorrupt) || !record.Invalid(err): // not the record's fault
+		case errors.Is(err, ErrCorrupt) || !record.Invalid(err): // an index or I/O error, not an invalid record
 			return fmt.Errorf("apply %s at position %d: %w", r.Type, r.Position, err)
 		default:
 			return &BatchError{h, fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err), ""}

@@ -10,8 +10,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestPanicLeavesNothing: a batch that makes apply panic is one that cannot be
-// applied, and what it had changed until then is gone.
+// TestPanicLeavesIndexUnchanged checks that a panic in Apply becomes a BatchError and discards the
+// batch's changes.
 func TestPanicLeavesNothing(t *testing.T) {
 	ix, err := Open(vfstest.NewMem(), "/index")
 	require.NoError(t, err)

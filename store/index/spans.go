@@ -10,10 +10,9 @@ import (
 	"baton/store/record"
 )
 
-// span counts what is live in a part of the log: from start up to the next
-// span's start. There is one for each segment, as a rule: counting costs far
-// less than keeping every live record under its position as well, and a
-// segment whose records have to be found is read anyway (see Finder).
+// span counts the live records between start and the next span, normally one segment. Counting is
+// much cheaper than indexing every live record by position. Log compaction reads the segment
+// anyway, and finds the live records with a LiveFinder.
 type span struct {
 	start   record.Position
 	records uint64
@@ -24,7 +23,7 @@ func spanKey(start record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'s'}, uint64(start))
 }
 
-// spanOf returns which of some spans, ascending, holds a position.
+// spanOf returns the index of the span that contains a position, or -1. spans must be sorted.
 func spanOf(spans []span, at record.Position) int {
 	if last := len(spans) - 1; last >= 0 && at >= spans[last].start {
 		return last
@@ -43,8 +42,8 @@ func spanOf(spans []span, at record.Position) int {
 	return i
 }
 
-// Divide notes that a segment begins at the applied position: what is live
-// from there on is counted apart. It is called between two calls of Apply.
+// StartSegment records that a segment starts at the applied position, so that its live records are
+// counted separately. Call it between calls of Apply.
 func (ix *Index) Divide() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -54,9 +53,8 @@ func (ix *Index) Divide() {
 	}
 }
 
-// count changes what is live at a position by one record: by 1 for one more,
-// and -1 for one that has gone. Only Apply changes spans, so it reads them
-// without the lock.
+// countLive adds (by = 1) or removes (by = -1) a live record in the span of a position. It reads
+// the spans without the lock, because only Apply modifies them.
 func (c *change) count(by int, at record.Position, size uint32) error {
 	i := spanOf(c.ix.mu.spans, at)
 	if i < 0 {
@@ -76,8 +74,8 @@ func (c *change) count(by int, at record.Position, size uint32) error {
 	return nil
 }
 
-// putSpans adds the spans that changed to a batch, a new one even if nothing is
-// live in it: the next start has to know that it is one.
+// putSpans adds the changed spans to a database batch. It includes new empty spans, so that segment
+// boundaries survive a restart.
 func (ix *Index) putSpans(kv *leveldb.Batch) {
 	for _, s := range ix.mu.spans {
 		if _, changed := ix.changed.spans[s.start]; changed {
@@ -86,8 +84,7 @@ func (ix *Index) putSpans(kv *leveldb.Batch) {
 	}
 }
 
-// forgetSpans drops spans below a position in which nothing is live. ix.mu is
-// held.
+// forgetSpans drops the empty spans below a position. The caller holds ix.mu.
 func (ix *Index) forgetSpans(below record.Position) {
 	if len(ix.mu.spans) == 0 {
 		return
@@ -118,8 +115,8 @@ func (ix *Index) loadSpans() error {
 	})
 }
 
-// OldestLive returns the start of the first segment in which a record is live,
-// as far as Divide told of segments; false if there is none.
+// OldestLive returns the start of the first segment that contains a live record. The second result
+// is false if there is none.
 func (ix *Index) OldestLive() (record.Position, bool) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -131,8 +128,7 @@ func (ix *Index) OldestLive() (record.Position, bool) {
 	return 0, false
 }
 
-// LiveBytes is the size of the live records of the segments that begin at from
-// or above and below to.
+// LiveBytes returns the total size of the live records in the segments that start in [from, to).
 func (ix *Index) LiveBytes(from, to record.Position) (n uint64) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -144,24 +140,24 @@ func (ix *Index) LiveBytes(from, to record.Position) (n uint64) {
 	return n
 }
 
-// Live is a record of the log that holds a message of a queue.
+// Live identifies a log record that holds a queued message.
 type Live struct {
 	Position record.Position
 	Queue    string
 	Seq      record.Sequence
-	Size     int // bytes
+	Size     int // size of the record in bytes
 }
 
-// Finder tells which records of the log are live. Records do not say their
-// sequence, so it counts along: it is shown all of them, in the order of the
-// log, from a Base on. Of those that may have done nothing the index knows.
+// LiveFinder determines which log records hold queued messages. Enqueue records do not contain
+// their sequence, so it recomputes sequences. It must see every record in log order, starting at a
+// [Base].
 type Finder struct {
 	ix    *Index
 	next  map[string]record.Sequence
 	floor record.Sequence
 }
 
-// NewFinder returns a Finder for the log from b.Position on.
+// NewLiveFinder returns a LiveFinder for the log from b.Position onwards.
 func (ix *Index) NewFinder(b Base) *Finder {
 	f := &Finder{ix: ix, next: make(map[string]record.Sequence, len(b.Queues)), floor: max(1, b.Floor)}
 	for _, q := range b.Queues {
@@ -170,15 +166,14 @@ func (ix *Index) NewFinder(b Base) *Finder {
 	return f
 }
 
-// Skip is Find for a record of which nobody wants to know.
+// Skip advances past a record without checking whether it is live.
 func (f *Finder) Skip(r record.Record) error {
 	_, _, _, err := f.name(r)
 	return err
 }
 
-// Find tells whether the record holds a message that is in a queue, and which.
-// e is the message as it is now, with the redeliveries that the index knows of;
-// it aliases r.
+// Find reports whether a record holds a queued message, and returns that message with its current
+// redelivery count. e aliases r.
 func (f *Finder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
 	l, e, holds, err := f.name(r)
 	if err == nil && holds {
@@ -189,7 +184,8 @@ func (f *Finder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err
 	return l, e, live, err
 }
 
-// entry returns the entry of a record; false if it has none.
+// lookupEntry returns the index entry of a record. live is false if the message was acknowledged or
+// moved.
 func (f *Finder) entry(l Live) (e Entry, live bool, err error) {
 	q, ok := f.ix.Queue(l.Queue)
 	if !ok || l.Seq < q.Head || l.Seq >= q.Next {
@@ -199,7 +195,8 @@ func (f *Finder) entry(l Live) (e Entry, live bool, err error) {
 	return e, live && e.Position == l.Position, err
 }
 
-// name says which message a record holds, if it holds one.
+// identifyMessage returns the queue and sequence of the message in a record. holds is false if the
+// record added no message.
 func (f *Finder) name(r record.Record) (l Live, e record.Enqueue, holds bool, err error) {
 	l = Live{Position: r.Position, Size: record.RecordHeaderSize + len(r.Body)}
 	switch r.Type {
@@ -237,7 +234,7 @@ func (f *Finder) name(r record.Record) (l Live, e record.Enqueue, holds bool, er
 	return l, e, true, nil
 }
 
-// deleted follows a record that deletes a queue.
+// trackDeletion updates the sequence counters for a DeleteQueue record.
 func (f *Finder) deleted(at record.Position, queue string) error {
 	void, err := f.ix.isNoted(at)
 	if next, ok := f.next[queue]; err == nil && !void && ok {

@@ -9,9 +9,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestSpansSurviveARestart: a segment in which nothing was live yet is still
-// told apart after a restart, else what comes there later would seem to be
-// live in the one before, which could then never be freed.
+// TestSpansSurviveARestart checks that an empty span survives a restart. Otherwise its later
+// records would keep the previous segment from being trimmed.
 func TestSpansSurviveARestart(t *testing.T) {
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
@@ -32,7 +31,7 @@ func TestSpansSurviveARestart(t *testing.T) {
 	third := l.end
 	apply(func(b *record.Batch) { ack(b, "q", 2); put(b, "q", "three") })
 	require.NoError(t, ix.ForgetBelow(third))
-	dump(t, ix) // compares the counters
+	dump(t, ix) // dump also verifies the span counters
 	oldest, _ = ix.OldestLive()
 	require.Equal(t, third, oldest)
 	require.NoError(t, ix.Close())

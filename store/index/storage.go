@@ -17,18 +17,18 @@ import (
 
 const (
 	currentFile = "CURRENT"
-	// writeBuffer bounds what the writer of a table holds back.
+	// writeBuffer is the maximum number of bytes buffered while a table is written.
 	writeBuffer = 1 << 20
 )
 
-// fileStorage lets goleveldb work on a directory of a vfs.FS. The caller holds
-// the lock of the data directory, so it needs none of its own.
+// fileStorage implements goleveldb's storage interface on a vfs.FS. It needs no lock of its own,
+// because the caller holds the lock of the data directory.
 type fileStorage struct {
 	fs  vfs.FS
 	dir string
 
 	mu      sync.Mutex
-	journal *fileWriter // the open journal, synced when the next one is made
+	journal *fileWriter // current journal; synced when the next one is created
 }
 
 func newFileStorage(fsys vfs.FS, dir string) *fileStorage { return &fileStorage{fs: fsys, dir: dir} }
@@ -111,8 +111,8 @@ func (s *fileStorage) Open(fd storage.FileDesc) (storage.Reader, error) {
 	return &fileReader{SectionReader: io.NewSectionReader(f, 0, size), f: f}, nil
 }
 
-// Create makes a file. A new journal first makes the one before it durable: a
-// power loss may take the end of the newest journal, never one in the middle.
+// Create creates a file. It syncs the previous journal before creating a new one, so that a power
+// loss can only affect the end of the newest journal.
 func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 	s.mu.Lock()
 	before := s.journal
@@ -135,7 +135,7 @@ func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 	return w, nil
 }
 
-// flush hands what the journal holds back to the file.
+// flushJournal writes the buffered journal data to its file.
 func (s *fileStorage) flush() error {
 	s.mu.Lock()
 	journal := s.journal
@@ -143,9 +143,8 @@ func (s *fileStorage) flush() error {
 	return journal.Flush()
 }
 
-// Remove removes a file. A table that stays is garbage, which the next Open
-// removes: no error, for goleveldb panics when it tries a merge again whose
-// table it could not remove.
+// Remove removes a file. It ignores errors for tables, because goleveldb panics when it retries a
+// compaction whose table it could not remove. The next Open deletes leftover tables.
 func (s *fileStorage) Remove(fd storage.FileDesc) error {
 	err := s.fs.Remove(s.path(fd))
 	if fd.Type == storage.TypeTable {
@@ -165,21 +164,19 @@ type fileReader struct {
 
 func (r *fileReader) Close() error { return r.f.Close() }
 
-// fileWriter appends to a file. It holds bytes back until Flush, Sync or
-// Close, so that a record of a journal is one write, which the death of the
-// process does not cut in two. goleveldb passes no Flush on: Index.write calls
-// it after each record.
+// fileWriter appends to a file through a buffer. Each journal record becomes a single write, which
+// a process crash cannot split. goleveldb never calls Flush, so Index.writeChanges does.
 type fileWriter struct {
 	s *fileStorage
 	f vfs.File
 
-	mu     sync.Mutex // a journal is synced by whoever makes the next
+	mu     sync.Mutex // needed because the creator of the next journal syncs this one
 	buf    []byte
 	off    int64
 	kind   storage.FileType
-	whole  int64 // of a journal: the end of what was flushed, which is whole records
-	err    error // of a write; what comes after it would not be found
-	named  bool  // its name is durable
+	whole  int64 // offset after the last complete journal record
+	err    error // first write error; later writes are refused
+	named  bool  // the directory entry has been synced
 	closed bool
 }
 
@@ -206,7 +203,7 @@ func (w *fileWriter) flush() error {
 	return err
 }
 
-// Flush hands everything to the file, which ends with a whole record then.
+// Flush writes the buffer to the file. The caller must be at a record boundary.
 func (w *fileWriter) Flush() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -217,8 +214,7 @@ func (w *fileWriter) Flush() error {
 	return err
 }
 
-// Sync makes the file and its name durable. A closed file was synced, or did
-// not need to be.
+// Sync makes the file and its directory entry durable. It does nothing after Close.
 func (w *fileWriter) Sync() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -246,13 +242,13 @@ func (w *fileWriter) Close() error {
 	}
 	w.closed = true
 	if w.kind == storage.TypeTable {
-		// It was synced, or is given up: goleveldb panics later if it cannot be
-		// closed then, which a write that a full disk refuses must not lead to.
+		// A table is either synced already or abandoned. Do not flush it, because an error from a
+		// full disk would make goleveldb panic later.
 		return w.f.Close()
 	}
 	err := w.flush()
 	if err != nil && w.kind == storage.TypeJournal {
-		// A part of a record looks like damage, and would cost a rebuild.
+		// Remove the partial record, which would look like corruption and force a rebuild.
 		err = errors.Join(err, w.f.Truncate(w.whole))
 	}
 	return errors.Join(err, w.f.Close())

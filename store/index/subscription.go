@@ -9,14 +9,14 @@ import (
 	"baton/store/record"
 )
 
-// Subscription is a durable subscription and the position of the record that
-// made it what it is, which names it for good.
+// Subscription is a durable subscription. Position is the position of the record that created or
+// last replaced it, and identifies this version permanently.
 type Subscription struct {
 	record.Subscribe
 	Position record.Position
 }
 
-// subscriber names a subscription.
+// subscriptionID identifies a durable subscription by client ID and name.
 type subscriber struct{ clientID, name string }
 
 func (s subscriber) key() []byte {
@@ -89,7 +89,7 @@ func (c *change) setSubscription(who subscriber, s *Subscription) {
 	c.subs[who] = s
 }
 
-// publishSubscriptions is a part of publish.
+// publishSubscriptions publishes the changed subscriptions. The caller holds Index.mu.
 func (c *change) publishSubscriptions() {
 	for who, s := range c.subs {
 		if s == nil {
@@ -100,7 +100,7 @@ func (c *change) publishSubscriptions() {
 	}
 }
 
-// Subscriptions returns the durable subscriptions, by client id and name.
+// Subscriptions returns the durable subscriptions, sorted by client ID and name.
 func (ix *Index) Subscriptions() []Subscription {
 	ix.mu.RLock()
 	out := make([]Subscription, 0, len(ix.mu.subs))

@@ -11,17 +11,16 @@ import (
 	"baton/store/record"
 )
 
-// When the key-value store is brought up to what is applied. The more waits,
-// the more messages come and go without it, and the more of the log has to be
-// applied again after the death of the process.
+// Thresholds for writing the accumulated changes to the database. Higher values avoid more writes
+// for short-lived messages, but lengthen the replay after a crash.
 const (
-	writeLogBytes record.Position = 8 << 20  // of the log
-	writeBlocks                   = 1024     // beyond one of each queue; with 64 messages each at the most
-	writeQueues                   = 1 << 14  // that changed
-	queueLogBytes                 = 8 << 10  // of the log for each of those, if that is more: else many queues cost two keys a message
-	writePending                  = 1 << 20  // keys and values, bytes
-	writeIDs                      = 1 << 14  // new ones
-	syncLogBytes  record.Position = 64 << 20 // of the log: so much is applied again after a power loss
+	writeLogBytes record.Position = 8 << 20  // bytes of log applied since the last write
+	writeBlocks                   = 1024     // unwritten blocks, not counting one per queue
+	writeQueues                   = 1 << 14  // changed queues
+	queueLogBytes                 = 8 << 10  // bytes of log per changed queue; raises writeLogBytes for many queues
+	writePending                  = 1 << 20  // bytes of pending keys and values
+	writeIDs                      = 1 << 14  // new deduplication IDs
+	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
 )
 
 func (ix *Index) writeIfDue() error {
@@ -34,21 +33,21 @@ func (ix *Index) writeIfDue() error {
 	return ix.write()
 }
 
-// write puts all that is unwritten into the key-value store, atomically. After
-// an error the index can be read, and has to be opened anew.
+// writeChanges atomically writes all unwritten changes to the database. After an error the index
+// stays readable, but needs Reopen before the next write.
 func (ix *Index) write() error {
 	if ix.failed != nil {
 		return ix.failed
 	}
-	// Apply alone changes all of this, so it reads it without the lock.
+	// No lock is needed, because only Apply modifies these fields.
 	if ix.mu.applied == ix.written && ix.mu.pending.Len() == 0 && len(ix.changed.spans) == 0 {
 		return nil
 	}
-	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // a guess: by itself a long one grows in small steps
+	kv := leveldb.MakeBatch(160*ix.unwritten + 64*len(ix.changed.queues)) // estimated size, because a leveldb.Batch grows in small steps
 	ix.mu.pending.addTo(kv)
 	ix.putIDs(kv)
 	ix.putBlocks(kv)
-	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb takes keys in order twice as fast
+	for _, name := range slices.Sorted(maps.Keys(ix.changed.queues)) { // goleveldb inserts sorted keys twice as fast
 		if q := ix.changed.queues[name]; q.ID != 0 {
 			kv.Put(queueKey(name), q.encode())
 		} else {
@@ -74,7 +73,7 @@ func (ix *Index) write() error {
 	return nil
 }
 
-// putBlocks adds the blocks that are unwritten to a batch.
+// putBlocks adds the unwritten blocks to a database batch.
 func (ix *Index) putBlocks(kv *leveldb.Batch) {
 	var key, value []byte
 	for _, queue := range slices.Sorted(maps.Keys(ix.mu.unwritten)) {
@@ -85,12 +84,12 @@ func (ix *Index) putBlocks(kv *leveldb.Batch) {
 				continue
 			}
 			value = b.appendTo(value[:0])
-			kv.Put(key, value) // copied
+			kv.Put(key, value) // Put copies the key and value
 		}
 	}
 }
 
-// forgetChanges notes that nothing is unwritten.
+// markWritten resets the tracking of unwritten changes.
 func (ix *Index) forgetChanges() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -98,7 +97,7 @@ func (ix *Index) forgetChanges() {
 		for _, b := range list {
 			b.unwritten, b.stored = false, b.present != 0
 			if len(b.list) == blockSize || b.present == 0 {
-				ix.blocks.drop(b) // its acks are far off, or past
+				ix.blocks.drop(b) // a full or empty block is unlikely to be needed soon
 			}
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestWritesAreSeldom: messages that come and go at once are not written one by
-// one, and of those that stay nearly all are written before a bound of log.
+// TestDatabaseWritesAreBatched checks that short-lived messages are not written, and that
+// long-lived ones are written within a bounded amount of log.
 func TestWritesAreSeldom(t *testing.T) {
 	mem := vfstest.NewMem()
 	count := vfstest.NewFaults(mem)
@@ -46,8 +46,8 @@ func TestWritesAreSeldom(t *testing.T) {
 	require.Equal(t, dump(t, ix), dump(t, killed))
 }
 
-// TestReadersSeeNoHole: whoever reads a queue while it is written sees no
-// message without all that are between it and the head.
+// TestConcurrentScanSeesNoGaps checks that a scan during Apply never sees a message without its
+// predecessors.
 func TestReadersSeeNoHole(t *testing.T) {
 	ix := open(t, vfstest.NewMem())
 	var l log
@@ -93,8 +93,7 @@ func TestReadersSeeNoHole(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// TestReopen: an index that could not write is as it was when it can again, and
-// what it had not written is not lost.
+// TestReopen checks that Reopen after a failed write keeps all unwritten changes.
 func TestReopen(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
@@ -124,9 +123,8 @@ func TestReopen(t *testing.T) {
 	require.NoError(t, again.Close())
 }
 
-// TestReopenAfterASyncThatFailed: a write of which only the sync failed is there
-// when the index is opened again. It is made once more before anything changes,
-// so that what it put is known, and deleted when it goes.
+// TestReopenAfterFailedSync covers a write that reached the database although its sync failed. The
+// index must repeat the write, so that it later deletes those keys.
 func TestReopenAfterASyncThatFailed(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)

@@ -1,8 +1,6 @@
-// Package inspect looks at a data directory from outside: it takes no lock,
-// opens nothing for writing and needs no running node, so it works on a copy, on
-// a damaged directory, and on one that is in use. What a running node changes
-// under its hands is not a finding: a write that is under way at the end of the
-// log, a segment that was freed since the directory was listed.
+// Package inspect verifies, summarizes and dumps a data directory. It takes no lock and never
+// writes to the directory, so it works on a copy, a corrupt directory or the directory of a running
+// node. It does not report concurrent appends and trims as problems.
 package inspect
 
 import (
@@ -21,7 +19,7 @@ import (
 	"baton/store/wal"
 )
 
-// Finding is one thing that is wrong.
+// Finding describes one problem in a data directory.
 type Finding struct {
 	File     string          `json:"file"`
 	Position record.Position `json:"position"`
@@ -40,31 +38,31 @@ const (
 	readSize    = 1 << 20
 )
 
-// Range bounds what Walk visits; To 0 means the end.
+// Range selects the log positions in [From, To). A To of 0 means the end of the log.
 type Range struct{ From, To record.Position }
 
 func (r Range) has(h record.Header) bool { return h.End() > r.From && (r.To == 0 || h.Position < r.To) }
 
-// Walker goes over the log of a data directory.
+// Walker reads and verifies the log of a data directory.
 type Walker struct {
 	Dir     string
 	Range   Range
-	Finding func(Finding)                             // may be nil
-	Batch   func(h record.Header, batch []byte) error // in order, valid ones only; may be nil
+	Finding func(Finding)                             // called for each problem; may be nil
+	Batch   func(h record.Header, batch []byte) error // called for each valid batch in order; may be nil
 
-	// Filled in by Walk.
+	// Walk sets the following fields.
 	Segments   int
 	Start, End record.Position
 	Boundaries []record.EpochBoundary
 	Ignored    []string // paths in the log directory that are not part of the log
-	TornBytes  int64    // behind End in the last segment: a start of the node would cut them
-	// PassedOver are the batches that this program does not understand, and that
-	// do nothing, as the log says further on. Filled in by Bodies.
+	TornBytes  int64    // size of the torn tail after End, which the node cuts at startup
+	// SkippedBatches lists the undecodable batches that a later Skip record makes the cluster
+	// ignore. CheckBodies sets it.
 	PassedOver []record.Header
 
-	loss   record.Loss                     // from META
-	marked record.LogEnd                   // from the mark file, read before the segments
-	skips  map[record.Skip]record.Position // see passedOver; nil: not looked for
+	loss   record.Loss                     // data loss recorded in META
+	marked record.LogEnd                   // content of the mark file, read before the segments
+	skips  map[record.Skip]record.Position // Skip records of the log; loaded lazily by isSkipped
 }
 
 func (w *Walker) find(f Finding) {
@@ -73,8 +71,8 @@ func (w *Walker) find(f Finding) {
 	}
 }
 
-// Walk reads META and the whole log. The error is one of the disk or of Batch;
-// what is wrong with the content comes as findings.
+// Walk reads META and the whole log. It reports problems with their content as findings. It returns
+// only I/O errors and errors from Batch.
 func (w *Walker) Walk() error {
 	if info, err := os.Stat(w.Dir); err != nil {
 		return err
@@ -82,7 +80,7 @@ func (w *Walker) Walk() error {
 		return fmt.Errorf("%s is not a directory", w.Dir)
 	}
 	w.meta()
-	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // optional
+	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // the mark file is optional
 	w.marked = wal.ParseMarkFile(mark)
 	bases, err := w.list()
 	if err != nil {
@@ -91,7 +89,7 @@ func (w *Walker) Walk() error {
 	for i := 0; i < len(bases); i++ {
 		sealed, err := w.segment(bases, i)
 		if errors.Is(err, fs.ErrNotExist) {
-			if again, _ := w.list(); len(again) > 0 && again[0] > bases[i] { // freed meanwhile
+			if again, _ := w.list(); len(again) > 0 && again[0] > bases[i] { // a running node trimmed the segment meanwhile
 				bases, i, w.Segments = again, -1, 0
 				continue
 			}
@@ -100,7 +98,7 @@ func (w *Walker) Walk() error {
 			return err
 		}
 		if sealed && i == len(bases)-1 {
-			// The next one was made while this one was read, or is missing.
+			// The last segment is sealed. Its successor was either created meanwhile or is missing.
 			again, err := w.list()
 			if err != nil {
 				return err
@@ -174,7 +172,8 @@ func (w *Walker) list() (bases []record.Position, err error) {
 	return bases, nil
 }
 
-// segment reads one segment and tells whether it is marked as sealed.
+// scanSegment verifies segment i. It reports whether that is the last segment and is marked as
+// sealed.
 func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error) {
 	base, last := bases[i], i == len(bases)-1
 	path := filepath.Join(w.Dir, "log", fmt.Sprintf("%016x.log", uint64(base)))
@@ -209,15 +208,15 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 	s.head.Base = base
 	s.flushed = head.Flushed
 	if !last {
-		s.flushed = bases[i+1] // the next one exists only when all of this is durable
+		s.flushed = bases[i+1] // a segment is fully synced before its successor is created
 	}
 	if err := s.run(); err != nil {
 		return false, err
 	}
 	w.End = s.at
 	if _, err := os.Stat(path); !last && errors.Is(err, fs.ErrNotExist) {
-		// Freed while it was read, and perhaps written over: what was found in it
-		// says nothing.
+		// The segment was trimmed during the scan and may have been recycled, so discard its
+		// findings.
 		w.End = bases[i+1]
 		return false, nil
 	}
@@ -227,7 +226,7 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 	return head.Sealed && last && head.Flushed == s.at, nil
 }
 
-// scan is one segment being read.
+// segmentScan is the state of the scan of one segment.
 type scan struct {
 	w       *Walker
 	f       *os.File
@@ -237,7 +236,7 @@ type scan struct {
 	last    bool
 	head    wal.SegmentInfo
 	flushed record.Position
-	found   []Finding // reported when the segment is read
+	found   []Finding // findings, reported after the whole segment is read
 	at      record.Position
 	buf     []byte
 	off     int64
@@ -255,7 +254,7 @@ func (s *scan) bytes(off, n int64) ([]byte, error) {
 		if err != nil && !errors.Is(err, io.EOF) {
 			return nil, fmt.Errorf("read %s: %w", s.path, err)
 		}
-		if m < len(s.buf) { // a node at work has shortened the file
+		if m < len(s.buf) { // a running node has shortened the file
 			s.buf, s.size = s.buf[:m], off+int64(m)
 		}
 	}
@@ -263,7 +262,8 @@ func (s *scan) bytes(off, n int64) ([]byte, error) {
 	return s.buf[from:min(from+n, int64(len(s.buf)))], nil
 }
 
-// batch returns the valid batch at a position, or what is wrong.
+// readBatch reads the batch at a position. bad is set if the batch is invalid, and err is an I/O
+// error.
 func (s *scan) batch(p record.Position) (h record.Header, b []byte, bad, err error) {
 	if b, err = s.bytes(s.offset(p), record.HeaderSize); err != nil {
 		return h, nil, nil, err
@@ -349,12 +349,11 @@ func (s *scan) visit(h record.Header, b []byte) error {
 	return s.w.Batch(h, b)
 }
 
-// end is the end of the batches that were read so far.
+// logEnd returns the end of the batches that were read so far.
 func (s *scan) end() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
 
-// tail examines the invalid bytes above the segment's flush mark and reports
-// whether they are corruption. Otherwise they are a clean end, a torn write or a
-// write in progress.
+// examineTail reports whether the invalid bytes above the segment's flush mark are corruption.
+// Otherwise they are a clean end, a torn write or a write in progress.
 func (s *scan) tail() (corrupt bool, err error) {
 	t, err := wal.ReadTail(s.f, s.size, s.head, s.end())
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
@@ -366,8 +365,8 @@ func (s *scan) tail() (corrupt bool, err error) {
 	return corrupt, err
 }
 
-// resync looks for the next position at which a batch is that says so, or
-// returns where the segment should end.
+// findNextBatch returns the position of the next valid batch after corrupt data, or the expected
+// end of the segment if there is none.
 func (s *scan) resync() (record.Position, error) {
 	magic := []byte("BTN1")
 	for off := s.offset(s.at) + 1; off < s.size; {

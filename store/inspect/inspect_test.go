@@ -18,7 +18,7 @@ import (
 	"baton/store/wal"
 )
 
-// directory is a store of 60 messages, 20 acked, in two epochs.
+// sampleDirectory creates a store with 60 messages in two epochs, of which 20 are acknowledged.
 func directory(t *testing.T) (string, *store.Store) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s, err := store.Open(store.Config{Dir: dir, SegmentSize: 4 << 10})
@@ -75,14 +75,14 @@ func TestFineDirectory(t *testing.T) {
 	require.True(t, st.HasIndex)
 }
 
-// TestTrimmedDirectory: depths are told although the log has lost its
-// beginning, and damage to what says so is found.
+// TestTrimmedDirectory checks that queue depths are computed for a trimmed log, and that corrupt
+// side files are reported.
 func TestTrimmedDirectory(t *testing.T) {
 	dir, s := directory(t)
 	b := record.NewBatch(300)
 	for q := range 2 {
 		a := record.Ack{Queue: fmt.Sprintf("q%d", q)}
-		for seq := range record.Sequence(29) { // of 30; some are acknowledged twice
+		for seq := range record.Sequence(29) { // 29 of the 30 messages; some are acknowledged twice
 			a.Sequences = append(a.Sequences, seq+1)
 		}
 		b.Add(record.TypeAck, a.AppendTo)
@@ -167,7 +167,7 @@ func TestDamagedDirectories(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		damage func(t *testing.T, dir string)
-		want   []string // parts of one finding
+		want   []string // substrings of one finding
 	}{
 		"a flipped byte in a sealed segment": {func(t *testing.T, dir string) { overwrite(t, segments(t, dir)[1], 5000, 0xff, 0xfe) },
 			[]string{".log", "expected a valid batch", "checksum", "the next valid batch is at", "from the leader"}},
@@ -256,7 +256,7 @@ func TestNoDirectory(t *testing.T) {
 	require.ErrorIs(t, w.Walk(), os.ErrNotExist)
 }
 
-// TestEveryType: stats and dump know what each type of record does, and agree
+// TestStatsAndDumpCoverAllRecordTypes checks that stats and dump handle every record type and agree
 // with the index.
 func TestEveryType(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
@@ -298,7 +298,7 @@ func TestEveryType(t *testing.T) {
 	require.Empty(t, found)
 	require.Empty(t, st.Uncounted)
 	b = record.NewBatch(100)
-	b.Add(99, func(b []byte) []byte { return b }) // a newer leader wrote it
+	b.Add(99, func(b []byte) []byte { return b }) // a record type of a newer version
 	end, err := s.Log().AppendRaw(b.Seal(1, s.Log().Positions().Append, 0, time.UnixMicro(1), b.Prepare()))
 	require.NoError(t, err)
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
@@ -325,8 +325,8 @@ func TestEveryType(t *testing.T) {
 	}
 }
 
-// TestRecycledSegmentIsNoFinding: what an earlier segment left behind the end
-// of the log is neither damage nor a torn tail.
+// TestRecycledSegmentIsNoFinding checks that stale data in a recycled segment is reported neither
+// as corruption nor as a torn tail.
 func TestRecycledSegmentIsNoFinding(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s, err := store.Open(store.Config{Dir: dir, SegmentSize: 4 << 10})
@@ -383,7 +383,7 @@ func TestSegmentsAreFreedWhileTheyAreRead(t *testing.T) {
 	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
 	err = s.Apply(end, nil)
 	require.NoError(t, err)
-	third := s.Log().Bases()[2] // two may become spares
+	third := s.Log().Bases()[2] // the first two segments may become spares
 	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { t.Error(f) }, Batch: func(h record.Header, _ []byte) (err error) {
 		if h.Position == third {
 			_, err = s.Trim(t.Context(), end)

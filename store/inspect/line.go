@@ -16,7 +16,8 @@ func line(h record.Header, r record.Record) Line {
 	return l
 }
 
-// Lines describes the first records of a valid batch, as far as they can be read.
+// Lines describes the first limit records of a verified batch. An undecodable record has its Error
+// field set.
 func Lines(h record.Header, batch []byte, limit int) (out []Line) {
 	for r := range record.Records(batch) {
 		if len(out) == limit {
@@ -27,9 +28,8 @@ func Lines(h record.Header, batch []byte, limit int) (out []Line) {
 	return out
 }
 
-// Bodies is a Walker's Batch that reads what is in the records too, and finds
-// those that this program does not understand, but for batches that nodes pass
-// over.
+// CheckBodies decodes every record in a batch and reports undecodable ones as findings, unless the
+// batch is skipped. Use it as [Walker.Batch].
 func (w *Walker) Bodies(h record.Header, batch []byte) error {
 	for r := range record.Records(batch) {
 		err := new(Line).body(r)
@@ -49,8 +49,8 @@ func (w *Walker) Bodies(h record.Header, batch []byte) error {
 	return nil
 }
 
-// passedOver tells whether the log says further on that a batch does nothing. For
-// the first one that is asked about it reads the log once more.
+// isSkipped reports whether the log contains a Skip record for a batch. The first call reads the
+// whole log.
 func (w *Walker) passedOver(h record.Header) (bool, error) {
 	if w.skips == nil {
 		skips, err := decisions(w.Dir)
@@ -63,8 +63,8 @@ func (w *Walker) passedOver(h record.Header) (bool, error) {
 	return passed, nil
 }
 
-// decisions finds what the log says of batches that do nothing, and where it says
-// it: the end of the batch with the decision.
+// findSkips returns the Skip records of a log, each with the end position of the batch that
+// contains it.
 func decisions(dir string) (map[record.Skip]record.Position, error) {
 	skips := map[record.Skip]record.Position{}
 	w := Walker{Dir: dir, Batch: func(h record.Header, batch []byte) error {
@@ -86,7 +86,7 @@ func unreadable(dir string, r record.Record, err error) Finding {
 	return Finding{filepath.Join(dir, "log"), r.Position, "a record that can be read", fmt.Sprintf("%s: %v", r.Type, err), hintUpgrade}
 }
 
-// body says what is in the record.
+// describeBody fills in the fields of l that come from the record body.
 func (l *Line) body(r record.Record) (err error) {
 	switch r.Type {
 	case record.TypeEnqueue:

@@ -15,13 +15,13 @@ import (
 	"baton/store/record"
 )
 
-// appendBatch appends one and returns its header.
+// appendBatch appends a batch and returns its header.
 func appendBatch(t *testing.T, s *store.Store, fill func(b *record.Batch)) record.Header {
 	t.Helper()
 	b := record.NewBatch(100)
 	fill(b)
 	at := s.Log().Positions().Append
-	end, err := s.Log().AppendRaw(b.Seal(2, at, 0, time.UnixMicro(1), b.Prepare())) // as another program wrote it
+	end, err := s.Log().AppendRaw(b.Seal(2, at, 0, time.UnixMicro(1), b.Prepare())) // bypass validation, like a batch from another version
 	require.NoError(t, err)
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	raw, err := s.Log().Read(at, 1)
@@ -31,8 +31,8 @@ func appendBatch(t *testing.T, s *store.Store, fill func(b *record.Batch)) recor
 	return h
 }
 
-// TestPassedOver: a batch that nobody can apply is a finding until the log says
-// that it does nothing; and so it is counted, and one that could be applied too.
+// TestSkippedBatches checks that an undecodable batch is a finding until it is skipped, and that
+// statistics exclude skipped batches.
 func TestPassedOver(t *testing.T) {
 	dir, s := directory(t)
 	enqueue := record.Enqueue{Queue: "q0", Message: record.Message{ID: "lost", Deadline: -5}}

@@ -12,8 +12,8 @@ import (
 	"baton/store/wal"
 )
 
-// readStart reads what a directory says about where its log begins, and the base
-// of that segment; both are zero for a whole log. What is wrong is a finding.
+// readStart reads START and the base file that it refers to. Both results are zero if the log was
+// never trimmed. A problem is returned as a finding.
 func readStart(dir string) (index.Trim, index.Base, *Finding) {
 	path := wal.StartPath(dir)
 	data, err := os.ReadFile(path)
@@ -41,8 +41,8 @@ func readStart(dir string) (index.Trim, index.Base, *Finding) {
 	return t, b, nil
 }
 
-// checkStart compares the log with what the directory says about its start. It
-// comes after the walk: a start only ever moves up.
+// checkStart compares the log with START. It must run after the walk, because a running node may
+// advance START meanwhile.
 func (w *Walker) checkStart() {
 	t, _, bad := readStart(w.Dir)
 	switch {
@@ -57,16 +57,15 @@ func (w *Walker) checkStart() {
 	}
 }
 
-// replay counts the messages of queues as a node does: it makes an index of
-// the log, in a directory of its own.
+// replay computes queue statistics by building an index of the log in a temporary directory.
 type replay struct {
 	dir string
 	ix  *index.Index
 	buf []byte
-	err error // why the depths are not known
+	err error // error that stopped the replay
 }
 
-// newReplay begins an index that knows of some batches that they do nothing.
+// newReplay creates a temporary index that ignores the given skipped batches.
 func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, error) {
 	r := &replay{}
 	var err error
@@ -88,18 +87,17 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 	return r, nil
 }
 
-// stopped tells whether the replay came to a batch that may be one that does
-// nothing.
+// needsSkips reports whether the replay stopped at a batch that a Skip record may resolve.
 func (r *replay) stopped() bool {
 	var bad *index.BatchError
 	var late *index.SkipError
 	return errors.As(r.err, &bad) || errors.As(r.err, &late)
 }
 
-// add takes the next batch.
+// addBatch buffers the next batch of the log for applying.
 func (r *replay) add(h record.Header, batch []byte) {
 	if at, _ := r.ix.Applied(); h.End() <= at {
-		return // below the start: a trim had not removed it yet
+		return // the batch is below START, in a segment that is not yet removed
 	}
 	r.buf = append(r.buf, batch...)
 	if len(r.buf) >= readSize {
@@ -114,7 +112,8 @@ func (r *replay) flush() {
 	r.buf = r.buf[:0]
 }
 
-// fill tells what the index says, if it could be made.
+// fillStats copies queues, subscriptions and the deduplication ID count into s, unless the replay
+// failed.
 func (r *replay) fill(s *Stats) {
 	if r.flush(); r.err != nil {
 		return

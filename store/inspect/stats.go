@@ -14,7 +14,7 @@ import (
 	"baton/store/vfs"
 )
 
-// Stats sums up a data directory.
+// Stats summarizes a data directory.
 type Stats struct {
 	Meta          store.Meta             `json:"meta"`
 	Segments      int                    `json:"segments"`
@@ -23,45 +23,45 @@ type Stats struct {
 	TornBytes     int64                  `json:"torn_bytes,omitempty"`
 	Epochs        []record.EpochBoundary `json:"epochs"`
 	Batches       uint64                 `json:"batches"`
-	Records       map[string]uint64      `json:"records"` // by type
-	Queues        []QueueStats           `json:"queues"`  // sorted by name
+	Records       map[string]uint64      `json:"records"` // record counts by type
+	Queues        []QueueStats           `json:"queues"`  // queues sorted by name
 	Subscriptions []Subscription         `json:"subscriptions,omitempty"`
-	IDs           uint64                 `json:"ids"` // that suppress duplicates
+	IDs           uint64                 `json:"ids"` // number of retained deduplication IDs
 	DiskBytes     int64                  `json:"disk_bytes"`
 	HasIndex      bool                   `json:"has_index"`
-	// Uncounted is why queues, subscriptions and ids are not told.
+	// Uncounted is the error that prevented counting the queues, subscriptions and IDs, or "".
 	Uncounted string `json:"uncounted,omitempty"`
 }
 
-// QueueStats counts the messages of a queue since its first, as of the end of
-// the log, of which the last part may not be committed.
+// QueueStats holds the message totals of a queue at the end of the log, which may include
+// uncommitted batches.
 type QueueStats struct {
 	Name       string `json:"name"`
 	Enqueued   uint64 `json:"enqueued"`
 	Acked      uint64 `json:"acked"`
 	Depth      uint64 `json:"depth"`
-	Duplicates uint64 `json:"duplicates,omitempty"` // messages not taken, of an id that was there
+	Duplicates uint64 `json:"duplicates,omitempty"` // messages dropped by deduplication
 }
 
-// Subscription is a durable subscription.
+// Subscription describes a durable subscription.
 type Subscription struct {
 	ClientID    string          `json:"client_id"`
 	Name        string          `json:"name"`
 	Destination string          `json:"destination"`
 	Selector    string          `json:"selector,omitempty"`
 	NoLocal     bool            `json:"no_local,omitempty"`
-	Position    record.Position `json:"position"` // of its record
+	Position    record.Position `json:"position"` // log position of the Subscribe record
 }
 
-// Summarize reads a whole directory. The memory it takes grows with the number
-// of queues, not with their depth: it makes an index of the log in a temporary
-// directory, some 50 bytes a message.
+// Summarize reads a whole data directory and returns its statistics. It builds a temporary index on
+// disk, of about 50 bytes per message. Its memory use grows with the number of queues, not with
+// their depth.
 func Summarize(dir string, finding func(Finding)) (Stats, error) {
 	s, stopped, err := summarize(dir, finding, nil)
 	if err != nil || !stopped {
 		return s, err
 	}
-	// The log may say further on that batches do nothing: then once more with that.
+	// The replay stopped at a bad batch. Repeat it with the log's Skip records, if there are any.
 	skips, err := decisions(dir)
 	if err == nil && len(skips) > 0 {
 		s, _, err = summarize(dir, nil, skips)
@@ -93,7 +93,7 @@ func summarize(dir string, finding func(Finding), skips map[record.Skip]record.P
 		s.Uncounted = count.err.Error()
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, "META")); err == nil {
-		s.Meta, _ = store.ParseMeta(b) // a damaged one was found already
+		s.Meta, _ = store.ParseMeta(b) // Walk has already reported a corrupt META
 	}
 	_, err = os.Stat(filepath.Join(dir, "index", "CURRENT"))
 	s.HasIndex = err == nil
@@ -101,14 +101,14 @@ func summarize(dir string, finding func(Finding), skips map[record.Skip]record.P
 	return s, count.stopped(), err
 }
 
-// DumpOptions picks records.
+// DumpOptions selects the records and the output format of [Dump].
 type DumpOptions struct {
 	Range Range
-	Queue string // only records of this queue, "" = all
+	Queue string // dump only this queue's records; "" dumps all
 	JSON  bool
 }
 
-// Line is one record as Dump shows it.
+// Line describes one record in the output of [Dump].
 type Line struct {
 	Position  record.Position   `json:"position"`
 	Epoch     record.Epoch      `json:"epoch"`
@@ -120,7 +120,7 @@ type Line struct {
 	Sequences []record.Sequence `json:"sequences,omitempty"`
 	Leader    string            `json:"leader,omitempty"`
 	Members   map[string]string `json:"members,omitempty"`
-	// Detail is what else there is to say, as name=value.
+	// Detail holds type-specific fields as name=value pairs.
 	Detail string `json:"detail,omitempty"`
 	Error  string `json:"error,omitempty"`
 }

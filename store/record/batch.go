@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	batchMagic   = 0x314e5442 // "BTN1"
+	batchMagic   = 0x314e5442 // "BTN1" in little-endian byte order
 	batchVersion = 1
 )
 
@@ -28,34 +28,34 @@ type Header struct {
 	BodyCRC  uint32
 }
 
-// End is the position of the batch that follows.
+// End returns the position of the next batch.
 func (h Header) End() Position { return h.Position + Position(h.Length) }
 
 // Record is one decoded record. Body aliases the batch it was read from.
 type Record struct {
 	Type     Type
-	Position Position // of the record, not of its batch
+	Position Position // position of the record itself, not of its batch
 	Body     []byte
 }
 
-// Batch is a batch under construction. The zero value is empty and ready. It
-// is not safe for concurrent use.
+// Batch is a batch under construction. The zero value is empty and ready to use. It is not safe for
+// concurrent use.
 //
-// It is the gate of the log: each record is checked as it is added, by the code
-// that decodes it when it is applied, and no log takes a batch that has an Err.
-// So whatever is in a log can be read back and applied, whoever proposed it.
+// Add validates each record with the decoder that later applies it, and the log rejects a batch
+// whose Err is not nil. Every batch in a log can therefore be read back and applied.
 type Batch struct {
 	buf   []byte
 	count uint32
-	waits bool  // there is a record that is not urgent
-	newer Type  // the newest of the records above Silent, 0 if there is none
-	err   error // why the first record that cannot be read back cannot
+	waits bool  // the batch contains a record that is not urgent
+	newer Type  // highest record type above BaselineType, or 0
+	err   error // validation error of the first invalid record
 }
 
-// NewBatch returns an empty batch with room for size bytes of bodies.
+// NewBatch returns an empty batch with capacity for size bytes of record bodies.
 func NewBatch(size int) *Batch { return NewBatchIn(nil, size) }
 
-// NewBatchIn is NewBatch in memory that nobody else uses, if that is enough.
+// NewBatchIn is like [NewBatch], but reuses memory if it is large enough. The batch takes ownership
+// of memory.
 func NewBatchIn(memory []byte, size int) *Batch {
 	if need := HeaderSize + RecordHeaderSize + size; cap(memory) < need {
 		memory = make([]byte, 0, need)
@@ -63,17 +63,17 @@ func NewBatchIn(memory []byte, size int) *Batch {
 	return &Batch{buf: memory[:HeaderSize]}
 }
 
-// TakeMemory empties b and returns its memory. Only the owner of b calls it,
-// when nobody reads b or its bytes any more.
+// TakeMemory empties b and returns its buffer for reuse. No other reference to the batch's bytes
+// may be in use.
 func (b *Batch) TakeMemory() []byte {
 	memory := b.buf[:0]
 	*b = Batch{}
 	return memory
 }
 
-// Add appends one record. encode appends the body to the slice it is given
-// and returns it, as strconv.Append does. Whether a log will take it is for Err
-// to say. To a batch that is too large already nothing is added.
+// Add appends one record. encode must append the record body to its argument and return the result.
+// Validation errors are reported by [Batch.Err]. Add does nothing if the batch already exceeds
+// MaxBatchSize.
 func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 	if len(b.buf) > MaxBatchSize {
 		return
@@ -98,8 +98,8 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 	}
 }
 
-// Err says why no log takes the batch, nil if it does: it is empty, larger than
-// MaxBatchSize, or has a record that could not be applied. It wraps ErrRefused.
+// Err returns an error that wraps [ErrRefused] if the batch is empty, exceeds MaxBatchSize or
+// contains an invalid record.
 func (b *Batch) Err() error {
 	switch {
 	case b.err != nil:
@@ -112,7 +112,7 @@ func (b *Batch) Err() error {
 	return nil
 }
 
-// Savepoint is a state of a batch to which it can return.
+// Savepoint is a state of a batch that [Batch.RollbackTo] can restore.
 type Savepoint struct {
 	size  int
 	count uint32
@@ -121,38 +121,38 @@ type Savepoint struct {
 	err   error
 }
 
-// Savepoint returns the state of the batch.
+// Savepoint returns the current state of the batch.
 func (b *Batch) Savepoint() Savepoint {
 	return Savepoint{len(b.buf), b.count, b.waits, b.newer, b.err}
 }
 
-// RollbackTo takes out what was added since a savepoint of this batch. The zero
-// Savepoint is that of an empty one.
+// RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
+// the batch.
 func (b *Batch) RollbackTo(s Savepoint) {
 	b.buf, b.count, b.waits, b.newer, b.err = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))], s.count, s.waits, s.newer, s.err
 }
 
-// Len is the size of the sealed batch in bytes.
+// Len returns the size of the batch in bytes, including its header.
 func (b *Batch) Len() int { return len(b.buf) }
 
-// Count is the number of records.
+// Count returns the number of records in the batch.
 func (b *Batch) Count() int { return int(b.count) }
 
-// Newer is the newest type of its records that older programs may not know, 0 if all know them.
+// RequiredType returns the highest record type in the batch that older versions may not support, or
+// 0 if all versions support the batch.
 func (b *Batch) Newer() Type { return b.newer }
 
-// Urgent tells whether the batch holds urgent records alone, so that a log
-// takes it even when its disk is full.
+// Urgent reports whether all records in the batch are urgent. The log accepts an urgent batch even
+// when the disk is full.
 func (b *Batch) Urgent() bool { return !b.waits }
 
-// Prepare computes the checksum of the body, so that the later Seal, which
-// runs where batches are put in order, is cheap. It may be left out.
+// BodyChecksum returns the checksum to pass to [Batch.Seal]. It is a separate step so that the log
+// can compute it outside its lock.
 func (b *Batch) Prepare() uint32 { return crc32.Checksum(b.buf[HeaderSize:], castagnoli) }
 
-// Seal writes the header and returns the bytes of the batch, which alias b: b
-// must not be added to afterwards. bodyCRC is what Prepare returned. An empty
-// batch or one above MaxBatchSize is a broken invariant of the caller, a log,
-// which has to ask for Err before.
+// Seal writes the batch header and returns the encoded batch, which aliases b. No records may be
+// added afterwards. bodyCRC is the result of [Batch.BodyChecksum]. Seal panics if the batch is
+// empty or exceeds MaxBatchSize, so callers must check Err first.
 func (b *Batch) Seal(epoch Epoch, at, commit Position, now time.Time, bodyCRC uint32) []byte {
 	if b.count == 0 || len(b.buf) > MaxBatchSize {
 		panic(fmt.Sprintf("record: seal of a batch with %d records, %d bytes", b.count, len(b.buf)))
@@ -172,8 +172,8 @@ func (b *Batch) Seal(epoch Epoch, at, commit Position, now time.Time, bodyCRC ui
 	return b.buf
 }
 
-// FindHeader returns where in b the next bytes are that a batch begins with, -1
-// if there are none. Whether a batch is there is for ParseHeader to say.
+// FindHeader returns the offset of the first batch magic number in b, or -1. Use [ParseHeader] to
+// check that a valid header starts there.
 func FindHeader(b []byte) int {
 	return bytes.Index(b, []byte{batchMagic & 0xff, batchMagic >> 8 & 0xff, batchMagic >> 16 & 0xff, batchMagic >> 24})
 }
@@ -187,8 +187,8 @@ func IsCorruptHeader(b []byte, at Position) bool {
 	return binary.LittleEndian.Uint32(b) == batchMagic || at != 0 && Position(binary.LittleEndian.Uint64(b[24:])) == at
 }
 
-// ParseHeader decodes the header of the batch that b begins with. It does not
-// look at the body. Errors: ErrShort, ErrCorrupt, ErrVersion, ErrTooLarge.
+// ParseHeader decodes and verifies the batch header at the start of b. It ignores the body. Errors:
+// ErrShort, ErrCorrupt, ErrVersion, ErrTooLarge.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) < HeaderSize {
 		return Header{}, fmt.Errorf("%w: header has %d of %d bytes", ErrShort, len(b), HeaderSize)
@@ -221,14 +221,12 @@ func ParseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// Verify decodes and checks the whole batch that b begins with: header, body
-// checksum, and framing and checksum of each record. Bytes after the batch are
-// ignored.
+// Verify checks the batch at the start of b and returns its header. It verifies the header, the
+// body checksum, and the framing and checksum of each record. It ignores bytes after the batch.
 func Verify(b []byte) (Header, error) { return verify(b, recordSize) }
 
-// VerifyAgain is Verify for a batch that is read back after it was built or
-// verified here. It leaves the checksums of the records out: that of the body
-// covers them.
+// VerifyAgain is a faster [Verify] for batches that this node has already built or verified. It
+// skips the record checksums, because the body checksum covers the same bytes.
 func VerifyAgain(b []byte) (Header, error) { return verify(b, framedSize) }
 
 func verify(b []byte, sizeOf func([]byte) (int, error)) (Header, error) {
@@ -273,8 +271,7 @@ func Records(batch []byte) iter.Seq[Record] {
 	}
 }
 
-// Batches splits b, which holds whole batches that Verify has accepted, into
-// them.
+// Batches iterates over the batches in b. It panics unless b consists of whole, verified batches.
 func Batches(b []byte) iter.Seq2[Header, []byte] {
 	return func(yield func(Header, []byte) bool) {
 		for len(b) > 0 {
@@ -290,8 +287,8 @@ func Batches(b []byte) iter.Seq2[Header, []byte] {
 	}
 }
 
-// RecordLength returns the size in bytes of the record whose first
-// RecordHeaderSize bytes are b, so that a reader can fetch the rest.
+// RecordLength returns the size of a record in bytes. b must contain at least the record's first
+// RecordHeaderSize bytes.
 func RecordLength(b []byte) (int, error) {
 	if len(b) < RecordHeaderSize {
 		return 0, fmt.Errorf("%w: record header has %d bytes", ErrShort, len(b))
@@ -303,8 +300,7 @@ func RecordLength(b []byte) (int, error) {
 	return int(n), nil
 }
 
-// ParseRecord decodes and checks the single record that b begins with. at is
-// its position.
+// ParseRecord decodes and verifies the record at the start of b. at is its log position.
 func ParseRecord(b []byte, at Position) (Record, error) {
 	size, err := recordSize(b)
 	if err != nil {
@@ -313,7 +309,7 @@ func ParseRecord(b []byte, at Position) (Record, error) {
 	return Record{Type(b[4]), at, b[RecordHeaderSize:size:size]}, nil
 }
 
-// recordSize returns the size of the record that b begins with, and checks it.
+// recordSize verifies the record at the start of b and returns its size.
 func recordSize(b []byte) (int, error) {
 	n, err := framedSize(b)
 	if err != nil {
@@ -325,7 +321,7 @@ func recordSize(b []byte) (int, error) {
 	return n, nil
 }
 
-// framedSize is recordSize without the checksum.
+// framedSize is like recordSize, but skips the checksum.
 func framedSize(b []byte) (int, error) {
 	n, err := RecordLength(b)
 	if err != nil {
@@ -345,10 +341,9 @@ func recordCRC(rec []byte) uint32 {
 	return crc32.Update(c, castagnoli, rec[RecordHeaderSize:])
 }
 
-// Chain folds the batch that begins with b into a running hash of the log.
-// Two logs with the same chain value at the same position have the same
-// content: the header holds position, epoch and the checksum of the body. The
-// function is FNV-1a over the 56 header bytes, seeded with the previous value.
+// Chain adds the batch at the start of b to a running hash of the log. Two logs with the same hash
+// at the same position have the same content, because the batch header includes the position, the
+// epoch and the body checksum. The hash is FNV-1a over the 56 header bytes, seeded with prev.
 func Chain(prev uint64, b []byte) uint64 {
 	h := prev ^ 14695981039346656037
 	for _, c := range b[:HeaderSize] {

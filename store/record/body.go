@@ -7,25 +7,25 @@ import (
 	"slices"
 )
 
-// EpochStart is the first record of an epoch. It carries what the cluster
-// node in ZooKeeper holds, so that membership can be restored from the log if
-// ZooKeeper is wiped. A leader writes another one whenever that changes.
+// EpochStart is the first record of an epoch. It contains the cluster membership, so that the
+// membership can be restored from the log if ZooKeeper loses its data. The leader appends another
+// one whenever the membership changes.
 type EpochStart struct {
 	ClusterID string
 	Leader    string
 	Replicas  int
-	Members   map[string]string // node id -> incarnation: the voters of the epoch
+	Members   map[string]string // incarnation of each voting member, by node ID
 
-	// Changed is 0, and the rest is empty, until an operator changes the members. Then it
-	// rises with each change, and the voters of before are named while they count too.
+	// Changed is the membership version. It is 0 until the first membership change. During joint
+	// consensus, OldReplicas and OldMembers hold the outgoing configuration.
 	Changed     uint64
 	OldReplicas int
 	OldMembers  map[string]string
 }
 
-// AppendTo appends the encoded body: cluster id, leader, replicas, number of
-// members, then node id and incarnation of each, sorted by node id. Unless Changed is 0
-// it follows, and the old replicas and members in the same way.
+// AppendTo appends the encoded body: cluster ID, leader, replicas, member count, and each member's
+// node ID and incarnation, sorted by node ID. If Changed is not 0, it is appended next, followed by
+// the outgoing replicas and members.
 func (e EpochStart) AppendTo(b []byte) []byte {
 	b = appendString(b, e.ClusterID)
 	b = appendString(b, e.Leader)
@@ -76,7 +76,7 @@ type Ack struct {
 	Sequences []Sequence
 }
 
-// AppendTo appends the encoded body: queue, number of sequences, sequences.
+// AppendTo appends the encoded body: the queue name, the number of sequences, and the sequences.
 func (a Ack) AppendTo(b []byte) []byte {
 	b = appendString(b, a.Queue)
 	b = binary.AppendUvarint(b, uint64(len(a.Sequences)))
@@ -91,7 +91,7 @@ func ParseAck(b []byte) (Ack, error) { return (&decoder{b: b}).ack() }
 
 func (d *decoder) ack() (Ack, error) {
 	a := Ack{Queue: d.str()}
-	n := d.uvarint(uint64(len(d.b))) // a byte each at the least
+	n := d.uvarint(uint64(len(d.b))) // each sequence takes at least one byte
 	if !d.checks {
 		a.Sequences = make([]Sequence, 0, n)
 	}
@@ -108,8 +108,8 @@ func appendString(b []byte, s string) []byte {
 	return append(b, s...)
 }
 
-// checkBody says why a body cannot be decoded, nil if it can. The code is that of
-// the parsers, but nothing is allocated: it runs for each record that is written.
+// checkBody returns an error if a record body cannot be decoded. It runs for every appended record,
+// so it uses the decoder in a mode that avoids allocations.
 func checkBody(t Type, b []byte) (err error) {
 	d := decoder{b: b, checks: true}
 	switch t {
@@ -141,14 +141,13 @@ func checkBody(t Type, b []byte) (err error) {
 	return err
 }
 
-// decoder reads fields; after the first error it returns zero values.
+// decoder reads the fields of a record body. After the first error it returns zero values.
 type decoder struct {
 	b   []byte
 	err error
-	// checks means that nobody wants what is read: strings are "" or "?", lists
-	// are empty.
+	// validateOnly avoids allocations. Decoded strings are "" or "?", and decoded lists are empty.
 	checks bool
-	skims  bool // nobody wants id and headers of a message
+	skims  bool // validate but omit the message ID and headers
 }
 
 func (d *decoder) fail(err error) { d.b, d.err = nil, err }
@@ -190,9 +189,9 @@ func (d *decoder) str() string {
 	return string(b)
 }
 
-// text is a string that is not copied.
+// readStringBytes reads a length-prefixed string without copying it.
 func (d *decoder) text() (b []byte) {
-	if len(d.b) > 0 && d.b[0] < 0x80 && int(d.b[0]) < len(d.b) && d.err == nil { // most are short
+	if len(d.b) > 0 && d.b[0] < 0x80 && int(d.b[0]) < len(d.b) && d.err == nil { // fast path for a one-byte length
 		b, d.b = d.b[1:1+d.b[0]], d.b[1+d.b[0]:]
 		return b
 	}

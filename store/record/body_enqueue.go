@@ -5,34 +5,32 @@ import (
 	"fmt"
 )
 
-// Enqueue puts a message at the end of a queue, unless the queue was given one
-// with the same DedupID that is not forgotten.
+// Enqueue appends a message to a queue. It has no effect if the queue's deduplication window
+// already contains the message's DedupID.
 type Enqueue struct {
 	Queue   string
 	Message Message
 }
 
-// HeaderField is one header of a message, in the order in which it was sent.
+// HeaderField is one message header.
 type HeaderField struct{ Name, Value string }
 
-// Message is what a client sent, and what the broker must not forget about it.
+// Message is a stored message with its delivery metadata.
 type Message struct {
-	ID        string        // given by the producer, or else by the leader that accepted it
-	Timestamp int64         // Unix milliseconds, of the producer or of the accepting leader
-	Priority  uint8         // 0 to 9, 4 is normal
-	Transient bool          // the producer said persistent:false
-	Headers   []HeaderField // as the producer sent them, without those the broker sets itself
+	ID        string        // assigned by the producer or, failing that, by the leader
+	Timestamp int64         // Unix milliseconds, set by the producer or the leader
+	Priority  uint8         // 0 to 9; the normal priority is 4
+	Transient bool          // the producer sent the message as non-persistent
+	Headers   []HeaderField // producer headers in order, without those the broker sets
 	Body      []byte
 
-	// Deadline is when something is to be done about the message, in Unix
-	// milliseconds; 0 = never, and never negative. The index only keeps messages
-	// in this order: in most queues it is when the message expires.
+	// Deadline is the time at which the message expires or, if scheduled, is due. It is in Unix
+	// milliseconds and never negative. Zero means no deadline. The index only sorts by it; the
+	// broker decides what it means.
 	Deadline int64
-	// DedupID is the producer's own name of the message, "" = none. A queue
-	// takes one message of each id.
+	// DedupID is the producer's deduplication ID, or "". A queue accepts only one message per ID.
 	DedupID string
-	// Redeliveries is how often the message came back from a consumer before
-	// this record.
+	// Redeliveries is the message's redelivery count when this record was written.
 	Redeliveries uint32
 }
 
@@ -60,8 +58,8 @@ func (m *Message) flags() (f byte) {
 	return f
 }
 
-// AppendTo appends the encoded body; see the package comment. A message
-// without the fields behind flags is encoded as it was before there were any.
+// AppendTo appends the encoded body, as described in the package comment. Optional fields that are
+// zero are omitted.
 func (e Enqueue) AppendTo(b []byte) []byte {
 	b = appendString(b, e.Queue)
 	m := &e.Message
@@ -88,7 +86,7 @@ func (e Enqueue) AppendTo(b []byte) []byte {
 // ParseEnqueue decodes a body of TypeEnqueue. The message body aliases b.
 func ParseEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b}).enqueue() }
 
-// SkimEnqueue is ParseEnqueue for who has no use for id and headers: they are checked and left out.
+// SkimEnqueue is like [ParseEnqueue], but omits the message ID and headers after validating them.
 func SkimEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b, skims: true}).enqueue() }
 
 func (d *decoder) enqueue() (Enqueue, error) {
@@ -123,7 +121,7 @@ func (d *decoder) enqueue() (Enqueue, error) {
 	return e, d.close("enqueue")
 }
 
-// headers are those of a message. Their texts are parts of one string.
+// readHeaders decodes message headers. All names and values share one string allocation.
 func (d *decoder) headers() []HeaderField {
 	n := d.uvarint(MaxHeaders)
 	from := d.b

@@ -2,18 +2,17 @@ package record
 
 import "encoding/binary"
 
-// Move gives a message that is in a queue another place in the log, so that
-// the segment with its old place can go. It changes neither queue nor
-// sequence, and does nothing if the message is not at From any more: it was
-// acknowledged, or moved, between the making and the commit of this record.
+// Move rewrites a live message at the end of the log, so that log compaction can delete its old
+// segment. The message keeps its queue and sequence. The record has no effect if the message was
+// acknowledged or moved before the record is applied.
 type Move struct {
 	Sequence Sequence
-	From     Position // of the record that held the message until now
-	Enqueue  Enqueue  // the message, as it came in
+	From     Position // position of the message's previous record
+	Enqueue  Enqueue  // copy of the message
 }
 
-// AppendTo appends the encoded body: sequence, position of the old record,
-// then an enqueue body up to the end of the record.
+// AppendTo appends the encoded body: the sequence, the previous position, and an enqueue body that
+// extends to the end of the record.
 func (m Move) AppendTo(b []byte) []byte {
 	b = binary.AppendUvarint(b, uint64(m.Sequence))
 	b = binary.AppendUvarint(b, uint64(m.From))
@@ -33,8 +32,7 @@ func (d *decoder) move() (Move, error) {
 	return m, err
 }
 
-// ParseMessage decodes the message that a record of TypeEnqueue or TypeMove
-// holds. The message body aliases r.
+// ParseMessage decodes the message in a TypeEnqueue or TypeMove record. The message body aliases r.
 func ParseMessage(r Record) (Enqueue, error) {
 	if r.Type == TypeMove {
 		m, err := ParseMove(r.Body)

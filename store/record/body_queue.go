@@ -5,20 +5,20 @@ import (
 	"fmt"
 )
 
-// Redeliver notes that messages which are in a queue came back from a consumer
-// that had them. Messages that are not there any more are passed over.
+// Redeliver sets the redelivery counts of messages in a queue. Messages that have left the queue
+// are ignored.
 type Redeliver struct {
 	Queue    string
 	Messages []Redelivered
 }
 
-// Redelivered is one message of a Redeliver.
+// Redelivered is the new redelivery count of one message.
 type Redelivered struct {
 	Sequence Sequence
-	Count    uint32 // how often it came back by now: the total, not a step
+	Count    uint32 // total number of redeliveries, not an increment
 }
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (r Redeliver) AppendTo(b []byte) []byte {
 	b = appendString(b, r.Queue)
 	b = binary.AppendUvarint(b, uint64(len(r.Messages)))
@@ -34,7 +34,7 @@ func ParseRedeliver(b []byte) (Redeliver, error) { return (&decoder{b: b}).redel
 
 func (d *decoder) redeliver() (Redeliver, error) {
 	r := Redeliver{Queue: d.str()}
-	n := d.uvarint(uint64(len(d.b)) / 2) // two bytes each at the least
+	n := d.uvarint(uint64(len(d.b)) / 2) // each message takes at least two bytes
 	if !d.checks {
 		r.Messages = make([]Redelivered, 0, n)
 	}
@@ -46,13 +46,13 @@ func (d *decoder) redeliver() (Redeliver, error) {
 	return r, d.close("redeliver")
 }
 
-// DeleteQueue removes a queue that is empty; one that holds messages stays as
-// it is. A later enqueue makes it anew, and never gives a sequence twice.
+// DeleteQueue deletes a queue if it is empty. A later Enqueue recreates the queue without reusing
+// sequence numbers.
 type DeleteQueue struct {
 	Queue string
 }
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (q DeleteQueue) AppendTo(b []byte) []byte { return appendString(b, q.Queue) }
 
 // ParseDeleteQueue decodes a body of TypeDeleteQueue.
@@ -63,8 +63,8 @@ func (d *decoder) deleteQueue() (DeleteQueue, error) {
 	return q, d.close("delete-queue")
 }
 
-// Pause stops the deliveries from a queue, or lets them go on. It is about the
-// name: the queue need not be there, and its messages of all priorities count.
+// Pause pauses or resumes delivery from a queue, for all priorities. It applies to the queue name,
+// so the queue need not exist.
 type Pause struct {
 	Queue  string
 	Paused bool
@@ -72,7 +72,7 @@ type Pause struct {
 
 const flagPaused = 1
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (p Pause) AppendTo(b []byte) []byte {
 	b = appendString(b, p.Queue)
 	if p.Paused {
@@ -94,14 +94,13 @@ func (d *decoder) pause() (Pause, error) {
 	return p, d.close("pause")
 }
 
-// Forget ends the time in which the ids of old messages suppress duplicates:
-// those that came with records below a position are forgotten, and the log
-// need not keep these records for them any longer.
+// Forget expires the deduplication IDs of all records below a position. The log no longer retains
+// those records for deduplication.
 type Forget struct {
 	Below Position
 }
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (f Forget) AppendTo(b []byte) []byte { return binary.AppendUvarint(b, uint64(f.Below)) }
 
 // ParseForget decodes a body of TypeForget.

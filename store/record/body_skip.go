@@ -2,20 +2,19 @@ package record
 
 import "encoding/binary"
 
-// Skip is an operator's decision, taken by a quorum like every record, that a
-// batch which is in the log before it does nothing, on no node: one that nodes
-// cannot apply. It names the batch by what its header says. If there is no such
-// batch a Skip does nothing itself.
+// Skip records an operator's decision that all nodes ignore an earlier batch, because it cannot be
+// applied. It identifies the batch by position, epoch and checksum. It has no effect if no such
+// batch exists.
 type Skip struct {
 	Position Position
 	Epoch    Epoch
 	BodyCRC  uint32
 }
 
-// SkipOf names the batch that a header belongs to.
+// SkipOf returns the Skip that identifies the batch with header h.
 func SkipOf(h Header) Skip { return Skip{h.Position, h.Epoch, h.BodyCRC} }
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (s Skip) AppendTo(b []byte) []byte {
 	for _, v := range []uint64{uint64(s.Position), uint64(s.Epoch), uint64(s.BodyCRC)} {
 		b = binary.AppendUvarint(b, v)

@@ -2,26 +2,25 @@ package record
 
 import "fmt"
 
-// Subscribe makes a durable subscription, or replaces the one of the same
-// client and name. What is published to its destination is put into a queue
-// for it, also while the client is away.
+// Subscribe creates a durable subscription, or replaces the one with the same client ID and name.
+// Matching messages are queued for the subscription even while the client is disconnected.
 type Subscribe struct {
 	ClientID    string
 	Name        string
-	Destination string // of the topics: a name, or a pattern
-	Selector    string // "" = everything
-	NoLocal     bool   // not what the client's own connection published
-	Owner       string // login that made it, "" if there were none
+	Destination string // topic name or wildcard pattern
+	Selector    string // message selector; "" matches all messages
+	NoLocal     bool   // exclude messages published by the subscriber's own connection
+	Owner       string // user that created the subscription; "" without authentication
 }
 
-// The owner stands at the end, and only if there is one: that is how it came to be
-// there.
+// Subscription flags. The owner is encoded last and only if flagOwner is set, so older records
+// remain valid.
 const (
 	flagNoLocal = 1
 	flagOwner   = 2
 )
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (s Subscribe) AppendTo(b []byte) []byte {
 	b = appendString(b, s.ClientID)
 	b = appendString(b, s.Name)
@@ -66,7 +65,7 @@ type Unsubscribe struct {
 	Name     string
 }
 
-// AppendTo appends the encoded body.
+// AppendTo appends the encoded record body to b.
 func (u Unsubscribe) AppendTo(b []byte) []byte {
 	return appendString(appendString(b, u.ClientID), u.Name)
 }

@@ -12,7 +12,7 @@ import (
 
 var errNoBody = errors.New("no body of this type")
 
-// appender is what each body can do.
+// appender is implemented by every record body.
 type appender interface{ AppendTo([]byte) []byte }
 
 // parse decodes a body of any type and encodes it again.
@@ -49,7 +49,7 @@ func parse(typ record.Type, b []byte) (v appender, again []byte, err error) {
 	return v, v.AppendTo(nil), nil
 }
 
-// sampleBodies are one of each type that ends where its last field does.
+// sampleBodies returns one body of each type that has no variable-length trailer.
 func sampleBodies() map[record.Type]appender {
 	return map[record.Type]appender{
 		record.TypeRedeliver:   record.Redeliver{Queue: "orders", Messages: []record.Redelivered{{Sequence: 7, Count: 1}, {Sequence: 300, Count: 1<<32 - 1}}},
@@ -89,7 +89,7 @@ func TestBodies(t *testing.T) {
 	}
 }
 
-// TestEncodings pins the bytes: logs that exist must stay readable.
+// TestEncodings pins the byte format, so that existing logs stay readable.
 func TestEncodings(t *testing.T) {
 	plain := record.Enqueue{Queue: "q", Message: record.Message{ID: "i", Timestamp: 5, Priority: 4, Transient: true,
 		Headers: []record.HeaderField{{Name: "a", Value: "b"}}, Body: []byte("x")}}

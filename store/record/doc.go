@@ -1,14 +1,11 @@
-// Package record is the format of the log: what a batch and its records look
-// like as bytes, on disk and on the replication wire alike. It is pure: no
-// goroutines, clock, files or sockets, so every rule in it can be tested as a
-// function from bytes to bytes.
+// Package record defines the binary format of log batches and records. The format is the same on
+// disk and in the replication protocol. The package performs no I/O.
 //
 // # Batch
 //
-// The log is a gapless sequence of batches. A batch is the unit of atomicity:
-// it is valid as a whole or not at all. It carries its own length and
-// checksums, so there is no separate end marker that could be lost. All
-// integers are little-endian; CRCs are CRC-32C (Castagnoli).
+// The log is a gapless sequence of batches. A batch is the unit of atomicity. It contains its own
+// length and checksums, so it needs no end marker. All integers are little-endian, and CRCs are
+// CRC-32C (Castagnoli).
 //
 //	offset size field
 //	     0    4 magic "BTN1"
@@ -34,42 +31,37 @@
 //	     8    4 CRC of bytes 0..8 and of the body
 //	    12      body
 //
-// A record has a CRC of its own so that one message can be read and verified
-// without reading the batch around it. The position of a record is the
-// position of its batch plus its offset in it.
+// Each record has its own CRC, so one message can be read and verified without its batch. The
+// position of a record is the position of its batch plus its offset in the batch.
 //
 // # Bodies
 //
-// Numbers are uvarints, strings a uvarint length and bytes, each with its limit.
-// A body that has bytes left over is refused, and so is a flag that is not
-// known: a newer program wrote it. So whoever adds something adds a type; see Newest.
+// Numbers are uvarints. A string is a uvarint length followed by its bytes. Decoders reject
+// trailing bytes and unknown flags, so a format extension needs a new record type; see
+// [NewestType].
 //
-//	1 epoch-start   cluster id, leader, replicas, number of members; of each,
-//	                sorted, node id and incarnation
-//	2 enqueue       queue, message id, flags (1 byte), priority (1 byte),
-//	                timestamp; what the flags announce: deadline (2), dedup id
-//	                (4), redeliveries (8), never zero or empty; number of
-//	                headers, name and value of each; the message body up to
-//	                the end. Flag 1: transient
-//	3 ack           queue, number of sequences, sequences
+//	1 epoch-start   cluster ID, leader, replicas, member count, then the node ID
+//	                and incarnation of each member; see EpochStart.AppendTo
+//	2 enqueue       queue, message ID, flags (1 byte; 1 = transient), priority
+//	                (1 byte), timestamp, optional non-zero fields (flag 2: deadline,
+//	                4: deduplication ID, 8: redeliveries), header count, the name
+//	                and value of each header, then the message body
+//	3 ack           queue, sequence count, sequences
 //	4 move          sequence, position of the old record, an enqueue body
-//	5 redeliver     queue, number of messages; of each, sequence and count
+//	5 redeliver     queue, message count, then each sequence and redelivery count
 //	6 delete-queue  queue
-//	7 subscribe     client id, name, flags (1 byte; 1 = no local), destination,
-//	                selector
-//	8 unsubscribe   client id, name
+//	7 subscribe     client ID, name, flags (1 byte; 1 = no local, 2 = has owner),
+//	                destination, selector, optional owner
+//	8 unsubscribe   client ID, name
 //	9 forget        position
-//	10 skip         position, epoch, checksum: of a batch before this one,
-//	                which does nothing
+//	10 skip         position, epoch and checksum of an earlier batch
 //	11 pause        queue, flags (1 byte; 1 = paused)
 //
-// # The gate
+// # Validation and determinism
 //
-// A batch under construction decodes each record as it is added, and no log takes
-// it if one cannot be, or if it is too large. Every batch comes by this way,
-// whoever proposes it, so apply succeeds for whatever is committed.
+// [Batch.Add] decodes each record as it is added, and the log rejects invalid or oversized batches.
+// Every committed batch can therefore be applied.
 //
-// What a record does depends on the log before it alone, so that every node
-// comes to the same state: who writes it has decided what time it is, which
-// limit is exceeded, and to which queues a message goes.
+// The effect of a record depends only on the preceding log, so all nodes reach the same state. The
+// leader resolves times, limits and routing before it writes a record.
 package record

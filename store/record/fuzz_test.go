@@ -84,7 +84,7 @@ func TestUrgent(t *testing.T) {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// mend sets all checksums right, so that the fuzzer gets past them.
+// fixChecksums recomputes all checksums, so that fuzzer input gets past them.
 func mend(b []byte) {
 	if len(b) < record.HeaderSize {
 		return
@@ -102,8 +102,7 @@ func mend(b []byte) {
 	binary.LittleEndian.PutUint32(b[52:], crc32.Checksum(b[:52], castagnoli))
 }
 
-// FuzzBatch: whatever Verify accepts can be walked, and everything in it is
-// inside it.
+// FuzzBatch checks that every batch that Verify accepts can be iterated within its bounds.
 func FuzzBatch(f *testing.F) {
 	for _, b := range samples() {
 		f.Add(b)
@@ -133,7 +132,7 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzRecord feeds the decoder of single records.
+// FuzzRecord fuzzes the decoder of single records.
 func FuzzRecord(f *testing.F) {
 	for _, b := range samples() {
 		f.Add(b[record.HeaderSize:])
@@ -153,7 +152,7 @@ func FuzzRecord(f *testing.F) {
 	})
 }
 
-// FuzzBody: a body that is accepted means the same when it is written anew.
+// FuzzBody checks that every accepted body round-trips.
 func FuzzBody(f *testing.F) {
 	for _, b := range samples() {
 		for r := range record.Records(b) {

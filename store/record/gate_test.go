@@ -13,8 +13,7 @@ func raw(body []byte) func([]byte) []byte {
 	return func(to []byte) []byte { return append(to, body...) }
 }
 
-// A batch that could not be read back is refused, and says so before a log
-// takes it; what is taken out of it again is forgotten.
+// Err reports an invalid record, and RollbackTo clears the error.
 func TestBatchRefusesWhatNobodyCanRead(t *testing.T) {
 	enqueue := func(change func(*record.Message)) func([]byte) []byte {
 		m := record.Message{ID: "i", Timestamp: 1}
@@ -63,7 +62,7 @@ func TestBatchRefusesWhatNobodyCanRead(t *testing.T) {
 	}
 }
 
-// The gate costs no memory: it is passed by every message.
+// Validation runs for every message, so it must not allocate.
 func TestGateAllocatesNothing(t *testing.T) {
 	e := record.Enqueue{Queue: "orders", Message: record.Message{ID: "ID-n1-1-9", DedupID: "d", Timestamp: 1,
 		Headers: []record.HeaderField{{Name: "a", Value: "b"}, {Name: "c", Value: "d"}}, Body: make([]byte, 100)}}
@@ -76,7 +75,7 @@ func TestGateAllocatesNothing(t *testing.T) {
 	require.NoError(t, b.Err())
 }
 
-// FuzzGate: a batch takes exactly those bodies that can be decoded.
+// FuzzValidation checks that a batch accepts exactly the bodies that can be decoded.
 func FuzzGate(f *testing.F) {
 	for typ, body := range brokerBodies() {
 		f.Add(uint8(typ), body)

@@ -5,48 +5,46 @@ import (
 	"fmt"
 )
 
-// Position is an absolute byte address in the log. The first batch is at 0;
-// the end of the log is the position of the batch that comes next.
+// Position is an absolute byte offset in the log. The first batch is at position 0. The end of the
+// log is the position of the next batch.
 type Position uint64
 
-// Epoch is the number of a leadership. It rises with every election; 0 means
-// that there was none yet.
+// Epoch identifies one leader's term, like a term in Raft. It increases with every election, and is
+// 0 before the first one.
 type Epoch uint64
 
-// Sequence numbers the messages of one queue in the order of the log, from 1.
+// Sequence numbers the messages of one queue in log order, starting at 1.
 type Sequence uint64
 
-// Type says what a record's body holds.
+// Type identifies the format of a record's body.
 type Type uint8
 
 // Record types. A number is never reused.
 const (
-	TypeEpochStart Type = 1 // a new leader begins its epoch: EpochStart
-	TypeEnqueue    Type = 2 // a message enters a queue: Enqueue
-	TypeAck        Type = 3 // messages leave a queue: Ack
-	TypeMove       Type = 4 // a message gets another place in the log: Move
+	TypeEpochStart Type = 1 // starts a leader's epoch or changes the membership
+	TypeEnqueue    Type = 2 // adds a message to a queue
+	TypeAck        Type = 3 // removes acknowledged messages from a queue
+	TypeMove       Type = 4 // rewrites a message during log compaction
 
-	TypeRedeliver   Type = 5 // messages came back from consumers: Redeliver
-	TypeDeleteQueue Type = 6 // an empty queue goes: DeleteQueue
-	TypeSubscribe   Type = 7 // a durable subscription is made or changed: Subscribe
-	TypeUnsubscribe Type = 8 // a durable subscription goes: Unsubscribe
-	TypeForget      Type = 9 // old ids suppress duplicates no more: Forget
+	TypeRedeliver   Type = 5 // updates redelivery counts
+	TypeDeleteQueue Type = 6 // deletes an empty queue
+	TypeSubscribe   Type = 7 // creates or replaces a durable subscription
+	TypeUnsubscribe Type = 8 // deletes a durable subscription
+	TypeForget      Type = 9 // expires old deduplication IDs
 
-	TypeSkip  Type = 10 // an earlier batch is passed over: Skip
-	TypePause Type = 11 // deliveries from a queue stop, or go on: Pause
+	TypeSkip  Type = 10 // makes all nodes ignore an earlier batch
+	TypePause Type = 11 // pauses or resumes delivery from a queue
 )
 
-// Members of a cluster tell each other the newest type that they know, and a leader writes
-// no newer ones than all of them do. So what a body holds never changes once it was released:
-// whoever has more to say makes a new type.
+// Each member advertises the newest record type that it supports, and the leader writes only types
+// that all members support. A released body format must never change; add a new type instead.
 const (
-	Newest = TypePause // that this program knows
-	Silent = TypeSkip  // that members know which do not say: older programs
+	Newest = TypePause // newest record type that this version supports
+	Silent = TypeSkip  // assumed for old members that advertise no record type
 )
 
-// Urgent tells whether a record has to get through when the disk is full: a
-// new leader's first one, and those that let a log free something, if only by
-// letting consumers go on.
+// Urgent reports whether records of this type must be accepted when the disk is full. Such records
+// start an epoch or help to free log space.
 func (t Type) Urgent() bool {
 	return t == TypeAck || t == TypeForget || t == TypeEpochStart || t == TypeSkip || t == TypePause
 }
@@ -79,65 +77,65 @@ func (t Type) String() string {
 	return fmt.Sprintf("type-%d", uint8(t))
 }
 
-// Limits, checked before anything is allocated.
+// Size limits. Decoders check them before allocating memory.
 const (
 	HeaderSize       = 56
 	RecordHeaderSize = 12
-	MaxBatchSize     = 128 << 20 // bytes, header included
-	MaxStringSize    = 64 << 10  // bytes of one string in a body
-	MaxHeaders       = 1000      // headers of one message
+	MaxBatchSize     = 128 << 20 // maximum bytes in a batch, including the header
+	MaxStringSize    = 64 << 10  // maximum bytes of one string in a record body
+	MaxHeaders       = 1000      // maximum number of headers in a message
 )
 
-// Errors of the decoders. Test with errors.Is.
+// Errors of the decoders and the log. Test for them with errors.Is.
 var (
-	// ErrShort means that the bytes end before the batch does.
+	// ErrShort means that the data ends before the end of the batch.
 	ErrShort = errors.New("record: batch is cut short")
-	// ErrCorrupt means that the bytes are not what a writer wrote.
+	// ErrCorrupt means that a checksum or the structure of the data is invalid.
 	ErrCorrupt = errors.New("record: corrupt bytes")
-	// ErrVersion means that a newer program wrote the batch.
+	// ErrVersion means that a newer version of Baton wrote the batch.
 	ErrVersion = errors.New("record: unknown format version")
 	// ErrTooLarge means that a length exceeds its limit.
 	ErrTooLarge = errors.New("record: size exceeds the limit")
-	// ErrFull is what a log says while its disk is full. Nothing was appended; it
-	// works again when there is space.
+	// ErrFull means that the log rejected an append because the disk is full. Appends succeed again
+	// once space is available.
 	ErrFull = errors.New("the disk is full")
-	// ErrRefused is what a log says of a batch that could not be read back or not
-	// be applied (Batch.Err). Nothing was appended, and never will be.
+	// ErrRefused means that the log rejected an invalid batch; see [Batch.Err]. Retrying cannot
+	// succeed.
 	ErrRefused = errors.New("record: the log does not take this batch")
 )
 
-// Invalid tells whether an error is one of the decoders, about the bytes that
-// they were given.
+// IsDecodeError reports whether err means that encoded data is truncated, corrupt, too large or of
+// an unknown version.
 func Invalid(err error) bool {
 	return errors.Is(err, ErrShort) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion) || errors.Is(err, ErrTooLarge)
 }
 
-// EpochBoundary says where an epoch began: the position of its first batch.
+// EpochBoundary is the position of the first batch of an epoch.
 type EpochBoundary struct {
 	Epoch Epoch
 	Start Position
 }
 
-// Positions are the marks of one log. Start <= Flush <= Written <= Append.
+// Positions describes the extent and progress of a log. Start <= Flush <= Written <= Append.
 type Positions struct {
-	Start   Position // oldest retained byte
-	Append  Position // end of what was accepted, possibly still in a buffer
-	Written Position // end of what was handed to the operating system
-	Flush   Position // end of what is on stable storage
+	Start   Position // position of the oldest retained byte
+	Append  Position // end of the appended batches, which may still be buffered
+	Written Position // end of the batches written to the operating system
+	Flush   Position // end of the batches synced to stable storage
 	Epoch   Epoch    // epoch of the last batch before Append, 0 if empty
 }
 
-// Moves names the marks of a log whose moves somebody wants to hear of.
-// Everything else that may happen to a log is told to all who listen.
+// PositionMask selects the log positions whose changes a subscriber is notified of. All subscribers
+// are notified of other events, such as errors.
 type Moves uint8
 
-// Marks.
+// Bits of a PositionMask.
 const (
 	MovesOfWritten Moves = 1 << iota
 	MovesOfFlush
 )
 
-// Moved returns which of the marks differ.
+// ChangedSince returns the mask of the positions that differ between p and since.
 func (p Positions) Moved(since Positions) (m Moves) {
 	if p.Written != since.Written {
 		m |= MovesOfWritten

@@ -24,15 +24,15 @@ func TestVerifyAgainLeavesOutWhatTheBodysChecksumCovers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, want, got)
 
-	for i := range good { // any damaged byte is found
+	for i := range good { // corruption of any byte is detected
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x10
 		_, err := record.VerifyAgain(bad)
 		require.True(t, record.Invalid(err), "byte %d: %v", i, err)
 	}
 
-	// A record that was damaged before the batch was sealed: its own checksum
-	// tells, where the batch is verified first.
+	// A record that was corrupted before sealing is detected only by its own checksum, which Verify
+	// checks and VerifyAgain skips.
 	late := bytes.Clone(good)
 	late[len(late)-1] ^= 0x10
 	table := crc32.MakeTable(crc32.Castagnoli)

@@ -11,18 +11,17 @@ import (
 	"baton/store/record"
 )
 
-// A backup is a snapshot in one file: the manifest, the side files, and the log, with
-// nothing in between or behind them.
+// A backup file is a snapshot's manifest, side files and log, concatenated without padding.
 
-// ErrNoBackup means that a file does not begin as a backup does.
+// ErrNoBackup means that a file does not start with a snapshot manifest.
 var ErrNoBackup = errors.New("this is no backup of Baton")
 
-// backupChunk is how much of a backup is in memory at a time, in bytes, if no batch is
-// larger.
+// backupChunk is the number of bytes of a backup that are buffered at a time, unless a single batch
+// is larger.
 const backupChunk = 1 << 20
 
-// WriteTo writes the snapshot as a backup. Errors: those of w and of the log,
-// ErrReleased.
+// WriteTo writes the snapshot to w in the backup format. It returns errors from w and the log, or
+// [ErrReleased].
 func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
 	put := func(b []byte) error {
 		n, err := w.Write(b)
@@ -48,22 +47,22 @@ func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
 	return written, nil
 }
 
-// Taker takes in the chunks of a snapshot: a Receiver, or a Check.
+// ChunkWriter consumes the chunks of a snapshot in order. [Receiver] and [Verifier] implement it.
 type Taker interface {
 	Next() (Part, record.Position)
 	Complete() bool
 	Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error
 }
 
-// Check is a Taker that keeps nothing: it verifies what it is given.
+// Verifier is a [ChunkWriter] that verifies a snapshot without storing it.
 type Check struct{ progress }
 
-// NewCheck returns a Check for a snapshot.
+// NewVerifier returns a Verifier for the snapshot that m describes.
 func NewCheck(m Manifest) *Check {
 	return &Check{progress{m: m, end: m.Start, chain: m.StartChain}}
 }
 
-// Write takes the chunk that Next asks for. Errors: ErrChunk, ErrDiffers.
+// Write verifies the chunk that Next requested. Errors: ErrChunk, ErrDiffers.
 func (c *Check) Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
 	if err := c.check(part, at, b, sum); err != nil {
 		return err
@@ -75,10 +74,11 @@ func (c *Check) Write(part Part, at record.Position, b []byte, sum [sha256.Size]
 	return c.fold(b)
 }
 
-// ReadBackup reads a backup to its end, which must be that of r. It gives everything to the
-// Taker that begin returns for its manifest. Errors: ErrNoBackup, ErrManifest, ErrVersion,
-// ErrChunk, ErrDiffers, those of r, of begin and of the Taker; io.ErrUnexpectedEOF if
-// it is cut short.
+// ReadBackup reads a backup from r, which must contain nothing else. It passes the manifest to
+// begin, and all chunks to the ChunkWriter that begin returns.
+//
+// Errors: ErrNoBackup, ErrManifest, ErrVersion, ErrChunk, ErrDiffers, io.ErrUnexpectedEOF for a
+// truncated backup, and errors from r, begin and the ChunkWriter.
 func ReadBackup(r io.Reader, begin func(Manifest) (Taker, error)) error {
 	m, err := readManifest(r)
 	if err != nil {
@@ -129,7 +129,7 @@ func readManifest(r io.Reader) (Manifest, error) {
 	return Decode(b)
 }
 
-// readBatch appends the next batch to b.
+// readBatch reads the next batch from r and appends it to b.
 func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	at := len(b)
 	b = append(b, make([]byte, record.HeaderSize)...)
@@ -145,7 +145,7 @@ func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	return b, cut(err)
 }
 
-// cut is the error of a backup that ends too early.
+// unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
 func cut(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF

@@ -10,10 +10,9 @@ import (
 	"baton/store/vfs"
 )
 
-// Commit decides that the log in incoming, which a Receiver has finished,
-// replaces the log of the directory. When it returns without error that is
-// durable; after an error it may be or not. Resume carries it out. Nobody may
-// have the old log open for appending from here on.
+// Commit durably marks the log that a Receiver has finished as the replacement for the current log.
+// [Resume] performs the replacement. After an error, the mark may or may not be durable. The old
+// log must not be appended to once Commit is called.
 func Commit(fsys vfs.FS, dir string) error {
 	if err := fsys.Rename(filepath.Join(dir, IncomingDir), filepath.Join(dir, installDir)); err != nil {
 		return fmt.Errorf("install received log: %w", err)
@@ -24,10 +23,9 @@ func Commit(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-// Resume carries out an installation that was decided, and tidies up after
-// one. It does nothing in a directory that has neither. It is called with the
-// directory locked and nothing open in it, before anybody looks at the log. It
-// tells whether the log was replaced.
+// Resume completes a committed installation, if there is one, and removes leftover files. It
+// reports whether the log was replaced. The caller must hold the directory lock, and must not have
+// the log or index open.
 func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 	path := func(name string) string { return filepath.Join(dir, name) }
 	decided, err := exists(fsys, path(installDir))
@@ -35,7 +33,7 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 		return false, err
 	}
 	if decided {
-		// The name may be there without being durable, after a kill.
+		// Sync the rename first. A killed process may have left it unsynced.
 		if err := fsys.SyncDir(dir); err != nil {
 			return false, err
 		}
@@ -46,14 +44,15 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 			return false, fmt.Errorf("replace the log by the received one: %w", err)
 		}
 	}
-	// Only now that the new log is durable in its place.
+	// Remove the old log only after the new log is durably in place.
 	if err := removeAll(fsys, path(replacedDir)); err != nil {
 		return decided, fmt.Errorf("remove the replaced log: %w", err)
 	}
 	return decided, nil
 }
 
-// replace can begin again after any of its steps.
+// swapLogs wipes the index and moves the received log into place. It can be repeated after a crash
+// at any step.
 func replace(fsys vfs.FS, path func(string) string) error {
 	if err := index.Wipe(fsys, path(indexDir)); err != nil {
 		return err
@@ -63,8 +62,7 @@ func replace(fsys vfs.FS, path func(string) string) error {
 		return err
 	}
 	if old {
-		// A log that is in the way here was replaced by the one in logDir, and
-		// that one is now on its way out as well.
+		// Remove the leftovers of an earlier replacement, which would block the rename.
 		if err := removeAll(fsys, path(replacedDir)); err != nil {
 			return err
 		}
@@ -78,9 +76,9 @@ func replace(fsys vfs.FS, path func(string) string) error {
 	return fsys.Rename(path(installDir), path(logDir))
 }
 
-// RemoveLog removes the log of a directory, its index, and what was received and
-// not installed. If it is interrupted there is no log, and Resume removes what
-// is left of it. Nobody may have them open.
+// RemoveLog removes the log, the index and any partly received snapshot from a data directory. The
+// log disappears atomically, and Resume removes any leftovers after a crash. The log and index must
+// be closed.
 func RemoveLog(fsys vfs.FS, dir string) error {
 	path := func(name string) string { return filepath.Join(dir, name) }
 	if err := index.Wipe(fsys, path(indexDir)); err != nil {
@@ -98,7 +96,7 @@ func RemoveLog(fsys vfs.FS, dir string) error {
 	return errors.Join(removeAll(fsys, path(replacedDir)), Discard(fsys, dir))
 }
 
-// Discard removes what was received and not installed.
+// Discard removes a partly or fully received snapshot that was not committed.
 func Discard(fsys vfs.FS, dir string) error {
 	return removeAll(fsys, filepath.Join(dir, IncomingDir))
 }

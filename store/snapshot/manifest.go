@@ -10,7 +10,7 @@ import (
 	"baton/store/record"
 )
 
-// Limits, checked before anything is allocated.
+// Size limits. The decoder checks them before allocating memory.
 const (
 	MaxManifest   = fixedSize + maxClusterID + 16*MaxBoundaries + 4
 	MaxBoundaries = 4096
@@ -22,46 +22,46 @@ const (
 	magic       = "BTNSNAP\n"
 	version     = 1
 	fixedSize   = 112
-	maxPosition = 1 << 62 // leaves room to add without overflow
+	maxPosition = 1 << 62 // low enough that position arithmetic cannot overflow
 )
 
-// Errors. Test with errors.Is.
+// Errors returned by this package. Test for them with errors.Is.
 var (
-	// ErrManifest means that the bytes are no manifest.
+	// ErrManifest means that a manifest is corrupt or inconsistent.
 	ErrManifest = errors.New("snapshot: damaged manifest")
-	// ErrVersion means that a newer program made the manifest.
+	// ErrVersion means that a newer version of Baton wrote the manifest.
 	ErrVersion = errors.New("snapshot: unknown manifest version")
-	// ErrChunk means that a chunk is not what was asked for, or damaged.
+	// ErrChunk means that a chunk is corrupt or is not the requested one.
 	ErrChunk = errors.New("snapshot: chunk does not fit")
-	// ErrDiffers means that what was received is not the sender's log.
+	// ErrDiffers means that the received data does not match the hashes in the manifest.
 	ErrDiffers = errors.New("snapshot: the received log differs from the sender's")
-	// ErrForeign means that the snapshot is one of another cluster.
+	// ErrForeign means that the snapshot belongs to another cluster.
 	ErrForeign = errors.New("snapshot: of another cluster")
-	// ErrIncomplete means that there is nothing that could be installed.
+	// ErrIncomplete means that the snapshot has not been fully received.
 	ErrIncomplete = errors.New("snapshot: not complete")
-	// ErrReleased means that the snapshot was released.
+	// ErrReleased means that the snapshot was read after Release.
 	ErrReleased = errors.New("snapshot: released")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Manifest describes a snapshot.
+// Manifest describes the extent and checksums of a snapshot.
 type Manifest struct {
 	ClusterID  string
 	Start, End record.Position
-	Epoch      record.Epoch // of the last batch before End
-	StartChain uint64       // record.Chain of the log below Start
-	// Check is a position at which the sender knows its running hash, and Chain
-	// is that: where its index was when the snapshot was made.
+	Epoch      record.Epoch // epoch of the last batch before End
+	StartChain uint64       // running hash (record.Chain) of the log at Start
+	// Check is the sender's applied position when it created the snapshot. Chain is the running
+	// hash of the log at that position.
 	Check    record.Position
 	Chain    uint64
-	SideSize int64 // of the side files, 0 = there is none
+	SideSize int64 // size of the side files in bytes; 0 if there are none
 	SideSum  [sha256.Size]byte
-	// Boundaries are the newest epochs that began below End, ascending.
+	// Boundaries lists the most recent epochs that began before End, in ascending order.
 	Boundaries []record.EpochBoundary
 }
 
-// Encode returns the manifest as bytes.
+// Encode returns the manifest in the format described in the package comment.
 func (m Manifest) Encode() []byte {
 	id, bounds := m.ClusterID, m.Boundaries
 	if extra := len(bounds) - MaxBoundaries; extra > 0 {
@@ -85,7 +85,7 @@ func (m Manifest) Encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// Decode reads what Encode wrote, and nothing else. Errors: ErrManifest,
+// Decode parses and validates an encoded manifest. It rejects trailing bytes. Errors: ErrManifest,
 // ErrVersion.
 func Decode(b []byte) (Manifest, error) {
 	bad := func(format string, args ...any) (Manifest, error) {
@@ -125,7 +125,7 @@ func Decode(b []byte) (Manifest, error) {
 	return m, nil
 }
 
-// check says what is impossible about a manifest, "" if nothing is.
+// findInconsistency describes the first inconsistency in the manifest, or returns "".
 func (m Manifest) check() string {
 	switch {
 	case m.End > maxPosition || m.Start >= m.End:
@@ -149,7 +149,7 @@ func (m Manifest) check() string {
 	return ""
 }
 
-// epochAt is the epoch of the byte before a position, 0 if it is not known.
+// epochAt returns the epoch of the batch that ends at p, or 0 if it is unknown.
 func (m Manifest) epochAt(p record.Position) (e record.Epoch) {
 	for _, b := range m.Boundaries {
 		if b.Start < p {
@@ -159,7 +159,7 @@ func (m Manifest) epochAt(p record.Position) (e record.Epoch) {
 	return e
 }
 
-// before returns the boundaries below a position.
+// boundariesBefore returns the epoch boundaries below a position.
 func (m Manifest) before(p record.Position) []record.EpochBoundary {
 	for i, b := range m.Boundaries {
 		if b.Start >= p {

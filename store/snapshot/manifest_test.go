@@ -76,7 +76,7 @@ func TestManifestKeepsTheNewestEpochs(t *testing.T) {
 	require.Equal(t, m.Boundaries[10:], got.Boundaries)
 }
 
-// FuzzManifest: whatever is accepted is what Encode would have written.
+// FuzzManifest checks that every accepted manifest encodes to the same bytes.
 func FuzzManifest(f *testing.F) {
 	f.Add(manifest().Encode())
 	small := manifest()

@@ -7,17 +7,16 @@ import (
 	"baton/store/record"
 )
 
-// progress is how far a snapshot has come in, and whether that is the sender's.
+// progress tracks how much of a snapshot has arrived, and verifies it against the manifest.
 type progress struct {
 	m      Manifest
-	side   []byte // what came of the side files, until they are whole
+	side   []byte // side file data received so far
 	sideAt int64
 	end    record.Position
 	chain  uint64
 }
 
-// Next says which chunk is wanted: everything before it is here. At the end of
-// the log nothing is.
+// Next returns the part and position of the next chunk to write.
 func (p *progress) Next() (Part, record.Position) {
 	if p.sideAt < p.m.SideSize {
 		return PartSide, record.Position(p.sideAt)
@@ -25,10 +24,10 @@ func (p *progress) Next() (Part, record.Position) {
 	return PartLog, p.end
 }
 
-// Complete tells whether everything was written.
+// Complete reports whether all chunks have been written.
 func (p *progress) Complete() bool { return p.sideAt == p.m.SideSize && p.end == p.m.End }
 
-// check refuses what is not the chunk that Next asks for. Errors: ErrChunk.
+// checkChunk returns ErrChunk if a chunk is corrupt or is not the one that Next requested.
 func (p *progress) check(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
 	if want, next := p.Next(); part != want || at != next {
 		return fmt.Errorf("%w: part %d at %d came, part %d at %d is next", ErrChunk, part, at, want, next)
@@ -55,8 +54,8 @@ func (p *progress) check(part Part, at record.Position, b []byte, sum [sha256.Si
 	return nil
 }
 
-// takeSide moves over a chunk of the side files, and returns them when it was the last.
-// Errors: ErrDiffers, ErrChunk.
+// addSideChunk buffers a chunk of the side files. After the last chunk, it returns the decoded
+// files. Errors: ErrDiffers, ErrChunk.
 func (p *progress) takeSide(b []byte) (*Side, error) {
 	p.side = append(p.side, b...)
 	if p.sideAt += int64(len(b)); p.sideAt < p.m.SideSize {
@@ -71,7 +70,8 @@ func (p *progress) takeSide(b []byte) (*Side, error) {
 	return &side, err
 }
 
-// fold moves over batches of the log. Error: ErrDiffers.
+// hashBatches adds batches to the running hash and advances the end position. It returns ErrDiffers
+// if the hash does not match at the check position.
 func (p *progress) fold(b []byte) error {
 	for h, batch := range record.Batches(b) {
 		p.end, p.chain = h.End(), record.Chain(p.chain, batch)

@@ -13,7 +13,7 @@ import (
 	"baton/store/wal"
 )
 
-// Names in the data directory.
+// Subdirectories of the data directory, and the read size for scanning a partly received log.
 const (
 	IncomingDir = "incoming"
 	installDir  = "install"
@@ -23,8 +23,8 @@ const (
 	scanChunk   = 1 << 20
 )
 
-// Receiver takes in a snapshot. It is for one goroutine at a time, which closes
-// it.
+// Receiver stores an incoming snapshot in the data directory. It is not safe for concurrent use.
+// The caller must close it.
 type Receiver struct {
 	progress
 	cfg      wal.Config
@@ -33,10 +33,9 @@ type Receiver struct {
 	finished bool
 }
 
-// Receive begins or resumes to take in a snapshot below a data directory, whose
-// lock the caller holds: what an earlier attempt received is kept if it is part
-// of this snapshot, and removed if not. cfg is that of the log which is to be
-// replaced.
+// Receive starts or resumes receiving a snapshot. Data from an earlier attempt is kept if it is a
+// prefix of this snapshot, and removed otherwise. cfg is the configuration of the log to replace.
+// The caller must hold the lock of the data directory.
 func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS{}
@@ -47,7 +46,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	if err == nil && r.fits() {
 		return r, nil
 	}
-	// What is there is of another snapshot, or damaged: from the beginning.
+	// The existing data is corrupt or belongs to another snapshot, so start again.
 	r.Close()
 	if err := removeAll(cfg.FS, r.dir); err != nil {
 		return nil, fmt.Errorf("remove what was received before: %w", err)
@@ -60,7 +59,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	return r, nil
 }
 
-// open opens what is in incoming and finds out how far it is.
+// openIncoming opens the partly received log and recomputes the transfer's progress.
 func (r *Receiver) open() (err error) {
 	if r.log, _, err = wal.Open(r.cfg); err != nil {
 		return err
@@ -81,8 +80,8 @@ func (r *Receiver) open() (err error) {
 	return nil
 }
 
-// fits tells whether the log that was opened is the beginning of the snapshot.
-// Two logs that have the same epoch at the same position are equal up to it.
+// isPrefix reports whether the partly received log is a prefix of the snapshot. Two logs with the
+// same epoch at the same position are identical up to that position.
 func (r *Receiver) fits() bool {
 	p := r.log.Positions()
 	if p.Start != r.m.Start || p.Append > r.m.End {
@@ -91,7 +90,7 @@ func (r *Receiver) fits() bool {
 	return p.Append == p.Start || p.Epoch == r.m.epochAt(p.Append) && p.Epoch != 0
 }
 
-// openSide goes on with side files of an earlier attempt if they are complete.
+// openSide reuses the side files of an earlier attempt if they match the manifest.
 func (r *Receiver) openSide() error {
 	if r.m.SideSize == 0 {
 		return nil
@@ -104,14 +103,14 @@ func (r *Receiver) openSide() error {
 		return err
 	}
 	if b := side.encode(); int64(len(b)) != r.m.SideSize || sha256.Sum256(b) != r.m.SideSum {
-		return nil // they are replaced
+		return nil // stale side files are overwritten later
 	}
 	r.sideAt = r.m.SideSize
 	return nil
 }
 
-// Write takes the chunk that Next asks for. Nothing of a chunk that does not
-// fit is kept. Errors: ErrChunk, ErrDiffers, those of the log and the disk.
+// Write verifies and stores the chunk that Next requested. A chunk rejected with ErrChunk is not
+// stored. Other errors are ErrDiffers and I/O errors.
 func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
 	if err := r.check(part, at, b, sum); err != nil {
 		return err
@@ -132,11 +131,11 @@ func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	return r.fold(b)
 }
 
-// Err is why the log can take no more, nil while it can.
+// Err returns the error that made the incoming log fail, or nil.
 func (r *Receiver) Err() error { return r.log.Err() }
 
-// Finish makes what was received durable. Then Commit may be called. Errors:
-// ErrIncomplete, ErrDiffers, those of the disk.
+// Finish syncs and closes the received log, so that [Commit] may be called. It returns
+// ErrIncomplete or an I/O error.
 func (r *Receiver) Finish(ctx context.Context) error {
 	if !r.Complete() {
 		return fmt.Errorf("%w: up to %d of %d", ErrIncomplete, r.end, r.m.End)
@@ -153,10 +152,10 @@ func (r *Receiver) Finish(ctx context.Context) error {
 	return nil
 }
 
-// Finished tells whether Finish has succeeded.
+// Finished reports whether Finish has succeeded.
 func (r *Receiver) Finished() bool { return r.finished }
 
-// Close leaves what was received for the next attempt.
+// Close closes the Receiver. The received data stays on disk, so a later transfer can resume.
 func (r *Receiver) Close() error {
 	var errs []error
 	if r.log != nil {

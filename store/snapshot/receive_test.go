@@ -13,8 +13,8 @@ import (
 	"baton/store/wal"
 )
 
-// TestLogThatBeginsAboveZero: the side files travel along, and the epochs that
-// began below the start stay known.
+// TestReceiveTrimmedLog checks that the side files and the earlier epoch boundaries are
+// transferred.
 func TestLogThatBeginsAboveZero(t *testing.T) {
 	before := []record.EpochBoundary{{Epoch: 2, Start: 0}, {Epoch: 3, Start: 70000}}
 	log, _, err := wal.Open(wal.Config{Dir: "/sender", FS: vfstest.NewMem(), Start: 100000, Boundaries: before, SegmentSize: 4096})
@@ -42,7 +42,7 @@ func TestLogThatBeginsAboveZero(t *testing.T) {
 
 	disk := vfstest.NewMem()
 	cfg := wal.Config{Dir: "/receiver", FS: disk, SegmentSize: 8192}
-	for _, stopAfter := range []int{2, 7, 1000} { // each time it is cut, and goes on
+	for _, stopAfter := range []int{2, 7, 1000} { // interrupt and resume the transfer
 		r, err := snapshot.Receive(cfg, snap.Manifest())
 		require.NoError(t, err)
 		for n := 0; n < stopAfter && !r.Complete(); n++ {

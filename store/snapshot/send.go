@@ -8,37 +8,36 @@ import (
 	"baton/store/record"
 )
 
-// Part says what a chunk is of.
+// Part identifies the section of a snapshot that a chunk belongs to.
 type Part uint8
 
-// Parts. A number is never reused.
+// Parts of a snapshot. A number is never reused.
 const (
-	PartSide Part = 1 // the side files; positions are offsets
-	PartLog  Part = 2 // whole batches
+	PartSide Part = 1 // the side files, addressed by byte offset
+	PartLog  Part = 2 // whole log batches, addressed by log position
 )
 
-// Log is what a snapshot is read from.
+// Log is the source of a snapshot's batches.
 type Log interface {
-	// Read returns whole batches from a batch boundary on: at most max bytes,
-	// but at least one batch; nil at the end.
+	// Read returns whole batches starting at from, which must be a batch boundary. It returns at
+	// most max bytes, but at least one batch. It returns nil at the end of the log.
 	Read(from record.Position, max int) ([]byte, error)
 }
 
-// Snapshot is a log that is held for another node to copy. Safe for concurrent
-// use. Release it.
+// Snapshot is a pinned range of a log that another node can copy. It is safe for concurrent use.
+// The caller must call Release.
 type Snapshot struct {
 	manifest Manifest
 	log      Log
 	side     []byte
 	mu       struct {
 		sync.Mutex
-		release func() // nil once released
+		release func() // nil after Release
 	}
 }
 
-// New makes a snapshot of a log. It costs nothing but the side files, which it
-// keeps in memory, and completes the manifest with them. release is called once,
-// by Release.
+// New returns a snapshot of log. It keeps the side files in memory and adds their size and checksum
+// to the manifest. [Snapshot.Release] calls release once.
 func New(m Manifest, log Log, side Side, release func()) (*Snapshot, error) {
 	blob := side.encode()
 	m.SideSize = int64(len(blob))
@@ -53,11 +52,11 @@ func New(m Manifest, log Log, side Side, release func()) (*Snapshot, error) {
 	return s, nil
 }
 
-// Manifest describes the snapshot.
+// Manifest returns the snapshot's manifest.
 func (s *Snapshot) Manifest() Manifest { return s.manifest }
 
-// Chunk returns the bytes of a part from a position on, at most max of them,
-// but at least one batch, and their SHA-256; none at the part's end.
+// Chunk returns the data of a part starting at a position, and its SHA-256. It returns at most max
+// bytes, but at least one batch of the log. At the end of the part it returns no data.
 func (s *Snapshot) Chunk(part Part, at record.Position, max int) ([]byte, [sha256.Size]byte, error) {
 	b, err := s.read(part, at, max)
 	if err != nil {
@@ -100,7 +99,7 @@ func (s *Snapshot) read(part Part, at record.Position, max int) ([]byte, error) 
 	return nil, fmt.Errorf("%w: part %d has no position %d", ErrChunk, part, at)
 }
 
-// Release lets the log free its segments again. It may be called again.
+// Release unpins the log's segments. It is safe to call more than once.
 func (s *Snapshot) Release() {
 	s.mu.Lock()
 	release := s.mu.release

@@ -9,19 +9,19 @@ import (
 	"baton/store/vfs"
 )
 
-// Side is what a log that begins above 0 needs besides its segments. Both are
-// opaque here; they belong to package store.
+// SideFiles holds the two files that a trimmed log needs in addition to its segments. Package store
+// defines their content.
 type Side struct {
-	Start []byte // log/START: why the log begins where it does
-	Base  []byte // log/<start>.base: what the records below it add up to
+	Start []byte // content of log/START, the record of the last trim
+	Base  []byte // content of log/<start>.base, the index state at the log start
 }
 
 const startFile = "START"
 
 func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", uint64(start)) }
 
-// ReadSide reads the side files of a log that begins at start, which is above
-// 0, from the log's directory. fs.ErrNotExist if one is missing.
+// ReadSideFiles reads from dir the side files of a log that was trimmed to start. It returns
+// fs.ErrNotExist if a file is missing.
 func ReadSide(fsys vfs.FS, dir string, start record.Position) (s Side, err error) {
 	if s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxSideSize/2); err == nil {
 		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxSideSize/2)
@@ -37,7 +37,7 @@ func (s Side) Write(fsys vfs.FS, dir string, start record.Position) error {
 	return vfs.WriteFile(fsys, filepath.Join(dir, startFile), s.Start)
 }
 
-// encode returns both as one run of bytes, none if there is nothing.
+// encode concatenates both files, or returns nil if they are empty.
 func (s Side) encode() []byte {
 	if len(s.Start)+len(s.Base) == 0 {
 		return nil

@@ -1,6 +1,5 @@
-// Package timeline remembers when positions of the log were passed: by what was
-// written, flushed, committed or applied. One mark is kept for each step forward,
-// however many messages it covers, so that stamping costs a message nothing.
+// Package timeline records when the log's written, flushed, committed or applied position advanced,
+// for message tracing. It stores one timestamp per advance, so it adds no per-message cost.
 package timeline
 
 import (
@@ -10,14 +9,15 @@ import (
 	"baton/store/record"
 )
 
-// kept is how many steps are remembered: a second of the fastest disks.
+// capacity is the number of advances that a Timeline retains. It covers about one second on the
+// fastest disks.
 const kept = 4096
 
-// Marks are the newest steps of one kind. The zero value remembers nothing yet. It
-// is safe for concurrent use.
+// Timeline holds the most recent advances of one log position. The zero value is ready to use, and
+// it is safe for concurrent use.
 type Marks struct {
 	mu   sync.Mutex
-	ring []mark // grows to kept
+	ring []mark // ring buffer of at most capacity entries
 	next int
 }
 
@@ -26,8 +26,8 @@ type mark struct {
 	at time.Time
 }
 
-// Passed notes that everything below to is done, at a moment not before that of the
-// last call.
+// Advance records that the position reached to at the given time. Times must not decrease between
+// calls.
 func (m *Marks) Passed(to record.Position, at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -39,12 +39,12 @@ func (m *Marks) Passed(to record.Position, at time.Time) {
 	m.next = (m.next + 1) % kept
 }
 
-// When says when the record that begins at p was done. It is the zero time if it is
-// not, or if that is too long ago to be remembered.
+// When returns the time at which the position advanced past the record at p. It returns the zero
+// time if that has not happened yet or is no longer retained.
 func (m *Marks) When(p record.Position) (at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for i := range m.ring { // from the newest back, as long as p had been passed
+	for i := range m.ring { // search from the newest entry backwards
 		k := m.ring[(m.next+len(m.ring)-1-i)%len(m.ring)]
 		if k.to <= p {
 			return at

@@ -23,13 +23,14 @@ func TestWhen(t *testing.T) {
 	require.Equal(t, at(2), m.When(100))
 	require.Zero(t, m.When(200), "not yet")
 
-	m.Passed(50, at(3)) // it was cut, and goes on
+	m.Passed(50, at(3)) // the log was truncated and then advanced again
 	require.Zero(t, m.When(50))
 	m.Passed(200, at(4))
 	require.Equal(t, at(4), m.When(60), "what stood there before was another record")
 }
 
-// TestForgets: what is too old is not known, rather than wrong.
+// TestWhenIsZeroForEvictedPositions checks that an old position gives no time instead of a wrong
+// one.
 func TestForgets(t *testing.T) {
 	var m timeline.Marks
 	for i := range 10_000 {

@@ -1,8 +1,8 @@
 package vfs
 
-// Allocate makes a file that ends at off longer by n bytes that read as zeros and
-// have their place on the disk, if possible without writing them. It returns how many
-// there are, also with an error. To a Hook it is a write.
+// Allocate extends a file that ends at off by n zero bytes with disk space allocated, if possible
+// without writing them. It returns the number of bytes allocated, even after an error. A [Hook]
+// sees the call as a write.
 func Allocate(f File, off, n int64) (int64, error) {
 	if a, can := f.(allocator); can {
 		return a.Allocate(off, n)

@@ -77,7 +77,7 @@ func TestFaults(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- f.Sync() }()
 		<-entered
-		vfstest.Write(t, f, 0, "x") // others are not held up
+		vfstest.Write(t, f, 0, "x") // other calls are not blocked
 		close(gate)
 		require.NoError(t, <-done)
 	})
@@ -92,7 +92,7 @@ func TestDisk(t *testing.T) {
 	require.True(t, vfs.IsFull(err))
 	require.Equal(t, 3, n)
 	require.Equal(t, "1234567abc", vfstest.Content(t, d, "/x"))
-	vfstest.Write(t, f, 0, "0123456789") // overwriting is free
+	vfstest.Write(t, f, 0, "0123456789") // overwriting needs no space
 	_, err = d.Create("/y")
 	require.True(t, vfs.IsFull(err))
 	require.True(t, vfs.IsFull(f.Truncate(11)))

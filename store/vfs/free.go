@@ -1,7 +1,7 @@
 package vfs
 
-// Free returns how many bytes the file system that holds dir can still take;
-// false if it cannot tell.
+// Free returns the free bytes of the file system that contains dir. The second result is false if
+// fsys cannot report free space.
 func Free(fsys FS, dir string) (int64, bool) {
 	switch f := fsys.(type) {
 	case interface {

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// Free asks the operating system; quotas are not known to it.
+// Free returns the free bytes that statfs(2) reports. It ignores quotas.
 func (OS) Free(dir string) (int64, bool) {
 	var st syscall.Statfs_t
 	for {

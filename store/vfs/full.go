@@ -5,19 +5,18 @@ import (
 	"syscall"
 )
 
-// ErrFull is what a call gets that needs space when there is none. Test with
-// IsFull, which knows quotas as well.
+// ErrFull is the error of an operation that needs space on a full disk. Test for it with [IsFull],
+// which also recognizes exceeded quotas.
 var ErrFull error = syscall.ENOSPC
 
-// IsFull tells whether an error means that the disk or a quota is full. Unlike
-// others such an error says nothing about the data that is there, unless Sync
-// returned it.
+// IsFull reports whether err means that the disk is full or a quota is exceeded. Existing data is
+// intact after such an error, unless Sync returned it.
 func IsFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// Final hides from IsFull that an error says that the disk is full: it is for
-// what must not be tried again, such as a failed sync.
+// NonRetryable hides a full-disk error from [IsFull]. Use it for operations that must not be
+// retried, such as a failed sync.
 func Final(err error) error {
 	if IsFull(err) {
 		return finalError{err}

@@ -2,14 +2,14 @@ package vfs
 
 import "io"
 
-// Kind names an operation of FS or File.
+// Kind identifies an operation of [FS] or [File].
 type Kind string
 
 // Kinds of operations.
 const (
 	OpCreate   Kind = "create"
 	OpOpen     Kind = "open"
-	OpRename   Kind = "rename" // Name is the new name
+	OpRename   Kind = "rename" // Op.Name is the new name
 	OpRemove   Kind = "remove"
 	OpMkdir    Kind = "mkdir"
 	OpList     Kind = "list"
@@ -22,15 +22,15 @@ const (
 	OpSync     Kind = "sync"
 )
 
-// Op is one call about to be made.
+// Op describes one file system call.
 type Op struct {
 	Kind   Kind
 	Name   string
-	Offset int64 // of a read or write
-	Length int64 // of a read or write; the new size of a truncate
+	Offset int64 // file offset of a read or write
+	Length int64 // length of a read or write, or the new size for a truncate
 }
 
-// Changes tells whether the call could alter what is on the disk.
+// Mutates reports whether the call can change the disk.
 func (o Op) Changes() bool {
 	switch o.Kind {
 	case OpOpen, OpList, OpStat, OpRead, OpLock:
@@ -39,7 +39,7 @@ func (o Op) Changes() bool {
 	return true
 }
 
-// Hook is an FS that has a function make each call.
+// Hook is an FS that intercepts every call to another FS.
 type Hook struct {
 	fs     FS
 	around func(op Op, do func() error) error
@@ -47,8 +47,9 @@ type Hook struct {
 
 var _ FS = (*Hook)(nil)
 
-// NewHook puts before in front of fsys. An error from it is what the caller
-// gets, and the call is not made. It is called from any goroutine and may block.
+// NewHook returns an FS that calls before ahead of each call to fsys. If before returns an error,
+// the call is skipped and the error is returned. before may block, and must be safe for concurrent
+// use.
 func NewHook(fsys FS, before func(Op) error) *Hook {
 	return &Hook{fs: fsys, around: func(op Op, do func() error) error {
 		if err := before(op); err != nil {
@@ -64,7 +65,7 @@ func Intercept(fsys FS, around func(op Op, do func() error) error) *Hook {
 	return &Hook{fs: fsys, around: around}
 }
 
-// Unwrap returns what is behind the hook.
+// Unwrap returns the underlying file system.
 func (h *Hook) Unwrap() FS { return h.fs }
 
 func (h *Hook) Create(name string) (File, error) { return h.open(OpCreate, name, h.fs.Create) }

@@ -50,7 +50,7 @@ func (OS) List(dir string) ([]Info, error) {
 	for _, e := range entries {
 		st, err := e.Info()
 		if errors.Is(err, fs.ErrNotExist) {
-			continue // removed meanwhile
+			continue // the entry was removed after ReadDir
 		}
 		if err != nil {
 			return nil, err
@@ -80,9 +80,8 @@ func (OS) SyncDir(dir string) error {
 	return err
 }
 
-// Lock holds an flock, which the kernel releases when the process ends
-// however it ends, and leaves the process id in the file for the message that
-// the next one gets.
+// Lock takes an flock(2) lock, which the kernel releases when the process exits. It writes the
+// process ID to the file, for the error message of other processes.
 func (OS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o640)
 	if err != nil {
@@ -111,8 +110,8 @@ func (OS) Lock(name string) (io.Closer, error) {
 
 type osFile struct {
 	f *os.File
-	// resized asks the next Sync for a full fsync: what fdatasync does for a
-	// file that became shorter is not written down anywhere.
+	// resized makes the next Sync use fsync, because the behavior of fdatasync after shrinking a
+	// file is undocumented.
 	resized atomic.Bool
 }
 

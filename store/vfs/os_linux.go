@@ -6,22 +6,22 @@ import (
 	"syscall"
 )
 
-// datasync skips the times of the inode, which fsync would write as well.
+// datasync calls fdatasync(2), which is faster than fsync because it skips inode timestamps.
 func datasync(f *os.File) error {
 	for {
 		err := syscall.Fdatasync(int(f.Fd()))
 		if err == nil {
 			return nil
 		}
-		// Interrupted before it began: not a failed sync.
+		// Retry after EINTR, which does not indicate a failed sync.
 		if !errors.Is(err, syscall.EINTR) {
 			return &os.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
 		}
 	}
 }
 
-// Allocate leaves it to zeros whatever fallocate(2) refuses: not all file systems know
-// it, and it does not say how much a full one has taken.
+// Allocate calls fallocate(2), and writes zeros if that fails. Not all file systems support
+// fallocate, and it does not report partial allocation on a full disk.
 func (f *osFile) Allocate(off, n int64) (int64, error) {
 	if syscall.Fallocate(int(f.f.Fd()), 0, off, n) == nil {
 		return n, nil

@@ -4,6 +4,6 @@ package vfs
 
 import "os"
 
-// datasync on macOS is F_FULLFSYNC, which os.File.Sync uses: fsync alone leaves the
-// data in the disk's cache there.
+// datasync calls os.File.Sync, which uses F_FULLFSYNC on macOS. A plain fsync would leave the data
+// in the drive's cache.
 func datasync(f *os.File) error { return f.Sync() }

@@ -10,58 +10,56 @@ import (
 	"strings"
 )
 
-// ErrLocked means that another holder has the lock; the text says who. A missing
-// file is fs.ErrNotExist.
+// ErrLocked means that another process holds the lock. The returned error includes its process ID.
 var ErrLocked = errors.New("vfs: locked by another process")
 
-// FS is a file system. Names are slash-separated paths. All methods may be
-// called from several goroutines.
+// FS is a file system with slash-separated paths. Implementations are safe for concurrent use, and
+// report missing files as fs.ErrNotExist.
 type FS interface {
-	// Create makes or empties a file and opens it for reading and writing.
+	// Create creates or truncates a file and opens it for reading and writing.
 	Create(name string) (File, error)
 	// Open opens an existing file for reading and writing.
 	Open(name string) (File, error)
-	// Rename gives a file another name, atomically replacing its holder.
+	// Rename renames a file, atomically replacing any existing file with the new name.
 	Rename(from, to string) error
 	// Remove removes a file or an empty directory.
 	Remove(name string) error
-	// Mkdir makes one directory; one that exists is no error.
+	// Mkdir creates one directory. It succeeds if the directory already exists.
 	Mkdir(name string) error
-	// List returns what a directory holds, sorted by name.
+	// List returns the entries of a directory, sorted by name.
 	List(dir string) ([]Info, error)
 	// Stat describes one file or directory.
 	Stat(name string) (Info, error)
-	// SyncDir makes the names in a directory durable.
+	// SyncDir makes the entries of a directory durable.
 	SyncDir(dir string) error
-	// Lock takes an exclusive lock on a file, made if it is missing, until the
-	// Closer is closed or the process ends. It never waits: ErrLocked.
+	// Lock locks a file exclusively, and creates it if necessary. The lock is held until the Closer
+	// is closed or the process exits. Lock returns ErrLocked instead of waiting.
 	Lock(name string) (io.Closer, error)
 }
 
-// File is an open file. ReadAt and WriteAt may be called from several
-// goroutines, also while Sync runs; Close must be the last call.
+// File is an open file. ReadAt, WriteAt and Sync may be called concurrently. Close must be the last
+// call.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
-	// Truncate sets the size; a file that grows is filled with zeros.
+	// Truncate sets the file size. A file that grows is filled with zeros.
 	Truncate(size int64) error
 	// Sync makes content and size durable (fdatasync on Linux).
 	Sync() error
-	// Size is the size in bytes.
+	// Size returns the file size in bytes.
 	Size() (int64, error)
 	Close() error
 }
 
 // Info describes a directory entry.
 type Info struct {
-	Name string // without its directory
+	Name string // base name, without the directory
 	Size int64
 	Dir  bool
 }
 
-// MkdirAll makes a directory and those above it that are missing, and makes
-// each new name durable. One that exists may have been made by a process that
-// was killed before it came to sync the name, so that is done again.
+// MkdirAll durably creates a directory and its missing parents. It also syncs the parent of an
+// existing directory, because a killed process may have created it without syncing.
 func MkdirAll(fsys FS, dir string) error {
 	parent := filepath.Dir(dir)
 	if info, err := fsys.Stat(dir); err == nil {
@@ -107,13 +105,14 @@ func ReadFile(fsys FS, name string, limit int64) ([]byte, error) {
 	return b, nil
 }
 
-// TempSuffix ends the names of files that are not complete yet. Whoever opens
-// a directory may remove them.
+// TempSuffix is the name suffix of incomplete files. Recovery may delete such files.
 const TempSuffix = ".tmp"
 
-// WriteFile replaces a file durably and atomically: it writes aside, syncs,
-// renames, and syncs the directory. After an error that IsFull knows the file is
-// as it was.
+// WriteFile atomically and durably replaces a file. It writes and syncs a temporary file, renames
+// it, and syncs the directory. If [IsFull] recognizes the error, the file is unchanged.
+//
+// The store uses this function instead of package durable, so that crash tests can inject a fault
+// at each step.
 func WriteFile(fsys FS, name string, data []byte) error {
 	return WriteAside(fsys, name, func(f File) error {
 		_, err := f.WriteAt(data, 0)
@@ -121,7 +120,7 @@ func WriteFile(fsys FS, name string, data []byte) error {
 	})
 }
 
-// WriteAside is WriteFile for content that fill writes piece by piece.
+// WriteFileFunc is like [WriteFile], but calls fill to write the content.
 func WriteAside(fsys FS, name string, fill func(File) error) error {
 	f, err := fsys.Create(name + TempSuffix)
 	if err != nil {
@@ -135,7 +134,7 @@ func WriteAside(fsys FS, name string, fill func(File) error) error {
 		err = cerr
 	}
 	if err != nil {
-		// On a full disk the rest of it would be in the way.
+		// Remove the temporary file, which would waste space on a full disk.
 		return errors.Join(fmt.Errorf("write %s: %w", name+TempSuffix, err), fsys.Remove(name+TempSuffix))
 	}
 	if err := fsys.Rename(name+TempSuffix, name); err != nil {
@@ -144,8 +143,8 @@ func WriteAside(fsys FS, name string, fill func(File) error) error {
 	return Final(fsys.SyncDir(filepath.Dir(name)))
 }
 
-// RemoveBelow durably removes the content of dir, recursively, except for the
-// entries of dir that keep names.
+// RemoveBelow durably removes the content of dir, recursively, except for the top-level entries
+// listed in keep.
 func RemoveBelow(fsys FS, dir string, keep ...string) error {
 	list, err := fsys.List(dir)
 	if err != nil {
@@ -168,10 +167,10 @@ func RemoveBelow(fsys FS, dir string, keep ...string) error {
 	return fsys.SyncDir(dir)
 }
 
-// IsTemp tells whether name is that of an incomplete file.
+// IsTemp reports whether name ends in [TempSuffix].
 func IsTemp(name string) bool { return strings.HasSuffix(name, TempSuffix) }
 
-// DiskBytes is the sum of the sizes of all files below dir.
+// DiskBytes returns the total size of all files below dir.
 func DiskBytes(fsys FS, dir string) (int64, error) {
 	infos, err := fsys.List(dir)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestFileSystems holds every FS to the same contract.
+// TestFileSystems runs the same contract tests on every FS.
 func TestFileSystems(t *testing.T) {
 	for name, fsys := range map[string]vfs.FS{
 		"os": vfs.OS{}, "mem": vfstest.NewMem(), "hook": vfs.NewHook(vfstest.NewMem(), func(vfs.Op) error { return nil }),

@@ -5,32 +5,30 @@ import (
 	"sync"
 )
 
-// Watch is an FS that knows which of its calls are under way. A disk that stands
-// still keeps a call for ever, and whoever made it.
+// Watch is an FS that tracks its calls in progress, so that a hung disk can be detected.
 type Watch struct {
 	*Hook
 	mu struct {
 		sync.Mutex
 		made     uint64
-		underWay []Call // the oldest first; as many as goroutines are at the disk
+		underWay []Call // calls in progress, oldest first
 	}
 }
 
-// NewWatch watches the calls to fsys.
+// NewWatch returns an FS that tracks the calls to fsys.
 func NewWatch(fsys FS) *Watch {
 	w := &Watch{}
 	w.Hook = Intercept(fsys, w.during)
 	return w
 }
 
-// Call is a call that is under way.
+// Call is a file system call in progress.
 type Call struct {
 	Op
-	Number uint64 // from 1, in the order of their beginnings
+	Number uint64 // sequence number of the call, starting at 1
 }
 
-// Oldest returns the call that began first of those that are under way, the zero
-// Call if there is none. It never waits for the disk.
+// Oldest returns the oldest call in progress, or the zero Call. It never blocks on the disk.
 func (w *Watch) Oldest() Call {
 	w.mu.Lock()
 	defer w.mu.Unlock()

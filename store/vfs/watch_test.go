@@ -10,7 +10,7 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// The oldest call is named while it is under way, whatever began and ended since.
+// Oldest keeps returning a blocked call while later calls start and finish.
 func TestWatchNamesTheOldestCall(t *testing.T) {
 	gates := map[string]chan struct{}{"a": make(chan struct{}), "b": make(chan struct{}), "c": make(chan struct{})}
 	began := make(chan struct{})

@@ -7,18 +7,16 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Append seals b at the end of the log and queues it for the writer; it is how
-// a leader writes. commit is the commit position that the leader knows. It
-// returns the position behind the batch without waiting for the disk, and
-// waits only while too much is queued. The log owns b from here on. Callers
-// who need to know the order of batches serialise their calls.
+// Append seals b at the end of the log and queues it for writing. Leaders use it, and pass the
+// commit position that they know. It returns the end position of the batch without waiting for the
+// disk, but blocks while the write queue is full. The log takes ownership of b. Callers that need a
+// specific batch order must serialize their calls.
 //
-// If the disk is full it returns ErrFull, and record.ErrRefused for a batch that
-// could not be read back or not be applied; nothing is appended then. A batch that
-// is urgent, because it leads to space being freed or begins an epoch, may use the
-// reserve, and gets ErrFull when that is used up.
+// Append returns [ErrFull] if the disk is full and [record.ErrRefused] for an invalid batch.
+// Nothing is appended in either case. An urgent batch may use the reserve, and gets ErrFull only
+// when the reserve is exhausted.
 //
-// An epoch below the one of the log's end is a broken invariant: it panics.
+// Append panics if epoch is lower than the epoch of the last batch.
 func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch) (record.Position, error) {
 	if err := b.Err(); err != nil {
 		return 0, err
@@ -27,7 +25,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	if b.Urgent() {
 		u = urgent
 	}
-	crc := b.Prepare() // outside the lock: it reads the whole body
+	crc := b.Prepare() // reads the whole body, so do it outside the lock
 	size := int64(b.Len())
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,12 +45,12 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	return pos.Append, nil
 }
 
-// AppendRaw queues whole batches that a leader sealed; it is how a follower
-// writes. All of them are verified first and must continue the log exactly,
-// without going back in epoch; else nothing is appended. It returns the
-// position behind them. b is copied. Errors: ErrGap, ErrEpoch, those of
-// record.Verify, and those of Append. Half of the reserve is open to it, all
-// of it to batches that hold nothing but acks and starts of epochs.
+// AppendRaw queues a copy of batches that a leader has sealed, and returns their end position.
+// Followers use it. It appends nothing unless all batches are valid, continue the log without a
+// gap, and do not decrease the epoch.
+//
+// It may use half of the reserve, or all of it if every record is urgent. Errors: ErrGap, ErrEpoch,
+// and those of [record.Verify] and [Log.Append].
 func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	headers, err := verifyAll(b)
 	if err != nil {
@@ -108,7 +106,7 @@ func verifyAll(b []byte) ([]record.Header, error) {
 	return headers, nil
 }
 
-// waitForRoom waits until size bytes may be queued. l.mu is held.
+// waitForQueue waits until the write queue can take size more bytes. The caller holds l.mu.
 func (l *Log) waitForRoom(size int64) error {
 	for {
 		if err := l.usable(); err != nil {
@@ -121,7 +119,7 @@ func (l *Log) waitForRoom(size int64) error {
 	}
 }
 
-// accept moves the append position over one batch. l.mu is held.
+// advanceAppend advances the append position past one batch. The caller holds l.mu.
 func (l *Log) accept(epoch record.Epoch, at, commit record.Position, size int64) {
 	pos := &l.mu.pos
 	if n := len(l.mu.boundaries); n == 0 || l.mu.boundaries[n-1].Epoch < epoch {
@@ -139,9 +137,9 @@ func (l *Log) enqueue(q []byte) {
 	l.wakeWriter()
 }
 
-// Cork keeps what is appended from being written until it is called with false, so that
-// it takes one write and one sync; what was appended before does not wait. TruncateTo, and
-// appends that find no room, wait for that call; Close does not.
+// Cork(true) delays the writing of new appends until Cork(false), so that they share one write and
+// one sync. Earlier appends are not delayed. TruncateTo and appends to a full queue block until the
+// log is uncorked. Close does not.
 func (l *Log) Cork(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -149,7 +147,8 @@ func (l *Log) Cork(on bool) {
 	l.wakeWriter()
 }
 
-// wakeWriter wakes whose turn it is to write. l.mu is held.
+// wakeWriter wakes the flusher to write the queue, or the writer if the flusher is busy. The caller
+// holds l.mu.
 func (l *Log) wakeWriter() {
 	l.mu.due = l.mu.due || len(l.mu.queue) > 0 && !l.mu.corked
 	switch {

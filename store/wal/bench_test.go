@@ -18,8 +18,8 @@ import (
 	"baton/store/wal"
 )
 
-// rawFile measures the limit: one write and one sync at a time, into a file of
-// zeros that is as large as a segment.
+// rawFile measures the disk's limit with one write and one sync at a time, in a zeroed file of
+// segment size.
 type rawFile struct {
 	f    vfs.File
 	size int64
@@ -40,7 +40,7 @@ func newRawFile(b *testing.B, size int64) *rawFile {
 	return &rawFile{f: f, size: size}
 }
 
-// run writes groups of n bytes for a time and returns the time of one.
+// run writes groups of n bytes for a while and returns the time per group.
 func (r *rawFile) run(b *testing.B, n int, atLeast time.Duration) time.Duration {
 	for len(r.buf) < n {
 		r.buf = append(r.buf, byte(len(r.buf)))
@@ -68,8 +68,8 @@ func (r *rawFile) write(b *testing.B, p []byte) {
 	r.off += int64(len(p))
 }
 
-// callers lets writers make batches of 1 KiB and hand each to appendOne, which
-// returns when it is durable, for a time.
+// runWriters runs concurrent writers that pass 1 KiB batches to appendOne, which must block until
+// the batch is durable.
 func callers(b *testing.B, writers int, atLeast time.Duration, appendOne func(*record.Batch) error) (batches int64, took time.Duration) {
 	body := make([]byte, 1024)
 	e := record.Enqueue{Queue: "q", Message: record.Message{ID: "m", Body: body}}
@@ -95,9 +95,8 @@ func callers(b *testing.B, writers int, atLeast time.Duration, appendOne func(*r
 	return n.Load(), time.Since(began)
 }
 
-// appendFor lets writers append to the log for a time, each waiting for its
-// flush, and returns what the log did. As in a leader one goroutine follows the
-// flush position and answers all whose batches are below it.
+// appendFor runs writers that each wait for their batch to be flushed. As in a leader, one
+// goroutine follows the flush position and wakes them.
 func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (batches int64, groups uint64, took time.Duration) {
 	before := l.Metrics()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -105,7 +104,7 @@ func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (ba
 		end  record.Position
 		done chan struct{}
 	}
-	var mu sync.Mutex // held across Append: the queue has the order of the log
+	var mu sync.Mutex // held during Append, so that the queue is in log order
 	var queue []proposal
 	flushed, unsubscribe := l.Subscribe(record.MovesOfFlush)
 	defer unsubscribe()
@@ -145,7 +144,7 @@ func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (ba
 	return batches, l.Metrics().Flushes - before.Flushes, took
 }
 
-// consume frees what is written at once, so that segments are used again.
+// trimContinuously trims written segments at once, so that they are recycled.
 func consume(ctx context.Context, b *testing.B, l *wal.Log) {
 	for freed := l.Bases()[0]; ; {
 		if l.WaitFlushed(ctx, freed) != nil {
@@ -166,9 +165,8 @@ func consume(ctx context.Context, b *testing.B, l *wal.Log) {
 	}
 }
 
-// rawGroups is the least that serves callers who wait: they put their bytes
-// into one buffer, and one goroutine writes it and syncs it, plainly, and wakes
-// them all. No log, no order of epochs, no readers, no segments.
+// rawGroups is a minimal group commit for comparison. Writers share one buffer, and one goroutine
+// writes it, syncs it and wakes them.
 type rawGroups struct {
 	file *rawFile
 	kick chan struct{}
@@ -187,7 +185,7 @@ func (g *rawGroups) append(batch *record.Batch) error {
 	reuse.Put(batch.TakeMemory())
 	select {
 	case g.kick <- struct{}{}:
-	default: // it knows
+	default: // a wakeup is already pending
 	}
 	<-done
 	return nil
@@ -213,7 +211,7 @@ func (g *rawGroups) runWrite(b *testing.B, stop <-chan struct{}) {
 	}
 }
 
-// rawFor is appendFor without a log.
+// rawFor is like appendFor, but uses rawGroups instead of the log.
 func rawFor(b *testing.B, file *rawFile, writers int, atLeast time.Duration) (batches int64, took time.Duration) {
 	g := &rawGroups{file: file, kick: make(chan struct{}, 1), done: make(chan struct{})}
 	stop := make(chan struct{})
@@ -225,18 +223,12 @@ func rawFor(b *testing.B, file *rawFile, writers int, atLeast time.Duration) (ba
 	return batches, took
 }
 
-// BenchmarkAppend: writers that each wait until their 1 KiB batch is on stable
-// storage, beside two limits. The three take turns of 200 ms within one run,
-// because the speed of a shared disk changes all the time; a ratio is the
-// median of all turns, since one that met another program's burst may be off by
-// a factor.
+// BenchmarkAppend measures writers that each wait until their 1 KiB batch is durable. It alternates
+// with two baselines every 200 ms and reports median ratios, because the speed of a shared disk
+// varies.
 //
-// %raw is against the same batches from the same writers with nothing between
-// them and the disk but a buffer: a plain write and an fdatasync of what waits.
-// %disk is against a loop of plain write and fdatasync of groups as large as
-// those that the log made, with nobody who waits: while the callers of a log
-// are told, and come back with more, they take the processors, and the disk
-// stands still if all of them were in one group.
+// %raw compares with the same writers on a minimal group commit (rawGroups). %disk compares with a
+// plain loop of write and fdatasync, using the log's average group size.
 func BenchmarkAppend(b *testing.B) {
 	const turn = 200 * time.Millisecond
 	for _, writers := range []int{1, 4, 16, 64} {
@@ -277,8 +269,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// fillSegments brings the log to the state in which segments are made ready
-// ahead.
+// fillSegments writes enough data for the log to preallocate at its full rate.
 func fillSegments(b *testing.B, l *wal.Log) {
 	big := record.Enqueue{Queue: "q", Message: record.Message{ID: "m", Body: make([]byte, 1<<20)}}
 	for l.Positions().Append < 160<<20 {
@@ -295,7 +286,7 @@ func median(x []float64) float64 {
 	return x[len(x)/2]
 }
 
-// BenchmarkRead reads the log as a leader does for a follower that is behind.
+// BenchmarkRead reads the log as a leader does for a lagging follower.
 func BenchmarkRead(b *testing.B) {
 	l, _, err := wal.Open(wal.Config{Dir: b.TempDir()})
 	require.NoError(b, err)

@@ -7,22 +7,22 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Bytes of memory, of the cache.
+// Memory limits of the write cache, in bytes.
 const (
 	cacheMax     = 24 << 20
-	cacheApplied = 512 << 10 // of what is applied: for a follower that the quorum did not wait for
+	cacheApplied = 512 << 10 // applied data that is kept for slightly lagging followers
 )
 
-// cache is the newest writes, in the memory that they were written from: followers and
-// index get them without a read of the file.
+// writeCache keeps the buffers of recent writes, so that replication and the index need not read
+// them back from the file.
 type cache struct {
-	writes []write // ascending, without a gap
-	memory int     // of all of them
+	writes []write // contiguous writes in ascending order
+	memory int     // total capacity of the cached buffers in bytes
 
-	applied, appliedMemory int // how many of them are, from the front, and their part of memory
+	applied, appliedMemory int // count and capacity of the leading writes that are applied
 }
 
-// write is whole batches of one segment.
+// cachedWrite is a cached buffer of whole batches from one segment.
 type write struct {
 	at record.Position
 	*reuse.Shared
@@ -30,7 +30,7 @@ type write struct {
 
 func (w write) end() record.Position { return w.at + record.Position(len(w.Bytes)) }
 
-// add takes the memory of the next write.
+// add appends a write to the cache and takes ownership of b.
 func (c *cache) add(at record.Position, b []byte) {
 	c.writes = append(c.writes, write{at, reuse.Share(b)})
 	for c.memory += cap(b); c.memory > cacheMax; {
@@ -49,8 +49,8 @@ func (c *cache) dropOldest() {
 	w.Release()
 }
 
-// Applied tells the log that its owner has read all below a position, so that most of
-// it need not stay in memory.
+// ReleaseApplied notifies the log that all batches below a position are applied, so that it can
+// evict most of them from the write cache.
 func (l *Log) Applied(to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -63,7 +63,8 @@ func (l *Log) Applied(to record.Position) {
 	}
 }
 
-// readCached is ReadInto if the cache has a batch that begins at from, else nil.
+// readCached serves a ReadInto from the write cache. It returns nil if no cached batch starts at
+// from.
 func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []byte {
 	buf.Reset()
 	skip, has := l.holdCached(buf, from, limit)
@@ -72,13 +73,13 @@ func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []b
 	}
 	b := buf.Joined(skip)
 	if h, err := record.ParseHeader(b); err != nil || h.Position != from {
-		return nil // the file says what is there
+		return nil // let the file read report the error
 	}
 	return b[:fitting(b, int64(limit), true)]
 }
 
-// holdCached makes buf hold the write that has a position, skip bytes from its start, and
-// the small ones of the same segment behind it, as far as they fit into limit.
+// holdCached adds to buf the cached write that contains from, and returns the offset of from in it.
+// It also adds the following small writes of the same segment, up to limit bytes.
 func (l *Log) holdCached(buf *reuse.Buffer, from record.Position, limit int) (skip int, has bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,7 +34,8 @@ func TestWhatWasJustWrittenComesFromMemory(t *testing.T) {
 	require.ErrorIs(t, err, record.ErrCorrupt, "what is long applied has left the memory")
 }
 
-// Whatever happens to the log, readers get what its files have, and keep it.
+// After any sequence of operations, cached reads return the same bytes as file reads, and those
+// bytes stay valid.
 func TestCacheAgreesWithFiles(t *testing.T) {
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
@@ -44,7 +45,7 @@ func TestCacheAgreesWithFiles(t *testing.T) {
 		buf       reuse.Buffer
 		got, want []byte
 	}
-	at := []record.Position{0} // where batches begin, and the end
+	at := []record.Position{0} // batch start positions, followed by the end of the log
 	for step := range 600 {
 		var raw []byte
 		for range 1 + rng.IntN(3) {

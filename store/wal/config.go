@@ -11,63 +11,63 @@ import (
 	"baton/store/vfs"
 )
 
-// DefaultSegmentSize is Config.SegmentSize if it is 0.
+// DefaultSegmentSize is the segment size in bytes if Config.SegmentSize is 0.
 const DefaultSegmentSize = 64 << 20
 
-// Limits.
+// Size limits and tuning parameters.
 const (
 	minSegmentSize = 4 << 10
 	maxSegmentSize = 1 << 40
-	fillChunk      = 1 << 20  // bytes that are allocated at a time
-	fillFraction   = 16       // of that is used up before the filler looks again
-	aheadMax       = 8 << 20  // bytes that are allocated in front of the reserve
-	smallSync      = 32 << 10 // bytes; see padding
-	largeWrite     = 64 << 10 // bytes of an append that are not worth copying to save a write
+	fillChunk      = 1 << 20  // bytes preallocated at a time
+	fillFraction   = 16       // the preallocator wakes after each 1/16 of a chunk is used
+	aheadMax       = 8 << 20  // maximum bytes preallocated in addition to the reserve
+	smallSync      = 32 << 10 // writes are padded with zeros while syncs are below this size
+	largeWrite     = 64 << 10 // appends of this size are written without being copied
 	padBytes       = 256 << 10
 	readChunk      = 1 << 20
 	markFraction   = 64                   // a flush mark is written every 1/64 of a segment
-	maxOpenFiles   = 64                   // sealed segments kept open for readers
-	shrinkStep     = 2 << 20              // bytes of a freed segment that are given back at a time
-	shrinkPauseMax = 4 * time.Millisecond // after each
-	// How long a full disk is left alone before it is asked again.
+	maxOpenFiles   = 64                   // maximum sealed segments kept open for readers
+	shrinkStep     = 2 << 20              // bytes of a trimmed segment that are freed at a time
+	shrinkPauseMax = 4 * time.Millisecond // maximum pause after each shrink step
+	// Bounds of the exponential backoff while the disk is full.
 	fullPauseMin = 50 * time.Millisecond
 	fullPauseMax = time.Second
 )
 
-// Errors. Test with errors.Is; CorruptionError with errors.As.
+// Errors returned by this package. Test for them with errors.Is. See also [CorruptionError].
 var (
-	// ErrFailed means that an earlier I/O error ended the log: nothing can be
-	// appended or flushed any more. It wraps that error.
+	// ErrFailed means that an earlier I/O error has permanently stopped appends and flushes. The
+	// returned error also wraps that I/O error.
 	ErrFailed = errors.New("wal: the log failed and accepts nothing more")
-	// ErrFull means that the disk is full. Nothing was appended; it works again
-	// by itself when there is space.
+	// ErrFull means that an append was rejected because the disk is full. Appends succeed again
+	// once space is available.
 	ErrFull = record.ErrFull
-	// ErrClosed means that Close was called.
+	// ErrClosed means that the log has been closed.
 	ErrClosed = errors.New("wal: log is closed")
-	// ErrBelowStart means that the position is no longer retained.
+	// ErrBelowStart means that the position has been trimmed from the log.
 	ErrBelowStart = errors.New("wal: position is below the start of the log")
-	// ErrPosition means that the position is beyond the end of the log or not
-	// where a batch begins.
+	// ErrPosition means that the position is beyond the end of the log or is not a batch boundary.
 	ErrPosition = errors.New("wal: no batch begins at the position")
-	// ErrGap means that raw batches do not continue the log.
+	// ErrGap means that batches passed to AppendRaw do not start at the end of the log.
 	ErrGap = errors.New("wal: batch does not continue the log")
-	// ErrEpoch means that a raw batch is of an older epoch than the log's end.
+	// ErrEpoch means that a batch passed to AppendRaw has a lower epoch than the preceding batch.
 	ErrEpoch = errors.New("wal: batch goes back in epoch")
-	// ErrTruncated means that the awaited position was cut off.
+	// ErrTruncated means that the log was truncated below the position that WaitFlushed was waiting
+	// for.
 	ErrTruncated = errors.New("wal: position was truncated")
-	// ErrVersion means that a newer program wrote the segment.
+	// ErrVersion means that a newer version of Baton wrote the segment.
 	ErrVersion = errors.New("wal: unknown segment version")
 )
 
-// CorruptionError says that bytes which had been written are not what they
-// were. Nothing is cut or skipped because of it.
+// CorruptionError reports that stored log data is corrupt or missing. The log never truncates or
+// skips such data by itself.
 type CorruptionError struct {
 	File     string
 	Position record.Position
 	Expected string
 	Found    string
-	Hint     string // what the operator can do
-	Err      error  // cause, may be nil
+	Hint     string // recovery advice for the operator
+	Err      error  // underlying error; may be nil
 }
 
 func (e *CorruptionError) Error() string {
@@ -77,41 +77,40 @@ func (e *CorruptionError) Error() string {
 
 func (e *CorruptionError) Unwrap() error { return e.Err }
 
-// HintRepair is the advice for a corrupt log. It never suggests a copy of the
-// files: an older copy lacks messages that the node has acknowledged.
+// HintRepair is the recovery advice for a corrupt log. It never suggests restoring a copy of the
+// files, because an older copy lacks messages that the node has acknowledged.
 const HintRepair = "a cluster member repairs its log from the leader when it runs; " +
 	"for a single node, restore a backup into a new directory (baton restore) or keep the intact part (baton store repair DIR)"
 
 const hintUpgrade = "start it with the program version that wrote it, or a newer one"
 
-// Config says where the log is and how it behaves. Dir is required.
+// Config configures a Log. Dir is required.
 type Config struct {
-	Dir string // the data directory; the log is in Dir/log
-	FS  vfs.FS // nil: the operating system's
-	// Name of the log's directory in Dir, "log" if empty. Another one is for
-	// a log that is received and not in use yet.
+	Dir string // data directory, which contains the log's directory
+	FS  vfs.FS // file system; nil means the operating system's
+	// Name is the log's subdirectory in Dir. The default is "log". Incoming snapshots and
+	// quarantined logs use other names.
 	Name string
 
-	// SegmentSize is how many bytes of batches a segment takes, 64 MiB if 0.
+	// SegmentSize is the number of bytes of batches per segment. The default is 64 MiB.
 	SegmentSize int64
-	// FlushInterval is the least time between two syncs; 0 syncs as soon as
-	// something was written. Longer ones are for the memory sync policies.
+	// FlushInterval is the minimum time between two syncs. Zero syncs after every write. The
+	// in-memory sync policies use a longer interval.
 	FlushInterval time.Duration
-	// QueueBytes bounds what is appended and not yet written, 64 MiB if 0;
-	// Append waits beyond it. A single larger batch is still accepted.
+	// QueueBytes limits the data that is appended but not yet written. Append blocks at the limit,
+	// but a single larger batch is still accepted. The default is 64 MiB.
 	QueueBytes int64
-	// ReserveBytes is space on the disk that is held ready for what still has
-	// to be written when the disk is full (see Append), 4 MiB if 0. It is at
-	// most a quarter of SegmentSize.
+	// ReserveBytes is the preallocated space that is kept for urgent batches on a full disk; see
+	// [Log.Append]. The default is 4 MiB. It is capped at a quarter of SegmentSize.
 	ReserveBytes int64
-	// Start is a position that the log must reach back to: a log whose oldest
-	// segment begins above it has lost segments.
+	// Start is the expected start position of the log. If the oldest segment starts above it,
+	// segments have been lost.
 	Start record.Position
-	// Boundaries are the epochs that began before Start, for the header of
-	// the first segment of a log that is made here.
+	// Boundaries lists the epochs that began before Start. It is used only for the first segment
+	// header of a new log.
 	Boundaries []record.EpochBoundary
-	// Flushed is a position that the caller knows to have been flushed. A log
-	// that ends below it is corrupt.
+	// Flushed is a position that the caller knows to have been flushed. A log that ends below it is
+	// corrupt.
 	Flushed record.Position
 	// MarkFile is the path of the mark file; see the package comment. If it is
 	// empty, the log keeps none. The caller removes it together with the log.
@@ -121,8 +120,8 @@ type Config struct {
 	// and leaves the segment unchanged. It may be nil.
 	BeforeSuspectCut func(segment string, t Tail) error
 
-	Logger *slog.Logger     // nil: silent
-	Now    func() time.Time // nil: time.Now; stamps the batches
+	Logger *slog.Logger     // nil disables logging
+	Now    func() time.Time // clock for batch timestamps; nil means time.Now
 }
 
 func (c Config) withDefaults() Config {
@@ -140,7 +139,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate reports the first setting that cannot work.
+// Validate returns an error for the first invalid setting.
 func (c Config) Validate() error {
 	if c.Dir == "" {
 		return errors.New("wal: no directory given")

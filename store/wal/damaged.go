@@ -24,8 +24,8 @@ func OpenDamaged(cfg Config) (*Damaged, error) {
 	return &Damaged{cfg: cfg, segments: segments, sizes: sizes}, err
 }
 
-// header reads the header block of segment i into that segment. ok is false if
-// the block is invalid.
+// loadHeader reads the header block of segment i into that segment. ok is false if the block is
+// invalid.
 func (d *Damaged) header(i int) (m mark, ok bool, err error) {
 	m, err = readHeader(d.cfg, d.segments[i])
 	if _, corrupt := errors.AsType[*CorruptionError](err); corrupt {
@@ -34,7 +34,7 @@ func (d *Damaged) header(i int) (m mark, ok bool, err error) {
 	return m, err == nil, err
 }
 
-// scan calls f with a scanner of segment i.
+// scanSegment opens segment i and calls f with a scanner for it.
 func (d *Damaged) scan(i int, f func(*scanner) error) error {
 	s := d.segments[i]
 	file, err := d.cfg.FS.Open(s.path)
@@ -98,9 +98,10 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 	return nil, nil
 }
 
-// ReadIntact passes the batches from Config.Start up to the first invalid or
-// missing one to visit, and returns their end. It corrects a single flipped bit
-// in a batch, and ignores invalid segment headers. A batch is valid only during the call. An error of visit is returned.
+// ReadIntact calls visit for each batch from Config.Start up to the first invalid or missing one,
+// and returns the end of the visited batches. It corrects a single flipped bit per batch and
+// ignores invalid segment headers. The batch is valid only during the call. An error from visit
+// stops the scan and is returned.
 func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, error) {
 	end := record.LogEnd{Position: d.cfg.Start}
 	for i, s := range d.segments {

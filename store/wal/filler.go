@@ -9,16 +9,16 @@ import (
 	"baton/store/vfs"
 )
 
-// fillJob is space to be allocated: in s from offset off, or in a new spare.
+// allocJob describes n bytes to preallocate at offset off, in segment s or in a new spare file.
 type fillJob struct {
 	s      *segment
-	f      vfs.File // of s
+	f      vfs.File // open file of segment s
 	off, n int64
-	create string // path of the new spare
+	create string // path of the spare file to create, or ""
 }
 
-// runFiller allocates space ahead of the append position, and the next segment
-// when that reaches into it. It is the only one that takes space from the disk.
+// runPreallocator allocates disk space ahead of the append position, and creates spare segments
+// when needed. It is the only goroutine of the log that allocates space.
 func (l *Log) runFiller() {
 	pause := fullPauseMin
 	for {
@@ -38,7 +38,8 @@ func (l *Log) runFiller() {
 	}
 }
 
-// nextFill waits until space runs short; false means the end.
+// waitForAllocJob blocks until more space must be preallocated. It returns false when the log is
+// closed or has failed.
 func (l *Log) nextFill(chunk int64) (fillJob, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,8 +57,8 @@ func (l *Log) nextFill(chunk int64) (fillJob, bool) {
 	}
 }
 
-// findFill decides what is to be filled next: what an append waits for, then
-// what is ahead. l.mu is held.
+// findAllocJob chooses the next range to preallocate. Space that blocked appends need comes first.
+// The caller holds l.mu.
 func (l *Log) findFill(chunk int64) (fillJob, bool) {
 	sp := &l.mu.space
 	for i, need := range sp.needs {
@@ -86,8 +87,8 @@ func (l *Log) findFill(chunk int64) (fillJob, bool) {
 	return l.fillOf(last+1, chunk, whole)
 }
 
-// ahead is how much space is kept in front of the reserve. It grows with use, so
-// that a log which is hardly used stays small.
+// allocAhead returns the number of bytes to preallocate in addition to the reserve. It grows with
+// the amount written, so that an idle log stays small.
 func (l *Log) ahead() int64 {
 	return min(max(fillChunk, 2*int64(l.mu.metrics.Bytes)), aheadMax, l.cfg.SegmentSize/2)
 }
@@ -97,14 +98,14 @@ func (l *Log) fillOf(i int, chunk, to int64) (fillJob, bool) {
 		return fillJob{create: l.nameSpare(), n: chunk}, true
 	}
 	if i == 0 && l.mu.exclusive {
-		return fillJob{}, false // its end wakes the filler
+		return fillJob{}, false // endExclusive wakes the preallocator
 	}
 	s := l.prepared(i)
 	return fillJob{s: s, f: s.file.File, off: s.filled, n: min(chunk, to-s.filled)}, true
 }
 
-// doFill does the job. What it has allocated is in job.s and job.n, also if it
-// returns an error.
+// runAllocJob preallocates the job's range. It sets job.s and job.n to the file and size actually
+// allocated, even after an error.
 func (l *Log) doFill(job *fillJob) error {
 	if job.s == nil {
 		f, err := l.cfg.FS.Create(job.create)
@@ -143,7 +144,7 @@ func (l *Log) endFill(job fillJob, err error) {
 	l.idle.Broadcast()
 }
 
-// holdFill notes that the disk is full, and lets the filler try again later.
+// backOffAllocation marks the disk as full and schedules the next allocation attempt.
 func (l *Log) holdFill(pause time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,7 +154,7 @@ func (l *Log) holdFill(pause time.Duration) {
 	time.AfterFunc(pause, l.retryFill)
 }
 
-// retryFill lets the filler try again at once.
+// retryAllocation ends the preallocator's backoff.
 func (l *Log) retryFill() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -161,11 +162,11 @@ func (l *Log) retryFill() {
 	l.fill.Signal()
 }
 
-// discardSpare closes and removes a spare.
+// discardSpare closes and removes a spare segment file.
 func (l *Log) discardSpare(s *segment) error {
 	err := l.cfg.FS.Remove(s.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		err = nil // the directory was moved aside
+		err = nil // the log directory was renamed
 	}
 	return errors.Join(s.file.File.Close(), err)
 }

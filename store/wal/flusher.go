@@ -8,13 +8,13 @@ import (
 	"baton/store/record"
 )
 
-// runFlusher makes groups durable: it takes all that is queued, writes it and
-// syncs it, with no other goroutine in between. What arrives while it syncs is
-// runWriter's, and part of the next sync.
+// runFlusher implements group commit. It writes all queued batches and syncs them in the same
+// goroutine. Batches that arrive during a sync are written by runWriter and included in the next
+// sync.
 func (l *Log) runFlusher() {
 	for l.awaitWork() {
-		// A sync takes its processor along for a while. Those who ship a small
-		// write go first; what was appended meanwhile is taken along.
+		// A sync blocks this OS thread, so yield first to let replication send a small write. Then
+		// include any batches that were appended meanwhile.
 		if size := l.writeQueued(); 0 < size && size < largeWrite {
 			runtime.Gosched()
 			l.writeQueued()
@@ -26,7 +26,7 @@ func (l *Log) runFlusher() {
 		began := time.Now()
 		err := l.sync(s, from)
 		if err == nil {
-			err = l.mark.advance(l.endAt(to)) // before the flush is acknowledged
+			err = l.mark.advance(l.endAt(to)) // update the mark file before acknowledging the flush
 		}
 		l.endFlush(to, time.Since(began), err)
 		if l.cfg.FlushInterval > 0 {
@@ -35,8 +35,8 @@ func (l *Log) runFlusher() {
 	}
 }
 
-// awaitWork waits until there is something to write or to sync; false means the
-// end.
+// awaitWork blocks until there is data to write or sync. It returns false when the flusher should
+// exit.
 func (l *Log) awaitWork() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -54,7 +54,7 @@ func (l *Log) awaitWork() bool {
 	}
 }
 
-// rest is the pause of FlushInterval.
+// waitFlushInterval sleeps for Config.FlushInterval, or until the log is closed.
 func (l *Log) rest() {
 	l.setResting(true)
 	pause := time.NewTimer(l.cfg.FlushInterval)
@@ -75,7 +75,7 @@ func (l *Log) setResting(on bool) {
 	}
 }
 
-// beginFlush returns what is to be synced, nil if there is nothing.
+// beginFlush returns the segment and range to sync. The segment is nil if there is nothing to sync.
 func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,9 +89,8 @@ func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 	return l.mu.segments[len(l.mu.segments)-1], l.mu.pos.Flush, l.mu.pos.Written
 }
 
-// sync makes all of the segment durable, and with it, now and then, the mark
-// of what was already durable before: the mark is in a page of its own, which
-// makes a small sync a quarter slower.
+// syncSegment syncs a segment and occasionally updates its flush mark. The mark is in a separate
+// page, so updating it makes a small sync about 25% slower.
 func (l *Log) sync(s *segment, flushed record.Position) error {
 	if int64(flushed-s.base) >= s.marked+l.cfg.SegmentSize/markFraction {
 		if err := s.writeMark(mark{Position: flushed}); err != nil {
@@ -119,11 +118,11 @@ func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 	l.advanceFlush(to)
 }
 
-// advanceFlush moves the flush position. l.mu is held.
+// advanceFlush advances the flush position and notifies waiters. The caller holds l.mu.
 func (l *Log) advanceFlush(to record.Position) {
 	if l.mu.pos.Flush < to {
 		l.mu.pos.Flush = to
-		l.flushes.Passed(to, time.Now()) // before anybody hears of it
+		l.flushes.Passed(to, time.Now()) // record the time before notifying waiters
 		l.answerWaiters(nothingCut)
 		l.notify()
 	}

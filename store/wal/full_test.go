@@ -17,7 +17,7 @@ import (
 	"baton/store/wal"
 )
 
-// ackBatch is what drains a queue.
+// ackBatch returns an urgent batch with one acknowledgement.
 func ackBatch() *record.Batch {
 	b := record.NewBatch(64)
 	b.Add(record.TypeAck, record.Ack{Queue: "q", Sequences: []record.Sequence{1, 2, 3}}.AppendTo)
@@ -40,7 +40,7 @@ func fillUp(t *testing.T, l *wal.Log) record.Position {
 	return 0
 }
 
-// waitUntil waits for something that the log signals.
+// waitUntil checks a condition after each log notification until it is true.
 func waitUntil(l *wal.Log, is func() bool) {
 	signal, cancel := l.Subscribe(record.MovesOfWritten | record.MovesOfFlush)
 	defer cancel()
@@ -49,7 +49,7 @@ func waitUntil(l *wal.Log, is func() bool) {
 	}
 }
 
-// waitFull waits until the log is, or is no longer, full.
+// waitFull waits until l.Full returns the given value.
 func waitFull(l *wal.Log, full bool) {
 	waitUntil(l, func() bool { return l.Full() == full })
 }
@@ -62,7 +62,7 @@ func TestDiskFull(t *testing.T) {
 		require.True(t, l.Full())
 		require.NoError(t, l.Err(), "full is not broken")
 
-		// What drains the queues still gets in, a bounded amount of it.
+		// A bounded number of acknowledgements is still accepted.
 		acks := 0
 		for {
 			at, err := l.Append(1, 0, ackBatch())
@@ -78,7 +78,7 @@ func TestDiskFull(t *testing.T) {
 		_, err := l.Append(1, 0, newBatch("m", 10))
 		require.ErrorIs(t, err, wal.ErrFull)
 
-		// It goes on by itself.
+		// The log recovers without intervention once space is free.
 		disk.SetFree(1 << 20)
 		waitFull(l, false)
 		more := fill(t, l, 1, 100, 700)
@@ -90,8 +90,8 @@ func TestDiskFull(t *testing.T) {
 	}
 }
 
-// TestDiskFullFollower: replicated batches may use half of the reserve, acks
-// all of it, so that a follower is not full before its leader is.
+// TestDiskFullFollower checks that replicated batches may use half of the reserve, and
+// acknowledgements all of it.
 func TestDiskFullFollower(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 150<<10)
 	l, _ := open(t, disk, func(c *wal.Config) { c.SegmentSize = 64 << 10 })
@@ -117,8 +117,8 @@ func TestDiskFullFollower(t *testing.T) {
 	require.NoError(t, l.WaitFlushed(context.Background(), got))
 }
 
-// TestFullAfterRestart: a node that starts on a full disk still reads and
-// takes acks once the filler found what is left of it.
+// TestFullAfterRestart checks that a log opened on a full disk still serves reads and accepts
+// acknowledgements.
 func TestFullAfterRestart(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 150<<10)
 	l, _ := open(t, disk, func(c *wal.Config) { c.SegmentSize = 64 << 10 })
@@ -132,9 +132,8 @@ func TestFullAfterRestart(t *testing.T) {
 	require.ErrorIs(t, err, wal.ErrFull)
 }
 
-// TestFullWhereItShouldNotBe: some file systems need space to overwrite. The
-// writer then waits with what it has accepted, and takes a short write back by
-// writing the same again.
+// TestWriteRetriesWhenOverwriteNeedsSpace covers copy-on-write file systems. The writer must keep
+// its accepted batches and repeat a short write.
 func TestFullWhereItShouldNotBe(t *testing.T) {
 	for name, match := range map[string]func(vfs.Op) bool{
 		"write":  func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset > 0 && op.Length%776 == 0 },
@@ -167,8 +166,8 @@ func TestFullWhereItShouldNotBe(t *testing.T) {
 	}
 }
 
-// TestFullSyncIsFinal: a sync that failed for want of space may have dropped
-// data like any other.
+// TestFullSyncIsFinal checks that a sync that fails on a full disk is fatal, because it may have
+// dropped data.
 func TestFullSyncIsFinal(t *testing.T) {
 	for _, ext := range []string{".log", ".tmp"} {
 		t.Run(ext, func(t *testing.T) {
@@ -190,8 +189,7 @@ func TestFullSyncIsFinal(t *testing.T) {
 	}
 }
 
-// TestTruncateWhenFull: the copy of the tail finds no room, and nothing has
-// happened.
+// TestTruncateWhenFull checks that the log is unchanged if there is no space to copy the tail.
 func TestTruncateWhenFull(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 150<<10)
 	l, _ := open(t, disk, func(c *wal.Config) { c.SegmentSize = 64 << 10 })
@@ -207,8 +205,7 @@ func TestTruncateWhenFull(t *testing.T) {
 	fill(t, l, 1, 50, 700)
 }
 
-// TestRollNeedsNoSpace: between the full disk and the end of the reserve the
-// segment changes, with not one byte to spare.
+// TestRollNeedsNoSpace rolls a segment inside the reserve, on a disk with no free space.
 func TestRollNeedsNoSpace(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 1<<20)
 	var grew atomic.Bool
@@ -238,8 +235,8 @@ func TestRollNeedsNoSpace(t *testing.T) {
 	require.False(t, grew.Load())
 }
 
-// Who holds the log's space may take what is free then: no write of zeros is
-// still under way that would get it first.
+// HoldSpace must wait for an allocation in progress, which could otherwise take the space that the
+// caller frees.
 func TestHoldSpaceWaitsForTheZerosUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})

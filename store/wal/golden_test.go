@@ -17,8 +17,8 @@ import (
 	"baton/store/wal"
 )
 
-// trace notes the calls that change a disk. What the filler does to spares
-// comes at any time and is left out, and so is what it allocates.
+// callTrace records the mutating disk calls. It omits the preallocator's calls, whose timing
+// varies.
 type trace struct {
 	mu    sync.Mutex
 	lines []string
@@ -30,7 +30,7 @@ func (tr *trace) before(op vfs.Op) error {
 		return nil
 	}
 	if strings.HasPrefix(name, "spare-") {
-		name = "spare" // also when it is a segment: the file was opened by that name
+		name = "spare" // a segment keeps the name under which it was opened as a spare
 		if op.Kind == vfs.OpCreate || op.Kind == vfs.OpRemove {
 			return nil
 		}
@@ -58,9 +58,8 @@ func (tr *trace) mark(what string) {
 	tr.lines = append(tr.lines, "# "+what)
 }
 
-// TestCallsInOrder compares what the log does to its disk, and in which order,
-// with a file: the order is what recovery relies on. BATON_GOLDEN=write writes
-// the file anew.
+// TestCallsInOrder compares the log's disk calls with a golden file, because recovery relies on
+// their order. BATON_GOLDEN=write updates the file.
 func TestCallsInOrder(t *testing.T) {
 	tr := &trace{}
 	mem := vfstest.NewMem()
@@ -88,8 +87,7 @@ func TestCallsInOrder(t *testing.T) {
 	tr.mark("close")
 	require.NoError(t, l.Close())
 
-	// Runs of one and the
-	// same line become one, for appends that come one by one may share a sync.
+	// Collapse repeated lines, because consecutive appends may share a sync.
 	var lines []string
 	for _, line := range tr.lines {
 		if n := len(lines); n > 0 && lines[n-1] == line {

@@ -11,8 +11,8 @@ import (
 const (
 	headerBlock    = 4096
 	segmentVersion = 1
-	// recycledVersion is the version of a segment whose file was one before: what
-	// lies behind its last batch is left over, not torn.
+	// recycledVersion marks a segment that reuses the file of a trimmed segment. Bytes after its
+	// last batch are stale data, not a torn write.
 	recycledVersion = 2
 	segmentMagic    = "BTNSEG1\n"
 
@@ -35,7 +35,7 @@ type segmentHeader struct {
 	Recycled   bool
 }
 
-// encode returns the header block, with flush marks that say nothing.
+// encode returns the header block with empty flush marks.
 func (h segmentHeader) encode() []byte {
 	b := make([]byte, headerBlock)
 	boundaries := h.Boundaries
@@ -59,8 +59,8 @@ func (h segmentHeader) encode() []byte {
 	return b
 }
 
-// decodeHeader checks and decodes a header block. Errors: ErrVersion, and
-// others for bytes that no version of the program writes.
+// decodeHeader verifies and decodes a header block. It returns ErrVersion for a newer format. Any
+// other error means corruption.
 func decodeHeader(b []byte) (segmentHeader, error) {
 	if len(b) < headerBlock {
 		return segmentHeader{}, fmt.Errorf("%d of %d bytes", len(b), headerBlock)
@@ -106,7 +106,7 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 	return h, nil
 }
 
-// mark is a flush mark.
+// flushMark records in the segment header how far the segment is known to be synced.
 type mark struct {
 	Position record.Position
 	Sealed   bool
@@ -122,8 +122,7 @@ func (m mark) encode() []byte {
 	return b
 }
 
-// decodeMarks returns the highest valid mark of a header block; the zero mark
-// if there is none.
+// decodeMarks returns the highest valid flush mark of a header block, or the zero mark.
 func decodeMarks(b []byte) mark {
 	var best mark
 	for _, at := range []int{markA, markB} {

@@ -45,7 +45,7 @@ func TestMarks(t *testing.T) {
 	require.Equal(t, mark{Position: 7}, decodeMarks(b))
 	copy(b[markB:], mark{Position: 9, Sealed: true}.encode())
 	require.Equal(t, mark{Position: 9, Sealed: true}, decodeMarks(b))
-	b[markB+3] ^= 1 // torn
+	b[markB+3] ^= 1 // simulate a torn mark
 	require.Equal(t, mark{Position: 7}, decodeMarks(b))
 }
 
@@ -53,7 +53,7 @@ func FuzzDecodeHeader(f *testing.F) {
 	f.Add(segmentHeader{}.encode())
 	f.Add(segmentHeader{Base: 9, Commit: 3, Boundaries: []record.EpochBoundary{{Epoch: 1}, {Epoch: 4, Start: 8}}}.encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if len(b) >= headerCRC+4 { // let it get past the checksum
+		if len(b) >= headerCRC+4 { // fix the checksum, so that the input reaches the other checks
 			binary.LittleEndian.PutUint32(b[headerCRC:], crc32.Checksum(b[:headerCRC], castagnoli))
 		}
 		h, err := decodeHeader(b)

@@ -8,16 +8,16 @@ import (
 	"baton/store/record"
 )
 
-// SegmentHeaderSize is where the batches of a segment begin in its file.
+// SegmentHeaderSize is the file offset of a segment's first batch.
 const SegmentHeaderSize = headerBlock
 
-// SegmentInfo is what the header block of a segment says.
+// SegmentInfo is the decoded header block of a segment.
 type SegmentInfo struct {
 	Base, Commit record.Position
-	Boundaries   []record.EpochBoundary // that began before Base
-	Flushed      record.Position        // up to here it was on stable storage
-	Sealed       bool                   // the next segment begins at Flushed
-	Recycled     bool                   // behind its batches is what an earlier segment left
+	Boundaries   []record.EpochBoundary // epochs that began before Base
+	Flushed      record.Position        // position up to which the segment is known to be synced
+	Sealed       bool                   // a next segment exists and starts at Flushed
+	Recycled     bool                   // stale data of an earlier segment may follow the batches
 }
 
 // ReadSegmentInfo reads and checks the header block of a segment.

@@ -12,64 +12,64 @@ import (
 	"baton/store/timeline"
 )
 
-// Log is an open log. All methods may be called from several goroutines,
-// except that reads below a TruncateTo in progress may find nothing.
+// Log is an open write-ahead log. It is safe for concurrent use, but a read that races with
+// TruncateTo may find no data.
 type Log struct {
 	cfg     Config
 	files   *fileCache
 	mark    *markFile
-	reserve int64 // bytes, of Config.ReserveBytes
+	reserve int64 // effective Config.ReserveBytes
 
 	writes, flushes timeline.Marks
 
 	closing chan struct{} // closed by Close
 	wg      sync.WaitGroup
 
-	trim struct { // held by TrimTo, across its I/O; comes before mu
+	trim struct { // held by TrimTo during its I/O; acquire before mu
 		sync.Mutex
-		gone []*segment // taken out of the log, files not yet removed
+		gone []*segment // trimmed segments whose files are not yet removed
 	}
 
 	mu struct {
 		sync.Mutex
 
-		segments   []*segment // ascending; the last is the active one
+		segments   []*segment // ascending by base; the last is the active segment
 		pos        record.Positions
 		boundaries []record.EpochBoundary
-		commit     record.Position // highest seen in a batch header
+		commit     record.Position // highest commit position seen in a batch header
 
-		queue      [][]byte // appends, of whole batches each, that are not yet taken to be written
-		queueBytes int64    // of those and of the ones being written
-		due        bool     // one of the queue is to be written now, and takes the others along
-		corked     bool     // appends are not due
+		queue      [][]byte // appended buffers of whole batches, waiting to be written
+		queueBytes int64    // size of the queued buffers and of those being written
+		due        bool     // the queue should be written now
+		corked     bool     // new appends do not trigger a write; see Cork
 		waiters    []*waiter
 		cache      cache
 
-		// Who is at the active file. exclusive keeps flusher and filler away
-		// while the writer changes segments or TruncateTo cuts.
+		// These flags coordinate access to the active segment. exclusive blocks the flusher and the
+		// preallocator during a segment roll or a truncation.
 		busyWrite, busyFlush bool
-		resting              bool // the flusher, between two syncs
+		resting              bool // the flusher is waiting for FlushInterval
 		exclusive            bool
-		truncating           bool // appends wait
+		truncating           bool // a truncation is in progress and blocks appends
 		generation           uint64
 
-		perSync int64 // bytes of the last syncs, smoothed
+		perSync int64 // moving average of the bytes per sync
 
 		space  space
 		closed bool
-		err    error // wraps ErrFailed
+		err    error // fatal error; wraps ErrFailed
 
 		subs    map[chan struct{}]record.Moves
-		told    record.Positions // to them
+		told    record.Positions // positions at the last subscriber notification
 		metrics Metrics
 	}
-	// Conditions on mu: the writer, the flusher and the filler have one each,
-	// room is for appends that wait for any of the three, idle for others who do.
+	// Condition variables on mu. work, flush and fill wake the writer, the flusher and the
+	// preallocator. room wakes blocked appends. idle wakes callers that wait for I/O to finish.
 	work, flush, fill, room, idle *sync.Cond
 }
 
-// Open recovers the log in cfg.Dir and starts its goroutines. The caller holds
-// the lock of the directory and closes the Log.
+// Open recovers the log in cfg.Dir and starts its goroutines. The caller must hold the directory
+// lock, and must close the Log.
 func Open(cfg Config) (*Log, Recovery, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, Recovery{}, err
@@ -117,35 +117,35 @@ func lastEpoch(b []record.EpochBoundary) record.Epoch {
 	return b[len(b)-1].Epoch
 }
 
-// Positions returns the marks of the log, all of one moment.
+// Positions returns a consistent snapshot of the log's positions.
 func (l *Log) Positions() record.Positions {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.pos
 }
 
-// Passed says when the record that begins at p was written, and when it was on
-// stable storage: zero times if it is not, or if that was long ago.
+// WriteTimes returns when the record at p was written and when it was synced. A time is zero if the
+// event has not happened yet or is no longer retained.
 func (l *Log) Passed(p record.Position) (written, flushed time.Time) {
 	return l.writes.When(p), l.flushes.When(p)
 }
 
-// EpochBoundaries returns where each epoch of the log began, ascending. Epochs
-// that ended long before Start may be missing.
+// EpochBoundaries returns the start position of each epoch, in ascending order. Epochs that ended
+// long before the start of the log may be missing.
 func (l *Log) EpochBoundaries() []record.EpochBoundary {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.mu.boundaries)
 }
 
-// Err returns what ended the log, wrapping ErrFailed, or nil.
+// Err returns the log's fatal error, which wraps [ErrFailed], or nil.
 func (l *Log) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.err
 }
 
-// usable is the error that a new call gets. l.mu is held.
+// checkUsable returns an error if the log has failed or is closed. The caller holds l.mu.
 func (l *Log) usable() error {
 	if l.mu.err != nil {
 		return l.mu.err
@@ -156,9 +156,9 @@ func (l *Log) usable() error {
 	return nil
 }
 
-// Subscribe returns a channel that gets a value when one of the named marks,
-// Full or the error state has moved since the last value was taken, and a
-// function that ends the subscription. The channel is never closed.
+// Subscribe returns a notification channel and a function that cancels the subscription. The
+// channel receives a value when a selected position, [Log.Full] or [Log.Err] changes. Notifications
+// are coalesced, and the channel is never closed.
 func (l *Log) Subscribe(of record.Moves) (<-chan struct{}, func()) {
 	c := make(chan struct{}, 1)
 	l.mu.Lock()
@@ -171,8 +171,8 @@ func (l *Log) Subscribe(of record.Moves) (<-chan struct{}, func()) {
 	}
 }
 
-// notify signals the subscribers of what has moved, or all of them if it is
-// something else. l.mu is held; the sends never wait.
+// notifySubscribers signals the subscribers of the positions that changed, or all subscribers if no
+// position changed. It never blocks. The caller holds l.mu.
 func (l *Log) notify() {
 	moved := l.mu.pos.Moved(l.mu.told)
 	l.mu.told = l.mu.pos
@@ -187,8 +187,8 @@ func (l *Log) notify() {
 	}
 }
 
-// fail ends the log for good: a sync that failed may have dropped the data, so
-// trying again could succeed without it. l.mu is held.
+// fail permanently stops the log. A failed sync may have dropped dirty pages, so a retry could
+// succeed without the data. The caller holds l.mu.
 func (l *Log) fail(err error) {
 	if l.mu.err != nil {
 		return
@@ -207,8 +207,8 @@ func (l *Log) wakeAll() {
 	l.idle.Broadcast()
 }
 
-// Close writes and flushes what was appended, ends the goroutines and closes
-// the files. It returns the error that ended the log, if one did.
+// Close writes and syncs all appended batches, stops the goroutines and closes the files. It
+// returns the log's fatal error, if any.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	if l.mu.closed {
@@ -231,10 +231,10 @@ func (l *Log) Close() error {
 	l.notify()
 	l.mu.Unlock()
 	if err == nil && flushed > active.base {
-		// Nothing is in flight now: the mark can tell the exact end.
+		// No I/O is in progress, so the flush mark can record the exact end.
 		err = errors.Join(active.writeMark(mark{Position: flushed}), active.file.Sync())
 	}
-	for _, s := range l.mu.space.spares { // nobody else is left
+	for _, s := range l.mu.space.spares { // no lock is needed, because the goroutines have exited
 		if derr := l.discardSpare(s); err == nil {
 			err = derr
 		}
@@ -245,17 +245,17 @@ func (l *Log) Close() error {
 	return err
 }
 
-// Metrics are counters since Open.
+// Metrics holds the log's counters since Open.
 type Metrics struct {
-	Batches uint64 // appended
-	Bytes   uint64 // written
-	Groups  uint64 // writes
-	Flushes uint64 // syncs of the log's content
+	Batches uint64 // batches appended
+	Bytes   uint64 // bytes written to segments
+	Groups  uint64 // write calls, each for a group of batches
+	Flushes uint64 // syncs of log data
 
 	FlushTotal time.Duration
 	FlushMax   time.Duration
-	// FlushBuckets[i] counts the flushes that took less than 32 us << i and
-	// not less than half of it; the last one takes the rest.
+	// FlushBuckets is a histogram of sync durations. Bucket i has the exclusive upper bound 32 µs
+	// << i. The last bucket is unbounded.
 	FlushBuckets [20]uint64
 }
 
@@ -267,7 +267,7 @@ func (m *Metrics) flushed(d time.Duration) {
 	m.FlushBuckets[min(i, len(m.FlushBuckets)-1)]++
 }
 
-// Metrics returns the counters.
+// Metrics returns a copy of the log's counters.
 func (l *Log) Metrics() Metrics {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 const (
 	markFileMagic = "BTNFLU1\n"
 	markFileSize  = 28
-	// markSyncInterval bounds how much of the mark file a power loss takes back.
+	// markSyncInterval is the maximum age of the mark file after a power loss.
 	markSyncInterval = 200 * time.Millisecond
 )
 

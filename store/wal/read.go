@@ -10,16 +10,15 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Read returns whole, verified batches from a batch boundary up to Written: at
-// most max bytes, but at least one batch. At the end it returns nil and no
-// error. The bytes are the caller's. Errors: ErrBelowStart, ErrPosition,
-// *CorruptionError.
+// Read returns verified batches starting at from, which must be a batch boundary. It returns at
+// most max bytes, but at least one batch. At the written position it returns nil and no error. The
+// caller owns the result. Errors: ErrBelowStart, ErrPosition, *CorruptionError.
 func (l *Log) Read(from record.Position, max int) ([]byte, error) {
 	return l.readFile(new(reuse.Buffer), from, max)
 }
 
-// ReadInto is Read for those who follow the log: what was just written does not come
-// from the file. The bytes are not to be changed, and valid until buf is used again.
+// ReadInto is like [Log.Read], but serves recent writes from the write cache. The result is
+// read-only, and is valid until buf is used again.
 func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	if b := l.readCached(buf, from, max); b != nil {
 		return b, nil
@@ -40,11 +39,11 @@ func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte
 		if err == nil && l.holds(from) {
 			return b, nil
 		}
-		// Cut off while it was read: look again.
+		// The log was trimmed or truncated during the read, so try again.
 	}
 }
 
-// view is a segment and how far it may be read.
+// segmentView is a snapshot of a segment's path and readable range.
 type view struct {
 	path       string
 	base, end  record.Position
@@ -70,7 +69,7 @@ func (l *Log) view(at record.Position) (view, error) {
 	return view{path: l.mu.segments[i].path, base: l.mu.segments[i].base, end: l.segmentEnd(i), generation: l.mu.generation}, nil
 }
 
-// segmentEnd is how far a segment is written. l.mu is held.
+// segmentEnd returns the end of the written data in segment i. The caller holds l.mu.
 func (l *Log) segmentEnd(i int) record.Position {
 	if i+1 < len(l.mu.segments) {
 		return l.mu.segments[i+1].base
@@ -78,7 +77,7 @@ func (l *Log) segmentEnd(i int) record.Position {
 	return l.mu.pos.Written
 }
 
-// segmentOf returns the last segment whose base is at or below p.
+// segmentOf returns the index of the last segment whose base is at or below p.
 func segmentOf(segments []*segment, p record.Position) int {
 	lo, hi := 0, len(segments)
 	for hi-lo > 1 {
@@ -97,8 +96,8 @@ func (l *Log) changedSince(v view) bool {
 	return l.mu.generation != v.generation
 }
 
-// holds tells whether a position is still part of the log. What was read there
-// counts only then: the file may have become another segment meanwhile.
+// isRetained reports whether a position has not been trimmed. Data read from a trimmed position is
+// invalid, because the file may have been recycled.
 func (l *Log) holds(at record.Position) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,13 +137,13 @@ func (l *Log) readBatches(buf *reuse.Buffer, v view, from record.Position, limit
 	return b[:whole], nil
 }
 
-// cutShort tells whether a batch is invalid only because more of it has to be
-// read than the have bytes.
+// isPartialRead reports whether a batch failed verification only because fewer bytes were read than
+// its length.
 func cutShort(err error, h record.Header, have int) bool {
 	return errors.Is(err, record.ErrShort) && (have < record.HeaderSize || have < int(h.Length))
 }
 
-// readFull fills b from position at; a file that is too short is damaged.
+// readFull fills b from position at. It reports a file that is too short as corruption.
 func readFull(f io.ReaderAt, v view, b []byte, at record.Position) error {
 	n, err := f.ReadAt(b, v.offset(at))
 	if n == len(b) {
@@ -180,8 +179,8 @@ func damage(v view, at record.Position, h record.Header, cause error) error {
 	}
 }
 
-// ReadRecord returns the verified record at a position that an earlier read or
-// an index gave. Errors as of Read.
+// ReadRecord returns the verified record at a position obtained from the index or from an earlier
+// read. It returns the same errors as [Log.Read].
 func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
 	list, err := l.ReadRecords([]record.Position{at})
 	if err != nil {
@@ -190,8 +189,8 @@ func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
 	return list[0], nil
 }
 
-// ReadRecords is ReadRecord for the first position, and for as many of the next as lie so
-// close behind it that one read of the file has them all. An error is about the first.
+// ReadRecords reads the record at the first position, and the following records that are close
+// enough to share one file read. It returns an error only if the first record is unreadable.
 func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 	for {
 		v, err := l.view(at[0])
@@ -208,14 +207,15 @@ func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 	}
 }
 
-// Bytes, of one read of records.
+// Limits for combining record reads, in bytes.
 const (
-	recordGuess = 2 << 10  // most records are no longer
-	gapMax      = 8 << 10  // from one to the next: to copy more is dearer than to read again
-	spanMax     = 62 << 10 // from the first to the last
+	recordGuess = 2 << 10  // bytes read speculatively for a record of unknown length
+	gapMax      = 8 << 10  // maximum distance between records; beyond it a second read is cheaper
+	spanMax     = 62 << 10 // maximum distance from the first record to the last
 )
 
-// adjacent returns the first positions that are worth one read, all below end.
+// adjacentPositions returns the leading positions below end that are close enough to share one
+// read.
 func adjacent(at []record.Position, end record.Position) []record.Position {
 	n := 1
 	for n < len(at) && at[n-1] < at[n] && at[n] < end && at[n]-at[n-1] <= gapMax && at[n]-at[0] <= spanMax {
@@ -242,15 +242,15 @@ func (l *Log) readRecords(v view, at []record.Position) ([]record.Record, error)
 		if err != nil && len(list) == 0 {
 			return nil, err
 		} else if err != nil {
-			break // who asks for that one next hears why
+			break // the caller gets the error when it reads this record next
 		}
 		list = append(list, r)
 	}
 	return list, nil
 }
 
-// recordFrom copies the record at a position out of head, what was read from there on, or
-// reads it if it is longer.
+// recordFrom decodes the record at a position. It copies the record from head, which holds data
+// already read from there, or reads it from f if head is too short.
 func recordFrom(f io.ReaderAt, v view, at record.Position, head []byte) (record.Record, error) {
 	n, err := record.RecordLength(head)
 	if err == nil && int64(n) > int64(v.end-at) {
@@ -259,7 +259,7 @@ func recordFrom(f io.ReaderAt, v view, at record.Position, head []byte) (record.
 	if err != nil {
 		return record.Record{}, damage(v, at, record.Header{}, err)
 	}
-	b := make([]byte, n) // no more: who keeps a record counts its size
+	b := make([]byte, n) // exact size, because callers account for memory by record size
 	if copy(b, head) < n {
 		if err := readFull(f, v, b, at); err != nil {
 			return record.Record{}, err

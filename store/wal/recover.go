@@ -11,11 +11,11 @@ import (
 	"baton/store/vfs"
 )
 
-// Recovery tells what Open found and did.
+// Recovery describes the log that Open found and any repair that it made.
 type Recovery struct {
-	Start    record.Position // oldest retained byte
-	Append   record.Position // end of the log
-	Epoch    record.Epoch    // of the last batch
+	Start    record.Position // position of the oldest retained byte
+	Append   record.Position // end position of the log
+	Epoch    record.Epoch    // epoch of the last batch
 	Segments int
 
 	// TornBytes is the number of invalid bytes after Append that were removed
@@ -24,39 +24,36 @@ type Recovery struct {
 	TornFile  string
 	TornCopy  string
 
-	// Commit is the highest commit position that the last segment tells of, at
-	// most Append: everything below it was committed before the restart.
+	// Commit is the highest commit position recorded in the last segment, capped at Append. All
+	// batches below it were committed before the restart.
 	Commit record.Position
 }
 
-// recovered is the state of a log on disk.
+// recoveredLog is the state that recovery reads from the segment files.
 type recovered struct {
 	segments   []*segment
 	boundaries []record.EpochBoundary
 	report     Recovery
 }
 
-// recoverLog brings the files to a state that can be appended to, by these
-// rules and in this order:
+// recoverLog validates the segment files and prepares them for appends. It applies these rules in
+// order:
 //
-//  1. *.tmp are removed. Unknown files and directories are ignored.
-//  2. Each segment has a valid header block of a known version whose base is
-//     its name; else refuse. A header is synced before the segment gets its
-//     name, so no crash leaves a bad one.
-//  3. The first segment reaches back to Config.Start, each other begins
-//     exactly where the file before it ends, and the last is not marked as
-//     sealed; else a segment is missing or damaged: refuse. Content of earlier
-//     segments is verified when it is read.
-//  4. The last segment is scanned. Behind its last valid batch there may be
-//     zeros, or, in a file that was another segment before, what that left
-//     there: a clean end. What it left has lower positions than its place.
-//  5. The valid batches must reach the flush marks, the mark file and
-//     Config.Flushed. If they do not, flushed data is corrupt or missing, and
-//     recovery refuses the log. It also refuses a batch of a newer version.
-//     Any other invalid bytes are a Tail, which is saved and then cut.
-//  6. What is left is synced before it is called flushed.
+//  1. Remove *.tmp files. Ignore unknown files and directories.
+//  2. Require a valid header of a known version in each segment, with a base that
+//     matches the file name. Headers are synced before a segment is renamed into
+//     place, so a crash cannot leave an invalid one.
+//  3. Require that the segments are contiguous from Config.Start, and that the last
+//     one is not sealed. The content of earlier segments is verified on read.
+//  4. Scan the last segment. It ends cleanly with zeros or, in a recycled file,
+//     with stale batches of lower positions.
+//  5. Require that the valid batches reach the flush marks, the mark file and
+//     Config.Flushed, and that no batch has a newer version. Save and cut any other
+//     invalid bytes; see Tail.
+//  6. Sync the remaining data before reporting it as flushed.
 //
-// Refusing means a *CorruptionError or ErrVersion, and nothing changed.
+// If a requirement fails, recoverLog returns a *CorruptionError or ErrVersion and leaves the
+// segments unchanged.
 func recoverLog(cfg Config, files *fileCache) (recovered, error) {
 	dir := filepath.Join(cfg.Dir, cfg.Name)
 	if err := vfs.MkdirAll(cfg.FS, dir); err != nil {
@@ -101,7 +98,7 @@ func recoverLog(cfg Config, files *fileCache) (recovered, error) {
 	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], last.Position); err != nil {
 		return recovered{}, err
 	}
-	// A process that was killed leaves bytes that were written, not synced.
+	// Sync, because a killed process may have left written data unsynced.
 	if err := active.file.Sync(); err != nil {
 		return recovered{}, fmt.Errorf("sync %s: %w", active.path, err)
 	}
@@ -138,7 +135,8 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, t
 	return segments, sizes, temps, nil
 }
 
-// checkHeaders applies rules 2 and 3 and returns the last segment's mark.
+// checkHeaders verifies that all segment headers are valid and that no segment is missing (rules 2
+// and 3 of recoverLog). It returns the flush mark of the last segment.
 func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) {
 	if first := segments[0]; first.base > cfg.Start {
 		return mark{}, &CorruptionError{
@@ -202,7 +200,8 @@ func readHeader(cfg Config, s *segment) (mark, error) {
 	return decodeMarks(b), nil
 }
 
-// recoverActive applies rules 4 and 5. flushed is the segment's own flush mark.
+// recoverActive scans the last segment and cuts a torn tail (rules 4 and 5 of recoverLog). flushed
+// is the segment's own flush mark.
 func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed record.Position) error {
 	marked, err := readMarkFile(cfg)
 	if err != nil {

@@ -46,7 +46,7 @@ func openErr(fs vfs.FS) error {
 	return err
 }
 
-// killed is a log of n flushed batches whose process was killed.
+// killedLog returns the disk of a killed process that had flushed n batches.
 func killed(t testing.TB, n, size int) (*vfstest.Mem, []record.Position) {
 	mem := vfstest.NewMem()
 	l, _ := open(t, mem)
@@ -54,8 +54,8 @@ func killed(t testing.TB, n, size int) (*vfstest.Mem, []record.Position) {
 	return mem.Kill(), at
 }
 
-// TestTornTail cuts the last batch at each of its bytes, as a crash in the
-// middle of its write does: by the end of the file, by zeros, by garbage.
+// TestTornTail tears the last batch at each byte, by truncating the file or by overwriting the rest
+// with zeros or garbage.
 func TestTornTail(t *testing.T) {
 	ways := map[string]func(f vfs.File, off, end int64) error{
 		"end of file": func(f vfs.File, off, _ int64) error { return f.Truncate(off) },
@@ -81,10 +81,10 @@ func TestTornTail(t *testing.T) {
 				require.Equal(t, last, r.Append, "cut at %d", p)
 				require.Equal(t, p == last && name != "garbage", r.TornBytes == 0, "cut at %d", p)
 				if name == "end of file" {
-					// The batch may end in zeros; those do not count.
+					// Trailing zeros of the batch do not count as torn bytes.
 					require.LessOrEqual(t, r.TornBytes, int64(p-last))
 				}
-				// The place is as good as new, and what was cut stays away.
+				// The position can be reused, and the torn batch does not reappear.
 				got, err := l.AppendRaw(sealed(1, last, "new", 10))
 				require.NoError(t, err)
 				require.NoError(t, l.Close())
@@ -108,12 +108,12 @@ func setVersion(t *testing.T, fs vfs.FS, name string, v uint32) {
 	})
 }
 
-// harm is something that recovery must not put up with. bases are where the
-// three segments begin, at where the batches do.
+// corruption is damage that recovery must refuse. Its function receives the bases of the three
+// segments and the batch positions.
 type harm struct {
 	name   string
 	change func(t *testing.T, fs *vfstest.Mem, bases, at []record.Position)
-	want   error // nil: a *CorruptionError
+	want   error // expected error; nil means a *CorruptionError
 }
 
 func harms() []harm {
@@ -195,7 +195,7 @@ func segmentBases(t testing.TB, fs vfs.FS) []record.Position {
 	var bases []record.Position
 	for _, info := range infos {
 		if vfs.IsTemp(info.Name) {
-			continue // a spare
+			continue // ignore spare files
 		}
 		var base uint64
 		_, err := fmt.Sscanf(info.Name, "%016x.log", &base)
@@ -205,7 +205,7 @@ func segmentBases(t testing.TB, fs vfs.FS) []record.Position {
 	return bases
 }
 
-// snapshot describes the content of all segments.
+// segmentContents describes the content of all segments.
 func snapshot(t testing.TB, fs vfs.FS) map[string]string {
 	infos, err := fs.List("/data/log")
 	require.NoError(t, err)

@@ -13,9 +13,8 @@ import (
 	"baton/store/wal"
 )
 
-// recycled appends equal batches and frees segments until the active segment
-// is a file that was one before, with room for a few more batches. It returns the
-// positions of the batches that are still there, and the end.
+// recycledLog appends and trims until the active segment is a recycled file with room for a few
+// more batches. It returns the positions of the retained batches and the end of the log.
 func recycled(t *testing.T, fs vfs.FS) (l *wal.Log, at []record.Position) {
 	l, _ = open(t, fs)
 	for l.Positions().Append < 1<<20 {
@@ -45,9 +44,8 @@ func info(t *testing.T, fs vfs.FS, base record.Position) wal.SegmentInfo {
 	return i
 }
 
-// TestRecycledSegmentAfterACrash: what an earlier segment left behind the last
-// batch is not taken for batches, for damage or for a torn tail, and what was
-// flushed is there, whatever the crash kept of the rest.
+// TestRecycledSegmentAfterACrash checks that recovery ignores the stale data in a recycled segment
+// and keeps all flushed batches.
 func TestRecycledSegmentAfterACrash(t *testing.T) {
 	mem := vfstest.NewMem()
 	l, at := recycled(t, mem)
@@ -67,11 +65,11 @@ func TestRecycledSegmentAfterACrash(t *testing.T) {
 			require.NoError(t, l.Close())
 		}
 	}
-	l.Close() // its machine has crashed
+	l.Close() // the error is expected after the simulated crash
 }
 
-// TestRecycledSegmentForgetsWhatWasCutOff: a batch that a crash kept behind one
-// that it lost is cut, or it would follow a new batch that fills the gap.
+// TestRecycledSegmentCutsBatchesAfterGap checks that recovery removes a batch that follows a lost
+// one. Otherwise a new batch could fill the gap and revive it.
 func TestRecycledSegmentForgetsWhatWasCutOff(t *testing.T) {
 	mem := vfstest.NewMem()
 	l, at := recycled(t, mem)
@@ -96,8 +94,8 @@ func TestRecycledSegmentForgetsWhatWasCutOff(t *testing.T) {
 	require.Equal(t, next, r.Append)
 }
 
-// TestReadsOfFreedSegments: a position below the start is gone at once, also
-// for whoever had its file open, while another segment is written over it.
+// TestReadsOfTrimmedSegments checks that reads below the start fail, even if the file is still open
+// and is being recycled.
 func TestReadsOfFreedSegments(t *testing.T) {
 	mem := vfstest.NewMem()
 	l, _ := open(t, mem)

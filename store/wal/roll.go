@@ -8,7 +8,8 @@ import (
 	"baton/store/vfs"
 )
 
-// beginExclusive keeps flusher and filler off the active segment. l.mu is held.
+// beginExclusive waits until the flusher and the preallocator have left the active segment, and
+// keeps them out. The caller holds l.mu.
 func (l *Log) beginExclusive() {
 	l.mu.exclusive = true
 	active := l.mu.segments[len(l.mu.segments)-1]
@@ -17,17 +18,19 @@ func (l *Log) beginExclusive() {
 	}
 }
 
-// endExclusive lets them in again. The files have changed. l.mu is held.
+// endExclusive ends exclusive access to the active segment and wakes all waiters. The caller holds
+// l.mu.
 func (l *Log) endExclusive() {
 	l.mu.exclusive = false
 	l.forgetDemand()
 	l.wakeAll()
 }
 
-// roll seals the active segment, which ends at base, and makes the first spare
-// the next one. The order matters for recovery: the old segment has its exact
-// size durably before the next exists, and says that the next exists only when
-// it does. No step needs space from the disk.
+// rollSegment seals the active segment, which ends at base, and makes the first spare the new
+// active segment. No step allocates disk space.
+//
+// Recovery depends on the order of the steps. The old segment durably has its final size before the
+// new one appears, and is marked as sealed only afterwards.
 func (l *Log) roll(old *segment, base record.Position) error {
 	l.mu.Lock()
 	l.beginExclusive()
@@ -69,7 +72,8 @@ func (l *Log) roll(old *segment, base record.Position) error {
 	return nil
 }
 
-// replaceActive may be repeated if it fails before the rename.
+// replaceActive performs the file operations of a segment roll. It can be retried if it fails
+// before the rename.
 func (l *Log) replaceActive(old, next *segment, path string, h segmentHeader) error {
 	if err := old.file.Truncate(old.offset(h.Base)); err != nil {
 		return err

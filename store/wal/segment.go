@@ -19,26 +19,26 @@ const (
 	startFile   = "START"
 )
 
-// segment is one file of the log. All fields but those of the active segment
-// are fixed once it is in Log.mu.segments.
+// segment is one file of the log. It is immutable once it is in Log.mu.segments, unless it is the
+// active segment.
 type segment struct {
 	base   record.Position
 	path   string
 	header segmentHeader
 
-	// Of the active segment only.
+	// The following fields are used only for the active segment and spares.
 	file   *handle
-	filled int64 // file offset up to where bytes exist; guarded by Log.mu
-	padded int64 // the same for bytes that were written once; as filled. If it is wrong, syncs are slower
-	marked int64 // bytes of the segment below the last flush mark; as slot
-	slot   int64 // where the next flush mark goes; the flusher's, or whoever is exclusive
+	filled int64 // file offset up to which space is allocated; guarded by Log.mu
+	padded int64 // file offset up to which blocks were written, a hint; guarded by Log.mu
+	marked int64 // bytes of the segment below the last flush mark; guarded like slot
+	slot   int64 // file offset of the next flush mark; owned by the flusher or exclusive holder
 
-	recycled bool // of a spare: it was a segment before
+	recycled bool // this spare reuses the file of a trimmed segment
 }
 
 func (s *segment) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
 
-// writeMark writes a flush mark into the slot that is older.
+// writeMark overwrites the older of the segment's two flush marks.
 func (s *segment) writeMark(m mark) error {
 	if _, err := s.file.WriteAt(m.encode(), s.slot); err != nil {
 		return fmt.Errorf("write flush mark of %s: %w", s.path, err)
@@ -47,7 +47,7 @@ func (s *segment) writeMark(m mark) error {
 	return nil
 }
 
-// resetMarks overwrites both marks; it is how a mark goes down.
+// resetMarks durably overwrites both flush marks, which is the only way to lower the mark.
 func resetMarks(f vfs.File, m mark) error {
 	b := make([]byte, headerBlock-markA)
 	copy(b, m.encode())
@@ -62,13 +62,14 @@ func segmentPath(cfg Config, base record.Position) string {
 	return filepath.Join(cfg.Dir, cfg.Name, fmt.Sprintf("%016x%s", uint64(base), segmentExt))
 }
 
-// IsSideFile tells whether a file of the log directory belongs to the owner of
-// the log.
+// IsSideFile reports whether name is START or a base file. Package store keeps these files in the
+// log directory.
 func IsSideFile(name string) bool {
 	return strings.HasSuffix(name, baseExt) || name == startFile
 }
 
-// ParseSegmentName returns the base position that a segment's file name tells.
+// ParseSegmentName returns the base position in a segment's file name. The second result is false
+// if name is not a segment name.
 func ParseSegmentName(name string) (record.Position, bool) {
 	digits, ok := strings.CutSuffix(name, segmentExt)
 	if !ok || len(digits) != 16 {
@@ -78,8 +79,8 @@ func ParseSegmentName(name string) (record.Position, bool) {
 	return record.Position(base), err == nil && fmt.Sprintf("%016x", base) == digits
 }
 
-// createSegment makes an empty segment, durably: it is written aside, so that
-// a segment which exists has a whole header.
+// createSegment durably creates an empty segment. The file appears atomically, so every segment has
+// a complete header.
 func createSegment(cfg Config, files *fileCache, h segmentHeader) (*segment, error) {
 	s := &segment{base: h.Base, path: segmentPath(cfg, h.Base), header: h, slot: markA}
 	err := vfs.WriteAside(cfg.FS, s.path, func(f vfs.File) error {
@@ -96,8 +97,8 @@ func createSegment(cfg Config, files *fileCache, h segmentHeader) (*segment, err
 	return s, err
 }
 
-// fileCache keeps segment files open for readers, at most maxOpenFiles of
-// those that nobody uses.
+// fileCache keeps segment files open for readers. Above maxOpenFiles, it closes the least recently
+// used idle file.
 type fileCache struct {
 	fs    vfs.FS
 	mu    sync.Mutex
@@ -105,7 +106,7 @@ type fileCache struct {
 	clock uint64
 }
 
-// handle is an open file with a count of its users.
+// fileHandle is a reference-counted open file.
 type handle struct {
 	vfs.File
 	path    string
@@ -116,7 +117,8 @@ type handle struct {
 
 func newFileCache(fs vfs.FS) *fileCache { return &fileCache{fs: fs, files: map[string]*handle{}} }
 
-// acquire opens a file or joins those who use it. release when done.
+// acquire returns a reference to a file, and opens the file if it is not cached. The caller must
+// release the reference.
 func (c *fileCache) acquire(path string) (*handle, error) {
 	if h := c.join(path, nil); h != nil {
 		return h, nil
@@ -127,7 +129,7 @@ func (c *fileCache) acquire(path string) (*handle, error) {
 	}
 	h := c.join(path, f)
 	if h.File != f {
-		f.Close() // somebody else was faster; nothing was written through f
+		f.Close() // another goroutine opened the file first
 	}
 	return h, nil
 }
@@ -165,7 +167,8 @@ func (c *fileCache) release(h *handle) error {
 	return victim.Close()
 }
 
-// evict takes the file out that was not used for longest. c.mu is held.
+// evictOldest removes the least recently used idle file from the cache and returns it. The caller
+// holds c.mu.
 func (c *fileCache) evict() *handle {
 	var oldest *handle
 	for _, h := range c.files {
@@ -179,7 +182,7 @@ func (c *fileCache) evict() *handle {
 	return oldest
 }
 
-// drop forgets a file that is about to be removed.
+// drop removes a file from the cache before the file is deleted. The last user closes it.
 func (c *fileCache) drop(path string) error {
 	c.mu.Lock()
 	h := c.files[path]
@@ -195,7 +198,7 @@ func (c *fileCache) drop(path string) error {
 	return nil
 }
 
-// close closes every file; nobody may use one any more.
+// close closes all cached files. No file may be in use.
 func (c *fileCache) close() error {
 	c.mu.Lock()
 	files := c.files

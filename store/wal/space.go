@@ -9,43 +9,41 @@ import (
 	"baton/store/vfs"
 )
 
-// A batch is accepted only when the space that it will take has been
-// allocated already, in the active segment or in a spare that will be the
-// next one. So neither the write of an accepted batch nor a roll needs new
-// space from the disk, and a disk that is full is noticed by runFiller, before
-// anything depends on it.
+// The log accepts a batch only if its space is already allocated, in the active segment or in a
+// spare. Writes and segment rolls therefore never need new disk space. runPreallocator detects a
+// full disk before any accepted batch depends on the space.
 
-// layout is a place for a batch.
+// fileOffset is a location in the active segment or in a spare.
 type layout struct {
 	file int   // 0 is the active segment, 1 the first spare, and so on
-	off  int64 // file offset
+	off  int64 // byte offset in that file
 }
 
 func (a layout) before(b layout) bool { return a.file < b.file || a.file == b.file && a.off < b.off }
 
-// space is what Log.mu keeps about it.
+// spaceState tracks preallocated disk space. It is guarded by Log.mu.
 type space struct {
-	tail   layout     // where the next batch goes
-	spares []*segment // files without a name yet; the next segments
-	named  uint64     // spares made since Open
+	tail   layout     // location of the next batch
+	spares []*segment // preallocated files that become the next segments
+	named  uint64     // number of spare names generated since Open
 
-	// What appends wait for: where the largest of them would end, and how far
-	// each file has to be filled for it.
+	// demand is the furthest location that a blocked append needs. needs holds the size to which
+	// each file must be allocated for it.
 	demand layout
 	needs  []int64
 
-	used    int64    // bytes written since runFiller was woken for them
-	filling *segment // what runFiller is writing to
-	busy    bool     // it is at work
-	blocked bool     // runFiller waits before it tries again
-	held    bool     // see HoldSpace
-	full    bool     // runFiller found the disk full and has not caught up yet
-	stuck   bool     // the writer found the disk full
+	used    int64    // bytes written since the preallocator was last woken
+	filling *segment // segment that the preallocator is extending
+	busy    bool     // the preallocator is running a job
+	blocked bool     // the preallocator is backing off after a full disk
+	held    bool     // allocation is suspended by HoldSpace
+	full    bool     // the preallocator found the disk full and has not caught up
+	stuck   bool     // a write found the disk full and is being retried
 }
 
-// following returns the place behind a batch of size bytes that is put at the
-// place at. It is the writer's rule: a batch goes to the next segment if it
-// does not fit, unless the segment is empty.
+// offsetAfter returns the location after a batch of size bytes that is placed at at. As in the
+// writer, a batch that exceeds the segment's remaining space goes to the next segment, unless the
+// segment is empty.
 func (l *Log) following(at layout, size int64) layout {
 	if at.off > headerBlock && at.off-headerBlock+size > l.cfg.SegmentSize {
 		at = layout{at.file + 1, headerBlock}
@@ -54,7 +52,8 @@ func (l *Log) following(at layout, size int64) layout {
 	return at
 }
 
-// prepared returns file i of the layout, nil if there is none. l.mu is held.
+// preparedFile returns the active segment for i = 0, or else the i-th spare, or nil if it does not
+// exist. The caller holds l.mu.
 func (l *Log) prepared(i int) *segment {
 	if i == 0 {
 		return l.mu.segments[len(l.mu.segments)-1]
@@ -65,8 +64,8 @@ func (l *Log) prepared(i int) *segment {
 	return l.mu.space.spares[i-1]
 }
 
-// left returns how many allocated bytes there are from a place on, and false
-// if the bytes in front of it are not there either. l.mu is held.
+// allocatedAfter returns the number of allocated bytes after a location. The second result is false
+// if allocation has not reached the location. The caller holds l.mu.
 func (l *Log) left(at layout) (int64, bool) {
 	s := l.prepared(at.file)
 	if s == nil || s.filled < at.off {
@@ -79,19 +78,19 @@ func (l *Log) left(at layout) (int64, bool) {
 	return sum, true
 }
 
-// urgency is which part of the reserve an append has to leave alone.
+// urgency determines how much of the reserve an append may use.
 type urgency int64
 
 const (
-	ordinary   urgency = 2 // all of it
-	replicated urgency = 1 // half: what the leader accepted should find room here
-	urgent     urgency = 0 // nothing
+	ordinary   urgency = 2 // may not use the reserve
+	replicated urgency = 1 // may use half of the reserve, so followers can keep up with the leader
+	urgent     urgency = 0 // may use the whole reserve
 )
 
 func (l *Log) reserved(u urgency) int64 { return l.reserve * int64(u) / 2 }
 
-// waitForSpace waits until batches of these sizes may be queued, and returns
-// the place behind them. It does not wait for a full disk: ErrFull. l.mu is held.
+// waitForSpace waits until space for batches of the given sizes is allocated, and returns the
+// location after them. It returns ErrFull instead of waiting on a full disk. The caller holds l.mu.
 func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (layout, error) {
 	for {
 		if err := l.waitForRoom(total); err != nil {
@@ -114,7 +113,7 @@ func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (layout, erro
 	}
 }
 
-// request asks runFiller for space. l.mu is held.
+// requestSpace asks the preallocator to allocate space for blocked batches. The caller holds l.mu.
 func (l *Log) request(end layout, sizes []int64) {
 	sp := &l.mu.space
 	if sp.demand.before(end) {
@@ -131,24 +130,24 @@ func (l *Log) request(end layout, sizes []int64) {
 	l.fill.Signal()
 }
 
-// forgetDemand makes those who wait for space ask again: the files have
-// changed. l.mu is held.
+// resetDemand makes blocked appends repeat their space requests after the set of files has changed.
+// The caller holds l.mu.
 func (l *Log) forgetDemand() {
 	l.mu.space.demand, l.mu.space.needs = layout{}, nil
 	l.room.Broadcast()
 }
 
-// Full tells whether the disk is full: ordinary appends may get ErrFull. It
-// ends by itself when there is space again; Subscribe tells of both.
+// Full reports whether the disk is full, so that ordinary appends may fail with [ErrFull]. The
+// state clears when space is available. Subscribers are notified of both changes.
 func (l *Log) Full() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.space.full || l.mu.space.stuck
 }
 
-// HoldSpace keeps the log from taking more space from the disk, as if that was
-// full, until it is called with false: somebody else needs what there is. When
-// it returns the log is not taking any.
+// HoldSpace(true) stops the log from allocating disk space, as if the disk were full, until
+// HoldSpace(false). It waits for an allocation in progress. The store uses it to leave freed space
+// to the index and META.
 func (l *Log) HoldSpace(held bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -164,7 +163,8 @@ func (l *Log) HoldSpace(held bool) {
 	}
 }
 
-// setFull notes what runFiller found out. l.mu is held.
+// setFull records whether the disk is full, and notifies subscribers of a change. The caller holds
+// l.mu.
 func (l *Log) setFull(full bool) {
 	if l.mu.space.full == full {
 		return
@@ -179,9 +179,8 @@ func (l *Log) setFull(full bool) {
 	l.room.Broadcast()
 }
 
-// patiently repeats a write of the writer while the disk is full. It writes
-// the same bytes to the same place, and nothing else was written meanwhile, so
-// what a short write has left does no harm.
+// retryWhileFull repeats a write while the disk is full. A short write is harmless, because the
+// retry writes the same bytes at the same offset.
 func (l *Log) patiently(write func() error) error {
 	pause := fullPauseMin
 	for {
@@ -206,7 +205,7 @@ func (l *Log) patiently(write func() error) error {
 	}
 }
 
-// onlyUrgent tells whether batches hold nothing but what the reserve is for.
+// onlyUrgent reports whether all records in the batches are urgent.
 func onlyUrgent(b []byte) bool {
 	for _, batch := range record.Batches(b) {
 		for r := range record.Records(batch) {
@@ -218,7 +217,7 @@ func onlyUrgent(b []byte) bool {
 	return true
 }
 
-// sizesOf returns the sizes of batches.
+// sizesOf returns the length of each batch in bytes.
 func sizesOf(headers []record.Header) []int64 {
 	sizes := slices.Grow([]int64(nil), len(headers))
 	for _, h := range headers {

@@ -24,9 +24,9 @@ type Tail struct {
 	From record.LogEnd
 	// Bytes is the length of the tail. It is 0 if the segment ends cleanly.
 	Bytes int64
-	// Reach is the end of the last batch that the tail has a trace of, or From.
-	// Its epoch is record.UnknownEpoch if the header of that batch is invalid.
-	// Both of its fields are unknown if Truncated is set.
+	// Reach is the end of the last batch that left a trace in the tail, or From if there is none.
+	// Its epoch is record.UnknownEpoch if that batch's header is invalid. Both of its fields are
+	// unknown if Truncated is set.
 	Reach record.LogEnd
 	// Commit is the highest commit position in the tail's batch headers. If it
 	// is above From, the first invalid batch was committed.
@@ -42,30 +42,30 @@ type Tail struct {
 // Corrupt reports whether the first invalid batch was complete or committed.
 func (t Tail) Corrupt() bool { return t.Complete || t.Commit > t.From.Position }
 
-// ReadTail examines a segment file of the given size, from the end of its valid
-// batches onwards. Errors are those of r.
+// ReadTail examines a segment file of the given size, from the end of its valid batches onwards. It
+// returns only errors from r.
 func ReadTail(r io.ReaderAt, size int64, info SegmentInfo, from record.LogEnd) (Tail, error) {
 	s := scanner{f: r, size: size, base: info.Base}
 	return s.tail(from, info.Recycled)
 }
 
-// errNoBatch means that no valid batch is there.
+// errNoBatch means that no valid batch starts at the scanned position.
 var errNoBatch = errors.New("no valid batch")
 
-// scanner reads a segment file forward in large pieces.
+// scanner reads a segment file sequentially through a large buffer.
 type scanner struct {
 	f    io.ReaderAt
 	size int64
 	base record.Position
-	// correct makes batch revert single flipped bits, in memory.
+	// correct makes readBatch repair single flipped bits in memory.
 	correct bool
 	buf     []byte
-	off     int64 // of buf in the file
+	off     int64 // file offset of buf
 }
 
 func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
 
-// bytes returns n bytes at off, or fewer at the end of the file.
+// readBytes returns n bytes at off, or fewer at the end of the file.
 func (s *scanner) bytes(off, n int64) ([]byte, error) {
 	if n = min(n, s.size-off); n <= 0 {
 		return nil, nil
@@ -81,8 +81,8 @@ func (s *scanner) bytes(off, n int64) ([]byte, error) {
 	return s.buf[off-s.off : off-s.off+n], nil
 }
 
-// batch verifies the batch that continues the log at end. An invalid batch is
-// reported as errNoBatch. Other errors are I/O errors.
+// readBatch reads and verifies the batch that continues the log at end. It reports an invalid batch
+// as errNoBatch. Other errors are I/O errors.
 func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
 	off := s.offset(end.Position)
 	b, err := s.bytes(off, record.HeaderSize)
@@ -110,8 +110,8 @@ func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
 	return h, b, nil
 }
 
-// walk visits the valid batches from end onwards and returns their end. The
-// error is never nil: it wraps errNoBatch unless reading or visit failed.
+// walkBatches visits the valid batches from end onwards and returns their end. The error is never
+// nil. It wraps errNoBatch unless reading or visit failed.
 func (s *scanner) walk(end record.LogEnd, visit func(record.Header, []byte) error) (record.LogEnd, error) {
 	for {
 		h, b, err := s.batch(end)
@@ -125,8 +125,8 @@ func (s *scanner) walk(end record.LogEnd, visit func(record.Header, []byte) erro
 	}
 }
 
-// tail examines the bytes from the end of the valid batches onwards. In a
-// recycled file, stale bytes of the previous segment are not part of the tail.
+// examineTail examines the bytes after the valid batches. In a recycled file, stale bytes of the
+// previous segment are not part of the tail.
 func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
 	t, off := Tail{From: from, Reach: from}, s.offset(from.Position)
 	var firstEnd record.Position // end of the first invalid batch, 0 if there is no trace of one
@@ -173,9 +173,9 @@ func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
 	return t, err
 }
 
-// endsInsideBatch reports whether the file ends before end, where its last batch
-// should end, or inside a header that begins there. A file that ends exactly
-// there is normal: a segment roll and a truncation of the log leave it so.
+// endsInsideBatch reports whether the file ends before end, where its last batch should end, or
+// inside a header that starts there. A file that ends exactly at end is normal after a segment roll
+// or a truncation.
 func (s *scanner) endsInsideBatch(end int64) (bool, error) {
 	b, err := s.bytes(end, record.HeaderSize)
 	return end > s.size || len(b) < record.HeaderSize && !isZero(b), err
@@ -206,10 +206,10 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 	return record.Header{}, false, nil
 }
 
-// fullyWritten reports whether the file has the bytes from off to end, with no
-// zeroed sector among them and no run of zeros at their end. Space is allocated
-// as zeros, so these are the traces of an interrupted write. etcd's WAL applies
-// the same sector test. Zeros in a batch that has just one flipped bit are data.
+// fullyWritten reports whether the file range from off to end exists, has no zeroed sector and does
+// not end in zeros. Space is preallocated as zeros, so zeros indicate an interrupted write; etcd's
+// WAL uses the same test. A batch with a single flipped bit counts as fully written even if it
+// contains zeros.
 func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 	if end > s.size {
 		return false, nil
@@ -233,8 +233,7 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 
 func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }
 
-// nonZero returns the distance from off to the end of the last byte that is
-// not zero.
+// nonZero returns the distance from off to the end of the file's last non-zero byte.
 func (s *scanner) nonZero(off int64) (int64, error) {
 	var last int64
 	for at := off; at < s.size; {

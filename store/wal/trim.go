@@ -14,16 +14,17 @@ import (
 	"baton/store/vfs"
 )
 
-// StartPath is where the owner of the log says why it begins where it does.
+// StartPath returns the path of the START file, in which package store records the last trim.
 func StartPath(dir string) string { return filepath.Join(dir, logDir, startFile) }
 
-// BasePath is where the owner of the log keeps what it needs to know to use
-// the log from a segment's base on.
+// BasePath returns the path of a segment's base file, in which package store saves the index state
+// at the segment's start.
 func BasePath(dir string, base record.Position) string {
 	return filepath.Join(dir, logDir, fmt.Sprintf("%016x%s", uint64(base), baseExt))
 }
 
-// ParseBaseName returns the position that the name of a BasePath tells.
+// ParseBaseName returns the position in a base file's name. The second result is false if name is
+// not a base file name.
 func ParseBaseName(name string) (record.Position, bool) {
 	digits, ok := strings.CutSuffix(name, baseExt)
 	if !ok || len(digits) != 16 {
@@ -33,14 +34,14 @@ func ParseBaseName(name string) (record.Position, bool) {
 	return record.Position(base), err == nil && fmt.Sprintf("%016x", base) == digits
 }
 
-// IsSegmentName tells whether a file of the log directory is a segment.
+// IsSegmentName reports whether name is the file name of a segment.
 func IsSegmentName(name string) bool {
 	_, ok := ParseSegmentName(name)
 	return ok
 }
 
-// Bases returns the base positions of the segments, ascending. The last is the
-// active segment's.
+// Bases returns the base positions of all segments in ascending order. The last belongs to the
+// active segment.
 func (l *Log) Bases() []record.Position {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,13 +52,12 @@ func (l *Log) Bases() []record.Position {
 	return bases
 }
 
-// TrimTo makes the log begin at the base of one of its segments: those before
-// it are removed or become spares, oldest first, each durably before the next,
-// so at every moment the files are a log without a gap. It does nothing if the log begins there or above already. The active segment is
-// never removed. Errors: ErrPosition if no segment begins at base; after
-// an error of the disk the log begins at base all the same, and the next call
-// removes what is left. The caller has made sure that nobody needs what goes; readers below base get
-// ErrBelowStart from now on.
+// TrimTo removes or recycles the segments below base. It removes them oldest first and syncs after
+// each one, so a crash never leaves a gap. It never removes the active segment, and does nothing if
+// the log already starts at or above base. Later reads below base fail with [ErrBelowStart].
+//
+// TrimTo returns [ErrPosition] if no segment starts at base. After an I/O error the log still
+// starts at base, and the next call removes the remaining files.
 func (l *Log) TrimTo(base record.Position) error {
 	l.trim.Lock()
 	defer l.trim.Unlock()
@@ -75,8 +75,8 @@ func (l *Log) TrimTo(base record.Position) error {
 	return nil
 }
 
-// giveUp takes the file of a segment out of the log: it becomes a spare if one
-// is of use, since a file that is written over needs no padding.
+// retireSegment recycles the file of a trimmed segment as a spare, or deletes it if no spare is
+// needed. Recycled files are faster to sync, because their blocks are already written.
 func (l *Log) giveUp(s *segment) error {
 	if err := l.files.drop(s.path); err != nil {
 		return err
@@ -90,7 +90,7 @@ func (l *Log) giveUp(s *segment) error {
 	}
 	err := l.cfg.FS.Rename(s.path, name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the directory was moved aside
+		return nil // the log directory was renamed
 	}
 	if err != nil {
 		return err
@@ -104,15 +104,14 @@ func (l *Log) giveUp(s *segment) error {
 	return l.recycle(name)
 }
 
-// shrink removes a file piece by piece, and leaves the disk to others in between. A file
-// system that discards what is freed holds up all syncs meanwhile, for half a millisecond
-// a MiB.
+// removeGradually truncates a file in steps, with pauses, and then removes it. A file system that
+// discards freed blocks stalls all syncs for about 0.5 ms per MiB.
 func (l *Log) shrink(name string) error {
 	f, err := l.cfg.FS.Open(name)
 	if err != nil {
 		return errors.Join(err, l.cfg.FS.Remove(name))
 	}
-	// After an error the rest goes at once.
+	// After an error, remove the rest of the file at once.
 	for size, err := f.Size(); err == nil && size > shrinkStep; {
 		size -= shrinkStep
 		began := time.Now()
@@ -122,12 +121,11 @@ func (l *Log) shrink(name string) error {
 	return l.discardSpare(&segment{path: name, file: &handle{File: f}})
 }
 
-// recycledMax is how many spares there are at most when a segment is kept as
-// another one: the next segment, and one that is being made ready.
+// recycledMax is the number of spares at which trimmed segments are deleted instead of recycled.
 const recycledMax = 2
 
-// wantsSpare tells whether a freed segment should become a spare, and its name
-// outside the log. On a full disk its space is worth more to others.
+// wantsSpare returns a new spare path and reports whether a trimmed segment should be recycled.
+// Segments are not recycled while the disk is full.
 func (l *Log) wantsSpare() (string, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -136,15 +134,14 @@ func (l *Log) wantsSpare() (string, bool) {
 	return l.nameSpare(), !unwanted
 }
 
-// nameSpare returns a new path for a spare. l.mu is held.
+// newSparePath returns an unused path for a spare. The caller holds l.mu.
 func (l *Log) nameSpare() string {
 	l.mu.space.named++
 	return filepath.Join(l.cfg.Dir, l.cfg.Name, fmt.Sprintf("spare-%d%s", l.mu.space.named, vfs.TempSuffix))
 }
 
-// recycle makes a file that was a segment a spare. Its bytes stay: they name
-// positions below the log's start, which no batch that is appended has, and
-// nobody reads them, for a read counts only if its position is still held.
+// recycleSegment turns the file of a trimmed segment into a spare, without clearing it. The stale
+// batches are harmless, because their positions are below the start of the log.
 func (l *Log) recycle(name string) error {
 	f, err := l.cfg.FS.Open(name)
 	if err != nil {
@@ -152,7 +149,7 @@ func (l *Log) recycle(name string) error {
 	}
 	size, err := f.Size()
 	whole := headerBlock + l.cfg.SegmentSize
-	if err == nil && size > whole { // a batch that was larger than a segment
+	if err == nil && size > whole { // the file held a batch larger than the segment size
 		size, err = whole, f.Truncate(whole)
 	}
 	s := &segment{path: name, file: &handle{File: f, path: name}, filled: size, padded: size, recycled: true}
@@ -170,7 +167,7 @@ func (l *Log) recycle(name string) error {
 	return nil
 }
 
-// cutFront takes the segments below base out of the log.
+// detachSegmentsBelow removes the segments below base from the log's state and returns them.
 func (l *Log) cutFront(base record.Position) ([]*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -194,7 +191,7 @@ func (l *Log) cutFront(base record.Position) ([]*segment, error) {
 	return segments[:i], nil
 }
 
-// IsBase tells whether a segment begins at a position.
+// IsBase reports whether a segment starts at a position.
 func (l *Log) IsBase(at record.Position) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

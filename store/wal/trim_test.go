@@ -16,7 +16,7 @@ import (
 	"baton/store/wal"
 )
 
-// long makes a log of several segments of 4 KiB.
+// multiSegmentLog creates a log with several 4 KiB segments.
 func long(t *testing.T, fs vfs.FS) *wal.Log {
 	l, _, err := wal.Open(wal.Config{Dir: "/data", FS: fs, SegmentSize: 4 << 10})
 	require.NoError(t, err)
@@ -85,8 +85,8 @@ func TestTrimTo(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestTrimGoesOn: a segment that could not be removed is the first that the
-// next call removes, so that there is never a gap.
+// TestTrimResumesAfterError checks that the next trim first removes a segment whose removal failed,
+// so that no gap appears.
 func TestTrimGoesOn(t *testing.T) {
 	errDisk := errors.New("disk is busy")
 	var broken atomic.Bool
@@ -109,8 +109,8 @@ func TestTrimGoesOn(t *testing.T) {
 	require.Equal(t, len(bases)-4, segmentsIn(t, mem))
 }
 
-// TestTrimUnderReaders: a reader gets what it asked for, or is told that it is
-// gone, and never a missing file.
+// TestTrimWithConcurrentReaders checks that readers get their data or ErrBelowStart, never a
+// missing-file error.
 func TestTrimUnderReaders(t *testing.T) {
 	l := long(t, vfstest.NewMem())
 	bases := l.Bases()
@@ -140,7 +140,7 @@ func TestSpaceIsGivenBackInPieces(t *testing.T) {
 	const mib = 1 << 20
 	mem := vfstest.NewMem()
 	var trims atomic.Bool
-	var freed []int64 // by each call
+	var freed []int64 // bytes freed by each call
 	l, _, err := wal.Open(wal.Config{Dir: "/data", SegmentSize: 6 * mib, FS: vfs.NewHook(mem, func(op vfs.Op) error {
 		if trims.Load() && (op.Kind == vfs.OpTruncate || op.Kind == vfs.OpRemove) {
 			require.True(t, vfs.IsTemp(op.Name), "a crash leaves no short segment")

@@ -8,12 +8,11 @@ import (
 	"baton/store/vfs"
 )
 
-// TruncateTo cuts a divergent tail: everything at and above to, which must be
-// where a batch begins (or the end, then nothing happens). What is cut is first
-// copied to DIR/diverged. When it returns without error the cut is durable and
-// no batch of the tail can come back. Appends wait meanwhile. Errors:
-// ErrBelowStart, ErrPosition, and ErrFull if there is no space for the copy; any
-// other I/O error ends the log.
+// TruncateTo durably removes all batches at and above to, which must be a batch boundary or the end
+// of the log. It first copies them to DIR/diverged. Appends block during the call.
+//
+// It returns ErrBelowStart, ErrPosition, or ErrFull if there is no space for the copy. Any other
+// I/O error is fatal for the log.
 func (l *Log) TruncateTo(to record.Position) error {
 	if err := l.beginTruncate(); err != nil {
 		return err
@@ -35,8 +34,7 @@ func (l *Log) TruncateTo(to record.Position) error {
 	return nil
 }
 
-// beginTruncate returns when everything appended is written and no append can
-// begin.
+// beginTruncate blocks new appends and waits until all queued batches are written.
 func (l *Log) beginTruncate() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -58,7 +56,7 @@ func (l *Log) beginTruncate() error {
 	return nil
 }
 
-// truncate returns where the log ended.
+// truncateLog performs a truncation and returns the previous end of the log.
 func (l *Log) truncate(to record.Position) (record.Position, error) {
 	pos := l.Positions()
 	if to == pos.Append {
@@ -74,7 +72,7 @@ func (l *Log) truncate(to record.Position) (record.Position, error) {
 		return 0, err
 	}
 	if err := l.keepDiverged(to, pos); err != nil {
-		if vfs.IsFull(err) { // nothing of the log was touched
+		if vfs.IsFull(err) { // the log is unchanged, so the error is not fatal
 			return 0, fmt.Errorf("%w: %w", ErrFull, err)
 		}
 		l.mu.Lock()
@@ -104,7 +102,7 @@ func (l *Log) truncate(to record.Position) (record.Position, error) {
 	return pos.Append, err
 }
 
-// cutPositions makes the log end at to for every reader. l.mu is held.
+// truncatePositions updates the in-memory state so that the log ends at to. The caller holds l.mu.
 func (l *Log) cutPositions(to record.Position) {
 	pos := &l.mu.pos
 	pos.Append, pos.Written, pos.Flush = to, to, min(pos.Flush, to)
@@ -119,7 +117,7 @@ func (l *Log) cutPositions(to record.Position) {
 	l.notify()
 }
 
-// checkBoundary makes sure that a batch begins at to.
+// checkBoundary returns an error unless a batch starts at to.
 func (l *Log) checkBoundary(to record.Position) error {
 	v, err := l.view(to)
 	if err != nil {
@@ -144,8 +142,8 @@ func (l *Log) checkBoundary(to record.Position) error {
 	return nil
 }
 
-// keepDiverged copies the log from a position on to DIR/diverged, as it is:
-// bytes that turn out to be damaged are kept as well.
+// saveDiverged copies the log from a position onwards to DIR/diverged. It does not verify the data,
+// so corrupt bytes are preserved too.
 func (l *Log) keepDiverged(from record.Position, pos record.Positions) error {
 	dir := filepath.Join(l.cfg.Dir, divergedDir)
 	if err := vfs.MkdirAll(l.cfg.FS, dir); err != nil {
@@ -181,10 +179,9 @@ func (l *Log) copyRaw(v view, at record.Position, b []byte) error {
 	return readFull(f, v, b, at)
 }
 
-// cutFiles removes the segments above keep and cuts that one. At every moment
-// the files are a valid log that ends somewhere between to and the old end:
-// marks that speak of a later end go first, then whole segments from the last
-// one down, each durably, then the tail.
+// truncateFiles removes the segments after index keep, and truncates segment keep. It lowers the
+// flush marks first, then removes segments from the last one down, and cuts the tail last. A crash
+// at any point leaves a valid log that ends between to and the old end.
 func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error {
 	if err := l.mark.reset(l.FlushedEnd()); err != nil {
 		return err
@@ -218,7 +215,7 @@ func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error 
 			return fmt.Errorf("open segment: %w", err)
 		}
 	}
-	// Not to, which nobody has synced yet if it is above the flush position.
+	// Use the flush position for the mark, because to may not be synced yet.
 	if err := resetMarks(s.file, mark{Position: l.Positions().Flush}); err != nil {
 		return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 	}

@@ -41,8 +41,8 @@ func TestTruncateTo(t *testing.T) {
 				require.Less(t, b.Start, to)
 			}
 
-			// A shorter batch at the same place, a power loss, and no batch of
-			// the old tail comes back behind it.
+			// Append a shorter batch at the same position and lose power. No batch of the old tail
+			// may reappear after it.
 			after, err := l.AppendRaw(sealed(5, to, "new", 10))
 			require.NoError(t, err)
 			require.NoError(t, l.WaitFlushed(context.Background(), after))
@@ -63,7 +63,7 @@ func TestTruncateTo(t *testing.T) {
 		require.ErrorIs(t, l.TruncateTo(at[3]+1), wal.ErrPosition)
 		require.NoError(t, l.TruncateTo(at[3]))
 		require.Equal(t, at[3], l.Positions().Append)
-		fill(t, l, 1, 1, 100) // still alive
+		fill(t, l, 1, 1, 100) // the log still accepts appends
 	})
 	t.Run("frees those who wait for what is cut", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {

@@ -8,15 +8,15 @@ import (
 	"baton/store/record"
 )
 
-// waiter is a call of WaitFlushed.
+// flushWaiter is a blocked call of WaitFlushed.
 type waiter struct {
 	pos  record.Position
-	done chan error // holds the answer, so that whoever gives it never waits
+	done chan error // buffered, so that sending the result never blocks
 }
 
-// WaitFlushed returns when everything below pos is on stable storage, or with
-// the error that makes it impossible. It is for the few who need one position
-// durable before they go on; whoever follows the log subscribes to it.
+// WaitFlushed blocks until the log is synced up to pos. It returns an error if the log fails, is
+// closed or truncated, or if ctx ends. Callers that follow the flush position continuously should
+// use [Log.Subscribe].
 func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	w := &waiter{pos, make(chan error, 1)}
 	l.mu.Lock()
@@ -33,15 +33,15 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	l.mu.Unlock()
 	select {
 	case w.done <- ctx.Err():
-	default: // it was answered meanwhile
+	default: // a result arrived concurrently
 	}
 	return <-w.done
 }
 
 const nothingCut = ^record.Position(0)
 
-// answerWaiters answers those who need not wait any longer: what they wait for
-// is flushed, or was cut off, being above cut, or can never be. l.mu is held.
+// completeWaiters completes each WaitFlushed call whose position is flushed, lies above the
+// truncation point cut, or can no longer be flushed. The caller holds l.mu.
 func (l *Log) answerWaiters(cut record.Position) {
 	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(w *waiter) bool {
 		switch {
@@ -51,7 +51,7 @@ func (l *Log) answerWaiters(cut record.Position) {
 			w.done <- l.mu.err
 		case w.pos > cut:
 			w.done <- fmt.Errorf("%w: waited for %d, cut to %d", ErrTruncated, w.pos, cut)
-		case l.mu.closed && w.pos > l.mu.pos.Append: // Close flushes what is below
+		case l.mu.closed && w.pos > l.mu.pos.Append: // Close still flushes all appended batches
 			w.done <- ErrClosed
 		default:
 			return false

@@ -19,10 +19,10 @@ import (
 	"baton/store/wal"
 )
 
-// stamp is when batches of tests were written.
+// stamp is the timestamp of all test batches.
 var stamp = time.UnixMicro(1)
 
-// newBatch is a batch of one message whose record is about size bytes.
+// newBatch returns a batch with one message record of about size bytes.
 func newBatch(id string, size int) *record.Batch {
 	b := record.NewBatch(size + 64)
 	e := record.Enqueue{Queue: "q", Message: record.Message{ID: id, Body: make([]byte, size)}}
@@ -33,7 +33,7 @@ func newBatch(id string, size int) *record.Batch {
 	return b
 }
 
-// sealed is such a batch as a follower gets it.
+// sealedBatch returns a newBatch in encoded form, as a follower receives it.
 func sealed(epoch record.Epoch, at record.Position, id string, size int) []byte {
 	b := newBatch(id, size)
 	return b.Seal(epoch, at, 0, time.UnixMicro(1), b.Prepare())
@@ -51,8 +51,7 @@ func open(t testing.TB, fs vfs.FS, set ...func(*wal.Config)) (*wal.Log, wal.Reco
 	return l, r
 }
 
-// fill appends n batches, each flushed by itself, and returns the positions
-// where they begin, and the end.
+// fill appends and flushes n batches, and returns their start positions and the end of the log.
 func fill(t testing.TB, l *wal.Log, epoch record.Epoch, n, size int) []record.Position {
 	t.Helper()
 	at := []record.Position{l.Positions().Append}
@@ -202,7 +201,7 @@ func TestAppendRaw(t *testing.T) {
 	got, err := l.AppendRaw(both)
 	require.NoError(t, err)
 	require.Equal(t, end, got)
-	clear(both) // the log has a copy
+	clear(both) // the log must have copied the data
 	require.NoError(t, l.WaitFlushed(context.Background(), end))
 	require.Equal(t, []record.EpochBoundary{{Epoch: 2}, {Epoch: 4, Start: record.Position(len(one))}}, l.EpochBoundaries())
 	require.Len(t, readAll(t, l, 0), int(end))
@@ -216,8 +215,8 @@ func TestAppendRaw(t *testing.T) {
 	require.Equal(t, end, got)
 }
 
-// TestRawSplitsAtSegments gives the log many batches at once, which must end
-// up in several segments as whole batches.
+// TestRawSplitsAtSegments checks that one AppendRaw call is split across segments at batch
+// boundaries.
 func TestRawSplitsAtSegments(t *testing.T) {
 	mem := vfstest.NewMem()
 	l, _ := open(t, mem)
@@ -264,7 +263,7 @@ func TestGroupCommit(t *testing.T) {
 		at, err := l.Append(1, 0, newBatch(fmt.Sprint(i), 100))
 		require.NoError(t, err)
 		if i == 0 {
-			<-blocked // all others arrive during the first write
+			<-blocked // all other appends arrive during the first write
 		}
 		end = at
 		wg.Go(func() { require.NoError(t, l.WaitFlushed(context.Background(), at)) })
@@ -304,7 +303,7 @@ func TestFailureIsFinal(t *testing.T) {
 			require.ErrorIs(t, err, wal.ErrFailed)
 			require.ErrorIs(t, err, errDisk)
 			<-signal
-			armed.Store(false) // the disk says that it is well again
+			armed.Store(false) // the disk works again, but the log must stay failed
 			_, err = l.Append(1, 0, newBatch("y", 100))
 			require.ErrorIs(t, err, wal.ErrFailed)
 			_, err = l.AppendRaw(sealed(1, end, "y", 10))
@@ -318,9 +317,8 @@ func TestFailureIsFinal(t *testing.T) {
 	}
 }
 
-// TestEveryFault lets each call that changes the disk fail in turn, until a
-// run needs fewer calls: nothing is reported as flushed that is not there
-// afterwards.
+// TestEveryFault fails each mutating disk call in turn, and checks that all batches reported as
+// flushed survive.
 func TestEveryFault(t *testing.T) {
 	errDisk := errors.New("disk is broken")
 	for nth := 1; ; nth++ {
@@ -366,7 +364,7 @@ func TestBackPressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		hook := vfs.NewHook(vfstest.NewMem(), func(op vfs.Op) error {
-			if op.Kind == vfs.OpWrite && op.Offset >= 4096 && op.Length < 100<<10 { // not the zeros
+			if op.Kind == vfs.OpWrite && op.Offset >= 4096 && op.Length < 100<<10 { // ignore preallocation writes
 				<-gate
 			}
 			return nil
@@ -391,9 +389,8 @@ func TestBackPressure(t *testing.T) {
 	})
 }
 
-// An active segment that was taken into use before it was filled, with used
-// segments behind it that need no zeros: appends to it do not wait for zeros of
-// their own each.
+// The active segment must be preallocated in large chunks, even if recycled spares already provide
+// enough space.
 func TestZerosAreWrittenInLargePieces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
@@ -514,7 +511,7 @@ func TestValidate(t *testing.T) {
 	}
 }
 
-// Nothing that the log prepares is synced beside it, and zeros are written only where they pay.
+// Preallocation causes no extra syncs, and only small syncs get zero padding.
 func TestZerosGoAlongWithSmallSyncs(t *testing.T) {
 	const batches = 200
 	for size, want := range map[int]struct{ least, most int }{16 << 10: {6, 13}, 64 << 10: {0, 0}} {

@@ -10,17 +10,17 @@ import (
 	"baton/store/record/reuse"
 )
 
-// runWriter writes what is queued while the flusher syncs, so that readers can
-// ship it at once. What arrives during a write becomes the next group.
+// runWriter writes queued batches while the flusher is syncing, so that replication can send them
+// without waiting for the sync.
 func (l *Log) runWriter() {
 	for l.awaitEarly() {
-		runtime.Gosched() // others that are about to append come first
+		runtime.Gosched() // let concurrent appends join this write
 		l.writeQueued()
 	}
 }
 
-// awaitEarly waits until something is queued while the flusher is at something
-// else; false means the end, and what is left is the flusher's.
+// awaitWriterWork blocks until batches are queued while the flusher is busy. It returns false when
+// the log is closed or has failed. The flusher writes any remaining batches.
 func (l *Log) awaitEarly() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -33,8 +33,8 @@ func (l *Log) awaitEarly() bool {
 	return false
 }
 
-// writeQueued writes all that is queued, if nobody else is at the end of the log,
-// and says how many bytes that were.
+// writeQueued writes all queued batches and returns their size in bytes. It returns 0 if no write
+// is due or another write is in progress.
 func (l *Log) writeQueued() int64 {
 	l.mu.Lock()
 	if !l.mu.due || l.mu.err != nil || l.mu.busyWrite {
@@ -60,8 +60,8 @@ func (l *Log) writeQueued() int64 {
 	return size
 }
 
-// writeGroup writes a group at position at, with one write for each segment
-// that it touches unless its appends are large. It takes their memory.
+// writeGroup writes a group of appends at position at, and takes ownership of their buffers. It
+// combines small appends into one write per segment.
 func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	for len(group) > 0 {
 		s := l.active()
@@ -92,10 +92,10 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	return nil
 }
 
-// padding is how many zeros go along with a write that ends at an offset. The first
-// sync of a block has to tell the file system that it is in use, which makes a small
-// sync twice as slow. So while syncs are small, one of them does that for many. For
-// large ones it is not worth writing everything twice.
+// paddingAfter returns the number of zero bytes to add to a write that ends at offset end. The
+// first sync of a block also commits file system metadata, which doubles the time of a small sync.
+// Padding pays that cost once for many blocks. Large syncs get no padding, because it would write
+// every block twice.
 func (l *Log) padding(s *segment, end int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,8 +112,8 @@ func (l *Log) active() *segment {
 	return l.mu.segments[len(l.mu.segments)-1]
 }
 
-// nextWrite returns how many bytes from the front of group are written together, of those
-// that fit as for fitting: one large append, or all small ones up to the next.
+// nextWriteSize returns the number of leading bytes of group to write in one call. That is one
+// large append or a run of small ones, limited to room as in wholeBatchBytes.
 func nextWrite(group [][]byte, room int64, alone bool) (n int) {
 	for _, q := range group {
 		if n > 0 && len(q) >= largeWrite {
@@ -127,8 +127,8 @@ func nextWrite(group [][]byte, room int64, alone bool) (n int) {
 	return n
 }
 
-// fitting returns how many bytes from the front of b fit into room, in whole batches.
-// alone takes the first batch whatever its size.
+// wholeBatchBytes returns the size of the leading whole batches of b that fit in room bytes. If
+// alone is true, it always includes the first batch.
 func fitting(b []byte, room int64, alone bool) (n int) {
 	if int64(len(b)) <= room {
 		return len(b)
@@ -143,7 +143,8 @@ func fitting(b []byte, room int64, alone bool) (n int) {
 	return n
 }
 
-// gather takes the first n bytes out of group, in memory that is theirs alone.
+// coalesceBuffers removes the first n bytes from group and returns them in a single buffer that the
+// caller owns.
 func gather(group [][]byte, n int) (b []byte, rest [][]byte) {
 	if len(group[0]) == n {
 		return group[0], group[1:]
@@ -160,7 +161,8 @@ func gather(group [][]byte, n int) (b []byte, rest [][]byte) {
 	return b, group
 }
 
-// written moves the written position over b, whose memory it takes.
+// advanceWritten advances the written position past b, and passes ownership of b to the write
+// cache.
 func (l *Log) written(b []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -171,7 +173,7 @@ func (l *Log) written(b []byte) {
 	l.mu.metrics.Groups++
 	l.mu.metrics.Bytes += uint64(n)
 	l.notify()
-	// The filler works ahead, so it need not hear of each write.
+	// The preallocator works ahead, so it need not be woken for every write.
 	if l.mu.space.used += n; l.mu.space.used >= min(fillChunk, l.cfg.SegmentSize)/fillFraction {
 		l.mu.space.used = 0
 		l.fill.Signal()

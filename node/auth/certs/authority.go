@@ -18,22 +18,23 @@ import (
 
 const (
 	year = 365 * 24 * time.Hour
-	// AuthorityLife and Life are for how long certificates are good.
+	// AuthorityLifetime and Lifetime are the validity periods of CA certificates and leaf
+	// certificates.
 	AuthorityLife = 10 * year
 	Life          = 5 * year
-	// clockSkew is how far clocks may be apart when a certificate is new.
+	// clockSkew is how far new certificates are backdated, to tolerate clock differences.
 	clockSkew = time.Hour
 )
 
-// Authority signs the certificates of one cluster. Whoever has its key can make
-// himself a node.
+// Authority is the certificate authority (CA) of one cluster. Its private key is sufficient to
+// impersonate any node or user.
 type Authority struct {
 	cluster string
 	cert    *x509.Certificate
 	key     crypto.Signer
 }
 
-// NewAuthority makes one with a key of its own.
+// NewAuthority creates a self-signed CA with a new ECDSA P-256 key.
 func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	if err := (Name{Cluster: cluster, ID: "ca"}).Validate(); err != nil {
 		return nil, err
@@ -54,7 +55,7 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 	return &Authority{cluster: cluster, cert: cert, key: key}, nil
 }
 
-// ParseAuthority reads what PEM returned.
+// ParseAuthority parses the certificate and key that [Authority.PEM] returned.
 func ParseAuthority(cert, key []byte) (*Authority, error) {
 	list, err := parseCertificates(cert)
 	if err != nil {
@@ -81,17 +82,18 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 	return a, nil
 }
 
-// Ends is when its certificate does. None that it issues is good for longer.
+// Expiry returns the time at which the CA certificate expires. No issued certificate is valid for
+// longer.
 func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
 
-// PEM returns the certificate, which all may see, and the key, which nobody may.
+// PEM returns the CA certificate and its private key in PEM format.
 func (a *Authority) PEM() (cert, key []byte, err error) {
 	key, err = encodeKey(a.key)
 	return encodeCertificate(a.cert), key, err
 }
 
-// Issue makes a key and its certificate, good for life. Hosts are the names and
-// addresses at which other people's clients look for a node.
+// Issue returns a new certificate and private key in PEM format, valid for the duration life. hosts
+// are the DNS names and IP addresses that third-party clients verify.
 func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, life time.Duration) (cert, key []byte, err error) {
 	name := Name{Cluster: a.cluster, Kind: kind, ID: id}
 	if err := name.Validate(); err != nil {
@@ -137,7 +139,7 @@ func sign(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signe
 
 func serial() *big.Int {
 	b := make([]byte, 16)
-	rand.Read(b) // never fails: crypto/rand ends the program instead
+	rand.Read(b) // crypto/rand.Read never returns an error
 	b[0] = b[0]&0x7f | 0x40
 	return new(big.Int).SetBytes(b)
 }
@@ -156,7 +158,7 @@ func encodeKey(key crypto.Signer) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 }
 
-// parseCertificates reads at least one.
+// parseCertificates parses the certificates in PEM data. It fails if there are none.
 func parseCertificates(b []byte) (list []*x509.Certificate, err error) {
 	for block, rest := pem.Decode(b); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != pemCertificate {

@@ -9,8 +9,8 @@ import (
 	"baton/node/auth/certs/certstest"
 )
 
-// BenchmarkHandshake is what each client costs that comes back after a failover, both
-// sides together.
+// BenchmarkHandshake measures the client and server cost of one TLS handshake, which each client
+// repeats after a failover.
 func BenchmarkHandshake(b *testing.B) {
 	a := certstest.Authority(b, "prod", start)
 	n1, ann := certstest.Keys(b, a, certs.Node, "n1"), certstest.Keys(b, a, certs.User, "ann")

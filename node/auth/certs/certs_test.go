@@ -38,7 +38,7 @@ func open(t *testing.T, dir, node string, now func() time.Time) *certs.Keys {
 
 func at(d time.Duration) func() time.Time { return func() time.Time { return start.Add(d) } }
 
-// usedFor signs the certificate of a folder again, with another extended key usage.
+// reissueWithUsage re-signs the certificate in a directory with another extended key usage.
 func usedFor(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testing.T, string) {
 	return func(t *testing.T, dir string) {
 		cert, key, err := a.PEM()
@@ -55,7 +55,7 @@ func usedFor(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testing.T, str
 	}
 }
 
-// TestFilesThatCannotWork: each mistake is one sentence with the file and what mends it.
+// TestOpenRejectsInvalidFiles checks that each error names the file and the remedy.
 func TestFilesThatCannotWork(t *testing.T) {
 	prod, other := authority(t, "prod"), authority(t, "other")
 	take := func(file, from string) func(*testing.T, string) {
@@ -82,7 +82,7 @@ func TestFilesThatCannotWork(t *testing.T) {
 		change func(t *testing.T, dir string)
 		id     string
 		after  time.Duration
-		want   string // "" means that it works
+		want   string // expected error; "" means success
 	}{
 		{"as they were made", nil, "n1", 0, ""},
 		{"a group may read the key, as on Kubernetes", mode(0o440), "n1", 0, ""},
@@ -147,7 +147,8 @@ func TestNames(t *testing.T) {
 	require.ErrorContains(t, err, "does not belong")
 }
 
-// meet connects a client to a port over loopback and has each say a word.
+// exchangeMessages connects a client to a port over loopback and sends one message in each
+// direction.
 func meet(t *testing.T, p *certs.Port, c *tls.Config) (server *certs.Conn, clientErr, serverErr error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -182,7 +183,7 @@ func meet(t *testing.T, p *certs.Port, c *tls.Config) (server *certs.Conn, clien
 }
 
 func TestWhoMeetsWhom(t *testing.T) {
-	prod, other := authority(t, "prod"), authority(t, "prod") // the same name, and another key
+	prod, other := authority(t, "prod"), authority(t, "prod") // same cluster name, different CA key
 	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Life), "n1", at(0))
 	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Life), "n2", at(0))
 	ann := open(t, folder(t, prod, certs.User, "ann", certs.Life), "", at(0))
@@ -197,7 +198,7 @@ func TestWhoMeetsWhom(t *testing.T) {
 		server         *certs.Keys
 		ask            certs.Asked
 		client         *tls.Config
-		clientErr, why string // "" means none
+		clientErr, why string // expected errors; "" means none
 	}{
 		{"node to node", n1, certs.AskNode, n2.ToNode("n1"), "", ""},
 		{"to another node than expected", n1, certs.AskNode, n2.ToNode("n3"), "is node n1, not n3", "certificate"},
@@ -266,7 +267,8 @@ func TestPortForBoth(t *testing.T) {
 	})
 }
 
-// TestReplacedFiles: new certificates serve new connections, bad ones change nothing.
+// TestReloadAppliesToNewConnections checks that new connections use reloaded certificates, and that
+// invalid files are ignored.
 func TestReplacedFiles(t *testing.T) {
 	prod := authority(t, "prod")
 	dir := folder(t, prod, certs.Node, "n1", 20*time.Second)
@@ -283,7 +285,7 @@ func TestReplacedFiles(t *testing.T) {
 	_, ends = k.Ends()
 	require.Equal(t, start.Add(20*time.Second), ends, "the old one is in use")
 
-	server := k.Server(certs.AskNothing) // made before
+	server := k.Server(certs.AskNothing) // created before the reload
 	fresh := folder(t, prod, certs.Node, "n1", certs.Life)
 	for _, f := range []string{"tls.crt", "tls.key"} {
 		b, err := os.ReadFile(filepath.Join(fresh, f))
@@ -298,7 +300,7 @@ func TestReplacedFiles(t *testing.T) {
 	require.NoError(t, clientErr)
 }
 
-// TestManyAtOnce: each gets its turn, those too that leave in the middle of a handshake.
+// TestConcurrentHandshakes checks that all handshakes finish, even if some clients abort theirs.
 func TestManyAtOnce(t *testing.T) {
 	a := authority(t, "prod")
 	n1 := open(t, folder(t, a, certs.Node, "n1", certs.Life), "n1", at(0))
@@ -307,7 +309,7 @@ func TestManyAtOnce(t *testing.T) {
 	for i := range cap(ended) {
 		x, y := net.Pipe()
 		c := n1.ToNode("")
-		if i%2 == 0 { // it does not like what it sees, and goes
+		if i%2 == 0 { // this client rejects the server certificate and aborts
 			c = &tls.Config{ServerName: "x"}
 		}
 		go func() {

@@ -9,29 +9,28 @@ import (
 	"time"
 )
 
-// Files are where a certificate, its key and that of the authority are.
+// Files holds the paths of a certificate, its private key and the CA certificate.
 type Files struct {
-	Cert, Key string // both "": none is shown
-	CA        string // "": the authorities that the operating system trusts
+	Cert, Key string // if both are empty, no certificate is presented
+	CA        string // if empty, the system root CAs are used
 }
 
-// texts are the contents of Files.
+// pemContents holds the contents of the three files in a Files.
 type texts struct{ cert, key, ca string }
 
-// holding is what the files of one moment are good for.
+// bundle is a parsed and validated set of certificate files.
 type holding struct {
 	texts texts
-	own   *tls.Certificate // nil: none
-	name  Name             // of own, zero if it has none
-	roots *x509.CertPool   // nil: the operating system's
-	ca    string           // where roots are from
-	ends  time.Time        // the first certificate does, zero if there is none
-	first string           // file of that one
+	own   *tls.Certificate // certificate to present; nil if there is none
+	name  Name             // name in the presented certificate; zero if it has none
+	roots *x509.CertPool   // trusted CAs; nil means the system root CAs
+	ca    string           // path of the CA file
+	ends  time.Time        // earliest certificate expiry; zero without certificates
+	first string           // path of the certificate that expires first
 }
 
-// examine checks files against each other and the clock. node is the id of the
-// node that they are for, "" for a user's. An error says in a sentence what was
-// found, what was expected and what mends it.
+// parseBundle parses certificate files, and checks that they match and are valid at now. node is
+// the ID of the node that uses them, or "" for a user. Errors explain how to fix the problem.
 func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 	h := &holding{texts: t, ca: f.CA}
 	if f.CA != "" {
@@ -39,7 +38,7 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w: it is to hold the certificate of the CA", f.CA, err)
 		}
-		// An old CA that was left beside its successor is no reason to refuse both.
+		// Ignore expired CA certificates if the file also contains a valid one.
 		if good := slices.DeleteFunc(slices.Clone(list), func(c *x509.Certificate) bool { return now.After(c.NotAfter) }); len(good) > 0 {
 			list = good
 		}
@@ -86,7 +85,7 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 			return nil, fmt.Errorf("%s %w: copy both from the same folder, or %s", f.Cert, err, renew)
 		}
 	}
-	// With one of the two a node works until its role changes.
+	// Require both usages at startup. Otherwise the node would fail only when its role changes.
 	if node != "" && (h.trusts(list, now, x509.ExtKeyUsageServerAuth) != nil || h.trusts(list, now, x509.ExtKeyUsageClientAuth) != nil) {
 		return nil, fmt.Errorf("%s is not for both serverAuth and clientAuth, which a node needs to lead and to follow: have both put into its extended key usage, or %s", f.Cert, renew)
 	}
@@ -96,15 +95,15 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 	return h, nil
 }
 
-// note keeps the end that comes first.
+// trackExpiry records the certificate's expiry if it is the earliest so far.
 func (h *holding) note(file string, c *x509.Certificate) {
 	if h.ends.IsZero() || c.NotAfter.Before(h.ends) {
 		h.ends, h.first = c.NotAfter, file
 	}
 }
 
-// trusts says why a chain, the certificate itself first, is not to be trusted. It
-// does not look at names.
+// verifyChain verifies a certificate chain, leaf first, against the trusted CAs. It does not check
+// names.
 func (h *holding) trusts(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
 	if now.After(chain[0].NotAfter) {
 		return fmt.Errorf("ended on %s", day(chain[0].NotAfter))

@@ -11,9 +11,8 @@ import (
 	"time"
 )
 
-// Keys are the certificates of a node or a user. They may be replaced while they
-// are in use: connections that exist stay, new ones have the new certificates.
-// Its methods are safe for concurrent use.
+// Keys holds the TLS certificates of a node or a user. After a [Keys.Reload], new connections use
+// the new certificates and existing connections stay open. It is safe for concurrent use.
 type Keys struct {
 	files Files
 	node  string
@@ -21,13 +20,14 @@ type Keys struct {
 	held  atomic.Pointer[holding]
 }
 
-// In are the files of a directory, named as in a Secret of Kubernetes.
+// FilesIn returns the paths of tls.crt, tls.key and ca.crt in dir. These are the file names of a
+// Kubernetes TLS Secret.
 func In(dir string) Files {
 	return Files{Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"), CA: filepath.Join(dir, "ca.crt")}
 }
 
-// Open reads and checks files. node is the id of the node that they are for, ""
-// for those of a user. now is the clock; nil means the machine's.
+// Open loads and validates certificate files. node is the ID of the node that uses them, or "" for
+// a user. If now is nil, time.Now is used.
 func Open(f Files, node string, now func() time.Time) (*Keys, error) {
 	if now == nil {
 		now = time.Now
@@ -37,8 +37,8 @@ func Open(f Files, node string, now func() time.Time) (*Keys, error) {
 	return k, err
 }
 
-// Reload reads the files again. It says whether they differ; if they are not good
-// what there was stays.
+// Reload reads the files again and reports whether they have changed. If they are invalid, the
+// previous certificates stay in use.
 func (k *Keys) Reload() (changed bool, err error) {
 	t, err := k.files.read()
 	if err != nil {
@@ -70,7 +70,7 @@ func (f Files) read() (t texts, err error) {
 		*x.into = string(b)
 	}
 	if f.Key != "" && f.Key != f.CA {
-		st, err := os.Stat(f.Key) // through links, as Kubernetes has them
+		st, err := os.Stat(f.Key) // follows symbolic links, which Kubernetes uses for Secrets
 		if err != nil {
 			return t, err
 		}
@@ -81,42 +81,42 @@ func (f Files) read() (t texts, err error) {
 	return t, nil
 }
 
-// Name is whom the certificate is for; it is false if there is none, or it names
-// nobody.
+// Name returns the identity in the certificate. The result is false if there is no certificate or
+// it has no Baton identity.
 func (k *Keys) Name() (Name, bool) {
 	n := k.held.Load().name
 	return n, n != Name{}
 }
 
-// Ends says which file's certificate ends first, and when; the time is zero if
-// there is no certificate.
+// Expiry returns the file and expiry time of the certificate that expires first. The time is zero
+// if there are no certificates.
 func (k *Keys) Ends() (file string, at time.Time) {
 	h := k.held.Load()
 	return h.first, h.ends
 }
 
-// Asked is which certificate a port wants to see.
+// ClientAuth specifies the client certificate that a port requires.
 type Asked int
 
 const (
-	AskNothing Asked = iota // what is shown has to be good all the same
-	AskMember               // of a node or a user of the cluster
-	AskNode                 // of a node
+	AskNothing Asked = iota // no certificate is required, but a presented one must be valid
+	AskMember               // requires a node or user certificate of this cluster
+	AskNode                 // requires a node certificate of this cluster
 )
 
-// base are the settings of all sides. Tickets would only help who comes back to
-// the same node, and after a failover nobody does.
+// baseConfig returns the TLS settings shared by clients and servers. Session tickets are disabled,
+// because clients reconnect to a different node after a failover.
 func (k *Keys) base() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, Time: k.now}
 }
 
-// Server is for a port of a node.
+// ServerConfig returns the TLS configuration for a listening port of a node.
 func (k *Keys) Server(ask Asked) *tls.Config {
 	c := k.base()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		h, c := k.held.Load(), k.base()
 		c.Certificates = []tls.Certificate{*h.own}
-		c.ClientAuth = tls.RequestClientCert // and VerifyConnection looks at it
+		c.ClientAuth = tls.RequestClientCert // VerifyConnection checks the certificate
 		c.ClientCAs = h.roots
 		c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(h, s, ask) }
 		return c, nil
@@ -124,7 +124,7 @@ func (k *Keys) Server(ask Asked) *tls.Config {
 	return c
 }
 
-// verifyClient says why a client may not come.
+// verifyClient returns an error if the client certificate does not meet the port's requirement.
 func (k *Keys) verifyClient(h *holding, s tls.ConnectionState, ask Asked) error {
 	if len(s.PeerCertificates) == 0 {
 		if ask != AskNothing {
@@ -146,8 +146,8 @@ func (k *Keys) verifyClient(h *holding, s tls.ConnectionState, ask Asked) error 
 	return nil
 }
 
-// ToNode is for connections to nodes of the cluster and nobody else, wherever
-// they are found. id says to which one, "" to any.
+// NodeClientConfig returns a client configuration that accepts only nodes of the cluster, at any
+// address. If id is not empty, it accepts only that node.
 func (k *Keys) ToNode(id string) *tls.Config {
 	return k.client(func(h *holding, s tls.ConnectionState) error {
 		name, ok := NameOf(s.PeerCertificates[0])
@@ -163,19 +163,19 @@ func (k *Keys) ToNode(id string) *tls.Config {
 	})
 }
 
-// ToServer is for connections to any server whose certificate has the name that
-// it was dialled by, or is a node's.
+// ClientConfig returns a client configuration that accepts a server whose certificate matches the
+// dialed host name. With a private CA, it also accepts any node certificate.
 func (k *Keys) ToServer() *tls.Config {
 	return k.client(func(h *holding, s tls.ConnectionState) error {
 		if name, ok := NameOf(s.PeerCertificates[0]); ok && name.Kind == Node && h.roots != nil {
-			return nil // a public authority vouches for no such name
+			return nil // node identities are trusted only from a private CA
 		}
 		return s.PeerCertificates[0].VerifyHostname(s.ServerName)
 	})
 }
 
-// ToHosts is for servers beside the cluster, such as ZooKeeper's: their certificate is for
-// one of the names and addresses by which they are known, or for the one that was dialled.
+// HostsClientConfig returns a client configuration for external servers such as ZooKeeper. The
+// server certificate must match the dialed host name or one of hosts.
 func (k *Keys) ToHosts(hosts ...string) *tls.Config {
 	return k.client(func(_ *holding, s tls.ConnectionState) error {
 		err := s.PeerCertificates[0].VerifyHostname(s.ServerName)
@@ -190,7 +190,7 @@ func (k *Keys) ToHosts(hosts ...string) *tls.Config {
 
 func (k *Keys) client(check func(*holding, tls.ConnectionState) error) *tls.Config {
 	c := k.base()
-	c.InsecureSkipVerify = true // in favour of what follows
+	c.InsecureSkipVerify = true // VerifyConnection replaces the default verification
 	c.VerifyConnection = func(s tls.ConnectionState) error {
 		h := k.held.Load()
 		if err := h.trusts(s.PeerCertificates, k.now(), x509.ExtKeyUsageServerAuth); err != nil {

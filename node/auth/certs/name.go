@@ -1,10 +1,10 @@
-// Package certs makes and checks the certificates by which the nodes and the
-// users of a cluster know each other, and puts TLS on connections.
+// Package certs issues and verifies the certificates of a cluster's nodes and users, and adds TLS
+// and mutual TLS to connections.
 //
-// What a certificate is for stands in it as a URI, baton://CLUSTER/node/ID or
-// baton://CLUSTER/user/NAME. An authority may therefore sign for others as well,
-// as that of a company does, and makes none of them a node. Who dials a node looks
-// at this name and not at the address, which may change or be translated.
+// A certificate carries its identity as a URI: baton://CLUSTER/node/ID or
+// baton://CLUSTER/user/NAME. A shared corporate CA is therefore safe to use, because its other
+// certificates lack such a URI. Clients verify a node by this identity instead of its address,
+// which may change or be translated.
 package certs
 
 import (
@@ -15,24 +15,24 @@ import (
 	"strings"
 )
 
-// Kind is what a certificate makes of who has it.
+// Kind is the type of identity in a certificate.
 type Kind string
 
-// Kinds.
+// Kinds of identity.
 const (
-	Node Kind = "node" // replicates, and is trusted with tokens and passcodes
-	User Kind = "user" // a client or an operator
-	// Server is something beside the cluster that its nodes dial, as ZooKeeper.
+	Node Kind = "node" // a cluster member, trusted with data, tokens and passcodes
+	User Kind = "user" // a client application or an operator
+	// Server is an external server that nodes connect to, such as ZooKeeper.
 	Server Kind = "server"
 )
 
 const scheme = "baton"
 
-// Name is whom a certificate is for.
+// Name is the identity in a certificate.
 type Name struct {
 	Cluster string
 	Kind    Kind
-	ID      string // of the node, or login of the user
+	ID      string // node ID or user name
 }
 
 func (n Name) String() string { return n.uri().String() }
@@ -41,10 +41,10 @@ func (n Name) uri() *url.URL {
 	return &url.URL{Scheme: scheme, Host: n.Cluster, Path: "/" + string(n.Kind) + "/" + n.ID}
 }
 
-// clusterPattern keeps names of clusters usable as the host of a URI, and as a folder.
+// clusterPattern matches cluster names that are valid as a URI host and as a directory name.
 var clusterPattern = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9-]{0,61}[A-Za-z0-9])?$`)
 
-// Validate says what cannot stand in a certificate.
+// Validate returns an error if the name cannot be encoded in a certificate.
 func (n Name) Validate() error {
 	if !clusterPattern.MatchString(n.Cluster) {
 		return fmt.Errorf("%q cannot name a cluster: use 1 to 63 letters, digits and dashes, with no dash at the ends", n.Cluster)
@@ -55,8 +55,8 @@ func (n Name) Validate() error {
 	return nil
 }
 
-// NameOf reads the name in a certificate. It is false if there is none, or more
-// than one.
+// NameOf returns the identity in a certificate. ok is false unless the certificate has exactly one
+// valid baton:// URI.
 func NameOf(c *x509.Certificate) (found Name, ok bool) {
 	for _, u := range c.URIs {
 		if u.Scheme != scheme {

@@ -12,31 +12,32 @@ import (
 	"time"
 )
 
-// FirstByte is what TLS begins with. No frame of STOMP, HTTP or replication does.
+// FirstByte is the first byte of a TLS handshake. No STOMP, HTTP or replication stream starts with
+// it.
 const FirstByte = 0x16
 
-// hintTimeout is for a client without TLS to read why it is refused.
+// hintTimeout is the time that a plaintext client gets to read why it was refused.
 const hintTimeout = time.Second
 
-// Port is what a node speaks where it listens.
+// Port is the TLS configuration of a listening port. It detects from the first byte whether a
+// client uses TLS.
 type Port struct {
-	TLS *tls.Config // of Keys.Server
-	// Cluster is whose certificates say who somebody is. Others may be good, and say
-	// nothing here.
+	TLS *tls.Config // result of Keys.ServerConfig
+	// Cluster is the cluster name that a client certificate must contain to identify a user or
+	// node. Other valid certificates are treated as anonymous.
 	Cluster string
-	Plain   bool   // who speaks no TLS is welcome, too
-	Hint    []byte // else: what it gets to read, in the protocol of the port
-	// Refused hears why a connection was not accepted. It must not block; may be nil.
+	Plain   bool   // also accept plaintext connections
+	Hint    []byte // error sent to refused plaintext clients, in the port's protocol
+	// Refused, if not nil, is called for each rejected connection. It must not block.
 	Refused func(remote net.Addr, why error)
 
 	once  sync.Once
-	turns chan struct{} // tokens, as many as there are processors
+	turns chan struct{} // semaphore with one handshake slot per CPU
 }
 
-// turn is a client's time on a processor, from its first message until the answer is
-// made, which is most of what a handshake costs. After a failover all clients come at
-// once: in turns the first is served after a millisecond, and without them all are at
-// the end, when many have given up.
+// handshakeSlot limits the number of concurrent TLS handshakes. It is held from the ClientHello to
+// the server's reply, which is the CPU-intensive part. After a failover all clients reconnect at
+// once. Without the limit, all handshakes would finish late, after many clients have timed out.
 type turn struct {
 	port *Port
 	has  bool
@@ -57,8 +58,8 @@ func (t *turn) end() {
 	}
 }
 
-// Listen returns a listener whose connections are Conns. Accepting waits for no
-// client.
+// Listen returns a listener whose connections are of type [*Conn]. Accept does not wait for the TLS
+// handshake.
 func (p *Port) Listen(ln net.Listener) net.Listener { return listener{ln, p} }
 
 type listener struct {
@@ -74,18 +75,18 @@ func (l listener) Accept() (net.Conn, error) {
 	return l.port.Conn(nc), nil
 }
 
-// Conn is a connection that was accepted. What its client speaks is found out by
-// the first Read or Write, within the deadline of reading that was set. Deadlines
-// are those of the socket; a TLS connection is of no use after one of writing.
+// Conn is an accepted connection that may use TLS. The first Read or Write detects the protocol and
+// performs the handshake, subject to the read deadline. Deadlines apply to the underlying socket. A
+// TLS connection is unusable after a write timeout.
 type Conn struct {
-	net.Conn // the socket, which Close closes without a word
+	net.Conn // underlying socket; Close sends no TLS close_notify
 	port     *Port
 	once     sync.Once
-	in       net.Conn // what the client speaks
+	in       net.Conn // TLS or plaintext stream, set by the handshake
 	err      error
 }
 
-// Conn puts the port's TLS on a connection.
+// Conn wraps an accepted connection in the port's TLS configuration.
 func (p *Port) Conn(nc net.Conn) *Conn { return &Conn{Conn: nc, port: p} }
 
 func (c *Conn) begin() error {
@@ -112,7 +113,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 	return c.in.Write(b)
 }
 
-// CloseWrite tells the client that nothing will follow.
+// CloseWrite shuts down the writing side of the connection.
 func (c *Conn) CloseWrite() error {
 	if err := c.begin(); err != nil {
 		return err
@@ -131,7 +132,8 @@ func closeWrite(nc net.Conn) error {
 	return nil
 }
 
-// State is that of TLS, nil if the client speaks none. It waits for the client.
+// State returns the TLS state, or nil for a plaintext or failed connection. It waits for the
+// handshake.
 func (c *Conn) State() *tls.ConnectionState {
 	if c.begin() != nil {
 		return nil
@@ -144,7 +146,8 @@ func (c *Conn) State() *tls.ConnectionState {
 	return &s
 }
 
-// Peer is the name in the client's certificate, if it has shown one of the cluster.
+// Peer returns the identity in the client certificate. The result is false unless it names a node
+// or user of this cluster.
 func (c *Conn) Peer() (Name, bool) {
 	s := c.State()
 	if s == nil || len(s.PeerCertificates) == 0 {
@@ -154,7 +157,8 @@ func (c *Conn) Peer() (Name, bool) {
 	return name, ok && name.Cluster == c.port.Cluster && name.Kind != Server
 }
 
-// begin waits for the first byte, and does the handshake of TLS.
+// handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
+// TLS.
 func (p *Port) begin(nc net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(nc, first); err != nil {
@@ -181,8 +185,8 @@ func (p *Port) begin(nc net.Conn) (net.Conn, error) {
 	case p.Plain:
 		return begun, nil
 	}
-	// Closing with unread input would reset the connection, and the client might
-	// not see the hint.
+	// Drain the input. Closing with unread data would reset the connection before the client reads
+	// the hint.
 	nc.SetDeadline(time.Now().Add(hintTimeout))
 	if _, err := nc.Write(p.Hint); err == nil && closeWrite(nc) == nil {
 		io.CopyN(io.Discard, nc, 64<<10)
@@ -190,11 +194,11 @@ func (p *Port) begin(nc net.Conn) (net.Conn, error) {
 	return nil, errors.New("the client speaks no TLS, and this port does")
 }
 
-// begun gives back the byte that was looked at.
+// peekedConn is a connection that replays the byte that was read for protocol detection.
 type begun struct {
 	net.Conn
 	first *bytes.Reader
-	turn  *turn // nil when the handshake is over
+	turn  *turn // nil after the handshake
 }
 
 func (b *begun) Write(p []byte) (int, error) {

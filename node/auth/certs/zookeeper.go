@@ -6,9 +6,9 @@ import (
 	"net"
 )
 
-// DialZooKeeper returns how to reach ZooKeeper's servers, host:port, at their
-// secureClientPort with the certificates in a directory. It is nil, for no TLS, if there is
-// no directory.
+// DialZooKeeper returns a TLS dial function that uses the certificates in dir. servers are the
+// host:port addresses of ZooKeeper's secureClientPort. If dir is empty, it returns nil, which means
+// no TLS.
 func DialZooKeeper(dir string, servers []string) (func(ctx context.Context, network, address string) (net.Conn, error), error) {
 	if dir == "" {
 		return nil, nil
@@ -24,7 +24,7 @@ func DialZooKeeper(dir string, servers []string) (func(ctx context.Context, netw
 	}
 	d := &tls.Dialer{Config: k.ToHosts(hosts...)}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		_, _ = k.Reload() // if the new files are not good, the old ones are
+		_, _ = k.Reload() // if the new files are invalid, the old certificates stay in use
 		return d.DialContext(ctx, network, address)
 	}, nil
 }

@@ -1,45 +1,43 @@
-// Package policy says what a broker does about each destination: how often and
-// when a message is delivered again, where it goes when that is of no use, how
-// long it lives and how much a queue may hold. It is pure.
+// Package policy defines per-destination policies: redelivery, dead-lettering, expiry, limits,
+// alarms and slow subscribers. It performs no I/O.
 //
-// A table is a list of rules, of which the first whose pattern fits counts. A
-// rule that says nothing about something leaves it at its default. The file
-// that operators write is
+// A [Table] is a list of rules. The first rule that matches a destination applies, and settings
+// that it omits keep their defaults. In the node configuration file, rules look like this:
 //
 //	destinations:
 //	  - match: /queue/orders.>
 //	    redelivery:
-//	      max: 6             # then it goes to the dead-letter queue; -1 is no limit
-//	      delay: 1s          # before the first redelivery after a NACK
-//	      multiplier: 2      # of the delay, each further time
+//	      max: 6             # redeliveries before dead-lettering; -1 is no limit
+//	      delay: 1s          # delay after the first NACK
+//	      multiplier: 2      # factor applied to the delay after each further NACK
 //	      max-delay: 1m
-//	      nack: redeliver    # or dead-letter, as ActiveMQ does with a NACK
+//	      nack: redeliver    # or dead-letter, as in ActiveMQ
 //	    dead-letter:
 //	      queue: DLQ.orders
-//	      expired: true      # messages whose time is up go there, too
+//	      expired: true      # also dead-letter expired messages
 //	      non-persistent: false
-//	      discard: false     # true: nothing goes there, all is dropped
+//	      discard: false     # true drops messages instead of dead-lettering them
 //	    expiry:
-//	      default: 24h       # for messages that name no time; 0 is for ever
-//	      max: 48h           # for those that name a later one, or none; 0 is any
+//	      default: 24h       # time to live if the message sets none; 0 is no expiry
+//	      max: 48h           # maximum time to live; 0 is no limit
 //	    limits:
 //	      messages: 1000000  # 0 is no limit
 //	      bytes: 10GiB
 //	      message-size: 1MiB
-//	      wait: 30s          # how long a producer waits for room before its ERROR
-//	    alarm:               # from when on status, console and metrics warn; none of it by default
+//	      wait: 30s          # how long a send to a full queue blocks before it fails
+//	    alarm:               # thresholds for warnings; all are off by default
 //	      messages: 10000
 //	      oldest: 5m
-//	      no-consumer: true  # of a queue that has messages
-//	    prefetch: 100        # if the consumer names none
-//	    ignore-priority: false # true: messages stay in the order of their sending
+//	      no-consumer: true  # warn if the queue has messages but no consumer
+//	    prefetch: 100        # used if the consumer sets none
+//	    ignore-priority: false # true delivers messages in send order
 //	  - match: /topic/prices.>
 //	    slow-subscriber:
 //	      action: block      # or drop-oldest, or disconnect
 //	      messages: 10000    # backlog of one subscriber; 0 is no limit but topic-memory
 //	      timeout: 30s       # a blocked send is refused after this time; 0 is no limit
 //
-// The limits of messages and bytes are for those who send: no more is let in at
-// any moment. Dead letters, what the schedule sends and what an operator moves
-// go into a full queue too, and count.
+// The message and byte limits apply strictly to producers. Dead letters, scheduled messages and
+// messages moved by an operator count toward the limits, but are admitted even if the queue is
+// full.
 package policy

@@ -10,23 +10,24 @@ import (
 	"baton/node/broker/destination"
 )
 
-// NackDeadLetter is Redelivery.Nack for a message that its consumer refuses to
-// go to the dead-letter queue at once.
+// Values of Redelivery.Nack. NackDeadLetter dead-letters a message at its first NACK.
 const (
 	NackRedeliver  = "redeliver"
 	NackDeadLetter = "dead-letter"
 )
 
-// Policy is what holds for one destination. Get it from a Table.
+// Policy holds the settings of one destination. Use [Table.Lookup] to get one.
+//
+// Nodes compare a digest of their policies that includes the field names. Renaming a field would
+// report a configuration mismatch during a rolling upgrade.
 type Policy struct {
 	Redelivery Redelivery
 	DeadLetter DeadLetter
 	Expiry     Expiry
 	Limits     Limits
 	Alarm      Alarm
-	Prefetch   int // of consumers that name none; 0: the server's own
-	// IgnorePriority: messages are delivered in the order in which they were
-	// sent, whatever their priority.
+	Prefetch   int // prefetch for consumers that set none; 0 uses the server default
+	// IgnorePriority delivers messages in send order, regardless of their priority.
 	IgnorePriority bool
 	SlowSubscriber SlowSubscriber
 }
@@ -50,46 +51,45 @@ type SlowSubscriber struct {
 	Timeout  time.Duration // how long Block delays a send before refusing it; 0 is no limit
 }
 
-// Redelivery says when a message that came back is delivered again.
+// Redelivery controls how often and when an unacknowledged message is redelivered.
 type Redelivery struct {
-	Max        int           // redeliveries before the message is dead; -1 for any number
-	Delay      time.Duration // after the first NACK
-	Multiplier float64       // of the delay from one NACK to the next, at least 1
-	MaxDelay   time.Duration // the longest delay
+	Max        int           // redeliveries before dead-lettering; -1 is no limit
+	Delay      time.Duration // delay after the first NACK
+	Multiplier float64       // backoff factor for each further NACK, at least 1
+	MaxDelay   time.Duration // upper bound of the backoff delay
 	Nack       string        // NackRedeliver or NackDeadLetter
 }
 
-// DeadLetter says what becomes of messages that are dead.
+// DeadLetter controls which undeliverable messages are kept, and in which queue.
 type DeadLetter struct {
 	Queue         string
-	Expired       bool // keep those whose time was up
-	NonPersistent bool // keep those sent with persistent:false
-	Discard       bool // keep none
+	Expired       bool // also keep expired messages
+	NonPersistent bool // also keep non-persistent messages
+	Discard       bool // drop all dead letters
 }
 
-// Expiry says how long messages live. 0 is for ever.
+// Expiry controls the time to live of messages. Zero durations mean no limit.
 type Expiry struct {
-	Default time.Duration // of those that name no time
-	Max     time.Duration // of all
+	Default time.Duration // time to live of messages that set none
+	Max     time.Duration // maximum time to live of any message
 }
 
-// Limits of a queue; 0 is none.
+// Limits bounds the content of a queue. A zero count or size means no limit.
 type Limits struct {
 	Messages    int64
-	Bytes       int64         // of the records in the log
-	MessageSize int64         // body of one message, bytes
-	Wait        time.Duration // how long a producer waits for room
+	Bytes       int64         // total size of the queue's log records
+	MessageSize int64         // maximum size of one message body in bytes
+	Wait        time.Duration // how long a send to a full queue blocks
 }
 
-// Alarm says from when on operators have to know about a queue; the zero value is never.
+// Alarm holds the thresholds at which a queue raises an alarm. The zero value raises none.
 type Alarm struct {
-	Messages   int64         // more of them
-	Oldest     time.Duration // one that is older
-	NoConsumer bool          // any that nobody consumes
+	Messages   int64         // alarm if the queue has more messages than this
+	Oldest     time.Duration // alarm if the oldest message is older than this
+	NoConsumer bool          // alarm if the queue has messages but no consumer
 }
 
-// Of returns what is wrong with a queue, nil if nothing is. oldest is the age of its oldest
-// message.
+// Evaluate returns the active alarms of a queue, or nil. oldest is the age of its oldest message.
 func (a Alarm) Of(messages uint64, oldest time.Duration, consumers int) (list []adminapi.Alarm) {
 	if a.Messages > 0 && messages > uint64(a.Messages) {
 		list = append(list, adminapi.Alarm{Kind: "messages", Text: fmt.Sprintf("has %d messages, more than %d", messages, a.Messages)})
@@ -103,8 +103,8 @@ func (a Alarm) Of(messages uint64, oldest time.Duration, consumers int) (list []
 	return list
 }
 
-// Default is what holds where no rule says otherwise: ActiveMQ's figures, but
-// for a NACK, which is ActiveMQ's poison message at once.
+// Default returns the policy of destinations that match no rule. It uses ActiveMQ's numbers, but
+// redelivers a message after a NACK where ActiveMQ would dead-letter it.
 func Default() Policy {
 	return Policy{
 		Redelivery: Redelivery{Max: 6, Delay: time.Second, Multiplier: 1, MaxDelay: time.Minute, Nack: NackRedeliver},
@@ -115,11 +115,13 @@ func Default() Policy {
 	}
 }
 
-// Like returns what holds where no rule says otherwise for those who want it to
-// be as with another broker, or "" for Default. Names: activemq, whose dead
-// letters are in ActiveMQ.DLQ, where a NACK sends a message at once, and where
-// lost consumers never do; its queues ignore priorities. Its slow topic
-// subscribers block producers.
+// Like returns a default policy that imitates another broker. The empty name returns [Default]. The
+// only other name is "activemq", which differs as follows:
+//
+//   - Dead letters go to ActiveMQ.DLQ.
+//   - A NACK dead-letters a message at once, but a lost consumer never does.
+//   - Queues ignore priorities.
+//   - Slow topic subscribers block producers.
 func Like(broker string) (Policy, error) {
 	p := Default()
 	switch broker {
@@ -135,55 +137,54 @@ func Like(broker string) (Policy, error) {
 	return p, nil
 }
 
-// DelayOf returns how long a message waits that came back for the n-th time,
-// n from 1.
+// DelayOf returns the delay before the n-th redelivery of a message, counting from 1.
 func (r Redelivery) DelayOf(n uint32) time.Duration {
 	if r.Delay == 0 {
 		return 0
 	}
 	d := float64(r.Delay) * math.Pow(max(r.Multiplier, 1), float64(max(n, 1)-1))
 	if longest := max(r.MaxDelay, r.Delay); d >= float64(longest) {
-		return longest // also if it is too long for a float to be exact
+		return longest // also avoids overflow in the conversion to Duration
 	}
 	return time.Duration(d)
 }
 
-// Spent says whether a message that came back n times is not to be delivered
-// again.
+// Exhausted reports whether an n-th redelivery would exceed the limit.
 func (r Redelivery) Spent(n uint32) bool { return r.Max >= 0 && int64(n) > int64(r.Max) }
 
-// Keeps says whether a dead message goes to the dead-letter queue.
+// Accepts reports whether an undeliverable message goes to the dead-letter queue instead of being
+// dropped.
 func (d DeadLetter) Keeps(expired, persistent bool) bool {
 	return !d.Discard && (d.Expired || !expired) && (d.NonPersistent || persistent)
 }
 
-// Deadline returns when a message expires that is sent at now and wishes to
-// expire at wish, all in Unix milliseconds; 0 is never.
-func (e Expiry) Deadline(now, wish int64) int64 {
-	if wish == 0 && e.Default > 0 {
-		wish = now + e.Default.Milliseconds()
+// Deadline returns the expiry time of a message that is sent at now with the given requested
+// expiry. All values are Unix milliseconds, and 0 means no expiry.
+func (e Expiry) Deadline(now, requested int64) int64 {
+	if requested == 0 && e.Default > 0 {
+		requested = now + e.Default.Milliseconds()
 	}
 	if e.Max > 0 {
-		if last := now + e.Max.Milliseconds(); wish == 0 || wish > last {
-			wish = last
+		if last := now + e.Max.Milliseconds(); requested == 0 || requested > last {
+			requested = last
 		}
 	}
-	return wish
+	return requested
 }
 
-// Bounded says whether there is a limit to what the queue holds.
+// Bounded reports whether the queue has a message or byte limit.
 func (l Limits) Bounded() bool { return l.Messages > 0 || l.Bytes > 0 }
 
-// Rule is a policy and what it is for.
+// Rule applies a policy to the destinations that match a pattern.
 type Rule struct {
-	Match  destination.Destination // a queue or a topic, or a pattern of them
+	Match  destination.Destination // queue, topic or wildcard pattern
 	Policy Policy
 }
 
-// Table is a list of rules. The nil Table is the default for everything.
+// Table is an ordered list of rules. A nil Table applies [Default] to every destination.
 type Table []Rule
 
-// Otherwise returns a table with a policy for all that the rules do not fit.
+// WithFallback returns a table that applies p to destinations that match no rule of t.
 func (t Table) Otherwise(p Policy) Table {
 	if p == Default() {
 		return t
@@ -194,7 +195,7 @@ func (t Table) Otherwise(p Policy) Table {
 	return append(slices.Clip(t), rest(destination.Queue), rest(destination.Topic))
 }
 
-// Of returns the policy for a queue or a topic of this name.
+// Lookup returns the policy of the first rule that matches a destination, or [Default].
 func (t Table) Of(kind destination.Kind, name string) Policy {
 	for i := range t {
 		if m := &t[i].Match; m.Kind == kind && (m.Name == name || m.Pattern && destination.Matches(m.Name, name)) {

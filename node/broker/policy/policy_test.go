@@ -18,7 +18,7 @@ func parse(t *testing.T, text string) (policy.Table, error) {
 	return policy.Parse([]byte(text), policy.Default())
 }
 
-// The example of the package comment is a file that works.
+// The example in the package comment must parse.
 func TestDocumentedFile(t *testing.T) {
 	src, err := os.ReadFile("doc.go")
 	require.NoError(t, err)
@@ -149,14 +149,14 @@ func TestDelays(t *testing.T) {
 func TestDeadline(t *testing.T) {
 	const now = 1_000_000
 	for _, x := range []struct {
-		def, max   time.Duration
-		wish, want int64
+		def, max        time.Duration
+		requested, want int64
 	}{
 		{0, 0, 0, 0}, {0, 0, 5, 5}, {time.Second, 0, 0, now + 1000}, {time.Second, 0, now + 9000, now + 9000},
 		{0, time.Second, 0, now + 1000}, {0, time.Second, now + 9000, now + 1000}, {0, time.Second, now + 10, now + 10},
 		{9 * time.Second, time.Second, 0, now + 1000},
 	} {
-		require.Equal(t, x.want, policy.Expiry{Default: x.def, Max: x.max}.Deadline(now, x.wish), "%+v", x)
+		require.Equal(t, x.want, policy.Expiry{Default: x.def, Max: x.max}.Deadline(now, x.requested), "%+v", x)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package reuse gives the memory of batches and bodies that are done with to later
-// ones. Without it the garbage of a busy log is a third of its processor time.
+// Package reuse pools the byte buffers of batches and message bodies. Without pooling, garbage
+// collection takes a third of a busy log's CPU time.
 package reuse
 
 import (
@@ -9,10 +9,10 @@ import (
 	"baton/store/record"
 )
 
-// Largest is the most memory in one piece that is used again, in bytes.
+// MaxPooledSize is the capacity in bytes of the largest buffer that is pooled.
 const Largest = 4 << 20
 
-// sizes are those of the pieces, each a quarter above the one before.
+// sizeClasses are the capacities of pooled buffers. Each is 25% larger than the previous one.
 var sizes = func() (list []int) {
 	for n := 256; n < Largest; n += n / 4 {
 		list = append(list, n)
@@ -22,7 +22,7 @@ var sizes = func() (list []int) {
 
 var unused = make([]sync.Pool, len(sizes))
 
-// Get returns an empty slice with room for n bytes, which are not zeroed.
+// Get returns an empty slice with a capacity of at least n bytes. The memory is not zeroed.
 func Get(n int) []byte {
 	i, _ := slices.BinarySearch(sizes, n)
 	if i == len(sizes) {
@@ -34,8 +34,8 @@ func Get(n int) []byte {
 	return make([]byte, 0, sizes[i])
 }
 
-// Put takes memory, which need not come from Get. Only its owner calls it, when
-// nobody reads it any more.
+// Put returns a buffer to the pool. The buffer need not come from Get. It must not be used
+// afterwards.
 func Put(b []byte) {
 	above, _ := slices.BinarySearch(sizes, cap(b)+1)
 	if above > 0 && cap(b) <= Largest {
@@ -43,7 +43,8 @@ func Put(b []byte) {
 	}
 }
 
-// NewBatch returns an empty batch with room for size bytes of bodies.
+// NewBatch returns an empty batch in a pooled buffer, with capacity for size bytes of record
+// bodies.
 func NewBatch(size int) *record.Batch {
 	return record.NewBatchIn(Get(record.HeaderSize+record.RecordHeaderSize+size), size)
 }

@@ -10,7 +10,7 @@ import (
 	"baton/store/record/reuse"
 )
 
-// A batch in used memory is the same as one in new memory.
+// A batch built in a pooled buffer must equal one built in new memory.
 func TestUsedMemoryLeavesNoTrace(t *testing.T) {
 	body := func(s string) func([]byte) []byte {
 		return func(b []byte) []byte { return append(b, s...) }

@@ -2,35 +2,35 @@ package reuse
 
 import "sync/atomic"
 
-// Shared is memory that several read and nobody changes. It is used again when the
-// last of them has released it; if one never does it is ordinary garbage.
+// Shared is a reference-counted, read-only buffer. It returns to the pool when the last reference
+// is released. If a reference is never released, the buffer is garbage collected.
 type Shared struct {
 	Bytes   []byte
 	holders atomic.Int32
 }
 
-// Share takes memory as Put does. The caller is its first holder.
+// Share takes ownership of b and returns it with one reference.
 func Share(b []byte) *Shared {
 	s := &Shared{Bytes: b}
 	s.holders.Store(1)
 	return s
 }
 
-// Release ends one hold.
+// Release drops one reference to the buffer.
 func (s *Shared) Release() {
 	if s.holders.Add(-1) == 0 {
 		Put(s.Bytes)
 	}
 }
 
-// Buffer holds what one reader has read last: in memory of its own, or in what it shares
-// with others. The zero Buffer is empty. Not for concurrent use.
+// Buffer holds the result of a reader's last read, in a private buffer or in shared buffers. The
+// zero value is empty. It is not safe for concurrent use.
 type Buffer struct {
 	own  []byte
 	held []*Shared
 }
 
-// Reset releases all that was read.
+// Reset releases all memory that the Buffer holds.
 func (b *Buffer) Reset() {
 	for _, s := range b.held {
 		s.Release()
@@ -42,21 +42,22 @@ func (b *Buffer) Reset() {
 	b.own, b.held = nil, b.held[:0]
 }
 
-// Sized resets the Buffer and returns n bytes to read into, which are not zeroed.
+// Sized resets the Buffer and returns a private slice of n bytes. The memory is not zeroed.
 func (b *Buffer) Sized(n int) []byte {
 	b.Reset()
 	b.own = Get(n)[:n]
 	return b.own
 }
 
-// Hold adds s to what Joined returns. Somebody else holds s during the call.
+// Hold takes a reference to s and appends it to the data that [Buffer.Joined] returns. Another
+// reference to s must exist during the call.
 func (b *Buffer) Hold(s *Shared) {
 	s.holders.Add(1)
 	b.held = append(b.held, s)
 }
 
-// Joined returns all that is held but for its first skip bytes, which lie in the first
-// piece. One piece is not copied. It is called once, between Hold and Reset.
+// Joined returns the concatenation of the held buffers, without the first skip bytes of the first
+// one. A single buffer is not copied. Call Joined at most once between Hold and Reset.
 func (b *Buffer) Joined(skip int) []byte {
 	first := b.held[0].Bytes[skip:]
 	if len(b.held) == 1 {

@@ -8,9 +8,9 @@ import (
 	"baton/store/vfs"
 )
 
-// Disk is an FS with a bounded number of bytes for the content of files. What
-// does not fit any more is a short write and ErrFull; with nothing left no
-// file can be made either. Overwriting needs no space, as on most file systems.
+// Disk is an FS with a limited capacity for file content. A write that exceeds it is short and
+// returns [vfs.ErrFull]. Create fails when no space is left. Overwriting needs no space, as on most
+// file systems.
 type Disk struct {
 	vfs.FS
 	mu struct {
@@ -25,28 +25,28 @@ type diskEntry struct {
 	removed bool
 }
 
-// NewDisk bounds an empty file system to capacity bytes.
+// NewDisk limits an empty file system to capacity bytes.
 func NewDisk(fsys vfs.FS, capacity int64) *Disk {
 	d := &Disk{FS: fsys}
 	d.mu.capacity, d.mu.files = capacity, map[string]*diskEntry{}
 	return d
 }
 
-// SetFree makes the disk larger or smaller, so that n bytes are free now.
+// SetFree changes the capacity so that exactly n bytes are free.
 func (d *Disk) SetFree(n int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.capacity = d.mu.used + n
 }
 
-// Used is the sum of the sizes of all files.
+// Used returns the total size of all files in bytes.
 func (d *Disk) Used() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.used
 }
 
-// Free is what is left of the capacity.
+// Free returns the unused capacity in bytes.
 func (d *Disk) Free(string) (int64, bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -83,7 +83,8 @@ func (d *Disk) Open(name string) (vfs.File, error) {
 	return &diskFile{File: f, d: d, e: d.entry(name, size)}, nil
 }
 
-// entry returns what is known of a file; size is used if nothing is. d.mu is held.
+// trackFile returns the size record of a file, and creates it with the given size if necessary. The
+// caller holds d.mu.
 func (d *Disk) entry(name string, size int64) *diskEntry {
 	name = filepath.Clean(name)
 	e := d.mu.files[name]
@@ -102,7 +103,7 @@ func (d *Disk) resize(e *diskEntry, size int64) {
 	e.size = size
 }
 
-// forget takes a file out. d.mu is held.
+// untrackFile removes and returns the size record of a file. The caller holds d.mu.
 func (d *Disk) forget(name string) *diskEntry {
 	name = filepath.Clean(name)
 	e := d.mu.files[name]
@@ -123,7 +124,7 @@ func (d *Disk) Rename(from, to string) error {
 	if e := d.forget(from); e != nil {
 		d.mu.files[filepath.Clean(to)] = e
 	}
-	for name, e := range d.mu.files { // of a directory
+	for name, e := range d.mu.files { // if a directory was renamed, update the files below it
 		if below, ok := strings.CutPrefix(name, filepath.Clean(from)+"/"); ok {
 			delete(d.mu.files, name)
 			d.mu.files[filepath.Join(to, below)] = e

@@ -1,4 +1,4 @@
-// Package vfstest has file systems for tests: Mem is in memory, with a model of
-// power loss. Faults fails, shortens, slows or falsifies the calls that its rules
-// name, and Disk runs out of space; both stand in front of another one.
+// Package vfstest provides file systems for tests. [Mem] is an in-memory file system that simulates
+// power loss. [Faults] wraps a file system and injects errors, short writes, delays and bit flips.
+// [Disk] wraps a file system and limits its capacity.
 package vfstest

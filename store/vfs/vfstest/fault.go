@@ -7,28 +7,28 @@ import (
 	"baton/store/vfs"
 )
 
-// Rule says what happens to some of the calls that a Faults lets through.
+// Rule describes a fault and the calls that [Faults] injects it into.
 type Rule struct {
-	Match func(vfs.Op) bool // nil: every call
-	Nth   int               // the first of the matching calls that is hit, from 1; 0 is 1
-	Times int               // how many are hit; 0 is one, negative all
+	Match func(vfs.Op) bool // selects the calls; nil matches every call
+	Nth   int               // number of the first matching call to affect; 0 and 1 mean the first
+	Times int               // number of calls to affect; 0 means one, and negative means all
 
-	// Before runs before the call and may block: a slow disk.
+	// Before runs before the call. It may block to simulate a slow disk.
 	Before func(vfs.Op)
-	// Err is what the caller gets; the call is not made.
+	// Err, if not nil, is returned instead of making the call.
 	Err error
-	// Short bytes of a write reach the file before Err.
+	// Short is the number of bytes that a write stores before it returns Err.
 	Short int64
-	// Flip turns one bit, number Bit modulo the length, of what is read or
-	// written, as a disk that does not keep what it was given.
+	// Flip inverts one bit of the data that is read or written. Bit is its index, modulo the data
+	// length.
 	Flip bool
 	Bit  int64
 }
 
-// Faults is an FS that does to calls what its rules say. Rules count for
-// themselves; the first rule that hits a call decides.
+// Faults is an FS that injects faults according to rules. Each rule counts its own matches, and the
+// first rule that fires applies.
 type Faults struct {
-	*vfs.Hook // of all calls but reads and writes
+	*vfs.Hook // intercepts all calls except reads and writes
 	mu        struct {
 		sync.Mutex
 		rules []Rule
@@ -37,12 +37,12 @@ type Faults struct {
 	}
 }
 
-// NewFaults puts rules in front of fsys.
+// NewFaults returns an FS that injects faults into the calls to fsys.
 func NewFaults(fsys vfs.FS, rules ...Rule) *Faults {
 	f := &Faults{}
 	f.Hook = vfs.NewHook(fsys, func(op vfs.Op) error {
 		if op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite {
-			return nil // faultFile has asked
+			return nil // faultFile has already applied the rules
 		}
 		return f.rule(op).Err
 	})
@@ -50,21 +50,22 @@ func NewFaults(fsys vfs.FS, rules ...Rule) *Faults {
 	return f
 }
 
-// Set replaces the rules, with counts from 0.
+// Set replaces the rules and resets their match counts.
 func (f *Faults) Set(rules ...Rule) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.rules, f.mu.seen = rules, make([]int, len(rules))
 }
 
-// Hits is how many calls a rule has hit.
+// Hits returns the number of calls that a rule has affected.
 func (f *Faults) Hits() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.mu.hits
 }
 
-// rule returns what happens to a call.
+// matchRule returns the rule that fires for a call, or the zero Rule. It also runs the rule's
+// Before function.
 func (f *Faults) rule(op vfs.Op) Rule {
 	f.mu.Lock()
 	var hit Rule

@@ -15,14 +15,14 @@ import (
 	"baton/store/vfs"
 )
 
-// ErrCrashed is what a Mem answers after its Crash: its machine is off.
+// ErrCrashed is returned by all operations on a Mem after a simulated crash.
 var ErrCrashed = errors.New("vfstest: the machine has crashed")
 
-// SectorSize is what a crash keeps or drops as a whole.
+// SectorSize is the unit, in bytes, in which a crash keeps or drops unsynced data.
 const SectorSize = 512
 
-// Mem is a file system in memory that knows what a disk would still hold after
-// a power loss. Make one with NewMem.
+// Mem is an in-memory file system that tracks which data would survive a power loss. Create one
+// with [NewMem].
 type Mem struct {
 	mu    sync.Mutex
 	root  *node
@@ -36,15 +36,15 @@ var _ vfs.FS = (*Mem)(nil)
 type node struct {
 	dir bool
 
-	// Of a file: what reads see, what the disk is known to hold, and which
-	// sectors differ since the last Sync.
+	// For a file: the current content, the synced content, and the sectors changed since the last
+	// Sync.
 	data, synced []byte
 	dirty        map[int64]bool
 
-	// Of a directory: what reads see, what the disk is known to hold, and the
-	// changes of names since the last SyncDir, each of them atomic.
+	// For a directory: the current entries, the synced entries, and the atomic changes since the
+	// last SyncDir.
 	names, syncedNames map[string]*node
-	changes            []map[string]*node // nil node: the name goes away
+	changes            []map[string]*node // a nil node removes the entry
 }
 
 func newDir() *node {
@@ -54,25 +54,22 @@ func newDir() *node {
 // NewMem returns an empty file system.
 func NewMem() *Mem { return &Mem{root: newDir(), locks: map[string]bool{}} }
 
-// Crash ends this file system as a power loss does: every later call fails
-// with ErrCrashed. It returns the file system that the machine finds when it
-// is back. Each sector and each change of a name that was not synced is kept
-// or dropped as the seed says; the size of a file that was not synced is
-// anything between the old and the new one.
+// Crash simulates a power loss and returns the file system as found after the reboot. All later
+// calls on m fail with [ErrCrashed]. The seed determines which unsynced sectors and directory
+// changes survive. An unsynced file size ends up between its old and new values.
 func (m *Mem) Crash(seed uint64) *Mem { return m.crash(fates{rng: newFates(seed)}) }
 
-// Tear is a Crash in which an unsynced sector may also hold garbage where it
-// was written: it was being written when the power went.
+// Tear is like [Mem.Crash], but unsynced sectors may also contain garbage, as after a torn write.
 func (m *Mem) Tear(seed uint64) *Mem { return m.crash(fates{rng: newFates(seed), garble: true}) }
 
-// Drop is a Crash that loses everything that was not synced.
+// Drop is like [Mem.Crash], but loses all unsynced data.
 func (m *Mem) Drop() *Mem { return m.crash(fates{}) }
 
 func newFates(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x9e3779b97f4a7c15)) }
 
-// fates decides what a crash does to one thing after the other.
+// crashModel decides which unsynced changes survive a crash.
 type fates struct {
-	rng    *rand.Rand // nil: all is lost
+	rng    *rand.Rand // nil loses all unsynced changes
 	garble bool
 }
 
@@ -82,17 +79,15 @@ func (m *Mem) crash(f fates) *Mem {
 	return m.reborn(func(n *node, seen map[*node]*node) *node { return n.afterCrash(f, seen) })
 }
 
-// Clone returns a copy; both go on.
+// Clone returns an independent copy of the file system. m remains usable.
 func (m *Mem) Clone() *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return &Mem{root: m.root.clone(map[*node]*node{}), locks: map[string]bool{}}
 }
 
-// Kill ends this file system for its users as the death of their process
-// does: every later call fails with ErrCrashed, but the operating system
-// lives on, so the returned file system holds everything that was written,
-// and still knows what of it is not synced.
+// Kill simulates a process crash. All later calls on m fail with [ErrCrashed]. The returned file
+// system contains all written data, and unsynced data is still unsynced.
 func (m *Mem) Kill() *Mem { return m.reborn((*node).clone) }
 
 func (m *Mem) reborn(copyTree func(*node, map[*node]*node) *node) *Mem {
@@ -162,8 +157,8 @@ func (n *node) crashedData(f fates) []byte {
 	return out
 }
 
-// garbleSector writes garbage over the end of what was written to a sector.
-// Bytes around it keep their synced content, as databases have to assume.
+// garbleSector overwrites the end of a sector's changed bytes with garbage. Unchanged bytes keep
+// their synced content, as databases assume.
 func (n *node) garbleSector(rng *rand.Rand, sector []byte, at int64) {
 	old := make([]byte, len(sector))
 	if at < int64(len(n.synced)) {
@@ -227,7 +222,8 @@ func (n *node) change(c map[string]*node) {
 	n.changes = append(n.changes, c)
 }
 
-// lookup finds a node and its directory. m.mu is held.
+// lookupPath returns the node at a path and its parent directory. The node is nil if only the
+// parent exists. The caller holds m.mu.
 func (m *Mem) lookup(op, name string) (dir, n *node, base string, err error) {
 	if m.dead {
 		return nil, nil, "", ErrCrashed

@@ -14,7 +14,8 @@ type memFile struct {
 	closed bool
 }
 
-// lock returns holding m.mu unless it fails.
+// lockIfUsable acquires f.m.mu, unless it returns an error because the file is closed or the file
+// system has crashed.
 func (f *memFile) lock(op string) error {
 	f.m.mu.Lock()
 	err := error(nil)
@@ -104,7 +105,7 @@ func (f *memFile) Close() error {
 	return nil
 }
 
-// resize sets the size of a file; whatever changed with it is dirty.
+// resize sets the size of a file and marks the affected sectors as dirty.
 func (n *node) resize(size int) {
 	old := len(n.data)
 	if size < old {

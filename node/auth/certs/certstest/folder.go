@@ -1,4 +1,4 @@
-// Package certstest makes certificates for tests.
+// Package certstest creates certificates for tests.
 package certstest
 
 import (
@@ -10,7 +10,7 @@ import (
 	"baton/node/auth/certs"
 )
 
-// Authority returns one that begins at a time.
+// Authority returns a new CA that is valid from now.
 func Authority(t testing.TB, cluster string, now time.Time) *certs.Authority {
 	t.Helper()
 	a, err := certs.NewAuthority(cluster, now)
@@ -20,7 +20,8 @@ func Authority(t testing.TB, cluster string, now time.Time) *certs.Authority {
 	return a
 }
 
-// Folder writes the files of a node or a user, as baton init does, and returns where.
+// TempDir issues a certificate and returns a temporary directory with its tls.crt, tls.key and
+// ca.crt.
 func Folder(t testing.TB, a *certs.Authority, kind certs.Kind, id string, now time.Time, life time.Duration) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -40,7 +41,7 @@ func Folder(t testing.TB, a *certs.Authority, kind certs.Kind, id string, now ti
 	return dir
 }
 
-// Keys are those of a new folder, by the machine's clock.
+// Keys issues a currently valid certificate and returns it loaded.
 func Keys(t testing.TB, a *certs.Authority, kind certs.Kind, id string) *certs.Keys {
 	t.Helper()
 	node := ""
