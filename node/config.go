@@ -164,7 +164,7 @@ func (c Config) policies() policy.Table {
 	if err != nil {
 		panic(err) // Validate rejects an unknown value
 	}
-	return c.Policies.Otherwise(otherwise)
+	return c.Policies.WithFallback(otherwise)
 }
 
 // Validate returns an error that describes each invalid option. The error matches [ErrConfig].

@@ -24,7 +24,7 @@ func (l *leadership) forget() error {
 		if err := l.awaitApplied(); err != nil {
 			return err
 		}
-		below, err := l.n.store.Index().Outside(index.IDWindow{
+		below, err := l.n.store.Index().DedupCutoff(index.DedupWindow{
 			Count: uint64(cfg.DedupCount), Bytes: record.Position(cfg.DedupBytes), Since: time.Now().Add(-cfg.DedupWindow),
 		}, forgetBatch)
 		if err != nil || below == 0 {

@@ -65,7 +65,7 @@ func (l *leadership) awaitApplied() error {
 // cases, compaction rewrites at most a third of the bytes that it frees.
 func (l *leadership) sparseSegment() (store.Segment, bool, error) {
 	n := l.n
-	seg, ok, err := n.store.Front()
+	seg, ok, err := n.store.OldestLiveSegment()
 	if err != nil || !ok {
 		return seg, false, err
 	}
@@ -90,7 +90,7 @@ func (l *leadership) emptySegment(seg store.Segment) (moved int, err error) {
 		b = record.NewBatch(moveBatchBytes)
 		return l.proposeMoves(full)
 	}
-	err = l.n.store.Live(seg.From, seg.To, func(m index.Live, e record.Enqueue) error {
+	err = l.n.store.ScanLive(seg.From, seg.To, func(m index.Live, e record.Enqueue) error {
 		if b.Count() == moveBatchRecords || b.Count() > 0 && b.Len()+m.Size > moveBatchBytes {
 			if err := send(); err != nil {
 				return err

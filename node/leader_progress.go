@@ -12,7 +12,7 @@ import (
 func (l *leadership) runProgress() {
 	n := l.n
 	defer func() { n.progress.merge(l.progress()) }()
-	flushed, cancel := n.store.Log().Subscribe(record.MovesOfFlush)
+	flushed, cancel := n.store.Log().Subscribe(record.FlushChanged)
 	defer cancel()
 	tick := time.NewTicker(5 * progressInterval) // a follower may catch up while the log is idle
 	defer tick.Stop()

@@ -13,10 +13,10 @@ var errOlderMember = errors.New("an older version runs on a member")
 
 // checkRecordFormat returns an error if a running member is too old to decode b.
 func (l *leadership) readable(b *record.Batch) error {
-	if b.Newer() == 0 {
+	if b.RequiredType() == 0 {
 		return nil
 	}
-	if m := older(l.n.group.Snapshot(), b.Newer()); m != "" {
+	if m := older(l.n.group.Snapshot(), b.RequiredType()); m != "" {
 		return fmt.Errorf("%w: %s could not read this: upgrade it first", errOlderMember, m)
 	}
 	return nil
@@ -30,7 +30,7 @@ func older(s group.Snapshot, t record.Type) string {
 		return ""
 	}
 	for _, m := range s.Members {
-		if r, is := s.Cluster.Members[m.Data.Node]; is && r.Incarnation == m.Data.Incarnation && t > max(record.Type(m.Data.Format), record.Silent) {
+		if r, is := s.Cluster.Members[m.Data.Node]; is && r.Incarnation == m.Data.Incarnation && t > max(record.Type(m.Data.Format), record.BaselineType) {
 			return m.Data.Node
 		}
 	}

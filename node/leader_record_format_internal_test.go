@@ -11,7 +11,7 @@ import (
 
 // A leader writes what all members can read that are there.
 func TestOlder(t *testing.T) {
-	const next = record.Newest + 1
+	const next = record.NewestType + 1
 	s := group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {Incarnation: "a"}, "n2": {Incarnation: "b"}, "away": {Incarnation: "c"}}}}
 	is := func(node, incarnation string, format record.Type) group.Member {
 		return group.Member{Data: group.MemberData{Node: node, Incarnation: incarnation, Format: int(format)}}
@@ -23,9 +23,9 @@ func TestOlder(t *testing.T) {
 		want    string
 	}{
 		{"all know it", []group.Member{is("n1", "a", next), is("n2", "b", next)}, next, ""},
-		{"one does not", []group.Member{is("n1", "a", next), is("n2", "b", record.Newest)}, next, "n2"},
-		{"one does not say", []group.Member{is("n1", "a", next), is("n2", "b", 0)}, record.Silent + 1, "n2"},
-		{"what everybody knows", []group.Member{is("n1", "a", next), is("n2", "b", 0)}, record.Silent, ""},
+		{"one does not", []group.Member{is("n1", "a", next), is("n2", "b", record.NewestType)}, next, "n2"},
+		{"one does not say", []group.Member{is("n1", "a", next), is("n2", "b", 0)}, record.BaselineType + 1, "n2"},
+		{"what everybody knows", []group.Member{is("n1", "a", next), is("n2", "b", 0)}, record.BaselineType, ""},
 		{"who is no member does not count", []group.Member{is("n1", "a", next), is("n2", "other disk", 0), is("n7", "d", 0)}, next, ""},
 	} {
 		s.Members = c.members

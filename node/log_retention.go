@@ -61,10 +61,10 @@ func (t *trimmer) run(ctx context.Context) {
 	}
 }
 
-func (t *trimmer) trim(ctx context.Context) (store.Trimmed, error) {
-	free, err := t.store.Free()
+func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
+	free, err := t.store.TrimLimit()
 	if err != nil {
-		return store.Trimmed{}, err
+		return store.TrimResult{}, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
@@ -110,7 +110,7 @@ type trimReport struct {
 	err      string
 }
 
-func (t *trimmer) report(did store.Trimmed, err error) {
+func (t *trimmer) report(did store.TrimResult, err error) {
 	r := &t.pending
 	if err != nil && err.Error() != r.err {
 		t.cfg.Logger.Warn("could not shorten the log; trying again", "err", err)

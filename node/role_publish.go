@@ -91,7 +91,7 @@ func (r *role) Publish(decision election.Decision) {
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
 		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.wonFor,
 		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.trouble(), Replicas: cfg.Replicas,
-		Format: int(record.Newest), Restored: r.restoredEnd(),
+		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}
 	if r.n.halt.current.Load() != nil { // a halted node cannot serve, so it must lose every tie
 		d.Weight = math.MinInt32

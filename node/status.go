@@ -134,7 +134,7 @@ func (n *Node) Passage(position uint64) adminapi.Passage {
 	l, _ := n.state.leading()
 	out := adminapi.Passage{Leads: l != nil}
 	out.Committed, out.Applied = n.applier.Times(p)
-	out.Written, out.Flushed = n.store.Log().Passed(p)
+	out.Written, out.Flushed = n.store.Log().WriteTimes(p)
 	out.Now = time.Now()
 	return out
 }

@@ -48,7 +48,7 @@ func (c *certificates) load() (err error) {
 	if c.cfg.TLS == "" {
 		return nil
 	}
-	if c.keys, err = certs.Open(certs.In(c.cfg.TLS), c.cfg.ID, nil); err != nil {
+	if c.keys, err = certs.Open(certs.FilesIn(c.cfg.TLS), c.cfg.ID, nil); err != nil {
 		return configError{fmt.Errorf("--tls: %w", err)}
 	}
 	return nil
@@ -65,7 +65,7 @@ func (c *certificates) reload() {
 		c.events.Add(adminapi.KindCertificates, 0, "new certificates are not in use, the old ones are: "+err.Error())
 	}
 	if changed {
-		_, at := c.keys.Ends()
+		_, at := c.keys.Expiry()
 		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("new certificates are in use, until %s", at.Format(time.DateOnly)))
 	}
 }
@@ -75,7 +75,7 @@ func (c *certificates) warnOfExpiry() {
 	if c.keys == nil {
 		return
 	}
-	file, at := c.keys.Ends()
+	file, at := c.keys.Expiry()
 	if about := file + at.String(); time.Until(at) < adminapi.ExpiryWarning && c.expiryWarned != about {
 		c.expiryWarned = about
 		c.events.Add(adminapi.KindCertificates, 0, fmt.Sprintf("%s ends on %s: make a new one with baton cert", file, at.UTC().Format(time.RFC1123)))
@@ -96,26 +96,26 @@ func (c *certificates) port(name string) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
-	ask := certs.AskNothing
+	ask := certs.OptionalCert
 	var hint []byte
 	switch name {
 	case portStomp, portOpenwire:
 		if !c.cfg.plain(name) && c.cfg.Users == "" {
-			ask = certs.AskMember // without a users file, the certificate is the only authentication
+			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
 		if name == portOpenwire {
 			break
 		}
 		hint = []byte("ERROR\nmessage:this port speaks TLS: connect with stomp+ssl://\n\n\x00")
 	case portRepl:
-		ask = certs.AskNode
+		ask = certs.RequireNodeCert
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeStranger,
 			Text: fmt.Sprintf("node %s speaks TLS for replication, and this node does not: start it with --tls", c.cfg.ID)})
 	case portAdmin:
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.SpeaksTLS + "\n")
 	}
 	own, _ := c.keys.Name()
-	return &certs.Port{TLS: c.keys.Server(ask), Cluster: own.Cluster, Plain: c.cfg.plain(name), Hint: hint, Refused: func(remote net.Addr, why error) {
+	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.plain(name), Hint: hint, Refused: func(remote net.Addr, why error) {
 		c.cfg.Logger.Info("connection refused", "port", name, "remote", remote, "err", why)
 	}}
 }
@@ -151,7 +151,7 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 			return nil, errors.New("it has no TLS, and this node replicates over nothing else: start it with --tls, or this one with --plain repl until all have certificates")
 		}
 	}
-	d := tls.Dialer{Config: c.keys.ToNode(leader)}
+	d := tls.Dialer{Config: c.keys.NodeClientConfig(leader)}
 	return func(ctx context.Context, address string) (net.Conn, error) { return d.DialContext(ctx, "tcp", address) }
 }
 
@@ -160,7 +160,7 @@ func (c *certificates) peerHTTP() *http.Client {
 	if c.keys == nil || c.cfg.plain(portAdmin) {
 		return nil
 	}
-	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.ToNode("")})
+	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})
 }
 
 // describe returns the value of Status.Security.
@@ -170,7 +170,7 @@ func (c *certificates) describe() adminapi.Security {
 		return s
 	}
 	s.Trouble = c.reloadErr.get()
-	s.File, s.Ends = c.keys.Ends()
+	s.File, s.Ends = c.keys.Expiry()
 	s.TLS = true
 	if s.Trouble == "" && time.Now().After(s.Ends) {
 		s.Trouble = fmt.Sprintf("%s ended on %s: make a new one with baton cert", s.File, s.Ends.UTC().Format(time.DateOnly))

@@ -12,7 +12,7 @@ import (
 type userFile struct {
 	cfg       *Config
 	events    *events.Ring
-	auth      *auth.Gate // nil if authentication is disabled
+	auth      *auth.Authenticator // nil if authentication is disabled
 	reloadErr reloadError
 }
 
@@ -57,5 +57,5 @@ func (f *userFile) describe() *adminapi.Users {
 		return nil
 	}
 	u := f.auth.Users()
-	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.Refused(), Trouble: f.reloadErr.get()}
+	return &adminapi.Users{Digest: u.Digest, Count: len(u.List), Refused: f.auth.RefusedLogins(), Trouble: f.reloadErr.get()}
 }

@@ -77,11 +77,11 @@ func (l *link) ack() error {
 
 // ackMoves names what of the log is acknowledged when it moves. The leader
 // waits for flushes, or for writes too.
-func (l *link) ackMoves() record.Moves {
+func (l *link) ackMoves() record.PositionMask {
 	if l.ackWrites {
-		return record.MovesOfWritten | record.MovesOfFlush
+		return record.WrittenChanged | record.FlushChanged
 	}
-	return record.MovesOfFlush
+	return record.FlushChanged
 }
 
 func (l *link) pong() error {

@@ -24,7 +24,7 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			}
 			return end, nil
 		}
-		if record.Invalid(err) && f.cfg.Log.Err() == nil {
+		if record.IsDecodeError(err) && f.cfg.Log.Err() == nil {
 			return 0, l.invalid(l.end, err)
 		}
 		if !errors.Is(err, ErrFull) {

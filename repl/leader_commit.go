@@ -80,11 +80,11 @@ func (l *Leader) answer(ticked bool) {
 
 // commitMoves names what of the leader's own log can move the commit position.
 // What its followers do comes with their acks.
-func (l *Leader) commitMoves() record.Moves {
+func (l *Leader) commitMoves() record.PositionMask {
 	if l.cfg.Policy.OwnWrite() {
-		return record.MovesOfWritten | record.MovesOfFlush
+		return record.WrittenChanged | record.FlushChanged
 	}
-	return record.MovesOfFlush
+	return record.FlushChanged
 }
 
 // advance computes the commit position and takes out the proposals that are

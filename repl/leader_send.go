@@ -16,7 +16,7 @@ import (
 // costs no memory, and nobody waits for it.
 func (s *session) runSend() error {
 	defer s.conn.Close() // wakes the reader
-	logC, cancel := s.l.cfg.Log.Subscribe(record.MovesOfWritten)
+	logC, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
 	defer cancel()
 	beat := time.NewTicker(s.l.cfg.HeartbeatInterval)
 	defer beat.Stop()

@@ -40,7 +40,7 @@ type Log interface {
 	TruncateTo(to record.Position) error
 	// Subscribe returns a coalesced signal of every move of the named marks and
 	// of a failure, and what ends it.
-	Subscribe(of record.Moves) (<-chan struct{}, func())
+	Subscribe(of record.PositionMask) (<-chan struct{}, func())
 	// Err is what ended the log for good, nil while it works. From then on
 	// Append and AppendRaw return errors too.
 	Err() error

@@ -20,7 +20,7 @@ func TestBadPeers(t *testing.T) {
 	checkGoroutines(t)
 	batch := func(epoch record.Epoch, at record.Position) []byte {
 		b := message("x")
-		return b.Seal(epoch, at, 0, time.Unix(0, 0), b.Prepare())
+		return b.Seal(epoch, at, 0, time.Unix(0, 0), b.BodyChecksum())
 	}
 	damaged := batch(1, 0)
 	damaged[len(damaged)-1] ^= 1

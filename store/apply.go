@@ -21,7 +21,7 @@ func (s *Store) openIndex() error {
 	case err != nil:
 		return err
 	default:
-		why = s.misfit(ix)
+		why = s.indexMismatch(ix)
 	}
 	s.setIndex(ix)
 	if why == "" {
@@ -31,7 +31,7 @@ func (s *Store) openIndex() error {
 		}
 	} else {
 		s.recovered.IndexRebuilt = why
-		if err := s.discardIndex(0); err != nil {
+		if err := s.rebuildIndex(0); err != nil {
 			return err
 		}
 	}
@@ -49,7 +49,7 @@ func (s *Store) openIndex() error {
 
 // indexMismatch describes why an index does not belong to this log, or returns "". The index
 // matches if the log has the index's epoch at the applied position.
-func (s *Store) misfit(ix *index.Index) string {
+func (s *Store) indexMismatch(ix *index.Index) string {
 	applied, _ := ix.Applied()
 	pos := s.log.Positions()
 	if applied == 0 && pos.Start > 0 {
@@ -107,7 +107,7 @@ func (s *Store) setIndex(ix *index.Index) {
 
 // rebuildIndex replaces the index with one rebuilt from the log up to a position. The new index
 // ignores the skipped batches. The caller holds s.applying or is opening the store.
-func (s *Store) discardIndex(upTo record.Position, skipped ...index.Skipped) error {
+func (s *Store) rebuildIndex(upTo record.Position, skipped ...index.Skipped) error {
 	if ix := s.Index(); ix != nil {
 		ix.Close() // the error is irrelevant, because the index is wiped next
 	}
@@ -119,14 +119,14 @@ func (s *Store) discardIndex(upTo record.Position, skipped ...index.Skipped) err
 		return err
 	}
 	defer s.setIndex(ix) // publish last, so that readers never see a half-built index
-	if err := s.beginIndex(ix); err != nil {
+	if err := s.seedIndex(ix); err != nil {
 		return err
 	}
-	s.halt = halt{}
+	s.halt = haltState{}
 	for _, skip := range skipped {
 		ix.Skip(skip)
 	}
-	return s.apply(ix, upTo, nil)
+	return s.applyToIndex(ix, upTo, nil)
 }
 
 // Apply applies the batches that end at or below the committed position to. Batches that are
@@ -143,9 +143,9 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 		return ErrClosed
 	}
 	before, _ := ix.Applied()
-	err := s.apply(ix, to, sink)
+	err := s.applyToIndex(ix, to, sink)
 	if vfs.IsFull(err) {
-		return s.outwait(before, to, sink, err)
+		return s.retryApplyWhenSpaceFrees(before, to, sink, err)
 	}
 	if !errors.Is(err, index.ErrCorrupt) {
 		return err
@@ -155,35 +155,35 @@ func (s *Store) Apply(to record.Position, sink index.Sink) error {
 		before = at
 	}
 	s.cfg.Logger.Warn("rebuilding the index from the log", "why", err, "position", before)
-	if err := s.discardIndex(before); err != nil {
+	if err := s.rebuildIndex(before); err != nil {
 		return err
 	}
-	return s.apply(s.Index(), to, sink)
+	return s.applyToIndex(s.Index(), to, sink)
 }
 
-func (s *Store) apply(ix *index.Index, to record.Position, sink index.Sink) error {
+func (s *Store) applyToIndex(ix *index.Index, to record.Position, sink index.Sink) error {
 	defer s.applyBuf.Reset()
 	for {
 		at, _ := ix.Applied()
-		s.log.Applied(at)
+		s.log.ReleaseApplied(at)
 		if at >= to {
 			return nil
 		}
 		if bad := s.halt.err; bad != nil && bad.Header.Position == at {
-			if err := s.passOver(ix, bad, to); err != nil {
+			if err := s.findSkipDecision(ix, bad, to); err != nil {
 				return err
 			}
 		}
-		s.keepBase(ix, at) // a read never crosses a segment boundary, so no base is missed
+		s.writeBase(ix, at) // a read never crosses a segment boundary, so no base is missed
 		raw, err := s.log.ReadInto(&s.applyBuf, at, int(min(to-at, applyChunk)))
 		if err != nil {
 			return fmt.Errorf("apply log from position %d: %w", at, err)
 		}
-		if raw = upTo(raw, to); len(raw) == 0 {
+		if raw = batchesUpTo(raw, to); len(raw) == 0 {
 			return nil
 		}
 		if err := ix.Apply(raw, sink); err != nil {
-			if ix, err = s.goOn(ix, to, sink, err); err != nil {
+			if ix, err = s.handleApplyError(ix, to, sink, err); err != nil {
 				return fmt.Errorf("apply log from position %d: %w", at, err)
 			}
 		}
@@ -191,7 +191,7 @@ func (s *Store) apply(ix *index.Index, to record.Position, sink index.Sink) erro
 }
 
 // batchesUpTo returns the leading batches of raw that end at or below to.
-func upTo(raw []byte, to record.Position) []byte {
+func batchesUpTo(raw []byte, to record.Position) []byte {
 	n := 0
 	for h := range record.Batches(raw) {
 		if h.End() > to {
@@ -267,10 +267,10 @@ func (s *Store) Truncate(to record.Position) error {
 		return fmt.Errorf("%w: cut to %d asked for, segments below %d were freed by what lies below %d; "+
 			"empty the data directory so that the node copies everything from its peers", ErrTrimmed, to, s.start.Base, s.start.Applied)
 	}
-	s.halt = halt{}
+	s.halt = haltState{}
 	if applied, _ := ix.Applied(); applied > to || ix.SkippedUpTo() > to {
 		s.cfg.Logger.Warn("truncating below what the index reflects: it starts again", "position", to, "applied", applied)
-		if err := s.discardIndex(0); err != nil {
+		if err := s.rebuildIndex(0); err != nil {
 			return err
 		}
 	}

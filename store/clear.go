@@ -46,7 +46,7 @@ func (s *Store) beginEmptyLog(change func(*Meta), remove func() error) error {
 	if err := s.updateMeta(func(m *Meta) { change(m); m.HasLog = false }); err != nil {
 		return err
 	}
-	if r := s.lastReceiver(); r != nil {
+	if r := s.takeReceiver(); r != nil {
 		r.Close() // the snapshot transfer is abandoned
 	}
 	if err := s.replaceLog(ix, remove); err != nil {

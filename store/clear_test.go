@@ -16,12 +16,12 @@ import (
 
 // Clear frees the space of an unneeded log and starts a new incarnation.
 func TestClear(t *testing.T) {
-	disk, cfg := takerDisk(t)
+	disk, cfg := receiverDisk(t)
 	faults := vfstest.NewFaults(disk)
 	cfg.FS = faults
 	s := openStore(t, cfg)
 	was := s.Meta()
-	r, err := s.Receive(makeSnapshot(t, giver(t)).Manifest())
+	r, err := s.Receive(makeSnapshot(t, senderStore(t)).Manifest())
 	require.NoError(t, err)
 	require.NoError(t, r.Close())
 
@@ -41,7 +41,7 @@ func TestClear(t *testing.T) {
 	_, err = disk.Stat("/node/data/" + snapshot.IncomingDir)
 	require.Error(t, err)
 
-	from := giver(t)
+	from := senderStore(t)
 	snap := makeSnapshot(t, from)
 	_, err = receiveAndInstall(s, snap)
 	require.NoError(t, err)
@@ -87,21 +87,21 @@ func TestAbandonEndsAnApplyThatWaitsForSpace(t *testing.T) {
 
 // After a crash during Clear, either the old log is complete or the store has a new incarnation.
 func TestClearCrash(t *testing.T) {
-	_, cfg := takerDisk(t)
+	_, cfg := receiverDisk(t)
 	s := openStore(t, cfg)
 	oldLog, was := logBytes(t, s), s.Meta()
 	whole, anew := 0, 0
 	for dieAt, done := 1, false; !done; dieAt++ {
 		for outcome := range 2 {
 			where := fmt.Sprintf("call %d outcome %d", dieAt, outcome)
-			disk, cfg := takerDisk(t)
+			disk, cfg := receiverDisk(t)
 			s := openStore(t, cfg)
 			require.NoError(t, s.Close())
 			was = s.Meta()
 			var calls atomic.Int64
 			var dead atomic.Bool
 			cfg.FS = vfs.NewHook(disk, func(op vfs.Op) error {
-				if op.Changes() && calls.Add(1) >= int64(dieAt) {
+				if op.Mutates() && calls.Add(1) >= int64(dieAt) {
 					dead.Store(true)
 					return vfstest.ErrCrashed
 				}

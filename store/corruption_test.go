@@ -162,14 +162,14 @@ func TestDamageAboveAStaleMarkIsRecordedAsLoss(t *testing.T) {
 	}
 }
 
-func TestKillAtAnyCallIsNoLoss(t *testing.T) {
+func TestProcessCrashRecordsNoLoss(t *testing.T) {
 	mem := vfstest.NewMem()
 	kills := make(chan *vfstest.Mem, 1000)
 	cfg := memberConfig(mem)
 	cfg.SegmentSize = 4 << 10
 	var armed atomic.Bool
 	cfg.FS = vfs.NewHook(mem, func(op vfs.Op) error {
-		if armed.Load() && op.Changes() {
+		if armed.Load() && op.Mutates() {
 			kills <- mem.Clone()
 		}
 		return nil
@@ -280,7 +280,7 @@ func TestUnknownFilesAreIgnored(t *testing.T) {
 
 func TestUnusableMetaIsRebuiltAsNewDisk(t *testing.T) {
 	var backup bytes.Buffer
-	_, err := makeSnapshot(t, giver(t)).WriteTo(&backup)
+	_, err := makeSnapshot(t, senderStore(t)).WriteTo(&backup)
 	require.NoError(t, err)
 	intact := vfstest.NewMem()
 	before, err := store.Restore(t.Context(), memberConfig(intact), "n1", &backup)
@@ -300,7 +300,7 @@ func TestUnusableMetaIsRebuiltAsNewDisk(t *testing.T) {
 			require.NotEqual(t, before.Incarnation, m.Incarnation)
 			require.Equal(t, before.ClusterID, m.ClusterID)
 			require.Equal(t, want.Log().Positions().Epoch, m.Sealed)
-			require.Equal(t, messages(t, want), messages(t, s))
+			require.Equal(t, listMessages(t, want), listMessages(t, s))
 			require.Equal(t, m, openStore(t, memberConfig(disk.Drop())).Meta())
 		})
 	}
@@ -349,7 +349,7 @@ func TestRepairKeepsASuspectTail(t *testing.T) {
 }
 
 func TestSalvageOfTrimmedLog(t *testing.T) {
-	s := trimmed(t)
+	s := trimmedStore(t)
 	want, end := dump(t, s), s.Log().Positions().Append
 	_, err := s.Quarantine(true)
 	require.NoError(t, err)
@@ -374,7 +374,7 @@ func TestCrashDuringQuarantine(t *testing.T) {
 		}
 		crashes := make(chan *vfstest.Mem, 1000)
 		s := openStore(t, memberConfig(vfs.NewHook(disk, func(op vfs.Op) error {
-			if op.Changes() {
+			if op.Mutates() {
 				crashes <- disk.Clone()
 			}
 			return nil
@@ -404,7 +404,7 @@ func TestVerifyFilesOfAnOpenStore(t *testing.T) {
 		"corrupt base":    func(d vfs.FS, start record.Position) { editFile(t, d, wal.BasePath("/trimmed", start), flipFirst) },
 	} {
 		disk := vfstest.NewMem()
-		s := trimmedOn(t, disk)
+		s := trimmedStoreOn(t, disk)
 		require.NoError(t, s.VerifyFiles(), name)
 		harm(disk, s.Log().Positions().Start)
 		require.ErrorAs(t, s.VerifyFiles(), new(*wal.CorruptionError), name)

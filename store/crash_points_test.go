@@ -29,13 +29,13 @@ var crashModes = []struct {
 }
 
 // crashAtCall returns a file system that crashes at the given mutating call.
-func countdown(disk *vfstest.Mem, dieAt int) (*vfs.Hook, func() int) {
+func crashAtCall(disk *vfstest.Mem, dieAt int) (*vfs.Hook, func() int) {
 	var mu sync.Mutex
 	calls := 0
 	hook := vfs.NewHook(disk, func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if op.Changes() {
+		if op.Mutates() {
 			calls++
 		}
 		if dieAt > 0 && calls >= dieAt {
@@ -52,7 +52,7 @@ func countdown(disk *vfstest.Mem, dieAt int) (*vfs.Hook, func() int) {
 
 // runScript runs a small fixed workload that covers every disk operation of the store. It stops at
 // the first error.
-func script(s *store.Store, m *model) error {
+func runScript(s *store.Store, m *model) error {
 	rng := rand.New(rand.NewPCG(1, 2))
 	group := func(n int) error {
 		for range n {
@@ -108,13 +108,13 @@ func script(s *store.Store, m *model) error {
 
 // runUntilCrash runs the script until a crash at the given call, and returns the disk and its
 // expected content. Background goroutines make the order of calls vary slightly between runs.
-func live(t *testing.T, dieAt int) (*vfstest.Mem, *model, int) {
+func runUntilCrash(t *testing.T, dieAt int) (*vfstest.Mem, *model, int) {
 	disk := vfstest.NewMem()
-	hook, calls := countdown(disk, dieAt)
+	hook, calls := crashAtCall(disk, dieAt)
 	m := &model{depth: map[string]record.Sequence{}}
 	s, err := store.Open(crashConfig(hook))
 	if err == nil {
-		if err = script(s, m); err == nil {
+		if err = runScript(s, m); err == nil {
 			err = s.Close()
 		} else {
 			defer s.Close()
@@ -137,7 +137,7 @@ func (m *model) clone() *model {
 // compares the recovered store with the model. It also crashes one recovery in 20 at each of its
 // calls, or all of them with BATON_EXHAUSTIVE. Without the long tests, it uses every third call.
 func TestCrashAtEveryCall(t *testing.T) {
-	_, _, total := live(t, 0)
+	_, _, total := runUntilCrash(t, 0)
 	require.Greater(t, total, 80, "the script is too small to tell anything")
 	sample := 20 // crash one recovery in this many
 	if os.Getenv("BATON_EXHAUSTIVE") != "" {
@@ -151,7 +151,7 @@ func TestCrashAtEveryCall(t *testing.T) {
 				t.Parallel()
 				for dieAt := 1; dieAt <= total; dieAt += stride {
 					where := fmt.Sprintf("call %d, %s", dieAt, mode.name)
-					disk, m, _ := live(t, dieAt)
+					disk, m, _ := runUntilCrash(t, dieAt)
 					found := mode.crash(disk, uint64(dieAt))
 					points.Add(1)
 					if (dieAt+7*i)%sample == 0 {
@@ -172,7 +172,7 @@ func crashRecovery(t *testing.T, where string, found *vfstest.Mem, m *model, mod
 	for dieAt := 1; ; dieAt++ {
 		at := fmt.Sprintf("%s, then call %d of the recovery", where, dieAt)
 		disk := found.Clone()
-		hook, _ := countdown(disk, dieAt)
+		hook, _ := crashAtCall(disk, dieAt)
 		s, err := store.Open(crashConfig(hook))
 		if err == nil {
 			s.Close() // the crash may hit the store's background work
@@ -190,7 +190,7 @@ func reopenTwice(t *testing.T, where string, disk *vfstest.Mem, m *model) {
 	for i := range 2 {
 		s, err := store.Open(crashConfig(disk))
 		require.NoError(t, err, where)
-		check(t, where, s, m)
+		checkAgainstModel(t, where, s, m)
 		d, err := s.Index().Dump()
 		require.NoError(t, err, where)
 		if i == 0 {

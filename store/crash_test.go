@@ -71,7 +71,7 @@ func seedOf(t *testing.T) uint64 {
 
 // TestRandomCrashes runs a random workload until a simulated crash at a random disk call. It then
 // reopens the store and compares it with the model, repeatedly on the same directory.
-func TestCrash(t *testing.T) {
+func TestRandomCrashes(t *testing.T) {
 	seed := seedOf(t)
 	lives := 40
 	if !longtest.Wanted() {
@@ -88,7 +88,7 @@ func TestCrash(t *testing.T) {
 				dieAt /= 10
 			}
 			hook := vfs.NewHook(disk, func(op vfs.Op) error {
-				if op.Changes() && calls.Add(1) > dieAt {
+				if op.Mutates() && calls.Add(1) > dieAt {
 					return vfstest.ErrCrashed
 				}
 				return nil
@@ -96,8 +96,8 @@ func TestCrash(t *testing.T) {
 			where := fmt.Sprintf("seed %d run %d life %d", seed, run, life)
 			s, err := store.Open(crashConfig(hook))
 			if err == nil {
-				check(t, where, s, m)
-				workload(t, where, rng, s, m)
+				checkAgainstModel(t, where, s, m)
+				runRandomWorkload(t, where, rng, s, m)
 			} else {
 				requireCrash(t, err, where)
 			}
@@ -113,7 +113,7 @@ func TestCrash(t *testing.T) {
 		}
 		s, err := store.Open(crashConfig(disk))
 		require.NoError(t, err)
-		check(t, fmt.Sprintf("seed %d run %d end", seed, run), s, m)
+		checkAgainstModel(t, fmt.Sprintf("seed %d run %d end", seed, run), s, m)
 		require.NoError(t, s.Close())
 	}
 }
@@ -131,7 +131,7 @@ func crashConfig(fs vfs.FS) store.Config {
 }
 
 // runRandomWorkload runs until the first error, which must be the simulated crash.
-func workload(t *testing.T, where string, rng *rand.Rand, s *store.Store, m *model) {
+func runRandomWorkload(t *testing.T, where string, rng *rand.Rand, s *store.Store, m *model) {
 	for range 150 {
 		var err error
 		switch n := rng.IntN(100); {
@@ -203,7 +203,7 @@ func appendSome(rng *rand.Rand, s *store.Store, m *model) error {
 	if rng.IntN(2) == 0 {
 		end, err = s.Log().Append(epoch, m.commit, b)
 	} else {
-		end, err = s.Log().AppendRaw(b.Seal(epoch, at, m.commit, time.UnixMicro(1), b.Prepare()))
+		end, err = s.Log().AppendRaw(b.Seal(epoch, at, m.commit, time.UnixMicro(1), b.BodyChecksum()))
 	}
 	if err == nil {
 		m.batches = append(m.batches, modelBatch{at, end, epoch, first})
@@ -213,7 +213,7 @@ func appendSome(rng *rand.Rand, s *store.Store, m *model) error {
 
 // checkAgainstModel compares a reopened store with the model, and updates the model with the
 // outcome of in-flight operations.
-func check(t *testing.T, where string, s *store.Store, m *model) {
+func checkAgainstModel(t *testing.T, where string, s *store.Store, m *model) {
 	pos := s.Log().Positions()
 	require.Equal(t, pos.Append, pos.Flush, where)
 	if m.truncating && pos.Append < m.flushed {

@@ -13,7 +13,7 @@ import (
 
 const (
 	// spacePollInterval is how often Apply checks for free space while the disk is full.
-	spacePause = 100 * time.Millisecond
+	spacePollInterval = 100 * time.Millisecond
 	// spaceProbe is the number of bytes that must be free before an index write is retried. It is
 	// capped at half of the index reserve.
 	spaceProbe = 1 << 20
@@ -24,11 +24,11 @@ const (
 // Waiting loses nothing, because the log has all the data. The index stays readable until there is
 // space to reopen it. before is the position up to which the sink has been notified. The caller
 // holds s.applying.
-func (s *Store) outwait(before, to record.Position, sink index.Sink, err error) error {
+func (s *Store) retryApplyWhenSpaceFrees(before, to record.Position, sink index.Sink, err error) error {
 	s.cfg.Logger.Warn("the disk is full: the index waits for space", "dir", s.cfg.Dir, "error", err)
 	for vfs.IsFull(err) {
 		if !s.useReserve(s.reserves.index, 0) {
-			<-time.After(spacePause)
+			<-time.After(spacePollInterval)
 		}
 		s.mu.Lock()
 		closed, abandoned := s.mu.closed, s.mu.abandoned
@@ -39,32 +39,32 @@ func (s *Store) outwait(before, to record.Position, sink index.Sink, err error) 
 		if closed {
 			return fmt.Errorf("%w: the disk was full: %w", ErrClosed, err)
 		}
-		if s.probe() != nil {
+		if s.probeFreeSpace() != nil {
 			continue // any probe error leaves the index untouched, so keep waiting
 		}
 		if at, _ := s.Index().Applied(); at > before {
 			before = at
 		}
 		if err = s.Index().Reopen(); errors.Is(err, index.ErrCorrupt) {
-			err = s.discardIndex(before)
+			err = s.rebuildIndex(before)
 		}
 		if err == nil {
-			err = s.apply(s.Index(), before, nil) // completes an interrupted rebuild, without notifying the sink
+			err = s.applyToIndex(s.Index(), before, nil) // completes an interrupted rebuild, without notifying the sink
 		}
 		if err == nil {
-			err = s.apply(s.Index(), to, sink)
+			err = s.applyToIndex(s.Index(), to, sink)
 		}
 	}
 	return err
 }
 
 // probeFreeSpace writes and removes a temporary file to test whether the disk has space.
-func (s *Store) probe() error {
+func (s *Store) probeFreeSpace() error {
 	path := filepath.Join(s.cfg.Dir, probeFile)
 	f, err := s.cfg.FS.Create(path)
 	if err != nil {
 		return err
 	}
-	_, err = f.WriteAt(make([]byte, min(spaceProbe, s.reserves.index.bytes/2)), 0)
+	_, err = f.WriteAt(make([]byte, min(spaceProbe, s.reserves.index.target/2)), 0)
 	return errors.Join(err, f.Close(), s.cfg.FS.Remove(path))
 }

@@ -67,7 +67,7 @@ func (f *fullScript) run(s *store.Store) error {
 		return err
 	}
 	f.acked = true
-	did, err := s.Trim(context.Background(), everywhere)
+	did, err := s.Trim(context.Background(), noTrimLimit)
 	f.trimmed = did.Segments > 0
 	if err == nil {
 		err = seal(7)
@@ -86,7 +86,7 @@ func TestFullDiskCrashPoints(t *testing.T) {
 		f := &fullScript{disk: vfstest.NewDisk(mem, 1<<20)}
 		var calls atomic.Int64
 		s, err := store.Open(crashConfig(vfs.NewHook(f.disk, func(op vfs.Op) error {
-			if op.Changes() && calls.Add(1) > dieAt {
+			if op.Mutates() && calls.Add(1) > dieAt {
 				return vfstest.ErrCrashed
 			}
 			return nil

@@ -18,7 +18,7 @@ import (
 
 // TestApplyWaitsForDiskSpace checks that Apply resumes when space is freed, and that the index then
 // matches the log.
-func TestIndexOutwaitsAFullDisk(t *testing.T) {
+func TestApplyWaitsForDiskSpace(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
 	cfg := store.Config{Dir: "/data", FS: faults}
@@ -135,7 +135,7 @@ func TestFullDiskIsDrained(t *testing.T) {
 		require.NoError(t, s.Apply(end, nil))
 		q, _ := s.Index().Queue("q1")
 		require.EqualValues(t, sent-from-15, q.Depth, "an ack takes effect at once")
-		did, err := s.Trim(t.Context(), everywhere)
+		did, err := s.Trim(t.Context(), noTrimLimit)
 		require.NoError(t, err)
 		trimmed += did.Segments
 	}

@@ -20,73 +20,73 @@ const (
 	metaReserveFile  = "reserve-meta"
 
 	// indexReserveBytes must cover one goleveldb journal, one table and a compaction.
-	indexReserveBytes = 32 << 20
-	indexReserveLeast = 1 << 20 // size of the index reserve until the first segment is full
-	metaReserveBytes  = 256 << 10
-	reserveChunk      = 1 << 20
+	indexReserveBytes   = 32 << 20
+	indexReserveInitial = 1 << 20 // size of the index reserve until the first segment is full
+	metaReserveBytes    = 256 << 10
+	reserveChunk        = 1 << 20
 
-	reservePause = 250 * time.Millisecond // interval between attempts to refill the reserves
+	refillInterval = 250 * time.Millisecond // interval between attempts to refill the reserves
 )
 
 // reserve is a file that holds disk space for emergencies. It is guarded by Store.reserves.
 type reserve struct {
-	fs    vfs.FS
-	path  string
-	bytes int64 // target size of the file in bytes
-	has   int64 // current size of the file in bytes
+	fs     vfs.FS
+	path   string
+	target int64 // target size of the file in bytes
+	size   int64 // current size of the file in bytes
 }
 
 // fill grows the file to its target size. If that fails, it releases the partly allocated space.
 func (r *reserve) fill() error {
-	if r.has >= r.bytes {
+	if r.size >= r.target {
 		return nil
 	}
 	open := r.fs.Open
-	if r.has == 0 {
+	if r.size == 0 {
 		open = r.fs.Create
 	}
 	f, err := open(r.path)
 	if err != nil {
 		return fmt.Errorf("open %s: %w", r.path, err)
 	}
-	for off := r.has; off < r.bytes && err == nil; off += reserveChunk {
-		_, err = vfs.Allocate(f, off, min(reserveChunk, r.bytes-off))
+	for off := r.size; off < r.target && err == nil; off += reserveChunk {
+		_, err = vfs.Allocate(f, off, min(reserveChunk, r.target-off))
 	}
-	if err != nil && r.has > 0 {
-		err = errors.Join(err, f.Truncate(r.has))
+	if err != nil && r.size > 0 {
+		err = errors.Join(err, f.Truncate(r.size))
 	}
 	if cerr := f.Close(); err == nil {
 		err = cerr
 	}
 	if err == nil {
-		r.has = r.bytes
+		r.size = r.target
 		return nil
 	}
 	err = fmt.Errorf("fill %s: %w", r.path, err)
-	if r.has == 0 {
-		err = errors.Join(err, r.drop())
+	if r.size == 0 {
+		err = errors.Join(err, r.removeFile())
 	}
 	return err
 }
 
 // shrinkTo truncates the file to keep bytes, or removes it if keep is 0.
-func (r *reserve) shrink(keep int64) error {
+func (r *reserve) shrinkTo(keep int64) error {
 	if keep == 0 {
-		return r.drop()
+		return r.removeFile()
 	}
 	f, err := r.fs.Open(r.path)
 	if err != nil {
 		return err
 	}
 	if err = f.Truncate(keep); err == nil {
-		r.has = keep
+		r.size = keep
 	}
 	return errors.Join(err, f.Close())
 }
 
 // removeFile deletes the reserve file to free its space.
-func (r *reserve) drop() error {
-	r.has = 0
+func (r *reserve) removeFile() error {
+	r.size = 0
 	err := r.fs.Remove(r.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -96,9 +96,9 @@ func (r *reserve) drop() error {
 
 func (s *Store) initReserves() {
 	of := func(name string, bytes int64) *reserve {
-		return &reserve{fs: s.cfg.FS, path: filepath.Join(s.cfg.Dir, name), bytes: min(bytes, s.segmentSize()/2)}
+		return &reserve{fs: s.cfg.FS, path: filepath.Join(s.cfg.Dir, name), target: min(bytes, s.segmentSize()/2)}
 	}
-	s.reserves.index, s.reserves.meta = of(indexReserveFile, indexReserveLeast), of(metaReserveFile, metaReserveBytes)
+	s.reserves.index, s.reserves.meta = of(indexReserveFile, indexReserveInitial), of(metaReserveFile, metaReserveBytes)
 }
 
 func (s *Store) segmentSize() int64 {
@@ -113,9 +113,9 @@ func (s *Store) segmentSize() int64 {
 func (s *Store) growReserve() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	if most := min(indexReserveBytes, s.segmentSize()/2); s.reserves.index.bytes < most {
-		s.reserves.index.bytes = most
-		s.refillLater()
+	if most := min(indexReserveBytes, s.segmentSize()/2); s.reserves.index.target < most {
+		s.reserves.index.target = most
+		s.startRefill()
 	}
 }
 
@@ -128,19 +128,19 @@ func (s *Store) openReserves() error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		r.has = info.Size
+		r.size = info.Size
 	}
 	err := s.fillReserves()
 	if vfs.IsFull(err) {
 		s.reserves.held = true
-		s.refillLater()
+		s.startRefill()
 		return nil
 	}
 	return err
 }
 
 // holdLogSpace stops a newly opened log from allocating space while the reserves are incomplete.
-func (s *Store) holdLog() {
+func (s *Store) holdLogSpace() {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
 	if s.reserves.held {
@@ -160,25 +160,25 @@ func (s *Store) fillReserves() error {
 func (s *Store) useReserve(r *reserve, keep int64) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
-	if r.has <= keep {
+	if r.size <= keep {
 		return false
 	}
 	s.reserves.held = true
 	if log := s.Log(); log != nil {
 		log.HoldSpace(true)
 	}
-	bytes := r.has - keep
-	if err := r.shrink(keep); err != nil {
+	bytes := r.size - keep
+	if err := r.shrinkTo(keep); err != nil {
 		s.cfg.Logger.Warn("could not give the reserve free", "file", r.path, "err", err)
 	}
 	s.cfg.Logger.Warn("the disk is full: using the reserve", "file", r.path, "bytes", bytes)
-	s.refillLater()
+	s.startRefill()
 	return true
 }
 
 // keptForSeals returns the number of bytes of the META reserve that other files must not use. A
 // node that cannot record a seal cannot vote.
-func (s *Store) keptForSeals() int64 { return s.reserves.meta.bytes / 2 }
+func (s *Store) keptForSeals() int64 { return s.reserves.meta.target / 2 }
 
 // withReserve runs a small write. If the disk is full, it frees all but keep bytes of the META
 // reserve and retries once. do must have no effect when it fails on a full disk.
@@ -192,7 +192,7 @@ func (s *Store) withReserve(keep int64, do func() error) error {
 }
 
 // startRefill starts runRefill unless it is already running. The caller holds s.reserves.
-func (s *Store) refillLater() {
+func (s *Store) startRefill() {
 	if s.reserves.refilling || s.reserves.closed {
 		return
 	}
@@ -203,7 +203,7 @@ func (s *Store) refillLater() {
 // runRefill refills the reserves when disk space is available, and then lets the log allocate space
 // again.
 func (s *Store) runRefill() {
-	tick := time.NewTicker(reservePause)
+	tick := time.NewTicker(refillInterval)
 	defer tick.Stop()
 	said := ""
 	for {
@@ -212,18 +212,18 @@ func (s *Store) runRefill() {
 		case <-s.reserves.closing:
 			return
 		}
-		if s.refill(&said) {
+		if s.tryRefill(&said) {
 			return
 		}
 	}
 }
 
 // tryRefill attempts to refill the reserves and reports whether they are complete.
-func (s *Store) refill(said *string) bool {
+func (s *Store) tryRefill(said *string) bool {
 	s.reserves.Lock()
 	defer s.reserves.Unlock()
 	// Wait for twice the missing space, so that the refill does not make concurrent writes fail.
-	missing := s.reserves.meta.bytes - s.reserves.meta.has + s.reserves.index.bytes - s.reserves.index.has
+	missing := s.reserves.meta.target - s.reserves.meta.size + s.reserves.index.target - s.reserves.index.size
 	if free, known := vfs.Free(s.cfg.FS, s.cfg.Dir); known && free < 2*missing {
 		return false
 	}

@@ -18,7 +18,7 @@ func TestMetaCallsInOrder(t *testing.T) {
 	var calls []string
 	mem := vfstest.NewMem()
 	s := openStore(t, store.Config{Dir: "/data", FS: vfs.NewHook(mem, func(op vfs.Op) error {
-		if op.Changes() && (strings.Contains(op.Name, "META") || op.Name == "/data") {
+		if op.Mutates() && (strings.Contains(op.Name, "META") || op.Name == "/data") {
 			mu.Lock()
 			defer mu.Unlock()
 			calls = append(calls, string(op.Kind)+" "+op.Name)

@@ -64,7 +64,7 @@ func (s *Store) canQuarantine(err error) bool {
 // reopenWithoutLog quarantines a log that Open refused and opens the store with
 // an empty one. Meta.Loss keeps the last known end of the old log.
 func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
-	err := s.shut() // close the log before moving its directory, where it creates files
+	err := s.closeFiles() // close the log before moving its directory, where it creates files
 	var moved string
 	if err == nil {
 		moved, err = s.quarantineUnreadable()
@@ -74,8 +74,8 @@ func (s *Store) reopenWithoutLog(cause error) (*Store, error) {
 	}
 	s.cfg.Logger.Error("corrupt log quarantined", "dir", moved, "err", cause)
 	again := newStore(s.cfg)
-	if err := again.open(); err != nil {
-		return nil, errors.Join(err, again.release())
+	if err := again.openFiles(); err != nil {
+		return nil, errors.Join(err, again.closeAndUnlock())
 	}
 	again.recovered.MetaLost = s.recovered.MetaLost
 	again.recovered.Quarantined = fmt.Sprintf("%v (moved to %s)", cause, moved)

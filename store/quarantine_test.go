@@ -16,7 +16,7 @@ import (
 
 // TestQuarantineWaitsForSpareCreation covers corruption that is detected while the log is creating
 // a spare file.
-func TestDamagedLogIsMovedAsideWhole(t *testing.T) {
+func TestQuarantineWaitsForSpareCreation(t *testing.T) {
 	cfg := store.Config{Dir: t.TempDir(), SegmentSize: 16 << 10}
 	s := openStore(t, cfg)
 	at := fill(t, s, 1, 200)

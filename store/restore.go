@@ -18,7 +18,7 @@ import (
 
 // restoredEpochGap is added to the epoch of a restored cluster. It avoids epochs that the original
 // cluster may have used after the backup, because an epoch must identify one history.
-const restoredLeap = 1000
+const restoredEpochGap = 1000
 
 // restoringFile marks a data directory as partly restored. Restore works in place, because the
 // directory may be a mount point, a symbolic link or the only writable location.
@@ -47,7 +47,7 @@ func Restore(ctx context.Context, cfg Config, node string, backup io.Reader) (Me
 	if err := vfs.WriteFile(fsys, mark, nil); err != nil {
 		return Meta{}, errors.Join(err, s.Close())
 	}
-	m, err := s.restore(ctx, node, backup)
+	m, err := s.restoreBackup(ctx, node, backup)
 	if err = errors.Join(err, s.Close()); err != nil {
 		if left := vfs.RemoveBelow(fsys, dir, restoringFile, lostAndFound); left != nil {
 			return m, errors.Join(err, left)
@@ -68,7 +68,7 @@ func (s *Store) AdoptCluster(id string) error {
 	return s.updateMeta(func(m *Meta) { m.ClusterID = id })
 }
 
-func halfRestored(fsys vfs.FS, dir string) error {
+func checkRestoreComplete(fsys vfs.FS, dir string) error {
 	_, err := fsys.Stat(filepath.Join(dir, restoringFile))
 	switch {
 	case err == nil:
@@ -79,10 +79,10 @@ func halfRestored(fsys vfs.FS, dir string) error {
 	return err
 }
 
-func (s *Store) restore(ctx context.Context, node string, backup io.Reader) (m Meta, err error) {
+func (s *Store) restoreBackup(ctx context.Context, node string, backup io.Reader) (m Meta, err error) {
 	var r *snapshot.Receiver
 	var from snapshot.Manifest
-	err = snapshot.ReadBackup(backup, func(m snapshot.Manifest) (snapshot.Taker, error) {
+	err = snapshot.ReadBackup(backup, func(m snapshot.Manifest) (snapshot.ChunkWriter, error) {
 		from = m
 		err := s.SetIdentity(m.ClusterID, node)
 		if err == nil {
@@ -105,13 +105,13 @@ func (s *Store) restore(ctx context.Context, node string, backup io.Reader) (m M
 	if err := s.updateMeta(func(m *Meta) { m.ClusterID = restoredPrefix + rand.Text() }); err != nil {
 		return m, err
 	}
-	return s.Meta(), s.begin(ctx, from.Epoch+restoredLeap)
+	return s.Meta(), s.appendRestoredEpoch(ctx, from.Epoch+restoredEpochGap)
 }
 
 // appendRestoredEpoch starts an epoch in which this node is the only voter, so that no leader can
 // be elected without it. It appends the epoch-start record twice, because the second batch header
 // marks the first batch as committed.
-func (s *Store) begin(ctx context.Context, epoch record.Epoch) error {
+func (s *Store) appendRestoredEpoch(ctx context.Context, epoch record.Epoch) error {
 	m := s.Meta()
 	start := record.EpochStart{ClusterID: m.ClusterID, Leader: m.Node, Replicas: 1, Members: map[string]string{m.Node: m.Incarnation}}
 	end := s.log.Positions().Append

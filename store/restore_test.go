@@ -16,19 +16,19 @@ import (
 )
 
 func verifyBackup(b []byte) error {
-	return snapshot.ReadBackup(bytes.NewReader(b), func(m snapshot.Manifest) (snapshot.Taker, error) { return snapshot.NewCheck(m), nil })
+	return snapshot.ReadBackup(bytes.NewReader(b), func(m snapshot.Manifest) (snapshot.ChunkWriter, error) { return snapshot.NewVerifier(m), nil })
 }
 
 // trimmedStore returns a store whose log has been trimmed.
-func trimmed(t *testing.T) *store.Store { return trimmedOn(t, vfstest.NewMem()) }
+func trimmedStore(t *testing.T) *store.Store { return trimmedStoreOn(t, vfstest.NewMem()) }
 
-func trimmedOn(t *testing.T, disk *vfstest.Mem) *store.Store {
-	k := newKeeper(t, seedOf(t), 1)
+func trimmedStoreOn(t *testing.T, disk *vfstest.Mem) *store.Store {
+	k := newRetentionDriver(t, seedOf(t), 1)
 	cfg := crashConfig(disk)
 	cfg.Dir = "/trimmed"
 	s := openStore(t, cfg)
 	require.NoError(t, s.SetIdentity("c1", "n1"))
-	require.NoError(t, k.work(s, 600))
+	require.NoError(t, k.runSteps(s, 600))
 	end := s.Log().Positions().Append
 	require.NoError(t, s.Log().WaitFlushed(t.Context(), end))
 	require.NoError(t, s.Apply(end, nil))
@@ -38,7 +38,7 @@ func trimmedOn(t *testing.T, disk *vfstest.Mem) *store.Store {
 
 // Restore creates a single-node cluster with all messages and a new cluster ID.
 func TestRestore(t *testing.T) {
-	for name, from := range map[string]*store.Store{"from its start": giver(t), "after a trim": trimmed(t)} {
+	for name, from := range map[string]*store.Store{"from its start": senderStore(t), "after a trim": trimmedStore(t)} {
 		t.Run(name, func(t *testing.T) {
 			var backup bytes.Buffer
 			n, err := makeSnapshot(t, from).WriteTo(&backup)
@@ -62,13 +62,13 @@ func TestRestore(t *testing.T) {
 			require.Greater(t, epoch, from.Log().Positions().Epoch+100)
 			require.Equal(t, map[string]string{"m1": s.Meta().Incarnation}, e.Members)
 			require.NoError(t, from.Apply(from.Log().Positions().Append, nil))
-			require.Equal(t, messages(t, from), messages(t, s))
+			require.Equal(t, listMessages(t, from), listMessages(t, s))
 		})
 	}
 }
 
 // listMessages describes the queues and messages in a store's index.
-func messages(t *testing.T, s *store.Store) (lines []string) {
+func listMessages(t *testing.T, s *store.Store) (lines []string) {
 	for line := range strings.Lines(dump(t, s)) {
 		if !strings.Contains(line, "epoch") && !strings.Contains(line, "applied") {
 			lines = append(lines, line)
@@ -78,9 +78,9 @@ func messages(t *testing.T, s *store.Store) (lines []string) {
 	return lines
 }
 
-func TestDamagedBackup(t *testing.T) {
+func TestRestoreRejectsCorruptBackup(t *testing.T) {
 	var backup bytes.Buffer
-	_, err := makeSnapshot(t, trimmed(t)).WriteTo(&backup)
+	_, err := makeSnapshot(t, trimmedStore(t)).WriteTo(&backup)
 	require.NoError(t, err)
 	whole := backup.Bytes()
 	for n := 0; n < len(whole); n += 97 {
@@ -96,7 +96,7 @@ func TestDamagedBackup(t *testing.T) {
 // Restore writes into the named directory itself, even after a failed attempt.
 func TestRestoreToAVolume(t *testing.T) {
 	var backup bytes.Buffer
-	_, err := makeSnapshot(t, trimmed(t)).WriteTo(&backup)
+	_, err := makeSnapshot(t, trimmedStore(t)).WriteTo(&backup)
 	require.NoError(t, err)
 	volume, link := t.TempDir(), filepath.Join(t.TempDir(), "data")
 	require.NoError(t, os.Mkdir(filepath.Join(volume, "lost+found"), 0o700))

@@ -41,7 +41,7 @@ func (s *Store) openLog() (rec wal.Recovery, err error) {
 
 // mainLogConfig returns the configuration of the current log.
 func (s *Store) mainLogConfig() wal.Config {
-	cfg := s.cfg.wal()
+	cfg := s.cfg.walConfig()
 	cfg.Start, cfg.Flushed = s.start.Base, s.start.Applied
 	cfg.MarkFile, cfg.BeforeSuspectCut = filepath.Join(s.cfg.Dir, MarkFile), s.recordSuspectTail
 	return cfg
@@ -50,20 +50,20 @@ func (s *Store) mainLogConfig() wal.Config {
 // TrimLimit returns the highest position that [Store.Trim] could trim to. Below it there are no
 // live messages, retained deduplication IDs or unapplied batches. The result is accurate to one
 // segment.
-func (s *Store) Free() (record.Position, error) {
+func (s *Store) TrimLimit() (record.Position, error) {
 	ix := s.Index()
 	if ix == nil {
 		return 0, ErrClosed
 	}
-	return free(ix)
+	return trimLimit(ix)
 }
 
-func free(ix *index.Index) (record.Position, error) {
+func trimLimit(ix *index.Index) (record.Position, error) {
 	free, _ := ix.Applied()
 	if oldest, live := ix.OldestLive(); live {
 		free = min(free, oldest)
 	}
-	id, remembered, err := ix.OldestID()
+	id, remembered, err := ix.OldestDedupID()
 	if remembered {
 		free = min(free, id)
 	}
@@ -71,7 +71,7 @@ func free(ix *index.Index) (record.Position, error) {
 }
 
 // TrimResult describes the effect of [Store.Trim]. From equals To if nothing was removed.
-type Trimmed struct {
+type TrimResult struct {
 	From, To record.Position // start of the log before and after the trim
 	Segments int
 }
@@ -82,10 +82,10 @@ type Trimmed struct {
 //
 // ctx limits the wait for the applied position to be flushed. An error loses no data, and a later
 // call resumes the trim.
-func (s *Store) Trim(ctx context.Context, limit record.Position) (Trimmed, error) {
+func (s *Store) Trim(ctx context.Context, limit record.Position) (TrimResult, error) {
 	s.trimming.Lock()
 	defer s.trimming.Unlock()
-	t, err := s.moveStart(ctx, limit)
+	t, err := s.advanceStart(ctx, limit)
 	if err != nil {
 		return t, fmt.Errorf("trim log: %w", err)
 	}
@@ -108,17 +108,17 @@ func (s *Store) Trim(ctx context.Context, limit record.Position) (Trimmed, error
 }
 
 // advanceStart durably records the highest possible log start in START. It removes no segments.
-func (s *Store) moveStart(ctx context.Context, limit record.Position) (Trimmed, error) {
+func (s *Store) advanceStart(ctx context.Context, limit record.Position) (TrimResult, error) {
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	ix := s.Index()
 	if ix == nil || s.isClosed() {
-		return Trimmed{}, ErrClosed
+		return TrimResult{}, ErrClosed
 	}
 	limit = s.Pinned(limit)
 	bases := s.log.Bases()
-	t := Trimmed{From: bases[0], To: bases[0]}
-	free, err := free(ix)
+	t := TrimResult{From: bases[0], To: bases[0]}
+	free, err := trimLimit(ix)
 	if err != nil {
 		return t, err
 	}
@@ -177,7 +177,7 @@ type Segment struct {
 // OldestLiveSegment returns the sealed segment that holds the oldest live message, which is the
 // next candidate for log compaction. The second result is false if there is no such segment, or if
 // deduplication IDs would retain it anyway.
-func (s *Store) Front() (Segment, bool, error) {
+func (s *Store) OldestLiveSegment() (Segment, bool, error) {
 	ix := s.Index()
 	if ix == nil {
 		return Segment{}, false, ErrClosed
@@ -186,7 +186,7 @@ func (s *Store) Front() (Segment, bool, error) {
 	if !live {
 		return Segment{}, false, nil
 	}
-	id, remembered, err := ix.OldestID()
+	id, remembered, err := ix.OldestDedupID()
 	if err != nil {
 		return Segment{}, false, err
 	}
@@ -205,7 +205,7 @@ func (s *Store) Front() (Segment, bool, error) {
 //
 // The scan starts at the nearest base file at or below from. It returns [wal.ErrBelowStart] if the
 // range has been trimmed.
-func (s *Store) Live(from, to record.Position, yield func(l index.Live, e record.Enqueue) error) error {
+func (s *Store) ScanLive(from, to record.Position, yield func(l index.Live, e record.Enqueue) error) error {
 	ix, log := s.Index(), s.Log()
 	if ix == nil {
 		return ErrClosed
@@ -216,21 +216,21 @@ func (s *Store) Live(from, to record.Position, yield func(l index.Live, e record
 	}
 	applied, _ := ix.Applied()
 	to = min(to, applied)
-	finder := ix.NewFinder(base)
+	finder := ix.NewLiveFinder(base)
 	for at := base.Position; at < to; {
 		raw, err := log.Read(at, applyChunk)
 		if err != nil {
 			return fmt.Errorf("look for live records from position %d: %w", at, err)
 		}
 		for h, b := range record.Batches(raw) {
-			if ix.PassesOver(h) {
+			if ix.IsSkipped(h) {
 				continue
 			}
 			for r := range record.Records(b) {
 				if r.Position >= to {
 					return nil
 				}
-				if err := show(finder, r, from, yield); err != nil {
+				if err := yieldIfLive(finder, r, from, yield); err != nil {
 					return err
 				}
 			}
@@ -240,7 +240,7 @@ func (s *Store) Live(from, to record.Position, yield func(l index.Live, e record
 	return nil
 }
 
-func show(f *index.Finder, r record.Record, from record.Position, yield func(index.Live, record.Enqueue) error) error {
+func yieldIfLive(f *index.LiveFinder, r record.Record, from record.Position, yield func(index.Live, record.Enqueue) error) error {
 	if r.Position < from {
 		return f.Skip(r)
 	}

@@ -20,12 +20,12 @@ const (
 
 // writeBase writes a base file if a segment starts at the applied position. A write error is only
 // logged, because the log can be trimmed to a later segment instead.
-func (s *Store) keepBase(ix *index.Index, at record.Position) {
-	if at == 0 || at == s.kept || !s.log.IsBase(at) {
+func (s *Store) writeBase(ix *index.Index, at record.Position) {
+	if at == 0 || at == s.lastBase || !s.log.IsBase(at) {
 		return
 	}
-	s.kept = at
-	ix.Divide()
+	s.lastBase = at
+	ix.StartSegment()
 	s.growReserve()
 	data, path := ix.Base().Encode(), wal.BasePath(s.cfg.Dir, at)
 	if has, err := vfs.ReadFile(s.cfg.FS, path, baseLimit); err != nil || !bytes.Equal(has, data) {
@@ -64,8 +64,8 @@ func (s *Store) hasBase(at record.Position) bool {
 }
 
 // seedIndex initializes an empty index from the base file at the start of a trimmed log.
-func (s *Store) beginIndex(ix *index.Index) error {
-	s.kept = 0
+func (s *Store) seedIndex(ix *index.Index) error {
+	s.lastBase = 0
 	if s.start.Base == 0 {
 		return nil
 	}
@@ -73,7 +73,7 @@ func (s *Store) beginIndex(ix *index.Index) error {
 	if err != nil {
 		return fmt.Errorf("rebuild the index: %w", err)
 	}
-	return ix.Begin(b, s.start)
+	return ix.InitFromBase(b, s.start)
 }
 
 // dropBases durably removes the base files for which gone returns true.

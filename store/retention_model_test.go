@@ -19,13 +19,13 @@ import (
 )
 
 // noTrimLimit is a limit that lets Trim remove as much as possible.
-const everywhere = ^record.Position(0)
+const noTrimLimit = ^record.Position(0)
 
 // history records all appended operations, so that the expected queues can be computed for any log
 // position.
 type history struct {
 	ops []op
-	now contents // result of all operations
+	now queueContents // result of all operations
 }
 
 // op is a record that affects the queues, in a batch that ends at end.
@@ -43,23 +43,23 @@ type op struct {
 }
 
 // queuedMessage is a message in a queue.
-type held struct {
+type queuedMessage struct {
 	message string
 	at      record.Position
 	count   uint32
 }
 
 // queueContents is the state that results from a sequence of operations.
-type contents struct {
-	live  map[string]map[record.Sequence]held
+type queueContents struct {
+	live  map[string]map[record.Sequence]queuedMessage
 	next  map[string]record.Sequence
 	ids   map[string]record.Position // keyed by queue and deduplication ID
 	floor record.Sequence
 	saved int // number of duplicates dropped
 }
 
-func (h *history) at(p record.Position) contents {
-	c := contents{live: map[string]map[record.Sequence]held{}, next: map[string]record.Sequence{}, ids: map[string]record.Position{}, floor: 1}
+func (h *history) at(p record.Position) queueContents {
+	c := queueContents{live: map[string]map[record.Sequence]queuedMessage{}, next: map[string]record.Sequence{}, ids: map[string]record.Position{}, floor: 1}
 	for _, o := range h.ops {
 		if o.end > p {
 			break
@@ -69,7 +69,7 @@ func (h *history) at(p record.Position) contents {
 	return c
 }
 
-func (c *contents) apply(o op) {
+func (c *queueContents) apply(o op) {
 	q := c.live[o.queue]
 	switch {
 	case o.seq > 0:
@@ -81,16 +81,16 @@ func (c *contents) apply(o op) {
 			c.ids[key] = o.at
 		}
 		if q == nil {
-			q = map[record.Sequence]held{}
+			q = map[record.Sequence]queuedMessage{}
 			c.live[o.queue], c.next[o.queue] = q, c.floor
 		}
-		q[c.next[o.queue]] = held{o.message, o.at, 0}
+		q[c.next[o.queue]] = queuedMessage{o.message, o.at, 0}
 		c.next[o.queue]++
 	case o.below > 0:
 		maps.DeleteFunc(c.ids, func(_ string, at record.Position) bool { return at < o.below })
 	case o.move != nil:
 		if m := o.move; q[m.Sequence].at == m.From {
-			q[m.Sequence] = held{m.Enqueue.Message.ID, o.at, m.Enqueue.Message.Redeliveries}
+			q[m.Sequence] = queuedMessage{m.Enqueue.Message.ID, o.at, m.Enqueue.Message.Redeliveries}
 		}
 	case o.deletes:
 		if q != nil && len(q) == 0 {
@@ -117,7 +117,7 @@ func (h *history) cutTo(p record.Position) {
 }
 
 // syncWithLog removes from the history the operations that a crash has lost.
-func (k *keeper) opened(s *store.Store) {
+func (k *retentionDriver) syncWithLog(s *store.Store) {
 	end := s.Log().Positions().Append
 	require.GreaterOrEqual(k.t, end, k.flushed, "%s: lost what was flushed", k.where)
 	k.flushed = end
@@ -126,7 +126,7 @@ func (k *keeper) opened(s *store.Store) {
 }
 
 // retentionDriver runs a random workload on a store across many crashes.
-type keeper struct {
+type retentionDriver struct {
 	t       *testing.T
 	where   string
 	rng     *rand.Rand
@@ -138,14 +138,14 @@ type keeper struct {
 	messages int // counter for unique message IDs
 }
 
-func newKeeper(t *testing.T, seed, run uint64) *keeper {
-	k := &keeper{t: t, rng: rand.New(rand.NewPCG(seed, run))}
+func newRetentionDriver(t *testing.T, seed, run uint64) *retentionDriver {
+	k := &retentionDriver{t: t, rng: rand.New(rand.NewPCG(seed, run))}
 	k.h.now = k.h.at(0)
 	return k
 }
 
 // add appends a batch of records.
-func (k *keeper) add(s *store.Store, ops []op, moves []record.Move) error {
+func (k *retentionDriver) add(s *store.Store, ops []op, moves []record.Move) error {
 	b := record.NewBatch(1000)
 	begin := s.Log().Positions().Append
 	for i := range moves {
@@ -168,7 +168,7 @@ func (k *keeper) add(s *store.Store, ops []op, moves []record.Move) error {
 	return nil
 }
 
-func (k *keeper) encode(b *record.Batch, o *op) {
+func (k *retentionDriver) encode(b *record.Batch, o *op) {
 	switch {
 	case o.seq > 0:
 		k.messages++
@@ -193,7 +193,7 @@ func (k *keeper) encode(b *record.Batch, o *op) {
 
 // randomOps generates enqueues and acknowledgements. One queue is rarely acknowledged, so that it
 // retains old segments.
-func (k *keeper) randomOps() (ops []op) {
+func (k *retentionDriver) randomOps() (ops []op) {
 	for range 1 + k.rng.IntN(4) {
 		name := fmt.Sprintf("q%d", k.rng.IntN(4))
 		next := k.h.now.next[name]
@@ -225,7 +225,7 @@ func (k *keeper) randomOps() (ops []op) {
 }
 
 // ackOld acknowledges most old messages and expires old deduplication IDs.
-func (k *keeper) ackOld() (ops []op) {
+func (k *retentionDriver) ackOld() (ops []op) {
 	for _, name := range slices.Sorted(maps.Keys(k.h.now.live)) {
 		live := slices.Sorted(maps.Keys(k.h.now.live[name]))
 		if n := len(live) * 2 / 3; n > 0 && name != "q0" {
@@ -239,12 +239,12 @@ func (k *keeper) ackOld() (ops []op) {
 }
 
 // someMoves generates moves of the oldest live messages, and repeats some earlier moves.
-func (k *keeper) someMoves(s *store.Store) (moves []record.Move, err error) {
+func (k *retentionDriver) someMoves(s *store.Store) (moves []record.Move, err error) {
 	if len(k.stale) > 0 && k.rng.IntN(4) == 0 {
 		moves = append(moves, k.stale[k.rng.IntN(len(k.stale))])
 	}
 	errEnough, n := errors.New("enough"), 0
-	err = s.Live(0, everywhere, func(l index.Live, e record.Enqueue) error {
+	err = s.ScanLive(0, noTrimLimit, func(l index.Live, e record.Enqueue) error {
 		if k.rng.IntN(4) > 0 {
 			moves = append(moves, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e})
 		}
@@ -261,7 +261,7 @@ func (k *keeper) someMoves(s *store.Store) (moves []record.Move, err error) {
 }
 
 // runSteps performs random operations until the simulated crash, and returns its error.
-func (k *keeper) work(s *store.Store, steps int) error {
+func (k *retentionDriver) runSteps(s *store.Store, steps int) error {
 	for range steps {
 		var err error
 		switch n := k.rng.IntN(100); {
@@ -287,8 +287,8 @@ func (k *keeper) work(s *store.Store, steps int) error {
 				k.flushed = max(k.flushed, end)
 			}
 		case n < 80:
-			var did store.Trimmed
-			if did, err = s.Trim(context.Background(), everywhere); did.To > did.From {
+			var did store.TrimResult
+			if did, err = s.Trim(context.Background(), noTrimLimit); did.To > did.From {
 				k.trims++
 			}
 		default:
@@ -304,8 +304,8 @@ func (k *keeper) work(s *store.Store, steps int) error {
 
 // check compares a reopened store with the history, and its index with a rebuilt one. It returns
 // the store, reopened again.
-func (k *keeper) check(fs vfs.FS, s *store.Store) *store.Store {
-	k.opened(s)
+func (k *retentionDriver) check(fs vfs.FS, s *store.Store) *store.Store {
+	k.syncWithLog(s)
 	pos := s.Log().Positions()
 	require.NoError(k.t, s.Apply(pos.Append, nil), k.where)
 	k.compare(s)
@@ -320,7 +320,7 @@ func (k *keeper) check(fs vfs.FS, s *store.Store) *store.Store {
 }
 
 // compare checks the applied state against the history.
-func (k *keeper) compare(s *store.Store) {
+func (k *retentionDriver) compare(s *store.Store) {
 	at, _ := s.Applied()
 	type place struct {
 		queue string
@@ -330,9 +330,9 @@ func (k *keeper) compare(s *store.Store) {
 	var entered, found []place // according to the index and to a scan of the log
 	want := k.h.at(at)
 	require.Len(k.t, s.Index().Queues(), len(want.live), k.where)
-	require.EqualValues(k.t, len(want.ids), s.Index().IDs(), k.where)
+	require.EqualValues(k.t, len(want.ids), s.Index().DedupIDs(), k.where)
 	for name, live := range want.live {
-		got := map[record.Sequence]held{}
+		got := map[record.Sequence]queuedMessage{}
 		entries, err := s.Index().Scan(name, 0, 1<<20)
 		require.NoError(k.t, err, k.where)
 		for _, e := range entries {
@@ -340,11 +340,11 @@ func (k *keeper) compare(s *store.Store) {
 			m, err := s.Enqueued(e.Position)
 			require.NoError(k.t, err, "%s: %s %d", k.where, name, e.Seq)
 			require.Equal(k.t, m.Message.Deadline, e.Deadline, k.where)
-			got[e.Seq] = held{m.Message.ID, e.Position, e.Redeliveries}
+			got[e.Seq] = queuedMessage{m.Message.ID, e.Position, e.Redeliveries}
 		}
 		require.Equal(k.t, live, got, "%s: queue %s at position %d", k.where, name, at)
 	}
-	require.NoError(k.t, s.Live(0, everywhere, func(l index.Live, _ record.Enqueue) error {
+	require.NoError(k.t, s.ScanLive(0, noTrimLimit, func(l index.Live, _ record.Enqueue) error {
 		found = append(found, place{l.Queue, l.Seq, l.Position})
 		return nil
 	}), k.where)

@@ -29,7 +29,7 @@ func TestRetentionModel(t *testing.T) {
 		lives = 10
 	}
 	for run := range uint64(3) {
-		k := newKeeper(t, seed, run)
+		k := newRetentionDriver(t, seed, run)
 		disk := vfstest.NewMem()
 		// Continue until at least one duplicate has been dropped.
 		for life := 0; life < lives || life < 4*lives && k.h.now.saved == 0; life++ {
@@ -37,15 +37,15 @@ func TestRetentionModel(t *testing.T) {
 			var calls atomic.Int64
 			dieAt := int64(20 + k.rng.IntN(400))
 			hook := vfs.NewHook(disk, func(op vfs.Op) error {
-				if op.Changes() && calls.Add(1) > dieAt {
+				if op.Mutates() && calls.Add(1) > dieAt {
 					return vfstest.ErrCrashed
 				}
 				return nil
 			})
 			s, err := store.Open(crashConfig(hook))
 			if err == nil {
-				k.opened(s)
-				err = k.work(s, 400)
+				k.syncWithLog(s)
+				err = k.runSteps(s, 400)
 			}
 			if err != nil {
 				requireCrash(t, err, k.where)
@@ -74,7 +74,7 @@ func TestRetentionModel(t *testing.T) {
 // TestRetentionCrashPoints crashes a small workload with three trims at each mutating disk call.
 func TestRetentionCrashPoints(t *testing.T) {
 	seed := seedOf(t)
-	script := func(k *keeper, s *store.Store) error {
+	script := func(k *retentionDriver, s *store.Store) error {
 		steps := []func() error{
 			func() error { return k.add(s, []op{{queue: "q0", seq: 1}, {queue: "q1", seq: 1}}, nil) },
 		}
@@ -109,12 +109,12 @@ func TestRetentionCrashPoints(t *testing.T) {
 			return err
 		}
 		trim := func() error {
-			_, err := s.Trim(context.Background(), everywhere)
+			_, err := s.Trim(context.Background(), noTrimLimit)
 			return err
 		}
 		moveAll := func() error {
 			var moves []record.Move
-			err := s.Live(0, everywhere, func(l index.Live, e record.Enqueue) error {
+			err := s.ScanLive(0, noTrimLimit, func(l index.Live, e record.Enqueue) error {
 				moves = append(moves, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e})
 				return nil
 			})
@@ -139,12 +139,12 @@ func TestRetentionCrashPoints(t *testing.T) {
 	}
 	points, trimmed := 0, 0
 	for dieAt := int64(0); ; dieAt++ {
-		k := newKeeper(t, seed, 1)
+		k := newRetentionDriver(t, seed, 1)
 		k.where = fmt.Sprintf("seed %d, dies before call %d", seed, dieAt)
 		disk := vfstest.NewMem()
 		var calls atomic.Int64
 		hook := vfs.NewHook(disk, func(op vfs.Op) error {
-			if op.Changes() && calls.Add(1) > dieAt {
+			if op.Mutates() && calls.Add(1) > dieAt {
 				return vfstest.ErrCrashed
 			}
 			return nil
@@ -194,7 +194,7 @@ func TestTrimOnFullDisk(t *testing.T) {
 		return nil
 	})
 	s := openStore(t, crashConfig(hook))
-	k := newKeeper(t, 1, 1)
+	k := newRetentionDriver(t, 1, 1)
 	for i := range record.Sequence(60) {
 		require.NoError(t, k.add(s, []op{{queue: "q", seq: i + 1}, {queue: "q", acks: []record.Sequence{i + 1}}}, nil))
 	}
@@ -202,7 +202,7 @@ func TestTrimOnFullDisk(t *testing.T) {
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	require.NoError(t, s.Apply(end, nil))
 	full.Store(true)
-	did, err := s.Trim(context.Background(), everywhere)
+	did, err := s.Trim(context.Background(), noTrimLimit)
 	require.NoError(t, err)
 	require.Greater(t, did.Segments, 2)
 	require.NoError(t, s.Close())
@@ -212,21 +212,21 @@ func TestTrimOnFullDisk(t *testing.T) {
 	require.NoError(t, k.check(mem, s).Close())
 }
 
-func TestTrimKeepsWhatIsNeeded(t *testing.T) {
+func TestTrimRetainsNeededSegments(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := openStore(t, crashConfig(mem))
 	ctx := context.Background()
-	k := newKeeper(t, 1, 1)
+	k := newRetentionDriver(t, 1, 1)
 	for i := range record.Sequence(60) {
 		require.NoError(t, k.add(s, []op{{queue: "q", seq: i + 1}}, nil))
 	}
 	end := s.Log().Positions().Append
-	did, err := s.Trim(ctx, everywhere)
+	did, err := s.Trim(ctx, noTrimLimit)
 	require.NoError(t, err)
 	require.Equal(t, did.From, did.To, "nothing is applied")
 	require.NoError(t, s.Log().WaitFlushed(ctx, end))
 	require.NoError(t, s.Apply(end, nil))
-	did, err = s.Trim(ctx, everywhere)
+	did, err = s.Trim(ctx, noTrimLimit)
 	require.NoError(t, err)
 	require.Equal(t, did.From, did.To, "everything is live")
 
@@ -247,9 +247,9 @@ func TestTrimKeepsWhatIsNeeded(t *testing.T) {
 	require.Equal(t, 2, did.Segments)
 	_, err = s.Log().Read(0, 1)
 	require.ErrorIs(t, err, wal.ErrBelowStart)
-	did, err = s.Trim(ctx, everywhere)
+	did, err = s.Trim(ctx, noTrimLimit)
 	require.NoError(t, err)
-	front, ok, err := s.Front()
+	front, ok, err := s.OldestLiveSegment()
 	require.NoError(t, err)
 	oldest, _ := s.Index().OldestLive()
 	if ok { // otherwise the live message is in the active segment
@@ -306,7 +306,7 @@ func TestTrimKeepsWhatIsNeeded(t *testing.T) {
 // TestCompactionMovesStuckMessage checks that one unacknowledged message does not retain the later
 // log. It writes as many small segments as 100 GB would fill at the default size. BATON_PASS sets
 // another number of bytes.
-func TestStuckMessage(t *testing.T) {
+func TestCompactionMovesStuckMessage(t *testing.T) {
 	const segment, body, batch = 64 << 10, 8 << 10, 3
 	through := int64(100e9 / wal.DefaultSegmentSize * segment)
 	if s := os.Getenv("BATON_PASS"); s != "" {
@@ -343,16 +343,16 @@ func TestStuckMessage(t *testing.T) {
 			}
 			b.Add(record.TypeAck, acks.AppendTo)
 		})
-		if front, ok, err := s.Front(); ok {
+		if front, ok, err := s.OldestLiveSegment(); ok {
 			require.NoError(t, err)
 			add(func(b *record.Batch) {
-				require.NoError(t, s.Live(front.From, front.To, func(l index.Live, e record.Enqueue) error {
+				require.NoError(t, s.ScanLive(front.From, front.To, func(l index.Live, e record.Enqueue) error {
 					b.Add(record.TypeMove, record.Move{Sequence: l.Seq, From: l.Position, Enqueue: e}.AppendTo)
 					return nil
 				}))
 			})
 		}
-		_, err := s.Trim(ctx, everywhere)
+		_, err := s.Trim(ctx, noTrimLimit)
 		require.NoError(t, err)
 		size, err := s.DiskBytes()
 		require.NoError(t, err)

@@ -62,7 +62,7 @@ func SurveyLog(ctx context.Context, cfg Config, name string) (LogCopy, error) {
 type salvageSource struct {
 	log      *wal.Damaged
 	start    index.Trim
-	side     snapshot.Side
+	side     snapshot.SideFiles
 	hasStart bool // START and the base file are intact
 }
 
@@ -76,14 +76,14 @@ func openSalvageSource(cfg Config, name string) (src salvageSource, err error) {
 		return src, err
 	default:
 		if src.start, err = index.DecodeTrim(data); err == nil {
-			src.side, err = snapshot.ReadSide(cfg.FS, dir, src.start.Base)
+			src.side, err = snapshot.ReadSideFiles(cfg.FS, dir, src.start.Base)
 		}
 		if err == nil {
 			_, err = index.DecodeBase(src.side.Base)
 		}
 		src.hasStart = err == nil
 	}
-	w := cfg.wal()
+	w := cfg.walConfig()
 	if w.Name, w.Start = name, src.start.Base; name == CurrentLog {
 		w.MarkFile = filepath.Join(cfg.Dir, MarkFile)
 	}
@@ -111,7 +111,7 @@ func (s *Store) Salvage(ctx context.Context) (LogCopy, error) {
 	if ix == nil {
 		return LogCopy{}, ErrClosed
 	}
-	if r := s.lastReceiver(); r != nil {
+	if r := s.takeReceiver(); r != nil {
 		r.Close() // the partly received snapshot is discarded next
 	}
 	if err = s.copyIntact(ctx, best.Name); err == nil {
@@ -149,7 +149,7 @@ func (s *Store) copyIntact(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	w := s.cfg.wal()
+	w := s.cfg.walConfig()
 	w.Name, w.Start = snapshot.IncomingDir, src.start.Base
 	if w.Boundaries, err = src.log.Boundaries(); err != nil {
 		return err

@@ -18,36 +18,36 @@ import (
 )
 
 // deepQueue is an index with one queue, "q", that holds the sequences from head to next.
-type deep struct {
+type deepQueue struct {
 	feeder
 	head, next record.Sequence
 	heap       int64 // heap growth in bytes after the queue was filled
-	built      spent
-	opened     spent
+	built      timing
+	opened     timing
 }
 
 // timing is the CPU time and wall time of an operation.
-type spent struct{ cpu, wall time.Duration }
+type timing struct{ cpu, wall time.Duration }
 
-func (s *spent) add(o spent) { s.cpu, s.wall = s.cpu+o.cpu, s.wall+o.wall }
+func (s *timing) add(o timing) { s.cpu, s.wall = s.cpu+o.cpu, s.wall+o.wall }
 
 // measure times a function. It counts the CPU time of the whole process, to include background
 // compactions.
-func measure(do func()) spent {
+func measure(do func()) timing {
 	cpu, began := processorTime(syscall.RUSAGE_SELF), time.Now()
 	do()
-	return spent{processorTime(syscall.RUSAGE_SELF) - cpu, time.Since(began)}
+	return timing{processorTime(syscall.RUSAGE_SELF) - cpu, time.Since(began)}
 }
 
 // measureRead times a function. It counts only the calling thread, to exclude compactions from
 // earlier writes.
-func measureRead(do func()) spent {
+func measureRead(do func()) timing {
 	const thread = 1 // RUSAGE_THREAD, which package syscall lacks
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cpu, began := processorTime(thread), time.Now()
 	do()
-	return spent{processorTime(thread) - cpu, time.Since(began)}
+	return timing{processorTime(thread) - cpu, time.Since(began)}
 }
 
 // processorTime returns the CPU time of the process or the calling thread, or 0 if it is
@@ -62,7 +62,7 @@ func processorTime(who int) time.Duration {
 
 // waitForIdle waits until background compactions have finished, so that they do not affect the next
 // measurement.
-func calmDown() {
+func waitForIdle() {
 	const tick = 50 * time.Millisecond
 	every := time.NewTicker(tick)
 	defer every.Stop()
@@ -77,12 +77,12 @@ func calmDown() {
 }
 
 // buildDeep fills a queue to the given depth and reopens the index.
-func buildDeep(tb testing.TB, depth int) *deep {
+func buildDeep(tb testing.TB, depth int) *deepQueue {
 	dir := tb.TempDir()
 	before := heapNow()
 	ix, err := index.Open(vfs.OS{}, dir)
 	require.NoError(tb, err)
-	d := &deep{feeder: feeder{ix: ix}, head: 1, next: record.Sequence(depth + 1)}
+	d := &deepQueue{feeder: feeder{ix: ix}, head: 1, next: record.Sequence(depth + 1)}
 	d.built = measure(func() { d.enqueue(tb, "q", depth) })
 	d.heap = int64(heapNow()) - int64(before)
 	require.NoError(tb, ix.Close())
@@ -93,7 +93,7 @@ func buildDeep(tb testing.TB, depth int) *deep {
 }
 
 // cycleAtHead enqueues n messages and acknowledges the n oldest.
-func (d *deep) pass(tb testing.TB, n int) (enqueue, ack spent) {
+func (d *deepQueue) cycleAtHead(tb testing.TB, n int) (enqueue, ack timing) {
 	enqueue = measure(func() { d.enqueue(tb, "q", n) })
 	ack = measure(func() { d.ack(tb, "q", d.head, n) })
 	d.head, d.next = d.head+record.Sequence(n), d.next+record.Sequence(n)
@@ -101,7 +101,7 @@ func (d *deep) pass(tb testing.TB, n int) (enqueue, ack spent) {
 }
 
 // cycleAtTail enqueues n messages and acknowledges the same messages.
-func (d *deep) turn(tb testing.TB, n int) (enqueue, ack spent) {
+func (d *deepQueue) cycleAtTail(tb testing.TB, n int) (enqueue, ack timing) {
 	enqueue = measure(func() { d.enqueue(tb, "q", n) })
 	ack = measure(func() { d.ack(tb, "q", d.next, n) })
 	d.next += record.Sequence(n)
@@ -109,7 +109,7 @@ func (d *deep) turn(tb testing.TB, n int) (enqueue, ack spent) {
 }
 
 // scan reads the first 1000 messages, 100 at a time.
-func (d *deep) scan(tb testing.TB) {
+func (d *deepQueue) scan(tb testing.TB) {
 	for from := record.Sequence(0); from < d.head+1000; {
 		entries, err := d.ix.Scan("q", from, 100)
 		require.NoError(tb, err)
@@ -127,7 +127,7 @@ type ratios struct {
 	deep   bool
 }
 
-func (r ratios) report(b *testing.B, what string, s spent) {
+func (r ratios) report(b *testing.B, what string, s timing) {
 	n := float64(1000 * b.N)
 	cpu := float64(s.cpu.Nanoseconds()) / n
 	b.ReportMetric(0, "ns/op") // suppress the default metric, which would be per 1000 messages
@@ -169,10 +169,10 @@ func benchmarkDepth(b *testing.B, depth int, r ratios) {
 		b.ReportMetric(d.opened.wall.Seconds()*1e3, "open-ms")
 		b.ReportMetric(d.opened.cpu.Seconds()*1e3, "open-cpu-ms")
 	})
-	ends := func(name string, step func(testing.TB, int) (enqueue, ack spent)) {
+	ends := func(name string, step func(testing.TB, int) (enqueue, ack timing)) {
 		b.Run(name, func(b *testing.B) {
-			calmDown()
-			var in, out spent
+			waitForIdle()
+			var in, out timing
 			for range b.N {
 				enqueue, ack := step(b, 1000)
 				in.add(enqueue)
@@ -184,18 +184,18 @@ func benchmarkDepth(b *testing.B, depth int, r ratios) {
 			r.report(b, "ack", out)
 			// Include the deferred compactions in the total.
 			in.add(out)
-			in.add(measure(calmDown))
+			in.add(measure(waitForIdle))
 			r.report(b, "all", in)
 		})
 	}
 	b.Run("scan", func(b *testing.B) {
-		calmDown()
-		var all spent
+		waitForIdle()
+		var all timing
 		for range b.N {
 			all.add(measureRead(func() { d.scan(b) }))
 		}
 		r.report(b, "scan", all)
 	})
-	ends("head", d.pass)
-	ends("tail", d.turn) // run last, because it leaves gaps in the sequences
+	ends("head", d.cycleAtHead)
+	ends("tail", d.cycleAtTail) // run last, because it leaves gaps in the sequences
 }

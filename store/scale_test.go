@@ -26,7 +26,7 @@ type feeder struct {
 func (f *feeder) apply(tb testing.TB, fill func(b *record.Batch)) {
 	b := record.NewBatch(64 << 10)
 	fill(b)
-	raw := b.Seal(1, f.end, f.end, time.UnixMicro(1), b.Prepare())
+	raw := b.Seal(1, f.end, f.end, time.UnixMicro(1), b.BodyChecksum())
 	require.NoError(tb, f.ix.Apply(raw, nil))
 	f.end += record.Position(len(raw))
 }
@@ -73,8 +73,8 @@ func TestDeepQueue(t *testing.T) {
 			q, ok := d.ix.Queue("q")
 			require.True(t, ok)
 			require.EqualValues(t, depth, q.Depth)
-			d.pass(t, 5000)
-			d.turn(t, 5000)
+			d.cycleAtHead(t, 5000)
+			d.cycleAtTail(t, 5000)
 			d.scan(t)
 			q, _ = d.ix.Queue("q")
 			require.EqualValues(t, depth, q.Depth)

@@ -28,14 +28,14 @@ func (e *HaltError) Unwrap() error { return e.Err }
 
 // haltState records the batch at which Apply is halted, and how far the log has been searched for a
 // Skip record.
-type halt struct {
-	err  *HaltError // nil if Apply is not halted
-	seen record.Position
+type haltState struct {
+	err      *HaltError // nil if Apply is not halted
+	searched record.Position
 }
 
 // handleApplyError handles an index error caused by a batch that cannot be applied, or that should
 // have been skipped. It returns the index to continue with.
-func (s *Store) goOn(ix *index.Index, to record.Position, sink index.Sink, err error) (*index.Index, error) {
+func (s *Store) handleApplyError(ix *index.Index, to record.Position, sink index.Sink, err error) (*index.Index, error) {
 	var bad *index.BatchError
 	var late *index.SkipError
 	switch {
@@ -43,44 +43,44 @@ func (s *Store) goOn(ix *index.Index, to record.Position, sink index.Sink, err e
 		if bad.Stack != "" {
 			s.cfg.Logger.Error("a panic while a batch was applied", "err", bad.Err, "stack", bad.Stack)
 		}
-		return ix, s.passOver(ix, &HaltError{bad.Header, bad.Err}, to)
+		return ix, s.findSkipDecision(ix, &HaltError{bad.Header, bad.Err}, to)
 	case errors.As(err, &late) && sink != nil:
 		return ix, &HaltError{late.Header, err} // events already delivered to the sink cannot be undone
 	case errors.As(err, &late):
-		return s.undo(ix, late.Skipped)
+		return s.rebuildWithoutBatch(ix, late.Skipped)
 	}
 	return ix, err
 }
 
 // findSkipDecision searches the committed log for a Skip record for the bad batch, and registers it
 // with the index. It returns a HaltError if there is none yet.
-func (s *Store) passOver(ix *index.Index, bad *HaltError, to record.Position) error {
+func (s *Store) findSkipDecision(ix *index.Index, bad *HaltError, to record.Position) error {
 	if s.halt.err == nil || s.halt.err.Header != bad.Header {
-		s.halt = halt{bad, bad.Header.End()}
+		s.halt = haltState{bad, bad.Header.End()}
 	}
-	for s.halt.seen < to {
-		raw, err := s.log.Read(s.halt.seen, int(min(to-s.halt.seen, applyChunk)))
+	for s.halt.searched < to {
+		raw, err := s.log.Read(s.halt.searched, int(min(to-s.halt.searched, applyChunk)))
 		if err != nil {
-			return fmt.Errorf("look for a decision from position %d: %w", s.halt.seen, err)
+			return fmt.Errorf("look for a decision from position %d: %w", s.halt.searched, err)
 		}
-		if raw = upTo(raw, to); len(raw) == 0 {
+		if raw = batchesUpTo(raw, to); len(raw) == 0 {
 			break
 		}
 		for h, b := range record.Batches(raw) {
-			if decides(b, record.SkipOf(bad.Header)) {
+			if containsSkip(b, record.SkipOf(bad.Header)) {
 				ix.Skip(index.Skipped{Skip: record.SkipOf(bad.Header), Decided: h.End()})
 				s.cfg.Logger.Warn("passing over a batch, as was decided", "position", bad.Header.Position, "epoch", bad.Header.Epoch, "decided", h.Position)
-				s.halt = halt{}
+				s.halt = haltState{}
 				return nil
 			}
 		}
-		s.halt.seen += record.Position(len(raw))
+		s.halt.searched += record.Position(len(raw))
 	}
 	return s.halt.err
 }
 
 // containsSkip reports whether a batch contains the given Skip record.
-func decides(batch []byte, skip record.Skip) bool {
+func containsSkip(batch []byte, skip record.Skip) bool {
 	for r := range record.Records(batch) {
 		if r.Type != record.TypeSkip {
 			continue
@@ -94,7 +94,7 @@ func decides(batch []byte, skip record.Skip) bool {
 
 // rebuildWithoutBatch rebuilds the index without a batch that this node has applied but the cluster
 // has decided to skip. It returns the new index, at the same applied position.
-func (s *Store) undo(ix *index.Index, late index.Skipped) (*index.Index, error) {
+func (s *Store) rebuildWithoutBatch(ix *index.Index, late index.Skipped) (*index.Index, error) {
 	if start := s.log.Positions().Start; late.Position < start {
 		return ix, &wal.CorruptionError{File: filepath.Join(s.cfg.Dir, logDir), Position: late.Position,
 			Expected: "a batch that the cluster passes over, to make the index without it",
@@ -109,7 +109,7 @@ func (s *Store) undo(ix *index.Index, late index.Skipped) (*index.Index, error) 
 	at, _ := ix.Applied()
 	s.cfg.Logger.Warn("rebuilding the index from the log: the cluster passes over a batch that was applied here",
 		"position", late.Position, "epoch", late.Epoch)
-	err := s.discardIndex(at, append(slices.Clone(ix.Skips()), late)...)
+	err := s.rebuildIndex(at, append(slices.Clone(ix.Skips()), late)...)
 	return s.Index(), err
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // skipLog is a log that contains bad batches and the Skip records for them.
-type passedLog struct {
+type skipLog struct {
 	s        *store.Store
 	decided  []index.Skipped
 	open     []record.Skip            // bad batches without a Skip record
@@ -27,12 +27,12 @@ type passedLog struct {
 	sent     [3]record.Sequence       // number of messages sent to each queue
 }
 
-func (l *passedLog) add(t *testing.T, fill func(b *record.Batch)) record.Header {
+func (l *skipLog) add(t *testing.T, fill func(b *record.Batch)) record.Header {
 	t.Helper()
 	b := record.NewBatch(100)
 	fill(b)
 	at := l.s.Log().Positions().Append
-	end, err := l.s.Log().AppendRaw(b.Seal(1, at, 0, time.UnixMicro(1), b.Prepare())) // bypass validation, like a batch from another version
+	end, err := l.s.Log().AppendRaw(b.Seal(1, at, 0, time.UnixMicro(1), b.BodyChecksum())) // bypass validation, like a batch from another version
 	require.NoError(t, err)
 	require.NoError(t, l.s.Log().WaitFlushed(context.Background(), end))
 	raw, err := l.s.Log().Read(at, 1)
@@ -48,7 +48,7 @@ func unreadable(b *record.Batch) {
 }
 
 // addBadBatch appends a batch that will be skipped.
-func (l *passedLog) bad(t *testing.T, readable bool) record.Skip {
+func (l *skipLog) addBadBatch(t *testing.T, readable bool) record.Skip {
 	t.Helper()
 	fill := unreadable
 	if readable {
@@ -60,14 +60,14 @@ func (l *passedLog) bad(t *testing.T, readable bool) record.Skip {
 	return skip
 }
 
-func (l *passedLog) decide(t *testing.T, skip record.Skip) {
+func (l *skipLog) addSkipRecord(t *testing.T, skip record.Skip) {
 	t.Helper()
 	h := l.add(t, func(b *record.Batch) { b.Add(record.TypeSkip, skip.AppendTo) })
 	l.decided = append(l.decided, index.Skipped{Skip: skip, Decided: h.End()})
 }
 
 // expectedDump returns the index dump of a node that knew all Skip records from the start.
-func (l *passedLog) want(t *testing.T) string {
+func (l *skipLog) expectedDump(t *testing.T) string {
 	t.Helper()
 	ix, err := index.Open(vfstest.NewMem(), "/index")
 	require.NoError(t, err)
@@ -85,20 +85,20 @@ func (l *passedLog) want(t *testing.T) string {
 	return dump
 }
 
-func newPassedLog(t *testing.T, segment int64) *passedLog {
-	l := &passedLog{s: openStore(t, store.Config{Dir: "/d", FS: vfstest.NewMem(), SegmentSize: segment}), readable: map[record.Position]bool{}}
+func newSkipLog(t *testing.T, segment int64) *skipLog {
+	l := &skipLog{s: openStore(t, store.Config{Dir: "/d", FS: vfstest.NewMem(), SegmentSize: segment}), readable: map[record.Position]bool{}}
 	require.NoError(t, l.s.SetIdentity("c1", "n1"))
 	return l
 }
 
-func TestHalt(t *testing.T) {
-	l := newPassedLog(t, 1<<20)
+func TestApplyHaltsUntilSkip(t *testing.T) {
+	l := newSkipLog(t, 1<<20)
 	l.add(t, func(b *record.Batch) { enqueue(b, "q0", "before", nil) })
-	skip := l.bad(t, false)
+	skip := l.addBadBatch(t, false)
 	l.add(t, func(b *record.Batch) { enqueue(b, "q0", "behind", nil) })
 	var halt *store.HaltError
 	for range 2 {
-		require.ErrorAs(t, l.s.Apply(everywhere, nil), &halt)
+		require.ErrorAs(t, l.s.Apply(noTrimLimit, nil), &halt)
 		require.Equal(t, skip, record.SkipOf(halt.Header))
 		require.ErrorContains(t, halt, fmt.Sprintf("position %d of epoch 1 cannot be applied", skip.Position))
 		at, _ := l.s.Applied()
@@ -106,31 +106,31 @@ func TestHalt(t *testing.T) {
 	}
 	other := skip
 	other.BodyCRC++
-	l.decide(t, other)
-	require.ErrorAs(t, l.s.Apply(everywhere, nil), &halt, "that names another batch")
+	l.addSkipRecord(t, other)
+	require.ErrorAs(t, l.s.Apply(noTrimLimit, nil), &halt, "that names another batch")
 	before := l.s.Log().Positions().Append
-	l.decide(t, skip)
+	l.addSkipRecord(t, skip)
 	require.ErrorAs(t, l.s.Apply(before, nil), &halt, "the decision is not committed")
-	require.NoError(t, l.s.Apply(everywhere, nil))
+	require.NoError(t, l.s.Apply(noTrimLimit, nil))
 	q, _ := l.s.Index().Queue("q0")
 	require.EqualValues(t, 2, q.Depth, "nothing of the batch")
-	require.Equal(t, l.want(t), dump(t, l.s))
+	require.Equal(t, l.expectedDump(t), dump(t, l.s))
 	require.NoError(t, l.s.Truncate(before))
-	require.ErrorAs(t, l.s.Apply(everywhere, nil), &halt, "the decision is gone")
+	require.ErrorAs(t, l.s.Apply(noTrimLimit, nil), &halt, "the decision is gone")
 }
 
 // skipNode is one node's copy of the log and its index.
-type passedNode struct {
+type skipNode struct {
 	disk *vfstest.Mem
 	s    *store.Store
 }
 
-func (n *passedNode) config() store.Config {
+func (n *skipNode) config() store.Config {
 	return store.Config{Dir: "/d", FS: n.disk, SegmentSize: 4 << 10}
 }
 
 // copyFrom replicates up to max bytes that the node lacks.
-func (n *passedNode) copyFrom(t *testing.T, from *store.Store, max int) {
+func (n *skipNode) copyFrom(t *testing.T, from *store.Store, max int) {
 	t.Helper()
 	raw, err := from.Log().Read(n.s.Log().Positions().Append, max)
 	require.NoError(t, err)
@@ -144,7 +144,7 @@ func (n *passedNode) copyFrom(t *testing.T, from *store.Store, max int) {
 
 // needsCopy reports whether err means that the node has applied and trimmed a skipped batch, so
 // that it needs a snapshot.
-func (l *passedLog) needsCopy(t *testing.T, err error) bool {
+func (l *skipLog) needsCopy(t *testing.T, err error) bool {
 	t.Helper()
 	var halt *store.HaltError
 	var gone *wal.CorruptionError
@@ -161,7 +161,7 @@ func (l *passedLog) needsCopy(t *testing.T, err error) bool {
 
 // randomStep performs one random operation on the node. It returns false if the node needs a
 // snapshot.
-func (n *passedNode) turn(t *testing.T, rng *rand.Rand, l *passedLog) bool {
+func (n *skipNode) randomStep(t *testing.T, rng *rand.Rand, l *skipLog) bool {
 	t.Helper()
 	var err error
 	switch p := n.s.Log().Positions(); rng.IntN(40) {
@@ -176,7 +176,7 @@ func (n *passedNode) turn(t *testing.T, rng *rand.Rand, l *passedLog) bool {
 			n.s = s
 		}
 	case 2, 3, 4, 5, 6, 7:
-		_, err := n.s.Trim(context.Background(), everywhere)
+		_, err := n.s.Trim(context.Background(), noTrimLimit)
 		require.NoError(t, err)
 	case 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 20, 21, 22:
 		n.copyFrom(t, l.s, 1+rng.IntN(3000))
@@ -187,39 +187,39 @@ func (n *passedNode) turn(t *testing.T, rng *rand.Rand, l *passedLog) bool {
 }
 
 // copyOf returns a node that starts from a snapshot of another node's log.
-func copyOf(t *testing.T, from *store.Store) *passedNode {
+func copyOf(t *testing.T, from *store.Store) *skipNode {
 	t.Helper()
-	n := newPassedNode(t)
+	n := newSkipNode(t)
 	_, err := receiveAndInstall(n.s, makeSnapshot(t, from))
 	require.NoError(t, err)
 	return n
 }
 
-func newPassedNode(t *testing.T) *passedNode {
+func newSkipNode(t *testing.T) *skipNode {
 	t.Helper()
-	n := &passedNode{disk: vfstest.NewMem()}
+	n := &skipNode{disk: vfstest.NewMem()}
 	n.s = openStore(t, n.config())
 	require.NoError(t, n.s.SetIdentity("c1", "n2"))
 	return n
 }
 
 // addRandomBatch appends a random batch.
-func (l *passedLog) grow(t *testing.T, rng *rand.Rand) {
+func (l *skipLog) addRandomBatch(t *testing.T, rng *rand.Rand) {
 	t.Helper()
 	queue := rng.IntN(len(l.sent))
 	name := fmt.Sprint("q", queue)
 	switch n := rng.IntN(100); {
 	case n == 0 && len(l.open) < 3:
-		l.bad(t, rng.IntN(3) == 0)
+		l.addBadBatch(t, rng.IntN(3) == 0)
 	case n < 10 && len(l.open) > 0:
-		l.decide(t, l.open[0])
+		l.addSkipRecord(t, l.open[0])
 		if rng.IntN(4) > 0 { // otherwise the batch gets a second Skip record
 			l.open = l.open[1:]
 		}
 	case n == 10 && rng.IntN(4) == 0:
 		never := record.Position(rng.Uint64N(uint64(l.s.Log().Positions().Append) + 900))
 		l.readable[never] = true // indistinguishable from an applied batch once it is trimmed
-		l.decide(t, record.Skip{Position: never, Epoch: 1, BodyCRC: 5})
+		l.addSkipRecord(t, record.Skip{Position: never, Epoch: 1, BodyCRC: 5})
 	case n < 55:
 		l.sent[queue]++
 		l.add(t, func(b *record.Batch) { enqueue(b, name, "m", make([]byte, rng.IntN(900))) })
@@ -234,7 +234,7 @@ func (l *passedLog) grow(t *testing.T, rng *rand.Rand) {
 
 // TestSkipConvergesOnAllNodes lets nodes apply, trim, reopen and rebuild in different orders, and
 // learn of Skip records early or late. All nodes must end with the same index.
-func TestSkipIsTheSameEverywhere(t *testing.T) {
+func TestSkipConvergesOnAllNodes(t *testing.T) {
 	seed := seedOf(t)
 	decided, copies, freed := 0, 0, record.Position(0)
 	runs := uint64(10)
@@ -243,8 +243,8 @@ func TestSkipIsTheSameEverywhere(t *testing.T) {
 	}
 	for run := range runs {
 		rng := rand.New(rand.NewPCG(seed, run))
-		l := newPassedLog(t, 4<<10)
-		nodes := []*passedNode{newPassedNode(t), newPassedNode(t), newPassedNode(t)}
+		l := newSkipLog(t, 4<<10)
+		nodes := []*skipNode{newSkipNode(t), newSkipNode(t), newSkipNode(t)}
 		turn := func(i int, did bool) {
 			if !did {
 				nodes[i].s.Close()
@@ -252,22 +252,22 @@ func TestSkipIsTheSameEverywhere(t *testing.T) {
 			}
 		}
 		for range 300 {
-			l.grow(t, rng)
+			l.addRandomBatch(t, rng)
 			for i, node := range nodes {
-				turn(i, node.turn(t, rng, l))
+				turn(i, node.randomStep(t, rng, l))
 			}
 		}
 		for _, skip := range l.open {
-			l.decide(t, skip)
+			l.addSkipRecord(t, skip)
 		}
-		want := l.want(t)
+		want := l.expectedDump(t)
 		for i, node := range nodes {
 			for node.s.Log().Positions().Append < l.s.Log().Positions().Append {
 				node.copyFrom(t, l.s, 1<<20)
 			}
 			freed += node.s.Log().Positions().Start
-			turn(i, !l.needsCopy(t, node.s.Apply(everywhere, nil)))
-			require.NoError(t, nodes[i].s.Apply(everywhere, nil))
+			turn(i, !l.needsCopy(t, node.s.Apply(noTrimLimit, nil)))
+			require.NoError(t, nodes[i].s.Apply(noTrimLimit, nil))
 			require.Equal(t, want, dump(t, nodes[i].s), "seed %d, run %d, node %d", seed, run, i)
 		}
 		decided += len(l.decided)

@@ -18,7 +18,7 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 	check, chain := s.Applied()
 	s.trimming.Lock() // a concurrent Trim either sees the pin or has already finished
 	log := s.Log()
-	release := s.pin(0) // pin the whole log, because its start is not yet known
+	release := s.pinLog(0) // pin the whole log, because its start is not yet known
 	s.trimming.Unlock()
 	p := log.Positions()
 	m := snapshot.Manifest{ClusterID: s.Meta().ClusterID, Start: p.Start, End: p.Append, Epoch: p.Epoch, Check: check, Chain: chain}
@@ -27,10 +27,10 @@ func (s *Store) Snapshot(ctx context.Context) (*snapshot.Snapshot, error) {
 			m.Boundaries = append(m.Boundaries, b)
 		}
 	}
-	var side snapshot.Side
+	var side snapshot.SideFiles
 	var err error
 	if p.Start > 0 {
-		if side, err = snapshot.ReadSide(s.cfg.FS, filepath.Join(s.cfg.Dir, logDir), p.Start); err == nil {
+		if side, err = snapshot.ReadSideFiles(s.cfg.FS, filepath.Join(s.cfg.Dir, logDir), p.Start); err == nil {
 			m.StartChain, err = baseChain(side.Base)
 		}
 	}
@@ -57,7 +57,7 @@ func (s *Store) Receive(m snapshot.Manifest) (*snapshot.Receiver, error) {
 	if has := s.Meta().ClusterID; has != m.ClusterID {
 		return nil, fmt.Errorf("%w: the snapshot is of cluster %q, this directory of %q", snapshot.ErrForeign, m.ClusterID, has)
 	}
-	r, err := snapshot.Receive(s.cfg.wal(), m)
+	r, err := snapshot.Receive(s.cfg.walConfig(), m)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.receiver = r
@@ -80,7 +80,7 @@ func (s *Store) Install() error {
 	if ix == nil {
 		return ErrClosed
 	}
-	if r := s.lastReceiver(); r == nil || !r.Finished() {
+	if r := s.takeReceiver(); r == nil || !r.Finished() {
 		return fmt.Errorf("install snapshot: %w", snapshot.ErrIncomplete)
 	}
 	if err := s.replaceLog(ix, s.installIncoming); err != nil {
@@ -104,7 +104,7 @@ func (s *Store) installIncoming() error {
 }
 
 // takeReceiver returns and clears the most recent Receiver. It returns nil if there is none.
-func (s *Store) lastReceiver() *snapshot.Receiver {
+func (s *Store) takeReceiver() *snapshot.Receiver {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r := s.mu.receiver
@@ -119,7 +119,7 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	if err := replace(); err != nil {
 		return err
 	}
-	s.start, s.halt = index.Trim{}, halt{}
+	s.start, s.halt = index.Trim{}, haltState{}
 	s.checkpoint.Store(0)
 	if _, err := s.openLog(); err != nil {
 		return err
@@ -127,7 +127,7 @@ func (s *Store) replaceLog(ix *index.Index, replace func() error) error {
 	log := s.log
 	ix, err := index.Open(s.cfg.FS, s.indexPath())
 	if err == nil {
-		err = s.beginIndex(ix)
+		err = s.seedIndex(ix)
 	}
 	if err != nil {
 		log.Close()
@@ -146,7 +146,7 @@ func baseChain(base []byte) (uint64, error) {
 }
 
 // pinLog prevents trimming at or above a position until release is called.
-func (s *Store) pin(from record.Position) (release func()) {
+func (s *Store) pinLog(from record.Position) (release func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.pinID++

@@ -21,10 +21,10 @@ import (
 const segmentSize = 4 << 10
 
 // fixedClock returns a constant time, so that logs are comparable.
-func stopped() time.Time { return time.UnixMicro(1700000000000000) }
+func fixedClock() time.Time { return time.UnixMicro(1700000000000000) }
 
 // senderStore returns a store with 60 messages in two epochs, all applied except the last.
-func giver(t testing.TB) *store.Store {
+func senderStore(t testing.TB) *store.Store {
 	s := openStore(t, store.Config{Dir: "/giver", FS: vfstest.NewMem(), SegmentSize: segmentSize})
 	require.NoError(t, s.SetIdentity("c1", "n1"))
 	fill(t, s, 1, 30)
@@ -34,9 +34,9 @@ func giver(t testing.TB) *store.Store {
 }
 
 // receiverDisk returns a disk whose store has a divergent log of 8 applied messages in epoch 2.
-func takerDisk(t testing.TB) (*vfstest.Mem, store.Config) {
+func receiverDisk(t testing.TB) (*vfstest.Mem, store.Config) {
 	disk := vfstest.NewMem()
-	cfg := store.Config{Dir: "/node/data", FS: disk, SegmentSize: segmentSize, Now: stopped}
+	cfg := store.Config{Dir: "/node/data", FS: disk, SegmentSize: segmentSize, Now: fixedClock}
 	s := openStore(t, cfg)
 	require.NoError(t, s.SetIdentity("c1", "n2"))
 	require.NoError(t, s.Seal(7))
@@ -93,9 +93,9 @@ func logBytes(t testing.TB, s *store.Store) (out []byte) {
 }
 
 func TestInstall(t *testing.T) {
-	from := giver(t)
+	from := senderStore(t)
 	snap := makeSnapshot(t, from)
-	disk, cfg := takerDisk(t)
+	disk, cfg := receiverDisk(t)
 	s := openStore(t, cfg)
 	before := s.Meta()
 	shipped, err := receiveAndInstall(s, snap)
@@ -126,10 +126,10 @@ func TestInstall(t *testing.T) {
 	}
 }
 
-func TestReceiveGoesOnWhereItWasCut(t *testing.T) {
-	from := giver(t)
+func TestReceiveResumesInterruptedTransfer(t *testing.T) {
+	from := senderStore(t)
 	snap := makeSnapshot(t, from)
-	disk, cfg := takerDisk(t)
+	disk, cfg := receiverDisk(t)
 	s := openStore(t, cfg)
 	r, err := s.Receive(snap.Manifest())
 	require.NoError(t, err)
@@ -180,10 +180,10 @@ func TestReceiveGoesOnWhereItWasCut(t *testing.T) {
 	})
 }
 
-func TestReceiveRefuses(t *testing.T) {
-	from := giver(t)
+func TestReceiveRejectsInvalidSnapshots(t *testing.T) {
+	from := senderStore(t)
 	snap := makeSnapshot(t, from)
-	_, cfg := takerDisk(t)
+	_, cfg := receiverDisk(t)
 	s := openStore(t, cfg)
 	foreign := snap.Manifest()
 	foreign.ClusterID = "c2"
@@ -213,7 +213,7 @@ func TestReceiveRefuses(t *testing.T) {
 	require.Equal(t, uint64(2), uint64(s.Log().Positions().Epoch), "and is as it was")
 
 	t.Run("a log that is not the giver's", func(t *testing.T) {
-		_, cfg := takerDisk(t)
+		_, cfg := receiverDisk(t)
 		s := openStore(t, cfg)
 		m := snap.Manifest()
 		m.Chain++
@@ -235,21 +235,21 @@ func TestReceiveRefuses(t *testing.T) {
 // directory must then hold the complete old or new log with a matching index, and a retry must
 // succeed.
 func TestInstallCrash(t *testing.T) {
-	from := giver(t)
+	from := senderStore(t)
 	snap := makeSnapshot(t, from)
 	newLog := logBytes(t, from)
-	_, cfg := takerDisk(t)
+	_, cfg := receiverDisk(t)
 	oldLog := logBytes(t, openStore(t, cfg))
 	outcomes := []int{0, 0}
 	points := 0
 	for dieAt, done := 1, false; !done; dieAt += longtest.Stride(3) {
 		for outcome := range 4 {
 			where := fmt.Sprintf("call %d outcome %d", dieAt, outcome)
-			disk, cfg := takerDisk(t)
+			disk, cfg := receiverDisk(t)
 			var calls atomic.Int64
 			var dead atomic.Bool
 			cfg.FS = vfs.NewHook(disk, func(op vfs.Op) error {
-				if op.Changes() && calls.Add(1) >= int64(dieAt) {
+				if op.Mutates() && calls.Add(1) >= int64(dieAt) {
 					dead.Store(true)
 					return vfstest.ErrCrashed
 				}

@@ -19,20 +19,20 @@ import (
 func TestInstallTrimmedLog(t *testing.T) {
 	seed := seedOf(t)
 	for run := range uint64(6) {
-		k := newKeeper(t, seed, run)
+		k := newRetentionDriver(t, seed, run)
 		k.where = fmt.Sprintf("seed %d run %d", seed, run)
 		cfg := crashConfig(vfstest.NewMem())
 		cfg.Dir = "/giver"
 		from := openStore(t, cfg)
 		require.NoError(t, from.SetIdentity("c1", "n1"))
-		require.NoError(t, k.work(from, 600))
+		require.NoError(t, k.runSteps(from, 600))
 		end := from.Log().Positions().Append
 		require.NoError(t, from.Log().WaitFlushed(context.Background(), end))
 		require.NoError(t, from.Apply(end, nil))
 		require.NotZero(t, from.Log().Positions().Start, k.where)
 		snap := makeSnapshot(t, from)
 
-		disk, cfg := takerDisk(t)
+		disk, cfg := receiverDisk(t)
 		s := openStore(t, cfg)
 		_, err := receiveAndInstall(s, snap)
 		require.NoError(t, err, k.where)
@@ -41,7 +41,7 @@ func TestInstallTrimmedLog(t *testing.T) {
 		k.compare(s)
 		require.Equal(t, logBytes(t, from), logBytes(t, s))
 
-		did, err := from.Trim(context.Background(), everywhere)
+		did, err := from.Trim(context.Background(), noTrimLimit)
 		require.NoError(t, err)
 		require.Equal(t, did.From, did.To, "%s: the snapshot holds on to it", k.where)
 		snap.Release()
@@ -51,7 +51,7 @@ func TestInstallTrimmedLog(t *testing.T) {
 		end = s.Log().Positions().Append
 		require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 		require.NoError(t, s.Apply(end, nil))
-		did, err = s.Trim(context.Background(), everywhere)
+		did, err = s.Trim(context.Background(), noTrimLimit)
 		require.NoError(t, err)
 		require.Greater(t, did.To, did.From, k.where)
 		require.NoError(t, s.Close())

@@ -85,10 +85,10 @@ func (c Config) Validate() error {
 	if c.Dir == "" {
 		return errors.New("store: no data directory given")
 	}
-	return c.wal().Validate()
+	return c.walConfig().Validate()
 }
 
-func (c Config) wal() wal.Config {
+func (c Config) walConfig() wal.Config {
 	return wal.Config{
 		Dir: c.Dir, FS: c.FS, SegmentSize: c.SegmentSize, FlushInterval: c.FlushInterval,
 		Logger: c.Logger, Now: c.Now,
@@ -132,9 +132,9 @@ type Store struct {
 	applying sync.Mutex // serializes Apply, Truncate, Trim and Close
 
 	// The following fields are guarded by applying, except during Open.
-	start index.Trim      // content of START; zero if the log was never trimmed
-	kept  record.Position // position of the last base that writeBase handled
-	halt  halt
+	start    index.Trim      // content of START; zero if the log was never trimmed
+	lastBase record.Position // position of the last base that writeBase handled
+	halt     haltState
 
 	applyBuf reuse.Buffer // read buffer of Apply
 
@@ -173,14 +173,14 @@ func Open(cfg Config) (*Store, error) {
 	}
 	began := time.Now()
 	s := newStore(cfg)
-	err := s.open()
+	err := s.openFiles()
 	if s.canQuarantine(err) {
 		if s, err = s.reopenWithoutLog(err); s == nil {
 			return nil, fmt.Errorf("open store %s: %w", cfg.Dir, err)
 		}
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("open store %s: %w", cfg.Dir, err), s.release())
+		return nil, errors.Join(fmt.Errorf("open store %s: %w", cfg.Dir, err), s.closeAndUnlock())
 	}
 	s.recovered.Took = time.Since(began)
 	return s, nil
@@ -193,7 +193,7 @@ func newStore(cfg Config) *Store {
 	return s
 }
 
-func (s *Store) open() error {
+func (s *Store) openFiles() error {
 	if err := vfs.MkdirAll(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
@@ -205,7 +205,7 @@ func (s *Store) open() error {
 		return err
 	}
 	s.lock = lock
-	if err := halfRestored(s.cfg.FS, s.cfg.Dir); err != nil {
+	if err := checkRestoreComplete(s.cfg.FS, s.cfg.Dir); err != nil {
 		return err
 	}
 	if _, err := snapshot.Resume(s.cfg.FS, s.cfg.Dir); err != nil {
@@ -221,7 +221,7 @@ func (s *Store) open() error {
 		return err
 	}
 	s.mu.log = s.log
-	s.holdLog()
+	s.holdLogSpace()
 	if !s.meta.HasLog {
 		if err := s.updateMeta(func(m *Meta) { m.HasLog = true }); err != nil {
 			return err
@@ -388,12 +388,12 @@ func (s *Store) Close() error {
 	if closed {
 		return ErrClosed
 	}
-	return s.release()
+	return s.closeAndUnlock()
 }
 
 // closeAndUnlock closes all files and then releases the directory lock.
-func (s *Store) release() error {
-	err := s.shut()
+func (s *Store) closeAndUnlock() error {
+	err := s.closeFiles()
 	if s.lock != nil {
 		err = errors.Join(err, s.lock.Close())
 	}
@@ -401,7 +401,7 @@ func (s *Store) release() error {
 }
 
 // closeFiles closes the reserves, the index and the log, but keeps the directory lock.
-func (s *Store) shut() error {
+func (s *Store) closeFiles() error {
 	s.closeReserves()
 	s.applying.Lock()
 	defer s.applying.Unlock()

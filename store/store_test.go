@@ -133,7 +133,7 @@ func TestMeta(t *testing.T) {
 }
 
 // TestLostLogGetsNewIncarnation checks that a node without its log does not keep its identity.
-func TestLogLost(t *testing.T) {
+func TestLostLogGetsNewIncarnation(t *testing.T) {
 	mem := vfstest.NewMem()
 	cfg := store.Config{Dir: "/data", FS: mem}
 	s := openStore(t, cfg)
@@ -180,7 +180,7 @@ func TestSealFailureIsFinal(t *testing.T) {
 	require.Equal(t, record.Epoch(1), s.Meta().Sealed)
 }
 
-func TestApplyStaysBelow(t *testing.T) {
+func TestApplyStopsAtGivenPosition(t *testing.T) {
 	s := openStore(t, store.Config{Dir: "/data", FS: vfstest.NewMem(), SegmentSize: 8 << 10})
 	at := fill(t, s, 1, 60)
 	for i := 1; i <= 60; i++ {
@@ -269,7 +269,7 @@ func TestIndexIsRebuilt(t *testing.T) {
 }
 
 // During a rebuild, readers see the old index or the complete new one, never a partial one.
-func TestDamagedIndexIsReplacedAsAWhole(t *testing.T) {
+func TestCorruptIndexIsReplacedAtomically(t *testing.T) {
 	const many = 5000 // large enough that the reopened index is not all in memory
 	faults := vfstest.NewFaults(vfstest.NewMem())
 	cfg := store.Config{Dir: "/data", FS: faults}

@@ -63,7 +63,7 @@ func TestPlainClusterGetsTLS(t *testing.T) {
 	require.NoError(t, err)
 	sent := 0
 	load := func(secure bool) (stop func()) {
-		cfg := client.Config{Login: "loader", Passcode: passcode, Resend: true, Secure: secure, TLS: anybody.ToNode("")}
+		cfg := client.Config{Login: "loader", Passcode: passcode, Resend: true, Secure: secure, TLS: anybody.NodeClientConfig("")}
 		for i := 1; i <= 3; i++ {
 			cfg.Addresses = append(cfg.Addresses, fmt.Sprint(net, i, ":61613"))
 		}

@@ -90,7 +90,7 @@ func (d *FS) reloadFaults(file string, logger *slog.Logger) Faults {
 }
 
 func (d *FS) injectFaults(op vfs.Op) error {
-	for d.hangs.Load() && op.Changes() {
+	for d.hangs.Load() && op.Mutates() {
 		time.Sleep(pollInterval)
 	}
 	switch {

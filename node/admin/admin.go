@@ -47,12 +47,12 @@ type Config struct {
 	Node     Node
 	Operator Operator
 	Events   *events.Ring
-	Log      *events.Lines // source of GET /v1/log
-	Audit    *audit.Log    // may be nil
-	Metrics  http.Handler  // serves GET /metrics
-	Token    string        // bearer token that grants the admin role; empty disables it
-	Users    *auth.Gate    // nil if there is no users file
-	Process  string        // random ID of this process
+	Log      *events.Lines       // source of GET /v1/log
+	Audit    *audit.Log          // may be nil
+	Metrics  http.Handler        // serves GET /metrics
+	Token    string              // bearer token that grants the admin role; empty disables it
+	Users    *auth.Authenticator // nil if there is no users file
+	Process  string              // random ID of this process
 	// Claimed, if not nil, is called when the process at the admin address by tries to join with
 	// this node's ID. It must not block.
 	Claimed func(by string)
@@ -68,7 +68,7 @@ type Server struct {
 
 	// Denied requests are logged under two separate rate limits, so that anonymous requests cannot
 	// crowd out those of known users.
-	refused struct{ known, strangers auth.Quota }
+	refused struct{ known, strangers auth.LogLimiter }
 }
 
 // Start serves on cfg.Listener in the background until [Server.Close] is called.
@@ -200,7 +200,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
 		list, err := s.cfg.Events.After(ctx, after)
 		cancel()
-		if u := callerOf(r).user; r.Context().Err() != nil || u != nil && s.cfg.Users.Renew(u) == nil {
+		if u := callerOf(r).user; r.Context().Err() != nil || u != nil && s.cfg.Users.Revalidate(u) == nil {
 			return
 		}
 		_ = rc.SetWriteDeadline(time.Now().Add(10 * time.Second)) // disconnects a client that stops reading

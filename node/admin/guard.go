@@ -95,14 +95,14 @@ func (s *Server) guard(rt route) http.HandlerFunc {
 		}
 		if rt.role == auth.View { // a console without credentials polls constantly
 			s.cfg.Logger.Debug("refused: "+rt.verb, "user", who.name, "remote", r.RemoteAddr, "outcome", out.failure)
-		} else if more, ok := s.quota(who).Next(time.Now()); ok {
+		} else if more, ok := s.quota(who).Allow(time.Now()); ok {
 			s.audit(rt, r, out, more...)
 		}
 	}
 }
 
 // denialLimiter returns the rate limit for logging the denied requests of a caller.
-func (s *Server) quota(who caller) *auth.Quota {
+func (s *Server) quota(who caller) *auth.LogLimiter {
 	if who.user == nil && who.name == adminapi.Anybody {
 		return &s.refused.strangers
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 // writeUsersFile writes a users file and returns its path.
-func written(t testing.TB, entries ...auth.Entry) string {
+func writeUsersFile(t testing.TB, entries ...auth.Entry) string {
 	t.Helper()
 	var text []byte
 	for _, e := range entries {
@@ -35,7 +35,7 @@ func written(t testing.TB, entries ...auth.Entry) string {
 }
 
 // fastPBKDF2Hash returns a hash in the stored p1 format, with the minimum number of iterations.
-func chosen(t testing.TB, passcode string) string {
+func fastPBKDF2Hash(t testing.TB, passcode string) string {
 	t.Helper()
 	const salt, rounds = "sixteen bytes...", 100_000
 	key, err := pbkdf2.Key(sha256.New, passcode, []byte(salt), rounds, sha256.Size)
@@ -43,16 +43,16 @@ func chosen(t testing.TB, passcode string) string {
 	return fmt.Sprintf("p1:%d:%s:%s", rounds, base64.RawURLEncoding.EncodeToString([]byte(salt)), base64.RawURLEncoding.EncodeToString(key))
 }
 
-func open(t testing.TB, entries ...auth.Entry) *auth.Gate {
+func open(t testing.TB, entries ...auth.Entry) *auth.Authenticator {
 	t.Helper()
-	g, err := auth.Open(written(t, entries...), nil)
+	g, err := auth.Open(writeUsersFile(t, entries...), nil)
 	require.NoError(t, err)
 	return g
 }
 
 func TestLogin(t *testing.T) {
 	made, kept := auth.NewPasscode()
-	own := chosen(t, "correct horse battery")
+	own := fastPBKDF2Hash(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "made", Passcode: kept}, auth.Entry{Name: "own", Passcode: own}, auth.Entry{Name: "certified"})
 	for _, c := range []struct {
 		who  auth.Credentials
@@ -83,8 +83,8 @@ func TestLogin(t *testing.T) {
 }
 
 // A thousand logins with the same user-chosen passcode run PBKDF2 only once.
-func TestChosenPasscodeIsCheckedOnce(t *testing.T) {
-	own := chosen(t, "correct horse battery")
+func TestPasswordVerificationIsCached(t *testing.T) {
+	own := fastPBKDF2Hash(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "own", Passcode: own})
 	login := func() {
 		_, err := g.Login(t.Context(), auth.Credentials{Login: "own", Passcode: "correct horse battery", Address: "10.0.0.1"})
@@ -106,7 +106,7 @@ func TestChosenPasscodeIsCheckedOnce(t *testing.T) {
 // generated passcodes.
 func TestFailuresTakeTheSameTime(t *testing.T) {
 	_, kept := auth.NewPasscode()
-	own := chosen(t, "correct horse battery")
+	own := fastPBKDF2Hash(t, "correct horse battery")
 	g := open(t, auth.Entry{Name: "made", Passcode: kept}, auth.Entry{Name: "own", Passcode: own})
 	fastest := map[string]time.Duration{}
 	for range 3 {
@@ -127,9 +127,9 @@ func TestFailuresTakeTheSameTime(t *testing.T) {
 
 // An address that guesses passcodes gets one answer per second. Other addresses and valid logins
 // are not delayed.
-func TestFailuresAreSlowedDown(t *testing.T) {
+func TestFailedLoginsAreThrottled(t *testing.T) {
 	made, kept := auth.NewPasscode()
-	path := written(t, auth.Entry{Name: "made", Passcode: kept})
+	path := writeUsersFile(t, auth.Entry{Name: "made", Passcode: kept})
 	var log strings.Builder
 	synctest.Test(t, func(t *testing.T) {
 		g, err := auth.Open(path, slog.New(slog.NewTextHandler(&log, nil)))
@@ -169,9 +169,9 @@ func TestFailuresAreSlowedDown(t *testing.T) {
 }
 
 // A correct guess is throttled like a wrong one, so an attacker cannot skip the delay.
-func TestRightGuessWaitsLikeAWrongOne(t *testing.T) {
+func TestCorrectGuessIsThrottled(t *testing.T) {
 	const right = "correct horse battery"
-	path := written(t, auth.Entry{Name: "ann", Passcode: chosen(t, right)})
+	path := writeUsersFile(t, auth.Entry{Name: "ann", Passcode: fastPBKDF2Hash(t, right)})
 	synctest.Test(t, func(t *testing.T) {
 		g, err := auth.Open(path, nil)
 		require.NoError(t, err)
@@ -197,7 +197,7 @@ func TestRightGuessWaitsLikeAWrongOne(t *testing.T) {
 func TestReload(t *testing.T) {
 	made, kept := auth.NewPasscode()
 	_, other := auth.NewPasscode()
-	path := written(t, auth.Entry{Name: "a", Passcode: kept, Send: []string{"/queue/a.>"}})
+	path := writeUsersFile(t, auth.Entry{Name: "a", Passcode: kept, Send: []string{"/queue/a.>"}})
 	g, err := auth.Open(path, nil)
 	require.NoError(t, err)
 	changed, err := g.Reload()
@@ -209,7 +209,7 @@ func TestReload(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: a, passcode: clear}]"), 0o600))
 	_, err = g.Reload()
 	require.ErrorContains(t, err, "users.yaml, line 1: a passcode")
-	require.Same(t, u, g.Renew(u), "a bad file changes nothing")
+	require.Same(t, u, g.Revalidate(u), "a bad file changes nothing")
 
 	for _, c := range []struct {
 		now  auth.Entry
@@ -228,12 +228,12 @@ func TestReload(t *testing.T) {
 		changed, err := g.Reload()
 		require.NoError(t, err)
 		require.True(t, changed)
-		require.Equal(t, c.stay, g.Renew(u) != nil, "%+v", c.now)
+		require.Equal(t, c.stay, g.Revalidate(u) != nil, "%+v", c.now)
 	}
 }
 
-func TestFileThatAnybodyCanChange(t *testing.T) {
-	path := written(t, auth.Entry{Name: "a"})
+func TestLoadRejectsWorldWritableFile(t *testing.T) {
+	path := writeUsersFile(t, auth.Entry{Name: "a"})
 	require.NoError(t, os.Chmod(path, 0o666))
 	_, err := auth.Open(path, nil)
 	require.ErrorContains(t, err, "can be changed by anybody (mode 0666): run chmod 640")

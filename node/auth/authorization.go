@@ -30,28 +30,30 @@ const (
 
 // MaySend returns a [*Denial] if the user may not send to a destination. Every user may send to
 // temporary destinations, as in ActiveMQ, so that replies work.
-func (u *User) MaySend(to destination.Destination) error { return u.may(verbSend, to) }
+func (u *User) MaySend(to destination.Destination) error { return u.checkPermission(verbSend, to) }
 
 // MayReceive returns a [*Denial] if the user may not receive from a destination, or from every
 // destination that a pattern can match. It allows temporary destinations, because the broker checks
 // their ownership.
-func (u *User) MayReceive(from destination.Destination) error { return u.may(verbReceive, from) }
-
-func (u *User) may(verb string, d destination.Destination) error {
-	if d.Temporary() || covered(u.rules(verb), d) {
-		return nil
-	}
-	return &Denial{u.Name, verb, d, u.closest(verb, d)}
+func (u *User) MayReceive(from destination.Destination) error {
+	return u.checkPermission(verbReceive, from)
 }
 
-func (u *User) rules(verb string) []destination.Destination {
+func (u *User) checkPermission(verb string, d destination.Destination) error {
+	if d.Temporary() || isCovered(u.rulesFor(verb), d) {
+		return nil
+	}
+	return &Denial{u.Name, verb, d, u.closestRule(verb, d)}
+}
+
+func (u *User) rulesFor(verb string) []destination.Destination {
 	if verb == verbSend {
 		return u.Send
 	}
 	return u.Receive
 }
 
-func covered(rules []destination.Destination, d destination.Destination) bool {
+func isCovered(rules []destination.Destination, d destination.Destination) bool {
 	return slices.ContainsFunc(rules, func(r destination.Destination) bool {
 		return r.Kind == d.Kind && destination.Matches(r.Name, d.Name)
 	})
@@ -60,11 +62,11 @@ func covered(rules []destination.Destination, d destination.Destination) bool {
 // closestRule describes the rule that the operator probably intended. It prefers a rule that
 // matches the name but has the wrong verb or destination kind. Otherwise it picks the rule with the
 // longest common prefix.
-func (u *User) closest(verb string, d destination.Destination) string {
+func (u *User) closestRule(verb string, d destination.Destination) string {
 	best, found := 0, ""
 	for _, v := range []string{verb, verbSend, verbReceive} {
-		for _, r := range u.rules(v) {
-			score := 2 * common(r.Name, d.Name)
+		for _, r := range u.rulesFor(v) {
+			score := 2 * commonLevels(r.Name, d.Name)
 			if destination.Matches(r.Name, d.Name) {
 				score += 1000
 			}
@@ -80,7 +82,7 @@ func (u *User) closest(verb string, d destination.Destination) string {
 }
 
 // commonLevels returns the number of leading dot-separated levels that two names share.
-func common(a, b string) (n int) {
+func commonLevels(a, b string) (n int) {
 	x, y := strings.Split(a, "."), strings.Split(b, ".")
 	for n < min(len(x), len(y)) && x[n] == y[n] {
 		n++
@@ -90,9 +92,9 @@ func common(a, b string) (n int) {
 
 // RetainsAccessOf reports whether u has the same passcode as an earlier version of the user, and at
 // least the same role and permissions.
-func (u *User) Keeps(earlier *User) bool {
+func (u *User) RetainsAccessOf(earlier *User) bool {
 	lost := func(now, before []destination.Destination) bool {
-		return slices.ContainsFunc(before, func(d destination.Destination) bool { return !covered(now, d) })
+		return slices.ContainsFunc(before, func(d destination.Destination) bool { return !isCovered(now, d) })
 	}
 	return u.passcode == earlier.passcode && u.Role >= earlier.Role && !lost(u.Send, earlier.Send) && !lost(u.Receive, earlier.Receive)
 }

@@ -15,7 +15,7 @@ import (
 
 const (
 	// MinPasswordLength is the minimum number of characters in a user-chosen passcode.
-	OwnPasscodeMin = 12
+	MinPasswordLength = 12
 	// roundsNew is the PBKDF2 iteration count for new hashes. A users file may contain counts from
 	// roundsMin to roundsMax.
 	roundsNew = 600_000
@@ -26,7 +26,7 @@ const (
 )
 
 // passcodeHash is the salted hash of a passcode. The zero value matches no passcode.
-type secret struct {
+type passcodeHash struct {
 	rounds     int // PBKDF2 iterations; 0 means a single SHA-256
 	salt, hash string
 }
@@ -34,19 +34,19 @@ type secret struct {
 // NewPasscode generates a random passcode. It also returns the hash to store in the users file.
 func NewPasscode() (passcode, hash string) {
 	passcode = rand.Text()
-	s := secret{salt: newSalt()}
-	s.hash = s.of(passcode)
+	s := passcodeHash{salt: newSalt()}
+	s.hash = s.computeHash(passcode)
 	return passcode, s.String()
 }
 
 // HashPassword returns the PBKDF2 hash of a user-chosen passcode, formatted for the users file. It
 // fails if the passcode is shorter than [MinPasswordLength].
-func KeepOwn(passcode string) (hash string, err error) {
-	if n := utf8.RuneCountInString(passcode); n < OwnPasscodeMin {
-		return "", fmt.Errorf("the passcode has %d characters: it needs at least %d", n, OwnPasscodeMin)
+func HashPassword(passcode string) (hash string, err error) {
+	if n := utf8.RuneCountInString(passcode); n < MinPasswordLength {
+		return "", fmt.Errorf("the passcode has %d characters: it needs at least %d", n, MinPasswordLength)
 	}
-	s := secret{rounds: roundsNew, salt: newSalt()}
-	s.hash = s.of(passcode)
+	s := passcodeHash{rounds: roundsNew, salt: newSalt()}
+	s.hash = s.computeHash(passcode)
 	return s.String(), nil
 }
 
@@ -56,7 +56,7 @@ func newSalt() string {
 	return string(b)
 }
 
-func (s secret) String() string {
+func (s passcodeHash) String() string {
 	text := base64.RawURLEncoding.EncodeToString([]byte(s.salt)) + ":" + base64.RawURLEncoding.EncodeToString([]byte(s.hash))
 	if s.rounds == 0 {
 		return "s1:" + text
@@ -65,9 +65,9 @@ func (s secret) String() string {
 }
 
 // errNotHashed omits the rejected value, which may be a plaintext passcode.
-var errPlain = errors.New("a passcode does not stand here in clear, but as baton user add and baton user passcode write it")
+var errNotHashed = errors.New("a passcode does not stand here in clear, but as baton user add and baton user passcode write it")
 
-func parseSecret(text string) (s secret, err error) {
+func parsePasscodeHash(text string) (s passcodeHash, err error) {
 	kind, rest, _ := strings.Cut(text, ":")
 	switch kind {
 	case "s1":
@@ -75,36 +75,36 @@ func parseSecret(text string) (s secret, err error) {
 		var rounds string
 		rounds, rest, _ = strings.Cut(rest, ":")
 		if s.rounds, err = strconv.Atoi(rounds); err != nil || s.rounds < roundsMin || s.rounds > roundsMax {
-			return secret{}, fmt.Errorf("a passcode of the kind p1 has %d to %d rounds", roundsMin, roundsMax)
+			return passcodeHash{}, fmt.Errorf("a passcode of the kind p1 has %d to %d rounds", roundsMin, roundsMax)
 		}
 	default:
-		return secret{}, errPlain
+		return passcodeHash{}, errNotHashed
 	}
 	salt, hash, _ := strings.Cut(rest, ":")
 	a, errA := base64.RawURLEncoding.DecodeString(salt)
 	b, errB := base64.RawURLEncoding.DecodeString(hash)
 	if errA != nil || errB != nil || len(a) < saltBytes || len(b) != sha256.Size {
-		return secret{}, errPlain
+		return passcodeHash{}, errNotHashed
 	}
 	s.salt, s.hash = string(a), string(b)
 	return s, nil
 }
 
 // computeHash hashes a passcode with the salt and iteration count of s.
-func (s secret) of(passcode string) string {
+func (s passcodeHash) computeHash(passcode string) string {
 	if s.rounds == 0 {
 		sum := sha256.Sum256([]byte(s.salt + passcode))
 		return string(sum[:])
 	}
-	return stretch(passcode, s.salt, s.rounds)
+	return deriveKey(passcode, s.salt, s.rounds)
 }
 
-func (s secret) fits(passcode string) bool {
-	return subtle.ConstantTimeCompare([]byte(s.of(passcode)), []byte(s.hash)) == 1 && passcode != ""
+func (s passcodeHash) verify(passcode string) bool {
+	return subtle.ConstantTimeCompare([]byte(s.computeHash(passcode)), []byte(s.hash)) == 1 && passcode != ""
 }
 
 // deriveKey runs PBKDF2-SHA-256. It takes about 0.1 s with roundsNew iterations.
-func stretch(passcode, salt string, rounds int) string {
+func deriveKey(passcode, salt string, rounds int) string {
 	b, err := pbkdf2.Key(sha256.New, passcode, []byte(salt), rounds, sha256.Size)
 	if err != nil {
 		panic(err) // unreachable: the key and salt lengths satisfy FIPS 140

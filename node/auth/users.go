@@ -45,7 +45,7 @@ type User struct {
 	Send    []destination.Destination // queues, topics and patterns that the user may send to
 	Receive []destination.Destination
 
-	passcode secret
+	passcode passcodeHash
 }
 
 // Users is the parsed content of a users file. It is immutable.
@@ -53,25 +53,25 @@ type Users struct {
 	Digest string // hash of the file content, 16 hexadecimal digits
 	List   []*User
 
-	byName map[string]*User
-	rounds int // highest PBKDF2 iteration count of any user
+	byName    map[string]*User
+	maxRounds int // highest PBKDF2 iteration count of any user
 }
 
 // maxFileSize is the maximum size of a users file in bytes.
-const usersMax = 16 << 20
+const maxFileSize = 16 << 20
 
 // Load reads a users file. It rejects a world-writable file. Errors include the file name and, if
 // known, the line number.
-func Load(path string) (*Users, error) { return reload(path, nil) }
+func Load(path string) (*Users, error) { return loadIfChanged(path, nil) }
 
 // loadIfChanged is like Load, but returns before if the file content is unchanged.
-func reload(path string, before *Users) (*Users, error) {
+func loadIfChanged(path string, before *Users) (*Users, error) {
 	st, err := os.Stat(path)
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
 	}
-	if st.Size() > usersMax {
-		return nil, fmt.Errorf("read users: %s has %d bytes, at most %d", path, st.Size(), usersMax)
+	if st.Size() > maxFileSize {
+		return nil, fmt.Errorf("read users: %s has %d bytes, at most %d", path, st.Size(), maxFileSize)
 	}
 	if st.Mode().Perm()&0o002 != 0 {
 		return nil, fmt.Errorf("read users: %s can be changed by anybody (mode %#o): run chmod 640 %s", path, st.Mode().Perm(), path)
@@ -80,7 +80,7 @@ func reload(path string, before *Users) (*Users, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read users: %w", err)
 	}
-	if before != nil && digest(text) == before.Digest {
+	if before != nil && fileDigest(text) == before.Digest {
 		return before, nil
 	}
 	u, err := Parse(text)
@@ -90,7 +90,7 @@ func reload(path string, before *Users) (*Users, error) {
 	return u, nil
 }
 
-func digest(text []byte) string {
+func fileDigest(text []byte) string {
 	sum := sha256.Sum256(text)
 	return fmt.Sprintf("%x", sum[:8])
 }
@@ -112,7 +112,7 @@ func Parse(text []byte) (*Users, error) {
 	if file.Users == nil && isBlank(text) { // a truncated file must not remove all users
 		return nil, errors.New("line 1: it is empty: it begins with users:, and baton user add writes it")
 	}
-	u := &Users{Digest: digest(text), byName: map[string]*User{}}
+	u := &Users{Digest: fileDigest(text), byName: map[string]*User{}}
 	for _, item := range file.Users {
 		x, err := parseUser(item.Fields)
 		switch {
@@ -125,7 +125,7 @@ func Parse(text []byte) (*Users, error) {
 		}
 		u.byName[x.Name] = x
 		u.List = append(u.List, x)
-		u.rounds = max(u.rounds, x.passcode.rounds)
+		u.maxRounds = max(u.maxRounds, x.passcode.rounds)
 	}
 	return u, nil
 }
@@ -152,7 +152,7 @@ func parseUser(y userYAML) (*User, error) {
 	x := &User{}
 	return x, cmp.Or(
 		strictyaml.Set(&x.Name, y.Name, func(name string) (string, error) { return name, CheckName(name) }),
-		strictyaml.Set(&x.passcode, y.Passcode, parseSecret),
+		strictyaml.Set(&x.passcode, y.Passcode, parsePasscodeHash),
 		strictyaml.Set(&x.Role, y.Role, ParseRole),
 		parseRules(&x.Send, y.Send),
 		parseRules(&x.Receive, y.Receive),

@@ -57,13 +57,13 @@ func TestPasscodes(t *testing.T) {
 	require.NotEqual(t, kept, again)
 	require.GreaterOrEqual(t, len(one), 26, "130 bits, five in a character")
 	require.NotContains(t, kept, one)
-	_, err := auth.KeepOwn("elevenchars")
+	_, err := auth.HashPassword("elevenchars")
 	require.ErrorContains(t, err, "at least 12")
-	_, err = auth.KeepOwn("twelve chars")
+	_, err = auth.HashPassword("twelve chars")
 	require.NoError(t, err)
 }
 
-func TestRights(t *testing.T) {
+func TestPermissions(t *testing.T) {
 	u, err := auth.Parse([]byte(`users: [{name: u, send: [/queue/in.>, /topic/news, /queue/a.*.c], receive: [/queue/out.*, /topic/prices.>, /queue/x.a, /queue/x.b]}]`))
 	require.NoError(t, err)
 	who := u.Find("u")
@@ -108,7 +108,7 @@ func TestRights(t *testing.T) {
 	}
 }
 
-func TestEditing(t *testing.T) {
+func TestAddRemoveAndSetPasscode(t *testing.T) {
 	_, kept := auth.NewPasscode()
 	text, err := auth.Add(nil, auth.Entry{Name: "a", Passcode: kept, Send: []string{"/queue/a.>", "/topic/*"}})
 	require.NoError(t, err)

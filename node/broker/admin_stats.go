@@ -56,7 +56,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 		if oldest := d.summary(&row); oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-oldest, 0)
 		}
-		row.Alarms = d.policy.Alarm.Of(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers)
+		row.Alarms = d.policy.Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers)
 		rows[d.name] = row
 	}
 	return Sorted(rows)

@@ -95,7 +95,7 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 		return
 	}
 	policy := &d.policy.DeadLetter
-	x.discarded = !policy.Keeps(x.Expired, !e.Message.Transient) || d.name == policy.Queue
+	x.discarded = !policy.Accepts(x.Expired, !e.Message.Transient) || d.name == policy.Queue
 	if !x.discarded {
 		from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
 		if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {

@@ -307,7 +307,7 @@ func TestFailedCommitOfRecoveredTransactionReleasesReservations(t *testing.T) {
 	body.Add(record.TypeEnqueue, record.Enqueue{Queue: "q", Message: record.Message{ID: "m"}}.AppendTo)
 	body.Add(record.TypePause, record.Pause{Queue: "q"}.AppendTo) // invalid in a transaction
 	batch := &record.Batch{}
-	batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: record.Message{ID: "tx", Body: body.Seal(0, 0, 0, time.Now(), body.Prepare())}}.AppendTo)
+	batch.Add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: record.Message{ID: "tx", Body: body.Seal(0, 0, 0, time.Now(), body.BodyChecksum())}}.AppendTo)
 	log.Propose(batch, func(broker.Outcome) {})
 
 	b := log.Broker(t, reservationConfig)

@@ -155,7 +155,7 @@ func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 			return &q.policy
 		}
 	}
-	p := b.cfg.Policies.Of(d.Kind, d.Name)
+	p := b.cfg.Policies.Lookup(d.Kind, d.Name)
 	return &p
 }
 
@@ -332,9 +332,9 @@ func messageSize(m *record.Message) int {
 // subscription is its topic's.
 func (b *Broker) policyOf(queue string) policy.Policy {
 	if d, _ := b.durables.findByQueue(queue); d != nil {
-		return b.cfg.Policies.Of(destination.Topic, d.Destination)
+		return b.cfg.Policies.Lookup(destination.Topic, d.Destination)
 	}
-	return b.cfg.Policies.Of(destination.Queue, queue)
+	return b.cfg.Policies.Lookup(destination.Queue, queue)
 }
 
 // places are where a message that was routed goes, as far as its order among

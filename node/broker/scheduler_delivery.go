@@ -284,7 +284,7 @@ func (sc *scheduler) sendDead(p *proposal, f *firing, cause error) {
 		policy = sc.b.policyFor(to[0])
 	}
 	dead.Deadline = 0
-	kept := policy.DeadLetter.Keeps(false, !dead.Transient)
+	kept := policy.DeadLetter.Accepts(false, !dead.Transient)
 	e := sc.b.deadLetter(&policy.DeadLetter, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
 	add := func(again []schedule.When) error {
 		before := p.savepoint()

@@ -65,7 +65,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	for _, d := range to {
 		if d.Kind != destination.Queue { // the queues of a topic have policies of their own
 			m.Redeliveries = 0
-		} else if limit := s.b.policyFor(d).Redelivery; limit.Spent(m.Redeliveries) {
+		} else if limit := s.b.policyFor(d).Redelivery; limit.Exhausted(m.Redeliveries) {
 			m.Redeliveries = uint32(limit.Max)
 		}
 	}

@@ -109,7 +109,7 @@ func TestLikeActiveMQDropsNothing(t *testing.T) {
 		like, err := policy.Like("activemq")
 		require.NoError(t, err)
 		const memory, n = 16 << 20, 20000
-		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Policies, c.MemoryBytes = policy.Table{}.Otherwise(like), memory })
+		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Policies, c.MemoryBytes = policy.Table{}.WithFallback(like), memory })
 		p, c := attach(t, b), attach(t, b)
 		c.hear(t, "/topic/t", 10)
 		to := destinations(t, "/topic/t")
@@ -253,7 +253,7 @@ func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 		keep, drop := policy.Default(), policy.Default()
 		keep.SlowSubscriber, drop.SlowSubscriber.Messages = policy.SlowSubscriber{Action: policy.Block, Messages: 3}, 3
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) {
-			c.Policies = policy.Table{{Match: destinations(t, "/topic/keep")[0], Policy: keep}}.Otherwise(drop)
+			c.Policies = policy.Table{{Match: destinations(t, "/topic/keep")[0], Policy: keep}}.WithFallback(drop)
 		})
 		p, c := attach(t, b), attach(t, b)
 		c.hear(t, "/topic/>", 1)

@@ -44,9 +44,9 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 	}
 	t := &temporary{name: name, topic: topic, owner: s}
 	if topic {
-		t.slow = s.b.cfg.Policies.Of(destination.Topic, name).SlowSubscriber
+		t.slow = s.b.cfg.Policies.Lookup(destination.Topic, name).SlowSubscriber
 	} else {
-		t.d = s.b.newMemoryQueue(t.name, s.b.cfg.Policies.Of(destination.Queue, t.name), &queue.Memory{})
+		t.d = s.b.newMemoryQueue(t.name, s.b.cfg.Policies.Lookup(destination.Queue, t.name), &queue.Memory{})
 	}
 	all := &s.b.topics
 	all.Lock()

@@ -88,7 +88,7 @@ func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions)
 // listen makes the queue of a subscriber, which join and leave, called with a lock,
 // make one of those of a topic.
 func (s *Session) listen(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) place {
-	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Of(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
+	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
 	x := &topicSubscriber{d: q, session: s, options: o}
 	return place{
 		open: func() *dispatcher {

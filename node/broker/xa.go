@@ -149,7 +149,7 @@ func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) 
 	x := newPreparation(id, login, xa.b.cfg.Now().UnixMilli(), t)
 	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
 	if t.addAckRecords(t.heldAcks); t.batch != nil {
-		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.Prepare())
+		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.BodyChecksum())
 		if err := x.count(m.Body); err != nil {
 			return nil, err
 		}

@@ -25,7 +25,7 @@ func unreadable() *record.Batch {
 // newer is a batch of a version that is to come.
 func newer() *record.Batch {
 	b := record.NewBatch(100)
-	b.Add(record.Newest+1, func(b []byte) []byte { return append(b, "news"...) })
+	b.Add(record.NewestType+1, func(b []byte) []byte { return append(b, "news"...) })
 	return b
 }
 
@@ -36,7 +36,7 @@ func spoil(t *testing.T, dir string, b *record.Batch) record.Position {
 	require.NoError(t, err)
 	defer s.Close()
 	p := s.Log().Positions()
-	end, err := s.Log().AppendRaw(b.Seal(p.Epoch, p.Append, p.Append, time.Now(), b.Prepare())) // another version wrote it
+	end, err := s.Log().AppendRaw(b.Seal(p.Epoch, p.Append, p.Append, time.Now(), b.BodyChecksum())) // another version wrote it
 	require.NoError(t, err)
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	return p.Append

@@ -61,7 +61,7 @@ func (d *disks) stop(id string, keeps func(vfs.Op) bool) (release func()) {
 }
 
 func syncs(op vfs.Op) bool   { return op.Kind == vfs.OpSync }
-func changes(op vfs.Op) bool { return op.Changes() } // as under fsfreeze
+func changes(op vfs.Op) bool { return op.Mutates() } // as under fsfreeze
 func anything(vfs.Op) bool   { return true }         // as a file server that is gone
 
 // A leader whose disk stands still lets its clients go and another one serves,

@@ -163,7 +163,7 @@ func TestSuspectTailsOnAllNodesNeedNoOperator(t *testing.T) {
 		require.NoError(t, err)
 		b := record.NewBatch(100)
 		b.Add(record.TypeEnqueue, record.Enqueue{Queue: "orders", Message: record.Message{ID: "x", Body: []byte("never confirmed")}}.AppendTo)
-		torn := b.Seal(log.End.Epoch, log.End.Position, 0, time.Now(), b.Prepare())
+		torn := b.Seal(log.End.Epoch, log.End.Position, 0, time.Now(), b.BodyChecksum())
 		copy(torn[len(torn)-9:], "garbled!!")
 		f, err := os.OpenFile(filepath.Join(dir, "log", "0000000000000000.log"), os.O_WRONLY, 0)
 		require.NoError(t, err)

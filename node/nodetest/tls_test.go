@@ -21,7 +21,7 @@ import (
 func folders(t *testing.T) (*certs.Authority, map[string]string) {
 	a, dirs := certstest.Authority(t, "prod", time.Now()), map[string]string{}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		dirs[id] = certstest.Folder(t, a, certs.Node, id, time.Now(), certs.Life)
+		dirs[id] = certstest.TempDir(t, a, certs.Node, id, time.Now(), certs.Lifetime)
 	}
 	return a, dirs
 }
@@ -55,14 +55,14 @@ func TestClusterWithTLS(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})
 	leader := c.Healthy()
 	ann := certstest.Keys(t, a, certs.User, "ann")
-	nobody, err := certs.Open(certs.Files{CA: certs.In(dirs["n1"]).CA}, "", nil)
+	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(dirs["n1"]).CA}, "", nil)
 	require.NoError(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), nodetest.Patience)
 	defer cancel()
 
 	t.Run("clients need a certificate", func(t *testing.T) {
 		with := func(k *certs.Keys) error {
-			cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: k.ToNode(""), MaxReconnectAttempts: 1})
+			cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: k.NodeClientConfig(""), MaxReconnectAttempts: 1})
 			if err == nil {
 				_, err = cl.Send(ctx, "/queue/q", "", []byte("hello"), nil)
 				cl.Close()
@@ -76,16 +76,16 @@ func TestClusterWithTLS(t *testing.T) {
 		at := c.Status(leader).Addresses.Admin
 		_, err := (&adminapi.Client{Address: at}).Status(ctx)
 		require.ErrorContains(t, err, "this port speaks TLS")
-		_, err = (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.ToNode("")})}).Status(ctx)
+		_, err = (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")})}).Status(ctx)
 		require.ErrorContains(t, err, "show a certificate of this cluster")
-		r, err := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.ToNode("")}).Get("http://" + at + "/readyz")
+		r, err := adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: nobody.NodeClientConfig("")}).Get("http://" + at + "/readyz")
 		require.NoError(t, err)
 		defer r.Body.Close()
 		require.Equal(t, 200, r.StatusCode)
-		st, err := (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: ann.ToNode(leader)})}).Status(ctx)
+		st, err := (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: ann.NodeClientConfig(leader)})}).Status(ctx)
 		require.NoError(t, err)
 		require.True(t, st.Security.TLS)
-		require.WithinDuration(t, time.Now().Add(certs.Life), st.Security.Ends, time.Hour)
+		require.WithinDuration(t, time.Now().Add(certs.Lifetime), st.Security.Ends, time.Hour)
 	})
 	t.Run("only nodes replicate, each as itself", func(t *testing.T) {
 		at := c.Status(leader).Addresses.Repl

@@ -96,7 +96,7 @@ func TestUsersWithCertificates(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), nodetest.Patience)
 	defer cancel()
 	send := func(as *certs.Keys, queue string) error {
-		cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: as.ToNode(""), MaxReconnectAttempts: 1})
+		cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: as.NodeClientConfig(""), MaxReconnectAttempts: 1})
 		if err != nil {
 			return err
 		}
@@ -108,15 +108,15 @@ func TestUsersWithCertificates(t *testing.T) {
 	require.NoError(t, send(ann, "/queue/orders"))
 	require.ErrorContains(t, send(ann, "/queue/other"), "ann may not send to /queue/other")
 	require.ErrorContains(t, send(ben, "/queue/orders"), "login or passcode is not accepted")
-	nobody, err := certs.Open(certs.Files{CA: certs.In(dirs["n1"]).CA}, "", nil)
+	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(dirs["n1"]).CA}, "", nil)
 	require.NoError(t, err)
 	require.ErrorContains(t, send(nobody, "/queue/orders"), "login or passcode is not accepted")
-	n1, err := certs.Open(certs.In(dirs["n1"]), "n1", nil)
+	n1, err := certs.Open(certs.FilesIn(dirs["n1"]), "n1", nil)
 	require.NoError(t, err)
 	require.ErrorContains(t, send(n1, "/queue/orders"), "login or passcode is not accepted", "a node is no client")
 
 	ask := func(as *certs.Keys) *adminapi.Client {
-		return &adminapi.Client{Address: c.Status(leader).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.ToNode(leader)})}
+		return &adminapi.Client{Address: c.Status(leader).Addresses.Admin, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: as.NodeClientConfig(leader)})}
 	}
 	_, err = ask(ann).Queues(ctx)
 	require.NoError(t, err)

@@ -59,7 +59,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		all := bytes.Clone(read(t, a, 0, 1<<20))
 		for name, bad := range map[string][]byte{"damaged": append(bytes.Clone(all[:len(all)-1]), ^all[len(all)-1]), "cut short": all[:len(all)-1]} {
 			_, err := b.AppendRaw(bad)
-			require.True(t, record.Invalid(err), "%s: %v", name, err)
+			require.True(t, record.IsDecodeError(err), "%s: %v", name, err)
 			require.Zero(t, b.Positions().Append, name)
 		}
 	})
@@ -92,9 +92,9 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 	})
 	t.Run("the signal comes for writes and flushes", func(t *testing.T) {
 		l := open(t)
-		wrote, cancelWrote := l.Subscribe(record.MovesOfWritten)
+		wrote, cancelWrote := l.Subscribe(record.WrittenChanged)
 		defer cancelWrote()
-		flushed, cancelFlushed := l.Subscribe(record.MovesOfFlush)
+		flushed, cancelFlushed := l.Subscribe(record.FlushChanged)
 		defer cancelFlushed()
 		end := fill(t, l, 1, 1, 50)
 		awaitSignal(t, l, wrote, func(p record.Positions) bool { return p.Written >= end })
@@ -139,7 +139,7 @@ func fill(t *testing.T, l repl.Log, epoch record.Epoch, n, size int) (end record
 // written waits until the log has flushed up to end.
 func written(t *testing.T, l repl.Log, end record.Position) {
 	t.Helper()
-	c, cancel := l.Subscribe(record.MovesOfFlush)
+	c, cancel := l.Subscribe(record.FlushChanged)
 	defer cancel()
 	awaitSignal(t, l, c, func(p record.Positions) bool { return p.Flush >= end })
 	p := l.Positions()

@@ -38,7 +38,7 @@ type Log struct {
 		holdFlush  bool
 		full       bool
 		failed     error
-		subs       map[chan struct{}]record.Moves
+		subs       map[chan struct{}]record.PositionMask
 		told       record.Positions // to them
 		cuts       []Cut
 	}
@@ -50,7 +50,7 @@ type Cut struct{ From, To record.Position }
 // NewLog returns an empty log.
 func NewLog() *Log {
 	l := &Log{}
-	l.mu.subs = map[chan struct{}]record.Moves{}
+	l.mu.subs = map[chan struct{}]record.PositionMask{}
 	return l
 }
 
@@ -59,7 +59,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	if err := b.Err(); err != nil {
 		return 0, err
 	}
-	crc := b.Prepare()
+	crc := b.BodyChecksum()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.failed != nil {
@@ -184,7 +184,7 @@ func (l *Log) TruncateTo(to record.Position) error {
 }
 
 // Subscribe implements repl.Log.
-func (l *Log) Subscribe(of record.Moves) (<-chan struct{}, func()) {
+func (l *Log) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := make(chan struct{}, 1)
@@ -299,14 +299,14 @@ func (l *Log) persist() {
 	if !l.mu.holdFlush {
 		l.mu.flush = l.mu.written
 	}
-	l.notify(l.positions().Moved(l.mu.told))
+	l.notify(l.positions().ChangedSince(l.mu.told))
 }
 
-const everything = ^record.Moves(0)
+const everything = ^record.PositionMask(0)
 
 // notify wakes those who listen for one of the marks, and nobody else: a role
 // that hears of too little is to be found out.
-func (l *Log) notify(moved record.Moves) {
+func (l *Log) notify(moved record.PositionMask) {
 	l.mu.told = l.positions()
 	for c, of := range l.mu.subs {
 		if moved != everything && moved&of == 0 {

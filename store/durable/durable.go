@@ -20,9 +20,9 @@ import (
 )
 
 // privateFS is the operating system's file system, but creates directories with mode 0700.
-type private struct{ vfs.OS }
+type privateFS struct{ vfs.OS }
 
-func (private) Mkdir(name string) error {
+func (privateFS) Mkdir(name string) error {
 	if err := os.Mkdir(name, 0o700); !errors.Is(err, fs.ErrExist) {
 		return err
 	}
@@ -31,7 +31,7 @@ func (private) Mkdir(name string) error {
 
 // SyncDir ignores the error of a file system that cannot sync directories, such as
 // some network shares. PostgreSQL does the same.
-func (p private) SyncDir(dir string) error {
+func (p privateFS) SyncDir(dir string) error {
 	if err := p.OS.SyncDir(dir); !errors.Is(err, syscall.EINVAL) && !errors.Is(err, errors.ErrUnsupported) {
 		return err
 	}
@@ -39,7 +39,7 @@ func (p private) SyncDir(dir string) error {
 }
 
 // MkdirAll creates a directory and its missing parents.
-func MkdirAll(dir string) error { return vfs.MkdirAll(private{}, filepath.Clean(dir)) }
+func MkdirAll(dir string) error { return vfs.MkdirAll(privateFS{}, filepath.Clean(dir)) }
 
 // WriteFile atomically creates or replaces a file, and creates its directory if
 // that is missing.
@@ -68,7 +68,7 @@ func Write(path string, fill func(*os.File) error) error {
 	if err := f.CloseAtomicallyReplace(); err != nil {
 		return err
 	}
-	return syncName(path)
+	return syncParentDir(path)
 }
 
 // Rename renames a file or a directory within its directory.
@@ -76,7 +76,7 @@ func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err
 	}
-	return syncName(to)
+	return syncParentDir(to)
 }
 
 // Sync syncs a file that was written without this package, and its directory.
@@ -88,11 +88,11 @@ func Sync(path string) error {
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return syncName(path)
+	return syncParentDir(path)
 }
 
-func syncName(path string) error {
-	if err := (private{}).SyncDir(filepath.Dir(path)); err != nil {
+func syncParentDir(path string) error {
+	if err := (privateFS{}).SyncDir(filepath.Dir(path)); err != nil {
 		return fmt.Errorf("%s was written but may not survive a power loss: %w", path, err)
 	}
 	return nil

@@ -52,13 +52,13 @@ const maxEdited = 256
 // Errors: ErrGap, *BatchError (which wraps ErrRecord), *SkipError, ErrCorrupt and I/O errors.
 func (ix *Index) Apply(raw []byte, sink Sink) error {
 	if len(ix.mu.spans) == 0 {
-		ix.Divide()
+		ix.StartSegment()
 	}
 	for len(raw) > 0 {
 		if err := ix.writeIfDue(); err != nil {
 			return err
 		}
-		rest, err := ix.applySome(raw, sink)
+		rest, err := ix.applyChangeSet(raw, sink)
 		if err != nil {
 			return ix.applyBefore(err, raw, sink)
 		}
@@ -88,13 +88,13 @@ func (ix *Index) applyBefore(err error, raw []byte, sink Sink) error {
 
 // applyChangeSet atomically applies leading batches of raw until maxEdited blocks are edited, and
 // returns the remaining batches.
-func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
-	c := &change{ix: ix, lists: ix.lists, created: map[string]*queue{}, idAts: map[string]record.Position{},
+func (ix *Index) applyChangeSet(raw []byte, sink Sink) (rest []byte, err error) {
+	c := &changeSet{ix: ix, scratchLists: ix.lists, created: map[string]*queue{}, idPositions: map[string]record.Position{},
 		spans: map[int]*span{}, sink: sink}
 	ix.mu.RLock()
 	c.state, c.start, c.forgotten, c.skips, c.paused = ix.mu.state, ix.mu.start, ix.mu.forgotten, ix.mu.skips, ix.mu.paused
 	ix.mu.RUnlock()
-	defer c.end()
+	defer c.releaseDrafts()
 	rest = raw
 	for h, b := range record.Batches(raw) {
 		if len(c.editedBlocks) >= maxEdited {
@@ -107,7 +107,7 @@ func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
 		if h.Position != c.applied {
 			return nil, fmt.Errorf("%w: batch of position %d, applied up to %d", ErrGap, h.Position, c.applied)
 		}
-		if err := c.batch(h, b); err != nil {
+		if err := c.applyBatch(h, b); err != nil {
 			return nil, err
 		}
 	}
@@ -115,36 +115,36 @@ func (ix *Index) applySome(raw []byte, sink Sink) (rest []byte, err error) {
 		return rest, nil
 	}
 	c.publish()
-	c.tell()
+	c.notifySink()
 	return rest, c.refreshHeads()
 }
 
 // changeSet accumulates the effect of several batches, so that it can be published atomically or
 // discarded.
-type change struct {
+type changeSet struct {
 	ix *Index
 	state
-	lists
+	scratchLists
 	start   *epochStart
-	skips   []Skipped                    // skipped batches; see Index.Skips
-	paused  []string                     // sorted names of the paused queues
-	created map[string]*queue            // new queues that are not yet in the index
-	last    *block                       // most recently used block
-	subs    map[subscriber]*Subscription // changed subscriptions; nil marks a deletion
-	time    int64                        // time of the current batch in Unix milliseconds
-	kv      leveldb.Batch                // writes that are added to Index.mu.pending on publish
-	key     [25]byte                     // scratch buffer
-	spans   map[int]*span                // drafts of the changed spans, by index in Index.mu.spans
+	skips   []Skipped                        // skipped batches; see Index.Skips
+	paused  []string                         // sorted names of the paused queues
+	created map[string]*queue                // new queues that are not yet in the index
+	last    *block                           // most recently used block
+	subs    map[subscriptionID]*Subscription // changed subscriptions; nil marks a deletion
+	time    int64                            // time of the current batch in Unix milliseconds
+	kv      leveldb.Batch                    // writes that are added to Index.mu.pending on publish
+	key     [25]byte                         // scratch buffer
+	spans   map[int]*span                    // drafts of the changed spans, by index in Index.mu.spans
 	sink    Sink
 
-	forgotten record.Position            // deduplication IDs below this position have expired
-	newIDs    []rememberedID             // new deduplication IDs in ascending position order
-	idAts     map[string]record.Position // positions of the new deduplication IDs, by key
-	goneIDs   leveldb.Batch              // deletions of expired deduplication IDs from the database
+	forgotten   record.Position            // deduplication DedupIDs below this position have expired
+	newIDs      []dedupEntry               // new deduplication DedupIDs in ascending position order
+	idPositions map[string]record.Position // positions of the new deduplication DedupIDs, by key
+	expiredIDs  leveldb.Batch              // deletions of expired deduplication DedupIDs from the database
 }
 
 // scratchLists holds the slices of a changeSet that are reused by the next one.
-type lists struct {
+type scratchLists struct {
 	editedQueues []*queue
 	editedBlocks []*block
 	points       []Point
@@ -158,7 +158,7 @@ type enqueued struct {
 }
 
 // notifySink reports the effects of the change set to the sink.
-func (c *change) tell() {
+func (c *changeSet) notifySink() {
 	next := c.enqueued
 	for _, event := range c.events {
 		if event != nil {
@@ -173,18 +173,18 @@ func (c *change) tell() {
 
 // releaseDrafts discards the drafts and recycles the scratch lists. If the change set was not
 // published, the index is unchanged.
-func (c *change) end() {
+func (c *changeSet) releaseDrafts() {
 	for _, q := range c.editedQueues {
 		q.edited = false
 	}
 	for _, b := range c.editedBlocks {
-		b.edited, b.draft = false, places{}
+		b.edited, b.draft = false, slotSet{}
 	}
-	c.ix.lists = lists{emptied(c.editedQueues), emptied(c.editedBlocks), emptied(c.points), emptied(c.events), emptied(c.enqueued)}
+	c.ix.lists = scratchLists{clearForReuse(c.editedQueues), clearForReuse(c.editedBlocks), clearForReuse(c.points), clearForReuse(c.events), clearForReuse(c.enqueued)}
 }
 
 // clearForReuse returns list emptied for reuse, or nil if it is unusually long.
-func emptied[T any](list []T) []T {
+func clearForReuse[T any](list []T) []T {
 	if len(list) > 2048 {
 		return nil
 	}
@@ -192,10 +192,10 @@ func emptied[T any](list []T) []T {
 	return list[:0]
 }
 
-func (c *change) batch(h record.Header, b []byte) error {
+func (c *changeSet) applyBatch(h record.Header, b []byte) error {
 	c.time = h.Time.UnixMilli()
-	if !names(c.skips, record.SkipOf(h)) {
-		if err := c.records(h, b); err != nil {
+	if !containsBatch(c.skips, record.SkipOf(h)) {
+		if err := c.applyRecords(h, b); err != nil {
 			return err
 		}
 	}
@@ -204,35 +204,35 @@ func (c *change) batch(h record.Header, b []byte) error {
 	return nil
 }
 
-func (c *change) record(h record.Header, r record.Record) error {
+func (c *changeSet) applyRecord(h record.Header, r record.Record) error {
 	switch r.Type {
 	case record.TypeEnqueue:
-		return c.enqueue(r)
+		return c.applyEnqueue(r)
 	case record.TypeAck:
-		return c.ack(r)
+		return c.applyAck(r)
 	case record.TypeMove:
-		return c.move(r)
+		return c.applyMove(r)
 	case record.TypeRedeliver:
-		return c.redeliver(r)
+		return c.applyRedeliver(r)
 	case record.TypeDeleteQueue:
-		return c.deleteQueue(r)
+		return c.applyDeleteQueue(r)
 	case record.TypeSubscribe:
-		return c.subscribe(r)
+		return c.applySubscribe(r)
 	case record.TypeUnsubscribe:
-		return c.unsubscribe(r)
+		return c.applyUnsubscribe(r)
 	case record.TypeForget:
-		return c.forget(r)
+		return c.applyForget(r)
 	case record.TypeEpochStart:
-		return c.epochStart(h.Epoch, r)
+		return c.applyEpochStart(h.Epoch, r)
 	case record.TypeSkip:
-		return c.skip(h, r)
+		return c.applySkip(h, r)
 	case record.TypePause:
-		return c.pause(r)
+		return c.applyPause(r)
 	}
 	return fmt.Errorf("%w: unknown type", record.ErrVersion)
 }
 
-func (c *change) enqueue(r record.Record) error {
+func (c *changeSet) applyEnqueue(r record.Record) error {
 	parse := record.ParseEnqueue
 	if c.sink == nil {
 		parse = record.SkimEnqueue
@@ -242,20 +242,20 @@ func (c *change) enqueue(r record.Record) error {
 		return err
 	}
 	if e.Message.DedupID != "" {
-		if known, err := c.suppress(r.Position, e); err != nil || known {
+		if known, err := c.checkDuplicate(r.Position, e); err != nil || known {
 			return err
 		}
 	}
-	q := c.queue(e.Queue)
+	q := c.editQueue(e.Queue)
 	if q == nil {
 		q = c.newQueue(e.Queue)
 	}
 	entry := entryOf(q.Next, r, &e.Message)
-	b, err := c.tail(q)
+	b, err := c.tailBlock(q)
 	if err != nil {
 		return err
 	}
-	if err := c.put(b, entry); err != nil {
+	if err := c.putEntry(b, entry); err != nil {
 		return err
 	}
 	q.Next++
@@ -268,18 +268,18 @@ func (c *change) enqueue(r record.Record) error {
 	return nil
 }
 
-func (c *change) ack(r record.Record) error {
+func (c *changeSet) applyAck(r record.Record) error {
 	a, err := record.ParseAck(r.Body)
 	if err != nil {
 		return err
 	}
-	q := c.queue(a.Queue)
+	q := c.editQueue(a.Queue)
 	removed := a.Sequences[:0]
 	for _, seq := range a.Sequences {
-		var was place
+		var was slot
 		var b *block
 		if q != nil && seq >= q.Head && seq < q.Next {
-			if b, was, err = c.place(message{q.ID, seq}); err != nil {
+			if b, was, err = c.findSlot(messageID{q.ID, seq}); err != nil {
 				return err
 			}
 		}
@@ -287,9 +287,9 @@ func (c *change) ack(r record.Record) error {
 			c.ignored++
 			continue
 		}
-		c.edit(b).remove(message{q.ID, seq}.offset())
+		c.editBlock(b).remove(messageID{q.ID, seq}.offset())
 		c.dropDeadline(q.ID, seq, was.deadline)
-		if err := c.count(-1, was.at, was.size); err != nil {
+		if err := c.countLive(-1, was.at, was.size); err != nil {
 			return err
 		}
 		q.Depth--
@@ -315,13 +315,13 @@ func entryOf(seq record.Sequence, r record.Record, m *record.Message) Entry {
 }
 
 // putEntry stores an entry in its block and counts its record as live.
-func (c *change) put(b *block, e Entry) error {
+func (c *changeSet) putEntry(b *block, e Entry) error {
 	c.putDeadline(b.queue, e)
-	c.edit(b).set(message{b.queue, e.Seq}.offset(), e.place())
-	return c.count(+1, e.Position, uint32(e.Size))
+	c.editBlock(b).set(messageID{b.queue, e.Seq}.offset(), e.toSlot())
+	return c.countLive(+1, e.Position, uint32(e.Size))
 }
 
-func (c *change) epochStart(epoch record.Epoch, r record.Record) error {
+func (c *changeSet) applyEpochStart(epoch record.Epoch, r record.Record) error {
 	e, err := record.ParseEpochStart(r.Body)
 	if err != nil {
 		return err
@@ -332,8 +332,8 @@ func (c *change) epochStart(epoch record.Epoch, r record.Record) error {
 }
 
 func decodeEpochStart(value []byte) (*epochStart, error) {
-	d := fields{b: value}
-	epoch := record.Epoch(d.next())
+	d := fieldReader{b: value}
+	epoch := record.Epoch(d.nextUvarint())
 	if d.err != nil {
 		return nil, fmt.Errorf("%w: epoch start: %w", ErrCorrupt, d.err)
 	}
@@ -345,7 +345,7 @@ func decodeEpochStart(value []byte) (*epochStart, error) {
 }
 
 // publish makes the change set visible to readers of the index.
-func (c *change) publish() {
+func (c *changeSet) publish() {
 	ix := c.ix
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
@@ -369,7 +369,7 @@ func (c *change) publish() {
 // refreshHeads recomputes the head of queues whose head lags because of out-of-order
 // acknowledgements. The new head is saved with the queue's next change. A stale head only makes
 // scans slower.
-func (c *change) refreshHeads() error {
+func (c *changeSet) refreshHeads() error {
 	for _, q := range c.editedQueues {
 		if q.ID == 0 || uint64(q.Next-q.Head) <= q.Depth+headSlack {
 			continue

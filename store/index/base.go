@@ -23,7 +23,7 @@ type Base struct {
 	// is 0 if there is no such record.
 	Start      record.EpochStart
 	StartEpoch record.Epoch
-	IDs        uint64          // number of queue IDs assigned, including deleted queues
+	IDs        uint64          // number of queue DedupIDs assigned, including deleted queues
 	Floor      record.Sequence // lowest sequence above all those used by deleted queues
 	Queues     []BaseQueue     // queues in ascending ID order
 	// Subscriptions lists the durable subscriptions, sorted by client ID and name.
@@ -96,7 +96,7 @@ func (ix *Index) Base() Base {
 //
 //	magic "BTNBASE1" (8 bytes), version (4 bytes, little-endian)
 //	position, epoch, running hash, epoch of the epoch-start record, its body
-//	queue IDs assigned, sequence floor, queue count
+//	queue DedupIDs assigned, sequence floor, queue count
 //	  per queue: ID, next sequence, enqueued, duplicates, name
 //	subscription count
 //	  per subscription: position, record body
@@ -107,7 +107,7 @@ func (ix *Index) Base() Base {
 //	CRC-32C of all preceding bytes (4 bytes)
 //
 // Encode writes the lowest of versions 2 to 4 that can represent b. Version 1 is only read. It
-// lacks the assigned IDs, the floor, the duplicate counts and the subscriptions.
+// lacks the assigned DedupIDs, the floor, the duplicate counts and the subscriptions.
 func (b Base) Encode() []byte {
 	out := make([]byte, 0, 256+32*len(b.Queues))
 	version := uint32(baseVersion)
@@ -160,13 +160,13 @@ func (b Base) Encode() []byte {
 
 // DecodeBase verifies and decodes a base file of any supported version. Errors wrap [ErrBase].
 func DecodeBase(data []byte) (Base, error) {
-	body, version, err := unframe(data, baseMagic, baseVersion)
+	body, version, err := parseFrame(data, baseMagic, baseVersion)
 	if err != nil {
 		return Base{}, err
 	}
-	d := fields{b: body}
-	b := Base{Position: record.Position(d.next()), Epoch: record.Epoch(d.next()), Chain: d.next(), StartEpoch: record.Epoch(d.next())}
-	if start := d.bytes(d.next()); b.StartEpoch != 0 && d.err == nil {
+	d := fieldReader{b: body}
+	b := Base{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), Chain: d.nextUvarint(), StartEpoch: record.Epoch(d.nextUvarint())}
+	if start := d.nextBytes(d.nextUvarint()); b.StartEpoch != 0 && d.err == nil {
 		if b.Start, err = record.ParseEpochStart(start); err != nil {
 			return b, fmt.Errorf("%w: %w", ErrBase, err)
 		}
@@ -174,7 +174,7 @@ func DecodeBase(data []byte) (Base, error) {
 		return b, fmt.Errorf("%w: an epoch start without epoch", ErrBase)
 	}
 	if version > 1 {
-		b.IDs, b.Floor = d.next(), record.Sequence(d.next())
+		b.IDs, b.Floor = d.nextUvarint(), record.Sequence(d.nextUvarint())
 	}
 	if err := b.decodeQueues(&d, version); err != nil {
 		return b, err
@@ -185,38 +185,38 @@ func DecodeBase(data []byte) (Base, error) {
 		return b, err
 	}
 	if version > 2 {
-		for n := d.next(); n > 0 && d.err == nil; n-- {
-			s := record.Skip{Position: record.Position(d.next()), Epoch: record.Epoch(d.next()), BodyCRC: uint32(d.next())}
-			b.Skips = append(b.Skips, Skipped{s, record.Position(d.next())})
+		for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
+			s := record.Skip{Position: record.Position(d.nextUvarint()), Epoch: record.Epoch(d.nextUvarint()), BodyCRC: uint32(d.nextUvarint())}
+			b.Skips = append(b.Skips, Skipped{s, record.Position(d.nextUvarint())})
 		}
 	}
 	if version > 3 {
-		for n := d.next(); n > 0 && d.err == nil; n-- {
-			b.Paused = append(b.Paused, string(d.bytes(d.next())))
+		for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
+			b.Paused = append(b.Paused, string(d.nextBytes(d.nextUvarint())))
 		}
 		if !slices.IsSorted(b.Paused) {
 			return b, fmt.Errorf("%w: paused queues out of order", ErrBase)
 		}
 	}
-	if err := d.close("base"); err != nil {
+	if err := d.finishValue("base"); err != nil {
 		return b, fmt.Errorf("%w: %w", ErrBase, err)
 	}
 	return b, nil
 }
 
-func (b *Base) decodeQueues(d *fields, version uint32) error {
-	n := d.next()
+func (b *Base) decodeQueues(d *fieldReader, version uint32) error {
+	n := d.nextUvarint()
 	if n > uint64(len(d.b))/4 {
 		return fmt.Errorf("%w: %d queues in %d bytes", ErrBase, n, len(d.b))
 	}
 	b.Queues = make([]BaseQueue, 0, n)
 	last := uint64(0)
 	for range n {
-		q := BaseQueue{ID: d.next(), Next: record.Sequence(d.next()), Enqueued: d.next()}
+		q := BaseQueue{ID: d.nextUvarint(), Next: record.Sequence(d.nextUvarint()), Enqueued: d.nextUvarint()}
 		if version > 1 {
-			q.Duplicates = d.next()
+			q.Duplicates = d.nextUvarint()
 		}
-		q.Name = string(d.bytes(d.next()))
+		q.Name = string(d.nextBytes(d.nextUvarint()))
 		if d.err == nil && (q.ID <= last || version > 1 && q.ID > b.IDs || q.Next == 0) {
 			return fmt.Errorf("%w: queue %q has id %d of %d after %d, next sequence %d", ErrBase, q.Name, q.ID, b.IDs, last, q.Next)
 		}
@@ -229,10 +229,10 @@ func (b *Base) decodeQueues(d *fields, version uint32) error {
 	return nil
 }
 
-func (b *Base) decodeSubscriptions(d *fields) error {
-	for n := d.next(); n > 0 && d.err == nil; n-- {
-		s := Subscription{Position: record.Position(d.next())}
-		body := d.bytes(d.next())
+func (b *Base) decodeSubscriptions(d *fieldReader) error {
+	for n := d.nextUvarint(); n > 0 && d.err == nil; n-- {
+		s := Subscription{Position: record.Position(d.nextUvarint())}
+		body := d.nextBytes(d.nextUvarint())
 		if d.err != nil {
 			return nil // the caller's d.finishValue reports the error
 		}
@@ -258,20 +258,20 @@ func (t Trim) Encode() []byte {
 
 // DecodeTrim verifies and decodes a START file. Errors wrap [ErrBase].
 func DecodeTrim(data []byte) (Trim, error) {
-	body, _, err := unframe(data, trimMagic, trimVersion)
+	body, _, err := parseFrame(data, trimMagic, trimVersion)
 	if err != nil {
 		return Trim{}, err
 	}
-	d := fields{b: body}
-	t := Trim{Base: record.Position(d.next()), Applied: record.Position(d.next())}
-	n := d.next()
+	d := fieldReader{b: body}
+	t := Trim{Base: record.Position(d.nextUvarint()), Applied: record.Position(d.nextUvarint())}
+	n := d.nextUvarint()
 	if n > uint64(len(d.b)) {
 		return t, fmt.Errorf("%w: %d void records in %d bytes", ErrBase, n, len(d.b))
 	}
 	for range n {
-		t.Void = append(t.Void, record.Position(d.next()))
+		t.Void = append(t.Void, record.Position(d.nextUvarint()))
 	}
-	if err := d.close("trim"); err != nil {
+	if err := d.finishValue("trim"); err != nil {
 		return t, fmt.Errorf("%w: %w", ErrBase, err)
 	}
 	if t.Base > t.Applied || !slices.IsSorted(t.Void) {
@@ -282,7 +282,7 @@ func DecodeTrim(data []byte) (Trim, error) {
 
 // parseFrame verifies the magic, checksum and version of an encoded Base or Trim, and returns its
 // body.
-func unframe(data []byte, magic string, newest uint32) (body []byte, version uint32, err error) {
+func parseFrame(data []byte, magic string, newest uint32) (body []byte, version uint32, err error) {
 	if len(data) < frameSize || string(data[:8]) != magic {
 		return nil, 0, fmt.Errorf("%w: %d bytes that do not begin with %s", ErrBase, len(data), magic)
 	}
@@ -297,7 +297,7 @@ func unframe(data []byte, magic string, newest uint32) (body []byte, version uin
 }
 
 // nextBytes returns the next n bytes without copying them.
-func (d *fields) bytes(n uint64) []byte {
+func (d *fieldReader) nextBytes(n uint64) []byte {
 	if d.err != nil || n > uint64(len(d.b)) {
 		d.b, d.err = nil, errField
 		return nil
@@ -310,7 +310,7 @@ func (d *fields) bytes(n uint64) []byte {
 // InitFromBase initializes an empty index with the state b of a log that was trimmed to t.Base. The
 // index is accurate only after the log is applied up to t.Applied. Until then, it lacks messages
 // from below t.Base that were still live.
-func (ix *Index) Begin(b Base, t Trim) error {
+func (ix *Index) InitFromBase(b Base, t Trim) error {
 	if at, _ := ix.Applied(); at != 0 || b.Position != t.Base {
 		panic(fmt.Sprintf("index: begin at position %d with a trim at %d, applied %d", b.Position, t.Base, at))
 	}
@@ -330,7 +330,7 @@ func (ix *Index) Begin(b Base, t Trim) error {
 		kv.Put(epochStartKey, append(binary.AppendUvarint(nil, uint64(b.StartEpoch)), b.Start.AppendTo(nil)...))
 	}
 	for _, sub := range b.Subscriptions {
-		kv.Put(sub.subscriber().key(), sub.encode())
+		kv.Put(sub.subscriptionID().key(), sub.encode())
 	}
 	for _, skip := range b.Skips {
 		kv.Put(skip.key(), binary.AppendUvarint(nil, uint64(skip.Decided)))
@@ -342,10 +342,10 @@ func (ix *Index) Begin(b Base, t Trim) error {
 	kv.Put(stateKey, s.encode())
 	err := ix.mu.db.Write(&kv, nil)
 	if err == nil {
-		err = ix.storage.flush()
+		err = ix.storage.flushJournal()
 	}
 	if err != nil {
-		return fmt.Errorf("begin index at position %d: %w", b.Position, classify(err))
+		return fmt.Errorf("begin index at position %d: %w", b.Position, classifyError(err))
 	}
 	ix.trim = &t
 	ix.written, ix.synced = b.Position, b.Position
@@ -356,7 +356,7 @@ func (ix *Index) Begin(b Base, t Trim) error {
 		ix.addQueue(&queue{QueueInfo: *q})
 	}
 	for _, sub := range b.Subscriptions {
-		ix.mu.subs[sub.subscriber()] = sub
+		ix.mu.subs[sub.subscriptionID()] = sub
 	}
 	ix.mu.points.add(b.Position, b.Chain)
 	return nil
@@ -368,7 +368,7 @@ func (ix *Index) loadTrim() error {
 		return nil
 	}
 	if err != nil {
-		return classify(err)
+		return classifyError(err)
 	}
 	t, err := DecodeTrim(value)
 	if err != nil {

@@ -32,7 +32,7 @@ func sampleTrim() index.Trim {
 	return index.Trim{Base: 1 << 33, Applied: 1<<33 + 5000, Void: []record.Position{1<<33 + 1, 1<<33 + 900}}
 }
 
-func TestBaseBytes(t *testing.T) {
+func TestBaseEncoding(t *testing.T) {
 	paused := sampleBase()
 	paused.Paused = []string{"a", "b"}
 	for _, want := range []index.Base{sampleBase(), paused, {Position: 5, Queues: []index.BaseQueue{}}} {
@@ -40,19 +40,19 @@ func TestBaseBytes(t *testing.T) {
 		got, err := index.DecodeBase(b)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
-		refused(t, b, func(b []byte) error { _, err := index.DecodeBase(b); return err })
+		requireRejectsCorruption(t, b, func(b []byte) error { _, err := index.DecodeBase(b); return err })
 	}
 	for _, want := range []index.Trim{sampleTrim(), {}} {
 		b := want.Encode()
 		got, err := index.DecodeTrim(b)
 		require.NoError(t, err)
 		require.Equal(t, want, got)
-		refused(t, b, func(b []byte) error { _, err := index.DecodeTrim(b); return err })
+		requireRejectsCorruption(t, b, func(b []byte) error { _, err := index.DecodeTrim(b); return err })
 	}
 }
 
 // requireRejectsCorruption checks that decode rejects altered versions of b.
-func refused(t *testing.T, b []byte, decode func([]byte) error) {
+func requireRejectsCorruption(t *testing.T, b []byte, decode func([]byte) error) {
 	for n := range b {
 		require.ErrorIs(t, decode(b[:n]), index.ErrBase, "cut to %d bytes", n)
 		flipped := append([]byte{}, b...)
@@ -63,7 +63,7 @@ func refused(t *testing.T, b []byte, decode func([]byte) error) {
 }
 
 // TestDecodeBaseVersion1 checks that base files of an earlier version remain readable.
-func TestEarlierBase(t *testing.T) {
+func TestDecodeBaseVersion1(t *testing.T) {
 	want := sampleBase()
 	want.IDs, want.Floor, want.Subscriptions = 3, 0, nil
 	want.Queues[0].Duplicates, want.Queues[2].ID = 0, 3
@@ -83,7 +83,7 @@ func TestEarlierBase(t *testing.T) {
 	got, err := index.DecodeBase(b)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	refused(t, b, func(b []byte) error { _, err := index.DecodeBase(b); return err })
+	requireRejectsCorruption(t, b, func(b []byte) error { _, err := index.DecodeBase(b); return err })
 }
 
 func FuzzDecodeBase(f *testing.F) {
@@ -91,7 +91,7 @@ func FuzzDecodeBase(f *testing.F) {
 	f.Add(index.Base{}.Encode())
 	f.Add([]byte("BTNBASE1"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, b := range [][]byte{data, framed("BTNBASE1", 1, data), framed("BTNBASE1", 2, data)} {
+		for _, b := range [][]byte{data, withFrame("BTNBASE1", 1, data), withFrame("BTNBASE1", 2, data)} {
 			got, err := index.DecodeBase(b)
 			if err != nil {
 				require.ErrorIs(t, err, index.ErrBase)
@@ -108,7 +108,7 @@ func FuzzDecodeTrim(f *testing.F) {
 	f.Add(sampleTrim().Encode())
 	f.Add([]byte("BTNTRIM1"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for _, b := range [][]byte{data, framed("BTNTRIM1", 1, data)} {
+		for _, b := range [][]byte{data, withFrame("BTNTRIM1", 1, data)} {
 			got, err := index.DecodeTrim(b)
 			if err != nil {
 				require.ErrorIs(t, err, index.ErrBase)
@@ -122,7 +122,7 @@ func FuzzDecodeTrim(f *testing.F) {
 }
 
 // addMove adds a move record for a message of l to batch b.
-func move(l *log, b *record.Batch, queue string, seq record.Sequence, from record.Position) {
+func addMove(l *logBuilder, b *record.Batch, queue string, seq record.Sequence, from record.Position) {
 	r, err := record.ParseRecord(l.raw[from:], from)
 	if err != nil {
 		panic(err)
@@ -147,10 +147,10 @@ func positions(t *testing.T, ix *index.Index, queue string) map[record.Sequence]
 // TestMove checks that a move does not restore an acknowledged message, even after the
 // acknowledgement is trimmed.
 func TestMove(t *testing.T) {
-	var l log
+	var l logBuilder
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
-	var told story
+	var told recordingSink
 	apply := func(fill func(b *record.Batch)) {
 		require.NoError(t, ix.Apply(l.add(1, fill), &told))
 	}
@@ -160,12 +160,12 @@ func TestMove(t *testing.T) {
 	apply(func(b *record.Batch) { ack(b, "q", 2) })
 	cut := l.end // the log is trimmed to this position
 	base := ix.Base()
-	ix.Divide()
+	ix.StartSegment()
 	apply(func(b *record.Batch) {
-		move(&l, b, "q", 1, at[1])
-		move(&l, b, "q", 2, at[2]) // acknowledged below the cut
-		move(&l, b, "q", 3, at[3])
-		move(&l, b, "q", 4, at[4])
+		addMove(&l, b, "q", 1, at[1])
+		addMove(&l, b, "q", 2, at[2]) // acknowledged below the cut
+		addMove(&l, b, "q", 3, at[3])
+		addMove(&l, b, "q", 4, at[4])
 	})
 	moved := positions(t, ix, "q")
 	require.NotContains(t, moved, record.Sequence(2))
@@ -174,9 +174,9 @@ func TestMove(t *testing.T) {
 	}
 	require.Contains(t, told.lines, fmt.Sprintf("~q/1 at %d", moved[1]))
 	apply(func(b *record.Batch) {
-		move(&l, b, "q", 1, at[1]) // the message was already moved
+		addMove(&l, b, "q", 1, at[1]) // the message was already moved
 		ack(b, "q", 3)
-		move(&l, b, "q", 3, moved[3]) // acknowledged above the cut
+		addMove(&l, b, "q", 3, moved[3]) // acknowledged above the cut
 	})
 	require.Equal(t, moved[1], positions(t, ix, "q")[1])
 	after, _ := ix.Queue("q")
@@ -192,12 +192,12 @@ func TestMove(t *testing.T) {
 	require.True(t, ok)
 	require.Len(t, trim.Void, 2, "of 2, and the second of 1")
 	apply(func(b *record.Batch) {
-		move(&l, b, "q", 2, at[2]) // a void move after the trim
+		addMove(&l, b, "q", 2, at[2]) // a void move after the trim
 		put(b, "q", "five")
 	})
 
 	again := open(t, vfstest.NewMem())
-	require.NoError(t, again.Begin(base, trim))
+	require.NoError(t, again.InitFromBase(base, trim))
 	for h, b := range record.Batches(l.raw) {
 		if h.Position < cut {
 			continue
@@ -220,7 +220,7 @@ func TestMove(t *testing.T) {
 	apply(func(b *record.Batch) { ack(b, "q", 1, 4, 5) })
 	_, live = ix.OldestLive()
 	require.False(t, live)
-	ix.Divide()
+	ix.StartSegment()
 	from := l.end
 	apply(func(b *record.Batch) { put(b, "q", "six") })
 	oldest, live = ix.OldestLive()
@@ -238,7 +238,7 @@ func TestMove(t *testing.T) {
 func BenchmarkBase(b *testing.B) {
 	const queues = 100_000
 	ix := open(b, vfstest.NewMem())
-	var l log
+	var l logBuilder
 	for i := range queues / 1000 {
 		require.NoError(b, ix.Apply(l.add(1, func(bt *record.Batch) {
 			for n := range 1000 {

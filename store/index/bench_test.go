@@ -26,7 +26,7 @@ func BenchmarkKeepUp(b *testing.B) {
 				apply := func(fill func(*record.Batch)) {
 					batch := record.NewBatch(2048 * size)
 					fill(batch)
-					raw := batch.Seal(1, end, end, time.UnixMicro(1), batch.Prepare())
+					raw := batch.Seal(1, end, end, time.UnixMicro(1), batch.BodyChecksum())
 					end += record.Position(len(raw))
 					b.StartTimer()
 					err := ix.Apply(raw, nil)
@@ -58,7 +58,7 @@ func BenchmarkKeepUp(b *testing.B) {
 	}
 }
 
-// BenchmarkIDs measures the extra cost of deduplication, with a window of 200,000 IDs.
+// BenchmarkIDs measures the extra cost of deduplication, with a window of 200,000 DedupIDs.
 func BenchmarkIDs(b *testing.B) {
 	const size, kept = 100, 200_000
 	for _, ids := range []bool{false, true} {
@@ -68,7 +68,7 @@ func BenchmarkIDs(b *testing.B) {
 			defer ix.Close()
 			var end record.Position
 			apply := func(batch *record.Batch) {
-				raw := batch.Seal(1, end, end, time.UnixMicro(1), batch.Prepare())
+				raw := batch.Seal(1, end, end, time.UnixMicro(1), batch.BodyChecksum())
 				end += record.Position(len(raw))
 				b.StartTimer()
 				err := ix.Apply(raw, nil)
@@ -89,7 +89,7 @@ func BenchmarkIDs(b *testing.B) {
 				}
 				batch.Add(record.TypeAck, ack.AppendTo)
 				if n/size%40 == 39 {
-					below, err := ix.Outside(index.IDWindow{Count: kept, Bytes: 1 << 60}, 4096)
+					below, err := ix.DedupCutoff(index.DedupWindow{Count: kept, Bytes: 1 << 60}, 4096)
 					require.NoError(b, err)
 					batch.Add(record.TypeForget, record.Forget{Below: below}.AppendTo)
 				}

@@ -14,7 +14,7 @@ import (
 const blockSize = 64
 
 // messageID identifies a message by queue ID and sequence.
-type message struct {
+type messageID struct {
 	queue uint64
 	seq   record.Sequence
 }
@@ -22,12 +22,12 @@ type message struct {
 // blockID identifies the block of a queue that starts at sequence number*blockSize.
 type blockID struct{ queue, number uint64 }
 
-func (m message) block() blockID { return blockID{m.queue, uint64(m.seq) / blockSize} }
+func (m messageID) blockID() blockID { return blockID{m.queue, uint64(m.seq) / blockSize} }
 
-func (m message) offset() int { return int(m.seq % blockSize) }
+func (m messageID) offset() int { return int(m.seq % blockSize) }
 
 // slot is the compact form of an Entry within a block. A size of 0 means that the slot is empty.
-type place struct {
+type slot struct {
 	at           record.Position
 	timestamp    int64
 	deadline     int64
@@ -35,55 +35,55 @@ type place struct {
 	redeliveries uint32
 }
 
-func (e Entry) place() place {
-	return place{at: e.Position, timestamp: e.Timestamp, deadline: e.Deadline, size: uint32(e.Size), redeliveries: e.Redeliveries}
+func (e Entry) toSlot() slot {
+	return slot{at: e.Position, timestamp: e.Timestamp, deadline: e.Deadline, size: uint32(e.Size), redeliveries: e.Redeliveries}
 }
 
-func (p place) entry(seq record.Sequence) Entry {
+func (p slot) toEntry(seq record.Sequence) Entry {
 	return Entry{Seq: seq, Position: p.at, Size: int(p.size), Timestamp: p.timestamp, Deadline: p.deadline, Redeliveries: p.redeliveries}
 }
 
 // slotSet holds the entries of one block.
-type places struct {
-	present uint64  // bit i is set if list[i] holds an entry
-	list    []place // slots by offset, up to the highest offset ever used
-	shared  int     // number of leading slots that readers share; copy before writing
+type slotSet struct {
+	present uint64 // bit i is set if list[i] holds an entry
+	list    []slot // slots by offset, up to the highest offset ever used
+	shared  int    // number of leading slots that readers share; copy before writing
 }
 
-func (s *places) get(offset int) place {
+func (s *slotSet) get(offset int) slot {
 	if s.present&(1<<offset) == 0 {
-		return place{}
+		return slot{}
 	}
 	return s.list[offset]
 }
 
-func (s *places) set(offset int, p place) {
+func (s *slotSet) set(offset int, p slot) {
 	if offset < s.shared {
 		s.list, s.shared = slices.Clone(s.list), 0
 	}
 	for len(s.list) <= offset {
-		s.list = append(s.list, place{})
+		s.list = append(s.list, slot{})
 	}
 	s.list[offset] = p
 	s.present |= 1 << offset
 }
 
-func (s *places) remove(offset int) { s.present &^= 1 << offset }
+func (s *slotSet) remove(offset int) { s.present &^= 1 << offset }
 
 // appendEntries appends to out the entries whose sequence is at least from.
-func (s *places) appendEntries(out []Entry, number uint64, from record.Sequence) []Entry {
+func (s *slotSet) appendEntries(out []Entry, number uint64, from record.Sequence) []Entry {
 	first := record.Sequence(number * blockSize)
 	for left := s.present; left != 0; left &= left - 1 {
 		offset := bits.TrailingZeros64(left)
 		if seq := first + record.Sequence(offset); seq >= from {
-			out = append(out, s.list[offset].entry(seq))
+			out = append(out, s.list[offset].toEntry(seq))
 		}
 	}
 	return out
 }
 
 // extendedMask returns a bitmap of the entries that have a deadline or redeliveries.
-func (s *places) special() (set uint64) {
+func (s *slotSet) extendedMask() (set uint64) {
 	for left := s.present; left != 0; left &= left - 1 {
 		offset := bits.TrailingZeros64(left)
 		if p := &s.list[offset]; p.deadline != 0 || p.redeliveries != 0 {
@@ -95,11 +95,11 @@ func (s *places) special() (set uint64) {
 
 // appendTo appends the encoded block, as described in the package comment. Delta encoding keeps
 // most numbers to one byte.
-func (s *places) appendTo(b []byte) []byte {
-	special := s.special()
+func (s *slotSet) appendTo(b []byte) []byte {
+	special := s.extendedMask()
 	b = binary.LittleEndian.AppendUint64(b, s.present)
 	b = binary.LittleEndian.AppendUint64(b, special)
-	var before place
+	var before slot
 	for left := s.present; left != 0; left &= left - 1 {
 		offset := bits.TrailingZeros64(left)
 		p := &s.list[offset]
@@ -116,26 +116,26 @@ func (s *places) appendTo(b []byte) []byte {
 }
 
 // end returns the log position after the slot's record.
-func (p place) end() record.Position { return p.at + record.Position(p.size) }
+func (p slot) end() record.Position { return p.at + record.Position(p.size) }
 
 // decode parses an encoded block into s, reusing its memory.
-func (s *places) decode(value []byte) error {
-	d := fields{b: value}
+func (s *slotSet) decode(value []byte) error {
+	d := fieldReader{b: value}
 	present, special := d.nextWord(), d.nextWord()
 	s.present, s.list = 0, s.list[:0]
 	if d.err == nil && (present == 0 || special&^present != 0) {
 		return fmt.Errorf("%w: block of the entries %#x, special ones %#x", ErrCorrupt, present, special)
 	}
-	var before place
+	var before slot
 	for left := present; left != 0 && d.err == nil; left &= left - 1 {
 		offset := bits.TrailingZeros64(left)
-		p := place{at: before.end() + record.Position(d.nextSigned())}
+		p := slot{at: before.end() + record.Position(d.nextSigned())}
 		size := int64(before.size) + d.nextSigned()
 		p.timestamp = before.timestamp + d.nextSigned()
 		redeliveries := uint64(0)
 		if special&(1<<offset) != 0 {
-			p.deadline = int64(d.next())
-			redeliveries = d.next()
+			p.deadline = int64(d.nextUvarint())
+			redeliveries = d.nextUvarint()
 		}
 		if d.err == nil && (size <= 0 || size > math.MaxUint32 || redeliveries > math.MaxUint32) {
 			return fmt.Errorf("%w: block with an entry of %d bytes, %d redeliveries", ErrCorrupt, size, redeliveries)
@@ -144,7 +144,7 @@ func (s *places) decode(value []byte) error {
 		s.set(offset, p)
 		before = p
 	}
-	return d.close("block")
+	return d.finishValue("block")
 }
 
 func appendBlockKey(b []byte, id blockID) []byte {

@@ -11,12 +11,12 @@ import (
 // slots and flags, because readers access unwritten blocks.
 type block struct {
 	blockID
-	places
-	stored    bool   // the database contains a version of this block
-	unwritten bool   // the block differs from the database
-	edited    bool   // the current change set has a draft; owned by Apply
-	young     bool   // the block is in the cache's young generation; owned by Apply
-	draft     places // unpublished new content; owned by Apply
+	slotSet
+	stored    bool    // the database contains a version of this block
+	unwritten bool    // the block differs from the database
+	edited    bool    // the current change set has a draft; owned by Apply
+	young     bool    // the block is in the cache's young generation; owned by Apply
+	draft     slotSet // unpublished new content; owned by Apply
 }
 
 // cacheBlocks is the capacity of one cache generation, in addition to one block per busy queue. A
@@ -73,16 +73,16 @@ func (c *blockCache) drop(b *block) {
 }
 
 // editBlock returns the draft of a block, and creates the draft if necessary.
-func (c *change) edit(b *block) *places {
+func (c *changeSet) editBlock(b *block) *slotSet {
 	if !b.edited {
-		b.edited, b.draft = true, places{b.present, b.list, len(b.list)}
+		b.edited, b.draft = true, slotSet{b.present, b.list, len(b.list)}
 		c.editedBlocks = append(c.editedBlocks, b)
 	}
 	return &b.draft
 }
 
 // loadBlock returns a block from the cache or the database. A missing block is returned empty.
-func (c *change) block(id blockID) (*block, error) {
+func (c *changeSet) loadBlock(id blockID) (*block, error) {
 	if b := c.last; b != nil && b.blockID == id {
 		return b, nil
 	}
@@ -96,7 +96,7 @@ func (c *change) block(id blockID) (*block, error) {
 			err = nil
 		}
 		if err != nil {
-			return nil, classify(err)
+			return nil, classifyError(err)
 		}
 		c.ix.blocks.put(b)
 	}
@@ -105,18 +105,18 @@ func (c *change) block(id blockID) (*block, error) {
 }
 
 // tailBlock returns the block for the next sequence of a queue.
-func (c *change) tail(q *queueDraft) (b *block, err error) {
-	switch m := (message{q.ID, q.Next}); {
+func (c *changeSet) tailBlock(q *queueDraft) (b *block, err error) {
+	switch m := (messageID{q.ID, q.Next}); {
 	case m.offset() == 0: // the first sequence of a block, so no lookup is needed
-		b = &block{blockID: m.block()}
+		b = &block{blockID: m.blockID()}
 		if q.tail != nil && q.tail.edited { // the queue is busy, so this block will fill soon
-			b.list = make([]place, 0, blockSize)
+			b.list = make([]slot, 0, blockSize)
 		}
 		c.ix.blocks.put(b)
-	case q.tail != nil && q.tail.young && q.tail.blockID == m.block():
+	case q.tail != nil && q.tail.young && q.tail.blockID == m.blockID():
 		b = q.tail
 	default:
-		b, err = c.block(m.block())
+		b, err = c.loadBlock(m.blockID())
 	}
 	q.tail, c.last = b, b
 	return b, err
@@ -124,10 +124,10 @@ func (c *change) tail(q *queueDraft) (b *block, err error) {
 
 // findSlot returns a message's block and slot. The slot is zero if the message does not exist. The
 // caller must edit the block before it loads another, which could evict this one.
-func (c *change) place(m message) (*block, place, error) {
-	b, err := c.block(m.block())
+func (c *changeSet) findSlot(m messageID) (*block, slot, error) {
+	b, err := c.loadBlock(m.blockID())
 	if err != nil {
-		return nil, place{}, err
+		return nil, slot{}, err
 	}
 	if b.edited {
 		return b, b.draft.get(m.offset()), nil
@@ -136,7 +136,7 @@ func (c *change) place(m message) (*block, place, error) {
 }
 
 // publishBlocks replaces the edited blocks with their drafts. The caller holds Index.mu.
-func (c *change) publishBlocks() {
+func (c *changeSet) publishBlocks() {
 	ix := c.ix
 	for _, b := range c.editedBlocks {
 		b.present, b.list = b.draft.present, b.draft.list
@@ -190,28 +190,28 @@ func (ix *Index) removeUnwritten(b *block) {
 
 // lookupEntry returns a message's published entry. ok is false if the message does not exist. Any
 // goroutine may call it.
-func (ix *Index) entry(m message) (e Entry, ok bool, err error) {
+func (ix *Index) lookupEntry(m messageID) (e Entry, ok bool, err error) {
 	ix.mu.RLock()
 	db := ix.mu.db
-	i, found := ix.findUnwritten(m.block())
-	var p place
+	i, found := ix.findUnwritten(m.blockID())
+	var p slot
 	if found {
 		p = ix.mu.unwritten[m.queue][i].get(m.offset())
 	}
 	ix.mu.RUnlock()
 	if !found {
-		value, err := db.Get(blockKey(m.block()), nil)
+		value, err := db.Get(blockKey(m.blockID()), nil)
 		if errors.Is(err, leveldb.ErrNotFound) {
 			return e, false, nil
 		}
-		var s places
+		var s slotSet
 		if err == nil {
 			err = s.decode(value)
 		}
 		if err != nil {
-			return e, false, classify(err)
+			return e, false, classifyError(err)
 		}
 		p = s.get(m.offset())
 	}
-	return p.entry(m.seq), p.size > 0, nil
+	return p.toEntry(m.seq), p.size > 0, nil
 }

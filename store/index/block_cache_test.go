@@ -15,17 +15,17 @@ import (
 
 // TestUncachedBlocksMatchCachedBlocks compares an index that must read every block from the
 // database with one that has all blocks in memory, under random acknowledgements.
-func TestColdBlocks(t *testing.T) {
+func TestUncachedBlocksMatchCachedBlocks(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
 	queues := []string{"a", "b"}
 	const depth = 3000
 
-	var l log
+	var l logBuilder
 	disk := vfstest.NewMem()
 	warm, cold := open(t, vfstest.NewMem()), open(t, disk)
-	var told, same story
+	var told, same recordingSink
 	feed := func(raw []byte) {
 		require.NoError(t, warm.Apply(raw, &told))
 		require.NoError(t, cold.Apply(raw, &same))
@@ -62,7 +62,7 @@ func TestColdBlocks(t *testing.T) {
 					case 1:
 						if from, ok := at[q][seq]; ok {
 							delete(at[q], seq)
-							move(&l, b, q, seq, from)
+							addMove(&l, b, q, seq, from)
 						}
 					case 2:
 						ack(b, q, seq)
@@ -79,8 +79,8 @@ func TestColdBlocks(t *testing.T) {
 }
 
 // Drafts share memory with published blocks, so a failed batch must not modify that memory.
-func TestABatchThatFailsLeavesNoTrace(t *testing.T) {
-	var l log
+func TestFailedBatchLeavesIndexUnchanged(t *testing.T) {
+	var l logBuilder
 	ix, spared := open(t, vfstest.NewMem()), open(t, vfstest.NewMem())
 	feed := func(fill func(*record.Batch)) {
 		raw := l.add(1, fill)
@@ -95,7 +95,7 @@ func TestABatchThatFailsLeavesNoTrace(t *testing.T) {
 	other := l
 	require.ErrorIs(t, ix.Apply(other.add(1, func(b *record.Batch) {
 		put(b, "a", "5")
-		move(&other, b, "a", 2, positions(t, ix, "a")[2])
+		addMove(&other, b, "a", 2, positions(t, ix, "a")[2])
 		put(b, "a", make([]string, 70)...)
 		ack(b, "a", 1)
 		ack(b, "b", 1)
@@ -112,8 +112,8 @@ func TestABatchThatFailsLeavesNoTrace(t *testing.T) {
 	})
 }
 
-func TestAQueueGoesOnWhenItsLastBlockHasLeftTheCache(t *testing.T) {
-	var l log
+func TestEnqueueAfterTailBlockEviction(t *testing.T) {
+	var l logBuilder
 	ix := open(t, vfstest.NewMem())
 	feed := func(queue string, n int) {
 		require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, queue, make([]string, n)...) }), nil))

@@ -28,12 +28,12 @@ func (q *QueueInfo) encode() []byte {
 }
 
 func decodeQueue(name string, value []byte) (*QueueInfo, error) {
-	d := fields{b: value}
+	d := fieldReader{b: value}
 	q := &QueueInfo{
-		Name: name, ID: d.next(), Next: record.Sequence(d.next()), Head: record.Sequence(d.next()),
-		Depth: d.next(), Bytes: d.next(), Enqueued: d.next(), Acked: d.next(), Duplicates: d.next(),
+		Name: name, ID: d.nextUvarint(), Next: record.Sequence(d.nextUvarint()), Head: record.Sequence(d.nextUvarint()),
+		Depth: d.nextUvarint(), Bytes: d.nextUvarint(), Enqueued: d.nextUvarint(), Acked: d.nextUvarint(), Duplicates: d.nextUvarint(),
 	}
-	return q, d.close("queue")
+	return q, d.finishValue("queue")
 }
 
 func (s state) encode() []byte {
@@ -47,24 +47,24 @@ func (s state) encode() []byte {
 // decodeState decodes the index state. It reports an unknown format as ErrCorrupt, so that the
 // index is rebuilt from the log.
 func decodeState(value []byte) (state, error) {
-	d := fields{b: value}
-	if f := d.next(); d.err == nil && f != stateFormat {
+	d := fieldReader{b: value}
+	if f := d.nextUvarint(); d.err == nil && f != stateFormat {
 		return state{}, fmt.Errorf("%w: format %d, this program knows %d", ErrCorrupt, f, stateFormat)
 	}
-	s := state{applied: record.Position(d.next()), epoch: record.Epoch(d.next()), chain: d.next(),
-		queues: d.next(), deleted: d.next(), floor: record.Sequence(d.next()), ids: d.next(), ignored: d.next()}
-	return s, d.close("state")
+	s := state{applied: record.Position(d.nextUvarint()), epoch: record.Epoch(d.nextUvarint()), chain: d.nextUvarint(),
+		queues: d.nextUvarint(), deleted: d.nextUvarint(), floor: record.Sequence(d.nextUvarint()), ids: d.nextUvarint(), ignored: d.nextUvarint()}
+	return s, d.finishValue("state")
 }
 
 // fieldReader decodes the fields of a database value. After the first error it returns zeros.
-type fields struct {
+type fieldReader struct {
 	b   []byte
 	err error
 }
 
 var errField = errors.New("bad number")
 
-func (d *fields) next() uint64 {
+func (d *fieldReader) nextUvarint() uint64 {
 	v, n := binary.Uvarint(d.b)
 	if n <= 0 {
 		d.b, d.err = nil, errField
@@ -74,7 +74,7 @@ func (d *fields) next() uint64 {
 	return v
 }
 
-func (d *fields) nextSigned() int64 {
+func (d *fieldReader) nextSigned() int64 {
 	v, n := binary.Varint(d.b)
 	if n <= 0 {
 		d.b, d.err = nil, errField
@@ -85,7 +85,7 @@ func (d *fields) nextSigned() int64 {
 }
 
 // nextWord reads a little-endian uint64.
-func (d *fields) nextWord() uint64 {
+func (d *fieldReader) nextWord() uint64 {
 	if len(d.b) < 8 {
 		d.b, d.err = nil, errField
 		return 0
@@ -95,7 +95,7 @@ func (d *fields) nextWord() uint64 {
 	return v
 }
 
-func (d *fields) close(what string) error {
+func (d *fieldReader) finishValue(what string) error {
 	if d.err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrCorrupt, what, d.err)
 	}

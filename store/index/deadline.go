@@ -14,42 +14,42 @@ type Due struct {
 	Entry
 }
 
-func appendDeadlineKey(b []byte, deadline int64, m message) []byte {
+func appendDeadlineKey(b []byte, deadline int64, m messageID) []byte {
 	b = append(b, 'x')
 	b = binary.BigEndian.AppendUint64(b, uint64(deadline))
 	b = binary.BigEndian.AppendUint64(b, m.queue)
 	return binary.BigEndian.AppendUint64(b, uint64(m.seq))
 }
 
-func decodeDeadlineKey(key []byte) (deadline int64, m message, err error) {
+func decodeDeadlineKey(key []byte) (deadline int64, m messageID, err error) {
 	if len(key) != 25 {
 		return 0, m, fmt.Errorf("%w: deadline key of %d bytes", ErrCorrupt, len(key))
 	}
 	deadline = int64(binary.BigEndian.Uint64(key[1:]))
-	return deadline, message{binary.BigEndian.Uint64(key[9:]), record.Sequence(binary.BigEndian.Uint64(key[17:]))}, nil
+	return deadline, messageID{binary.BigEndian.Uint64(key[9:]), record.Sequence(binary.BigEndian.Uint64(key[17:]))}, nil
 }
 
-func (c *change) putDeadline(queue uint64, e Entry) {
+func (c *changeSet) putDeadline(queue uint64, e Entry) {
 	if e.Deadline == 0 {
 		return
 	}
-	c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, message{queue, e.Seq}), nil)
+	c.kv.Put(appendDeadlineKey(c.key[:0], e.Deadline, messageID{queue, e.Seq}), nil)
 }
 
-func (c *change) dropDeadline(queue uint64, seq record.Sequence, deadline int64) {
+func (c *changeSet) dropDeadline(queue uint64, seq record.Sequence, deadline int64) {
 	if deadline != 0 {
-		c.kv.Delete(appendDeadlineKey(c.key[:0], deadline, message{queue, seq}))
+		c.kv.Delete(appendDeadlineKey(c.key[:0], deadline, messageID{queue, seq}))
 	}
 }
 
-func (ix *Index) deadlines(from []byte) *cursor { return ix.cursor(from, prefixEnd('x')) }
+func (ix *Index) deadlineCursor(from []byte) *cursor { return ix.newCursor(from, prefixEnd('x')) }
 
 // DueBefore returns up to limit messages whose deadline is at or before t, in Unix milliseconds.
 // They are ordered by deadline, queue ID and sequence. To page, pass the last result of the
 // previous call as after; the zero Due starts at the beginning. The first message of a new queue
 // may be omitted until the Sink has been notified of it.
 func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
-	it := ix.deadlines(appendDeadlineKey(nil, after.Deadline, message{after.QueueID, after.Seq + 1}))
+	it := ix.deadlineCursor(appendDeadlineKey(nil, after.Deadline, messageID{after.QueueID, after.Seq + 1}))
 	defer it.Release()
 	var out []Due
 	for len(out) < limit && it.Next() {
@@ -66,7 +66,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 		if !known {
 			continue // the queue is being created or was just deleted
 		}
-		e, ok, err := ix.entry(m)
+		e, ok, err := ix.lookupEntry(m)
 		if err != nil {
 			return out, fmt.Errorf("read message that is due: %w", err)
 		}
@@ -83,7 +83,7 @@ func (ix *Index) DueBefore(t int64, after Due, limit int) ([]Due, error) {
 
 // countDeadlines returns the number of keys in the deadline table.
 func (ix *Index) countDeadlines() (n uint64, err error) {
-	it := ix.deadlines([]byte{'x'})
+	it := ix.deadlineCursor([]byte{'x'})
 	defer it.Release()
 	for it.Next() {
 		n++
@@ -96,7 +96,7 @@ func (ix *Index) checkDeadline(queue uint64, e Entry) error {
 	if e.Deadline == 0 {
 		return nil
 	}
-	if _, ok, err := ix.get(appendDeadlineKey(nil, e.Deadline, message{queue, e.Seq})); !ok {
+	if _, ok, err := ix.getValue(appendDeadlineKey(nil, e.Deadline, messageID{queue, e.Seq})); !ok {
 		return fmt.Errorf("%w: message %d of queue id %d is not under its deadline %d: %w", ErrCorrupt, e.Seq, queue, e.Deadline, err)
 	}
 	return nil

@@ -16,14 +16,14 @@ import (
 )
 
 // dedupEntry is a retained deduplication ID.
-type rememberedID struct {
+type dedupEntry struct {
 	at        record.Position // position of the record that introduced the ID
 	time      int64           // time of that record's batch in Unix milliseconds
 	queue, id string
 }
 
 // key returns the database key for looking up the ID by queue and value.
-func (r rememberedID) key() []byte { return idKey(r.queue, r.id) }
+func (r dedupEntry) key() []byte { return idKey(r.queue, r.id) }
 
 func idKey(queue, id string) []byte {
 	b := make([]byte, 0, 4+len(queue)+len(id))
@@ -31,53 +31,53 @@ func idKey(queue, id string) []byte {
 	return append(append(b, queue...), id...)
 }
 
-// orderKey returns the database key that orders deduplication IDs by log position.
+// orderKey returns the database key that orders deduplication DedupIDs by log position.
 func orderKey(at record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'o'}, uint64(at))
 }
 
-func (r rememberedID) encode() []byte {
+func (r dedupEntry) encode() []byte {
 	b := binary.AppendVarint(make([]byte, 0, 16+len(r.queue)+len(r.id)), r.time)
 	b = binary.AppendUvarint(b, uint64(len(r.queue)))
 	return append(append(b, r.queue...), r.id...)
 }
 
-func decodeRememberedID(key, value []byte) (rememberedID, error) {
+func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	if len(key) != 9 {
-		return rememberedID{}, fmt.Errorf("%w: id key of %d bytes", ErrCorrupt, len(key))
+		return dedupEntry{}, fmt.Errorf("%w: id key of %d bytes", ErrCorrupt, len(key))
 	}
-	d := fields{b: value}
-	r := rememberedID{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
-	r.queue = string(d.bytes(d.next()))
+	d := fieldReader{b: value}
+	r := dedupEntry{at: record.Position(binary.BigEndian.Uint64(key[1:])), time: d.nextSigned()}
+	r.queue = string(d.nextBytes(d.nextUvarint()))
 	r.id, d.b = string(d.b), nil
-	return r, d.close("id")
+	return r, d.finishValue("id")
 }
 
-// unwrittenIDs holds the deduplication IDs that are not yet in the database. IDs below
+// unwrittenIDs holds the deduplication DedupIDs that are not yet in the database. DedupIDs below
 // Index.mu.forgotten have expired, even if they are still stored here or in the database.
 type unwrittenIDs struct {
-	list []rememberedID             // ascending by position; readers keep subslices of it
+	list []dedupEntry               // ascending by position; readers keep subslices of it
 	at   map[string]record.Position // position of each ID, by database key
 }
 
 // checkDuplicate reports whether the queue has already seen the message's deduplication ID. If not,
 // it records the ID. During a replay of a trimmed log, it also consults Trim.Void, because the
 // original message may have been trimmed.
-func (c *change) suppress(at record.Position, e record.Enqueue) (bool, error) {
-	r := rememberedID{at: at, time: c.time, queue: e.Queue, id: e.Message.DedupID}
+func (c *changeSet) checkDuplicate(at record.Position, e record.Enqueue) (bool, error) {
+	r := dedupEntry{at: at, time: c.time, queue: e.Queue, id: e.Message.DedupID}
 	key := r.key()
-	first, err := c.idAt(key)
+	first, err := c.idPosition(key)
 	if err != nil {
 		return false, err
 	}
 	if first == 0 && !c.ix.trim.isVoid(at) {
-		c.idAts[string(key)] = at
+		c.idPositions[string(key)] = at
 		c.newIDs = append(c.newIDs, r)
 		c.state.ids++
 		return false, nil
 	}
-	c.note(at, first)
-	if q := c.queue(e.Queue); q != nil {
+	c.markVoid(at, first)
+	if q := c.editQueue(e.Queue); q != nil {
 		q.Duplicates++
 	}
 	if c.sink != nil {
@@ -89,8 +89,8 @@ func (c *change) suppress(at record.Position, e record.Enqueue) (bool, error) {
 
 // idPosition returns the position of the record that introduced a deduplication ID, or 0 if the ID
 // is not retained.
-func (c *change) idAt(key []byte) (record.Position, error) {
-	if at := c.idAts[string(key)]; at > 0 && at >= c.forgotten {
+func (c *changeSet) idPosition(key []byte) (record.Position, error) {
+	if at := c.idPositions[string(key)]; at > 0 && at >= c.forgotten {
 		return at, nil
 	}
 	if at := c.ix.mu.newIDs.at[string(key)]; at > 0 && at >= c.forgotten {
@@ -113,15 +113,15 @@ func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, classify(err)
+		return 0, classifyError(err)
 	}
-	d := fields{b: value}
-	at := record.Position(d.next())
-	return at, d.close("position of an id")
+	d := fieldReader{b: value}
+	at := record.Position(d.nextUvarint())
+	return at, d.finishValue("position of an id")
 }
 
-// applyForget expires the deduplication IDs below the position in a Forget record.
-func (c *change) forget(r record.Record) error {
+// applyForget expires the deduplication DedupIDs below the position in a Forget record.
+func (c *changeSet) applyForget(r record.Record) error {
 	f, err := record.ParseForget(r.Body)
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (c *change) forget(r record.Record) error {
 	if below <= c.forgotten {
 		return nil
 	}
-	goneFrom := func(ids []rememberedID) {
+	goneFrom := func(ids []dedupEntry) {
 		for _, r := range ids {
 			if r.at >= c.forgotten && r.at < below {
 				c.state.ids--
@@ -139,12 +139,12 @@ func (c *change) forget(r record.Record) error {
 	}
 	goneFrom(c.newIDs)
 	goneFrom(c.ix.mu.newIDs.list)
-	err = c.ix.writtenIDs(nil, c.forgotten, func(r rememberedID) bool {
+	err = c.ix.writtenIDs(nil, c.forgotten, func(r dedupEntry) bool {
 		if r.at >= below {
 			return false
 		}
-		c.goneIDs.Delete(r.key())
-		c.goneIDs.Delete(orderKey(r.at))
+		c.expiredIDs.Delete(r.key())
+		c.expiredIDs.Delete(orderKey(r.at))
 		c.state.ids--
 		return true
 	})
@@ -152,27 +152,27 @@ func (c *change) forget(r record.Record) error {
 	return err
 }
 
-// loadFilter adds all retained deduplication IDs to the Bloom filter.
+// loadFilter adds all retained deduplication DedupIDs to the Bloom filter.
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
-	return ix.idsFrom(0, func(r rememberedID) bool {
+	return ix.idsFrom(0, func(r dedupEntry) bool {
 		ix.filter.add(r.key(), r.at)
 		return true
 	})
 }
 
-// publishIDs publishes the new and expired deduplication IDs. The caller holds Index.mu.
-func (c *change) publishIDs() {
+// publishIDs publishes the new and expired deduplication DedupIDs. The caller holds Index.mu.
+func (c *changeSet) publishIDs() {
 	m := &c.ix.mu
 	if m.forgotten < c.forgotten {
 		m.forgotten = c.forgotten
-		c.ix.filter.drop(c.forgotten)
+		c.ix.filter.dropBelow(c.forgotten)
 		kept := m.newIDs.list
 		for len(kept) > 0 && kept[0].at < c.forgotten {
 			kept = kept[1:]
 		}
 		m.newIDs.list = kept
-		if err := c.goneIDs.Replay(&c.ix.changed.ids); err != nil {
+		if err := c.expiredIDs.Replay(&c.ix.changed.ids); err != nil {
 			panic("index: batch that was never a file: " + err.Error())
 		}
 	}
@@ -186,7 +186,7 @@ func (c *change) publishIDs() {
 	}
 }
 
-// putIDs adds the unwritten changes to deduplication IDs to a database batch.
+// putIDs adds the unwritten changes to deduplication DedupIDs to a database batch.
 func (ix *Index) putIDs(kv *leveldb.Batch) {
 	if err := ix.changed.ids.Replay(kv); err != nil {
 		panic("index: batch that was never a file: " + err.Error())
@@ -199,7 +199,7 @@ func (ix *Index) putIDs(kv *leveldb.Batch) {
 
 // idsFrom calls yield for each retained deduplication ID at or above from, oldest first, until
 // yield returns false.
-func (ix *Index) idsFrom(from record.Position, yield func(rememberedID) bool) error {
+func (ix *Index) idsFrom(from record.Position, yield func(dedupEntry) bool) error {
 	ix.mu.RLock()
 	from = max(from, ix.mu.forgotten, record.Position(ix.oldestID.Load()))
 	unwritten := ix.mu.newIDs.list
@@ -210,7 +210,7 @@ func (ix *Index) idsFrom(from record.Position, yield func(rememberedID) bool) er
 	}
 	defer snap.Release()
 	more := true
-	err = ix.writtenIDs(snap, from, func(r rememberedID) bool {
+	err = ix.writtenIDs(snap, from, func(r dedupEntry) bool {
 		more = yield(r)
 		return more
 	})
@@ -226,7 +226,7 @@ func (ix *Index) idsFrom(from record.Position, yield func(rememberedID) bool) er
 }
 
 // writtenIDs is like idsFrom, but reads only the database. A nil snap reads the current state.
-func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield func(rememberedID) bool) error {
+func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield func(dedupEntry) bool) error {
 	keys := &util.Range{Start: orderKey(from), Limit: prefixEnd('o')}
 	var it iterator.Iterator
 	if snap != nil {
@@ -236,7 +236,7 @@ func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield 
 	}
 	defer it.Release()
 	for it.Next() {
-		r, err := decodeRememberedID(it.Key(), it.Value())
+		r, err := decodeDedupEntry(it.Key(), it.Value())
 		if err != nil {
 			return err
 		}
@@ -245,13 +245,13 @@ func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield 
 		}
 	}
 	if err := it.Error(); err != nil {
-		return fmt.Errorf("scan ids: %w", classify(err))
+		return fmt.Errorf("scan ids: %w", classifyError(err))
 	}
 	return nil
 }
 
-// DedupIDs returns the number of retained deduplication IDs.
-func (ix *Index) IDs() uint64 {
+// DedupIDs returns the number of retained deduplication DedupIDs.
+func (ix *Index) DedupIDs() uint64 {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	return ix.mu.ids
@@ -259,11 +259,11 @@ func (ix *Index) IDs() uint64 {
 
 // OldestDedupID returns the position of the oldest retained deduplication ID. ok is false if there
 // is none. The result never decreases, so each call resumes from the previous result.
-func (ix *Index) OldestID() (at record.Position, ok bool, err error) {
-	if ix.IDs() == 0 {
+func (ix *Index) OldestDedupID() (at record.Position, ok bool, err error) {
+	if ix.DedupIDs() == 0 {
 		return 0, false, nil
 	}
-	err = ix.idsFrom(0, func(r rememberedID) bool {
+	err = ix.idsFrom(0, func(r dedupEntry) bool {
 		at, ok = r.at, true
 		return false
 	})
@@ -284,18 +284,18 @@ func (ix *Index) raiseOldestID(at record.Position) {
 	}
 }
 
-// DedupWindow limits the retained deduplication IDs. An ID expires when it exceeds any of the
+// DedupWindow limits the retained deduplication DedupIDs. An ID expires when it exceeds any of the
 // limits.
-type IDWindow struct {
-	Count uint64          // maximum number of IDs
+type DedupWindow struct {
+	Count uint64          // maximum number of DedupIDs
 	Bytes record.Position // maximum bytes of log after the oldest ID
-	Since time.Time       // IDs from batches before this time expire
+	Since time.Time       // DedupIDs from batches before this time expire
 }
 
-// DedupCutoff returns the position below which deduplication IDs must expire to satisfy w, or 0 if
-// none must. It considers at most limit IDs, oldest first, which bounds the work of the resulting
+// DedupCutoff returns the position below which deduplication DedupIDs must expire to satisfy w, or 0 if
+// none must. It considers at most limit DedupIDs, oldest first, which bounds the work of the resulting
 // [record.Forget].
-func (ix *Index) Outside(w IDWindow, limit int) (below record.Position, err error) {
+func (ix *Index) DedupCutoff(w DedupWindow, limit int) (below record.Position, err error) {
 	ix.mu.RLock()
 	applied, n := ix.mu.applied, ix.mu.ids
 	ix.mu.RUnlock()
@@ -303,7 +303,7 @@ func (ix *Index) Outside(w IDWindow, limit int) (below record.Position, err erro
 		return 0, nil
 	}
 	since := w.Since.UnixMilli()
-	err = ix.idsFrom(0, func(r rememberedID) bool {
+	err = ix.idsFrom(0, func(r dedupEntry) bool {
 		if n <= w.Count && applied-r.at <= w.Bytes && r.time >= since {
 			return false
 		}

@@ -13,8 +13,8 @@ const (
 	filterProbes   = 5
 )
 
-// idFilter is a Bloom filter of deduplication IDs, which avoids a database lookup for almost every
-// new ID. It uses two bytes per ID. IDs expire in insertion order, so it drops whole generations at
+// idFilter is a Bloom filter of deduplication DedupIDs, which avoids a database lookup for almost every
+// new ID. It uses two bytes per ID. DedupIDs expire in insertion order, so it drops whole generations at
 // a time. It is owned by Apply.
 type idFilter struct {
 	seed        maphash.Seed
@@ -28,7 +28,7 @@ type generation struct {
 }
 
 // hashKey returns the first probe position and the step between probes.
-func (f *idFilter) hash(key []byte) (at, step uint64) {
+func (f *idFilter) hashKey(key []byte) (at, step uint64) {
 	h := maphash.Bytes(f.seed, key)
 	return h, h>>32 | 1
 }
@@ -43,7 +43,7 @@ func (f *idFilter) add(key []byte, at record.Position) {
 	g := f.generations[n-1]
 	g.n++
 	g.last = max(g.last, at)
-	h, step := f.hash(key)
+	h, step := f.hashKey(key)
 	for range filterProbes {
 		bit := h % generationBits
 		g.bits[bit/64] |= 1 << (bit % 64)
@@ -53,7 +53,7 @@ func (f *idFilter) add(key []byte, at record.Position) {
 
 // mayHave reports whether an ID may be in the filter. It has no false negatives.
 func (f *idFilter) mayHave(key []byte) bool {
-	h, step := f.hash(key)
+	h, step := f.hashKey(key)
 	return slices.ContainsFunc(f.generations, func(g *generation) bool { return g.has(h, step) })
 }
 
@@ -68,8 +68,8 @@ func (g *generation) has(h, step uint64) bool {
 	return true
 }
 
-// dropBelow removes the generations whose IDs have all expired.
-func (f *idFilter) drop(below record.Position) {
+// dropBelow removes the generations whose DedupIDs have all expired.
+func (f *idFilter) dropBelow(below record.Position) {
 	n := 0
 	for n < len(f.generations) && f.generations[n].last < below {
 		n++

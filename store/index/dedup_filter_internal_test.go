@@ -29,7 +29,7 @@ func TestFilter(t *testing.T) {
 	require.Less(t, wrong, n/50)
 	require.Len(t, f.generations, 4)
 	for _, below := range []int{0, generationIDs - 1, generationIDs, generationIDs + 1, 3 * generationIDs, n} {
-		f.drop(record.Position(100 + below))
+		f.dropBelow(record.Position(100 + below))
 		for i := below; i < n; i += 7 {
 			require.True(t, f.mayHave(key(i)), "%d after a drop below %d", i, below)
 		}

@@ -13,11 +13,11 @@ const (
 
 // hashSamples keeps samples of the running hash: the most recent batch ends, and the first batch
 // end in each MiB of log. Nodes that are several MiB apart therefore still have samples in common.
-type points struct {
+type hashSamples struct {
 	fine, coarse []Point
 }
 
-func (p *points) add(at record.Position, chain uint64) {
+func (p *hashSamples) add(at record.Position, chain uint64) {
 	pt := Point{at, chain}
 	if n := len(p.coarse); n == 0 || p.coarse[n-1].Position/coarseBytes < at/coarseBytes {
 		p.coarse = keepNewest(append(p.coarse, pt))
@@ -33,7 +33,7 @@ func keepNewest(s []Point) []Point {
 	return slices.Delete(s, 0, len(s)-pointsKept)
 }
 
-func (p *points) all() []Point {
+func (p *hashSamples) all() []Point {
 	fine := p.fine[max(0, len(p.fine)-pointsKept):]
 	out := make([]Point, 0, 2*pointsKept)
 	for _, c := range p.coarse[max(0, len(p.coarse)-pointsKept):] {

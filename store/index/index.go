@@ -70,10 +70,10 @@ type state struct {
 	applied record.Position
 	epoch   record.Epoch // epoch of the last applied batch
 	chain   uint64
-	queues  uint64          // number of queue IDs assigned
+	queues  uint64          // number of queue DedupIDs assigned
 	deleted uint64          // number of deleted queues
 	floor   record.Sequence // first sequence of a new queue, above those of all deleted queues
-	ids     uint64          // number of retained deduplication IDs
+	ids     uint64          // number of retained deduplication DedupIDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
 }
 
@@ -87,8 +87,8 @@ type epochStart struct {
 type Index struct {
 	storage  *fileStorage
 	blocks   *blockCache   // block cache; owned by Apply
-	lists    lists         // reusable slices; owned by Apply
-	filter   idFilter      // Bloom filter of deduplication IDs; owned by Apply
+	lists    scratchLists  // reusable slices; owned by Apply
+	filter   idFilter      // Bloom filter of deduplication DedupIDs; owned by Apply
 	trim     *Trim         // set by InitFromBase; nil if the index was built from position 0
 	oldestID atomic.Uint64 // lower bound for the position of the oldest deduplication ID
 
@@ -100,7 +100,7 @@ type Index struct {
 	changed   struct {        // unwritten changes other than blocks and mu.pending
 		queues map[string]*queue // changed queues by name; ID 0 marks a deletion
 		spans  map[record.Position]struct{}
-		ids    leveldb.Batch // deletions of expired deduplication IDs
+		ids    leveldb.Batch // deletions of expired deduplication DedupIDs
 	}
 	failed error // write error; the database is unusable until Reopen
 
@@ -111,16 +111,16 @@ type Index struct {
 		queues map[string]*queue
 		names  map[uint64]string // queue names by ID
 		start  *epochStart       // last applied epoch-start record, or nil
-		subs   map[subscriber]Subscription
+		subs   map[subscriptionID]Subscription
 		skips  []Skipped // skipped batches; copy-on-write
 		paused []string  // sorted names of paused queues; copy-on-write
 		spans  []span    // live data per segment, in ascending order
-		points points
+		points hashSamples
 
 		unwritten map[uint64][]*block // unwritten blocks by queue ID, sorted by block number
-		pending   *pending            // unwritten keys; replaced after each database write
-		newIDs    unwrittenIDs        // unwritten deduplication IDs; replaced after each database write
-		forgotten record.Position     // deduplication IDs below this position have expired
+		pending   *pendingWrites      // unwritten keys; replaced after each database write
+		newIDs    unwrittenIDs        // unwritten deduplication DedupIDs; replaced after each database write
+		forgotten record.Position     // deduplication DedupIDs below this position have expired
 	}
 }
 
@@ -137,8 +137,8 @@ func Open(fsys vfs.FS, dir string) (*Index, error) {
 	}
 	ix := &Index{storage: storage, blocks: newBlockCache()}
 	ix.mu.db = db
-	ix.forgetChanges()
-	err = ix.load()
+	ix.markWritten()
+	err = ix.loadState()
 	if err == nil {
 		err = ix.loadFilter()
 	}
@@ -162,7 +162,7 @@ func openDB(storage *fileStorage) (*leveldb.DB, error) {
 		CompactionTotalSize:           3 << 20,
 		CompactionTotalSizeMultiplier: 100,
 	})
-	return db, classify(err)
+	return db, classifyError(err)
 }
 
 // Reopen reopens the database after a failed write, for example once a full disk has space again.
@@ -197,7 +197,7 @@ func (ix *Index) checkWritten() error {
 	if err == nil && has.applied != ix.written && has.applied != ix.mu.applied {
 		err = fmt.Errorf("%w: it is at position %d, and was written up to %d of %d", ErrCorrupt, has.applied, ix.written, ix.mu.applied)
 	}
-	return classify(err)
+	return classifyError(err)
 }
 
 // Wipe durably removes the index in a directory.
@@ -211,7 +211,7 @@ func Wipe(fsys vfs.FS, dir string) error {
 	}
 	// Remove CURRENT first, so that the remaining files are never opened as an index.
 	slices.SortStableFunc(infos, func(a, b vfs.Info) int {
-		return cmp.Compare(entryPointLast(a.Name), entryPointLast(b.Name))
+		return cmp.Compare(wipeOrder(a.Name), wipeOrder(b.Name))
 	})
 	for _, info := range infos {
 		if info.Dir {
@@ -232,7 +232,7 @@ func Wipe(fsys vfs.FS, dir string) error {
 	return nil
 }
 
-func entryPointLast(name string) int {
+func wipeOrder(name string) int {
 	if name == currentFile {
 		return 0
 	}
@@ -240,7 +240,7 @@ func entryPointLast(name string) int {
 }
 
 // classifyError wraps goleveldb's corruption errors and missing files in ErrCorrupt.
-func classify(err error) error {
+func classifyError(err error) error {
 	var a *ldberrors.ErrCorrupted
 	var b *storage.ErrCorrupted
 	if err != nil && (errors.As(err, &a) || errors.As(err, &b) || errors.Is(err, fs.ErrNotExist)) {
@@ -249,15 +249,15 @@ func classify(err error) error {
 	return err
 }
 
-func (ix *Index) load() error {
+func (ix *Index) loadState() error {
 	m := &ix.mu
-	m.queues, m.names, m.subs = map[string]*queue{}, map[uint64]string{}, map[subscriber]Subscription{}
+	m.queues, m.names, m.subs = map[string]*queue{}, map[uint64]string{}, map[subscriptionID]Subscription{}
 	value, err := ix.mu.db.Get(stateKey, nil)
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return nil
 	}
 	if err != nil {
-		return classify(err)
+		return classifyError(err)
 	}
 	if m.state, err = decodeState(value); err != nil {
 		return err
@@ -268,7 +268,7 @@ func (ix *Index) load() error {
 		m.start, err = decodeEpochStart(value)
 	}
 	if err != nil && !errors.Is(err, leveldb.ErrNotFound) {
-		return classify(err)
+		return classifyError(err)
 	}
 	for _, load := range []func() error{ix.loadTrim, ix.loadSubscriptions, ix.loadSpans, ix.loadSkips, ix.loadPaused} {
 		if err := load(); err != nil {
@@ -288,7 +288,7 @@ func (ix *Index) loadEach(prefix byte, load func(key, value []byte) error) error
 			return err
 		}
 	}
-	return classify(it.Error())
+	return classifyError(it.Error())
 }
 
 func (ix *Index) loadQueues() error {
@@ -313,7 +313,7 @@ func (ix *Index) loadQueues() error {
 }
 
 // Close writes the unwritten changes and closes the database. It does not sync.
-func (ix *Index) Close() error { return errors.Join(ix.write(), ix.mu.db.Close()) }
+func (ix *Index) Close() error { return errors.Join(ix.writeChanges(), ix.mu.db.Close()) }
 
 // Applied returns the applied position and the running hash of the log at that position.
 func (ix *Index) Applied() (record.Position, uint64) {

@@ -16,15 +16,15 @@ import (
 )
 
 // logBuilder builds consecutive batches.
-type log struct {
+type logBuilder struct {
 	end record.Position
 	raw []byte
 }
 
-func (l *log) add(epoch record.Epoch, fill func(b *record.Batch)) []byte {
+func (l *logBuilder) add(epoch record.Epoch, fill func(b *record.Batch)) []byte {
 	b := record.NewBatch(100)
 	fill(b)
-	raw := b.Seal(epoch, l.end, 0, time.UnixMicro(1), b.Prepare())
+	raw := b.Seal(epoch, l.end, 0, time.UnixMicro(1), b.BodyChecksum())
 	l.end += record.Position(len(raw))
 	l.raw = append(l.raw, raw...)
 	return raw
@@ -57,44 +57,44 @@ func dump(t testing.TB, ix *index.Index) string {
 }
 
 // recordingSink records each Sink call as a line of text.
-type story struct{ lines []string }
+type recordingSink struct{ lines []string }
 
-func (s *story) Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
+func (s *recordingSink) Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	s.lines = append(s.lines, fmt.Sprintf("+%s/%d %s", queue, seq, e.Message.Body))
 }
 
-func (s *story) Acked(queue string, seqs []record.Sequence) {
+func (s *recordingSink) Acked(queue string, seqs []record.Sequence) {
 	s.lines = append(s.lines, fmt.Sprintf("-%s %v", queue, seqs))
 }
 
-func (s *story) Moved(queue string, seq record.Sequence, at record.Position, size int) {
+func (s *recordingSink) Moved(queue string, seq record.Sequence, at record.Position, size int) {
 	s.lines = append(s.lines, fmt.Sprintf("~%s/%d at %d", queue, seq, at))
 }
 
-func (s *story) Duplicate(queue string, e *record.Enqueue) {
+func (s *recordingSink) Duplicate(queue string, e *record.Enqueue) {
 	s.lines = append(s.lines, fmt.Sprintf("=%s %s %s", queue, e.Message.DedupID, e.Message.Body))
 }
 
-func (s *story) Redelivered(queue string, messages []record.Redelivered) {
+func (s *recordingSink) Redelivered(queue string, messages []record.Redelivered) {
 	s.lines = append(s.lines, fmt.Sprintf("<%s %v", queue, messages))
 }
 
-func (s *story) QueueDeleted(queue string) { s.lines = append(s.lines, "x"+queue) }
+func (s *recordingSink) QueueDeleted(queue string) { s.lines = append(s.lines, "x"+queue) }
 
-func (s *story) Paused(queue string, paused bool) {
+func (s *recordingSink) Paused(queue string, paused bool) {
 	s.lines = append(s.lines, fmt.Sprintf("|%s %v", queue, paused))
 }
 
-func (s *story) Subscribed(at record.Position, sub *record.Subscribe) {
+func (s *recordingSink) Subscribed(at record.Position, sub *record.Subscribe) {
 	s.lines = append(s.lines, fmt.Sprintf("*%s/%s %s", sub.ClientID, sub.Name, sub.Destination))
 }
 
-func (s *story) Unsubscribed(clientID, name string) {
+func (s *recordingSink) Unsubscribed(clientID, name string) {
 	s.lines = append(s.lines, fmt.Sprintf("/%s/%s", clientID, name))
 }
 
 func TestApply(t *testing.T) {
-	var l log
+	var l logBuilder
 	l.add(1, func(b *record.Batch) {
 		b.Add(record.TypeEpochStart, record.EpochStart{ClusterID: "c", Leader: "n1", Replicas: 3, Members: map[string]string{"n1": "i1"}}.AppendTo)
 	})
@@ -104,7 +104,7 @@ func TestApply(t *testing.T) {
 
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
-	var told story
+	var told recordingSink
 	require.NoError(t, ix.Apply(l.raw, &told))
 	require.Equal(t, []string{"+a/1 one", "+a/2 two", "+b/1 three", "-a [1]", "+a/3 four", "-a [2]", "-a [3]", "+a/4 five"}, told.lines)
 
@@ -143,7 +143,7 @@ func TestApply(t *testing.T) {
 
 	t.Run("again does nothing", func(t *testing.T) {
 		before := dump(t, ix)
-		told = story{}
+		told = recordingSink{}
 		require.NoError(t, ix.Apply(l.raw, &told))
 		require.Equal(t, before, dump(t, ix))
 		require.Empty(t, told.lines)
@@ -164,14 +164,14 @@ func TestApply(t *testing.T) {
 	})
 }
 
-func TestApplyStopsAtWhatItDoesNotKnow(t *testing.T) {
+func TestApplyStopsAtUnknownRecord(t *testing.T) {
 	for name, fill := range map[string]func(b *record.Batch){
 		"type":       func(b *record.Batch) { b.Add(99, func(b []byte) []byte { return b }) },
 		"body":       func(b *record.Batch) { b.Add(record.TypeAck, func(b []byte) []byte { return append(b, 0xff) }) },
 		"body after": func(b *record.Batch) { put(b, "q", "x"); b.Add(record.TypeEnqueue, func(b []byte) []byte { return b }) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var l log
+			var l logBuilder
 			good := l.add(1, func(b *record.Batch) { put(b, "q", "good") })
 			ix := open(t, vfstest.NewMem())
 			require.NoError(t, ix.Apply(good, nil))
@@ -180,7 +180,7 @@ func TestApplyStopsAtWhatItDoesNotKnow(t *testing.T) {
 			require.NoError(t, want.Apply(l.raw, nil))
 			l.add(1, fill)
 			l.add(1, func(b *record.Batch) { put(b, "q", "behind") })
-			var told story
+			var told recordingSink
 			for range 2 {
 				err := ix.Apply(l.raw, &told)
 				require.ErrorIs(t, err, index.ErrRecord)
@@ -197,11 +197,11 @@ func TestApplyStopsAtWhatItDoesNotKnow(t *testing.T) {
 
 // TestApplyIsIndependentOfChunking applies a random log in random pieces, with restarts, and always
 // expects the same index.
-func TestAnyCut(t *testing.T) {
+func TestApplyIsIndependentOfChunking(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 1))
-	var l log
+	var l logBuilder
 	ends := []record.Position{0}
 	var given [4]record.Sequence
 	for range 400 {
@@ -245,7 +245,7 @@ func TestAnyCut(t *testing.T) {
 // TestHeadFollowsAcksOutOfOrder checks that the head advances after out-of-order acknowledgements.
 // Otherwise scans would get slower over time.
 func TestHeadFollowsAcksOutOfOrder(t *testing.T) {
-	var l log
+	var l logBuilder
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
 	const n = 5000
@@ -272,11 +272,11 @@ func TestHeadFollowsAcksOutOfOrder(t *testing.T) {
 	require.Equal(t, entries, again)
 }
 
-func TestDamage(t *testing.T) {
+func TestCorruptionIsDetected(t *testing.T) {
 	fresh := func() *vfstest.Mem {
 		mem := vfstest.NewMem()
 		ix := open(t, mem)
-		var l log
+		var l logBuilder
 		for i := range 50 {
 			require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, fmt.Sprint("q", i), "x") }), nil))
 		}
@@ -325,8 +325,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-func TestPointsAreSparseFurtherBack(t *testing.T) {
-	var l log
+func TestOlderHashSamplesAreSparse(t *testing.T) {
+	var l logBuilder
 	a, b := open(t, vfstest.NewMem()), open(t, vfstest.NewMem())
 	for range 400 {
 		l.add(1, func(b *record.Batch) { put(b, "q", string(make([]byte, 50_000))) })
@@ -355,7 +355,7 @@ func BenchmarkApply(b *testing.B) {
 			ix, err := index.Open(vfs.OS{}, b.TempDir())
 			require.NoError(b, err)
 			defer ix.Close()
-			var l log
+			var l logBuilder
 			var seq record.Sequence
 			body := string(make([]byte, 1024))
 			b.ReportAllocs()

@@ -136,7 +136,7 @@ func (s *fileStorage) Create(fd storage.FileDesc) (storage.Writer, error) {
 }
 
 // flushJournal writes the buffered journal data to its file.
-func (s *fileStorage) flush() error {
+func (s *fileStorage) flushJournal() error {
 	s.mu.Lock()
 	journal := s.journal
 	s.mu.Unlock()
@@ -170,14 +170,14 @@ type fileWriter struct {
 	s *fileStorage
 	f vfs.File
 
-	mu     sync.Mutex // needed because the creator of the next journal syncs this one
-	buf    []byte
-	off    int64
-	kind   storage.FileType
-	whole  int64 // offset after the last complete journal record
-	err    error // first write error; later writes are refused
-	named  bool  // the directory entry has been synced
-	closed bool
+	mu        sync.Mutex // needed because the creator of the next journal syncs this one
+	buf       []byte
+	off       int64
+	kind      storage.FileType
+	recordEnd int64 // offset after the last complete journal record
+	err       error // first write error; later writes are refused
+	dirSynced bool  // the directory entry has been synced
+	closed    bool
 }
 
 func (w *fileWriter) Write(p []byte) (int, error) {
@@ -185,14 +185,14 @@ func (w *fileWriter) Write(p []byte) (int, error) {
 	defer w.mu.Unlock()
 	w.buf = append(w.buf, p...)
 	if len(w.buf) >= writeBuffer && w.kind != storage.TypeJournal {
-		if err := w.flush(); err != nil {
+		if err := w.flushLocked(); err != nil {
 			return 0, err
 		}
 	}
 	return len(p), nil
 }
 
-func (w *fileWriter) flush() error {
+func (w *fileWriter) flushLocked() error {
 	if len(w.buf) == 0 || w.err != nil {
 		return w.err
 	}
@@ -207,9 +207,9 @@ func (w *fileWriter) flush() error {
 func (w *fileWriter) Flush() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	err := w.flush()
+	err := w.flushLocked()
 	if err == nil {
-		w.whole = w.off
+		w.recordEnd = w.off
 	}
 	return err
 }
@@ -221,16 +221,16 @@ func (w *fileWriter) Sync() error {
 	if w.closed {
 		return nil
 	}
-	if err := w.flush(); err != nil {
+	if err := w.flushLocked(); err != nil {
 		return err
 	}
 	if err := w.f.Sync(); err != nil {
 		return err
 	}
-	if w.named {
+	if w.dirSynced {
 		return nil
 	}
-	w.named = true
+	w.dirSynced = true
 	return w.s.fs.SyncDir(w.s.dir)
 }
 
@@ -246,10 +246,10 @@ func (w *fileWriter) Close() error {
 		// full disk would make goleveldb panic later.
 		return w.f.Close()
 	}
-	err := w.flush()
+	err := w.flushLocked()
 	if err != nil && w.kind == storage.TypeJournal {
 		// Remove the partial record, which would look like corruption and force a rebuild.
-		err = errors.Join(err, w.f.Truncate(w.whole))
+		err = errors.Join(err, w.f.Truncate(w.recordEnd))
 	}
 	return errors.Join(err, w.f.Close())
 }

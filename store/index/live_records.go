@@ -44,7 +44,7 @@ func spanOf(spans []span, at record.Position) int {
 
 // StartSegment records that a segment starts at the applied position, so that its live records are
 // counted separately. Call it between calls of Apply.
-func (ix *Index) Divide() {
+func (ix *Index) StartSegment() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	if n := len(ix.mu.spans); n == 0 || ix.mu.spans[n-1].start < ix.mu.applied {
@@ -55,7 +55,7 @@ func (ix *Index) Divide() {
 
 // countLive adds (by = 1) or removes (by = -1) a live record in the span of a position. It reads
 // the spans without the lock, because only Apply modifies them.
-func (c *change) count(by int, at record.Position, size uint32) error {
+func (c *changeSet) countLive(by int, at record.Position, size uint32) error {
 	i := spanOf(c.ix.mu.spans, at)
 	if i < 0 {
 		return fmt.Errorf("%w: position %d is below what is counted", ErrCorrupt, at)
@@ -101,9 +101,9 @@ func (ix *Index) forgetSpans(below record.Position) {
 
 func (ix *Index) loadSpans() error {
 	return ix.loadEach('s', func(key, value []byte) error {
-		d := fields{b: value}
-		s := span{records: d.next(), bytes: d.next()}
-		if err := d.close("span"); err != nil {
+		d := fieldReader{b: value}
+		s := span{records: d.nextUvarint(), bytes: d.nextUvarint()}
+		if err := d.finishValue("span"); err != nil {
 			return err
 		}
 		if len(key) != 9 {
@@ -151,15 +151,15 @@ type Live struct {
 // LiveFinder determines which log records hold queued messages. Enqueue records do not contain
 // their sequence, so it recomputes sequences. It must see every record in log order, starting at a
 // [Base].
-type Finder struct {
+type LiveFinder struct {
 	ix    *Index
 	next  map[string]record.Sequence
 	floor record.Sequence
 }
 
 // NewLiveFinder returns a LiveFinder for the log from b.Position onwards.
-func (ix *Index) NewFinder(b Base) *Finder {
-	f := &Finder{ix: ix, next: make(map[string]record.Sequence, len(b.Queues)), floor: max(1, b.Floor)}
+func (ix *Index) NewLiveFinder(b Base) *LiveFinder {
+	f := &LiveFinder{ix: ix, next: make(map[string]record.Sequence, len(b.Queues)), floor: max(1, b.Floor)}
 	for _, q := range b.Queues {
 		f.next[q.Name] = q.Next
 	}
@@ -167,18 +167,18 @@ func (ix *Index) NewFinder(b Base) *Finder {
 }
 
 // Skip advances past a record without checking whether it is live.
-func (f *Finder) Skip(r record.Record) error {
-	_, _, _, err := f.name(r)
+func (f *LiveFinder) Skip(r record.Record) error {
+	_, _, _, err := f.identifyMessage(r)
 	return err
 }
 
 // Find reports whether a record holds a queued message, and returns that message with its current
 // redelivery count. e aliases r.
-func (f *Finder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
-	l, e, holds, err := f.name(r)
+func (f *LiveFinder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err error) {
+	l, e, holds, err := f.identifyMessage(r)
 	if err == nil && holds {
 		var is Entry
-		is, live, err = f.entry(l)
+		is, live, err = f.lookupEntry(l)
 		e.Message.Redeliveries = is.Redeliveries
 	}
 	return l, e, live, err
@@ -186,18 +186,18 @@ func (f *Finder) Find(r record.Record) (l Live, e record.Enqueue, live bool, err
 
 // lookupEntry returns the index entry of a record. live is false if the message was acknowledged or
 // moved.
-func (f *Finder) entry(l Live) (e Entry, live bool, err error) {
+func (f *LiveFinder) lookupEntry(l Live) (e Entry, live bool, err error) {
 	q, ok := f.ix.Queue(l.Queue)
 	if !ok || l.Seq < q.Head || l.Seq >= q.Next {
 		return e, false, nil
 	}
-	e, live, err = f.ix.entry(message{q.ID, l.Seq})
+	e, live, err = f.ix.lookupEntry(messageID{q.ID, l.Seq})
 	return e, live && e.Position == l.Position, err
 }
 
 // identifyMessage returns the queue and sequence of the message in a record. holds is false if the
 // record added no message.
-func (f *Finder) name(r record.Record) (l Live, e record.Enqueue, holds bool, err error) {
+func (f *LiveFinder) identifyMessage(r record.Record) (l Live, e record.Enqueue, holds bool, err error) {
 	l = Live{Position: r.Position, Size: record.RecordHeaderSize + len(r.Body)}
 	switch r.Type {
 	case record.TypeEnqueue:
@@ -205,7 +205,7 @@ func (f *Finder) name(r record.Record) (l Live, e record.Enqueue, holds bool, er
 			break
 		}
 		if e.Message.DedupID != "" {
-			if void, err := f.ix.isNoted(r.Position); err != nil || void {
+			if void, err := f.ix.isVoid(r.Position); err != nil || void {
 				return l, e, false, err
 			}
 		}
@@ -217,7 +217,7 @@ func (f *Finder) name(r record.Record) (l Live, e record.Enqueue, holds bool, er
 	case record.TypeDeleteQueue:
 		var d record.DeleteQueue
 		if d, err = record.ParseDeleteQueue(r.Body); err == nil {
-			err = f.deleted(r.Position, d.Queue)
+			err = f.trackDeletion(r.Position, d.Queue)
 			return l, e, false, err
 		}
 	case record.TypeMove:
@@ -235,8 +235,8 @@ func (f *Finder) name(r record.Record) (l Live, e record.Enqueue, holds bool, er
 }
 
 // trackDeletion updates the sequence counters for a DeleteQueue record.
-func (f *Finder) deleted(at record.Position, queue string) error {
-	void, err := f.ix.isNoted(at)
+func (f *LiveFinder) trackDeletion(at record.Position, queue string) error {
+	void, err := f.ix.isVoid(at)
 	if next, ok := f.next[queue]; err == nil && !void && ok {
 		f.floor = max(f.floor, next)
 		delete(f.next, queue)

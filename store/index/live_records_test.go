@@ -14,11 +14,11 @@ import (
 func TestSpansSurviveARestart(t *testing.T) {
 	mem := vfstest.NewMem()
 	ix := open(t, mem)
-	var l log
+	var l logBuilder
 	apply := func(fill func(b *record.Batch)) { require.NoError(t, ix.Apply(l.add(1, fill), nil)) }
 	apply(func(b *record.Batch) { put(b, "q", "one") })
 	second := l.end
-	ix.Divide()
+	ix.StartSegment()
 	apply(func(b *record.Batch) { ack(b, "q", 1) })
 	require.NoError(t, ix.Close())
 	ix = open(t, mem)
@@ -27,7 +27,7 @@ func TestSpansSurviveARestart(t *testing.T) {
 	require.True(t, live)
 	require.Equal(t, second, oldest)
 
-	ix.Divide()
+	ix.StartSegment()
 	third := l.end
 	apply(func(b *record.Batch) { ack(b, "q", 2); put(b, "q", "three") })
 	require.NoError(t, ix.ForgetBelow(third))

@@ -25,7 +25,7 @@ type model struct {
 	paused  map[string]bool
 	floor   record.Sequence
 	created uint64
-	events  story
+	events  recordingSink
 }
 
 type modelQueue struct {
@@ -191,8 +191,8 @@ func (m *model) compare(t *testing.T, ix *index.Index, where string) {
 	if any {
 		require.LessOrEqual(t, oldest, live[0], where)
 	}
-	require.EqualValues(t, len(m.ids), ix.IDs(), where)
-	at, any, err := ix.OldestID()
+	require.EqualValues(t, len(m.ids), ix.DedupIDs(), where)
+	at, any, err := ix.OldestDedupID()
 	require.NoError(t, err)
 	require.Equal(t, len(m.ids) > 0, any, where)
 	if any {
@@ -232,7 +232,7 @@ func (m *model) compareDue(t *testing.T, ix *index.Index, due []index.Due, where
 }
 
 // compareFound checks the results of a LiveFinder against the model.
-func (w *writer) compareFound(t *testing.T, ix *index.Index, base index.Base, where string) {
+func (w *logGenerator) compareFound(t *testing.T, ix *index.Index, base index.Base, where string) {
 	t.Helper()
 	var want, got []index.Live
 	for name, q := range w.queues {
@@ -243,7 +243,7 @@ func (w *writer) compareFound(t *testing.T, ix *index.Index, base index.Base, wh
 		}
 	}
 	slices.SortFunc(want, func(a, b index.Live) int { return cmp.Compare(a.Position, b.Position) })
-	f := ix.NewFinder(base)
+	f := ix.NewLiveFinder(base)
 	for _, b := range record.Batches(w.raw[base.Position:]) {
 		for r := range record.Records(b) {
 			l, e, live, err := f.Find(r)
@@ -259,17 +259,17 @@ func (w *writer) compareFound(t *testing.T, ix *index.Index, base index.Base, wh
 }
 
 // logGenerator generates a random log and updates the model.
-type writer struct {
-	log
+type logGenerator struct {
+	logBuilder
 	*model
 	rng   *rand.Rand
 	moves []record.Move // earlier moves, to be repeated as void moves
 }
 
-func (w *writer) queueName() string { return fmt.Sprint("q", w.rng.IntN(4)) }
+func (w *logGenerator) queueName() string { return fmt.Sprint("q", w.rng.IntN(4)) }
 
 // sequences picks random sequences of a queue, including some that do not exist.
-func (w *writer) sequences(queue string, n int) (seqs []record.Sequence) {
+func (w *logGenerator) sequences(queue string, n int) (seqs []record.Sequence) {
 	q := w.queues[queue]
 	if q == nil {
 		return []record.Sequence{1, 5}
@@ -285,7 +285,7 @@ func (w *writer) sequences(queue string, n int) (seqs []record.Sequence) {
 	return seqs
 }
 
-func (w *writer) record(b *record.Batch) {
+func (w *logGenerator) record(b *record.Batch) {
 	at := w.end + record.Position(b.Len())
 	queue := w.queueName()
 	switch n := w.rng.IntN(100); {
@@ -338,7 +338,7 @@ func (w *writer) record(b *record.Batch) {
 }
 
 // someMoves moves random messages and repeats some earlier moves.
-func (w *writer) someMoves(b *record.Batch, queue string, n int) {
+func (w *logGenerator) someMoves(b *record.Batch, queue string, n int) {
 	q := w.queues[queue]
 	if q == nil {
 		return
@@ -365,9 +365,9 @@ func (w *writer) someMoves(b *record.Batch, queue string, n int) {
 	}
 }
 
-// finishOld acknowledges or moves all old messages and expires old IDs, so that the log can be
+// finishOld acknowledges or moves all old messages and expires old DedupIDs, so that the log can be
 // trimmed.
-func (w *writer) finishOld(b *record.Batch) {
+func (w *logGenerator) finishOld(b *record.Batch) {
 	b.Add(record.TypeForget, record.Forget{Below: w.end}.AppendTo)
 	w.forget(w.end)
 	for _, name := range slices.Sorted(maps.Keys(w.queues)) {
@@ -390,20 +390,20 @@ func (w *writer) finishOld(b *record.Batch) {
 
 // TestIndexMatchesModel applies random logs with all record types and compares the index with the
 // model. It also rebuilds the index from trimmed logs and continues with the result.
-func TestModel(t *testing.T) {
+func TestIndexMatchesModel(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
 	for run := range uint64(4 / longtest.Stride(4)) {
 		rng := rand.New(rand.NewPCG(seed, run))
-		w := &writer{model: newModel(), rng: rng}
+		w := &logGenerator{model: newModel(), rng: rng}
 		mem := vfstest.NewMem()
 		ix := open(t, mem)
 		bases := []index.Base{}
 		start, written, rebuilt := record.Position(0), record.Position(0), 0
 		for step := range 1500 {
 			where := fmt.Sprintf("seed %d run %d step %d", seed, run, step)
-			var told story
-			w.events = story{}
+			var told recordingSink
+			w.events = recordingSink{}
 			raw := w.add(1, func(b *record.Batch) {
 				if step%50 == 49 {
 					w.finishOld(b)
@@ -420,7 +420,7 @@ func TestModel(t *testing.T) {
 			if rng.IntN(5) == 0 {
 				bases = append(bases, ix.Base())
 				if rng.IntN(2) == 0 {
-					ix.Divide()
+					ix.StartSegment()
 				}
 			}
 			switch rng.IntN(50) {
@@ -466,7 +466,7 @@ func TestModel(t *testing.T) {
 			require.NoError(t, err)
 			other := vfstest.NewMem()
 			again := open(t, other)
-			require.NoError(t, again.Begin(base, trim), where)
+			require.NoError(t, again.InitFromBase(base, trim), where)
 			require.NoError(t, again.Apply(w.raw[base.Position:], nil), where)
 			require.Equal(t, dump(t, ix), dump(t, again), "%s: made anew from %d", where, base.Position)
 			w.compare(t, again, where)

@@ -16,37 +16,37 @@ func voidKey(at record.Position) []byte {
 // applyMove updates a message's position if the message is still at the record's From position.
 // Otherwise it marks the record as void. During a replay of a trimmed log, it restores a message
 // whose original record was trimmed.
-func (c *change) move(r record.Record) error {
+func (c *changeSet) applyMove(r record.Record) error {
 	m, err := record.ParseMove(r.Body)
 	if err != nil {
 		return err
 	}
-	q := c.queue(m.Enqueue.Queue)
-	var was place
+	q := c.editQueue(m.Enqueue.Queue)
+	var was slot
 	var b *block
 	if q != nil && m.Sequence < q.Next {
-		if b, was, err = c.place(message{q.ID, m.Sequence}); err != nil {
+		if b, was, err = c.findSlot(messageID{q.ID, m.Sequence}); err != nil {
 			return err
 		}
 	}
 	entry := entryOf(m.Sequence, r, &m.Enqueue.Message)
 	switch {
 	case was.size > 0 && was.at == m.From:
-		if err := c.count(-1, was.at, was.size); err != nil {
+		if err := c.countLive(-1, was.at, was.size); err != nil {
 			return err
 		}
-	case was.size == 0 && q != nil && m.Sequence < q.Next && c.ix.trim.movedBack(r.Position, m.From):
+	case was.size == 0 && q != nil && m.Sequence < q.Next && c.ix.trim.restoresMessage(r.Position, m.From):
 		q.Depth++
 		q.Acked--
 		q.Head = min(q.Head, m.Sequence)
 	default:
-		c.note(r.Position, m.From)
+		c.markVoid(r.Position, m.From)
 		return nil
 	}
 	if was.deadline != entry.Deadline {
 		c.dropDeadline(q.ID, entry.Seq, was.deadline)
 	}
-	if err := c.put(b, entry); err != nil {
+	if err := c.putEntry(b, entry); err != nil {
 		return err
 	}
 	q.Bytes += uint64(entry.Size) - uint64(was.size)
@@ -57,14 +57,14 @@ func (c *change) move(r record.Record) error {
 }
 
 // isVoid reports whether the applied record at a position had no effect.
-func (ix *Index) isNoted(at record.Position) (bool, error) {
-	_, ok, err := ix.get(voidKey(at))
+func (ix *Index) isVoid(at record.Position) (bool, error) {
+	_, ok, err := ix.getValue(voidKey(at))
 	return ok, err
 }
 
 // restoresMessage reports whether the move record at position at originally moved a message out of
 // the trimmed part of the log.
-func (t *Trim) movedBack(at, from record.Position) bool {
+func (t *Trim) restoresMessage(at, from record.Position) bool {
 	return t != nil && from < t.Base && at < t.Applied && !t.isVoid(at)
 }
 
@@ -79,7 +79,7 @@ func (t *Trim) isVoid(at record.Position) bool {
 
 // markVoid records that the record at position at had no effect because of the record at from. A
 // replay could not detect this once from is trimmed.
-func (c *change) note(at, from record.Position) {
+func (c *changeSet) markVoid(at, from record.Position) {
 	c.kv.Put(voidKey(at), binary.AppendUvarint(nil, uint64(from)))
 }
 
@@ -93,12 +93,12 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 	if ix.trim != nil && t.Applied < ix.trim.Applied {
 		return t, false, nil
 	}
-	it := ix.cursor(voidKey(base), prefixEnd('v'))
+	it := ix.newCursor(voidKey(base), prefixEnd('v'))
 	defer it.Release()
 	for it.Next() {
-		d := fields{b: it.Value()}
-		from := record.Position(d.next())
-		if err := d.close("void record"); err != nil || len(it.Key()) != 9 {
+		d := fieldReader{b: it.Value()}
+		from := record.Position(d.nextUvarint())
+		if err := d.finishValue("void record"); err != nil || len(it.Key()) != 9 {
 			return t, false, fmt.Errorf("%w: void record: %w", ErrCorrupt, err)
 		}
 		if from < base {
@@ -113,7 +113,7 @@ func (ix *Index) TrimAt(base record.Position) (Trim, bool, error) {
 
 // ForgetBelow drops the void markers and empty spans below the new start of a trimmed log.
 func (ix *Index) ForgetBelow(base record.Position) error {
-	it := ix.cursor(voidKey(0), voidKey(base))
+	it := ix.newCursor(voidKey(0), voidKey(base))
 	defer it.Release()
 	var gone [][]byte
 	for it.Next() {

@@ -15,7 +15,7 @@ func (ix *Index) Paused() []string {
 	return ix.mu.paused
 }
 
-func (c *change) pause(r record.Record) error {
+func (c *changeSet) applyPause(r record.Record) error {
 	p, err := record.ParsePause(r.Body)
 	if err != nil {
 		return err

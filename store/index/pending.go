@@ -14,7 +14,7 @@ import (
 
 // pendingWrites buffers the unwritten keys that have no dedicated in-memory structure. The first
 // byte of each value is keyPut or keyDeleted.
-type pending struct {
+type pendingWrites struct {
 	*memdb.DB
 	value []byte // scratch buffer
 }
@@ -24,27 +24,29 @@ const (
 	keyPut     = 1
 )
 
-func newPending() *pending { return &pending{DB: memdb.New(comparer.DefaultComparer, 4<<10)} }
+func newPendingWrites() *pendingWrites {
+	return &pendingWrites{DB: memdb.New(comparer.DefaultComparer, 4<<10)}
+}
 
 // Put buffers a write. Put and Delete implement leveldb.BatchReplay.
-func (p *pending) Put(key, value []byte) {
+func (p *pendingWrites) Put(key, value []byte) {
 	p.value = append(append(p.value[:0], keyPut), value...)
 	p.set(key)
 }
 
-func (p *pending) Delete(key []byte) {
+func (p *pendingWrites) Delete(key []byte) {
 	p.value = append(p.value[:0], keyDeleted)
 	p.set(key)
 }
 
-func (p *pending) set(key []byte) {
+func (p *pendingWrites) set(key []byte) {
 	if err := p.DB.Put(key, p.value); err != nil {
 		panic("index: table in memory: " + err.Error()) // unreachable: memdb.Put never fails
 	}
 }
 
 // addTo adds all buffered writes to a database batch.
-func (p *pending) addTo(kv *leveldb.Batch) {
+func (p *pendingWrites) addTo(kv *leveldb.Batch) {
 	it := p.NewIterator(nil)
 	defer it.Release()
 	for it.Next() {
@@ -58,7 +60,7 @@ func (p *pending) addTo(kv *leveldb.Batch) {
 
 // getValue returns the value of a key, including unwritten changes. ok is false if the key does not
 // exist.
-func (ix *Index) get(key []byte) (value []byte, ok bool, err error) {
+func (ix *Index) getValue(key []byte) (value []byte, ok bool, err error) {
 	ix.mu.RLock()
 	p, db := ix.mu.pending, ix.mu.db
 	ix.mu.RUnlock()
@@ -71,7 +73,7 @@ func (ix *Index) get(key []byte) (value []byte, ok bool, err error) {
 	if errors.Is(err, leveldb.ErrNotFound) {
 		return nil, false, nil
 	}
-	return value, err == nil, classify(err)
+	return value, err == nil, classifyError(err)
 }
 
 // cursor iterates over the database merged with the pending writes. It sees the state at its
@@ -85,7 +87,7 @@ type cursor struct {
 }
 
 // newCursor returns a cursor over the keys in [start, limit).
-func (ix *Index) cursor(start, limit []byte) *cursor {
+func (ix *Index) newCursor(start, limit []byte) *cursor {
 	ix.mu.RLock()
 	p := ix.mu.pending
 	snap, err := ix.mu.db.GetSnapshot() // taken under the lock, so that it is consistent with p
@@ -151,7 +153,7 @@ func (c *cursor) Error() error {
 	if c.err != nil {
 		return c.err
 	}
-	return classify(c.db.Error())
+	return classifyError(c.db.Error())
 }
 
 func (c *cursor) Release() {

@@ -18,7 +18,7 @@ type queueDraft struct {
 
 // draftOf returns the draft of a queue, which may be marked as deleted. It returns nil if the name
 // is unknown.
-func (c *change) draft(name string) *queueDraft {
+func (c *changeSet) draftOf(name string) *queueDraft {
 	q := c.ix.mu.queues[name] // no lock is needed, because only Apply modifies the map
 	if q == nil {
 		if q = c.created[name]; q == nil {
@@ -33,8 +33,8 @@ func (c *change) draft(name string) *queueDraft {
 }
 
 // editQueue returns the modifiable draft of a queue, or nil if the queue does not exist.
-func (c *change) queue(name string) *queueDraft {
-	if q := c.draft(name); q != nil && q.ID != 0 {
+func (c *changeSet) editQueue(name string) *queueDraft {
+	if q := c.draftOf(name); q != nil && q.ID != 0 {
 		return q
 	}
 	return nil
@@ -42,30 +42,30 @@ func (c *change) queue(name string) *queueDraft {
 
 // newQueue creates a queue. Its sequences start above those of all deleted queues, so that a late
 // acknowledgement for a deleted queue cannot remove a new message.
-func (c *change) newQueue(name string) *queueDraft {
-	if c.draft(name) == nil {
+func (c *changeSet) newQueue(name string) *queueDraft {
+	if c.draftOf(name) == nil {
 		c.created[name] = new(queue)
 	}
 	c.state.queues++
 	first := max(1, c.floor)
-	q := c.draft(name)
+	q := c.draftOf(name)
 	*q = queueDraft{QueueInfo: QueueInfo{Name: name, ID: c.state.queues, Next: first, Head: first}}
 	return q
 }
 
 // applyDeleteQueue deletes a queue if it is empty. Otherwise it marks the record as void, because
 // the queue could appear empty in a replay of a trimmed log.
-func (c *change) deleteQueue(r record.Record) error {
+func (c *changeSet) applyDeleteQueue(r record.Record) error {
 	d, err := record.ParseDeleteQueue(r.Body)
 	if err != nil {
 		return err
 	}
-	q := c.queue(d.Queue)
+	q := c.editQueue(d.Queue)
 	if q == nil {
 		return nil
 	}
 	if q.Depth > 0 || c.ix.trim.isVoid(r.Position) {
-		c.note(r.Position, 0)
+		c.markVoid(r.Position, 0)
 		return nil
 	}
 	c.state.deleted++
@@ -78,7 +78,7 @@ func (c *change) deleteQueue(r record.Record) error {
 }
 
 // publishQueues replaces the edited queues with their drafts. The caller holds Index.mu.
-func (c *change) publishQueues() {
+func (c *changeSet) publishQueues() {
 	ix := c.ix
 	for _, q := range c.editedQueues {
 		was := q.ID
@@ -100,19 +100,19 @@ func (c *change) publishQueues() {
 func (ix *Index) addQueue(q *queue) { ix.mu.queues[q.Name], ix.mu.names[q.ID] = q, q.Name }
 
 // applyRedeliver sets the redelivery counts of messages that are still queued.
-func (c *change) redeliver(r record.Record) error {
+func (c *changeSet) applyRedeliver(r record.Record) error {
 	d, err := record.ParseRedeliver(r.Body)
 	if err != nil {
 		return err
 	}
-	q := c.queue(d.Queue)
+	q := c.editQueue(d.Queue)
 	there := d.Messages[:0]
 	for _, m := range d.Messages {
 		if q == nil || m.Sequence < q.Head || m.Sequence >= q.Next {
 			continue
 		}
-		id := message{q.ID, m.Sequence}
-		b, is, err := c.place(id)
+		id := messageID{q.ID, m.Sequence}
+		b, is, err := c.findSlot(id)
 		if err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (c *change) redeliver(r record.Record) error {
 			continue
 		}
 		is.redeliveries = m.Count
-		c.edit(b).set(id.offset(), is)
+		c.editBlock(b).set(id.offset(), is)
 		there = append(there, m)
 	}
 	if c.sink != nil && len(there) > 0 {

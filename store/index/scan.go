@@ -14,7 +14,7 @@ import (
 )
 
 // blockEntries holds the entries that a scan copied from one unwritten block.
-type run struct {
+type blockEntries struct {
 	number  uint64 // block number
 	entries []Entry
 }
@@ -22,7 +22,7 @@ type run struct {
 // snapshotQueue returns a queue's unwritten blocks starting at from, up to about limit entries, and
 // a database snapshot. It takes both under one lock, so that a reader cannot see a message and miss
 // an earlier one. The caller must release the snapshot.
-func (ix *Index) view(queue string, from record.Sequence, limit int) (QueueInfo, []run, *leveldb.Snapshot, error) {
+func (ix *Index) snapshotQueue(queue string, from record.Sequence, limit int) (QueueInfo, []blockEntries, *leveldb.Snapshot, error) {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	q := ix.mu.queues[queue]
@@ -30,11 +30,11 @@ func (ix *Index) view(queue string, from record.Sequence, limit int) (QueueInfo,
 		return QueueInfo{}, nil, nil, fmt.Errorf("%w: %q", ErrNoQueue, queue)
 	}
 	from = max(from, q.Head)
-	var runs []run
-	i, _ := ix.findUnwritten(message{q.ID, from}.block())
+	var runs []blockEntries
+	i, _ := ix.findUnwritten(messageID{q.ID, from}.blockID())
 	for n := 0; n < limit && i < len(ix.mu.unwritten[q.ID]); i++ {
 		b := ix.mu.unwritten[q.ID][i]
-		r := run{number: b.number, entries: b.appendEntries(nil, b.number, from)}
+		r := blockEntries{number: b.number, entries: b.appendEntries(nil, b.number, from)}
 		runs = append(runs, r)
 		n += len(r.entries)
 	}
@@ -45,17 +45,17 @@ func (ix *Index) view(queue string, from record.Sequence, limit int) (QueueInfo,
 // Scan returns up to limit messages of a queue in ascending order, starting at sequence from. It
 // returns [ErrNoQueue] if the queue does not exist.
 func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, error) {
-	q, runs, snap, err := ix.view(queue, from, limit)
+	q, runs, snap, err := ix.snapshotQueue(queue, from, limit)
 	if err != nil {
 		return nil, err
 	}
 	defer snap.Release()
 	from = max(from, q.Head)
-	keys := &util.Range{Start: blockKey(message{q.ID, from}.block()), Limit: blockKey(blockID{q.ID + 1, 0})}
+	keys := &util.Range{Start: blockKey(messageID{q.ID, from}.blockID()), Limit: blockKey(blockID{q.ID + 1, 0})}
 	it := snap.NewIterator(keys, nil)
 	defer it.Release()
 	out := make([]Entry, 0, min(uint64(max(limit, 0)), q.Depth, 1000)+blockSize)
-	var s places
+	var s slotSet
 	for len(out) < limit && it.Next() {
 		id, err := decodeBlockKey(it.Key())
 		if err == nil {
@@ -73,7 +73,7 @@ func (ix *Index) Scan(queue string, from record.Sequence, limit int) ([]Entry, e
 		}
 	}
 	if err := it.Error(); err != nil {
-		return nil, fmt.Errorf("scan queue %q: %w", queue, classify(err))
+		return nil, fmt.Errorf("scan queue %q: %w", queue, classifyError(err))
 	}
 	for _, r := range runs {
 		out = append(out, r.entries...)
@@ -90,7 +90,7 @@ func (ix *Index) Dump() (string, error) {
 	ix.mu.RUnlock()
 	fmt.Fprintf(&b, "applied %d epoch %d chain %016x queue ids %d deleted %d floor %d ids %d\n",
 		s.applied, s.epoch, s.chain, s.queues, s.deleted, s.floor, s.ids)
-	counted, timed := ix.recount(), uint64(0)
+	counted, timed := ix.emptySpanTotals(), uint64(0)
 	if e, epoch, ok := ix.LastEpochStart(); ok {
 		fmt.Fprintf(&b, "epoch-start %d %x\n", epoch, e.AppendTo(nil))
 	}
@@ -141,11 +141,11 @@ func (ix *Index) Dump() (string, error) {
 	return b.String(), nil
 }
 
-// dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked
+// dumpIDs writes the deduplication DedupIDs in position order, and verifies that each can also be looked
 // up by value.
 func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	n, bad := uint64(0), error(nil)
-	err := ix.idsFrom(0, func(r rememberedID) bool {
+	err := ix.idsFrom(0, func(r dedupEntry) bool {
 		fmt.Fprintf(b, "id %q of %q at %d time %d\n", r.id, r.queue, r.at, r.time)
 		n++
 		ix.mu.RLock()
@@ -169,7 +169,7 @@ func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	return err
 }
 
-// countNamedIDs returns the number of deduplication IDs that can be looked up by value.
+// countNamedIDs returns the number of deduplication DedupIDs that can be looked up by value.
 func (ix *Index) countNamedIDs() (n uint64, err error) {
 	ix.mu.RLock()
 	forgotten := ix.mu.forgotten
@@ -183,18 +183,18 @@ func (ix *Index) countNamedIDs() (n uint64, err error) {
 	it := snap.NewIterator(util.BytesPrefix([]byte{'u'}), &opt.ReadOptions{DontFillCache: true})
 	defer it.Release()
 	for it.Next() {
-		d := fields{b: it.Value()}
-		if at := record.Position(d.next()); at >= forgotten {
+		d := fieldReader{b: it.Value()}
+		if at := record.Position(d.nextUvarint()); at >= forgotten {
 			n++
 		}
 	}
-	return n, classify(it.Error())
+	return n, classifyError(it.Error())
 }
 
 // spanTotals recomputes the live data per span from the entries, to verify the stored counters.
-type recount []span
+type spanTotals []span
 
-func (ix *Index) recount() recount {
+func (ix *Index) emptySpanTotals() spanTotals {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	again := slices.Clone(ix.mu.spans)
@@ -204,14 +204,14 @@ func (ix *Index) recount() recount {
 	return again
 }
 
-func (r recount) add(e Entry) {
+func (r spanTotals) add(e Entry) {
 	if i := spanOf(r, e.Position); i >= 0 {
 		r[i].records++
 		r[i].bytes += uint64(e.Size)
 	}
 }
 
-func (r recount) compare(ix *Index) error {
+func (r spanTotals) compare(ix *Index) error {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
 	for i, s := range ix.mu.spans {

@@ -49,7 +49,7 @@ func (s Skipped) key() []byte {
 func (ix *Index) Skip(s Skipped) {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
-	if !names(ix.mu.skips, s.Skip) {
+	if !containsBatch(ix.mu.skips, s.Skip) {
 		ix.mu.skips = append(slices.Clone(ix.mu.skips), s)
 		ix.mu.pending.Put(s.key(), binary.AppendUvarint(nil, uint64(s.Decided)))
 	}
@@ -65,9 +65,9 @@ func (ix *Index) Skips() []Skipped {
 
 func (ix *Index) loadSkips() error {
 	return ix.loadEach('k', func(key, value []byte) error {
-		d := fields{b: value}
-		s := Skipped{Decided: record.Position(d.next())}
-		if err := d.close("batch passed over"); err != nil {
+		d := fieldReader{b: value}
+		s := Skipped{Decided: record.Position(d.nextUvarint())}
+		if err := d.finishValue("batch passed over"); err != nil {
 			return err
 		}
 		if len(key) != 21 {
@@ -90,17 +90,17 @@ func (ix *Index) SkippedUpTo() (end record.Position) {
 }
 
 // IsSkipped reports whether the batch with header h is skipped.
-func (ix *Index) PassesOver(h record.Header) bool { return names(ix.Skips(), record.SkipOf(h)) }
+func (ix *Index) IsSkipped(h record.Header) bool { return containsBatch(ix.Skips(), record.SkipOf(h)) }
 
-func names(skips []Skipped, batch record.Skip) bool {
+func containsBatch(skips []Skipped, batch record.Skip) bool {
 	return slices.ContainsFunc(skips, func(s Skipped) bool { return s.Skip == batch })
 }
 
 // applySkip returns a SkipError if a Skip record names an earlier batch that the index has not
 // skipped.
-func (c *change) skip(h record.Header, r record.Record) error {
+func (c *changeSet) applySkip(h record.Header, r record.Record) error {
 	s, err := record.ParseSkip(r.Body)
-	if err != nil || s.Position >= h.Position || names(c.skips, s) {
+	if err != nil || s.Position >= h.Position || containsBatch(c.skips, s) {
 		return err
 	}
 	return &SkipError{Skipped{s, h.End()}, h}
@@ -108,7 +108,7 @@ func (c *change) skip(h record.Header, r record.Record) error {
 
 // applyRecords applies the records of a batch to the change set. It converts a panic into a
 // BatchError, so that one bad record cannot crash every node in turn.
-func (c *change) records(h record.Header, b []byte) (err error) {
+func (c *changeSet) applyRecords(h record.Header, b []byte) (err error) {
 	at := h.Position
 	defer func() {
 		if p := recover(); p != nil {
@@ -117,13 +117,13 @@ func (c *change) records(h record.Header, b []byte) (err error) {
 	}()
 	for r := range record.Records(b) {
 		at = r.Position
-		err := c.record(h, r)
+		err := c.applyRecord(h, r)
 		var late *SkipError
 		switch {
 		case err == nil:
 		case errors.As(err, &late):
 			return late
-		case errors.Is(err, ErrCorrupt) || !record.Invalid(err): // an index or I/O error, not an invalid record
+		case errors.Is(err, ErrCorrupt) || !record.IsDecodeError(err): // an index or I/O error, not an invalid record
 			return fmt.Errorf("apply %s at position %d: %w", r.Type, r.Position, err)
 		default:
 			return &BatchError{h, fmt.Errorf("%w: %s at position %d: %w", ErrRecord, r.Type, r.Position, err), ""}

@@ -12,7 +12,7 @@ import (
 
 // TestPanicLeavesIndexUnchanged checks that a panic in Apply becomes a BatchError and discards the
 // batch's changes.
-func TestPanicLeavesNothing(t *testing.T) {
+func TestPanicLeavesIndexUnchanged(t *testing.T) {
 	ix, err := Open(vfstest.NewMem(), "/index")
 	require.NoError(t, err)
 	defer ix.Close()
@@ -21,7 +21,7 @@ func TestPanicLeavesNothing(t *testing.T) {
 		b.Add(record.TypeDeleteQueue, record.DeleteQueue{Queue: queue}.AppendTo)
 		b.Add(record.TypeEnqueue, record.Enqueue{Queue: queue, Message: record.Message{ID: "1", DedupID: "d", Deadline: 5}}.AppendTo)
 	}
-	raw := b.Seal(1, 0, 0, time.UnixMicro(1), b.Prepare())
+	raw := b.Seal(1, 0, 0, time.UnixMicro(1), b.BodyChecksum())
 	before, err := ix.Dump()
 	require.NoError(t, err)
 

@@ -17,22 +17,22 @@ type Subscription struct {
 }
 
 // subscriptionID identifies a durable subscription by client ID and name.
-type subscriber struct{ clientID, name string }
+type subscriptionID struct{ clientID, name string }
 
-func (s subscriber) key() []byte {
+func (s subscriptionID) key() []byte {
 	b := binary.AppendUvarint([]byte{'c'}, uint64(len(s.clientID)))
 	return append(append(b, s.clientID...), s.name...)
 }
 
-func (s Subscription) subscriber() subscriber { return subscriber{s.ClientID, s.Name} }
+func (s Subscription) subscriptionID() subscriptionID { return subscriptionID{s.ClientID, s.Name} }
 
 func (s Subscription) encode() []byte {
 	return s.AppendTo(binary.AppendUvarint(nil, uint64(s.Position)))
 }
 
 func decodeSubscription(value []byte) (Subscription, error) {
-	d := fields{b: value}
-	s := Subscription{Position: record.Position(d.next())}
+	d := fieldReader{b: value}
+	s := Subscription{Position: record.Position(d.nextUvarint())}
 	if d.err != nil {
 		return s, fmt.Errorf("%w: subscription: %w", ErrCorrupt, d.err)
 	}
@@ -43,26 +43,26 @@ func decodeSubscription(value []byte) (Subscription, error) {
 	return s, nil
 }
 
-func (c *change) subscribe(r record.Record) error {
+func (c *changeSet) applySubscribe(r record.Record) error {
 	s, err := record.ParseSubscribe(r.Body)
 	if err != nil {
 		return err
 	}
 	sub := Subscription{s, r.Position}
-	c.kv.Put(sub.subscriber().key(), sub.encode())
-	c.setSubscription(sub.subscriber(), &sub)
+	c.kv.Put(sub.subscriptionID().key(), sub.encode())
+	c.setSubscription(sub.subscriptionID(), &sub)
 	if c.sink != nil {
 		c.events = append(c.events, func(to Sink) { to.Subscribed(r.Position, &s) })
 	}
 	return nil
 }
 
-func (c *change) unsubscribe(r record.Record) error {
+func (c *changeSet) applyUnsubscribe(r record.Record) error {
 	u, err := record.ParseUnsubscribe(r.Body)
 	if err != nil {
 		return err
 	}
-	who := subscriber{u.ClientID, u.Name}
+	who := subscriptionID{u.ClientID, u.Name}
 	is, changed := c.subs[who]
 	if !changed {
 		c.ix.mu.RLock()
@@ -82,15 +82,15 @@ func (c *change) unsubscribe(r record.Record) error {
 	return nil
 }
 
-func (c *change) setSubscription(who subscriber, s *Subscription) {
+func (c *changeSet) setSubscription(who subscriptionID, s *Subscription) {
 	if c.subs == nil {
-		c.subs = map[subscriber]*Subscription{}
+		c.subs = map[subscriptionID]*Subscription{}
 	}
 	c.subs[who] = s
 }
 
 // publishSubscriptions publishes the changed subscriptions. The caller holds Index.mu.
-func (c *change) publishSubscriptions() {
+func (c *changeSet) publishSubscriptions() {
 	for who, s := range c.subs {
 		if s == nil {
 			delete(c.ix.mu.subs, who)
@@ -118,7 +118,7 @@ func (ix *Index) loadSubscriptions() error {
 	return ix.loadEach('c', func(_, value []byte) error {
 		s, err := decodeSubscription(value)
 		if err == nil {
-			ix.mu.subs[s.subscriber()] = s
+			ix.mu.subs[s.subscriptionID()] = s
 		}
 		return err
 	})

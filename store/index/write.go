@@ -19,7 +19,7 @@ const (
 	writeQueues                   = 1 << 14  // changed queues
 	queueLogBytes                 = 8 << 10  // bytes of log per changed queue; raises writeLogBytes for many queues
 	writePending                  = 1 << 20  // bytes of pending keys and values
-	writeIDs                      = 1 << 14  // new deduplication IDs
+	writeIDs                      = 1 << 14  // new deduplication DedupIDs
 	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
 )
 
@@ -30,12 +30,12 @@ func (ix *Index) writeIfDue() error {
 		len(ix.mu.newIDs.at) < writeIDs {
 		return nil
 	}
-	return ix.write()
+	return ix.writeChanges()
 }
 
 // writeChanges atomically writes all unwritten changes to the database. After an error the index
 // stays readable, but needs Reopen before the next write.
-func (ix *Index) write() error {
+func (ix *Index) writeChanges() error {
 	if ix.failed != nil {
 		return ix.failed
 	}
@@ -59,17 +59,17 @@ func (ix *Index) write() error {
 	sync := ix.mu.applied-ix.synced >= syncLogBytes
 	err := ix.mu.db.Write(kv, &opt.WriteOptions{Sync: sync})
 	if err == nil {
-		err = ix.storage.flush()
+		err = ix.storage.flushJournal()
 	}
 	if err != nil {
-		ix.failed = fmt.Errorf("write index: %w", classify(err))
+		ix.failed = fmt.Errorf("write index: %w", classifyError(err))
 		return ix.failed
 	}
 	ix.written = ix.mu.applied
 	if sync {
 		ix.synced = ix.written
 	}
-	ix.forgetChanges()
+	ix.markWritten()
 	return nil
 }
 
@@ -90,7 +90,7 @@ func (ix *Index) putBlocks(kv *leveldb.Batch) {
 }
 
 // markWritten resets the tracking of unwritten changes.
-func (ix *Index) forgetChanges() {
+func (ix *Index) markWritten() {
 	ix.mu.Lock()
 	defer ix.mu.Unlock()
 	for _, list := range ix.mu.unwritten {
@@ -107,7 +107,7 @@ func (ix *Index) forgetChanges() {
 	ix.blocks.busy = len(ix.mu.unwritten)
 	ix.unwritten = 0
 	ix.mu.unwritten = make(map[uint64][]*block, ix.blocks.busy)
-	ix.mu.pending = newPending()
+	ix.mu.pending = newPendingWrites()
 	ix.mu.newIDs = unwrittenIDs{at: map[string]record.Position{}}
 	ix.changed.queues, ix.changed.spans = make(map[string]*queue, ix.blocks.busy), map[record.Position]struct{}{}
 	ix.changed.ids.Reset()

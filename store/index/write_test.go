@@ -15,7 +15,7 @@ import (
 
 // TestDatabaseWritesAreBatched checks that short-lived messages are not written, and that
 // long-lived ones are written within a bounded amount of log.
-func TestWritesAreSeldom(t *testing.T) {
+func TestDatabaseWritesAreBatched(t *testing.T) {
 	mem := vfstest.NewMem()
 	count := vfstest.NewFaults(mem)
 	writes := 0
@@ -26,7 +26,7 @@ func TestWritesAreSeldom(t *testing.T) {
 		return false
 	}})
 	ix := open(t, count)
-	var l log
+	var l logBuilder
 	const messages, each = 2000, 10_000
 	for seq := record.Sequence(1); seq <= messages; seq++ {
 		raw := l.add(1, func(b *record.Batch) {
@@ -48,9 +48,9 @@ func TestWritesAreSeldom(t *testing.T) {
 
 // TestConcurrentScanSeesNoGaps checks that a scan during Apply never sees a message without its
 // predecessors.
-func TestReadersSeeNoHole(t *testing.T) {
+func TestConcurrentScanSeesNoGaps(t *testing.T) {
 	ix := open(t, vfstest.NewMem())
-	var l log
+	var l logBuilder
 	require.NoError(t, ix.Apply(l.add(1, func(b *record.Batch) { put(b, "q", "1") }), nil))
 	done, stop := make(chan error, 1), make(chan struct{})
 	go func() {
@@ -98,7 +98,7 @@ func TestReopen(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
 	ix := open(t, faults)
-	var l log
+	var l logBuilder
 	apply := func(fill func(b *record.Batch)) { require.NoError(t, ix.Apply(l.add(1, fill), nil)) }
 	for i := range 300 {
 		apply(func(b *record.Batch) { put(b, "q", fmt.Sprint(i)) })
@@ -125,12 +125,12 @@ func TestReopen(t *testing.T) {
 
 // TestReopenAfterFailedSync covers a write that reached the database although its sync failed. The
 // index must repeat the write, so that it later deletes those keys.
-func TestReopenAfterASyncThatFailed(t *testing.T) {
+func TestReopenAfterFailedSync(t *testing.T) {
 	mem := vfstest.NewMem()
 	faults := vfstest.NewFaults(mem)
 	ix := open(t, faults)
 	faults.Set(vfstest.Rule{Match: func(op vfs.Op) bool { return op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, ".log") }, Err: vfs.ErrFull})
-	var l log
+	var l logBuilder
 	body := strings.Repeat("x", 60<<10)
 	failed := record.Sequence(0)
 	for seq := record.Sequence(1); failed == 0; seq++ {

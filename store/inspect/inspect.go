@@ -41,7 +41,9 @@ const (
 // Range selects the log positions in [From, To). A To of 0 means the end of the log.
 type Range struct{ From, To record.Position }
 
-func (r Range) has(h record.Header) bool { return h.End() > r.From && (r.To == 0 || h.Position < r.To) }
+func (r Range) overlapsBatch(h record.Header) bool {
+	return h.End() > r.From && (r.To == 0 || h.Position < r.To)
+}
 
 // Walker reads and verifies the log of a data directory.
 type Walker struct {
@@ -58,14 +60,14 @@ type Walker struct {
 	TornBytes  int64    // size of the torn tail after End, which the node cuts at startup
 	// SkippedBatches lists the undecodable batches that a later Skip record makes the cluster
 	// ignore. CheckBodies sets it.
-	PassedOver []record.Header
+	SkippedBatches []record.Header
 
 	loss   record.Loss                     // data loss recorded in META
 	marked record.LogEnd                   // content of the mark file, read before the segments
 	skips  map[record.Skip]record.Position // Skip records of the log; loaded lazily by isSkipped
 }
 
-func (w *Walker) find(f Finding) {
+func (w *Walker) reportFinding(f Finding) {
 	if w.Finding != nil {
 		w.Finding(f)
 	}
@@ -79,17 +81,17 @@ func (w *Walker) Walk() error {
 	} else if !info.IsDir() {
 		return fmt.Errorf("%s is not a directory", w.Dir)
 	}
-	w.meta()
+	w.checkMeta()
 	mark, _ := os.ReadFile(filepath.Join(w.Dir, store.MarkFile)) // the mark file is optional
 	w.marked = wal.ParseMarkFile(mark)
-	bases, err := w.list()
+	bases, err := w.listSegments()
 	if err != nil {
 		return err
 	}
 	for i := 0; i < len(bases); i++ {
-		sealed, err := w.segment(bases, i)
+		sealed, err := w.scanSegment(bases, i)
 		if errors.Is(err, fs.ErrNotExist) {
-			if again, _ := w.list(); len(again) > 0 && again[0] > bases[i] { // a running node trimmed the segment meanwhile
+			if again, _ := w.listSegments(); len(again) > 0 && again[0] > bases[i] { // a running node trimmed the segment meanwhile
 				bases, i, w.Segments = again, -1, 0
 				continue
 			}
@@ -99,7 +101,7 @@ func (w *Walker) Walk() error {
 		}
 		if sealed && i == len(bases)-1 {
 			// The last segment is sealed. Its successor was either created meanwhile or is missing.
-			again, err := w.list()
+			again, err := w.listSegments()
 			if err != nil {
 				return err
 			}
@@ -107,13 +109,13 @@ func (w *Walker) Walk() error {
 				bases, i = again, n
 				continue
 			}
-			w.find(Finding{filepath.Join(w.Dir, "log"), w.End, "the next segment", "no such file", hintRepair})
+			w.reportFinding(Finding{filepath.Join(w.Dir, "log"), w.End, "the next segment", "no such file", hintRepair})
 		}
 	}
 	w.checkStart()
 	w.checkMark()
 	if record.FlushedEnd(w.End, w.Boundaries).Before(w.loss.Known) {
-		w.find(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.loss.Known.String(), "the rest lost in a storage fault", hintRepair})
+		w.reportFinding(Finding{filepath.Join(w.Dir, "META"), w.End, "a log that reaches " + w.loss.Known.String(), "the rest lost in a storage fault", hintRepair})
 	}
 	return nil
 }
@@ -124,11 +126,11 @@ func (w *Walker) checkMark() {
 	path := filepath.Join(w.Dir, store.MarkFile)
 	mark, _ := os.ReadFile(path)
 	if end := record.FlushedEnd(w.End, w.Boundaries); w.Segments > 0 && end.Before(w.marked) && wal.ParseMarkFile(mark) == w.marked {
-		w.find(Finding{path, w.End, "a log that reaches the flushed " + w.marked.String(), "its end", hintRepair})
+		w.reportFinding(Finding{path, w.End, "a log that reaches the flushed " + w.marked.String(), "its end", hintRepair})
 	}
 }
 
-func (w *Walker) meta() {
+func (w *Walker) checkMeta() {
 	path := filepath.Join(w.Dir, "META")
 	b, err := os.ReadFile(path)
 	var m store.Meta
@@ -141,15 +143,15 @@ func (w *Walker) meta() {
 		if errors.Is(err, store.ErrVersion) {
 			hint = hintUpgrade
 		}
-		w.find(Finding{path, 0, "what the node has sealed", err.Error(), hint})
+		w.reportFinding(Finding{path, 0, "what the node has sealed", err.Error(), hint})
 	}
 }
 
-func (w *Walker) list() (bases []record.Position, err error) {
+func (w *Walker) listSegments() (bases []record.Position, err error) {
 	dir := filepath.Join(w.Dir, "log")
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		w.find(Finding{dir, 0, "the log", "no such directory", hintRepair})
+		w.reportFinding(Finding{dir, 0, "the log", "no such directory", hintRepair})
 		return nil, nil
 	}
 	if err != nil {
@@ -167,14 +169,14 @@ func (w *Walker) list() (bases []record.Position, err error) {
 		}
 	}
 	if len(bases) == 0 {
-		w.find(Finding{dir, 0, "segments", "none", hintRepair})
+		w.reportFinding(Finding{dir, 0, "segments", "none", hintRepair})
 	}
 	return bases, nil
 }
 
 // scanSegment verifies segment i. It reports whether that is the last segment and is marked as
 // sealed.
-func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error) {
+func (w *Walker) scanSegment(bases []record.Position, i int) (sealed bool, err error) {
 	base, last := bases[i], i == len(bases)-1
 	path := filepath.Join(w.Dir, "log", fmt.Sprintf("%016x.log", uint64(base)))
 	f, err := os.Open(path)
@@ -186,7 +188,7 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 	if err != nil {
 		return false, err
 	}
-	s := scan{w: w, f: f, path: path, base: base, size: info.Size(), at: base, last: last}
+	s := segmentScan{w: w, f: f, path: path, base: base, size: info.Size(), at: base, last: last}
 	head, err := wal.ReadSegmentInfo(f)
 	if err == nil && head.Base != base {
 		err = fmt.Errorf("base position %d", head.Base)
@@ -196,12 +198,12 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 		if errors.Is(err, wal.ErrVersion) {
 			hint = hintUpgrade
 		}
-		s.find(Finding{path, base, fmt.Sprintf("a segment header with base position %d", base), err.Error(), hint})
+		s.addFinding(Finding{path, base, fmt.Sprintf("a segment header with base position %d", base), err.Error(), hint})
 	}
 	if i == 0 {
 		w.Start, w.End, w.Boundaries = base, base, head.Boundaries
 	} else if w.End != base {
-		w.find(Finding{path, w.End, fmt.Sprintf("the log to go on at %d", w.End), fmt.Sprintf("a segment that begins at %d", base), hintRepair})
+		w.reportFinding(Finding{path, w.End, fmt.Sprintf("the log to go on at %d", w.End), fmt.Sprintf("a segment that begins at %d", base), hintRepair})
 		w.End = base
 	}
 	s.head = head
@@ -210,7 +212,7 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 	if !last {
 		s.flushed = bases[i+1] // a segment is fully synced before its successor is created
 	}
-	if err := s.run(); err != nil {
+	if err := s.scanBatches(); err != nil {
 		return false, err
 	}
 	w.End = s.at
@@ -221,13 +223,13 @@ func (w *Walker) segment(bases []record.Position, i int) (sealed bool, err error
 		return false, nil
 	}
 	for _, f := range s.found {
-		w.find(f)
+		w.reportFinding(f)
 	}
 	return head.Sealed && last && head.Flushed == s.at, nil
 }
 
 // segmentScan is the state of the scan of one segment.
-type scan struct {
+type segmentScan struct {
 	w       *Walker
 	f       *os.File
 	path    string
@@ -242,9 +244,9 @@ type scan struct {
 	off     int64
 }
 
-func (s *scan) offset(p record.Position) int64 { return wal.SegmentHeaderSize + int64(p-s.base) }
+func (s *segmentScan) offset(p record.Position) int64 { return wal.SegmentHeaderSize + int64(p-s.base) }
 
-func (s *scan) bytes(off, n int64) ([]byte, error) {
+func (s *segmentScan) readBytes(off, n int64) ([]byte, error) {
 	if n = min(n, s.size-off); n <= 0 {
 		return nil, nil
 	}
@@ -264,12 +266,12 @@ func (s *scan) bytes(off, n int64) ([]byte, error) {
 
 // readBatch reads the batch at a position. bad is set if the batch is invalid, and err is an I/O
 // error.
-func (s *scan) batch(p record.Position) (h record.Header, b []byte, bad, err error) {
-	if b, err = s.bytes(s.offset(p), record.HeaderSize); err != nil {
+func (s *segmentScan) readBatch(p record.Position) (h record.Header, b []byte, bad, err error) {
+	if b, err = s.readBytes(s.offset(p), record.HeaderSize); err != nil {
 		return h, nil, nil, err
 	}
 	if h, bad = record.ParseHeader(b); bad == nil {
-		if b, err = s.bytes(s.offset(p), int64(h.Length)); err != nil {
+		if b, err = s.readBytes(s.offset(p), int64(h.Length)); err != nil {
 			return h, nil, nil, err
 		}
 		h, bad = record.Verify(b)
@@ -280,23 +282,23 @@ func (s *scan) batch(p record.Position) (h record.Header, b []byte, bad, err err
 	return h, b, bad, nil
 }
 
-func (s *scan) find(f Finding) { s.found = append(s.found, f) }
+func (s *segmentScan) addFinding(f Finding) { s.found = append(s.found, f) }
 
-func (s *scan) run() error {
+func (s *segmentScan) scanBatches() error {
 	for s.offset(s.at) < s.size {
-		h, b, bad, err := s.batch(s.at)
+		h, b, bad, err := s.readBatch(s.at)
 		if err != nil {
 			return err
 		}
 		if bad == nil {
-			if err := s.visit(h, b[:h.Length]); err != nil {
+			if err := s.visitBatch(h, b[:h.Length]); err != nil {
 				return err
 			}
 			s.at = h.End()
 			continue
 		}
 		if s.last && s.at >= s.flushed {
-			corrupt, err := s.tail()
+			corrupt, err := s.examineTail()
 			if err != nil {
 				return err
 			}
@@ -304,13 +306,13 @@ func (s *scan) run() error {
 				break
 			}
 			s.buf = nil // a running node may have completed the batch since it was read
-			if _, _, bad, err = s.batch(s.at); err != nil {
+			if _, _, bad, err = s.readBatch(s.at); err != nil {
 				return err
 			} else if bad == nil {
 				continue
 			}
 		}
-		next, err := s.resync()
+		next, err := s.findNextBatch()
 		if err != nil {
 			return err
 		}
@@ -322,44 +324,44 @@ func (s *scan) run() error {
 		if s.last && s.offset(next) >= s.size {
 			found = fmt.Sprintf("%v; no valid batch follows", bad)
 		}
-		s.find(Finding{s.path, s.at, "a valid batch", found, hint})
+		s.addFinding(Finding{s.path, s.at, "a valid batch", found, hint})
 		s.at = next
 	}
 	if !s.last && s.at != s.flushed {
-		s.find(Finding{s.path, s.at, fmt.Sprintf("batches up to %d, where the next segment begins", s.flushed), "the end of the file", hintRepair})
+		s.addFinding(Finding{s.path, s.at, fmt.Sprintf("batches up to %d, where the next segment begins", s.flushed), "the end of the file", hintRepair})
 		s.at = s.flushed
 	}
 	if s.last && s.at < s.flushed {
-		s.find(Finding{s.path, s.at, fmt.Sprintf("batches up to the flushed position %d", s.flushed), "the end of the file", hintRepair})
+		s.addFinding(Finding{s.path, s.at, fmt.Sprintf("batches up to the flushed position %d", s.flushed), "the end of the file", hintRepair})
 	}
 	return nil
 }
 
-func (s *scan) visit(h record.Header, b []byte) error {
+func (s *segmentScan) visitBatch(h record.Header, b []byte) error {
 	n := len(s.w.Boundaries)
 	switch {
 	case n == 0 || s.w.Boundaries[n-1].Epoch < h.Epoch:
 		s.w.Boundaries = append(s.w.Boundaries, record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 	case s.w.Boundaries[n-1].Epoch > h.Epoch:
-		s.find(Finding{s.path, h.Position, fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch), fmt.Sprintf("epoch %d", h.Epoch), hintRepair})
+		s.addFinding(Finding{s.path, h.Position, fmt.Sprintf("epoch %d or later", s.w.Boundaries[n-1].Epoch), fmt.Sprintf("epoch %d", h.Epoch), hintRepair})
 	}
-	if s.w.Batch == nil || !s.w.Range.has(h) {
+	if s.w.Batch == nil || !s.w.Range.overlapsBatch(h) {
 		return nil
 	}
 	return s.w.Batch(h, b)
 }
 
 // logEnd returns the end of the batches that were read so far.
-func (s *scan) end() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
+func (s *segmentScan) logEnd() record.LogEnd { return record.FlushedEnd(s.at, s.w.Boundaries) }
 
 // examineTail reports whether the invalid bytes above the segment's flush mark are corruption.
 // Otherwise they are a clean end, a torn write or a write in progress.
-func (s *scan) tail() (corrupt bool, err error) {
-	t, err := wal.ReadTail(s.f, s.size, s.head, s.end())
+func (s *segmentScan) examineTail() (corrupt bool, err error) {
+	t, err := wal.ReadTail(s.f, s.size, s.head, s.logEnd())
 	if errors.Is(err, io.EOF) { // a running node has shortened the file
 		return false, nil
 	}
-	if corrupt = t.Corrupt() || t.Bytes > 0 && s.end().Before(s.w.marked); !corrupt {
+	if corrupt = t.Corrupt() || t.Bytes > 0 && s.logEnd().Before(s.w.marked); !corrupt {
 		s.w.TornBytes = t.Bytes
 	}
 	return corrupt, err
@@ -367,10 +369,10 @@ func (s *scan) tail() (corrupt bool, err error) {
 
 // findNextBatch returns the position of the next valid batch after corrupt data, or the expected
 // end of the segment if there is none.
-func (s *scan) resync() (record.Position, error) {
+func (s *segmentScan) findNextBatch() (record.Position, error) {
 	magic := []byte("BTN1")
 	for off := s.offset(s.at) + 1; off < s.size; {
-		b, err := s.bytes(off, readSize)
+		b, err := s.readBytes(off, readSize)
 		if err != nil {
 			return 0, err
 		}
@@ -380,7 +382,7 @@ func (s *scan) resync() (record.Position, error) {
 			continue
 		}
 		p := s.base + record.Position(off+int64(i)-wal.SegmentHeaderSize)
-		if _, _, bad, err := s.batch(p); err != nil || bad == nil {
+		if _, _, bad, err := s.readBatch(p); err != nil || bad == nil {
 			return p, err
 		}
 		off += int64(i) + 1

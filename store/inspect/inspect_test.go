@@ -19,7 +19,7 @@ import (
 )
 
 // sampleDirectory creates a store with 60 messages in two epochs, of which 20 are acknowledged.
-func directory(t *testing.T) (string, *store.Store) {
+func sampleDirectory(t *testing.T) (string, *store.Store) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s, err := store.Open(store.Config{Dir: dir, SegmentSize: 4 << 10})
 	require.NoError(t, err)
@@ -54,8 +54,8 @@ func segments(t *testing.T, dir string) []string {
 	return names
 }
 
-func TestFineDirectory(t *testing.T) {
-	dir, s := directory(t)
+func TestIntactDirectory(t *testing.T) {
+	dir, s := sampleDirectory(t)
 	for _, when := range []string{"in use", "closed"} {
 		w, found := verify(t, dir)
 		require.Empty(t, found, when)
@@ -78,7 +78,7 @@ func TestFineDirectory(t *testing.T) {
 // TestTrimmedDirectory checks that queue depths are computed for a trimmed log, and that corrupt
 // side files are reported.
 func TestTrimmedDirectory(t *testing.T) {
-	dir, s := directory(t)
+	dir, s := sampleDirectory(t)
 	b := record.NewBatch(300)
 	for q := range 2 {
 		a := record.Ack{Queue: fmt.Sprintf("q%d", q)}
@@ -124,8 +124,8 @@ func TestTrimmedDirectory(t *testing.T) {
 	require.Contains(t, found[0], fmt.Sprintf("expected a segment that holds this position, found a log that begins at %d", st.Start))
 }
 
-func TestDirectoryIsNotTouched(t *testing.T) {
-	dir, s := directory(t)
+func TestDirectoryIsNotModified(t *testing.T) {
+	dir, s := sampleDirectory(t)
 	require.NoError(t, s.Close())
 	before := tree(t, dir)
 	require.NoError(t, filepath.WalkDir(dir, func(p string, d os.DirEntry, err error) error {
@@ -157,7 +157,7 @@ func tree(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-func TestDamagedDirectories(t *testing.T) {
+func TestCorruptDirectories(t *testing.T) {
 	overwrite := func(t *testing.T, path string, off int64, b ...byte) {
 		f, err := os.OpenFile(path, os.O_RDWR, 0)
 		require.NoError(t, err)
@@ -194,7 +194,7 @@ func TestDamagedDirectories(t *testing.T) {
 		}, []string{"none"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, s := directory(t)
+			dir, s := sampleDirectory(t)
 			require.NoError(t, s.Close())
 			c.damage(t, dir)
 			_, found := verify(t, dir)
@@ -209,7 +209,7 @@ func TestDamagedDirectories(t *testing.T) {
 }
 
 func TestTornTailIsNoFinding(t *testing.T) {
-	dir, s := directory(t)
+	dir, s := sampleDirectory(t)
 	require.NoError(t, s.Close())
 	n := segments(t, dir)
 	f, err := os.OpenFile(n[len(n)-1], os.O_RDWR, 0)
@@ -232,7 +232,7 @@ func TestTornTailIsNoFinding(t *testing.T) {
 }
 
 func TestDump(t *testing.T) {
-	dir, _ := directory(t)
+	dir, _ := sampleDirectory(t)
 	lines := func(o inspect.DumpOptions) []string {
 		var b bytes.Buffer
 		require.NoError(t, inspect.Dump(dir, o, &b, nil))
@@ -258,7 +258,7 @@ func TestNoDirectory(t *testing.T) {
 
 // TestStatsAndDumpCoverAllRecordTypes checks that stats and dump handle every record type and agree
 // with the index.
-func TestEveryType(t *testing.T) {
+func TestStatsAndDumpCoverAllRecordTypes(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	s, err := store.Open(store.Config{Dir: dir})
 	require.NoError(t, err)
@@ -299,7 +299,7 @@ func TestEveryType(t *testing.T) {
 	require.Empty(t, st.Uncounted)
 	b = record.NewBatch(100)
 	b.Add(99, func(b []byte) []byte { return b }) // a record type of a newer version
-	end, err := s.Log().AppendRaw(b.Seal(1, s.Log().Positions().Append, 0, time.UnixMicro(1), b.Prepare()))
+	end, err := s.Log().AppendRaw(b.Seal(1, s.Log().Positions().Append, 0, time.UnixMicro(1), b.BodyChecksum()))
 	require.NoError(t, err)
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	partly, err := inspect.Summarize(dir, note)
@@ -309,7 +309,7 @@ func TestEveryType(t *testing.T) {
 	require.Empty(t, partly.Queues)
 	require.Contains(t, found[0].String(), "newer")
 	w := inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { found = append(found, f) }}
-	w.Batch = w.Bodies
+	w.Batch = w.CheckBodies
 	require.NoError(t, w.Walk())
 	require.Len(t, found, 2)
 	require.Equal(t, found[0], found[1])
@@ -366,7 +366,7 @@ func TestRecycledSegmentIsNoFinding(t *testing.T) {
 
 func end(s *store.Store) record.Position { return s.Log().Positions().Append }
 
-func TestSegmentsAreFreedWhileTheyAreRead(t *testing.T) {
+func TestWalkToleratesConcurrentTrim(t *testing.T) {
 	dir := t.TempDir()
 	s, err := store.Open(store.Config{Dir: dir, SegmentSize: 8 << 20})
 	require.NoError(t, err)

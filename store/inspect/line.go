@@ -8,9 +8,9 @@ import (
 	"baton/store/record"
 )
 
-func line(h record.Header, r record.Record) Line {
+func newLine(h record.Header, r record.Record) Line {
 	l := Line{Position: r.Position, Epoch: h.Epoch, Time: h.Time, Type: r.Type.String(), Size: record.RecordHeaderSize + len(r.Body)}
-	if err := l.body(r); err != nil {
+	if err := l.describeBody(r); err != nil {
 		l.Error = err.Error()
 	}
 	return l
@@ -23,37 +23,37 @@ func Lines(h record.Header, batch []byte, limit int) (out []Line) {
 		if len(out) == limit {
 			break
 		}
-		out = append(out, line(h, r))
+		out = append(out, newLine(h, r))
 	}
 	return out
 }
 
 // CheckBodies decodes every record in a batch and reports undecodable ones as findings, unless the
 // batch is skipped. Use it as [Walker.Batch].
-func (w *Walker) Bodies(h record.Header, batch []byte) error {
+func (w *Walker) CheckBodies(h record.Header, batch []byte) error {
 	for r := range record.Records(batch) {
-		err := new(Line).body(r)
+		err := new(Line).describeBody(r)
 		if err == nil {
 			continue
 		}
-		passed, serr := w.passedOver(h)
+		passed, serr := w.isSkipped(h)
 		if serr != nil {
 			return serr
 		}
 		if passed {
-			w.PassedOver = append(w.PassedOver, h)
+			w.SkippedBatches = append(w.SkippedBatches, h)
 			return nil
 		}
-		w.find(unreadable(w.Dir, r, err))
+		w.reportFinding(undecodableRecord(w.Dir, r, err))
 	}
 	return nil
 }
 
 // isSkipped reports whether the log contains a Skip record for a batch. The first call reads the
 // whole log.
-func (w *Walker) passedOver(h record.Header) (bool, error) {
+func (w *Walker) isSkipped(h record.Header) (bool, error) {
 	if w.skips == nil {
-		skips, err := decisions(w.Dir)
+		skips, err := findSkips(w.Dir)
 		if err != nil {
 			return false, err
 		}
@@ -65,7 +65,7 @@ func (w *Walker) passedOver(h record.Header) (bool, error) {
 
 // findSkips returns the Skip records of a log, each with the end position of the batch that
 // contains it.
-func decisions(dir string) (map[record.Skip]record.Position, error) {
+func findSkips(dir string) (map[record.Skip]record.Position, error) {
 	skips := map[record.Skip]record.Position{}
 	w := Walker{Dir: dir, Batch: func(h record.Header, batch []byte) error {
 		for r := range record.Records(batch) {
@@ -82,22 +82,22 @@ func decisions(dir string) (map[record.Skip]record.Position, error) {
 	return skips, w.Walk()
 }
 
-func unreadable(dir string, r record.Record, err error) Finding {
+func undecodableRecord(dir string, r record.Record, err error) Finding {
 	return Finding{filepath.Join(dir, "log"), r.Position, "a record that can be read", fmt.Sprintf("%s: %v", r.Type, err), hintUpgrade}
 }
 
 // describeBody fills in the fields of l that come from the record body.
-func (l *Line) body(r record.Record) (err error) {
+func (l *Line) describeBody(r record.Record) (err error) {
 	switch r.Type {
 	case record.TypeEnqueue:
 		var e record.Enqueue
 		e, err = record.ParseEnqueue(r.Body)
-		l.enqueue(e, "")
+		l.describeEnqueue(e, "")
 	case record.TypeMove:
 		var m record.Move
 		m, err = record.ParseMove(r.Body)
 		l.Sequences = []record.Sequence{m.Sequence}
-		l.enqueue(m.Enqueue, fmt.Sprintf("sequence=%d from=%d", m.Sequence, m.From))
+		l.describeEnqueue(m.Enqueue, fmt.Sprintf("sequence=%d from=%d", m.Sequence, m.From))
 	case record.TypeAck:
 		var a record.Ack
 		a, err = record.ParseAck(r.Body)
@@ -146,7 +146,7 @@ func (l *Line) body(r record.Record) (err error) {
 	return err
 }
 
-func (l *Line) enqueue(e record.Enqueue, detail string) {
+func (l *Line) describeEnqueue(e record.Enqueue, detail string) {
 	l.Queue, l.ID = e.Queue, e.Message.ID
 	parts := []string{}
 	if detail != "" {

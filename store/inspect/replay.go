@@ -47,12 +47,12 @@ func (w *Walker) checkStart() {
 	t, _, bad := readStart(w.Dir)
 	switch {
 	case bad != nil:
-		w.find(*bad)
+		w.reportFinding(*bad)
 	case w.Segments > 0 && w.Start > t.Base:
-		w.find(Finding{wal.StartPath(w.Dir), t.Base, "a segment that holds this position",
+		w.reportFinding(Finding{wal.StartPath(w.Dir), t.Base, "a segment that holds this position",
 			fmt.Sprintf("a log that begins at %d", w.Start), hintRepair})
 	case w.Segments > 0 && w.End < t.Applied:
-		w.find(Finding{wal.StartPath(w.Dir), w.End, fmt.Sprintf("a log that reaches position %d, on which its start stands", t.Applied),
+		w.reportFinding(Finding{wal.StartPath(w.Dir), w.End, fmt.Sprintf("a log that reaches position %d, on which its start stands", t.Applied),
 			"its end", hintRepair})
 	}
 }
@@ -79,7 +79,7 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 	if bad != nil {
 		r.err = errors.New(bad.String())
 	} else if t.Base > 0 {
-		r.err = r.ix.Begin(b, t)
+		r.err = r.ix.InitFromBase(b, t)
 	}
 	for s, decided := range skips {
 		r.ix.Skip(index.Skipped{Skip: s, Decided: decided})
@@ -88,24 +88,24 @@ func newReplay(dir string, skips map[record.Skip]record.Position) (*replay, erro
 }
 
 // needsSkips reports whether the replay stopped at a batch that a Skip record may resolve.
-func (r *replay) stopped() bool {
+func (r *replay) needsSkips() bool {
 	var bad *index.BatchError
 	var late *index.SkipError
 	return errors.As(r.err, &bad) || errors.As(r.err, &late)
 }
 
 // addBatch buffers the next batch of the log for applying.
-func (r *replay) add(h record.Header, batch []byte) {
+func (r *replay) addBatch(h record.Header, batch []byte) {
 	if at, _ := r.ix.Applied(); h.End() <= at {
 		return // the batch is below START, in a segment that is not yet removed
 	}
 	r.buf = append(r.buf, batch...)
 	if len(r.buf) >= readSize {
-		r.flush()
+		r.applyBuffered()
 	}
 }
 
-func (r *replay) flush() {
+func (r *replay) applyBuffered() {
 	if r.err == nil {
 		r.err = r.ix.Apply(r.buf, nil)
 	}
@@ -114,8 +114,8 @@ func (r *replay) flush() {
 
 // fillStats copies queues, subscriptions and the deduplication ID count into s, unless the replay
 // failed.
-func (r *replay) fill(s *Stats) {
-	if r.flush(); r.err != nil {
+func (r *replay) fillStats(s *Stats) {
+	if r.applyBuffered(); r.err != nil {
 		return
 	}
 	for _, q := range r.ix.Queues() {
@@ -124,7 +124,7 @@ func (r *replay) fill(s *Stats) {
 	for _, x := range r.ix.Subscriptions() {
 		s.Subscriptions = append(s.Subscriptions, Subscription{x.ClientID, x.Name, x.Destination, x.Selector, x.NoLocal, x.Position})
 	}
-	s.IDs = r.ix.IDs()
+	s.IDs = r.ix.DedupIDs()
 }
 
 func (r *replay) close() error { return errors.Join(r.ix.Close(), os.RemoveAll(r.dir)) }

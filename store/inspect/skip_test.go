@@ -21,7 +21,7 @@ func appendBatch(t *testing.T, s *store.Store, fill func(b *record.Batch)) recor
 	b := record.NewBatch(100)
 	fill(b)
 	at := s.Log().Positions().Append
-	end, err := s.Log().AppendRaw(b.Seal(2, at, 0, time.UnixMicro(1), b.Prepare())) // bypass validation, like a batch from another version
+	end, err := s.Log().AppendRaw(b.Seal(2, at, 0, time.UnixMicro(1), b.BodyChecksum())) // bypass validation, like a batch from another version
 	require.NoError(t, err)
 	require.NoError(t, s.Log().WaitFlushed(context.Background(), end))
 	raw, err := s.Log().Read(at, 1)
@@ -33,8 +33,8 @@ func appendBatch(t *testing.T, s *store.Store, fill func(b *record.Batch)) recor
 
 // TestSkippedBatches checks that an undecodable batch is a finding until it is skipped, and that
 // statistics exclude skipped batches.
-func TestPassedOver(t *testing.T) {
-	dir, s := directory(t)
+func TestSkippedBatches(t *testing.T) {
+	dir, s := sampleDirectory(t)
 	enqueue := record.Enqueue{Queue: "q0", Message: record.Message{ID: "lost", Deadline: -5}}
 	bad := appendBatch(t, s, func(b *record.Batch) { b.Add(record.TypeEnqueue, enqueue.AppendTo) })
 	enqueue.Message.Deadline = 0
@@ -42,7 +42,7 @@ func TestPassedOver(t *testing.T) {
 
 	look := func() (w inspect.Walker, found []string, st inspect.Stats, dump string) {
 		w = inspect.Walker{Dir: dir, Finding: func(f inspect.Finding) { found = append(found, f.String()) }}
-		w.Batch = w.Bodies
+		w.Batch = w.CheckBodies
 		require.NoError(t, w.Walk())
 		st, err := inspect.Summarize(dir, nil)
 		require.NoError(t, err)
@@ -52,7 +52,7 @@ func TestPassedOver(t *testing.T) {
 	}
 	w, found, st, _ := look()
 	require.Len(t, found, 1)
-	require.Empty(t, w.PassedOver)
+	require.Empty(t, w.SkippedBatches)
 	require.Contains(t, st.Uncounted, "record cannot be applied")
 
 	for _, h := range []record.Header{bad, good} {
@@ -60,7 +60,7 @@ func TestPassedOver(t *testing.T) {
 	}
 	w, found, st, dump := look()
 	require.Empty(t, found)
-	require.Equal(t, []record.Header{bad}, w.PassedOver)
+	require.Equal(t, []record.Header{bad}, w.SkippedBatches)
 	require.Empty(t, st.Uncounted)
 	require.Equal(t, inspect.QueueStats{"q0", 30, 20, 10, 0}, st.Queues[0])
 	lines := strings.Split(dump, "\n")

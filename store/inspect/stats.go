@@ -57,19 +57,19 @@ type Subscription struct {
 // disk, of about 50 bytes per message. Its memory use grows with the number of queues, not with
 // their depth.
 func Summarize(dir string, finding func(Finding)) (Stats, error) {
-	s, stopped, err := summarize(dir, finding, nil)
+	s, stopped, err := summarizeWithSkips(dir, finding, nil)
 	if err != nil || !stopped {
 		return s, err
 	}
 	// The replay stopped at a bad batch. Repeat it with the log's Skip records, if there are any.
-	skips, err := decisions(dir)
+	skips, err := findSkips(dir)
 	if err == nil && len(skips) > 0 {
-		s, _, err = summarize(dir, nil, skips)
+		s, _, err = summarizeWithSkips(dir, nil, skips)
 	}
 	return s, err
 }
 
-func summarize(dir string, finding func(Finding), skips map[record.Skip]record.Position) (s Stats, stopped bool, err error) {
+func summarizeWithSkips(dir string, finding func(Finding), skips map[record.Skip]record.Position) (s Stats, stopped bool, err error) {
 	s.Records = map[string]uint64{}
 	count, err := newReplay(dir, skips)
 	if err != nil {
@@ -82,14 +82,14 @@ func summarize(dir string, finding func(Finding), skips map[record.Skip]record.P
 		for r := range record.Records(b) {
 			s.Records[r.Type.String()]++
 		}
-		count.add(h, b)
-		return w.Bodies(h, b)
+		count.addBatch(h, b)
+		return w.CheckBodies(h, b)
 	}
 	if err := w.Walk(); err != nil {
 		return s, false, err
 	}
 	s.Segments, s.Start, s.End, s.TornBytes, s.Epochs = w.Segments, w.Start, w.End, w.TornBytes, w.Boundaries
-	if count.fill(&s); count.err != nil {
+	if count.fillStats(&s); count.err != nil {
 		s.Uncounted = count.err.Error()
 	}
 	if b, err := os.ReadFile(filepath.Join(dir, "META")); err == nil {
@@ -98,7 +98,7 @@ func summarize(dir string, finding func(Finding), skips map[record.Skip]record.P
 	_, err = os.Stat(filepath.Join(dir, "index", "CURRENT"))
 	s.HasIndex = err == nil
 	s.DiskBytes, err = vfs.DiskBytes(vfs.OS{}, dir)
-	return s, count.stopped(), err
+	return s, count.needsSkips(), err
 }
 
 // DumpOptions selects the records and the output format of [Dump].
@@ -149,9 +149,9 @@ func Dump(dir string, o DumpOptions, out io.Writer, finding func(Finding)) error
 	w := Walker{Dir: dir, Range: o.Range, Finding: finding}
 	w.Batch = func(h record.Header, b []byte) error {
 		for r := range record.Records(b) {
-			l := line(h, r)
+			l := newLine(h, r)
 			if l.Error != "" {
-				passed, err := w.passedOver(h)
+				passed, err := w.isSkipped(h)
 				if err != nil {
 					return err
 				}

@@ -44,11 +44,11 @@ type Record struct {
 // Add validates each record with the decoder that later applies it, and the log rejects a batch
 // whose Err is not nil. Every batch in a log can therefore be read back and applied.
 type Batch struct {
-	buf   []byte
-	count uint32
-	waits bool  // the batch contains a record that is not urgent
-	newer Type  // highest record type above BaselineType, or 0
-	err   error // validation error of the first invalid record
+	buf          []byte
+	count        uint32
+	hasNonUrgent bool  // the batch contains a record that is not urgent
+	requiredType Type  // highest record type above BaselineType, or 0
+	err          error // validation error of the first invalid record
 }
 
 // NewBatch returns an empty batch with capacity for size bytes of record bodies.
@@ -87,9 +87,9 @@ func (b *Batch) Add(t Type, encode func([]byte) []byte) {
 	rec := b.buf[at:]
 	binary.LittleEndian.PutUint32(rec[0:], uint32(len(rec)))
 	rec[4] = byte(t)
-	b.waits = b.waits || !t.Urgent()
-	if t > Silent {
-		b.newer = max(b.newer, t)
+	b.hasNonUrgent = b.hasNonUrgent || !t.Urgent()
+	if t > BaselineType {
+		b.requiredType = max(b.requiredType, t)
 	}
 	binary.LittleEndian.PutUint32(rec[8:], recordCRC(rec))
 	b.count++
@@ -114,22 +114,22 @@ func (b *Batch) Err() error {
 
 // Savepoint is a state of a batch that [Batch.RollbackTo] can restore.
 type Savepoint struct {
-	size  int
-	count uint32
-	waits bool
-	newer Type
-	err   error
+	size         int
+	count        uint32
+	hasNonUrgent bool
+	requiredType Type
+	err          error
 }
 
 // Savepoint returns the current state of the batch.
 func (b *Batch) Savepoint() Savepoint {
-	return Savepoint{len(b.buf), b.count, b.waits, b.newer, b.err}
+	return Savepoint{len(b.buf), b.count, b.hasNonUrgent, b.requiredType, b.err}
 }
 
 // RollbackTo removes the records added since a savepoint of this batch. The zero Savepoint empties
 // the batch.
 func (b *Batch) RollbackTo(s Savepoint) {
-	b.buf, b.count, b.waits, b.newer, b.err = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))], s.count, s.waits, s.newer, s.err
+	b.buf, b.count, b.hasNonUrgent, b.requiredType, b.err = b.buf[:max(s.size, min(HeaderSize, len(b.buf)))], s.count, s.hasNonUrgent, s.requiredType, s.err
 }
 
 // Len returns the size of the batch in bytes, including its header.
@@ -140,15 +140,15 @@ func (b *Batch) Count() int { return int(b.count) }
 
 // RequiredType returns the highest record type in the batch that older versions may not support, or
 // 0 if all versions support the batch.
-func (b *Batch) Newer() Type { return b.newer }
+func (b *Batch) RequiredType() Type { return b.requiredType }
 
 // Urgent reports whether all records in the batch are urgent. The log accepts an urgent batch even
 // when the disk is full.
-func (b *Batch) Urgent() bool { return !b.waits }
+func (b *Batch) Urgent() bool { return !b.hasNonUrgent }
 
 // BodyChecksum returns the checksum to pass to [Batch.Seal]. It is a separate step so that the log
 // can compute it outside its lock.
-func (b *Batch) Prepare() uint32 { return crc32.Checksum(b.buf[HeaderSize:], castagnoli) }
+func (b *Batch) BodyChecksum() uint32 { return crc32.Checksum(b.buf[HeaderSize:], castagnoli) }
 
 // Seal writes the batch header and returns the encoded batch, which aliases b. No records may be
 // added afterwards. bodyCRC is the result of [Batch.BodyChecksum]. Seal panics if the batch is
@@ -223,13 +223,13 @@ func ParseHeader(b []byte) (Header, error) {
 
 // Verify checks the batch at the start of b and returns its header. It verifies the header, the
 // body checksum, and the framing and checksum of each record. It ignores bytes after the batch.
-func Verify(b []byte) (Header, error) { return verify(b, recordSize) }
+func Verify(b []byte) (Header, error) { return verifyBatch(b, recordSize) }
 
 // VerifyAgain is a faster [Verify] for batches that this node has already built or verified. It
 // skips the record checksums, because the body checksum covers the same bytes.
-func VerifyAgain(b []byte) (Header, error) { return verify(b, framedSize) }
+func VerifyAgain(b []byte) (Header, error) { return verifyBatch(b, framedSize) }
 
-func verify(b []byte, sizeOf func([]byte) (int, error)) (Header, error) {
+func verifyBatch(b []byte, sizeOf func([]byte) (int, error)) (Header, error) {
 	h, err := ParseHeader(b)
 	if err != nil {
 		return h, err

@@ -47,25 +47,25 @@ func appendMembers(b []byte, replicas int, members map[string]string) []byte {
 }
 
 // ParseEpochStart decodes a body of TypeEpochStart.
-func ParseEpochStart(b []byte) (EpochStart, error) { return (&decoder{b: b}).epochStart() }
+func ParseEpochStart(b []byte) (EpochStart, error) { return (&decoder{b: b}).readEpochStart() }
 
-func (d *decoder) epochStart() (EpochStart, error) {
-	e := EpochStart{ClusterID: d.str(), Leader: d.str()}
-	e.Replicas, e.Members = d.members()
+func (d *decoder) readEpochStart() (EpochStart, error) {
+	e := EpochStart{ClusterID: d.readString(), Leader: d.readString()}
+	e.Replicas, e.Members = d.readMembers()
 	if len(d.b) > 0 {
-		if e.Changed = d.uvarint(1 << 63); e.Changed == 0 && d.err == nil {
+		if e.Changed = d.readUvarint(1 << 63); e.Changed == 0 && d.err == nil {
 			d.fail(fmt.Errorf("%w: a change of the members without a number", ErrCorrupt))
 		}
-		e.OldReplicas, e.OldMembers = d.members()
+		e.OldReplicas, e.OldMembers = d.readMembers()
 	}
-	return e, d.close("epoch-start")
+	return e, d.finishRecord("epoch-start")
 }
 
-func (d *decoder) members() (replicas int, members map[string]string) {
-	replicas, members = int(d.uvarint(1<<10)), map[string]string{}
-	for n := d.uvarint(1 << 10); n > 0 && d.err == nil; n-- {
-		k := d.str()
-		members[k] = d.str()
+func (d *decoder) readMembers() (replicas int, members map[string]string) {
+	replicas, members = int(d.readUvarint(1<<10)), map[string]string{}
+	for n := d.readUvarint(1 << 10); n > 0 && d.err == nil; n-- {
+		k := d.readString()
+		members[k] = d.readString()
 	}
 	return replicas, members
 }
@@ -87,20 +87,20 @@ func (a Ack) AppendTo(b []byte) []byte {
 }
 
 // ParseAck decodes a body of TypeAck.
-func ParseAck(b []byte) (Ack, error) { return (&decoder{b: b}).ack() }
+func ParseAck(b []byte) (Ack, error) { return (&decoder{b: b}).readAck() }
 
-func (d *decoder) ack() (Ack, error) {
-	a := Ack{Queue: d.str()}
-	n := d.uvarint(uint64(len(d.b))) // each sequence takes at least one byte
-	if !d.checks {
+func (d *decoder) readAck() (Ack, error) {
+	a := Ack{Queue: d.readString()}
+	n := d.readUvarint(uint64(len(d.b))) // each sequence takes at least one byte
+	if !d.validateOnly {
 		a.Sequences = make([]Sequence, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {
-		if seq := Sequence(d.uvarint(1 << 63)); !d.checks {
+		if seq := Sequence(d.readUvarint(1 << 63)); !d.validateOnly {
 			a.Sequences = append(a.Sequences, seq)
 		}
 	}
-	return a, d.close("ack")
+	return a, d.finishRecord("ack")
 }
 
 func appendString(b []byte, s string) []byte {
@@ -111,30 +111,30 @@ func appendString(b []byte, s string) []byte {
 // checkBody returns an error if a record body cannot be decoded. It runs for every appended record,
 // so it uses the decoder in a mode that avoids allocations.
 func checkBody(t Type, b []byte) (err error) {
-	d := decoder{b: b, checks: true}
+	d := decoder{b: b, validateOnly: true}
 	switch t {
 	case TypeEpochStart:
-		_, err = d.epochStart()
+		_, err = d.readEpochStart()
 	case TypeEnqueue:
-		_, err = d.enqueue()
+		_, err = d.readEnqueue()
 	case TypeAck:
-		_, err = d.ack()
+		_, err = d.readAck()
 	case TypeMove:
-		_, err = d.move()
+		_, err = d.readMove()
 	case TypeRedeliver:
-		_, err = d.redeliver()
+		_, err = d.readRedeliver()
 	case TypeDeleteQueue:
-		_, err = d.deleteQueue()
+		_, err = d.readDeleteQueue()
 	case TypeSubscribe:
-		_, err = d.subscribe()
+		_, err = d.readSubscribe()
 	case TypeUnsubscribe:
-		_, err = d.unsubscribe()
+		_, err = d.readUnsubscribe()
 	case TypeForget:
-		_, err = d.forget()
+		_, err = d.readForget()
 	case TypeSkip:
-		_, err = d.skip()
+		_, err = d.readSkip()
 	case TypePause:
-		_, err = d.pause()
+		_, err = d.readPause()
 	default:
 		err = fmt.Errorf("%w: a record of %s", ErrVersion, t)
 	}
@@ -146,13 +146,13 @@ type decoder struct {
 	b   []byte
 	err error
 	// validateOnly avoids allocations. Decoded strings are "" or "?", and decoded lists are empty.
-	checks bool
-	skims  bool // validate but omit the message ID and headers
+	validateOnly bool
+	skim         bool // validate but omit the message ID and headers
 }
 
 func (d *decoder) fail(err error) { d.b, d.err = nil, err }
 
-func (d *decoder) byte() byte {
+func (d *decoder) readByte() byte {
 	if d.err != nil || len(d.b) == 0 {
 		if d.err == nil {
 			d.fail(ErrShort)
@@ -164,7 +164,7 @@ func (d *decoder) byte() byte {
 	return c
 }
 
-func (d *decoder) uvarint(limit uint64) uint64 {
+func (d *decoder) readUvarint(limit uint64) uint64 {
 	if d.err != nil {
 		return 0
 	}
@@ -181,21 +181,21 @@ func (d *decoder) uvarint(limit uint64) uint64 {
 	return v
 }
 
-func (d *decoder) str() string {
-	b := d.text()
-	if d.checks {
+func (d *decoder) readString() string {
+	b := d.readStringBytes()
+	if d.validateOnly {
 		return "?"[:min(len(b), 1)]
 	}
 	return string(b)
 }
 
 // readStringBytes reads a length-prefixed string without copying it.
-func (d *decoder) text() (b []byte) {
+func (d *decoder) readStringBytes() (b []byte) {
 	if len(d.b) > 0 && d.b[0] < 0x80 && int(d.b[0]) < len(d.b) && d.err == nil { // fast path for a one-byte length
 		b, d.b = d.b[1:1+d.b[0]], d.b[1+d.b[0]:]
 		return b
 	}
-	n := d.uvarint(MaxStringSize)
+	n := d.readUvarint(MaxStringSize)
 	if n > uint64(len(d.b)) {
 		d.fail(ErrShort)
 		return nil
@@ -204,7 +204,7 @@ func (d *decoder) text() (b []byte) {
 	return b
 }
 
-func (d *decoder) close(what string) error {
+func (d *decoder) finishRecord(what string) error {
 	if d.err != nil {
 		return fmt.Errorf("decode %s record: %w", what, d.err)
 	}

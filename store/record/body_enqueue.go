@@ -84,51 +84,51 @@ func (e Enqueue) AppendTo(b []byte) []byte {
 }
 
 // ParseEnqueue decodes a body of TypeEnqueue. The message body aliases b.
-func ParseEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b}).enqueue() }
+func ParseEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b}).readEnqueue() }
 
 // SkimEnqueue is like [ParseEnqueue], but omits the message ID and headers after validating them.
-func SkimEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b, skims: true}).enqueue() }
+func SkimEnqueue(b []byte) (Enqueue, error) { return (&decoder{b: b, skim: true}).readEnqueue() }
 
-func (d *decoder) enqueue() (Enqueue, error) {
-	e := Enqueue{Queue: d.str()}
+func (d *decoder) readEnqueue() (Enqueue, error) {
+	e := Enqueue{Queue: d.readString()}
 	m := &e.Message
-	if d.skims {
-		d.text()
+	if d.skim {
+		d.readStringBytes()
 	} else {
-		m.ID = d.str()
+		m.ID = d.readString()
 	}
-	flags := d.byte()
+	flags := d.readByte()
 	if flags&^flagsKnown != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: message flags %#x", ErrVersion, flags))
 	}
 	m.Transient = flags&flagTransient != 0
-	m.Priority = d.byte()
-	m.Timestamp = int64(d.uvarint(1<<63 - 1))
+	m.Priority = d.readByte()
+	m.Timestamp = int64(d.readUvarint(1<<63 - 1))
 	if flags&flagDeadline != 0 {
-		m.Deadline = int64(d.uvarint(1<<63 - 1))
+		m.Deadline = int64(d.readUvarint(1<<63 - 1))
 	}
 	if flags&flagDedupID != 0 {
-		m.DedupID = d.str()
+		m.DedupID = d.readString()
 	}
 	if flags&flagRedeliveries != 0 {
-		m.Redeliveries = uint32(d.uvarint(1<<32 - 1))
+		m.Redeliveries = uint32(d.readUvarint(1<<32 - 1))
 	}
 	if d.err == nil && flags != m.flags() {
 		d.fail(fmt.Errorf("%w: message flags %#x announce fields that are empty", ErrCorrupt, flags))
 	}
-	m.Headers = d.headers()
+	m.Headers = d.readHeaders()
 	m.Body, d.b = d.b, nil
-	return e, d.close("enqueue")
+	return e, d.finishRecord("enqueue")
 }
 
 // readHeaders decodes message headers. All names and values share one string allocation.
-func (d *decoder) headers() []HeaderField {
-	n := d.uvarint(MaxHeaders)
+func (d *decoder) readHeaders() []HeaderField {
+	n := d.readUvarint(MaxHeaders)
 	from := d.b
 	for i := uint64(0); i < 2*n && d.err == nil; i++ {
-		d.text()
+		d.readStringBytes()
 	}
-	if n == 0 || d.err != nil || d.checks || d.skims {
+	if n == 0 || d.err != nil || d.validateOnly || d.skim {
 		return nil
 	}
 	all, at := string(from[:len(from)-len(d.b)]), 0

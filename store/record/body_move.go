@@ -20,15 +20,15 @@ func (m Move) AppendTo(b []byte) []byte {
 }
 
 // ParseMove decodes a body of TypeMove. The message body aliases b.
-func ParseMove(b []byte) (Move, error) { return (&decoder{b: b}).move() }
+func ParseMove(b []byte) (Move, error) { return (&decoder{b: b}).readMove() }
 
-func (d *decoder) move() (Move, error) {
-	m := Move{Sequence: Sequence(d.uvarint(1 << 63)), From: Position(d.uvarint(1<<64 - 1))}
+func (d *decoder) readMove() (Move, error) {
+	m := Move{Sequence: Sequence(d.readUvarint(1 << 63)), From: Position(d.readUvarint(1<<64 - 1))}
 	if d.err != nil {
-		return m, d.close("move")
+		return m, d.finishRecord("move")
 	}
 	var err error
-	m.Enqueue, err = d.enqueue()
+	m.Enqueue, err = d.readEnqueue()
 	return m, err
 }
 

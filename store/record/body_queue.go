@@ -30,20 +30,20 @@ func (r Redeliver) AppendTo(b []byte) []byte {
 }
 
 // ParseRedeliver decodes a body of TypeRedeliver.
-func ParseRedeliver(b []byte) (Redeliver, error) { return (&decoder{b: b}).redeliver() }
+func ParseRedeliver(b []byte) (Redeliver, error) { return (&decoder{b: b}).readRedeliver() }
 
-func (d *decoder) redeliver() (Redeliver, error) {
-	r := Redeliver{Queue: d.str()}
-	n := d.uvarint(uint64(len(d.b)) / 2) // each message takes at least two bytes
-	if !d.checks {
+func (d *decoder) readRedeliver() (Redeliver, error) {
+	r := Redeliver{Queue: d.readString()}
+	n := d.readUvarint(uint64(len(d.b)) / 2) // each message takes at least two bytes
+	if !d.validateOnly {
 		r.Messages = make([]Redelivered, 0, n)
 	}
 	for ; n > 0 && d.err == nil; n-- {
-		if m := (Redelivered{Sequence(d.uvarint(1 << 63)), uint32(d.uvarint(1<<32 - 1))}); !d.checks {
+		if m := (Redelivered{Sequence(d.readUvarint(1 << 63)), uint32(d.readUvarint(1<<32 - 1))}); !d.validateOnly {
 			r.Messages = append(r.Messages, m)
 		}
 	}
-	return r, d.close("redeliver")
+	return r, d.finishRecord("redeliver")
 }
 
 // DeleteQueue deletes a queue if it is empty. A later Enqueue recreates the queue without reusing
@@ -56,11 +56,11 @@ type DeleteQueue struct {
 func (q DeleteQueue) AppendTo(b []byte) []byte { return appendString(b, q.Queue) }
 
 // ParseDeleteQueue decodes a body of TypeDeleteQueue.
-func ParseDeleteQueue(b []byte) (DeleteQueue, error) { return (&decoder{b: b}).deleteQueue() }
+func ParseDeleteQueue(b []byte) (DeleteQueue, error) { return (&decoder{b: b}).readDeleteQueue() }
 
-func (d *decoder) deleteQueue() (DeleteQueue, error) {
-	q := DeleteQueue{Queue: d.str()}
-	return q, d.close("delete-queue")
+func (d *decoder) readDeleteQueue() (DeleteQueue, error) {
+	q := DeleteQueue{Queue: d.readString()}
+	return q, d.finishRecord("delete-queue")
 }
 
 // Pause pauses or resumes delivery from a queue, for all priorities. It applies to the queue name,
@@ -82,16 +82,16 @@ func (p Pause) AppendTo(b []byte) []byte {
 }
 
 // ParsePause decodes a body of TypePause.
-func ParsePause(b []byte) (Pause, error) { return (&decoder{b: b}).pause() }
+func ParsePause(b []byte) (Pause, error) { return (&decoder{b: b}).readPause() }
 
-func (d *decoder) pause() (Pause, error) {
-	p := Pause{Queue: d.str()}
-	flags := d.byte()
+func (d *decoder) readPause() (Pause, error) {
+	p := Pause{Queue: d.readString()}
+	flags := d.readByte()
 	if flags&^flagPaused != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: pause flags %#x", ErrVersion, flags))
 	}
 	p.Paused = flags&flagPaused != 0
-	return p, d.close("pause")
+	return p, d.finishRecord("pause")
 }
 
 // Forget expires the deduplication IDs of all records below a position. The log no longer retains
@@ -104,9 +104,9 @@ type Forget struct {
 func (f Forget) AppendTo(b []byte) []byte { return binary.AppendUvarint(b, uint64(f.Below)) }
 
 // ParseForget decodes a body of TypeForget.
-func ParseForget(b []byte) (Forget, error) { return (&decoder{b: b}).forget() }
+func ParseForget(b []byte) (Forget, error) { return (&decoder{b: b}).readForget() }
 
-func (d *decoder) forget() (Forget, error) {
-	f := Forget{Below: Position(d.uvarint(1<<64 - 1))}
-	return f, d.close("forget")
+func (d *decoder) readForget() (Forget, error) {
+	f := Forget{Below: Position(d.readUvarint(1<<64 - 1))}
+	return f, d.finishRecord("forget")
 }

@@ -23,9 +23,9 @@ func (s Skip) AppendTo(b []byte) []byte {
 }
 
 // ParseSkip decodes a body of TypeSkip.
-func ParseSkip(b []byte) (Skip, error) { return (&decoder{b: b}).skip() }
+func ParseSkip(b []byte) (Skip, error) { return (&decoder{b: b}).readSkip() }
 
-func (d *decoder) skip() (Skip, error) {
-	s := Skip{Position(d.uvarint(1<<64 - 1)), Epoch(d.uvarint(1<<64 - 1)), uint32(d.uvarint(1<<32 - 1))}
-	return s, d.close("skip")
+func (d *decoder) readSkip() (Skip, error) {
+	s := Skip{Position(d.readUvarint(1<<64 - 1)), Epoch(d.readUvarint(1<<64 - 1)), uint32(d.readUvarint(1<<32 - 1))}
+	return s, d.finishRecord("skip")
 }

@@ -40,22 +40,22 @@ func (s Subscribe) AppendTo(b []byte) []byte {
 }
 
 // ParseSubscribe decodes a body of TypeSubscribe.
-func ParseSubscribe(b []byte) (Subscribe, error) { return (&decoder{b: b}).subscribe() }
+func ParseSubscribe(b []byte) (Subscribe, error) { return (&decoder{b: b}).readSubscribe() }
 
-func (d *decoder) subscribe() (Subscribe, error) {
-	s := Subscribe{ClientID: d.str(), Name: d.str()}
-	flags := d.byte()
+func (d *decoder) readSubscribe() (Subscribe, error) {
+	s := Subscribe{ClientID: d.readString(), Name: d.readString()}
+	flags := d.readByte()
 	if flags&^(flagNoLocal|flagOwner) != 0 && d.err == nil {
 		d.fail(fmt.Errorf("%w: subscription flags %#x", ErrVersion, flags))
 	}
 	s.NoLocal = flags&flagNoLocal != 0
-	s.Destination, s.Selector = d.str(), d.str()
+	s.Destination, s.Selector = d.readString(), d.readString()
 	if flags&flagOwner != 0 {
-		if s.Owner = d.str(); s.Owner == "" && d.err == nil {
+		if s.Owner = d.readString(); s.Owner == "" && d.err == nil {
 			d.fail(fmt.Errorf("%w: subscription with an empty owner", ErrCorrupt))
 		}
 	}
-	return s, d.close("subscribe")
+	return s, d.finishRecord("subscribe")
 }
 
 // Unsubscribe removes a durable subscription. The messages in its queue are
@@ -71,9 +71,9 @@ func (u Unsubscribe) AppendTo(b []byte) []byte {
 }
 
 // ParseUnsubscribe decodes a body of TypeUnsubscribe.
-func ParseUnsubscribe(b []byte) (Unsubscribe, error) { return (&decoder{b: b}).unsubscribe() }
+func ParseUnsubscribe(b []byte) (Unsubscribe, error) { return (&decoder{b: b}).readUnsubscribe() }
 
-func (d *decoder) unsubscribe() (Unsubscribe, error) {
-	u := Unsubscribe{ClientID: d.str(), Name: d.str()}
-	return u, d.close("unsubscribe")
+func (d *decoder) readUnsubscribe() (Unsubscribe, error) {
+	u := Unsubscribe{ClientID: d.readString(), Name: d.readString()}
+	return u, d.finishRecord("unsubscribe")
 }

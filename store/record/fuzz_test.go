@@ -14,7 +14,7 @@ import (
 func sealed(fill func(b *record.Batch)) []byte {
 	b := record.NewBatch(256)
 	fill(b)
-	return b.Seal(3, 1000, 900, time.UnixMicro(5), b.Prepare())
+	return b.Seal(3, 1000, 900, time.UnixMicro(5), b.BodyChecksum())
 }
 
 func samples() map[string][]byte {
@@ -44,7 +44,7 @@ func samples() map[string][]byte {
 	}
 }
 
-func TestEveryBitCounts(t *testing.T) {
+func TestVerifyDetectsEveryBitFlip(t *testing.T) {
 	for name, b := range samples() {
 		t.Run(name, func(t *testing.T) {
 			_, err := record.Verify(b)
@@ -85,7 +85,7 @@ func TestUrgent(t *testing.T) {
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // fixChecksums recomputes all checksums, so that fuzzer input gets past them.
-func mend(b []byte) {
+func fixChecksums(b []byte) {
 	if len(b) < record.HeaderSize {
 		return
 	}
@@ -108,7 +108,7 @@ func FuzzBatch(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		mend(b)
+		fixChecksums(b)
 		h, err := record.Verify(b)
 		if err != nil {
 			return

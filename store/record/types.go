@@ -39,8 +39,8 @@ const (
 // Each member advertises the newest record type that it supports, and the leader writes only types
 // that all members support. A released body format must never change; add a new type instead.
 const (
-	Newest = TypePause // newest record type that this version supports
-	Silent = TypeSkip  // assumed for old members that advertise no record type
+	NewestType   = TypePause // newest record type that this version supports
+	BaselineType = TypeSkip  // assumed for old members that advertise no record type
 )
 
 // Urgent reports whether records of this type must be accepted when the disk is full. Such records
@@ -106,7 +106,7 @@ var (
 
 // IsDecodeError reports whether err means that encoded data is truncated, corrupt, too large or of
 // an unknown version.
-func Invalid(err error) bool {
+func IsDecodeError(err error) bool {
 	return errors.Is(err, ErrShort) || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrVersion) || errors.Is(err, ErrTooLarge)
 }
 
@@ -127,21 +127,21 @@ type Positions struct {
 
 // PositionMask selects the log positions whose changes a subscriber is notified of. All subscribers
 // are notified of other events, such as errors.
-type Moves uint8
+type PositionMask uint8
 
 // Bits of a PositionMask.
 const (
-	MovesOfWritten Moves = 1 << iota
-	MovesOfFlush
+	WrittenChanged PositionMask = 1 << iota
+	FlushChanged
 )
 
 // ChangedSince returns the mask of the positions that differ between p and since.
-func (p Positions) Moved(since Positions) (m Moves) {
+func (p Positions) ChangedSince(since Positions) (m PositionMask) {
 	if p.Written != since.Written {
-		m |= MovesOfWritten
+		m |= WrittenChanged
 	}
 	if p.Flush != since.Flush {
-		m |= MovesOfFlush
+		m |= FlushChanged
 	}
 	return m
 }

@@ -14,7 +14,7 @@ func raw(body []byte) func([]byte) []byte {
 }
 
 // Err reports an invalid record, and RollbackTo clears the error.
-func TestBatchRefusesWhatNobodyCanRead(t *testing.T) {
+func TestBatchRejectsUndecodableRecords(t *testing.T) {
 	enqueue := func(change func(*record.Message)) func([]byte) []byte {
 		m := record.Message{ID: "i", Timestamp: 1}
 		change(&m)
@@ -55,7 +55,7 @@ func TestBatchRefusesWhatNobodyCanRead(t *testing.T) {
 				require.NoError(t, b.Err())
 				require.True(t, b.Urgent())
 				require.Equal(t, 1, b.Count())
-				_, err := record.Verify(b.Seal(1, 0, 0, time.UnixMicro(1), b.Prepare()))
+				_, err := record.Verify(b.Seal(1, 0, 0, time.UnixMicro(1), b.BodyChecksum()))
 				require.NoError(t, err)
 			}
 		})
@@ -63,7 +63,7 @@ func TestBatchRefusesWhatNobodyCanRead(t *testing.T) {
 }
 
 // Validation runs for every message, so it must not allocate.
-func TestGateAllocatesNothing(t *testing.T) {
+func TestValidationDoesNotAllocate(t *testing.T) {
 	e := record.Enqueue{Queue: "orders", Message: record.Message{ID: "ID-n1-1-9", DedupID: "d", Timestamp: 1,
 		Headers: []record.HeaderField{{Name: "a", Value: "b"}, {Name: "c", Value: "d"}}, Body: make([]byte, 100)}}
 	encode := e.AppendTo
@@ -76,7 +76,7 @@ func TestGateAllocatesNothing(t *testing.T) {
 }
 
 // FuzzValidation checks that a batch accepts exactly the bodies that can be decoded.
-func FuzzGate(f *testing.F) {
+func FuzzValidation(f *testing.F) {
 	for typ, body := range brokerBodies() {
 		f.Add(uint8(typ), body)
 	}

@@ -12,12 +12,12 @@ import (
 	"baton/store/record"
 )
 
-func TestVerifyAgainLeavesOutWhatTheBodysChecksumCovers(t *testing.T) {
+func TestVerifyAgainSkipsRecordChecksums(t *testing.T) {
 	b := record.NewBatch(100)
 	for range 2 {
 		b.Add(record.TypeForget, record.Forget{Below: 7}.AppendTo)
 	}
-	good := b.Seal(1, 0, 0, time.UnixMicro(1), b.Prepare())
+	good := b.Seal(1, 0, 0, time.UnixMicro(1), b.BodyChecksum())
 	want, err := record.Verify(good)
 	require.NoError(t, err)
 	got, err := record.VerifyAgain(good)
@@ -28,7 +28,7 @@ func TestVerifyAgainLeavesOutWhatTheBodysChecksumCovers(t *testing.T) {
 		bad := bytes.Clone(good)
 		bad[i] ^= 0x10
 		_, err := record.VerifyAgain(bad)
-		require.True(t, record.Invalid(err), "byte %d: %v", i, err)
+		require.True(t, record.IsDecodeError(err), "byte %d: %v", i, err)
 	}
 
 	// A record that was corrupted before sealing is detected only by its own checksum, which Verify

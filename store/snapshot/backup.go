@@ -35,7 +35,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
 		return written, err
 	}
 	for at := s.manifest.Start; at < s.manifest.End; {
-		b, err := s.read(PartLog, at, backupChunk)
+		b, err := s.readPart(PartLog, at, backupChunk)
 		if err == nil {
 			err = put(b)
 		}
@@ -48,30 +48,30 @@ func (s *Snapshot) WriteTo(w io.Writer) (written int64, err error) {
 }
 
 // ChunkWriter consumes the chunks of a snapshot in order. [Receiver] and [Verifier] implement it.
-type Taker interface {
+type ChunkWriter interface {
 	Next() (Part, record.Position)
 	Complete() bool
 	Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error
 }
 
 // Verifier is a [ChunkWriter] that verifies a snapshot without storing it.
-type Check struct{ progress }
+type Verifier struct{ progress }
 
 // NewVerifier returns a Verifier for the snapshot that m describes.
-func NewCheck(m Manifest) *Check {
-	return &Check{progress{m: m, end: m.Start, chain: m.StartChain}}
+func NewVerifier(m Manifest) *Verifier {
+	return &Verifier{progress{m: m, end: m.Start, chain: m.StartChain}}
 }
 
 // Write verifies the chunk that Next requested. Errors: ErrChunk, ErrDiffers.
-func (c *Check) Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
-	if err := c.check(part, at, b, sum); err != nil {
+func (c *Verifier) Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
+	if err := c.checkChunk(part, at, b, sum); err != nil {
 		return err
 	}
 	if part == PartSide {
-		_, err := c.takeSide(b)
+		_, err := c.addSideChunk(b)
 		return err
 	}
-	return c.fold(b)
+	return c.hashBatches(b)
 }
 
 // ReadBackup reads a backup from r, which must contain nothing else. It passes the manifest to
@@ -79,7 +79,7 @@ func (c *Check) Write(part Part, at record.Position, b []byte, sum [sha256.Size]
 //
 // Errors: ErrNoBackup, ErrManifest, ErrVersion, ErrChunk, ErrDiffers, io.ErrUnexpectedEOF for a
 // truncated backup, and errors from r, begin and the ChunkWriter.
-func ReadBackup(r io.Reader, begin func(Manifest) (Taker, error)) error {
+func ReadBackup(r io.Reader, begin func(Manifest) (ChunkWriter, error)) error {
 	m, err := readManifest(r)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func ReadBackup(r io.Reader, begin func(Manifest) (Taker, error)) error {
 		if part == PartSide {
 			buf = buf[:min(m.SideSize-int64(at), backupChunk)]
 			if _, err = io.ReadFull(r, buf); err != nil {
-				return cut(err)
+				return unexpectedEOF(err)
 			}
 		} else {
 			for buf = buf[:0]; len(buf) < backupChunk && at+record.Position(len(buf)) < m.End; {
@@ -124,7 +124,7 @@ func readManifest(r io.Reader) (Manifest, error) {
 	}
 	b = append(b, make([]byte, int(size)-len(b))...)
 	if _, err := io.ReadFull(r, b[16:]); err != nil {
-		return Manifest{}, cut(err)
+		return Manifest{}, unexpectedEOF(err)
 	}
 	return Decode(b)
 }
@@ -134,7 +134,7 @@ func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	at := len(b)
 	b = append(b, make([]byte, record.HeaderSize)...)
 	if _, err := io.ReadFull(r, b[at:]); err != nil {
-		return b, cut(err)
+		return b, unexpectedEOF(err)
 	}
 	h, err := record.ParseHeader(b[at:])
 	if err != nil {
@@ -142,11 +142,11 @@ func readBatch(r io.Reader, b []byte) ([]byte, error) {
 	}
 	b = slices.Grow(b, int(h.Length)-record.HeaderSize)[:at+int(h.Length)]
 	_, err = io.ReadFull(r, b[at+record.HeaderSize:])
-	return b, cut(err)
+	return b, unexpectedEOF(err)
 }
 
 // unexpectedEOF converts io.EOF to io.ErrUnexpectedEOF.
-func cut(err error) error {
+func unexpectedEOF(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
 	}

@@ -28,7 +28,7 @@ func Commit(fsys vfs.FS, dir string) error {
 // the log or index open.
 func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 	path := func(name string) string { return filepath.Join(dir, name) }
-	decided, err := exists(fsys, path(installDir))
+	decided, err := pathExists(fsys, path(installDir))
 	if err != nil {
 		return false, err
 	}
@@ -37,7 +37,7 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 		if err := fsys.SyncDir(dir); err != nil {
 			return false, err
 		}
-		if err := replace(fsys, path); err != nil {
+		if err := swapLogs(fsys, path); err != nil {
 			return false, fmt.Errorf("replace the log by the received one: %w", err)
 		}
 		if err := fsys.SyncDir(dir); err != nil {
@@ -53,11 +53,11 @@ func Resume(fsys vfs.FS, dir string) (installed bool, err error) {
 
 // swapLogs wipes the index and moves the received log into place. It can be repeated after a crash
 // at any step.
-func replace(fsys vfs.FS, path func(string) string) error {
+func swapLogs(fsys vfs.FS, path func(string) string) error {
 	if err := index.Wipe(fsys, path(indexDir)); err != nil {
 		return err
 	}
-	old, err := exists(fsys, path(logDir))
+	old, err := pathExists(fsys, path(logDir))
 	if err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func Discard(fsys vfs.FS, dir string) error {
 	return removeAll(fsys, filepath.Join(dir, IncomingDir))
 }
 
-func exists(fsys vfs.FS, name string) (bool, error) {
+func pathExists(fsys vfs.FS, name string) (bool, error) {
 	_, err := fsys.Stat(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil

@@ -119,14 +119,14 @@ func Decode(b []byte) (Manifest, error) {
 	for at := fixedSize + idLen; at < len(b)-4; at += 16 {
 		m.Boundaries = append(m.Boundaries, record.EpochBoundary{Epoch: record.Epoch(u64(b[at:])), Start: record.Position(u64(b[at+8:]))})
 	}
-	if why := m.check(); why != "" {
+	if why := m.findInconsistency(); why != "" {
 		return bad("%s", why)
 	}
 	return m, nil
 }
 
 // findInconsistency describes the first inconsistency in the manifest, or returns "".
-func (m Manifest) check() string {
+func (m Manifest) findInconsistency() string {
 	switch {
 	case m.End > maxPosition || m.Start >= m.End:
 		return fmt.Sprintf("log from %d to %d", m.Start, m.End)
@@ -160,7 +160,7 @@ func (m Manifest) epochAt(p record.Position) (e record.Epoch) {
 }
 
 // boundariesBefore returns the epoch boundaries below a position.
-func (m Manifest) before(p record.Position) []record.EpochBoundary {
+func (m Manifest) boundariesBefore(p record.Position) []record.EpochBoundary {
 	for i, b := range m.Boundaries {
 		if b.Start >= p {
 			return m.Boundaries[:i]

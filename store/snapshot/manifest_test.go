@@ -39,7 +39,7 @@ func TestManifest(t *testing.T) {
 	require.ErrorContains(t, err, "upgrade")
 }
 
-func TestManifestThatCannotBe(t *testing.T) {
+func TestDecodeRejectsInconsistentManifest(t *testing.T) {
 	for name, change := range map[string]func(*snapshot.Manifest){
 		"no log":                 func(m *snapshot.Manifest) { m.End = m.Start },
 		"end before start":       func(m *snapshot.Manifest) { m.End = m.Start - 1 },

@@ -28,7 +28,7 @@ func (p *progress) Next() (Part, record.Position) {
 func (p *progress) Complete() bool { return p.sideAt == p.m.SideSize && p.end == p.m.End }
 
 // checkChunk returns ErrChunk if a chunk is corrupt or is not the one that Next requested.
-func (p *progress) check(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
+func (p *progress) checkChunk(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
 	if want, next := p.Next(); part != want || at != next {
 		return fmt.Errorf("%w: part %d at %d came, part %d at %d is next", ErrChunk, part, at, want, next)
 	}
@@ -56,7 +56,7 @@ func (p *progress) check(part Part, at record.Position, b []byte, sum [sha256.Si
 
 // addSideChunk buffers a chunk of the side files. After the last chunk, it returns the decoded
 // files. Errors: ErrDiffers, ErrChunk.
-func (p *progress) takeSide(b []byte) (*Side, error) {
+func (p *progress) addSideChunk(b []byte) (*SideFiles, error) {
 	p.side = append(p.side, b...)
 	if p.sideAt += int64(len(b)); p.sideAt < p.m.SideSize {
 		return nil, nil
@@ -72,7 +72,7 @@ func (p *progress) takeSide(b []byte) (*Side, error) {
 
 // hashBatches adds batches to the running hash and advances the end position. It returns ErrDiffers
 // if the hash does not match at the check position.
-func (p *progress) fold(b []byte) error {
+func (p *progress) hashBatches(b []byte) error {
 	for h, batch := range record.Batches(b) {
 		p.end, p.chain = h.End(), record.Chain(p.chain, batch)
 		if p.end == p.m.Check && p.chain != p.m.Chain {

@@ -40,10 +40,10 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 	if cfg.FS == nil {
 		cfg.FS = vfs.OS{}
 	}
-	cfg.Name, cfg.Start, cfg.Boundaries = IncomingDir, m.Start, m.before(m.Start)
+	cfg.Name, cfg.Start, cfg.Boundaries = IncomingDir, m.Start, m.boundariesBefore(m.Start)
 	r := &Receiver{cfg: cfg, dir: filepath.Join(cfg.Dir, IncomingDir), progress: progress{m: m}}
-	err := r.open()
-	if err == nil && r.fits() {
+	err := r.openIncoming()
+	if err == nil && r.isPrefix() {
 		return r, nil
 	}
 	// The existing data is corrupt or belongs to another snapshot, so start again.
@@ -52,7 +52,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 		return nil, fmt.Errorf("remove what was received before: %w", err)
 	}
 	*r = Receiver{cfg: cfg, dir: r.dir, progress: progress{m: m}}
-	if err := r.open(); err != nil {
+	if err := r.openIncoming(); err != nil {
 		r.Close()
 		return nil, fmt.Errorf("receive snapshot: %w", err)
 	}
@@ -60,7 +60,7 @@ func Receive(cfg wal.Config, m Manifest) (*Receiver, error) {
 }
 
 // openIncoming opens the partly received log and recomputes the transfer's progress.
-func (r *Receiver) open() (err error) {
+func (r *Receiver) openIncoming() (err error) {
 	if r.log, _, err = wal.Open(r.cfg); err != nil {
 		return err
 	}
@@ -73,7 +73,7 @@ func (r *Receiver) open() (err error) {
 		if err != nil {
 			return err
 		}
-		if err := r.fold(b); err != nil {
+		if err := r.hashBatches(b); err != nil {
 			return err
 		}
 	}
@@ -82,7 +82,7 @@ func (r *Receiver) open() (err error) {
 
 // isPrefix reports whether the partly received log is a prefix of the snapshot. Two logs with the
 // same epoch at the same position are identical up to that position.
-func (r *Receiver) fits() bool {
+func (r *Receiver) isPrefix() bool {
 	p := r.log.Positions()
 	if p.Start != r.m.Start || p.Append > r.m.End {
 		return false
@@ -95,7 +95,7 @@ func (r *Receiver) openSide() error {
 	if r.m.SideSize == 0 {
 		return nil
 	}
-	side, err := ReadSide(r.cfg.FS, r.dir, r.m.Start)
+	side, err := ReadSideFiles(r.cfg.FS, r.dir, r.m.Start)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -112,11 +112,11 @@ func (r *Receiver) openSide() error {
 // Write verifies and stores the chunk that Next requested. A chunk rejected with ErrChunk is not
 // stored. Other errors are ErrDiffers and I/O errors.
 func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Size]byte) error {
-	if err := r.check(part, at, b, sum); err != nil {
+	if err := r.checkChunk(part, at, b, sum); err != nil {
 		return err
 	}
 	if part == PartSide {
-		side, err := r.takeSide(b)
+		side, err := r.addSideChunk(b)
 		if err == nil && side != nil {
 			err = side.Write(r.cfg.FS, r.dir, r.m.Start)
 		}
@@ -128,7 +128,7 @@ func (r *Receiver) Write(part Part, at record.Position, b []byte, sum [sha256.Si
 	if _, err := r.log.AppendRaw(b); err != nil {
 		return fmt.Errorf("write received log: %w", err)
 	}
-	return r.fold(b)
+	return r.hashBatches(b)
 }
 
 // Err returns the error that made the incoming log fail, or nil.

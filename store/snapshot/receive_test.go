@@ -15,7 +15,7 @@ import (
 
 // TestReceiveTrimmedLog checks that the side files and the earlier epoch boundaries are
 // transferred.
-func TestLogThatBeginsAboveZero(t *testing.T) {
+func TestReceiveTrimmedLog(t *testing.T) {
 	before := []record.EpochBoundary{{Epoch: 2, Start: 0}, {Epoch: 3, Start: 70000}}
 	log, _, err := wal.Open(wal.Config{Dir: "/sender", FS: vfstest.NewMem(), Start: 100000, Boundaries: before, SegmentSize: 4096})
 	require.NoError(t, err)
@@ -35,7 +35,7 @@ func TestLogThatBeginsAboveZero(t *testing.T) {
 		require.NoError(t, err)
 		chain, at = record.Chain(chain, b), at+record.Position(len(b))
 	}
-	side := snapshot.Side{Start: []byte("why it begins there"), Base: make([]byte, 5000)}
+	side := snapshot.SideFiles{Start: []byte("why it begins there"), Base: make([]byte, 5000)}
 	m := snapshot.Manifest{ClusterID: "c", Start: p.Start, End: p.Append, Epoch: 3, StartChain: 77, Check: p.Append, Chain: chain, Boundaries: before}
 	snap, err := snapshot.New(m, log, side, func() {})
 	require.NoError(t, err)
@@ -61,7 +61,7 @@ func TestLogThatBeginsAboveZero(t *testing.T) {
 	installed, err := snapshot.Resume(disk, "/receiver")
 	require.NoError(t, err)
 	require.True(t, installed)
-	got, err := snapshot.ReadSide(disk, "/receiver/log", p.Start)
+	got, err := snapshot.ReadSideFiles(disk, "/receiver/log", p.Start)
 	require.NoError(t, err)
 	require.Equal(t, side, got)
 	cfg.FS, cfg.Start = disk, p.Start

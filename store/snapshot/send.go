@@ -38,13 +38,13 @@ type Snapshot struct {
 
 // New returns a snapshot of log. It keeps the side files in memory and adds their size and checksum
 // to the manifest. [Snapshot.Release] calls release once.
-func New(m Manifest, log Log, side Side, release func()) (*Snapshot, error) {
+func New(m Manifest, log Log, side SideFiles, release func()) (*Snapshot, error) {
 	blob := side.encode()
 	m.SideSize = int64(len(blob))
 	if len(blob) > 0 {
 		m.SideSum = sha256.Sum256(blob)
 	}
-	if why := m.check(); why != "" {
+	if why := m.findInconsistency(); why != "" {
 		return nil, fmt.Errorf("%w: %s", ErrManifest, why)
 	}
 	s := &Snapshot{manifest: m, log: log, side: blob}
@@ -58,14 +58,14 @@ func (s *Snapshot) Manifest() Manifest { return s.manifest }
 // Chunk returns the data of a part starting at a position, and its SHA-256. It returns at most max
 // bytes, but at least one batch of the log. At the end of the part it returns no data.
 func (s *Snapshot) Chunk(part Part, at record.Position, max int) ([]byte, [sha256.Size]byte, error) {
-	b, err := s.read(part, at, max)
+	b, err := s.readPart(part, at, max)
 	if err != nil {
 		return nil, [sha256.Size]byte{}, fmt.Errorf("read snapshot at %d: %w", at, err)
 	}
 	return b, sha256.Sum256(b), nil
 }
 
-func (s *Snapshot) read(part Part, at record.Position, max int) ([]byte, error) {
+func (s *Snapshot) readPart(part Part, at record.Position, max int) ([]byte, error) {
 	s.mu.Lock()
 	released := s.mu.release == nil
 	s.mu.Unlock()

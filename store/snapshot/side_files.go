@@ -11,7 +11,7 @@ import (
 
 // SideFiles holds the two files that a trimmed log needs in addition to its segments. Package store
 // defines their content.
-type Side struct {
+type SideFiles struct {
 	Start []byte // content of log/START, the record of the last trim
 	Base  []byte // content of log/<start>.base, the index state at the log start
 }
@@ -22,7 +22,7 @@ func baseFile(start record.Position) string { return fmt.Sprintf("%016x.base", u
 
 // ReadSideFiles reads from dir the side files of a log that was trimmed to start. It returns
 // fs.ErrNotExist if a file is missing.
-func ReadSide(fsys vfs.FS, dir string, start record.Position) (s Side, err error) {
+func ReadSideFiles(fsys vfs.FS, dir string, start record.Position) (s SideFiles, err error) {
 	if s.Start, err = vfs.ReadFile(fsys, filepath.Join(dir, startFile), MaxSideSize/2); err == nil {
 		s.Base, err = vfs.ReadFile(fsys, filepath.Join(dir, baseFile(start)), MaxSideSize/2)
 	}
@@ -30,7 +30,7 @@ func ReadSide(fsys vfs.FS, dir string, start record.Position) (s Side, err error
 }
 
 // Write durably creates the side files in dir, for a log that begins at start.
-func (s Side) Write(fsys vfs.FS, dir string, start record.Position) error {
+func (s SideFiles) Write(fsys vfs.FS, dir string, start record.Position) error {
 	if err := vfs.WriteFile(fsys, filepath.Join(dir, baseFile(start)), s.Base); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (s Side) Write(fsys vfs.FS, dir string, start record.Position) error {
 }
 
 // encode concatenates both files, or returns nil if they are empty.
-func (s Side) encode() []byte {
+func (s SideFiles) encode() []byte {
 	if len(s.Start)+len(s.Base) == 0 {
 		return nil
 	}
@@ -46,10 +46,10 @@ func (s Side) encode() []byte {
 	return append(append(b, s.Start...), s.Base...)
 }
 
-func decodeSide(b []byte) (Side, error) {
+func decodeSide(b []byte) (SideFiles, error) {
 	if len(b) < 8 || binary.LittleEndian.Uint64(b) > uint64(len(b)-8) {
-		return Side{}, fmt.Errorf("%w: side files of %d bytes", ErrChunk, len(b))
+		return SideFiles{}, fmt.Errorf("%w: side files of %d bytes", ErrChunk, len(b))
 	}
 	n := binary.LittleEndian.Uint64(b)
-	return Side{Start: b[8 : 8+n], Base: b[8+n:]}, nil
+	return SideFiles{Start: b[8 : 8+n], Base: b[8+n:]}, nil
 }

@@ -11,37 +11,37 @@ import (
 
 // capacity is the number of advances that a Timeline retains. It covers about one second on the
 // fastest disks.
-const kept = 4096
+const capacity = 4096
 
 // Timeline holds the most recent advances of one log position. The zero value is ready to use, and
 // it is safe for concurrent use.
-type Marks struct {
+type Timeline struct {
 	mu   sync.Mutex
-	ring []mark // ring buffer of at most capacity entries
+	ring []entry // ring buffer of at most capacity entries
 	next int
 }
 
-type mark struct {
+type entry struct {
 	to record.Position
 	at time.Time
 }
 
 // Advance records that the position reached to at the given time. Times must not decrease between
 // calls.
-func (m *Marks) Passed(to record.Position, at time.Time) {
+func (m *Timeline) Advance(to record.Position, at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if len(m.ring) < kept {
-		m.ring = append(m.ring, mark{to, at})
+	if len(m.ring) < capacity {
+		m.ring = append(m.ring, entry{to, at})
 		return
 	}
-	m.ring[m.next] = mark{to, at}
-	m.next = (m.next + 1) % kept
+	m.ring[m.next] = entry{to, at}
+	m.next = (m.next + 1) % capacity
 }
 
 // When returns the time at which the position advanced past the record at p. It returns the zero
 // time if that has not happened yet or is no longer retained.
-func (m *Marks) When(p record.Position) (at time.Time) {
+func (m *Timeline) When(p record.Position) (at time.Time) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for i := range m.ring { // search from the newest entry backwards

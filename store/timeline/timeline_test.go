@@ -13,36 +13,36 @@ import (
 func at(ms int) time.Time { return time.Unix(1000, int64(ms)*1e6) }
 
 func TestWhen(t *testing.T) {
-	var m timeline.Marks
+	var m timeline.Timeline
 	require.Zero(t, m.When(0))
 	for i := range 3 {
-		m.Passed(record.Position(100*i), at(i))
+		m.Advance(record.Position(100*i), at(i))
 	}
 	require.Equal(t, at(1), m.When(0))
 	require.Equal(t, at(1), m.When(99))
 	require.Equal(t, at(2), m.When(100))
 	require.Zero(t, m.When(200), "not yet")
 
-	m.Passed(50, at(3)) // the log was truncated and then advanced again
+	m.Advance(50, at(3)) // the log was truncated and then advanced again
 	require.Zero(t, m.When(50))
-	m.Passed(200, at(4))
+	m.Advance(200, at(4))
 	require.Equal(t, at(4), m.When(60), "what stood there before was another record")
 }
 
 // TestWhenIsZeroForEvictedPositions checks that an old position gives no time instead of a wrong
 // one.
-func TestForgets(t *testing.T) {
-	var m timeline.Marks
+func TestWhenIsZeroForEvictedPositions(t *testing.T) {
+	var m timeline.Timeline
 	for i := range 10_000 {
-		m.Passed(record.Position(i), at(i))
+		m.Advance(record.Position(i), at(i))
 	}
 	require.Zero(t, m.When(10))
 	require.Equal(t, at(9000), m.When(8999))
 }
 
-func BenchmarkPassed(b *testing.B) {
-	var m timeline.Marks
+func BenchmarkAdvance(b *testing.B) {
+	var m timeline.Timeline
 	for i := 0; b.Loop(); i++ {
-		m.Passed(record.Position(i), time.Now())
+		m.Advance(record.Position(i), time.Now())
 	}
 }

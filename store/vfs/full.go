@@ -17,13 +17,13 @@ func IsFull(err error) bool {
 
 // NonRetryable hides a full-disk error from [IsFull]. Use it for operations that must not be
 // retried, such as a failed sync.
-func Final(err error) error {
+func NonRetryable(err error) error {
 	if IsFull(err) {
-		return finalError{err}
+		return nonRetryableError{err}
 	}
 	return err
 }
 
-type finalError struct{ cause error }
+type nonRetryableError struct{ cause error }
 
-func (e finalError) Error() string { return e.cause.Error() }
+func (e nonRetryableError) Error() string { return e.cause.Error() }

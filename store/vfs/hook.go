@@ -31,7 +31,7 @@ type Op struct {
 }
 
 // Mutates reports whether the call can change the disk.
-func (o Op) Changes() bool {
+func (o Op) Mutates() bool {
 	switch o.Kind {
 	case OpOpen, OpList, OpStat, OpRead, OpLock:
 		return false
@@ -68,10 +68,10 @@ func Intercept(fsys FS, around func(op Op, do func() error) error) *Hook {
 // Unwrap returns the underlying file system.
 func (h *Hook) Unwrap() FS { return h.fs }
 
-func (h *Hook) Create(name string) (File, error) { return h.open(OpCreate, name, h.fs.Create) }
-func (h *Hook) Open(name string) (File, error)   { return h.open(OpOpen, name, h.fs.Open) }
+func (h *Hook) Create(name string) (File, error) { return h.openFile(OpCreate, name, h.fs.Create) }
+func (h *Hook) Open(name string) (File, error)   { return h.openFile(OpOpen, name, h.fs.Open) }
 
-func (h *Hook) open(kind Kind, name string, open func(string) (File, error)) (File, error) {
+func (h *Hook) openFile(kind Kind, name string, open func(string) (File, error)) (File, error) {
 	f := &hookFile{name: name, hook: h}
 	err := h.around(Op{Kind: kind, Name: name}, func() (err error) {
 		f.File, err = open(name)
@@ -99,12 +99,12 @@ func (h *Hook) SyncDir(dir string) error {
 	return h.around(Op{Kind: OpSyncDir, Name: dir}, func() error { return h.fs.SyncDir(dir) })
 }
 
-func (h *Hook) List(dir string) ([]Info, error) { return ask(h, OpList, dir, h.fs.List) }
-func (h *Hook) Stat(name string) (Info, error)  { return ask(h, OpStat, name, h.fs.Stat) }
+func (h *Hook) List(dir string) ([]Info, error) { return hookedCall(h, OpList, dir, h.fs.List) }
+func (h *Hook) Stat(name string) (Info, error)  { return hookedCall(h, OpStat, name, h.fs.Stat) }
 
-func (h *Hook) Lock(name string) (io.Closer, error) { return ask(h, OpLock, name, h.fs.Lock) }
+func (h *Hook) Lock(name string) (io.Closer, error) { return hookedCall(h, OpLock, name, h.fs.Lock) }
 
-func ask[T any](h *Hook, kind Kind, name string, do func(string) (T, error)) (answer T, err error) {
+func hookedCall[T any](h *Hook, kind Kind, name string, do func(string) (T, error)) (answer T, err error) {
 	err = h.around(Op{Kind: kind, Name: name}, func() (err error) {
 		answer, err = do(name)
 		return err

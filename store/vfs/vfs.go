@@ -114,21 +114,21 @@ const TempSuffix = ".tmp"
 // The store uses this function instead of package durable, so that crash tests can inject a fault
 // at each step.
 func WriteFile(fsys FS, name string, data []byte) error {
-	return WriteAside(fsys, name, func(f File) error {
+	return WriteFileFunc(fsys, name, func(f File) error {
 		_, err := f.WriteAt(data, 0)
 		return err
 	})
 }
 
 // WriteFileFunc is like [WriteFile], but calls fill to write the content.
-func WriteAside(fsys FS, name string, fill func(File) error) error {
+func WriteFileFunc(fsys FS, name string, fill func(File) error) error {
 	f, err := fsys.Create(name + TempSuffix)
 	if err != nil {
 		return fmt.Errorf("create %s: %w", name+TempSuffix, err)
 	}
 	err = fill(f)
 	if err == nil {
-		err = Final(f.Sync())
+		err = NonRetryable(f.Sync())
 	}
 	if cerr := f.Close(); err == nil {
 		err = cerr
@@ -138,9 +138,9 @@ func WriteAside(fsys FS, name string, fill func(File) error) error {
 		return errors.Join(fmt.Errorf("write %s: %w", name+TempSuffix, err), fsys.Remove(name+TempSuffix))
 	}
 	if err := fsys.Rename(name+TempSuffix, name); err != nil {
-		return fmt.Errorf("rename %s: %w", name+TempSuffix, Final(err))
+		return fmt.Errorf("rename %s: %w", name+TempSuffix, NonRetryable(err))
 	}
-	return Final(fsys.SyncDir(filepath.Dir(name)))
+	return NonRetryable(fsys.SyncDir(filepath.Dir(name)))
 }
 
 // RemoveBelow durably removes the content of dir, recursively, except for the top-level entries

@@ -23,7 +23,7 @@ func TestFileSystems(t *testing.T) {
 	}
 }
 
-func TestCrashKeepsWhatIsSyncedAndAnyOfTheRest(t *testing.T) {
+func TestCrashKeepsSyncedData(t *testing.T) {
 	old, changed := strings.Repeat("o", 4*vfstest.SectorSize), strings.Repeat("n", 4*vfstest.SectorSize)
 	sectors, names, sizes := map[string]bool{}, map[string]bool{}, map[int]bool{}
 	for seed := range uint64(300) {
@@ -68,7 +68,7 @@ func TestCrashKeepsWhatIsSyncedAndAnyOfTheRest(t *testing.T) {
 	require.Greater(t, len(sizes), 10)
 }
 
-func TestCrashAndNames(t *testing.T) {
+func TestCrashKeepsSyncedDirectoryEntries(t *testing.T) {
 	seen := map[string]bool{}
 	for seed := range uint64(100) {
 		mem := vfstest.NewMem()

@@ -18,7 +18,7 @@ type Watch struct {
 // NewWatch returns an FS that tracks the calls to fsys.
 func NewWatch(fsys FS) *Watch {
 	w := &Watch{}
-	w.Hook = Intercept(fsys, w.during)
+	w.Hook = Intercept(fsys, w.trackCall)
 	return w
 }
 
@@ -38,7 +38,7 @@ func (w *Watch) Oldest() Call {
 	return w.mu.underWay[0]
 }
 
-func (w *Watch) during(op Op, do func() error) error {
+func (w *Watch) trackCall(op Op, do func() error) error {
 	w.mu.Lock()
 	w.mu.made++
 	c := Call{op, w.mu.made}

@@ -11,7 +11,7 @@ import (
 )
 
 // Oldest keeps returning a blocked call while later calls start and finish.
-func TestWatchNamesTheOldestCall(t *testing.T) {
+func TestWatchReturnsOldestCall(t *testing.T) {
 	gates := map[string]chan struct{}{"a": make(chan struct{}), "b": make(chan struct{}), "c": make(chan struct{})}
 	began := make(chan struct{})
 	w := vfs.NewWatch(vfs.NewHook(vfstest.NewMem(), func(op vfs.Op) error {

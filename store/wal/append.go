@@ -25,7 +25,7 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 	if b.Urgent() {
 		u = urgent
 	}
-	crc := b.Prepare() // reads the whole body, so do it outside the lock
+	crc := b.BodyChecksum() // reads the whole body, so do it outside the lock
 	size := int64(b.Len())
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -38,10 +38,10 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 		panic(fmt.Sprintf("wal: append in epoch %d at position %d, the log is in epoch %d", epoch, pos.Append, pos.Epoch))
 	}
 	sealed := b.Seal(epoch, pos.Append, commit, l.cfg.Now(), crc)
-	l.accept(epoch, pos.Append, commit, size)
+	l.advanceAppend(epoch, pos.Append, commit, size)
 	l.mu.space.tail = tail
 	b.TakeMemory()
-	l.enqueue(sealed)
+	l.enqueueWrite(sealed)
 	return pos.Append, nil
 }
 
@@ -62,7 +62,7 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.waitForRoom(int64(len(b))); err != nil {
+	if err := l.waitForQueue(int64(len(b))); err != nil {
 		return 0, err
 	}
 	at, epoch := l.mu.pos.Append, l.mu.pos.Epoch
@@ -86,10 +86,10 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		return 0, fmt.Errorf("%w: batch of position %d, log was cut to %d meanwhile", ErrGap, headers[0].Position, l.mu.pos.Append)
 	}
 	for _, h := range headers {
-		l.accept(h.Epoch, h.Position, h.Commit, int64(h.Length))
+		l.advanceAppend(h.Epoch, h.Position, h.Commit, int64(h.Length))
 	}
 	l.mu.space.tail = tail
-	l.enqueue(owned)
+	l.enqueueWrite(owned)
 	return l.mu.pos.Append, nil
 }
 
@@ -107,9 +107,9 @@ func verifyAll(b []byte) ([]record.Header, error) {
 }
 
 // waitForQueue waits until the write queue can take size more bytes. The caller holds l.mu.
-func (l *Log) waitForRoom(size int64) error {
+func (l *Log) waitForQueue(size int64) error {
 	for {
-		if err := l.usable(); err != nil {
+		if err := l.checkUsable(); err != nil {
 			return err
 		}
 		if !l.mu.truncating && (l.mu.queueBytes == 0 || l.mu.queueBytes+size <= l.cfg.QueueBytes) {
@@ -120,7 +120,7 @@ func (l *Log) waitForRoom(size int64) error {
 }
 
 // advanceAppend advances the append position past one batch. The caller holds l.mu.
-func (l *Log) accept(epoch record.Epoch, at, commit record.Position, size int64) {
+func (l *Log) advanceAppend(epoch record.Epoch, at, commit record.Position, size int64) {
 	pos := &l.mu.pos
 	if n := len(l.mu.boundaries); n == 0 || l.mu.boundaries[n-1].Epoch < epoch {
 		l.mu.boundaries = append(l.mu.boundaries, record.EpochBoundary{Epoch: epoch, Start: at})
@@ -131,7 +131,7 @@ func (l *Log) accept(epoch record.Epoch, at, commit record.Position, size int64)
 	l.mu.metrics.Batches++
 }
 
-func (l *Log) enqueue(q []byte) {
+func (l *Log) enqueueWrite(q []byte) {
 	l.mu.queue = append(l.mu.queue, q)
 	l.mu.queueBytes += int64(len(q))
 	l.wakeWriter()

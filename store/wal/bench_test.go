@@ -70,7 +70,7 @@ func (r *rawFile) write(b *testing.B, p []byte) {
 
 // runWriters runs concurrent writers that pass 1 KiB batches to appendOne, which must block until
 // the batch is durable.
-func callers(b *testing.B, writers int, atLeast time.Duration, appendOne func(*record.Batch) error) (batches int64, took time.Duration) {
+func runWriters(b *testing.B, writers int, atLeast time.Duration, appendOne func(*record.Batch) error) (batches int64, took time.Duration) {
 	body := make([]byte, 1024)
 	e := record.Enqueue{Queue: "q", Message: record.Message{ID: "m", Body: body}}
 	var n atomic.Int64
@@ -106,10 +106,10 @@ func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (ba
 	}
 	var mu sync.Mutex // held during Append, so that the queue is in log order
 	var queue []proposal
-	flushed, unsubscribe := l.Subscribe(record.MovesOfFlush)
+	flushed, unsubscribe := l.Subscribe(record.FlushChanged)
 	defer unsubscribe()
 	var wg sync.WaitGroup
-	wg.Go(func() { consume(ctx, b, l) })
+	wg.Go(func() { trimContinuously(ctx, b, l) })
 	wg.Go(func() {
 		for {
 			select {
@@ -126,7 +126,7 @@ func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (ba
 			mu.Unlock()
 		}
 	})
-	batches, took = callers(b, writers, atLeast, func(batch *record.Batch) error {
+	batches, took = runWriters(b, writers, atLeast, func(batch *record.Batch) error {
 		p := proposal{done: make(chan struct{})}
 		mu.Lock()
 		var err error
@@ -145,7 +145,7 @@ func appendFor(b *testing.B, l *wal.Log, writers int, atLeast time.Duration) (ba
 }
 
 // trimContinuously trims written segments at once, so that they are recycled.
-func consume(ctx context.Context, b *testing.B, l *wal.Log) {
+func trimContinuously(ctx context.Context, b *testing.B, l *wal.Log) {
 	for freed := l.Bases()[0]; ; {
 		if l.WaitFlushed(ctx, freed) != nil {
 			return
@@ -177,7 +177,7 @@ type rawGroups struct {
 }
 
 func (g *rawGroups) append(batch *record.Batch) error {
-	crc := batch.Prepare()
+	crc := batch.BodyChecksum()
 	g.mu.Lock()
 	g.buf = append(g.buf, batch.Seal(1, record.Position(len(g.buf)), 0, time.Time{}, crc)...)
 	done := g.done
@@ -217,7 +217,7 @@ func rawFor(b *testing.B, file *rawFile, writers int, atLeast time.Duration) (ba
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() { g.runWrite(b, stop) })
-	batches, took = callers(b, writers, atLeast, g.append)
+	batches, took = runWriters(b, writers, atLeast, g.append)
 	close(stop)
 	wg.Wait()
 	return batches, took

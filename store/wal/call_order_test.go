@@ -19,14 +19,14 @@ import (
 
 // callTrace records the mutating disk calls. It omits the preallocator's calls, whose timing
 // varies.
-type trace struct {
+type callTrace struct {
 	mu    sync.Mutex
 	lines []string
 }
 
-func (tr *trace) before(op vfs.Op) error {
+func (tr *callTrace) before(op vfs.Op) error {
 	name := filepath.Base(op.Name)
-	if !op.Changes() {
+	if !op.Mutates() {
 		return nil
 	}
 	if strings.HasPrefix(name, "spare-") {
@@ -52,7 +52,7 @@ func (tr *trace) before(op vfs.Op) error {
 	return nil
 }
 
-func (tr *trace) mark(what string) {
+func (tr *callTrace) mark(what string) {
 	tr.mu.Lock()
 	defer tr.mu.Unlock()
 	tr.lines = append(tr.lines, "# "+what)
@@ -61,7 +61,7 @@ func (tr *trace) mark(what string) {
 // TestCallsInOrder compares the log's disk calls with a golden file, because recovery relies on
 // their order. BATON_GOLDEN=write updates the file.
 func TestCallsInOrder(t *testing.T) {
-	tr := &trace{}
+	tr := &callTrace{}
 	mem := vfstest.NewMem()
 	require.NoError(t, vfs.MkdirAll(mem, "/data"))
 	tr.mark("create")

@@ -18,8 +18,8 @@ const DefaultSegmentSize = 64 << 20
 const (
 	minSegmentSize = 4 << 10
 	maxSegmentSize = 1 << 40
-	fillChunk      = 1 << 20  // bytes preallocated at a time
-	fillFraction   = 16       // the preallocator wakes after each 1/16 of a chunk is used
+	allocChunk     = 1 << 20  // bytes preallocated at a time
+	allocFraction  = 16       // the preallocator wakes after each 1/16 of a chunk is used
 	aheadMax       = 8 << 20  // maximum bytes preallocated in addition to the reserve
 	smallSync      = 32 << 10 // writes are padded with zeros while syncs are below this size
 	largeWrite     = 64 << 10 // appends of this size are written without being copied

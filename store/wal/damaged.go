@@ -26,16 +26,16 @@ func OpenDamaged(cfg Config) (*Damaged, error) {
 
 // loadHeader reads the header block of segment i into that segment. ok is false if the block is
 // invalid.
-func (d *Damaged) header(i int) (m mark, ok bool, err error) {
+func (d *Damaged) loadHeader(i int) (m flushMark, ok bool, err error) {
 	m, err = readHeader(d.cfg, d.segments[i])
 	if _, corrupt := errors.AsType[*CorruptionError](err); corrupt {
-		return mark{}, false, nil
+		return flushMark{}, false, nil
 	}
 	return m, err == nil, err
 }
 
 // scanSegment opens segment i and calls f with a scanner for it.
-func (d *Damaged) scan(i int, f func(*scanner) error) error {
+func (d *Damaged) scanSegment(i int, f func(*scanner) error) error {
 	s := d.segments[i]
 	file, err := d.cfg.FS.Open(s.path)
 	if err != nil {
@@ -59,16 +59,16 @@ func (d *Damaged) Loss() (record.Loss, error) {
 		return loss, err
 	}
 	i := len(d.segments) - 1
-	m, _, err := d.header(i)
+	m, _, err := d.loadHeader(i)
 	if err != nil {
 		return loss, err
 	}
 	var tail Tail
-	err = d.scan(i, func(s *scanner) error {
+	err = d.scanSegment(i, func(s *scanner) error {
 		from := record.LogEnd{Epoch: lastEpoch(d.segments[i].header.Boundaries), Position: s.base}
-		end, err := s.walk(from, func(record.Header, []byte) error { return nil })
+		end, err := s.walkBatches(from, func(record.Header, []byte) error { return nil })
 		if errors.Is(err, errNoBatch) {
-			tail, err = s.tail(end, true)
+			tail, err = s.examineTail(end, true)
 		}
 		return err
 	})
@@ -91,7 +91,7 @@ func (d *Damaged) Boundaries() ([]record.EpochBoundary, error) {
 		if s.base < d.cfg.Start {
 			continue
 		}
-		if _, ok, err := d.header(i); ok || err != nil {
+		if _, ok, err := d.loadHeader(i); ok || err != nil {
 			return slices.DeleteFunc(slices.Clone(s.header.Boundaries), func(b record.EpochBoundary) bool { return b.Start >= d.cfg.Start }), err
 		}
 	}
@@ -108,9 +108,9 @@ func (d *Damaged) ReadIntact(visit func(batch []byte) error) (record.LogEnd, err
 		if s.base != end.Position {
 			continue
 		}
-		err := d.scan(i, func(s *scanner) (err error) {
+		err := d.scanSegment(i, func(s *scanner) (err error) {
 			s.correct = true
-			end, err = s.walk(end, func(_ record.Header, b []byte) error { return visit(b) })
+			end, err = s.walkBatches(end, func(_ record.Header, b []byte) error { return visit(b) })
 			return err
 		})
 		if err != nil {

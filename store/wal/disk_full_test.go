@@ -42,7 +42,7 @@ func fillUp(t *testing.T, l *wal.Log) record.Position {
 
 // waitUntil checks a condition after each log notification until it is true.
 func waitUntil(l *wal.Log, is func() bool) {
-	signal, cancel := l.Subscribe(record.MovesOfWritten | record.MovesOfFlush)
+	signal, cancel := l.Subscribe(record.WrittenChanged | record.FlushChanged)
 	defer cancel()
 	for !is() {
 		<-signal
@@ -96,10 +96,10 @@ func TestDiskFullFollower(t *testing.T) {
 	disk := vfstest.NewDisk(vfstest.NewMem(), 150<<10)
 	l, _ := open(t, disk, func(c *wal.Config) { c.SegmentSize = 64 << 10 })
 	end := fillUp(t, l)
-	raw := sealed(1, end, "m", 700)
+	raw := sealedBatch(1, end, "m", 700)
 	n := 0
 	for ; ; n++ {
-		_, err := l.AppendRaw(sealed(1, l.Positions().Append, "m", 700))
+		_, err := l.AppendRaw(sealedBatch(1, l.Positions().Append, "m", 700))
 		if err != nil {
 			require.ErrorIs(t, err, wal.ErrFull)
 			break
@@ -107,12 +107,12 @@ func TestDiskFullFollower(t *testing.T) {
 	}
 	require.InDelta(t, 8<<10, n*len(raw), 2000, "half of the reserve")
 	b := ackBatch()
-	_, err := l.AppendRaw(b.Seal(1, l.Positions().Append, 0, stamp, b.Prepare()))
+	_, err := l.AppendRaw(b.Seal(1, l.Positions().Append, 0, stamp, b.BodyChecksum()))
 	require.NoError(t, err)
 	disk.SetFree(1 << 20)
 	waitFull(l, false)
 	at := l.Positions().Append
-	got, err := l.AppendRaw(sealed(1, at, "m", 700))
+	got, err := l.AppendRaw(sealedBatch(1, at, "m", 700))
 	require.NoError(t, err)
 	require.NoError(t, l.WaitFlushed(context.Background(), got))
 }
@@ -134,7 +134,7 @@ func TestFullAfterRestart(t *testing.T) {
 
 // TestWriteRetriesWhenOverwriteNeedsSpace covers copy-on-write file systems. The writer must keep
 // its accepted batches and repeat a short write.
-func TestFullWhereItShouldNotBe(t *testing.T) {
+func TestWriteRetriesWhenOverwriteNeedsSpace(t *testing.T) {
 	for name, match := range map[string]func(vfs.Op) bool{
 		"write":  func(op vfs.Op) bool { return op.Kind == vfs.OpWrite && op.Offset > 0 && op.Length%776 == 0 },
 		"rename": func(op vfs.Op) bool { return op.Kind == vfs.OpRename && strings.HasSuffix(op.Name, ".log") },
@@ -237,7 +237,7 @@ func TestRollNeedsNoSpace(t *testing.T) {
 
 // HoldSpace must wait for an allocation in progress, which could otherwise take the space that the
 // caller frees.
-func TestHoldSpaceWaitsForTheZerosUnderWay(t *testing.T) {
+func TestHoldSpaceWaitsForAllocation(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		var gated atomic.Bool

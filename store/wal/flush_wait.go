@@ -9,7 +9,7 @@ import (
 )
 
 // flushWaiter is a blocked call of WaitFlushed.
-type waiter struct {
+type flushWaiter struct {
 	pos  record.Position
 	done chan error // buffered, so that sending the result never blocks
 }
@@ -18,10 +18,10 @@ type waiter struct {
 // closed or truncated, or if ctx ends. Callers that follow the flush position continuously should
 // use [Log.Subscribe].
 func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
-	w := &waiter{pos, make(chan error, 1)}
+	w := &flushWaiter{pos, make(chan error, 1)}
 	l.mu.Lock()
 	l.mu.waiters = append(l.mu.waiters, w)
-	l.answerWaiters(nothingCut)
+	l.completeWaiters(notTruncated)
 	l.mu.Unlock()
 	select {
 	case err := <-w.done:
@@ -29,7 +29,7 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	case <-ctx.Done():
 	}
 	l.mu.Lock()
-	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(other *waiter) bool { return other == w })
+	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(other *flushWaiter) bool { return other == w })
 	l.mu.Unlock()
 	select {
 	case w.done <- ctx.Err():
@@ -38,12 +38,12 @@ func (l *Log) WaitFlushed(ctx context.Context, pos record.Position) error {
 	return <-w.done
 }
 
-const nothingCut = ^record.Position(0)
+const notTruncated = ^record.Position(0)
 
 // completeWaiters completes each WaitFlushed call whose position is flushed, lies above the
 // truncation point cut, or can no longer be flushed. The caller holds l.mu.
-func (l *Log) answerWaiters(cut record.Position) {
-	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(w *waiter) bool {
+func (l *Log) completeWaiters(cut record.Position) {
+	l.mu.waiters = slices.DeleteFunc(l.mu.waiters, func(w *flushWaiter) bool {
 		switch {
 		case w.pos <= l.mu.pos.Flush:
 			w.done <- nil

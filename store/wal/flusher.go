@@ -24,13 +24,13 @@ func (l *Log) runFlusher() {
 			continue
 		}
 		began := time.Now()
-		err := l.sync(s, from)
+		err := l.syncSegment(s, from)
 		if err == nil {
 			err = l.mark.advance(l.endAt(to)) // update the mark file before acknowledging the flush
 		}
 		l.endFlush(to, time.Since(began), err)
 		if l.cfg.FlushInterval > 0 {
-			l.rest()
+			l.waitFlushInterval()
 		}
 	}
 }
@@ -55,7 +55,7 @@ func (l *Log) awaitWork() bool {
 }
 
 // waitFlushInterval sleeps for Config.FlushInterval, or until the log is closed.
-func (l *Log) rest() {
+func (l *Log) waitFlushInterval() {
 	l.setResting(true)
 	pause := time.NewTimer(l.cfg.FlushInterval)
 	select {
@@ -91,9 +91,9 @@ func (l *Log) beginFlush() (s *segment, from, to record.Position) {
 
 // syncSegment syncs a segment and occasionally updates its flush mark. The mark is in a separate
 // page, so updating it makes a small sync about 25% slower.
-func (l *Log) sync(s *segment, flushed record.Position) error {
+func (l *Log) syncSegment(s *segment, flushed record.Position) error {
 	if int64(flushed-s.base) >= s.marked+l.cfg.SegmentSize/markFraction {
-		if err := s.writeMark(mark{Position: flushed}); err != nil {
+		if err := s.writeMark(flushMark{Position: flushed}); err != nil {
 			return err
 		}
 		s.marked = int64(flushed - s.base)
@@ -113,7 +113,7 @@ func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 		l.fail(err)
 		return
 	}
-	l.mu.metrics.flushed(took)
+	l.mu.metrics.recordFlush(took)
 	l.mu.perSync += (int64(to-l.mu.pos.Flush) - l.mu.perSync) / 8
 	l.advanceFlush(to)
 }
@@ -122,8 +122,8 @@ func (l *Log) endFlush(to record.Position, took time.Duration, err error) {
 func (l *Log) advanceFlush(to record.Position) {
 	if l.mu.pos.Flush < to {
 		l.mu.pos.Flush = to
-		l.flushes.Passed(to, time.Now()) // record the time before notifying waiters
-		l.answerWaiters(nothingCut)
-		l.notify()
+		l.flushes.Advance(to, time.Now()) // record the time before notifying waiters
+		l.completeWaiters(notTruncated)
+		l.notifySubscribers()
 	}
 }

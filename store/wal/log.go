@@ -20,7 +20,7 @@ type Log struct {
 	mark    *markFile
 	reserve int64 // effective Config.ReserveBytes
 
-	writes, flushes timeline.Marks
+	writes, flushes timeline.Timeline
 
 	closing chan struct{} // closed by Close
 	wg      sync.WaitGroup
@@ -42,8 +42,8 @@ type Log struct {
 		queueBytes int64    // size of the queued buffers and of those being written
 		due        bool     // the queue should be written now
 		corked     bool     // new appends do not trigger a write; see Cork
-		waiters    []*waiter
-		cache      cache
+		waiters    []*flushWaiter
+		cache      writeCache
 
 		// These flags coordinate access to the active segment. exclusive blocks the flusher and the
 		// preallocator during a segment roll or a truncation.
@@ -55,11 +55,11 @@ type Log struct {
 
 		perSync int64 // moving average of the bytes per sync
 
-		space  space
+		space  spaceState
 		closed bool
 		err    error // fatal error; wraps ErrFailed
 
-		subs    map[chan struct{}]record.Moves
+		subs    map[chan struct{}]record.PositionMask
 		told    record.Positions // positions at the last subscriber notification
 		metrics Metrics
 	}
@@ -81,7 +81,7 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	}
 	l.work, l.flush = sync.NewCond(&l.mu), sync.NewCond(&l.mu)
 	l.fill, l.room, l.idle = sync.NewCond(&l.mu), sync.NewCond(&l.mu), sync.NewCond(&l.mu)
-	l.mu.subs = map[chan struct{}]record.Moves{}
+	l.mu.subs = map[chan struct{}]record.PositionMask{}
 	found, err := recoverLog(cfg, l.files)
 	if err == nil {
 		l.mark, err = openMarkFile(cfg, record.LogEnd{Epoch: found.report.Epoch, Position: found.report.Append})
@@ -100,10 +100,10 @@ func Open(cfg Config) (*Log, Recovery, error) {
 	if r := found.report; r.TornBytes > 0 {
 		cfg.Logger.Warn("cut the torn tail of the log", "file", r.TornFile, "position", r.Append, "bytes", r.TornBytes, "copy", r.TornCopy)
 	}
-	l.mu.space.tail = layout{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
+	l.mu.space.tail = fileOffset{0, l.mu.segments[len(l.mu.segments)-1].offset(end)}
 	l.wg.Go(l.runWriter)
 	l.wg.Go(l.runFlusher)
-	l.wg.Go(l.runFiller)
+	l.wg.Go(l.runPreallocator)
 	if l.mark != nil {
 		l.wg.Go(l.runMarkSync)
 	}
@@ -126,7 +126,7 @@ func (l *Log) Positions() record.Positions {
 
 // WriteTimes returns when the record at p was written and when it was synced. A time is zero if the
 // event has not happened yet or is no longer retained.
-func (l *Log) Passed(p record.Position) (written, flushed time.Time) {
+func (l *Log) WriteTimes(p record.Position) (written, flushed time.Time) {
 	return l.writes.When(p), l.flushes.When(p)
 }
 
@@ -146,7 +146,7 @@ func (l *Log) Err() error {
 }
 
 // checkUsable returns an error if the log has failed or is closed. The caller holds l.mu.
-func (l *Log) usable() error {
+func (l *Log) checkUsable() error {
 	if l.mu.err != nil {
 		return l.mu.err
 	}
@@ -159,7 +159,7 @@ func (l *Log) usable() error {
 // Subscribe returns a notification channel and a function that cancels the subscription. The
 // channel receives a value when a selected position, [Log.Full] or [Log.Err] changes. Notifications
 // are coalesced, and the channel is never closed.
-func (l *Log) Subscribe(of record.Moves) (<-chan struct{}, func()) {
+func (l *Log) Subscribe(of record.PositionMask) (<-chan struct{}, func()) {
 	c := make(chan struct{}, 1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -173,8 +173,8 @@ func (l *Log) Subscribe(of record.Moves) (<-chan struct{}, func()) {
 
 // notifySubscribers signals the subscribers of the positions that changed, or all subscribers if no
 // position changed. It never blocks. The caller holds l.mu.
-func (l *Log) notify() {
-	moved := l.mu.pos.Moved(l.mu.told)
+func (l *Log) notifySubscribers() {
+	moved := l.mu.pos.ChangedSince(l.mu.told)
 	l.mu.told = l.mu.pos
 	for c, of := range l.mu.subs {
 		if moved != 0 && moved&of == 0 {
@@ -194,9 +194,9 @@ func (l *Log) fail(err error) {
 		return
 	}
 	l.mu.err = fmt.Errorf("%w: %w", ErrFailed, err)
-	l.answerWaiters(nothingCut)
+	l.completeWaiters(notTruncated)
 	l.wakeAll()
-	l.notify()
+	l.notifySubscribers()
 }
 
 func (l *Log) wakeAll() {
@@ -220,7 +220,7 @@ func (l *Log) Close() error {
 	}
 	l.mu.closed, l.mu.corked = true, false
 	l.wakeWriter()
-	l.answerWaiters(nothingCut)
+	l.completeWaiters(notTruncated)
 	close(l.closing)
 	l.wakeAll()
 	l.mu.Unlock()
@@ -228,11 +228,11 @@ func (l *Log) Close() error {
 
 	l.mu.Lock()
 	err, active, flushed := l.mu.err, l.mu.segments[len(l.mu.segments)-1], l.mu.pos.Flush
-	l.notify()
+	l.notifySubscribers()
 	l.mu.Unlock()
 	if err == nil && flushed > active.base {
 		// No I/O is in progress, so the flush mark can record the exact end.
-		err = errors.Join(active.writeMark(mark{Position: flushed}), active.file.Sync())
+		err = errors.Join(active.writeMark(flushMark{Position: flushed}), active.file.Sync())
 	}
 	for _, s := range l.mu.space.spares { // no lock is needed, because the goroutines have exited
 		if derr := l.discardSpare(s); err == nil {
@@ -259,7 +259,7 @@ type Metrics struct {
 	FlushBuckets [20]uint64
 }
 
-func (m *Metrics) flushed(d time.Duration) {
+func (m *Metrics) recordFlush(d time.Duration) {
 	m.Flushes++
 	m.FlushTotal += d
 	m.FlushMax = max(m.FlushMax, d)

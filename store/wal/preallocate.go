@@ -10,7 +10,7 @@ import (
 )
 
 // allocJob describes n bytes to preallocate at offset off, in segment s or in a new spare file.
-type fillJob struct {
+type allocJob struct {
 	s      *segment
 	f      vfs.File // open file of segment s
 	off, n int64
@@ -19,37 +19,37 @@ type fillJob struct {
 
 // runPreallocator allocates disk space ahead of the append position, and creates spare segments
 // when needed. It is the only goroutine of the log that allocates space.
-func (l *Log) runFiller() {
+func (l *Log) runPreallocator() {
 	pause := fullPauseMin
 	for {
-		job, ok := l.nextFill(headerBlock + min(fillChunk, l.cfg.SegmentSize))
+		job, ok := l.waitForAllocJob(headerBlock + min(allocChunk, l.cfg.SegmentSize))
 		if !ok {
 			return
 		}
-		err := l.doFill(&job)
+		err := l.runAllocJob(&job)
 		if vfs.IsFull(err) {
-			l.endFill(job, nil)
-			l.holdFill(pause)
+			l.finishAllocJob(job, nil)
+			l.backOffAllocation(pause)
 			pause = min(2*pause, fullPauseMax)
 			continue
 		}
 		pause = fullPauseMin
-		l.endFill(job, err)
+		l.finishAllocJob(job, err)
 	}
 }
 
 // waitForAllocJob blocks until more space must be preallocated. It returns false when the log is
 // closed or has failed.
-func (l *Log) nextFill(chunk int64) (fillJob, bool) {
+func (l *Log) waitForAllocJob(chunk int64) (allocJob, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for {
 		if l.mu.closed || l.mu.err != nil {
-			return fillJob{}, false
+			return allocJob{}, false
 		}
 		if !l.mu.space.blocked && !l.mu.space.held {
-			if job, ok := l.findFill(chunk); ok {
-				l.mu.space.filling, l.mu.space.busy = job.s, true
+			if job, ok := l.findAllocJob(chunk); ok {
+				l.mu.space.allocating, l.mu.space.busy = job.s, true
 				return job, true
 			}
 		}
@@ -59,11 +59,11 @@ func (l *Log) nextFill(chunk int64) (fillJob, bool) {
 
 // findAllocJob chooses the next range to preallocate. Space that blocked appends need comes first.
 // The caller holds l.mu.
-func (l *Log) findFill(chunk int64) (fillJob, bool) {
+func (l *Log) findAllocJob(chunk int64) (allocJob, bool) {
 	sp := &l.mu.space
 	for i, need := range sp.needs {
-		if s := l.prepared(i); s == nil || s.filled < need {
-			return l.fillOf(i, chunk, max(need, headerBlock+l.cfg.SegmentSize))
+		if s := l.preparedFile(i); s == nil || s.allocated < need {
+			return l.allocJobFor(i, chunk, max(need, headerBlock+l.cfg.SegmentSize))
 		}
 	}
 	from := sp.tail
@@ -72,48 +72,48 @@ func (l *Log) findFill(chunk int64) (fillJob, bool) {
 	}
 	last := len(sp.spares)
 	whole := headerBlock + l.cfg.SegmentSize
-	left, _ := l.left(from)
-	room := l.prepared(last).filled < whole
+	left, _ := l.allocatedAfter(from)
+	room := l.preparedFile(last).allocated < whole
 	switch {
-	case left >= l.reserve+l.ahead():
+	case left >= l.reserve+l.allocAhead():
 		if left > l.reserve {
 			l.setFull(false)
 		}
-		l.mu.space.demand, l.mu.space.needs = layout{}, nil
-		return fillJob{}, false
+		l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
+		return allocJob{}, false
 	case room:
-		return l.fillOf(last, chunk, whole)
+		return l.allocJobFor(last, chunk, whole)
 	}
-	return l.fillOf(last+1, chunk, whole)
+	return l.allocJobFor(last+1, chunk, whole)
 }
 
 // allocAhead returns the number of bytes to preallocate in addition to the reserve. It grows with
 // the amount written, so that an idle log stays small.
-func (l *Log) ahead() int64 {
-	return min(max(fillChunk, 2*int64(l.mu.metrics.Bytes)), aheadMax, l.cfg.SegmentSize/2)
+func (l *Log) allocAhead() int64 {
+	return min(max(allocChunk, 2*int64(l.mu.metrics.Bytes)), aheadMax, l.cfg.SegmentSize/2)
 }
 
-func (l *Log) fillOf(i int, chunk, to int64) (fillJob, bool) {
+func (l *Log) allocJobFor(i int, chunk, to int64) (allocJob, bool) {
 	if i > len(l.mu.space.spares) {
-		return fillJob{create: l.nameSpare(), n: chunk}, true
+		return allocJob{create: l.newSparePath(), n: chunk}, true
 	}
 	if i == 0 && l.mu.exclusive {
-		return fillJob{}, false // endExclusive wakes the preallocator
+		return allocJob{}, false // endExclusive wakes the preallocator
 	}
-	s := l.prepared(i)
-	return fillJob{s: s, f: s.file.File, off: s.filled, n: min(chunk, to-s.filled)}, true
+	s := l.preparedFile(i)
+	return allocJob{s: s, f: s.file.File, off: s.allocated, n: min(chunk, to-s.allocated)}, true
 }
 
 // runAllocJob preallocates the job's range. It sets job.s and job.n to the file and size actually
 // allocated, even after an error.
-func (l *Log) doFill(job *fillJob) error {
+func (l *Log) runAllocJob(job *allocJob) error {
 	if job.s == nil {
 		f, err := l.cfg.FS.Create(job.create)
 		if err != nil {
 			job.n = 0
 			return fmt.Errorf("create spare segment: %w", err)
 		}
-		job.s, job.f = &segment{path: job.create, file: &handle{File: f, path: job.create}}, f
+		job.s, job.f = &segment{path: job.create, file: &fileHandle{File: f, path: job.create}}, f
 	}
 	n, err := vfs.Allocate(job.f, job.off, job.n)
 	job.n = n
@@ -127,12 +127,12 @@ func (l *Log) doFill(job *fillJob) error {
 	return nil
 }
 
-func (l *Log) endFill(job fillJob, err error) {
+func (l *Log) finishAllocJob(job allocJob, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.space.filling, l.mu.space.busy = nil, false
+	l.mu.space.allocating, l.mu.space.busy = nil, false
 	if job.s != nil {
-		job.s.filled = job.off + job.n
+		job.s.allocated = job.off + job.n
 		if job.create != "" {
 			l.mu.space.spares = append(l.mu.space.spares, job.s)
 		}
@@ -145,17 +145,17 @@ func (l *Log) endFill(job fillJob, err error) {
 }
 
 // backOffAllocation marks the disk as full and schedules the next allocation attempt.
-func (l *Log) holdFill(pause time.Duration) {
+func (l *Log) backOffAllocation(pause time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.space.blocked = true
 	l.setFull(true)
-	l.mu.space.demand, l.mu.space.needs = layout{}, nil
-	time.AfterFunc(pause, l.retryFill)
+	l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
+	time.AfterFunc(pause, l.retryAllocation)
 }
 
 // retryAllocation ends the preallocator's backoff.
-func (l *Log) retryFill() {
+func (l *Log) retryAllocation() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.space.blocked = false

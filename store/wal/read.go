@@ -28,7 +28,7 @@ func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte
 
 func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte, error) {
 	for {
-		v, err := l.view(from)
+		v, err := l.viewAt(from)
 		if err != nil || v.end == from {
 			return nil, err
 		}
@@ -36,7 +36,7 @@ func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte
 		if !l.changedSince(v) {
 			return b, err
 		}
-		if err == nil && l.holds(from) {
+		if err == nil && l.isRetained(from) {
 			return b, nil
 		}
 		// The log was trimmed or truncated during the read, so try again.
@@ -44,29 +44,29 @@ func (l *Log) readFile(buf *reuse.Buffer, from record.Position, max int) ([]byte
 }
 
 // segmentView is a snapshot of a segment's path and readable range.
-type view struct {
+type segmentView struct {
 	path       string
 	base, end  record.Position
 	generation uint64
 }
 
-func (v view) offset(p record.Position) int64 { return headerBlock + int64(p-v.base) }
+func (v segmentView) offset(p record.Position) int64 { return headerBlock + int64(p-v.base) }
 
-func (l *Log) view(at record.Position) (view, error) {
+func (l *Log) viewAt(at record.Position) (segmentView, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	pos := l.mu.pos
 	if at < pos.Start {
-		return view{}, fmt.Errorf("%w: %d, start is %d", ErrBelowStart, at, pos.Start)
+		return segmentView{}, fmt.Errorf("%w: %d, start is %d", ErrBelowStart, at, pos.Start)
 	}
 	if at > pos.Append {
-		return view{}, fmt.Errorf("%w: %d, the log ends at %d", ErrPosition, at, pos.Append)
+		return segmentView{}, fmt.Errorf("%w: %d, the log ends at %d", ErrPosition, at, pos.Append)
 	}
 	if at >= pos.Written {
-		return view{end: at}, nil
+		return segmentView{end: at}, nil
 	}
 	i := segmentOf(l.mu.segments, at)
-	return view{path: l.mu.segments[i].path, base: l.mu.segments[i].base, end: l.segmentEnd(i), generation: l.mu.generation}, nil
+	return segmentView{path: l.mu.segments[i].path, base: l.mu.segments[i].base, end: l.segmentEnd(i), generation: l.mu.generation}, nil
 }
 
 // segmentEnd returns the end of the written data in segment i. The caller holds l.mu.
@@ -90,7 +90,7 @@ func segmentOf(segments []*segment, p record.Position) int {
 	return lo
 }
 
-func (l *Log) changedSince(v view) bool {
+func (l *Log) changedSince(v segmentView) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.generation != v.generation
@@ -98,13 +98,13 @@ func (l *Log) changedSince(v view) bool {
 
 // isRetained reports whether a position has not been trimmed. Data read from a trimmed position is
 // invalid, because the file may have been recycled.
-func (l *Log) holds(at record.Position) bool {
+func (l *Log) isRetained(at record.Position) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return at >= l.mu.pos.Start
 }
 
-func (l *Log) readBatches(buf *reuse.Buffer, v view, from record.Position, limit int) ([]byte, error) {
+func (l *Log) readBatches(buf *reuse.Buffer, v segmentView, from record.Position, limit int) ([]byte, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
 		return nil, openError(v.path, v.base, err)
@@ -123,15 +123,15 @@ func (l *Log) readBatches(buf *reuse.Buffer, v view, from record.Position, limit
 		case err == nil && h.Position == at && h.End() <= v.end:
 			whole += int(h.Length)
 			continue
-		case whole > 0 && cutShort(err, h, len(b)-whole):
+		case whole > 0 && isPartialRead(err, h, len(b)-whole):
 			return b[:whole], nil
-		case cutShort(err, h, len(b)) && h.Length > 0 && h.Position == at && h.End() <= v.end:
+		case isPartialRead(err, h, len(b)) && h.Length > 0 && h.Position == at && h.End() <= v.end:
 			b = buf.Sized(int(h.Length))
 			if err := readFull(f, v, b, from); err != nil {
 				return nil, err
 			}
 		default:
-			return nil, damage(v, at, h, err)
+			return nil, corruptBatchError(v, at, h, err)
 		}
 	}
 	return b[:whole], nil
@@ -139,12 +139,12 @@ func (l *Log) readBatches(buf *reuse.Buffer, v view, from record.Position, limit
 
 // isPartialRead reports whether a batch failed verification only because fewer bytes were read than
 // its length.
-func cutShort(err error, h record.Header, have int) bool {
+func isPartialRead(err error, h record.Header, have int) bool {
 	return errors.Is(err, record.ErrShort) && (have < record.HeaderSize || have < int(h.Length))
 }
 
 // readFull fills b from position at. It reports a file that is too short as corruption.
-func readFull(f io.ReaderAt, v view, b []byte, at record.Position) error {
+func readFull(f io.ReaderAt, v segmentView, b []byte, at record.Position) error {
 	n, err := f.ReadAt(b, v.offset(at))
 	if n == len(b) {
 		return nil
@@ -166,7 +166,7 @@ func openError(path string, base record.Position, err error) error {
 	return fmt.Errorf("open segment: %w", err)
 }
 
-func damage(v view, at record.Position, h record.Header, cause error) error {
+func corruptBatchError(v segmentView, at record.Position, h record.Header, cause error) error {
 	if cause == nil {
 		cause = fmt.Errorf("%w: batch of position %d and %d bytes", record.ErrCorrupt, h.Position, h.Length)
 	}
@@ -193,15 +193,15 @@ func (l *Log) ReadRecord(at record.Position) (record.Record, error) {
 // enough to share one file read. It returns an error only if the first record is unreadable.
 func (l *Log) ReadRecords(at []record.Position) ([]record.Record, error) {
 	for {
-		v, err := l.view(at[0])
+		v, err := l.viewAt(at[0])
 		if err == nil && v.end == at[0] {
 			err = fmt.Errorf("%w: %d, nothing is written there", ErrPosition, at[0])
 		}
 		if err != nil {
 			return nil, err
 		}
-		list, err := l.readRecords(v, adjacent(at, v.end))
-		if !l.changedSince(v) || err == nil && l.holds(at[0]) {
+		list, err := l.readRecords(v, adjacentPositions(at, v.end))
+		if !l.changedSince(v) || err == nil && l.isRetained(at[0]) {
 			return list, err
 		}
 	}
@@ -216,7 +216,7 @@ const (
 
 // adjacentPositions returns the leading positions below end that are close enough to share one
 // read.
-func adjacent(at []record.Position, end record.Position) []record.Position {
+func adjacentPositions(at []record.Position, end record.Position) []record.Position {
 	n := 1
 	for n < len(at) && at[n-1] < at[n] && at[n] < end && at[n]-at[n-1] <= gapMax && at[n]-at[0] <= spanMax {
 		n++
@@ -224,7 +224,7 @@ func adjacent(at []record.Position, end record.Position) []record.Position {
 	return at[:n]
 }
 
-func (l *Log) readRecords(v view, at []record.Position) ([]record.Record, error) {
+func (l *Log) readRecords(v segmentView, at []record.Position) ([]record.Record, error) {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
 		return nil, openError(v.path, v.base, err)
@@ -251,13 +251,13 @@ func (l *Log) readRecords(v view, at []record.Position) ([]record.Record, error)
 
 // recordFrom decodes the record at a position. It copies the record from head, which holds data
 // already read from there, or reads it from f if head is too short.
-func recordFrom(f io.ReaderAt, v view, at record.Position, head []byte) (record.Record, error) {
+func recordFrom(f io.ReaderAt, v segmentView, at record.Position, head []byte) (record.Record, error) {
 	n, err := record.RecordLength(head)
 	if err == nil && int64(n) > int64(v.end-at) {
 		err = fmt.Errorf("%w: record of %d bytes reaches beyond the segment", record.ErrCorrupt, n)
 	}
 	if err != nil {
-		return record.Record{}, damage(v, at, record.Header{}, err)
+		return record.Record{}, corruptBatchError(v, at, record.Header{}, err)
 	}
 	b := make([]byte, n) // exact size, because callers account for memory by record size
 	if copy(b, head) < n {
@@ -267,7 +267,7 @@ func recordFrom(f io.ReaderAt, v view, at record.Position, head []byte) (record.
 	}
 	r, err := record.ParseRecord(b, at)
 	if err != nil {
-		return record.Record{}, damage(v, at, record.Header{}, err)
+		return record.Record{}, corruptBatchError(v, at, record.Header{}, err)
 	}
 	return r, nil
 }

@@ -30,7 +30,7 @@ type Recovery struct {
 }
 
 // recoveredLog is the state that recovery reads from the segment files.
-type recovered struct {
+type recoveredLog struct {
 	segments   []*segment
 	boundaries []record.EpochBoundary
 	report     Recovery
@@ -54,36 +54,36 @@ type recovered struct {
 //
 // If a requirement fails, recoverLog returns a *CorruptionError or ErrVersion and leaves the
 // segments unchanged.
-func recoverLog(cfg Config, files *fileCache) (recovered, error) {
+func recoverLog(cfg Config, files *fileCache) (recoveredLog, error) {
 	dir := filepath.Join(cfg.Dir, cfg.Name)
 	if err := vfs.MkdirAll(cfg.FS, dir); err != nil {
-		return recovered{}, fmt.Errorf("make log directory: %w", err)
+		return recoveredLog{}, fmt.Errorf("make log directory: %w", err)
 	}
 	segments, sizes, temps, err := listSegments(cfg, dir)
 	if err != nil {
-		return recovered{}, err
+		return recoveredLog{}, err
 	}
-	var last mark
+	var last flushMark
 	if len(segments) > 0 {
 		if last, err = checkHeaders(cfg, segments, sizes); err != nil {
-			return recovered{}, err
+			return recoveredLog{}, err
 		}
 	}
 	for _, name := range temps {
 		if err := cfg.FS.Remove(name); err != nil {
-			return recovered{}, fmt.Errorf("remove incomplete file: %w", err)
+			return recoveredLog{}, fmt.Errorf("remove incomplete file: %w", err)
 		}
 	}
 	if len(segments) == 0 {
 		s, err := createSegment(cfg, files, segmentHeader{Base: cfg.Start, Boundaries: cfg.Boundaries})
 		if err != nil {
-			return recovered{}, fmt.Errorf("create first segment: %w", err)
+			return recoveredLog{}, fmt.Errorf("create first segment: %w", err)
 		}
-		r := recovered{segments: []*segment{s}, boundaries: slices.Clone(cfg.Boundaries)}
+		r := recoveredLog{segments: []*segment{s}, boundaries: slices.Clone(cfg.Boundaries)}
 		r.report = Recovery{Start: cfg.Start, Append: cfg.Start, Segments: 1, Epoch: lastEpoch(r.boundaries)}
 		return r, nil
 	}
-	r := recovered{segments: segments}
+	r := recoveredLog{segments: segments}
 	for _, s := range segments {
 		for _, b := range s.header.Boundaries {
 			r.addBoundary(b)
@@ -92,25 +92,25 @@ func recoverLog(cfg Config, files *fileCache) (recovered, error) {
 	active := segments[len(segments)-1]
 	active.slot = markA
 	if active.file, err = files.acquire(active.path); err != nil {
-		return recovered{}, fmt.Errorf("open segment: %w", err)
+		return recoveredLog{}, fmt.Errorf("open segment: %w", err)
 	}
 	r.report = Recovery{Start: segments[0].base, Segments: len(segments), Commit: active.header.Commit}
 	if err := r.recoverActive(cfg, active, sizes[len(sizes)-1], last.Position); err != nil {
-		return recovered{}, err
+		return recoveredLog{}, err
 	}
 	// Sync, because a killed process may have left written data unsynced.
 	if err := active.file.Sync(); err != nil {
-		return recovered{}, fmt.Errorf("sync %s: %w", active.path, err)
+		return recoveredLog{}, fmt.Errorf("sync %s: %w", active.path, err)
 	}
 	if err := cfg.FS.SyncDir(dir); err != nil {
-		return recovered{}, fmt.Errorf("sync log directory: %w", err)
+		return recoveredLog{}, fmt.Errorf("sync log directory: %w", err)
 	}
 	r.report.Commit = min(r.report.Commit, r.report.Append)
 	r.report.Epoch = lastEpoch(r.boundaries)
 	return r, nil
 }
 
-func (r *recovered) addBoundary(b record.EpochBoundary) {
+func (r *recoveredLog) addBoundary(b record.EpochBoundary) {
 	if len(r.boundaries) == 0 || r.boundaries[len(r.boundaries)-1].Epoch < b.Epoch {
 		r.boundaries = append(r.boundaries, b)
 	}
@@ -137,18 +137,18 @@ func listSegments(cfg Config, dir string) (segments []*segment, sizes []int64, t
 
 // checkHeaders verifies that all segment headers are valid and that no segment is missing (rules 2
 // and 3 of recoverLog). It returns the flush mark of the last segment.
-func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) {
+func checkHeaders(cfg Config, segments []*segment, sizes []int64) (flushMark, error) {
 	if first := segments[0]; first.base > cfg.Start {
-		return mark{}, &CorruptionError{
+		return flushMark{}, &CorruptionError{
 			File: segmentPath(cfg, cfg.Start), Position: cfg.Start, Expected: "a segment that holds this position",
 			Found: fmt.Sprintf("%s as the oldest segment", filepath.Base(first.path)), Hint: HintRepair,
 		}
 	}
-	var last mark
+	var last flushMark
 	for i, s := range segments {
 		m, err := readHeader(cfg, s)
 		if err != nil {
-			return mark{}, err
+			return flushMark{}, err
 		}
 		last = m
 		if i == 0 {
@@ -156,7 +156,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) 
 		}
 		before := segments[i-1]
 		if end := before.base + record.Position(sizes[i-1]-headerBlock); end != s.base {
-			return mark{}, &CorruptionError{
+			return flushMark{}, &CorruptionError{
 				File: before.path, Position: min(end, s.base),
 				Expected: fmt.Sprintf("%d bytes up to the next segment %s", int64(s.base-before.base)+headerBlock, filepath.Base(s.path)),
 				Found:    fmt.Sprintf("%d bytes; the file is damaged or a segment is missing", sizes[i-1]), Hint: HintRepair,
@@ -164,7 +164,7 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) 
 		}
 	}
 	if last.Sealed {
-		return mark{}, &CorruptionError{
+		return flushMark{}, &CorruptionError{
 			File: segmentPath(cfg, last.Position), Position: last.Position, Expected: "the next segment",
 			Found: "no such file", Hint: HintRepair,
 		}
@@ -172,26 +172,26 @@ func checkHeaders(cfg Config, segments []*segment, sizes []int64) (mark, error) 
 	return last, nil
 }
 
-func readHeader(cfg Config, s *segment) (mark, error) {
+func readHeader(cfg Config, s *segment) (flushMark, error) {
 	f, err := cfg.FS.Open(s.path)
 	if err != nil {
-		return mark{}, openError(s.path, s.base, err)
+		return flushMark{}, openError(s.path, s.base, err)
 	}
 	defer f.Close()
 	b := make([]byte, headerBlock)
 	n, err := f.ReadAt(b, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return mark{}, fmt.Errorf("read header of %s: %w", s.path, err)
+		return flushMark{}, fmt.Errorf("read header of %s: %w", s.path, err)
 	}
 	h, err := decodeHeader(b[:n])
 	if err == nil && h.Base != s.base {
 		err = fmt.Errorf("base position %d", h.Base)
 	}
 	if errors.Is(err, ErrVersion) {
-		return mark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, hintUpgrade)
+		return flushMark{}, fmt.Errorf("open segment %s: %w; %s", s.path, err, hintUpgrade)
 	}
 	if err != nil {
-		return mark{}, &CorruptionError{
+		return flushMark{}, &CorruptionError{
 			File: s.path, Position: s.base, Expected: fmt.Sprintf("a segment header with base position %d", s.base),
 			Found: err.Error(), Hint: HintRepair, Err: err,
 		}
@@ -202,31 +202,31 @@ func readHeader(cfg Config, s *segment) (mark, error) {
 
 // recoverActive scans the last segment and cuts a torn tail (rules 4 and 5 of recoverLog). flushed
 // is the segment's own flush mark.
-func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed record.Position) error {
+func (r *recoveredLog) recoverActive(cfg Config, s *segment, size int64, flushed record.Position) error {
 	marked, err := readMarkFile(cfg)
 	if err != nil {
 		return err
 	}
 	scan := &scanner{f: s.file, size: size, base: s.base}
-	end, bad := scan.walk(record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}, func(h record.Header, _ []byte) error {
+	end, bad := scan.walkBatches(record.LogEnd{Epoch: lastEpoch(r.boundaries), Position: s.base}, func(h record.Header, _ []byte) error {
 		r.addBoundary(record.EpochBoundary{Epoch: h.Epoch, Start: h.Position})
 		r.report.Commit = max(r.report.Commit, h.Commit)
 		return nil
 	})
-	r.report.Append, s.filled = end.Position, size
+	r.report.Append, s.allocated = end.Position, size
 	marked = marked.Max(record.LogEnd{Epoch: end.Epoch, Position: max(flushed, cfg.Flushed)})
 	switch {
 	case !errors.Is(bad, errNoBatch):
 		return fmt.Errorf("scan %s: %w", s.path, bad)
 	case errors.Is(bad, record.ErrVersion):
-		return fmt.Errorf("%w: %w", ErrVersion, damage(view{path: s.path, base: s.base}, end.Position, record.Header{}, bad))
+		return fmt.Errorf("%w: %w", ErrVersion, corruptBatchError(segmentView{path: s.path, base: s.base}, end.Position, record.Header{}, bad))
 	case end.Before(marked):
 		return &CorruptionError{
 			File: s.path, Position: end.Position, Expected: fmt.Sprintf("valid batches up to the flushed position %d", marked.Position),
 			Found: bad.Error(), Hint: HintRepair, Err: bad,
 		}
 	}
-	tail, err := scan.tail(end, s.header.Recycled)
+	tail, err := scan.examineTail(end, s.header.Recycled)
 	if err != nil {
 		return fmt.Errorf("scan %s: %w", s.path, err)
 	}
@@ -241,8 +241,8 @@ func (r *recovered) recoverActive(cfg Config, s *segment, size int64, flushed re
 	if r.report.TornCopy, err = saveTail(cfg, scan, tail); err != nil {
 		return err
 	}
-	r.report.TornBytes, r.report.TornFile, s.filled = tail.Bytes, s.path, s.offset(end.Position)
-	if err := s.file.Truncate(s.filled); err != nil {
+	r.report.TornBytes, r.report.TornFile, s.allocated = tail.Bytes, s.path, s.offset(end.Position)
+	if err := s.file.Truncate(s.allocated); err != nil {
 		return fmt.Errorf("cut torn tail of %s: %w", s.path, err)
 	}
 	return nil

@@ -47,7 +47,7 @@ func openErr(fs vfs.FS) error {
 }
 
 // killedLog returns the disk of a killed process that had flushed n batches.
-func killed(t testing.TB, n, size int) (*vfstest.Mem, []record.Position) {
+func killedLog(t testing.TB, n, size int) (*vfstest.Mem, []record.Position) {
 	mem := vfstest.NewMem()
 	l, _ := open(t, mem)
 	at := fill(t, l, 1, n, size)
@@ -70,7 +70,7 @@ func TestTornTail(t *testing.T) {
 	}
 	for name, cut := range ways {
 		t.Run(name, func(t *testing.T) {
-			base, at := killed(t, 3, 60)
+			base, at := killedLog(t, 3, 60)
 			last, end := at[2], at[3]
 			for p := last; p < end; p++ {
 				mem := cloneOf(base)
@@ -85,7 +85,7 @@ func TestTornTail(t *testing.T) {
 					require.LessOrEqual(t, r.TornBytes, int64(p-last))
 				}
 				// The position can be reused, and the torn batch does not reappear.
-				got, err := l.AppendRaw(sealed(1, last, "new", 10))
+				got, err := l.AppendRaw(sealedBatch(1, last, "new", 10))
 				require.NoError(t, err)
 				require.NoError(t, l.Close())
 				_, r = open(t, mem)
@@ -110,14 +110,14 @@ func setVersion(t *testing.T, fs vfs.FS, name string, v uint32) {
 
 // corruption is damage that recovery must refuse. Its function receives the bases of the three
 // segments and the batch positions.
-type harm struct {
+type corruption struct {
 	name   string
 	change func(t *testing.T, fs *vfstest.Mem, bases, at []record.Position)
 	want   error // expected error; nil means a *CorruptionError
 }
 
-func harms() []harm {
-	return []harm{
+func corruptions() []corruption {
+	return []corruption{
 		{"bit flipped in a flushed batch of the last segment", func(t *testing.T, fs *vfstest.Mem, bases, at []record.Position) {
 			flip(t, fs, segmentName(bases[2]), 4096+70)
 		}, nil},
@@ -155,7 +155,7 @@ func harms() []harm {
 			setVersion(t, fs, segmentName(bases[1]), 3)
 		}, wal.ErrVersion},
 		{"newer batch version in the tail", func(t *testing.T, fs *vfstest.Mem, bases, at []record.Position) {
-			newer := sealed(1, at[len(at)-1], "newer", 10)
+			newer := sealedBatch(1, at[len(at)-1], "newer", 10)
 			newer[4] = 9
 			binary.LittleEndian.PutUint32(newer[52:], crc32.Checksum(newer[:52], crc32.MakeTable(crc32.Castagnoli)))
 			edit(t, fs, segmentName(bases[2]), func(f vfs.File) {
@@ -166,14 +166,14 @@ func harms() []harm {
 	}
 }
 
-func TestRecoveryRefuses(t *testing.T) {
-	for _, c := range harms() {
+func TestRecoveryRejectsCorruption(t *testing.T) {
+	for _, c := range corruptions() {
 		t.Run(c.name, func(t *testing.T) {
-			mem, at := killed(t, 20, 900)
+			mem, at := killedLog(t, 20, 900)
 			bases := segmentBases(t, mem)
 			require.Len(t, bases, 3)
 			c.change(t, mem, bases, at)
-			before := snapshot(t, mem)
+			before := segmentContents(t, mem)
 			err := openErr(mem)
 			require.Error(t, err)
 			if c.want != nil {
@@ -184,7 +184,7 @@ func TestRecoveryRefuses(t *testing.T) {
 				require.NotEmpty(t, damaged.File)
 				require.NotEmpty(t, damaged.Hint)
 			}
-			require.Equal(t, before, snapshot(t, mem), "recovery changed files that it refuses")
+			require.Equal(t, before, segmentContents(t, mem), "recovery changed files that it refuses")
 		})
 	}
 }
@@ -206,7 +206,7 @@ func segmentBases(t testing.TB, fs vfs.FS) []record.Position {
 }
 
 // segmentContents describes the content of all segments.
-func snapshot(t testing.TB, fs vfs.FS) map[string]string {
+func segmentContents(t testing.TB, fs vfs.FS) map[string]string {
 	infos, err := fs.List("/data/log")
 	require.NoError(t, err)
 	out := map[string]string{}
@@ -255,7 +255,7 @@ func TestRecovery(t *testing.T) {
 		require.Equal(t, at[2], damaged.Position)
 	})
 	t.Run("damage in an earlier segment is found by reading", func(t *testing.T) {
-		mem, at := killed(t, 20, 900)
+		mem, at := killedLog(t, 20, 900)
 		flip(t, mem, segmentName(0), 4096+int64(at[2])+80)
 		l, _ := open(t, mem)
 		b, err := l.Read(0, int(at[2]))
@@ -272,7 +272,7 @@ func TestRecovery(t *testing.T) {
 		}
 	})
 	t.Run("leftovers of a creation are removed", func(t *testing.T) {
-		mem, at := killed(t, 3, 60)
+		mem, at := killedLog(t, 3, 60)
 		f, err := mem.Create(segmentName(999) + ".tmp")
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
@@ -305,7 +305,7 @@ func TestRecoveryReports(t *testing.T) {
 		at := fill(t, l, 1, 2, 60)
 		mem = mem.Kill()
 		edit(t, mem, segmentName(0), func(f vfs.File) {
-			_, err := f.WriteAt(sealed(1, at[2], "unsynced", 10), 4096+int64(at[2]))
+			_, err := f.WriteAt(sealedBatch(1, at[2], "unsynced", 10), 4096+int64(at[2]))
 			require.NoError(t, err)
 		})
 		synced := false

@@ -15,7 +15,7 @@ import (
 
 // recycledLog appends and trims until the active segment is a recycled file with room for a few
 // more batches. It returns the positions of the retained batches and the end of the log.
-func recycled(t *testing.T, fs vfs.FS) (l *wal.Log, at []record.Position) {
+func recycledLog(t *testing.T, fs vfs.FS) (l *wal.Log, at []record.Position) {
 	l, _ = open(t, fs)
 	for l.Positions().Append < 1<<20 {
 		end, err := l.Append(1, 0, newBatch("m", 700))
@@ -48,7 +48,7 @@ func info(t *testing.T, fs vfs.FS, base record.Position) wal.SegmentInfo {
 // and keeps all flushed batches.
 func TestRecycledSegmentAfterACrash(t *testing.T) {
 	mem := vfstest.NewMem()
-	l, at := recycled(t, mem)
+	l, at := recycledLog(t, mem)
 	end := at[len(at)-1]
 	start := func(c *wal.Config) { c.Start = at[0] }
 	for seed := range uint64(64) {
@@ -70,13 +70,13 @@ func TestRecycledSegmentAfterACrash(t *testing.T) {
 
 // TestRecycledSegmentCutsBatchesAfterGap checks that recovery removes a batch that follows a lost
 // one. Otherwise a new batch could fill the gap and revive it.
-func TestRecycledSegmentForgetsWhatWasCutOff(t *testing.T) {
+func TestRecycledSegmentCutsBatchesAfterGap(t *testing.T) {
 	mem := vfstest.NewMem()
-	l, at := recycled(t, mem)
+	l, at := recycledLog(t, mem)
 	end := at[len(at)-1]
 	require.NoError(t, l.Close())
-	lost := sealed(1, end, "lost", 700)
-	kept := sealed(1, end+record.Position(len(lost)), "kept", 700)
+	lost := sealedBatch(1, end, "lost", 700)
+	kept := sealedBatch(1, end+record.Position(len(lost)), "kept", 700)
 	edit(t, mem, segmentName(at[0]), func(f vfs.File) {
 		_, err := f.WriteAt(kept, 4096+int64(end-at[0])+int64(len(lost)))
 		require.NoError(t, err)
@@ -85,7 +85,7 @@ func TestRecycledSegmentForgetsWhatWasCutOff(t *testing.T) {
 	l, r := open(t, mem, start)
 	require.Equal(t, end, r.Append)
 	require.Positive(t, r.TornBytes)
-	next, err := l.AppendRaw(sealed(2, end, "lost", 700))
+	next, err := l.AppendRaw(sealedBatch(2, end, "lost", 700))
 	require.NoError(t, err)
 	require.Equal(t, end+record.Position(len(lost)), next, "the gap is filled exactly")
 	require.NoError(t, l.WaitFlushed(context.Background(), next))
@@ -96,7 +96,7 @@ func TestRecycledSegmentForgetsWhatWasCutOff(t *testing.T) {
 
 // TestReadsOfTrimmedSegments checks that reads below the start fail, even if the file is still open
 // and is being recycled.
-func TestReadsOfFreedSegments(t *testing.T) {
+func TestReadsOfTrimmedSegments(t *testing.T) {
 	mem := vfstest.NewMem()
 	l, _ := open(t, mem)
 	add := func() (at record.Position, id string) {

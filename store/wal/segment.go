@@ -27,11 +27,11 @@ type segment struct {
 	header segmentHeader
 
 	// The following fields are used only for the active segment and spares.
-	file   *handle
-	filled int64 // file offset up to which space is allocated; guarded by Log.mu
-	padded int64 // file offset up to which blocks were written, a hint; guarded by Log.mu
-	marked int64 // bytes of the segment below the last flush mark; guarded like slot
-	slot   int64 // file offset of the next flush mark; owned by the flusher or exclusive holder
+	file      *fileHandle
+	allocated int64 // file offset up to which space is allocated; guarded by Log.mu
+	padded    int64 // file offset up to which blocks were written, a hint; guarded by Log.mu
+	marked    int64 // bytes of the segment below the last flush mark; guarded like slot
+	slot      int64 // file offset of the next flush mark; owned by the flusher or exclusive holder
 
 	recycled bool // this spare reuses the file of a trimmed segment
 }
@@ -39,7 +39,7 @@ type segment struct {
 func (s *segment) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
 
 // writeMark overwrites the older of the segment's two flush marks.
-func (s *segment) writeMark(m mark) error {
+func (s *segment) writeMark(m flushMark) error {
 	if _, err := s.file.WriteAt(m.encode(), s.slot); err != nil {
 		return fmt.Errorf("write flush mark of %s: %w", s.path, err)
 	}
@@ -48,7 +48,7 @@ func (s *segment) writeMark(m mark) error {
 }
 
 // resetMarks durably overwrites both flush marks, which is the only way to lower the mark.
-func resetMarks(f vfs.File, m mark) error {
+func resetMarks(f vfs.File, m flushMark) error {
 	b := make([]byte, headerBlock-markA)
 	copy(b, m.encode())
 	copy(b[markB-markA:], m.encode())
@@ -83,10 +83,10 @@ func ParseSegmentName(name string) (record.Position, bool) {
 // a complete header.
 func createSegment(cfg Config, files *fileCache, h segmentHeader) (*segment, error) {
 	s := &segment{base: h.Base, path: segmentPath(cfg, h.Base), header: h, slot: markA}
-	err := vfs.WriteAside(cfg.FS, s.path, func(f vfs.File) error {
-		b := make([]byte, headerBlock+min(fillChunk, cfg.SegmentSize))
+	err := vfs.WriteFileFunc(cfg.FS, s.path, func(f vfs.File) error {
+		b := make([]byte, headerBlock+min(allocChunk, cfg.SegmentSize))
 		copy(b, h.encode())
-		s.filled, s.padded = int64(len(b)), int64(len(b))
+		s.allocated, s.padded = int64(len(b)), int64(len(b))
 		_, err := f.WriteAt(b, 0)
 		return err
 	})
@@ -102,12 +102,12 @@ func createSegment(cfg Config, files *fileCache, h segmentHeader) (*segment, err
 type fileCache struct {
 	fs    vfs.FS
 	mu    sync.Mutex
-	files map[string]*handle
+	files map[string]*fileHandle
 	clock uint64
 }
 
 // fileHandle is a reference-counted open file.
-type handle struct {
+type fileHandle struct {
 	vfs.File
 	path    string
 	refs    int
@@ -115,26 +115,26 @@ type handle struct {
 	dropped bool
 }
 
-func newFileCache(fs vfs.FS) *fileCache { return &fileCache{fs: fs, files: map[string]*handle{}} }
+func newFileCache(fs vfs.FS) *fileCache { return &fileCache{fs: fs, files: map[string]*fileHandle{}} }
 
 // acquire returns a reference to a file, and opens the file if it is not cached. The caller must
 // release the reference.
-func (c *fileCache) acquire(path string) (*handle, error) {
-	if h := c.join(path, nil); h != nil {
+func (c *fileCache) acquire(path string) (*fileHandle, error) {
+	if h := c.addReference(path, nil); h != nil {
 		return h, nil
 	}
 	f, err := c.fs.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	h := c.join(path, f)
+	h := c.addReference(path, f)
 	if h.File != f {
 		f.Close() // another goroutine opened the file first
 	}
 	return h, nil
 }
 
-func (c *fileCache) join(path string, f vfs.File) *handle {
+func (c *fileCache) addReference(path string, f vfs.File) *fileHandle {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.files[path]
@@ -142,7 +142,7 @@ func (c *fileCache) join(path string, f vfs.File) *handle {
 		if f == nil {
 			return nil
 		}
-		h = &handle{File: f, path: path}
+		h = &fileHandle{File: f, path: path}
 		c.files[path] = h
 	}
 	h.refs++
@@ -151,14 +151,14 @@ func (c *fileCache) join(path string, f vfs.File) *handle {
 	return h
 }
 
-func (c *fileCache) release(h *handle) error {
+func (c *fileCache) release(h *fileHandle) error {
 	c.mu.Lock()
 	h.refs--
-	victim := (*handle)(nil)
+	victim := (*fileHandle)(nil)
 	if h.refs == 0 && h.dropped {
 		victim = h
 	} else if len(c.files) > maxOpenFiles {
-		victim = c.evict()
+		victim = c.evictOldest()
 	}
 	c.mu.Unlock()
 	if victim == nil {
@@ -169,8 +169,8 @@ func (c *fileCache) release(h *handle) error {
 
 // evictOldest removes the least recently used idle file from the cache and returns it. The caller
 // holds c.mu.
-func (c *fileCache) evict() *handle {
-	var oldest *handle
+func (c *fileCache) evictOldest() *fileHandle {
+	var oldest *fileHandle
 	for _, h := range c.files {
 		if h.refs == 0 && (oldest == nil || h.used < oldest.used) {
 			oldest = h
@@ -202,7 +202,7 @@ func (c *fileCache) drop(path string) error {
 func (c *fileCache) close() error {
 	c.mu.Lock()
 	files := c.files
-	c.files = map[string]*handle{}
+	c.files = map[string]*fileHandle{}
 	c.mu.Unlock()
 	var first error
 	for _, h := range files {

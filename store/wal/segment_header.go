@@ -107,12 +107,12 @@ func decodeHeader(b []byte) (segmentHeader, error) {
 }
 
 // flushMark records in the segment header how far the segment is known to be synced.
-type mark struct {
+type flushMark struct {
 	Position record.Position
 	Sealed   bool
 }
 
-func (m mark) encode() []byte {
+func (m flushMark) encode() []byte {
 	b := make([]byte, markSize)
 	binary.LittleEndian.PutUint64(b, uint64(m.Position))
 	if m.Sealed {
@@ -123,14 +123,14 @@ func (m mark) encode() []byte {
 }
 
 // decodeMarks returns the highest valid flush mark of a header block, or the zero mark.
-func decodeMarks(b []byte) mark {
-	var best mark
+func decodeMarks(b []byte) flushMark {
+	var best flushMark
 	for _, at := range []int{markA, markB} {
 		s := b[at : at+markSize]
 		if crc32.Checksum(s[:12], castagnoli) != binary.LittleEndian.Uint32(s[12:]) {
 			continue
 		}
-		m := mark{
+		m := flushMark{
 			Position: record.Position(binary.LittleEndian.Uint64(s)),
 			Sealed:   binary.LittleEndian.Uint32(s[8:]) == markSealed,
 		}

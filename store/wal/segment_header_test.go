@@ -20,7 +20,7 @@ func TestHeader(t *testing.T) {
 	got, err := decodeHeader(b)
 	require.NoError(t, err)
 	require.Equal(t, h.Boundaries[300-maxBoundaries:], got.Boundaries, "the newest are kept")
-	require.Equal(t, mark{}, decodeMarks(b))
+	require.Equal(t, flushMark{}, decodeMarks(b))
 	for n := range headerBlock {
 		_, err := decodeHeader(b[:n])
 		require.Error(t, err)
@@ -41,12 +41,12 @@ func TestHeader(t *testing.T) {
 
 func TestMarks(t *testing.T) {
 	b := segmentHeader{}.encode()
-	copy(b[markA:], mark{Position: 7}.encode())
-	require.Equal(t, mark{Position: 7}, decodeMarks(b))
-	copy(b[markB:], mark{Position: 9, Sealed: true}.encode())
-	require.Equal(t, mark{Position: 9, Sealed: true}, decodeMarks(b))
+	copy(b[markA:], flushMark{Position: 7}.encode())
+	require.Equal(t, flushMark{Position: 7}, decodeMarks(b))
+	copy(b[markB:], flushMark{Position: 9, Sealed: true}.encode())
+	require.Equal(t, flushMark{Position: 9, Sealed: true}, decodeMarks(b))
 	b[markB+3] ^= 1 // simulate a torn mark
-	require.Equal(t, mark{Position: 7}, decodeMarks(b))
+	require.Equal(t, flushMark{Position: 7}, decodeMarks(b))
 }
 
 func FuzzDecodeHeader(f *testing.F) {

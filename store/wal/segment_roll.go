@@ -13,7 +13,7 @@ import (
 func (l *Log) beginExclusive() {
 	l.mu.exclusive = true
 	active := l.mu.segments[len(l.mu.segments)-1]
-	for l.mu.busyFlush || l.mu.space.filling == active {
+	for l.mu.busyFlush || l.mu.space.allocating == active {
 		l.idle.Wait()
 	}
 }
@@ -22,7 +22,7 @@ func (l *Log) beginExclusive() {
 // l.mu.
 func (l *Log) endExclusive() {
 	l.mu.exclusive = false
-	l.forgetDemand()
+	l.resetDemand()
 	l.wakeAll()
 }
 
@@ -31,7 +31,7 @@ func (l *Log) endExclusive() {
 //
 // Recovery depends on the order of the steps. The old segment durably has its final size before the
 // new one appears, and is marked as sealed only afterwards.
-func (l *Log) roll(old *segment, base record.Position) error {
+func (l *Log) rollSegment(old *segment, base record.Position) error {
 	l.mu.Lock()
 	l.beginExclusive()
 	h := segmentHeader{Base: base, Commit: min(l.mu.commit, base)}
@@ -48,7 +48,7 @@ func (l *Log) roll(old *segment, base record.Position) error {
 	l.mu.Unlock()
 
 	path := segmentPath(l.cfg, base)
-	err := l.patiently(func() error { return l.replaceActive(old, next, path, h) })
+	err := l.retryWhileFull(func() error { return l.replaceActive(old, next, path, h) })
 	if err == nil {
 		err = l.mark.advance(l.endAt(base))
 	}
@@ -58,7 +58,7 @@ func (l *Log) roll(old *segment, base record.Position) error {
 	if err == nil {
 		old.file = nil
 		next.base, next.path, next.header, next.slot = base, path, h, markA
-		next.file = l.files.join(path, next.file.File)
+		next.file = l.files.addReference(path, next.file.File)
 		l.mu.space.spares = l.mu.space.spares[1:]
 		l.mu.space.tail.file--
 		l.mu.segments = append(l.mu.segments, next)
@@ -78,25 +78,25 @@ func (l *Log) replaceActive(old, next *segment, path string, h segmentHeader) er
 	if err := old.file.Truncate(old.offset(h.Base)); err != nil {
 		return err
 	}
-	if err := vfs.Final(old.file.Sync()); err != nil {
+	if err := vfs.NonRetryable(old.file.Sync()); err != nil {
 		return err
 	}
 	if _, err := next.file.WriteAt(h.encode(), 0); err != nil {
 		return err
 	}
-	if err := vfs.Final(next.file.Sync()); err != nil {
+	if err := vfs.NonRetryable(next.file.Sync()); err != nil {
 		return err
 	}
 	if err := l.cfg.FS.Rename(next.path, path); err != nil {
 		return err
 	}
-	if err := vfs.Final(l.cfg.FS.SyncDir(filepath.Dir(path))); err != nil {
+	if err := vfs.NonRetryable(l.cfg.FS.SyncDir(filepath.Dir(path))); err != nil {
 		return err
 	}
-	if err := vfs.Final(old.writeMark(mark{Position: h.Base, Sealed: true})); err != nil {
+	if err := vfs.NonRetryable(old.writeMark(flushMark{Position: h.Base, Sealed: true})); err != nil {
 		return err
 	}
-	if err := vfs.Final(old.file.Sync()); err != nil {
+	if err := vfs.NonRetryable(old.file.Sync()); err != nil {
 		return err
 	}
 	return l.files.release(old.file)

@@ -14,39 +14,41 @@ import (
 // full disk before any accepted batch depends on the space.
 
 // fileOffset is a location in the active segment or in a spare.
-type layout struct {
+type fileOffset struct {
 	file int   // 0 is the active segment, 1 the first spare, and so on
 	off  int64 // byte offset in that file
 }
 
-func (a layout) before(b layout) bool { return a.file < b.file || a.file == b.file && a.off < b.off }
+func (a fileOffset) before(b fileOffset) bool {
+	return a.file < b.file || a.file == b.file && a.off < b.off
+}
 
 // spaceState tracks preallocated disk space. It is guarded by Log.mu.
-type space struct {
-	tail   layout     // location of the next batch
+type spaceState struct {
+	tail   fileOffset // location of the next batch
 	spares []*segment // preallocated files that become the next segments
 	named  uint64     // number of spare names generated since Open
 
 	// demand is the furthest location that a blocked append needs. needs holds the size to which
 	// each file must be allocated for it.
-	demand layout
+	demand fileOffset
 	needs  []int64
 
-	used    int64    // bytes written since the preallocator was last woken
-	filling *segment // segment that the preallocator is extending
-	busy    bool     // the preallocator is running a job
-	blocked bool     // the preallocator is backing off after a full disk
-	held    bool     // allocation is suspended by HoldSpace
-	full    bool     // the preallocator found the disk full and has not caught up
-	stuck   bool     // a write found the disk full and is being retried
+	used         int64    // bytes written since the preallocator was last woken
+	allocating   *segment // segment that the preallocator is extending
+	busy         bool     // the preallocator is running a job
+	blocked      bool     // the preallocator is backing off after a full disk
+	held         bool     // allocation is suspended by HoldSpace
+	full         bool     // the preallocator found the disk full and has not caught up
+	writeBlocked bool     // a write found the disk full and is being retried
 }
 
 // offsetAfter returns the location after a batch of size bytes that is placed at at. As in the
 // writer, a batch that exceeds the segment's remaining space goes to the next segment, unless the
 // segment is empty.
-func (l *Log) following(at layout, size int64) layout {
+func (l *Log) offsetAfter(at fileOffset, size int64) fileOffset {
 	if at.off > headerBlock && at.off-headerBlock+size > l.cfg.SegmentSize {
-		at = layout{at.file + 1, headerBlock}
+		at = fileOffset{at.file + 1, headerBlock}
 	}
 	at.off += size
 	return at
@@ -54,7 +56,7 @@ func (l *Log) following(at layout, size int64) layout {
 
 // preparedFile returns the active segment for i = 0, or else the i-th spare, or nil if it does not
 // exist. The caller holds l.mu.
-func (l *Log) prepared(i int) *segment {
+func (l *Log) preparedFile(i int) *segment {
 	if i == 0 {
 		return l.mu.segments[len(l.mu.segments)-1]
 	}
@@ -66,14 +68,14 @@ func (l *Log) prepared(i int) *segment {
 
 // allocatedAfter returns the number of allocated bytes after a location. The second result is false
 // if allocation has not reached the location. The caller holds l.mu.
-func (l *Log) left(at layout) (int64, bool) {
-	s := l.prepared(at.file)
-	if s == nil || s.filled < at.off {
+func (l *Log) allocatedAfter(at fileOffset) (int64, bool) {
+	s := l.preparedFile(at.file)
+	if s == nil || s.allocated < at.off {
 		return 0, false
 	}
-	sum := s.filled - at.off
+	sum := s.allocated - at.off
 	for _, s := range l.mu.space.spares[at.file:] {
-		sum += s.filled - headerBlock
+		sum += s.allocated - headerBlock
 	}
 	return sum, true
 }
@@ -87,41 +89,41 @@ const (
 	urgent     urgency = 0 // may use the whole reserve
 )
 
-func (l *Log) reserved(u urgency) int64 { return l.reserve * int64(u) / 2 }
+func (l *Log) reservedFrom(u urgency) int64 { return l.reserve * int64(u) / 2 }
 
 // waitForSpace waits until space for batches of the given sizes is allocated, and returns the
 // location after them. It returns ErrFull instead of waiting on a full disk. The caller holds l.mu.
-func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (layout, error) {
+func (l *Log) waitForSpace(u urgency, total int64, sizes ...int64) (fileOffset, error) {
 	for {
-		if err := l.waitForRoom(total); err != nil {
-			return layout{}, err
+		if err := l.waitForQueue(total); err != nil {
+			return fileOffset{}, err
 		}
 		end, holds := l.mu.space.tail, true
 		for _, size := range sizes {
-			end = l.following(end, size)
-			s := l.prepared(end.file)
-			holds = holds && s != nil && end.off <= s.filled
+			end = l.offsetAfter(end, size)
+			s := l.preparedFile(end.file)
+			holds = holds && s != nil && end.off <= s.allocated
 		}
-		if left, ok := l.left(end); holds && ok && left >= l.reserved(u) {
+		if left, ok := l.allocatedAfter(end); holds && ok && left >= l.reservedFrom(u) {
 			return end, nil
 		}
-		if l.mu.space.full || l.mu.space.stuck {
-			return layout{}, fmt.Errorf("%w: %d bytes at position %d", ErrFull, total, l.mu.pos.Append)
+		if l.mu.space.full || l.mu.space.writeBlocked {
+			return fileOffset{}, fmt.Errorf("%w: %d bytes at position %d", ErrFull, total, l.mu.pos.Append)
 		}
-		l.request(end, sizes)
+		l.requestSpace(end, sizes)
 		l.room.Wait()
 	}
 }
 
 // requestSpace asks the preallocator to allocate space for blocked batches. The caller holds l.mu.
-func (l *Log) request(end layout, sizes []int64) {
+func (l *Log) requestSpace(end fileOffset, sizes []int64) {
 	sp := &l.mu.space
 	if sp.demand.before(end) {
 		sp.demand = end
 	}
 	at := sp.tail
 	for _, size := range sizes {
-		at = l.following(at, size)
+		at = l.offsetAfter(at, size)
 		for len(sp.needs) <= at.file {
 			sp.needs = append(sp.needs, 0)
 		}
@@ -132,8 +134,8 @@ func (l *Log) request(end layout, sizes []int64) {
 
 // resetDemand makes blocked appends repeat their space requests after the set of files has changed.
 // The caller holds l.mu.
-func (l *Log) forgetDemand() {
-	l.mu.space.demand, l.mu.space.needs = layout{}, nil
+func (l *Log) resetDemand() {
+	l.mu.space.demand, l.mu.space.needs = fileOffset{}, nil
 	l.room.Broadcast()
 }
 
@@ -142,7 +144,7 @@ func (l *Log) forgetDemand() {
 func (l *Log) Full() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.space.full || l.mu.space.stuck
+	return l.mu.space.full || l.mu.space.writeBlocked
 }
 
 // HoldSpace(true) stops the log from allocating disk space, as if the disk were full, until
@@ -154,7 +156,7 @@ func (l *Log) HoldSpace(held bool) {
 	l.mu.space.held = held
 	if held {
 		l.setFull(true)
-		l.forgetDemand()
+		l.resetDemand()
 		for l.mu.space.busy {
 			l.idle.Wait()
 		}
@@ -175,21 +177,21 @@ func (l *Log) setFull(full bool) {
 	} else {
 		l.cfg.Logger.Info("the disk has space again", "dir", l.cfg.Dir)
 	}
-	l.notify()
+	l.notifySubscribers()
 	l.room.Broadcast()
 }
 
 // retryWhileFull repeats a write while the disk is full. A short write is harmless, because the
 // retry writes the same bytes at the same offset.
-func (l *Log) patiently(write func() error) error {
+func (l *Log) retryWhileFull(write func() error) error {
 	pause := fullPauseMin
 	for {
 		err := write()
 		full := vfs.IsFull(err)
 		l.mu.Lock()
-		if l.mu.space.stuck != full {
-			l.mu.space.stuck = full
-			l.notify()
+		if l.mu.space.writeBlocked != full {
+			l.mu.space.writeBlocked = full
+			l.notifySubscribers()
 			l.room.Broadcast()
 		}
 		l.mu.Unlock()

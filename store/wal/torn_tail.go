@@ -46,7 +46,7 @@ func (t Tail) Corrupt() bool { return t.Complete || t.Commit > t.From.Position }
 // returns only errors from r.
 func ReadTail(r io.ReaderAt, size int64, info SegmentInfo, from record.LogEnd) (Tail, error) {
 	s := scanner{f: r, size: size, base: info.Base}
-	return s.tail(from, info.Recycled)
+	return s.examineTail(from, info.Recycled)
 }
 
 // errNoBatch means that no valid batch starts at the scanned position.
@@ -66,7 +66,7 @@ type scanner struct {
 func (s *scanner) offset(p record.Position) int64 { return headerBlock + int64(p-s.base) }
 
 // readBytes returns n bytes at off, or fewer at the end of the file.
-func (s *scanner) bytes(off, n int64) ([]byte, error) {
+func (s *scanner) readBytes(off, n int64) ([]byte, error) {
 	if n = min(n, s.size-off); n <= 0 {
 		return nil, nil
 	}
@@ -83,9 +83,9 @@ func (s *scanner) bytes(off, n int64) ([]byte, error) {
 
 // readBatch reads and verifies the batch that continues the log at end. It reports an invalid batch
 // as errNoBatch. Other errors are I/O errors.
-func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
+func (s *scanner) readBatch(end record.LogEnd) (record.Header, []byte, error) {
 	off := s.offset(end.Position)
-	b, err := s.bytes(off, record.HeaderSize)
+	b, err := s.readBytes(off, record.HeaderSize)
 	if err != nil {
 		return record.Header{}, nil, err
 	}
@@ -94,7 +94,7 @@ func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
 	}
 	h, bad := record.ParseHeader(b)
 	if bad == nil {
-		if b, err = s.bytes(off, int64(h.Length)); err != nil {
+		if b, err = s.readBytes(off, int64(h.Length)); err != nil {
 			return h, nil, err
 		}
 		if h, bad = record.Verify(b); bad != nil && s.correct && record.CorrectHeader(b) && record.CorrectBody(b) {
@@ -112,9 +112,9 @@ func (s *scanner) batch(end record.LogEnd) (record.Header, []byte, error) {
 
 // walkBatches visits the valid batches from end onwards and returns their end. The error is never
 // nil. It wraps errNoBatch unless reading or visit failed.
-func (s *scanner) walk(end record.LogEnd, visit func(record.Header, []byte) error) (record.LogEnd, error) {
+func (s *scanner) walkBatches(end record.LogEnd, visit func(record.Header, []byte) error) (record.LogEnd, error) {
 	for {
-		h, b, err := s.batch(end)
+		h, b, err := s.readBatch(end)
 		if err == nil {
 			err = visit(h, b)
 		}
@@ -127,7 +127,7 @@ func (s *scanner) walk(end record.LogEnd, visit func(record.Header, []byte) erro
 
 // examineTail examines the bytes after the valid batches. In a recycled file, stale bytes of the
 // previous segment are not part of the tail.
-func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
+func (s *scanner) examineTail(from record.LogEnd, recycled bool) (Tail, error) {
 	t, off := Tail{From: from, Reach: from}, s.offset(from.Position)
 	var firstEnd record.Position // end of the first invalid batch, 0 if there is no trace of one
 	for next := off; ; {
@@ -148,7 +148,7 @@ func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
 		t.Bytes = min(next, s.size) - off
 	}
 	if firstEnd == 0 {
-		b, err := s.bytes(off, record.HeaderSize)
+		b, err := s.readBytes(off, record.HeaderSize)
 		if err != nil {
 			return t, err
 		}
@@ -177,7 +177,7 @@ func (s *scanner) tail(from record.LogEnd, recycled bool) (Tail, error) {
 // inside a header that starts there. A file that ends exactly at end is normal after a segment roll
 // or a truncation.
 func (s *scanner) endsInsideBatch(end int64) (bool, error) {
-	b, err := s.bytes(end, record.HeaderSize)
+	b, err := s.readBytes(end, record.HeaderSize)
 	return end > s.size || len(b) < record.HeaderSize && !isZero(b), err
 }
 
@@ -185,7 +185,7 @@ func (s *scanner) endsInsideBatch(end int64) (bool, error) {
 // its own position. Such a batch was written to this segment.
 func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 	for off < s.size {
-		b, err := s.bytes(off, 16*sectorSize)
+		b, err := s.readBytes(off, 16*sectorSize)
 		if err != nil {
 			return record.Header{}, false, err
 		}
@@ -195,7 +195,7 @@ func (s *scanner) findHeader(off int64) (record.Header, bool, error) {
 			continue
 		}
 		off += int64(i)
-		if b, err = s.bytes(off, record.HeaderSize); err != nil {
+		if b, err = s.readBytes(off, record.HeaderSize); err != nil {
 			return record.Header{}, false, err
 		}
 		if h, bad := record.ParseHeader(b); bad == nil && s.offset(h.Position) == off {
@@ -214,7 +214,7 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 	if end > s.size {
 		return false, nil
 	}
-	whole, err := s.bytes(off, end-off)
+	whole, err := s.readBytes(off, end-off)
 	if err != nil {
 		return false, err
 	}
@@ -222,12 +222,12 @@ func (s *scanner) fullyWritten(off, end int64) (bool, error) {
 		return true, nil
 	}
 	for at := off; at < end; at += sectorSize - at%sectorSize {
-		b, err := s.bytes(at, min(sectorSize-at%sectorSize, end-at))
+		b, err := s.readBytes(at, min(sectorSize-at%sectorSize, end-at))
 		if err != nil || isZero(b) {
 			return false, err
 		}
 	}
-	b, err := s.bytes(end-zeroSuffix, zeroSuffix)
+	b, err := s.readBytes(end-zeroSuffix, zeroSuffix)
 	return !isZero(b), err
 }
 
@@ -237,7 +237,7 @@ func isZero(b []byte) bool { return len(bytes.TrimRight(b, "\x00")) == 0 }
 func (s *scanner) nonZero(off int64) (int64, error) {
 	var last int64
 	for at := off; at < s.size; {
-		b, err := s.bytes(at, readChunk)
+		b, err := s.readBytes(at, readChunk)
 		if err != nil {
 			return 0, err
 		}
@@ -256,7 +256,7 @@ func saveTail(cfg Config, s *scanner, t Tail) (string, error) {
 	path := filepath.Join(dir, fmt.Sprintf("torn-%016x-%016x%s", uint64(from), uint64(from)+uint64(t.Bytes), segmentExt))
 	err := vfs.MkdirAll(cfg.FS, dir)
 	if err == nil {
-		err = vfs.WriteAside(cfg.FS, path, func(out vfs.File) error {
+		err = vfs.WriteFileFunc(cfg.FS, path, func(out vfs.File) error {
 			_, err := io.Copy(io.NewOffsetWriter(out, 0), io.NewSectionReader(s.f, s.offset(from), t.Bytes))
 			return err
 		})

@@ -61,13 +61,13 @@ func (l *Log) Bases() []record.Position {
 func (l *Log) TrimTo(base record.Position) error {
 	l.trim.Lock()
 	defer l.trim.Unlock()
-	gone, err := l.cutFront(base)
+	gone, err := l.detachSegmentsBelow(base)
 	if err != nil {
 		return err
 	}
 	l.trim.gone = append(l.trim.gone, gone...)
 	for len(l.trim.gone) > 0 {
-		if err := l.giveUp(l.trim.gone[0]); err != nil {
+		if err := l.retireSegment(l.trim.gone[0]); err != nil {
 			return fmt.Errorf("trim log to %d: %w", base, err)
 		}
 		l.trim.gone = l.trim.gone[1:]
@@ -77,7 +77,7 @@ func (l *Log) TrimTo(base record.Position) error {
 
 // retireSegment recycles the file of a trimmed segment as a spare, or deletes it if no spare is
 // needed. Recycled files are faster to sync, because their blocks are already written.
-func (l *Log) giveUp(s *segment) error {
+func (l *Log) retireSegment(s *segment) error {
 	if err := l.files.drop(s.path); err != nil {
 		return err
 	}
@@ -99,14 +99,14 @@ func (l *Log) giveUp(s *segment) error {
 		return err
 	}
 	if !wanted {
-		return l.shrink(name)
+		return l.removeGradually(name)
 	}
-	return l.recycle(name)
+	return l.recycleSegment(name)
 }
 
 // removeGradually truncates a file in steps, with pauses, and then removes it. A file system that
 // discards freed blocks stalls all syncs for about 0.5 ms per MiB.
-func (l *Log) shrink(name string) error {
+func (l *Log) removeGradually(name string) error {
 	f, err := l.cfg.FS.Open(name)
 	if err != nil {
 		return errors.Join(err, l.cfg.FS.Remove(name))
@@ -118,7 +118,7 @@ func (l *Log) shrink(name string) error {
 		err = f.Truncate(size)
 		time.Sleep(min(4*time.Since(began), shrinkPauseMax))
 	}
-	return l.discardSpare(&segment{path: name, file: &handle{File: f}})
+	return l.discardSpare(&segment{path: name, file: &fileHandle{File: f}})
 }
 
 // recycledMax is the number of spares at which trimmed segments are deleted instead of recycled.
@@ -130,19 +130,19 @@ func (l *Log) wantsSpare() (string, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sp := &l.mu.space
-	unwanted := l.mu.closed || l.mu.err != nil || sp.full || sp.stuck || sp.held || sp.blocked || len(sp.spares) >= recycledMax
-	return l.nameSpare(), !unwanted
+	unwanted := l.mu.closed || l.mu.err != nil || sp.full || sp.writeBlocked || sp.held || sp.blocked || len(sp.spares) >= recycledMax
+	return l.newSparePath(), !unwanted
 }
 
 // newSparePath returns an unused path for a spare. The caller holds l.mu.
-func (l *Log) nameSpare() string {
+func (l *Log) newSparePath() string {
 	l.mu.space.named++
 	return filepath.Join(l.cfg.Dir, l.cfg.Name, fmt.Sprintf("spare-%d%s", l.mu.space.named, vfs.TempSuffix))
 }
 
 // recycleSegment turns the file of a trimmed segment into a spare, without clearing it. The stale
 // batches are harmless, because their positions are below the start of the log.
-func (l *Log) recycle(name string) error {
+func (l *Log) recycleSegment(name string) error {
 	f, err := l.cfg.FS.Open(name)
 	if err != nil {
 		return err
@@ -152,12 +152,12 @@ func (l *Log) recycle(name string) error {
 	if err == nil && size > whole { // the file held a batch larger than the segment size
 		size, err = whole, f.Truncate(whole)
 	}
-	s := &segment{path: name, file: &handle{File: f, path: name}, filled: size, padded: size, recycled: true}
+	s := &segment{path: name, file: &fileHandle{File: f, path: name}, allocated: size, padded: size, recycled: true}
 	l.mu.Lock()
 	gone := err != nil || l.mu.closed || l.mu.err != nil || size < headerBlock
 	if !gone {
 		l.mu.space.spares = append(l.mu.space.spares, s)
-		l.forgetDemand()
+		l.resetDemand()
 		l.fill.Signal()
 	}
 	l.mu.Unlock()
@@ -168,13 +168,13 @@ func (l *Log) recycle(name string) error {
 }
 
 // detachSegmentsBelow removes the segments below base from the log's state and returns them.
-func (l *Log) cutFront(base record.Position) ([]*segment, error) {
+func (l *Log) detachSegmentsBelow(base record.Position) ([]*segment, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.mu.truncating {
 		l.idle.Wait()
 	}
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return nil, err
 	}
 	segments := l.mu.segments

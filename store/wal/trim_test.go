@@ -17,7 +17,7 @@ import (
 )
 
 // multiSegmentLog creates a log with several 4 KiB segments.
-func long(t *testing.T, fs vfs.FS) *wal.Log {
+func multiSegmentLog(t *testing.T, fs vfs.FS) *wal.Log {
 	l, _, err := wal.Open(wal.Config{Dir: "/data", FS: fs, SegmentSize: 4 << 10})
 	require.NoError(t, err)
 	t.Cleanup(func() { l.Close() })
@@ -44,7 +44,7 @@ func segmentsIn(t *testing.T, fs vfs.FS) (n int) {
 
 func TestTrimTo(t *testing.T) {
 	mem := vfstest.NewMem()
-	l := long(t, mem)
+	l := multiSegmentLog(t, mem)
 	bases := l.Bases()
 	require.Greater(t, len(bases), 5)
 	before, err := l.Read(bases[3], 1<<20)
@@ -87,11 +87,11 @@ func TestTrimTo(t *testing.T) {
 
 // TestTrimResumesAfterError checks that the next trim first removes a segment whose removal failed,
 // so that no gap appears.
-func TestTrimGoesOn(t *testing.T) {
+func TestTrimResumesAfterError(t *testing.T) {
 	errDisk := errors.New("disk is busy")
 	var broken atomic.Bool
 	mem := vfstest.NewMem()
-	l := long(t, vfs.NewHook(mem, func(op vfs.Op) error {
+	l := multiSegmentLog(t, vfs.NewHook(mem, func(op vfs.Op) error {
 		if broken.Load() && (op.Kind == vfs.OpRemove || op.Kind == vfs.OpRename || op.Kind == vfs.OpSyncDir) {
 			return errDisk
 		}
@@ -111,8 +111,8 @@ func TestTrimGoesOn(t *testing.T) {
 
 // TestTrimWithConcurrentReaders checks that readers get their data or ErrBelowStart, never a
 // missing-file error.
-func TestTrimUnderReaders(t *testing.T) {
-	l := long(t, vfstest.NewMem())
+func TestTrimWithConcurrentReaders(t *testing.T) {
+	l := multiSegmentLog(t, vfstest.NewMem())
 	bases := l.Bases()
 	done := make(chan error, 4)
 	for range 4 {
@@ -136,7 +136,7 @@ func TestTrimUnderReaders(t *testing.T) {
 	}
 }
 
-func TestSpaceIsGivenBackInPieces(t *testing.T) {
+func TestTrimFreesSpaceGradually(t *testing.T) {
 	const mib = 1 << 20
 	mem := vfstest.NewMem()
 	var trims atomic.Bool

@@ -17,7 +17,7 @@ func (l *Log) TruncateTo(to record.Position) error {
 	if err := l.beginTruncate(); err != nil {
 		return err
 	}
-	from, err := l.truncate(to)
+	from, err := l.truncateLog(to)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.truncating = false
@@ -41,7 +41,7 @@ func (l *Log) beginTruncate() error {
 	for l.mu.truncating {
 		l.idle.Wait()
 	}
-	if err := l.usable(); err != nil {
+	if err := l.checkUsable(); err != nil {
 		return err
 	}
 	l.mu.truncating = true
@@ -57,7 +57,7 @@ func (l *Log) beginTruncate() error {
 }
 
 // truncateLog performs a truncation and returns the previous end of the log.
-func (l *Log) truncate(to record.Position) (record.Position, error) {
+func (l *Log) truncateLog(to record.Position) (record.Position, error) {
 	pos := l.Positions()
 	if to == pos.Append {
 		return pos.Append, nil
@@ -71,7 +71,7 @@ func (l *Log) truncate(to record.Position) (record.Position, error) {
 	if err := l.checkBoundary(to); err != nil {
 		return 0, err
 	}
-	if err := l.keepDiverged(to, pos); err != nil {
+	if err := l.saveDiverged(to, pos); err != nil {
 		if vfs.IsFull(err) { // the log is unchanged, so the error is not fatal
 			return 0, fmt.Errorf("%w: %w", ErrFull, err)
 		}
@@ -90,10 +90,10 @@ func (l *Log) truncate(to record.Position) (record.Position, error) {
 	segments := l.mu.segments
 	keep := segmentOf(segments, to)
 	l.mu.segments = segments[: keep+1 : keep+1]
-	l.cutPositions(to)
+	l.truncatePositions(to)
 	l.mu.Unlock()
 
-	err := l.cutFiles(segments, keep, to)
+	err := l.truncateFiles(segments, keep, to)
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()
@@ -103,7 +103,7 @@ func (l *Log) truncate(to record.Position) (record.Position, error) {
 }
 
 // truncatePositions updates the in-memory state so that the log ends at to. The caller holds l.mu.
-func (l *Log) cutPositions(to record.Position) {
+func (l *Log) truncatePositions(to record.Position) {
 	pos := &l.mu.pos
 	pos.Append, pos.Written, pos.Flush = to, to, min(pos.Flush, to)
 	for n := len(l.mu.boundaries); n > 0 && l.mu.boundaries[n-1].Start >= to; n-- {
@@ -111,15 +111,15 @@ func (l *Log) cutPositions(to record.Position) {
 	}
 	pos.Epoch = lastEpoch(l.mu.boundaries)
 	l.mu.commit = min(l.mu.commit, to)
-	l.mu.cache = cache{}
+	l.mu.cache = writeCache{}
 	l.mu.generation++
-	l.answerWaiters(to)
-	l.notify()
+	l.completeWaiters(to)
+	l.notifySubscribers()
 }
 
 // checkBoundary returns an error unless a batch starts at to.
 func (l *Log) checkBoundary(to record.Position) error {
-	v, err := l.view(to)
+	v, err := l.viewAt(to)
 	if err != nil {
 		return err
 	}
@@ -144,16 +144,16 @@ func (l *Log) checkBoundary(to record.Position) error {
 
 // saveDiverged copies the log from a position onwards to DIR/diverged. It does not verify the data,
 // so corrupt bytes are preserved too.
-func (l *Log) keepDiverged(from record.Position, pos record.Positions) error {
+func (l *Log) saveDiverged(from record.Position, pos record.Positions) error {
 	dir := filepath.Join(l.cfg.Dir, divergedDir)
 	if err := vfs.MkdirAll(l.cfg.FS, dir); err != nil {
 		return fmt.Errorf("make directory for the diverged tail: %w", err)
 	}
 	name := fmt.Sprintf("%d-%016x-%016x%s", pos.Epoch, uint64(from), uint64(pos.Append), segmentExt)
-	return vfs.WriteAside(l.cfg.FS, filepath.Join(dir, name), func(out vfs.File) error {
+	return vfs.WriteFileFunc(l.cfg.FS, filepath.Join(dir, name), func(out vfs.File) error {
 		buf := make([]byte, readChunk)
 		for at := from; at < pos.Append; {
-			v, err := l.view(at)
+			v, err := l.viewAt(at)
 			if err != nil {
 				return err
 			}
@@ -170,7 +170,7 @@ func (l *Log) keepDiverged(from record.Position, pos record.Positions) error {
 	})
 }
 
-func (l *Log) copyRaw(v view, at record.Position, b []byte) error {
+func (l *Log) copyRaw(v segmentView, at record.Position, b []byte) error {
 	f, err := l.files.acquire(v.path)
 	if err != nil {
 		return err
@@ -182,12 +182,12 @@ func (l *Log) copyRaw(v view, at record.Position, b []byte) error {
 // truncateFiles removes the segments after index keep, and truncates segment keep. It lowers the
 // flush marks first, then removes segments from the last one down, and cuts the tail last. A crash
 // at any point leaves a valid log that ends between to and the old end.
-func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error {
+func (l *Log) truncateFiles(segments []*segment, keep int, to record.Position) error {
 	if err := l.mark.reset(l.FlushedEnd()); err != nil {
 		return err
 	}
 	for _, s := range segments[keep : len(segments)-1] {
-		if err := l.unseal(s); err != nil {
+		if err := l.unsealSegment(s); err != nil {
 			return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 		}
 	}
@@ -216,7 +216,7 @@ func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error 
 		}
 	}
 	// Use the flush position for the mark, because to may not be synced yet.
-	if err := resetMarks(s.file, mark{Position: l.Positions().Flush}); err != nil {
+	if err := resetMarks(s.file, flushMark{Position: l.Positions().Flush}); err != nil {
 		return fmt.Errorf("reset flush mark of %s: %w", s.path, err)
 	}
 	if err := s.file.Truncate(s.offset(to)); err != nil {
@@ -230,18 +230,18 @@ func (l *Log) cutFiles(segments []*segment, keep int, to record.Position) error 
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	s.slot, s.marked, s.filled = markA, 0, s.offset(to)
-	l.mu.space.tail = layout{0, s.filled}
+	s.slot, s.marked, s.allocated = markA, 0, s.offset(to)
+	l.mu.space.tail = fileOffset{0, s.allocated}
 	l.advanceFlush(to)
 	return nil
 }
 
-func (l *Log) unseal(s *segment) error {
+func (l *Log) unsealSegment(s *segment) error {
 	f, err := l.files.acquire(s.path)
 	if err != nil {
 		return err
 	}
-	err = resetMarks(f, mark{Position: s.base})
+	err = resetMarks(f, flushMark{Position: s.base})
 	if rerr := l.files.release(f); err == nil {
 		err = rerr
 	}

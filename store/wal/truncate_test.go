@@ -43,7 +43,7 @@ func TestTruncateTo(t *testing.T) {
 
 			// Append a shorter batch at the same position and lose power. No batch of the old tail
 			// may reappear after it.
-			after, err := l.AppendRaw(sealed(5, to, "new", 10))
+			after, err := l.AppendRaw(sealedBatch(5, to, "new", 10))
 			require.NoError(t, err)
 			require.NoError(t, l.WaitFlushed(context.Background(), after))
 			for seed := range uint64(5) {

@@ -34,9 +34,9 @@ func newBatch(id string, size int) *record.Batch {
 }
 
 // sealedBatch returns a newBatch in encoded form, as a follower receives it.
-func sealed(epoch record.Epoch, at record.Position, id string, size int) []byte {
+func sealedBatch(epoch record.Epoch, at record.Position, id string, size int) []byte {
 	b := newBatch(id, size)
-	return b.Seal(epoch, at, 0, time.UnixMicro(1), b.Prepare())
+	return b.Seal(epoch, at, 0, time.UnixMicro(1), b.BodyChecksum())
 }
 
 func open(t testing.TB, fs vfs.FS, set ...func(*wal.Config)) (*wal.Log, wal.Recovery) {
@@ -175,8 +175,8 @@ func TestBatchLargerThanSegment(t *testing.T) {
 
 func TestAppendRaw(t *testing.T) {
 	l, _ := open(t, vfstest.NewMem())
-	one := sealed(2, 0, "a", 100)
-	two := sealed(4, record.Position(len(one)), "b", 100)
+	one := sealedBatch(2, 0, "a", 100)
+	two := sealedBatch(4, record.Position(len(one)), "b", 100)
 	both := append(append([]byte{}, one...), two...)
 	end := record.Position(len(both))
 	refused := func(b []byte, want error) {
@@ -206,10 +206,10 @@ func TestAppendRaw(t *testing.T) {
 	require.Equal(t, []record.EpochBoundary{{Epoch: 2}, {Epoch: 4, Start: record.Position(len(one))}}, l.EpochBoundaries())
 	require.Len(t, readAll(t, l, 0), int(end))
 
-	refused(sealed(3, end, "c", 10), wal.ErrEpoch)
-	refused(sealed(4, end+1, "c", 10), wal.ErrGap)
-	refused(sealed(4, end-1, "c", 10), wal.ErrGap)
-	refused(append(sealed(4, end, "c", 10), sealed(4, end, "c", 10)...), wal.ErrGap)
+	refused(sealedBatch(3, end, "c", 10), wal.ErrEpoch)
+	refused(sealedBatch(4, end+1, "c", 10), wal.ErrGap)
+	refused(sealedBatch(4, end-1, "c", 10), wal.ErrGap)
+	refused(append(sealedBatch(4, end, "c", 10), sealedBatch(4, end, "c", 10)...), wal.ErrGap)
 	got, err = l.AppendRaw(nil)
 	require.NoError(t, err)
 	require.Equal(t, end, got)
@@ -222,7 +222,7 @@ func TestRawSplitsAtSegments(t *testing.T) {
 	l, _ := open(t, mem)
 	var raw []byte
 	for i := range 60 {
-		raw = append(raw, sealed(1, record.Position(len(raw)), fmt.Sprint(i), 700)...)
+		raw = append(raw, sealedBatch(1, record.Position(len(raw)), fmt.Sprint(i), 700)...)
 	}
 	end, err := l.AppendRaw(raw)
 	require.NoError(t, err)
@@ -294,7 +294,7 @@ func TestFailureIsFinal(t *testing.T) {
 			})
 			l, _ := open(t, hook)
 			at := fill(t, l, 1, 2, 100)
-			signal, cancel := l.Subscribe(record.MovesOfFlush)
+			signal, cancel := l.Subscribe(record.FlushChanged)
 			defer cancel()
 			armed.Store(true)
 			end, err := l.Append(1, 0, newBatch("x", 100))
@@ -306,7 +306,7 @@ func TestFailureIsFinal(t *testing.T) {
 			armed.Store(false) // the disk works again, but the log must stay failed
 			_, err = l.Append(1, 0, newBatch("y", 100))
 			require.ErrorIs(t, err, wal.ErrFailed)
-			_, err = l.AppendRaw(sealed(1, end, "y", 10))
+			_, err = l.AppendRaw(sealedBatch(1, end, "y", 10))
 			require.ErrorIs(t, err, wal.ErrFailed)
 			require.ErrorIs(t, l.TruncateTo(0), wal.ErrFailed)
 			require.ErrorIs(t, l.Err(), errDisk)
@@ -323,7 +323,7 @@ func TestEveryFault(t *testing.T) {
 	errDisk := errors.New("disk is broken")
 	for nth := 1; ; nth++ {
 		mem := vfstest.NewMem()
-		faults := vfstest.NewFaults(mem, vfstest.Rule{Match: vfs.Op.Changes, Nth: nth, Err: errDisk})
+		faults := vfstest.NewFaults(mem, vfstest.Rule{Match: vfs.Op.Mutates, Nth: nth, Err: errDisk})
 		cfg := wal.Config{Dir: "/data", FS: faults, SegmentSize: 4 << 10}
 		l, _, err := wal.Open(cfg)
 		if err != nil {
@@ -391,7 +391,7 @@ func TestBackPressure(t *testing.T) {
 
 // The active segment must be preallocated in large chunks, even if recycled spares already provide
 // enough space.
-func TestZerosAreWrittenInLargePieces(t *testing.T) {
+func TestPreallocationUsesLargeChunks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
 		var mu sync.Mutex
@@ -479,8 +479,8 @@ func TestWaitFlushed(t *testing.T) {
 
 func TestSubscribe(t *testing.T) {
 	l, _ := open(t, vfstest.NewMem())
-	signal, cancel := l.Subscribe(record.MovesOfFlush)
-	written, cancelWritten := l.Subscribe(record.MovesOfWritten)
+	signal, cancel := l.Subscribe(record.FlushChanged)
+	written, cancelWritten := l.Subscribe(record.WrittenChanged)
 	defer cancelWritten()
 	nothing, cancelNothing := l.Subscribe(0)
 	defer cancelNothing()
@@ -512,7 +512,7 @@ func TestValidate(t *testing.T) {
 }
 
 // Preallocation causes no extra syncs, and only small syncs get zero padding.
-func TestZerosGoAlongWithSmallSyncs(t *testing.T) {
+func TestSmallSyncsArePadded(t *testing.T) {
 	const batches = 200
 	for size, want := range map[int]struct{ least, most int }{16 << 10: {6, 13}, 64 << 10: {0, 0}} {
 		var syncs, padded atomic.Int64

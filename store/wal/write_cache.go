@@ -15,43 +15,43 @@ const (
 
 // writeCache keeps the buffers of recent writes, so that replication and the index need not read
 // them back from the file.
-type cache struct {
-	writes []write // contiguous writes in ascending order
-	memory int     // total capacity of the cached buffers in bytes
+type writeCache struct {
+	writes []cachedWrite // contiguous writes in ascending order
+	memory int           // total capacity of the cached buffers in bytes
 
 	applied, appliedMemory int // count and capacity of the leading writes that are applied
 }
 
 // cachedWrite is a cached buffer of whole batches from one segment.
-type write struct {
+type cachedWrite struct {
 	at record.Position
 	*reuse.Shared
 }
 
-func (w write) end() record.Position { return w.at + record.Position(len(w.Bytes)) }
+func (w cachedWrite) end() record.Position { return w.at + record.Position(len(w.Bytes)) }
 
 // add appends a write to the cache and takes ownership of b.
-func (c *cache) add(at record.Position, b []byte) {
-	c.writes = append(c.writes, write{at, reuse.Share(b)})
+func (c *writeCache) add(at record.Position, b []byte) {
+	c.writes = append(c.writes, cachedWrite{at, reuse.Share(b)})
 	for c.memory += cap(b); c.memory > cacheMax; {
 		c.dropOldest()
 	}
 }
 
-func (c *cache) dropOldest() {
+func (c *writeCache) dropOldest() {
 	w := c.writes[0]
 	c.memory -= cap(w.Bytes)
 	if c.applied > 0 {
 		c.applied--
 		c.appliedMemory -= cap(w.Bytes)
 	}
-	c.writes[0], c.writes = write{}, c.writes[1:]
+	c.writes[0], c.writes = cachedWrite{}, c.writes[1:]
 	w.Release()
 }
 
 // ReleaseApplied notifies the log that all batches below a position are applied, so that it can
 // evict most of them from the write cache.
-func (l *Log) Applied(to record.Position) {
+func (l *Log) ReleaseApplied(to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	c := &l.mu.cache
@@ -75,7 +75,7 @@ func (l *Log) readCached(buf *reuse.Buffer, from record.Position, limit int) []b
 	if h, err := record.ParseHeader(b); err != nil || h.Position != from {
 		return nil // let the file read report the error
 	}
-	return b[:fitting(b, int64(limit), true)]
+	return b[:wholeBatchBytes(b, int64(limit), true)]
 }
 
 // holdCached adds to buf the cached write that contains from, and returns the offset of from in it.

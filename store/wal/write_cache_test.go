@@ -15,7 +15,7 @@ import (
 	"baton/store/wal"
 )
 
-func TestWhatWasJustWrittenComesFromMemory(t *testing.T) {
+func TestRecentWritesAreCached(t *testing.T) {
 	fs := vfstest.NewMem()
 	l, _ := open(t, fs, func(c *wal.Config) { c.SegmentSize = 8 << 20 })
 	at := fill(t, l, 1, 10, 100<<10)
@@ -29,7 +29,7 @@ func TestWhatWasJustWrittenComesFromMemory(t *testing.T) {
 	_, err = l.Read(0, 1)
 	require.ErrorIs(t, err, record.ErrCorrupt, "who looks for damage reads the file")
 
-	l.Applied(at[10])
+	l.ReleaseApplied(at[10])
 	_, err = l.ReadInto(&one, 0, 1<<20)
 	require.ErrorIs(t, err, record.ErrCorrupt, "what is long applied has left the memory")
 }
@@ -50,7 +50,7 @@ func TestCacheAgreesWithFiles(t *testing.T) {
 		var raw []byte
 		for range 1 + rng.IntN(3) {
 			end := at[len(at)-1]
-			b := sealed(1, end, fmt.Sprint(step), 1<<rng.IntN(18))
+			b := sealedBatch(1, end, fmt.Sprint(step), 1<<rng.IntN(18))
 			raw, at = append(raw, b...), append(at, end+record.Position(len(b)))
 		}
 		end, err := l.AppendRaw(raw)
@@ -79,7 +79,7 @@ func TestCacheAgreesWithFiles(t *testing.T) {
 		case 1:
 			require.NoError(t, l.TrimTo(bases[len(bases)-1]))
 		default:
-			l.Applied(at[i])
+			l.ReleaseApplied(at[i])
 		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // runWriter writes queued batches while the flusher is syncing, so that replication can send them
 // without waiting for the sync.
 func (l *Log) runWriter() {
-	for l.awaitEarly() {
+	for l.awaitWriterWork() {
 		runtime.Gosched() // let concurrent appends join this write
 		l.writeQueued()
 	}
@@ -21,7 +21,7 @@ func (l *Log) runWriter() {
 
 // awaitWriterWork blocks until batches are queued while the flusher is busy. It returns false when
 // the log is closed or has failed. The flusher writes any remaining batches.
-func (l *Log) awaitEarly() bool {
+func (l *Log) awaitWriterWork() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for !l.mu.closed && l.mu.err == nil {
@@ -64,22 +64,22 @@ func (l *Log) writeQueued() int64 {
 // combines small appends into one write per segment.
 func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 	for len(group) > 0 {
-		s := l.active()
-		n := nextWrite(group, l.cfg.SegmentSize-int64(at-s.base), at == s.base)
+		s := l.activeSegment()
+		n := nextWriteSize(group, l.cfg.SegmentSize-int64(at-s.base), at == s.base)
 		if n == 0 {
-			if err := l.roll(s, at); err != nil {
+			if err := l.rollSegment(s, at); err != nil {
 				return err
 			}
 			continue
 		}
 		var b []byte
-		b, group = gather(group, n)
+		b, group = coalesceBuffers(group, n)
 		data, off := b, s.offset(at)
-		if pad := int(l.padding(s, off+int64(n))); pad > 0 {
+		if pad := int(l.paddingAfter(s, off+int64(n))); pad > 0 {
 			data = append(append(reuse.Get(n+pad), b...), make([]byte, pad)...)
 			defer reuse.Put(data)
 		}
-		err := l.patiently(func() error {
+		err := l.retryWhileFull(func() error {
 			_, err := s.file.WriteAt(data, off)
 			return err
 		})
@@ -87,7 +87,7 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 			return fmt.Errorf("write %s at offset %d: %w", s.path, off, err)
 		}
 		at += record.Position(n)
-		l.written(b)
+		l.advanceWritten(b)
 	}
 	return nil
 }
@@ -96,17 +96,17 @@ func (l *Log) writeGroup(group [][]byte, at record.Position) error {
 // first sync of a block also commits file system metadata, which doubles the time of a small sync.
 // Padding pays that cost once for many blocks. Large syncs get no padding, because it would write
 // every block twice.
-func (l *Log) padding(s *segment, end int64) int64 {
+func (l *Log) paddingAfter(s *segment, end int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if end <= s.padded || l.mu.perSync >= smallSync {
 		return 0
 	}
-	s.padded = max(end, min(end-end%padBytes+padBytes, s.filled))
+	s.padded = max(end, min(end-end%padBytes+padBytes, s.allocated))
 	return s.padded - end
 }
 
-func (l *Log) active() *segment {
+func (l *Log) activeSegment() *segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.segments[len(l.mu.segments)-1]
@@ -114,12 +114,12 @@ func (l *Log) active() *segment {
 
 // nextWriteSize returns the number of leading bytes of group to write in one call. That is one
 // large append or a run of small ones, limited to room as in wholeBatchBytes.
-func nextWrite(group [][]byte, room int64, alone bool) (n int) {
+func nextWriteSize(group [][]byte, room int64, alone bool) (n int) {
 	for _, q := range group {
 		if n > 0 && len(q) >= largeWrite {
 			break
 		}
-		fits := fitting(q, room-int64(n), alone && n == 0)
+		fits := wholeBatchBytes(q, room-int64(n), alone && n == 0)
 		if n += fits; fits < len(q) || fits >= largeWrite {
 			break
 		}
@@ -129,7 +129,7 @@ func nextWrite(group [][]byte, room int64, alone bool) (n int) {
 
 // wholeBatchBytes returns the size of the leading whole batches of b that fit in room bytes. If
 // alone is true, it always includes the first batch.
-func fitting(b []byte, room int64, alone bool) (n int) {
+func wholeBatchBytes(b []byte, room int64, alone bool) (n int) {
 	if int64(len(b)) <= room {
 		return len(b)
 	}
@@ -145,7 +145,7 @@ func fitting(b []byte, room int64, alone bool) (n int) {
 
 // coalesceBuffers removes the first n bytes from group and returns them in a single buffer that the
 // caller owns.
-func gather(group [][]byte, n int) (b []byte, rest [][]byte) {
+func coalesceBuffers(group [][]byte, n int) (b []byte, rest [][]byte) {
 	if len(group[0]) == n {
 		return group[0], group[1:]
 	}
@@ -163,18 +163,18 @@ func gather(group [][]byte, n int) (b []byte, rest [][]byte) {
 
 // advanceWritten advances the written position past b, and passes ownership of b to the write
 // cache.
-func (l *Log) written(b []byte) {
+func (l *Log) advanceWritten(b []byte) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n := int64(len(b))
 	l.mu.cache.add(l.mu.pos.Written, b)
 	l.mu.pos.Written += record.Position(n)
-	l.writes.Passed(l.mu.pos.Written, time.Now())
+	l.writes.Advance(l.mu.pos.Written, time.Now())
 	l.mu.metrics.Groups++
 	l.mu.metrics.Bytes += uint64(n)
-	l.notify()
+	l.notifySubscribers()
 	// The preallocator works ahead, so it need not be woken for every write.
-	if l.mu.space.used += n; l.mu.space.used >= min(fillChunk, l.cfg.SegmentSize)/fillFraction {
+	if l.mu.space.used += n; l.mu.space.used >= min(allocChunk, l.cfg.SegmentSize)/allocFraction {
 		l.mu.space.used = 0
 		l.fill.Signal()
 	}

@@ -190,7 +190,7 @@ func (b *benchMessages) targets() error {
 		t := &b.plan.Targets[i]
 		t.OpenWire = b.openwire
 		if keys != nil {
-			t.TLS = keys.ToServer()
+			t.TLS = keys.ClientConfig()
 		}
 		if _, err := client.ParseURI(t.URI); err != nil {
 			return cli.UsageError("address of %s: %w", t.Name, err)

@@ -41,7 +41,7 @@ func (t *TLSFlags) NodeTLS() (*tls.Config, error) {
 	if k == nil || err != nil {
 		return nil, err
 	}
-	return k.ToNode(""), nil
+	return k.NodeClientConfig(""), nil
 }
 
 // flags are those that another command needs for the same.

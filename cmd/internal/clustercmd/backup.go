@@ -71,9 +71,9 @@ func writeBackup(out io.Writer, name string, from io.Reader) error {
 }
 
 func verify(from io.Reader) (m snapshot.Manifest, err error) {
-	err = snapshot.ReadBackup(from, func(x snapshot.Manifest) (snapshot.Taker, error) {
+	err = snapshot.ReadBackup(from, func(x snapshot.Manifest) (snapshot.ChunkWriter, error) {
 		m = x
-		return snapshot.NewCheck(x), nil
+		return snapshot.NewVerifier(x), nil
 	})
 	return m, explainCut(err)
 }

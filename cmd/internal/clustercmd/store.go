@@ -70,12 +70,12 @@ func storeVerifyCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f := &findings{out: cmd.OutOrStdout()}
 			w := inspect.Walker{Dir: args[0], Finding: f.add}
-			w.Batch = w.Bodies
+			w.Batch = w.CheckBodies
 			err := w.Walk()
 			if err == nil && f.n == 0 {
 				fmt.Fprintf(cmd.OutOrStdout(), "fine: %d segments, positions %d to %d, %d epochs\n", w.Segments, w.Start, w.End, len(w.Boundaries))
 			}
-			for _, h := range w.PassedOver {
+			for _, h := range w.SkippedBatches {
 				fmt.Fprintf(cmd.OutOrStdout(), "note: the batch of %d records at position %d of epoch %d cannot be applied, and is passed over, as the log says further on\n", h.Count, h.Position, h.Epoch)
 			}
 			for _, path := range w.Ignored {

@@ -125,7 +125,7 @@ func (e *migrateEnd) parse(flag string, t cli.TLSFlags) error {
 			return err
 		}
 		if e.Config.TLS = (&tls.Config{}); k != nil {
-			e.Config.TLS = k.ToServer()
+			e.Config.TLS = k.ClientConfig()
 		}
 	}
 	return nil

@@ -130,9 +130,9 @@ func (f *clientFlags) dialTo(flag, uri string) (*client.Client, error) {
 		case err != nil:
 			return nil, err
 		case f.found:
-			cfg.TLS = k.ToNode("")
+			cfg.TLS = k.NodeClientConfig("")
 		case k != nil:
-			cfg.TLS = k.ToServer()
+			cfg.TLS = k.ClientConfig()
 		}
 	}
 	if f.found && slices.ContainsFunc(cfg.Addresses, cfg.Exposes) {

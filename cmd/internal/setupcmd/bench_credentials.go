@@ -26,25 +26,25 @@ func SecureBenchCluster(dir string, cfg *cluster.Config) (who load.Config, err e
 		return who, err
 	}
 	folder := func(name string) string { return filepath.Join(dir, name) }
-	err = errors.Join(put(dir, usersName, users), issue(folder(operatorName), a, certs.User, operatorName, nil, certs.Life))
+	err = errors.Join(put(dir, usersName, users), issue(folder(operatorName), a, certs.User, operatorName, nil, certs.Lifetime))
 	for i := range cfg.Nodes {
 		id := fmt.Sprintf("n%d", i+1)
-		err = errors.Join(err, issue(folder(id), a, certs.Node, id, nil, certs.Life))
+		err = errors.Join(err, issue(folder(id), a, certs.Node, id, nil, certs.Lifetime))
 	}
 	if err != nil {
 		return who, err
 	}
-	operator, err := certs.Open(certs.In(folder(operatorName)), "", nil)
+	operator, err := certs.Open(certs.FilesIn(folder(operatorName)), "", nil)
 	if err != nil {
 		return who, err
 	}
-	anybody, err := certs.Open(certs.Files{CA: certs.In(folder(operatorName)).CA}, "", nil)
+	anybody, err := certs.Open(certs.Files{CA: certs.FilesIn(folder(operatorName)).CA}, "", nil)
 	if err != nil {
 		return who, err
 	}
 	cfg.NodeArgs = append(cfg.NodeArgs, "--tls", folder("{node}"), "--users", folder(usersName))
-	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.ToNode("")})
-	others := anybody.ToNode("")
+	cfg.Admin = adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: operator.NodeClientConfig("")})
+	others := anybody.NodeClientConfig("")
 	others.CurvePreferences = []tls.CurveID{tls.X25519} // as programs in Java and with OpenSSL 3.0 have it
 	return load.Config{Login: firstUser, Passcode: p.passcode, TLS: others}, nil
 }

@@ -50,7 +50,7 @@ func CertCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&address, "address", "", "where others reach the node from now on")
-	c.Flags().DurationVar(&life, "valid-for", certs.Life, "how long the certificate is good, at most until the CA ends")
+	c.Flags().DurationVar(&life, "valid-for", certs.Lifetime, "how long the certificate is good, at most until the CA ends")
 	return c
 }
 
@@ -104,8 +104,8 @@ func renew(cmd *cobra.Command, dir, id, address string, life time.Duration) erro
 		return err
 	}
 	ends := time.Now().Add(life)
-	if ends.After(a.Ends()) {
-		ends, note = a.Ends(), "that is less than --valid-for: the CA ends then, and with it all that it signed\n"+note
+	if ends.After(a.Expiry()) {
+		ends, note = a.Expiry(), "that is less than --valid-for: the CA ends then, and with it all that it signed\n"+note
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "%s has a new certificate for %s %s, good until %s\n%s", own, kind, id, ends.Format(time.DateOnly), note)
 	return nil

@@ -168,17 +168,17 @@ func (p *plan) fill(dir string, a *certs.Authority, members []member) error {
 	err = errors.Join(err, put(dir, "ca.crt", cert), put(dir, authorityKey, key), put(dir, usersName, users))
 	for _, m := range members {
 		own := filepath.Join(dir, m.id)
-		if err = errors.Join(err, issue(own, a, certs.Node, m.id, []string{m.address}, certs.Life),
+		if err = errors.Join(err, issue(own, a, certs.Node, m.id, []string{m.address}, certs.Lifetime),
 			put(own, zkSecretName, secret), put(own, usersName, users), put(own, cli.SettingsName, []byte(p.nodeSettings(m, len(members))))); err != nil {
 			return err
 		}
 	}
 	if p.zkTLS {
 		own := filepath.Join(dir, zooKeeperName)
-		err = errors.Join(err, issue(own, a, certs.Server, zooKeeperName, p.zkHosts(), certs.Life), put(own, "tls.cfg", []byte(zooKeeperSettings)))
+		err = errors.Join(err, issue(own, a, certs.Server, zooKeeperName, p.zkHosts(), certs.Lifetime), put(own, "tls.cfg", []byte(zooKeeperSettings)))
 	}
 	own := filepath.Join(dir, operatorName)
-	return errors.Join(err, issue(own, a, certs.User, operatorName, nil, certs.Life),
+	return errors.Join(err, issue(own, a, certs.User, operatorName, nil, certs.Lifetime),
 		put(own, zkSecretName, secret), put(own, cli.SettingsName, []byte(p.operatorSettings())))
 }
 

@@ -88,7 +88,7 @@ func usersOfInit(file string) string {
 }
 
 func ownFlag(c *cobra.Command, own *bool) {
-	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("ask for a passcode of at least %d characters, or read it from standard input, in place of making one", auth.OwnPasscodeMin))
+	c.Flags().BoolVar(own, "own-passcode", false, fmt.Sprintf("ask for a passcode of at least %d characters, or read it from standard input, in place of making one", auth.MinPasswordLength))
 }
 
 func oneUser(cmd *cobra.Command, args []string) error {
@@ -156,7 +156,7 @@ func changeUsers(cmd *cobra.Command, file string, own bool, change func(text []b
 		if err != nil {
 			return err
 		}
-		if kept, err = auth.KeepOwn(chosen); err != nil {
+		if kept, err = auth.HashPassword(chosen); err != nil {
 			return cli.UsageError("%w", err)
 		}
 	}

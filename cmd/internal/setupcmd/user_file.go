@@ -41,7 +41,7 @@ func rewrite(path string, change func([]byte) ([]byte, error)) error {
 // has put above them. A folder with an old copy would bring removed users back.
 func copiesOf(path string) (copies []string) {
 	dir := filepath.Dir(path)
-	if _, err := os.Stat(certs.In(dir).CA); err != nil || filepath.Base(path) != usersName {
+	if _, err := os.Stat(certs.FilesIn(dir).CA); err != nil || filepath.Base(path) != usersName {
 		return nil
 	}
 	found, _ := fs.Glob(os.DirFS(dir), "*/"+usersName) // the pattern is good

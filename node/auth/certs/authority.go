@@ -20,8 +20,8 @@ const (
 	year = 365 * 24 * time.Hour
 	// AuthorityLifetime and Lifetime are the validity periods of CA certificates and leaf
 	// certificates.
-	AuthorityLife = 10 * year
-	Life          = 5 * year
+	AuthorityLifetime = 10 * year
+	Lifetime          = 5 * year
 	// clockSkew is how far new certificates are backdated, to tolerate clock differences.
 	clockSkew = time.Hour
 )
@@ -44,11 +44,11 @@ func NewAuthority(cluster string, now time.Time) (*Authority, error) {
 		return nil, fmt.Errorf("make a key: %w", err)
 	}
 	t := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: "baton " + cluster}, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
-		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(AuthorityLife),
+		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: "baton " + cluster}, URIs: []*url.URL{{Scheme: scheme, Host: cluster}},
+		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(AuthorityLifetime),
 		IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 	}
-	cert, err := sign(t, t, key.Public(), key)
+	cert, err := signCertificate(t, t, key.Public(), key)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +84,7 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 
 // Expiry returns the time at which the CA certificate expires. No issued certificate is valid for
 // longer.
-func (a *Authority) Ends() time.Time { return a.cert.NotAfter }
+func (a *Authority) Expiry() time.Time { return a.cert.NotAfter }
 
 // PEM returns the CA certificate and its private key in PEM format.
 func (a *Authority) PEM() (cert, key []byte, err error) {
@@ -104,7 +104,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 		return nil, nil, fmt.Errorf("make a key: %w", err)
 	}
 	t := &x509.Certificate{
-		SerialNumber: serial(), Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{name.uri()},
+		SerialNumber: newSerialNumber(), Subject: pkix.Name{CommonName: id}, URIs: []*url.URL{name.uri()},
 		NotBefore: now.Add(-clockSkew), NotAfter: now.Add(life),
 		BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
@@ -121,7 +121,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 			t.DNSNames = append(t.DNSNames, h)
 		}
 	}
-	c, err := sign(t, a.cert, own.Public(), a.key)
+	c, err := signCertificate(t, a.cert, own.Public(), a.key)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -129,7 +129,7 @@ func (a *Authority) Issue(kind Kind, id string, hosts []string, now time.Time, l
 	return encodeCertificate(c), key, err
 }
 
-func sign(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
+func signCertificate(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signer) (*x509.Certificate, error) {
 	der, err := x509.CreateCertificate(rand.Reader, t, parent, public, key)
 	if err != nil {
 		return nil, fmt.Errorf("make a certificate: %w", err)
@@ -137,7 +137,7 @@ func sign(t, parent *x509.Certificate, public crypto.PublicKey, key crypto.Signe
 	return x509.ParseCertificate(der)
 }
 
-func serial() *big.Int {
+func newSerialNumber() *big.Int {
 	b := make([]byte, 16)
 	rand.Read(b) // crypto/rand.Read never returns an error
 	b[0] = b[0]&0x7f | 0x40

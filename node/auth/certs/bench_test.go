@@ -14,17 +14,17 @@ import (
 func BenchmarkHandshake(b *testing.B) {
 	a := certstest.Authority(b, "prod", start)
 	n1, ann := certstest.Keys(b, a, certs.Node, "n1"), certstest.Keys(b, a, certs.User, "ann")
-	nobody, err := certs.Open(certs.Files{CA: certs.In(certstest.Folder(b, a, certs.User, "x", start, certs.Life)).CA}, "", nil)
+	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(certstest.TempDir(b, a, certs.User, "x", start, certs.Lifetime)).CA}, "", nil)
 	if err != nil {
 		b.Fatal(err)
 	}
 	for name, k := range map[string]*certs.Keys{"with a certificate": ann, "with a passcode": nobody} {
 		b.Run(name, func(b *testing.B) {
-			p := &certs.Port{TLS: n1.Server(certs.AskNothing)}
+			p := &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert)}
 			for b.Loop() {
 				x, y := net.Pipe()
 				go func() {
-					if tls.Client(x, k.ToNode("n1")).Handshake() != nil {
+					if tls.Client(x, k.NodeClientConfig("n1")).Handshake() != nil {
 						x.Close()
 					}
 				}()

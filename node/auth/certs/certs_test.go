@@ -27,11 +27,11 @@ func authority(t *testing.T, cluster string) *certs.Authority {
 }
 
 func folder(t *testing.T, a *certs.Authority, kind certs.Kind, id string, life time.Duration) string {
-	return certstest.Folder(t, a, kind, id, start, life)
+	return certstest.TempDir(t, a, kind, id, start, life)
 }
 
 func open(t *testing.T, dir, node string, now func() time.Time) *certs.Keys {
-	k, err := certs.Open(certs.In(dir), node, now)
+	k, err := certs.Open(certs.FilesIn(dir), node, now)
 	require.NoError(t, err)
 	return k
 }
@@ -39,13 +39,13 @@ func open(t *testing.T, dir, node string, now func() time.Time) *certs.Keys {
 func at(d time.Duration) func() time.Time { return func() time.Time { return start.Add(d) } }
 
 // reissueWithUsage re-signs the certificate in a directory with another extended key usage.
-func usedFor(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testing.T, string) {
+func reissueWithUsage(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testing.T, string) {
 	return func(t *testing.T, dir string) {
 		cert, key, err := a.PEM()
 		require.NoError(t, err)
 		ca, err := tls.X509KeyPair(cert, key)
 		require.NoError(t, err)
-		f := certs.In(dir)
+		f := certs.FilesIn(dir)
 		own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
 		require.NoError(t, err)
 		own.Leaf.ExtKeyUsage = usage
@@ -56,7 +56,7 @@ func usedFor(a *certs.Authority, usage ...x509.ExtKeyUsage) func(*testing.T, str
 }
 
 // TestOpenRejectsInvalidFiles checks that each error names the file and the remedy.
-func TestFilesThatCannotWork(t *testing.T) {
+func TestOpenRejectsInvalidFiles(t *testing.T) {
 	prod, other := authority(t, "prod"), authority(t, "other")
 	take := func(file, from string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) {
@@ -70,7 +70,7 @@ func TestFilesThatCannotWork(t *testing.T) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(text), 0o600))
 		}
 	}
-	ended, _, err := certstest.Authority(t, "prod", start.Add(-2*certs.AuthorityLife)).PEM()
+	ended, _, err := certstest.Authority(t, "prod", start.Add(-2*certs.AuthorityLifetime)).PEM()
 	require.NoError(t, err)
 	current, _, err := prod.PEM()
 	require.NoError(t, err)
@@ -88,27 +88,27 @@ func TestFilesThatCannotWork(t *testing.T) {
 		{"a group may read the key, as on Kubernetes", mode(0o440), "n1", 0, ""},
 		{"all may", mode(0o444), "n1", 0, "run chmod o= "},
 		{"another node's", nil, "n2", 0, "is for node n1, and this is node n2: take the files of n2, or make some with: baton cert prod n2"},
-		{"a user's", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Life)), "n1", 0, "is for user ann, and this is node n1"},
-		{"the key of another", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Life)), "n1", 0, "tls.key does not belong to "},
-		{"the CA of another", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Life)), "n1", 0, `but by "baton prod": copy both from the same folder`},
-		{"ended", nil, "n1", certs.Life + time.Second, "ended on 28 February 2031, 12:00:00 UTC: make a new one with: baton cert prod n1"},
-		{"the CA ended", nil, "n1", certs.AuthorityLife + time.Second, "the CA's certificate ended on"},
+		{"a user's", take("tls.crt", folder(t, prod, certs.User, "ann", certs.Lifetime)), "n1", 0, "is for user ann, and this is node n1"},
+		{"the key of another", take("tls.key", folder(t, prod, certs.Node, "n1", certs.Lifetime)), "n1", 0, "tls.key does not belong to "},
+		{"the CA of another", take("ca.crt", folder(t, other, certs.Node, "n1", certs.Lifetime)), "n1", 0, `but by "baton prod": copy both from the same folder`},
+		{"ended", nil, "n1", certs.Lifetime + time.Second, "ended on 28 February 2031, 12:00:00 UTC: make a new one with: baton cert prod n1"},
+		{"the CA ended", nil, "n1", certs.AuthorityLifetime + time.Second, "the CA's certificate ended on"},
 		{"an earlier CA ended", put("ca.crt", string(ended)+string(current)), "n1", 0, ""},
 		{"a clock that is behind", nil, "n1", -24 * time.Hour, "set this machine's clock"},
-		{"for a server alone", usedFor(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
-		{"for a client alone", usedFor(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
-		{"which is enough to dial with", usedFor(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
-		{"for whatever use", usedFor(prod), "n1", 0, ""},
+		{"for a server alone", reissueWithUsage(prod, x509.ExtKeyUsageServerAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
+		{"for a client alone", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "n1", 0, "is not for both serverAuth and clientAuth"},
+		{"which is enough to dial with", reissueWithUsage(prod, x509.ExtKeyUsageClientAuth), "", 0, ""},
+		{"for whatever use", reissueWithUsage(prod), "n1", 0, ""},
 		{"no certificate in the file", put("tls.crt", "hello"), "n1", 0, "there is no certificate in PEM"},
 		{"half a file", put("ca.crt", "-----BEGIN CERTIFICATE-----\nAA"), "n1", 0, "it is to hold the certificate of the CA"},
 		{"no file", func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, "tls.key"))) }, "n1", 0, "no such file or directory: a folder for TLS has"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			dir := folder(t, prod, certs.Node, "n1", certs.Life)
+			dir := folder(t, prod, certs.Node, "n1", certs.Lifetime)
 			if c.change != nil {
 				c.change(t, dir)
 			}
-			_, err := certs.Open(certs.In(dir), c.id, at(c.after))
+			_, err := certs.Open(certs.FilesIn(dir), c.id, at(c.after))
 			if c.want == "" {
 				require.NoError(t, err)
 				return
@@ -123,14 +123,14 @@ func TestFilesThatCannotWork(t *testing.T) {
 func TestNames(t *testing.T) {
 	a := authority(t, "prod")
 	for _, bad := range []string{"", "a/b", "a\nb", strings.Repeat("x", 256)} {
-		_, _, err := a.Issue(certs.User, bad, nil, start, certs.Life)
+		_, _, err := a.Issue(certs.User, bad, nil, start, certs.Lifetime)
 		require.Error(t, err, "%q", bad)
 	}
 	for _, bad := range []string{"", "-a", "a b", "a/b", "a.b"} {
 		_, err := certs.NewAuthority(bad, start)
 		require.Error(t, err, "%q", bad)
 	}
-	k := open(t, folder(t, a, certs.User, "ann@example.org", certs.Life), "", at(0))
+	k := open(t, folder(t, a, certs.User, "ann@example.org", certs.Lifetime), "", at(0))
 	name, ok := k.Name()
 	require.True(t, ok)
 	require.Equal(t, certs.Name{Cluster: "prod", Kind: certs.User, ID: "ann@example.org"}, name)
@@ -139,7 +139,7 @@ func TestNames(t *testing.T) {
 	require.NoError(t, err)
 	again, err := certs.ParseAuthority(cert, key)
 	require.NoError(t, err)
-	_, _, err = again.Issue(certs.User, "ann", nil, start, certs.Life)
+	_, _, err = again.Issue(certs.User, "ann", nil, start, certs.Lifetime)
 	require.NoError(t, err, "the parsed authority has a valid cluster name")
 	_, foreign, err := authority(t, "prod").PEM()
 	require.NoError(t, err)
@@ -149,7 +149,7 @@ func TestNames(t *testing.T) {
 
 // exchangeMessages connects a client to a port over loopback and sends one message in each
 // direction.
-func meet(t *testing.T, p *certs.Port, c *tls.Config) (server *certs.Conn, clientErr, serverErr error) {
+func exchangeMessages(t *testing.T, p *certs.Port, c *tls.Config) (server *certs.Conn, clientErr, serverErr error) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	secure := p.Listen(ln)
@@ -182,42 +182,42 @@ func meet(t *testing.T, p *certs.Port, c *tls.Config) (server *certs.Conn, clien
 	return nc.(*certs.Conn), <-said, serverErr
 }
 
-func TestWhoMeetsWhom(t *testing.T) {
+func TestPeerVerification(t *testing.T) {
 	prod, other := authority(t, "prod"), authority(t, "prod") // same cluster name, different CA key
-	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Life), "n1", at(0))
-	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Life), "n2", at(0))
-	ann := open(t, folder(t, prod, certs.User, "ann", certs.Life), "", at(0))
-	strange := open(t, folder(t, other, certs.Node, "n2", certs.Life), "n2", at(0))
+	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Lifetime), "n2", at(0))
+	ann := open(t, folder(t, prod, certs.User, "ann", certs.Lifetime), "", at(0))
+	strange := open(t, folder(t, other, certs.Node, "n2", certs.Lifetime), "n2", at(0))
 	brief := open(t, folder(t, prod, certs.Node, "n2", 20*time.Second), "n2", at(0))
-	nobody, err := certs.Open(certs.Files{CA: filepath.Join(folder(t, prod, certs.User, "x", certs.Life), "ca.crt")}, "", at(0))
+	nobody, err := certs.Open(certs.Files{CA: filepath.Join(folder(t, prod, certs.User, "x", certs.Lifetime), "ca.crt")}, "", at(0))
 	require.NoError(t, err)
-	late := open(t, folder(t, prod, certs.Node, "n1", certs.Life), "n1", at(21*time.Second))
+	late := open(t, folder(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(21*time.Second))
 
 	for _, c := range []struct {
 		name           string
 		server         *certs.Keys
-		ask            certs.Asked
+		ask            certs.ClientAuth
 		client         *tls.Config
 		clientErr, why string // expected errors; "" means none
 	}{
-		{"node to node", n1, certs.AskNode, n2.ToNode("n1"), "", ""},
-		{"to another node than expected", n1, certs.AskNode, n2.ToNode("n3"), "is node n1, not n3", "certificate"},
-		{"a user where nodes meet", n1, certs.AskNode, ann.ToNode("n1"), "bad certificate", "is for user ann, and only nodes may come here"},
-		{"a user where members come", n1, certs.AskMember, ann.ToNode(""), "", ""},
-		{"nobody where members come", n1, certs.AskMember, nobody.ToNode(""), "bad certificate", "shows no certificate"},
-		{"nobody where anybody comes", n1, certs.AskNothing, nobody.ToNode(""), "", ""},
-		{"a client of another CA", n1, certs.AskNothing, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: strange.ToNode("").GetClientCertificate}, "bad certificate", "was not signed by the CA in"},
-		{"a server of another CA", strange, certs.AskNothing, n1.ToNode(""), "was not signed by the CA in", "certificate"},
-		{"a user as the server", ann, certs.AskNothing, n1.ToNode(""), "the server's certificate is not good", "certificate"},
-		{"a client whose certificate has ended", late, certs.AskNode, brief.ToNode("n1"), "bad certificate", "the client's certificate ended on 1 March 2026, 12:00:20 UTC"},
-		{"a server whose certificate has ended", brief, certs.AskNothing, late.ToNode(""), "the server's certificate ended on 1 March 2026, 12:00:20 UTC", "certificate"},
-		{"TLS 1.1", n1, certs.AskNothing, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS11, MaxVersion: tls.VersionTLS11}, "protocol version", "unsupported versions"},
-		{"a client that goes by the address alone", n1, certs.AskNothing, nobody.ToServer(), "", ""},
+		{"node to node", n1, certs.RequireNodeCert, n2.NodeClientConfig("n1"), "", ""},
+		{"to another node than expected", n1, certs.RequireNodeCert, n2.NodeClientConfig("n3"), "is node n1, not n3", "certificate"},
+		{"a user where nodes meet", n1, certs.RequireNodeCert, ann.NodeClientConfig("n1"), "bad certificate", "is for user ann, and only nodes may come here"},
+		{"a user where members come", n1, certs.RequireClusterCert, ann.NodeClientConfig(""), "", ""},
+		{"nobody where members come", n1, certs.RequireClusterCert, nobody.NodeClientConfig(""), "bad certificate", "shows no certificate"},
+		{"nobody where anybody comes", n1, certs.OptionalCert, nobody.NodeClientConfig(""), "", ""},
+		{"a client of another CA", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, GetClientCertificate: strange.NodeClientConfig("").GetClientCertificate}, "bad certificate", "was not signed by the CA in"},
+		{"a server of another CA", strange, certs.OptionalCert, n1.NodeClientConfig(""), "was not signed by the CA in", "certificate"},
+		{"a user as the server", ann, certs.OptionalCert, n1.NodeClientConfig(""), "the server's certificate is not good", "certificate"},
+		{"a client whose certificate has ended", late, certs.RequireNodeCert, brief.NodeClientConfig("n1"), "bad certificate", "the client's certificate ended on 1 March 2026, 12:00:20 UTC"},
+		{"a server whose certificate has ended", brief, certs.OptionalCert, late.NodeClientConfig(""), "the server's certificate ended on 1 March 2026, 12:00:20 UTC", "certificate"},
+		{"TLS 1.1", n1, certs.OptionalCert, &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS11, MaxVersion: tls.VersionTLS11}, "protocol version", "unsupported versions"},
+		{"a client that goes by the address alone", n1, certs.OptionalCert, nobody.ClientConfig(), "", ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			var refused error
-			p := &certs.Port{TLS: c.server.Server(c.ask), Refused: func(_ net.Addr, why error) { refused = why }}
-			_, clientErr, serverErr := meet(t, p, c.client)
+			p := &certs.Port{TLS: c.server.ServerConfig(c.ask), Refused: func(_ net.Addr, why error) { refused = why }}
+			_, clientErr, serverErr := exchangeMessages(t, p, c.client)
 			if c.clientErr == "" {
 				require.NoError(t, clientErr)
 				require.NoError(t, serverErr)
@@ -230,17 +230,17 @@ func TestWhoMeetsWhom(t *testing.T) {
 	}
 }
 
-func TestPortForBoth(t *testing.T) {
+func TestPortAcceptsTLSAndPlaintext(t *testing.T) {
 	prod := authority(t, "prod")
-	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Life), "n1", at(0))
-	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Life), "n2", at(0))
-	p := &certs.Port{TLS: n1.Server(certs.AskNode), Cluster: "prod", Plain: true}
-	c, clientErr, serverErr := meet(t, p, nil)
+	n1 := open(t, folder(t, prod, certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	n2 := open(t, folder(t, prod, certs.Node, "n2", certs.Lifetime), "n2", at(0))
+	p := &certs.Port{TLS: n1.ServerConfig(certs.RequireNodeCert), Cluster: "prod", Plain: true}
+	c, clientErr, serverErr := exchangeMessages(t, p, nil)
 	require.NoError(t, clientErr)
 	require.NoError(t, serverErr)
 	_, known := c.Peer()
 	require.False(t, known)
-	c, clientErr, serverErr = meet(t, p, n2.ToNode("n1"))
+	c, clientErr, serverErr = exchangeMessages(t, p, n2.NodeClientConfig("n1"))
 	require.NoError(t, clientErr)
 	require.NoError(t, serverErr)
 	name, known := c.Peer()
@@ -250,7 +250,7 @@ func TestPortForBoth(t *testing.T) {
 	t.Run("who speaks no TLS is told", func(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
-		secure := (&certs.Port{TLS: n1.Server(certs.AskNode), Hint: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nTLS")}).Listen(ln)
+		secure := (&certs.Port{TLS: n1.ServerConfig(certs.RequireNodeCert), Hint: []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nTLS")}).Listen(ln)
 		defer secure.Close()
 		go func() {
 			if nc, err := secure.Accept(); err == nil {
@@ -269,11 +269,11 @@ func TestPortForBoth(t *testing.T) {
 
 // TestReloadAppliesToNewConnections checks that new connections use reloaded certificates, and that
 // invalid files are ignored.
-func TestReplacedFiles(t *testing.T) {
+func TestReloadAppliesToNewConnections(t *testing.T) {
 	prod := authority(t, "prod")
 	dir := folder(t, prod, certs.Node, "n1", 20*time.Second)
 	k := open(t, dir, "n1", at(0))
-	_, ends := k.Ends()
+	_, ends := k.Expiry()
 	require.Equal(t, start.Add(20*time.Second), ends)
 	changed, err := k.Reload()
 	require.NoError(t, err)
@@ -282,11 +282,11 @@ func TestReplacedFiles(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "tls.crt"), []byte("half"), 0o600))
 	_, err = k.Reload()
 	require.ErrorContains(t, err, "no certificate in PEM")
-	_, ends = k.Ends()
+	_, ends = k.Expiry()
 	require.Equal(t, start.Add(20*time.Second), ends, "the old one is in use")
 
-	server := k.Server(certs.AskNothing) // created before the reload
-	fresh := folder(t, prod, certs.Node, "n1", certs.Life)
+	server := k.ServerConfig(certs.OptionalCert) // created before the reload
+	fresh := folder(t, prod, certs.Node, "n1", certs.Lifetime)
 	for _, f := range []string{"tls.crt", "tls.key"} {
 		b, err := os.ReadFile(filepath.Join(fresh, f))
 		require.NoError(t, err)
@@ -296,19 +296,19 @@ func TestReplacedFiles(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, changed)
 	late := open(t, fresh, "n1", at(time.Hour))
-	_, clientErr, _ := meet(t, &certs.Port{TLS: server}, late.ToNode("n1"))
+	_, clientErr, _ := exchangeMessages(t, &certs.Port{TLS: server}, late.NodeClientConfig("n1"))
 	require.NoError(t, clientErr)
 }
 
 // TestConcurrentHandshakes checks that all handshakes finish, even if some clients abort theirs.
-func TestManyAtOnce(t *testing.T) {
+func TestConcurrentHandshakes(t *testing.T) {
 	a := authority(t, "prod")
-	n1 := open(t, folder(t, a, certs.Node, "n1", certs.Life), "n1", at(0))
-	p := &certs.Port{TLS: n1.Server(certs.AskNothing)}
+	n1 := open(t, folder(t, a, certs.Node, "n1", certs.Lifetime), "n1", at(0))
+	p := &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert)}
 	ended := make(chan error, 200)
 	for i := range cap(ended) {
 		x, y := net.Pipe()
-		c := n1.ToNode("")
+		c := n1.NodeClientConfig("")
 		if i%2 == 0 { // this client rejects the server certificate and aborts
 			c = &tls.Config{ServerName: "x"}
 		}

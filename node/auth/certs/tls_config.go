@@ -14,15 +14,15 @@ import (
 // Keys holds the TLS certificates of a node or a user. After a [Keys.Reload], new connections use
 // the new certificates and existing connections stay open. It is safe for concurrent use.
 type Keys struct {
-	files Files
-	node  string
-	now   func() time.Time
-	held  atomic.Pointer[holding]
+	files   Files
+	node    string
+	now     func() time.Time
+	current atomic.Pointer[bundle]
 }
 
 // FilesIn returns the paths of tls.crt, tls.key and ca.crt in dir. These are the file names of a
 // Kubernetes TLS Secret.
-func In(dir string) Files {
+func FilesIn(dir string) Files {
 	return Files{Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"), CA: filepath.Join(dir, "ca.crt")}
 }
 
@@ -40,22 +40,22 @@ func Open(f Files, node string, now func() time.Time) (*Keys, error) {
 // Reload reads the files again and reports whether they have changed. If they are invalid, the
 // previous certificates stay in use.
 func (k *Keys) Reload() (changed bool, err error) {
-	t, err := k.files.read()
+	t, err := k.files.readContents()
 	if err != nil {
 		return false, err
 	}
-	if h := k.held.Load(); h != nil && h.texts == t {
+	if h := k.current.Load(); h != nil && h.contents == t {
 		return false, nil
 	}
-	h, err := examine(k.files, t, k.node, k.now())
+	h, err := parseBundle(k.files, t, k.node, k.now())
 	if err != nil {
 		return false, err
 	}
-	k.held.Store(h)
+	k.current.Store(h)
 	return true, nil
 }
 
-func (f Files) read() (t texts, err error) {
+func (f Files) readContents() (t pemContents, err error) {
 	for _, x := range []struct {
 		path string
 		into *string
@@ -84,38 +84,38 @@ func (f Files) read() (t texts, err error) {
 // Name returns the identity in the certificate. The result is false if there is no certificate or
 // it has no Baton identity.
 func (k *Keys) Name() (Name, bool) {
-	n := k.held.Load().name
+	n := k.current.Load().name
 	return n, n != Name{}
 }
 
 // Expiry returns the file and expiry time of the certificate that expires first. The time is zero
 // if there are no certificates.
-func (k *Keys) Ends() (file string, at time.Time) {
-	h := k.held.Load()
-	return h.first, h.ends
+func (k *Keys) Expiry() (file string, at time.Time) {
+	h := k.current.Load()
+	return h.expiringFile, h.expiry
 }
 
 // ClientAuth specifies the client certificate that a port requires.
-type Asked int
+type ClientAuth int
 
 const (
-	AskNothing Asked = iota // no certificate is required, but a presented one must be valid
-	AskMember               // requires a node or user certificate of this cluster
-	AskNode                 // requires a node certificate of this cluster
+	OptionalCert       ClientAuth = iota // no certificate is required, but a presented one must be valid
+	RequireClusterCert                   // requires a node or user certificate of this cluster
+	RequireNodeCert                      // requires a node certificate of this cluster
 )
 
 // baseConfig returns the TLS settings shared by clients and servers. Session tickets are disabled,
 // because clients reconnect to a different node after a failover.
-func (k *Keys) base() *tls.Config {
+func (k *Keys) baseConfig() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true, DynamicRecordSizingDisabled: true, Time: k.now}
 }
 
 // ServerConfig returns the TLS configuration for a listening port of a node.
-func (k *Keys) Server(ask Asked) *tls.Config {
-	c := k.base()
+func (k *Keys) ServerConfig(ask ClientAuth) *tls.Config {
+	c := k.baseConfig()
 	c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		h, c := k.held.Load(), k.base()
-		c.Certificates = []tls.Certificate{*h.own}
+		h, c := k.current.Load(), k.baseConfig()
+		c.Certificates = []tls.Certificate{*h.certificate}
 		c.ClientAuth = tls.RequestClientCert // VerifyConnection checks the certificate
 		c.ClientCAs = h.roots
 		c.VerifyConnection = func(s tls.ConnectionState) error { return k.verifyClient(h, s, ask) }
@@ -125,22 +125,22 @@ func (k *Keys) Server(ask Asked) *tls.Config {
 }
 
 // verifyClient returns an error if the client certificate does not meet the port's requirement.
-func (k *Keys) verifyClient(h *holding, s tls.ConnectionState, ask Asked) error {
+func (k *Keys) verifyClient(h *bundle, s tls.ConnectionState, ask ClientAuth) error {
 	if len(s.PeerCertificates) == 0 {
-		if ask != AskNothing {
+		if ask != OptionalCert {
 			return errors.New("the client shows no certificate, and needs one of this cluster")
 		}
 		return nil
 	}
-	if err := h.trusts(s.PeerCertificates, k.now(), x509.ExtKeyUsageClientAuth); err != nil {
+	if err := h.verifyChain(s.PeerCertificates, k.now(), x509.ExtKeyUsageClientAuth); err != nil {
 		return fmt.Errorf("the client's certificate %w", err)
 	}
 	name, ok := NameOf(s.PeerCertificates[0])
 	switch {
-	case ask == AskNothing:
+	case ask == OptionalCert:
 	case !ok || name.Cluster != h.name.Cluster || name.Kind == Server:
 		return fmt.Errorf("the client's certificate is not of cluster %s", h.name.Cluster)
-	case ask == AskNode && name.Kind != Node:
+	case ask == RequireNodeCert && name.Kind != Node:
 		return fmt.Errorf("the client's certificate is for %s %s, and only nodes may come here", name.Kind, name.ID)
 	}
 	return nil
@@ -148,8 +148,8 @@ func (k *Keys) verifyClient(h *holding, s tls.ConnectionState, ask Asked) error 
 
 // NodeClientConfig returns a client configuration that accepts only nodes of the cluster, at any
 // address. If id is not empty, it accepts only that node.
-func (k *Keys) ToNode(id string) *tls.Config {
-	return k.client(func(h *holding, s tls.ConnectionState) error {
+func (k *Keys) NodeClientConfig(id string) *tls.Config {
+	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
 		name, ok := NameOf(s.PeerCertificates[0])
 		switch {
 		case !ok || name.Kind != Node:
@@ -165,8 +165,8 @@ func (k *Keys) ToNode(id string) *tls.Config {
 
 // ClientConfig returns a client configuration that accepts a server whose certificate matches the
 // dialed host name. With a private CA, it also accepts any node certificate.
-func (k *Keys) ToServer() *tls.Config {
-	return k.client(func(h *holding, s tls.ConnectionState) error {
+func (k *Keys) ClientConfig() *tls.Config {
+	return k.newClientConfig(func(h *bundle, s tls.ConnectionState) error {
 		if name, ok := NameOf(s.PeerCertificates[0]); ok && name.Kind == Node && h.roots != nil {
 			return nil // node identities are trusted only from a private CA
 		}
@@ -176,8 +176,8 @@ func (k *Keys) ToServer() *tls.Config {
 
 // HostsClientConfig returns a client configuration for external servers such as ZooKeeper. The
 // server certificate must match the dialed host name or one of hosts.
-func (k *Keys) ToHosts(hosts ...string) *tls.Config {
-	return k.client(func(_ *holding, s tls.ConnectionState) error {
+func (k *Keys) HostsClientConfig(hosts ...string) *tls.Config {
+	return k.newClientConfig(func(_ *bundle, s tls.ConnectionState) error {
 		err := s.PeerCertificates[0].VerifyHostname(s.ServerName)
 		for _, h := range hosts {
 			if err != nil && s.PeerCertificates[0].VerifyHostname(h) == nil {
@@ -188,18 +188,18 @@ func (k *Keys) ToHosts(hosts ...string) *tls.Config {
 	})
 }
 
-func (k *Keys) client(check func(*holding, tls.ConnectionState) error) *tls.Config {
-	c := k.base()
+func (k *Keys) newClientConfig(check func(*bundle, tls.ConnectionState) error) *tls.Config {
+	c := k.baseConfig()
 	c.InsecureSkipVerify = true // VerifyConnection replaces the default verification
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		h := k.held.Load()
-		if err := h.trusts(s.PeerCertificates, k.now(), x509.ExtKeyUsageServerAuth); err != nil {
+		h := k.current.Load()
+		if err := h.verifyChain(s.PeerCertificates, k.now(), x509.ExtKeyUsageServerAuth); err != nil {
 			return fmt.Errorf("the server's certificate %w", err)
 		}
 		return check(h, s)
 	}
 	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		if own := k.held.Load().own; own != nil {
+		if own := k.current.Load().certificate; own != nil {
 			return own, nil
 		}
 		return new(tls.Certificate), nil

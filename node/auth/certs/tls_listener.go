@@ -32,29 +32,29 @@ type Port struct {
 	Refused func(remote net.Addr, why error)
 
 	once  sync.Once
-	turns chan struct{} // semaphore with one handshake slot per CPU
+	slots chan struct{} // semaphore with one handshake slot per CPU
 }
 
 // handshakeSlot limits the number of concurrent TLS handshakes. It is held from the ClientHello to
 // the server's reply, which is the CPU-intensive part. After a failover all clients reconnect at
 // once. Without the limit, all handshakes would finish late, after many clients have timed out.
-type turn struct {
+type handshakeSlot struct {
 	port *Port
-	has  bool
+	held bool
 }
 
-func (t *turn) acquire() {
-	t.port.once.Do(func() { t.port.turns = make(chan struct{}, runtime.GOMAXPROCS(0)) })
-	if !t.has {
-		t.port.turns <- struct{}{}
-		t.has = true
+func (t *handshakeSlot) acquire() {
+	t.port.once.Do(func() { t.port.slots = make(chan struct{}, runtime.GOMAXPROCS(0)) })
+	if !t.held {
+		t.port.slots <- struct{}{}
+		t.held = true
 	}
 }
 
-func (t *turn) end() {
-	if t.has {
-		<-t.port.turns
-		t.has = false
+func (t *handshakeSlot) release() {
+	if t.held {
+		<-t.port.slots
+		t.held = false
 	}
 }
 
@@ -82,16 +82,16 @@ type Conn struct {
 	net.Conn // underlying socket; Close sends no TLS close_notify
 	port     *Port
 	once     sync.Once
-	in       net.Conn // TLS or plaintext stream, set by the handshake
+	stream   net.Conn // TLS or plaintext stream, set by the handshake
 	err      error
 }
 
 // Conn wraps an accepted connection in the port's TLS configuration.
 func (p *Port) Conn(nc net.Conn) *Conn { return &Conn{Conn: nc, port: p} }
 
-func (c *Conn) begin() error {
+func (c *Conn) handshakeOnce() error {
 	c.once.Do(func() {
-		c.in, c.err = c.port.begin(c.Conn)
+		c.stream, c.err = c.port.handshake(c.Conn)
 		if c.err != nil && !errors.Is(c.err, io.EOF) && !errors.Is(c.err, net.ErrClosed) && c.port.Refused != nil {
 			c.port.Refused(c.Conn.RemoteAddr(), c.err)
 		}
@@ -100,26 +100,26 @@ func (c *Conn) begin() error {
 }
 
 func (c *Conn) Read(b []byte) (int, error) {
-	if err := c.begin(); err != nil {
+	if err := c.handshakeOnce(); err != nil {
 		return 0, err
 	}
-	return c.in.Read(b)
+	return c.stream.Read(b)
 }
 
 func (c *Conn) Write(b []byte) (int, error) {
-	if err := c.begin(); err != nil {
+	if err := c.handshakeOnce(); err != nil {
 		return 0, err
 	}
-	return c.in.Write(b)
+	return c.stream.Write(b)
 }
 
 // CloseWrite shuts down the writing side of the connection.
 func (c *Conn) CloseWrite() error {
-	if err := c.begin(); err != nil {
+	if err := c.handshakeOnce(); err != nil {
 		return err
 	}
 	var err error
-	if t, ok := c.in.(*tls.Conn); ok {
+	if t, ok := c.stream.(*tls.Conn); ok {
 		err = t.CloseWrite()
 	}
 	return errors.Join(err, closeWrite(c.Conn))
@@ -135,10 +135,10 @@ func closeWrite(nc net.Conn) error {
 // State returns the TLS state, or nil for a plaintext or failed connection. It waits for the
 // handshake.
 func (c *Conn) State() *tls.ConnectionState {
-	if c.begin() != nil {
+	if c.handshakeOnce() != nil {
 		return nil
 	}
-	t, ok := c.in.(*tls.Conn)
+	t, ok := c.stream.(*tls.Conn)
 	if !ok {
 		return nil
 	}
@@ -159,17 +159,17 @@ func (c *Conn) Peer() (Name, bool) {
 
 // handshake reads the first byte of a connection, and performs the TLS handshake if the client uses
 // TLS.
-func (p *Port) begin(nc net.Conn) (net.Conn, error) {
+func (p *Port) handshake(nc net.Conn) (net.Conn, error) {
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(nc, first); err != nil {
 		return nil, err
 	}
-	begun := &begun{Conn: nc, first: bytes.NewReader(first)}
+	begun := &peekedConn{Conn: nc, first: bytes.NewReader(first)}
 	switch {
 	case first[0] == FirstByte:
-		mine := &turn{port: p}
-		defer mine.end()
-		begun.turn = mine
+		mine := &handshakeSlot{port: p}
+		defer mine.release()
+		begun.slot = mine
 		cfg := p.TLS.Clone()
 		cfg.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			mine.acquire()
@@ -177,7 +177,7 @@ func (p *Port) begin(nc net.Conn) (net.Conn, error) {
 		}
 		t := tls.Server(begun, cfg)
 		err := t.Handshake()
-		begun.turn = nil
+		begun.slot = nil
 		if err != nil {
 			return nil, fmt.Errorf("TLS: %w", err)
 		}
@@ -195,20 +195,20 @@ func (p *Port) begin(nc net.Conn) (net.Conn, error) {
 }
 
 // peekedConn is a connection that replays the byte that was read for protocol detection.
-type begun struct {
+type peekedConn struct {
 	net.Conn
 	first *bytes.Reader
-	turn  *turn // nil after the handshake
+	slot  *handshakeSlot // nil after the handshake
 }
 
-func (b *begun) Write(p []byte) (int, error) {
-	if b.turn != nil {
-		b.turn.end()
+func (b *peekedConn) Write(p []byte) (int, error) {
+	if b.slot != nil {
+		b.slot.release()
 	}
 	return b.Conn.Write(p)
 }
 
-func (b *begun) Read(p []byte) (int, error) {
+func (b *peekedConn) Read(p []byte) (int, error) {
 	if b.first.Len() > 0 {
 		return b.first.Read(p)
 	}

@@ -16,23 +16,23 @@ type Files struct {
 }
 
 // pemContents holds the contents of the three files in a Files.
-type texts struct{ cert, key, ca string }
+type pemContents struct{ cert, key, ca string }
 
 // bundle is a parsed and validated set of certificate files.
-type holding struct {
-	texts texts
-	own   *tls.Certificate // certificate to present; nil if there is none
-	name  Name             // name in the presented certificate; zero if it has none
-	roots *x509.CertPool   // trusted CAs; nil means the system root CAs
-	ca    string           // path of the CA file
-	ends  time.Time        // earliest certificate expiry; zero without certificates
-	first string           // path of the certificate that expires first
+type bundle struct {
+	contents     pemContents
+	certificate  *tls.Certificate // certificate to present; nil if there is none
+	name         Name             // name in the presented certificate; zero if it has none
+	roots        *x509.CertPool   // trusted CAs; nil means the system root CAs
+	ca           string           // path of the CA file
+	expiry       time.Time        // earliest certificate expiry; zero without certificates
+	expiringFile string           // path of the certificate that expires first
 }
 
 // parseBundle parses certificate files, and checks that they match and are valid at now. node is
 // the ID of the node that uses them, or "" for a user. Errors explain how to fix the problem.
-func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
-	h := &holding{texts: t, ca: f.CA}
+func parseBundle(f Files, t pemContents, node string, now time.Time) (*bundle, error) {
+	h := &bundle{contents: t, ca: f.CA}
 	if f.CA != "" {
 		list, err := parseCertificates([]byte(t.ca))
 		if err != nil {
@@ -45,10 +45,10 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 		h.roots = x509.NewCertPool()
 		for _, c := range list {
 			h.roots.AddCert(c)
-			h.note(f.CA, c)
+			h.trackExpiry(f.CA, c)
 		}
-		if now.After(h.ends) {
-			return nil, fmt.Errorf("%s: the CA's certificate ended on %s, and with it all that it signed: make a new one with baton init", f.CA, day(h.ends))
+		if now.After(h.expiry) {
+			return nil, fmt.Errorf("%s: the CA's certificate ended on %s, and with it all that it signed: make a new one with baton init", f.CA, formatTime(h.expiry))
 		}
 	}
 	if f.Cert == "" {
@@ -78,35 +78,35 @@ func examine(f Files, t texts, node string, now time.Time) (*holding, error) {
 		return nil, fmt.Errorf("%s begins on %s, and here it is %s: set this machine's clock", f.Cert, leaf.NotBefore.Format(time.RFC3339), now.Format(time.RFC3339))
 	}
 	if now.After(leaf.NotAfter) {
-		return nil, fmt.Errorf("%s ended on %s: %s", f.Cert, day(leaf.NotAfter), renew)
+		return nil, fmt.Errorf("%s ended on %s: %s", f.Cert, formatTime(leaf.NotAfter), renew)
 	}
 	if h.roots != nil {
-		if err := h.trusts(list, now, x509.ExtKeyUsageAny); err != nil {
+		if err := h.verifyChain(list, now, x509.ExtKeyUsageAny); err != nil {
 			return nil, fmt.Errorf("%s %w: copy both from the same folder, or %s", f.Cert, err, renew)
 		}
 	}
 	// Require both usages at startup. Otherwise the node would fail only when its role changes.
-	if node != "" && (h.trusts(list, now, x509.ExtKeyUsageServerAuth) != nil || h.trusts(list, now, x509.ExtKeyUsageClientAuth) != nil) {
+	if node != "" && (h.verifyChain(list, now, x509.ExtKeyUsageServerAuth) != nil || h.verifyChain(list, now, x509.ExtKeyUsageClientAuth) != nil) {
 		return nil, fmt.Errorf("%s is not for both serverAuth and clientAuth, which a node needs to lead and to follow: have both put into its extended key usage, or %s", f.Cert, renew)
 	}
 	pair.Leaf = leaf
-	h.own, h.name = &pair, name
-	h.note(f.Cert, leaf)
+	h.certificate, h.name = &pair, name
+	h.trackExpiry(f.Cert, leaf)
 	return h, nil
 }
 
 // trackExpiry records the certificate's expiry if it is the earliest so far.
-func (h *holding) note(file string, c *x509.Certificate) {
-	if h.ends.IsZero() || c.NotAfter.Before(h.ends) {
-		h.ends, h.first = c.NotAfter, file
+func (h *bundle) trackExpiry(file string, c *x509.Certificate) {
+	if h.expiry.IsZero() || c.NotAfter.Before(h.expiry) {
+		h.expiry, h.expiringFile = c.NotAfter, file
 	}
 }
 
 // verifyChain verifies a certificate chain, leaf first, against the trusted CAs. It does not check
 // names.
-func (h *holding) trusts(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
+func (h *bundle) verifyChain(chain []*x509.Certificate, now time.Time, usage x509.ExtKeyUsage) error {
 	if now.After(chain[0].NotAfter) {
-		return fmt.Errorf("ended on %s", day(chain[0].NotAfter))
+		return fmt.Errorf("ended on %s", formatTime(chain[0].NotAfter))
 	}
 	between := x509.NewCertPool()
 	for _, c := range chain[1:] {
@@ -126,4 +126,4 @@ func (h *holding) trusts(chain []*x509.Certificate, now time.Time, usage x509.Ex
 	return nil
 }
 
-func day(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04:05 MST") }
+func formatTime(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04:05 MST") }

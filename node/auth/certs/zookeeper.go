@@ -13,7 +13,7 @@ func DialZooKeeper(dir string, servers []string) (func(ctx context.Context, netw
 	if dir == "" {
 		return nil, nil
 	}
-	k, err := Open(In(dir), "", nil)
+	k, err := Open(FilesIn(dir), "", nil)
 	if err != nil {
 		return nil, err
 	}
@@ -22,7 +22,7 @@ func DialZooKeeper(dir string, servers []string) (func(ctx context.Context, netw
 		host, _, _ := net.SplitHostPort(s)
 		hosts = append(hosts, host)
 	}
-	d := &tls.Dialer{Config: k.ToHosts(hosts...)}
+	d := &tls.Dialer{Config: k.HostsClientConfig(hosts...)}
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		_, _ = k.Reload() // if the new files are invalid, the old certificates stay in use
 		return d.DialContext(ctx, network, address)

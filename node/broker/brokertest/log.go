@@ -324,7 +324,7 @@ func (l *Log) append(batch *record.Batch, to index.Sink) { l.applyBatch(l.write(
 func (l *Log) write(batch *record.Batch) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	b := batch.Seal(1, l.end, l.end, time.Now(), batch.Prepare())
+	b := batch.Seal(1, l.end, l.end, time.Now(), batch.BodyChecksum())
 	l.end += record.Position(len(b))
 	l.raw = append(l.raw, b)
 	for r := range record.Records(b) {

@@ -90,7 +90,7 @@ type Alarm struct {
 }
 
 // Evaluate returns the active alarms of a queue, or nil. oldest is the age of its oldest message.
-func (a Alarm) Of(messages uint64, oldest time.Duration, consumers int) (list []adminapi.Alarm) {
+func (a Alarm) Evaluate(messages uint64, oldest time.Duration, consumers int) (list []adminapi.Alarm) {
 	if a.Messages > 0 && messages > uint64(a.Messages) {
 		list = append(list, adminapi.Alarm{Kind: "messages", Text: fmt.Sprintf("has %d messages, more than %d", messages, a.Messages)})
 	}
@@ -150,11 +150,11 @@ func (r Redelivery) DelayOf(n uint32) time.Duration {
 }
 
 // Exhausted reports whether an n-th redelivery would exceed the limit.
-func (r Redelivery) Spent(n uint32) bool { return r.Max >= 0 && int64(n) > int64(r.Max) }
+func (r Redelivery) Exhausted(n uint32) bool { return r.Max >= 0 && int64(n) > int64(r.Max) }
 
 // Accepts reports whether an undeliverable message goes to the dead-letter queue instead of being
 // dropped.
-func (d DeadLetter) Keeps(expired, persistent bool) bool {
+func (d DeadLetter) Accepts(expired, persistent bool) bool {
 	return !d.Discard && (d.Expired || !expired) && (d.NonPersistent || persistent)
 }
 
@@ -185,7 +185,7 @@ type Rule struct {
 type Table []Rule
 
 // WithFallback returns a table that applies p to destinations that match no rule of t.
-func (t Table) Otherwise(p Policy) Table {
+func (t Table) WithFallback(p Policy) Table {
 	if p == Default() {
 		return t
 	}
@@ -196,7 +196,7 @@ func (t Table) Otherwise(p Policy) Table {
 }
 
 // Lookup returns the policy of the first rule that matches a destination, or [Default].
-func (t Table) Of(kind destination.Kind, name string) Policy {
+func (t Table) Lookup(kind destination.Kind, name string) Policy {
 	for i := range t {
 		if m := &t[i].Match; m.Kind == kind && (m.Name == name || m.Pattern && destination.Matches(m.Name, name)) {
 			return t[i].Policy

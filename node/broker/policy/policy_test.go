@@ -37,14 +37,14 @@ func TestDocumentedFile(t *testing.T) {
 		Prefetch:   100,
 
 		SlowSubscriber: policy.Default().SlowSubscriber,
-	}, table.Of(destination.Queue, "orders.eu"))
+	}, table.Lookup(destination.Queue, "orders.eu"))
 	require.Equal(t, policy.SlowSubscriber{Action: policy.Block, Messages: 10000, Timeout: 30 * time.Second},
-		table.Of(destination.Topic, "prices.eu").SlowSubscriber)
-	require.Equal(t, policy.Default(), table.Of(destination.Queue, "others"))
-	require.Equal(t, policy.Default(), table.Of(destination.Topic, "orders.eu"))
+		table.Lookup(destination.Topic, "prices.eu").SlowSubscriber)
+	require.Equal(t, policy.Default(), table.Lookup(destination.Queue, "others"))
+	require.Equal(t, policy.Default(), table.Lookup(destination.Topic, "orders.eu"))
 }
 
-func TestFirstRuleCounts(t *testing.T) {
+func TestFirstMatchingRuleApplies(t *testing.T) {
 	table, err := parse(t, `
 destinations:
   - match: /queue/a.b
@@ -56,14 +56,14 @@ destinations:
     prefetch: 4`)
 	require.NoError(t, err)
 	for name, want := range map[string]int{"a.b": 1, "a.c": 2, "a": 3, "a.b.c": 3} {
-		require.Equal(t, want, table.Of(destination.Queue, name).Prefetch, name)
+		require.Equal(t, want, table.Lookup(destination.Queue, name).Prefetch, name)
 	}
-	require.Equal(t, 4, table.Of(destination.Topic, "a.b").Prefetch)
-	require.False(t, table.Of(destination.Queue, "a.c").Redelivery.Spent(1<<31))
-	require.Equal(t, time.Second, table.Of(destination.Queue, "a.c").Redelivery.Delay, "what a rule does not say is the default")
+	require.Equal(t, 4, table.Lookup(destination.Topic, "a.b").Prefetch)
+	require.False(t, table.Lookup(destination.Queue, "a.c").Redelivery.Exhausted(1<<31))
+	require.Equal(t, time.Second, table.Lookup(destination.Queue, "a.c").Redelivery.Delay, "what a rule does not say is the default")
 }
 
-func TestMistakesNameTheirLine(t *testing.T) {
+func TestParseErrorsIncludeLine(t *testing.T) {
 	for body, want := range map[string]string{
 		"destinations: 5":                                                                  "line 1: expected a list",
 		"destinations:\n  - a":                                                             "line 2: expected lines",
@@ -113,7 +113,7 @@ destinations:
 		queue    string
 		messages int64
 	}{"a": {"orders.failed", 10}, "b": {"orders.failed", 7}, "c": {"n1", 10}} {
-		p := table.Of(destination.Queue, name)
+		p := table.Lookup(destination.Queue, name)
 		require.Equal(t, want.queue, p.DeadLetter.Queue, name)
 		require.Equal(t, policy.Limits{Messages: want.messages, Bytes: 500e6, Wait: 30 * time.Second}, p.Limits, name)
 	}
@@ -132,7 +132,7 @@ func TestInvalidSlowSubscriberPolicy(t *testing.T) {
 	}
 }
 
-func TestDelays(t *testing.T) {
+func TestRedeliveryDelay(t *testing.T) {
 	r := policy.Redelivery{Max: 3, Delay: time.Second, Multiplier: 2, MaxDelay: 5 * time.Second}
 	for n, want := range []time.Duration{0: time.Second, 1: time.Second, 2: 2 * time.Second, 3: 4 * time.Second, 4: 5 * time.Second, 5: 5 * time.Second} {
 		require.Equal(t, want, r.DelayOf(uint32(n)), n)
@@ -141,9 +141,9 @@ func TestDelays(t *testing.T) {
 	require.Zero(t, policy.Redelivery{}.DelayOf(1<<32-1))
 	require.Zero(t, policy.Redelivery{Multiplier: 1000, MaxDelay: time.Second}.DelayOf(1<<32-1))
 	require.Equal(t, 7*time.Second, policy.Redelivery{Delay: 7 * time.Second}.DelayOf(9), "a delay above the maximum is meant")
-	require.False(t, r.Spent(3))
-	require.True(t, r.Spent(4))
-	require.True(t, policy.Redelivery{}.Spent(1))
+	require.False(t, r.Exhausted(3))
+	require.True(t, r.Exhausted(4))
+	require.True(t, policy.Redelivery{}.Exhausted(1))
 }
 
 func TestDeadline(t *testing.T) {
@@ -160,23 +160,23 @@ func TestDeadline(t *testing.T) {
 	}
 }
 
-func TestKeeps(t *testing.T) {
+func TestDeadLetterAccepts(t *testing.T) {
 	d := policy.Default().DeadLetter
-	require.True(t, d.Keeps(false, true))
-	require.True(t, d.Keeps(true, true))
-	require.False(t, d.Keeps(false, false))
+	require.True(t, d.Accepts(false, true))
+	require.True(t, d.Accepts(true, true))
+	require.False(t, d.Accepts(false, false))
 	d.NonPersistent, d.Expired = true, false
-	require.True(t, d.Keeps(false, false))
-	require.False(t, d.Keeps(true, true))
+	require.True(t, d.Accepts(false, false))
+	require.False(t, d.Accepts(true, true))
 	d.Discard = true
-	require.False(t, d.Keeps(false, true))
+	require.False(t, d.Accepts(false, true))
 }
 
 func TestLike(t *testing.T) {
 	def, err := policy.Like("")
 	require.NoError(t, err)
 	require.Equal(t, policy.Default(), def)
-	require.Nil(t, policy.Table(nil).Otherwise(def))
+	require.Nil(t, policy.Table(nil).WithFallback(def))
 	like, err := policy.Like("activemq")
 	require.NoError(t, err)
 	_, err = policy.Like("ActiveMQ")
@@ -184,16 +184,16 @@ func TestLike(t *testing.T) {
 
 	rules, err := policy.Parse([]byte("destinations:\n- match: /queue/a\n  dead-letter: {queue: mine}\n"), like)
 	require.NoError(t, err)
-	table := rules.Otherwise(like)
+	table := rules.WithFallback(like)
 	require.Len(t, rules, 1)
 	for name, queue := range map[string]string{"a": "mine", "a.b": "ActiveMQ.DLQ", "b": "ActiveMQ.DLQ"} {
-		p := table.Of(destination.Queue, name)
+		p := table.Lookup(destination.Queue, name)
 		require.Equal(t, queue, p.DeadLetter.Queue, name)
 		require.Equal(t, policy.NackDeadLetter, p.Redelivery.Nack, name)
 		require.True(t, p.IgnorePriority, name)
-		require.False(t, p.Redelivery.Spent(1<<31), name)
+		require.False(t, p.Redelivery.Exhausted(1<<31), name)
 	}
-	require.Equal(t, like, table.Of(destination.Topic, "a"))
+	require.Equal(t, like, table.Lookup(destination.Topic, "a"))
 }
 
 func TestAlarms(t *testing.T) {
@@ -211,10 +211,10 @@ func TestAlarms(t *testing.T) {
 		{11, 2 * time.Minute, 0, []string{"messages", "oldest", "no-consumer"}},
 	} {
 		var got []string
-		for _, x := range a.Of(c.messages, c.oldest, c.consumers) {
+		for _, x := range a.Evaluate(c.messages, c.oldest, c.consumers) {
 			got = append(got, x.Kind)
 		}
 		require.Equal(t, c.want, got)
 	}
-	require.Empty(t, policy.Alarm{}.Of(1e9, time.Hour, 0), "nobody asked for any")
+	require.Empty(t, policy.Alarm{}.Evaluate(1e9, time.Hour, 0), "nobody asked for any")
 }

@@ -272,7 +272,7 @@ func (q *Queue) verdict(m *Message, now int64, reject string) (Cause, bool) {
 	if reject != "" {
 		return Cause{Text: reject}, true
 	}
-	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Spent(m.Redeliveries) {
+	if r := &q.cfg.Policy.Redelivery; m.Redeliveries > 0 && r.Exhausted(m.Redeliveries) {
 		return Cause{Text: fmt.Sprintf("the message came back %d times; it is delivered again at most %d times", m.Redeliveries, r.Max)}, true
 	}
 	return Cause{}, false

@@ -35,7 +35,7 @@ type Applier struct {
 	// mu and the sink's locks are acquired after it.
 	applying sync.Mutex
 
-	committed, applied timeline.Marks
+	committed, applied timeline.Timeline
 
 	mu struct {
 		sync.Mutex
@@ -61,7 +61,7 @@ func (a *Applier) Commit(p record.Position) {
 	a.mu.Lock()
 	more := p > a.mu.target
 	if more {
-		a.committed.Passed(p, time.Now())
+		a.committed.Advance(p, time.Now())
 	}
 	a.mu.target = max(a.mu.target, p)
 	a.mu.Unlock()
@@ -227,7 +227,7 @@ func (a *Applier) applyCommitted() (behind bool, err error) {
 	a.mu.Unlock()
 	err = a.store.Apply(target, sink)
 	at, _ := a.store.Applied()
-	a.applied.Passed(at, time.Now())
+	a.applied.Advance(at, time.Now())
 	a.applying.Unlock()
 
 	var halt *store.HaltError

@@ -103,7 +103,7 @@ func (s *Server) RefreshUsers() {
 func (c *Conn) refreshUser() {
 	was := c.user.Load()
 	for was != nil {
-		now := c.s.cfg.Users.Renew(was)
+		now := c.s.cfg.Users.Revalidate(was)
 		if now == nil {
 			break
 		}

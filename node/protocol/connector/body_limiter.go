@@ -160,7 +160,7 @@ func (in *bodyReader) isTooSlow() bool {
 }
 
 // Buffer implements the STOMP decoder's MemoryLimiter.
-func (in *bodyReader) Buffer(n int) []byte { return reuse.Get(min(n, reuse.Largest)) }
+func (in *bodyReader) Buffer(n int) []byte { return reuse.Get(min(n, reuse.MaxPooledSize)) }
 
 // Recycle implements the STOMP decoder's MemoryLimiter.
 func (in *bodyReader) Recycle(b []byte) { reuse.Put(b) }

@@ -45,7 +45,7 @@ type Listener struct {
 // default.
 type Config struct {
 	Broker *broker.Broker
-	Users  *auth.Gate // nil disables authentication and authorization
+	Users  *auth.Authenticator // nil disables authentication and authorization
 	Limits
 	BodyMax int64 // maximum body size in bytes; default 16 MiB
 

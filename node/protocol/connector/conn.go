@@ -161,7 +161,7 @@ func (c *Conn) exitOnPanic() {
 func (c *Conn) RecordError(denial *auth.Denial) {
 	c.s.errorsSent.Add(1)
 	if denial != nil {
-		c.s.cfg.Users.Denied(denial, c.Host)
+		c.s.cfg.Users.LogDenial(denial, c.Host)
 	}
 }
 

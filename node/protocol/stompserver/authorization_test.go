@@ -22,7 +22,7 @@ type users struct {
 	t              testing.TB
 	path, passcode string
 	kept           string
-	gate           *auth.Gate
+	gate           *auth.Authenticator
 	log            strings.Builder
 }
 

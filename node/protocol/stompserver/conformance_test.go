@@ -28,7 +28,7 @@ func TestLikeActiveMQ(t *testing.T) {
 		c.Broker = log.Broker(t, func(b *broker.Config) {
 			like, err := policy.Like("activemq")
 			require.NoError(t, err)
-			b.Policies = policy.Table(nil).Otherwise(like)
+			b.Policies = policy.Table(nil).WithFallback(like)
 		})
 	})
 	for _, file := range []string{stomptest.Plain, stomptest.Consumers, stomptest.Compatibility} {

@@ -16,7 +16,7 @@ import (
 // Baton made, and with one that a person chose. They take turns, and the best of each
 // counts, so that the ratios hold on a machine that is busy.
 func BenchmarkReconnect(b *testing.B) {
-	own, err := auth.KeepOwn("a passcode of my own")
+	own, err := auth.HashPassword("a passcode of my own")
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -26,8 +26,8 @@ func secure(t *testing.T, plain bool) (func(*config), *tls.Config) {
 	a := certstest.Authority(t, "prod", time.Now())
 	n1, ann := certstest.Keys(t, a, certs.Node, "n1"), certstest.Keys(t, a, certs.User, "ann")
 	return func(c *config) {
-		c.Port = &certs.Port{TLS: n1.Server(certs.AskNothing), Plain: plain, Hint: []byte("ERROR\nmessage:this port speaks TLS\n\n\x00")}
-	}, ann.ToNode("n1")
+		c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Plain: plain, Hint: []byte("ERROR\nmessage:this port speaks TLS\n\n\x00")}
+	}, ann.NodeClientConfig("n1")
 }
 
 func dialTLS(t *testing.T, address string, c *tls.Config) *client {
@@ -179,10 +179,10 @@ func TestCertificateAsLogin(t *testing.T) {
 	n1 := certstest.Keys(t, prod, certs.Node, "n1")
 	u := newUsers(t, auth.Entry{Name: "ann", Send: []string{"/queue/q"}}, auth.Entry{Name: "bob"})
 	_, address := startServer(t, brokertest.NewLog(), u.serve, func(c *config) {
-		c.Port = &certs.Port{TLS: n1.Server(certs.AskNothing), Cluster: "prod"}
+		c.Port = &certs.Port{TLS: n1.ServerConfig(certs.OptionalCert), Cluster: "prod"}
 	})
 	try := func(as *certs.Keys, headers ...string) *client {
-		c := dialTLS(t, address, as.ToNode("n1"))
+		c := dialTLS(t, address, as.NodeClientConfig("n1"))
 		c.frame("CONNECT", append([]string{"accept-version:1.2", "host:x"}, headers...)...)
 		return c
 	}

@@ -10,36 +10,36 @@ import (
 )
 
 // MaxPooledSize is the capacity in bytes of the largest buffer that is pooled.
-const Largest = 4 << 20
+const MaxPooledSize = 4 << 20
 
 // sizeClasses are the capacities of pooled buffers. Each is 25% larger than the previous one.
-var sizes = func() (list []int) {
-	for n := 256; n < Largest; n += n / 4 {
+var sizeClasses = func() (list []int) {
+	for n := 256; n < MaxPooledSize; n += n / 4 {
 		list = append(list, n)
 	}
-	return append(list, Largest)
+	return append(list, MaxPooledSize)
 }()
 
-var unused = make([]sync.Pool, len(sizes))
+var pools = make([]sync.Pool, len(sizeClasses))
 
 // Get returns an empty slice with a capacity of at least n bytes. The memory is not zeroed.
 func Get(n int) []byte {
-	i, _ := slices.BinarySearch(sizes, n)
-	if i == len(sizes) {
+	i, _ := slices.BinarySearch(sizeClasses, n)
+	if i == len(sizeClasses) {
 		return make([]byte, 0, n)
 	}
-	if b, has := unused[i].Get().(*[]byte); has {
+	if b, has := pools[i].Get().(*[]byte); has {
 		return (*b)[:0]
 	}
-	return make([]byte, 0, sizes[i])
+	return make([]byte, 0, sizeClasses[i])
 }
 
 // Put returns a buffer to the pool. The buffer need not come from Get. It must not be used
 // afterwards.
 func Put(b []byte) {
-	above, _ := slices.BinarySearch(sizes, cap(b)+1)
-	if above > 0 && cap(b) <= Largest {
-		unused[above-1].Put(&b)
+	above, _ := slices.BinarySearch(sizeClasses, cap(b)+1)
+	if above > 0 && cap(b) <= MaxPooledSize {
+		pools[above-1].Put(&b)
 	}
 }
 

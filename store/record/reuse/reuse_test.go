@@ -11,19 +11,19 @@ import (
 )
 
 // A batch built in a pooled buffer must equal one built in new memory.
-func TestUsedMemoryLeavesNoTrace(t *testing.T) {
+func TestPooledBufferDoesNotAffectBatch(t *testing.T) {
 	body := func(s string) func([]byte) []byte {
 		return func(b []byte) []byte { return append(b, s...) }
 	}
 	seal := func(b *record.Batch) string {
 		b.Add(record.TypeEnqueue, body("short"))
-		return string(b.Seal(3, 64, 32, time.UnixMicro(7), b.Prepare()))
+		return string(b.Seal(3, 64, 32, time.UnixMicro(7), b.BodyChecksum()))
 	}
 	want := seal(record.NewBatch(10))
 	for range 100 {
 		b := reuse.NewBatch(100)
 		b.Add(record.TypeEnqueue, body("something that is longer than what comes next"))
-		b.Seal(1, 1, 1, time.UnixMicro(1), b.Prepare())
+		b.Seal(1, 1, 1, time.UnixMicro(1), b.BodyChecksum())
 		reuse.Put(b.TakeMemory())
 		require.Zero(t, b.Len())
 		require.Equal(t, want, seal(reuse.NewBatch(10)))
@@ -32,8 +32,8 @@ func TestUsedMemoryLeavesNoTrace(t *testing.T) {
 	require.Equal(t, want, seal(big))
 }
 
-func TestPiecesFit(t *testing.T) {
-	for n := 1; n < 2*reuse.Largest; n += 1 + n/9 {
+func TestGetReturnsRequestedCapacity(t *testing.T) {
+	for n := 1; n < 2*reuse.MaxPooledSize; n += 1 + n/9 {
 		reuse.Put(make([]byte, n-1))
 		b := reuse.Get(n)
 		require.Empty(t, b)

@@ -5,20 +5,20 @@ import "sync/atomic"
 // Shared is a reference-counted, read-only buffer. It returns to the pool when the last reference
 // is released. If a reference is never released, the buffer is garbage collected.
 type Shared struct {
-	Bytes   []byte
-	holders atomic.Int32
+	Bytes []byte
+	refs  atomic.Int32
 }
 
 // Share takes ownership of b and returns it with one reference.
 func Share(b []byte) *Shared {
 	s := &Shared{Bytes: b}
-	s.holders.Store(1)
+	s.refs.Store(1)
 	return s
 }
 
 // Release drops one reference to the buffer.
 func (s *Shared) Release() {
-	if s.holders.Add(-1) == 0 {
+	if s.refs.Add(-1) == 0 {
 		Put(s.Bytes)
 	}
 }
@@ -52,7 +52,7 @@ func (b *Buffer) Sized(n int) []byte {
 // Hold takes a reference to s and appends it to the data that [Buffer.Joined] returns. Another
 // reference to s must exist during the call.
 func (b *Buffer) Hold(s *Shared) {
-	s.holders.Add(1)
+	s.refs.Add(1)
 	b.held = append(b.held, s)
 }
 

@@ -63,8 +63,8 @@ func (d *Disk) Create(name string) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	e := d.entry(name, 0)
-	d.resize(e, 0)
+	e := d.trackFile(name, 0)
+	d.resizeFile(e, 0)
 	return &diskFile{File: f, d: d, e: e}, nil
 }
 
@@ -80,12 +80,12 @@ func (d *Disk) Open(name string) (vfs.File, error) {
 		f.Close()
 		return nil, err
 	}
-	return &diskFile{File: f, d: d, e: d.entry(name, size)}, nil
+	return &diskFile{File: f, d: d, e: d.trackFile(name, size)}, nil
 }
 
 // trackFile returns the size record of a file, and creates it with the given size if necessary. The
 // caller holds d.mu.
-func (d *Disk) entry(name string, size int64) *diskEntry {
+func (d *Disk) trackFile(name string, size int64) *diskEntry {
 	name = filepath.Clean(name)
 	e := d.mu.files[name]
 	if e == nil {
@@ -96,7 +96,7 @@ func (d *Disk) entry(name string, size int64) *diskEntry {
 	return e
 }
 
-func (d *Disk) resize(e *diskEntry, size int64) {
+func (d *Disk) resizeFile(e *diskEntry, size int64) {
 	if !e.removed {
 		d.mu.used += size - e.size
 	}
@@ -104,7 +104,7 @@ func (d *Disk) resize(e *diskEntry, size int64) {
 }
 
 // untrackFile removes and returns the size record of a file. The caller holds d.mu.
-func (d *Disk) forget(name string) *diskEntry {
+func (d *Disk) untrackFile(name string) *diskEntry {
 	name = filepath.Clean(name)
 	e := d.mu.files[name]
 	delete(d.mu.files, name)
@@ -117,11 +117,11 @@ func (d *Disk) Rename(from, to string) error {
 	if err := d.FS.Rename(from, to); err != nil {
 		return err
 	}
-	if e := d.forget(to); e != nil {
-		d.resize(e, 0)
+	if e := d.untrackFile(to); e != nil {
+		d.resizeFile(e, 0)
 		e.removed = true
 	}
-	if e := d.forget(from); e != nil {
+	if e := d.untrackFile(from); e != nil {
 		d.mu.files[filepath.Clean(to)] = e
 	}
 	for name, e := range d.mu.files { // if a directory was renamed, update the files below it
@@ -139,8 +139,8 @@ func (d *Disk) Remove(name string) error {
 	if err := d.FS.Remove(name); err != nil {
 		return err
 	}
-	if e := d.forget(name); e != nil {
-		d.resize(e, 0)
+	if e := d.untrackFile(name); e != nil {
+		d.resizeFile(e, 0)
 		e.removed = true
 	}
 	return nil
@@ -158,7 +158,7 @@ func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 	end, free := off+int64(len(p)), f.d.mu.capacity-f.d.mu.used
 	if end <= f.e.size || end-f.e.size <= free {
 		n, err := f.File.WriteAt(p, off)
-		f.d.resize(f.e, max(f.e.size, off+int64(n)))
+		f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
 		return n, err
 	}
 	fits := max(0, f.e.size+max(0, free)-off)
@@ -168,7 +168,7 @@ func (f *diskFile) WriteAt(p []byte, off int64) (int, error) {
 		if n, err = f.File.WriteAt(p[:fits], off); err != nil {
 			return n, err
 		}
-		f.d.resize(f.e, max(f.e.size, off+int64(n)))
+		f.d.resizeFile(f.e, max(f.e.size, off+int64(n)))
 	}
 	return n, vfs.ErrFull
 }
@@ -182,6 +182,6 @@ func (f *diskFile) Truncate(size int64) error {
 	if err := f.File.Truncate(size); err != nil {
 		return err
 	}
-	f.d.resize(f.e, size)
+	f.d.resizeFile(f.e, size)
 	return nil
 }

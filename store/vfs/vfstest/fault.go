@@ -44,7 +44,7 @@ func NewFaults(fsys vfs.FS, rules ...Rule) *Faults {
 		if op.Kind == vfs.OpRead || op.Kind == vfs.OpWrite {
 			return nil // faultFile has already applied the rules
 		}
-		return f.rule(op).Err
+		return f.matchRule(op).Err
 	})
 	f.Set(rules...)
 	return f
@@ -66,7 +66,7 @@ func (f *Faults) Hits() int {
 
 // matchRule returns the rule that fires for a call, or the zero Rule. It also runs the rule's
 // Before function.
-func (f *Faults) rule(op vfs.Op) Rule {
+func (f *Faults) matchRule(op vfs.Op) Rule {
 	f.mu.Lock()
 	var hit Rule
 	for i, r := range f.mu.rules {
@@ -89,10 +89,10 @@ func (f *Faults) rule(op vfs.Op) Rule {
 	return hit
 }
 
-func (f *Faults) Create(name string) (vfs.File, error) { return f.open(name, f.Hook.Create) }
-func (f *Faults) Open(name string) (vfs.File, error)   { return f.open(name, f.Hook.Open) }
+func (f *Faults) Create(name string) (vfs.File, error) { return f.openFile(name, f.Hook.Create) }
+func (f *Faults) Open(name string) (vfs.File, error)   { return f.openFile(name, f.Hook.Open) }
 
-func (f *Faults) open(name string, open func(string) (vfs.File, error)) (vfs.File, error) {
+func (f *Faults) openFile(name string, open func(string) (vfs.File, error)) (vfs.File, error) {
 	file, err := open(name)
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ type faultFile struct {
 }
 
 func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
-	r := f.faults.rule(vfs.Op{Kind: vfs.OpRead, Name: f.name, Offset: off, Length: int64(len(p))})
+	r := f.faults.matchRule(vfs.Op{Kind: vfs.OpRead, Name: f.name, Offset: off, Length: int64(len(p))})
 	if r.Err != nil {
 		return 0, r.Err
 	}
@@ -119,7 +119,7 @@ func (f *faultFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *faultFile) WriteAt(p []byte, off int64) (int, error) {
-	r := f.faults.rule(vfs.Op{Kind: vfs.OpWrite, Name: f.name, Offset: off, Length: int64(len(p))})
+	r := f.faults.matchRule(vfs.Op{Kind: vfs.OpWrite, Name: f.name, Offset: off, Length: int64(len(p))})
 	if r.Err != nil {
 		n := 0
 		if short := min(r.Short, int64(len(p))); short > 0 {

@@ -57,26 +57,28 @@ func NewMem() *Mem { return &Mem{root: newDir(), locks: map[string]bool{}} }
 // Crash simulates a power loss and returns the file system as found after the reboot. All later
 // calls on m fail with [ErrCrashed]. The seed determines which unsynced sectors and directory
 // changes survive. An unsynced file size ends up between its old and new values.
-func (m *Mem) Crash(seed uint64) *Mem { return m.crash(fates{rng: newFates(seed)}) }
+func (m *Mem) Crash(seed uint64) *Mem { return m.crashWith(crashModel{rng: newCrashRand(seed)}) }
 
 // Tear is like [Mem.Crash], but unsynced sectors may also contain garbage, as after a torn write.
-func (m *Mem) Tear(seed uint64) *Mem { return m.crash(fates{rng: newFates(seed), garble: true}) }
+func (m *Mem) Tear(seed uint64) *Mem {
+	return m.crashWith(crashModel{rng: newCrashRand(seed), garble: true})
+}
 
 // Drop is like [Mem.Crash], but loses all unsynced data.
-func (m *Mem) Drop() *Mem { return m.crash(fates{}) }
+func (m *Mem) Drop() *Mem { return m.crashWith(crashModel{}) }
 
-func newFates(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x9e3779b97f4a7c15)) }
+func newCrashRand(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0x9e3779b97f4a7c15)) }
 
 // crashModel decides which unsynced changes survive a crash.
-type fates struct {
+type crashModel struct {
 	rng    *rand.Rand // nil loses all unsynced changes
 	garble bool
 }
 
-func (f fates) lost() bool { return f.rng == nil || f.rng.IntN(2) == 0 }
+func (f crashModel) losesChange() bool { return f.rng == nil || f.rng.IntN(2) == 0 }
 
-func (m *Mem) crash(f fates) *Mem {
-	return m.reborn(func(n *node, seen map[*node]*node) *node { return n.afterCrash(f, seen) })
+func (m *Mem) crashWith(f crashModel) *Mem {
+	return m.stopAndCopy(func(n *node, seen map[*node]*node) *node { return n.afterCrash(f, seen) })
 }
 
 // Clone returns an independent copy of the file system. m remains usable.
@@ -88,16 +90,16 @@ func (m *Mem) Clone() *Mem {
 
 // Kill simulates a process crash. All later calls on m fail with [ErrCrashed]. The returned file
 // system contains all written data, and unsynced data is still unsynced.
-func (m *Mem) Kill() *Mem { return m.reborn((*node).clone) }
+func (m *Mem) Kill() *Mem { return m.stopAndCopy((*node).clone) }
 
-func (m *Mem) reborn(copyTree func(*node, map[*node]*node) *node) *Mem {
+func (m *Mem) stopAndCopy(copyTree func(*node, map[*node]*node) *node) *Mem {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.dead = true
 	return &Mem{root: copyTree(m.root, map[*node]*node{}), locks: map[string]bool{}}
 }
 
-func (n *node) afterCrash(f fates, seen map[*node]*node) *node {
+func (n *node) afterCrash(f crashModel, seen map[*node]*node) *node {
 	if c := seen[n]; c != nil {
 		return c
 	}
@@ -109,7 +111,7 @@ func (n *node) afterCrash(f fates, seen map[*node]*node) *node {
 	}
 	names := maps.Clone(n.syncedNames)
 	for _, change := range n.changes {
-		if f.lost() {
+		if f.losesChange() {
 			continue
 		}
 		applyNames(names, change)
@@ -123,7 +125,7 @@ func (n *node) afterCrash(f fates, seen map[*node]*node) *node {
 	return c
 }
 
-func (n *node) crashedData(f fates) []byte {
+func (n *node) crashedData(f crashModel) []byte {
 	lo, hi := len(n.synced), len(n.data)
 	if lo > hi {
 		lo, hi = hi, lo
@@ -142,7 +144,7 @@ func (n *node) crashedData(f fates) []byte {
 	copy(out, n.synced)
 	for _, s := range slices.Sorted(maps.Keys(n.dirty)) {
 		from := s * SectorSize
-		if from >= int64(len(out)) || f.lost() {
+		if from >= int64(len(out)) || f.losesChange() {
 			continue
 		}
 		to := min(from+SectorSize, int64(len(out)))
@@ -217,14 +219,14 @@ func applyNames(names, change map[string]*node) {
 	}
 }
 
-func (n *node) change(c map[string]*node) {
+func (n *node) changeEntries(c map[string]*node) {
 	applyNames(n.names, c)
 	n.changes = append(n.changes, c)
 }
 
 // lookupPath returns the node at a path and its parent directory. The node is nil if only the
 // parent exists. The caller holds m.mu.
-func (m *Mem) lookup(op, name string) (dir, n *node, base string, err error) {
+func (m *Mem) lookupPath(op, name string) (dir, n *node, base string, err error) {
 	if m.dead {
 		return nil, nil, "", ErrCrashed
 	}
@@ -258,8 +260,8 @@ func splitPath(p string) []string {
 	}), func(s string) bool { return s == "" })
 }
 
-func (m *Mem) find(op, name string) (dir, n *node, base string, err error) {
-	dir, n, base, err = m.lookup(op, name)
+func (m *Mem) findExisting(op, name string) (dir, n *node, base string, err error) {
+	dir, n, base, err = m.lookupPath(op, name)
 	if err == nil && n == nil {
 		err = &fs.PathError{Op: op, Path: name, Err: fs.ErrNotExist}
 	}
@@ -269,13 +271,13 @@ func (m *Mem) find(op, name string) (dir, n *node, base string, err error) {
 func (m *Mem) Create(name string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	dir, n, base, err := m.lookup("create", name)
+	dir, n, base, err := m.lookupPath("create", name)
 	if err != nil {
 		return nil, err
 	}
 	if n == nil {
 		n = &node{}
-		dir.change(map[string]*node{base: n})
+		dir.changeEntries(map[string]*node{base: n})
 	} else if n.dir {
 		return nil, &fs.PathError{Op: "create", Path: name, Err: fs.ErrInvalid}
 	} else {
@@ -287,7 +289,7 @@ func (m *Mem) Create(name string) (vfs.File, error) {
 func (m *Mem) Open(name string) (vfs.File, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, n, _, err := m.find("open", name)
+	_, n, _, err := m.findExisting("open", name)
 	if err != nil {
 		return nil, err
 	}
@@ -300,50 +302,50 @@ func (m *Mem) Open(name string) (vfs.File, error) {
 func (m *Mem) Rename(from, to string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	fromDir, n, fromBase, err := m.find("rename", from)
+	fromDir, n, fromBase, err := m.findExisting("rename", from)
 	if err != nil {
 		return err
 	}
-	toDir, _, toBase, err := m.lookup("rename", to)
+	toDir, _, toBase, err := m.lookupPath("rename", to)
 	if err != nil {
 		return err
 	}
 	if fromDir != toDir {
 		return fmt.Errorf("rename %s to %s: only within a directory", from, to)
 	}
-	fromDir.change(map[string]*node{fromBase: nil, toBase: n})
+	fromDir.changeEntries(map[string]*node{fromBase: nil, toBase: n})
 	return nil
 }
 
 func (m *Mem) Remove(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	dir, n, base, err := m.find("remove", name)
+	dir, n, base, err := m.findExisting("remove", name)
 	if err != nil {
 		return err
 	}
 	if dir == nil || n.dir && len(n.names) > 0 {
 		return fmt.Errorf("remove %s: directory is not empty", name)
 	}
-	dir.change(map[string]*node{base: nil})
+	dir.changeEntries(map[string]*node{base: nil})
 	return nil
 }
 
 func (m *Mem) Mkdir(name string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	dir, n, base, err := m.lookup("mkdir", name)
+	dir, n, base, err := m.lookupPath("mkdir", name)
 	if err != nil || n != nil {
 		return err
 	}
-	dir.change(map[string]*node{base: newDir()})
+	dir.changeEntries(map[string]*node{base: newDir()})
 	return nil
 }
 
 func (m *Mem) List(dir string) ([]vfs.Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, n, _, err := m.find("list", dir)
+	_, n, _, err := m.findExisting("list", dir)
 	if err != nil {
 		return nil, err
 	}
@@ -358,7 +360,7 @@ func (m *Mem) List(dir string) ([]vfs.Info, error) {
 func (m *Mem) Stat(name string) (vfs.Info, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, n, base, err := m.find("stat", name)
+	_, n, base, err := m.findExisting("stat", name)
 	if err != nil {
 		return vfs.Info{}, err
 	}
@@ -368,7 +370,7 @@ func (m *Mem) Stat(name string) (vfs.Info, error) {
 func (m *Mem) SyncDir(dir string) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	_, n, _, err := m.find("syncdir", dir)
+	_, n, _, err := m.findExisting("syncdir", dir)
 	if err != nil {
 		return err
 	}
@@ -379,7 +381,7 @@ func (m *Mem) SyncDir(dir string) error {
 func (m *Mem) Lock(name string) (io.Closer, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if _, _, _, err := m.lookup("lock", name); err != nil {
+	if _, _, _, err := m.lookupPath("lock", name); err != nil {
 		return nil, err
 	}
 	if m.locks[name] {

@@ -16,7 +16,7 @@ type memFile struct {
 
 // lockIfUsable acquires f.m.mu, unless it returns an error because the file is closed or the file
 // system has crashed.
-func (f *memFile) lock(op string) error {
+func (f *memFile) lockIfUsable(op string) error {
 	f.m.mu.Lock()
 	err := error(nil)
 	switch {
@@ -32,7 +32,7 @@ func (f *memFile) lock(op string) error {
 }
 
 func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
-	if err := f.lock("read"); err != nil {
+	if err := f.lockIfUsable("read"); err != nil {
 		return 0, err
 	}
 	defer f.m.mu.Unlock()
@@ -47,7 +47,7 @@ func (f *memFile) ReadAt(p []byte, off int64) (int, error) {
 }
 
 func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
-	if err := f.lock("write"); err != nil {
+	if err := f.lockIfUsable("write"); err != nil {
 		return 0, err
 	}
 	defer f.m.mu.Unlock()
@@ -55,12 +55,12 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 		f.n.resize(end)
 	}
 	copy(f.n.data[off:], p)
-	f.n.touch(off, off+int64(len(p)))
+	f.n.markDirty(off, off+int64(len(p)))
 	return len(p), nil
 }
 
 func (f *memFile) Truncate(size int64) error {
-	if err := f.lock("truncate"); err != nil {
+	if err := f.lockIfUsable("truncate"); err != nil {
 		return err
 	}
 	defer f.m.mu.Unlock()
@@ -69,7 +69,7 @@ func (f *memFile) Truncate(size int64) error {
 }
 
 func (f *memFile) Sync() error {
-	if err := f.lock("sync"); err != nil {
+	if err := f.lockIfUsable("sync"); err != nil {
 		return err
 	}
 	defer f.m.mu.Unlock()
@@ -91,7 +91,7 @@ func (f *memFile) Sync() error {
 }
 
 func (f *memFile) Size() (int64, error) {
-	if err := f.lock("size"); err != nil {
+	if err := f.lockIfUsable("size"); err != nil {
 		return 0, err
 	}
 	defer f.m.mu.Unlock()
@@ -114,10 +114,10 @@ func (n *node) resize(size int) {
 		n.data = slices.Grow(n.data, size-old)[:size]
 		clear(n.data[old:])
 	}
-	n.touch(int64(min(old, size)), int64(max(old, size)))
+	n.markDirty(int64(min(old, size)), int64(max(old, size)))
 }
 
-func (n *node) touch(from, to int64) {
+func (n *node) markDirty(from, to int64) {
 	if n.dirty == nil {
 		n.dirty = map[int64]bool{}
 	}

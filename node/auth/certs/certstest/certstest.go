@@ -22,7 +22,7 @@ func Authority(t testing.TB, cluster string, now time.Time) *certs.Authority {
 
 // TempDir issues a certificate and returns a temporary directory with its tls.crt, tls.key and
 // ca.crt.
-func Folder(t testing.TB, a *certs.Authority, kind certs.Kind, id string, now time.Time, life time.Duration) string {
+func TempDir(t testing.TB, a *certs.Authority, kind certs.Kind, id string, now time.Time, life time.Duration) string {
 	t.Helper()
 	dir := t.TempDir()
 	ca, _, err := a.PEM()
@@ -48,7 +48,7 @@ func Keys(t testing.TB, a *certs.Authority, kind certs.Kind, id string) *certs.K
 	if kind == certs.Node {
 		node = id
 	}
-	k, err := certs.Open(certs.In(Folder(t, a, kind, id, time.Now(), certs.Life)), node, nil)
+	k, err := certs.Open(certs.FilesIn(TempDir(t, a, kind, id, time.Now(), certs.Lifetime)), node, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
