@@ -32,7 +32,7 @@ func TestLimitsAreChecked(t *testing.T) {
 	}
 }
 
-// The defaults that operators read are those of the packages.
+// The documented defaults must be a valid configuration.
 func TestDefaultLimitsAreAccepted(t *testing.T) {
 	l := Limits{}.withDefaults()
 	require.Equal(t, DefaultLimits(), l)
@@ -42,7 +42,7 @@ func TestDefaultLimitsAreAccepted(t *testing.T) {
 	require.NoError(t, s.Validate())
 }
 
-// Whatever the memory, what operators did not set fits together, and into it.
+// The scaled defaults must be valid and must fit into the given memory.
 func TestLimitsWithinLittleMemory(t *testing.T) {
 	require.Equal(t, DefaultLimits(), DefaultLimits().Within(0))
 	require.Equal(t, DefaultLimits(), DefaultLimits().Within(64<<30))

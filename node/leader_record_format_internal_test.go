@@ -9,7 +9,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// A leader writes what all members can read that are there.
+// A leader writes only record types that all running members can decode.
 func TestOlder(t *testing.T) {
 	const next = record.NewestType + 1
 	s := group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {Incarnation: "a"}, "n2": {Incarnation: "b"}, "away": {Incarnation: "c"}}}}

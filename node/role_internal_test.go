@@ -22,8 +22,8 @@ func TestWhatIsWrittenIsWhatIsRead(t *testing.T) {
 	require.Equal(t, c, ViewOf(group.Snapshot{Connected: true, Cluster: &d}).Cluster)
 }
 
-// A link seals its leader's epoch while the role loop decides on an older
-// one: that is no reason to end the node.
+// A replication link may seal a newer epoch while the role loop seals an older one. That must not
+// stop the node.
 func TestSealThatALinkHasOvertaken(t *testing.T) {
 	s, err := store.Open(store.Config{Dir: t.TempDir()})
 	require.NoError(t, err)
@@ -36,7 +36,7 @@ func TestSealThatALinkHasOvertaken(t *testing.T) {
 	require.EqualValues(t, 8, r.SealedEpoch())
 }
 
-// The first member of a path has the sequence 0, and is a namesake like others.
+// Sequence number 0 is valid and must be found like any other.
 func TestNamesakes(t *testing.T) {
 	member := func(sequence uint64, node, process, state string) group.Member {
 		return group.Member{Sequence: sequence, Data: group.MemberData{Node: node, Process: process, State: state}}
@@ -65,8 +65,8 @@ func TestNamesakes(t *testing.T) {
 	}
 }
 
-// Members on several machines need addresses that the others can reach. The one that
-// has to be started otherwise says so and ends; the others wait for it.
+// A node whose addresses are unreachable from other machines reports that and stops. The other
+// nodes wait.
 func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 	on := func(machine, admin string) group.Member {
 		return group.Member{Data: group.MemberData{Node: "n2", Machine: machine, Admin: admin}}
@@ -98,8 +98,8 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 	}
 }
 
-// A twin that removed the member node of a process has joined after it: the
-// process ends before it joins anew and is the newest.
+// A duplicate process has joined and deleted this process's znode. This process must stop instead
+// of rejoining as the newer one.
 func TestRemovedByATwin(t *testing.T) {
 	member := func(sequence uint64, process string) group.Member {
 		return group.Member{Eid: strconv.FormatUint(sequence, 10), Sequence: sequence, Data: group.MemberData{Node: "n1", Process: process}}

@@ -2,7 +2,7 @@ package admin
 
 import "net/http"
 
-// Patterns are those of all routes.
+// Patterns returns the patterns of all routes.
 func Patterns() []string {
 	var all []string
 	for _, r := range (&Server{cfg: Config{Metrics: http.NotFoundHandler()}}).routes() {

@@ -15,7 +15,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// fakeOperator notes what it is asked.
+// fakeOperator records the arguments of its calls.
 type fakeOperator struct {
 	queue, after, name string
 	limit, body        int
@@ -223,8 +223,7 @@ func TestMessages(t *testing.T) {
 	require.NotNil(t, subs, "an empty list, not null")
 }
 
-// TestQueueNamesMayHoldAnything: what a client can name, and what the broker
-// names itself, gets through.
+// Names chosen by clients and the broker's internal names must survive the URL encoding.
 func TestQueueNamesMayHoldAnything(t *testing.T) {
 	f := &fakeOperator{}
 	c, _ := startWith(t, &fakeNode{}, f, "")
@@ -261,7 +260,7 @@ func TestProgress(t *testing.T) {
 	require.ErrorContains(t, err, "it broke (404 Not Found)", "nothing was done: the status says so")
 }
 
-// TestMessagesNeedTheToken: reading messages does as well.
+// Reading messages requires the token too.
 func TestMessagesNeedTheToken(t *testing.T) {
 	f := &fakeOperator{}
 	c, _ := startWith(t, &fakeNode{}, f, "secret")

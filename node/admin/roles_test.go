@@ -20,7 +20,7 @@ import (
 	"baton/node/auth"
 )
 
-// needs is the least role for each route. A new route has to be entered here.
+// needs is the minimum role for each route. Add every new route here.
 var needs = map[string]auth.Role{
 	"GET /healthz":                             auth.NoRole,
 	"GET /readyz":                              auth.NoRole,
@@ -81,7 +81,7 @@ func (l *lockedLog) lines() []string {
 	return strings.Split(l.b.String(), "\n")
 }
 
-// ported is a server with users and a token.
+// testServer is a server with users and a token.
 type ported struct {
 	address, passcode string
 	log               *lockedLog
@@ -116,7 +116,7 @@ func startWithUsers(t *testing.T) ported {
 	return ported{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}}
 }
 
-// ask returns the status of an answer.
+// requestStatus sends a request and returns the HTTP status.
 func (p ported) ask(t *testing.T, pattern string, as func(*http.Request)) int {
 	method, path, _ := strings.Cut(regexp.MustCompile(`\{[^}]+\}`).ReplaceAllString(pattern, "7"), " ")
 	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+p.address+path, nil)
@@ -128,7 +128,7 @@ func (p ported) ask(t *testing.T, pattern string, as func(*http.Request)) int {
 	return resp.StatusCode
 }
 
-// Every route is asked for in every role.
+// Every route is requested with every role.
 func TestRoles(t *testing.T) {
 	for _, pattern := range admin.Patterns() {
 		need, known := needs[pattern]
@@ -162,7 +162,7 @@ func TestRoles(t *testing.T) {
 	require.Equal(t, http.StatusOK, p.ask(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }))
 }
 
-// The log has a line for each change, and for what was refused.
+// The audit log has an entry for each change and each denied request.
 func TestAudit(t *testing.T) {
 	p := startWithUsers(t)
 	as := func(name string) func(*http.Request) {

@@ -9,9 +9,8 @@ import (
 	"baton/node/nodetest"
 )
 
-// TestServesAloneAndReplicatedAgain: the directory of one of three members
-// serves with replicas 1 under a ZooKeeper path of its own, and is a member of
-// the three again afterwards, without any conversion.
+// The data directory of one of three members serves as a single node under another ZooKeeper path.
+// It then rejoins the original cluster without conversion.
 func TestServesAloneAndReplicatedAgain(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")

@@ -170,8 +170,8 @@ func TestOneReplicaBecomesThreeAndOneAgain(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-// An elected node that nobody can attach to has written a record of its epoch,
-// so it has the newest log and would win every further election.
+// An unreachable winner writes an epoch-start record. It then has the newest log and could win
+// every later election.
 func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
 	beyondShort(t)
 	nowhere := closedAddress(t)
@@ -235,7 +235,7 @@ func TestTakenClientPort(t *testing.T) {
 	})
 }
 
-// closedAddress is one at which nobody listens.
+// closedAddress returns an address that refuses connections.
 func closedAddress(t *testing.T) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

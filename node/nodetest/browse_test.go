@@ -9,8 +9,8 @@ import (
 	"baton/node/nodetest"
 )
 
-// Who has the receipt for a message finds it in the queue, at once: a receipt
-// goes out when the message is committed, a moment before the index has it.
+// A receipt is sent at the commit, slightly before the index has the message. A browser must see
+// the message anyway.
 func TestBrowserSeesWhatHasItsReceipt(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	conn := dialLeader(t, c)

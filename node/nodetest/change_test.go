@@ -10,9 +10,8 @@ import (
 	"baton/node/nodetest"
 )
 
-// TestReplacesMembers: one after the other, each member of a cluster under load gets a
-// successor: a follower that is gone, one that runs, and the leader of the beginning, whose
-// place is taken when another one leads. In the end nobody of the beginning is left.
+// Each member is replaced under load: a stopped follower, a running follower, and the original
+// leader after a failover.
 func TestReplacesMembers(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
@@ -46,7 +45,7 @@ func TestReplacesMembers(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-// replace gives a member a successor, and waits until that counts.
+// replaceMember replaces a member with a new node, and waits until that node votes.
 func replace(c *nodetest.Cluster, member string) {
 	with := c.Add()
 	c.StartNodes(with)
@@ -54,7 +53,7 @@ func replace(c *nodetest.Cluster, member string) {
 	awaitMembers(c, slices.DeleteFunc(c.Running(), func(id string) bool { return id == member })...)
 }
 
-// awaitMembers waits until one of these leads, and counts the others and nobody else.
+// awaitMembers waits until the members are exactly ids and one of them leads.
 func awaitMembers(c *nodetest.Cluster, ids ...string) {
 	c.Until(fmt.Sprint("the members are ", ids), func() string {
 		s := c.Status(c.Leader())
@@ -69,7 +68,7 @@ func awaitMembers(c *nodetest.Cluster, ids ...string) {
 	})
 }
 
-// TestTheNextLeaderEndsAChange: the one that was asked is gone before the new node comes.
+// The leader that accepted the change stops before the new node starts.
 func TestTheNextLeaderEndsAChange(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders, first, with := c.Traffic("orders"), c.Healthy(), c.Add()
@@ -81,8 +80,8 @@ func TestTheNextLeaderEndsAChange(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-// TestWhoLeftDoesNotServeWhenZooKeeperForgets: two of three were a quorum once, and lack
-// what the third has taken alone since. All are started for three as ever.
+// Two removed members were once a quorum, but lack the later records of the third. All three
+// restart with their original configuration.
 func TestWhoLeftDoesNotServeWhenZooKeeperForgets(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders, stays := c.Traffic("orders"), c.Healthy()

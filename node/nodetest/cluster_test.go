@@ -13,7 +13,7 @@ import (
 	"baton/node/nodetest"
 )
 
-// beyondShort leaves a test out unless all are wanted.
+// skipUnlessLong skips the test unless long tests are enabled.
 func beyondShort(t *testing.T) {
 	t.Helper()
 	longtest.Skip(t, "runs a cluster for seconds")

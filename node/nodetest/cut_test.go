@@ -12,13 +12,13 @@ import (
 	"baton/node/nodetest"
 )
 
-// cuts are clusters in which the network between nodes can be cut while
-// ZooKeeper stays in reach of all.
+// startPartitionable starts a cluster whose replication links can be cut. ZooKeeper stays
+// reachable.
 func cuts(t *testing.T) *nodetest.Cluster {
 	return nodetest.Start(t, nodetest.Config{Links: true})
 }
 
-// newLeader waits until another node than the old one serves with a quorum.
+// awaitNewLeader waits until a node other than old serves with a quorum.
 func newLeader(c *nodetest.Cluster, old string) (leader string) {
 	c.Until("another node leads", func() string {
 		if leader = c.Leader(); leader == old {
@@ -65,9 +65,8 @@ func TestLeaderCutFromFollowersAlone(t *testing.T) {
 	}
 }
 
-// A leader that hears neither a quorum nor ZooKeeper cannot know whether another
-// one serves, so it lets its clients go. If nobody does, it serves again when it
-// hears the others, ZooKeeper or not.
+// A leader without a quorum and without ZooKeeper must disconnect its clients. If no other leader
+// was elected, it serves again once the followers return, even without ZooKeeper.
 func TestLeaderCutFromEverybody(t *testing.T) {
 	beyondShort(t)
 	c := cuts(t)
@@ -103,8 +102,7 @@ func TestLeaderCutFromEverybody(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-// With a ring each node reaches only some others. A leader that has a quorum
-// goes on, whatever the one says that does not reach it.
+// A leader with a quorum keeps leading, even though the partitioned follower suspects it.
 func TestOneFollowerCutFromTheLeader(t *testing.T) {
 	beyondShort(t)
 	for name, mode := range map[string]supervisor.CutMode{
@@ -136,7 +134,7 @@ func TestOneFollowerCutFromTheLeader(t *testing.T) {
 	}
 }
 
-// Links are cut one by one in any order and mended in another.
+// Links are cut in one order and healed in another.
 func TestLinksCutAndMendedInAnyOrder(t *testing.T) {
 	beyondShort(t)
 	seed := rand.Uint64()

@@ -14,8 +14,8 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// damage flips a bit in the middle of a node's oldest segment, whether the
-// node runs or not.
+// corruptOldestSegment flips a bit in the middle of a node's oldest segment. The node may be
+// running.
 func damage(t *testing.T, dir string) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "log", "*.log"))
@@ -62,8 +62,8 @@ func TestDamagedLeaderIsRepaired(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-// What nobody reads any more is damaged; the scrubber finds it on a follower and
-// on the leader, which gives way.
+// The scrubber finds corruption in records that no client reads, on a follower and on the leader.
+// The leader resigns.
 func TestScrubberFindsDamage(t *testing.T) {
 	beyondShort(t)
 	for name, whose := range map[string]func(c *nodetest.Cluster, leader string) string{
@@ -102,7 +102,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 	})
 }
 
-// A consumer wants a message that its leader cannot read any more.
+// A consumer requests a message that is corrupt on the leader.
 func TestConsumerFindsDamage(t *testing.T) {
 	t.Run("another node has it", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})

@@ -11,7 +11,7 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// dialAs connects to whoever serves, under a client id.
+// dialAs connects to the leader with the given client ID.
 func dialAs(t *testing.T, c *nodetest.Cluster, id string) *stomptest.Conn {
 	t.Helper()
 	c.Healthy()
@@ -30,7 +30,7 @@ func send(t *testing.T, conn *stomptest.Conn, destination, body string, headers 
 	require.NoError(t, conn.Request("SEND", body, append(headers, "destination:"+destination)...))
 }
 
-// bodies acknowledges the next messages and returns what was in them.
+// receiveBodies acknowledges the next n messages and returns their bodies.
 func bodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 	t.Helper()
 	for range n {
@@ -41,9 +41,8 @@ func bodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 	return all
 }
 
-// Durable subscriptions, consumers of virtual topics, what was sent to several
-// destinations, patterns and the order of groups are as they were when another
-// node leads. What belongs to a connection is gone with it.
+// Durable subscriptions, virtual topics, composite destinations, wildcards and group order survive
+// a failover. State that belongs to a connection does not.
 func TestDestinationsSurviveFailover(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	durable := []string{"id:d", "destination:/topic/a.>", "selector:n > 0", "activemq.subscriptionName:s", "ack:client-individual"}
@@ -110,8 +109,7 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 	}
 }
 
-// testGroups expects that each of three groups of twenty comes to one of two
-// consumers, in order.
+// testGroups checks that each of three groups of twenty messages goes to one consumer, in order.
 func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 	type delivery struct {
 		consumer    int

@@ -13,9 +13,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// TestFailedSyncIsFinal: a leader whose disk fails one sync ends and says why,
-// although the next sync would succeed; another serves, and nothing is lost.
-// Started again, the node reads what its disk has and is a member as before.
+// A leader stops after one failed fsync, even though the next would succeed. Another node serves
+// and no message is lost. After a restart, the node rejoins.
 func TestFailedSyncIsFinal(t *testing.T) {
 	disks := map[string]*vfstest.Faults{}
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {

@@ -16,9 +16,9 @@ import (
 	"baton/store/vfs"
 )
 
-// ownMounts runs the calling test again in a process with mounts of its own,
-// and returns true in that process. Where that is not allowed the test is
-// skipped, unless BATON_REQUIRE_MOUNT is set.
+// runInMountNamespace reruns the calling test in a process with its own mount namespace, and
+// returns true in that process. If that is not permitted, it skips the test, unless
+// BATON_REQUIRE_MOUNT is set.
 func ownMounts(t *testing.T) bool {
 	const inside = "BATON_TEST_OWN_MOUNTS"
 	if os.Getenv(inside) != "" {
@@ -39,8 +39,7 @@ func ownMounts(t *testing.T) bool {
 	return false
 }
 
-// fillUp takes all that is left of a file system and returns how to give it
-// back.
+// fillUp uses all free space of a file system, and returns a function that frees it.
 func fillUp(t *testing.T, dir string) (free func()) {
 	t.Helper()
 	path := filepath.Join(dir, "somebody-else's")
@@ -55,9 +54,8 @@ func fillUp(t *testing.T, dir string) (free func()) {
 	return func() { require.NoError(t, os.Remove(path)) }
 }
 
-// TestFullDisk: three nodes on file systems that are really full. Producers
-// are told, consumers drain the queue, their acks stick, and when there is
-// space the cluster serves again by itself. Nothing is lost.
+// Three nodes run on full file systems. Producers get errors, consumers can drain the queue, and
+// the cluster recovers when space is freed. No message is lost.
 func TestFullDisk(t *testing.T) {
 	if !ownMounts(t) {
 		return

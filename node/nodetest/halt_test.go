@@ -14,7 +14,7 @@ import (
 	"baton/store/record"
 )
 
-// unreadable is a batch that no program can apply.
+// malformedBatch returns a batch that no version can apply.
 func unreadable() *record.Batch {
 	b := record.NewBatch(100)
 	b.Add(record.TypeAck, record.Ack{Queue: "orders", Sequences: []record.Sequence{1}}.AppendTo)
@@ -22,14 +22,14 @@ func unreadable() *record.Batch {
 	return b
 }
 
-// newer is a batch of a version that is to come.
+// futureBatch returns a batch with a record type of a future version.
 func newer() *record.Batch {
 	b := record.NewBatch(100)
 	b.Add(record.NewestType+1, func(b []byte) []byte { return append(b, "news"...) })
 	return b
 }
 
-// spoil appends a batch to the log of a stopped node.
+// appendBatch appends a batch to the log of a stopped node.
 func spoil(t *testing.T, dir string, b *record.Batch) record.Position {
 	t.Helper()
 	s, err := store.Open(store.Config{Dir: dir})
@@ -42,8 +42,8 @@ func spoil(t *testing.T, dir string, b *record.Batch) record.Position {
 	return p.Append
 }
 
-// halted waits until every node that runs stands in front of a position, and one
-// leads, and returns that one.
+// awaitHalted waits until all running nodes are halted at a position and one of them leads. It
+// returns the leader's status.
 func halted(c *nodetest.Cluster, at record.Position) (leader adminapi.Status) {
 	c.Until("all nodes stand in front of the batch", func() string {
 		leader = adminapi.Status{}
@@ -64,8 +64,8 @@ func halted(c *nodetest.Cluster, at record.Position) (leader adminapi.Status) {
 	return leader
 }
 
-// spoilAll starts a cluster again whose logs all have such a batch, and returns
-// the node from which the others got it.
+// restartWithBatch restarts the cluster with b in all logs. It returns the node from which the
+// others replicated b.
 func spoilAll(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first string, at record.Position) {
 	t.Helper()
 	c.Converged()
@@ -77,8 +77,7 @@ func spoilAll(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first string,
 	return first, at
 }
 
-// TestWhoCanApplyLeads: a node that is able to apply what the others are not, as
-// after an upgrade, gets leadership by itself.
+// Leadership moves automatically to a node that can apply the batch, as after an upgrade.
 func TestWhoCanApplyLeads(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
@@ -105,8 +104,8 @@ func TestWhoCanApplyLeads(t *testing.T) {
 	require.NotNil(t, c.Status(leader.Node).Halt, "the others follow")
 }
 
-// TestSkip begins with a log that no node can apply: the nodes go on as members,
-// also when they are started again, and an operator gets them past it.
+// No node can apply the log. The nodes remain members across restarts, and an operator skips the
+// batch.
 func TestSkip(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})

@@ -18,13 +18,13 @@ import (
 	"baton/store/vfs"
 )
 
-// disks lets a test stop the disk of any node.
+// stallableDisks lets a test stall the disk of any node.
 type disks struct {
 	mu   sync.Mutex
 	hang map[string]hung // by node
 }
 
-// hung is a disk that keeps some calls until gate is closed.
+// diskStall blocks selected disk operations until gate is closed.
 type hung struct {
 	keeps func(vfs.Op) bool
 	gate  chan struct{}
@@ -43,7 +43,7 @@ func (d *disks) edit(cfg *node.Config) {
 	})
 }
 
-// stop keeps calls of a node to its disk until the function returned is called.
+// stall blocks the selected disk operations of a node until release is called.
 func (d *disks) stop(id string, keeps func(vfs.Op) bool) (release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -64,9 +64,8 @@ func syncs(op vfs.Op) bool   { return op.Kind == vfs.OpSync }
 func changes(op vfs.Op) bool { return op.Mutates() } // as under fsfreeze
 func anything(vfs.Op) bool   { return true }         // as a file server that is gone
 
-// A leader whose disk stands still lets its clients go and another one serves,
-// whatever goroutines the disk keeps. Its status answers meanwhile and says why.
-// When the disk goes on, however much later, the node is a member as before.
+// A leader with a stalled disk disconnects its clients, whichever goroutines are blocked, and
+// another node serves. Its status reports the stall. It rejoins when the disk recovers.
 func TestLeaderWhoseDiskStandsStillLetsGo(t *testing.T) {
 	beyondShort(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
@@ -91,8 +90,8 @@ func TestLeaderWhoseDiskStandsStillLetsGo(t *testing.T) {
 	}
 }
 
-// awaitLetGo waits until a node whose disk stands still has no port for clients,
-// and says why.
+// awaitClientPortClosed waits until a node with a stalled disk has closed its client port and
+// reports the reason.
 func awaitLetGo(c *nodetest.Cluster, id string) {
 	c.Until(id+" lets go", func() string {
 		if nc, err := net.Dial("tcp", c.Stomp(id)); err == nil {
@@ -106,8 +105,8 @@ func awaitLetGo(c *nodetest.Cluster, id string) {
 	})
 }
 
-// Alone with one follower it goes on as well as it can: to resign would help
-// nobody. Its status answers and says what is wrong.
+// With only one follower, the leader keeps leading, because no other quorum exists. Its status
+// reports the stall.
 func TestLeaderWhoseDiskStandsStillStaysIfNobodyElseCan(t *testing.T) {
 	beyondShort(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
@@ -142,8 +141,8 @@ func TestLeaderWhoseDiskStandsStillStaysIfNobodyElseCan(t *testing.T) {
 	}
 }
 
-// A node can be told to stop while its disk keeps it: nobody reaches it any more,
-// and it says why it did not close its store.
+// A node with a stalled disk can be stopped. It closes its ports and reports why it could not close
+// its store.
 func TestStopWhileTheDiskStandsStill(t *testing.T) {
 	beyondShort(t)
 	var d disks
@@ -178,7 +177,7 @@ func TestStopWhileTheDiskStandsStill(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-// A node that is started on such a disk says for what it waits.
+// A node that starts on a stalled disk logs the operation that it waits for.
 func TestStartWhileTheDiskStandsStill(t *testing.T) {
 	t.Parallel()
 	var d disks
@@ -196,7 +195,7 @@ func TestStartWhileTheDiskStandsStill(t *testing.T) {
 	c.Healthy()
 }
 
-// waiting is a log that tells when a node waits for its disk.
+// diskWaitHandler is a log handler that signals when a node waits for its disk.
 type waiting struct {
 	slog.Handler
 	said chan<- struct{}

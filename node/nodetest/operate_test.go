@@ -27,8 +27,7 @@ func depths(t *testing.T, cl *adminapi.Client) map[string]uint64 {
 	return out
 }
 
-// What operators do with messages on the leader is replicated like all else,
-// and is still true after a failover.
+// Admin operations on messages are replicated and survive a failover.
 func TestOperatorsWork(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
@@ -78,7 +77,7 @@ func TestOperatorsWork(t *testing.T) {
 	require.Equal(t, []string{"590", "2"}, []string{page.Messages[0].Text, page.Messages[1].Text})
 }
 
-// Ids that suppress duplicates keep no more of the log than they may.
+// Deduplication IDs retain no more log than their limits allow.
 func TestIDsAreForgotten(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: small})

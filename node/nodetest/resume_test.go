@@ -13,8 +13,8 @@ import (
 	"baton/node/nodetest"
 )
 
-// TestSnapshotGoesOnWhereItWas cuts the link in the middle of a snapshot, and
-// stops the node that takes it in, while the log goes on and could be shortened.
+// The link is cut and the follower is stopped during a snapshot transfer, while the log grows and
+// is eligible for retention.
 func TestSnapshotGoesOnWhereItWas(t *testing.T) {
 	beyondShort(t)
 	const size = 100 * segment // of the snapshot, and a little more

@@ -19,7 +19,7 @@ import (
 
 const segment = 16 << 10
 
-// small makes logs of small segments that are looked at often.
+// fastRetention configures small segments and a short retention interval.
 func small(cfg *node.Config) {
 	cfg.SegmentSize = segment
 	cfg.RetentionInterval = 5 * time.Millisecond
@@ -27,11 +27,10 @@ func small(cfg *node.Config) {
 	cfg.DedupBytes = segment
 }
 
-// logBytes is how much log a node has.
+// logBytes returns the size of a node's log.
 func logBytes(s adminapi.Status) int64 { return int64(s.Positions.Append - s.Positions.Start) }
 
-// fill sends messages of 2,000 bytes until so many bytes were written to the
-// log.
+// fillLog sends messages of 2,000 bytes until the log has grown by the given number of bytes.
 func fill(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	t.Helper()
 	cl := c.Client(nil)
@@ -47,7 +46,7 @@ func fill(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	}
 }
 
-// pass does the same while all of it is acknowledged.
+// fillAndConsume is like fillLog, but also consumes the messages.
 func pass(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	t.Helper()
 	cl := c.Client(nil)
@@ -66,7 +65,7 @@ func pass(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	})
 }
 
-// bounded waits until no running node has more log than max.
+// awaitLogBelow waits until no running node's log exceeds max bytes.
 func bounded(c *nodetest.Cluster, max int64) {
 	c.Until("the logs are short", func() string {
 		for _, id := range c.Running() {
@@ -111,8 +110,8 @@ func TestLogIsShortened(t *testing.T) {
 	c.Converged()
 }
 
-// A queue that fills whole segments, and that nobody reads, is moved along as
-// a few messages are, when it keeps more than a multiple of itself.
+// An unread queue that fills whole segments is compacted once it retains several times its own
+// size.
 func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: small})
@@ -130,8 +129,7 @@ func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 	bounded(c, 8*segment) // 4 that are never emptied, 2 of followers, 2 in part
 }
 
-// One message that nobody takes stays, and the log stays short, while much
-// passes by it; and it is still there after failovers and rebuilt indexes.
+// One unread message does not prevent retention. It survives failovers and index rebuilds.
 func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: small})
@@ -174,14 +172,13 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 	c.Converged()
 }
 
-// withoutConsumers takes over what a follower cannot know.
+// withoutConsumers copies from leader the figures that a follower cannot know.
 func withoutConsumers(follower, leader adminapi.Queue) adminapi.Queue {
 	leader.Depth, leader.Bytes, leader.Enqueued, leader.Acked = follower.Depth, follower.Bytes, follower.Enqueued, follower.Acked
 	return leader
 }
 
-// A member that is away finds what it lacks, within the bound; beyond it the
-// log goes on being shortened and the member is told what to do.
+// The leader retains the log for an absent member up to the limit, and trims it beyond that.
 func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
 	t.Parallel()
 	const retain = 20 * segment
@@ -208,9 +205,8 @@ func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
 	bounded(c, retain+4*segment)
 }
 
-// A follower whose smaller disk is filled by messages that are consumed by now
-// comes back by itself: its old log, of which nothing is needed, makes room for
-// that of the leader.
+// A follower's small disk is full of messages that have since been consumed. It recovers by
+// deleting its obsolete log to make space for the leader's snapshot.
 func TestFollowerWhoseOldLogFillsItsDisk(t *testing.T) {
 	beyondShort(t)
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {

@@ -13,7 +13,7 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// dialLeader connects to whoever serves, and closes at the end of the test.
+// dialLeader connects to the leader, and closes the connection when the test ends.
 func dialLeader(t *testing.T, c *nodetest.Cluster) *stomptest.Conn {
 	t.Helper()
 	c.Healthy()
@@ -42,9 +42,8 @@ func message(t *testing.T, conn *stomptest.Conn) *stomp.Frame {
 
 func unixMilli(d time.Duration) string { return strconv.FormatInt(time.Now().Add(d).UnixMilli(), 10) }
 
-// What the broker promises beyond storing messages is in the log, so it holds
-// from one leader to the next: how often a message came back, what is
-// scheduled, which ids a queue was given, what is dead or will be.
+// Redelivery counts, scheduled messages, deduplication IDs and dead letters are in the log, so they
+// survive a failover.
 func TestBrokerStateSurvivesFailover(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})

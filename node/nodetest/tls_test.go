@@ -17,7 +17,7 @@ import (
 	"baton/node/nodetest"
 )
 
-// folders makes the certificates of three nodes.
+// issueNodeCertificates creates the certificate directories of three nodes.
 func folders(t *testing.T) (*certs.Authority, map[string]string) {
 	a, dirs := certstest.Authority(t, "prod", time.Now()), map[string]string{}
 	for _, id := range []string{"n1", "n2", "n3"} {
@@ -26,8 +26,7 @@ func folders(t *testing.T) (*certs.Authority, map[string]string) {
 	return a, dirs
 }
 
-// TestPlainClusterBecomesATLSCluster: its nodes are restarted one after the other,
-// twice, while it serves.
+// Two rolling restarts enable TLS while the cluster serves.
 func TestPlainClusterBecomesATLSCluster(t *testing.T) {
 	_, dirs := folders(t)
 	c := nodetest.Start(t, nodetest.Config{})

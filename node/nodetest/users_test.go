@@ -20,8 +20,8 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// TestUsers: a cluster with logins fails over like any other, takes in another file
-// while it runs, and leaves a bad one aside.
+// A cluster with authentication fails over, reloads a changed users file, and ignores an invalid
+// one.
 func TestUsers(t *testing.T) {
 	passcode, kept := auth.NewPasscode()
 	path := filepath.Join(t.TempDir(), "users.yaml")
@@ -83,8 +83,7 @@ func TestUsers(t *testing.T) {
 	require.Eventually(t, func() bool { return c.Status(leader).Users.Trouble == "" }, nodetest.Patience, time.Millisecond)
 }
 
-// TestUsersWithCertificates: a certificate is as good as a passcode, and says who
-// somebody is to brokers and to the admin port.
+// A user certificate replaces the password, on the client ports and on the admin port.
 func TestUsersWithCertificates(t *testing.T) {
 	a, dirs := folders(t)
 	text, err := auth.Add(nil, auth.Entry{Name: "ann", Role: "view", Send: []string{"/queue/orders"}})

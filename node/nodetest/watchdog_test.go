@@ -12,7 +12,7 @@ import (
 	"baton/node/nodetest"
 )
 
-// TestMain makes the watchdog process of this test binary exit as unavailable.
+// The watchdog process of this test binary always exits as unavailable; see TestMain.
 func TestUnavailableWatchdogLogsAWarning(t *testing.T) {
 	var warnings events.Lines
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {

@@ -37,7 +37,7 @@ func source() activemq.Source {
 	}
 }
 
-// ask sends a request to a server with the routes of a node.
+// sendRequest sends a request to a server with a node's routes.
 func ask(t *testing.T, s activemq.Source, method, path, body string) string {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/api/jolokia", s.Jolokia)
@@ -50,7 +50,7 @@ func ask(t *testing.T, s activemq.Source, method, path, body string) string {
 	return regexp.MustCompile(`,"timestamp":\d+`).ReplaceAllString(w.Body.String(), "")
 }
 
-// What ActiveMQ answers is what comes, value for value.
+// The responses must equal ActiveMQ's, value for value.
 func TestAnswersAreThoseOfActiveMQ(t *testing.T) {
 	text, err := os.ReadFile("testdata/answers.txt")
 	require.NoError(t, err)
@@ -82,7 +82,7 @@ func TestBrokerHasWhatMonitoringReads(t *testing.T) {
 	require.Contains(t, ask(t, source(), "GET", "/read/java.lang:type=Memory/HeapMemoryUsage/used", ""), `"value":0`)
 }
 
-// A check of durable subscriptions goes from the topic to those who subscribe.
+// Monitoring tools find durable subscriptions through their topic's MBean.
 func TestTopicsLeadToTheirSubscribers(t *testing.T) {
 	type names []struct{ ObjectName string }
 	var topic struct {

@@ -8,7 +8,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// TestJudge: what is wrong is named, all of it.
+// The reason must list every problem.
 func TestJudge(t *testing.T) {
 	const serves = adminapi.StateServing
 	for name, c := range map[string]struct {

@@ -47,7 +47,7 @@ func TestChangesOutliveTheProcess(t *testing.T) {
 	require.EqualValues(t, 0o600, st.Mode().Perm())
 }
 
-// Whatever is changed, the files and what is in memory stay small, and the newest is there.
+// The files and the in-memory list stay bounded, and keep the newest entries.
 func TestChangesAreBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.jsonl")
 	const rounds, each = 4, 900

@@ -34,7 +34,7 @@ func serving() *failover.Tracker {
 	return t
 }
 
-// failover from n1 to n2 in epoch 2 after a fault at 0.
+// failoverEvents returns the events of a failover from n1 to n2 in epoch 2, after a fault at base.
 func change(base int) []adminapi.Event {
 	return []adminapi.Event{
 		ev(base+3, "n2", adminapi.KindSuspected, 1),
@@ -114,7 +114,7 @@ func TestEventsOfNodesInAnyOrder(t *testing.T) {
 	}
 }
 
-// TestWhatTheSurvivorsTell: who led and died has said nothing to who came late.
+// An observer that starts late sees no events from the dead leader.
 func TestWhatTheSurvivorsTell(t *testing.T) {
 	following := func(node string) adminapi.Event {
 		return ev(-900, node, adminapi.KindFollowing, 1, "leader", "n1")
@@ -231,9 +231,8 @@ func TestTransferHasNoSuspicion(t *testing.T) {
 	require.Equal(t, []int{-1, 10, 12, 20, 23}, millis(tr.Runs()[0]))
 }
 
-// TestTransferOfSomebodyElse: a leader tells that it hands over, in whatever order
-// that is heard. It is no election out of suspicion, though the followers lose
-// their links, and it is over when the next leader serves.
+// A transfer event may arrive in any order. The run is not a suspicion, although the followers lose
+// their links. It ends when the next leader serves.
 func TestTransferOfSomebodyElse(t *testing.T) {
 	hands, lost := ev(0, "n1", adminapi.KindTransfer, 1, "to", "n2"), ev(9, "n3", adminapi.KindSuspected, 1)
 	rest := []adminapi.Event{ev(10, "n2", adminapi.KindQuorumSealed, 2), ev(12, "n2", adminapi.KindElected, 2, "leader", "n2"), ev(15, "n2", adminapi.KindServing, 2)}
@@ -272,8 +271,7 @@ func TestTransferOfSomebodyElse(t *testing.T) {
 	require.Equal(t, "stop n1", tr.Runs()[0].Cause)
 }
 
-// However many failovers there are, the newest are remembered, and as long as
-// nothing happens all who ask get the same.
+// The tracker keeps the most recent runs, and returns the same slice while nothing changes.
 func TestRunsAreBounded(t *testing.T) {
 	var tr failover.Tracker
 	at := time.Unix(1_700_000_000, 0)

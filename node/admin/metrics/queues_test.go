@@ -47,8 +47,8 @@ func TestQueueMetrics(t *testing.T) {
 	require.Contains(t, text, "baton_queues_unlisted 0\n")
 }
 
-// However many queues there are, and whatever their names, there are so many
-// series, and those of a queue do not go while it is there.
+// The number of series is bounded for any number and names of queues. A queue keeps its series
+// while it exists.
 func TestSeriesAreBounded(t *testing.T) {
 	src := &queues{}
 	for i := range metrics.QueuesMax + 500 {

@@ -79,8 +79,7 @@ func TestApplier(t *testing.T) {
 	require.ErrorContains(t, a.Wait(ctx, 180), "disk gone", "who waits is told")
 }
 
-// TestApplierGathers shows who has to wait for the index, in virtual time:
-// nobody who asks for it.
+// A follower batches commits, but a waiter or a sink ends the delay. The test uses virtual time.
 func TestApplierGathers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -120,8 +119,7 @@ func TestApplierGathers(t *testing.T) {
 	})
 }
 
-// A log that is installed over one of the same end is applied although nothing
-// is committed anew.
+// A replacement log with the same end is applied without a new commit.
 func TestApplierAppliesAReplacedLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
@@ -148,9 +146,8 @@ func TestApplierAppliesAReplacedLog(t *testing.T) {
 
 type noSink struct{ index.Sink }
 
-// A broker reads the index when it is made, and proposes at once what is due.
-// Were that applied before the applier knew the broker, consumers would not get
-// it before the next message came.
+// A new broker reads the index and immediately proposes due messages. If they were applied before
+// the broker became the sink, consumers would not get them until the next message.
 func TestNothingIsAppliedWhileASinkIsMade(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()

@@ -12,7 +12,7 @@ import (
 
 const timeout = time.Second
 
-// watcher shows a judge one thing again and again.
+// watcher passes observations to an evaluator repeatedly.
 type watcher struct {
 	*health.Judge
 	now time.Time
@@ -22,8 +22,8 @@ func watch() *watcher {
 	return &watcher{health.New(health.Config{ElectionTimeout: timeout}), time.Unix(1, 0)}
 }
 
-// until returns after how long the judge says what is wanted, and what it says;
-// 0 if it does not within a minute.
+// until returns the time after which want accepts the verdict, and that verdict. The time is 0 if
+// that does not happen within a minute.
 func (w *watcher) until(want func(health.Verdict) bool, see func(passed time.Duration) health.Sight) (time.Duration, health.Verdict) {
 	began := w.now
 	for passed := time.Duration(0); passed < time.Minute; passed = w.now.Sub(began) {
@@ -43,7 +43,7 @@ func always(s health.Sight) func(time.Duration) health.Sight {
 	return func(time.Duration) health.Sight { return s }
 }
 
-// leading is a leader with two followers that have all that it has written.
+// leading returns the observation of a leader with two caught-up followers.
 func leading() health.Sight {
 	return health.Sight{Leads: true, Quorum: 2, Commit: 100, Append: 100, Others: []health.Other{attached("n2", 100, 100), attached("n3", 100, 100)}}
 }
@@ -135,8 +135,8 @@ func TestDiskThatStandsStill(t *testing.T) {
 	}
 }
 
-// A process that was stopped, or got no processor, finds an old call when it runs
-// again. That says nothing about the disk.
+// A process that was stopped finds an old pending operation when it resumes. That is no evidence of
+// a stalled disk.
 func TestPausedProcessDoesNotBlameItsDisk(t *testing.T) {
 	w, s := watch(), leading()
 	s.Call = 7
@@ -172,8 +172,8 @@ func TestFullDisk(t *testing.T) {
 	require.Equal(t, timeout*3/2, took, "a part of it could be written")
 }
 
-// Full is said of a node long after there was room for a moment: else leadership
-// would go back and forth between two disks that are nearly full.
+// A disk counts as full long after it briefly had space. Otherwise leadership would alternate
+// between two nearly full disks.
 func TestRoomForAMomentIsNoRoom(t *testing.T) {
 	w := watch()
 	see := func(full bool) health.Verdict {
