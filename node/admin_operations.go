@@ -23,10 +23,10 @@ type operator struct{ n *Node }
 
 // requireLeader returns the leadership with its broker and client server. It returns [ErrNotLeader]
 // if this node has no open broker.
-func (o operator) lead() (*leadership, *broker.Broker, *connector.Server, error) {
-	l, leader := o.n.state.leading()
+func (o operator) requireLeader() (*leadership, *broker.Broker, *connector.Server, error) {
+	l, leader := o.n.state.currentLeadership()
 	if l != nil {
-		if b, s := l.service(); b != nil {
+		if b, s := l.currentService(); b != nil {
 			return l, b, s, nil
 		}
 	}
@@ -35,25 +35,25 @@ func (o operator) lead() (*leadership, *broker.Broker, *connector.Server, error)
 
 // callBroker calls do with the leader's broker. If changes is true, it also waits until the index
 // reflects the change, so that later reads see it.
-func ask[T any](o operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
-	l, b, _, err := o.lead()
+func callBroker[T any](o operator, changes bool, do func(*broker.Admin) (T, error)) (answer T, err error) {
+	l, b, _, err := o.requireLeader()
 	if err == nil {
 		answer, err = do(b.Admin())
 	}
 	if err == nil && changes {
 		err = l.awaitApplied()
 	}
-	return answer, refusal(err)
+	return answer, toAPIError(err)
 }
 
-func (o operator) change(do func(*broker.Admin) error) error {
-	_, err := ask(o, true, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
+func (o operator) changeBroker(do func(*broker.Admin) error) error {
+	_, err := callBroker(o, true, func(a *broker.Admin) (struct{}, error) { return struct{}{}, do(a) })
 	return err
 }
 
 // toAPIError attaches an HTTP status and an API error code to known errors. It returns other errors
 // unchanged.
-func refusal(err error) error {
+func toAPIError(err error) error {
 	for _, c := range []struct {
 		is     error
 		status int
@@ -86,7 +86,7 @@ func refusal(err error) error {
 }
 
 func (o operator) Browse(_ context.Context, queue string, p adminapi.Browse) (adminapi.Page, error) {
-	return ask(o, false, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
+	return callBroker(o, false, func(a *broker.Admin) (adminapi.Page, error) { return a.Browse(queue, p) })
 }
 
 func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish) (string, error) {
@@ -102,52 +102,52 @@ func (o operator) Publish(ctx context.Context, queue string, p adminapi.Publish)
 			m.Headers = append(m.Headers, record.HeaderField{Name: h.Name, Value: h.Value})
 		}
 	}
-	return ask(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
+	return callBroker(o, true, func(a *broker.Admin) (string, error) { return a.Publish(ctx, queue, m) })
 }
 
 func (o operator) Purge(ctx context.Context, queue string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return ask(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, tell) })
+	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Remove(ctx, queue, refs, tell) })
 }
 
 func (o operator) Move(ctx context.Context, queue string, m adminapi.Move, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return ask(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, tell) })
+	return callBroker(o, true, func(a *broker.Admin) (adminapi.Progress, error) { return a.Move(ctx, queue, m.To, m.Refs, tell) })
 }
 
 func (o operator) DeleteQueue(ctx context.Context, queue string) error {
-	if err := o.change(func(a *broker.Admin) error { return a.DeleteQueue(ctx, queue) }); err != nil {
+	if err := o.changeBroker(func(a *broker.Admin) error { return a.DeleteQueue(ctx, queue) }); err != nil {
 		return err
 	}
 	if q, ok := o.n.store.Index().Queue(queue); ok && q.Depth > 0 {
-		return refusal(fmt.Errorf("%w: a message came meanwhile", broker.ErrInUse))
+		return toAPIError(fmt.Errorf("%w: a message came meanwhile", broker.ErrInUse))
 	}
 	return nil
 }
 
 func (o operator) PauseQueue(ctx context.Context, queue string, paused bool) error {
-	return o.change(func(a *broker.Admin) error { return a.PauseQueue(ctx, queue, paused) })
+	return o.changeBroker(func(a *broker.Admin) error { return a.PauseQueue(ctx, queue, paused) })
 }
 
 // Backup returns a snapshot of the leader's log, which contains every confirmed message.
 func (o operator) Backup(ctx context.Context) (io.WriterTo, func(), error) {
-	if _, _, _, err := o.lead(); err != nil {
-		return nil, nil, refusal(err)
+	if _, _, _, err := o.requireLeader(); err != nil {
+		return nil, nil, toAPIError(err)
 	}
 	backup, release, err := o.n.snapshots.Backup(ctx)
-	return backup, release, refusal(err)
+	return backup, release, toAPIError(err)
 }
 
 func (o operator) Transactions() ([]adminapi.Transaction, error) {
-	return ask(o, false, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
+	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
 }
 
 func (o operator) Decide(ctx context.Context, id string, commit bool) error {
-	return o.change(func(a *broker.Admin) error { return a.DecidePrepared(ctx, id, commit) })
+	return o.changeBroker(func(a *broker.Admin) error { return a.DecidePrepared(ctx, id, commit) })
 }
 
 func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
-	_, _, s, err := o.lead()
+	_, _, s, err := o.requireLeader()
 	if err != nil {
-		return nil, refusal(err)
+		return nil, toAPIError(err)
 	}
 	list := s.Connections(queue)
 	o.n.clientRates.FillConnections(list, queue == "", time.Now())
@@ -155,25 +155,25 @@ func (o operator) Connections(queue string) ([]adminapi.Connection, error) {
 }
 
 func (o operator) Disconnect(id uint64, keepOut time.Duration) error {
-	_, _, s, err := o.lead()
+	_, _, s, err := o.requireLeader()
 	if err == nil {
 		err = s.Disconnect(id, keepOut)
 	}
-	return refusal(err)
+	return toAPIError(err)
 }
 
 func (o operator) Subscriptions() ([]adminapi.Subscription, error) {
-	return ask(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) { return a.DurableSubscriptions(), nil })
+	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Subscription, error) { return a.DurableSubscriptions(), nil })
 }
 
 func (o operator) Unsubscribe(ctx context.Context, clientID, name string) error {
-	return o.change(func(a *broker.Admin) error { return a.RemoveDurable(ctx, clientID, name) })
+	return o.changeBroker(func(a *broker.Admin) error { return a.RemoveDurable(ctx, clientID, name) })
 }
 
 func (o operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
-	return ask(o, false, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
+	return callBroker(o, false, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
 }
 
 func (o operator) RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (int, error) {
-	return ask(o, false, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
+	return callBroker(o, false, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
 }

@@ -23,17 +23,17 @@ import (
 
 // Default values of [Config] fields.
 const (
-	DefaultSessionTimeout  = 4 * time.Second
-	DefaultElectionTimeout = time.Second
-	defaultLeastSilence    = 400 * time.Millisecond // covers a heartbeat and one TCP retransmission
-	DefaultQuorumTimeout   = 10 * time.Second
-	DefaultZKPath          = "/baton"
-	DefaultSegmentSize     = wal.DefaultSegmentSize
-	DefaultRetainBytes     = 1 << 30
-	DefaultDedupWindow     = 10 * time.Minute
-	DefaultDedupCount      = 1_000_000
-	DefaultScrubRate       = 4 << 20
-	compactSegments        = 8
+	DefaultSessionTimeout     = 4 * time.Second
+	DefaultElectionTimeout    = time.Second
+	defaultMinElectionTimeout = 400 * time.Millisecond // covers a heartbeat and one TCP retransmission
+	DefaultQuorumTimeout      = 10 * time.Second
+	DefaultZKPath             = "/baton"
+	DefaultSegmentSize        = wal.DefaultSegmentSize
+	DefaultRetainBytes        = 1 << 30
+	DefaultDedupWindow        = 10 * time.Minute
+	DefaultDedupCount         = 1_000_000
+	DefaultScrubRate          = 4 << 20
+	compactSegments           = 8
 )
 
 // Config configures a [Node]. A zero field selects the default. ID, DataDir and ZK are required.
@@ -72,13 +72,13 @@ type Config struct {
 	TLS   string
 	Plain []string
 
-	Token           string        // shared secret of the replication handshake; never transmitted
-	AdminToken      string        // bearer token of the admin API
-	Users           string        // path of the users file; empty disables authentication
-	ElectionTimeout time.Duration // default 1 s; if unset, the timeout adapts down to 400 ms
-	leastSilence    time.Duration
-	QuorumTimeout   time.Duration // how long a send waits for a quorum; default 10 s
-	SegmentSize     int64         // size of a log segment in bytes; default 64 MiB
+	Token              string        // shared secret of the replication handshake; never transmitted
+	AdminToken         string        // bearer token of the admin API
+	Users              string        // path of the users file; empty disables authentication
+	ElectionTimeout    time.Duration // default 1 s; if unset, the timeout adapts down to 400 ms
+	minElectionTimeout time.Duration
+	QuorumTimeout      time.Duration // how long a send waits for a quorum; default 10 s
+	SegmentSize        int64         // size of a log segment in bytes; default 64 MiB
 	// RetainBytes limits the log that a leader retains only for lagging members. The default is 1
 	// GiB.
 	RetainBytes int64
@@ -140,7 +140,7 @@ func (c Config) withDefaults() Config {
 	c.ListenAdmin = cmp.Or(c.ListenAdmin, "127.0.0.1:61611")
 	c.Replicas, c.Weight = cmp.Or(c.Replicas, 3), cmp.Or(c.Weight, 1)
 	c.SessionTimeout = cmp.Or(max(c.SessionTimeout, 0), DefaultSessionTimeout)
-	c.leastSilence = cmp.Or(max(c.ElectionTimeout, 0), defaultLeastSilence)
+	c.minElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), defaultMinElectionTimeout)
 	c.ElectionTimeout = cmp.Or(max(c.ElectionTimeout, 0), DefaultElectionTimeout)
 	c.QuorumTimeout = cmp.Or(max(c.QuorumTimeout, 0), DefaultQuorumTimeout)
 	c.SegmentSize = cmp.Or(c.SegmentSize, DefaultSegmentSize)
@@ -159,7 +159,7 @@ func (c Config) withDefaults() Config {
 
 // destinationPolicies returns the policies with the defaults of c.Like filled in. It panics if c is
 // invalid.
-func (c Config) policies() policy.Table {
+func (c Config) destinationPolicies() policy.Table {
 	otherwise, err := policy.Like(c.Like)
 	if err != nil {
 		panic(err) // Validate rejects an unknown value
@@ -218,7 +218,7 @@ func (c Config) Validate() error {
 		}
 	}
 	listen := map[string]string{"--listen-stomp": c.ListenStomp, "--listen-repl": c.ListenRepl, "--listen-admin": c.ListenAdmin}
-	if a, asked := c.openwire(); asked {
+	if a, asked := c.openwireAddress(); asked {
 		listen["--listen-openwire"] = a
 	}
 	for name, a := range listen {
@@ -251,9 +251,9 @@ func (c Config) checkListen(name, addr string) error {
 	loopback := host == "localhost" || ip != nil && ip.IsLoopback()
 	port := strings.TrimPrefix(name, "--listen-")
 	switch {
-	case loopback, c.TLS != "" && !c.plain(port): // TLS clients need a certificate or a login
+	case loopback, c.TLS != "" && !c.allowsPlaintext(port): // TLS clients need a certificate or a login
 		return nil
-	case !c.plain(port):
+	case !c.allowsPlaintext(port):
 		return fmt.Errorf("%s %s is reachable from outside, and what passes there could be read on its way: make certificates with baton init and give their folder with --tls, "+
 			"or say --plain %s if something else encrypts it", name, addr, port)
 	case c.Users != "" && port != portRepl: // encrypted externally, and clients need a login

@@ -12,13 +12,13 @@ import (
 
 // settingsDigest summarizes the settings that should be equal on all nodes, in the format of
 // [adminapi.Differences]. The configuration must be valid and have its defaults applied.
-func (c Config) settings() string {
+func (c Config) settingsDigest() string {
 	digest := func(v ...any) string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%+v", v))
 		return hex.EncodeToString(sum[:4])
 	}
 	l := c.Limits
-	rules, slow := splitRules(c.policies())
+	rules, slow := splitRules(c.destinationPolicies())
 	return fmt.Sprintf("sync-settings=%s destinations=%s limits=%s slow-subscriber-policies=%s cron-time-zones=%s", c.Sync, digest(rules),
 		digest(l.Body, l.HeaderLine, l.Headers, l.Broker.Transactions, l.Broker.TransactionBytes, l.Broker.TransactionTimeout,
 			l.Server.MaxSubscriptions, c.StoreLimit, c.DedupWindow, c.DedupCount), digest(slow), cmp.Or(c.CronTimeZone, "UTC"))

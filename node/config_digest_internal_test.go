@@ -12,14 +12,14 @@ import (
 
 // The digest was recorded from a version without the slow-subscriber policy.
 func TestDestinationsDigestMatchesEarlierVersions(t *testing.T) {
-	require.Empty(t, adminapi.Differences("destinations=495f192e", Config{Like: "activemq"}.settings()))
+	require.Empty(t, adminapi.Differences("destinations=495f192e", Config{Like: "activemq"}.settingsDigest()))
 }
 
 func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
 	settings := func(action policy.Action) string {
 		p := policy.Default()
 		p.SlowSubscriber.Action = action
-		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.settings()
+		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.settingsDigest()
 	}
 	require.Equal(t, []string{"slow subscriber policies"}, adminapi.Differences(settings(policy.Block), settings(policy.Disconnect)))
 }

@@ -25,20 +25,20 @@ type Limits struct {
 func DefaultLimits() Limits { return Limits{}.withDefaults() }
 
 const (
-	roomyMemory = 2 << 30 // memory for which DefaultLimits is sized
-	budgetMin   = 32 << 20
+	referenceMemory = 2 << 30 // memory for which DefaultLimits is sized
+	budgetMin       = 32 << 20
 )
 
 // Within scales the memory budgets down for a node that has the given memory in bytes. Zero means
 // unknown and changes nothing. No budget falls below 32 MiB, which holds two bodies of the default
 // maximum size.
 func (l Limits) Within(memory int64) Limits {
-	if memory <= 0 || memory >= roomyMemory {
+	if memory <= 0 || memory >= referenceMemory {
 		return l
 	}
 	for _, budget := range []*int64{&l.Server.BodyMemory, &l.Server.OutputMemory, &l.Broker.TransactionMemory,
 		&l.Broker.MemoryBytes, &l.Broker.ProposalBytes, &l.Broker.WaitingBytes} {
-		*budget = max(*budget>>20*(memory>>20)/(roomyMemory>>20)<<20, budgetMin)
+		*budget = max(*budget>>20*(memory>>20)/(referenceMemory>>20)<<20, budgetMin)
 	}
 	l.Broker.TransactionBytes = min(l.Broker.TransactionBytes, l.Broker.TransactionMemory)
 	return l
@@ -46,7 +46,7 @@ func (l Limits) Within(memory int64) Limits {
 
 func (l Limits) withDefaults() Limits {
 	s := connector.Config{Limits: l.Server, BodyMax: l.Body}.WithDefaults()
-	frames := l.frames().WithDefaults()
+	frames := l.frameLimits().WithDefaults()
 	return Limits{
 		Body:       s.BodyMax,
 		HeaderLine: cmp.Or(l.HeaderLine, int64(frames.HeaderLine)),
@@ -57,7 +57,7 @@ func (l Limits) withDefaults() Limits {
 }
 
 // frameLimits returns the limits for the STOMP decoder.
-func (l *Limits) frames() stomp.Limits {
+func (l *Limits) frameLimits() stomp.Limits {
 	return stomp.Limits{Body: int(l.Body), HeaderLine: int(l.HeaderLine), Headers: l.Headers}
 }
 

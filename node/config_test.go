@@ -8,7 +8,7 @@ import (
 	"baton/node"
 )
 
-func TestConfig(t *testing.T) {
+func TestConfigValidation(t *testing.T) {
 	good := func() node.Config {
 		return node.Config{ID: "n1", DataDir: "data", ZK: []string{"127.0.0.1:2181"}, ZKPath: "/baton", Replicas: 3, Sync: "quorum_disk",
 			ListenStomp: "127.0.0.1:1", ListenRepl: "localhost:2", ListenAdmin: "[::1]:3"}

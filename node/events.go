@@ -48,10 +48,10 @@ func (n *Node) reportRefusedPeer(p repl.Refusal) {
 	if p.ByPeer {
 		text = fmt.Sprintf("%s at %s refuses this node: %s", peer, p.Remote, p.Text)
 	}
-	n.events.Add(adminapi.KindPeerRefused, uint64(n.sealed()), text, "peer", p.Node, "code", p.Code.String())
+	n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()), text, "peer", p.Node, "code", p.Code.String())
 }
 
-func (n *Node) noteRecovery() {
+func (n *Node) reportRecovery() {
 	rec := n.store.Recovered()
 	p := n.store.Log().Positions()
 	text := fmt.Sprintf("recovered a log of %d bytes in %s", p.Append-p.Start, rec.Took.Round(time.Millisecond))
@@ -78,9 +78,9 @@ func (n *Node) noteRecovery() {
 
 // reportIDClaim emits an event when the process at the admin address by tries to join with this
 // node's ID.
-func (n *Node) claimedBy(by string) {
+func (n *Node) reportIDClaim(by string) {
 	if n.repeats.allow("claim " + by) {
-		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealed()),
+		n.events.Add(adminapi.KindPeerRefused, uint64(n.sealedEpoch()),
 			fmt.Sprintf("another process (admin %s) would join as %s and was refused: give it an --id and a --data-dir of its own", by, n.cfg.ID), "peer", n.cfg.ID)
 	}
 }

@@ -14,18 +14,18 @@ import (
 
 // transferTimeouts bounds a leadership transfer that a full disk causes, in election timeouts. It
 // is also the minimum time between two attempts.
-const handOverTimeouts = 5
+const transferTimeouts = 5
 
 // healthMonitor detects that this node cannot serve, and makes a leader give way to healthy nodes.
 // Package health holds the rules.
 type healthMonitor struct {
 	n *Node
 
-	reason    atomic.Pointer[string] // why this node should not lead; nil if it is healthy
-	confirmed atomic.Int64           // start of the last successful ZooKeeper probe, in Unix nanoseconds
-	asking    atomic.Bool
-	handing   atomic.Bool
-	handOver  time.Time // earliest time of the next transfer attempt; owned by run
+	reason        atomic.Pointer[string] // why this node should not lead; nil if it is healthy
+	zkConfirmedAt atomic.Int64           // start of the last successful ZooKeeper probe, in Unix nanoseconds
+	probing       atomic.Bool
+	transferring  atomic.Bool
+	nextTransfer  time.Time // earliest time of the next transfer attempt; owned by run
 }
 
 // run checks the node's health until ctx ends. It must never wait for the disk, for a lock that is
@@ -33,7 +33,7 @@ type healthMonitor struct {
 // detect.
 func (m *healthMonitor) run(ctx context.Context) {
 	j := health.New(health.Config{ElectionTimeout: m.n.cfg.ElectionTimeout})
-	tick := time.NewTicker(j.Every())
+	tick := time.NewTicker(j.Interval())
 	defer tick.Stop()
 	for {
 		select {
@@ -41,44 +41,44 @@ func (m *healthMonitor) run(ctx context.Context) {
 			return
 		case <-tick.C:
 		}
-		l, _ := m.n.state.leading()
+		l, _ := m.n.state.currentLeadership()
 		call := m.n.disk.Oldest()
-		v := j.Look(time.Now(), m.sight(l, call))
-		m.setTrouble(m.troubleOf(v, call))
-		if l != nil && l.gone.Load() == nil {
-			m.act(ctx, l, v)
+		v := j.Evaluate(time.Now(), m.observeNode(l, call))
+		m.setUnhealthyReason(m.describeVerdict(v, call))
+		if l != nil && l.abortReason.Load() == nil {
+			m.enforceVerdict(ctx, l, v)
 		}
 	}
 }
 
 // observeNode collects the input for the health rules. The argument call is the oldest pending disk
 // operation.
-func (m *healthMonitor) sight(l *leadership, call vfs.Call) health.Sight {
+func (m *healthMonitor) observeNode(l *leadership, call vfs.Call) health.Observation {
 	log := m.n.store.Log()
-	s := health.Sight{Call: call.Number, Full: log.Full()}
-	if l == nil || l.gone.Load() != nil {
+	s := health.Observation{Call: call.Number, Full: log.Full()}
+	if l == nil || l.abortReason.Load() != nil {
 		return s
 	}
 	snap, fit := m.n.group.Snapshot(), map[string]bool{}
 	if snap.Connected && snap.Cluster != nil {
-		s.Succeeded = snap.Cluster.Epoch > uint64(l.epoch)
+		s.Superseded = snap.Cluster.Epoch > uint64(l.epoch)
 		for _, member := range snap.Members {
 			fit[member.Data.Node] = member.Data.Trouble == "" && snap.Cluster.Members[member.Data.Node].Incarnation == member.Data.Incarnation
 		}
 	}
 	s.Leads, s.Commit, s.Append = true, l.leader.Commit(), log.Positions().Append
-	s.Quorum = quorum.Size(m.n.replicas())
-	s.Confirmed = time.Unix(0, m.confirmed.Load())
+	s.Quorum = quorum.Size(m.n.clusterSize())
+	s.Confirmed = time.Unix(0, m.zkConfirmedAt.Load())
 	for _, f := range l.leader.Status().Followers {
-		s.Others = append(s.Others, health.Other{Node: f.Node, Fit: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})
+		s.Peers = append(s.Peers, health.Peer{Node: f.Node, Healthy: fit[f.Node], Attached: f.Voter && f.Connected, Sent: f.Next, Flushed: f.Flushed})
 	}
 	return s
 }
 
 // describeVerdict describes the disk problem in v, or returns "" if there is none.
-func (m *healthMonitor) troubleOf(v health.Verdict, call vfs.Call) string {
+func (m *healthMonitor) describeVerdict(v health.Verdict, call vfs.Call) string {
 	switch {
-	case v.Still >= m.n.cfg.ElectionTimeout:
+	case v.Stalled >= m.n.cfg.ElectionTimeout:
 		return fmt.Sprintf("the disk of %s stands still: a %s of %s does not end", m.n.cfg.ID, call.Kind, call.Name)
 	case v.Full:
 		return fmt.Sprintf("the disk of %s is full", m.n.cfg.ID)
@@ -88,8 +88,8 @@ func (m *healthMonitor) troubleOf(v health.Verdict, call vfs.Call) string {
 
 // setUnhealthyReason stores the reason. When the node becomes healthy or unhealthy, it wakes the
 // role loop to publish that.
-func (m *healthMonitor) setTrouble(why string) {
-	was := m.trouble()
+func (m *healthMonitor) setUnhealthyReason(why string) {
+	was := m.unhealthyReason()
 	if why == "" {
 		m.reason.Store(nil)
 	} else {
@@ -101,7 +101,7 @@ func (m *healthMonitor) setTrouble(why string) {
 }
 
 // unhealthyReason returns why this node should not lead, or "" if it is healthy.
-func (m *healthMonitor) trouble() string {
+func (m *healthMonitor) unhealthyReason() string {
 	if why := m.reason.Load(); why != nil {
 		return *why
 	}
@@ -109,30 +109,30 @@ func (m *healthMonitor) trouble() string {
 }
 
 // enforceVerdict carries out the actions that v requires of the leader.
-func (m *healthMonitor) act(ctx context.Context, l *leadership, v health.Verdict) {
+func (m *healthMonitor) enforceVerdict(ctx context.Context, l *leadership, v health.Verdict) {
 	if v.Resign {
-		l.letGo(fmt.Sprintf("%s (%s)", m.trouble(), max(v.Still, m.n.cfg.ElectionTimeout).Round(time.Millisecond)))
+		l.abortLeadership(fmt.Sprintf("%s (%s)", m.unhealthyReason(), max(v.Stalled, m.n.cfg.ElectionTimeout).Round(time.Millisecond)))
 		return
 	}
-	if v.HandOver != "" && time.Now().After(m.handOver) && m.handing.CompareAndSwap(false, true) {
-		m.handOver = time.Now().Add(handOverTimeouts * m.n.cfg.ElectionTimeout)
-		go m.handOverTo(ctx, v.HandOver)
+	if v.TransferTo != "" && time.Now().After(m.nextTransfer) && m.transferring.CompareAndSwap(false, true) {
+		m.nextTransfer = time.Now().Add(transferTimeouts * m.n.cfg.ElectionTimeout)
+		go m.transferTo(ctx, v.TransferTo)
 	}
-	if v.Ask && m.asking.CompareAndSwap(false, true) {
-		go m.askZooKeeper(ctx)
+	if v.ProbeZooKeeper && m.probing.CompareAndSwap(false, true) {
+		go m.probeZooKeeper(ctx)
 	}
 	switch {
-	case v.Close:
-		l.closeDoor(fmt.Sprintf("%s is cut off from the other members and from ZooKeeper: another one may serve", m.n.cfg.ID))
-	case !v.Ask:
-		l.openDoor()
+	case v.Suspend:
+		l.suspendServing(fmt.Sprintf("%s is cut off from the other members and from ZooKeeper: another one may serve", m.n.cfg.ID))
+	case !v.ProbeZooKeeper:
+		l.resumeServing()
 	}
 }
 
 // transferTo transfers leadership to a node that has free disk space.
-func (m *healthMonitor) handOverTo(ctx context.Context, to string) {
-	defer m.handing.Store(false)
-	ctx, cancel := context.WithTimeout(ctx, handOverTimeouts*m.n.cfg.ElectionTimeout)
+func (m *healthMonitor) transferTo(ctx context.Context, to string) {
+	defer m.transferring.Store(false)
+	ctx, cancel := context.WithTimeout(ctx, transferTimeouts*m.n.cfg.ElectionTimeout)
 	defer cancel()
 	if err := m.n.Transfer(ctx, to); err != nil {
 		m.n.cfg.Logger.Warn("the disk is full, and leadership could not be handed over", "to", to, "err", err)
@@ -141,13 +141,13 @@ func (m *healthMonitor) handOverTo(ctx context.Context, to string) {
 
 // probeZooKeeper checks that ZooKeeper accepts a write, which shows that this node would learn of a
 // new leader. It runs at most twice per election timeout.
-func (m *healthMonitor) askZooKeeper(ctx context.Context) {
-	defer m.asking.Store(false)
+func (m *healthMonitor) probeZooKeeper(ctx context.Context) {
+	defer m.probing.Store(false)
 	began := time.Now()
 	asking, cancel := context.WithTimeout(ctx, m.n.cfg.ElectionTimeout)
 	defer cancel()
 	if m.n.group.Confirm(asking) == nil {
-		m.confirmed.Store(began.UnixNano())
+		m.zkConfirmedAt.Store(began.UnixNano())
 	}
 	sleep.For(ctx, m.n.cfg.ElectionTimeout/2-time.Since(began))
 }

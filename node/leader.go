@@ -27,19 +27,19 @@ var errSteppedDown = errors.New("node: not the leader any more")
 // leadership holds the state of one epoch that this node leads. Replication starts at once. The
 // broker and the client listeners start after the epoch's first record is committed.
 type leadership struct {
-	n        *Node
-	epoch    record.Epoch
-	leader   *repl.Leader
-	ctx      context.Context
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup
-	commits  atomic.Uint64          // number of committed client proposals
-	gone     atomic.Pointer[string] // why the leadership was aborted; nil if it was not
-	away     atomic.Pointer[string] // why client service is suspended; nil if it is not
-	back     chan struct{}          // capacity 1; signals the end of a suspension
-	draining atomic.Bool            // the log is corrupt, and the leader is about to resign
-	handed   bool                   // leadership was transferred to this node
-	mu       struct {
+	n             *Node
+	epoch         record.Epoch
+	leader        *repl.Leader
+	ctx           context.Context
+	cancel        context.CancelFunc
+	wg            sync.WaitGroup
+	commits       atomic.Uint64          // number of committed client proposals
+	abortReason   atomic.Pointer[string] // why the leadership was aborted; nil if it was not
+	suspendReason atomic.Pointer[string] // why client service is suspended; nil if it is not
+	resumed       chan struct{}          // capacity 1; signals the end of a suspension
+	draining      atomic.Bool            // the log is corrupt, and the leader is about to resign
+	viaTransfer   bool                   // leadership was transferred to this node
+	mu            struct {
 		sync.Mutex
 		broker  *broker.Broker
 		server  *connector.Server
@@ -53,19 +53,19 @@ type leadership struct {
 func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
-	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, back: make(chan struct{}, 1), handed: r.handed == epoch}
+	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, resumed: make(chan struct{}, 1), viaTransfer: r.transferEpoch == epoch}
 	var source repl.SnapshotSource = n.snapshots
 	if r.Self.Donor {
 		source = nil // a snapshot would read the corrupt part of the log
 	}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
-		Identity: n.identity(), Epoch: epoch, Log: n.replLog(), Roster: roster, Policy: n.policy,
+		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Roster: roster, Policy: n.policy,
 		Commit:            n.knownCommit(),
 		Snapshots:         source,
 		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
 		QuorumTimeout:     n.cfg.QuorumTimeout,
 		HandOverTimeout:   n.cfg.ElectionTimeout,
-		Listener:          l.listener(),
+		Listener:          l.leaderListener(),
 		Logger:            n.cfg.Logger,
 	})
 	if err != nil {
@@ -82,10 +82,10 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 		return nil
 	}
 	l.wg.Go(l.runServe)
-	l.wg.Go(l.runYield)
-	l.wg.Go(l.runMove)
-	l.wg.Go(l.runCompact)
-	l.wg.Go(l.runForget)
+	l.wg.Go(l.runHaltedTransfer)
+	l.wg.Go(l.runLeaderPlacement)
+	l.wg.Go(l.runCompaction)
+	l.wg.Go(l.runDedupExpiry)
 	if n.cfg.Watchdog {
 		l.wg.Go(l.runWatchdog)
 	}
@@ -97,20 +97,20 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 func (r *role) StopLeading(why string) {
 	l := r.leadership
 	r.leadership = nil
-	r.n.state.setStatus(r.outside(why)) // update the status first, because stopping may block on the disk
+	r.n.state.setStatus(r.waitingStatus(why)) // update the status first, because stopping may block on the disk
 	r.n.state.setLeadership(nil)
 	r.n.server.SetLeader(nil)
 	l.stop()
 	r.n.events.Add(adminapi.KindSteppedDown, uint64(l.epoch), fmt.Sprintf("no longer leads epoch %d: %s", l.epoch, why))
-	r.wonFor = ""
+	r.electedEid = ""
 }
 
 func (l *leadership) stop() {
 	l.cancel()
-	l.cutOff()                    // first, so that clients see a closed socket instead of an ERROR
+	l.closeConnections()          // first, so that clients see a closed socket instead of an ERROR
 	l.leader.Stop(errSteppedDown) // fails pending proposals
 	l.wg.Wait()
-	b, s := l.service()
+	b, s := l.currentService()
 	if s != nil {
 		s.Close("this node does not lead any more")
 	}
@@ -132,10 +132,10 @@ func (l *leadership) runServe() {
 	for upTo := l.leader.Commit(); ; upTo = l.n.store.Log().Positions().Append {
 		// Proposals from before a suspension may still commit. Wait until they are applied, so that
 		// the new broker does not redeliver acknowledged messages.
-		if l.awaitDoor() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
+		if l.waitUntilResumed() != nil || l.n.applier.Wait(l.ctx, upTo) != nil {
 			return // stepping down, or the node is failing and reports the error elsewhere
 		}
-		s, err := l.open()
+		s, err := l.openService()
 		if err == nil {
 			err = s.Serve()
 		}
@@ -143,7 +143,7 @@ func (l *leadership) runServe() {
 			return
 		}
 		if !errors.Is(err, connector.ErrClosed) {
-			l.post(func(r *role) { r.Resign(fmt.Sprintf("cannot serve clients: %v", err)) })
+			l.postToLoop(func(r *role) { r.Resign(fmt.Sprintf("cannot serve clients: %v", err)) })
 			return
 		}
 		l.closeService()
@@ -153,11 +153,11 @@ func (l *leadership) runServe() {
 // closeService closes the broker and the client server after a suspension, and keeps their
 // counters.
 func (l *leadership) closeService() {
-	b, s := l.service()
+	b, s := l.currentService()
 	s.Close("this node does not serve at the moment")
 	l.n.applier.SetSink(nil)
 	b.Close()
-	figures, receipts, _ := l.figures()
+	figures, receipts, _ := l.readCounters()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.earlier.delivered, l.mu.earlier.receipts = figures.Delivered, receipts
@@ -165,23 +165,23 @@ func (l *leadership) closeService() {
 }
 
 // openService creates a broker, opens the client ports and returns the server for them.
-func (l *leadership) open() (*connector.Server, error) {
-	n, name := l.n, l.name()
+func (l *leadership) openService() (*connector.Server, error) {
+	n, name := l.n, l.brokerName()
 	bc := broker.Config{
 		Proposer: l, Index: brokerIndex{n.store}, Messages: n.store,
-		IDPrefix: "ID-" + name + "-", Policies: n.cfg.policies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
+		IDPrefix: "ID-" + name + "-", Policies: n.cfg.destinationPolicies(), StoreBytes: n.cfg.StoreLimit, Limits: n.cfg.Limits.Broker, Logger: n.cfg.Logger,
 		CronZone:  n.cfg.CronTimeZone,
 		ClusterID: n.store.Meta().ClusterID,
 		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership and is reported there
-		OnFailure: l.cannotRead,
+		OnFailure: l.handleReadError,
 		OnChange:  func(c adminapi.Change) { n.audit.Add(c) },
 	}
 	ln, err := net.Listen("tcp", n.cfg.ListenStomp)
 	if err != nil {
 		return nil, err
 	}
-	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frames(), BrokerID: n.brokerID()}), Port: n.certs.port(portStomp)}}
-	switch door, err := n.openwireDoor(); {
+	doors := []*connector.Listener{{Listener: ln, Protocol: stompserver.New(stompserver.Config{Limits: n.cfg.Limits.frameLimits(), BrokerID: n.brokerID()}), Port: n.certs.portConfig(portStomp)}}
+	switch door, err := n.openwireListener(); {
 	case err != nil:
 		ln.Close()
 		return nil, err
@@ -226,14 +226,14 @@ func (l *leadership) open() (*connector.Server, error) {
 		return s, nil
 	}
 	n.events.Add(adminapi.KindServing, epoch, fmt.Sprintf("%s serves clients on %s in epoch %d", n.cfg.ID, n.cfg.ListenStomp, l.epoch), "leader", n.cfg.ID)
-	l.post(func(r *role) {}) // wakes the role loop to update the status
+	l.postToLoop(func(r *role) {}) // wakes the role loop to update the status
 	return s, nil
 }
 
 // brokerName returns the name of the next broker, which prefixes session and message IDs. Later
 // brokers of the same epoch get the suffix "r" and a number. The letter prevents collisions with
 // node IDs that end in a number.
-func (l *leadership) name() string {
+func (l *leadership) brokerName() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := leadershipName(l.n.cfg.ID, l.epoch)
@@ -256,21 +256,21 @@ func leadershipName(node string, epoch record.Epoch) string {
 }
 
 // currentService returns the broker and the client server, or nil if they are not open.
-func (l *leadership) service() (*broker.Broker, *connector.Server) {
+func (l *leadership) currentService() (*broker.Broker, *connector.Server) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.broker, l.mu.server
 }
 
 // isServing reports whether the client ports are open.
-func (l *leadership) serving() bool {
+func (l *leadership) isServing() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.server != nil && l.away.Load() == nil && l.gone.Load() == nil
+	return l.mu.server != nil && l.suspendReason.Load() == nil && l.abortReason.Load() == nil
 }
 
 // postToLoop runs f in the role loop, unless this leadership has ended by then.
-func (l *leadership) post(f func(*role)) {
+func (l *leadership) postToLoop(f func(*role)) {
 	l.n.mail.post(func(r *role) {
 		if r.leadership == l {
 			f(r)
@@ -278,7 +278,7 @@ func (l *leadership) post(f func(*role)) {
 	})
 }
 
-func (l *leadership) listener() repl.LeaderListener {
+func (l *leadership) leaderListener() repl.LeaderListener {
 	n, epoch := l.n, uint64(l.epoch)
 	return repl.LeaderListener{
 		Commit: n.applier.Commit,
@@ -296,11 +296,11 @@ func (l *leadership) listener() repl.LeaderListener {
 				"from", fmt.Sprint(from), "to", fmt.Sprint(to))
 		},
 		LearnerCaughtUp: func(node, incarnation string) {
-			l.post(func(r *role) { r.Enlist(node, incarnation) })
+			l.postToLoop(func(r *role) { r.Enlist(node, incarnation) })
 		},
 		Fenced: func(higher record.Epoch) {
 			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("epoch %d is fenced by epoch %d", l.epoch, higher))
-			l.post(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", higher)) })
+			l.postToLoop(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", higher)) })
 		},
 		QuorumLost: func(missing []string) {
 			n.events.Add(adminapi.KindNoQuorum, epoch, fmt.Sprintf("no quorum: %v missing; producers wait", missing))
@@ -318,8 +318,8 @@ func (l *leadership) listener() repl.LeaderListener {
 			n.events.Add(adminapi.KindSnapshotFinished, epoch, text, "follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
 		},
 		LogFailed: func(err error) {
-			n.logFailed(err)
-			l.post(func(r *role) { r.LeaderFailed() })
+			n.handleLogError(err)
+			l.postToLoop(func(r *role) { r.LeaderFailed() })
 		},
 	}
 }
@@ -330,9 +330,9 @@ func (r *role) Count(changed map[string]string, roster election.Roster) bool {
 }
 
 // Followers implements [election.Leader].
-func (r *role) Followers() election.Followers { return r.leadership.followers() }
+func (r *role) Followers() election.Followers { return r.leadership.followerSummary() }
 
-func (l *leadership) followers() election.Followers {
+func (l *leadership) followerSummary() election.Followers {
 	st := l.leader.Status()
 	f := election.Followers{Ready: st.Ready, Agreed: st.Agreed, Learners: map[string]string{}}
 	end := l.n.store.Log().Positions().Append

@@ -15,7 +15,7 @@ var processID = os.Getpid()
 
 // Propose implements [broker.Proposer]. It refuses a batch that a running member could not decode.
 func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {
-	if err := l.readable(b); err != nil {
+	if err := l.checkRecordFormat(b); err != nil {
 		done(broker.Outcome{End: broker.Refused, Why: err})
 		return
 	}
@@ -47,7 +47,7 @@ func outcomeOf(err error) broker.Outcome {
 // proposeAndWait proposes an internal batch and waits for its commit. After an error, the batch may
 // still be committed.
 func (l *leadership) proposeAndWait(b *record.Batch) error {
-	if err := l.readable(b); err != nil {
+	if err := l.checkRecordFormat(b); err != nil {
 		return err
 	}
 	done := make(chan error, 1)
@@ -68,10 +68,10 @@ func (l *leadership) proposeAndWait(b *record.Batch) error {
 type brokerIndex struct{ store *store.Store }
 
 func (b brokerIndex) Queues() []broker.QueueInfo {
-	return convert(b.store.Index().Queues(), queueInfo)
+	return mapSlice(b.store.Index().Queues(), queueInfo)
 }
 
-func convert[A, B any](list []A, to func(A) B) []B {
+func mapSlice[A, B any](list []A, to func(A) B) []B {
 	out := make([]B, len(list))
 	for i, x := range list {
 		out[i] = to(x)
@@ -94,7 +94,7 @@ func (b brokerIndex) Scan(queue string, from record.Sequence, limit int) ([]brok
 	if errors.Is(err, index.ErrNoQueue) {
 		return nil, nil // a missing queue has no messages
 	}
-	return convert(list, brokerEntry), err
+	return mapSlice(list, brokerEntry), err
 }
 
 func brokerEntry(e index.Entry) broker.Entry {
@@ -105,7 +105,7 @@ func brokerEntry(e index.Entry) broker.Entry {
 func (b brokerIndex) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, error) {
 	from := index.Due{QueueID: after.QueueID, Entry: index.Entry{Seq: after.Sequence, Deadline: after.Deadline}}
 	list, err := b.store.Index().DueBefore(t, from, limit)
-	return convert(list, func(d index.Due) broker.Due {
+	return mapSlice(list, func(d index.Due) broker.Due {
 		return broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: brokerEntry(d.Entry)}
 	}), err
 }
@@ -113,5 +113,5 @@ func (b brokerIndex) DueBefore(t int64, after broker.Due, limit int) ([]broker.D
 func (b brokerIndex) Paused() []string { return b.store.Index().Paused() }
 
 func (b brokerIndex) Subscriptions() []broker.Durable {
-	return convert(b.store.Index().Subscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
+	return mapSlice(b.store.Index().Subscriptions(), func(s index.Subscription) broker.Durable { return broker.Durable(s) })
 }

@@ -7,23 +7,23 @@ import (
 
 // abortLeadership disconnects clients and followers at once, without waiting for the disk. The role
 // loop completes the step-down when it can run.
-func (l *leadership) letGo(why string) {
-	if !l.gone.CompareAndSwap(nil, &why) {
+func (l *leadership) abortLeadership(why string) {
+	if !l.abortReason.CompareAndSwap(nil, &why) {
 		return
 	}
 	l.cancel()
-	l.cutOff()
+	l.closeConnections()
 	l.leader.End(errSteppedDown)
 	l.n.events.Add(adminapi.KindResigned, uint64(l.epoch), why)
-	l.post(func(r *role) {
+	l.postToLoop(func(r *role) {
 		r.StandBack(why)
 		r.StepDown(why)
 	})
 }
 
 // closeConnections closes the client ports and all client connections.
-func (l *leadership) cutOff() {
-	if _, s := l.service(); s != nil {
+func (l *leadership) closeConnections() {
+	if _, s := l.currentService(); s != nil {
 		s.Abort("this node does not serve any more")
 	}
 }
@@ -31,24 +31,24 @@ func (l *leadership) cutOff() {
 // suspendServing disconnects clients until resumeServing is called. The node stays the leader. If
 // no other leader was elected, it serves again as soon as a quorum is connected, even without
 // ZooKeeper.
-func (l *leadership) closeDoor(why string) {
-	if l.away.CompareAndSwap(nil, &why) {
+func (l *leadership) suspendServing(why string) {
+	if l.suspendReason.CompareAndSwap(nil, &why) {
 		l.n.events.Add(adminapi.KindNoQuorum, uint64(l.epoch), why)
 	}
-	l.cutOff() // on every call, because the ports may have been about to open
+	l.closeConnections() // on every call, because the ports may have been about to open
 }
 
-func (l *leadership) openDoor() {
-	if l.away.Swap(nil) != nil {
-		sleep.Wake(l.back)
+func (l *leadership) resumeServing() {
+	if l.suspendReason.Swap(nil) != nil {
+		sleep.Wake(l.resumed)
 	}
 }
 
 // waitUntilResumed blocks while service is suspended. It returns an error if the leadership ends.
-func (l *leadership) awaitDoor() error {
-	for l.away.Load() != nil {
+func (l *leadership) waitUntilResumed() error {
+	for l.suspendReason.Load() != nil {
 		select {
-		case <-l.back:
+		case <-l.resumed:
 		case <-l.ctx.Done():
 			return l.ctx.Err()
 		}

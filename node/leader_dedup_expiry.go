@@ -8,17 +8,17 @@ import (
 )
 
 // dedupExpiryBatch is the maximum number of deduplication IDs that one record expires.
-const forgetBatch = 4096
+const dedupExpiryBatch = 4096
 
 // runDedupExpiry expires old deduplication IDs. The leader decides by its own clock and writes the
 // decision to the log, so that all nodes expire the same IDs.
-func (l *leadership) runForget() {
-	l.periodically("could not forget the ids of old messages; trying again", l.forget)
+func (l *leadership) runDedupExpiry() {
+	l.runPeriodically("could not forget the ids of old messages; trying again", l.expireDedupIDs)
 }
 
 // expireDedupIDs proposes expiry records until all remaining IDs are within the deduplication
 // window.
-func (l *leadership) forget() error {
+func (l *leadership) expireDedupIDs() error {
 	cfg := &l.n.cfg
 	for l.ctx.Err() == nil {
 		if err := l.awaitApplied(); err != nil {
@@ -26,7 +26,7 @@ func (l *leadership) forget() error {
 		}
 		below, err := l.n.store.Index().DedupCutoff(index.DedupWindow{
 			Count: uint64(cfg.DedupCount), Bytes: record.Position(cfg.DedupBytes), Since: time.Now().Add(-cfg.DedupWindow),
-		}, forgetBatch)
+		}, dedupExpiryBatch)
 		if err != nil || below == 0 {
 			return err
 		}

@@ -17,7 +17,7 @@ import (
 // runHaltedTransfer runs until this leader serves clients. While the leader is halted at a batch,
 // it transfers leadership to a follower that has applied the batch, such as one with a newer
 // version.
-func (l *leadership) runYield() {
+func (l *leadership) runHaltedTransfer() {
 	tick := time.NewTicker(l.n.cfg.ElectionTimeout)
 	defer tick.Stop()
 	for {
@@ -26,14 +26,14 @@ func (l *leadership) runYield() {
 		case <-l.ctx.Done():
 			return
 		}
-		if l.serving() {
+		if l.isServing() {
 			return
 		}
 		h := l.n.halt.current.Load()
 		if h == nil {
 			continue
 		}
-		if to, ok := l.ahead(h); ok {
+		if to, ok := l.followerPastHalt(h); ok {
 			if err := l.n.Transfer(l.ctx, to); err != nil && l.ctx.Err() == nil {
 				l.n.cfg.Logger.Warn("could not hand over to a node that can serve; trying again", "to", to, "err", err)
 			}
@@ -43,7 +43,7 @@ func (l *leadership) runYield() {
 
 // followerPastHalt returns an in-sync voter that has applied the batch at which this leader is
 // halted.
-func (l *leadership) ahead(h *adminapi.Halt) (string, bool) {
+func (l *leadership) followerPastHalt(h *adminapi.Halt) (string, bool) {
 	for _, f := range l.leader.Status().Followers {
 		if f.Voter && f.Connected && f.State == progress.InSync && uint64(f.Applied) > h.Position {
 			return f.Node, true
@@ -58,7 +58,7 @@ var errNotHalted = errors.New("node: nothing is to be passed over")
 // Skip commits a record that tells all nodes to ignore the batch at which the leader is halted. It
 // returns when the leader has passed that batch.
 func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
-	l, leader := o.n.state.leading()
+	l, leader := o.n.state.currentLeadership()
 	h := o.n.halt.current.Load()
 	refuse := func(code string, err error) error {
 		return &admin.Refusal{Status: http.StatusConflict, Code: code, Err: err}
@@ -72,7 +72,7 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 		return refuse("not_halted", fmt.Errorf("%w at position %d of epoch %d with checksum %08x: %s stands at position %d of epoch %d with checksum %08x",
 			errNotHalted, s.Position, s.Epoch, s.Checksum, o.n.cfg.ID, h.Position, h.Epoch, h.Checksum))
 	}
-	if to, ok := l.ahead(h); ok {
+	if to, ok := l.followerPastHalt(h); ok {
 		return refuse("not_halted", fmt.Errorf("%w: %s could apply the batch, and takes over; upgrade the others to its version", errNotHalted, to))
 	}
 	batch := record.NewBatch(32)
@@ -82,8 +82,8 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 		return &admin.Refusal{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}
 	}
 	if err != nil {
-		return refusal(err)
+		return toAPIError(err)
 	}
 	o.n.applier.Commit(l.leader.Commit())
-	return refusal(o.n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes)))
+	return toAPIError(o.n.applier.Wait(ctx, record.Position(h.Position)+record.Position(h.Bytes)))
 }

@@ -19,26 +19,26 @@ const (
 	// producers keep priority.
 	moveRate = 16 << 20
 	// A segment or a log is sparse if less than 1/sparseRatio of its bytes belong to live messages.
-	sparse = 4
+	sparseRatio = 4
 )
 
 // runCompaction compacts the log while this node leads. It rewrites the live messages of the oldest
 // segment at the end of the log, as move records, so that every node can delete that segment.
-func (l *leadership) runCompact() {
-	l.periodically("could not empty the oldest segment; trying again", l.compact)
+func (l *leadership) runCompaction() {
+	l.runPeriodically("could not empty the oldest segment; trying again", l.compactLog)
 }
 
 // compactLog compacts the oldest segment repeatedly, until compaction is no longer worthwhile.
-func (l *leadership) compact() error {
+func (l *leadership) compactLog() error {
 	for l.ctx.Err() == nil {
 		if err := l.awaitApplied(); err != nil {
 			return err
 		}
-		seg, worth, err := l.sparseSegment()
+		seg, worth, err := l.segmentToCompact()
 		if err != nil || !worth {
 			return err
 		}
-		moved, err := l.emptySegment(seg)
+		moved, err := l.compactSegment(seg)
 		if err != nil || moved == 0 { // the messages were acknowledged in the meantime
 			return err
 		}
@@ -63,7 +63,7 @@ func (l *leadership) awaitApplied() error {
 // longer than Config.CompactBytes, and either the segment or the whole log must be sparse. The
 // second case keeps the dense segment of an idle queue from retaining all later segments. In both
 // cases, compaction rewrites at most a third of the bytes that it frees.
-func (l *leadership) sparseSegment() (store.Segment, bool, error) {
+func (l *leadership) segmentToCompact() (store.Segment, bool, error) {
 	n := l.n
 	seg, ok, err := n.store.OldestLiveSegment()
 	if err != nil || !ok {
@@ -74,15 +74,15 @@ func (l *leadership) sparseSegment() (store.Segment, bool, error) {
 		return seg, false, nil
 	}
 	ix := n.store.Index()
-	if span > uint64(n.cfg.CompactBytes)+sparse*ix.LiveBytes(0, ^record.Position(0)) {
+	if span > uint64(n.cfg.CompactBytes)+sparseRatio*ix.LiveBytes(0, ^record.Position(0)) {
 		return seg, true, nil
 	}
-	return seg, ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparse, nil
+	return seg, ix.LiveBytes(seg.From, seg.To) < uint64(seg.To-seg.From)/sparseRatio, nil
 }
 
 // compactSegment moves the live messages of seg to the end of the log. It returns the number of
 // bytes proposed.
-func (l *leadership) emptySegment(seg store.Segment) (moved int, err error) {
+func (l *leadership) compactSegment(seg store.Segment) (moved int, err error) {
 	b := record.NewBatch(moveBatchBytes)
 	send := func() error {
 		moved += b.Len()

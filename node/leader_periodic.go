@@ -5,7 +5,7 @@ import "time"
 // runPeriodically calls round every Config.RetentionInterval, from the epoch's first commit until
 // the leadership ends. It logs errors with the message complaint, and suppresses repetitions of the
 // same error.
-func (l *leadership) periodically(complaint string, round func() error) {
+func (l *leadership) runPeriodically(complaint string, round func() error) {
 	select {
 	case <-l.leader.Ready():
 	case <-l.ctx.Done():

@@ -11,22 +11,22 @@ import (
 )
 
 const (
-	moveInterval = time.Second     // period of the placement check
-	moveTimeout  = 5 * time.Second // timeout of the leadership transfer
+	placementInterval = time.Second     // period of the placement check
+	placementTimeout  = 5 * time.Second // timeout of the leadership transfer
 )
 
 // runLeaderPlacement transfers leadership away from the machine that runs ZooKeeper's leader. If
 // that machine failed, failover would have to wait for ZooKeeper's own election, which takes 2 to
 // 10 s. Leadership stays if it was explicitly transferred to this node.
-func (l *leadership) runMove() {
+func (l *leadership) runLeaderPlacement() {
 	n := l.n
 	own := host.LocalServer(n.cfg.ZK)
 	if own == "" || n.cfg.ZKTLS != "" { // ZooKeeper's TLS port does not answer four-letter commands
 		return
 	}
-	tick := time.NewTicker(moveInterval)
+	tick := time.NewTicker(placementInterval)
 	defer tick.Stop()
-	wanted := l.handed
+	wanted := l.viaTransfer
 	for asked := uint64(0); ; {
 		select {
 		case <-l.ctx.Done():
@@ -34,12 +34,12 @@ func (l *leadership) runMove() {
 		case <-tick.C:
 		}
 		snap := n.group.Snapshot()
-		if !l.serving() || !snap.Connected || snap.Reads == asked {
+		if !l.isServing() || !snap.Connected || snap.Reads == asked {
 			continue // a new ZooKeeper leader disconnects all clients, which changes Reads
 		}
 		switch fourletter.QueryMode(l.ctx, own) {
 		case fourletter.ModeLeader:
-			if to := l.elsewhere(snap); !wanted && (to == "" || !l.moveTo(to)) {
+			if to := l.followerOnOtherMachine(snap); !wanted && (to == "" || !l.transferAway(to)) {
 				continue
 			}
 		case fourletter.ModeFollower, fourletter.ModeStandalone:
@@ -52,8 +52,8 @@ func (l *leadership) runMove() {
 }
 
 // followerOnOtherMachine returns a healthy, in-sync follower on another machine, or "".
-func (l *leadership) elsewhere(snap group.Snapshot) string {
-	ready := l.followers().InSync
+func (l *leadership) followerOnOtherMachine(snap group.Snapshot) string {
+	ready := l.followerSummary().InSync
 	for _, m := range snap.Members {
 		if d := m.Data; d.Machine != "" && d.Machine != l.n.host.Machine && d.Trouble == "" && slices.Contains(ready, d.Node) {
 			return d.Node
@@ -62,10 +62,10 @@ func (l *leadership) elsewhere(snap group.Snapshot) string {
 	return ""
 }
 
-func (l *leadership) moveTo(node string) bool {
+func (l *leadership) transferAway(node string) bool {
 	log := l.n.cfg.Logger.With("to", node)
 	log.Info("hands over, for ZooKeeper's leader runs on this machine: if it failed, both would be gone at once")
-	ctx, cancel := context.WithTimeout(l.ctx, moveTimeout)
+	ctx, cancel := context.WithTimeout(l.ctx, placementTimeout)
 	defer cancel()
 	err := l.n.Transfer(ctx, node)
 	if err != nil && l.ctx.Err() == nil {

@@ -11,7 +11,7 @@ import (
 // runProgress records the flushed positions of all members while this node leads.
 func (l *leadership) runProgress() {
 	n := l.n
-	defer func() { n.progress.merge(l.progress()) }()
+	defer func() { n.progress.merge(l.flushedEnds()) }()
 	flushed, cancel := n.store.Log().Subscribe(record.FlushChanged)
 	defer cancel()
 	tick := time.NewTicker(5 * progressInterval) // a follower may catch up while the log is idle
@@ -24,7 +24,7 @@ func (l *leadership) runProgress() {
 		case <-flushed:
 			sleep.For(l.ctx, progressAckDelay)
 		}
-		if _, changed := n.progress.merge(l.progress()); changed && n.group.Snapshot().Connected {
+		if _, changed := n.progress.merge(l.flushedEnds()); changed && n.group.Snapshot().Connected {
 			_, _ = n.progress.sync(l.ctx) // the next periodic save retries a failed write
 			sleep.For(l.ctx, progressInterval-progressAckDelay)
 		}
@@ -32,7 +32,7 @@ func (l *leadership) runProgress() {
 }
 
 // flushedEnds returns the flushed log end of the leader and of each known follower.
-func (l *leadership) progress() election.Progress {
+func (l *leadership) flushedEnds() election.Progress {
 	log, followers := l.n.store.Log(), l.leader.Status().Followers
 	p := election.Progress{l.n.cfg.ID: {Incarnation: l.n.store.Meta().Incarnation, End: log.FlushedEnd()}}
 	boundaries := log.EpochBoundaries()

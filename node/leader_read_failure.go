@@ -11,15 +11,15 @@ import (
 // handleReadError handles the broker's failure to read the index or the log. A corrupt log is
 // repaired from a peer. After other errors the leader resigns if a follower is in sync. Otherwise
 // it keeps serving the queues that it can read.
-func (l *leadership) cannotRead(err error) {
-	l.post(func(r *role) {
+func (l *leadership) handleReadError(err error) {
+	l.postToLoop(func(r *role) {
 		if _, corrupt := errors.AsType[*wal.CorruptionError](err); corrupt {
 			r.n.logs.setDamage(err.Error())
 		}
 		switch {
-		case r.n.repairable(err):
-			r.damage(err)
-		case len(l.followers().InSync) > 0:
+		case r.n.isRepairable(err):
+			r.handleCorruption(err)
+		case len(l.followerSummary().InSync) > 0:
 			r.Resign(err.Error())
 		case r.n.repeats.allow(err.Error()):
 			r.n.events.Add(adminapi.KindDamaged, uint64(l.epoch), fmt.Sprintf("%s goes on without what it cannot read, for no other node could lead: %v", r.n.cfg.ID, err))

@@ -12,11 +12,11 @@ import (
 var errOlderMember = errors.New("an older version runs on a member")
 
 // checkRecordFormat returns an error if a running member is too old to decode b.
-func (l *leadership) readable(b *record.Batch) error {
+func (l *leadership) checkRecordFormat(b *record.Batch) error {
 	if b.RequiredType() == 0 {
 		return nil
 	}
-	if m := older(l.n.group.Snapshot(), b.RequiredType()); m != "" {
+	if m := memberTooOldFor(l.n.group.Snapshot(), b.RequiredType()); m != "" {
 		return fmt.Errorf("%w: %s could not read this: upgrade it first", errOlderMember, m)
 	}
 	return nil
@@ -25,7 +25,7 @@ func (l *leadership) readable(b *record.Batch) error {
 // memberTooOldFor returns the ID of a running member that cannot decode records of type t, or "".
 // Absent members are ignored, so that a dead node cannot block new features. An old node that
 // returns later stores such records, but halts before it applies them.
-func older(s group.Snapshot, t record.Type) string {
+func memberTooOldFor(s group.Snapshot, t record.Type) string {
 	if s.Cluster == nil {
 		return ""
 	}

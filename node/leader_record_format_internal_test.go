@@ -10,7 +10,7 @@ import (
 )
 
 // A leader writes only record types that all running members can decode.
-func TestOlder(t *testing.T) {
+func TestMemberTooOldForRecordType(t *testing.T) {
 	const next = record.NewestType + 1
 	s := group.Snapshot{Cluster: &group.ClusterData{Members: map[string]group.Registration{"n1": {Incarnation: "a"}, "n2": {Incarnation: "b"}, "away": {Incarnation: "c"}}}}
 	is := func(node, incarnation string, format record.Type) group.Member {
@@ -29,6 +29,6 @@ func TestOlder(t *testing.T) {
 		{"who is no member does not count", []group.Member{is("n1", "a", next), is("n2", "other disk", 0), is("n7", "d", 0)}, next, ""},
 	} {
 		s.Members = c.members
-		require.Equal(t, c.want, older(s, c.t), c.name)
+		require.Equal(t, c.want, memberTooOldFor(s, c.t), c.name)
 	}
 }

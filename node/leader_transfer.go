@@ -17,14 +17,14 @@ var ErrNotLeader = errors.New("node: this node does not lead")
 
 // stopTransferTimeout bounds the leadership transfer during shutdown. After it, the leader stops
 // and the cluster fails over as usual.
-const handOverTimeout = 2 * time.Second
+const stopTransferTimeout = 2 * time.Second
 
 // Transfer transfers leadership to the follower to, or to the best follower if to is empty. It
 // waits for the follower to catch up, and returns when the new leader has published its address. If
 // the follower does not catch up before ctx ends, this node remains the leader.
 func (n *Node) Transfer(ctx context.Context, to string) error {
-	l, leader := n.state.leading()
-	if l == nil || !l.serving() && n.halt.current.Load() == nil {
+	l, leader := n.state.currentLeadership()
+	if l == nil || !l.isServing() && n.halt.current.Load() == nil {
 		return n.notLeader(leader)
 	}
 	if to == n.cfg.ID {
@@ -67,7 +67,7 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 				return nil
 			}
 		}
-		if v.Connected && v.Present("") < quorum.Size(n.replicas()) {
+		if v.Connected && v.Present("") < quorum.Size(n.clusterSize()) {
 			return errors.New("too few members are left to elect anybody")
 		}
 		select {
@@ -79,12 +79,12 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 }
 
 // transferBeforeStop transfers leadership during a graceful shutdown, if a follower is in sync.
-func (n *Node) handOver() {
-	l, _ := n.state.leading()
-	if l == nil || !l.serving() || len(l.followers().InSync) == 0 {
+func (n *Node) transferBeforeStop() {
+	l, _ := n.state.currentLeadership()
+	if l == nil || !l.isServing() || len(l.followerSummary().InSync) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), handOverTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), stopTransferTimeout)
 	defer cancel()
 	if err := n.Transfer(ctx, ""); err != nil {
 		n.cfg.Logger.Info("stopping without a hand-over", "err", err)

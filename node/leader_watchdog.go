@@ -13,7 +13,7 @@ import (
 
 // watchdogInterval is the period at which a leader checks whether to start or restart its watchdog.
 // It also delays the first start, because creating a process would slow down the failover.
-const watchdogEvery = 200 * time.Millisecond
+const watchdogInterval = 200 * time.Millisecond
 
 // RunWatchdogProcess runs the watchdog if args show that a leader started this process as its
 // watchdog. It then returns the exit code and true. Otherwise it returns false at once.
@@ -34,7 +34,7 @@ func (l *leadership) runWatchdog() {
 	var cfg watchdog.Config
 	var ended chan error // nil while no watchdog runs
 	stop := func() {}
-	for tick := time.Tick(watchdogEvery); ; {
+	for tick := time.Tick(watchdogInterval); ; {
 		select {
 		case <-l.ctx.Done():
 			return
@@ -50,7 +50,7 @@ func (l *leadership) runWatchdog() {
 			cfg.Others = others
 			stop()
 		}
-		if _, s := l.service(); ended == nil && len(cfg.Others) > 0 && s != nil {
+		if _, s := l.currentService(); ended == nil && len(cfg.Others) > 0 && s != nil {
 			cfg.Own = s.Addresses()
 			ended, stop = l.startWatchdog(cfg)
 		}

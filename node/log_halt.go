@@ -15,7 +15,7 @@ import (
 )
 
 // maxHaltRecords is the maximum number of records that a halt report lists.
-const haltContents = 100
+const maxHaltRecords = 100
 
 // haltTracker describes the committed batch that the applier cannot apply, if there is one. A halted
 // node still replicates and votes, but it serves no clients.
@@ -40,7 +40,7 @@ func (t *haltTracker) update(e *store.HaltError) {
 	why := t.cfg.ID + " " + h.String()
 	t.events.Add(adminapi.KindHalted, h.Epoch, why, "position", fmt.Sprint(h.Position))
 	t.mail.post(func(r *role) {
-		if r.leadership != nil && r.leadership.serving() {
+		if r.leadership != nil && r.leadership.isServing() {
 			r.Resign(why)
 		}
 	})
@@ -54,7 +54,7 @@ func (t *haltTracker) describeBatch(e *store.HaltError) *adminapi.Halt {
 	if err != nil || len(raw) == 0 {
 		return h // the log was truncated or replaced; the next round reports again
 	}
-	for _, l := range inspect.Lines(e.Header, raw, haltContents) {
+	for _, l := range inspect.Lines(e.Header, raw, maxHaltRecords) {
 		h.Contents = append(h.Contents, adminapi.HaltRecord{Type: l.Type, Queue: l.Queue, ID: l.ID, Bytes: l.Size, Detail: l.Detail, Error: l.Error})
 	}
 	return h

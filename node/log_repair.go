@@ -41,7 +41,7 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 		return err
 	})
 	if ok {
-		r.n.events.Add(adminapi.KindDamaged, uint64(r.n.sealed()), fmt.Sprintf("log quarantined in %s: %s", moved, why))
+		r.n.events.Add(adminapi.KindDamaged, uint64(r.n.sealedEpoch()), fmt.Sprintf("log quarantined in %s: %s", moved, why))
 	}
 	return ok
 }
@@ -50,7 +50,7 @@ func (r *role) Salvage() bool {
 	return r.replaceLog(func() error {
 		from, err := r.n.store.Salvage(r.ctx)
 		if from.Name != "" {
-			r.n.events.Add(adminapi.KindRecovered, uint64(r.n.sealed()), fmt.Sprintf("restored the intact part of %s, up to %v", from.Name, from.Usable))
+			r.n.events.Add(adminapi.KindRecovered, uint64(r.n.sealedEpoch()), fmt.Sprintf("restored the intact part of %s, up to %v", from.Name, from.Usable))
 		}
 		return err
 	})
@@ -66,21 +66,21 @@ func (r *role) replaceLog(replace func() error) bool {
 		}
 		return false
 	}
-	r.tail = tail{}
+	r.tail = unappliedTail{}
 	sleep.Wake(n.replaced)
 	n.logs.setDamage("")
 	return true
 }
 
 // isRepairable reports whether err is log corruption that a peer's copy can repair.
-func (n *Node) repairable(err error) bool {
+func (n *Node) isRepairable(err error) bool {
 	var c *wal.CorruptionError
-	return n.replicas() > 1 && errors.As(err, &c)
+	return n.clusterSize() > 1 && errors.As(err, &c)
 }
 
 // handleCorruption makes the node give up its role until its log is replaced. A leader first lets
 // its followers catch up, so that a node with an intact log can be elected.
-func (r *role) damage(err error) {
+func (r *role) handleCorruption(err error) {
 	l := r.leadership
 	if l == nil || r.Self.Donor {
 		r.markDamaged(err)
@@ -91,7 +91,7 @@ func (r *role) damage(err error) {
 	}
 	log := r.n.store.Log()
 	r.n.wg.Go(func() {
-		l.drain()
+		l.drainToFollowers()
 		l.n.mail.post(func(r *role) {
 			if r.n.store.Log() == log { // the log was not replaced in the meantime
 				r.markDamaged(err)
@@ -114,10 +114,10 @@ func (r *role) markDamaged(err error) {
 
 // drainToFollowers stops proposals and waits until every in-sync follower has flushed the whole
 // log. It waits at most one election timeout.
-func (l *leadership) drain() {
+func (l *leadership) drainToFollowers() {
 	ctx, cancel := context.WithTimeout(l.ctx, l.n.cfg.ElectionTimeout)
 	defer cancel()
-	inSync := l.followers().InSync
+	inSync := l.followerSummary().InSync
 	if len(inSync) == 0 {
 		return
 	}
@@ -132,9 +132,9 @@ func (l *leadership) drain() {
 
 // handleLogError handles a log failure in replication. It starts a repair if a peer can help, and
 // stops the node otherwise.
-func (n *Node) logFailed(err error) {
-	if n.repairable(err) {
-		n.mail.post(func(r *role) { r.damage(err) })
+func (n *Node) handleLogError(err error) {
+	if n.isRepairable(err) {
+		n.mail.post(func(r *role) { r.handleCorruption(err) })
 		return
 	}
 	if errors.Is(err, repl.ErrBelowCommit) {
@@ -147,17 +147,17 @@ func (n *Node) logFailed(err error) {
 
 // handleScrubError starts the repair of a corrupt log. If the node has no peers, it only reports
 // the corruption.
-func (n *Node) scrubFound(log *wal.Log, err error) {
-	if n.repairable(err) {
+func (n *Node) handleScrubError(log *wal.Log, err error) {
+	if n.isRepairable(err) {
 		n.mail.post(func(r *role) {
 			if n.store.Log() == log { // the log was not replaced in the meantime
-				r.damage(err)
+				r.handleCorruption(err)
 			}
 		})
 		return
 	}
 	n.logs.setDamage(err.Error())
 	if n.repeats.allow(err.Error()) {
-		n.events.Add(adminapi.KindDamaged, uint64(n.sealed()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
+		n.events.Add(adminapi.KindDamaged, uint64(n.sealedEpoch()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
 	}
 }

@@ -17,7 +17,7 @@ import (
 const (
 	// followerSpareSegments is the number of obsolete segments that a follower retains. If it
 	// becomes leader, slightly lagging members can then catch up without a snapshot.
-	followerKeeps = 2
+	followerSpareSegments = 2
 	// trimStep is the approximate number of bytes that one trim deletes. It is bounded because
 	// deletion is slow, and snapshots and shutdown wait for a running trim.
 	trimStep = 256 << 20
@@ -57,7 +57,7 @@ func (t *trimmer) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		t.report(did, err)
+		t.reportTrim(did, err)
 	}
 }
 
@@ -89,12 +89,12 @@ func (t *trimmer) trim(ctx context.Context) (store.TrimResult, error) {
 func (t *trimmer) retainFrom(free record.Position) record.Position {
 	need, leading := t.followerNeed()
 	if !leading {
-		return below(free, followerKeeps*t.cfg.SegmentSize)
+		return subtractClamped(free, followerSpareSegments*t.cfg.SegmentSize)
 	}
-	return max(min(need, free), below(free, t.cfg.RetainBytes))
+	return max(min(need, free), subtractClamped(free, t.cfg.RetainBytes))
 }
 
-func below(p record.Position, bytes int64) record.Position {
+func subtractClamped(p record.Position, bytes int64) record.Position {
 	return p - min(p, record.Position(bytes))
 }
 
@@ -110,7 +110,7 @@ type trimReport struct {
 	err      string
 }
 
-func (t *trimmer) report(did store.TrimResult, err error) {
+func (t *trimmer) reportTrim(did store.TrimResult, err error) {
 	r := &t.pending
 	if err != nil && err.Error() != r.err {
 		t.cfg.Logger.Warn("could not shorten the log; trying again", "err", err)
@@ -149,12 +149,12 @@ func (t *trimmer) limitPins(free record.Position) {
 
 // followerNeed implements trimmer.followerNeed.
 func (n *Node) followerNeed() (need record.Position, leading bool) {
-	l, _ := n.state.leading()
+	l, _ := n.state.currentLeadership()
 	if l == nil {
 		return 0, false
 	}
 	followers := l.leader.Status().Followers
-	if len(followers)+1 < n.replicas() {
+	if len(followers)+1 < n.clusterSize() {
 		return 0, true // a member that has never connected needs the whole log
 	}
 	need = math.MaxUint64

@@ -32,7 +32,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 			return nil, err
 		}
 	}
-	l, _ := n.state.leading()
+	l, _ := n.state.currentLeadership()
 	if l == nil {
 		return nil, fmt.Errorf("%w (%w)", election.ErrNotNow, ErrNotLeader)
 	}
@@ -44,7 +44,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	}
 	var wanted []string
 	done := make(chan error, 1)
-	l.post(func(r *role) { r.Change(join, leave, func(w []string, err error) { wanted = w; done <- err }) })
+	l.postToLoop(func(r *role) { r.Change(join, leave, func(w []string, err error) { wanted = w; done <- err }) })
 	select {
 	case err := <-done:
 		return wanted, err
@@ -57,7 +57,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 
 // clusterSize returns the number of members as last seen by the role loop, or Config.Replicas
 // before that.
-func (n *Node) replicas() int {
+func (n *Node) clusterSize() int {
 	if size := n.size.Load(); size > 0 {
 		return int(size)
 	}
@@ -102,7 +102,7 @@ func (r *role) History() (election.Roster, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
 		newest, _, _ := r.n.store.LastEpochStart() // reflects at least the position read above
-		if !r.tail.read(r.n.store.Log(), applied) {
+		if !r.tail.scanToEnd(r.n.store.Log(), applied) {
 			continue
 		}
 		if r.tail.start.Replicas > 0 {
@@ -114,7 +114,7 @@ func (r *role) History() (election.Roster, bool) {
 }
 
 // unappliedTail caches a scan of the unapplied part of the log, so that no batch is read twice.
-type tail struct {
+type unappliedTail struct {
 	epoch record.Epoch // epoch of the last scanned batch; 0 if there is none
 	end   record.Position
 	start record.EpochStart // newest epoch-start record found; zero if there is none
@@ -122,15 +122,15 @@ type tail struct {
 
 // scanToEnd continues the scan to the end of the log. It stops silently at corruption, which the
 // applier reports. It returns false if the log was trimmed or truncated during the scan.
-func (t *tail) read(log *wal.Log, applied record.Position) bool {
+func (t *unappliedTail) scanToEnd(log *wal.Log, applied record.Position) bool {
 	p := log.Positions()
-	if from := max(applied, p.Start); t.epoch == 0 || t.end <= from || !t.in(log) {
-		*t = tail{end: from}
+	if from := max(applied, p.Start); t.epoch == 0 || t.end <= from || !t.stillInLog(log) {
+		*t = unappliedTail{end: from}
 	}
 	for t.end < p.Written {
 		raw, err := log.Read(t.end, 1<<20)
-		if errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end || t.epoch != 0 && !t.in(log) {
-			*t = tail{}
+		if errors.Is(err, wal.ErrBelowStart) && log.Positions().Start > t.end || t.epoch != 0 && !t.stillInLog(log) {
+			*t = unappliedTail{}
 			return false
 		}
 		if err != nil || len(raw) == 0 {
@@ -153,7 +153,7 @@ func (t *tail) read(log *wal.Log, applied record.Position) bool {
 
 // stillInLog reports whether the scanned batches are still in log. Batches with the same epoch and
 // position have the same content.
-func (t *tail) in(log *wal.Log) bool {
+func (t *unappliedTail) stillInLog(log *wal.Log) bool {
 	for _, b := range slices.Backward(log.EpochBoundaries()) {
 		if b.Start < t.end {
 			return b.Epoch == t.epoch && t.end <= log.Positions().Append

@@ -39,7 +39,7 @@ type Node struct {
 	policy   quorum.Policy
 	process  string // random ID of this process, published in its member znode
 	host     host.Identity
-	settings string // cached result of Config.settings
+	settings string // cached result of Config.settingsDigest
 	started  time.Time
 	fdLimit  fdlimit.Limit
 	events   *events.Ring
@@ -72,17 +72,17 @@ type Node struct {
 	adminAddr, replAddr string       // local addresses of the listeners
 	size                atomic.Int32 // cluster size as last seen by the role loop
 
-	wg       sync.WaitGroup // background calls started by the role loop
-	failed   chan error     // capacity 1; holds the first fatal error
-	stop     chan struct{}  // closed by Shutdown
-	reload   chan struct{}  // capacity 1; wakes runReload
-	replaced chan struct{}  // capacity 1; wakes runApplier after the log was replaced
-	once     sync.Once      // closes the stop channel
-	unplug   sync.Once      // closes the listeners and the ZooKeeper session
+	wg          sync.WaitGroup // background calls started by the role loop
+	failed      chan error     // capacity 1; holds the first fatal error
+	stop        chan struct{}  // closed by Shutdown
+	reload      chan struct{}  // capacity 1; wakes runReload
+	replaced    chan struct{}  // capacity 1; wakes runApplier after the log was replaced
+	stopOnce    sync.Once      // closes the stop channel
+	networkOnce sync.Once      // closes the listeners and the ZooKeeper session
 }
 
 // maxEvents is the number of events that a node keeps for consoles that connect later.
-const eventsKept = 4096
+const maxEvents = 4096
 
 // Start opens the store and the listeners, and begins to connect to ZooKeeper. It fails if the
 // configuration is invalid, the data directory is locked or corrupt, or a port is in use. An
@@ -96,14 +96,14 @@ func Start(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.settings(), fdLimit: fdlimit.Current(),
-		events: events.New(cfg.ID, eventsKept, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
+	n := &Node{cfg: cfg, policy: policy, process: rand.Text(), started: time.Now(), mail: newMailbox(), settings: cfg.settingsDigest(), fdLimit: fdlimit.Current(),
+		events: events.New(cfg.ID, maxEvents, cfg.Logger), failed: make(chan error, 1), stop: make(chan struct{}),
 		replaced: make(chan struct{}, 1), reload: make(chan struct{}, 1)}
 	n.certs = certificates{cfg: &n.cfg, events: n.events}
 	n.users = userFile{cfg: &n.cfg, events: n.events}
 	n.health.n = n
 	n.state.setStatus(roleStatus{role: adminapi.RoleStarting})
-	if err := n.open(); err != nil {
+	if err := n.openComponents(); err != nil {
 		n.close()
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func Start(cfg Config) (*Node, error) {
 
 // openComponents starts the components in dependency order. After an error, the caller must call
 // close.
-func (n *Node) open() error {
+func (n *Node) openComponents() error {
 	cfg := n.cfg
 	if err := errors.Join(n.certs.load(), n.users.load()); err != nil {
 		return err
@@ -128,15 +128,15 @@ func (n *Node) open() error {
 		return err
 	}
 	n.host = host.Detect(cfg.ZK)
-	if err := cfg.clientPortsFree(); err != nil {
+	if err := cfg.checkClientPorts(); err != nil {
 		return err
 	}
-	replLn, err := listen("--listen-repl", cfg.ListenRepl)
+	replLn, err := listenOn("--listen-repl", cfg.ListenRepl)
 	if err != nil {
 		return err
 	}
 	n.replAddr = replLn.Addr().String()
-	adminLn, err := listen("--listen-admin", cfg.ListenAdmin)
+	adminLn, err := listenOn("--listen-admin", cfg.ListenAdmin)
 	if err != nil {
 		replLn.Close()
 		return err
@@ -150,14 +150,14 @@ func (n *Node) open() error {
 	n.disk = vfs.NewWatch(cfg.FS)
 	opened := make(chan struct{})
 	defer close(opened)
-	go n.runPatience(opened)
+	go n.warnWhileDiskBlocks(opened)
 	progress := progressFile{n.disk, filepath.Join(cfg.DataDir, progressFileName)}
 	// After a membership change, only the progress record shows the size of the cluster.
 	if err := n.openStore(cfg.Replicas > 1 || len(progress.read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
-	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.secured(portRepl, replLn), Vouch: n.certs.vouch, Identity: n.identity,
-		Sealed: n.sealed, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
+	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(portRepl, replLn), Vouch: n.certs.verifyPeer, Identity: n.replIdentity,
+		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
@@ -170,8 +170,8 @@ func (n *Node) open() error {
 	n.progress.load()
 	// The admin server starts last, because its handlers use all other components.
 	n.audit = audit.Open(filepath.Join(cfg.DataDir, "audit.jsonl"), cfg.ID, cfg.Logger)
-	n.admin = admin.Start(admin.Config{Listener: n.certs.secured(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Events: n.events,
-		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.claimedBy, Logger: cfg.Logger})
+	n.admin = admin.Start(admin.Config{Listener: n.certs.wrapListener(portAdmin, n.fdLimit.AdminListener(adminLn)), Node: n, Operator: operator{n}, Events: n.events,
+		Log: cfg.Log, Metrics: metrics.Handler(n), Token: cfg.AdminToken, Process: n.process, Users: n.users.auth, Audit: n.audit, Claimed: n.reportIDClaim, Logger: cfg.Logger})
 	return nil
 }
 
@@ -188,13 +188,13 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 	if err := n.store.SetIdentity("", cfg.ID); err != nil {
 		return err
 	}
-	n.noteRecovery()
+	n.reportRecovery()
 	n.halt = &haltTracker{cfg: cfg, store: n.store, events: n.events, mail: n.mail}
 	n.applier = applier.New(n.store, n.halt.update)
 	n.applier.Commit(n.store.Recovered().Log.Commit) // exceeds the applied position if recovery halted
 	n.trimmer = &trimmer{cfg: cfg, store: n.store, snapshots: n.snapshots, events: n.events, followerNeed: n.followerNeed, wake: make(chan struct{}, 1)}
 	n.logs = &logSurvey{store: n.store, dir: store.Config{Dir: cfg.DataDir, FS: cfg.FS}, wake: make(chan struct{}, 1)}
-	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.alarms}
+	n.sampler = &sampler{cfg: cfg, store: n.store, alarms: n.queueAlarms}
 	return nil
 }
 
@@ -204,7 +204,7 @@ func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.Shutdown)()
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the leadership transfer at shutdown still needs the loops
 	defer cancel()
-	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubPause, Logger: n.cfg.Logger, OnCorruption: n.scrubFound}
+	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubPause, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
 	var loops sync.WaitGroup
 	loops.Go(func() { n.runApplier(ctx) })
 	loops.Go(func() { n.trimmer.run(ctx) })
@@ -223,10 +223,10 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	if err == nil {
 		n.events.Add(adminapi.KindStopping, 0, "stopping")
-		n.handOver()
+		n.transferBeforeStop()
 	}
 	cancel()
-	return errors.Join(err, n.finish(func() {
+	return errors.Join(err, n.closeWithDiskTimeout(func() {
 		loops.Wait()
 		n.wg.Wait()
 		last, cancel := context.WithTimeout(context.Background(), progressInterval)
@@ -237,7 +237,7 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // Shutdown asks the node to stop. It does not wait.
-func (n *Node) Shutdown() { n.once.Do(func() { close(n.stop) }) }
+func (n *Node) Shutdown() { n.stopOnce.Do(func() { close(n.stop) }) }
 
 // fail stops the node. [Node.Run] returns the first error passed to fail.
 func (n *Node) fail(err error) {
@@ -261,13 +261,13 @@ func (n *Node) flushInterval() time.Duration {
 	return 50 * time.Millisecond
 }
 
-func (n *Node) identity() repl.Identity {
+func (n *Node) replIdentity() repl.Identity {
 	m := n.store.Meta()
 	return repl.Identity{ClusterID: m.ClusterID, Node: n.cfg.ID, Incarnation: m.Incarnation, Token: []byte(n.cfg.Token)}
 }
 
 // sealedEpoch returns the highest epoch that this node has sealed on disk.
-func (n *Node) sealed() record.Epoch { return n.store.Meta().Sealed }
+func (n *Node) sealedEpoch() record.Epoch { return n.store.Meta().Sealed }
 
 // knownCommit returns the position up to which the local log is known to be committed.
 func (n *Node) knownCommit() record.Position {
@@ -295,7 +295,7 @@ func (n *Node) notLeader(leader string) error {
 	return ErrNotLeader
 }
 
-func listen(flag, addr string) (net.Listener, error) {
+func listenOn(flag, addr string) (net.Listener, error) {
 	ln, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("cannot listen on %s (%s): %w; choose another address or stop what uses it", addr, flag, err)
@@ -305,8 +305,8 @@ func listen(flag, addr string) (net.Listener, error) {
 
 // checkPortFree returns an error if addr is in use. Client ports open only on promotion, so without
 // this check a conflict would show only at the first failover.
-func portFree(flag, addr string) error {
-	ln, err := listen(flag, addr)
+func checkPortFree(flag, addr string) error {
+	ln, err := listenOn(flag, addr)
 	if err != nil {
 		return err
 	}
@@ -322,12 +322,12 @@ func (n *Node) runApplier(ctx context.Context) {
 			return
 		}
 		abandoned := errors.Is(err, store.ErrAbandoned)
-		if !abandoned && !n.repairable(err) {
+		if !abandoned && !n.isRepairable(err) {
 			n.fail(fmt.Errorf("apply the log to the index: %w", err))
 			return
 		}
 		if !abandoned {
-			n.mail.post(func(r *role) { r.damage(err) })
+			n.mail.post(func(r *role) { r.handleCorruption(err) })
 		}
 		select {
 		case <-n.replaced:

@@ -14,11 +14,11 @@ const NoOpenwire = "none"
 
 // openwirePortOffset is the default OpenWire port minus the STOMP port. ActiveMQ uses 61616 and
 // 61613.
-const openwireAbove = 3
+const openwirePortOffset = 3
 
 // openwireAddress returns the OpenWire listen address, or "" if OpenWire is disabled. The result
 // asked is true if the address was configured explicitly.
-func (c Config) openwire() (address string, asked bool) {
+func (c Config) openwireAddress() (address string, asked bool) {
 	switch c.ListenOpenwire {
 	case NoOpenwire:
 		return "", false
@@ -34,25 +34,25 @@ func (c Config) openwire() (address string, asked bool) {
 func OpenwireBeside(stomp string) string {
 	host, port, err := net.SplitHostPort(stomp)
 	n, perr := strconv.Atoi(port)
-	if err != nil || perr != nil || n == 0 || n+openwireAbove > 65535 {
+	if err != nil || perr != nil || n == 0 || n+openwirePortOffset > 65535 {
 		return ""
 	}
-	return net.JoinHostPort(host, strconv.Itoa(n+openwireAbove))
+	return net.JoinHostPort(host, strconv.Itoa(n+openwirePortOffset))
 }
 
 // checkClientPorts returns an error if a configured client port is in use.
-func (c Config) clientPortsFree() error {
-	err := portFree("--listen-stomp", c.ListenStomp)
-	if a, asked := c.openwire(); asked && err == nil {
-		err = portFree("--listen-openwire", a)
+func (c Config) checkClientPorts() error {
+	err := checkPortFree("--listen-stomp", c.ListenStomp)
+	if a, asked := c.openwireAddress(); asked && err == nil {
+		err = checkPortFree("--listen-openwire", a)
 	}
 	return err
 }
 
 // openwireListener opens the OpenWire port. It returns nil if OpenWire is disabled, or if the
 // default port is in use.
-func (n *Node) openwireDoor() (*connector.Listener, error) {
-	address, asked := n.cfg.openwire()
+func (n *Node) openwireListener() (*connector.Listener, error) {
+	address, asked := n.cfg.openwireAddress()
 	if address == "" {
 		return nil, nil
 	}
@@ -65,7 +65,7 @@ func (n *Node) openwireDoor() (*connector.Listener, error) {
 		return nil, nil
 	}
 	p := openwireserver.New(openwireserver.Config{BrokerID: n.brokerID(), Version: n.cfg.Version})
-	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.port(portOpenwire)}, nil
+	return &connector.Listener{Listener: ln, Protocol: p, Port: n.certs.portConfig(portOpenwire)}, nil
 }
 
 // brokerID returns the ID that clients see. It identifies the cluster and survives failover.

@@ -31,8 +31,8 @@ func (n *Node) runReload(ctx context.Context) {
 		if !n.users.reload() {
 			continue
 		}
-		if l, _ := n.state.leading(); l != nil {
-			if _, s := l.service(); s != nil {
+		if l, _ := n.state.currentLeadership(); l != nil {
+			if _, s := l.currentService(); s != nil {
 				s.RefreshUsers() // applies the new permissions to connected clients
 			}
 		}

@@ -21,22 +21,22 @@ type role struct {
 	n   *Node
 	ctx context.Context
 
-	snap       group.Snapshot // latest ZooKeeper state
-	leadership *leadership
-	follower   *repl.Follower
-	patience   suspicion.Patience // adaptive timeout; kept across leader changes
-	followGen  uint64             // incremented for each link, to detect stale callbacks
+	snap          group.Snapshot // latest ZooKeeper state
+	leadership    *leadership
+	follower      *repl.Follower
+	leaderTimeout suspicion.Patience // adaptive timeout; kept across leader changes
+	followGen     uint64             // incremented for each link, to detect stale callbacks
 
-	handed    record.Epoch // newest epoch whose election prefers this node
-	wonFor    string       // znode ID of the winner that this node wrote, for ActiveMQ's tools
-	last      election.Decision
-	published group.MemberData
-	claim     claim
-	astray    astray
-	own       sighting
-	tail      tail
-	progress  progressCheck
-	joined    bool
+	transferEpoch  record.Epoch // newest epoch whose election prefers this node
+	electedEid     string       // znode ID of the winner that this node wrote, for ActiveMQ's tools
+	last           election.Decision
+	published      group.MemberData
+	claim          idClaim
+	addressProblem addressProblem
+	own            ownZnode
+	tail           unappliedTail
+	progress       progressCheck
+	joined         bool
 
 	sizeMismatch *adminapi.SizeMismatch
 }
@@ -45,7 +45,7 @@ type role struct {
 func (n *Node) runRole(ctx context.Context) {
 	r := &role{n: n, ctx: ctx}
 	meta := n.store.Meta()
-	r.patience = suspicion.Patience{Least: n.cfg.leastSilence, Most: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
+	r.leaderTimeout = suspicion.Patience{Least: n.cfg.minElectionTimeout, Most: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
 	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, Name: rand.Text}, r,
 		election.Self{Node: n.cfg.ID, Incarnation: meta.Incarnation, ClusterID: meta.ClusterID, Replicas: n.cfg.Replicas, Sealed: meta.Sealed})
 	timer := time.NewTimer(0)
@@ -56,19 +56,19 @@ func (n *Node) runRole(ctx context.Context) {
 			r.GiveUp("the node stops")
 			return
 		case snap := <-n.group.Updates():
-			r.see(snap)
+			r.observeZooKeeper(snap)
 		case <-n.mail.signal:
 		case <-timer.C:
 		}
 		for _, f := range n.mail.drain() {
 			f(r)
 		}
-		timer.Reset(r.turn())
+		timer.Reset(r.runTurn())
 	}
 }
 
 // observeZooKeeper processes a new snapshot of the ZooKeeper state.
-func (r *role) see(s group.Snapshot) {
+func (r *role) observeZooKeeper(s group.Snapshot) {
 	if s.Connected != r.snap.Connected {
 		if s.Connected {
 			r.n.events.Add(adminapi.KindZKConnected, uint64(r.Self.Sealed), "connected to ZooKeeper", "path", r.n.cfg.ZKPath)
@@ -80,27 +80,27 @@ func (r *role) see(s group.Snapshot) {
 		r.n.events.Add(adminapi.KindJoined, uint64(r.Self.Sealed), "joined as "+s.Self, "eid", s.Self)
 	}
 	if s.Cluster != nil && s.Cluster.Prefer == r.n.cfg.ID {
-		r.handed = record.Epoch(s.Cluster.Epoch)
+		r.transferEpoch = record.Epoch(s.Cluster.Epoch)
 	}
 	r.snap = s
-	r.superseded()
-	r.showSnapshot()
+	r.failIfSuperseded()
+	r.passViewToLoop()
 }
 
 // runTurn runs one iteration of the election loop and returns the delay until the next.
-func (r *role) turn() time.Duration {
+func (r *role) runTurn() time.Duration {
 	if !r.joined {
 		if why, ok := r.mayJoin(); !ok {
-			r.n.state.setStatus(r.outside(why))
+			r.n.state.setStatus(r.waitingStatus(why))
 			return claimInterval / 10
 		}
 	}
-	if why, ok := r.placed(); !ok && !r.joined {
-		r.n.state.setStatus(r.outside(why))
+	if why, ok := r.checkAddresses(); !ok && !r.joined {
+		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
-	r.Trouble = r.n.health.trouble()
-	r.yieldToRestored()
+	r.Trouble = r.n.health.unhealthyReason()
+	r.transferToRestored()
 	r.adoptCluster()
 	wake, idle := r.Turn()
 	r.n.size.Store(int32(r.Replicas()))
@@ -108,12 +108,12 @@ func (r *role) turn() time.Duration {
 	if !idle {
 		r.n.cfg.Logger.Error("the role loop does not come to rest, trying again", "step", r.last.Kind.String(), "reason", r.last.Reason)
 	}
-	r.n.state.setStatus(r.status(r.last))
+	r.n.state.setStatus(r.statusAfter(r.last))
 	return wake
 }
 
 // reportDecision emits events for the differences between d and the previous decision.
-func (r *role) note(d election.Decision) {
+func (r *role) reportDecision(d election.Decision) {
 	if d.Kind == election.Refuse && r.n.store.Meta().Restored() && r.Self.ClusterID != r.View.Cluster.ID {
 		d.Reason = fmt.Sprintf("%s holds a restored backup, but another cluster uses %s; it joins if that cluster has stored nothing, has room for it and has the same --replicas; "+
 			"otherwise start it under another --zk-path and move its messages with baton migrate", r.Self.Node, r.n.cfg.ZKPath)
@@ -137,16 +137,16 @@ func (r *role) Resigns(why string) {
 
 func (r *role) Seal(epoch record.Epoch, then func(ok bool)) {
 	err := r.n.store.Seal(epoch)
-	if err != nil && r.n.sealed() <= epoch {
+	if err != nil && r.n.sealedEpoch() <= epoch {
 		r.n.fail(fmt.Errorf("seal epoch %d: %w", epoch, err))
 	}
 	then(err == nil)
 }
 
-func (r *role) SealedEpoch() record.Epoch { return r.n.sealed() }
+func (r *role) SealedEpoch() record.Epoch { return r.n.sealedEpoch() }
 
 func (r *role) Flush(end record.Position, then func(ok bool)) {
-	epoch := uint64(r.n.sealed())
+	epoch := uint64(r.n.sealedEpoch())
 	err := r.n.store.Log().WaitFlushed(r.ctx, end)
 	then(err == nil)
 	switch {

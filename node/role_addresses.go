@@ -11,14 +11,14 @@ import (
 
 // addressProblem tracks published addresses that members on other machines cannot reach. It is
 // owned by the role loop.
-type astray struct {
-	since time.Time // when this node's addresses became unusable; zero if they are usable
-	said  string
+type addressProblem struct {
+	since    time.Time // when this node's addresses became unusable; zero if they are usable
+	reported string
 }
 
 // findAddressProblem explains why this node and a member on another machine cannot reach each
 // other, or returns "". The result own is true if this node's addresses are at fault.
-func (r *role) apart() (why string, own bool) {
+func (r *role) findAddressProblem() (why string, own bool) {
 	n := r.n
 	for _, m := range r.snap.Members {
 		d := m.Data
@@ -28,7 +28,7 @@ func (r *role) apart() (why string, own bool) {
 		for _, a := range []struct{ flag, address string }{{"admin", n.adminAddress()}, {"repl", n.replAddress()}} {
 			if host.IsLoopback(a.address) {
 				return fmt.Sprintf("%s runs on another machine and cannot reach %s at %s: give an address of this machine with --listen-%s, as in %s, or with --advertise-%s",
-					d.Node, n.cfg.ID, a.address, a.flag, net.JoinHostPort(n.host.IP, port(a.address)), a.flag), true
+					d.Node, n.cfg.ID, a.address, a.flag, net.JoinHostPort(n.host.IP, portOf(a.address)), a.flag), true
 			}
 		}
 		if host.IsLoopback(d.Admin) {
@@ -39,7 +39,7 @@ func (r *role) apart() (why string, own bool) {
 	return why, false
 }
 
-func port(address string) string {
+func portOf(address string) string {
 	_, p, _ := net.SplitHostPort(address)
 	return p
 }
@@ -47,20 +47,20 @@ func port(address string) string {
 // checkAddresses reports whether this node and the other members can reach each other. If this
 // node's addresses are at fault and it does not lead, the node fails. It first waits two session
 // timeouts, so that the znodes of dead members can expire.
-func (r *role) placed() (why string, ok bool) {
-	why, own := r.apart()
-	if why != "" && why != r.astray.said {
+func (r *role) checkAddresses() (why string, ok bool) {
+	why, own := r.findAddressProblem()
+	if why != "" && why != r.addressProblem.reported {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.Self.Sealed), why)
 	}
-	r.astray.said = why
+	r.addressProblem.reported = why
 	if !own || r.leadership != nil {
-		r.astray.since = time.Time{}
+		r.addressProblem.since = time.Time{}
 		return why, why == ""
 	}
-	if r.astray.since.IsZero() {
-		r.astray.since = time.Now()
+	if r.addressProblem.since.IsZero() {
+		r.addressProblem.since = time.Now()
 	}
-	if time.Since(r.astray.since) > 2*r.n.cfg.SessionTimeout {
+	if time.Since(r.addressProblem.since) > 2*r.n.cfg.SessionTimeout {
 		r.n.fail(fmt.Errorf("%w: %s", ErrConfig, why))
 	}
 	return why, false

@@ -23,10 +23,10 @@ const (
 )
 
 // idClaim tracks the check that no other process uses this node's ID. It is owned by the role loop.
-type claim struct {
-	asking bool
-	asked  string // process ID in the member znode being probed
-	gone   bool   // the probed process is dead, and its znode is stale
+type idClaim struct {
+	probing bool
+	probed  string // process ID in the member znode being probed
+	stale   bool   // the probed process is dead, and its znode is stale
 	// lost is set when a live process has answered with this node's ID. This is permanent. That
 	// process confirms records that this data directory lacks, so this process must never vote in
 	// its place.
@@ -46,20 +46,20 @@ func (r *role) mayJoin() (reason string, ok bool) {
 	if r.progress.reading {
 		return "checking the data directory against ZooKeeper", false
 	}
-	holder, found := r.namesake(0)
+	holder, found := r.findDuplicate(0)
 	if !found {
 		return "", true
 	}
 	c := &r.claim
-	if c.asked != holder.Data.Process {
-		*c = claim{asking: c.asking, asked: holder.Data.Process}
+	if c.probed != holder.Data.Process {
+		*c = idClaim{probing: c.probing, probed: holder.Data.Process}
 	}
-	if c.gone {
+	if c.stale {
 		return "", true
 	}
-	if !c.asking && time.Since(c.at) >= claimInterval {
-		c.asking, c.at = true, time.Now()
-		r.ask(holder)
+	if !c.probing && time.Since(c.at) >= claimInterval {
+		c.probing, c.at = true, time.Now()
+		r.probeDuplicate(holder)
 	}
 	if c.reason == "" {
 		return "asking whether another process runs as " + r.n.cfg.ID, false
@@ -69,7 +69,7 @@ func (r *role) mayJoin() (reason string, ok bool) {
 
 // findDuplicate returns the newest member znode that another process created with this node's ID.
 // It considers only sequence numbers of at least from. Sequence numbers start at 0.
-func (r *role) namesake(from uint64) (found group.Member, ok bool) {
+func (r *role) findDuplicate(from uint64) (found group.Member, ok bool) {
 	for _, m := range r.snap.Members { // sorted by sequence number
 		if m.Data.Node == r.n.cfg.ID && m.Data.State != adminapi.RoleRefused && m.Data.Process != r.n.process && m.Sequence >= from {
 			found, ok = m, true
@@ -80,42 +80,42 @@ func (r *role) namesake(from uint64) (found group.Member, ok bool) {
 
 // errNotProbeable means that a member on another machine published an admin address that does not
 // reach it from here.
-var errElsewhere = errors.New("node: cannot be asked from this machine")
+var errNotProbeable = errors.New("node: cannot be asked from this machine")
 
 // probeDuplicate checks in the background whether the process that created m is alive. The process
 // is dead if it had this process's admin address on this machine. A response from this process
 // itself is inconclusive.
-func (r *role) ask(m group.Member) {
+func (r *role) probeDuplicate(m group.Member) {
 	n, ctx := r.n, r.ctx
 	n.wg.Go(func() {
 		id, err := adminapi.Identity{}, error(syscall.ECONNREFUSED)
 		away := m.Data.Machine != "" && m.Data.Machine != n.host.Machine
 		switch {
 		case away && host.IsLoopback(m.Data.Admin):
-			err = errElsewhere
+			err = errNotProbeable
 		case away || m.Data.Admin != n.adminAddress():
 			ctx, cancel := context.WithTimeout(ctx, claimTimeout)
 			defer cancel()
 			id, err = (&adminapi.Client{Address: m.Data.Admin, HTTP: n.certs.peerHTTP()}).Claim(ctx, n.adminAddress())
 			if err == nil && id.Process == n.process {
-				err = errElsewhere
+				err = errNotProbeable
 			}
 		}
-		n.mail.post(func(r *role) { r.claimed(m, id.Node, err) })
+		n.mail.post(func(r *role) { r.handleProbeResult(m, id.Node, err) })
 	})
 }
 
-func (r *role) claimed(m group.Member, node string, err error) {
+func (r *role) handleProbeResult(m group.Member, node string, err error) {
 	c := &r.claim
-	c.asking = false
+	c.probing = false
 	id, was := r.n.cfg.ID, c.reason
 	switch {
-	case c.asked != m.Data.Process: // the result is about an earlier process
+	case c.probed != m.Data.Process: // the result is about an earlier process
 		return
 	case errors.Is(err, syscall.ECONNREFUSED) || err == nil && node != id:
-		c.gone = true
+		c.stale = true
 		return
-	case errors.Is(err, errElsewhere):
+	case errors.Is(err, errNotProbeable):
 		c.reason = fmt.Sprintf("another process runs as %s on another machine (admin %s there), or did until a moment ago: stop that one, or give this one an --id and a --data-dir of its own; "+
 			"it joins when the member node %s is gone from ZooKeeper", id, m.Data.Admin, m.Eid)
 	case err != nil:
@@ -131,7 +131,7 @@ func (r *role) claimed(m group.Member, node string, err error) {
 }
 
 // ownZnode records the last observation of this process's member znode.
-type sighting struct {
+type ownZnode struct {
 	sequence, reads uint64
 	seen            bool
 }
@@ -140,17 +140,17 @@ type sighting struct {
 // process may have deleted this process's znode as stale. The check therefore uses the last seen
 // sequence number, as long as the ZooKeeper connection is the same. Otherwise this process would
 // rejoin and appear to be the newer one.
-func (r *role) superseded() {
+func (r *role) failIfSuperseded() {
 	if !r.snap.Connected {
 		return
 	}
 	if own, ok := r.snap.Member(r.snap.Self); ok {
-		r.own = sighting{own.Sequence, r.snap.Reads, true}
+		r.own = ownZnode{own.Sequence, r.snap.Reads, true}
 	}
 	if !r.own.seen || r.own.reads != r.snap.Reads {
 		return
 	}
-	if m, ok := r.namesake(r.own.sequence + 1); ok {
+	if m, ok := r.findDuplicate(r.own.sequence + 1); ok {
 		r.n.fail(fmt.Errorf("another process (admin %s) has joined as %s after this one, which therefore ends: "+
 			"give each node an --id and a --data-dir of its own", m.Data.Admin, r.n.cfg.ID))
 	}

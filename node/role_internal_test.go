@@ -15,7 +15,7 @@ import (
 	"baton/zkclient/group"
 )
 
-func TestWhatIsWrittenIsWhatIsRead(t *testing.T) {
+func TestClusterDataRoundTrip(t *testing.T) {
 	c := election.Cluster{ID: "id", Replicas: 3, Members: map[string]string{"n1": "a", "n2": "b"}, Epoch: 7, Phase: election.PhaseSealing, Prefer: "n2", Ballot: "b",
 		Old: election.Configuration{Replicas: 1, Members: map[string]string{"n1": "a"}}, Restored: true}
 	d := ClusterData(c)
@@ -24,7 +24,7 @@ func TestWhatIsWrittenIsWhatIsRead(t *testing.T) {
 
 // A replication link may seal a newer epoch while the role loop seals an older one. That must not
 // stop the node.
-func TestSealThatALinkHasOvertaken(t *testing.T) {
+func TestSealOfOlderEpochIsNotFatal(t *testing.T) {
 	s, err := store.Open(store.Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer s.Close()
@@ -37,7 +37,7 @@ func TestSealThatALinkHasOvertaken(t *testing.T) {
 }
 
 // Sequence number 0 is valid and must be found like any other.
-func TestNamesakes(t *testing.T) {
+func TestFindDuplicateNodeID(t *testing.T) {
 	member := func(sequence uint64, node, process, state string) group.Member {
 		return group.Member{Sequence: sequence, Data: group.MemberData{Node: node, Process: process, State: state}}
 	}
@@ -58,7 +58,7 @@ func TestNamesakes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &role{n: &Node{cfg: Config{ID: "n1"}, process: "own"}, snap: group.Snapshot{Connected: true, Members: c.members}}
-			m, ok := r.namesake(c.from)
+			m, ok := r.findDuplicate(c.from)
 			require.Equal(t, !c.none, ok)
 			require.Equal(t, c.want, m.Sequence)
 		})
@@ -89,10 +89,10 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 			n := &Node{cfg: Config{ID: "n1", SessionTimeout: time.Nanosecond}, host: host.Identity{Machine: "here", IP: "10.0.0.1"}, adminAddr: c.admin, replAddr: "10.0.0.1:9",
 				events: events.New("n1", 8, nil), failed: make(chan error, 1)}
 			r := &role{Loop: &election.Loop{}, n: n, snap: group.Snapshot{Connected: true, Members: []group.Member{c.member}}}
-			why, ok := r.placed()
+			why, ok := r.checkAddresses()
 			require.Contains(t, why, c.says)
 			require.Equal(t, c.says == "", ok)
-			r.placed() // by then members that are dead have gone
+			r.checkAddresses() // by then members that are dead have gone
 			require.Len(t, n.failed, map[bool]int{true: 1}[c.own])
 		})
 	}
@@ -100,29 +100,29 @@ func TestAddressesOfMembersOnOtherMachines(t *testing.T) {
 
 // A duplicate process has joined and deleted this process's znode. This process must stop instead
 // of rejoining as the newer one.
-func TestRemovedByATwin(t *testing.T) {
+func TestProcessStopsWhenDuplicateJoins(t *testing.T) {
 	member := func(sequence uint64, process string) group.Member {
 		return group.Member{Eid: strconv.FormatUint(sequence, 10), Sequence: sequence, Data: group.MemberData{Node: "n1", Process: process}}
 	}
 	begin := func() *role {
 		r := &role{n: &Node{cfg: Config{ID: "n1"}, process: "first", failed: make(chan error, 1)}}
 		r.snap = group.Snapshot{Connected: true, Reads: 1, Self: "1", Members: []group.Member{member(1, "first")}}
-		r.superseded()
+		r.failIfSuperseded()
 		require.Empty(t, r.n.failed)
 		return r
 	}
 	r := begin()
 	r.snap = group.Snapshot{Connected: true, Reads: 1, Members: []group.Member{member(2, "twin")}}
-	r.superseded()
+	r.failIfSuperseded()
 	require.Len(t, r.n.failed, 1)
 
 	r = begin() // its session ended, and another process may have been given the id
 	r.snap = group.Snapshot{Connected: true, Reads: 2, Members: []group.Member{member(2, "twin")}}
-	r.superseded()
+	r.failIfSuperseded()
 	require.Empty(t, r.n.failed, "whether it may join is asked")
 
 	r = begin() // it was not removed by a twin
 	r.snap = group.Snapshot{Connected: true, Reads: 1}
-	r.superseded()
+	r.failIfSuperseded()
 	require.Empty(t, r.n.failed)
 }

@@ -25,7 +25,7 @@ type progressKey struct {
 // passViewToLoop passes the newest ZooKeeper view to the election loop, once the progress record
 // has been read for it. Until then the loop keeps its previous view. If that view is from an
 // earlier connection, the loop sees ZooKeeper as disconnected.
-func (r *role) showSnapshot() {
+func (r *role) passViewToLoop() {
 	v, c := ViewOf(r.snap), &r.progress
 	key := progressKey{reads: v.Reads, exists: v.Exists}
 	if c.key.reads == key.reads {
@@ -54,7 +54,7 @@ func (r *role) showSnapshot() {
 		}
 		n.mail.post(func(r *role) {
 			r.progress = progressCheck{done: err == nil, key: key, evidence: evidence}
-			r.showSnapshot()
+			r.passViewToLoop()
 		})
 	})
 }

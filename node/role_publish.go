@@ -83,14 +83,14 @@ func ClusterData(c election.Cluster) group.ClusterData {
 // Publish implements [election.ZooKeeper]. It writes the member znode only if its content has
 // changed.
 func (r *role) Publish(decision election.Decision) {
-	r.note(decision)
+	r.reportDecision(decision)
 	cfg := r.n.cfg
 	d := group.MemberData{
 		ID: cfg.Group, Position: -1, Weight: cfg.Weight,
 		Node: cfg.ID, Incarnation: r.Self.Incarnation, Epoch: uint64(r.Self.LastEpoch),
 		Sealed: uint64(r.Self.Sealed), Suspect: uint64(decision.Suspect),
-		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.wonFor,
-		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.trouble(), Replicas: cfg.Replicas,
+		State: r.roleName(), Clients: r.n.host.Advertise(cfg.AdvertiseStomp, cfg.ListenStomp), Admin: r.n.adminAddress(), Elected: r.electedEid,
+		Process: r.n.process, Machine: r.n.host.Machine, Trouble: r.n.health.unhealthyReason(), Replicas: cfg.Replicas,
 		Format: int(record.NewestType), Restored: r.restoredEnd(),
 	}
 	if r.n.halt.current.Load() != nil { // a halted node cannot serve, so it must lose every tie

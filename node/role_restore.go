@@ -25,7 +25,7 @@ func (r *role) restoredEnd() group.LogEnd {
 
 // transferToRestored starts the forced recovery if this node leads an unused cluster and a node
 // with a restored backup is waiting.
-func (r *role) yieldToRestored() {
+func (r *role) transferToRestored() {
 	if r.leadership == nil || !r.View.Connected || r.View.Cluster.Epoch != r.Self.Leading {
 		return
 	}

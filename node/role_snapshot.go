@@ -12,7 +12,7 @@ import (
 
 // installSnapshot replaces the log with the snapshot that the replication link has received. The
 // role loop then reconnects to the leader.
-func (r *role) install(s election.Step, e repl.SnapshotEvent) {
+func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
 	if !r.Install(s.Epoch, func() bool {
 		began := time.Now()
@@ -27,13 +27,13 @@ func (r *role) install(s election.Step, e repl.SnapshotEvent) {
 			"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
 		return true
 	}) {
-		n.cfg.Logger.Info("not installing a snapshot: another epoch was sealed", "epoch", s.Epoch, "sealed", n.sealed())
+		n.cfg.Logger.Info("not installing a snapshot: another epoch was sealed", "epoch", s.Epoch, "sealed", n.sealedEpoch())
 	}
 }
 
 // clearLogForSnapshot deletes the local log because the disk has no space for the leader's
 // snapshot. The snapshot starts after the end of the local log, so that log is obsolete.
-func (r *role) makeRoom(s election.Step, e repl.SnapshotEvent) {
+func (r *role) clearLogForSnapshot(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
 	r.Replace(func() bool {
 		end := n.store.Log().Positions().Append

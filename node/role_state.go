@@ -44,9 +44,9 @@ func (s *roleState) setFollower(f *repl.Follower, leader adminapi.Addresses) {
 	s.view.follower, s.view.leaderAt = f, leader
 }
 
-// leading returns this node's leadership, or nil if it does not lead. It also returns the ID of the
+// currentLeadership returns this node's leadership, or nil if it does not lead. It also returns the ID of the
 // known leader, if any.
-func (s *roleState) leading() (l *leadership, leader string) {
+func (s *roleState) currentLeadership() (l *leadership, leader string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.view.leadership, s.view.status.leader
@@ -62,10 +62,10 @@ func (s *roleState) currentView() roleView {
 	if l == nil {
 		return v
 	}
-	if why := l.gone.Load(); why != nil {
+	if why := l.abortReason.Load(); why != nil {
 		st.role, st.state, st.reason, st.leader = adminapi.RoleElecting, adminapi.StateWaiting, *why, ""
 		v.leadership = nil
-	} else if why := l.away.Load(); why != nil {
+	} else if why := l.suspendReason.Load(); why != nil {
 		st.state, st.reason = adminapi.StateNoQuorum, *why
 	}
 	return v

@@ -41,13 +41,13 @@ func (r *role) Write(s election.Step, then func(error)) {
 			}
 			then(err)
 			if err == nil {
-				r.announce(s)
+				r.reportWrite(s)
 			}
 		})
 	})
 }
 
-func (r *role) announce(s election.Step) {
+func (r *role) reportWrite(s election.Step) {
 	epoch, add := uint64(s.Cluster.Epoch), r.n.events.Add
 	switch s.Kind {
 	case election.Form:
@@ -62,7 +62,7 @@ func (r *role) announce(s election.Step) {
 		add(adminapi.KindSealing, epoch, fmt.Sprintf("began the election of epoch %d: %s", epoch, s.Reason))
 	case election.Elect:
 		if m, ok := r.eidOf(s.Cluster.Leader); ok {
-			r.wonFor = m
+			r.electedEid = m
 		}
 		add(adminapi.KindElected, epoch, s.Reason, "leader", s.Cluster.Leader, "rule", s.Reason)
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // stopDiskTimeout is how long a single disk operation may delay shutdown.
-const stopPatience = 5 * time.Second
+const stopDiskTimeout = 5 * time.Second
 
 // closeWithDiskTimeout runs closeAll and waits for it. If a disk operation hangs, it closes the
 // network connections and returns an error instead. Exiting would not be enough, because a process
 // that is blocked on a disk keeps its sockets open.
-func (n *Node) finish(closeAll func()) error {
+func (n *Node) closeWithDiskTimeout(closeAll func()) error {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -24,10 +24,10 @@ func (n *Node) finish(closeAll func()) error {
 		select {
 		case <-done:
 			return nil
-		case <-time.After(stopPatience):
+		case <-time.After(stopDiskTimeout):
 		}
 		if call := n.disk.Oldest(); call.Number != 0 && call.Number == before.Number {
-			n.abandon()
+			n.forceDisconnect()
 			return fmt.Errorf("%s ends without closing its store, which loses nothing: a %s of %s does not end, so look at that disk",
 				n.cfg.ID, call.Kind, call.Name)
 		}
@@ -36,26 +36,26 @@ func (n *Node) finish(closeAll func()) error {
 
 // forceDisconnect closes all listeners and connections without waiting for goroutines that are
 // blocked on the disk.
-func (n *Node) abandon() {
-	l, _ := n.state.leading()
+func (n *Node) forceDisconnect() {
+	l, _ := n.state.currentLeadership()
 	if l != nil {
-		l.cutOff()
+		l.closeConnections()
 		l.leader.End(errSteppedDown)
 	}
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		n.disconnect()
+		n.closeNetwork()
 	}()
 	select {
 	case <-done:
-	case <-time.After(stopPatience):
+	case <-time.After(stopDiskTimeout):
 	}
 }
 
 // close stops all components. It also works after a failed start.
 func (n *Node) close() {
-	n.disconnect()
+	n.closeNetwork()
 	n.audit.Close()
 	if n.store != nil {
 		n.snapshots.Close()
@@ -65,8 +65,8 @@ func (n *Node) close() {
 
 // closeNetwork leaves the ZooKeeper group and closes the admin and replication listeners. Only the
 // first call has an effect.
-func (n *Node) disconnect() {
-	n.unplug.Do(func() {
+func (n *Node) closeNetwork() {
+	n.networkOnce.Do(func() {
 		if n.group != nil {
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
@@ -94,7 +94,7 @@ func (n *Node) logClosed(what string, err error) {
 }
 
 // warnWhileDiskBlocks logs disk operations that hang during startup, until opened is closed.
-func (n *Node) runPatience(opened <-chan struct{}) {
+func (n *Node) warnWhileDiskBlocks(opened <-chan struct{}) {
 	tick := time.NewTicker(n.cfg.ElectionTimeout)
 	defer tick.Stop()
 	for last := n.disk.Oldest(); ; {

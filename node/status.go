@@ -25,13 +25,13 @@ type roleStatus struct {
 }
 
 // statusAfter returns the role status after decision d.
-func (r *role) status(d election.Decision) roleStatus {
+func (r *role) statusAfter(d election.Decision) roleStatus {
 	s := roleStatus{role: r.roleName(), sealed: uint64(r.Self.Sealed), eid: r.snap.Self, sizeMismatch: r.sizeMismatch,
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
 	switch s.role {
 	case adminapi.RoleLeader:
 		s.leader, s.epoch, s.state = r.Self.Node, uint64(r.Self.Leading), adminapi.StatePromoting
-		if r.leadership.serving() {
+		if r.leadership.isServing() {
 			s.state = adminapi.StateServing
 		}
 	case adminapi.RoleFollower, adminapi.RoleLearner:
@@ -49,10 +49,10 @@ func (r *role) status(d election.Decision) roleStatus {
 }
 
 // waitingStatus returns the status of a node that has no role, with the reason why.
-func (r *role) outside(why string) roleStatus {
+func (r *role) waitingStatus(why string) roleStatus {
 	s := roleStatus{role: adminapi.RoleElecting, state: adminapi.StateWaiting, reason: why, sealed: uint64(r.Self.Sealed),
 		registered: slices.Sorted(maps.Keys(r.View.Cluster.Members)), epoch: uint64(r.View.Cluster.Epoch)}
-	if r.claim.reason != "" || r.astray.said != "" {
+	if r.claim.reason != "" || r.addressProblem.reported != "" {
 		s.role = adminapi.RoleRefused
 	}
 	return s
@@ -77,7 +77,7 @@ func (r *role) roleName() string {
 func (n *Node) Status() adminapi.Status {
 	v := n.state.currentView()
 	rs, l, f := v.status, v.leadership, v.follower
-	if why := n.health.trouble(); why != "" && (l == nil || rs.reason == "") {
+	if why := n.health.unhealthyReason(); why != "" && (l == nil || rs.reason == "") {
 		rs.reason = why // a disk problem takes precedence over other reasons
 	}
 	meta := n.store.Meta()
@@ -87,27 +87,27 @@ func (n *Node) Status() adminapi.Status {
 		Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses{Stomp: n.host.Advertise(n.cfg.AdvertiseStomp, n.cfg.ListenStomp), Repl: n.replAddress(), Admin: n.adminAddress()},
 		Sync:      n.policy.String(), Settings: n.settings + " users=" + n.users.digest(),
-		Quorum:    adminapi.Quorum{Replicas: n.replicas(), Size: quorum.Size(n.replicas())},
-		ZooKeeper: n.zookeeper(rs), Security: n.certs.describe(),
+		Quorum:    adminapi.Quorum{Replicas: n.clusterSize(), Size: quorum.Size(n.clusterSize())},
+		ZooKeeper: n.zooKeeperStatus(rs), Security: n.certs.describe(),
 	}
 	s.Users, s.Storage, s.SizeMismatch = n.users.describe(), n.logs.describe(), rs.sizeMismatch
 	s.Process, s.Alarms = n.sampler.latestSample()
-	n.positions(&s)
-	n.counters(&s, v.totals, l)
+	n.addPositions(&s)
+	n.addCounters(&s, v.totals, l)
 	switch {
 	case l != nil:
-		l.describe(&s)
+		l.addLeaderStatus(&s)
 	case f != nil:
 		describeLink(&s, f)
 		s.Link.Stomp, s.Link.Admin = v.leaderAt.Stomp, v.leaderAt.Admin
 	}
-	s.Usage = n.usage(&s)
+	s.Usage = n.computeUsage(&s)
 	n.addHalt(&s)
 	return s
 }
 
 // computeUsage derives the usage of the memory and store limits from the other fields of s.
-func (n *Node) usage(s *adminapi.Status) (u adminapi.Usage) {
+func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	l, m := n.cfg.Limits.withDefaults(), s.Clients.Memory
 	for _, x := range []adminapi.Share{
 		{Used: m.Bodies, Limit: l.Server.BodyMemory}, {Used: m.Outputs, Limit: l.Server.OutputMemory}, {Used: m.Transactions, Limit: l.Broker.TransactionMemory},
@@ -131,7 +131,7 @@ func (n *Node) usage(s *adminapi.Status) (u adminapi.Usage) {
 // node.
 func (n *Node) Passage(position uint64) adminapi.Passage {
 	p := record.Position(position)
-	l, _ := n.state.leading()
+	l, _ := n.state.currentLeadership()
 	out := adminapi.Passage{Leads: l != nil}
 	out.Committed, out.Applied = n.applier.Times(p)
 	out.Written, out.Flushed = n.store.Log().WriteTimes(p)
@@ -139,7 +139,7 @@ func (n *Node) Passage(position uint64) adminapi.Passage {
 	return out
 }
 
-func (n *Node) positions(s *adminapi.Status) {
+func (n *Node) addPositions(s *adminapi.Status) {
 	p := n.store.Log().Positions()
 	applied, chain := n.store.Applied()
 	s.Positions = adminapi.Positions{Start: uint64(p.Start), Checkpoint: min(uint64(n.store.Checkpoint()), uint64(applied)), Applied: uint64(applied), Commit: uint64(applied),
@@ -150,7 +150,7 @@ func (n *Node) positions(s *adminapi.Status) {
 	}
 }
 
-func (n *Node) zookeeper(rs roleStatus) adminapi.ZooKeeper {
+func (n *Node) zooKeeperStatus(rs roleStatus) adminapi.ZooKeeper {
 	st := n.zk.State()
 	return adminapi.ZooKeeper{Servers: n.cfg.ZK, Path: n.cfg.ZKPath, Connected: st.Connected, Server: st.Server,
 		SessionID: fmt.Sprintf("%x", uint64(st.SessionID)), TimeoutMS: int(st.SessionTimeout.Milliseconds()), Eid: rs.eid, Expiries: int(st.Expiries)}
@@ -160,14 +160,14 @@ func (n *Node) zookeeper(rs roleStatus) adminapi.ZooKeeper {
 type totals struct{ delivered, receipts, commits uint64 }
 
 func (t *totals) add(l *leadership) {
-	b, receipts, commits := l.figures()
+	b, receipts, commits := l.readCounters()
 	t.delivered += b.Delivered
 	t.receipts += receipts
 	t.commits += commits
 }
 
 // readCounters returns the counters of this leadership, including those of its closed brokers.
-func (l *leadership) figures() (b broker.Stats, receipts, commits uint64) {
+func (l *leadership) readCounters() (b broker.Stats, receipts, commits uint64) {
 	l.mu.Lock()
 	br, srv, earlier := l.mu.broker, l.mu.server, l.mu.earlier
 	l.mu.Unlock()
@@ -182,7 +182,7 @@ func (l *leadership) figures() (b broker.Stats, receipts, commits uint64) {
 	return b, receipts, l.commits.Load()
 }
 
-func (n *Node) counters(s *adminapi.Status, t totals, l *leadership) {
+func (n *Node) addCounters(s *adminapi.Status, t totals, l *leadership) {
 	w := n.store.Log().Metrics()
 	s.Counters = adminapi.Counters{Batches: w.Batches, Flushes: w.Flushes,
 		Delivered: t.delivered, Receipts: t.receipts, Commits: t.commits}
@@ -191,7 +191,7 @@ func (n *Node) counters(s *adminapi.Status, t totals, l *leadership) {
 		s.Counters.Acked += q.Acked
 	}
 	if l != nil {
-		b, receipts, commits := l.figures()
+		b, receipts, commits := l.readCounters()
 		s.Counters.Delivered += b.Delivered
 		s.Counters.Receipts += receipts
 		s.Counters.Commits += commits
@@ -201,7 +201,7 @@ func (n *Node) counters(s *adminapi.Status, t totals, l *leadership) {
 // Queues returns all queues for GET /v1/queues. A follower reports only the figures in its index.
 func (n *Node) Queues() []adminapi.Queue {
 	var list []adminapi.Queue
-	if _, b, _, err := (operator{n}).lead(); err == nil {
+	if _, b, _, err := (operator{n}).requireLeader(); err == nil {
 		list = b.Admin().Snapshot()
 	} else {
 		list = broker.Sorted(broker.Rows(brokerIndex{n.store}))
@@ -227,19 +227,19 @@ func (n *Node) addHalt(s *adminapi.Status) {
 }
 
 // maxAlarms is the maximum number of queues whose alarms the status lists.
-const alarmsShown = 5
+const maxAlarms = 5
 
 // queueAlarms describes the queues that exceed an alarm threshold. It returns nil unless this node
 // leads.
-func (n *Node) alarms() (list []string) {
-	if l, _ := n.state.leading(); l == nil || !slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm != policy.Alarm{} }) {
+func (n *Node) queueAlarms() (list []string) {
+	if l, _ := n.state.currentLeadership(); l == nil || !slices.ContainsFunc(n.cfg.Policies, func(r policy.Rule) bool { return r.Policy.Alarm != policy.Alarm{} }) {
 		return nil
 	}
 	more := 0
 	for _, q := range n.Queues() {
 		switch {
 		case len(q.Alarms) == 0:
-		case len(list) == alarmsShown:
+		case len(list) == maxAlarms:
 			more++
 		default:
 			list = append(list, "queue "+q.Label()+" "+q.Alarmed())

@@ -30,7 +30,7 @@ type sampler struct {
 func (s *sampler) run(ctx context.Context) {
 	for {
 		began := time.Now()
-		p := processFigures(s.cfg.DataDir)
+		p := readProcessStats(s.cfg.DataDir)
 		if b, err := s.store.DiskBytes(); err == nil {
 			p.StoreBytes = uint64(b)
 		}
@@ -57,7 +57,7 @@ func (s *sampler) latestSample() (p adminapi.Process, alarms []string) {
 
 // readProcessStats returns the resource usage of this process and of the file system that holds
 // dir. Unavailable values are zero.
-func processFigures(dir string) adminapi.Process {
+func readProcessStats(dir string) adminapi.Process {
 	p := adminapi.Process{Goroutines: runtime.NumGoroutine()}
 	if self, err := procfs.Self(); err == nil { // succeeds only on Linux
 		if stat, err := self.Stat(); err == nil {
@@ -66,7 +66,7 @@ func processFigures(dir string) adminapi.Process {
 	}
 	var ru unix.Rusage
 	if unix.Getrusage(unix.RUSAGE_SELF, &ru) == nil {
-		p.CPUSeconds = seconds(ru.Utime) + seconds(ru.Stime)
+		p.CPUSeconds = toSeconds(ru.Utime) + toSeconds(ru.Stime)
 	}
 	var fs unix.Statfs_t
 	if unix.Statfs(dir, &fs) == nil {
@@ -76,4 +76,4 @@ func processFigures(dir string) adminapi.Process {
 	return p
 }
 
-func seconds(t unix.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }
+func toSeconds(t unix.Timeval) float64 { return float64(t.Sec) + float64(t.Usec)/1e6 }

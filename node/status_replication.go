@@ -10,13 +10,13 @@ import (
 )
 
 // addLeaderStatus adds the leader's quorum, followers and clients to s.
-func (l *leadership) describe(s *adminapi.Status) {
+func (l *leadership) addLeaderStatus(s *adminapi.Status) {
 	st := l.leader.Status()
 	s.Positions.Commit = uint64(st.Commit)
 	s.Positions.LeaderCommit = uint64(st.Commit)
 	s.Quorum = adminapi.Quorum{Replicas: st.Quorum.Replicas, Size: st.Quorum.Size, Have: st.Quorum.Have,
 		OK: st.Quorum.OK, Missing: st.Quorum.Missing}
-	s.Counters.CommitP50, s.Counters.CommitP99 = millis(st.CommitP50), millis(st.CommitP99)
+	s.Counters.CommitP50, s.Counters.CommitP99 = toMillis(st.CommitP50), toMillis(st.CommitP99)
 	if !st.Quorum.LostSince.IsZero() {
 		s.Counters.NoQuorumMS = s.Now.Sub(st.Quorum.LostSince).Milliseconds()
 	}
@@ -24,23 +24,23 @@ func (l *leadership) describe(s *adminapi.Status) {
 		s.State, s.Reason = adminapi.StateNoQuorum, "too few followers: producers wait"
 	}
 	for _, f := range st.Followers {
-		s.Followers = append(s.Followers, follower(f))
+		s.Followers = append(s.Followers, followerStatus(f))
 	}
-	if br, srv := l.service(); srv != nil {
-		s.Clients = clients(srv.Stats(), br.Stats())
+	if br, srv := l.currentService(); srv != nil {
+		s.Clients = clientStatus(srv.Stats(), br.Stats())
 	}
 }
 
-func clients(s connector.Stats, b broker.Stats) adminapi.Clients {
+func clientStatus(s connector.Stats, b broker.Stats) adminapi.Clients {
 	return adminapi.Clients{Connections: s.Connections, Subscriptions: b.Subscriptions, Refused: s.Refused, Dropped: b.Dropped,
 		BlockedBySubscribers: b.BlockedBySubscribers, EvictedSubscribers: b.EvictedSubscribers, Memory: adminapi.ClientMemory{
 			Bodies: s.BodyBytes, Transactions: b.TransactionBytes, Outputs: s.OutputBytes, Topics: b.MemoryBytes, Proposals: b.ProposalBytes, Waiting: b.WaitingBytes}}
 }
 
-func follower(f repl.FollowerStatus) adminapi.Follower {
+func followerStatus(f repl.FollowerStatus) adminapi.Follower {
 	out := adminapi.Follower{Node: f.Node, State: f.State.String(), Voter: f.Voter, Connected: f.Connected, Remote: f.Remote,
 		Received: uint64(f.Received), Flushed: uint64(f.Flushed), Next: uint64(f.Next),
-		LagBytes: f.LagBytes, LagSeconds: f.Lag.Seconds(), RTTMillis: millis(f.RTT)}
+		LagBytes: f.LagBytes, LagSeconds: f.Lag.Seconds(), RTTMillis: toMillis(f.RTT)}
 	if c := f.CatchUp; c != nil {
 		out.CatchUp = &adminapi.CatchUp{From: uint64(c.From), To: uint64(c.To), Done: uint64(c.Done), Rate: c.Rate, ETASecs: c.ETA.Seconds()}
 	}
@@ -75,4 +75,4 @@ func linkState(st repl.FollowerLink) string {
 	return adminapi.StateCatchingUp
 }
 
-func millis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }
+func toMillis(d time.Duration) float64 { return float64(d.Microseconds()) / 1000 }

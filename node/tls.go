@@ -84,7 +84,7 @@ func (c *certificates) warnOfExpiry() {
 
 // allowsPlaintext reports whether a port accepts connections without TLS. The default OpenWire port
 // follows the setting for STOMP.
-func (c Config) plain(port string) bool {
+func (c Config) allowsPlaintext(port string) bool {
 	if port == portOpenwire && c.ListenOpenwire == "" {
 		port = portStomp
 	}
@@ -92,7 +92,7 @@ func (c Config) plain(port string) bool {
 }
 
 // portConfig returns the TLS configuration of the named port, or nil if TLS is disabled.
-func (c *certificates) port(name string) *certs.Port {
+func (c *certificates) portConfig(name string) *certs.Port {
 	if c.keys == nil {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (c *certificates) port(name string) *certs.Port {
 	var hint []byte
 	switch name {
 	case portStomp, portOpenwire:
-		if !c.cfg.plain(name) && c.cfg.Users == "" {
+		if !c.cfg.allowsPlaintext(name) && c.cfg.Users == "" {
 			ask = certs.RequireClusterCert // without a users file, the certificate is the only authentication
 		}
 		if name == portOpenwire {
@@ -115,21 +115,21 @@ func (c *certificates) port(name string) *certs.Port {
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.SpeaksTLS + "\n")
 	}
 	own, _ := c.keys.Name()
-	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.plain(name), Hint: hint, Refused: func(remote net.Addr, why error) {
+	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Refused: func(remote net.Addr, why error) {
 		c.cfg.Logger.Info("connection refused", "port", name, "remote", remote, "err", why)
 	}}
 }
 
 // wrapListener adds TLS to the listener of the named port, if TLS is enabled.
-func (c *certificates) secured(name string, ln net.Listener) net.Listener {
-	if p := c.port(name); p != nil {
+func (c *certificates) wrapListener(name string, ln net.Listener) net.Listener {
+	if p := c.portConfig(name); p != nil {
 		return p.Listen(ln)
 	}
 	return ln
 }
 
 // verifyPeer checks that a follower's certificate matches the node ID in its handshake.
-func (*certificates) vouch(nc net.Conn, node string) error {
+func (*certificates) verifyPeer(nc net.Conn, node string) error {
 	conn, ok := nc.(*certs.Conn)
 	if !ok || conn.State() == nil {
 		return nil // the port accepted a plaintext connection
@@ -144,7 +144,7 @@ func (*certificates) vouch(nc net.Conn, node string) error {
 // published address starts with secureScheme.
 func (c *certificates) dialLeader(leader string, secure bool) func(context.Context, string) (net.Conn, error) {
 	switch {
-	case c.keys == nil || !secure && c.cfg.plain(portRepl):
+	case c.keys == nil || !secure && c.cfg.allowsPlaintext(portRepl):
 		return repl.DialTCP
 	case !secure:
 		return func(context.Context, string) (net.Conn, error) {
@@ -157,7 +157,7 @@ func (c *certificates) dialLeader(leader string, secure bool) func(context.Conte
 
 // peerHTTP returns the client for the admin ports of other nodes. A nil result selects plaintext.
 func (c *certificates) peerHTTP() *http.Client {
-	if c.keys == nil || c.cfg.plain(portAdmin) {
+	if c.keys == nil || c.cfg.allowsPlaintext(portAdmin) {
 		return nil
 	}
 	return adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: c.keys.NodeClientConfig("")})

@@ -9,12 +9,12 @@ import (
 )
 
 // resolveTimeout bounds the DNS lookup of the ZooKeeper servers at startup.
-const resolveMax = 5 * time.Second
+const resolveTimeout = 5 * time.Second
 
 // resolveZooKeeper returns an error if no ZooKeeper host name resolves. That is more likely a
 // typing error than an outage, so the node does not retry.
 func resolveZooKeeper(cfg Config) error {
-	ctx, cancel := context.WithTimeout(context.Background(), resolveMax)
+	ctx, cancel := context.WithTimeout(context.Background(), resolveTimeout)
 	defer cancel()
 	some, err := zkclient.Resolve(ctx, cfg.ZK)
 	if err != nil {

@@ -68,7 +68,7 @@ type Server struct {
 
 	// Denied requests are logged under two separate rate limits, so that anonymous requests cannot
 	// crowd out those of known users.
-	refused struct{ known, strangers auth.LogLimiter }
+	denials struct{ known, strangers auth.LogLimiter }
 }
 
 // Start serves on cfg.Listener in the background until [Server.Close] is called.
@@ -80,7 +80,7 @@ func Start(cfg Config) *Server {
 	s := &Server{cfg: cfg, cancel: cancel}
 	mux := http.NewServeMux()
 	for _, rt := range s.routes() {
-		mux.HandleFunc(rt.pattern, s.guard(rt))
+		mux.HandleFunc(rt.pattern, s.requireRole(rt))
 	}
 	s.http = &http.Server{
 		Handler:           exitOnPanic(mux),
@@ -129,56 +129,58 @@ func (s *Server) Close() error {
 	return err
 }
 
-func (s *Server) status(w http.ResponseWriter, _ *http.Request) { answer(w, s.cfg.Node.Status()) }
+func (s *Server) handleStatus(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, s.cfg.Node.Status())
+}
 
-func (s *Server) passage(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 	p, err := strconv.ParseUint(r.URL.Query().Get("position"), 10, 64)
 	if err != nil {
-		fail(w, http.StatusBadRequest, "bad_request", "position is not a number")
+		writeError(w, http.StatusBadRequest, "bad_request", "position is not a number")
 		return
 	}
-	answer(w, s.cfg.Node.Passage(p))
+	writeJSON(w, s.cfg.Node.Passage(p))
 }
 
 // handleIdentity answers the probe of a process that has the same node ID.
-func (s *Server) identity(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleIdentity(w http.ResponseWriter, r *http.Request) {
 	by := r.URL.Query().Get("claimed-by")
-	if _, _, err := net.SplitHostPort(by); err == nil && len(by) <= addressMax && s.cfg.Claimed != nil {
+	if _, _, err := net.SplitHostPort(by); err == nil && len(by) <= maxAddressLen && s.cfg.Claimed != nil {
 		s.cfg.Claimed(by)
 	}
 	st := s.cfg.Node.Status()
-	answer(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process})
+	writeJSON(w, adminapi.Identity{Node: st.Node, Incarnation: st.Incarnation, PID: st.PID, Process: s.cfg.Process})
 }
 
 // maxAddressLen is the maximum length of a host:port pair, in bytes.
-const addressMax = 300
+const maxAddressLen = 300
 
-func (s *Server) queues(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleQueues(w http.ResponseWriter, _ *http.Request) {
 	q := s.cfg.Node.Queues()
 	if q == nil {
 		q = []adminapi.Queue{}
 	}
-	answer(w, q)
+	writeJSON(w, q)
 }
 
 // isServing reports whether the node is a leader that accepts clients.
-func serves(st adminapi.Status) bool {
+func isServing(st adminapi.Status) bool {
 	return st.Halt == nil && st.Role == adminapi.RoleLeader && st.State == adminapi.StateServing
 }
 
 // handleLeaderCheck responds with 200 only on the node that serves clients. Load balancers use it.
-func (s *Server) leads(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleLeaderCheck(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
-	health(w, st, serves(st))
+	writeHealth(w, st, isServing(st))
 }
 
 // handleReadyCheck responds with 200 on a serving leader and on a connected follower.
-func (s *Server) ready(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleReadyCheck(w http.ResponseWriter, _ *http.Request) {
 	st := s.cfg.Node.Status()
-	health(w, st, serves(st) || st.Halt == nil && st.Role == adminapi.RoleFollower && st.Link != nil && st.Link.Connected)
+	writeHealth(w, st, isServing(st) || st.Halt == nil && st.Role == adminapi.RoleFollower && st.Link != nil && st.Link.Connected)
 }
 
-func health(w http.ResponseWriter, st adminapi.Status, ok bool) {
+func writeHealth(w http.ResponseWriter, st adminapi.Status, ok bool) {
 	if !ok {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
@@ -187,10 +189,10 @@ func health(w http.ResponseWriter, st adminapi.Status, ok bool) {
 
 // handleEvents streams server-sent events. It writes a comment line after five idle seconds, so
 // that both sides can detect a dead connection.
-func (s *Server) events(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleEvents(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil && r.URL.Query().Has("after") {
-		fail(w, http.StatusBadRequest, "bad_request", "after is not a number: use the seq of the last event seen")
+		writeError(w, http.StatusBadRequest, "bad_request", "after is not a number: use the seq of the last event seen")
 		return
 	}
 	rc := http.NewResponseController(w)
@@ -221,49 +223,51 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) log(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleLog(w http.ResponseWriter, r *http.Request) {
 	after, err := strconv.ParseUint(r.URL.Query().Get("after"), 10, 64)
 	if err != nil {
 		badRequest(w, "after is not a number: use the seq of the last line seen, or 0")
 		return
 	}
-	answer(w, s.cfg.Log.After(after))
+	writeJSON(w, s.cfg.Log.After(after))
 }
 
-func (s *Server) changes(w http.ResponseWriter, _ *http.Request) { answer(w, s.cfg.Audit.List()) }
+func (s *Server) handleAudit(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, s.cfg.Audit.List())
+}
 
-func (s *Server) transfer(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
 	if err := s.cfg.Node.Transfer(r.Context(), r.URL.Query().Get("to")); err != nil {
-		fail(w, http.StatusConflict, "transfer_failed", err.Error())
+		writeError(w, http.StatusConflict, "transfer_failed", err.Error())
 		return
 	}
-	answer(w, struct{}{})
+	writeJSON(w, struct{}{})
 }
 
-func (s *Server) changeMembers(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch wanted, err := s.cfg.Node.ChangeMembers(r.Context(), q["join"], q["leave"]); {
 	case errors.Is(err, election.ErrNotNow):
-		fail(w, http.StatusServiceUnavailable, adminapi.CodeNotNow, err.Error())
+		writeError(w, http.StatusServiceUnavailable, adminapi.CodeNotNow, err.Error())
 	case err != nil:
-		fail(w, http.StatusConflict, "change_refused", err.Error())
+		writeError(w, http.StatusConflict, "change_refused", err.Error())
 	default:
-		answer(w, wanted)
+		writeJSON(w, wanted)
 	}
 }
 
-func (s *Server) shutdown(w http.ResponseWriter, _ *http.Request) {
-	answer(w, struct{}{})
+func (s *Server) handleShutdown(w http.ResponseWriter, _ *http.Request) {
+	writeJSON(w, struct{}{})
 	s.cfg.Node.Shutdown()
 }
 
-func answer(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v) // fails only if the client has disconnected
 }
 
-func fail(w http.ResponseWriter, status int, code, text string) {
-	failed(w, text)
+func writeError(w http.ResponseWriter, status int, code, text string) {
+	auditFailure(w, text)
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(adminapi.Error{Code: code, Message: text})

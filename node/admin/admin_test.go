@@ -79,7 +79,7 @@ func TestEventsStreamOldAndNew(t *testing.T) {
 	require.Equal(t, []string{"before", "after"}, got)
 }
 
-func TestControlVerbs(t *testing.T) {
+func TestTransferAndShutdownRequireTheToken(t *testing.T) {
 	f := &fakeNode{shutdown: make(chan struct{})}
 	c, _ := start(t, f, "s3cret")
 	t.Run("without the token", func(t *testing.T) {
@@ -149,7 +149,7 @@ func TestReady(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, get("/leaderz"), "clients are not for followers")
 }
 
-func TestBadAfterIsRefused(t *testing.T) {
+func TestInvalidEventCursorIsRejected(t *testing.T) {
 	c, _ := start(t, &fakeNode{}, "")
 	resp, err := c.HTTP.Get("http://" + c.Address + "/v1/events?after=" + strings.Repeat("9", 40))
 	require.NoError(t, err)

@@ -17,7 +17,7 @@ func withConn(ctx context.Context, c net.Conn) context.Context {
 
 // peerCertificate returns the name in the client's cluster certificate. It also reports whether
 // there is such a certificate, and whether the request came over TLS.
-func secure(r *http.Request) (name certs.Name, certified, is bool) {
+func peerCertificate(r *http.Request) (name certs.Name, certified, is bool) {
 	c, ok := r.Context().Value(connKey{}).(*certs.Conn)
 	if !ok || c.State() == nil {
 		return name, false, false

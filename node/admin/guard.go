@@ -31,9 +31,9 @@ func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(c
 // authenticateRequest identifies the caller by the bearer token, a password, or a node or user
 // certificate. A request without valid credentials yields the anonymous caller. The error is from a
 // failed login.
-func (s *Server) identify(r *http.Request) (caller, error) {
+func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
 	anybody := caller{name: adminapi.Anybody}
-	name, certified, tls := secure(r)
+	name, certified, tls := peerCertificate(r)
 	switch {
 	case s.hasToken(r):
 		return caller{name: "token", role: auth.Admin}, nil
@@ -70,48 +70,48 @@ func (s *Server) hasToken(r *http.Request) bool {
 
 // requireRole wraps the handler of rt. It authenticates the caller, checks the role, and records
 // changes and denials in the audit log.
-func (s *Server) guard(rt route) http.HandlerFunc {
+func (s *Server) requireRole(rt route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if rt.role == auth.NoRole {
-			rt.do(w, r)
+			rt.handler(w, r)
 			return
 		}
-		out := &outcome{ResponseWriter: w}
-		who, err := s.identify(r)
+		out := &auditWriter{ResponseWriter: w}
+		who, err := s.authenticateRequest(r)
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 		changes := !strings.HasPrefix(rt.pattern, "GET ") && rt.role > auth.View
 		switch {
-		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.name == adminapi.Anybody && who.role == auth.Admin && !literal(r.Host)):
-			fail(out, http.StatusForbidden, "cross_origin", "control verbs are not for web pages: ask by address, or as localhost")
+		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.name == adminapi.Anybody && who.role == auth.Admin && !isLiteralHost(r.Host)):
+			writeError(out, http.StatusForbidden, "cross_origin", "control verbs are not for web pages: ask by address, or as localhost")
 		case err != nil:
-			s.unknown(out, err.Error())
-		case !s.allowed(out, r, rt.role):
+			s.writeUnauthorized(out, err.Error())
+		case !s.checkRole(out, r, rt.role):
 		default:
-			rt.do(out, r)
+			rt.handler(out, r)
 			if changes {
-				s.audit(rt, r, out)
+				s.auditRequest(rt, r, out)
 			}
 			return
 		}
 		if rt.role == auth.View { // a console without credentials polls constantly
 			s.cfg.Logger.Debug("refused: "+rt.verb, "user", who.name, "remote", r.RemoteAddr, "outcome", out.failure)
-		} else if more, ok := s.quota(who).Allow(time.Now()); ok {
-			s.audit(rt, r, out, more...)
+		} else if more, ok := s.denialLimiter(who).Allow(time.Now()); ok {
+			s.auditRequest(rt, r, out, more...)
 		}
 	}
 }
 
 // denialLimiter returns the rate limit for logging the denied requests of a caller.
-func (s *Server) quota(who caller) *auth.LogLimiter {
+func (s *Server) denialLimiter(who caller) *auth.LogLimiter {
 	if who.user == nil && who.name == adminapi.Anybody {
-		return &s.refused.strangers
+		return &s.denials.strangers
 	}
-	return &s.refused.known
+	return &s.denials.known
 }
 
 // isLiteralHost reports whether a Host header is an IP address or "localhost". Other names allow
 // DNS rebinding, with which a web page reaches this port without a cross-origin request.
-func literal(host string) bool {
+func isLiteralHost(host string) bool {
 	if name, _, err := net.SplitHostPort(host); err == nil {
 		host = name
 	}
@@ -119,39 +119,39 @@ func literal(host string) bool {
 }
 
 // checkRole reports whether the caller has the role need. If not, it writes the error response.
-func (s *Server) allowed(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
+func (s *Server) checkRole(w http.ResponseWriter, r *http.Request, need auth.Role) bool {
 	who := callerOf(r)
-	_, _, tls := secure(r)
+	_, _, tls := peerCertificate(r)
 	switch {
 	case who.role >= need:
 		return true
 	case who.user != nil:
-		fail(w, http.StatusForbidden, "role", fmt.Sprintf("%s has the role %s, and this needs %s", who.name, who.role, need))
+		writeError(w, http.StatusForbidden, "role", fmt.Sprintf("%s has the role %s, and this needs %s", who.name, who.role, need))
 	case s.cfg.Users == nil && tls:
-		fail(w, http.StatusUnauthorized, "no_certificate", "show a certificate of this cluster, or the token: --cert or --token-file")
+		writeError(w, http.StatusUnauthorized, "no_certificate", "show a certificate of this cluster, or the token: --cert or --token-file")
 	case s.cfg.Users == nil:
-		fail(w, http.StatusUnauthorized, "wrong_token", "the token is missing or wrong: give it with --token-file")
+		writeError(w, http.StatusUnauthorized, "wrong_token", "the token is missing or wrong: give it with --token-file")
 	default:
-		s.unknown(w, "this needs a login: give it with --login and --passcode-file, or the token with --token-file")
+		s.writeUnauthorized(w, "this needs a login: give it with --login and --passcode-file, or the token with --token-file")
 	}
 	return false
 }
 
-func (s *Server) unknown(w http.ResponseWriter, why string) {
+func (s *Server) writeUnauthorized(w http.ResponseWriter, why string) {
 	w.Header().Set("WWW-Authenticate", `Basic realm="baton", charset="UTF-8"`)
-	fail(w, http.StatusUnauthorized, "login", why)
+	writeError(w, http.StatusUnauthorized, "login", why)
 }
 
 // auditRequest records the outcome of a change or of a denied request. Requests of unauthenticated
 // callers go only to the node's log, so that they cannot flood the audit log.
-func (s *Server) audit(rt route, r *http.Request, o *outcome, more ...any) {
+func (s *Server) auditRequest(rt route, r *http.Request, o *auditWriter, more ...any) {
 	who := callerOf(r)
-	c := adminapi.Change{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: subject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.ChangeDone)}
+	c := adminapi.Change{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: auditSubject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.ChangeDone)}
 	limit := textMax
 	if who.role < rt.role {
 		limit = refusedTextMax
 	}
-	c.What, c.Outcome = clip(c.What, limit), clip(c.Outcome, textMax)
+	c.What, c.Outcome = truncateText(c.What, limit), truncateText(c.Outcome, textMax)
 	if who.role == auth.NoRole && who.user == nil {
 		s.cfg.Audit.Tell(c, more...)
 	} else {
@@ -166,7 +166,7 @@ const (
 	refusedTextMax = 128  // for callers that lack the required role
 )
 
-func clip(text string, limit int) string {
+func truncateText(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}
@@ -174,11 +174,11 @@ func clip(text string, limit int) string {
 }
 
 // auditSubject describes the target of a request by its path parameters and its query.
-func subject(r *http.Request) string {
+func auditSubject(r *http.Request) string {
 	var parts []string
 	for _, segment := range []string{"queue", "client", "name", "id"} {
 		if r.PathValue(segment) != "" {
-			parts = append(parts, name(r, segment))
+			parts = append(parts, pathName(r, segment))
 		}
 	}
 	if q, err := url.QueryUnescape(r.URL.RawQuery); err == nil && q != "" {
@@ -188,7 +188,7 @@ func subject(r *http.Request) string {
 }
 
 // auditWriter is a response writer that collects the details for the audit entry.
-type outcome struct {
+type auditWriter struct {
 	http.ResponseWriter
 	failure  string  // error message; empty on success
 	messages *uint64 // number of affected messages; nil if not applicable
@@ -196,25 +196,25 @@ type outcome struct {
 }
 
 // Unwrap supports [http.ResponseController].
-func (o *outcome) Unwrap() http.ResponseWriter { return o.ResponseWriter }
+func (o *auditWriter) Unwrap() http.ResponseWriter { return o.ResponseWriter }
 
 // auditCount records the number of messages that a request affected.
-func count(w http.ResponseWriter, n uint64) {
-	if o, ok := w.(*outcome); ok {
+func auditCount(w http.ResponseWriter, n uint64) {
+	if o, ok := w.(*auditWriter); ok {
 		o.messages = &n
 	}
 }
 
 // auditDetail records details of a request that are not in its URL.
-func detail(w http.ResponseWriter, text string) {
-	if o, ok := w.(*outcome); ok {
+func auditDetail(w http.ResponseWriter, text string) {
+	if o, ok := w.(*auditWriter); ok {
 		o.detail = text
 	}
 }
 
 // auditFailure records why a request failed or was only partly carried out.
-func failed(w http.ResponseWriter, why string) {
-	if o, ok := w.(*outcome); ok {
+func auditFailure(w http.ResponseWriter, why string) {
+	if o, ok := w.(*auditWriter); ok {
 		o.failure = why
 	}
 }

@@ -61,7 +61,7 @@ func (r *Refusal) Error() string { return r.Err.Error() }
 func (r *Refusal) Unwrap() error { return r.Err }
 
 // toStatusError returns the [Refusal] in err's chain, or wraps err as an internal server error.
-func refusalOf(err error) *Refusal {
+func toStatusError(err error) *Refusal {
 	var r *Refusal
 	if errors.As(err, &r) {
 		return r
@@ -69,21 +69,23 @@ func refusalOf(err error) *Refusal {
 	return &Refusal{http.StatusInternalServerError, "failed", err}
 }
 
-func refuse(w http.ResponseWriter, err error) {
-	r := refusalOf(err)
-	fail(w, r.Status, r.Code, r.Error())
+func writeStatusError(w http.ResponseWriter, err error) {
+	r := toStatusError(err)
+	writeError(w, r.Status, r.Code, r.Error())
 }
 
 func badRequest(w http.ResponseWriter, format string, args ...any) {
-	fail(w, http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...))
+	writeError(w, http.StatusBadRequest, "bad_request", fmt.Sprintf(format, args...))
 }
 
 // pathName returns the unescaped name in a path parameter.
-func name(r *http.Request, segment string) string { return adminapi.ParseName(r.PathValue(segment)) }
+func pathName(r *http.Request, segment string) string {
+	return adminapi.ParseName(r.PathValue(segment))
+}
 
 // queryInt parses a query parameter in the range 0 to most. It returns def if the parameter is
 // absent.
-func number(r *http.Request, name string, def, most int) (int, error) {
+func queryInt(r *http.Request, name string, def, most int) (int, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
 		return def, nil
@@ -95,51 +97,51 @@ func number(r *http.Request, name string, def, most int) (int, error) {
 	return n, nil
 }
 
-func (s *Server) browse(w http.ResponseWriter, r *http.Request) {
-	limit, err := number(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
+func (s *Server) handleBrowse(w http.ResponseWriter, r *http.Request) {
+	limit, err := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
 		err = errors.New("limit is 0: ask for one message at least")
 	}
-	body, berr := number(r, "body", adminapi.BrowseBody, adminapi.BrowseBodyMax)
+	body, berr := queryInt(r, "body", adminapi.BrowseBody, adminapi.BrowseBodyMax)
 	if err = errors.Join(err, berr); err != nil {
 		badRequest(w, "%v", err)
 		return
 	}
-	page, err := s.cfg.Operator.Browse(r.Context(), name(r, "queue"), adminapi.Browse{After: r.URL.Query().Get("after"), Limit: limit, Body: body,
+	page, err := s.cfg.Operator.Browse(r.Context(), pathName(r, "queue"), adminapi.Browse{After: r.URL.Query().Get("after"), Limit: limit, Body: body,
 		Selector: r.URL.Query().Get("selector"), Text: r.URL.Query().Get("text")})
-	reply(w, page, err)
+	writeResult(w, page, err)
 }
 
 // decodeBody parses a JSON request body of at most most bytes. On failure, it writes the error
 // response and returns false.
-func decode(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
+func decodeBody(w http.ResponseWriter, r *http.Request, most int64, into any) bool {
 	d := json.NewDecoder(http.MaxBytesReader(w, r.Body, most))
 	d.DisallowUnknownFields()
 	err := d.Decode(into)
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		fail(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request has more than %d bytes", most))
+		writeError(w, http.StatusRequestEntityTooLarge, "too_large", fmt.Sprintf("the request has more than %d bytes", most))
 	case err != nil:
 		badRequest(w, "the request is not what is expected: %v", err)
 	}
 	return err == nil
 }
 
-func (s *Server) publish(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handlePublish(w http.ResponseWriter, r *http.Request) {
 	var m adminapi.Publish
-	if !decode(w, r, adminapi.PublishMax, &m) {
+	if !decodeBody(w, r, adminapi.PublishMax, &m) {
 		return
 	}
 	if m.Text != "" && len(m.Body) > 0 {
 		badRequest(w, "the message has both text and body: give one of them")
 		return
 	}
-	id, err := s.cfg.Operator.Publish(r.Context(), name(r, "queue"), m)
+	id, err := s.cfg.Operator.Publish(r.Context(), pathName(r, "queue"), m)
 	if err == nil {
-		count(w, 1)
+		auditCount(w, 1)
 	}
-	reply(w, struct {
+	writeResult(w, struct {
 		ID string `json:"id"`
 	}{id}, err)
 }
@@ -153,10 +155,10 @@ func hasBody(r *http.Request) bool {
 	return err != io.EOF
 }
 
-func (s *Server) purge(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handlePurge(w http.ResponseWriter, r *http.Request) {
 	var some adminapi.Purge
 	if hasBody(r) {
-		if !decode(w, r, adminapi.MoveMax, &some) {
+		if !decodeBody(w, r, adminapi.MoveMax, &some) {
 			return
 		}
 		if len(some.Refs) == 0 {
@@ -164,29 +166,29 @@ func (s *Server) purge(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 	}
-	s.stream(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
-		return s.cfg.Operator.Purge(r.Context(), name(r, "queue"), some.Refs, tell)
+	s.streamProgress(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
+		return s.cfg.Operator.Purge(r.Context(), pathName(r, "queue"), some.Refs, tell)
 	})
 }
 
-func (s *Server) move(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleMove(w http.ResponseWriter, r *http.Request) {
 	var m adminapi.Move
-	if !decode(w, r, adminapi.MoveMax, &m) {
+	if !decodeBody(w, r, adminapi.MoveMax, &m) {
 		return
 	}
 	if m.All == (len(m.Refs) > 0) {
 		badRequest(w, "say which messages: either refs, or all")
 		return
 	}
-	detail(w, " to "+cmp.Or(m.To, "where they came from"))
-	s.stream(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
-		return s.cfg.Operator.Move(r.Context(), name(r, "queue"), m, tell)
+	auditDetail(w, " to "+cmp.Or(m.To, "where they came from"))
+	s.streamProgress(w, func(tell func(adminapi.Progress)) (adminapi.Progress, error) {
+		return s.cfg.Operator.Move(r.Context(), pathName(r, "queue"), m, tell)
 	})
 }
 
 // streamProgress runs do and streams its progress as JSON lines, ending with the final result. An
 // error after the first line is reported in the last line, because the HTTP status is already sent.
-func (s *Server) stream(w http.ResponseWriter, do func(tell func(adminapi.Progress)) (adminapi.Progress, error)) {
+func (s *Server) streamProgress(w http.ResponseWriter, do func(tell func(adminapi.Progress)) (adminapi.Progress, error)) {
 	const interval = 200 * time.Millisecond
 	rc := http.NewResponseController(w)
 	begun, last := false, time.Now()
@@ -205,102 +207,102 @@ func (s *Server) stream(w http.ResponseWriter, do func(tell func(adminapi.Progre
 			write(p)
 		}
 	})
-	count(w, p.Done)
+	auditCount(w, p.Done)
 	switch {
 	case err == nil:
 		p.Finished = true
 		write(p)
 	case !begun && p.Done == 0:
-		refuse(w, err)
+		writeStatusError(w, err)
 	default:
-		failed(w, err.Error())
-		p.Error = &adminapi.Error{Code: refusalOf(err).Code, Message: err.Error()}
+		auditFailure(w, err.Error())
+		p.Error = &adminapi.Error{Code: toStatusError(err).Code, Message: err.Error()}
 		write(p)
 	}
 }
 
-func (s *Server) deleteQueue(w http.ResponseWriter, r *http.Request) {
-	reply(w, struct{}{}, s.cfg.Operator.DeleteQueue(r.Context(), name(r, "queue")))
+func (s *Server) handleDeleteQueue(w http.ResponseWriter, r *http.Request) {
+	writeResult(w, struct{}{}, s.cfg.Operator.DeleteQueue(r.Context(), pathName(r, "queue")))
 }
 
-func (s *Server) pause(paused bool) http.HandlerFunc {
+func (s *Server) pauseHandler(paused bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		reply(w, struct{}{}, s.cfg.Operator.PauseQueue(r.Context(), name(r, "queue"), paused))
+		writeResult(w, struct{}{}, s.cfg.Operator.PauseQueue(r.Context(), pathName(r, "queue"), paused))
 	}
 }
 
 // handleBackup streams a backup file. If that fails midway, it aborts the connection, so that the
 // client sees an incomplete response.
-func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
-	out := &outcome{ResponseWriter: w}
-	defer func() { s.audit(route{verb: "backup"}, r, out) }()
+func (s *Server) handleBackup(w http.ResponseWriter, r *http.Request) {
+	out := &auditWriter{ResponseWriter: w}
+	defer func() { s.auditRequest(route{verb: "backup"}, r, out) }()
 	backup, release, err := s.cfg.Operator.Backup(r.Context())
 	if err != nil {
-		reply(out, nil, err)
+		writeResult(out, nil, err)
 		return
 	}
 	defer release()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	if _, err := backup.WriteTo(w); err != nil {
-		failed(out, err.Error())
+		auditFailure(out, err.Error())
 		panic(http.ErrAbortHandler)
 	}
 }
 
-func (s *Server) transactions(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleTransactions(w http.ResponseWriter, _ *http.Request) {
 	list, err := s.cfg.Operator.Transactions()
-	reply(w, append([]adminapi.Transaction{}, list...), err)
+	writeResult(w, append([]adminapi.Transaction{}, list...), err)
 }
 
-func (s *Server) decide(commit bool) http.HandlerFunc {
+func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		reply(w, struct{}{}, s.cfg.Operator.Decide(r.Context(), r.PathValue("id"), commit))
+		writeResult(w, struct{}{}, s.cfg.Operator.Decide(r.Context(), r.PathValue("id"), commit))
 	}
 }
 
-func (s *Server) clients(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleClients(w http.ResponseWriter, r *http.Request) {
 	list, err := s.cfg.Operator.Connections(r.URL.Query().Get("queue"))
-	reply(w, append([]adminapi.Connection{}, list...), err)
+	writeResult(w, append([]adminapi.Connection{}, list...), err)
 }
 
-func (s *Server) disconnect(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleDisconnect(w http.ResponseWriter, r *http.Request) {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
 	if err != nil {
 		badRequest(w, "%q is no id of a client: it is a number", r.PathValue("id"))
 		return
 	}
-	keepOut, err := number(r, "keep-out-ms", 0, int(adminapi.KeepOutMax/time.Millisecond))
+	keepOut, err := queryInt(r, "keep-out-ms", 0, int(adminapi.KeepOutMax/time.Millisecond))
 	if err != nil {
 		badRequest(w, "%v", err)
 		return
 	}
-	reply(w, struct{}{}, s.cfg.Operator.Disconnect(id, time.Duration(keepOut)*time.Millisecond))
+	writeResult(w, struct{}{}, s.cfg.Operator.Disconnect(id, time.Duration(keepOut)*time.Millisecond))
 }
 
-func (s *Server) unsubscribe(w http.ResponseWriter, r *http.Request) {
-	reply(w, struct{}{}, s.cfg.Operator.Unsubscribe(r.Context(), name(r, "client"), name(r, "name")))
+func (s *Server) handleUnsubscribe(w http.ResponseWriter, r *http.Request) {
+	writeResult(w, struct{}{}, s.cfg.Operator.Unsubscribe(r.Context(), pathName(r, "client"), pathName(r, "name")))
 }
 
-func (s *Server) skip(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleSkip(w http.ResponseWriter, r *http.Request) {
 	var what adminapi.Skip
-	if decode(w, r, 1<<10, &what) {
-		reply(w, struct{}{}, s.cfg.Operator.Skip(r.Context(), what))
+	if decodeBody(w, r, 1<<10, &what) {
+		writeResult(w, struct{}{}, s.cfg.Operator.Skip(r.Context(), what))
 	}
 }
 
 // writeResult writes err if it is not nil, and otherwise out as JSON.
-func reply(w http.ResponseWriter, out any, err error) {
+func writeResult(w http.ResponseWriter, out any, err error) {
 	if err != nil {
-		refuse(w, err)
+		writeStatusError(w, err)
 		return
 	}
-	answer(w, out)
+	writeJSON(w, out)
 }
 
-func (s *Server) subscriptions(w http.ResponseWriter, _ *http.Request) {
+func (s *Server) handleSubscriptions(w http.ResponseWriter, _ *http.Request) {
 	list, err := s.cfg.Operator.Subscriptions()
 	if list == nil {
 		list = []adminapi.Subscription{}
 	}
-	reply(w, list, err)
+	writeResult(w, list, err)
 }

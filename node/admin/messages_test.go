@@ -224,7 +224,7 @@ func TestMessages(t *testing.T) {
 }
 
 // Names chosen by clients and the broker's internal names must survive the URL encoding.
-func TestQueueNamesMayHoldAnything(t *testing.T) {
+func TestQueueNamesAreEscaped(t *testing.T) {
 	f := &fakeOperator{}
 	c, _ := startWith(t, &fakeNode{}, f, "")
 	for _, name := range []string{"q", "a/b", "/", "a//b/", ".", "..", "../..", "a%2Fb", "%", "a b", "a+b", "a?b=c", "a#b", "ä€", "a\x00b", "\x02c\x00n\x007",

@@ -82,14 +82,14 @@ func (l *lockedLog) lines() []string {
 }
 
 // testServer is a server with users and a token.
-type ported struct {
+type testServer struct {
 	address, passcode string
 	log               *lockedLog
 	audit             *audit.Log
 	http              *http.Client
 }
 
-func startWithUsers(t *testing.T) ported {
+func startWithUsers(t *testing.T) testServer {
 	passcode, kept := auth.NewPasscode()
 	var text []byte
 	for _, role := range []string{"none", "view", "operate", "admin"} {
@@ -113,11 +113,11 @@ func startWithUsers(t *testing.T) ported {
 		Users: users, Audit: changes, Token: "s3cret", Metrics: http.NotFoundHandler(), Logger: logger})
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	t.Cleanup(tr.CloseIdleConnections)
-	return ported{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}}
+	return testServer{ln.Addr().String(), passcode, log, changes, &http.Client{Transport: tr}}
 }
 
 // requestStatus sends a request and returns the HTTP status.
-func (p ported) ask(t *testing.T, pattern string, as func(*http.Request)) int {
+func (p testServer) requestStatus(t *testing.T, pattern string, as func(*http.Request)) int {
 	method, path, _ := strings.Cut(regexp.MustCompile(`\{[^}]+\}`).ReplaceAllString(pattern, "7"), " ")
 	req, err := http.NewRequestWithContext(t.Context(), method, "http://"+p.address+path, nil)
 	require.NoError(t, err)
@@ -148,7 +148,7 @@ func TestRoles(t *testing.T) {
 			{"operate", auth.Operate, func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }, http.StatusForbidden},
 			{"admin", auth.Admin, func(r *http.Request) { r.SetBasicAuth("admin", p.passcode) }, 0},
 		} {
-			got := p.ask(t, pattern, c.as)
+			got := p.requestStatus(t, pattern, c.as)
 			if c.role < need {
 				require.Equal(t, c.no, got, "%s as %s", pattern, c.name)
 				continue
@@ -157,9 +157,9 @@ func TestRoles(t *testing.T) {
 		}
 	}
 	p := startWithUsers(t)
-	require.Equal(t, http.StatusOK, p.ask(t, "POST /v1/shutdown", func(r *http.Request) { r.Header.Set("Authorization", "Bearer s3cret") }))
-	require.Equal(t, http.StatusForbidden, p.ask(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }), "bodies")
-	require.Equal(t, http.StatusOK, p.ask(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }))
+	require.Equal(t, http.StatusOK, p.requestStatus(t, "POST /v1/shutdown", func(r *http.Request) { r.Header.Set("Authorization", "Bearer s3cret") }))
+	require.Equal(t, http.StatusForbidden, p.requestStatus(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("view", p.passcode) }), "bodies")
+	require.Equal(t, http.StatusOK, p.requestStatus(t, "GET /v1/schedules?body=1", func(r *http.Request) { r.SetBasicAuth("operate", p.passcode) }))
 }
 
 // The audit log has an entry for each change and each denied request.
@@ -176,7 +176,7 @@ func TestAudit(t *testing.T) {
 		{"GET /v1/status", "view", ""},
 	} {
 		before := len(p.log.lines())
-		p.ask(t, c.ask, as(c.as))
+		p.requestStatus(t, c.ask, as(c.as))
 		if c.want == "" {
 			require.Len(t, p.log.lines(), before, c.ask)
 			continue
@@ -192,12 +192,12 @@ func TestAudit(t *testing.T) {
 	require.Equal(t, []string{"operate", "view", "operate"}, users, "whoever has no login fills nothing but the log")
 }
 
-func TestRefusalsDoNotFloodTheAudit(t *testing.T) {
+func TestDeniedRequestsDoNotFloodTheAuditLog(t *testing.T) {
 	p := startWithUsers(t)
 	for range 40 { // more than are logged
-		p.ask(t, "POST /v1/shutdown", func(*http.Request) {})
+		p.requestStatus(t, "POST /v1/shutdown", func(*http.Request) {})
 	}
-	p.ask(t, "POST /v1/queues/orders/purge?"+strings.Repeat("x", 5000), func(r *http.Request) { r.SetBasicAuth("none", p.passcode) })
+	p.requestStatus(t, "POST /v1/queues/orders/purge?"+strings.Repeat("x", 5000), func(r *http.Request) { r.SetBasicAuth("none", p.passcode) })
 	require.Eventually(t, func() bool { return len(p.audit.List()) == 1 }, time.Minute, time.Millisecond, "strangers hide no user")
 	require.Regexp(t, `^orders x{121}\.\.\.$`, p.audit.List()[0].What)
 }

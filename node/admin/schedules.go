@@ -12,17 +12,17 @@ import (
 
 // handleSchedules lists scheduled messages. Reading their bodies requires the same role as browsing
 // a queue.
-func (s *Server) schedules(w http.ResponseWriter, r *http.Request) {
-	limit, err := number(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
+func (s *Server) handleSchedules(w http.ResponseWriter, r *http.Request) {
+	limit, err := queryInt(r, "limit", adminapi.BrowseLimit, adminapi.BrowseLimitMax)
 	if err == nil && limit == 0 {
 		err = errors.New("limit is 0: ask for one schedule at least")
 	}
-	body, berr := number(r, "body", 0, adminapi.BrowseBodyMax)
+	body, berr := queryInt(r, "body", 0, adminapi.BrowseBodyMax)
 	if err = errors.Join(err, berr); err != nil {
 		badRequest(w, "%v", err)
 		return
 	}
-	if body > 0 && !s.allowed(w, r, auth.Operate) {
+	if body > 0 && !s.checkRole(w, r, auth.Operate) {
 		return
 	}
 	q := r.URL.Query()
@@ -30,13 +30,13 @@ func (s *Server) schedules(w http.ResponseWriter, r *http.Request) {
 	if page.Schedules == nil {
 		page.Schedules = []adminapi.Schedule{}
 	}
-	reply(w, page, err)
+	writeResult(w, page, err)
 }
 
-func (s *Server) removeSchedules(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
-	from, err := moment(r, "from")
-	until, uerr := moment(r, "until")
+	from, err := queryMillis(r, "from")
+	until, uerr := queryMillis(r, "until")
 	if err = errors.Join(err, uerr); err != nil {
 		badRequest(w, "%v", err)
 		return
@@ -47,13 +47,13 @@ func (s *Server) removeSchedules(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	n, err := s.cfg.Operator.RemoveSchedules(r.Context(), p)
-	count(w, uint64(n))
-	reply(w, adminapi.Removed{Removed: n}, err)
+	auditCount(w, uint64(n))
+	writeResult(w, adminapi.Removed{Removed: n}, err)
 }
 
 // queryMillis parses a query parameter in Unix milliseconds. It returns 0 if the parameter is
 // absent.
-func moment(r *http.Request, name string) (int64, error) {
+func queryMillis(r *http.Request, name string) (int64, error) {
 	text := r.URL.Query().Get(name)
 	if text == "" {
 		return 0, nil

@@ -11,7 +11,7 @@ import (
 
 // The data directory of one of three members serves as a single node under another ZooKeeper path.
 // It then rejoins the original cluster without conversion.
-func TestServesAloneAndReplicatedAgain(t *testing.T) {
+func TestMemberRunsStandaloneAndRejoins(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	orders.Send(30)

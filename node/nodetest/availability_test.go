@@ -18,8 +18,8 @@ import (
 
 func contains(s, part string) bool { return strings.Contains(s, part) }
 
-func TestWithoutQuorumProducersAreTold(t *testing.T) {
-	beyondShort(t)
+func TestSendFailsWithoutQuorum(t *testing.T) {
+	skipUnlessLong(t)
 	const quorumTimeout = 500 * time.Millisecond
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.QuorumTimeout = quorumTimeout }})
 	leader := c.Healthy()
@@ -61,8 +61,8 @@ func TestWithoutQuorumProducersAreTold(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestZooKeeperAway(t *testing.T) {
-	beyondShort(t)
+func TestZooKeeperOutage(t *testing.T) {
+	skipUnlessLong(t)
 	for name, volatile := range map[string]bool{"and back": false, "and back with nothing": true} {
 		t.Run(name, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{VolatileZooKeeper: volatile})
@@ -116,7 +116,7 @@ func TestZooKeeperAway(t *testing.T) {
 }
 
 func TestEverySyncPolicyServes(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	for _, policy := range []string{"local_mem", "local_disk", "remote_mem", "remote_disk", "quorum_mem", "local_disk,quorum_mem"} {
 		t.Run(policy, func(t *testing.T) {
 			c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Sync = policy }})
@@ -131,8 +131,8 @@ func TestEverySyncPolicyServes(t *testing.T) {
 	}
 }
 
-func TestOneReplicaAlone(t *testing.T) {
-	beyondShort(t)
+func TestSingleNodeCluster(t *testing.T) {
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{Nodes: 1})
 	s := c.Status("n1")
 	require.Equal(t, []int{1, 1, 1}, []int{s.Quorum.Replicas, s.Quorum.Size, s.Quorum.Have})
@@ -145,8 +145,8 @@ func TestOneReplicaAlone(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestOneReplicaBecomesThreeAndOneAgain(t *testing.T) {
-	beyondShort(t)
+func TestSingleNodeGrowsToThreeAndShrinks(t *testing.T) {
+	skipUnlessLong(t)
 	replicas, path := 1, "/alone"
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.Replicas, cfg.ZKPath = replicas, path }})
 	c.StartNodes("n1")
@@ -173,7 +173,7 @@ func TestOneReplicaBecomesThreeAndOneAgain(t *testing.T) {
 // An unreachable winner writes an epoch-start record. It then has the newest log and could win
 // every later election.
 func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	nowhere := closedAddress(t)
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		if cfg.ID == "n3" {
@@ -191,8 +191,8 @@ func TestUnreachableNodeDoesNotKeepWinning(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestTakenClientPort(t *testing.T) {
-	beyondShort(t)
+func TestClientPortInUse(t *testing.T) {
+	skipUnlessLong(t)
 	t.Run("another node leads", func(t *testing.T) {
 		c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			if cfg.ID == "n3" {

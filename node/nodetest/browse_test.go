@@ -11,7 +11,7 @@ import (
 
 // A receipt is sent at the commit, slightly before the index has the message. A browser must see
 // the message anyway.
-func TestBrowserSeesWhatHasItsReceipt(t *testing.T) {
+func TestBrowserSeesConfirmedMessages(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	conn := dialLeader(t, c)
 	for i := range 100 {

@@ -12,7 +12,7 @@ import (
 
 // Each member is replaced under load: a stopped follower, a running follower, and the original
 // leader after a failover.
-func TestReplacesMembers(t *testing.T) {
+func TestReplaceAllMembersUnderLoad(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	stop := orders.Produce(4)
@@ -20,7 +20,7 @@ func TestReplacesMembers(t *testing.T) {
 	followers := c.Followers(first)
 
 	c.Stop(followers[0])
-	replace(c, followers[0])
+	replaceMember(c, followers[0])
 	c.StartNodes(followers[0])
 	c.Until("who was replaced is refused", func() string {
 		if s := c.Status(followers[0]); !contains(s.Reason, "baton member replace") {
@@ -30,11 +30,11 @@ func TestReplacesMembers(t *testing.T) {
 	})
 	c.Stop(followers[0])
 
-	replace(c, followers[1])
+	replaceMember(c, followers[1])
 	c.Stop(followers[1])
 
 	c.Stop(first)
-	replace(c, first)
+	replaceMember(c, first)
 	stop()
 	c.Healthy()
 	c.Converged()
@@ -46,7 +46,7 @@ func TestReplacesMembers(t *testing.T) {
 }
 
 // replaceMember replaces a member with a new node, and waits until that node votes.
-func replace(c *nodetest.Cluster, member string) {
+func replaceMember(c *nodetest.Cluster, member string) {
 	with := c.Add()
 	c.StartNodes(with)
 	c.ChangeMembers([]string{with}, []string{member})
@@ -69,7 +69,7 @@ func awaitMembers(c *nodetest.Cluster, ids ...string) {
 }
 
 // The leader that accepted the change stops before the new node starts.
-func TestTheNextLeaderEndsAChange(t *testing.T) {
+func TestNewLeaderCompletesMembershipChange(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders, first, with := c.Traffic("orders"), c.Healthy(), c.Add()
 	c.ChangeMembers([]string{with}, []string{first})
@@ -82,7 +82,7 @@ func TestTheNextLeaderEndsAChange(t *testing.T) {
 
 // Two removed members were once a quorum, but lack the later records of the third. All three
 // restart with their original configuration.
-func TestWhoLeftDoesNotServeWhenZooKeeperForgets(t *testing.T) {
+func TestRemovedMembersDoNotServeAfterZooKeeperDataLoss(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Config{})
 	orders, stays := c.Traffic("orders"), c.Healthy()
 	left := c.Followers(stays)

@@ -70,23 +70,23 @@ func New(t testing.TB, cfg Config) *Cluster {
 	c := &Cluster{t: t, cfg: cfg, dir: t.TempDir(), log: &recorder{}, nodes: map[string]*member{}, basePort: porttest.Base(t, portsMax)}
 	t.Cleanup(c.close)
 	if len(cfg.ZooKeeper) == 0 {
-		c.zkAt = address(c.port())
+		c.zkAt = loopbackAddress(c.allocatePort())
 		c.StartZooKeeper()
 	}
 	for i := range cfg.Nodes {
 		id := fmt.Sprintf("n%d", i+1)
-		c.nodes[id] = &member{id: id, dir: filepath.Join(c.dir, id), stomp: address(c.port())}
+		c.nodes[id] = &member{id: id, dir: filepath.Join(c.dir, id), stomp: loopbackAddress(c.allocatePort())}
 	}
 	if cfg.Links {
-		c.link()
+		c.createLinks()
 	}
 	return c
 }
 
 // createLinks creates a proxy for each ordered pair of nodes.
-func (c *Cluster) link() {
+func (c *Cluster) createLinks() {
 	for _, m := range c.nodes {
-		m.repl = address(c.port())
+		m.repl = loopbackAddress(c.allocatePort())
 	}
 	c.links = map[[2]string]*supervisor.Proxy{}
 	for _, from := range c.IDs() {
@@ -154,7 +154,7 @@ func (c *Cluster) StopZooKeeper() {
 
 // NodeConfig returns the configuration with which StartNodes starts a node.
 func (c *Cluster) NodeConfig(id string) node.Config {
-	m := c.member(id)
+	m := c.lookupMember(id)
 	cfg := node.Config{
 		ID: id, DataDir: m.dir, Replicas: c.cfg.Nodes, ZK: c.cfg.ZooKeeper,
 		ListenStomp: m.stomp, ListenOpenwire: node.NoOpenwire, ListenRepl: "127.0.0.1:0", ListenAdmin: "127.0.0.1:0",
@@ -188,7 +188,7 @@ func (c *Cluster) StartNodes(ids ...string) {
 // StartAs starts a node with the given configuration.
 func (c *Cluster) StartAs(id string, cfg node.Config) {
 	c.t.Helper()
-	m := c.member(id)
+	m := c.lookupMember(id)
 	if m.node != nil {
 		c.t.Fatalf("%s runs already", id)
 	}
@@ -205,16 +205,16 @@ func (c *Cluster) StartAs(id string, cfg node.Config) {
 func (c *Cluster) Stop(ids ...string) {
 	c.t.Helper()
 	for _, id := range ids {
-		m := c.member(id)
+		m := c.lookupMember(id)
 		m.node.Shutdown()
-		c.await(m)
+		c.awaitStop(m)
 	}
 }
 
 // Shutdown asks a node to stop. It does not wait.
 func (c *Cluster) Shutdown(id string) {
 	c.t.Helper()
-	c.member(id).node.Shutdown()
+	c.lookupMember(id).node.Shutdown()
 }
 
 // StopAll stops all running nodes at once, so that none takes over leadership.
@@ -227,12 +227,12 @@ func (c *Cluster) StopAll() {
 	}
 	for _, m := range c.nodes {
 		if m.node != nil {
-			c.await(m)
+			c.awaitStop(m)
 		}
 	}
 }
 
-func (c *Cluster) await(m *member) {
+func (c *Cluster) awaitStop(m *member) {
 	c.t.Helper()
 	select {
 	case err := <-m.ended:
@@ -248,7 +248,7 @@ func (c *Cluster) await(m *member) {
 // Ended waits until a node stops by itself, and returns its error.
 func (c *Cluster) Ended(id string) error {
 	c.t.Helper()
-	m := c.member(id)
+	m := c.lookupMember(id)
 	select {
 	case err := <-m.ended:
 		m.node = nil
@@ -262,11 +262,11 @@ func (c *Cluster) Ended(id string) error {
 // CopyData copies the data directory of the node from to the stopped node to.
 func (c *Cluster) CopyData(from, to string) {
 	c.t.Helper()
-	m := c.member(to)
+	m := c.lookupMember(to)
 	if m.node != nil {
 		c.t.Fatalf("%s runs", to)
 	}
-	if err := os.CopyFS(m.dir, os.DirFS(c.member(from).dir)); err != nil {
+	if err := os.CopyFS(m.dir, os.DirFS(c.lookupMember(from).dir)); err != nil {
 		c.t.Fatal(err)
 	}
 }
@@ -280,7 +280,7 @@ func (c *Cluster) Wipe(id string) {
 // Remove deletes a path within the data directory of a stopped node.
 func (c *Cluster) Remove(id, path string) {
 	c.t.Helper()
-	m := c.member(id)
+	m := c.lookupMember(id)
 	if m.node != nil {
 		c.t.Fatalf("%s runs", id)
 	}
@@ -304,7 +304,7 @@ func (c *Cluster) close() {
 	}
 }
 
-func (c *Cluster) member(id string) *member {
+func (c *Cluster) lookupMember(id string) *member {
 	c.t.Helper()
 	m := c.nodes[id]
 	if m == nil {
@@ -316,7 +316,7 @@ func (c *Cluster) member(id string) *member {
 // Add defines another node and returns its ID. It does not start the node.
 func (c *Cluster) Add() string {
 	id := fmt.Sprintf("n%d", len(c.nodes)+1)
-	c.nodes[id] = &member{id: id, dir: filepath.Join(c.dir, id), stomp: address(c.port())}
+	c.nodes[id] = &member{id: id, dir: filepath.Join(c.dir, id), stomp: loopbackAddress(c.allocatePort())}
 	return id
 }
 
@@ -324,7 +324,7 @@ func (c *Cluster) Add() string {
 // because their listeners open late or reopen.
 const portsMax = 40
 
-func (c *Cluster) port() int {
+func (c *Cluster) allocatePort() int {
 	c.t.Helper()
 	if c.ports == portsMax {
 		c.t.Fatalf("a cluster under test has %d ports", portsMax)
@@ -333,10 +333,10 @@ func (c *Cluster) port() int {
 	return c.basePort + c.ports - 1
 }
 
-func address(port int) string { return porttest.Loopback(port) }
+func loopbackAddress(port int) string { return porttest.Loopback(port) }
 
 // Reload asks a node to reload its certificate and user files.
 func (c *Cluster) Reload(id string) {
 	c.t.Helper()
-	c.member(id).node.Reload()
+	c.lookupMember(id).node.Reload()
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // skipUnlessLong skips the test unless long tests are enabled.
-func beyondShort(t *testing.T) {
+func skipUnlessLong(t *testing.T) {
 	t.Helper()
 	longtest.Skip(t, "runs a cluster for seconds")
 }
@@ -73,7 +73,7 @@ func TestClusterServes(t *testing.T) {
 	})
 }
 
-func TestStoppedNodesLeaveNothingBehind(t *testing.T) {
+func TestStoppedNodesLeakNothing(t *testing.T) {
 	before := runtime.NumGoroutine() + 1 // Eventually calls from one of its own
 	t.Run("a cluster lives", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{})

@@ -14,12 +14,12 @@ import (
 
 // startPartitionable starts a cluster whose replication links can be cut. ZooKeeper stays
 // reachable.
-func cuts(t *testing.T) *nodetest.Cluster {
+func startPartitionable(t *testing.T) *nodetest.Cluster {
 	return nodetest.Start(t, nodetest.Config{Links: true})
 }
 
 // awaitNewLeader waits until a node other than old serves with a quorum.
-func newLeader(c *nodetest.Cluster, old string) (leader string) {
+func awaitNewLeader(c *nodetest.Cluster, old string) (leader string) {
 	c.Until("another node leads", func() string {
 		if leader = c.Leader(); leader == old {
 			return old + " still does"
@@ -29,8 +29,8 @@ func newLeader(c *nodetest.Cluster, old string) (leader string) {
 	return leader
 }
 
-func TestLeaderCutFromFollowersAlone(t *testing.T) {
-	beyondShort(t)
+func TestLeaderPartitionedFromFollowers(t *testing.T) {
+	skipUnlessLong(t)
 	for name, mode := range map[string]supervisor.CutMode{
 		"both ways":             supervisor.CutSilent,
 		"it hears nobody":       supervisor.CutToTarget,
@@ -39,7 +39,7 @@ func TestLeaderCutFromFollowersAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // all wait for a timeout
-			c := cuts(t)
+			c := startPartitionable(t)
 			old := c.Healthy()
 			epoch := c.Status(old).Epoch
 			orders := c.Traffic("orders")
@@ -49,7 +49,7 @@ func TestLeaderCutFromFollowersAlone(t *testing.T) {
 				c.Link(f, old).Cut(mode)
 				c.Link(old, f).Cut(mode)
 			}
-			leader := newLeader(c, old)
+			leader := awaitNewLeader(c, old)
 			c.AwaitEvent(old, adminapi.KindSteppedDown, nil)
 			orders.AwaitReceipts(50)
 			require.LessOrEqual(t, c.Status(leader).Epoch, epoch+2, "no flapping")
@@ -67,9 +67,9 @@ func TestLeaderCutFromFollowersAlone(t *testing.T) {
 
 // A leader without a quorum and without ZooKeeper must disconnect its clients. If no other leader
 // was elected, it serves again once the followers return, even without ZooKeeper.
-func TestLeaderCutFromEverybody(t *testing.T) {
-	beyondShort(t)
-	c := cuts(t)
+func TestLeaderPartitionedFromFollowersAndZooKeeper(t *testing.T) {
+	skipUnlessLong(t)
+	c := startPartitionable(t)
 	leader := c.Healthy()
 	epoch := c.Status(leader).Epoch
 	orders := c.Traffic("orders")
@@ -103,8 +103,8 @@ func TestLeaderCutFromEverybody(t *testing.T) {
 }
 
 // A leader with a quorum keeps leading, even though the partitioned follower suspects it.
-func TestOneFollowerCutFromTheLeader(t *testing.T) {
-	beyondShort(t)
+func TestFollowerPartitionedFromLeader(t *testing.T) {
+	skipUnlessLong(t)
 	for name, mode := range map[string]supervisor.CutMode{
 		"both ways":        supervisor.CutSilent,
 		"it is not heard":  supervisor.CutToTarget,
@@ -112,7 +112,7 @@ func TestOneFollowerCutFromTheLeader(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // all wait for a timeout
-			c := cuts(t)
+			c := startPartitionable(t)
 			leader := c.Healthy()
 			epoch := c.Status(leader).Epoch
 			cut := c.Followers(leader)[0]
@@ -135,12 +135,12 @@ func TestOneFollowerCutFromTheLeader(t *testing.T) {
 }
 
 // Links are cut in one order and healed in another.
-func TestLinksCutAndMendedInAnyOrder(t *testing.T) {
-	beyondShort(t)
+func TestPartitionsHealInAnyOrder(t *testing.T) {
+	skipUnlessLong(t)
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	rng := rand.New(rand.NewPCG(seed, 0))
-	c := cuts(t)
+	c := startPartitionable(t)
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
 	orders.AwaitReceipts(20)

@@ -16,7 +16,7 @@ import (
 
 // corruptOldestSegment flips a bit in the middle of a node's oldest segment. The node may be
 // running.
-func damage(t *testing.T, dir string) {
+func corruptOldestSegment(t *testing.T, dir string) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(dir, "log", "*.log"))
 	require.NoError(t, err)
@@ -34,7 +34,7 @@ func damage(t *testing.T, dir string) {
 
 func smallSegments(c *node.Config) { c.SegmentSize = 16 << 10 }
 
-func TestDamagedLeaderIsRepaired(t *testing.T) {
+func TestCorruptLeaderIsRepaired(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Nodes: 5, Edit: smallSegments})
 	leader := c.Healthy()
@@ -45,7 +45,7 @@ func TestDamagedLeaderIsRepaired(t *testing.T) {
 	fresh := c.Followers(leader)[0]
 	c.Stop(fresh)
 	c.Wipe(fresh)
-	damage(t, c.NodeConfig(leader).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
 	c.StartNodes(fresh) // makes the leader read what is damaged
 
 	c.AwaitEvent(leader, adminapi.KindDamaged, nil)
@@ -64,8 +64,8 @@ func TestDamagedLeaderIsRepaired(t *testing.T) {
 
 // The scrubber finds corruption in records that no client reads, on a follower and on the leader.
 // The leader resigns.
-func TestScrubberFindsDamage(t *testing.T) {
-	beyondShort(t)
+func TestScrubberDetectsCorruption(t *testing.T) {
+	skipUnlessLong(t)
 	for name, whose := range map[string]func(c *nodetest.Cluster, leader string) string{
 		"on a follower": func(c *nodetest.Cluster, leader string) string { return c.Followers(leader)[0] },
 		"on the leader": func(_ *nodetest.Cluster, leader string) string { return leader },
@@ -78,7 +78,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 			c.Converged()
 			id := whose(c, leader)
 			incarnation := c.Status(id).Incarnation
-			damage(t, c.NodeConfig(id).DataDir)
+			corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 			found := c.AwaitEvent(id, adminapi.KindDamaged, nil)
 			require.Contains(t, found.Text, "requesting a snapshot from the leader")
 			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
@@ -95,7 +95,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: scrubQuickly})
 		orders := c.Traffic("orders")
 		orders.Send(300)
-		damage(t, c.NodeConfig("n1").DataDir)
+		corruptOldestSegment(t, c.NodeConfig("n1").DataDir)
 		found := c.AwaitEvent("n1", adminapi.KindDamaged, nil)
 		require.Contains(t, found.Text, "no other node has a copy")
 		orders.Send(20) // what is sound is still served
@@ -103,7 +103,7 @@ func TestScrubberFindsDamage(t *testing.T) {
 }
 
 // A consumer requests a message that is corrupt on the leader.
-func TestConsumerFindsDamage(t *testing.T) {
+func TestConsumerReadDetectsCorruption(t *testing.T) {
 	t.Run("another node has it", func(t *testing.T) {
 		c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 		old := c.Healthy()
@@ -113,7 +113,7 @@ func TestConsumerFindsDamage(t *testing.T) {
 		id := c.Followers(old)[0]
 		require.NoError(t, c.Transfer(old, id)) // a new leader has no messages in memory
 		require.Equal(t, id, c.Healthy())
-		damage(t, c.NodeConfig(id).DataDir)
+		corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 		orders.ExactlyOnce()
 		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
 	})
@@ -124,7 +124,7 @@ func TestConsumerFindsDamage(t *testing.T) {
 		c.Stop("n1")
 		c.StartNodes("n1")
 		c.Healthy()
-		damage(t, c.NodeConfig("n1").DataDir)
+		corruptOldestSegment(t, c.NodeConfig("n1").DataDir)
 		conn, err := stomptest.Dial([]string{c.Stomp("n1")})
 		require.NoError(t, err)
 		defer conn.Close()
@@ -147,7 +147,7 @@ func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 	id := c.Followers(leader)[0]
 	incarnation := c.Status(id).Incarnation
 	c.Stop(id)
-	damage(t, c.NodeConfig(id).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(id).DataDir)
 	c.Remove(id, "index") // so that it reads the log at start
 	cfg := c.NodeConfig(id)
 

@@ -31,7 +31,7 @@ func send(t *testing.T, conn *stomptest.Conn, destination, body string, headers 
 }
 
 // receiveBodies acknowledges the next n messages and returns their bodies.
-func bodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
+func receiveBodies(t *testing.T, conn *stomptest.Conn, n int) (all []string) {
 	t.Helper()
 	for range n {
 		f := message(t, conn)
@@ -72,21 +72,21 @@ func TestDestinationsSurviveFailover(t *testing.T) {
 	t.Run("durable subscription", func(t *testing.T) {
 		me := dialAs(t, c, "me")
 		require.NoError(t, me.Request("SUBSCRIBE", "", durable...))
-		require.Equal(t, []string{"before", "after"}, bodies(t, me, 2))
+		require.Equal(t, []string{"before", "after"}, receiveBodies(t, me, 2))
 		require.NoError(t, me.Request("UNSUBSCRIBE", "", "id:d", "activemq.subscriptionName:s"))
 		send(t, p, "/topic/a", "too late", "n:3")
 	})
 	t.Run("virtual topic", func(t *testing.T) {
 		x := dialLeader(t, c)
 		require.NoError(t, x.Request("SUBSCRIBE", "", orders...))
-		require.Equal(t, []string{"order 1", "order 2"}, bodies(t, x, 2))
+		require.Equal(t, []string{"order 1", "order 2"}, receiveBodies(t, x, 2))
 	})
 	t.Run("patterns", func(t *testing.T) {
 		w := dialLeader(t, c)
 		subscribe(t, w, "w.*")
-		require.Equal(t, []string{"before", "before"}, bodies(t, w, 2))
+		require.Equal(t, []string{"before", "before"}, receiveBodies(t, w, 2))
 		send(t, p, "/queue/w.3", "new")
-		require.Equal(t, []string{"new"}, bodies(t, w, 1))
+		require.Equal(t, []string{"new"}, receiveBodies(t, w, 1))
 	})
 	t.Run("groups", func(t *testing.T) { testGroups(t, dialLeader(t, c), dialLeader(t, c)) })
 	t.Run("temporary queue", func(t *testing.T) {

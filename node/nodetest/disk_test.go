@@ -15,7 +15,7 @@ import (
 
 // A leader stops after one failed fsync, even though the next would succeed. Another node serves
 // and no message is lost. After a restart, the node rejoins.
-func TestFailedSyncIsFinal(t *testing.T) {
+func TestFailedFsyncStopsNode(t *testing.T) {
 	disks := map[string]*vfstest.Faults{}
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 		if disks[cfg.ID] == nil {

@@ -19,7 +19,7 @@ import (
 // runInMountNamespace reruns the calling test in a process with its own mount namespace, and
 // returns true in that process. If that is not permitted, it skips the test, unless
 // BATON_REQUIRE_MOUNT is set.
-func ownMounts(t *testing.T) bool {
+func runInMountNamespace(t *testing.T) bool {
 	const inside = "BATON_TEST_OWN_MOUNTS"
 	if os.Getenv(inside) != "" {
 		return true
@@ -57,7 +57,7 @@ func fillUp(t *testing.T, dir string) (free func()) {
 // Three nodes run on full file systems. Producers get errors, consumers can drain the queue, and
 // the cluster recovers when space is freed. No message is lost.
 func TestFullDisk(t *testing.T) {
-	if !ownMounts(t) {
+	if !runInMountNamespace(t) {
 		return
 	}
 	c := nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.SegmentSize = 4 << 20 }})

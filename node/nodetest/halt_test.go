@@ -15,7 +15,7 @@ import (
 )
 
 // malformedBatch returns a batch that no version can apply.
-func unreadable() *record.Batch {
+func malformedBatch() *record.Batch {
 	b := record.NewBatch(100)
 	b.Add(record.TypeAck, record.Ack{Queue: "orders", Sequences: []record.Sequence{1}}.AppendTo)
 	b.Add(record.TypeEnqueue, record.Enqueue{Queue: "late", Message: record.Message{ID: "ID-never", Deadline: -9223372036854773809}}.AppendTo)
@@ -23,14 +23,14 @@ func unreadable() *record.Batch {
 }
 
 // futureBatch returns a batch with a record type of a future version.
-func newer() *record.Batch {
+func futureBatch() *record.Batch {
 	b := record.NewBatch(100)
 	b.Add(record.NewestType+1, func(b []byte) []byte { return append(b, "news"...) })
 	return b
 }
 
 // appendBatch appends a batch to the log of a stopped node.
-func spoil(t *testing.T, dir string, b *record.Batch) record.Position {
+func appendBatch(t *testing.T, dir string, b *record.Batch) record.Position {
 	t.Helper()
 	s, err := store.Open(store.Config{Dir: dir})
 	require.NoError(t, err)
@@ -44,7 +44,7 @@ func spoil(t *testing.T, dir string, b *record.Batch) record.Position {
 
 // awaitHalted waits until all running nodes are halted at a position and one of them leads. It
 // returns the leader's status.
-func halted(c *nodetest.Cluster, at record.Position) (leader adminapi.Status) {
+func awaitHalted(c *nodetest.Cluster, at record.Position) (leader adminapi.Status) {
 	c.Until("all nodes stand in front of the batch", func() string {
 		leader = adminapi.Status{}
 		for _, id := range c.Running() {
@@ -66,25 +66,25 @@ func halted(c *nodetest.Cluster, at record.Position) (leader adminapi.Status) {
 
 // restartWithBatch restarts the cluster with b in all logs. It returns the node from which the
 // others replicated b.
-func spoilAll(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first string, at record.Position) {
+func restartWithBatch(t *testing.T, c *nodetest.Cluster, b *record.Batch) (first string, at record.Position) {
 	t.Helper()
 	c.Converged()
 	first = c.Leader()
 	c.Stop(c.Followers(first)...)
 	c.Stop(first)
-	at = spoil(t, c.NodeConfig(first).DataDir, b)
+	at = appendBatch(t, c.NodeConfig(first).DataDir, b)
 	c.StartNodes(c.IDs()...)
 	return first, at
 }
 
 // Leadership moves automatically to a node that can apply the batch, as after an upgrade.
-func TestWhoCanApplyLeads(t *testing.T) {
+func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	orders.Send(5)
-	_, at := spoilAll(t, c, newer())
-	leader := halted(c, at)
+	_, at := restartWithBatch(t, c, futureBatch())
+	leader := awaitHalted(c, at)
 	require.Contains(t, leader.Reason, "has to be upgraded: it keeps the log and passes it on")
 	able := c.Followers(leader.Node)[1]
 	c.Stop(able)
@@ -106,18 +106,18 @@ func TestWhoCanApplyLeads(t *testing.T) {
 
 // No node can apply the log. The nodes remain members across restarts, and an operator skips the
 // batch.
-func TestSkip(t *testing.T) {
+func TestSkipUnappliableBatch(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
 	defer cancel()
 	orders := c.Traffic("orders")
 	orders.Send(50)
-	first, at := spoilAll(t, c, unreadable())
-	halted(c, at)
+	first, at := restartWithBatch(t, c, malformedBatch())
+	awaitHalted(c, at)
 	c.StopAll()
 	c.StartNodes(c.IDs()...)
-	leader := halted(c, at)
+	leader := awaitHalted(c, at)
 	h := leader.Halt
 	require.Equal(t, 2, h.Records)
 	require.Equal(t, []string{"ack", "enqueue"}, []string{h.Contents[0].Type, h.Contents[1].Type})

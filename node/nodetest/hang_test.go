@@ -19,18 +19,18 @@ import (
 )
 
 // stallableDisks lets a test stall the disk of any node.
-type disks struct {
+type stallableDisks struct {
 	mu   sync.Mutex
-	hang map[string]hung // by node
+	hang map[string]diskStall // by node
 }
 
 // diskStall blocks selected disk operations until gate is closed.
-type hung struct {
+type diskStall struct {
 	keeps func(vfs.Op) bool
 	gate  chan struct{}
 }
 
-func (d *disks) edit(cfg *node.Config) {
+func (d *stallableDisks) edit(cfg *node.Config) {
 	id := cfg.ID
 	cfg.FS = vfs.NewHook(vfs.OS{}, func(op vfs.Op) error {
 		d.mu.Lock()
@@ -44,14 +44,14 @@ func (d *disks) edit(cfg *node.Config) {
 }
 
 // stall blocks the selected disk operations of a node until release is called.
-func (d *disks) stop(id string, keeps func(vfs.Op) bool) (release func()) {
+func (d *stallableDisks) stall(id string, keeps func(vfs.Op) bool) (release func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.hang == nil {
-		d.hang = map[string]hung{}
+		d.hang = map[string]diskStall{}
 	}
 	gate := make(chan struct{})
-	d.hang[id] = hung{keeps, gate}
+	d.hang[id] = diskStall{keeps, gate}
 	return sync.OnceFunc(func() {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -66,21 +66,21 @@ func anything(vfs.Op) bool   { return true }         // as a file server that is
 
 // A leader with a stalled disk disconnects its clients, whichever goroutines are blocked, and
 // another node serves. Its status reports the stall. It rejoins when the disk recovers.
-func TestLeaderWhoseDiskStandsStillLetsGo(t *testing.T) {
-	beyondShort(t)
+func TestLeaderWithStalledDiskResigns(t *testing.T) {
+	skipUnlessLong(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // all wait for a timeout
-			var d disks
+			var d stallableDisks
 			c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 			old := c.Healthy()
 			orders := c.Traffic("orders")
 			stop := orders.Produce(2)
 			orders.AwaitReceipts(20)
-			release := d.stop(old, keeps)
+			release := d.stall(old, keeps)
 			defer release()
-			awaitLetGo(c, old)
-			newLeader(c, old)
+			awaitClientPortClosed(c, old)
+			awaitNewLeader(c, old)
 			orders.AwaitReceipts(50)
 			release()
 			stop()
@@ -92,7 +92,7 @@ func TestLeaderWhoseDiskStandsStillLetsGo(t *testing.T) {
 
 // awaitClientPortClosed waits until a node with a stalled disk has closed its client port and
 // reports the reason.
-func awaitLetGo(c *nodetest.Cluster, id string) {
+func awaitClientPortClosed(c *nodetest.Cluster, id string) {
 	c.Until(id+" lets go", func() string {
 		if nc, err := net.Dial("tcp", c.Stomp(id)); err == nil {
 			nc.Close()
@@ -107,18 +107,18 @@ func awaitLetGo(c *nodetest.Cluster, id string) {
 
 // With only one follower, the leader keeps leading, because no other quorum exists. Its status
 // reports the stall.
-func TestLeaderWhoseDiskStandsStillStaysIfNobodyElseCan(t *testing.T) {
-	beyondShort(t)
+func TestLeaderWithStalledDiskStaysWithoutSuccessor(t *testing.T) {
+	skipUnlessLong(t)
 	for name, keeps := range map[string]func(vfs.Op) bool{"syncs": syncs, "changes": changes, "anything": anything} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel() // all wait for a timeout
-			var d disks
+			var d stallableDisks
 			c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 			leader := c.Healthy()
 			orders := c.Traffic("orders")
 			orders.Send(20)
 			c.Stop(c.Followers(leader)[0])
-			release := d.stop(leader, keeps)
+			release := d.stall(leader, keeps)
 			defer release()
 			stop := orders.Produce(1)
 			since := time.Now()
@@ -143,18 +143,18 @@ func TestLeaderWhoseDiskStandsStillStaysIfNobodyElseCan(t *testing.T) {
 
 // A node with a stalled disk can be stopped. It closes its ports and reports why it could not close
 // its store.
-func TestStopWhileTheDiskStandsStill(t *testing.T) {
-	beyondShort(t)
-	var d disks
+func TestStopWithStalledDisk(t *testing.T) {
+	skipUnlessLong(t)
+	var d stallableDisks
 	c := nodetest.Start(t, nodetest.Config{Edit: d.edit})
 	old := c.Healthy()
 	orders := c.Traffic("orders")
 	stop := orders.Produce(1)
 	orders.AwaitReceipts(20)
-	release := d.stop(old, anything)
+	release := d.stall(old, anything)
 	defer release()
 	admin := c.Status(old).Addresses.Admin
-	awaitLetGo(c, old)
+	awaitClientPortClosed(c, old)
 	c.Shutdown(old)
 	require.ErrorContains(t, c.Ended(old), old+" ends without closing its store")
 	_, err := net.Dial("tcp", admin)
@@ -178,15 +178,15 @@ func TestStopWhileTheDiskStandsStill(t *testing.T) {
 }
 
 // A node that starts on a stalled disk logs the operation that it waits for.
-func TestStartWhileTheDiskStandsStill(t *testing.T) {
+func TestStartWithStalledDisk(t *testing.T) {
 	t.Parallel()
-	var d disks
+	var d stallableDisks
 	c := nodetest.New(t, nodetest.Config{Nodes: 1, Edit: d.edit})
-	release := d.stop("n1", anything)
+	release := d.stall("n1", anything)
 	defer release()
 	said := make(chan struct{}, 100)
 	cfg := c.NodeConfig("n1")
-	cfg.Logger = slog.New(waiting{cfg.Logger.Handler(), said})
+	cfg.Logger = slog.New(diskWaitHandler{cfg.Logger.Handler(), said})
 	go func() {
 		<-said
 		release()
@@ -196,12 +196,12 @@ func TestStartWhileTheDiskStandsStill(t *testing.T) {
 }
 
 // diskWaitHandler is a log handler that signals when a node waits for its disk.
-type waiting struct {
+type diskWaitHandler struct {
 	slog.Handler
 	said chan<- struct{}
 }
 
-func (w waiting) Handle(ctx context.Context, r slog.Record) error {
+func (w diskWaitHandler) Handle(ctx context.Context, r slog.Record) error {
 	if r.Message == "waiting for the disk" {
 		w.said <- struct{}{}
 	}

@@ -11,8 +11,8 @@ import (
 	"baton/node/nodetest"
 )
 
-func TestAllRestartWithTheirDirectories(t *testing.T) {
-	beyondShort(t)
+func TestFullClusterRestart(t *testing.T) {
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	orders.Send(200)
@@ -29,7 +29,7 @@ func TestAllRestartWithTheirDirectories(t *testing.T) {
 }
 
 func TestIndexIsDerivedFromTheLog(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{})
 	orders, done := c.Traffic("orders"), c.Traffic("done")
 	orders.Send(100)
@@ -53,7 +53,7 @@ func TestIndexIsDerivedFromTheLog(t *testing.T) {
 }
 
 func TestThirdNodeJoinsLater(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	c := nodetest.New(t, nodetest.Config{})
 	c.StartNodes("n1", "n2")
 	leader := c.Healthy()
@@ -75,8 +75,8 @@ func TestThirdNodeJoinsLater(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestWipedFollowerLearnsAndCountsAgain(t *testing.T) {
-	beyondShort(t)
+func TestWipedFollowerRejoinsAsLearner(t *testing.T) {
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{})
 	leader := c.Healthy()
 	orders := c.Traffic("orders")
@@ -103,8 +103,8 @@ func TestWipedFollowerLearnsAndCountsAgain(t *testing.T) {
 	orders.ExactlyOnce()
 }
 
-func TestThoseWhoDoNotBelongAreRefused(t *testing.T) {
-	beyondShort(t)
+func TestNonMembersAreRefused(t *testing.T) {
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{})
 	refused := func(id string) adminapi.Status {
 		c.AwaitEvent(id, adminapi.KindRefused, nil)
@@ -169,7 +169,7 @@ func TestThoseWhoDoNotBelongAreRefused(t *testing.T) {
 }
 
 func TestCopiedDirectoryIsRefused(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	start := func(t *testing.T, c *nodetest.Cluster) (leader, id, twin string) {
 		leader = c.Healthy()
 		id, twin = c.Followers(leader)[0], c.Add()
@@ -217,7 +217,7 @@ func TestCopiedDirectoryIsRefused(t *testing.T) {
 }
 
 func TestWrongTokenIsRefusedOnBothSides(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	setup := func(t *testing.T, weight int) *nodetest.Cluster {
 		return nodetest.New(t, nodetest.Config{Edit: func(cfg *node.Config) {
 			cfg.Token = "right"

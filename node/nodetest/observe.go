@@ -26,12 +26,12 @@ func (c *Cluster) Running() []string {
 }
 
 // Stomp returns the STOMP address of a node.
-func (c *Cluster) Stomp(id string) string { return c.member(id).stomp }
+func (c *Cluster) Stomp(id string) string { return c.lookupMember(id).stomp }
 
 // Status returns the status of a running node.
 func (c *Cluster) Status(id string) adminapi.Status {
 	c.t.Helper()
-	m := c.member(id)
+	m := c.lookupMember(id)
 	if m.node == nil {
 		c.t.Fatalf("%s does not run", id)
 	}
@@ -41,7 +41,7 @@ func (c *Cluster) Status(id string) adminapi.Status {
 // Queue returns a node's figures for a queue, or the zero value if the node has no such queue.
 func (c *Cluster) Queue(id, name string) adminapi.Queue {
 	c.t.Helper()
-	for _, q := range c.member(id).node.Queues() {
+	for _, q := range c.lookupMember(id).node.Queues() {
 		if q.Name == name {
 			return q
 		}
@@ -53,7 +53,7 @@ func (c *Cluster) Queue(id, name string) adminapi.Queue {
 func (c *Cluster) Transfer(from, to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
-	return c.member(from).node.Transfer(ctx, to)
+	return c.lookupMember(from).node.Transfer(ctx, to)
 }
 
 // ChangeMembers requests a membership change, and retries until a leader accepts it.
@@ -62,7 +62,7 @@ func (c *Cluster) ChangeMembers(join, leave []string) {
 	ctx, cancel := context.WithTimeout(context.Background(), Patience)
 	defer cancel()
 	c.Until("the change is written down", func() string {
-		if _, err := c.member(c.Leader()).node.ChangeMembers(ctx, join, leave); err != nil {
+		if _, err := c.lookupMember(c.Leader()).node.ChangeMembers(ctx, join, leave); err != nil {
 			return err.Error()
 		}
 		return ""
@@ -95,11 +95,11 @@ func (c *Cluster) Leader() string {
 	c.t.Helper()
 	var leader string
 	c.Until("a leader serves", func() string {
-		s, ok := c.leader()
+		s, ok := c.servingLeader()
 		leader = s.Node
 		switch {
 		case !ok:
-			return "nobody serves: " + c.describe()
+			return "nobody serves: " + c.describeNodes()
 		case !s.Quorum.OK:
 			return s.Node + " has no quorum"
 		}
@@ -108,7 +108,7 @@ func (c *Cluster) Leader() string {
 	return leader
 }
 
-func (c *Cluster) leader() (best adminapi.Status, ok bool) {
+func (c *Cluster) servingLeader() (best adminapi.Status, ok bool) {
 	for _, id := range c.Running() {
 		s := c.nodes[id].node.Status()
 		if s.Role == adminapi.RoleLeader && s.State == adminapi.StateServing && s.Epoch > best.Epoch {
@@ -124,18 +124,18 @@ func (c *Cluster) Healthy() string {
 	c.t.Helper()
 	var leader string
 	c.Until("the cluster is healthy", func() string {
-		l, ok := c.leader()
+		l, ok := c.servingLeader()
 		if !ok {
-			return "nobody serves: " + c.describe()
+			return "nobody serves: " + c.describeNodes()
 		}
 		leader = l.Node
 		if want := len(c.Running()); l.Quorum.Have != want {
-			return fmt.Sprintf("%d of %d replicas are in sync: %s", l.Quorum.Have, want, c.describe())
+			return fmt.Sprintf("%d of %d replicas are in sync: %s", l.Quorum.Have, want, c.describeNodes())
 		}
 		for _, id := range c.Running() {
 			if s := c.nodes[id].node.Status(); id != l.Node &&
 				(s.Role != adminapi.RoleFollower || s.State != adminapi.StateInSync || s.Leader != l.Node || s.Epoch != l.Epoch) {
-				return c.describe()
+				return c.describeNodes()
 			}
 		}
 		return ""
@@ -148,7 +148,7 @@ func (c *Cluster) Followers(leader string) []string {
 	return slices.DeleteFunc(c.Running(), func(id string) bool { return id == leader })
 }
 
-func (c *Cluster) describe() string {
+func (c *Cluster) describeNodes() string {
 	var out []string
 	for _, id := range c.Running() {
 		s := c.nodes[id].node.Status()
@@ -186,7 +186,7 @@ func (c *Cluster) Converged() {
 // Events returns a node's events across all restarts, oldest first. If kinds are given, it returns
 // only events of those kinds.
 func (c *Cluster) Events(id string, kinds ...string) []Event {
-	return slices.DeleteFunc(c.log.events(), func(e Event) bool {
+	return slices.DeleteFunc(c.log.listEvents(), func(e Event) bool {
 		return e.Node != id || len(kinds) > 0 && !slices.Contains(kinds, e.Kind)
 	})
 }

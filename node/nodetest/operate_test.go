@@ -28,7 +28,7 @@ func depths(t *testing.T, cl *adminapi.Client) map[string]uint64 {
 }
 
 // Admin operations on messages are replicated and survive a failover.
-func TestOperatorsWork(t *testing.T) {
+func TestAdminOperationsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
@@ -78,9 +78,9 @@ func TestOperatorsWork(t *testing.T) {
 }
 
 // Deduplication IDs retain no more log than their limits allow.
-func TestIDsAreForgotten(t *testing.T) {
+func TestDeduplicationIDsExpire(t *testing.T) {
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: small})
+	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
 	defer cancel()
 	cl := adminOf(c, c.Leader())
@@ -96,7 +96,7 @@ func TestIDsAreForgotten(t *testing.T) {
 	}
 	_, err := cl.Purge(ctx, "q", nil)
 	require.NoError(t, err)
-	bounded(c, 6*segment) // 1 of ids, 2 of followers, 2 in part, and what is put meanwhile
+	awaitLogBelow(c, 6*segment) // 1 of ids, 2 of followers, 2 in part, and what is put meanwhile
 	require.EqualValues(t, 1, put("first"), "it is forgotten")
 	c.Converged()
 }

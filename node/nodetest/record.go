@@ -27,7 +27,7 @@ type recorder struct {
 	lines []Event // ordinary log lines have an empty Kind
 }
 
-func (r *recorder) events() []Event {
+func (r *recorder) listEvents() []Event {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(r.lines), func(e Event) bool { return e.Kind == "" })

@@ -15,20 +15,20 @@ import (
 
 // The link is cut and the follower is stopped during a snapshot transfer, while the log grows and
 // is eligible for retention.
-func TestSnapshotGoesOnWhereItWas(t *testing.T) {
-	beyondShort(t)
+func TestSnapshotTransferResumes(t *testing.T) {
+	skipUnlessLong(t)
 	const size = 100 * segment // of the snapshot, and a little more
 	c := nodetest.Start(t, nodetest.Config{Links: true, Edit: func(cfg *node.Config) {
-		small(cfg)
+		fastRetention(cfg)
 		cfg.RetainBytes, cfg.CompactBytes = 60*segment, 1<<30
 	}})
 	leader := c.Healthy()
 	away := c.Followers(leader)[0]
 	c.Stop(away)
 	c.Wipe(away)
-	pass(t, c, "q", 80*segment) // more than is retained
-	bounded(c, 64*segment)
-	fill(t, c, "kept", 40*segment)
+	fillAndConsume(t, c, "q", 80*segment) // more than is retained
+	awaitLogBelow(c, 64*segment)
+	fillLog(t, c, "kept", 40*segment)
 	link := c.Link(away, leader)
 	link.Throttle(float64(size) / 5) // five seconds for all of it
 	before := link.State().Bytes
@@ -48,8 +48,8 @@ func TestSnapshotGoesOnWhereItWas(t *testing.T) {
 	link.Cut(supervisor.CutReset)
 	c.AwaitEvent(leader, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "will ask again") })
 	c.Stop(away)
-	pass(t, c, "kept", segment) // now all of it could go but 60 segments
-	pass(t, c, "q", 8*segment)
+	fillAndConsume(t, c, "kept", segment) // now all of it could go but 60 segments
+	fillAndConsume(t, c, "q", 8*segment)
 	link.Throttle(0)
 	link.Heal()
 	c.StartNodes(away)

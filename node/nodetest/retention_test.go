@@ -20,7 +20,7 @@ import (
 const segment = 16 << 10
 
 // fastRetention configures small segments and a short retention interval.
-func small(cfg *node.Config) {
+func fastRetention(cfg *node.Config) {
 	cfg.SegmentSize = segment
 	cfg.RetentionInterval = 5 * time.Millisecond
 	cfg.CompactBytes = 4 * segment
@@ -31,7 +31,7 @@ func small(cfg *node.Config) {
 func logBytes(s adminapi.Status) int64 { return int64(s.Positions.Append - s.Positions.Start) }
 
 // fillLog sends messages of 2,000 bytes until the log has grown by the given number of bytes.
-func fill(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
+func fillLog(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	t.Helper()
 	cl := c.Client(nil)
 	defer cl.Close()
@@ -47,7 +47,7 @@ func fill(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 }
 
 // fillAndConsume is like fillLog, but also consumes the messages.
-func pass(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
+func fillAndConsume(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	t.Helper()
 	cl := c.Client(nil)
 	defer cl.Close()
@@ -55,7 +55,7 @@ func pass(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	defer cancel()
 	_, err := cl.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, 0, func(m *client.Message) { _ = m.AckAsync(func(error) {}) })
 	require.NoError(t, err)
-	fill(t, c, queue, bytes)
+	fillLog(t, c, queue, bytes)
 	leader := c.Leader()
 	c.Until("all is acknowledged", func() string {
 		if d := c.Queue(leader, queue).Depth; d > 0 {
@@ -66,7 +66,7 @@ func pass(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 }
 
 // awaitLogBelow waits until no running node's log exceeds max bytes.
-func bounded(c *nodetest.Cluster, max int64) {
+func awaitLogBelow(c *nodetest.Cluster, max int64) {
 	c.Until("the logs are short", func() string {
 		for _, id := range c.Running() {
 			if n := logBytes(c.Status(id)); n > max {
@@ -77,11 +77,11 @@ func bounded(c *nodetest.Cluster, max int64) {
 	})
 }
 
-func TestLogIsShortened(t *testing.T) {
+func TestRetentionTrimsLog(t *testing.T) {
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: small})
+	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	const deep = 40 * segment
-	fill(t, c, "orders", deep)
+	fillLog(t, c, "orders", deep)
 	before := map[string]uint64{}
 	c.Until("the data directories are as large as what is in them", func() string {
 		for _, id := range c.IDs() {
@@ -91,8 +91,8 @@ func TestLogIsShortened(t *testing.T) {
 		}
 		return ""
 	})
-	pass(t, c, "orders", 2*segment)
-	bounded(c, 4*segment) // a follower keeps two
+	fillAndConsume(t, c, "orders", 2*segment)
+	awaitLogBelow(c, 4*segment) // a follower keeps two
 	c.Until("the data directories are small again", func() string {
 		for _, id := range c.IDs() {
 			if n := c.Status(id).Process.StoreBytes; n > before[id]/3 {
@@ -114,32 +114,32 @@ func TestLogIsShortened(t *testing.T) {
 // size.
 func TestDeepStuckQueueDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: small})
+	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	const stuck = 4 * segment
-	fill(t, c, "stuck", stuck)
+	fillLog(t, c, "stuck", stuck)
 	c.Converged() // a message is committed a moment before it is in the index
 	n := c.Queue(c.Leader(), "stuck").Depth
-	pass(t, c, "busy", 80*segment)
-	bounded(c, 4*segment+5*stuck+3*segment)
+	fillAndConsume(t, c, "busy", 80*segment)
+	awaitLogBelow(c, 4*segment+5*stuck+3*segment)
 	c.Converged()
 	for _, id := range c.IDs() {
 		require.Equal(t, n, c.Queue(id, "stuck").Depth, id)
 	}
-	pass(t, c, "stuck", segment)
-	bounded(c, 8*segment) // 4 that are never emptied, 2 of followers, 2 in part
+	fillAndConsume(t, c, "stuck", segment)
+	awaitLogBelow(c, 8*segment) // 4 that are never emptied, 2 of followers, 2 in part
 }
 
 // One unread message does not prevent retention. It survives failovers and index rebuilds.
 func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 	t.Parallel()
-	c := nodetest.Start(t, nodetest.Config{Edit: small})
+	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
 	stuck := c.Traffic("stuck")
 	stuck.Send(1)
 	passed := int64(0)
 	for range 4 {
-		pass(t, c, "busy", 12*segment)
+		fillAndConsume(t, c, "busy", 12*segment)
 		passed += 12 * segment
-		bounded(c, 8*segment) // 4 until it is moved, 2 of followers, 2 in part
+		awaitLogBelow(c, 8*segment) // 4 until it is moved, 2 of followers, 2 in part
 	}
 	require.EqualValues(t, 1, c.Queue(c.Leader(), "stuck").Depth)
 	t.Logf("%d bytes passed", passed)
@@ -148,7 +148,7 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 		leader := c.Leader()
 		c.Stop(leader)
 		require.NotEqual(t, leader, c.Leader())
-		pass(t, c, "busy", 2*segment)
+		fillAndConsume(t, c, "busy", 2*segment)
 		c.StartNodes(leader)
 		c.Converged()
 	})
@@ -167,8 +167,8 @@ func TestStuckMessageDoesNotPinTheLog(t *testing.T) {
 		require.NoError(t, c.Transfer(leader, follower))
 	})
 	stuck.ExactlyOnce()
-	pass(t, c, "busy", 8*segment)
-	bounded(c, 8*segment)
+	fillAndConsume(t, c, "busy", 8*segment)
+	awaitLogBelow(c, 8*segment)
 	c.Converged()
 }
 
@@ -179,53 +179,53 @@ func withoutConsumers(follower, leader adminapi.Queue) adminapi.Queue {
 }
 
 // The leader retains the log for an absent member up to the limit, and trims it beyond that.
-func TestLeaderKeepsWhatAMemberLacks(t *testing.T) {
+func TestLeaderRetainsLogForLaggingMember(t *testing.T) {
 	t.Parallel()
 	const retain = 20 * segment
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		small(cfg)
+		fastRetention(cfg)
 		cfg.RetainBytes = retain
 	}})
 	away := c.Followers(c.Healthy())[0]
-	pass(t, c, "q", 4*segment)
-	bounded(c, 4*segment)
+	fillAndConsume(t, c, "q", 4*segment)
+	awaitLogBelow(c, 4*segment)
 	c.Stop(away)
-	pass(t, c, "q", 10*segment)
+	fillAndConsume(t, c, "q", 10*segment)
 	require.Greater(t, logBytes(c.Status(c.Leader())), int64(9*segment), "kept for the one that is away")
 	c.StartNodes(away)
 	c.Converged()
-	bounded(c, 4*segment)
+	awaitLogBelow(c, 4*segment)
 
 	c.Stop(away)
-	pass(t, c, "q", 30*segment)
-	bounded(c, retain+4*segment)
+	fillAndConsume(t, c, "q", 30*segment)
+	awaitLogBelow(c, retain+4*segment)
 	c.StartNodes(away)
 	c.AwaitEvent(away, adminapi.KindSnapshotFinished, nil)
 	c.Converged()
-	bounded(c, retain+4*segment)
+	awaitLogBelow(c, retain+4*segment)
 }
 
 // A follower's small disk is full of messages that have since been consumed. It recovers by
 // deleting its obsolete log to make space for the leader's snapshot.
-func TestFollowerWhoseOldLogFillsItsDisk(t *testing.T) {
-	beyondShort(t)
+func TestFollowerDeletesObsoleteLogForSnapshot(t *testing.T) {
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) {
-		small(cfg)
+		fastRetention(cfg)
 		cfg.RetainBytes = segment
 		if cfg.ID == "n3" {
 			cfg.FS, cfg.Weight = vfstest.NewDisk(vfs.OS{}, 40*segment), -1
 		}
 	}})
 	require.NotEqual(t, "n3", c.Healthy())
-	fill(t, c, "orders", 80*segment)
+	fillLog(t, c, "orders", 80*segment)
 	c.Until("its disk is full", func() string {
 		if s := c.Status("n3"); !contains(s.Reason, "the disk of n3 is full") {
 			return s.State + ": " + s.Reason
 		}
 		return ""
 	})
-	pass(t, c, "orders", segment)
+	fillAndConsume(t, c, "orders", segment)
 	c.Healthy()
 	c.Converged()
-	bounded(c, 20*segment)
+	awaitLogBelow(c, 20*segment)
 }

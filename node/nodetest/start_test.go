@@ -11,7 +11,7 @@ import (
 	"baton/store"
 )
 
-func TestStartSaysWhatIsWrong(t *testing.T) {
+func TestStartErrorMessages(t *testing.T) {
 	c := nodetest.New(t, nodetest.Config{Nodes: 1})
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

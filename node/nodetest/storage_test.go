@@ -43,7 +43,7 @@ func awaitRecorded(c *nodetest.Cluster, holder, id string) {
 }
 
 func TestRolledBackDiskDoesNotVote(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	for name, wipeZooKeeper := range map[string]bool{"ZooKeeper has the evidence": false, "a peer has the evidence": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,7 +82,7 @@ func TestRolledBackDiskDoesNotVote(t *testing.T) {
 }
 
 func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
@@ -90,8 +90,8 @@ func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 	orders := c.Traffic("orders")
 	orders.Send(300)
 	c.Converged()
-	damage(t, c.NodeConfig(leader).DataDir)
-	damage(t, c.NodeConfig(second).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(second).DataDir)
 	for _, id := range []string{leader, second} {
 		c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of "+intact) })
 	}
@@ -101,7 +101,7 @@ func TestIntactLogRepairsTwoCorruptLogs(t *testing.T) {
 
 // The leader's log is ahead of its only follower by uncommitted batches.
 func TestCorruptLeaderUnderLoadWithOneFollower(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
@@ -110,7 +110,7 @@ func TestCorruptLeaderUnderLoadWithOneFollower(t *testing.T) {
 	orders := c.Traffic("orders")
 	orders.Send(300)
 	stop := orders.Produce(8)
-	damage(t, c.NodeConfig(leader).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
 	c.AwaitEvent(leader, adminapi.KindSnapshotFinished, nil)
 	orders.AwaitReceipts(50)
 	stop()
@@ -119,7 +119,7 @@ func TestCorruptLeaderUnderLoadWithOneFollower(t *testing.T) {
 }
 
 func TestStaleLogIsNotElectedBesideCorruptLogs(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: smallSegments})
 	leader := c.Healthy()
@@ -150,7 +150,7 @@ func TestStaleLogIsNotElectedBesideCorruptLogs(t *testing.T) {
 
 // A batch whose write was torn can look like corruption on every node at once.
 func TestSuspectTailsOnAllNodesNeedNoOperator(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
@@ -179,7 +179,7 @@ func TestSuspectTailsOnAllNodesNeedNoOperator(t *testing.T) {
 }
 
 func TestRestoredNodeMayStartLast(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	source, err := store.Open(store.Config{Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer source.Close()
@@ -238,7 +238,7 @@ func TestRestoredNodeMayStartLast(t *testing.T) {
 
 // The corrupt logs are newer than the intact one, but their tails are readable.
 func TestCorruptLogDonatesItsTail(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: scrubQuickly})
 	leader := c.Healthy()
@@ -248,8 +248,8 @@ func TestCorruptLogDonatesItsTail(t *testing.T) {
 	c.Converged()
 	c.Stop(intact)
 	orders.Send(50)
-	damage(t, c.NodeConfig(leader).DataDir)
-	damage(t, c.NodeConfig(second).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
+	corruptOldestSegment(t, c.NodeConfig(second).DataDir)
 	awaitReason(c, second, "no running voter has an intact log")
 	c.StartNodes(intact)
 	require.Equal(t, intact, c.Healthy())

@@ -18,7 +18,7 @@ import (
 )
 
 // issueNodeCertificates creates the certificate directories of three nodes.
-func folders(t *testing.T) (*certs.Authority, map[string]string) {
+func issueNodeCertificates(t *testing.T) (*certs.Authority, map[string]string) {
 	a, dirs := certstest.Authority(t, "prod", time.Now()), map[string]string{}
 	for _, id := range []string{"n1", "n2", "n3"} {
 		dirs[id] = certstest.TempDir(t, a, certs.Node, id, time.Now(), certs.Lifetime)
@@ -27,8 +27,8 @@ func folders(t *testing.T) (*certs.Authority, map[string]string) {
 }
 
 // Two rolling restarts enable TLS while the cluster serves.
-func TestPlainClusterBecomesATLSCluster(t *testing.T) {
-	_, dirs := folders(t)
+func TestRollingMigrationToTLS(t *testing.T) {
+	_, dirs := issueNodeCertificates(t)
 	c := nodetest.Start(t, nodetest.Config{})
 	orders := c.Traffic("orders")
 	stop := orders.Produce(2)
@@ -50,7 +50,7 @@ func TestPlainClusterBecomesATLSCluster(t *testing.T) {
 }
 
 func TestClusterWithTLS(t *testing.T) {
-	a, dirs := folders(t)
+	a, dirs := issueNodeCertificates(t)
 	c := nodetest.Start(t, nodetest.Config{Edit: func(cfg *node.Config) { cfg.TLS = dirs[cfg.ID] }})
 	leader := c.Healthy()
 	ann := certstest.Keys(t, a, certs.User, "ann")

@@ -22,7 +22,7 @@ import (
 
 // A cluster with authentication fails over, reloads a changed users file, and ignores an invalid
 // one.
-func TestUsers(t *testing.T) {
+func TestPasswordAuthentication(t *testing.T) {
 	passcode, kept := auth.NewPasscode()
 	path := filepath.Join(t.TempDir(), "users.yaml")
 	write := func(list ...auth.Entry) {
@@ -84,8 +84,8 @@ func TestUsers(t *testing.T) {
 }
 
 // A user certificate replaces the password, on the client ports and on the admin port.
-func TestUsersWithCertificates(t *testing.T) {
-	a, dirs := folders(t)
+func TestCertificateAuthentication(t *testing.T) {
+	a, dirs := issueNodeCertificates(t)
 	text, err := auth.Add(nil, auth.Entry{Name: "ann", Role: "view", Send: []string{"/queue/orders"}})
 	require.NoError(t, err)
 	path := filepath.Join(t.TempDir(), "users.yaml")

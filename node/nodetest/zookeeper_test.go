@@ -10,7 +10,7 @@ import (
 )
 
 func TestOnTheRealZooKeeper(t *testing.T) {
-	beyondShort(t)
+	skipUnlessLong(t)
 	c := nodetest.Start(t, nodetest.Config{ZooKeeper: []string{ensembletest.Standalone(t)}})
 	orders := c.Traffic("orders")
 	leader := c.Healthy()

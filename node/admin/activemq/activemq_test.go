@@ -38,7 +38,7 @@ func source() activemq.Source {
 }
 
 // sendRequest sends a request to a server with a node's routes.
-func ask(t *testing.T, s activemq.Source, method, path, body string) string {
+func sendRequest(t *testing.T, s activemq.Source, method, path, body string) string {
 	mux := http.NewServeMux()
 	mux.HandleFunc("/api/jolokia", s.Jolokia)
 	mux.HandleFunc("/api/jolokia/{path...}", s.Jolokia)
@@ -51,7 +51,7 @@ func ask(t *testing.T, s activemq.Source, method, path, body string) string {
 }
 
 // The responses must equal ActiveMQ's, value for value.
-func TestAnswersAreThoseOfActiveMQ(t *testing.T) {
+func TestResponsesMatchActiveMQ(t *testing.T) {
 	text, err := os.ReadFile("testdata/answers.txt")
 	require.NoError(t, err)
 	n := 0
@@ -66,24 +66,24 @@ func TestAnswersAreThoseOfActiveMQ(t *testing.T) {
 		if method == "POST" {
 			path, body = "/", rest
 		}
-		require.JSONEq(t, want, ask(t, source(), method, path, body), asked)
+		require.JSONEq(t, want, sendRequest(t, source(), method, path, body), asked)
 	}
 	require.Greater(t, n, 20)
 }
 
-func TestBrokerHasWhatMonitoringReads(t *testing.T) {
+func TestBrokerMBeanAttributes(t *testing.T) {
 	var got struct{ Value map[string]any }
-	require.NoError(t, json.Unmarshal([]byte(ask(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=amq1", "")), &got))
+	require.NoError(t, json.Unmarshal([]byte(sendRequest(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=amq1", "")), &got))
 	for name, want := range map[string]any{"BrokerName": "amq1", "TotalMessageCount": 5.0, "TotalEnqueueCount": 5.0, "StorePercentUsage": 25.0, "MemoryPercentUsage": 0.0, "TempPercentUsage": 0.0,
 		"UptimeMillis": 60000.0, "Slave": false, "BrokerVersion": "1"} {
 		require.Equal(t, want, got.Value[name], name)
 	}
 	require.Len(t, got.Value["Queues"], 2)
-	require.Contains(t, ask(t, source(), "GET", "/read/java.lang:type=Memory/HeapMemoryUsage/used", ""), `"value":0`)
+	require.Contains(t, sendRequest(t, source(), "GET", "/read/java.lang:type=Memory/HeapMemoryUsage/used", ""), `"value":0`)
 }
 
 // Monitoring tools find durable subscriptions through their topic's MBean.
-func TestTopicsLeadToTheirSubscribers(t *testing.T) {
+func TestTopicMBeanListsSubscribers(t *testing.T) {
 	type names []struct{ ObjectName string }
 	var topic struct {
 		Value struct {
@@ -91,22 +91,22 @@ func TestTopicsLeadToTheirSubscribers(t *testing.T) {
 			Subscriptions names
 		}
 	}
-	require.NoError(t, json.Unmarshal([]byte(ask(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=b,destinationType=Topic,destinationName=news", "")), &topic))
+	require.NoError(t, json.Unmarshal([]byte(sendRequest(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=b,destinationType=Topic,destinationName=news", "")), &topic))
 	require.Equal(t, 5, topic.Value.EnqueueCount)
 	const subscription = "org.apache.activemq:brokerName=b,clientId=cid,consumerId=Durable(cid_dur),destinationName=news,destinationType=Topic,endpoint=Consumer,type=Broker"
 	require.Equal(t, names{{subscription}}, topic.Value.Subscriptions)
-	got := ask(t, source(), "GET", "/read/"+subscription+"/Active,PendingQueueSize,ClientId", "")
+	got := sendRequest(t, source(), "GET", "/read/"+subscription+"/Active,PendingQueueSize,ClientId", "")
 	require.Contains(t, got, `"value":{"Active":false,"ClientId":"cid","PendingQueueSize":4}`)
-	require.Contains(t, ask(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=b/InactiveDurableTopicSubscribers", ""), subscription)
-	every := ask(t, source(), "GET", "/search/org.apache.activemq:brokerName=*,destinationName=*,destinationType=Topic,type=Broker", "")
+	require.Contains(t, sendRequest(t, source(), "GET", "/read/org.apache.activemq:type=Broker,brokerName=b/InactiveDurableTopicSubscribers", ""), subscription)
+	every := sendRequest(t, source(), "GET", "/search/org.apache.activemq:brokerName=*,destinationName=*,destinationType=Topic,type=Broker", "")
 	require.Contains(t, every, `"value":["org.apache.activemq:brokerName=localhost,destinationName=news,destinationType=Topic,type=Broker"]`)
 }
 
-func TestNothingIsChanged(t *testing.T) {
+func TestWriteRequestsAreRejected(t *testing.T) {
 	const queue = `org.apache.activemq:type=Broker,brokerName=localhost,destinationType=Queue,destinationName=orders`
 	for _, got := range []string{
-		ask(t, source(), "GET", "/exec/"+queue+"/purge", ""), ask(t, source(), "GET", "/write/"+queue+"/MaxPageSize/3", ""),
-		ask(t, source(), "POST", "", `{"type":"exec","mbean":"`+queue+`","operation":"purge"}`),
+		sendRequest(t, source(), "GET", "/exec/"+queue+"/purge", ""), sendRequest(t, source(), "GET", "/write/"+queue+"/MaxPageSize/3", ""),
+		sendRequest(t, source(), "POST", "", `{"type":"exec","mbean":"`+queue+`","operation":"purge"}`),
 	} {
 		require.Contains(t, got, `"status":403`)
 		require.Contains(t, got, "this only reads")
@@ -114,25 +114,25 @@ func TestNothingIsChanged(t *testing.T) {
 }
 
 func TestListAndVersion(t *testing.T) {
-	require.Contains(t, ask(t, source(), "GET", "", ""), `"protocol":"7.2"`)
-	require.JSONEq(t, `{"request":{"type":"list"},"value":{"java.lang":"1","org.apache.activemq":"1"},"status":200}`, ask(t, source(), "GET", "/list?maxDepth=1", ""))
-	got := ask(t, source(), "POST", "/", `{"type":"list","path":"org.apache.activemq/brokerName=localhost,destinationName=orders,destinationType=Queue,type=Broker/attr/QueueSize"}`)
+	require.Contains(t, sendRequest(t, source(), "GET", "", ""), `"protocol":"7.2"`)
+	require.JSONEq(t, `{"request":{"type":"list"},"value":{"java.lang":"1","org.apache.activemq":"1"},"status":200}`, sendRequest(t, source(), "GET", "/list?maxDepth=1", ""))
+	got := sendRequest(t, source(), "POST", "/", `{"type":"list","path":"org.apache.activemq/brokerName=localhost,destinationName=orders,destinationType=Queue,type=Broker/attr/QueueSize"}`)
 	require.Contains(t, got, `{"desc":"","rw":false,"type":"long"}`)
-	require.Contains(t, ask(t, source(), "GET", "/list/nowhere", ""), `"status":404`)
+	require.Contains(t, sendRequest(t, source(), "GET", "/list/nowhere", ""), `"status":404`)
 }
 
-func TestOneCallIsBounded(t *testing.T) {
+func TestRequestCostIsBounded(t *testing.T) {
 	s, many := source(), make([]adminapi.Queue, 10_000)
 	for i := range many {
 		many[i].Name = "q"
 	}
 	s.Queues = func() []adminapi.Queue { return many }
 	one := `{"type":"read","mbean":"org.apache.activemq:destinationType=Queue,*","attribute":"QueueSize"}`
-	require.NotContains(t, ask(t, s, "POST", "/", one), "too much")
-	require.Contains(t, ask(t, s, "POST", "/", "["+strings.Repeat(one+",", 50)+one+"]"), "too much")
-	require.Contains(t, ask(t, s, "POST", "/", strings.Repeat(" ", 2<<20)), `"status":400`)
+	require.NotContains(t, sendRequest(t, s, "POST", "/", one), "too much")
+	require.Contains(t, sendRequest(t, s, "POST", "/", "["+strings.Repeat(one+",", 50)+one+"]"), "too much")
+	require.Contains(t, sendRequest(t, s, "POST", "/", strings.Repeat(" ", 2<<20)), `"status":400`)
 	for _, body := range []string{"", "{", "[{}]x", "null", `[null]`, `{"attribute":3}`, `{"type":"read","mbean":":"}`, `{"type":"read","mbean":"a:b"}`, `{"type":"read"}`, `{}{}`, `{},{}`} {
-		require.Contains(t, ask(t, s, "POST", "/", body), `"status":400`, body)
+		require.Contains(t, sendRequest(t, s, "POST", "/", body), `"status":400`, body)
 	}
 }
 

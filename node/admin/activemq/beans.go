@@ -14,19 +14,19 @@ const (
 )
 
 // mbean is a JMX MBean. Its attributes are computed on demand.
-type object struct {
+type mbean struct {
 	name       objectName
 	class      string
 	attributes func() map[string]any
 }
 
 // asReference returns the MBean's name in the form in which other MBeans refer to it.
-func (o *object) named() any { return map[string]any{"objectName": o.name.String()} }
+func (o *mbean) asReference() any { return map[string]any{"objectName": o.name.String()} }
 
 // buildMBeans returns all MBeans of the node, with broker as their brokerName.
-func (s Source) objects(broker string) []*object {
+func (s Source) buildMBeans(broker string) []*mbean {
 	st, every := s.Status(), s.Queues()
-	queues, durables := realQueues(every), s.subscribers(every)
+	queues, durables := realQueues(every), s.listSubscribers(every)
 	name := func(more ...string) objectName {
 		n := objectName{domain: domain, keys: map[string]string{"type": "Broker", brokerKey: broker}}
 		for i := 0; i < len(more); i += 2 {
@@ -34,8 +34,8 @@ func (s Source) objects(broker string) []*object {
 		}
 		return n
 	}
-	all := []*object{
-		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": condition(st)} }},
+	all := []*mbean{
+		{name("service", "Health"), domain + ".broker.jmx.HealthView", func() map[string]any { return map[string]any{"CurrentStatus": healthStatus(st)} }},
 		{objectName{domain: "java.lang", keys: map[string]string{"type": "Memory"}}, "sun.management.MemoryImpl", func() map[string]any {
 			used := st.Process.RSSBytes // reported as the heap, with no maximum
 			return map[string]any{"HeapMemoryUsage": map[string]any{"init": 0, "used": used, "committed": used, "max": -1}}
@@ -45,11 +45,11 @@ func (s Source) objects(broker string) []*object {
 		}},
 	}
 	refs := map[string][]any{"Queues": {}, "Topics": {}, "DurableTopicSubscribers": {}, "InactiveDurableTopicSubscribers": {}}
-	add := func(list string, o *object) {
-		all, refs[list] = append(all, o), append(refs[list], o.named())
+	add := func(list string, o *mbean) {
+		all, refs[list] = append(all, o), append(refs[list], o.asReference())
 	}
 	for i := range queues {
-		add("Queues", &object{name("destinationType", "Queue", "destinationName", inName(queues[i].Name)), domain + ".broker.jmx.QueueView",
+		add("Queues", &mbean{name("destinationType", "Queue", "destinationName", encodeNamePart(queues[i].Name)), domain + ".broker.jmx.QueueView",
 			func() map[string]any { return queueAttributes(&queues[i]) }})
 	}
 	subscriptions := map[string][]any{} // keyed by topic
@@ -58,19 +58,19 @@ func (s Source) objects(broker string) []*object {
 		if d.Consumers == 0 {
 			list = "InactiveDurableTopicSubscribers"
 		}
-		o := &object{name("destinationType", "Topic", "destinationName", inName(d.Destination), "endpoint", "Consumer", "clientId", inName(d.ClientID),
-			"consumerId", "Durable("+inName(d.ClientID+":"+d.Name)+")"), domain + ".broker.jmx.DurableSubscriptionView", func() map[string]any { return subscriberAttributes(d) }}
+		o := &mbean{name("destinationType", "Topic", "destinationName", encodeNamePart(d.Destination), "endpoint", "Consumer", "clientId", encodeNamePart(d.ClientID),
+			"consumerId", "Durable("+encodeNamePart(d.ClientID+":"+d.Name)+")"), domain + ".broker.jmx.DurableSubscriptionView", func() map[string]any { return subscriberAttributes(d) }}
 		add(list, o)
-		subscriptions[d.Destination] = append(subscriptions[d.Destination], o.named())
+		subscriptions[d.Destination] = append(subscriptions[d.Destination], o.asReference())
 	}
-	for _, t := range topics(durables) {
-		add("Topics", &object{name("destinationType", "Topic", "destinationName", inName(t.Name)), domain + ".broker.jmx.TopicView", func() map[string]any {
+	for _, t := range aggregateTopics(durables) {
+		add("Topics", &mbean{name("destinationType", "Topic", "destinationName", encodeNamePart(t.Name)), domain + ".broker.jmx.TopicView", func() map[string]any {
 			a := queueAttributes(&t)
 			a["Subscriptions"] = subscriptions[t.Name]
 			return a
 		}})
 	}
-	return append(all, &object{name(), domain + ".broker.jmx.BrokerView", func() map[string]any {
+	return append(all, &mbean{name(), domain + ".broker.jmx.BrokerView", func() map[string]any {
 		a := brokerAttributes(st, queues)
 		a["BrokerName"] = broker
 		for list, names := range refs {
@@ -90,7 +90,7 @@ func realQueues(all []adminapi.Queue) (out []adminapi.Queue) {
 	return out
 }
 
-func condition(st adminapi.Status) string {
+func healthStatus(st adminapi.Status) string {
 	if st.Reason != "" {
 		return st.Reason
 	}
@@ -99,7 +99,7 @@ func condition(st adminapi.Status) string {
 
 func uptime(st adminapi.Status) time.Duration { return max(st.Now.Sub(st.StartedAt), 0) }
 
-func average(bytes, n uint64) uint64 {
+func averageSize(bytes, n uint64) uint64 {
 	if n == 0 {
 		return 0
 	}
@@ -107,15 +107,15 @@ func average(bytes, n uint64) uint64 {
 }
 
 // dispatchCount returns the number of deliveries from q, including redeliveries.
-func dispatched(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Pending) + q.Redelivered }
+func dispatchCount(q adminapi.Queue) uint64 { return q.Acked + uint64(q.Pending) + q.Redelivered }
 
 func queueAttributes(q *adminapi.Queue) map[string]any {
 	return map[string]any{
 		"Name": q.Name, "QueueSize": q.Depth, "ConsumerCount": q.Consumers, "EnqueueCount": q.Enqueued, "DequeueCount": q.Acked,
-		"DispatchCount": dispatched(*q), "InFlightCount": q.Pending, "ExpiredCount": q.Expired, "Paused": q.Paused,
+		"DispatchCount": dispatchCount(*q), "InFlightCount": q.Pending, "ExpiredCount": q.Expired, "Paused": q.Paused,
 		"MemoryPercentUsage": 0, // messages are on disk
 		"ProducerCount":      0, // ActiveMQ also reports 0 for STOMP producers
-		"BlockedSends":       q.BlockedProducers, "StoreMessageSize": q.Bytes, "AverageMessageSize": average(q.Bytes, q.Depth), "DuplicateFromStoreCount": q.Duplicates,
+		"BlockedSends":       q.BlockedProducers, "StoreMessageSize": q.Bytes, "AverageMessageSize": averageSize(q.Bytes, q.Depth), "DuplicateFromStoreCount": q.Duplicates,
 	}
 }
 
@@ -129,7 +129,7 @@ func brokerAttributes(st adminapi.Status, queues []adminapi.Queue) map[string]an
 		"Uptime": fmt.Sprint(uptime(st).Round(time.Second)), "UptimeMillis": uptime(st).Milliseconds(),
 		"MemoryPercentUsage": st.Usage.Memory.Percent(), "MemoryLimit": st.Usage.Memory.Limit,
 		"StorePercentUsage": st.Usage.Store.Percent(), "StoreLimit": st.Usage.Store.Limit, "TempPercentUsage": 0, "TempLimit": 0, // Baton has no temporary store
-		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": average(bytes, depth),
+		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": averageSize(bytes, depth),
 		"TotalConsumerCount": st.Clients.Subscriptions, "TotalProducerCount": 0, "CurrentConnectionsCount": st.Clients.Connections,
 		"TotalConnectionsCount": st.Clients.Connections, "TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses.Stomp},
 	}

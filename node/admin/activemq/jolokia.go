@@ -20,8 +20,8 @@ const (
 
 	// workBudget bounds the cost of one HTTP request, which may contain many Jolokia requests.
 	// Examining an MBean costs 1, and returning one costs resultCost.
-	workMax     = 5_000_000
-	workAnswers = 50
+	workBudget = 5_000_000
+	resultCost = 50
 )
 
 // Source supplies the node's figures. All fields are required.
@@ -46,7 +46,7 @@ type config struct {
 }
 
 // response is the result of a successful Jolokia request.
-type answer struct {
+type response struct {
 	Request   *request `json:"request,omitempty"`
 	Value     any      `json:"value"`
 	Timestamp int64    `json:"timestamp"` // Unix seconds
@@ -54,19 +54,19 @@ type answer struct {
 }
 
 // errorResponse is the result of a failed Jolokia request.
-type refusal struct {
+type errorResponse struct {
 	Request *request `json:"request,omitempty"`
 	Type    string   `json:"error_type"`
 	Text    string   `json:"error"`
 	Status  int      `json:"status"`
 }
 
-func (r *refusal) Error() string { return r.Text }
+func (r *errorResponse) Error() string { return r.Text }
 
 // jolokiaError returns an errorResponse that names a Java exception class, because some tools check
 // it.
-func refuse(status int, class, format string, args ...any) error {
-	return &refusal{Type: class, Text: class + " : " + fmt.Sprintf(format, args...), Status: status}
+func jolokiaError(status int, class, format string, args ...any) error {
+	return &errorResponse{Type: class, Text: class + " : " + fmt.Sprintf(format, args...), Status: status}
 }
 
 const (
@@ -78,17 +78,17 @@ const (
 // Jolokia serves the Jolokia protocol. The route must put the part of the URL after the agent's
 // path into the path value "path".
 func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
-	v := view{source: s, left: workMax}
+	v := view{source: s, left: workBudget}
 	var out any
 	if r.Method == http.MethodPost {
-		out = v.posted(r)
+		out = v.handlePost(r)
 	} else {
 		path := r.PathValue("path")
 		if path == "" {
 			path = r.URL.Query().Get("p")
 		}
 		q, err := panics.Parse(parsePath, path)
-		out = v.answer(q, err, r)
+		out = v.respondTo(q, err, r)
 	}
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
@@ -131,7 +131,7 @@ func parsePath(path string) (request, error) {
 		q.Path = strings.Join(parts, "/")
 	case "read", "search":
 		if len(parts) == 0 {
-			return q, refuse(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the name of an MBean is missing", q.Type)
+			return q, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid arguments in pathinfo /%s: the name of an MBean is missing", q.Type)
 		}
 		if q.MBean = parts[0]; len(parts) > 1 && q.Type == "read" {
 			if names := strings.Split(parts[1], ","); len(names) > 1 {
@@ -146,7 +146,7 @@ func parsePath(path string) (request, error) {
 }
 
 // handlePost returns the response to a POST body, which holds one request or a list of requests.
-func (v *view) posted(r *http.Request) any {
+func (v *view) handlePost(r *http.Request) any {
 	type form struct {
 		request
 		Attribute json.RawMessage `json:"attribute"`
@@ -165,14 +165,14 @@ func (v *view) posted(r *http.Request) any {
 		err = json.Unmarshal(b, &forms)
 	}
 	if err != nil || !list && len(forms) != 1 {
-		return v.answer(request{}, refuse(http.StatusBadRequest, illegalArgument, "Invalid JSON request (%v)", err), r)
+		return v.respondTo(request{}, jolokiaError(http.StatusBadRequest, illegalArgument, "Invalid JSON request (%v)", err), r)
 	}
 	out := make([]any, 0, len(forms))
 	for _, f := range forms {
 		q := f.request
 		q.Type, q.Config = strings.ToLower(q.Type), f.Config
 		q.Attribute, err = attributeOf(f.Attribute)
-		out = append(out, v.answer(q, err, r))
+		out = append(out, v.respondTo(q, err, r))
 	}
 	if !list {
 		return out[0]
@@ -191,7 +191,7 @@ func attributeOf(b json.RawMessage) (any, error) {
 	}
 	var all []string
 	if err := json.Unmarshal(b, &all); err != nil {
-		return nil, refuse(http.StatusBadRequest, illegalArgument, "attribute is no name and no list of names")
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "attribute is no name and no list of names")
 	}
 	if len(all) == 0 {
 		return nil, nil
@@ -201,7 +201,7 @@ func attributeOf(b json.RawMessage) (any, error) {
 
 // respondTo executes q and returns its response. If err, a parse error, is not nil, it returns an
 // error response instead.
-func (v *view) answer(q request, err error, r *http.Request) any {
+func (v *view) respondTo(q request, err error, r *http.Request) any {
 	if depth, e := strconv.Atoi(r.URL.Query().Get("maxDepth")); e == nil {
 		q.Config.MaxDepth = depth
 	}
@@ -209,14 +209,14 @@ func (v *view) answer(q request, err error, r *http.Request) any {
 	var value any
 	known := err == nil
 	if known {
-		value, err = panics.Parse(v.do, &q) // interprets names and paths of the client, and only reads
+		value, err = panics.Parse(v.executeRequest, &q) // interprets names and paths of the client, and only reads
 	}
 	if err == nil {
-		return answer{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}
+		return response{Request: &q, Value: value, Timestamp: time.Now().Unix(), Status: http.StatusOK}
 	}
-	no := &refusal{}
+	no := &errorResponse{}
 	if !errors.As(err, &no) {
-		no = refuse(http.StatusBadRequest, illegalArgument, "%v", err).(*refusal)
+		no = jolokiaError(http.StatusBadRequest, illegalArgument, "%v", err).(*errorResponse)
 	}
 	if known && no.Status != http.StatusBadRequest {
 		no.Request = &q

@@ -35,7 +35,7 @@ func parseName(text string) (objectName, error) {
 }
 
 // keyProperties formats the keys in sorted order, as Jolokia does.
-func (n objectName) properties() string {
+func (n objectName) keyProperties() string {
 	var parts []string
 	for _, key := range slices.Sorted(maps.Keys(n.keys)) {
 		parts = append(parts, key+"="+n.keys[key])
@@ -46,17 +46,17 @@ func (n objectName) properties() string {
 	return strings.Join(parts, ",")
 }
 
-func (n objectName) String() string { return n.domain + ":" + n.properties() }
+func (n objectName) String() string { return n.domain + ":" + n.keyProperties() }
 
-func (n objectName) pattern() bool { return n.more || strings.ContainsAny(n.String(), "*?") }
+func (n objectName) isPattern() bool { return n.more || strings.ContainsAny(n.String(), "*?") }
 
 // matchesName reports whether the pattern n matches name.
-func (n objectName) matches(name objectName) bool {
-	if !glob(n.domain, name.domain) || len(n.keys) > len(name.keys) || len(n.keys) < len(name.keys) && !n.more {
+func (n objectName) matchesName(name objectName) bool {
+	if !matchGlob(n.domain, name.domain) || len(n.keys) > len(name.keys) || len(n.keys) < len(name.keys) && !n.more {
 		return false
 	}
 	for key, value := range n.keys {
-		if has, ok := name.keys[key]; !ok || !glob(value, has) {
+		if has, ok := name.keys[key]; !ok || !matchGlob(value, has) {
 			return false
 		}
 	}
@@ -65,7 +65,7 @@ func (n objectName) matches(name objectName) bool {
 
 // matchGlob reports whether text matches pattern, in which * matches any text and ? matches any
 // byte.
-func glob(pattern, text string) bool {
+func matchGlob(pattern, text string) bool {
 	star, from := -1, 0 // index of the last * in pattern, and the end of its match in text
 	p := 0
 	for t := 0; t < len(text); {
@@ -87,4 +87,4 @@ func glob(pattern, text string) bool {
 }
 
 // encodeNamePart escapes text for use in an MBean name, as ActiveMQ does.
-var inName = strings.NewReplacer(":", "_", ",", "_", "'", "_", `"`, "_", "?", "&qe;", "=", "&amp;", "*", "&ast;").Replace
+var encodeNamePart = strings.NewReplacer(":", "_", ",", "_", "'", "_", `"`, "_", "?", "&qe;", "=", "&amp;", "*", "&ast;").Replace

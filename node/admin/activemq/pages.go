@@ -8,7 +8,7 @@ import (
 )
 
 // pages copies the line layout of ActiveMQ's pages, because some scripts parse them line by line.
-var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": escape, "dispatched": dispatched}).Parse(`<queues>
+var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": escapeXML, "dispatched": dispatchCount}).Parse(`<queues>
 {{range .}}
 <queue name="{{xml .Name}}">
 
@@ -51,7 +51,7 @@ var pages = template.Must(template.New("queues").Funcs(template.FuncMap{"xml": e
 </subscribers>
 {{end}}`))
 
-func escape(s string) (string, error) {
+func escapeXML(s string) (string, error) {
 	var b bytes.Buffer
 	err := xml.EscapeText(&b, []byte(s))
 	return b.String(), err
@@ -59,22 +59,22 @@ func escape(s string) (string, error) {
 
 // QueuePage serves /admin/xml/queues.jsp.
 func (s Source) QueuePage(w http.ResponseWriter, _ *http.Request) {
-	write(w, "queues", realQueues(s.Queues()))
+	writePage(w, "queues", realQueues(s.Queues()))
 }
 
 // TopicPage serves /admin/xml/topics.jsp. It lists only topics with durable subscriptions, because
 // other topics have no stored figures.
 func (s Source) TopicPage(w http.ResponseWriter, _ *http.Request) {
-	write(w, "topics", topics(s.subscribers(s.Queues())))
+	writePage(w, "topics", aggregateTopics(s.listSubscribers(s.Queues())))
 }
 
 // SubscriberPage serves /admin/xml/subscribers.jsp, which lists the durable subscriptions. The list
 // is empty on a follower.
 func (s Source) SubscriberPage(w http.ResponseWriter, _ *http.Request) {
-	write(w, "subscribers", s.subscribers(s.Queues()))
+	writePage(w, "subscribers", s.listSubscribers(s.Queues()))
 }
 
-func write(w http.ResponseWriter, page string, of any) {
+func writePage(w http.ResponseWriter, page string, of any) {
 	var b bytes.Buffer
 	if err := pages.ExecuteTemplate(&b, page, of); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)

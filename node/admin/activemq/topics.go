@@ -14,7 +14,7 @@ type subscriber struct {
 }
 
 // listSubscribers returns the durable subscriptions, sorted by topic.
-func (s Source) subscribers(queues []adminapi.Queue) []subscriber {
+func (s Source) listSubscribers(queues []adminapi.Queue) []subscriber {
 	figures := map[[2]string]adminapi.Queue{}
 	for _, q := range queues {
 		if q.Subscription != "" {
@@ -33,7 +33,7 @@ func (s Source) subscribers(queues []adminapi.Queue) []subscriber {
 
 // aggregateTopics derives topic figures from durable subscriptions, which must be sorted by topic.
 // The enqueue count is the maximum over the subscriptions, which is exact if one has no selector.
-func topics(all []subscriber) (out []adminapi.Queue) {
+func aggregateTopics(all []subscriber) (out []adminapi.Queue) {
 	for _, d := range all {
 		if len(out) == 0 || out[len(out)-1].Name != d.Destination {
 			out = append(out, adminapi.Queue{Name: d.Destination})
@@ -55,6 +55,6 @@ func subscriberAttributes(d *subscriber) map[string]any {
 		"ClientId": d.ClientID, "SubscriptionName": d.Name, "DestinationName": d.Destination, "Selector": d.Selector, "NoLocal": d.NoLocal,
 		"Active": d.Consumers > 0, "Durable": true, "DestinationTopic": true, "DestinationQueue": false,
 		"PendingQueueSize": d.Depth, "MessageCountAwaitingAcknowledge": d.Figures.Pending, "DispatchedQueueSize": d.Figures.Pending,
-		"DispatchedCounter": dispatched(d.Figures), "EnqueueCounter": d.Figures.Enqueued, "DequeueCounter": d.Figures.Acked,
+		"DispatchedCounter": dispatchCount(d.Figures), "EnqueueCounter": d.Figures.Enqueued, "DequeueCounter": d.Figures.Acked,
 	}
 }

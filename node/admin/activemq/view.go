@@ -11,13 +11,13 @@ import (
 type view struct {
 	source Source
 	broker string // brokerName in the loaded MBeans
-	all    []*object
-	byName map[string]*object
+	all    []*mbean
+	byName map[string]*mbean
 	left   int // remaining part of workBudget
 }
 
 // loadMBeans builds the MBeans for the brokerName in asked, unless they are already loaded.
-func (v *view) load(asked objectName) {
+func (v *view) loadMBeans(asked objectName) {
 	broker := asked.keys[brokerKey]
 	if broker == "" || strings.ContainsAny(broker, "*?") {
 		broker = brokerDefault
@@ -26,9 +26,9 @@ func (v *view) load(asked objectName) {
 		return
 	}
 	if v.byName != nil {
-		v.left -= workAnswers * len(v.all)
+		v.left -= resultCost * len(v.all)
 	}
-	v.broker, v.all, v.byName = broker, v.source.objects(broker), map[string]*object{}
+	v.broker, v.all, v.byName = broker, v.source.buildMBeans(broker), map[string]*mbean{}
 	for _, o := range v.all {
 		v.byName[o.name.String()] = o
 	}
@@ -36,42 +36,42 @@ func (v *view) load(asked objectName) {
 
 // findMBeans returns the MBeans that match a name or pattern. It fails when the work budget is
 // exhausted.
-func (v *view) find(n objectName) ([]*object, error) {
-	v.load(n)
-	var found []*object
-	if !n.pattern() {
+func (v *view) findMBeans(n objectName) ([]*mbean, error) {
+	v.loadMBeans(n)
+	var found []*mbean
+	if !n.isPattern() {
 		if o := v.byName[n.String()]; o != nil {
 			found = append(found, o)
 		}
 	} else {
 		v.left -= len(v.all)
 		for _, o := range v.all {
-			if n.matches(o.name) {
+			if n.matchesName(o.name) {
 				found = append(found, o)
 			}
 		}
 	}
-	if v.left -= workAnswers * len(found); v.left < 0 {
-		return nil, refuse(http.StatusBadRequest, illegalArgument, "this is too much for one call: ask for less")
+	if v.left -= resultCost * len(found); v.left < 0 {
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "this is too much for one call: ask for less")
 	}
 	return found, nil
 }
 
 // executeRequest returns the value that q asks for. It also normalizes q.MBean to sorted key order.
-func (v *view) do(q *request) (any, error) {
+func (v *view) executeRequest(q *request) (any, error) {
 	switch q.Type {
 	case "version":
 		return map[string]any{"agent": v.source.Status().Version, "protocol": "7.2", "config": map[string]any{},
 			"info": map[string]any{"product": "baton", "vendor": "baton", "version": v.source.Status().Version}}, nil
 	case "list":
-		return v.list(q)
+		return v.listMBeans(q)
 	case "read", "search":
 	case "":
-		return nil, refuse(http.StatusBadRequest, illegalArgument, "No type given")
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "No type given")
 	case "exec", "write", "notification":
-		return nil, refuse(http.StatusForbidden, "java.lang.SecurityException", "%s is not allowed: this only reads", q.Type)
+		return nil, jolokiaError(http.StatusForbidden, "java.lang.SecurityException", "%s is not allowed: this only reads", q.Type)
 	default:
-		return nil, refuse(http.StatusBadRequest, illegalArgument, "No type with name '%s' exists", q.Type)
+		return nil, jolokiaError(http.StatusBadRequest, illegalArgument, "No type with name '%s' exists", q.Type)
 	}
 	name, err := parseName(q.MBean)
 	if err != nil {
@@ -79,7 +79,7 @@ func (v *view) do(q *request) (any, error) {
 	}
 	asked := q.MBean
 	q.MBean = name.String()
-	found, err := v.find(name)
+	found, err := v.findMBeans(name)
 	if err != nil {
 		return nil, err
 	}
@@ -90,45 +90,45 @@ func (v *view) do(q *request) (any, error) {
 		}
 		return names, nil
 	}
-	if !name.pattern() {
+	if !name.isPattern() {
 		if len(found) == 0 {
-			return nil, refuse(http.StatusNotFound, noInstance, "%s", asked)
+			return nil, jolokiaError(http.StatusNotFound, noInstance, "%s", asked)
 		}
-		return read(found[0], q)
+		return readAttributes(found[0], q)
 	}
 	return readAll(found, asked, q)
 }
 
 // readAttributes returns the requested attribute of o, or a map if q requests several.
-func read(o *object, q *request) (any, error) {
+func readAttributes(o *mbean, q *request) (any, error) {
 	all := o.attributes()
 	switch want := q.Attribute.(type) {
 	case string:
 		value, ok := all[want]
 		if !ok {
-			return nil, refuse(http.StatusNotFound, noAttribute, "No such attribute: %s", want)
+			return nil, jolokiaError(http.StatusNotFound, noAttribute, "No such attribute: %s", want)
 		}
-		return walk(value, q.Path)
+		return selectPath(value, q.Path)
 	case []string:
 		out := map[string]any{}
 		for _, name := range want {
 			value, ok := all[name]
 			switch {
 			case !ok && !q.Config.IgnoreErrors:
-				return nil, refuse(http.StatusNotFound, noAttribute, "No such attribute: %s", name)
+				return nil, jolokiaError(http.StatusNotFound, noAttribute, "No such attribute: %s", name)
 			case !ok:
 				value = fmt.Sprintf("ERROR: No such attribute: %s (class %s)", name, noAttribute)
 			}
 			out[name] = value
 		}
-		return walk(out, q.Path)
+		return selectPath(out, q.Path)
 	}
-	return walk(all, q.Path)
+	return selectPath(all, q.Path)
 }
 
 // readAll returns the requested attributes, keyed by MBean name. It omits MBeans that have none of
 // them.
-func readAll(found []*object, asked string, q *request) (any, error) {
+func readAll(found []*mbean, asked string, q *request) (any, error) {
 	want, _ := q.Attribute.([]string)
 	if one, ok := q.Attribute.(string); ok {
 		want = []string{one}
@@ -150,13 +150,13 @@ func readAll(found []*object, asked string, q *request) (any, error) {
 		out[o.name.String()] = all
 	}
 	if len(out) == 0 {
-		return nil, refuse(http.StatusNotFound, noInstance, "No MBean with pattern %s found for reading attributes", asked)
+		return nil, jolokiaError(http.StatusNotFound, noInstance, "No MBean with pattern %s found for reading attributes", asked)
 	}
-	return walk(out, q.Path)
+	return selectPath(out, q.Path)
 }
 
 // selectPath returns the element of value at a Jolokia inner path.
-func walk(value any, path string) (any, error) {
+func selectPath(value any, path string) (any, error) {
 	if path == "" {
 		return value, nil
 	}
@@ -173,14 +173,14 @@ func walk(value any, path string) (any, error) {
 				continue
 			}
 		}
-		return nil, refuse(http.StatusNotFound, illegalArgument, "There is no '%s' in the path %s", step, path)
+		return nil, jolokiaError(http.StatusNotFound, illegalArgument, "There is no '%s' in the path %s", step, path)
 	}
 	return value, nil
 }
 
 // listMBeans returns the metadata of all MBeans, keyed by domain and then by key properties.
-func (v *view) list(q *request) (any, error) {
-	found, err := v.find(objectName{domain: "*", more: true})
+func (v *view) listMBeans(q *request) (any, error) {
+	found, err := v.findMBeans(objectName{domain: "*", more: true})
 	if err != nil {
 		return nil, err
 	}
@@ -195,17 +195,17 @@ func (v *view) list(q *request) (any, error) {
 			of = map[string]any{}
 			all[o.name.domain] = of
 		}
-		of[o.name.properties()] = map[string]any{"attr": attributes, "op": map[string]any{}, "class": o.class, "desc": ""}
+		of[o.name.keyProperties()] = map[string]any{"attr": attributes, "op": map[string]any{}, "class": o.class, "desc": ""}
 	}
-	value, err := walk(all, q.Path)
+	value, err := selectPath(all, q.Path)
 	if err != nil || q.Config.MaxDepth <= 0 {
 		return value, err
 	}
-	return cut(value, q.Config.MaxDepth), nil
+	return limitDepth(value, q.Config.MaxDepth), nil
 }
 
 // limitDepth replaces maps that are nested deeper than depth with "1", as Jolokia does.
-func cut(value any, depth int) any {
+func limitDepth(value any, depth int) any {
 	in, ok := value.(map[string]any)
 	if !ok {
 		return value
@@ -215,7 +215,7 @@ func cut(value any, depth int) any {
 	}
 	out := make(map[string]any, len(in))
 	for name, x := range in {
-		out[name] = cut(x, depth-1)
+		out[name] = limitDepth(x, depth-1)
 	}
 	return out
 }

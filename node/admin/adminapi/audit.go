@@ -28,5 +28,5 @@ const Anybody = "anybody"
 // Audit returns the node's most recent audit log entries, oldest first.
 func (c *Client) Audit(ctx context.Context) ([]Change, error) {
 	var list []Change
-	return list, c.call(ctx, http.MethodGet, "/v1/audit", nil, &list)
+	return list, c.callJSON(ctx, http.MethodGet, "/v1/audit", nil, &list)
 }

@@ -9,7 +9,7 @@ import (
 // Backup streams a backup file from the leader. The caller must close the reader, and should verify
 // the file's checksums.
 func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
-	resp, err := c.do(ctx, http.MethodGet, "/v1/backup", nil, nil)
+	resp, err := c.doRequest(ctx, http.MethodGet, "/v1/backup", nil, nil)
 	if err != nil {
 		return nil, err
 	}

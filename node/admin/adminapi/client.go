@@ -23,44 +23,44 @@ type Client struct {
 }
 
 // maxResponseSize is the maximum size of a JSON response, in bytes.
-const answerMax = 64 << 20
+const maxResponseSize = 64 << 20
 
 // Status returns the node's status.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	var s Status
-	return s, c.call(ctx, http.MethodGet, "/v1/status", nil, &s)
+	return s, c.callJSON(ctx, http.MethodGet, "/v1/status", nil, &s)
 }
 
 // Passage returns when the node wrote, flushed, committed and applied the record that starts at
 // position.
 func (c *Client) Passage(ctx context.Context, position uint64) (Passage, error) {
 	var p Passage
-	return p, c.call(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
+	return p, c.callJSON(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
 }
 
 // Claim announces that the process at the admin address by wants to join with the node's ID. It
 // returns the identity of the responding process. The ID is in use if that process has it.
 func (c *Client) Claim(ctx context.Context, by string) (id Identity, err error) {
-	return id, c.call(ctx, http.MethodGet, "/v1/identity", url.Values{"claimed-by": {by}}, &id)
+	return id, c.callJSON(ctx, http.MethodGet, "/v1/identity", url.Values{"claimed-by": {by}}, &id)
 }
 
 // Queues returns all queues, sorted by name.
 func (c *Client) Queues(ctx context.Context) ([]Queue, error) {
 	var q []Queue
-	return q, c.call(ctx, http.MethodGet, "/v1/queues", nil, &q)
+	return q, c.callJSON(ctx, http.MethodGet, "/v1/queues", nil, &q)
 }
 
 // Log returns the retained log lines with a sequence number greater than after. If after is beyond
 // the last line, as it can be after a restart, Log returns all lines.
 func (c *Client) Log(ctx context.Context, after uint64) ([]LogLine, error) {
 	var l []LogLine
-	return l, c.call(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
+	return l, c.callJSON(ctx, http.MethodGet, "/v1/log", url.Values{"after": {strconv.FormatUint(after, 10)}}, &l)
 }
 
 // Transfer asks the leader to transfer leadership to the node to. If to is empty, the leader
 // chooses a follower.
 func (c *Client) Transfer(ctx context.Context, to string) error {
-	return c.call(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
+	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
 }
 
 // CodeNotNow is the [Error] code of a temporary failure. The caller may retry with the current
@@ -73,13 +73,13 @@ var ErrNotNow = errors.New("cannot do that now")
 // ChangeMembers asks the leader to add the nodes in join and remove those in leave. It returns the
 // target members. The change completes later, when the new nodes have caught up.
 func (c *Client) ChangeMembers(ctx context.Context, join, leave []string) (wanted []string, err error) {
-	err = c.call(ctx, http.MethodPost, "/v1/members", url.Values{"join": join, "leave": leave}, &wanted)
+	err = c.callJSON(ctx, http.MethodPost, "/v1/members", url.Values{"join": join, "leave": leave}, &wanted)
 	return wanted, err
 }
 
 // Shutdown asks the node to stop gracefully. It returns before the node has stopped.
 func (c *Client) Shutdown(ctx context.Context) error {
-	return c.call(ctx, http.MethodPost, "/v1/shutdown", nil, nil)
+	return c.callJSON(ctx, http.MethodPost, "/v1/shutdown", nil, nil)
 }
 
 // Events calls fn for each event with a sequence number greater than after, oldest first, on the
@@ -87,7 +87,7 @@ func (c *Client) Shutdown(ctx context.Context) error {
 // error.
 func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}}
-	resp, err := c.do(ctx, http.MethodGet, "/v1/events", q, nil)
+	resp, err := c.doRequest(ctx, http.MethodGet, "/v1/events", q, nil)
 	if err != nil {
 		return err
 	}
@@ -112,7 +112,7 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 }
 
 // statusTimeout bounds the status request that precedes each event stream.
-const askTimeout = time.Second
+const statusTimeout = time.Second
 
 // Follow calls fn once for each event of the node until ctx ends, across reconnections and node
 // restarts. It reconnects with exponential backoff from retry up to 2 s. A receive from again
@@ -121,7 +121,7 @@ const askTimeout = time.Second
 func (c *Client) Follow(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
 	after, of, wait := uint64(0), Status{}, retry
 	for ctx.Err() == nil {
-		call, cancel := context.WithTimeout(ctx, askTimeout)
+		call, cancel := context.WithTimeout(ctx, statusTimeout)
 		st, err := c.Status(call)
 		cancel()
 		if err == nil {
@@ -129,7 +129,7 @@ func (c *Client) Follow(ctx context.Context, retry time.Duration, again <-chan s
 				after, of = 0, st
 			}
 			begun := time.Now()
-			after = c.stream(ctx, after, again, fn)
+			after = c.readEventStream(ctx, after, again, fn)
 			if time.Since(begun) > time.Second {
 				wait = retry
 			}
@@ -146,7 +146,7 @@ func (c *Client) Follow(ctx context.Context, retry time.Duration, again <-chan s
 
 // readEventStream reads events until the stream ends or again is signaled. It returns the last
 // sequence number seen.
-func (c *Client) stream(ctx context.Context, after uint64, again <-chan struct{}, fn func(Event)) uint64 {
+func (c *Client) readEventStream(ctx context.Context, after uint64, again <-chan struct{}, fn func(Event)) uint64 {
 	ctx, cancel := context.WithCancel(ctx)
 	ended := make(chan struct{})
 	go func() { // exits before this function returns
@@ -166,13 +166,13 @@ func (c *Client) stream(ctx context.Context, after uint64, again <-chan struct{}
 	return after
 }
 
-func (c *Client) call(ctx context.Context, method, path string, q url.Values, out any) error {
-	resp, err := c.do(ctx, method, path, q, nil)
+func (c *Client) callJSON(ctx context.Context, method, path string, q url.Values, out any) error {
+	resp, err := c.doRequest(ctx, method, path, q, nil)
 	if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, answerMax))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseSize))
 	if err != nil {
 		return fmt.Errorf("read answer of %s: %w", c.Address, err)
 	}
@@ -187,7 +187,7 @@ func (c *Client) call(ctx context.Context, method, path string, q url.Values, ou
 
 // doRequest sends a request and converts a status other than 2xx to an error. The path must already
 // be escaped.
-func (c *Client) do(ctx context.Context, method, path string, q url.Values, body io.Reader) (*http.Response, error) {
+func (c *Client) doRequest(ctx context.Context, method, path string, q url.Values, body io.Reader) (*http.Response, error) {
 	u := "http://" + c.Address + path
 	if len(q) > 0 {
 		u += "?" + q.Encode()

@@ -10,7 +10,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-func TestACommandThatANodeDoesNotKnow(t *testing.T) {
+func TestUnknownEndpointSuggestsUpgrade(t *testing.T) {
 	older := httptest.NewServer(http.NotFoundHandler())
 	defer older.Close()
 	_, err := (&adminapi.Client{Address: older.Listener.Addr().String()}).Backup(t.Context())

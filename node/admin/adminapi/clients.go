@@ -57,9 +57,9 @@ type Consumer struct {
 // returns only the consumers of that queue, with the figures for that queue.
 func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, error) {
 	q := url.Values{}
-	set(q, "queue", queue)
+	setString(q, "queue", queue)
 	var list []Connection
-	return list, c.call(ctx, http.MethodGet, "/v1/clients", q, &list)
+	return list, c.callJSON(ctx, http.MethodGet, "/v1/clients", q, &list)
 }
 
 // Disconnect closes a client connection. Its unacknowledged messages return to their queues. The
@@ -68,7 +68,7 @@ func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, e
 func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duration) error {
 	q := url.Values{}
 	setNumber(q, "keep-out-ms", keepOut.Milliseconds())
-	return c.call(ctx, http.MethodDelete, "/v1/clients/"+strconv.FormatUint(id, 10), q, nil)
+	return c.callJSON(ctx, http.MethodDelete, "/v1/clients/"+strconv.FormatUint(id, 10), q, nil)
 }
 
 // KeepOutMax is the longest time for which a disconnected client can be blocked.

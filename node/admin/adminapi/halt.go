@@ -73,7 +73,7 @@ type Skip struct {
 // Skip asks the leader to commit the decision to ignore a batch. It returns when the leader has
 // passed the batch. The leader then serves clients, unless it halts at another batch.
 func (c *Client) Skip(ctx context.Context, s Skip) error {
-	resp, err := c.send(ctx, http.MethodPost, "/v1/skip", nil, s)
+	resp, err := c.sendJSON(ctx, http.MethodPost, "/v1/skip", nil, s)
 	if err != nil {
 		return err
 	}

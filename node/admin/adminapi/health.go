@@ -55,7 +55,7 @@ func Judge(members []string, nodes []Answer) Health {
 	l := h.Leader
 	switch {
 	case l == nil:
-		h.Reason = leaderless(nodes)
+		h.Reason = explainNoLeader(nodes)
 	case l.Halt != nil:
 		h.Reason = l.Node + " leads, " + l.Halt.String()
 	case l.State == StatePromoting:
@@ -64,7 +64,7 @@ func Judge(members []string, nodes []Answer) Health {
 		h.Condition, h.Reason = LeftAlone, fmt.Sprintf("%s leads without a quorum (%d of %d): producers wait", l.Node, l.Quorum.Have, l.Quorum.Size)
 	default:
 		h.Condition = Healthy
-		replicas, sessions := replicas(nodes, l), sessions(nodes, l)
+		replicas, sessions := replicaProblems(nodes, l), sessionProblems(nodes, l)
 		if alarms := strings.Join(l.Alarms, "; "); alarms != "" {
 			replicas = strings.TrimPrefix(replicas+"; "+alarms, "; ")
 		}
@@ -85,7 +85,7 @@ func (s *Status) takesPart() bool {
 }
 
 // explainNoLeader explains why there is no leader, and lists the unreachable nodes.
-func leaderless(nodes []Answer) string {
+func explainNoLeader(nodes []Answer) string {
 	why, silent := "no node says that it leads", ""
 	for _, n := range nodes {
 		switch {
@@ -100,13 +100,13 @@ func leaderless(nodes []Answer) string {
 }
 
 // replicaProblems describes the replicas that are not in sync with leader l, or returns "".
-func replicas(nodes []Answer, l *Status) string {
+func replicaProblems(nodes []Answer, l *Status) string {
 	var bad []string
 	excused := 0
 	for _, n := range nodes {
 		if n.Excused {
 			excused++
-		} else if why := n.fault(l); why != "" {
+		} else if why := n.replicaProblem(l); why != "" {
 			bad = append(bad, n.Node+" "+why)
 		}
 	}
@@ -118,7 +118,7 @@ func replicas(nodes []Answer, l *Status) string {
 }
 
 // replicaProblem explains why the node is not an in-sync replica of leader l, or returns "".
-func (n Answer) fault(l *Status) string {
+func (n Answer) replicaProblem(l *Status) string {
 	s := n.Status
 	switch {
 	case s == nil:
@@ -173,12 +173,12 @@ func Misfits(nodes []Answer, l *Status) (list []string) {
 }
 
 // sessionProblems describes the nodes that have lost their ZooKeeper session, or returns "".
-func sessions(nodes []Answer, l *Status) string {
+func sessionProblems(nodes []Answer, l *Status) string {
 	var lost []string
 	others := false // at least one node has a session
 	for _, n := range nodes {
 		switch {
-		case n.Excused, n.Status == nil, n.fault(l) != "": // already reported as a replica problem
+		case n.Excused, n.Status == nil, n.replicaProblem(l) != "": // already reported as a replica problem
 		case n.Status.ZooKeeper.Connected:
 			others = true
 		default:

@@ -9,7 +9,7 @@ import (
 )
 
 // The reason must list every problem.
-func TestJudge(t *testing.T) {
+func TestClusterHealthAssessment(t *testing.T) {
 	const serves = adminapi.StateServing
 	for name, c := range map[string]struct {
 		change func(n []adminapi.Answer)

@@ -124,12 +124,12 @@ type Subscription struct {
 }
 
 // queuePath returns the URL path for an operation on a queue. The name may contain any character.
-func queuePath(queue, verb string) string { return "/v1/queues/" + escape(queue) + verb }
+func queuePath(queue, verb string) string { return "/v1/queues/" + escapeName(queue) + verb }
 
 // escapeName encodes a name as a path segment. It prefixes a tilde to ".", ".." and "/", which
 // servers would normalize away, and to names that start with a tilde. [ParseName] removes the
 // prefix.
-func escape(name string) string {
+func escapeName(name string) string {
 	if name == "." || name == ".." || name == "/" || strings.HasPrefix(name, "~") {
 		name = "~" + name
 	}
@@ -143,15 +143,15 @@ func ParseName(segment string) string { return strings.TrimPrefix(segment, "~") 
 // Browse returns one page of a queue from the leader, without consuming messages.
 func (c *Client) Browse(ctx context.Context, queue string, b Browse) (Page, error) {
 	q := url.Values{}
-	set(q, "after", b.After)
+	setString(q, "after", b.After)
 	setNumber(q, "limit", int64(b.Limit))
 	if b.Body != 0 {
 		q.Set("body", strconv.Itoa(max(b.Body, 0)))
 	}
-	set(q, "selector", b.Selector)
-	set(q, "text", b.Text)
+	setString(q, "selector", b.Selector)
+	setString(q, "text", b.Text)
 	var p Page
-	return p, c.call(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &p)
+	return p, c.callJSON(ctx, http.MethodGet, queuePath(queue, "/messages"), q, &p)
 }
 
 // Publish adds a message to a queue, and returns its ID after the commit.
@@ -159,7 +159,7 @@ func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id strin
 	var out struct {
 		ID string `json:"id"`
 	}
-	resp, err := c.send(ctx, http.MethodPost, queuePath(queue, "/messages"), nil, m)
+	resp, err := c.sendJSON(ctx, http.MethodPost, queuePath(queue, "/messages"), nil, m)
 	if err != nil {
 		return "", err
 	}
@@ -171,12 +171,12 @@ func (c *Client) Publish(ctx context.Context, queue string, m Publish) (id strin
 // Purge deletes all messages of a queue, except delivered ones that await acknowledgement. It
 // reports progress to fn, which may be nil.
 func (c *Client) Purge(ctx context.Context, queue string, fn func(Progress)) (Progress, error) {
-	return c.follow(ctx, queuePath(queue, "/purge"), nil, fn)
+	return c.postWithProgress(ctx, queuePath(queue, "/purge"), nil, fn)
 }
 
 // Remove is like [Client.Purge], but deletes only the messages in refs, which must not be empty.
 func (c *Client) Remove(ctx context.Context, queue string, refs []string, fn func(Progress)) (Progress, error) {
-	return c.follow(ctx, queuePath(queue, "/purge"), Purge{refs}, fn)
+	return c.postWithProgress(ctx, queuePath(queue, "/purge"), Purge{refs}, fn)
 }
 
 // PauseQueue pauses or resumes delivery from a queue. The setting survives failover.
@@ -185,33 +185,33 @@ func (c *Client) PauseQueue(ctx context.Context, queue string, paused bool) erro
 	if paused {
 		verb = "/pause"
 	}
-	return c.call(ctx, http.MethodPost, queuePath(queue, verb), nil, nil)
+	return c.callJSON(ctx, http.MethodPost, queuePath(queue, verb), nil, nil)
 }
 
 // MoveMessages moves messages out of a queue. It reports progress to fn, which may be nil.
 func (c *Client) MoveMessages(ctx context.Context, queue string, m Move, fn func(Progress)) (Progress, error) {
-	return c.follow(ctx, queuePath(queue, "/move"), m, fn)
+	return c.postWithProgress(ctx, queuePath(queue, "/move"), m, fn)
 }
 
 // DeleteQueue deletes an empty queue.
 func (c *Client) DeleteQueue(ctx context.Context, queue string) error {
-	return c.call(ctx, http.MethodDelete, queuePath(queue, ""), nil, nil)
+	return c.callJSON(ctx, http.MethodDelete, queuePath(queue, ""), nil, nil)
 }
 
 // Subscriptions returns the durable subscriptions, sorted by client ID and name.
 func (c *Client) Subscriptions(ctx context.Context) ([]Subscription, error) {
 	var s []Subscription
-	return s, c.call(ctx, http.MethodGet, "/v1/subscriptions", nil, &s)
+	return s, c.callJSON(ctx, http.MethodGet, "/v1/subscriptions", nil, &s)
 }
 
 // Unsubscribe deletes an inactive durable subscription and its messages.
 func (c *Client) Unsubscribe(ctx context.Context, clientID, name string) error {
-	return c.call(ctx, http.MethodDelete, "/v1/subscriptions/"+escape(clientID)+"/"+escape(name), nil, nil)
+	return c.callJSON(ctx, http.MethodDelete, "/v1/subscriptions/"+escapeName(clientID)+"/"+escapeName(name), nil, nil)
 }
 
 // postWithProgress sends a POST request and reads the progress reports until the last one.
-func (c *Client) follow(ctx context.Context, path string, body any, fn func(Progress)) (p Progress, err error) {
-	resp, err := c.send(ctx, http.MethodPost, path, nil, body)
+func (c *Client) postWithProgress(ctx context.Context, path string, body any, fn func(Progress)) (p Progress, err error) {
+	resp, err := c.sendJSON(ctx, http.MethodPost, path, nil, body)
 	if err != nil {
 		return p, err
 	}
@@ -240,13 +240,13 @@ func (c *Client) follow(ctx context.Context, path string, body any, fn func(Prog
 }
 
 // sendJSON is like doRequest, but encodes body as JSON. The body may be nil.
-func (c *Client) send(ctx context.Context, method, path string, q url.Values, body any) (*http.Response, error) {
+func (c *Client) sendJSON(ctx context.Context, method, path string, q url.Values, body any) (*http.Response, error) {
 	if body == nil {
-		return c.do(ctx, method, path, q, nil)
+		return c.doRequest(ctx, method, path, q, nil)
 	}
 	b, err := json.Marshal(body)
 	if err != nil {
 		return nil, fmt.Errorf("encode request to %s: %w", c.Address, err)
 	}
-	return c.do(ctx, method, path, q, bytes.NewReader(b))
+	return c.doRequest(ctx, method, path, q, bytes.NewReader(b))
 }

@@ -79,27 +79,27 @@ func (p PickSchedules) Valid() bool {
 // Schedules returns one page of scheduled messages from the leader.
 func (c *Client) Schedules(ctx context.Context, l ListSchedules) (SchedulePage, error) {
 	q := url.Values{}
-	set(q, "queue", l.Queue)
-	set(q, "after", l.After)
+	setString(q, "queue", l.Queue)
+	setString(q, "after", l.After)
 	setNumber(q, "limit", int64(l.Limit))
 	setNumber(q, "body", int64(l.Body))
 	var p SchedulePage
-	return p, c.call(ctx, http.MethodGet, "/v1/schedules", q, &p)
+	return p, c.callJSON(ctx, http.MethodGet, "/v1/schedules", q, &p)
 }
 
 // RemoveSchedules deletes scheduled messages and returns their number. None of them is delivered
 // afterwards.
 func (c *Client) RemoveSchedules(ctx context.Context, p PickSchedules) (removed int, err error) {
 	q := url.Values{}
-	set(q, "id", p.ID)
-	set(q, "queue", p.Queue)
+	setString(q, "id", p.ID)
+	setString(q, "queue", p.Queue)
 	setNumber(q, "from", p.From)
 	setNumber(q, "until", p.Until)
 	if p.All {
 		q.Set("all", "true")
 	}
 	var out Removed
-	err = c.call(ctx, http.MethodDelete, "/v1/schedules", q, &out)
+	err = c.callJSON(ctx, http.MethodDelete, "/v1/schedules", q, &out)
 	return out.Removed, err
 }
 
@@ -108,7 +108,7 @@ type Removed struct {
 	Removed int `json:"removed"`
 }
 
-func set(q url.Values, name, value string) {
+func setString(q url.Values, name, value string) {
 	if value != "" {
 		q.Set(name, value)
 	}

@@ -18,7 +18,7 @@ type Transaction struct {
 
 // Transactions returns the prepared transactions, oldest first.
 func (c *Client) Transactions(ctx context.Context) (list []Transaction, err error) {
-	return list, c.call(ctx, http.MethodGet, "/v1/transactions", nil, &list)
+	return list, c.callJSON(ctx, http.MethodGet, "/v1/transactions", nil, &list)
 }
 
 // Decide commits a prepared transaction, or rolls it back if commit is false.
@@ -27,5 +27,5 @@ func (c *Client) Decide(ctx context.Context, id string, commit bool) error {
 	if commit {
 		verb = "commit"
 	}
-	return c.call(ctx, http.MethodPost, "/v1/transactions/"+url.PathEscape(id)+"/"+verb, nil, nil)
+	return c.callJSON(ctx, http.MethodPost, "/v1/transactions/"+url.PathEscape(id)+"/"+verb, nil, nil)
 }

@@ -21,10 +21,10 @@ import (
 )
 
 const (
-	kept     = 1000    // entries kept in memory
-	fileMax  = 1 << 20 // bytes per file
-	waitMost = 1000    // entries queued for the file
-	patience = time.Second
+	maxEntries   = 1000    // entries kept in memory
+	fileMax      = 1 << 20 // bytes per file
+	maxQueued    = 1000    // entries queued for the file
+	closeTimeout = time.Second
 )
 
 // Log is the audit log of one node. It is safe for concurrent use. A nil Log discards all entries.
@@ -42,8 +42,8 @@ type Log struct {
 // logged, because they must not stop the node. The caller must call [Log.Close].
 func Open(path, node string, log *slog.Logger) *Log {
 	l := &Log{node: node, path: path, log: cmp.Or(log, slog.New(slog.DiscardHandler)),
-		lines: make(chan []byte, waitMost), end: make(chan struct{}), done: make(chan struct{})}
-	for _, p := range []string{earlier(path), path} {
+		lines: make(chan []byte, maxQueued), end: make(chan struct{}), done: make(chan struct{})}
+	for _, p := range []string{rotatedPath(path), path} {
 		text, err := os.ReadFile(p)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			l.log.Warn("earlier changes are not known", "err", err)
@@ -51,7 +51,7 @@ func Open(path, node string, log *slog.Logger) *Log {
 		for line := range bytes.Lines(text) {
 			var c adminapi.Change
 			if json.Unmarshal(line, &c) == nil { // skips a line that a crash left incomplete
-				l.keep(c)
+				l.addToList(c)
 			}
 		}
 		if p == path && len(text) > 0 && !bytes.HasSuffix(text, []byte{'\n'}) {
@@ -62,13 +62,13 @@ func Open(path, node string, log *slog.Logger) *Log {
 	return l
 }
 
-func earlier(path string) string { return path + ".1" }
+func rotatedPath(path string) string { return path + ".1" }
 
-func (l *Log) keep(c adminapi.Change) {
+func (l *Log) addToList(c adminapi.Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.list = append(l.list, c); len(l.list) > kept {
-		l.list = slices.Delete(l.list, 0, len(l.list)-kept)
+	if l.list = append(l.list, c); len(l.list) > maxEntries {
+		l.list = slices.Delete(l.list, 0, len(l.list)-maxEntries)
 	}
 }
 
@@ -79,7 +79,7 @@ func (l *Log) Add(c adminapi.Change, more ...any) {
 	}
 	l.Tell(c, more...)
 	c.At, c.Node = time.Now().UTC(), l.node
-	l.keep(c)
+	l.addToList(c)
 	line, err := json.Marshal(c)
 	if err != nil {
 		panic(err) // an entry contains only strings and numbers
@@ -122,7 +122,7 @@ func (l *Log) Close() {
 	close(l.end)
 	select {
 	case <-l.done:
-	case <-time.After(patience):
+	case <-time.After(closeTimeout):
 	}
 }
 
@@ -143,7 +143,7 @@ func (l *Log) runWrite() {
 			}
 		}
 		var err error
-		if f, err = l.write(f, line); err != nil {
+		if f, err = l.appendLine(f, line); err != nil {
 			l.log.Warn("a change is missing in the file of changes", "err", err)
 		}
 	}
@@ -151,9 +151,9 @@ func (l *Log) runWrite() {
 
 // appendLine appends line to the file, and rotates the file first if it is full. It opens the file
 // if f is nil, and returns the file for the next call.
-func (l *Log) write(f *os.File, line []byte) (*os.File, error) {
+func (l *Log) appendLine(f *os.File, line []byte) (*os.File, error) {
 	if st, err := os.Stat(l.path); err == nil && st.Size()+int64(len(line)) > fileMax {
-		if err := os.Rename(l.path, earlier(l.path)); err != nil {
+		if err := os.Rename(l.path, rotatedPath(l.path)); err != nil {
 			return f, err
 		}
 		f.Close()

@@ -14,7 +14,7 @@ import (
 	"baton/node/admin/audit"
 )
 
-func TestChangesOutliveTheProcess(t *testing.T) {
+func TestAuditLogSurvivesRestart(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.jsonl")
 	var log strings.Builder
 	l := audit.Open(path, "n1", slog.New(slog.NewTextHandler(&log, nil)))
@@ -48,7 +48,7 @@ func TestChangesOutliveTheProcess(t *testing.T) {
 }
 
 // The files and the in-memory list stay bounded, and keep the newest entries.
-func TestChangesAreBounded(t *testing.T) {
+func TestAuditLogIsBounded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "audit.jsonl")
 	const rounds, each = 4, 900
 	for i := range rounds {

@@ -14,7 +14,7 @@ import (
 	"baton/node/admin/events"
 )
 
-func TestReaderGetsWhatCameAfter(t *testing.T) {
+func TestAfterReturnsLaterEvents(t *testing.T) {
 	r := events.New("n1", 10, nil)
 	r.Add("a", 1, "first", "k", "v")
 	r.Add("b", 2, "second")
@@ -53,7 +53,7 @@ func TestReaderEndsWithItsContext(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func TestSlowReaderIsToldWhatItMissed(t *testing.T) {
+func TestSlowReaderGetsErrMissed(t *testing.T) {
 	r := events.New("n1", 3, nil)
 	for i := range 8 {
 		r.Add(fmt.Sprint(i), 0, "x")
@@ -64,7 +64,7 @@ func TestSlowReaderIsToldWhatItMissed(t *testing.T) {
 	require.Equal(t, uint64(6), got[0].Seq)
 }
 
-func TestSequenceOfAnEarlierProcessBeginsAnew(t *testing.T) {
+func TestStaleSequenceReturnsAllEvents(t *testing.T) {
 	r := events.New("n1", 3, nil)
 	r.Add("a", 0, "x")
 	got, err := r.After(t.Context(), 500)

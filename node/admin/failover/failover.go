@@ -114,12 +114,12 @@ const runsMax = 500
 // zero value is ready to use. The events of one node must arrive in order. Events of different
 // nodes may be interleaved in any way.
 type Tracker struct {
-	mu     sync.Mutex
-	leader string
-	epoch  uint64 // epoch of the last serving leader; 0 before the first
-	runs   []Run  // only the last run can be in progress
-	begun  int    // total number of runs started
-	given  []Run  // cached result of Runs; nil after a change
+	mu         sync.Mutex
+	leader     string
+	epoch      uint64 // epoch of the last serving leader; 0 before the first
+	runs       []Run  // only the last run can be in progress
+	begun      int    // total number of runs started
+	cachedRuns []Run  // cached result of Runs; nil after a change
 }
 
 // Leader returns the last leader that served clients, and its epoch.
@@ -145,19 +145,19 @@ const alarmMax = 10 * time.Second
 func (t *Tracker) Fault(at time.Time, cause, node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.given = nil
-	if r := t.current(); r != nil && r.FalseAlarm() && node == t.leader {
+	t.cachedRuns = nil
+	if r := t.lastRun(); r != nil && r.FalseAlarm() && node == t.leader {
 		r.Fault, r.Detected, r.Cause, r.Alarm, r.Planned = at, time.Time{}, cause, false, false
 		return
 	}
-	if r := t.current(); r != nil && !r.Served() && !r.FalseAlarm() {
+	if r := t.lastRun(); r != nil && !r.Served() && !r.FalseAlarm() {
 		if len(r.Cause) < causeMax {
 			r.Cause = fmt.Sprintf("%s, %s", r.Cause, cause)
 		}
 		return
 	}
 	if t.epoch != 0 && node == t.leader {
-		t.begin(at, cause)
+		t.beginRun(at, cause)
 	}
 }
 
@@ -167,16 +167,16 @@ func (t *Tracker) Observe(e adminapi.Event) {
 	defer t.mu.Unlock()
 	switch e.Kind {
 	case adminapi.KindSuspected:
-		t.given = nil
-		t.suspected(e)
+		t.cachedRuns = nil
+		t.observeSuspicion(e)
 	case adminapi.KindStopping:
 		if t.epoch != 0 && e.Node == t.leader {
-			t.given = nil
-			t.intended(e, t.epoch, "stop "+e.Node)
+			t.cachedRuns = nil
+			t.observeIntent(e, t.epoch, "stop "+e.Node)
 		}
 	case adminapi.KindTransfer:
-		t.given = nil
-		if r := t.intended(e, e.Epoch, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
+		t.cachedRuns = nil
+		if r := t.observeIntent(e, e.Epoch, strings.TrimSpace("transfer to "+e.Fields["to"])); r != nil {
 			r.Planned, r.Detected = true, time.Time{}
 		}
 	case adminapi.KindFollowing:
@@ -184,8 +184,8 @@ func (t *Tracker) Observe(e adminapi.Event) {
 			t.leader, t.epoch = e.Fields["leader"], e.Epoch
 		}
 	case adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt:
-		t.given = nil
-		t.phase(e)
+		t.cachedRuns = nil
+		t.observePhase(e)
 	}
 }
 
@@ -196,7 +196,7 @@ func (t *Tracker) Observe(e adminapi.Event) {
 func (t *Tracker) Receipt(connected, at time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.current()
+	r := t.lastRun()
 	switch {
 	case r == nil || r.FalseAlarm() || !connected.After(r.Fault):
 	case r.Promoted.IsZero():
@@ -205,8 +205,8 @@ func (t *Tracker) Receipt(connected, at time.Time) {
 		}
 		r.early = append(r.early, at)
 	default:
-		if r.receipt(at) {
-			t.given = nil
+		if r.addReceipt(at) {
+			t.cachedRuns = nil
 		}
 	}
 }
@@ -216,40 +216,40 @@ func (t *Tracker) Receipt(connected, at time.Time) {
 func (t *Tracker) Runs() []Run {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.given == nil && len(t.runs) > 0 {
-		t.given = slices.Clone(t.runs)
-		for i := range t.given {
-			t.given[i].early = nil
+	if t.cachedRuns == nil && len(t.runs) > 0 {
+		t.cachedRuns = slices.Clone(t.runs)
+		for i := range t.cachedRuns {
+			t.cachedRuns[i].early = nil
 		}
 	}
-	return t.given
+	return t.cachedRuns
 }
 
-func (t *Tracker) current() *Run {
+func (t *Tracker) lastRun() *Run {
 	if len(t.runs) == 0 {
 		return nil
 	}
 	return &t.runs[len(t.runs)-1]
 }
 
-func (t *Tracker) begin(at time.Time, cause string) *Run {
+func (t *Tracker) beginRun(at time.Time, cause string) *Run {
 	if len(t.runs) >= runsMax {
 		t.runs = slices.Clone(t.runs[len(t.runs)-runsMax+1:])
 	}
 	t.begun++
 	t.runs = append(t.runs, Run{ID: t.begun, Cause: cause, Fault: at, LeaderBefore: t.leader, EpochBefore: t.epoch})
-	return t.current()
+	return t.lastRun()
 }
 
 // observeIntent records that the leader of epoch announced a stop or a transfer. That event may
 // arrive after the resulting events of other nodes. It returns the affected run, or nil.
-func (t *Tracker) intended(e adminapi.Event, epoch uint64, cause string) *Run {
-	r := t.current()
+func (t *Tracker) observeIntent(e adminapi.Event, epoch uint64, cause string) *Run {
+	r := t.lastRun()
 	if r == nil || r.EpochBefore != epoch {
 		if epoch != t.epoch || epoch == 0 {
 			return nil // a late event about an earlier leader
 		}
-		r = t.begin(e.At, cause)
+		r = t.beginRun(e.At, cause)
 		r.Alarm = true
 		return r
 	}
@@ -260,11 +260,11 @@ func (t *Tracker) intended(e adminapi.Event, epoch uint64, cause string) *Run {
 	return r
 }
 
-func (t *Tracker) suspected(e adminapi.Event) {
+func (t *Tracker) observeSuspicion(e adminapi.Event) {
 	if t.epoch == 0 {
 		return // the first election is not a failover
 	}
-	r := t.current()
+	r := t.lastRun()
 	if r != nil && r.Planned && e.Epoch == r.EpochBefore {
 		return // the old leader is gone because of the transfer
 	}
@@ -276,7 +276,7 @@ func (t *Tracker) suspected(e adminapi.Event) {
 		if r != nil && r.FalseAlarm() && !r.Served() {
 			r.Fault, r.Detected = e.At, time.Time{}
 		} else {
-			r = t.begin(e.At, suspected)
+			r = t.beginRun(e.At, suspected)
 			r.Alarm = true
 		}
 	}
@@ -285,16 +285,16 @@ func (t *Tracker) suspected(e adminapi.Event) {
 	}
 }
 
-func (t *Tracker) phase(e adminapi.Event) {
-	r := t.current()
+func (t *Tracker) observePhase(e adminapi.Event) {
+	r := t.lastRun()
 	if e.Epoch > t.epoch && t.epoch != 0 && (r == nil || r.Served() && r.Epoch < e.Epoch) {
-		r = t.begin(e.At, election)
+		r = t.beginRun(e.At, election)
 	}
 	if r != nil && e.Epoch > r.EpochBefore && e.Epoch >= r.Epoch {
 		if e.Epoch > r.Epoch { // a later election supersedes a failed one
 			r.Epoch, r.Sealed, r.Elected, r.Promoted, r.LeaderAfter = e.Epoch, time.Time{}, time.Time{}, time.Time{}, ""
 		}
-		r.set(e)
+		r.setPhase(e)
 	}
 	if e.Kind == adminapi.KindServing && e.Epoch >= t.epoch {
 		t.leader, t.epoch = e.Node, e.Epoch
@@ -302,7 +302,7 @@ func (t *Tracker) phase(e adminapi.Event) {
 }
 
 // addReceipt records a monitored producer's receipt, and reports whether that changed the run.
-func (r *Run) receipt(at time.Time) bool {
+func (r *Run) addReceipt(at time.Time) bool {
 	first := !at.Before(r.Promoted) && (r.FirstReceipt.IsZero() || at.Before(r.FirstReceipt))
 	if first {
 		r.FirstReceipt = at
@@ -312,7 +312,7 @@ func (r *Run) receipt(at time.Time) bool {
 	return first || heard
 }
 
-func (r *Run) set(e adminapi.Event) {
+func (r *Run) setPhase(e adminapi.Event) {
 	first := func(at *time.Time) {
 		if at.IsZero() || e.At.Before(*at) {
 			*at = e.At
@@ -328,7 +328,7 @@ func (r *Run) set(e adminapi.Event) {
 		first(&r.Promoted)
 		r.LeaderAfter = e.Node
 		for _, at := range r.early {
-			r.receipt(at)
+			r.addReceipt(at)
 		}
 		r.early = nil
 	case adminapi.KindFirstReceipt:

@@ -35,7 +35,7 @@ func serving() *failover.Tracker {
 }
 
 // failoverEvents returns the events of a failover from n1 to n2 in epoch 2, after a fault at base.
-func change(base int) []adminapi.Event {
+func failoverEvents(base int) []adminapi.Event {
 	return []adminapi.Event{
 		ev(base+3, "n2", adminapi.KindSuspected, 1),
 		ev(base+4, "n3", adminapi.KindSuspected, 1),
@@ -65,10 +65,10 @@ func TestColdStartIsNoFailover(t *testing.T) {
 	require.Equal(t, uint64(1), epoch)
 }
 
-func TestKill(t *testing.T) {
+func TestFailoverAfterKill(t *testing.T) {
 	tr := serving()
 	tr.Fault(at(0), "kill n1", "n1")
-	for _, e := range change(0) {
+	for _, e := range failoverEvents(0) {
 		tr.Observe(e)
 	}
 	tr.Receipt(at(-500), at(45)) // over the old connection: cannot be the new leader
@@ -92,7 +92,7 @@ func TestFaultOnFollowerIsNoFailover(t *testing.T) {
 
 func TestEventsOfNodesInAnyOrder(t *testing.T) {
 	// Each node's own events stay in order; n3's may come at any time.
-	n2 := []adminapi.Event{change(0)[0], change(0)[2], change(0)[3], change(0)[4], ev(49, "n2", adminapi.KindFirstReceipt, 2)}
+	n2 := []adminapi.Event{failoverEvents(0)[0], failoverEvents(0)[2], failoverEvents(0)[3], failoverEvents(0)[4], ev(49, "n2", adminapi.KindFirstReceipt, 2)}
 	n3 := []adminapi.Event{ev(2, "n3", adminapi.KindSuspected, 1), ev(60, "n3", adminapi.KindFollowing, 2, "leader", "n2")}
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
@@ -115,7 +115,7 @@ func TestEventsOfNodesInAnyOrder(t *testing.T) {
 }
 
 // An observer that starts late sees no events from the dead leader.
-func TestWhatTheSurvivorsTell(t *testing.T) {
+func TestFailoverFromSurvivorEventsOnly(t *testing.T) {
 	following := func(node string) adminapi.Event {
 		return ev(-900, node, adminapi.KindFollowing, 1, "leader", "n1")
 	}
@@ -133,10 +133,10 @@ func TestWhatTheSurvivorsTell(t *testing.T) {
 	}
 }
 
-func TestElectionThatFailedIsFollowedByTheNext(t *testing.T) {
+func TestFailedElectionStaysInSameRun(t *testing.T) {
 	tr := serving()
 	tr.Fault(at(0), "kill n1", "n1")
-	for _, e := range change(0)[:4] {
+	for _, e := range failoverEvents(0)[:4] {
 		tr.Observe(e)
 	}
 	tr.Fault(at(30), "kill n2", "n2") // elected, never served
@@ -150,11 +150,11 @@ func TestElectionThatFailedIsFollowedByTheNext(t *testing.T) {
 	require.Equal(t, []int{3, 90, 95, 110, -1}, millis(runs[0]))
 }
 
-func TestSecondFailoverIsItsOwn(t *testing.T) {
+func TestSecondFailoverStartsNewRun(t *testing.T) {
 	for _, receipt := range []bool{true, false} { // false: no load
 		tr := serving()
 		tr.Fault(at(0), "kill n1", "n1")
-		for _, e := range change(0) {
+		for _, e := range failoverEvents(0) {
 			tr.Observe(e)
 		}
 		if receipt {
@@ -170,9 +170,9 @@ func TestSecondFailoverIsItsOwn(t *testing.T) {
 	}
 }
 
-func TestNobodyOwnedUp(t *testing.T) {
+func TestFailoverWithoutReportedFault(t *testing.T) {
 	tr := serving()
-	for _, e := range change(0) {
+	for _, e := range failoverEvents(0) {
 		tr.Observe(e)
 	}
 	tr.Receipt(at(41), at(44))
@@ -195,7 +195,7 @@ func TestFalseAlarm(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-300, "n3", adminapi.KindSuspected, 1))
 		tr.Fault(at(0), "kill n1", "n1")
-		for _, e := range change(0) {
+		for _, e := range failoverEvents(0) {
 			tr.Observe(e)
 		}
 		runs := tr.Runs()
@@ -207,7 +207,7 @@ func TestFalseAlarm(t *testing.T) {
 	t.Run("does not spoil the times of a later election", func(t *testing.T) {
 		tr := serving()
 		tr.Observe(ev(-60_000, "n3", adminapi.KindSuspected, 1))
-		for _, e := range change(0) {
+		for _, e := range failoverEvents(0) {
 			tr.Observe(e)
 		}
 		require.Equal(t, []int{0, 17, 22, 37, -1}, millis(tr.Runs()[0]))
@@ -233,7 +233,7 @@ func TestTransferHasNoSuspicion(t *testing.T) {
 
 // A transfer event may arrive in any order. The run is not a suspicion, although the followers lose
 // their links. It ends when the next leader serves.
-func TestTransferOfSomebodyElse(t *testing.T) {
+func TestTransferKnownOnlyFromEvents(t *testing.T) {
 	hands, lost := ev(0, "n1", adminapi.KindTransfer, 1, "to", "n2"), ev(9, "n3", adminapi.KindSuspected, 1)
 	rest := []adminapi.Event{ev(10, "n2", adminapi.KindQuorumSealed, 2), ev(12, "n2", adminapi.KindElected, 2, "leader", "n2"), ev(15, "n2", adminapi.KindServing, 2)}
 	for i := range len(rest) + 1 {
@@ -257,7 +257,7 @@ func TestTransferOfSomebodyElse(t *testing.T) {
 	tr.Observe(hands)
 	require.True(t, tr.Runs()[0].FalseAlarm())
 	tr.Fault(at(60_000), "kill n1", "n1")
-	for _, e := range change(60_000) {
+	for _, e := range failoverEvents(60_000) {
 		tr.Observe(e)
 	}
 	require.Len(t, tr.Runs(), 1)
@@ -303,7 +303,7 @@ func TestRunsAreBounded(t *testing.T) {
 	require.Equal(t, 1200, runs[499].ID, "what was given stays")
 }
 
-func TestRunning(t *testing.T) {
+func TestRunningPhase(t *testing.T) {
 	require.Equal(t, 0, failover.Run{}.Running())
 	require.Equal(t, 1, failover.Run{Planned: true}.Running())
 	require.Equal(t, 2, failover.Run{Sealed: t0}.Running(), "a phase that was passed over is not waited for")

@@ -14,40 +14,40 @@ const QueuesMax = 1000
 
 // Queue metrics.
 var (
-	depth        = desc("queue_depth", "Messages stored and not acknowledged.", "queue")
-	queueBytes   = desc("queue_bytes", "Bytes stored and not acknowledged.", "queue")
-	pending      = desc("queue_pending", "Messages delivered and not settled.", "queue")
-	delayed      = desc("queue_delayed", "Messages that came back and wait for their time.", "queue")
-	consumers    = desc("queue_consumers", "Subscriptions on the queue.", "queue")
-	oldest       = desc("queue_oldest_seconds", "Age of the message at the head.", "queue")
-	enqueued     = desc("queue_enqueued_total", "Messages that ever entered the queue.", "queue")
-	acked        = desc("queue_acked_total", "Messages that ever left the queue.", "queue")
-	duplicates   = desc("queue_duplicates_total", "Messages not taken, for their id was there already.", "queue")
-	redelivered  = desc("queue_redelivered_total", "Times that a message came back from a consumer; of this leadership.", "queue")
-	expired      = desc("queue_expired_total", "Messages that expired; of this leadership.", "queue")
-	deadLettered = desc("queue_dead_lettered_total", "Messages that came back too often or were refused; of this leadership.", "queue")
-	discarded    = desc("queue_discarded_total", "Expired and dead messages that no dead-letter queue keeps; of this leadership.", "queue")
-	waiting      = desc("queue_waiting", "1 while messages are not delivered, see /v1/queues for why.", "queue")
-	blocked      = desc("queue_blocked", "1 while producers of the queue wait, see /v1/queues for why.", "queue")
+	depth        = newDesc("queue_depth", "Messages stored and not acknowledged.", "queue")
+	queueBytes   = newDesc("queue_bytes", "Bytes stored and not acknowledged.", "queue")
+	pending      = newDesc("queue_pending", "Messages delivered and not settled.", "queue")
+	delayed      = newDesc("queue_delayed", "Messages that came back and wait for their time.", "queue")
+	consumers    = newDesc("queue_consumers", "Subscriptions on the queue.", "queue")
+	oldest       = newDesc("queue_oldest_seconds", "Age of the message at the head.", "queue")
+	enqueued     = newDesc("queue_enqueued_total", "Messages that ever entered the queue.", "queue")
+	acked        = newDesc("queue_acked_total", "Messages that ever left the queue.", "queue")
+	duplicates   = newDesc("queue_duplicates_total", "Messages not taken, for their id was there already.", "queue")
+	redelivered  = newDesc("queue_redelivered_total", "Times that a message came back from a consumer; of this leadership.", "queue")
+	expired      = newDesc("queue_expired_total", "Messages that expired; of this leadership.", "queue")
+	deadLettered = newDesc("queue_dead_lettered_total", "Messages that came back too often or were refused; of this leadership.", "queue")
+	discarded    = newDesc("queue_discarded_total", "Expired and dead messages that no dead-letter queue keeps; of this leadership.", "queue")
+	waiting      = newDesc("queue_waiting", "1 while messages are not delivered, see /v1/queues for why.", "queue")
+	blocked      = newDesc("queue_blocked", "1 while producers of the queue wait, see /v1/queues for why.", "queue")
 
-	alarmed = desc("queue_alarm", "1 while a queue is over a threshold of its policy: messages, oldest or no-consumer.", "queue", "alarm")
+	alarmed = newDesc("queue_alarm", "1 while a queue is over a threshold of its policy: messages, oldest or no-consumer.", "queue", "alarm")
 
-	queueCount    = desc("queues", "Queues that there are.")
-	unlisted      = desc("queues_unlisted", "Queues without series of their own.")
-	unlistedDepth = desc("queues_unlisted_depth", "Messages in queues without series of their own.")
-	unlistedBytes = desc("queues_unlisted_bytes", "Bytes in queues without series of their own.")
+	queueCount    = newDesc("queues", "Queues that there are.")
+	unlisted      = newDesc("queues_unlisted", "Queues without series of their own.")
+	unlistedDepth = newDesc("queues_unlisted_depth", "Messages in queues without series of their own.")
+	unlistedBytes = newDesc("queues_unlisted_bytes", "Bytes in queues without series of their own.")
 )
 
 // seriesSet remembers which queues have their own time series. A queue keeps its series even if
 // other queues become deeper.
-type listed struct {
+type seriesSet struct {
 	mu    sync.Mutex
 	names map[string]bool
 }
 
 // splitQueues separates the queues that have their own series from the others. It assigns free
 // slots to the deepest queues.
-func (l *listed) pick(all []adminapi.Queue) (own, others []adminapi.Queue) {
+func (l *seriesSet) splitQueues(all []adminapi.Queue) (own, others []adminapi.Queue) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	names := make(map[string]bool, min(len(all), QueuesMax))
@@ -76,9 +76,9 @@ func (l *listed) pick(all []adminapi.Queue) (own, others []adminapi.Queue) {
 	return append(own, others[:n]...), others[n:]
 }
 
-func (c collector) queues(gauge func(*description, float64, ...string), count func(*description, uint64, ...string)) {
+func (c collector) collectQueues(gauge func(*description, float64, ...string), count func(*description, uint64, ...string)) {
 	all := c.src.Queues()
-	own, others := c.listed.pick(all)
+	own, others := c.series.splitQueues(all)
 	used := make(map[string]bool, len(own))
 	for i := range own {
 		q := &own[i]
@@ -94,8 +94,8 @@ func (c collector) queues(gauge func(*description, float64, ...string), count fu
 		gauge(delayed, float64(q.Delayed), label)
 		gauge(consumers, float64(q.Consumers), label)
 		gauge(oldest, float64(q.OldestMS)/1000, label)
-		gauge(waiting, flag(q.Waiting != ""), label)
-		gauge(blocked, flag(q.Blocked != ""), label)
+		gauge(waiting, boolToFloat(q.Waiting != ""), label)
+		gauge(blocked, boolToFloat(q.Blocked != ""), label)
 		count(enqueued, q.Enqueued, label)
 		count(acked, q.Acked, label)
 		count(duplicates, q.Duplicates, label)
@@ -104,7 +104,7 @@ func (c collector) queues(gauge func(*description, float64, ...string), count fu
 		count(deadLettered, q.DeadLettered, label)
 		count(discarded, q.Discarded, label)
 	}
-	c.alarms(gauge, all)
+	c.collectAlarms(gauge, all)
 	var restDepth, restBytes uint64
 	for _, q := range others {
 		restDepth += q.Depth
@@ -117,7 +117,7 @@ func (c collector) queues(gauge func(*description, float64, ...string), count fu
 }
 
 // collectAlarms reports the alarms of all queues, including queues that have no other series.
-func (c collector) alarms(gauge func(*description, float64, ...string), all []adminapi.Queue) {
+func (c collector) collectAlarms(gauge func(*description, float64, ...string), all []adminapi.Queue) {
 	seen := map[[2]string]bool{}
 	for i := range all {
 		for _, a := range all[i].Alarms {

@@ -80,7 +80,7 @@ func TestApplier(t *testing.T) {
 }
 
 // A follower batches commits, but a waiter or a sink ends the delay. The test uses virtual time.
-func TestApplierGathers(t *testing.T) {
+func TestApplierBatchesCommitsOnFollower(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		m := &fakeStore{end: 1000}
@@ -148,7 +148,7 @@ type noSink struct{ index.Sink }
 
 // A new broker reads the index and immediately proposes due messages. If they were applied before
 // the broker became the sink, consumers would not get them until the next message.
-func TestNothingIsAppliedWhileASinkIsMade(t *testing.T) {
+func TestBuildSinkPausesApplying(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	m := &fakeStore{end: 100}

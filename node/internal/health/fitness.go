@@ -21,165 +21,165 @@ type Config struct {
 }
 
 // Observation is the state of a node at one moment. A follower sets only Call and Full.
-type Sight struct {
+type Observation struct {
 	Call uint64 // ID of the oldest pending disk operation; 0 if there is none
 	Full bool   // the disk has no space for messages
 
 	Leads          bool
 	Quorum         int  // number of members that form a quorum
-	Succeeded      bool // ZooKeeper shows a later epoch
+	Superseded     bool // ZooKeeper shows a later epoch
 	Commit, Append record.Position
-	Others         []Other   // the leader's followers
+	Peers          []Peer    // the leader's followers
 	Confirmed      time.Time // start of the last successful ZooKeeper probe
 }
 
 // Peer is the leader's view of a follower.
-type Other struct {
+type Peer struct {
 	Node          string
-	Fit           bool            // registered in ZooKeeper, and reports no problem
+	Healthy       bool            // registered in ZooKeeper, and reports no problem
 	Attached      bool            // a voter that is connected to this leader
 	Sent, Flushed record.Position // valid while attached; Flushed is 0 before the first acknowledgement
 }
 
 // Verdict holds the disk's condition and the actions that the node must take.
 type Verdict struct {
-	Still time.Duration // how long the same disk operation has been pending
-	Full  bool          // the disk has been full for a sustained period
+	Stalled time.Duration // how long the same disk operation has been pending
+	Full    bool          // the disk has been full for a sustained period
 
-	Resign   bool   // stop leading at once
-	HandOver string // transfer leadership to this node; empty for no transfer
+	Resign     bool   // stop leading at once
+	TransferTo string // transfer leadership to this node; empty for no transfer
 	// ProbeZooKeeper asks the node to check that ZooKeeper accepts a write. It is set while the
 	// leader has no quorum.
-	Ask bool
+	ProbeZooKeeper bool
 	// Suspend asks the node to disconnect its clients until a quorum is back. The leader is
 	// isolated, so another leader may exist without its knowledge.
-	Close bool
+	Suspend bool
 }
 
 // Evaluator applies the health rules to a series of observations. It is not safe for concurrent
 // use.
-type Judge struct {
+type Evaluator struct {
 	cfg Config
 	at  time.Time // time of the last observation
 
-	call   uint64
-	still  spell // how long the operation in call has been pending
-	full   spell
-	room   spell // how long the disk has had free space
-	isFull bool
+	call     uint64
+	stalled  streak // how long the operation in call has been pending
+	full     streak
+	hasSpace streak // how long the disk has had free space
+	isFull   bool
 
-	commit  progress            // commit position while this node leads
-	flushed map[string]progress // flushed position of each follower
-	alone   time.Time           // when the quorum was lost; zero while there is one
+	commit       progress            // commit position while this node leads
+	flushed      map[string]progress // flushed position of each follower
+	quorumLostAt time.Time           // when the quorum was lost; zero while there is one
 }
 
 // streak measures how long a condition has held without interruption.
-type spell struct{ lasts time.Duration }
+type streak struct{ duration time.Duration }
 
-func (s *spell) add(so bool, d time.Duration) {
+func (s *streak) add(so bool, d time.Duration) {
 	if so {
-		s.lasts += d
+		s.duration += d
 	} else {
-		s.lasts = 0
+		s.duration = 0
 	}
 }
 
 // progress tracks a position and how long it has been unchanged.
 type progress struct {
-	at   record.Position
-	same spell
+	at        record.Position
+	unchanged streak
 }
 
-func (p *progress) see(at record.Position, d time.Duration) {
-	p.same.add(at == p.at, d)
+func (p *progress) update(at record.Position, d time.Duration) {
+	p.unchanged.add(at == p.at, d)
 	p.at = at
 }
 
 // New returns an evaluator without observations.
-func New(cfg Config) *Judge { return &Judge{cfg: cfg, flushed: map[string]progress{}} }
+func New(cfg Config) *Evaluator { return &Evaluator{cfg: cfg, flushed: map[string]progress{}} }
 
 // Interval returns the period at which the node should call Evaluate.
-func (j *Judge) Every() time.Duration { return j.cfg.ElectionTimeout / 8 }
+func (j *Evaluator) Interval() time.Duration { return j.cfg.ElectionTimeout / 8 }
 
 const (
-	outpaced   = 3  // stall limit in election timeouts, while commits still advance
-	roomProven = 10 // election timeouts with free space before a full disk counts as healthy
+	slowDiskTimeouts = 3  // stall limit in election timeouts, while commits still advance
+	recoveryTimeouts = 10 // election timeouts with free space before a full disk counts as healthy
 )
 
 // Evaluate records the observation s, made at the time now, and returns the verdict.
-func (j *Judge) Look(now time.Time, s Sight) Verdict {
-	passed := j.passed(now)
+func (j *Evaluator) Evaluate(now time.Time, s Observation) Verdict {
+	passed := j.elapsedRunning(now)
 	same := s.Call != 0 && s.Call == j.call
 	j.call = s.Call
-	j.still.add(same, passed)
+	j.stalled.add(same, passed)
 	j.full.add(s.Full, passed)
-	j.room.add(!s.Full, passed)
-	if j.full.lasts >= j.cfg.ElectionTimeout/2 {
+	j.hasSpace.add(!s.Full, passed)
+	if j.full.duration >= j.cfg.ElectionTimeout/2 {
 		j.isFull = true
-	} else if j.room.lasts >= roomProven*j.cfg.ElectionTimeout {
+	} else if j.hasSpace.duration >= recoveryTimeouts*j.cfg.ElectionTimeout {
 		j.isFull = false
 	}
-	v := Verdict{Still: j.still.lasts, Full: j.isFull}
+	v := Verdict{Stalled: j.stalled.duration, Full: j.isFull}
 	if !s.Leads {
-		j.alone, j.commit, j.flushed = time.Time{}, progress{}, map[string]progress{}
+		j.quorumLostAt, j.commit, j.flushed = time.Time{}, progress{}, map[string]progress{}
 		return v
 	}
-	j.follow(s, passed)
-	j.disk(s, &v)
-	j.network(now, s, &v)
+	j.trackPositions(s, passed)
+	j.checkDisk(s, &v)
+	j.checkPartition(now, s, &v)
 	return v
 }
 
 // elapsedRunning returns the time since the last observation, capped at two intervals. A process
 // that was stopped or starved of CPU cannot know whether the disk made progress in that time.
-func (j *Judge) passed(now time.Time) time.Duration {
+func (j *Evaluator) elapsedRunning(now time.Time) time.Duration {
 	d := now.Sub(j.at)
 	if j.at.IsZero() {
 		d = 0
 	}
 	j.at = now
-	return min(d, 2*j.Every())
+	return min(d, 2*j.Interval())
 }
 
 // trackPositions updates how long the commit position and each follower's flushed position have
 // been unchanged.
-func (j *Judge) follow(s Sight, passed time.Duration) {
-	j.commit.see(s.Commit, passed)
-	for _, o := range s.Others {
+func (j *Evaluator) trackPositions(s Observation, passed time.Duration) {
+	j.commit.update(s.Commit, passed)
+	for _, o := range s.Peers {
 		p := j.flushed[o.Node]
 		if o.Flushed == 0 {
 			o.Flushed = p.at
 		}
-		p.see(o.Flushed, passed)
+		p.update(o.Flushed, passed)
 		j.flushed[o.Node] = p
 	}
 }
 
 // isStuck reports whether a position has not advanced for an election timeout.
-func (j *Judge) stands(p progress) bool { return p.same.lasts >= j.cfg.ElectionTimeout }
+func (j *Evaluator) isStuck(p progress) bool { return p.unchanged.duration >= j.cfg.ElectionTimeout }
 
 // checkDisk sets the actions in v that a stalled or full disk requires.
-func (j *Judge) disk(s Sight, v *Verdict) {
-	if s.Succeeded && j.still.lasts >= j.cfg.ElectionTimeout {
+func (j *Evaluator) checkDisk(s Observation, v *Verdict) {
+	if s.Superseded && j.stalled.duration >= j.cfg.ElectionTimeout {
 		v.Resign = true // the role loop would step down, but it is blocked on the disk
 		return
 	}
 	limit := j.cfg.ElectionTimeout
-	stuck := j.stands(j.commit)
-	well, successor := j.well(s, stuck)
+	stuck := j.isStuck(j.commit)
+	well, successor := j.countHealthyPeers(s, stuck)
 	if well < s.Quorum {
 		return
 	}
 	if !stuck {
-		limit *= outpaced
+		limit *= slowDiskTimeouts
 	}
 	switch {
-	case j.still.lasts >= limit:
+	case j.stalled.duration >= limit:
 		v.Resign = true
-	case j.full.lasts >= j.cfg.ElectionTimeout && stuck && s.Append > s.Commit:
+	case j.full.duration >= j.cfg.ElectionTimeout && stuck && s.Append > s.Commit:
 		v.Resign = true // the leader cannot even write the records that it has accepted
-	case j.full.lasts >= j.cfg.ElectionTimeout:
-		v.HandOver = successor
+	case j.full.duration >= j.cfg.ElectionTimeout:
+		v.TransferTo = successor
 	}
 }
 
@@ -187,10 +187,10 @@ func (j *Judge) disk(s Sight, v *Verdict) {
 // could take over. A follower qualifies if it has flushed everything sent to it, or is making
 // progress. A detached follower counts only while commits are stuck, because this node's disk may
 // be what blocks its connection.
-func (j *Judge) well(s Sight, stuck bool) (count int, successor string) {
-	for _, o := range s.Others {
-		able := o.Attached && (o.Flushed >= o.Sent || !j.stands(j.flushed[o.Node]))
-		if !o.Fit || !able && (o.Attached || !stuck) {
+func (j *Evaluator) countHealthyPeers(s Observation, stuck bool) (count int, successor string) {
+	for _, o := range s.Peers {
+		able := o.Attached && (o.Flushed >= o.Sent || !j.isStuck(j.flushed[o.Node]))
+		if !o.Healthy || !able && (o.Attached || !stuck) {
 			continue
 		}
 		count++
@@ -203,26 +203,26 @@ func (j *Judge) well(s Sight, stuck bool) (count int, successor string) {
 
 // checkPartition sets the actions in v for a leader without a quorum. Clients may stay as long as
 // ZooKeeper accepts this node's writes, because the node would then learn of a new leader.
-func (j *Judge) network(now time.Time, s Sight, v *Verdict) {
+func (j *Evaluator) checkPartition(now time.Time, s Observation, v *Verdict) {
 	heard := 1
-	for _, o := range s.Others {
+	for _, o := range s.Peers {
 		if o.Attached {
 			heard++
 		}
 	}
 	if heard >= s.Quorum {
-		j.alone = time.Time{}
+		j.quorumLostAt = time.Time{}
 		return
 	}
-	if j.alone.IsZero() {
-		j.alone = now
+	if j.quorumLostAt.IsZero() {
+		j.quorumLostAt = now
 	}
-	v.Ask = true
+	v.ProbeZooKeeper = true
 	patience := j.cfg.ElectionTimeout / 2
-	since := j.alone
+	since := j.quorumLostAt
 	if s.Confirmed.After(since) {
 		since = s.Confirmed
 		patience += j.cfg.ElectionTimeout // allow for the time between two probes
 	}
-	v.Close = now.Sub(since) >= patience
+	v.Suspend = now.Sub(since) >= patience
 }

@@ -14,7 +14,7 @@ const timeout = time.Second
 
 // watcher passes observations to an evaluator repeatedly.
 type watcher struct {
-	*health.Judge
+	*health.Evaluator
 	now time.Time
 }
 
@@ -24,108 +24,108 @@ func watch() *watcher {
 
 // until returns the time after which want accepts the verdict, and that verdict. The time is 0 if
 // that does not happen within a minute.
-func (w *watcher) until(want func(health.Verdict) bool, see func(passed time.Duration) health.Sight) (time.Duration, health.Verdict) {
+func (w *watcher) until(want func(health.Verdict) bool, see func(passed time.Duration) health.Observation) (time.Duration, health.Verdict) {
 	began := w.now
 	for passed := time.Duration(0); passed < time.Minute; passed = w.now.Sub(began) {
-		if v := w.Look(w.now, see(passed)); want(v) {
+		if v := w.Evaluate(w.now, see(passed)); want(v) {
 			return passed, v
 		}
-		w.now = w.now.Add(w.Every())
+		w.now = w.now.Add(w.Interval())
 	}
 	return 0, health.Verdict{}
 }
 
 func resigns(v health.Verdict) bool   { return v.Resign }
-func handsOver(v health.Verdict) bool { return v.HandOver != "" }
-func closes(v health.Verdict) bool    { return v.Close }
+func transfers(v health.Verdict) bool { return v.TransferTo != "" }
+func suspends(v health.Verdict) bool  { return v.Suspend }
 
-func always(s health.Sight) func(time.Duration) health.Sight {
-	return func(time.Duration) health.Sight { return s }
+func always(s health.Observation) func(time.Duration) health.Observation {
+	return func(time.Duration) health.Observation { return s }
 }
 
 // leading returns the observation of a leader with two caught-up followers.
-func leading() health.Sight {
-	return health.Sight{Leads: true, Quorum: 2, Commit: 100, Append: 100, Others: []health.Other{attached("n2", 100, 100), attached("n3", 100, 100)}}
+func leading() health.Observation {
+	return health.Observation{Leads: true, Quorum: 2, Commit: 100, Append: 100, Peers: []health.Peer{attached("n2", 100, 100), attached("n3", 100, 100)}}
 }
 
-func attached(node string, sent, flushed record.Position) health.Other {
-	return health.Other{Node: node, Fit: true, Attached: true, Sent: sent, Flushed: flushed}
+func attached(node string, sent, flushed record.Position) health.Peer {
+	return health.Peer{Node: node, Healthy: true, Attached: true, Sent: sent, Flushed: flushed}
 }
 
-func TestDiskThatStandsStill(t *testing.T) {
+func TestStalledDisk(t *testing.T) {
 	call := leading()
 	call.Call = 7
 	for _, row := range []struct {
 		name   string
-		see    func(passed time.Duration) health.Sight
+		see    func(passed time.Duration) health.Observation
 		within time.Duration // 0: never
 	}{
 		{"nothing is under way", always(leading()), 0},
 		{"a call does not end", always(call), timeout + timeout/8},
-		{"calls end", func(passed time.Duration) health.Sight {
+		{"calls end", func(passed time.Duration) health.Observation {
 			s := call
 			s.Call = uint64(passed / (timeout * 3 / 4))
 			return s
 		}, 0},
-		{"commits go on without it", func(passed time.Duration) health.Sight {
+		{"commits go on without it", func(passed time.Duration) health.Observation {
 			s := call
 			s.Commit += record.Position(passed / time.Millisecond)
 			return s
 		}, 3*timeout + timeout/8},
-		{"one follower is gone", func(time.Duration) health.Sight {
+		{"one follower is gone", func(time.Duration) health.Observation {
 			s := call
-			s.Others = s.Others[:1]
+			s.Peers = s.Peers[:1]
 			return s
 		}, 0},
-		{"the disk of a follower is as still", func(time.Duration) health.Sight {
+		{"the disk of a follower is as still", func(time.Duration) health.Observation {
 			s := call
-			s.Others = []health.Other{s.Others[0], attached("n3", 100, 50)}
+			s.Peers = []health.Peer{s.Peers[0], attached("n3", 100, 50)}
 			return s
 		}, 0},
-		{"a follower catches up", func(passed time.Duration) health.Sight {
+		{"a follower catches up", func(passed time.Duration) health.Observation {
 			s := call
-			s.Others = []health.Other{s.Others[0], attached("n3", 1<<20, record.Position(passed/time.Millisecond))}
+			s.Peers = []health.Peer{s.Peers[0], attached("n3", 1<<20, record.Position(passed/time.Millisecond))}
 			return s
 		}, timeout + timeout/8},
-		{"a follower had to stand back itself", func(time.Duration) health.Sight {
+		{"a follower had to stand back itself", func(time.Duration) health.Observation {
 			s := call
-			s.Others = []health.Other{s.Others[0], {Node: "n3", Attached: true, Sent: 100, Flushed: 100}}
+			s.Peers = []health.Peer{s.Peers[0], {Node: "n3", Attached: true, Sent: 100, Flushed: 100}}
 			return s
 		}, 0},
-		{"a follower is cut off by it", func(time.Duration) health.Sight {
+		{"a follower is cut off by it", func(time.Duration) health.Observation {
 			s := call
-			s.Others = []health.Other{s.Others[0], {Node: "n3", Fit: true}}
+			s.Peers = []health.Peer{s.Peers[0], {Node: "n3", Healthy: true}}
 			return s
 		}, timeout + timeout/8},
-		{"a follower is cut off by it after commits went on for a while", func(passed time.Duration) health.Sight {
+		{"a follower is cut off by it after commits went on for a while", func(passed time.Duration) health.Observation {
 			s := call
 			s.Commit += record.Position(min(passed, timeout/2) / time.Millisecond)
 			if passed > timeout/2 {
-				s.Others = []health.Other{s.Others[0], {Node: "n3", Fit: true}}
+				s.Peers = []health.Peer{s.Peers[0], {Node: "n3", Healthy: true}}
 			}
 			return s
 		}, timeout*3/2 + timeout/8},
-		{"the disk of a follower stands still a little later", func(passed time.Duration) health.Sight {
+		{"the disk of a follower stands still a little later", func(passed time.Duration) health.Observation {
 			s := call
 			flushed := record.Position(min(passed, timeout/2) / time.Millisecond)
 			s.Commit += flushed
-			s.Others = []health.Other{s.Others[0], attached("n3", 1000, flushed)}
+			s.Peers = []health.Peer{s.Peers[0], attached("n3", 1000, flushed)}
 			return s
 		}, 0},
-		{"followers come back again and again, with disks as still", func(passed time.Duration) health.Sight {
+		{"followers come back again and again, with disks as still", func(passed time.Duration) health.Observation {
 			s, flushed := call, record.Position(50)
 			if passed/(timeout/2)%2 == 1 {
 				flushed = 0 // it has not told yet
 			}
-			s.Others = []health.Other{s.Others[0], attached("n3", 100, flushed)}
+			s.Peers = []health.Peer{s.Peers[0], attached("n3", 100, flushed)}
 			return s
 		}, 0},
-		{"another was elected, and the others are gone", func(time.Duration) health.Sight {
+		{"another was elected, and the others are gone", func(time.Duration) health.Observation {
 			s := call
-			s.Others, s.Succeeded = nil, true
+			s.Peers, s.Superseded = nil, true
 			return s
 		}, timeout + timeout/8},
-		{"it does not lead", always(health.Sight{Call: 7}), 0},
+		{"it does not lead", always(health.Observation{Call: 7}), 0},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			took, _ := watch().until(resigns, row.see)
@@ -140,23 +140,23 @@ func TestDiskThatStandsStill(t *testing.T) {
 func TestPausedProcessDoesNotBlameItsDisk(t *testing.T) {
 	w, s := watch(), leading()
 	s.Call = 7
-	w.Look(w.now, s)
+	w.Evaluate(w.now, s)
 	for range 3 {
 		w.now = w.now.Add(time.Hour)
-		require.False(t, w.Look(w.now, s).Resign)
+		require.False(t, w.Evaluate(w.now, s).Resign)
 	}
 }
 
 func TestFullDisk(t *testing.T) {
 	full := leading()
 	full.Full = true
-	took, v := watch().until(handsOver, always(full))
+	took, v := watch().until(transfers, always(full))
 	require.Equal(t, timeout+timeout/8, took+timeout/8)
-	require.Equal(t, "n2", v.HandOver)
+	require.Equal(t, "n2", v.TransferTo)
 	require.False(t, v.Resign)
 
-	full.Others[0].Fit = false
-	took, _ = watch().until(handsOver, always(full))
+	full.Peers[0].Healthy = false
+	took, _ = watch().until(transfers, always(full))
 	require.Zero(t, took, "one with room is no quorum")
 
 	stuck := leading()
@@ -164,7 +164,7 @@ func TestFullDisk(t *testing.T) {
 	took, _ = watch().until(resigns, always(stuck))
 	require.Equal(t, timeout, took, "what it has accepted cannot be written, so it cannot be handed over")
 
-	took, _ = watch().until(resigns, func(passed time.Duration) health.Sight {
+	took, _ = watch().until(resigns, func(passed time.Duration) health.Observation {
 		s := stuck
 		s.Commit += record.Position(min(passed, timeout/2) / (timeout / 8))
 		return s
@@ -174,11 +174,11 @@ func TestFullDisk(t *testing.T) {
 
 // A disk counts as full long after it briefly had space. Otherwise leadership would alternate
 // between two nearly full disks.
-func TestRoomForAMomentIsNoRoom(t *testing.T) {
+func TestBriefFreeSpaceStillCountsAsFull(t *testing.T) {
 	w := watch()
 	see := func(full bool) health.Verdict {
-		w.now = w.now.Add(w.Every())
-		return w.Look(w.now, health.Sight{Full: full})
+		w.now = w.now.Add(w.Interval())
+		return w.Evaluate(w.now, health.Observation{Full: full})
 	}
 	for range 5 {
 		require.False(t, see(true).Full && w.now.Before(time.Unix(1, 0).Add(timeout/2)))
@@ -196,16 +196,16 @@ func TestRoomForAMomentIsNoRoom(t *testing.T) {
 	require.False(t, see(false).Full)
 }
 
-func TestCutOff(t *testing.T) {
+func TestPartitionedLeaderSuspends(t *testing.T) {
 	alone := leading()
-	alone.Others = nil
-	took, v := watch().until(closes, always(alone))
+	alone.Peers = nil
+	took, v := watch().until(suspends, always(alone))
 	require.Equal(t, timeout/2, took)
-	require.True(t, v.Ask)
+	require.True(t, v.ProbeZooKeeper)
 
 	// ZooKeeper takes writes: nobody leads whom this node would not hear of.
 	w := watch()
-	took, _ = w.until(closes, func(passed time.Duration) health.Sight {
+	took, _ = w.until(suspends, func(passed time.Duration) health.Observation {
 		s := alone
 		s.Confirmed = w.now.Add(-timeout / 4)
 		return s
@@ -214,7 +214,7 @@ func TestCutOff(t *testing.T) {
 
 	// Then it is cut off from that as well.
 	last := w.now
-	took, _ = w.until(closes, func(time.Duration) health.Sight {
+	took, _ = w.until(suspends, func(time.Duration) health.Observation {
 		s := alone
 		s.Confirmed = last
 		return s
@@ -222,8 +222,8 @@ func TestCutOff(t *testing.T) {
 	require.Equal(t, 3*timeout/2, took)
 
 	one := leading()
-	one.Others = one.Others[:1]
-	took, v = watch().until(closes, always(one))
+	one.Peers = one.Peers[:1]
+	took, v = watch().until(suspends, always(one))
 	require.Zero(t, took)
-	require.False(t, v.Ask, "it hears a quorum")
+	require.False(t, v.ProbeZooKeeper, "it hears a quorum")
 }

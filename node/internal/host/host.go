@@ -37,8 +37,8 @@ func machineID() string {
 }
 
 // routeTo returns the local IP address that is used to reach the address to, or nil if there is no
-// route. The result here reports whether the destination is this machine.
-func route(to string) (own net.IP, here bool) {
+// routeTo. The result here reports whether the destination is this machine.
+func routeTo(to string) (own net.IP, here bool) {
 	c, err := net.DialTimeout("udp", to, time.Second) // dialing UDP sends no packet
 	if err != nil {
 		return nil, false
@@ -52,7 +52,7 @@ func route(to string) (own net.IP, here bool) {
 // several. A session with that server is not affected when another machine is partitioned.
 func LocalServer(zk []string) (server string) {
 	for _, to := range zk {
-		switch _, here := route(to); {
+		switch _, here := routeTo(to); {
 		case here && server != "":
 			return ""
 		case here:
@@ -66,7 +66,7 @@ func LocalServer(zk []string) (server string) {
 // it uses the default route, and then any global unicast address.
 func outboundIP(zk []string) string {
 	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") { // reserved for documentation; they select the default route
-		if ip, _ := route(to); ip != nil && !ip.IsLoopback() {
+		if ip, _ := routeTo(to); ip != nil && !ip.IsLoopback() {
 			return ip.String()
 		}
 	}

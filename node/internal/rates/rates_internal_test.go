@@ -25,5 +25,5 @@ func TestRates(t *testing.T) {
 	require.Equal(t, []float64{0, 0}, look(14*time.Second, 3, 0), "a new queue of the same name")
 	require.Equal(t, []float64{1, 1}, look(16*time.Second, 5, 2))
 	r.FillQueues(nil, begin)
-	require.Empty(t, r.of)
+	require.Empty(t, r.samples)
 }

@@ -52,7 +52,7 @@ func Main() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&cfg); err != nil {
 		return err
 	}
-	leader, err := open(os.Getppid())
+	leader, err := openProcess(os.Getppid())
 	if err != nil {
 		return err
 	}
@@ -61,16 +61,16 @@ func Main() error {
 		defer close(gone)
 		_, _ = io.Copy(io.Discard, os.Stdin)
 	}()
-	for tick, done := time.Tick(lookEvery), false; ; {
+	for tick, done := time.Tick(pollInterval), false; ; {
 		select {
 		case <-gone:
 			return nil
 		case <-tick:
 		}
-		if !leader.stopped() {
+		if !leader.isStopped() {
 			done = false
-		} else if !done && cfg.anotherServes() && leader.stopped() {
-			done = leader.cutOff(cfg) == nil
+		} else if !done && cfg.anotherServes() && leader.isStopped() {
+			done = leader.closeClientSockets(cfg) == nil
 		}
 	}
 }
@@ -81,7 +81,7 @@ type process struct {
 	pidfd int
 }
 
-func open(pid int) (p process, err error) {
+func openProcess(pid int) (p process, err error) {
 	if p.Proc, err = procfs.NewProc(pid); err != nil {
 		return p, err
 	}
@@ -96,14 +96,14 @@ func open(pid int) (p process, err error) {
 	return p, nil
 }
 
-func (p process) stopped() bool {
+func (p process) isStopped() bool {
 	stat, err := p.Stat()
 	return err == nil && strings.EqualFold(stat.State, "T") // lowercase t means stopped by a debugger
 }
 
 // closeClientSockets shuts down the client listeners and then the client connections. This order
 // prevents clients from reconnecting.
-func (p process) cutOff(cfg Config) error {
+func (p process) closeClientSockets(cfg Config) error {
 	all, err := p.FileDescriptors()
 	for _, listens := range []int{1, 0} {
 		for _, theirs := range all {

@@ -31,7 +31,7 @@ var ErrUnavailable = errors.New("no watchdog on this system")
 const ExitUnavailable = 69
 
 const (
-	lookEvery    = 100 * time.Millisecond
+	pollInterval = 100 * time.Millisecond
 	probeTimeout = 500 * time.Millisecond
 )
 
@@ -53,7 +53,7 @@ func (c Config) isOwn(local netip.AddrPort) bool {
 func (c Config) anotherServes() bool {
 	open := make(chan bool, len(c.Others))
 	for _, address := range c.Others {
-		go func() { open <- serves(address) }()
+		go func() { open <- answersSTOMP(address) }()
 	}
 	for range c.Others {
 		if <-open {
@@ -66,7 +66,7 @@ func (c Config) anotherServes() bool {
 // answersSTOMP reports whether a node responds on its STOMP port. An accepted connection is not
 // enough, because proxies and stopped processes also accept connections. The probe needs no
 // credentials, because a serving node rejects it with an ERROR frame, with or without TLS.
-func serves(address string) bool {
+func answersSTOMP(address string) bool {
 	const question, refusal = "DISCONNECT\n\n\x00", "ERROR\n"
 	conn, err := net.DialTimeout("tcp", address, probeTimeout)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyWhoAnswersServes(t *testing.T) {
+func TestProbeRequiresSTOMPResponse(t *testing.T) {
 	listen := func() net.Listener {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
@@ -33,7 +33,7 @@ func TestOnlyWhoAnswersServes(t *testing.T) {
 	require.True(t, Config{Others: []string{stopped, answers("ERROR\n\n\x00")}}.anotherServes())
 }
 
-func TestWhichSocketsAreForClients(t *testing.T) {
+func TestClientSocketSelection(t *testing.T) {
 	at := netip.MustParseAddrPort
 	cfg := Config{Own: []netip.AddrPort{at("[::]:61613"), at("10.0.0.1:61616")}}
 	for local, own := range map[string]bool{
