@@ -12,21 +12,21 @@ import (
 	"baton/store/record"
 )
 
-// Errors of what operators ask for.
+// Errors returned by [Admin].
 var (
 	// ErrNoQueue means that there is no such queue.
 	ErrNoQueue = errors.New("no such queue")
 	// ErrNoSubscription means that there is no such durable subscription.
 	ErrNoSubscription = errors.New("no such durable subscription")
-	// ErrInUse means that a queue or a subscription is not to be deleted.
+	// ErrInUse means that a queue or subscription cannot be deleted because it is in use.
 	ErrInUse = errors.New("it is in use")
-	// ErrRef means that a text names no message.
+	// ErrRef means that a message reference is malformed.
 	ErrRef = errors.New("no name of a message: it is a priority from 0 to 9, a dash and a sequence")
 )
 
 const (
-	operateRecords = 256     // messages of one batch of an operator's work
-	operateBytes   = 1 << 20 // the same, bytes
+	operateRecords = 256     // maximum messages per batch of a bulk request
+	operateBytes   = 1 << 20 // maximum bytes per batch of a bulk request
 )
 
 // Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and
@@ -41,7 +41,7 @@ type Admin struct {
 // Admin returns the administration interface of b.
 func (b *Broker) Admin() *Admin { return b.admin }
 
-// ref names a message of a queue, among all of its levels.
+// A messageRef identifies a message in a queue by priority and sequence.
 type ref struct {
 	priority uint8
 	seq      record.Sequence
@@ -73,7 +73,7 @@ func queueOf(name string) destination.Destination {
 	return destination.Destination{Kind: destination.Queue, Name: name}
 }
 
-// checkQueue refuses what is not the name of one queue that clients can use.
+// checkQueue returns ErrDestination unless name is a valid queue name without wildcards.
 func checkQueue(name string) error {
 	pattern, err := destination.CheckName(name)
 	if err != nil {
@@ -85,9 +85,9 @@ func checkQueue(name string) error {
 	return nil
 }
 
-// DeleteQueue proposes to remove a queue, and returns when that is committed:
-// the queue is gone when it is applied, if no message came meanwhile. Errors:
-// ErrNoQueue, ErrInUse, those of a Proposer, of ctx, ErrClosed.
+// DeleteQueue deletes an empty, unused queue and waits for the commit. The queue survives if a
+// message arrives before the deletion is applied. Errors: ErrNoQueue, ErrInUse, ErrClosed, and
+// errors from the Proposer and ctx.
 func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	a.b.cfg.CatchUp()
 	levels, err := a.store.indexLevels(name)
@@ -101,7 +101,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 		}
 		p.add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
 	}
-	if a.store.isPaused(name) { // one of the same name that comes later is not
+	if a.store.isPaused(name) { // a later queue with this name must not start paused
 		p.add(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
 	}
 	if d := a.queues.find(name); d != nil {
@@ -109,7 +109,7 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 			return fmt.Errorf("%w: the queue has %d consumers", ErrInUse, consumers)
 		}
 	}
-	scheduled := "" // would make it anew
+	scheduled := "" // ID of a scheduled message that would recreate the queue
 	if err := a.b.scheduler.forEach(Due{}, func(_ Due, s Scheduled) bool {
 		if is, _ := s.sendsTo(name); is {
 			scheduled = s.Message.ID
@@ -124,9 +124,9 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 	return a.b.proposeAndWait(ctx, p).Err()
 }
 
-// Publish puts a message into a queue. It returns the id of the message when
-// it is committed. Unlike a session's it does not wait for room. Errors:
-// ErrDestination, ErrMessageSize, ErrFull, those of a Proposer, of ctx, ErrClosed.
+// Publish sends a message to a queue and returns its ID after the commit. Unlike [Session.Send], it
+// does not wait for room. Errors: ErrDestination, ErrMessageSize, ErrFull, ErrClosed, and errors
+// from the Proposer and ctx.
 func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (string, error) {
 	if err := checkQueue(queue); err != nil {
 		return "", err
@@ -152,15 +152,15 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 	return m.ID, a.b.proposeAndWait(ctx, p).Err()
 }
 
-// Purge removes all messages that are in a queue when it begins, but for those
-// that consumers have. tell hears how far it is. Errors are as of DeleteQueue;
-// what was removed by then stays so.
+// Purge removes the messages that are in a queue when it starts, except those delivered to
+// consumers. progress, if not nil, is called after each full batch. An error does not undo earlier
+// batches. Errors: ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Purge(ctx context.Context, name string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	return a.Remove(ctx, name, nil, tell)
 }
 
-// Remove is Purge for those messages that refs name; nil means all. Errors are as
-// of Purge, and ErrRef.
+// Remove is like Purge, but removes only the messages in refs. A nil refs selects all messages. It
+// may also return ErrRef.
 func (a *Admin) Remove(ctx context.Context, name string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	picked, err := parseRefs(refs)
 	if err != nil {
@@ -172,12 +172,12 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, tell fun
 	})
 }
 
-// Move puts messages of a queue into another one, or, with to "", to where they
-// came from before they became dead letters. refs names them, nil means all
-// that are there when it begins. Each is moved as a whole or not at all; the
-// limits of the other queue do not hold it up. A message keeps its ID, original
-// destination, failure cause and redelivered flag. Errors are as of Purge, and
-// ErrRef, ErrDestination.
+// Move moves messages to the queue to. If to is empty, each dead letter returns to its original
+// queue. A nil refs selects all messages that are in the queue when Move starts.
+//
+// Each message moves atomically and ignores the target's limits. It keeps its ID, original
+// destination, failure cause and redelivered flag. Move returns the errors of Purge, ErrRef or
+// ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {
@@ -194,7 +194,7 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, tell f
 	return a.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error { return a.moveOne(w, to, r, e) })
 }
 
-// moveOne adds the move of a message to a batch.
+// moveOne adds the move of one message to the current batch.
 func (a *Admin) moveOne(w *operation, to string, r ref, e Entry) error {
 	old, gone, err := a.store.read(w.levelName(r.priority), e.Sequence, e.Position)
 	if err != nil || gone {
@@ -225,8 +225,8 @@ func (a *Admin) moveOne(w *operation, to string, r ref, e Entry) error {
 	return nil
 }
 
-// origin is the queue that a dead letter came from; why says that it is not
-// known.
+// originalQueue returns the queue that a dead letter came from. If that is unknown, why holds the
+// reason.
 func origin(m *record.Message) (queue, why string) {
 	for _, h := range m.Headers {
 		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == HeaderOriginalDestination && checkQueue(name) == nil {
@@ -236,8 +236,8 @@ func origin(m *record.Message) (queue, why string) {
 	return "", "it has no header " + HeaderOriginalDestination
 }
 
-// DurableSubscriptions returns the durable subscriptions, by client id and name.
-// One without a client id is that of a queue which consumes a virtual topic.
+// DurableSubscriptions returns the durable subscriptions, sorted by client ID and name. An entry
+// without a client ID is a queue that consumes a virtual topic.
 func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	list := a.store.index.Subscriptions()
 	out := make([]adminapi.Subscription, len(list))
@@ -248,7 +248,7 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 		if d := a.queues.find(queue); d != nil {
 			out[i].Consumers = d.consumed()
 		}
-		levels, _ := a.store.indexLevels(queue) // none if nothing was ever published to it
+		levels, _ := a.store.indexLevels(queue) // the queue does not exist before its first message
 		for _, l := range levels {
 			out[i].Depth += l.Depth
 		}
@@ -256,10 +256,10 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 	return out
 }
 
-// RemoveDurable removes a durable subscription that no consumer uses, and
-// returns when that is committed. The messages in its queue go by and by. The client "-" is
-// that of a virtual topic's consumers, whose queues stay.
-// Errors: ErrNoSubscription, ErrInUse, those of a Proposer, of ctx, ErrClosed.
+// RemoveDurable deletes a durable subscription that has no consumer, and waits for the commit. Its
+// messages are purged in the background. The client "-" selects a virtual topic subscription, whose
+// queue is kept. Errors: ErrNoSubscription, ErrInUse, ErrClosed, and errors from the Proposer and
+// ctx.
 func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	id := durableID{client, name}
 	if client == "-" && a.b.durables.find(id) == nil {
@@ -277,10 +277,9 @@ func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	return a.b.proposeAndWait(ctx, p).Err()
 }
 
-// PauseQueue stops the deliveries from a queue, or lets them go on, and returns
-// when that is committed: every later leader keeps to it. Producers are not
-// concerned, and consumers keep what they have. Errors: ErrDestination, ErrNoQueue,
-// those of a Proposer, of ctx, ErrClosed.
+// PauseQueue pauses or resumes delivery from a queue and waits for the commit. The state survives a
+// failover. Producers and messages already delivered are not affected. Errors: ErrDestination,
+// ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error {
 	if err := checkQueue(name); err != nil {
 		return err
@@ -300,9 +299,9 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 	return nil
 }
 
-// DecidePrepared is Decide for an operator, whoever has prepared the transaction: its
-// coordinator is lost. It returns when the outcome is known. Errors: ErrTransaction,
-// those of a Proposer, of ctx, ErrClosed.
+// DecidePrepared commits or rolls back any prepared transaction, for use when its coordinator is
+// lost. It waits for the outcome. Errors: ErrTransaction, ErrClosed, and errors from the Proposer
+// and ctx.
 func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) error {
 	p, err := a.b.xa.decide(ctx, a.b.xa.find(id), id, commit)
 	if err != nil {

@@ -11,9 +11,8 @@ import (
 	"baton/store/record"
 )
 
-// operation is a proposal of what an operator wants done with messages of a queue.
-// Those that leave the queue are taken out of delivery until that has ended, so
-// that no consumer gets them meanwhile.
+// A bulkOperation removes or moves messages of one queue in batches and tracks its progress. The
+// messages in a batch are withheld from consumers until its outcome is known.
 type operation struct {
 	b     *Broker
 	name  string
@@ -28,7 +27,8 @@ func (w *operation) levelName(priority uint8) string { return destination.Level(
 // removal describes a message that leaves its queue. The flags are those of [Delivery].
 type removal struct{ redelivered, inherited bool }
 
-// remove makes a message leave the queue, if no consumer has it.
+// removeMessage withholds a message and adds its removal to the batch. ok is false if the message
+// is gone or a consumer has it.
 func (w *operation) remove(r ref, e Entry) (removed removal, ok bool) {
 	removed.redelivered = e.Redeliveries > 0
 	if d := w.b.queues.find(w.name); d != nil {
@@ -68,7 +68,7 @@ func (w *operation) enqueue(to string, m record.Message) {
 
 func (w *operation) full() bool { return w.count >= operateRecords || w.p.size() >= operateBytes }
 
-// commit proposes what was gathered and waits for it.
+// commitBatch proposes the current batch, waits for the outcome, and starts a new batch.
 func (w *operation) commit(ctx context.Context) error {
 	if w.count == 0 {
 		return nil
@@ -85,8 +85,8 @@ func (w *operation) commit(ctx context.Context) error {
 	return o.Err()
 }
 
-// each lets add put messages into batches, and commits these one after the
-// other: those of refs, or all that are in the queue at the moment.
+// runBulk calls add for each message in refs, or for all current messages if refs is nil. It
+// commits the resulting batches one at a time.
 func (a *Admin) each(ctx context.Context, name string, refs []ref, tell func(adminapi.Progress),
 	add func(*operation, ref, Entry) error) (adminapi.Progress, error) {
 	a.b.cfg.CatchUp()
@@ -121,7 +121,7 @@ func (a *Admin) each(ctx context.Context, name string, refs []ref, tell func(adm
 	return w.Progress, err
 }
 
-// visitAll visits what is in levels.
+// visitAll calls visit for each message that was in the levels when they were read.
 func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(ref, Entry) error) error {
 	for _, l := range levels {
 		for from := l.FirstSequence; from < l.NextSequence && ctx.Err() == nil; {
@@ -145,7 +145,7 @@ func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(re
 	return ctx.Err()
 }
 
-// visitRefs visits those messages that are there; the others are kept.
+// visitRefs calls visit for each referenced message. Missing messages are counted as skipped.
 func (a *Admin) visitRefs(w *operation, refs []ref, visit func(ref, Entry) error) error {
 	slices.SortFunc(refs, func(x, y ref) int {
 		if x.priority != y.priority {

@@ -16,13 +16,13 @@ import (
 )
 
 const (
-	browseBytes = 4 << 20  // bodies and headers of one page
-	searchBytes = 64 << 20 // messages that are read for one page
+	browseBytes = 4 << 20  // maximum size of the bodies and headers in one page
+	searchBytes = 64 << 20 // maximum bytes read from the log for one page
 )
 
-// Browse returns a page of a queue, in the order of delivery: messages as the
-// index has them, whether or not consumers have them too. It changes nothing.
-// Errors: ErrNoQueue, ErrRef, selector.ErrInvalid, and those of index and log.
+// Browse returns one page of a queue in delivery order, including unacknowledged messages. It does
+// not change the queue. Errors: ErrNoQueue, ErrRef, selector.ErrInvalid, and errors from the index
+// and the log.
 func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	page := adminapi.Page{Messages: []adminapi.Message{}}
 	a.b.cfg.CatchUp()
@@ -78,14 +78,14 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	return page, nil
 }
 
-// headerContentLength says, without a value, that the producer gave the length of
-// the body, and consumers are given it too.
+// headerContentLength is stored without a value. It marks a message whose producer sent a content
+// length, so that consumers get one too.
 const headerContentLength = "content-length"
 
-// search is what messages have to be like.
+// A browseFilter selects messages by selector and by text.
 type search struct {
-	selector *selector.Selector // nil: any
-	text     []byte             // in lower case; empty: any
+	selector *selector.Selector // nil matches all messages
+	text     []byte             // lowercase search text; empty matches all messages
 }
 
 func newSearch(o *adminapi.Browse) (s search, err error) {
@@ -96,8 +96,7 @@ func newSearch(o *adminapi.Browse) (s search, err error) {
 	return s, err
 }
 
-// ahead is how many entries to read from the index at once, when so many messages
-// are wanted.
+// scanSize returns how many index entries to read at once when n more messages are needed.
 func (s search) ahead(n int) int {
 	if s.selector != nil || len(s.text) > 0 {
 		return 100
@@ -105,7 +104,7 @@ func (s search) ahead(n int) int {
 	return min(n, 100)
 }
 
-// finds says whether a message is wanted; m is as it is shown.
+// matchesMessage reports whether a message passes the filter. m is the result of jms.Plain.
 func (s search) finds(p *jms.Properties, m *record.Message) bool {
 	if s.selector != nil && !s.selector.Matches(p) {
 		return false
@@ -121,7 +120,8 @@ func decodeForBrowse(stored *record.Message) (_ *record.Message, err error) {
 	return jms.Plain(stored), nil
 }
 
-// browseOne is not ok if the message is gone by now, or not wanted.
+// browseOne reads one message for Browse. ok is false if the message was removed or does not match
+// the filter.
 func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want search) (out adminapi.Message, ok bool, err error) {
 	got, gone, err := a.store.read(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
@@ -149,13 +149,13 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want sea
 	return out, true, nil
 }
 
-// show puts up to max bytes of a body into a message.
+// setBodyPreview stores the first most bytes of body in out, as text if they are valid UTF-8.
 func show(out *adminapi.Message, body []byte, most int) {
 	out.Cut = len(body) > most
 	part := body[:min(len(body), most)]
 	for n := 1; out.Cut && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
 		if text := part[:len(part)-n]; utf8.Valid(text) {
-			part = text // not in the middle of a character
+			part = text // do not split a UTF-8 sequence
 		}
 	}
 	if utf8.Valid(part) {
@@ -165,7 +165,7 @@ func show(out *adminapi.Message, body []byte, most int) {
 	out.Body = append([]byte(nil), part...)
 }
 
-// isPending says whether a consumer has a message.
+// isPending reports whether a message is delivered and its acknowledgement is not yet committed.
 func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) bool {
 	d := a.queues.find(name)
 	if d == nil {
@@ -176,8 +176,8 @@ func (a *Admin) isPending(name string, priority uint8, seq record.Sequence) bool
 	return d.queue.InUse(priority, seq)
 }
 
-// withoutDeadLetter returns the headers that a message had before it became a
-// dead letter, without its topic and its redelivered flag.
+// withoutDeadLetter returns headers without the dead-letter headers, the topic header and the
+// redelivered flag.
 func withoutDeadLetter(headers []record.HeaderField) (out []record.HeaderField) {
 	for _, h := range headers {
 		if h.Name != headerDestination && h.Name != jms.HeaderRedelivered && !slices.Contains(deadLetterHeaders, h.Name) {

@@ -11,11 +11,11 @@ import (
 	"baton/store/record"
 )
 
-// ErrPage means that a text is not where a page of the schedule begins.
+// ErrPage means that a page token for the list of scheduled messages is invalid.
 var ErrPage = errors.New("no place in the schedule: use next of the page before")
 
-// Schedules returns a page of the schedule, the next one first. Errors: ErrPage,
-// those of index and log.
+// Schedules returns one page of scheduled messages in due order. Errors: ErrPage, and errors from
+// the index and the log.
 func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage, err error) {
 	after, err := parsePlace(o.After)
 	if err != nil {
@@ -42,7 +42,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 	return page, err
 }
 
-// parsePlace reads Next of a page.
+// parsePageToken parses the Next field of a page of scheduled messages.
 func parsePlace(text string) (d Due, err error) {
 	if text == "" {
 		return d, nil
@@ -60,14 +60,13 @@ func parsePlace(text string) (d Due, err error) {
 	return Due{QueueID: n[1], Entry: Entry{Deadline: int64(n[0]), Sequence: record.Sequence(n[2])}}, nil
 }
 
-// RemoveSchedules removes those messages from the schedule that are picked, and
-// returns how many when that is committed and applied. None of them is sent
-// afterwards, by this leader or another. Errors: those of a Proposer, of ctx,
-// ErrClosed, those of index and log; then some may be gone and others not.
+// RemoveSchedules removes the selected scheduled messages and returns their number after the
+// removal is applied. No leader sends them afterwards. After an error, some of them may have been
+// removed. Errors: ErrClosed, and errors from the Proposer, ctx, the index and the log.
 //
-// A message that repeats is another one after each time, so it is looked for
-// twice: slowly, while the schedule goes on, and then among those that came since,
-// while nothing is sent.
+// A recurring message is stored anew after each delivery, so the search has two passes. The first
+// runs while deliveries continue. The second pauses deliveries and checks only the entries added
+// since.
 func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedules) (removed int, err error) {
 	return a.b.scheduler.remove(ctx, picked{PickSchedules: pick})
 }

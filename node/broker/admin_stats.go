@@ -10,9 +10,8 @@ import (
 	"baton/node/broker/destination"
 )
 
-// Rows returns what the index knows of each queue, without an order. The levels
-// of a queue are one row; what clients cannot name has none, but for durable
-// subscriptions.
+// QueueRows returns the index's counters for each queue, keyed by name. The priority levels of a
+// queue are summed. Internal queues are omitted, except those of durable subscriptions.
 func Rows(index Index) map[string]adminapi.Queue {
 	rows := map[string]adminapi.Queue{}
 	for _, i := range index.Queues() {
@@ -38,14 +37,13 @@ func Rows(index Index) map[string]adminapi.Queue {
 	return rows
 }
 
-// Sorted returns rows by name.
+// SortQueues returns the rows sorted by queue name.
 func Sorted(rows map[string]adminapi.Queue) []adminapi.Queue {
 	return slices.SortedFunc(maps.Values(rows), func(x, y adminapi.Queue) int { return strings.Compare(x.Name, y.Name) })
 }
 
-// Snapshot returns all queues, sorted by name: counts from the index, the rest
-// from here. It reads the index and, for a queue that nobody consumes, one entry
-// to know its age.
+// Snapshot returns the state of all queues, sorted by name. For an idle queue it may read one index
+// entry per priority to find the oldest message.
 func (a *Admin) Snapshot() []adminapi.Queue {
 	rows := Rows(a.store.index)
 	now := a.b.cfg.Now().UnixMilli()
@@ -62,8 +60,8 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 	return Sorted(rows)
 }
 
-// summary fills in what the queue's memory knows, and returns the timestamp of
-// the oldest message, 0 if unknown.
+// fillSummary adds the queue's in-memory state to row. It returns the timestamp of the oldest
+// message, or 0 if that is unknown.
 func (d *dispatcher) summary(row *adminapi.Queue) (oldest int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -78,15 +76,14 @@ func (d *dispatcher) summary(row *adminapi.Queue) (oldest int64) {
 	return s.Oldest
 }
 
-// consumed is the number of the queue's consumers.
 func (d *dispatcher) consumed() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.queue.Consumers())
 }
 
-// peek brings the first message of each level into memory, in the dispatcher's
-// place. It is called with the lock, and gives it away meanwhile.
+// loadOldest loads the first index entry of each priority level while no dispatch is running. The
+// caller holds d.mu, which is released during the reads.
 func (d *dispatcher) peek() {
 	for !d.running && !d.broken {
 		ask, is := d.queue.Peek()

@@ -6,8 +6,8 @@ import (
 	"baton/store/record"
 )
 
-// Duplicate tells that a message was not put into a queue, which was given one
-// with the same id before. Its producer is told what every producer is told.
+// Duplicate reports that deduplication dropped a message. Its producer still receives a normal
+// confirmation.
 func (b *Broker) Duplicate(name string, e *record.Enqueue) {
 	name, _ = destination.SplitLevel(name)
 	q := b.queues.find(name)
@@ -16,16 +16,16 @@ func (b *Broker) Duplicate(name string, e *record.Enqueue) {
 	}
 	q.flow.Lock()
 	defer q.flow.Unlock()
-	q.arrived(e.Message.ID) // it never will, and so there is room
+	q.arrived(e.Message.ID) // the duplicate will never be indexed
 	q.roomier()
 }
 
-// Redelivered tells how often messages came back by now. This broker said so
-// itself; one that begins reads it from the index.
+// Redelivered does nothing. This broker proposed the redelivery counts itself, and a new broker
+// reads them from the index.
 func (b *Broker) Redelivered(name string, messages []record.Redelivered) {}
 
-// Enqueued tells that a message is committed and in the index. The applier
-// calls it in log order. e may be nil; its body is not kept.
+// Enqueued reports that a message is committed and indexed. The applier calls it in log order. e
+// may be nil. The broker does not retain e's body.
 func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	switch name {
 	case destination.Schedule:
@@ -41,8 +41,8 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 	}
 }
 
-// Acked tells that the removal of messages is committed and in the index. The
-// applier calls it in log order. Sequences that are gone already are ignored.
+// Acked reports that the removal of messages is committed and indexed. The applier calls it in log
+// order. Unknown sequences are ignored.
 func (b *Broker) Acked(name string, seqs []record.Sequence) {
 	if !destination.Consumable(name) {
 		return
@@ -53,8 +53,8 @@ func (b *Broker) Acked(name string, seqs []record.Sequence) {
 	}
 }
 
-// Moved tells that the record of a message is at another position of the log
-// now, and in the index. The old one may soon be gone.
+// Moved reports that compaction rewrote a message at a new log position. The old position may soon
+// become unreadable.
 func (b *Broker) Moved(name string, seq record.Sequence, at record.Position, size int) {
 	name, priority := destination.SplitLevel(name)
 	if d := b.queues.find(name); d != nil {
@@ -62,16 +62,14 @@ func (b *Broker) Moved(name string, seq record.Sequence, at record.Position, siz
 	}
 }
 
-// Paused tells that deliveries from a queue are to stop, or to go on. That is
-// committed, and in the index.
+// Paused reports that a pause or resume of a queue is committed and indexed.
 func (b *Broker) Paused(name string, paused bool) {
 	if d := b.queues.find(name); d != nil {
 		d.change(func(q *queue.Queue) { q.Pause(paused) })
 	}
 }
 
-// QueueDeleted tells that a queue, which was empty, is not in the index any
-// more.
+// QueueDeleted reports that an empty queue was removed from the index.
 func (b *Broker) QueueDeleted(name string) {
 	name, priority := destination.SplitLevel(name)
 	d := b.queues.find(name)

@@ -9,31 +9,30 @@ import (
 	"baton/node/broker/destination"
 )
 
-// Rights say what the client of a session may do. Whatever names a destination comes
-// through the functions of this file: what is sent, at once or later, in a transaction
-// or not; each part of a composite destination; subscriptions of all kinds, browsers
-// among them; reply-to; and the schedule. What the broker does by itself, as to move a
-// dead letter, needs no right.
+// Permissions authorizes the operations of one client. The broker checks every destination that a
+// client names in a send, subscription, browse, reply-to header or scheduled message. It checks
+// each part of a composite destination. The broker's own actions, such as dead-lettering, need no
+// permission.
 type Rights interface {
-	// MaySend and MayReceive return an error for the client if it may not. One
-	// that may receive from a pattern may do so from all that it can stand for.
-	// Temporary destinations are no matter of rights: see Session.Temporary.
+	// MaySend and MayReceive return an error for the client if access is denied. Receiving from a
+	// pattern requires permission for every name that it can match. Temporary destinations need no
+	// permission; see Session.Temporary.
 	MaySend(to destination.Destination) error
 	MayReceive(from destination.Destination) error
 }
 
-// Authorize says who the client of the session is and where it comes from, before anything
-// else is done with it. Without logins the first is "" and r nil: the client may do everything.
+// Authorize sets the client's login, address and permissions. Call it before any other method. If
+// authentication is disabled, login is empty and r is nil, which allows everything.
 func (s *Session) Authorize(login, address string, r Rights) {
 	s.login, s.address, s.rights = login, address, r
 }
 
-// changed tells of a change that the client made.
+// auditChange reports a change made by the client to Config.OnChange.
 func (s *Session) changed(verb, what string, messages *uint64) {
 	s.b.cfg.OnChange(adminapi.Change{User: cmp.Or(s.login, adminapi.Anybody), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.ChangeDone})
 }
 
-// MaySend returns an error if the client may not send to one of several destinations.
+// MaySend returns an error unless the client may send to all of the destinations.
 func (s *Session) MaySend(to []destination.Destination) error {
 	if s.rights == nil {
 		return nil
@@ -46,7 +45,7 @@ func (s *Session) MaySend(to []destination.Destination) error {
 	return nil
 }
 
-// mayReceive is MaySend for a subscription.
+// mayReceive returns an error unless the client may receive from all of the destinations.
 func (s *Session) mayReceive(from []destination.Destination) error {
 	if s.rights == nil {
 		return nil
@@ -59,9 +58,8 @@ func (s *Session) mayReceive(from []destination.Destination) error {
 	return nil
 }
 
-// MayReplyTo returns an error if the client may not have others send to one of several
-// destinations: it needs a right of its own there, of either kind. Else it could use the rights
-// of whoever answers.
+// MayReplyTo returns an error unless the client may send to or receive from each reply destination.
+// Otherwise a client could misuse the permissions of the responder.
 func (s *Session) MayReplyTo(to []destination.Destination) error {
 	if s.rights == nil {
 		return nil
@@ -77,7 +75,7 @@ func (s *Session) MayReplyTo(to []destination.Destination) error {
 	return nil
 }
 
-// maySee says whether the client could receive a message wherever the schedule sends it.
+// maySee reports whether the client may receive from all destinations of a scheduled message.
 func (s *Session) maySee(x *Scheduled) bool {
 	if s.rights == nil {
 		return true
@@ -86,9 +84,9 @@ func (s *Session) maySee(x *Scheduled) bool {
 	return err == nil && s.mayReceive(to) == nil
 }
 
-// mayUnschedule says whether the client may take a message out of the schedule. To receive
-// from a queue takes messages from others as well, but to receive from a topic does not:
-// there it needs the right to send, too.
+// mayUnschedule reports whether the client may remove a scheduled message. Receive permission is
+// enough for a queue, because receiving also removes messages. A topic requires send permission as
+// well.
 func (s *Session) mayUnschedule(x *Scheduled) bool {
 	if !s.maySee(x) {
 		return false
@@ -97,9 +95,9 @@ func (s *Session) mayUnschedule(x *Scheduled) bool {
 	return s.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.Topical() })) == nil
 }
 
-// ownerOf returns whose a durable subscription is, or will be: it belongs to the login that
-// made it. One from before there were logins is anybody's. d is nil if there is none
-// yet. Error: ErrDestination.
+// ownerOf returns the login that owns the durable subscription d, or the session's login if d is
+// nil. A subscription without an owner is open to all logins. It returns ErrDestination if another
+// login owns d.
 func (s *Session) ownerOf(id durableID, d *durable) (owner string, err error) {
 	if d == nil {
 		return s.login, nil

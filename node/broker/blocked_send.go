@@ -11,38 +11,38 @@ import (
 	"baton/node/broker/destination"
 )
 
-// blockedSends is what a session could not send yet, because a queue or the
-// backlog of a topic subscriber is full. It is held aside so that the connection is read on: the acks that make room may be
-// behind it. What is sent later to the same place is blocked, too, to keep the
-// order there; what goes elsewhere overtakes it.
+// blockedSends buffers the sends of a session that wait for room in a queue or a subscriber's
+// backlog. The connection keeps reading meanwhile, because it may carry the acks that free room.
+// Later sends to the same destination are also blocked, to preserve order. Sends to other
+// destinations proceed.
 type blockedSends struct {
 	s *Session
 
 	mu        sync.Mutex
 	items     []*blockedSend
 	bytes     int
-	fullSince time.Time // zero while there is room for more items
+	fullSince time.Time // when the buffer became full; zero if it is not full
 	running   bool
-	count     atomic.Int32  // of items
-	changed   *sync.Cond    // there is less, time is up, or the session is aborted
-	wake      chan struct{} // one token: look again
+	count     atomic.Int32  // len(items), readable without mu
+	changed   *sync.Cond    // signaled on removal, timeout and abort
+	wake      chan struct{} // wakes runRetries; capacity 1
 }
 
-// blockedSend is a transaction that waits; a message is one of its own.
+// A blockedSend is a transaction that waits for room. A single message is wrapped in a transaction.
 type blockedSend struct {
 	*transaction
 	op      Op
-	places  []string  // queues, and destinations in memory, that it goes to
-	until   time.Time // then it is refused, if a queue or the store is full
-	since   time.Time // when it was blocked
-	waiter  *waiter   // its place in line for topic subscribers
-	blocked int       // bytes that it has
+	places  []string  // target queues, topics and temporary destinations
+	until   time.Time // deadline for waiting on a full queue or store
+	since   time.Time // time at which the send was blocked
+	waiter  *waiter   // position in line at a subscriber's backlog
+	blocked int       // buffered size in bytes
 	// needsStore is true if a full queue or a full store can block it.
 	needsStore bool
 }
 
-// blockGrace is how long a connection that has messages to acknowledge is not
-// read while too much of it is blocked. Then what it sends is refused instead.
+// blockGrace is how long a consuming connection stops reading while its buffer of blocked sends is
+// full. After that, further sends are rejected so that its acks can be read.
 const blockGrace = time.Second
 
 func (p *blockedSends) init(s *Session) {
@@ -51,7 +51,7 @@ func (p *blockedSends) init(s *Session) {
 
 func (p *blockedSends) some() bool { return p.count.Load() > 0 }
 
-// behind says whether something is blocked that goes to one of the places.
+// blocksAny reports whether a blocked send goes to one of the destinations.
 func (p *blockedSends) behind(places []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -60,14 +60,14 @@ func (p *blockedSends) behind(places []string) bool {
 	})
 }
 
-// full says that there is no room for another item.
+// isFull reports whether adding x would exceed the session's limits.
 func (p *blockedSends) full(cfg *Config, x *blockedSend) bool {
 	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.blocked > cfg.InFlightBytes)
 }
 
-// add holds something aside. It waits while there is too much of that, for all
-// of it leaves after a while; but not for long if acks may be behind it: then
-// it is refused, and so it is if all sessions hold too much. Error: ErrClosed.
+// addSend takes ownership of x and buffers it. If the buffer is full, it waits, but only for
+// blockGrace if the connection may carry acks that free room. It rejects x after that time, or if
+// Config.WaitingBytes is exceeded. Error: ErrClosed.
 func (p *blockedSends) add(x *blockedSend) error {
 	x.blocked, x.since, x.waiter = x.size(), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
 	acks, acksTopic := p.s.acknowledges()
@@ -96,15 +96,15 @@ func (p *blockedSends) add(x *blockedSend) error {
 	p.items = append(p.items, x)
 	p.bytes += x.blocked
 	p.count.Add(1)
-	poke(p.wake) // it is runBlocked that waits for room: nobody else would end that
+	poke(p.wake) // runRetries must register the new send with its queues
 	if !p.running {
 		p.running = p.s.b.run(p.run)
 	}
 	return nil
 }
 
-// acknowledges reports whether the session has a consumer that sends acks, and
-// whether such a consumer is a non-durable topic subscriber.
+// hasAckingConsumers reports whether the session has a consumer that sends acks, and whether such a
+// consumer is a non-durable topic subscriber.
 func (s *Session) acknowledges() (some, topic bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -117,15 +117,15 @@ func (s *Session) acknowledges() (some, topic bool) {
 	return some, topic
 }
 
-// refuseToHold is called with the lock, and gives it away.
+// refuseUnlocked calls refuseSend with p.mu temporarily released. The caller holds p.mu.
 func (p *blockedSends) refuseToHold(x *blockedSend, why error) {
 	p.mu.Unlock()
 	defer p.mu.Lock()
 	p.refuseSend(x, why)
 }
 
-// patience waits for a change, until there was no room for blockGrace. It is
-// false if that is so already. It is called with the lock.
+// waitWithinGrace waits for a change to the buffer. It returns false without waiting if the buffer
+// has been full for blockGrace. The caller holds p.mu.
 func (p *blockedSends) patience() bool {
 	now := p.s.b.cfg.Now()
 	if p.fullSince.IsZero() {
@@ -145,21 +145,20 @@ func (p *blockedSends) patience() bool {
 	return true
 }
 
-// remove forgets a send. Until then nothing overtakes it.
+// removeSend removes a finished send. Later sends to its destinations cannot proceed before this.
 func (p *blockedSends) remove(x *blockedSend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.s.b.waiting.Add(int64(-x.blocked))
 	i := slices.Index(p.items, x)
-	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runBlocked walks along the old list
+	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
 	p.bytes -= x.blocked
 	p.fullSince = time.Time{}
 	p.count.Add(-1)
 	p.changed.Broadcast()
 }
 
-// run sends what is blocked when there is room for it, in order at each
-// place, until nothing is left.
+// runRetries retries blocked sends until none is left, preserving their order per destination.
 func (p *blockedSends) run() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -178,10 +177,10 @@ func (p *blockedSends) run() {
 	}
 }
 
-// retryAll sends those sends for which there is room, refuses those whose
-// time is up, and returns when the next one's is, zero if nothing has to wait.
+// retryAll proposes the sends that now have room and rejects those that timed out. It returns the
+// time of the next retry, or zero if no send is waiting.
 func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
-	waiting := map[string]struct{}{} // places of sends that stay
+	waiting := map[string]struct{}{} // destinations of sends that remain blocked
 	stays := func(place string) bool { _, ok := waiting[place]; return ok }
 	for _, x := range items {
 		dead := p.s.ctx.Err() != nil
@@ -227,7 +226,7 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 	return poll
 }
 
-// finishSend proposes what was blocked, or says why it cannot be sent.
+// finishSend proposes a blocked send if err is nil, and otherwise rolls it back.
 func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	if err != nil {
 		x.waiter.leave()
@@ -247,11 +246,10 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	}
 }
 
-// await returns when there may be room, after a time, or when the session is
-// dead.
+// waitForRoom blocks until room may be available, the time has elapsed, or the session is aborted.
 func (p *blockedSends) await(timer *time.Timer, left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
-		left = min(left, storageInterval) // nobody tells when the store has room
+		left = min(left, storageInterval) // poll: the store does not signal when space is freed
 	}
 	timer.Reset(left)
 	select {
@@ -272,13 +270,13 @@ func (p *blockedSends) countDropped(x *blockedSend, why string) {
 	}
 }
 
-// abandonSend rolls back a send of a session that was aborted.
+// abandonSend rolls back a blocked send of an aborted session.
 func (p *blockedSends) abandonSend(x *blockedSend) {
 	p.countDropped(x, "the producer's connection broke while the send was blocked")
 	x.end(abandoned)
 }
 
-// refuseSend rolls a send back and tells the client why.
+// refuseSend rolls back a blocked send and reports the error to the client.
 func (p *blockedSends) refuseSend(x *blockedSend, why error) {
 	p.countDropped(x, why.Error())
 	x.end(canceled)
@@ -294,7 +292,7 @@ func (p *blockedSends) reportRefusal(op Op, why error) {
 	}
 }
 
-// waitUntilEmpty waits until nothing waits for room any more.
+// waitUntilEmpty blocks until no send is blocked or the session is aborted.
 func (p *blockedSends) waitUntilEmpty() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

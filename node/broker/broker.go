@@ -13,11 +13,11 @@ import (
 	"baton/node/broker/queue"
 )
 
-// Broker serves the clients of a leader. Create it with New when the epoch's
-// first record is committed and applied; Close it at demotion.
+// A Broker serves the clients of a leader. Create it with [New] after the epoch's first record is
+// committed and applied. Close it when the node steps down.
 type Broker struct {
 	cfg      Config
-	standard policy.Policy // where there are no policies
+	standard policy.Policy // policy used when Config.Policies is nil
 
 	store       *storeReader
 	queues      *queueTable
@@ -28,12 +28,12 @@ type Broker struct {
 	maintenance *maintenance
 	admin       *Admin
 
-	life struct { // guards that run begins nothing after Close
+	life struct { // prevents startGoroutine from running after Close
 		sync.Mutex
 		wg sync.WaitGroup
 	}
 	began  time.Time
-	ctx    context.Context // ends with Close
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 
 	proposals proposalMemory
@@ -41,19 +41,19 @@ type Broker struct {
 
 	lastID          atomic.Uint64
 	lastTransaction atomic.Uint64
-	cached          queue.Budget // bodies that wait for delivery
-	inMemory        queue.Budget // messages that are not in the log
+	cached          queue.Budget // cached bodies of undelivered messages
+	inMemory        queue.Budget // messages in in-memory queues
 
 	inTransaction atomic.Int64 // bytes held by open transactions
-	waiting       atomic.Int64 // bytes that wait for room in queues
+	waiting       atomic.Int64 // bytes held by blocked sends
 	losses        losses
 	slow          slowSubscribers
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
 }
 
-// New returns a broker over the queues of the index. The applier must call
-// Enqueued, Acked and Moved for everything that it applies after New began.
+// New returns a broker for the queues in the index. The applier must call Enqueued, Acked and Moved
+// for every record that it applies after New has started.
 func New(cfg Config) (*Broker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -85,9 +85,8 @@ func New(cfg Config) (*Broker, error) {
 	return b, nil
 }
 
-// Close ends the goroutines of the broker and waits for them. Callbacks of
-// proposals may still arrive and are ignored. The clients' connections are the
-// server's to close, before this.
+// Close stops the broker's goroutines and waits for them. The caller must close the client
+// connections first. Proposal callbacks that arrive later are harmless.
 func (b *Broker) Close() {
 	b.life.Lock()
 	b.cancel()
@@ -99,7 +98,8 @@ func (b *Broker) Close() {
 	b.losses.end(b)
 }
 
-// run starts a goroutine that Close waits for; false if the broker is closed.
+// startGoroutine runs f in a goroutine that Close waits for. It returns false if the broker is
+// closed.
 func (b *Broker) run(f func()) bool {
 	b.life.Lock()
 	defer b.life.Unlock()
@@ -118,25 +118,26 @@ func (b *Broker) nextID(scratch []byte) string {
 
 func (b *Broker) fail(err error) { b.cfg.OnFailure(err) }
 
-// Stats are counters of a broker's life.
+// Stats holds the counters and gauges of one broker. Counters start at zero in each leadership
+// term.
 type Stats struct {
 	Delivered     uint64
 	Subscriptions int
-	CachedBytes   int64  // of bodies that wait for delivery
-	MemoryBytes   int64  // of messages that are not in the log: of topics and temporary queues
-	Dropped       uint64 // messages of those that nobody will get; see losses
+	CachedBytes   int64  // cached bodies of undelivered messages
+	MemoryBytes   int64  // messages of non-durable subscribers and temporary queues
+	Dropped       uint64 // non-persistent messages that were dropped undelivered
 
 	BlockedBySubscribers int    // senders that wait for a slow topic subscriber
 	EvictedSubscribers   uint64 // slow topic subscribers that were disconnected
 
-	ProposalBytes    int64  // of proposals that await their commit
-	BlockedProposals int    // sessions that wait until there are fewer
-	TransactionBytes int64  // in open transactions
-	WaitingBytes     int64  // of what waits for room in queues
-	StoreFull        string // why producers wait for room in the store; "" = none does
+	ProposalBytes    int64  // size of uncommitted proposals
+	BlockedProposals int    // sessions that wait for proposal memory
+	TransactionBytes int64  // memory held by open transactions
+	WaitingBytes     int64  // memory held by blocked sends
+	StoreFull        string // why the store limit blocks producers; "" if it does not
 }
 
-// Stats returns the counters.
+// Stats returns the current counters and gauges.
 func (b *Broker) Stats() Stats {
 	b.storage.Lock()
 	full := b.storage.why

@@ -12,31 +12,29 @@ import (
 	"baton/store/record"
 )
 
-// browser is a consumer that is shown the messages of a queue, as they were
-// when it began, and takes none. It reads them from the index one by one, so
-// the depth of the queue costs no memory. What others consume meanwhile it may
-// see or not.
+// A browser delivers the messages that were in a queue when it started, without consuming them. It
+// reads the index in pages, so memory use does not depend on queue depth. It may or may not see
+// messages that are consumed meanwhile.
 type browser struct {
 	sub    *Subscription
-	queue  string        // "" for one in memory
-	memory *dispatcher   // of that
-	room   chan struct{} // one token: the client has room again
-	shown  uint64        // tag of the last delivery; for runBrowse
-	seen   atomic.Uint64 // the highest that was acknowledged
+	queue  string        // "" for an in-memory queue
+	memory *dispatcher   // the in-memory queue, or nil
+	room   chan struct{} // signals that the client can take more; capacity 1
+	shown  uint64        // tag of the last delivery; used only by runBrowse
+	seen   atomic.Uint64 // highest acknowledged tag
 
 	mu struct {
 		sync.Mutex
 		running bool
 		ended   bool
 	}
-	end chan struct{} // closed by stop
+	end chan struct{} // closed when the subscription ends
 }
 
-// browsePage is how many entries are read from the index at once.
+// browsePage is the number of index entries that a browser reads at once.
 const browsePage = 100
 
-// browse returns a browser of the one queue that a client wants. Error:
-// ErrDestination.
+// newBrowser returns a browser for the single queue in o.From. Error: ErrDestination.
 func (s *Session) browse(sub *Subscription, o *SubscribeOptions) (*browser, error) {
 	if o.Backlog {
 		return &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}, nil
@@ -67,7 +65,7 @@ func (w *browser) stop(queue.Reason, uint64) {
 	}
 }
 
-// resume begins, and later goes on when the client has room.
+// resumeDelivery starts the browser, or wakes it when the client can take more.
 func (w *browser) resume() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -78,7 +76,7 @@ func (w *browser) resume() {
 	poke(w.room)
 }
 
-// settle takes acks as they come: nothing is settled by them.
+// settleMessages records the acknowledged tag for flow control. It removes no messages.
 func (w *browser) settle(sets []*acked, ref Ref, _ queue.Settlement) ([]*acked, error) {
 	if ref.Tag > w.seen.Load() {
 		w.seen.Store(ref.Tag)
@@ -89,13 +87,13 @@ func (w *browser) settle(sets []*acked, ref Ref, _ queue.Settlement) ([]*acked, 
 
 func (w *browser) written(uint64) {}
 
-// A browser shows what there is, at the pace of SubscribeOptions.BrowseAhead.
+// A browser ignores prefetch and pull requests. SubscribeOptions.BrowseAhead limits its pace.
 func (w *browser) setPrefetch(int)       {}
 func (w *browser) ask()                  {}
 func (w *browser) unask() bool           { return false }
 func (w *browser) queues() []*dispatcher { return nil }
 
-// runBrowse shows all messages and then the end.
+// runBrowse delivers all messages, followed by an end marker.
 func (w *browser) runBrowse() {
 	show := w.showLog
 	switch {
@@ -109,7 +107,8 @@ func (w *browser) runBrowse() {
 	}
 }
 
-// showMemory shows what is in a queue in memory. It is false if the browser has ended.
+// showMemory delivers the messages of an in-memory queue. It returns false if the browser has
+// stopped.
 func (w *browser) showMemory() bool {
 	w.memory.mu.Lock()
 	all := w.memory.queue.InMemory()
@@ -122,7 +121,7 @@ func (w *browser) showMemory() bool {
 	return true
 }
 
-// showLog shows what the index has of a queue. It is false if the browser has ended.
+// showLog delivers the messages of a persistent queue. It returns false if the browser has stopped.
 func (w *browser) showLog() bool {
 	b := w.sub.b
 	b.cfg.CatchUp()
@@ -161,15 +160,14 @@ func (w *browser) showLog() bool {
 	return true
 }
 
-// endSize is about what the last frame has, in bytes.
+// endSize is the approximate size of the end marker's frame in bytes.
 const endSize = 256
 
 func (b *Broker) browseFailed(queue string, err error) {
 	b.fail(fmt.Errorf("browse queue %q: %w", queue, err))
 }
 
-// show gives the client one message if it is wanted. It is false if the browser has
-// ended.
+// showMessage delivers m if it matches the selector. It returns false if the browser has stopped.
 func (w *browser) show(m *record.Message, e Entry) bool {
 	if s := w.sub.options.Selector; s != nil && !s.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: w.queue}) {
 		return true
@@ -185,8 +183,8 @@ func (w *browser) show(m *record.Message, e Entry) bool {
 	return true
 }
 
-// reserve waits until the client has room, and fewer than ahead messages that it has not
-// acknowledged, if that is not 0. It is false if the browser has ended.
+// waitForClient waits until the client has buffer space and fewer than ahead unacknowledged
+// messages. An ahead of 0 means no limit. It returns false if the browser has stopped.
 func (w *browser) reserve(size int, ahead uint64) bool {
 	for {
 		select {

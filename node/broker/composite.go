@@ -13,55 +13,54 @@ import (
 	"baton/node/broker/queue"
 )
 
-// composite is a consumer of several queues: of a composite destination, or of
-// all queues that a pattern stands for, those that come later included. It has a
-// part in each of them; what is common is how many messages may be in flight, and
-// which one an ack means.
+// A composite consumes from several queues, named by a composite destination or a wildcard. A
+// wildcard also matches queues that are created later. The composite has one queueConsumer, or
+// part, per queue. The parts share one prefetch limit.
 //
-// The tags that the client sees are numbers of its own, in the order of the
-// connection: that is what an ack of all before it goes by.
+// The composite assigns its own delivery tags in connection order. Cumulative acks follow that
+// order.
 type composite struct {
 	sub  *Subscription
 	from []compositeSource
 
-	inFlight atomic.Int64 // of all parts
-	asked    atomic.Bool  // one message may come beyond the prefetch
+	inFlight atomic.Int64 // unacknowledged messages of all parts
+	asked    atomic.Bool  // a pull request allows one message beyond the prefetch
 
 	mu      sync.Mutex
-	started bool // parts that come need not be held
+	started bool // new parts may deliver immediately
 	closed  bool
 	parts   map[*dispatcher]*part
-	waiting []*part    // found the prefetch used up
-	stalled []*part    // found no room with the client
-	waking  bool       // runWake is on its way
-	again   bool       // and has to look again
-	last    uint64     // number of the newest delivery
-	order   []sighting // what was delivered and may be pending, by number
-	tidyAt  int        // length of order at which it is looked through
-	// near is where the next reference probably points: in mode Cumulative nothing
-	// with a lower number awaits an ack.
+	waiting []*part    // parts blocked by the prefetch limit
+	stalled []*part    // parts blocked by the client's output buffer
+	waking  bool       // runWake is running
+	again   bool       // runWake must recompute the free prefetch
+	last    uint64     // most recently assigned delivery tag
+	order   []sighting // possibly unacknowledged deliveries, sorted by tag
+	tidyAt  int        // length of order that triggers pruning
+	// near is the tag at which a search by message ID starts. In mode Cumulative, no lower tag is
+	// unacknowledged.
 	near uint64
 }
 
-// compositeSource is one destination of the subscription.
+// compositeSource is one destination of a composite subscription.
 type compositeSource struct {
 	destination.Destination
 	place
 }
 
-// sighting is one delivery.
+// A compositeDelivery maps a composite's delivery tag to the part that made the delivery.
 type sighting struct {
 	number uint64
 	part   *part
-	tag    uint64 // of the part
-	id     string // of the message
+	tag    uint64 // the part's own delivery tag
+	id     string // message ID
 }
 
 func newComposite(sub *Subscription, from []compositeSource) *composite {
 	return &composite{sub: sub, from: from, parts: map[*dispatcher]*part{}}
 }
 
-// start adds a part to each queue, all of them held.
+// attachQueues adds a part to each queue. The parts deliver nothing until resumeDelivery.
 func (n *composite) start() {
 	b := n.sub.b
 	b.queues.Lock()
@@ -81,8 +80,8 @@ func (n *composite) start() {
 	}
 }
 
-// add adds a part to a queue, once. The caller holds Broker.queues, so the queue
-// is not dropped.
+// addPart adds a part for a queue unless one exists. The caller holds the queueTable lock, so the
+// queue cannot be dropped.
 func (n *composite) add(d *dispatcher, x compositeSource) {
 	n.mu.Lock()
 	if n.parts[d] != nil || n.closed {
@@ -102,9 +101,9 @@ func (n *composite) add(d *dispatcher, x compositeSource) {
 	}
 }
 
-// removed forgets the part of a queue that is no more.
+// removePart removes the part for a dropped queue.
 func (n *composite) removed(d *dispatcher) {
-	defer n.wake() // in its place, if it was woken
+	defer n.wake() // the removed part may have consumed a wakeup
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.parts, d)
@@ -120,7 +119,7 @@ func (n *composite) stop(why queue.Reason, upTo uint64) {
 		return
 	}
 	n.closed = true
-	n.inFlight.Add(math.MaxInt32) // parts that are still there get nothing more
+	n.inFlight.Add(math.MaxInt32) // stop further deliveries by the remaining parts
 	parts := n.parts
 	seen, _ := n.index(min(upTo, math.MaxUint64-1) + 1)
 	last := lastOf(n.order[:seen])
@@ -134,13 +133,13 @@ func (n *composite) stop(why queue.Reason, upTo uint64) {
 	b.queues.Unlock()
 	for _, p := range parts {
 		if upTo == queue.All {
-			last[p] = queue.All // order may have forgotten what a transaction gave back
+			last[p] = queue.All // n.order may lack messages that a rollback restored
 		}
 		p.stop(why, last[p])
 	}
 }
 
-// lastOf are the newest deliveries of each part.
+// lastTags returns the tag of each part's latest delivery in order.
 func lastOf(order []sighting) map[*part]uint64 {
 	last := map[*part]uint64{}
 	for _, s := range order {
@@ -149,15 +148,14 @@ func lastOf(order []sighting) map[*part]uint64 {
 	return last
 }
 
-// resume begins the deliveries, and later lets those parts go on that found no
-// room with the client.
+// resumeDelivery starts delivery, or resumes the parts that the client's output buffer blocked.
 func (n *composite) resume() {
 	n.mu.Lock()
 	list := n.stalled
 	if !n.started {
 		n.started, list = true, slices.Collect(maps.Values(n.parts))
 	}
-	if n.stalled = nil; n.sub.prefetch.Load() > 0 { // who pulls asks all queues at once
+	if n.stalled = nil; n.sub.prefetch.Load() > 0 { // a pull consumer resumes all queues at once instead
 		list, n.waiting = nil, append(n.waiting, list...)
 	}
 	n.mu.Unlock()
@@ -167,8 +165,8 @@ func (n *composite) resume() {
 	n.wake()
 }
 
-// settled tells that n messages of a part are not in flight any more, or are
-// again. It is called under the lock of a queue, so others are woken elsewhere.
+// reduceInFlight subtracts less from the in-flight count. less is negative after a rollback. The
+// caller holds a queue's lock, so other parts are woken asynchronously.
 func (n *composite) settled(less int) {
 	if n.inFlight.Add(int64(-less)); less > 0 {
 		n.wake()
@@ -179,7 +177,7 @@ func (n *composite) settled(less int) {
 	n.near = 0
 }
 
-// room is how many more messages may be in flight.
+// freePrefetch returns the number of further messages that may be delivered.
 func (n *composite) room() int {
 	room := max(int(n.sub.prefetch.Load()-n.inFlight.Load()), 0)
 	if room == 0 && n.asked.Load() {
@@ -217,7 +215,7 @@ func (n *composite) queues() []*dispatcher {
 	return slices.Collect(maps.Keys(n.parts))
 }
 
-// wake lets parts that wait go on, if there is room for more messages.
+// wakeParts resumes blocked parts if the prefetch limit allows more messages.
 func (n *composite) wake() {
 	if n.room() == 0 {
 		return
@@ -232,19 +230,19 @@ func (n *composite) wake() {
 	}
 }
 
-// wakeMax is how many parts are woken at a time. Each reads ahead for all the room that it
-// sees, and of a thousand most would do so in vain.
+// wakeMax is the number of parts that are woken at once. Each part reads ahead for the whole free
+// prefetch, so waking many would waste reads.
 const wakeMax = 2
 
-// runWake unblocks a few parts with messages, no more than there is room for. Each
-// calls wake again when its queue has nothing more to deliver.
+// runWake unblocks up to wakeMax parts that have messages. Each part's queue calls wakeParts again
+// when it becomes idle.
 func (n *composite) runWake() {
 	for room := min(n.room(), wakeMax); ; {
 		n.mu.Lock()
 		if n.again {
 			n.again, room = false, min(n.room(), wakeMax)
 		}
-		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // then resume is to come
+		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // stalled parts are woken by resumeDelivery
 			n.waking = false
 			n.mu.Unlock()
 			return
@@ -258,14 +256,14 @@ func (n *composite) runWake() {
 	}
 }
 
-// reserve is queue.Credit.Reserve for the parts.
+// reserveCredit implements queue.Credit.Reserve for a part.
 func (n *composite) reserve(p *part, size int) bool {
 	beyond := n.inFlight.Add(1) > n.sub.prefetch.Load()
 	if beyond && !n.asked.Swap(false) {
 		n.mu.Lock()
 		n.waiting = append(n.waiting, p)
 		n.mu.Unlock()
-		n.settled(1) // after the part waits, or its wake could be missed
+		n.settled(1) // after the part is queued, or its wakeup could be lost
 		return false
 	}
 	n.mu.Lock()
@@ -304,8 +302,8 @@ func (n *composite) written(tag uint64) {
 	}
 }
 
-// settle settles what a reference covers, part by part. Only what the reference
-// names has to be pending.
+// settleMessages acks or nacks the referenced messages in each part. Only the message that ref
+// names must still be unacknowledged.
 func (n *composite) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, error) {
 	if ref.UpTo {
 		if ref.ID != "" {
@@ -333,7 +331,7 @@ func (n *composite) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*ack
 	return sets, nil
 }
 
-// settleRange settles what is in flight of a range, part by part.
+// settleRange acks or nacks the in-flight messages in a range of tags.
 func (n *composite) settleRange(sets []*acked, ref Ref, how queue.Settlement) []*acked {
 	n.mu.Lock()
 	to, _ := n.index(ref.Tag + 1)
@@ -359,12 +357,12 @@ func (n *composite) settleRange(sets []*acked, ref Ref, how queue.Settlement) []
 	return sets
 }
 
-// index returns where the sighting with a number is, or would be.
+// searchTag returns the position of a tag in n.order, and whether it is present.
 func (n *composite) index(number uint64) (int, bool) {
 	return slices.BinarySearchFunc(n.order, number, func(s sighting, x uint64) int { return cmp.Compare(s.number, x) })
 }
 
-// find returns what a reference names.
+// findDelivery returns the delivery that ref names, or ErrUnknownMessage.
 func (n *composite) find(ref Ref) (sighting, error) {
 	if ref.Tag != 0 {
 		n.mu.Lock()
@@ -377,11 +375,11 @@ func (n *composite) find(ref Ref) (sighting, error) {
 	n.mu.Lock()
 	near := n.near
 	n.mu.Unlock()
-	var held sighting // by an open transaction
+	var held sighting // fallback: a match that an open transaction holds
 	for _, span := range [][2]uint64{{near, math.MaxUint64}, {0, near}} {
 		s, found := n.named(ref.ID, span[0], span[1])
 		for ; found; s, found = n.named(ref.ID, s.number+1, span[1]) {
-			switch is, isNew := s.part.pending(s.tag); { // or it came back and was delivered again
+			switch is, isNew := s.part.pending(s.tag); { // skip entries for earlier deliveries of the message
 			case isNew:
 				return s, nil
 			case is && held.part == nil:
@@ -395,8 +393,7 @@ func (n *composite) find(ref Ref) (sighting, error) {
 	return sighting{}, fmt.Errorf("%w", ErrUnknownMessage)
 }
 
-// named returns the first sighting of a message from a number on and before
-// another.
+// findByID returns the first delivery of a message with a tag in [from, to).
 func (n *composite) named(id string, from, to uint64) (sighting, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -408,13 +405,12 @@ func (n *composite) named(id string, from, to uint64) (sighting, bool) {
 	return sighting{}, false
 }
 
-// before returns up to which tag each other part had delivered when a message
-// was delivered.
+// tagsBefore returns, for each other part, the tag of its last delivery before named.
 func (n *composite) before(named sighting, how queue.Settlement) map[*part]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from := 0
-	if how.Tx != 0 { // so that to settle many in one transaction does not take long
+	if how.Tx != 0 { // skip settled messages, so that many acks in a transaction stay cheap
 		from, _ = n.index(n.near)
 	}
 	last := map[*part]uint64{}
@@ -427,8 +423,8 @@ func (n *composite) before(named sighting, how queue.Settlement) map[*part]uint6
 	return last
 }
 
-// tidy forgets sightings of what is settled for good: of all before an ack that
-// covers them, else now and then.
+// pruneDeliveries removes settled deliveries from n.order. It does so after each cumulative ack,
+// and otherwise when the list reaches tidyAt.
 func (n *composite) tidy(named sighting, how queue.Settlement) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -440,7 +436,7 @@ func (n *composite) tidy(named sighting, how queue.Settlement) {
 	}
 	list := n.order[:to]
 	var rest []sighting
-	n.mu.Unlock() // a queue's lock comes before the composite's
+	n.mu.Unlock() // dispatcher.mu must be locked before composite.mu
 	for _, s := range list {
 		if is, _ := s.part.pending(s.tag); is {
 			rest = append(rest, s)

@@ -14,186 +14,181 @@ import (
 	"baton/store/record"
 )
 
-// Proposer puts batches into the replicated log.
+// A Proposer appends batches to the replicated log.
 type Proposer interface {
-	// Propose takes over b and calls done exactly once, with what became of it: it
-	// may be before Propose returns, and on the leader's goroutine, so done does not
-	// block. Propose may block for back-pressure, but must return when the
-	// leadership ends.
+	// Propose takes ownership of b and calls done exactly once with the outcome. done may run
+	// before Propose returns or on the leader's goroutine, and must not block. Propose may block to
+	// apply backpressure, but must return when the leadership ends.
 	Propose(b *record.Batch, done func(Outcome))
 }
 
-// QueueInfo is what the index knows about a queue.
+// QueueInfo holds the index's counters for one queue.
 type QueueInfo struct {
 	Name          string
-	Depth         uint64 // stored and not acknowledged
+	Depth         uint64 // number of stored, unacknowledged messages
 	Bytes         uint64
-	Enqueued      uint64 // ever
-	Acked         uint64 // ever
-	Duplicates    uint64 // ever suppressed
+	Enqueued      uint64 // total since creation
+	Acked         uint64 // total number of acknowledged messages
+	Duplicates    uint64 // total number of messages dropped by deduplication
 	NextSequence  record.Sequence
-	FirstSequence record.Sequence // no live message is before it; 0 if not known
+	FirstSequence record.Sequence // lower bound for live sequences; 0 if unknown
 }
 
-// Entry is where the index says that a message is.
+// Entry is the index entry of a message.
 type Entry = queue.Entry
 
-// Due is a message with a deadline.
+// Due is the index entry of a message that has a deadline.
 type Due struct {
 	Queue   string
-	QueueID uint64 // of the index, from 1
+	QueueID uint64 // the index's ID for the queue, starting at 1
 	Entry
 }
 
-// Durable is a durable subscription. Position is that of the record that made
-// it what it is.
+// Durable is a stored durable subscription. Position is the log position of the record that created
+// or last replaced it.
 type Durable struct {
 	record.Subscribe
 	Position record.Position
 }
 
-// Index is the store's index. It holds everything that Enqueued and Acked were
-// called for, and everything from before this leadership.
+// Index is the broker's view of the store's index. It reflects all earlier leadership terms and
+// every change that was reported through Enqueued and Acked.
 type Index interface {
 	// Queues returns all queues in any order.
 	Queues() []QueueInfo
-	// Queue returns one queue; false if no message was ever sent to it.
+	// Queue returns the named queue, or false if the index does not have it.
 	Queue(name string) (QueueInfo, bool)
-	// Scan returns up to limit live messages with sequence >= from in rising
-	// order; fewer than limit only if there are no more.
+	// Scan returns up to limit live messages with a sequence of at least from, in ascending order.
+	// It returns fewer only at the end of the queue.
 	Scan(queue string, from record.Sequence, limit int) ([]Entry, error)
-	// DueBefore returns up to limit messages of all queues with deadlines at or
-	// before t, Unix milliseconds, in the order of Deadline, QueueID and
-	// Sequence. It begins behind after, which is the last of an earlier call, or
-	// the zero Due to begin with the first.
+	// DueBefore returns up to limit messages from all queues whose deadline is at or before t, in
+	// Unix milliseconds. They are ordered by Deadline, QueueID and Sequence. To continue a scan,
+	// pass the last result as after. The zero Due starts at the beginning.
 	DueBefore(t int64, after Due, limit int) ([]Due, error)
-	// Subscriptions returns the durable subscriptions, by client id and name.
+	// Subscriptions returns the durable subscriptions, sorted by client ID and name.
 	Subscriptions() []Durable
-	// Paused returns the queues from which nothing is delivered, by name. The
-	// caller does not change it.
+	// Paused returns the sorted names of the paused queues. The caller must not modify the slice.
 	Paused() []string
 }
 
 // Messages reads messages from the log.
 type Messages interface {
-	// Enqueued reads the enqueue record at a position. The result may alias
-	// nothing that changes later.
+	// Enqueued reads the enqueue record at a log position. The result must not alias memory that is
+	// modified later.
 	Enqueued(at record.Position) (record.Enqueue, error)
-	// ReadAhead is Enqueued for the first few positions, as many as cost little more
-	// than one. It stops in front of one that cannot be read.
+	// ReadAhead reads the records at a prefix of the positions, as many as cost little more than
+	// one read. It stops before the first unreadable record.
 	ReadAhead(at []record.Position) []record.Enqueue
 }
 
-// Errors of this package. Test with errors.Is. The text of those that clients
-// cause is meant for them.
+// Errors returned by this package. Test for them with errors.Is. The text of an error that a client
+// caused is suitable for that client.
 var (
-	// ErrNoQuorum is what a Proposer reports when too few replicas confirmed in
-	// time. The outcome is in doubt.
+	// ErrNoQuorum is reported by a Proposer when too few replicas confirmed in time. The batch may
+	// still commit.
 	ErrNoQuorum = errors.New("no quorum: not enough replicas confirmed in time; the outcome is in doubt")
-	// ErrDiskFull is what a Proposer reports when the leader's disk takes only
+	// ErrDiskFull is reported by a Proposer when the leader's disk has space only for
 	// acknowledgements. Nothing was stored.
 	ErrDiskFull = errors.New("disk full: the message was not stored; consume messages or free space on the leader's disk, then send again")
-	// ErrBusy is what a Proposer reports when it took nothing, for too much awaits
-	// its commit or the leadership is being handed over.
+	// ErrBusy is reported by a Proposer when too many batches are uncommitted or a leadership
+	// transfer is in progress. Nothing was stored.
 	ErrBusy = errors.New("the leader is busy: nothing was stored; send again later")
-	// ErrFull means that a queue, or the store, holds as much as it may. The text
-	// says which and what its limit is. Nothing was stored.
+	// ErrFull means that a queue or the store has reached its limit. The error text names the
+	// limit. Nothing was stored.
 	ErrFull = errors.New("no room, and nothing was consumed in time")
 	// ErrClosed means that the session or the broker is closed.
 	ErrClosed = errors.New("broker: closed")
-	// ErrDestination means that a destination is not there, or cannot be used in
-	// this way.
+	// ErrDestination means that a destination does not exist or does not support the operation.
 	ErrDestination = errors.New("destination refused")
-	// ErrMessageSize means that a message does not fit into the log's format.
+	// ErrMessageSize means that a message exceeds a size limit of the log or of its destination.
 	ErrMessageSize = errors.New("message is too large")
-	// ErrTransaction means that a transaction is not open, or not as the frame
-	// needs it, or that it cannot be committed. The text says why.
+	// ErrTransaction means that a transaction is unknown, is in the wrong state, or cannot be
+	// committed.
 	ErrTransaction = errors.New("transaction refused")
-	// ErrUnknownMessage means that an ack or nack names no message that the
-	// subscription has delivered and not yet settled.
+	// ErrUnknownMessage means that an ack or nack does not refer to an unacknowledged message of
+	// the subscription.
 	ErrUnknownMessage = queue.ErrUnknown
 )
 
-// BodyMax is the largest body of a message, in bytes. It leaves the log's
-// largest batch room for headers and for the frames before it.
+// BodyMax is the maximum size of a message body in bytes. The log's largest batch has room for such
+// a body, its headers and the preceding frames.
 const BodyMax = 100 << 20
 
-// HeadersMax is how many headers a message may have. It leaves room for those
-// that the broker adds when it puts the message elsewhere.
+// HeadersMax is the maximum number of headers in a message. It leaves room for the headers that the
+// broker adds, for example to dead letters.
 const HeadersMax = record.MaxHeaders - 16
 
-// TransactionMax is the largest size of a transaction, in bytes: it is one batch
-// of the log.
+// TransactionMax is the maximum size of a transaction in bytes. A transaction must fit into one log
+// batch.
 const TransactionMax = record.MaxBatchSize - batchSlack
 
-// batchSlack is what a batch of the log may need beside what was counted.
+// batchSlack is the number of bytes reserved for the overhead of a log batch.
 const batchSlack = 64 << 10
 
-// Limits are what clients may cost a broker, as operators set it. Sizes are in
-// bytes.
+// Limits are the resource limits that operators configure. Sizes are in bytes.
 type Limits struct {
-	// What is above a limit of transactions is refused, and the transaction with it.
-	Transactions       int           // open at a time in one session; 1000
-	TransactionBytes   int64         // of one, at most TransactionMax; 64 MiB
-	TransactionMemory  int64         // of all that are open; 256 MiB
-	TransactionTimeout time.Duration // from BEGIN on; 10 minutes
+	// An operation that exceeds a transaction limit fails and rolls its transaction back.
+	Transactions       int           // open transactions per session; default 1000
+	TransactionBytes   int64         // size per transaction, up to TransactionMax; default 64 MiB
+	TransactionMemory  int64         // total size of open transactions; default 256 MiB
+	TransactionTimeout time.Duration // maximum time that a transaction is open; default 10 minutes
 
-	MemoryBytes   int64 // messages that are not in the log: for subscribers of topics, and in temporary queues; 256 MiB
-	ProposalBytes int64 // all that awaits its commit; 256 MiB
-	WaitingBytes  int64 // all that waits for room in full queues; 256 MiB
+	MemoryBytes   int64 // total size of in-memory queues; default 256 MiB
+	ProposalBytes int64 // total size of uncommitted proposals; default 256 MiB
+	WaitingBytes  int64 // total size of blocked sends; default 256 MiB
 }
 
-// Config of a broker. Proposer, Index, Messages and IDPrefix must be set.
+// Config configures a broker. Proposer, Index, Messages and IDPrefix are required.
 type Config struct {
 	Proposer Proposer
 	Index    Index
 	Messages Messages
-	// IDPrefix begins every message id given by this broker. It must be unique
-	// to this leadership: node id and epoch are in it. It may hold letters, digits
-	// and dashes only: some clients escape other signs.
+	// IDPrefix starts every message ID that this broker generates. It must be unique to the
+	// leadership term, so it should contain the node ID and the epoch. Only letters, digits and
+	// dashes are allowed, because some clients escape other characters.
 	IDPrefix string
 	// ClusterID distinguishes this log from those of other clusters. It is part of [Delivery.CopyID].
 	ClusterID string
-	// Policies of destinations; nil is the default for all.
+	// Policies holds the destination policies. If it is nil, all destinations use the default
+	// policy.
 	Policies policy.Table
 	// CronZone is the time zone that is stored with new cron schedules; see
 	// schedule.LoadZone. The default is UTC.
 	CronZone string
 
-	Window        int   // entries of a queue in memory; 1024
-	CacheBytes    int64 // bodies waiting for delivery, all queues; 16 MiB
-	CacheQueue    int64 // the same of one queue; 8 MiB
-	PrefetchMax   int   // largest prefetch granted; 32768
-	AckWindow     int   // acks of one consumer awaiting commit; 1024
-	BatchBytes    int   // a session's batch is proposed at this size; 1 MiB
-	BatchRecords  int   // or at this number of frames; 256
-	InFlightBytes int   // a session's proposals awaiting commit; 8 MiB
-	InFlight      int   // the same in frames; 2048
-	StoreBytes    int64 // what all queues hold before producers wait; 0: any
+	Window        int   // index entries cached per queue; default 1024
+	CacheBytes    int64 // total size of cached message bodies; default 16 MiB
+	CacheQueue    int64 // bytes of cached bodies per queue; default 8 MiB
+	PrefetchMax   int   // largest allowed prefetch; default 32768
+	AckWindow     int   // uncommitted acks per consumer; default 1024
+	BatchBytes    int   // batch size at which a session flushes; default 1 MiB
+	BatchRecords  int   // frame count at which a session flushes; default 256
+	InFlightBytes int   // uncommitted bytes per session; default 8 MiB
+	InFlight      int   // uncommitted frames per session; default 2048
+	StoreBytes    int64 // total queue size at which producers block; 0 means no limit
 	Limits
 
-	Temporaries int // temporary destinations of one session; 1000
+	Temporaries int // temporary destinations per session; default 1000
 
-	Durables  int // durable subscriptions, and consumers of virtual topics; 10000
-	Consumers int // all of them, one to many queues counted in each; 1000000
+	Durables  int // durable subscriptions and virtual topic groups; default 10000
+	Consumers int // total consumers, counted once per queue; default 1000000
 
-	// CatchUp returns when the index holds all that was committed before it was
-	// called, or when the leadership ends: a receipt goes out at the commit, and
-	// who has it may look for his message. May be nil.
+	// CatchUp blocks until the index reflects all earlier commits, or the leadership ends. Receipts
+	// are sent at commit time, so a client may look for its message before it is indexed. CatchUp
+	// may be nil.
 	CatchUp func()
-	// OnFailure is called when index or log cannot be read, which is this node's
-	// trouble: others have copies. A queue that it happens to is not dispatched any
-	// more, for a message is never skipped; everything else goes on. It must not
-	// block, and may be nil.
+	// OnFailure is called when this node cannot read its index or log. Delivery from the affected
+	// queue stops, because messages are never skipped. Other queues continue. OnFailure may be nil
+	// and must not block.
 	OnFailure func(error)
-	// OnChange hears of changes that clients make beside sending and receiving: durable
-	// subscriptions and the schedule. It must not block, and may be nil.
+	// OnChange is called when a client changes a durable subscription or removes scheduled
+	// messages. It may be nil and must not block.
 	OnChange func(adminapi.Change)
-	Now      func() time.Time // time.Now
-	Logger   *slog.Logger     // nil discards
+	Now      func() time.Time // defaults to time.Now
+	Logger   *slog.Logger     // nil discards all log output
 }
 
-// WithDefaults fills in what is not set.
+// WithDefaults returns c with defaults in place of zero values.
 func (c Config) WithDefaults() Config {
 	c.Window, c.PrefetchMax, c.AckWindow = cmp.Or(c.Window, 1024), cmp.Or(c.PrefetchMax, 32768), cmp.Or(c.AckWindow, 1024)
 	c.CacheBytes, c.CacheQueue = cmp.Or(c.CacheBytes, 16<<20), cmp.Or(c.CacheQueue, 8<<20)
@@ -222,7 +217,7 @@ func (c Config) WithDefaults() Config {
 	return c
 }
 
-// Validate reports the first value that cannot work.
+// Validate returns an error for the first invalid field.
 func (c Config) Validate() error {
 	if c.Proposer == nil || c.Index == nil || c.Messages == nil || c.IDPrefix == "" {
 		return errors.New("broker: config lacks Proposer, Index, Messages or IDPrefix")

@@ -9,9 +9,8 @@ import (
 
 func (m Mode) String() string { return [...]string{"auto", "cumulative", "individual"}[m] }
 
-// Consumers describes the subscriptions of the session that receive messages: all
-// of them, or those that consume a queue, with what they have of it. Anyone may
-// call it. Their Data comes along.
+// Consumers describes the session's started subscriptions and returns the Data of each. A non-empty
+// queue restricts the result to that queue. It may be called from any goroutine.
 func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any) {
 	s.mu.Lock()
 	subs := slices.Clone(s.mu.subs)
@@ -38,11 +37,11 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 	return views, data
 }
 
-// figures are what a consumer has of a queue, or of all its queues.
+// consumerStats holds the delivery statistics of a consumer.
 type figures struct {
-	count     int    // messages that it has not settled
-	since     int64  // when it was given the oldest of them, Unix milliseconds
-	delivered uint64 // ever
+	count     int    // number of unacknowledged messages
+	since     int64  // delivery time of the oldest unacknowledged message, in Unix ms
+	delivered uint64 // total since creation
 }
 
 func (h *figures) add(x figures) {
@@ -70,7 +69,7 @@ func (n *composite) figures(queue string) (all figures, is bool) {
 	for _, p := range n.parts {
 		parts = append(parts, p)
 	}
-	n.mu.Unlock() // a queue's lock comes before it
+	n.mu.Unlock() // dispatcher.mu must be locked before composite.mu
 	for _, p := range parts {
 		if h, of := p.figures(queue); of {
 			all.add(h)

@@ -9,27 +9,27 @@ import (
 	"baton/store/record"
 )
 
-// Headers of messages in a dead-letter queue, which say where they come from.
+// Headers that describe the origin of a dead letter.
 const (
 	HeaderOriginalDestination = "original-destination"
-	HeaderDeadLetterCause     = "dlqDeliveryFailureCause" // ActiveMQ's name
-	HeaderDeadLetterTime      = "dead-letter-time"        // Unix milliseconds
+	HeaderDeadLetterCause     = "dlqDeliveryFailureCause" // header name used by ActiveMQ
+	HeaderDeadLetterTime      = "dead-letter-time"        // time in Unix milliseconds
 	HeaderDeadLetterCount     = "dead-letter-redeliveries"
-	HeaderOriginalExpiration  = "originalExpiration" // ActiveMQ's name
+	HeaderOriginalExpiration  = "originalExpiration" // header name used by ActiveMQ
 )
 
 var deadLetterHeaders = []string{
 	HeaderOriginalDestination, HeaderDeadLetterCause, HeaderDeadLetterTime, HeaderDeadLetterCount, HeaderOriginalExpiration,
 }
 
-// deadMessage is a dead message that leaves its queue.
+// A deadMessage is an expired or rejected message that is being removed from its queue.
 type deadMessage struct {
 	d *dispatcher
 	queue.Dead
-	discarded bool // no dead-letter queue keeps it
+	discarded bool // the message is dropped instead of dead-lettered
 }
 
-// end counts what is gone, and gives back what could not be removed.
+// end counts the message if its removal was stored. After a temporary refusal it schedules a retry.
 func (x *deadMessage) end(o Outcome) {
 	x.d.change(func(q *queue.Queue) {
 		switch {
@@ -41,11 +41,11 @@ func (x *deadMessage) end(o Outcome) {
 	})
 }
 
-// counters of what left a queue dead, since this leadership began.
+// deadCounters counts a queue's expired and dead-lettered messages in this leadership term.
 type counters struct {
 	expired      uint64
-	deadLettered uint64 // came back too often, or were refused for good
-	discarded    uint64 // of the two before, those that no dead-letter queue keeps
+	deadLettered uint64 // rejected, or over the redelivery limit
+	discarded    uint64 // expired or rejected messages that were dropped
 }
 
 func (c *counters) count(x *deadMessage) {
@@ -59,9 +59,8 @@ func (c *counters) count(x *deadMessage) {
 	}
 }
 
-// removeDead takes messages out of their queues, and puts those that the policy
-// keeps into their dead-letter queues, in one batch with that. It is false when
-// this leadership is over.
+// removeDead removes dead messages from their queues. The same batch adds them to their dead-letter
+// queues if the policy keeps them. It returns false if the leadership has ended.
 func (mt *maintenance) removeDead(dead []deadMessage) bool {
 	for len(dead) > 0 {
 		p := &proposal{}
@@ -76,9 +75,8 @@ func (mt *maintenance) removeDead(dead []deadMessage) bool {
 	return true
 }
 
-// addDead adds what is to be done about a dead message to a proposal. Nothing is
-// if an ack that was in doubt has been committed, or if the message cannot be
-// read: then the node gives up leading.
+// addDead adds the removal and dead-lettering of x to p. It adds nothing if a delayed ack has
+// removed the message. It reports an unreadable message through Config.OnFailure.
 func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	d := x.d
 	d.mu.Lock()
@@ -99,7 +97,7 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	if !x.discarded {
 		from := destination.Destination{Kind: destination.Queue, Name: d.name}.String()
 		if h := e.Message.Headers; len(h) > 0 && h[0].Name == headerDestination {
-			from = h[0].Value // a topic
+			from = h[0].Value // the topic of a durable subscription
 		}
 		letter := mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
 		before := p.savepoint()
@@ -111,14 +109,14 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 		}
 		mt.b.admitAnyway(p, policy.Queue, &letter.Message)
 	}
-	// Not as an ack that is given back: the message stays dead.
+	// Do not use p.acks: a refusal would requeue the dead message.
 	name := destination.Level(d.name, r.Priority)
 	p.add(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{r.Sequence}}.AppendTo, 64+len(name))
 	p.hold(x)
 }
 
-// deadLetter is a message as it goes into the dead-letter queue, with its id. from
-// is where it was sent to, count how often it came back.
+// deadLetter returns the record that stores m in the dead-letter queue, with the same ID. from is
+// its original destination and count is its redelivery count.
 func (b *Broker) deadLetter(p *policy.DeadLetter, from string, m *record.Message, count uint32, cause string) record.Enqueue {
 	dead := *m
 	dead.Deadline, dead.Redeliveries, dead.DedupID = 0, 0, ""

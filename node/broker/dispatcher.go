@@ -12,32 +12,32 @@ import (
 	"baton/store/record"
 )
 
-// dispatcher drives one queue: it has the lock and the clock, reads index and
-// log, and hands messages to clients. What is delivered to whom says the queue.
+// A dispatcher drives one queue.Queue. It provides the lock and the timer, reads the index and the
+// log, and passes deliveries to clients.
 type dispatcher struct {
 	b        *Broker
 	name     string
 	policy   policy.Policy
-	inMemory bool // its messages are not in the log
+	inMemory bool // the queue's messages are not stored in the log
 	flow     flow
 
-	mu        sync.Mutex // guards all below
+	mu        sync.Mutex // guards the fields below
 	queue     *queue.Queue
-	dropped   bool // from the table of queues
-	broken    bool // index or log cannot be read
-	abandoned bool // of a durable subscription that is no more
-	running   bool // runDispatch is
-	listed    bool // among the chores
+	dropped   bool // removed from the queue table, or discarded
+	broken    bool // delivery stopped after a read error or a discard
+	abandoned bool // the queue's durable subscription was removed
+	running   bool // runDispatch is running
+	listed    bool // the queue is in the maintenance worklist
 	timer     *time.Timer
-	due       time.Time // when it ends
-	idle      []func()  // to be called, with the lock, when there is nothing to deliver for now
+	due       time.Time // time at which the timer fires
+	idle      []func()  // callbacks to run under mu when the queue becomes idle
 	counters  counters
 	waiters   []waiting // senders that this topic subscriber blocks, by ticket
 	warned    time.Time // when blocked senders were last logged
 }
 
-// newDispatcher returns one that is in no table. memory is nil for a queue of the
-// log.
+// newDispatcher returns a dispatcher without adding it to the queue table. memory is nil for a
+// persistent queue.
 func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory) *dispatcher {
 	d := &dispatcher{b: b, name: name, policy: p, inMemory: memory != nil}
 	d.queue = queue.New(queue.Config{Policy: &d.policy, DeadLetters: name == p.DeadLetter.Queue,
@@ -46,7 +46,7 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 	return d
 }
 
-// change changes the queue, and sees to what follows from that.
+// updateQueue calls f under the lock and then starts any resulting work.
 func (d *dispatcher) change(f func(q *queue.Queue)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -54,7 +54,7 @@ func (d *dispatcher) change(f func(q *queue.Queue)) {
 	d.follow()
 }
 
-// follow is called with the lock after each change of the queue.
+// afterChange starts the work that a change to the queue requires. The caller holds d.mu.
 func (d *dispatcher) follow() {
 	d.note()
 	if !d.running && !d.broken && d.queue.Ready() {
@@ -62,7 +62,8 @@ func (d *dispatcher) follow() {
 	}
 }
 
-// note passes on what the queue wants done besides deliveries.
+// forwardEvents passes the queue's dropped messages, maintenance needs and deadlines to the broker.
+// The caller holds d.mu.
 func (d *dispatcher) note() {
 	if d.inMemory {
 		for _, why := range d.queue.TakeLost() {
@@ -83,7 +84,7 @@ func (d *dispatcher) note() {
 	}
 }
 
-// setTimer sets the timer for the next deferred message.
+// setTimer sets the timer for the next delayed redelivery.
 func (d *dispatcher) setTimer() {
 	switch {
 	case d.due.IsZero():
@@ -100,12 +101,12 @@ func (d *dispatcher) tick() {
 		return
 	}
 	d.change(func(q *queue.Queue) {
-		d.due = time.Time{} // the timer has to be set anew
+		d.due = time.Time{} // force forwardEvents to reset the timer
 		q.Tick(d.b.cfg.Now())
 	})
 }
 
-// stopTimer is for the end of the broker.
+// stopTimer stops the redelivery timer when the broker closes.
 func (d *dispatcher) stopTimer() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -114,15 +115,15 @@ func (d *dispatcher) stopTimer() {
 	}
 }
 
-// runDispatch does what the queue wants done until it wants nothing. It holds the
-// lock while the queue thinks, not while it reads or delivers.
+// runDispatch performs the queue's work until it is idle. It releases the lock during reads and
+// deliveries.
 func (d *dispatcher) runDispatch() {
 	var w queue.Work
 	for {
 		d.mu.Lock()
 		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
 			d.running = false
-			d.note() // a queue may be Ready and idle: what waits for the busy consumer of its group needs a change
+			d.note() // not afterChange: a queue blocked by a message group is Ready but idle
 			d.wakeComposites()
 			for _, f := range d.idle {
 				f()
@@ -157,8 +158,8 @@ func (d *dispatcher) runDispatch() {
 	}
 }
 
-// wakeComposites lets other parts of composite subscriptions have what those of
-// this queue did not take.
+// wakeComposites offers the prefetch that this queue did not use to the other queues of its
+// composite subscriptions.
 func (d *dispatcher) wakeComposites() {
 	for _, c := range d.queue.Consumers() {
 		if n := c.Data.(*part).of; n != nil {
@@ -167,7 +168,7 @@ func (d *dispatcher) wakeComposites() {
 	}
 }
 
-// fail ends the deliveries of the queue: a message is never skipped.
+// stopWithError stops delivery from the queue after a read error, so that no message is skipped.
 func (d *dispatcher) fail(err error) {
 	d.mu.Lock()
 	d.broken = true
@@ -175,8 +176,8 @@ func (d *dispatcher) fail(err error) {
 	d.b.fail(fmt.Errorf("dispatch queue %q: %w", d.name, err))
 }
 
-// withdraw lets take withdraw a message of an entry that was read from the index
-// before. It returns that, nil if there is none, or not any more.
+// withdrawMessage calls take to withhold a message whose index entry was read earlier. It returns
+// the message, or nil if the message is unavailable or has been removed since.
 func (d *dispatcher) withdraw(take func(q *queue.Queue) *queue.Message) *queue.Message {
 	var m *queue.Message
 	unsure := false
@@ -197,14 +198,14 @@ func (d *dispatcher) withdraw(take func(q *queue.Queue) *queue.Message) *queue.M
 	return nil
 }
 
-// load reads messages that are about to be delivered: who gets one may depend on
-// what it says.
+// loadMessages reads messages from the log before they are assigned, because the choice of consumer
+// may depend on their headers.
 func (d *dispatcher) load(reads []queue.Read) (err error) {
 	at := make([]record.Position, len(reads))
 	for i, r := range reads {
 		at[i] = r.Position
 	}
-	var ahead []record.Enqueue // of the next reads
+	var ahead []record.Enqueue // records already read for the following entries
 	for i, r := range reads {
 		if len(ahead) == 0 {
 			ahead = d.b.cfg.Messages.ReadAhead(at[i:])
@@ -214,7 +215,7 @@ func (d *dispatcher) load(reads []queue.Read) (err error) {
 			e, ahead = ahead[0], ahead[1:]
 		}
 		gone := false
-		if e.Queue != destination.Level(d.name, r.Priority) { // it is not where it was
+		if e.Queue != destination.Level(d.name, r.Priority) { // the read-ahead failed or the record has moved
 			if e, gone, err = d.read(&r); err != nil {
 				return err
 			}
@@ -234,8 +235,7 @@ func (d *dispatcher) load(reads []queue.Read) (err error) {
 	return nil
 }
 
-// look lets a consumer with a selector look at messages, and gives it those that
-// it wants.
+// runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
 func (d *dispatcher) look(k *queue.Look) error {
 	if k.Scan.Limit > 0 {
 		found, err := d.scan(k.Scan)
@@ -285,7 +285,7 @@ func (d *dispatcher) read(r *queue.Read) (e record.Enqueue, gone bool, err error
 	return d.b.store.read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
 }
 
-// enqueued tells the queue of a message. It is false if the queue was dropped.
+// onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
 func (d *dispatcher) enqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
 		defer d.arrival(at, e)()
@@ -310,9 +310,8 @@ func (d *dispatcher) enqueued(priority uint8, seq record.Sequence, at record.Pos
 	return true
 }
 
-// arrival locks the flow while a message comes into the queue, and returns what is
-// to be done then: it stops being one that was admitted when it begins to be one of
-// the queue.
+// beginArrival locks d.flow while a message is added to the queue. The returned function releases
+// the message's reservation and unlocks, so the message is never counted twice.
 func (d *dispatcher) arrival(at record.Position, e *record.Enqueue) func() {
 	d.flow.Lock()
 	return func() {
@@ -335,7 +334,7 @@ func (d *dispatcher) arrival(at record.Position, e *record.Enqueue) func() {
 	}
 }
 
-// acked tells that messages are gone for good.
+// onAcked removes messages whose acknowledgement is committed, and wakes blocked producers.
 func (d *dispatcher) acked(priority uint8, seqs []record.Sequence) {
 	d.change(func(q *queue.Queue) { q.Acked(priority, seqs) })
 	if d.policy.Limits.Bounded() {
@@ -345,9 +344,8 @@ func (d *dispatcher) acked(priority uint8, seqs []record.Sequence) {
 	}
 }
 
-// unused says that the queue never had a message, none is on its way to it, and
-// nobody is there for it: parts for patterns are for queues that exist. The
-// caller holds the lock.
+// isUnused reports whether the queue never had a message, has no reservations, and has only
+// wildcard consumers. The caller holds d.mu.
 func (d *dispatcher) unused() bool {
 	if d.flow.some.Load() != 0 || d.running || !d.queue.Empty() {
 		return false
@@ -360,13 +358,13 @@ func (d *dispatcher) unused() bool {
 	return true
 }
 
-// newMemoryQueue returns a queue in memory, which is in no table.
+// newMemoryQueue returns an in-memory queue. It is not added to the queue table.
 func (b *Broker) newMemoryQueue(name string, p policy.Policy, m *queue.Memory) *dispatcher {
 	m.Budget = &b.inMemory
 	return newDispatcher(b, name, p, m)
 }
 
-// put adds a message to a queue in memory. See queue.Queue.Put.
+// putMessage adds a message to an in-memory queue. See queue.Queue.Put.
 func (d *dispatcher) put(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -377,7 +375,7 @@ func (d *dispatcher) put(p *queue.Payload, limit queue.Limit) (disconnect bool) 
 	return disconnect
 }
 
-// discard ends a queue in memory.
+// discardQueue drops an in-memory queue and its messages.
 func (d *dispatcher) discard() {
 	d.mu.Lock()
 	defer d.mu.Unlock()

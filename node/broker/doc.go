@@ -1,142 +1,137 @@
-// Package broker is what a leader that serves does with messages: whom they go
-// to, and what is proposed to the log on behalf of clients. It is built at each
-// promotion and thrown away at demotion; nothing in it outlives the leadership,
-// and nothing in it is needed to recover.
+// Package broker implements queues, topics and transactions on the leader. It routes and delivers
+// messages, and proposes the resulting changes to the replicated log. Each leadership term creates
+// a new broker. Recovery does not depend on any broker state.
 //
-// # One rule
+// # Invariant
 //
-// A message becomes deliverable only when the applier says Enqueued, and is
-// gone only when the applier says Acked; both are called in log order, after
-// commit and after the index was written. So nothing uncommitted is ever
-// delivered.
+// A message becomes deliverable only when the applier calls [Broker.Enqueued]. It is removed only
+// when the applier calls [Broker.Acked]. The applier makes both calls in log order, after the
+// commit and after it has updated the index. An uncommitted message is therefore never delivered.
+//
+// # Components
+//
+//	Session      one client connection (session.go, send.go, transaction.go)
+//	Admin        operator requests (admin*.go)
+//	queueTable   the dispatchers of all persistent queues (queue_table.go)
+//	durables     durable subscriptions and virtual topics (durable*.go)
+//	scheduler    scheduled delivery and expiry (scheduler*.go)
+//	xaTable      XA transactions and their recovery (xa*.go)
+//	maintenance  automatic acks, redelivery counts and dead letters (maintenance.go)
 //
 // # Proposals
 //
-// Whatever changes the log is a proposal: a batch together with all that was
-// taken for it, as room in queues, memory, and messages out of delivery. It ends
-// exactly once: committed, refused, in doubt, or because the leadership is over.
-// What was taken hangs on it as a holding, which is told of the end and gives
-// back or uses up what it is. So there is one way to propose, and no place where
-// an undo can be forgotten.
+// Every change to the log is a proposal: a batch of records and the resources acquired for it.
+// Resources include room in queues, memory, and messages withheld from delivery. Each resource is
+// attached to the proposal when it is acquired. A proposal ends exactly once, with an [Outcome],
+// and then releases or consumes all of its resources. Error paths end the proposal instead of
+// releasing single resources.
+//
+// record.Batch validates each record as it is added. An invalid message rolls the batch back to a
+// savepoint and does not affect the other messages.
 //
 // # Queues
 //
-// Which message goes to which consumer, what becomes of one that comes back, and
-// when one is dead decides package queue, without locks, clock or log. A
-// dispatcher drives one queue: it has the lock and the goroutine, reads index and
-// log, and hands messages to clients. Each change of a queue goes through
-// dispatcher.change, which sees to what follows from it.
+// Package queue assigns messages to consumers and decides on redelivery and dead-lettering. It has
+// no locks, clock or I/O. A dispatcher drives one queue. It owns the lock and the goroutine, reads
+// the index and the log, and passes messages to clients. Changes go through dispatcher.updateQueue,
+// which starts any resulting work.
+//
+// Each priority of a queue is stored as a separate queue in the log, called a level. The default
+// priority uses the plain queue name.
 //
 // # Destinations
 //
-// A message is routed once, when it is sent, by router: to queues of the log,
-// one copy in each, all in one batch; and to queues in memory, which get it when
-// that batch is committed, in the order of the session.
+// The router routes a message once, when it is sent. Each persistent queue gets its own copy, and
+// all copies are in one batch. In-memory queues get the message when that batch commits, in session
+// order.
 //
-//	/queue/a            the queue
-//	/topic/t            the queue of each durable subscription, and of each group
-//	                    of consumers of a virtual topic; each other subscriber's
-//	                    queue in memory
-//	/temp-queue/x       a queue in memory
-//	/temp-topic/x       each subscriber's queue in memory
+//	/queue/a       the persistent queue a
+//	/topic/t       the persistent queue of each durable subscription and virtual
+//	           topic group, and the in-memory queue of each other subscriber
+//	/temp-queue/x  an in-memory queue
+//	/temp-topic/x  the in-memory queue of each subscriber
 //
-// A transaction that a coordinator has prepared is one message of a queue of the log
-// that nobody consumes. Its body is the batch which the commit will propose; what that
-// acknowledges stays in the queues, with nobody, until then. See prepared.
+// An in-memory queue supports all consumer features, but its acknowledgements are not logged. A
+// full temporary queue rejects new messages.
 //
-// A queue in memory is a queue like any other, so everything that consumers can
-// do works on it; but its acks are proposed to nobody, and it is bounded: see
-// Slow subscribers. A full temporary queue refuses new messages. A durable subscription is a record of the log. The
-// name of its queue has the position of that record, so one that is made anew
-// begins empty; what is left of the old one runPurges removes.
+// A durable subscription is a log record. Its queue name includes the position of that record, so a
+// recreated subscription starts empty. The old queue is purged in the background.
 //
-// The messages of each priority are a queue of their own in the log, a level;
-// those of the normal one are in the queue of the plain name.
+// A subscription has one queueConsumer per queue. A composite combines several of them under one
+// prefetch limit and one delivery order. A wildcard subscription adds consumers as queues are
+// created.
 //
-// A subscription has a part for its queue. One to several queues is a composite
-// of parts with one prefetch and one order; those for a pattern are added as
-// queues appear.
+// # Scheduled delivery and expiry
 //
-// # Deadlines
+// The index orders the messages of all queues by deadline. The scheduler follows that order. It
+// removes expired messages and sends scheduled messages to their destinations. The send and the
+// removal share one batch, so each happens once, even across a failover.
 //
-// The index keeps the messages with deadlines of all queues in their order.
-// runDue walks along it: what expires leaves its queue, what the schedule holds
-// goes to its destination. Both are one batch with the removal, so they happen
-// once: a leader that is deposed before the commit has done nothing. The index
-// still has a message whose removal is committed and not applied, or in doubt:
-// a queue knows it as dead, and nobody looks into the schedule for messages to send
-// or to remove, runDue and operators in turn, before the index has it no more.
-//
-// Between SEND and the time that it names destinations may change: then a message
-// that is due may be one that nobody would have accepted. It goes to the
-// dead-letter queue with the cause, and its schedule goes on. Nothing that is
-// wrong with one message ends a leadership: the next leader would find it too.
-//
-// # What the log takes
-//
-// record.Batch checks each record as it is added, so the broker learns of what
-// could not be read back where it still knows which message that is: the batch
-// goes back to its savepoint, and the others in it are not concerned.
+// A destination may change after a message was scheduled, and then reject it. The message goes to
+// the dead-letter queue with the cause, and its schedule continues. A bad message never ends the
+// leadership, because the next leader would meet the same message.
 //
 // # Flow control
 //
-// Producers wait, and nothing is dropped: for the commit of what they sent (a
-// session's window, and the bytes of all proposals), and for room in queues with
-// limits and in the store. The limits of a queue are exact: a message counts from
-// when it is admitted, before it is proposed, until the applier has told of it and
-// the index counts it, or its proposal has failed. Who waits for room waits for
-// consumers, whose acks may be behind it on the same connection; so that is held
-// aside, within bounds, while the connection is read on, and refused after a time.
-// What the session sends to other places overtakes it, its receipt too: a receipt
-// says nothing about the frames before. At the bound a connection that consumes
-// is still read, and what it sends is refused; any other is not read. A client
-// that is lost leaves what is held aside where it is: it was sent.
-// Consumers are independent of each other: one that does not settle, or not
-// read, gets no more messages than its prefetch and its output buffer hold.
+// The broker applies backpressure and drops nothing. A producer waits when too many of its
+// proposals are uncommitted, when a bounded queue is full, or when the store is full. Queue limits
+// are exact. A message counts from its reservation until the index includes it or its proposal
+// fails.
+//
+// The acknowledgements that would free room may follow a blocked send on the same connection. The
+// session therefore buffers blocked sends and the connection keeps reading. A blocked send fails
+// after a timeout. Sends to other destinations overtake it, so a receipt does not confirm earlier
+// frames. When the buffer is full, a connection with consumers gets errors for further sends, and
+// any other connection is no longer read. Blocked sends are still completed after their client
+// disconnects.
+//
+// A stalled consumer receives at most its prefetch and its output buffer. It does not affect other
+// consumers.
 //
 // # Slow subscribers
 //
-// The backlog of a non-durable topic subscriber is its queue in memory. The policy
-// of the topic that a message was sent to decides what happens when the backlog is
-// full, also for a wildcard subscriber. The actions drop-oldest and disconnect apply
-// when the message is added. With block, a send or a commit first reserves room in
-// the backlog of every matching subscriber, or in none. Without room it is held
-// aside like a send to a full queue. Blocked senders get room in the order in which
-// they were blocked. A scheduled message stays in the schedule until there is room.
+// The backlog of a non-durable topic subscriber is its in-memory queue. The policy of the topic
+// that a message was sent to decides what happens when the backlog is full, also for a wildcard
+// subscriber. The actions drop-oldest and disconnect apply when the message is added. With block, a
+// send or a commit first reserves room in the backlog of every matching subscriber, or in none.
+// Without room it is blocked like a send to a full queue. Blocked senders get room in arrival
+// order. A scheduled message stays in the schedule until there is room.
 //
 // # Transactions
 //
-// A transaction is a proposal that is not made yet: its messages are encoded
-// into the batch as they come, and what it settles is held apart from both the
-// queue and the consumer's unsettled deliveries. A commit proposes that one batch,
-// so the log's promise, a batch is there wholly or not at all, is the
-// transaction's, through crashes and changes of leader. Nothing of an open
-// transaction is in the log, so a connection that ends leaves nothing behind.
-// What is refused in a transaction refuses all of it.
+// An open transaction is a proposal that has not been submitted. Its messages are encoded into the
+// batch as they arrive. The messages that it acknowledges are withheld from delivery. A commit
+// proposes the single batch, which the log stores atomically. An open transaction has nothing in
+// the log, so it disappears with its connection. If one operation fails, the whole transaction is
+// rolled back.
+//
+// A prepared XA transaction is stored as one message in an internal queue. The messages that it
+// acknowledges stay withheld until the coordinator decides. See xaTable.
 //
 // # Goroutines
 //
-//	runAcks      proposes the acks of deliveries in mode Auto, one batch at a time
-//	runChores    proposes what queues have to be written down, and their dead messages
-//	runDue       expires messages and sends what is scheduled
-//	runPurges    empties and deletes queues of durable subscriptions that are no more
-//	runDispatch  one for each queue with something to deliver
-//	runBrowse    one for each browser; runBlocked for each session that waits for
-//	             room; runWake, for a moment, for a composite with room again
+//	maintenance.runAutoAcks      proposes acks in mode Auto, one batch at a time
+//	maintenance.runQueueUpkeep   proposes redelivery counts and dead letters
+//	scheduler.run                expires messages and sends scheduled messages
+//	durables.runPurges           deletes the queues of removed subscriptions
+//	dispatcher.runDispatch       one per queue that has messages to deliver
+//	browser.runBrowse            one per browser
+//	blockedSends.runRetries      one per session that has blocked sends
+//	composite.runWake            short-lived; resumes a composite subscription
 //
-// A Session belongs to one connection. Its reader alone calls its methods, but
-// for Abort, which anyone may call. A Client belongs to the connection: Reserve,
-// Deliver and Answer are called by goroutines of the broker and of the proposer,
-// and never block.
+// Only the connection's reader calls the methods of a [Session], except Abort and Consumers.
+// Goroutines of the broker and the proposer call the methods of a [Client], which must not block.
 //
-// # Locks
+// # Lock order
 //
-// In this order; Propose, Scan and Enqueued (of Messages) run under none:
+// Proposer.Propose, Index.Scan and Messages.Enqueued run without these locks:
 //
-//	Broker.queues -> Broker.topics -> temporary.mu -> dispatcher.mu -> composite.mu -> locks of Client
+//	queueTable -> topics -> temporary.mu -> dispatcher.mu -> composite.mu -> Client
+//	queueTable -> durables.mu
 //	Session.open -> dispatcher.mu
-//	flow of a queue -> dispatcher.mu, Session.blocked
-//	Session.mu -> Broker.topics, locks of Client
-//	Broker.autos, Broker.chores, Broker.purges, Broker.deadlines, Broker.life: nothing is locked under them
-//	the token of Broker.schedule is taken before all of these, and held over proposals
+//	dispatcher.flow -> dispatcher.mu, Session.blocked
+//	Session.mu -> topics, Client
+//
+// No lock is taken under a worklist, xaTable.mu, scheduler.deadlines or Broker.life.
+// scheduler.token is taken before all locks and is held during proposals.
 package broker

@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// losses counts the messages of queues in memory that nobody will get, and says
-// so in the log: the first at once, and then how many there were, so often.
+// dropCounter counts messages that were dropped from in-memory queues. It logs the first drop
+// immediately and then logs a summary at intervals.
 type losses struct {
 	total atomic.Uint64
 
 	mu     sync.Mutex
 	untold int
-	queue  string // of the last one
+	queue  string // queue of the most recent drop
 	why    string
-	timer  *time.Timer // runs while nothing is to be said
+	timer  *time.Timer // non-nil while logging is rate-limited
 }
 
-// lossesInterval is the time between two lines of the log about them.
+// dropLogInterval is the minimum time between log lines about dropped messages.
 const lossesInterval = 10 * time.Second
 
 func (l *losses) add(b *Broker, queue, why string) {
@@ -40,7 +40,8 @@ func (l *losses) add(b *Broker, queue, why string) {
 	})
 }
 
-// tell is called with the lock. It ends the timer when there is nothing to say.
+// logDrops logs the drops since the last line, or clears the timer if there were none. The caller
+// holds l.mu.
 func (l *losses) tell(b *Broker) {
 	if l.untold == 0 {
 		l.timer = nil
@@ -50,7 +51,7 @@ func (l *losses) tell(b *Broker) {
 	l.untold = 0
 }
 
-// end says what is left to be said.
+// flushLog stops the timer and logs any remaining drops.
 func (l *losses) end(b *Broker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

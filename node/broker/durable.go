@@ -10,15 +10,14 @@ import (
 	"baton/store/record"
 )
 
-// durableID names a durable subscription.
+// durableID identifies a durable subscription.
 type durableID struct{ client, name string }
 
-// durable is a durable subscription: what is published to its topics goes into
-// its queue, whether or not its client is there. It is in the log, and known
-// here once it is committed.
+// A durable is a committed durable subscription. Its queue collects the topic's messages even while
+// the client is disconnected.
 //
-// One without a client id is that of a consumer of a virtual topic. It is named
-// like the queue that it fills, which is one that clients know.
+// A subscription without a client ID belongs to a consumer group of a virtual topic. Its name is
+// that of the ordinary queue that it fills.
 type durable struct {
 	record.Subscribe
 	queue    string
@@ -32,7 +31,7 @@ func (ds *durables) newDurable(d Durable) *durable {
 	}
 	if d.Selector != "" {
 		var err error
-		if x.selector, err = selector.Parse(d.Selector); err != nil { // it was parsed before it was stored
+		if x.selector, err = selector.Parse(d.Selector); err != nil { // unexpected, because it was validated before it was stored
 			ds.b.cfg.Logger.Error("the selector of a durable subscription cannot be read; it gets everything",
 				"client", d.ClientID, "subscription", d.Name, "error", err)
 		}
@@ -40,7 +39,7 @@ func (ds *durables) newDurable(d Durable) *durable {
 	return x
 }
 
-// wants says whether a message that a session publishes passes.
+// acceptsMessage reports whether m passes the subscription's no-local option and selector.
 func (d *durable) wants(from *Session, m *record.Message) bool {
 	if d.NoLocal && from != nil && from.identity == d.ClientID {
 		return false
@@ -72,7 +71,7 @@ func loadDurables(b *Broker) *durables {
 	return ds
 }
 
-// put adds or replaces a committed subscription.
+// putSubscription adds or replaces a committed subscription.
 func (ds *durables) put(stored Durable) {
 	d := ds.newDurable(stored)
 	if old := ds.swap(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
@@ -80,15 +79,16 @@ func (ds *durables) put(stored Durable) {
 	}
 }
 
-// remove drops a subscription whose deletion is committed. A virtual topic's queue is kept.
+// removeSubscription drops a subscription whose deletion is committed. A virtual topic's queue is
+// kept.
 func (ds *durables) remove(id durableID) {
 	if old := ds.swap(id, nil); old != nil && destination.Internal(old.queue) {
 		ds.purge(old.queue)
 	}
 }
 
-// swap replaces a subscription with d, wakes the sessions that wait in proposeRecord, and returns
-// the previous subscription. Either subscription may be nil.
+// swapSubscription replaces a subscription with d, wakes the sessions that wait in proposeRecord,
+// and returns the previous subscription. Either subscription may be nil.
 func (ds *durables) swap(id durableID, d *durable) (old *durable) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
@@ -107,7 +107,7 @@ func (ds *durables) swap(id durableID, d *durable) (old *durable) {
 	return old
 }
 
-// find returns the subscription with the ID, or nil.
+// findByID returns the subscription with the ID, or nil.
 func (ds *durables) find(id durableID) *durable {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
@@ -146,7 +146,7 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 	return targets, nil
 }
 
-// acquire takes exclusive use of a subscription until release. It returns false if the
+// tryAcquire takes exclusive use of a subscription until release. It returns false if the
 // subscription is already in use.
 func (ds *durables) acquire(id durableID) bool {
 	ds.mu.Lock()
@@ -164,12 +164,11 @@ func (ds *durables) release(id durableID) {
 	delete(ds.occupied, id)
 }
 
-// Identify says by which client id the session's durable subscriptions go.
+// SetClientID sets the client ID under which the session's durable subscriptions are stored.
 func (s *Session) Identify(client string) { s.identity = client }
 
-// subscribe makes a durable subscription, or takes up one that exists.
-// It waits until that is committed. Errors: ErrDestination, ErrClosed, and the
-// proposer's.
+// subscribe creates or resumes a durable subscription and waits for the commit. Errors:
+// ErrDestination, ErrClosed, and errors from the Proposer.
 func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (place, error) {
 	if err := s.checkDurable(o.Durable); err != nil {
 		return place{}, err
@@ -214,8 +213,8 @@ func (s *Session) checkDurable(name string) error {
 	return destination.CheckIdentity("subscription name", name)
 }
 
-// ensure returns the queue of a durable subscription when it is committed as
-// wanted. One that exists and is as wanted is left alone.
+// ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
+// the queue name after the record is applied.
 func (ds *durables) ensure(s *Session, want record.Subscribe) (queue string, err error) {
 	id := durableID{want.ClientID, want.Name}
 	for {
@@ -234,9 +233,8 @@ func (ds *durables) ensure(s *Session, want record.Subscribe) (queue string, err
 	}
 }
 
-// Forget removes a durable subscription of this client and what waits in it. A
-// consumer of it must be closed before. Errors: ErrDestination, ErrClosed, and
-// the proposer's.
+// DeleteDurable deletes a durable subscription of this client, with its messages. Its consumer must
+// be closed first. Errors: ErrDestination, ErrClosed, and errors from the Proposer.
 func (s *Session) Forget(name string) error { return s.b.durables.unsubscribe(s, name) }
 
 func (ds *durables) unsubscribe(s *Session, name string) error {
@@ -262,8 +260,8 @@ func (ds *durables) unsubscribe(s *Session, name string) error {
 	return err
 }
 
-// proposeRecord proposes a record about a durable subscription, after all that the
-// session was given before, and waits until it is applied.
+// proposeRecord proposes a subscribe or unsubscribe record after the session's earlier operations,
+// and waits until it is applied.
 func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, encode func([]byte) []byte) error {
 	ds.mu.Lock()
 	applied := ds.applied[id]

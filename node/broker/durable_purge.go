@@ -9,14 +9,13 @@ import (
 	"baton/store/record"
 )
 
-// purgeStep is how many messages one batch of a purge removes.
+// purgeStep is the maximum number of messages that one purge batch removes.
 const purgeStep = 1024
 
-// purge schedules deleteQueue for a queue. It does not block.
+// schedulePurge schedules deleteQueue for a queue. It does not block.
 func (ds *durables) purge(queue string) { ds.purges.add(queue) }
 
-// runPurges empties queues of durable subscriptions that are no more, one after the
-// other.
+// runPurges deletes the queues of removed durable subscriptions, one at a time.
 func (ds *durables) runPurges() {
 	ds.purges.work(ds.b, math.MaxInt, func(names []string) bool {
 		slices.Sort(names)
@@ -24,16 +23,16 @@ func (ds *durables) runPurges() {
 	})
 }
 
-// deleteQueue empties the queue of a durable subscription that is no more, all its
-// levels, and deletes it; of a consumer of a virtual topic whose queue was
-// deleted it removes the subscription. It is false when this leadership is over.
+// deleteQueue empties and deletes all priority levels of a removed subscription's queue. For a
+// deleted virtual topic queue, it removes the subscription instead. It returns false if the
+// leadership has ended.
 func (ds *durables) deleteQueue(queue string) bool {
 	if !destination.Internal(queue) {
 		p := &proposal{}
 		p.add(record.TypeUnsubscribe, record.Unsubscribe{Name: queue}.AppendTo, 256)
 		return ds.b.proposeChore(p).End != Deposed
 	}
-	if d := ds.b.queues.find(queue); d != nil { // a message may come that was on its way
+	if d := ds.b.queues.find(queue); d != nil { // a message that is still in flight must trigger another purge
 		d.mu.Lock()
 		d.abandoned = true
 		d.mu.Unlock()
@@ -47,7 +46,7 @@ func (ds *durables) deleteQueue(queue string) bool {
 			found, err := ds.b.cfg.Index.Scan(name, 1, purgeStep)
 			if err != nil {
 				ds.b.fail(fmt.Errorf("purge queue %q: %w", name, err))
-				return true // the next leader finds it
+				return true // the next leader retries the purge
 			}
 			p, size := &proposal{}, 64+len(name)+6*len(found)
 			if len(found) == 0 {

@@ -10,40 +10,38 @@ import (
 	"baton/store/record"
 )
 
-// flow is how a queue with limits slows down those who send to it. What it
-// holds is in the index; what was admitted and is not there yet comes on top: it
-// is counted until the applier has told of it, or its proposal has failed, so
-// that the limit holds at every moment. Its lock comes before the queue's.
+// flowControl enforces the limits of a bounded queue. Usage is the index's total plus the reserved
+// messages. A message stays reserved until the applier reports it or its proposal fails, so the
+// limit holds at all times. Lock it before dispatcher.mu.
 //
-// The limit is for those who send. Dead letters, what the schedule sends, and
-// what an operator moves go into a full queue too, and count there.
+// Limits apply only to producers. Dead letters, scheduled messages and moved messages may enter a
+// full queue, and then count toward its usage.
 type flow struct {
 	sync.Mutex
-	messages, bytes int64               // admitted
-	admitted        map[string]admitted // by the id of the message
-	some            atomic.Int64        // how many those are, and who is about to add one
+	messages, bytes int64               // reserved, but not yet in the index
+	admitted        map[string]admitted // keyed by message ID
+	some            atomic.Int64        // reserved messages, including reservations in progress
 	waiting         map[*Session]struct{}
-	why             string // of the last that had to wait
+	why             string // the limit that blocked the most recent producer
 }
 
-// admitted are the messages of one id that were let into a queue: clients may give
-// several the same.
+// reservedCopies counts the reserved messages that share one ID. Clients may reuse IDs.
 type admitted struct{ copies, bytes int64 }
 
-// room is what a message, or a transaction, needs in a queue with limits.
+// A reservation is the room that a message or transaction needs in one bounded queue.
 type room struct {
 	d               *dispatcher
 	messages, bytes int64
 	each            []sized
 }
 
-// sized is one message of a room.
+// reservedMessage is one message of a reservation.
 type sized struct {
 	id    string
 	bytes int64
 }
 
-// merge adds rooms to others.
+// mergeReservations adds more to all, keeping one entry per queue.
 func merge(all, more []room) []room {
 	for _, d := range more {
 		i := slices.IndexFunc(all, func(x room) bool { return x.d.name == d.d.name })
@@ -58,9 +56,9 @@ func merge(all, more []room) []room {
 	return all
 }
 
-// reserve lets into the queue what is about to be proposed. If there is no room
-// for it the session, unless it is nil, is poked when there may be: until it
-// reserves or stops waiting. Error: ErrFull.
+// tryReserve reserves the room and attaches it to p. If the queue is full, it returns ErrFull and
+// registers s, unless it is nil, to be woken when room may be available. The registration lasts
+// until a reservation succeeds or stopWaiting is called.
 func (x *room) reserve(p *proposal, s *Session) error {
 	d := x.open()
 	defer d.flow.Unlock()
@@ -69,7 +67,7 @@ func (x *room) reserve(p *proposal, s *Session) error {
 	messages, bytes = messages+d.flow.messages, bytes+d.flow.bytes
 	why := ""
 	switch {
-	case messages == 0: // what does not fit into an empty queue never will
+	case messages == 0: // an empty queue admits any size, or an oversized send could never succeed
 	case most.Messages > 0 && messages+x.messages > most.Messages:
 		why = fmt.Sprintf("queue %q has %d messages, at most %d", d.name, messages, most.Messages)
 	case most.Bytes > 0 && bytes+x.bytes > most.Bytes:
@@ -90,15 +88,15 @@ func (x *room) reserve(p *proposal, s *Session) error {
 	return nil
 }
 
-// force is reserve for what is let in though there is no room.
+// reserveUnchecked reserves the room and attaches it to p, even if the queue is full.
 func (x *room) force(p *proposal) {
 	d := x.open()
 	defer d.flow.Unlock()
 	d.admit(p, x)
 }
 
-// open locks the flow of the queue, which is made if it is not in the table.
-// From then on it is not dropped.
+// lockFlow locks the queue's flow control and returns its dispatcher. It creates the queue if
+// necessary, and prevents it from being dropped.
 func (x *room) open() *dispatcher {
 	for {
 		d := x.d
@@ -116,7 +114,7 @@ func (x *room) open() *dispatcher {
 	}
 }
 
-// admit notes what is on its way. The caller holds the lock of the flow.
+// addReservation records x and attaches it to p. The caller holds d.flow.
 func (d *dispatcher) admit(p *proposal, x *room) {
 	p.hold(*x)
 	if d.flow.admitted == nil {
@@ -130,12 +128,12 @@ func (d *dispatcher) admit(p *proposal, x *room) {
 	d.flow.bytes += x.bytes
 }
 
-// arrived forgets a message that is in the index now, or will never be. The
-// caller holds the lock of the flow.
+// releaseMessage releases the reservation of a message that is now indexed or will never be stored.
+// The caller holds d.flow.
 func (d *dispatcher) arrived(id string) {
 	a, ok := d.flow.admitted[id]
 	if !ok {
-		return // it came from before this leadership, or as a second copy of what was forgotten
+		return // the message has no reservation, for example because an earlier leader accepted it
 	}
 	bytes := a.bytes / a.copies
 	if a.copies > 1 {
@@ -148,9 +146,9 @@ func (d *dispatcher) arrived(id string) {
 	d.flow.some.Add(-1)
 }
 
-// stored is what the index has of the queue, without the messages of which the
-// applier has not told yet: they are among those admitted. Their bytes are in
-// both for that moment. The caller holds the lock of the flow.
+// indexedUsage returns the queue's usage according to the index. It excludes messages that the
+// applier has not reported yet, because they are still reserved. Their bytes are briefly counted
+// twice. The caller holds d.flow.
 func (d *dispatcher) stored() (messages, bytes int64) {
 	d.mu.Lock()
 	known := d.queue.Levels()
@@ -184,8 +182,8 @@ func (x room) end(o Outcome) {
 	d.b.queues.forgetUnused(d)
 }
 
-// admitAnyway admits a message of the broker's own for a proposal, whatever the limits
-// of its queue say.
+// forceReserve reserves room for a message that the broker itself enqueues, ignoring the queue's
+// limits.
 func (b *Broker) admitAnyway(p *proposal, name string, m *record.Message) {
 	if b.cfg.Policies == nil {
 		return
@@ -197,27 +195,27 @@ func (b *Broker) admitAnyway(p *proposal, name string, m *record.Message) {
 	}
 }
 
-// roomOf is what one message needs.
+// reservationFor returns the room that m needs in a queue.
 func roomOf(d *dispatcher, m *record.Message) room {
 	n := int64(recordSize(m))
 	return room{d: d, messages: 1, bytes: n, each: []sized{{m.ID, n}}}
 }
 
-// roomier pokes those who wait. The caller holds the lock of the flow.
+// wakeProducers wakes the sessions that wait for room. The caller holds d.flow.
 func (d *dispatcher) roomier() {
 	for s := range d.flow.waiting {
 		poke(s.blocked.wake)
 	}
 }
 
-// stopWaiting ends a session's waiting.
+// stopWaiting removes s from the sessions that wait for room.
 func (d *dispatcher) stopWaiting(s *Session) {
 	d.flow.Lock()
 	defer d.flow.Unlock()
 	delete(d.flow.waiting, s)
 }
 
-// blocked says how many sessions wait for room, and why.
+// blockedProducers returns the number of sessions that wait for room, and the reason.
 func (d *dispatcher) blocked() (producers int, why string) {
 	d.flow.Lock()
 	defer d.flow.Unlock()
@@ -227,7 +225,7 @@ func (d *dispatcher) blocked() (producers int, why string) {
 	return len(d.flow.waiting), d.flow.why
 }
 
-// reserve reserves room in queues and subscriber backlogs and attaches it to p. On failure it
+// reserveRoom reserves room in queues and subscriber backlogs and attaches it to p. On failure it
 // reserves nothing. stored is true if the send writes to the log. If w is not nil, a failure
 // registers the session s to be woken when room may be available. Error: ErrFull.
 func (b *Broker) reserve(p *proposal, rooms []room, stored bool, s *Session, w *waiter) (err error) {

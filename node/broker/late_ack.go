@@ -4,8 +4,8 @@ import (
 	"baton/store/record"
 )
 
-// lateMax is how many messages of a queue AckLate looks at: what a consumer had before a
-// failover is among the first of its queue.
+// lateMax is the number of messages per priority level that AckLate searches. Messages delivered
+// before a failover are near the head of their queue.
 const lateMax = 2048
 
 // AckLate acknowledges a message that a consumer received on an earlier connection. match
@@ -21,7 +21,7 @@ func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.
 		}
 		levels, err := s.b.store.indexLevels(d.name)
 		if err != nil {
-			continue // it never had a message
+			continue // the queue never had a message
 		}
 		for _, l := range levels {
 			if found, err = s.b.store.appendMatches(found, d.name, l, match); err != nil {

@@ -26,16 +26,16 @@ func newMaintenance(b *Broker) *maintenance {
 	return &maintenance{b: b, autos: newWorklist[*acked](), chores: newWorklist[*dispatcher]()}
 }
 
-// runChores proposes what queues have to be written down, one batch at a time.
-// Unlike acks that needs room on the disk, so it must not hold acks up.
+// runQueueUpkeep proposes redelivery counts and dead letters, one batch at a time. It is separate
+// from runAutoAcks, because these records need disk space and must not delay acks.
 func (mt *maintenance) runChores() { mt.chores.work(mt.b, choreBatchRecords, mt.doChores) }
 
-// doChores proposes how often messages of some queues came back, and takes their
-// dead messages out. It is false when this leadership is over.
+// proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
+// returns false if the leadership has ended.
 func (mt *maintenance) doChores(list []*dispatcher) bool {
 	var counts []counted
 	var dead []deadMessage
-	left := choreBatchRecords // what finds no place now is on the list again
+	left := choreBatchRecords // a queue with more work adds itself to the list again
 	for _, d := range list {
 		d.change(func(q *queue.Queue) {
 			d.listed = false
@@ -52,13 +52,13 @@ func (mt *maintenance) doChores(list []*dispatcher) bool {
 	return mt.proposeCounts(counts) && mt.removeDead(dead)
 }
 
-// counted are messages of a queue whose redeliveries are to be written down.
+// redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.
 type counted struct {
 	d    *dispatcher
 	list []*queue.Message
 }
 
-// proposeCounts is false when this leadership is over.
+// proposeCounts stores redelivery counts. It returns false if the leadership has ended.
 func (mt *maintenance) proposeCounts(counts []counted) bool {
 	if len(counts) == 0 {
 		return true
@@ -84,17 +84,16 @@ func (mt *maintenance) proposeCounts(counts []counted) bool {
 	return o.End != Deposed
 }
 
-// autoBatchMax is how many sets of acks are in one proposal. Each is what a client
-// has taken in one go.
+// autoBatchMax is the maximum number of ack sets in one proposal. Each set covers one write to a
+// client.
 const autoBatchMax = 1 << 10
 
-// runAcks proposes the acks of mode Auto, one batch at a time: what arrives
-// meanwhile makes the next batch.
+// runAutoAcks proposes the acks of mode Auto, one batch at a time. Acks that arrive meanwhile form
+// the next batch.
 func (mt *maintenance) runAcks() { mt.autos.work(mt.b, autoBatchMax, mt.proposeAcks) }
 
-// proposeAcks is false when this leadership is over. The messages are with their
-// clients, whatever becomes of the acks: so what was not committed is proposed
-// again, which is harmless if it is committed after all.
+// proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
+// already have the messages, so uncommitted acks are retried. A duplicate ack is harmless.
 func (mt *maintenance) proposeAcks(list []*acked) bool {
 	sets := list[:1]
 	for _, a := range list[1:] {

@@ -14,22 +14,22 @@ import (
 	"baton/store/record/reuse"
 )
 
-// End says how a proposal ended.
+// End is the final state of a proposal.
 type End uint8
 
-// The four ends of a proposal.
+// Final states of a proposal.
 const (
-	Committed End = iota // on a quorum: it is or will be applied
-	Refused              // nothing of it is in the log
-	InDoubt              // it is in the log and was not committed in time; it will be if this leadership lasts
-	Deposed              // this node leads no more; what became of it is for the next leader to know
+	Committed End = iota // stored on a quorum; the batch is or will be applied
+	Refused              // no part of the batch is in the log
+	InDoubt              // in the log but timed out; commits if this leader stays
+	Deposed              // leadership was lost; the next leader decides the result
 )
 
-// Outcome is what became of a proposal.
+// Outcome is the result of a proposal.
 type Outcome struct {
 	End End
-	Why error // for people; set unless it is committed
-	// Never says of one that was refused that no log will ever take it.
+	Why error // reason for the failure; nil if committed
+	// Permanent is true if a refused batch is invalid, so that a retry cannot succeed.
 	Never bool
 
 	unproposed bool // the broker ended the proposal without passing it to the Proposer
@@ -44,22 +44,22 @@ var (
 	abandoned = Outcome{End: Refused, Why: ErrClosed, unproposed: true, requeue: true}
 )
 
-// Err is nil if the proposal was committed.
+// Err returns the reason for the failure, or nil if the proposal was committed.
 func (o Outcome) Err() error { return o.Why }
 
-// Stored says whether it is in the log of this leadership.
+// Stored reports whether the batch is in the current leader's log.
 func (o Outcome) Stored() bool { return o.End == Committed || o.End == InDoubt }
 
 // A proposal is a batch for the log, together with the resources that were acquired for it.
 //
-// Attach each resource with hold when it is acquired. The owner of a proposal must propose it,
-// pass it to another owner, or call end. end runs exactly once and releases all resources.
+// Attach each resource when it is acquired. The owner of a proposal must propose it, pass it to
+// another owner, or call end. end runs exactly once and releases all resources.
 type proposal struct {
 	batch *record.Batch // nil if there are no records
-	acks  []*acked      // acknowledgements that seal adds to the batch
+	acks  []*acked      // acknowledgements that appendAcks adds to the batch
 	held  []holding
-	// published holds the messages for in-memory queues, and their reservations. After end it
-	// holds only the messages that the owner must pass to Broker.hand.
+	// published holds the messages for in-memory queues, and their reservations. After end it holds
+	// only the messages that the owner must pass to Broker.publishInMemory.
 	published      []publication
 	bytes          int  // total size of published
 	publishInDoubt bool // keep published after InDoubt, because the owner waits for the commit
@@ -67,13 +67,13 @@ type proposal struct {
 	ended          bool
 }
 
-// holding is something that a proposal has taken: room, or messages.
+// A resource is something that a proposal holds, such as room in a queue or withheld messages.
 type holding interface {
-	// end gives it back or uses it up. It does not block.
+	// end releases or consumes the resource, depending on the outcome. It must not block.
 	end(Outcome)
 }
 
-// endFunc is a holding that is no more than what its end does.
+// resourceFunc adapts a function to the resource interface.
 type endFunc func(Outcome)
 
 func (f endFunc) end(o Outcome) { f(o) }
@@ -99,7 +99,7 @@ func (p *proposal) takeResources(from *proposal) {
 	from.held, from.published = from.held[:0], from.published[:0]
 }
 
-// add adds a record to the batch, which is made for size bytes if there is none.
+// addRecord appends a record. If there is no batch yet, it allocates one for size bytes.
 func (p *proposal) add(t record.Type, encode func([]byte) []byte, size int) {
 	p.open(size).Add(t, encode)
 }
@@ -111,7 +111,7 @@ func (p *proposal) open(size int) *record.Batch {
 	return p.batch
 }
 
-// size is what the proposal has in memory, in bytes.
+// size returns the memory used by the batch and the publications, in bytes.
 func (p *proposal) size() int {
 	if p.batch == nil {
 		return p.bytes
@@ -119,7 +119,7 @@ func (p *proposal) size() int {
 	return p.bytes + p.batch.Len()
 }
 
-// savepoint is the state of the batch, to which check can return.
+// savepoint returns the current state of the batch, for checkBatch and rollBackTo.
 func (p *proposal) savepoint() record.Savepoint {
 	if p.batch == nil {
 		return record.Savepoint{}
@@ -127,8 +127,8 @@ func (p *proposal) savepoint() record.Savepoint {
 	return p.batch.Savepoint()
 }
 
-// check takes out what was added to the batch since a savepoint if the log would
-// not take it. Error: ErrMessageSize.
+// checkBatch rolls the batch back to a savepoint if it contains an invalid record, and then returns
+// ErrMessageSize.
 func (p *proposal) check(since record.Savepoint) error {
 	if p.batch == nil {
 		return nil
@@ -150,14 +150,15 @@ func (p *proposal) rollBackTo(s record.Savepoint) {
 	}
 }
 
-// acked is what a proposal acknowledges of one level of a queue.
+// An ackSet holds the acknowledged messages of one priority level of a queue.
 type acked struct {
 	d        *dispatcher
 	priority uint8
 	list     []*queue.Message
 }
 
-// end is for what the applier will not tell of.
+// end handles the cases that the applier does not report. It removes messages from in-memory
+// queues, and requeues messages whose acknowledgement was refused.
 func (a *acked) end(o Outcome) {
 	switch {
 	case a.d.inMemory && o.Stored():
@@ -167,7 +168,7 @@ func (a *acked) end(o Outcome) {
 	}
 }
 
-// byLevel adds messages of a queue to the sets of their levels.
+// groupByLevel adds messages of a queue to the set for their priority, creating sets as needed.
 func byLevel(sets []*acked, d *dispatcher, list []*queue.Message) []*acked {
 	var set *acked
 	for _, m := range list {
@@ -184,7 +185,7 @@ func byLevel(sets []*acked, d *dispatcher, list []*queue.Message) []*acked {
 	return sets
 }
 
-// seal adds the acks to the batch, once.
+// appendAcks adds the records for p.acks to the batch. Later calls do nothing.
 func (p *proposal) seal() {
 	if !p.sealed {
 		p.sealed = true
@@ -207,7 +208,7 @@ func (p *proposal) addAckRecords(sets []*acked) {
 	}
 }
 
-// end tells everything that the proposal holds.
+// end passes the outcome to every resource of the proposal. It panics if it is called twice.
 func (p *proposal) end(o Outcome) {
 	if p.ended {
 		panic("broker: a proposal has ended twice")
@@ -230,8 +231,8 @@ func (p *proposal) end(o Outcome) {
 	}
 }
 
-// proposeAndWait proposes work of the broker's own, or of an operator, and
-// returns when its outcome is known.
+// proposeAndWait proposes p outside any session and waits for the outcome. If ctx ends or the
+// broker closes first, p may still commit.
 func (b *Broker) proposeAndWait(ctx context.Context, p *proposal) Outcome {
 	p.seal()
 	ended := make(chan Outcome, 1)
@@ -251,16 +252,16 @@ func (b *Broker) proposeAndWait(ctx context.Context, p *proposal) Outcome {
 	}
 }
 
-// retryInterval is the time after which what was refused is proposed again.
+// retryInterval is the delay before a refused background proposal is retried.
 const retryInterval = time.Second
 
-// proposeChore is proposeAndWait for work that the broker does again if it was
-// refused: then it returns after a while. What no log takes is left undone.
+// proposeMaintenance is proposeAndWait for background work that the caller retries. After a
+// temporary refusal it sleeps for retryInterval. It logs a permanent refusal.
 func (b *Broker) proposeChore(p *proposal) Outcome {
 	o := b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End != Refused:
-	case o.Never: // each message was checked before
+	case o.Never: // unexpected, because each message was validated
 		b.cfg.Logger.Error("the log refused work of the broker's own; it is left undone until another node leads", "error", o.Why)
 	case !sleep.For(b.ctx, retryInterval):
 		return Outcome{End: Deposed, Why: ErrClosed}
@@ -268,8 +269,8 @@ func (b *Broker) proposeChore(p *proposal) Outcome {
 	return o
 }
 
-// Retryable says whether an error of Subscribe or Forget means that this node
-// goes on leading, so that the client may try again.
+// Retryable reports whether an error from Subscribe or DeleteDurable is temporary, so that the
+// client can retry on the same node.
 func Retryable(err error) bool {
 	return errors.Is(err, ErrNoQuorum) || errors.Is(err, ErrDiskFull) || errors.Is(err, ErrBusy)
 }

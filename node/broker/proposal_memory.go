@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sync/semaphore"
 )
 
-// proposalMemory bounds the bytes of all proposals that await their commit.
+// proposalMemory limits the total size of uncommitted proposals.
 type proposalMemory struct {
 	most    int64
 	room    *semaphore.Weighted
@@ -15,13 +15,14 @@ type proposalMemory struct {
 	waiting atomic.Int32
 }
 
-// proposalFree is what passes in any case, so that acks do, in bytes.
+// proposalFree is the size in bytes up to which a proposal never waits for memory, so that acks
+// always proceed.
 const proposalFree = 16 << 10
 
 func (m *proposalMemory) init(most int64) { m.most, m.room = most, semaphore.NewWeighted(most) }
 
-// acquire waits for room for n bytes, first come, first served, and returns how
-// many are to be released. What is larger than all of it passes alone.
+// acquireBytes waits in FIFO order until n bytes are available, and returns the amount to release.
+// A proposal larger than the limit takes the whole limit.
 func (m *proposalMemory) acquire(ctx context.Context, n int) (held int64, err error) {
 	held = min(int64(n), m.most)
 	if !m.room.TryAcquire(held) {

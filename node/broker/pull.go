@@ -2,8 +2,8 @@ package broker
 
 import "time"
 
-// SetPrefetch changes how many messages the subscription may have delivered and not
-// settled, up to Config.PrefetchMax. With 0 it gets those that it asks for.
+// SetPrefetch sets the maximum number of unacknowledged messages, capped at Config.PrefetchMax.
+// With 0, messages are delivered only in response to Pull.
 func (c *Subscription) SetPrefetch(n int) {
 	n = min(max(n, 0), c.b.cfg.PrefetchMax)
 	if c.prefetch.Swap(int64(n)) != int64(n) {
@@ -11,8 +11,8 @@ func (c *Subscription) SetPrefetch(n int) {
 	}
 }
 
-// Ask lets the subscription have one message, whatever its prefetch says. To ask again
-// before that came changes nothing but the number, by which the client can take it back.
+// Pull requests one message regardless of the prefetch limit. It returns a request number for
+// CancelPull. A second call before the delivery replaces the first request.
 func (c *Subscription) Ask() (number uint64) {
 	c.asks.Lock()
 	defer c.asks.Unlock()
@@ -21,8 +21,8 @@ func (c *Subscription) Ask() (number uint64) {
 	return c.asks.last
 }
 
-// Unask takes the newest Ask back. If no message has answered it the client gets a
-// Delivery with End.
+// CancelPull cancels the pull request with this number, unless a newer one has replaced it. If no
+// message was delivered for it, the client receives a Delivery with End set.
 func (c *Subscription) Unask(number uint64) {
 	c.asks.Lock()
 	defer c.asks.Unlock()
@@ -31,12 +31,12 @@ func (c *Subscription) Unask(number uint64) {
 	}
 }
 
-// lookMax is how long UnaskIfNone looks for a message at most: others may keep a queue
-// busy for ever.
+// idleWaitMax limits how long CancelPullIfEmpty waits, because other consumers can keep a queue
+// busy indefinitely.
 const lookMax = time.Second
 
-// UnaskIfNone is Unask as soon as there is nothing for the subscription in its queues,
-// what was committed before this included. It does not wait for that.
+// CancelPullIfEmpty calls CancelPull once the subscription's queues have nothing to deliver, taking
+// all earlier commits into account. It does not block.
 func (c *Subscription) UnaskIfNone(number uint64) {
 	c.b.run(func() {
 		c.b.cfg.CatchUp()
@@ -45,8 +45,7 @@ func (c *Subscription) UnaskIfNone(number uint64) {
 	})
 }
 
-// awaitIdle returns when no queue of the subscription has something to deliver, or
-// after lookMax.
+// awaitIdle blocks until each queue of the subscription has been idle, for at most idleWaitMax.
 func (c *Subscription) awaitIdle() {
 	patience := time.NewTimer(lookMax)
 	defer patience.Stop()
@@ -63,7 +62,7 @@ func (c *Subscription) awaitIdle() {
 	}
 }
 
-// whenIdle calls f, with the lock, when the queue has nothing to deliver for now.
+// whenIdle calls f, with d.mu held, as soon as the queue has nothing to deliver.
 func (d *dispatcher) whenIdle(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -35,8 +35,8 @@ func (t *queueTable) findOrAdd(name string) *dispatcher {
 	return t.addLocked(name)
 }
 
-// findOrOutline is find for a message that may yet be refused: a queue that is
-// not in the table is not added, and counts as dropped from it.
+// findOrPlaceholder returns the named queue. If there is none, it returns a dispatcher that is
+// marked as dropped and is not in the table, so that a rejected send creates no queue.
 func (t *queueTable) findOrOutline(name string) *dispatcher {
 	d := t.find(name)
 	if d == nil {
@@ -46,7 +46,7 @@ func (t *queueTable) findOrOutline(name string) *dispatcher {
 	return d
 }
 
-// addLocked is findOrAdd for a caller that holds Broker.queues.
+// addLocked is findOrAdd for a caller that holds the table's write lock.
 func (t *queueTable) addLocked(name string) *dispatcher {
 	d := t.byName[name]
 	if d != nil {
@@ -66,7 +66,8 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	return d
 }
 
-// forgetUnused drops a queue for which there is no reason any more.
+// dropIfUnused removes a persistent queue from the table if it is unused. It takes the table's lock
+// only in that case.
 func (t *queueTable) forgetUnused(d *dispatcher) {
 	d.mu.Lock()
 	unused := !d.inMemory && d.unused()
@@ -76,7 +77,8 @@ func (t *queueTable) forgetUnused(d *dispatcher) {
 	}
 }
 
-// forget drops a queue that never had a message and has no consumers any more.
+// dropQueue removes a queue from the table if it never had a message and has only wildcard
+// consumers.
 func (t *queueTable) forget(d *dispatcher) {
 	t.Lock()
 	defer t.Unlock()
@@ -86,7 +88,7 @@ func (t *queueTable) forget(d *dispatcher) {
 		return
 	}
 	d.dropped = true
-	for _, c := range slices.Clone(d.queue.Consumers()) { // parts for patterns
+	for _, c := range slices.Clone(d.queue.Consumers()) { // only wildcard consumers remain
 		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
 		t.b.subscriptions.Add(-1)
 		c.Data.(*part).of.removed(d)
@@ -106,8 +108,8 @@ func (t *queueTable) sorted() []*dispatcher {
 	return all
 }
 
-// checkConsumerLimit refuses a consumer of more queues than are left. Those that
-// come later are not counted here: each has a sender or a consumer of its own.
+// checkConsumerLimit returns ErrDestination if subscribing to from would exceed Config.Consumers.
+// It does not count queues that a wildcard matches later.
 func (t *queueTable) checkConsumerLimit(from []destination.Destination) error {
 	n, most := int(t.b.subscriptions.Load()), t.b.cfg.Consumers
 	t.RLock()

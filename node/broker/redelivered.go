@@ -10,8 +10,8 @@ import (
 // Values of [jms.HeaderRedelivered]. The header keeps the redelivered flag of a message that
 // came from another queue. Unlike the redelivery count, it does not lead to dead-lettering.
 const (
-	redeliveredYes      = "true"     // as [Delivery.Redelivered]
-	redeliveredPossibly = "possibly" // as [Delivery.Inherited]
+	redeliveredYes      = "true"     // corresponds to [Delivery.Redelivered]
+	redeliveredPossibly = "possibly" // corresponds to [Delivery.Inherited]
 )
 
 // redeliveryFlags returns the flags that are stored with m.

@@ -13,24 +13,25 @@ import (
 	"baton/store/record"
 )
 
-// target is a queue of the log that a message goes to.
+// A target is a persistent queue that receives a copy of a message.
 type target struct {
 	queue string
-	// topic and original are headers that its copy gets: the topic that a
-	// durable subscription has it from, and what it was sent to.
+	// topic and original become headers of the copy. topic is the source of a durable
+	// subscription's message. original is the composite destination or virtual topic that the
+	// producer named.
 	topic, original string
-	deadline        int64 // of the copy
+	deadline        int64 // expiry of the copy in Unix milliseconds
 }
 
-// publication is a message for queues in memory. It is handed out when what
-// was proposed with it is committed, in the order of the session.
+// A publication is a message for in-memory queues. It is delivered when its proposal commits, in
+// session order.
 type publication struct {
 	from *Session
-	temp *temporary // nil: the subscribers of topic
+	temp *temporary // nil for a regular topic
 	to   destination.Destination
-	slow policy.SlowSubscriber // of the topic
-	// reserved lists the queues in which the message has reserved room. Both hand
-	// and returnRoom release it.
+	slow policy.SlowSubscriber // the topic's slow-subscriber policy
+	// reserved lists the in-memory queues in which the message has reserved room. The room is
+	// released when the message is published or its proposal fails.
 	reserved []*dispatcher
 	// local is true if the send stores nothing in the log. It succeeds even if the
 	// other operations of its batch fail; see Op.Local.
@@ -38,20 +39,20 @@ type publication struct {
 	*queue.Payload
 }
 
-// router finds out who gets a message, and puts it into a proposal for them. It
-// belongs to one goroutine.
+// A router resolves the recipients of one message at a time and adds the message to a proposal. It
+// is not safe for concurrent use.
 type router struct {
 	b    *Broker
-	from *Session // nil: the broker itself
+	from *Session // nil if the broker itself sends
 
-	// Of the message at hand.
+	// State of the current message.
 	targets []target
 	staged  proposal      // owns the publications and reservations until addTo or reset
-	rooms   []room        // in those queues that have limits
-	wait    time.Duration // for room
+	rooms   []room        // room needed in bounded queues
+	wait    time.Duration // how long the send may wait for room
 	fields  []record.HeaderField
 	message record.Enqueue
-	encode  func([]byte) []byte // appends message; made once
+	encode  func([]byte) []byte // encodes r.message; allocated once per router
 }
 
 func newRouter(b *Broker, from *Session) *router {
@@ -69,8 +70,8 @@ func (r *router) reset() {
 	r.targets, r.rooms, r.wait = r.targets[:0], r.rooms[:0], 0
 }
 
-// route finds the queues and publications of a message, which has its id. addTo
-// or drop must follow. Errors: ErrDestination, ErrMessageSize.
+// resolveTargets finds the queues and subscribers for a message that already has its ID. The caller
+// must call reset afterwards, also on failure. Errors: ErrDestination, ErrMessageSize.
 func (r *router) route(to []destination.Destination, m *record.Message) (err error) {
 	original := ""
 	if len(to) > 1 {
@@ -99,12 +100,12 @@ func (r *router) route(to []destination.Destination, m *record.Message) (err err
 	return copiesFit(m, len(r.targets))
 }
 
-// unknownDeadline is that of a target whose queue has yet to be looked at, for
-// which no lock of topics may be held.
+// unknownDeadline marks a target whose expiry depends on its queue's policy. That policy cannot be
+// looked up while durables.mu is held.
 const unknownDeadline = -1
 
-// measure finds out which of the targets have limits, and how long their room is
-// worth waiting for.
+// applyQueuePolicies sets the remaining deadlines, computes the room needed in bounded queues, and
+// determines how long the send may wait.
 func (r *router) measure(m *record.Message) {
 	wait := time.Duration(-1)
 	for i := range r.targets {
@@ -124,12 +125,12 @@ func (r *router) measure(m *record.Message) {
 			wait = max(wait, q.policy.Limits.Wait)
 		}
 	}
-	if r.wait = wait; wait < 0 { // room in the store is all that is needed
+	if r.wait = wait; wait < 0 { // no bounded queue; only the store limit applies
 		r.wait = r.b.standard.Limits.Wait
 	}
 }
 
-// admits refuses a message that is larger than its destination takes.
+// checkBodyLimit returns ErrMessageSize if the body exceeds the destination's limit.
 func admits(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if most := p.Limits.MessageSize; most > 0 && int64(len(m.Body)) > most {
 		return fmt.Errorf("%w (its body has %d bytes, %s takes at most %d)", ErrMessageSize, len(m.Body), d, most)
@@ -137,7 +138,7 @@ func admits(d destination.Destination, p *policy.Policy, m *record.Message) erro
 	return nil
 }
 
-// expiry returns when a message expires whose destination has a policy.
+// expiryFor returns the deadline of m under the policy p, in Unix milliseconds.
 func (b *Broker) expiry(p *policy.Policy, m *record.Message) int64 {
 	if p.Expiry == (policy.Expiry{}) {
 		return m.Deadline
@@ -145,7 +146,7 @@ func (b *Broker) expiry(p *policy.Policy, m *record.Message) int64 {
 	return p.Expiry.Deadline(b.cfg.Now().UnixMilli(), m.Deadline)
 }
 
-// policyFor returns the policy of a queue or a topic, which may not be there.
+// policyFor returns the policy of a queue or topic. The destination does not have to exist.
 func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 	if b.cfg.Policies == nil {
 		return &b.standard
@@ -159,8 +160,7 @@ func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 	return &p
 }
 
-// Prefetch is what the policies say for a consumer that names none, 0 if they
-// say nothing. Of several destinations the first that says something counts.
+// Prefetch returns the default prefetch of the first destination whose policy sets one, or 0.
 func (b *Broker) Prefetch(from []destination.Destination) int {
 	for _, d := range from {
 		if n := b.policyFor(d).Prefetch; n > 0 {
@@ -181,8 +181,7 @@ func compositeText(to []destination.Destination) string {
 	return b.String()
 }
 
-// copiesFit refuses a message whose copies are too large together: they are one
-// batch. Error: ErrMessageSize.
+// checkCopiesSize returns ErrMessageSize if the copies of a message do not fit into one batch.
 func copiesFit(m *record.Message, copies int) error {
 	if size := copies * recordSize(m); copies > 1 && size > BodyMax {
 		return fmt.Errorf("%w (its %d copies have %d bytes, at most %d)", ErrMessageSize, copies, size, BodyMax)
@@ -190,8 +189,7 @@ func copiesFit(m *record.Message, copies int) error {
 	return nil
 }
 
-// recordSize is what a message has in the log at the most, but for the name of
-// its queue.
+// recordSize returns an upper bound for the size of m's log record, excluding the queue name.
 func recordSize(m *record.Message) int {
 	size := record.RecordHeaderSize + 64 + len(m.ID) + len(m.DedupID) + len(m.Body)
 	for i := range m.Headers {
@@ -200,8 +198,8 @@ func recordSize(m *record.Message) int {
 	return size
 }
 
-// levelFor returns the log's queue for a message of a priority, which its
-// queue's policy may ignore.
+// levelFor returns the name of the log queue that stores messages of a priority. It returns name
+// itself if the queue's policy ignores priorities.
 func (b *Broker) levelFor(name string, priority uint8) string {
 	if b.cfg.Policies != nil && priority != destination.PriorityNormal {
 		d := b.queues.find(name)
@@ -212,9 +210,8 @@ func (b *Broker) levelFor(name string, priority uint8) string {
 	return destination.Level(name, priority)
 }
 
-// addTo puts a message that was routed into a proposal, or leaves that as it was and
-// forgets the message. hint is the size that the batch is expected to
-// have. Error: ErrMessageSize, for what the log does not take.
+// addTo adds the routed message to p and moves its reservations there. hint is the expected batch
+// size. If the log would reject the message, addTo leaves p unchanged and returns ErrMessageSize.
 func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	before := p.savepoint()
 	headers := m.Headers
@@ -238,8 +235,8 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 	return nil
 }
 
-// headerDestination says which topic a copy was published to. The broker puts
-// it before the headers of the producer, which cannot send it.
+// headerDestination names the topic that a copy was published to. The broker puts it first, and
+// producers cannot set it.
 const headerDestination = "destination"
 
 func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.HeaderField {
@@ -247,20 +244,20 @@ func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.He
 	if t.topic != "" {
 		r.fields = append(r.fields, record.HeaderField{Name: headerDestination, Value: t.topic})
 	}
-	if t.original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 { // a shovel's message keeps its own
+	if t.original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 { // a shoveled message keeps its own header
 		r.fields = append(r.fields, record.HeaderField{Name: HeaderOriginalDestination, Value: t.original})
 	}
 	r.fields = append(r.fields, headers...)
 	return r.fields
 }
 
-// publish adds a publication of a message, of which it makes a copy, once for
-// all of them.
+// addPublication stages a copy of m for in-memory queues. All publications of one message share the
+// body.
 func (r *router) publish(p publication, m *record.Message, original string) {
 	p.from = r.from
 	c := r.b.copyMessage(m, p.to, original)
 	if i := slices.IndexFunc(r.staged.published, func(p publication) bool { return len(p.Content.Body) > 0 }); i >= 0 {
-		c.Body = r.staged.published[i].Content.Body // a composite destination: bodies are shared
+		c.Body = r.staged.published[i].Content.Body // reuse the copy made for an earlier destination
 	} else {
 		c.Body = bytes.Clone(m.Body)
 	}
@@ -268,7 +265,8 @@ func (r *router) publish(p publication, m *record.Message, original string) {
 	r.staged.published = append(r.staged.published, p)
 }
 
-// copyMessage copies all but the body.
+// copyMessage returns a copy of m with the destination's headers and expiry. It does not copy the
+// body.
 func (b *Broker) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
 	c := *m
 	c.Deadline = b.expiry(b.policyFor(to), m)
@@ -283,7 +281,8 @@ func (b *Broker) copyMessage(m *record.Message, to destination.Destination, orig
 	return &c
 }
 
-// hand gives publications to the current subscribers and temporary queues.
+// publishInMemory delivers publications to the current subscribers and temporary queues, and
+// releases their reservations.
 func (b *Broker) hand(published []publication) {
 	for i := range published {
 		p := &published[i]
@@ -303,7 +302,7 @@ func (p *publication) releaseRoom() {
 	p.reserved = nil
 }
 
-// checkSize refuses what the log could not be read back with.
+// checkSize returns ErrMessageSize if m exceeds the limits of the log format.
 func checkSize(m *record.Message) error {
 	if len(m.Headers) > HeadersMax {
 		return fmt.Errorf("%w (it has %d headers, at most %d)", ErrMessageSize, len(m.Headers), HeadersMax)
@@ -319,7 +318,7 @@ func checkSize(m *record.Message) error {
 	return nil
 }
 
-// messageSize is what a message in memory counts.
+// messageSize returns the number of bytes charged for a message in an in-memory queue.
 func messageSize(m *record.Message) int {
 	size := 256 + len(m.Body)
 	for i := range m.Headers {
@@ -328,8 +327,8 @@ func messageSize(m *record.Message) int {
 	return size
 }
 
-// policyOf returns the policy of a queue of the log: that of a durable
-// subscription is its topic's.
+// policyOf returns the policy of a persistent queue. The queue of a durable subscription uses its
+// topic's policy.
 func (b *Broker) policyOf(queue string) policy.Policy {
 	if d, _ := b.durables.findByQueue(queue); d != nil {
 		return b.cfg.Policies.Lookup(destination.Topic, d.Destination)
@@ -337,8 +336,8 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 	return b.cfg.Policies.Lookup(destination.Queue, queue)
 }
 
-// places are where a message that was routed goes, as far as its order among
-// others matters there.
+// appendOrderKeys appends the destinations of the routed message. Blocked sends preserve their
+// order per destination.
 func (r *router) places(list []string) []string {
 	add := func(place string) {
 		if n := len(list); n == 0 || list[n-1] != place {

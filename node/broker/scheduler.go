@@ -15,7 +15,7 @@ import (
 
 const (
 	dueBatch = 256
-	// dueWaitMax bounds how long the clock is trusted: it may be set.
+	// dueWaitMax limits the scheduler's sleep, because the system clock may be changed.
 	dueWaitMax = time.Minute
 )
 
@@ -37,18 +37,17 @@ func newScheduler(b *Broker) *scheduler {
 	return sc
 }
 
-// deadlines is what runDue knows of messages with deadlines that came since it
-// looked.
+// deadlines tracks the deadlines that were added since the scheduler last scanned the index.
 type deadlines struct {
 	mu       sync.Mutex
-	earliest int64 // of those that came and matter, 0 for none
-	until    int64 // it sleeps until then, Unix milliseconds
-	done     int64 // it does not look at deadlines up to this again by itself
+	earliest int64 // earliest new deadline that needs a scan; 0 if none
+	until    int64 // end of the scheduler's sleep in Unix milliseconds
+	done     int64 // the scheduler has processed deadlines up to this time
 	wake     chan struct{}
 }
 
-// noteDeadline takes note of a message with a deadline. One that is due later than runDue
-// sleeps is found then, if the clock was not set back since.
+// noteDeadline wakes the scheduler if it would otherwise miss a new deadline, given in Unix
+// milliseconds.
 func (sc *scheduler) noteDeadline(deadline int64) {
 	d := &sc.deadlines
 	d.mu.Lock()
@@ -60,7 +59,8 @@ func (sc *scheduler) noteDeadline(deadline int64) {
 	poke(d.wake)
 }
 
-// awake returns the earliest of those that came. From now on all are noted.
+// takeEarliest returns and clears the earliest new deadline. All deadlines are then tracked until
+// setSleep is called.
 func (d *deadlines) awake() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -69,18 +69,17 @@ func (d *deadlines) awake() int64 {
 	return t
 }
 
-// sleep is until when runDue has nothing to do if nothing comes, and up to which
-// deadline it is done. What came since awake has left a token in wake.
+// setSleep records when the scheduler will wake and the last deadline that it processed. Deadlines
+// noted since takeEarliest have already signaled wake.
 func (d *deadlines) sleep(until, done int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.until, d.done = until, done
 }
 
-// run does what is to be done at the deadlines of messages: it expires those
-// of queues, and sends those of the schedule.
+// run expires messages and sends scheduled messages at their deadlines, until the leadership ends.
 func (sc *scheduler) run() {
-	var after Due // all up to it is done, or will be when a consumer gives it back
+	var after Due // scan position; skipped messages are noted again when requeued
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -92,7 +91,7 @@ func (sc *scheduler) run() {
 		}
 		for _, t := range [...]int64{sc.deadlines.awake(), sc.postponed.resume()} {
 			if t != 0 && t <= after.Deadline {
-				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}} // it is behind us
+				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}} // rewind the scan to the new deadline
 			}
 		}
 		wait, leading := sc.doDue(&after)
@@ -107,8 +106,8 @@ func (sc *scheduler) run() {
 	}
 }
 
-// doDue does what is due behind after, moves after up, and says how long there
-// is nothing to do. It is false when this leadership is over.
+// processAllDue processes all due messages that follow after, and advances after. It returns the
+// time until the next deadline, and false if the leadership has ended.
 func (sc *scheduler) doDue(after *Due) (next time.Duration, leading bool) {
 	var err error
 	for more := true; more; {
@@ -130,8 +129,8 @@ func (sc *scheduler) doDue(after *Due) (next time.Duration, leading bool) {
 	return min(max(time.UnixMilli(list[0].Deadline).Sub(sc.b.cfg.Now()), time.Millisecond), dueWaitMax), true
 }
 
-// doSome does the first of what is due behind after, and moves after up. There
-// may be more. An error is one of the index.
+// processNextDue processes up to dueBatch due messages and advances after. more is true if further
+// messages may be due. err comes from the index.
 func (sc *scheduler) doSome(after *Due) (more, leading bool, err error) {
 	select {
 	case <-sc.token:
@@ -151,7 +150,7 @@ func (sc *scheduler) doSome(after *Due) (more, leading bool, err error) {
 	return true, leading, nil
 }
 
-// do expires or sends messages. It is not stored if it is to be tried again.
+// expireOrDeliver expires or sends the due messages. stored is false if they must be retried.
 func (sc *scheduler) do(list []Due, now time.Time) (stored, leading bool) {
 	var dead []deadMessage
 	var scheduled []Due
@@ -186,30 +185,29 @@ func (sc *scheduler) do(list []Due, now time.Time) (stored, leading bool) {
 	return true, true
 }
 
-// Scheduled is a message of the schedule.
+// Scheduled describes a scheduled message.
 type Scheduled struct {
-	Message *record.Message // as it is sent, but for its id and its times
-	Next    int64           // when it is sent, Unix milliseconds
+	Message *record.Message // the ID and times may change at delivery
+	Next    int64           // next delivery time in Unix milliseconds
 	Plan    schedule.Plan
 }
 
-// newScheduled takes a message as it is in the schedule. One whose plan cannot be
-// read has none, and all of its headers.
+// newScheduled decodes a stored scheduled message and strips the plan from m's headers. An
+// unreadable plan yields the zero Plan.
 func (sc *scheduler) newScheduled(m *record.Message) Scheduled {
 	s := Scheduled{Message: m, Next: m.Deadline}
 	s.Plan, m.Headers, _ = sc.splitPlan(m)
 	return s
 }
 
-// sendsTo says whether a message goes to a queue, and whether it goes nowhere
-// else.
+// sendsTo reports whether the message goes to the queue, and whether it has only one destination.
 func (s *Scheduled) sendsTo(queue string) (is, alone bool) {
 	to, err := destination.Append(nil, s.Plan.To)
 	return err == nil && slices.Contains(to, queueOf(queue)), len(to) == 1
 }
 
-// forEach calls f with the messages of the schedule behind after, the next
-// one first, until f returns false. Errors: those of index and log.
+// forEach calls f for each scheduled message that follows after, in due order, until f returns
+// false. It returns errors from the index and the log.
 func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
 	sc.b.cfg.CatchUp()
 	for {

@@ -16,23 +16,21 @@ import (
 )
 
 const (
-	// headerPlan is the first header of a message in the schedule. No client can
-	// send one of this name.
+	// headerPlan is the first header of a scheduled message and holds its encoded plan. Clients
+	// cannot send this header.
 	headerPlan = "\x03plan"
 	// headerZone follows headerPlan in a cron message and holds Plan.Zone. It is a
 	// separate header because leaders of earlier versions preserve unknown headers.
 	headerZone = "baton-time-zone"
-	// HeaderJob names the schedule that a message comes from: it is the id of the
-	// message that asked for it. ActiveMQ's name.
+	// HeaderJob holds the ID of the scheduled message that produced a delivery. The name is
+	// ActiveMQ's.
 	HeaderJob = "scheduledJobId"
-	// planGrowth is by how much the text of a plan may grow while it is carried
-	// out, in bytes.
+	// planGrowth is the number of bytes by which an encoded plan may grow as it repeats.
 	planGrowth = 64
 )
 
-// SendLater is Send to the schedule, from where the message goes to its
-// destinations when the plan says so; the plan's To is set. Errors: also
-// schedule.ErrPlan.
+// Schedule is like Send, but stores the message for delivery according to the plan p. It sets p.To.
+// It returns the errors of Send, or schedule.ErrPlan.
 func (s *Session) SendLater(to []destination.Destination, m record.Message, p schedule.Plan, tx, receipt string) error {
 	if err := s.MaySend(to); err != nil {
 		return s.Refuse(tx, err)
@@ -49,8 +47,8 @@ func (s *Session) SendLater(to []destination.Destination, m record.Message, p sc
 	return s.gather(m, tx, receipt)
 }
 
-// later makes a message one of the schedule. It refuses what could not be sent
-// if it were due now. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
+// prepareScheduled adds the plan and the first due time to m. It rejects a message that could not
+// be sent if it were due now. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
 func (sc *scheduler) later(to []destination.Destination, m *record.Message, p schedule.Plan) error {
 	copies := 0
 	for _, d := range to {
@@ -66,7 +64,7 @@ func (sc *scheduler) later(to []destination.Destination, m *record.Message, p sc
 			return fmt.Errorf("%w: a temporary destination may be gone when a scheduled message is due", ErrDestination)
 		}
 	}
-	if p.Repeats() { // then it is put into the schedule again, in the same batch
+	if p.Repeats() { // the next occurrence is stored in the same batch
 		copies = max(copies, 1) + 1
 	}
 	if err := copiesFit(m, copies); err != nil {
@@ -92,7 +90,7 @@ func (sc *scheduler) later(to []destination.Destination, m *record.Message, p sc
 	return nil
 }
 
-// withPlan returns the headers of a message in the schedule.
+// withPlan returns headers with the encoded plan prepended.
 func withPlan(p schedule.Plan, headers []record.HeaderField) []record.HeaderField {
 	all := []record.HeaderField{{Name: headerPlan, Value: p.Encode()}}
 	if p.Cron != "" {
@@ -121,18 +119,18 @@ func (sc *scheduler) splitPlan(m *record.Message) (p schedule.Plan, headers []re
 	return p, headers, nil
 }
 
-// dedupScope begins the DedupID of a message in the schedule. That is one queue of the log, and
-// an id must suppress no message for another destination.
+// dedupScope returns the prefix for the DedupID of a scheduled message. All scheduled messages
+// share one queue, so the prefix keeps IDs for different destinations apart.
 func dedupScope(to string) string {
 	sum := sha256.Sum256([]byte(to))
 	return fmt.Sprintf("%x:", sum[:16])
 }
 
-// fire sends messages of the schedule that are due: in one batch with their
-// removal, and with the times at which they are due again. It returns how many
-// it took.
+// deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
+// their next occurrences. It returns the number of entries processed. stored is false if they must
+// be retried, and leading is false if the leadership has ended.
 func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading bool) {
-	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // of those that leave
+	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // last sequence that the batch removes
 	for ; n < len(list) && (p.batch == nil || p.batch.Len() < choreBatchBytes); n++ {
 		e, gone, err := sc.b.store.read(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
@@ -144,10 +142,10 @@ func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading boo
 		f := sc.newFiring(list[n], &e.Message, now)
 		err = sc.send(p, f)
 		if errors.Is(err, ErrFull) {
-			continue // postponed
+			continue // a slow subscriber postponed the message
 		}
 		if err != nil && p.batch != nil {
-			break // it may fit into a batch of its own
+			break // retry the message in a batch of its own
 		}
 		if err != nil {
 			sc.sendDead(p, f, err)
@@ -173,9 +171,8 @@ func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading boo
 	return n, true, leading
 }
 
-// awaitRemoval returns when a message is gone from the schedule whose removal is in
-// the log. Until then the index has it, so nobody else may look there for messages
-// to send or to remove. It is false when this leadership is over.
+// awaitRemoval blocks until the index reflects the removal of a scheduled message. The caller holds
+// the scheduler's token meanwhile. It returns false if the leadership ends.
 func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 	for sc.b.cfg.CatchUp(); ; {
 		found, err := sc.b.cfg.Index.Scan(destination.Schedule, seq, 1)
@@ -190,15 +187,15 @@ func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 	}
 }
 
-// firing is a message of the schedule that is due.
+// A dueMessage is a scheduled message whose delivery time has come.
 type firing struct {
 	Due
 	now     time.Time
 	job     *record.Message
-	headers []record.HeaderField // of the producer
+	headers []record.HeaderField // the producer's headers, without the plan
 	plan    schedule.Plan
 	next    schedule.Next
-	err     error // the plan cannot be read
+	err     error // set if the plan cannot be decoded
 }
 
 func (sc *scheduler) newFiring(d Due, job *record.Message, now time.Time) *firing {
@@ -209,7 +206,8 @@ func (sc *scheduler) newFiring(d Due, job *record.Message, now time.Time) *firin
 	return f
 }
 
-// message is what is sent: a new one if the schedule sends more than one.
+// outgoingMessage returns the message to send. Each occurrence of a recurring message gets a new
+// ID.
 func (f *firing) message(b *Broker) record.Message {
 	m := *f.job
 	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
@@ -225,8 +223,7 @@ func (f *firing) message(b *Broker) record.Message {
 	return m
 }
 
-// leave adds to a batch that the message leaves the schedule, and when it is due
-// again if it is.
+// appendReschedule adds records that remove the scheduled message and store its next occurrences.
 func (f *firing) leave(p *proposal, again []schedule.When) {
 	size := len(f.job.Body) + 1024
 	p.add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
@@ -238,10 +235,10 @@ func (f *firing) leave(p *proposal, again []schedule.When) {
 	}
 }
 
-// send adds to a proposal what becomes of a message that is due, or leaves that
-// as it was. An error is about the message: since it was sent, its destinations
-// have got a policy that refuses it, or more durable subscriptions than fit into
-// a batch. ErrFull means that a slow subscriber has postponed the message.
+// appendDelivery adds the delivery and rescheduling of a due message to p. On error it leaves p
+// unchanged. ErrFull means that a slow subscriber postponed the message. Other errors mean that the
+// message is undeliverable, for example because a policy has changed or its copies no longer fit
+// into one batch.
 func (sc *scheduler) send(p *proposal, f *firing) error {
 	if f.err != nil {
 		return f.err
@@ -274,9 +271,9 @@ func (sc *scheduler) send(p *proposal, f *firing) error {
 	return nil
 }
 
-// sendDead puts a message that is due and cannot be sent into the dead-letter
-// queue of its first destination. The schedule goes on if there is room for that
-// in the same batch. If nothing can be stored the message stays where it is.
+// appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
+// destination. Its next occurrences are kept if they fit into the same batch. If nothing can be
+// stored, the message stays in the schedule.
 func (sc *scheduler) sendDead(p *proposal, f *firing, cause error) {
 	dead, policy := f.message(sc.b), &sc.b.standard
 	to, _ := destination.Append(nil, f.plan.To)

@@ -15,8 +15,7 @@ import (
 	"baton/store/record"
 )
 
-// What is sent to this topic is about the schedule: ActiveMQ's name, and its
-// headers.
+// ActiveMQ's management topic for scheduled messages, and the headers of its requests.
 const (
 	schedulerTopic  = "ActiveMQ.Scheduler.Management"
 	schedulerAction = "AMQ_SCHEDULER_ACTION"
@@ -24,18 +23,20 @@ const (
 	schedulerUntil  = "ACTION_END_TIME"
 )
 
-// manageTimeout bounds one action.
+// manageTimeout is the time limit for one scheduler management request.
 const manageTimeout = 30 * time.Second
 
-// ManagesSchedule says whether a message to destinations is about the schedule.
+// ManagesSchedule reports whether to is the scheduler management topic.
 func ManagesSchedule(to []destination.Destination) bool {
 	return len(to) == 1 && to[0].Kind == destination.Topic && to[0].Name == schedulerTopic
 }
 
-// ManageSchedule does what such a message asks for: it lists the schedule to whom the client
-// names, or removes from it, as far as the client may see it. What that has sent before is in
-// it. header returns those of the message. Errors: schedule.ErrPlan, *access.Denial, those of
-// Send, and ErrNoQuorum, after which it may still be done.
+// ManageSchedule executes a request sent to the scheduler management topic. It lists scheduled
+// messages to the reply-to destination or removes them, within the client's permissions. The
+// session's earlier sends are included. header looks up the request's headers.
+//
+// It returns schedule.ErrPlan or an error of Send. After ErrNoQuorum the removal may still take
+// effect.
 func (s *Session) ManageSchedule(topic []destination.Destination, header func(string) (string, bool), transaction string) error {
 	if err := s.MaySend(topic); err != nil {
 		return err
@@ -71,15 +72,15 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 	return err
 }
 
-// timesOf reads which times an action is about. ActiveMQ takes one bound without
-// the other for none, and removes everything.
+// parseTimeRange parses the time range of a management request. It rejects a single bound, which
+// ActiveMQ would ignore and then remove all messages.
 func timesOf(header func(string) (string, bool)) (p adminapi.PickSchedules, err error) {
 	for _, x := range []struct {
 		name string
 		to   *int64
 	}{
 		{schedulerFrom, &p.From}, {schedulerUntil, &p.Until},
-		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until}, // as Java names the constants
+		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until}, // the names of the Java constants are also accepted
 	} {
 		if text, ok := header(x.name); ok {
 			if *x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64); err != nil || *x.to < 1 {
@@ -93,7 +94,7 @@ func timesOf(header func(string) (string, bool)) (p adminapi.PickSchedules, err 
 	return p, nil
 }
 
-// browseSchedule sends a copy of each scheduled message to a destination, the next one first.
+// browseSchedule sends a copy of each scheduled message to replyTo, in due order.
 func (s *Session) browseSchedule(replyTo string, pick adminapi.PickSchedules) error {
 	to, err := panics.Parse(destination.Parse, replyTo)
 	if err != nil {
@@ -119,8 +120,8 @@ func (s *Session) browseSchedule(replyTo string, pick adminapi.PickSchedules) er
 	return s.Drain()
 }
 
-// advisoryHeaders makes the headers that ActiveMQ gives to a copy. How often it is sent
-// is what is left of that.
+// advisoryHeaders returns the headers that ActiveMQ adds to a browsed scheduled message. The repeat
+// header holds the remaining count.
 func advisoryHeaders(s Scheduled) []record.HeaderField {
 	out := []record.HeaderField{
 		{Name: HeaderJob, Value: s.Message.ID}, {Name: "type", Value: "Advisory"},

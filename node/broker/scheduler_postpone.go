@@ -37,8 +37,8 @@ func (sc *scheduler) reserveOrPostpone(f *firing, published []publication) error
 	return err
 }
 
-// resume starts a retry for each destination that has room again. It returns the
-// earliest deadline to revisit, or 0.
+// resumeReady starts a retry for each destination that has room again. It returns the earliest
+// deadline to revisit, or 0.
 func (all postponements) resume() (earliest int64) {
 	for _, x := range all {
 		if x.since != 0 && x.ready() {
@@ -48,7 +48,7 @@ func (all postponements) resume() (earliest int64) {
 	return earliest
 }
 
-// prune removes the destinations that have no postponed messages.
+// pruneEmpty removes the destinations that have no postponed messages.
 func (all postponements) prune() {
 	for to, x := range all {
 		if x.since == 0 {

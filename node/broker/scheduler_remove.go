@@ -10,10 +10,11 @@ import (
 	"baton/store/record"
 )
 
-// unscheduleBatch is how many messages one batch removes from the schedule.
+// unscheduleBatch is the maximum number of scheduled messages that one batch removes.
 const unscheduleBatch = 16 << 10
 
-// RemoveSchedules is that of the broker, for what the client may take out.
+// RemoveSchedules is like [Admin.RemoveSchedules], but skips messages that the client is not
+// authorized to remove.
 func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedules) (removed int, err error) {
 	by := s
 	if s.rights == nil {
@@ -26,10 +27,10 @@ func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedul
 	return removed, err
 }
 
-// picked says which messages of the schedule are to be removed.
+// A scheduleFilter selects the scheduled messages to remove.
 type picked struct {
 	adminapi.PickSchedules
-	by *Session // whose client wants it; nil: somebody who may remove all
+	by *Session // session whose permissions apply; nil allows all
 }
 
 func (sc *scheduler) remove(ctx context.Context, pick picked) (removed int, err error) {
@@ -50,7 +51,7 @@ func (sc *scheduler) remove(ctx context.Context, pick picked) (removed int, err 
 		err     error
 	}
 	done := make(chan outcome, 1)
-	if !sc.b.run(func() { // which goes on if the caller does not wait
+	if !sc.b.run(func() { // the removal continues even if the caller stops waiting
 		defer func() { sc.token <- struct{}{} }()
 		n, doubtful, err := sc.unschedule(pick, found, next)
 		if done <- (outcome{n, err}); doubtful != 0 {
@@ -67,8 +68,8 @@ func (sc *scheduler) remove(ctx context.Context, pick picked) (removed int, err 
 	}
 }
 
-// findScheduled returns the messages of the schedule that are picked, from a
-// sequence on, and where those begin that come from now on.
+// findScheduled returns the matching scheduled messages, starting at the sequence from. next is the
+// sequence at which a later search should continue.
 func (sc *scheduler) findScheduled(pick picked, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
 	info, _ := sc.b.cfg.Index.Queue(destination.Schedule)
 	for next = info.NextSequence; from < next; {
@@ -95,7 +96,8 @@ func (sc *scheduler) findScheduled(pick picked, from record.Sequence) (found []r
 	return found, next, nil
 }
 
-// isPicked says whether a message is picked. It reads it only if it must.
+// matchesFilter reports whether the filter selects a scheduled message. It reads the log only if
+// necessary.
 func (sc *scheduler) isPicked(pick picked, e Entry) (bool, error) {
 	if e.Deadline < pick.From || pick.Until != 0 && e.Deadline > pick.Until {
 		return false, nil
@@ -115,9 +117,8 @@ func (sc *scheduler) isPicked(pick picked, e Entry) (bool, error) {
 	return pick.Queue == "" || is && alone, nil
 }
 
-// unschedule removes messages that were found, and what is picked of those that came
-// since. The caller sees to it that nothing is sent meanwhile. doubtful is one whose
-// removal is in doubt, 0 if there is none.
+// removeMatches removes the messages in found, and any matching messages from the sequence next on.
+// The caller holds the scheduler's token. doubtful is a sequence whose removal is in doubt, or 0.
 func (sc *scheduler) unschedule(pick picked, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
 	still, err := sc.b.store.alive(destination.Schedule, found)
 	if err != nil {

@@ -8,23 +8,23 @@ import (
 	"baton/store/record"
 )
 
-// Send adds a message to the batch, or to a transaction: one copy for each of
-// its destinations and for each durable subscription, all or none of them
-// stored. The broker gives it an id if m.ID is "". Nothing of m is kept. Errors:
-// ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, those of Rights.
+// Send adds a message to the current batch or to the transaction tx. It atomically stores one copy
+// per queue and durable subscription. An empty m.ID is replaced by a generated ID. Send does not
+// retain m. Errors: ErrDestination, ErrMessageSize, ErrTransaction, ErrClosed, and errors from
+// [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
 	if err := s.MaySend(to); err != nil {
 		return s.Refuse(tx, err)
 	}
 	for _, d := range to {
 		if d.Pattern {
-			continue // it is refused below
+			continue // the router rejects wildcards
 		}
 		if err := s.b.durables.joinVirtual(s, d); err != nil {
 			return s.Refuse(tx, err)
 		}
 	}
-	s.message = m // of the session, so that it is not allocated anew for each frame
+	s.message = m // a session field avoids one allocation per frame
 	defer func() { s.message = record.Message{} }()
 	defer s.router.reset()
 	if err := s.identify(&s.message); err != nil {
@@ -39,7 +39,7 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	return s.gather(s.message, tx, receipt)
 }
 
-// identify checks a message and gives it an id.
+// validateAndAssignID checks the size limits of m and generates an ID if it has none.
 func (s *Session) identify(m *record.Message) error {
 	if err := checkSize(m); err != nil {
 		return err
@@ -53,8 +53,8 @@ func (s *Session) identify(m *record.Message) error {
 	return nil
 }
 
-// gather adds a message that was routed to the batch or to a transaction, or
-// holds it aside while there is no room for it.
+// addRouted adds the routed message to the current batch or to a transaction. If there is no room,
+// it blocks the send.
 func (s *Session) gather(m record.Message, tx, receipt string) error {
 	r := s.router
 	if tx != "" {
@@ -78,16 +78,16 @@ func (s *Session) gather(m record.Message, tx, receipt string) error {
 	return s.added(op)
 }
 
-// mustWait reserves room for a send. It returns true, with nothing reserved, if
-// there is no room or an earlier send to one of the places is blocked.
+// mustWait tries to reserve room for a send and attach it to p. It returns true, with nothing
+// reserved, if there is no room or an earlier send to one of the destinations is blocked.
 func (s *Session) mustWait(p *proposal, places []string, rooms []room, stored bool) bool {
 	return s.blocked.some() && s.blocked.behind(places) || s.b.reserve(p, rooms, stored, nil, nil) != nil
 }
 
-// holdAside blocks a message that was routed.
+// blockRouted moves the routed message to the session's blocked sends.
 func (s *Session) holdAside(m record.Message, op Op) error {
 	r := s.router
-	if err := s.Flush(); err != nil { // what was gathered goes first
+	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
 	}
 	t := &transaction{b: s.b, proposal: &proposal{}, rooms: slices.Clone(r.rooms)}

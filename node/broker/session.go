@@ -10,10 +10,10 @@ import (
 	"baton/store/record"
 )
 
-// Kind of an operation.
+// Kind identifies the type of a client operation.
 type Kind uint8
 
-// Kinds of operations.
+// Kinds of client operations.
 const (
 	OpSend Kind = iota
 	OpAck
@@ -22,72 +22,71 @@ const (
 	OpCommit
 	OpRollback
 	OpPrepare
-	OpDecide // if it is refused, the transaction stays prepared
+	OpDecide // XA commit or rollback; if refused, the transaction stays prepared
 )
 
-// Op is an operation that a client may want a receipt for.
+// An Op is a client operation whose outcome is reported through [Client.Answer].
 type Op struct {
 	Kind    Kind
-	Receipt string // "" if none is wanted
-	// Local means that nothing of it was proposed: it is done, whatever becomes
-	// of the operations that it is reported with.
+	Receipt string // "" if the client requested no receipt
+	// Local is true if the operation writes nothing to the log. It succeeds regardless of the
+	// outcome of its batch.
 	Local bool
 }
 
-// Session is the broker's side of one connection. It gathers what the
-// connection's reader gives it into one proposal until Flush, so a client that
-// sends ahead costs one batch for many frames.
+// A Session is the broker's side of one connection. It collects operations into one proposal until
+// Flush, so that many pipelined frames share one batch.
 type Session struct {
 	b      *Broker
 	client Client
 
-	// For the reader alone.
+	// Only the connection's reader uses these fields.
 	gathered *proposal
-	hint     int // size of the last batch
+	hint     int // size of the previous batch in bytes
 	ops      []Op
 	router   *router
-	message  record.Message // the one that is being sent
+	message  record.Message // the message that Send is processing
 	scratch  []byte
-	// placesOf is scratch: where that message goes.
+	// orderKeys is a reusable buffer for the destinations of the current message.
 	placesOf []string
-	aliases  map[destination.Destination]*temporary // of this session
-	// identity is the client id, "" if the client gave none.
+	aliases  map[destination.Destination]*temporary // temporary destinations that this session owns
+	// clientID is empty if the client did not set one.
 	identity string
-	login    string // "" if there are none
-	address  string // of the client, for the audit
-	rights   Rights // nil: it may do everything
+	login    string // "" if authentication is disabled
+	address  string // client address for the audit log
+	rights   Rights // nil allows every operation
 
 	mandatory bool // see RequireReceiver
 
 	open     openTransactions
-	onExpiry func() // may be nil
+	onExpiry func() // transaction timeout callback; may be nil
 	blocked  blockedSends
-	ctx      context.Context // ends with Abort, or with the broker
+	ctx      context.Context // canceled by Abort or Broker.Close
 	cancel   context.CancelFunc
 
 	mu struct {
 		sync.Mutex
 		changed *sync.Cond
-		reports []*report // of what was proposed, oldest first
+		reports []*report // unanswered proposals, oldest first
 		bytes   int
 		count   int
-		subs    []*Subscription // those that have started
+		subs    []*Subscription // started subscriptions
 	}
 }
 
-// report is what a client is told of the operations of one proposal, in the
-// order of the session. It is the last thing that the proposal holds.
+// A pendingAnswer reports the outcome of one proposal to the client, in session order. It is the
+// last resource attached to the proposal.
 type report struct {
 	s        *Session
 	ops      []Op
 	proposal *proposal
 	bytes    int
-	held     int64 // of Broker.proposals
+	held     int64 // bytes acquired from Broker.proposals
 	outcome  Outcome
 	done     bool
 }
 
-// NewSession begins a session. The caller must Close it.
+// NewSession returns a session for a client connection. The caller must close it.
 func (b *Broker) NewSession(c Client) *Session {
 	s := &Session{b: b, client: c, gathered: &proposal{}}
 	s.ctx, s.cancel = context.WithCancel(b.ctx)
@@ -98,8 +97,8 @@ func (b *Broker) NewSession(c Client) *Session {
 	return s
 }
 
-// Ack settles a message, or all up to it in mode Cumulative; in a transaction,
-// when that commits. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
+// Ack acknowledges a message, and all earlier ones in mode Cumulative. In a transaction it takes
+// effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error) {
 	if tx != "" {
 		if _, err = s.settleIn(tx, sub, ref, false); err != nil {
@@ -119,9 +118,8 @@ func (s *Session) AckCounted(sub *Subscription, ref Ref, tx string) (int, error)
 	return s.settleIn(tx, sub, ref, false)
 }
 
-// Nack gives a message back to its queue, or all up to it in mode Cumulative;
-// in a transaction, when that commits. Errors: ErrUnknownMessage,
-// ErrTransaction, ErrClosed.
+// Nack returns a message to its queue, and all earlier ones in mode Cumulative. In a transaction it
+// takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	if tx != "" {
 		if _, err := s.settleIn(tx, sub, ref, true); err != nil {
@@ -144,11 +142,11 @@ func (s *Session) Release(sub *Subscription, ref Ref, failures uint32, receipt s
 	return s.added(Op{OpNack, receipt, true})
 }
 
-// Expired is the cause for Reject of a message whose time to live has ended.
+// Expired is the cause to pass to Reject for a message whose time to live has elapsed.
 const Expired = queue.Expired
 
-// Reject makes a message a dead letter, or all of a range, for a cause that is a sentence;
-// Expired has its own policy. Errors: ErrUnknownMessage, ErrClosed.
+// Reject dead-letters a message or a range of messages. cause is a human-readable sentence. The
+// cause [Expired] selects the policy for expired messages. Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
 	if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err
@@ -165,9 +163,8 @@ func (s *Session) added(op Op) error {
 	return nil
 }
 
-// Flush proposes what was gathered. It waits while too much of this session
-// awaits its commit, which is the back-pressure on a client that sends ahead.
-// Error: ErrClosed.
+// Flush proposes the collected operations. It applies backpressure by blocking while too many of
+// the session's proposals are uncommitted. Error: ErrClosed.
 func (s *Session) Flush() error {
 	if len(s.ops) == 0 {
 		return nil
@@ -180,8 +177,8 @@ func (s *Session) Flush() error {
 	return s.propose(p, ops)
 }
 
-// propose proposes something of this session, when there is room for it among
-// what awaits its commit. The client is told how it ended. Error: ErrClosed.
+// submitProposal takes ownership of p and proposes it when the in-flight limits allow. The outcome
+// of ops is reported to the client. Error: ErrClosed.
 func (s *Session) propose(p *proposal, ops []Op) error {
 	p.seal()
 	r := &report{s: s, ops: ops, proposal: p, bytes: p.size()}
@@ -190,7 +187,7 @@ func (s *Session) propose(p *proposal, ops []Op) error {
 		return ErrClosed
 	}
 	p.hold(r)
-	if p.batch == nil { // nothing of it is for the log
+	if p.batch == nil { // there is nothing to write to the log
 		p.end(Outcome{})
 	} else {
 		s.b.cfg.Proposer.Propose(p.batch, p.end)
@@ -198,8 +195,8 @@ func (s *Session) propose(p *proposal, ops []Op) error {
 	return nil
 }
 
-// admit waits for room in the session's window, and in what all sessions may
-// have under way, and enters a report into it.
+// acquireWindow waits until r fits the in-flight limits of the session and the broker, and then
+// queues it. It returns false if the session is aborted.
 func (s *Session) admit(r *report) bool {
 	s.mu.Lock()
 	for s.ctx.Err() == nil && len(s.mu.reports) > 0 &&
@@ -223,8 +220,8 @@ func (s *Session) admit(r *report) bool {
 	return true
 }
 
-// end notes the outcome of a proposal and reports all that have ended, in the
-// order in which they were proposed. It runs on the proposer's goroutine.
+// end records the outcome and answers all finished proposals in the order of submission. It runs on
+// the proposer's goroutine.
 func (r *report) end(o Outcome) {
 	s := r.s
 	s.b.proposals.release(r.held)
@@ -248,8 +245,8 @@ func (r *report) end(o Outcome) {
 	}
 }
 
-// Drain flushes and waits until everything that was proposed is settled; what
-// waits for room in a queue is not. Error: ErrClosed.
+// Drain flushes the session and waits for the outcome of all its proposals. It does not wait for
+// blocked sends. Error: ErrClosed.
 func (s *Session) Drain() error {
 	if err := s.Flush(); err != nil {
 		return err
@@ -265,8 +262,8 @@ func (s *Session) Drain() error {
 	return nil
 }
 
-// Start attaches a subscription to its queue. Between this and Resume the
-// client may be told that it is subscribed.
+// Start attaches a subscription to its queues. Delivery begins at [Subscription.Resume], so the
+// server can confirm the subscription in between.
 func (s *Session) Start(sub *Subscription) {
 	sub.from.start()
 	s.mu.Lock()
@@ -274,13 +271,12 @@ func (s *Session) Start(sub *Subscription) {
 	s.mu.subs = append(s.mu.subs, sub)
 }
 
-// Unsubscribe ends a subscription; what it has not settled goes back to the
-// queue. The client must refuse its deliveries before this.
+// Unsubscribe ends a subscription and requeues its unacknowledged messages. The client must already
+// be dropping deliveries for it.
 func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left, queue.All) }
 
-// UnsubscribeAt is Unsubscribe for a client that says which delivery was the last
-// that anybody saw, by its tag: what came behind it was never delivered, the others count
-// as redelivered.
+// UnsubscribeAt is like Unsubscribe, but takes the tag of the last delivery that the application
+// saw. Messages up to that tag count as redelivered. Later ones are treated as never delivered.
 func (s *Session) UnsubscribeAt(sub *Subscription, last uint64) { s.unsubscribe(sub, queue.Seen, last) }
 
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
@@ -290,10 +286,10 @@ func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) 
 	s.mu.subs = slices.DeleteFunc(s.mu.subs, func(x *Subscription) bool { return x == sub })
 }
 
-// Abort makes all waits of the session return. Anyone may call it.
+// Abort unblocks all waiting calls of the session. It may be called from any goroutine.
 func (s *Session) Abort() {
 	s.cancel()
-	s.mu.Lock() // so that nobody is between looking and waiting
+	s.mu.Lock() // the lock prevents a lost wakeup
 	s.mu.changed.Broadcast()
 	s.mu.Unlock()
 	s.blocked.mu.Lock()
@@ -301,11 +297,10 @@ func (s *Session) Abort() {
 	s.blocked.changed.Broadcast()
 }
 
-// Leave proposes what is left, unless the session is aborted, rolls open
-// transactions back and ends the subscriptions. Acks that await their commit
-// stay as they are. broken says that the client did not mean to leave: the
-// message that each consumer was at may be the reason, and counts as delivered
-// in vain.
+// Leave flushes the session, ends its subscriptions and rolls back its open transactions. Acks that
+// await their commit are not affected. Set broken if the connection failed. The oldest
+// unacknowledged message of each consumer then counts as a failed delivery, because it may have
+// caused the failure.
 func (s *Session) Leave(broken bool) error {
 	err := s.Flush()
 	why := queue.Left
@@ -319,12 +314,12 @@ func (s *Session) Leave(broken bool) error {
 	for _, sub := range subs {
 		sub.from.stop(why, queue.All)
 	}
-	s.open.abandonAll() // now, so that nothing of them comes back to those consumers
+	s.open.abandonAll() // after the consumers have stopped, so that the messages are requeued
 	return err
 }
 
-// Close is Leave, and ends the session when nothing waits for room in a queue
-// any more, or by Abort: a client that is gone may count on what it sent.
+// Close calls Leave, waits for blocked sends, and ends the session. It waits because a disconnected
+// client may rely on those sends. Abort ends the wait.
 func (s *Session) Close(broken bool) error {
 	err := s.Leave(broken)
 	s.blocked.waitUntilEmpty()
@@ -333,8 +328,8 @@ func (s *Session) Close(broken bool) error {
 	return err
 }
 
-// Finish waits until everything that the session was given is settled, also
-// what waits for room. Error: ErrClosed.
+// Finish flushes the session and waits for the outcome of all operations, including blocked sends.
+// Error: ErrClosed.
 func (s *Session) Finish() error {
 	if err := s.Flush(); err != nil {
 		return err

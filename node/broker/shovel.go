@@ -11,7 +11,7 @@ import (
 	"baton/store/record"
 )
 
-// This file is the broker's part of the shovel extension, which package shovel documents.
+// This file implements the broker's part of the shovel extension. See package shovel.
 
 // CopyID identifies the stored copy that d delivers. Two copies never share it, even with equal
 // message IDs or in different clusters. It survives a failover, but changes when compaction
@@ -42,16 +42,16 @@ func (r *router) hasReceiver() bool {
 
 // History is the state that a message had at the broker from which a shovel took it.
 type History struct {
-	OriginalDestination    string // in STOMP's notation; "" if there is none
-	Redelivered, Inherited bool   // as in [Delivery]
+	OriginalDestination    string // in STOMP notation; "" if there is none
+	Redelivered, Inherited bool   // same meaning as in [Delivery]
 	Redeliveries           uint32
 }
 
 // RestoreHistory adds h to m, which the caller then sends to the destinations in to.
 //
 // The redelivery count is reduced to the limit of the destination's policy, so the message is
-// delivered at least once. An original destination that [Broker.Move] would use requires the
-// right to send to it. Error: ErrDestination, which wraps that of [Rights].
+// delivered at least once. An original destination that [Admin.Move] would use requires send
+// permission. Error: ErrDestination, which wraps the error from [Permissions].
 func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message, h History) error {
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
@@ -88,10 +88,10 @@ func (w *browser) showBacklog() bool {
 	return w.show(m, Entry{Size: messageSize(m)})
 }
 
-// backlog counts the messages in the queues that o.From names. With o.Relay it includes the
+// countBacklog counts the messages in the queues that o.From names. With o.Relay it includes the
 // messages that are scheduled for those queues. With o.Relay and the pattern ">" it also includes
 // durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
-// the client has no right to receive are omitted.
+// the client has no permission to receive are omitted.
 func (a *Admin) backlog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, error) {
 	selected := func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && slices.ContainsFunc(o.From, func(from destination.Destination) bool {

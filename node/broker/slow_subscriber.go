@@ -21,13 +21,13 @@ const (
 
 // slowSubscribers holds the broker's counters for the slow-subscriber policy.
 type slowSubscribers struct {
-	tickets atomic.Uint64 // the last waiter.ticket
-	blocked atomic.Int64  // waiters that are in line
+	tickets atomic.Uint64 // most recently issued waiter.ticket
+	blocked atomic.Int64  // senders that wait at a subscriber's backlog
 	evicted atomic.Uint64 // subscribers that were disconnected
 }
 
-// limit returns the backlog limit of the subscriber for one publication. A
-// subscriber that sets its own limit has asked for old messages to be dropped.
+// backlogLimit returns the backlog limit of the subscriber for one publication. A subscriber that
+// sets its own limit has asked for old messages to be dropped.
 func (t *topicSubscriber) limit(p *publication) queue.Limit {
 	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
 	if n := p.slow.Messages; n > 0 {
@@ -42,7 +42,7 @@ func (t *topicSubscriber) limit(p *publication) queue.Limit {
 	return l
 }
 
-// put adds a publication to the subscriber's backlog and enforces the policy.
+// addToBacklog adds a publication to the subscriber's backlog and enforces the policy.
 func (t *topicSubscriber) put(p *publication) {
 	if !t.d.put(p.Payload, t.limit(p)) {
 		return
@@ -70,7 +70,7 @@ func mayBlock(published []publication) bool {
 // backlogFullError is the ErrFull of a subscriber's backlog.
 type backlogFullError struct {
 	subscription string
-	timeout      time.Duration // see policy.SlowSubscriber
+	timeout      time.Duration // wait limit from policy.SlowSubscriber
 }
 
 func (e *backlogFullError) Error() string {
@@ -79,7 +79,7 @@ func (e *backlogFullError) Error() string {
 
 func (e *backlogFullError) Unwrap() error { return ErrFull }
 
-// claim is the room that one send or transaction needs in one backlog.
+// A backlogClaim is the room that one send or transaction needs in one subscriber's backlog.
 type claim struct {
 	queue.Demand
 	sub          *topicSubscriber
@@ -87,7 +87,7 @@ type claim struct {
 	publications []*publication
 }
 
-// claims returns one claim for each subscriber that can block the publications.
+// backlogClaims returns one claim for each subscriber that can block the publications.
 func (b *Broker) claims(published []publication) (list []claim) {
 	index := map[*topicSubscriber]int{}
 	for i := range published {
@@ -113,9 +113,9 @@ func (b *Broker) claims(published []publication) (list []claim) {
 	return list
 }
 
-// reserveBacklogs reserves room for the publications in every backlog that can
-// block them, or in none. On failure w, unless it is nil, is in line at the full
-// backlog. On success it is in no line. Error: *backlogFullError.
+// reserveBacklogs reserves room for the publications in every backlog that can block them, or in
+// none. On failure it queues w, unless it is nil, at the full backlog. On success w is not queued
+// anywhere. Error: *backlogFullError.
 func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 	list := b.claims(published)
 	for i := range list {
@@ -138,7 +138,7 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 	return nil
 }
 
-// reserve reserves the claim's room, or adds w to the backlog's line.
+// tryReserve reserves the claimed room, or adds w to the backlog's waiters.
 func (c *claim) reserve(w *waiter) bool {
 	d := c.sub.d
 	d.mu.Lock()
@@ -162,18 +162,18 @@ func (c *claim) reserve(w *waiter) bool {
 	return false
 }
 
-// waiter is a sender that waits for room in subscriber backlogs. It is in line at
-// one backlog at most. The lowest ticket is served first at every backlog, so small
-// sends cannot starve a large transaction, and waiters cannot deadlock.
+// A waiter is a sender that waits for room in subscriber backlogs. It is queued at one backlog at
+// most. The lowest ticket is served first at every backlog, so small sends cannot starve a large
+// transaction, and waiters cannot deadlock.
 //
 // One goroutine owns a waiter. A nil waiter is a sender that does not wait.
 type waiter struct {
 	ticket uint64
 	wake   chan struct{} // receives a token when there may be room
-	at     *dispatcher   // the backlog at which it is in line, or nil
+	at     *dispatcher   // the backlog at which the waiter is queued, or nil
 }
 
-// waiting is an entry in the line of a backlog.
+// A queuedWaiter is a waiter and the room that it needs in one backlog.
 type waiting struct {
 	*waiter
 	demand queue.Demand
@@ -183,11 +183,10 @@ func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 	return &waiter{ticket: b.slow.tickets.Add(1), wake: wake}
 }
 
-// leave removes the waiter from its line.
+// stopWaiting removes the waiter from the backlog at which it is queued.
 func (w *waiter) leave() { w.moveTo(nil) }
 
-// moveTo records that the waiter is in line at next, and removes it from its
-// previous line.
+// moveTo records that the waiter is queued at next, and removes it from its previous backlog.
 func (w *waiter) moveTo(next *dispatcher) {
 	if w == nil || w.at == next {
 		return
@@ -204,7 +203,7 @@ func (w *waiter) moveTo(next *dispatcher) {
 	d.wakeWaiter()
 }
 
-// ready reports whether a waiter that is in line should retry.
+// shouldRetry reports whether a queued waiter is first and its demand fits, or its backlog is gone.
 func (w *waiter) ready() bool {
 	d := w.at
 	d.mu.Lock()
@@ -212,7 +211,7 @@ func (w *waiter) ready() bool {
 	return d.dropped || d.isNext(w) && d.queue.Fits(d.waiters[0].demand)
 }
 
-// findWaiter returns the position of w in the line. The caller holds d.mu.
+// findWaiter returns the position of w in d.waiters. The caller holds d.mu.
 func (d *dispatcher) findWaiter(w *waiter) (int, bool) {
 	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x waiting, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
 }

@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// storage is how much all queues hold, looked up now and then.
+// storeUsage caches the total size of all queues, for enforcing Config.StoreBytes.
 type storage struct {
 	sync.Mutex
 	at    time.Time
 	bytes int64
-	why   string // "" while there is room
+	why   string // why the store is full; "" if it is not
 }
 
-// storageInterval is how old the figure may be.
+// storageInterval is the maximum age of the cached store size.
 const storageInterval = 50 * time.Millisecond
 
-// check is ErrFull while all queues together hold too much.
+// checkLimit returns ErrFull if the total size of all queues has reached Config.StoreBytes.
 func (st *storage) check(b *Broker) error {
 	if b.cfg.StoreBytes == 0 {
 		return nil

@@ -15,15 +15,14 @@ type storeReader struct {
 	messages Messages
 }
 
-// indexLevel is one level of a queue as the index has it.
+// indexLevel holds the index's counters for one priority level of a queue.
 type indexLevel struct {
 	QueueInfo
 	priority uint8
 }
 
-// read reads a message of a queue of the log. It is gone if an ack that was in
-// doubt has been committed after all, and its place in the log reused. If it
-// was moved it is read from where the index has it now.
+// readMessage reads a message of a persistent queue, following the index if compaction has moved
+// it. gone is true if the message is unreadable because it has been removed.
 func (st *storeReader) read(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
 	for {
 		e, err = st.messages.Enqueued(at)
@@ -48,8 +47,8 @@ func (st *storeReader) read(name string, seq record.Sequence, at record.Position
 	}
 }
 
-// indexLevels returns the levels of a queue that the index has, in the order of
-// delivery. ErrNoQueue if there are none.
+// indexLevels returns the priority levels of a queue, highest first. It returns ErrNoQueue if there
+// are none.
 func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error) {
 	if base, _ := destination.SplitLevel(name); base != name {
 		return nil, fmt.Errorf("%w: %q is the part of a queue", ErrNoQueue, name)
@@ -68,7 +67,8 @@ func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error)
 	return levels, nil
 }
 
-// alive returns those messages of a name of the log that the index has. seqs rises.
+// lookupEntries returns the index entries of those sequences that are still live. seqs must be
+// sorted in ascending order.
 func (st *storeReader) alive(name string, seqs []record.Sequence) (found []Entry, err error) {
 	for len(seqs) > 0 {
 		list, err := st.index.Scan(name, seqs[0], min(len(seqs), operateRecords))

@@ -7,37 +7,35 @@ import (
 	"baton/node/broker/selector"
 )
 
-// SubscribeOptions say what a consumer wants.
+// SubscribeOptions configures a subscription.
 type SubscribeOptions struct {
-	From     []destination.Destination // at least one
+	From     []destination.Destination // at least one destination
 	Mode     Mode
-	Prefetch int // messages delivered and not settled, at most Config.PrefetchMax; 0: only those that it asks for
-	Data     any // the client's own, see Subscription.Data
+	Prefetch int // limit on unacknowledged messages; 0 means pull only
+	Data     any // caller's value, copied to Subscription.Data
 
-	// Durable names a durable subscription of the session's client, "" if it is
-	// not one.
+	// Durable is the name of a durable subscription of the session's client ID, or empty.
 	Durable  string
-	Selector *selector.Selector // nil: every message
-	// Browse is for one queue: the consumer is shown its messages and takes none.
-	// The last delivery says End.
+	Selector *selector.Selector // nil selects all messages
+	// Browse delivers the messages of a single queue without consuming them. The last delivery has
+	// End set.
 	Browse bool
-	// BrowseAhead is how many messages a browser is shown behind the last one that it has
-	// acknowledged, 0 for as many as its client reads.
+	// BrowseAhead limits the number of unacknowledged deliveries to a browser. 0 means no limit.
 	BrowseAhead int
-	// Backlog changes Browse: the consumer is shown one message, a JSON array of
-	// adminapi.Backlog for the queues in From, which may be several or patterns.
+	// Backlog modifies Browse to deliver a single message, a JSON array of adminapi.Backlog for the
+	// queues in From. From may then hold several queues or patterns.
 	Backlog bool
 	// Relay declares that the consumer passes messages to another broker. Messages that it
 	// leaves unacknowledged are not marked as redelivered.
 	Relay bool
-	// NoLocal is for topics: nothing that this session has sent.
+	// NoLocal excludes topic messages that this session sent.
 	NoLocal bool
-	// Exclusive is for queues: while the consumer is there others get nothing.
+	// Exclusive requests that this consumer be the only one to receive from the queue.
 	Exclusive bool
-	// Priority is for queues: who has a higher one is served first.
+	// Priority orders the consumers of a queue. Higher values are served first.
 	Priority int
-	// Pending is for topics: how many messages may wait for the consumer before
-	// the oldest are dropped; negative to follow the topic's policy.
+	// Pending is the backlog size of a topic subscriber above which the oldest messages are
+	// dropped. A negative value uses the topic's policy.
 	Pending int
 	// NoSilentDrops is for topics and replaces the action drop-oldest. The backlog may grow
 	// to its share of the topic memory, and then the consumer is disconnected.
@@ -48,9 +46,9 @@ type SubscribeOptions struct {
 	ClientRedelivers bool
 }
 
-// Subscribe adds a consumer. Start makes it one of its queue's, and Resume of
-// the subscription begins the deliveries. Errors: ErrDestination, and where a
-// durable subscription has to be stored, ErrClosed and the proposer's; those of Rights.
+// Subscribe creates a subscription. Call Start to attach it and [Subscription.Resume] to begin
+// delivery. Errors: ErrDestination and errors from [Permissions]. Storing a durable subscription
+// may also return ErrClosed and errors from the Proposer.
 func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	if err := s.mayReceive(o.From); err != nil {
 		return nil, err
@@ -98,7 +96,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	return sub, nil
 }
 
-// placeOf returns where a consumer of a destination finds its queue.
+// bindingFor returns the binding between a consumer and the queue for destination d.
 func (s *Session) placeOf(d destination.Destination, o *SubscribeOptions) (place, error) {
 	switch d.Kind {
 	case destination.Queue:

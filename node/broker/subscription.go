@@ -10,55 +10,55 @@ import (
 	"baton/store/record"
 )
 
-// Mode says how a consumer settles messages.
+// Mode is the acknowledgement mode of a subscription.
 type Mode uint8
 
-// The modes of settling.
+// Acknowledgement modes.
 const (
-	Auto       Mode = iota // settled when the message is on its way to the client
-	Cumulative             // an ack covers everything delivered before
+	Auto       Mode = iota // a message is acknowledged when it is written to the client
+	Cumulative             // an ack also covers all earlier deliveries
 	Individual             // an ack covers one message
 )
 
-// Client is a connection as the broker sees it. Its methods do not block and
-// do not call back into the broker.
+// Client is the broker's interface to a connection. Its methods must not block or call back into
+// the broker.
 type Client interface {
-	// Reserve sets room for size bytes of output aside. If it is false the
-	// subscription gets no more messages until its Resume is called.
+	// Reserve reserves size bytes of output buffer. If it returns false, delivery to sub stops
+	// until sub.Resume is called.
 	Reserve(sub *Subscription, size int) bool
-	// Deliver hands over a message and uses up its reservation. It must drop the
-	// message if the subscription is closed. The message must not be changed. In
-	// mode Auto, Written must be called when it is on its way.
+	// Deliver sends a message using its reserved buffer space. It must not modify the message, and
+	// must drop it if the subscription is closed. In mode Auto, the client must call
+	// Subscription.Written after writing it.
 	Deliver(d Delivery)
-	// Answer reports on operations, in the order in which the session was given
-	// them. ops must not be kept.
+	// Answer reports the outcome of operations in the order of their proposals. It must not retain
+	// ops.
 	Answer(ops []Op, o Outcome)
 	// Evict sends the reason to the client and closes the connection.
 	Evict(why string)
 }
 
-// Delivery is one message for one consumer.
+// A Delivery is one message for one consumer.
 type Delivery struct {
 	Subscription *Subscription
 	Message      *record.Message
-	Position     record.Position // of its record in the log; 0 if it has none, and for browsers
+	Position     record.Position // log position; 0 for in-memory messages and browsers
 	Destination  string          // source destination; "" if it equals the subscribed destination
-	Tag          uint64          // names the delivery on this subscription, rising from 1
-	End          bool            // no message: a browser has seen all
-	First        bool            // of its group for this consumer
+	Tag          uint64          // delivery number within the subscription, starting at 1
+	End          bool            // no message: marks the end of a browse or an empty pull
+	First        bool            // first message of its group for this consumer
 	Redelivered  bool            // the message was delivered before
-	Inherited    bool            // an earlier leader had it, and may have delivered it
-	Redeliveries int             // how often it came back and that counted
-	Reserved     int             // the size that was given to Reserve
+	Inherited    bool            // an earlier leader may have delivered the message
+	Redeliveries int             // number of failed deliveries
+	Reserved     int             // bytes reserved with Client.Reserve
 }
 
-// Ref names a delivered message by its tag or, if that is 0, by its id. Copies of
-// a message, which have one id, are named one after the other.
+// Ref identifies a delivered message by tag or, if the tag is 0, by message ID. Deliveries that
+// share an ID are matched oldest first.
 type Ref = queue.Ref
 
-// Subscription is a consumer. It belongs to a Session.
+// A Subscription is a consumer that belongs to a Session.
 type Subscription struct {
-	// Data is what the client gave to Subscribe.
+	// Data is the value of SubscribeOptions.Data.
 	Data any
 
 	b        *Broker
@@ -70,63 +70,63 @@ type Subscription struct {
 	from     source
 	asks     struct {
 		sync.Mutex
-		last uint64 // number of the newest Ask
+		last uint64 // number of the latest pull request
 	}
 }
 
-// source is what a subscription receives from: one queue, several, or a queue
-// that it only looks at.
+// A source supplies the messages of a subscription. It is a queueConsumer, a composite or a
+// browser.
 type source interface {
 	start()
-	// stop gives back what is not settled: for a reason what was delivered up to a
-	// tag, the rest as if it had never been.
+	// detachQueues requeues the unacknowledged messages. why applies to deliveries up to the tag
+	// upTo. Later ones are treated as never delivered.
 	stop(why queue.Reason, upTo uint64)
 	resume()
 	setPrefetch(n int)
 	ask()
 	unask() (asked bool)
-	// queues are those that it receives from now.
+	// currentQueues returns the queues that the source consumes from.
 	queues() []*dispatcher
 	written(tag uint64)
-	// settle settles what a reference covers, and adds it to sets. Error:
+	// settleMessages acks or nacks the referenced messages and adds them to sets. Error:
 	// ErrUnknownMessage.
 	settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, error)
-	// figures says what it has of a queue, "" for all; false if it is no consumer of
-	// that.
+	// deliveryStats returns the statistics for one queue, or for all queues if the name is empty.
+	// It returns false if the source does not consume from that queue.
 	figures(queue string) (figures, bool)
 }
 
-// Mode is the mode given to Subscribe.
+// Mode returns the subscription's acknowledgement mode.
 func (c *Subscription) Mode() Mode { return c.mode }
 
-// Resume begins the deliveries after Start, and again after a Reserve that was
-// false, when the client has room.
+// Resume begins delivery after Session.Start. Call it again when buffer space is available after a
+// failed Client.Reserve.
 func (c *Subscription) Resume() { c.from.resume() }
 
-// Written tells that all deliveries up to a tag are on their way to the
-// client; in mode Auto that settles them.
+// Written reports that all deliveries up to tag were written to the client. In mode Auto this
+// acknowledges them.
 func (c *Subscription) Written(tag uint64) {
 	if c.mode == Auto {
 		c.from.written(tag)
 	}
 }
 
-// place is where a consumer finds its queue.
+// A queueBinding connects a consumer to its queue.
 type place struct {
 	open  func() *dispatcher
-	close func() // after the consumer is gone; may be nil
-	// filters says that the queue holds also what a selector does not want: it
-	// is not one of this consumer alone.
+	close func() // called after the consumer is removed; may be nil
+	// filters is true if selectors must be evaluated at delivery. It is false for a subscriber's
+	// own queue, which is filtered on entry.
 	filters bool
 }
 
-// part is a consumer of one queue: a subscription's only one, or one of several.
+// A queueConsumer consumes from one queue on behalf of a subscription.
 type part struct {
 	sub    *Subscription
-	of     *composite // nil: it is the only one
+	of     *composite // nil if the subscription has a single queue
 	place  place
-	wild   bool   // it is there for a pattern
-	origin string // Destination of its deliveries
+	wild   bool   // the consumer belongs to a wildcard subscription
+	origin string // value for Delivery.Destination
 	d      *dispatcher
 	c      queue.Consumer
 }
@@ -139,7 +139,7 @@ func newPart(sub *Subscription, of *composite, where place) *part {
 	return p
 }
 
-// start makes the consumer one of its queue's, blocked until resume.
+// attachQueues adds the consumer to its queue. It receives nothing until resumeDelivery.
 func (p *part) start() {
 	for {
 		if p.d = p.place.open(); p.attach() {
@@ -148,7 +148,7 @@ func (p *part) start() {
 	}
 }
 
-// attach is false if the queue was dropped.
+// tryAttach adds the consumer to p.d. It returns false if that queue was dropped.
 func (p *part) attach() bool {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
@@ -161,8 +161,8 @@ func (p *part) attach() bool {
 	return true
 }
 
-// stop ends the consumer; what it has not settled goes back. In mode Auto its
-// client has nothing of that, and a relay has passed it to no application.
+// detachQueues removes the consumer and requeues its unacknowledged messages. In mode Auto and for
+// relays, no application has seen them, so they count as never delivered.
 func (p *part) stop(why queue.Reason, upTo uint64) {
 	if p.d == nil {
 		return
@@ -195,7 +195,7 @@ func (p *part) unask() (asked bool) {
 
 func (p *part) queues() []*dispatcher { return []*dispatcher{p.d} }
 
-// unblock is true if there is a message that the consumer may get now.
+// unblockConsumer resumes delivery and reports whether a message may be available.
 func (p *part) unblock() (served bool) {
 	p.d.change(func(q *queue.Queue) { served = q.Unblock(&p.c) })
 	return served
@@ -223,8 +223,8 @@ func (p *part) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, e
 	return byLevel(sets, p.d, list), err
 }
 
-// pending says whether a delivery awaits an ack, or may do so again; isNew that no
-// open transaction holds it.
+// deliveryState reports whether a delivery is unacknowledged or held by an open transaction. isNew
+// is true only in the first case.
 func (p *part) pending(tag uint64) (is, isNew bool) {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
@@ -258,13 +258,12 @@ func (p *part) deliver(x *queue.Delivery) {
 	p.sub.client.Deliver(d)
 }
 
-// originOf is the Destination of deliveries of a part of a composite
-// subscription.
+// originOf returns the Delivery.Destination for one queue of a composite subscription.
 func originOf(of destination.Destination, d *dispatcher) string {
 	switch of.Kind {
 	case destination.Queue:
 		return destination.Destination{Kind: destination.Queue, Name: d.name}.String()
-	case destination.Topic: // its messages say
+	case destination.Topic: // topic messages carry a destination header
 		return ""
 	}
 	return of.String()

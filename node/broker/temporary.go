@@ -12,22 +12,22 @@ import (
 	"baton/store/record"
 )
 
-// temporary is a destination of one connection: others may send to it, it
-// alone receives. It is gone when the connection ends.
+// A temporary is a temporary queue or topic. Any client may send to it, but only its owner may
+// receive. It is deleted when the owner's connection ends.
 type temporary struct {
 	name  string
 	topic bool
 	owner *Session
-	d     *dispatcher           // of a temporary queue
-	slow  policy.SlowSubscriber // of a temporary topic
+	d     *dispatcher           // set for a temporary queue
+	slow  policy.SlowSubscriber // set for a temporary topic
 
 	mu          sync.Mutex
-	subscribers []*topicSubscriber // of a temporary topic
+	subscribers []*topicSubscriber // subscribers of a temporary topic; guarded by mu
 }
 
-// Temporary returns the temporary destination that an alias of the session
-// means, made at its first use. Its name cannot be guessed: whoever knows it
-// has it from the owner, in a reply-to header. Error: ErrDestination.
+// Temporary resolves a session's alias to a broker-wide temporary destination, creating it on first
+// use. The name is random, so other clients can learn it only from a reply-to header. Error:
+// ErrDestination.
 func (s *Session) Temporary(d destination.Destination) (destination.Destination, error) {
 	remote := destination.Destination{Kind: destination.RemoteTempQueue, Name: d.Name}
 	switch d.Kind {
@@ -48,8 +48,8 @@ func (s *Session) Temporary(d destination.Destination) (destination.Destination,
 	return remote, nil
 }
 
-// temporary finds one that exists. Only a session has aliases: for the broker
-// itself, from is nil.
+// findTemporary returns the temporary destination d, resolving aliases through the session from.
+// from is nil if the broker itself sends.
 func (b *Broker) temporary(from *Session, d destination.Destination) (*temporary, error) {
 	if from != nil {
 		var err error
@@ -66,8 +66,8 @@ func (b *Broker) temporary(from *Session, d destination.Destination) (*temporary
 	return t, nil
 }
 
-// toTemporary adds a publication for a temporary destination. One that is full
-// refuses: nobody else can make room, and nothing is to be lost.
+// toTemporary routes a message to a temporary destination. A full temporary queue rejects the
+// message, because only its owner can free room and messages must not be dropped.
 func (r *router) toTemporary(d destination.Destination, m *record.Message) error {
 	t, err := r.b.temporary(r.from, d)
 	if err != nil {
@@ -90,8 +90,8 @@ func (r *router) toTemporary(d destination.Destination, m *record.Message) error
 	return nil
 }
 
-// subscribeTemporary returns what a consumer of a temporary destination
-// receives from. Error: ErrDestination.
+// subscribeTemporary returns the binding for a consumer of a temporary destination. Error:
+// ErrDestination.
 func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOptions) (place, error) {
 	t, err := s.b.temporary(s, d)
 	if err != nil {
@@ -109,7 +109,8 @@ func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOpti
 		}), nil
 }
 
-// CloseTemporaries ends the temporary destinations of the session, and WatchTemporaries.
+// CloseTemporaries deletes the session's temporary destinations and stops its WatchTemporaries
+// callbacks.
 func (s *Session) CloseTemporaries() {
 	s.b.topics.Lock()
 	defer s.b.topics.Unlock()

@@ -9,12 +9,12 @@ import (
 	"baton/node/broker/queue"
 )
 
-// announceGrace is how long after the beginning of a leadership clients are expected to
-// announce their temporary destinations again.
+// announceGrace is how long a new leader waits for clients to recreate their temporary
+// destinations.
 const announceGrace = 10 * time.Second
 
-// Announce makes a temporary destination whose name the client has chosen; it is of a remote
-// kind. The session's own may be announced again. Error: ErrDestination.
+// CreateTemporary creates a temporary destination with a client-chosen name. d must be of a remote
+// kind. Repeating the call in the same session has no effect. Error: ErrDestination.
 func (s *Session) Announce(d destination.Destination) error {
 	if s.aliases[d] != nil {
 		return nil
@@ -23,8 +23,8 @@ func (s *Session) Announce(d destination.Destination) error {
 	return err
 }
 
-// Dismiss ends a temporary destination of the session; its consumers get nothing more. It is
-// false if there is none.
+// DeleteTemporary deletes a temporary destination of the session and stops delivery to its
+// consumers. It returns false if the session has no such destination.
 func (s *Session) Dismiss(d destination.Destination) bool {
 	t := s.aliases[d]
 	if t == nil {
@@ -37,7 +37,7 @@ func (s *Session) Dismiss(d destination.Destination) bool {
 	return true
 }
 
-// addTemporary makes a temporary destination that the session knows as d.
+// addTemporary creates a temporary destination that the session refers to as d.
 func (s *Session) addTemporary(d destination.Destination, name string, topic bool) (*temporary, error) {
 	if len(s.aliases) >= s.b.cfg.Temporaries {
 		return nil, fmt.Errorf("%w: this connection has %d temporary destinations, which is the limit", ErrDestination, len(s.aliases))
@@ -65,7 +65,7 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 	return t, nil
 }
 
-// removeTemporary ends one. The caller holds the lock.
+// removeTemporary deletes a temporary destination and its messages. The caller holds t's lock.
 func (t *topics) removeTemporary(x *temporary) {
 	delete(t.temporary, x.name)
 	if x.d != nil {
@@ -74,7 +74,7 @@ func (t *topics) removeTemporary(x *temporary) {
 	t.tell(x, true)
 }
 
-// tell tells those who watch. The caller holds the lock.
+// notifyWatchers reports the creation or deletion of x to all watchers. The caller holds t's lock.
 func (t *topics) tell(x *temporary, gone bool) {
 	for _, list := range t.watchers {
 		for _, w := range list {
@@ -90,14 +90,14 @@ func (t *temporary) destination() destination.Destination {
 	return destination.Destination{Kind: destination.RemoteTempQueue, Name: t.name}
 }
 
-// watcher is one call of WatchTemporaries.
+// A watcher is a callback registered with WatchTemporaries.
 type watcher struct {
 	hear func(d destination.Destination, gone bool)
 }
 
-// WatchTemporaries calls f for each temporary destination that there is, whoever has it, and
-// until stop or the end of the session for those that come and go: before anybody can hear of
-// them by a message. f must not block.
+// WatchTemporaries calls f for every existing temporary destination of any session. It then calls f
+// for each creation and deletion, until stop is called or the session ends. A creation is reported
+// before any message can refer to it. f must not block.
 func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool)) (stop func()) {
 	all, w := &s.b.topics, &watcher{f}
 	all.Lock()
@@ -113,8 +113,8 @@ func (s *Session) WatchTemporaries(f func(d destination.Destination, gone bool))
 	}
 }
 
-// AwaitTemporaries waits until the temporary destinations among several are there. In the
-// first seconds of a leadership they may yet come: their clients have to connect again, too.
+// AwaitTemporaries waits until the temporary destinations in to exist. It waits only during the
+// first 10 seconds of a leadership, while their owners are reconnecting.
 func (s *Session) AwaitTemporaries(to []destination.Destination) {
 	for _, d := range to {
 		for d.Kind == destination.RemoteTempQueue || d.Kind == destination.RemoteTempTopic {

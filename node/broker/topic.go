@@ -9,12 +9,12 @@ import (
 	"baton/store/record"
 )
 
-// topics are who listens to what is published.
+// topics holds the non-durable topic subscribers and the temporary destinations.
 type topics struct {
 	sync.RWMutex
 	subscribers destination.Tree[*topicSubscriber]
-	temporary   map[string]*temporary // by name
-	announced   chan struct{}         // closed when there is a new one
+	temporary   map[string]*temporary // keyed by the broker-wide name
+	announced   chan struct{}         // closed and replaced when a temporary destination is created
 	watchers    map[*Session][]*watcher
 }
 
@@ -23,15 +23,15 @@ func (t *topics) init() {
 	t.watchers = map[*Session][]*watcher{}
 }
 
-// topicSubscriber is a consumer that gets what is published while it is there.
-// Its messages wait in a queue of its own.
+// A topicSubscriber is a non-durable subscriber. It receives messages only while connected, through
+// its own in-memory queue.
 type topicSubscriber struct {
 	d       *dispatcher
 	session *Session
 	options *SubscribeOptions
 }
 
-// wants says whether a message passes.
+// acceptsMessage reports whether p passes the subscriber's no-local option and selector.
 func (t *topicSubscriber) wants(p *publication) bool {
 	if t.options.NoLocal && t.session == p.from {
 		return false
@@ -55,8 +55,8 @@ func (r *router) toTopic(d destination.Destination, m *record.Message, original 
 	return nil
 }
 
-// eachSubscriber calls f for each subscriber that wants a publication. It holds
-// the lock of the subscriber list meanwhile.
+// eachSubscriber calls f for each subscriber that accepts p. It holds the lock of the subscriber
+// list during the calls.
 func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	if t := p.temp; t != nil {
 		t.mu.Lock()
@@ -77,16 +77,15 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	}
 }
 
-// subscribeTopic makes the queue of a subscriber of a topic, or of a pattern
-// of topics.
+// subscribeTopic creates the in-memory queue for a subscriber of a topic or topic pattern.
 func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) place {
 	t := &s.b.topics
 	return s.listen(d.String(), d.Name, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
 		func(x *topicSubscriber) { t.subscribers.Remove(d.Name, x) })
 }
 
-// listen makes the queue of a subscriber, which join and leave, called with a lock,
-// make one of those of a topic.
+// newTopicBinding creates a subscriber's in-memory queue. Opening the binding calls join and
+// closing it calls leave, both under lock.
 func (s *Session) listen(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) place {
 	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
 	x := &topicSubscriber{d: q, session: s, options: o}

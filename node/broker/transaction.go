@@ -11,13 +11,11 @@ import (
 	"baton/store/record"
 )
 
-// settledBytes is what one settled message counts in a transaction: its entry
-// and its place in the ack record.
+// settledBytes is the memory charged to a transaction for each message that it acks or nacks.
 const settledBytes = 64
 
-// openTransactions are those of one session, by the client's names. The reader
-// works on them, and so do those of sessions that have joined one; a timer ends
-// those that were open for too long.
+// openTransactions holds the open transactions of one session by name. The session's reader,
+// sessions that joined an XA branch, and timeout timers all use it under its lock.
 type openTransactions struct {
 	s *Session
 
@@ -25,23 +23,23 @@ type openTransactions struct {
 	byName map[string]*transaction
 }
 
-// transaction is what a client wants to have done at once. Until its commit it
-// is memory alone: nobody sees it, and it is gone with the session.
+// A transaction collects sends and acknowledgements that commit atomically. Until then it exists
+// only in memory, is invisible to other clients, and ends with its session.
 type transaction struct {
 	*proposal
 	b        *Broker
-	number   uint64   // among all of the broker, from 1
-	branch   branch   // whose it is, and its name
+	number   uint64   // unique within the broker, starting at 1
+	branch   branch   // the owner's login and the transaction's name
 	heldAcks []*acked // acknowledged messages; a commit moves them to proposal.acks
 	nacks    []*acked
-	rooms    []room   // of what it sends, in queues with limits
-	places   []string // that it goes to; some more than once
+	rooms    []room   // room that the commit must reserve in bounded queues
+	places   []string // target destinations; may contain duplicates
 	wait     time.Duration
-	memory   int // bytes that it counts in Broker.inTransaction
-	// refused says why it cannot be committed any more. Its content is gone then;
-	// its name stays until the client ends it.
+	memory   int // bytes charged to Broker.inTransaction
+	// refused is the error that rolled the transaction back. The empty transaction stays in its
+	// table until the client ends it.
 	refused error
-	told    bool // the client knows
+	told    bool // the client has received the rollback error
 	timer   *time.Timer
 }
 
@@ -53,9 +51,9 @@ func newTransaction(b *Broker) *transaction {
 	return t
 }
 
-// release frees the transaction's memory and the messages that it still holds. After a commit
-// has been stored, only a prepared transaction still holds messages. The applier removes those
-// that it acknowledged in persistent queues.
+// releaseHeld frees the transaction's memory and the messages that it still holds. After a commit
+// has been stored, only a prepared transaction still holds messages. The applier removes those that
+// it acknowledged in persistent queues.
 func (t *transaction) release(o Outcome) {
 	defer t.b.inTransaction.Add(int64(-t.memory))
 	if !o.Stored() {
@@ -99,7 +97,7 @@ func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Me
 	return nil
 }
 
-// Begin opens a transaction. Error: ErrTransaction, ErrClosed.
+// Begin opens a transaction. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Begin(name, receipt string) error {
 	if err := s.open.begin(name, false); err != nil {
 		return err
@@ -121,7 +119,7 @@ func (o *openTransactions) begin(name string, shared bool) error {
 	t := newTransaction(o.s.b)
 	t.branch = branch{o.s.login, name}
 	if shared {
-		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun { // by another session, just now
+		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun { // another session has just opened this branch
 			return nil
 		}
 	}
@@ -133,15 +131,15 @@ func (o *openTransactions) begin(name string, shared bool) error {
 	return nil
 }
 
-// Commit proposes everything in a transaction as one batch, after all that the
-// session was given before. Errors: ErrTransaction, ErrClosed.
+// Commit proposes a transaction as one batch, after the session's earlier operations. Errors:
+// ErrTransaction, ErrClosed.
 func (s *Session) Commit(name, receipt string) error {
 	t, err := s.open.takeForCommit(name)
 	if err != nil {
 		return err
 	}
 	op := Op{OpCommit, receipt, false}
-	if t.batch != nil || len(t.published) > 0 { // acks alone need no room
+	if t.batch != nil || len(t.published) > 0 { // a transaction with only acks needs no room
 		slices.Sort(t.places)
 		if t.places = slices.Compact(t.places); s.mustWait(t.proposal, t.places, t.rooms, t.batch != nil) {
 			return s.blocked.add(&blockedSend{transaction: t, op: op, places: t.places, until: s.b.cfg.Now().Add(t.wait)})
@@ -150,9 +148,9 @@ func (s *Session) Commit(name, receipt string) error {
 	return s.proposeTransaction(t, op)
 }
 
-// proposeTransaction proposes a transaction for which room is reserved. Errors:
-// ErrTransaction if a message that it acknowledges is gone: an operator has
-// moved or removed it. ErrClosed.
+// proposeTransaction proposes a transaction whose room is reserved. It rolls the transaction back
+// and returns ErrTransaction if the transaction no longer holds a message that it acknowledged. It
+// may also return ErrClosed.
 func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	err := t.confirmAcks((*queue.Queue).AckHeld)
 	t.acks, t.heldAcks = t.heldAcks, nil
@@ -164,8 +162,8 @@ func (s *Session) proposeTransaction(t *transaction, op Op) error {
 	return s.propose(t.proposal, []Op{op})
 }
 
-// Rollback drops a transaction. What it has settled is pending again, with the
-// consumers that were given it. Errors: ErrTransaction, ErrClosed.
+// Rollback discards a transaction. Messages that it acked or nacked return to their consumers as
+// unacknowledged. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Rollback(name, receipt string) error {
 	t, err := s.open.take(name)
 	if err != nil {
@@ -175,9 +173,9 @@ func (s *Session) Rollback(name, receipt string) error {
 	return s.added(Op{OpRollback, receipt, true})
 }
 
-// Refuse notes that a frame which belongs to a transaction was refused, and
-// returns why. The transaction cannot be committed any more: without that
-// frame it would not be what the client meant. tx may be "" or unknown.
+// FailTransaction rolls back the transaction tx because one of its frames was rejected, and returns
+// why. A later commit fails, because the transaction would be incomplete. tx may be empty or
+// unknown.
 func (s *Session) Refuse(tx string, why error) error {
 	if tx == "" {
 		return why
@@ -191,7 +189,7 @@ func (s *Session) Refuse(tx string, why error) error {
 	return why
 }
 
-// take takes a transaction out of the table.
+// takeTransaction removes an open transaction from its table. The caller then owns its proposal.
 func (o *openTransactions) take(name string) (*transaction, error) {
 	table, t := o.lockOwner(name)
 	defer table.Unlock()
@@ -202,8 +200,8 @@ func (o *openTransactions) take(name string) (*transaction, error) {
 	return t, nil
 }
 
-// takeForCommit is like take, but also flushes the session's earlier operations and fails for a
-// transaction that was rolled back. Errors: ErrTransaction, ErrClosed.
+// takeForCommit is like takeTransaction, but also flushes the session's earlier operations and
+// fails for a transaction that was rolled back. Errors: ErrTransaction, ErrClosed.
 func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 	t, err := o.take(name)
 	if err != nil {
@@ -219,8 +217,8 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 	return t, nil
 }
 
-// update runs f on an open transaction. If f fails the transaction is refused, but
-// for ErrUnknownMessage: the message may be another subscription's.
+// withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
+// ErrUnknownMessage is exempt, because the message may belong to another subscription.
 func (o *openTransactions) update(name string, f func(t *transaction) error) error {
 	table, t := o.lockOwner(name)
 	defer table.Unlock()
@@ -241,24 +239,23 @@ func (o *openTransactions) update(name string, f func(t *transaction) error) err
 	return fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 }
 
-// rolledBack is the error of a frame whose transaction was rolled back before.
+// rolledBackError is returned for a frame whose transaction was already rolled back.
 type rolledBack struct {
 	error
-	told bool // the client heard of it with an earlier frame
+	told bool // an earlier frame already returned this error
 }
 
 func (r *rolledBack) Unwrap() error { return r.error }
 
-// ToldBefore says whether an error of Send, Ack or Nack tells no more than that
-// of an earlier frame of the same transaction did. A client that sends a
-// transaction ahead would get one for each frame, and may not read meanwhile.
+// AlreadyReported reports whether an error from Send, Ack or Nack repeats the error of an earlier
+// frame in the same transaction. Servers suppress such errors, because a pipelining client would
+// get one per frame and may not be reading.
 func ToldBefore(err error) bool {
 	var r *rolledBack
 	return errors.As(err, &r) && r.told
 }
 
-// sendIn adds a message that was routed to a transaction. What it counts there is
-// what it has in the batch: of small messages that is mostly names.
+// sendInTransaction adds the routed message to a transaction and charges its encoded size.
 func (s *Session) sendIn(name string, m record.Message) error {
 	return s.open.update(name, func(t *transaction) error {
 		before := t.size()
@@ -275,8 +272,8 @@ func (s *Session) sendIn(name string, m record.Message) error {
 	})
 }
 
-// settleIn adds what an ack or nack covers to a transaction. What that has
-// settled in the same way before adds nothing. It returns the number of messages added.
+// settleInTransaction adds an ack or nack to a transaction and returns the number of newly covered
+// messages. Repeating an ack or nack adds nothing.
 func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
 	err = s.open.update(name, func(t *transaction) error {
 		sets := &t.heldAcks
@@ -285,7 +282,7 @@ func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (
 		}
 		before := countOf(*sets)
 		all, err := sub.from.settle(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
-		*sets = all // first, so that a refusal gives them back
+		*sets = all // before the error check, so that a rollback restores the messages
 		if err != nil {
 			return err
 		}
@@ -295,7 +292,7 @@ func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (
 	return added, err
 }
 
-// grow reserves memory for what comes into the transaction.
+// reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit.
 func (t *transaction) grow(n int) error {
 	b := t.b
 	if int64(t.memory+n) > b.cfg.TransactionBytes {
@@ -309,7 +306,7 @@ func (t *transaction) grow(n int) error {
 	return nil
 }
 
-// refuse rolls back a transaction that stays in its table, and records the reason.
+// markFailed rolls back a transaction that stays in its table, and records the reason.
 func (t *transaction) refuse(why error, o Outcome) {
 	if t.refused == nil {
 		t.end(o)
@@ -318,12 +315,11 @@ func (t *transaction) refuse(why error, o Outcome) {
 	}
 }
 
-// OnExpiry has f called when a transaction was open for too long, whose messages others may
-// have since. f must not block. It is for the beginning of the session.
+// OnExpiry registers f to be called when a transaction times out. Its messages may then go to other
+// consumers. f must not block. Call OnExpiry before using the session.
 func (s *Session) OnExpiry(f func()) { s.onExpiry = f }
 
-// expire rolls back a transaction that is open for too long. Its consumer has
-// forgotten it, so the messages go to others.
+// expireTransaction rolls back a transaction that has timed out and requeues its messages.
 func (o *openTransactions) expire(t *transaction) {
 	o.Lock()
 	defer o.Unlock()

@@ -9,12 +9,12 @@ import (
 	"baton/store/record"
 )
 
-// joinVirtual makes a queue Consumer.G.VirtualTopic.X get what is published to VirtualTopic.X from
-// now on; X may be a pattern. Other destinations it leaves alone. As with ActiveMQ that begins when
-// somebody consumes from the queue or sends to it. Errors: those of ensure.
+// joinVirtual subscribes a queue named Consumer.G.VirtualTopic.X to the topic VirtualTopic.X, where
+// X may be a pattern. It ignores other destinations. As in ActiveMQ, the subscription starts when a
+// client first consumes from or sends to the queue. It returns the errors of ensureSubscription.
 func (ds *durables) joinVirtual(s *Session, d destination.Destination) error {
 	topic := destination.VirtualTopic(d.Name)
-	if d.Kind != destination.Queue || topic == "" || strings.HasSuffix(strings.TrimSuffix(d.Name, topic), ".*.") { // that is all groups, and none
+	if d.Kind != destination.Queue || topic == "" || strings.HasSuffix(strings.TrimSuffix(d.Name, topic), ".*.") { // a wildcard does not name a consumer group
 		return nil
 	}
 	_, err := ds.ensure(s, record.Subscribe{Name: d.Name, Destination: topic})

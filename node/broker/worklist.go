@@ -2,11 +2,11 @@ package broker
 
 import "sync"
 
-// worklist is what others leave for one goroutine to do.
+// A worklist is a FIFO queue of tasks for one worker goroutine.
 type worklist[T any] struct {
 	mu   sync.Mutex
 	list []T
-	wake chan struct{} // one token: there is something
+	wake chan struct{} // signals new tasks; capacity 1
 }
 
 func newWorklist[T any]() worklist[T] { return worklist[T]{wake: make(chan struct{}, 1)} }
@@ -21,7 +21,7 @@ func (w *worklist[T]) add(more ...T) {
 	poke(w.wake)
 }
 
-// pop returns the oldest, up to n.
+// popOldest removes and returns up to n tasks.
 func (w *worklist[T]) pop(n int) []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -31,7 +31,7 @@ func (w *worklist[T]) pop(n int) []T {
 	return oldest
 }
 
-// work does what comes, up to n at a time, until do is false or the broker ends.
+// runWorker passes tasks to do, up to n at a time, until do returns false or the broker closes.
 func (w *worklist[T]) work(b *Broker, n int, do func([]T) bool) {
 	for {
 		select {
@@ -47,7 +47,7 @@ func (w *worklist[T]) work(b *Broker, n int, do func([]T) bool) {
 	}
 }
 
-// poke leaves a token, unless there is one.
+// trySignal sends on c without blocking.
 func poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

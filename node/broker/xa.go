@@ -14,10 +14,10 @@ import (
 	"baton/store/record"
 )
 
-// preparedMax is how many transactions may be prepared and not decided.
+// preparedMax is the maximum number of prepared, undecided transactions.
 const preparedMax = 1000
 
-// headerLogin says in the log who has prepared a transaction.
+// headerLogin stores the login that prepared a transaction.
 const headerLogin = "login"
 
 // An xaTable tracks the distributed transactions of a two-phase commit.
@@ -35,29 +35,29 @@ type xaTable struct {
 
 func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*preparation{}} }
 
-// preparation is one of them. What it acknowledges stays in the queues, delivered to nobody,
-// until somebody decides.
+// A preparedTx is a prepared XA transaction. The messages that it acknowledges stay in their queues
+// and are not delivered until it is committed or rolled back.
 type preparation struct {
-	*transaction        // what it holds in memory; its batch is in the log alone
-	id           string // of the coordinator
-	login        string // whose it is, "" if there are no logins
-	since        int64  // when it was prepared, Unix milliseconds
-	sends, acks  int    // messages
-	inherited    bool   // from an earlier leadership
+	*transaction        // in-memory resources; the batch is only in the log
+	id           string // transaction ID assigned by the coordinator
+	login        string // owner; "" if authentication is disabled
+	since        int64  // time of the prepare in Unix milliseconds
+	sends, acks  int    // number of messages
+	inherited    bool   // prepared under an earlier leader
 
-	turn  chan struct{} // a token: who has it decides
-	over  bool          // it was decided, or not stored; for who has the token
-	known chan struct{} // closed when entry is set: the applier has told of it
+	turn  chan struct{} // token held while a prepare or decision is in progress
+	over  bool          // decided, or the prepare was refused; guarded by the token
+	known chan struct{} // closed when the applier has set entry
 	entry Entry
 }
 
-// newPreparation returns one whose token is taken.
+// newPreparedTx returns a prepared transaction whose token the caller holds.
 func newPreparation(id, login string, since int64, t *transaction) *preparation {
 	return &preparation{transaction: t, id: id, login: login, since: since, turn: make(chan struct{}, 1), known: make(chan struct{})}
 }
 
-// acquire waits until nobody else decides. It is false if the transaction is over, or the
-// context ends before.
+// acquireToken waits for the transaction's token. It returns false, without the token, if the
+// transaction has finished or ctx ends.
 func (x *preparation) acquire(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
@@ -70,7 +70,7 @@ func (x *preparation) acquire(ctx context.Context) bool {
 	return !x.over
 }
 
-// remove ends a transaction whose token the caller has.
+// removePrepared removes a finished transaction from the table. The caller holds its token.
 func (xa *xaTable) remove(x *preparation) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
@@ -78,14 +78,14 @@ func (xa *xaTable) remove(x *preparation) {
 	delete(xa.byID, x.id)
 }
 
-// find returns the prepared transaction with the ID, or nil.
+// findPrepared returns the prepared transaction with the ID, or nil.
 func (xa *xaTable) find(id string) *preparation {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	return xa.byID[id]
 }
 
-// findOwned is like find, but ignores transactions that another login prepared.
+// findOwned is like findPrepared, but ignores transactions that another login prepared.
 func (xa *xaTable) findOwned(login, id string) *preparation {
 	if x := xa.find(id); x != nil && x.login == login {
 		return x
@@ -93,11 +93,11 @@ func (xa *xaTable) findOwned(login, id string) *preparation {
 	return nil
 }
 
-// IsPrepared says whether the session's login has prepared a transaction that was not
-// decided yet. What else is sent for that is to be ignored: the client repeats itself.
+// IsPrepared reports whether the session's login has a prepared, undecided transaction with the ID.
+// Servers should ignore further work for such a transaction, because the client is replaying it.
 func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.login, id) != nil }
 
-// Prepared returns the transactions that the session's login has prepared, by id.
+// Prepared returns the IDs of the undecided transactions that the session's login has prepared.
 func (s *Session) Prepared() (ids []string) {
 	for _, t := range s.b.xa.list() {
 		if t.Login == s.login {
@@ -107,14 +107,16 @@ func (s *Session) Prepared() (ids []string) {
 	return ids
 }
 
-// Prepare stores an open transaction so that it can be committed later, by whomever
-// and whatever fails meanwhile; its name becomes its id, which no other transaction of
-// the broker may have. If it was prepared before, that is all. work is false if there was
-// nothing in it: then it is over, and there is no receipt. Unlike Commit it does not wait for room in queues.
-// Errors: ErrTransaction, and the transaction is rolled back; ErrClosed.
+// Prepare stores an open transaction durably, so that another session can commit it, even after a
+// failover. id is the transaction's name and must be unique in the broker. Repeating Prepare has no
+// effect.
+//
+// work is false if the transaction was empty. It has then ended, and no receipt is sent. Unlike
+// Commit, Prepare does not wait for room. It returns ErrTransaction after rolling the transaction
+// back, or ErrClosed.
 func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	if x := s.b.xa.findOwned(s.login, id); x != nil {
-		if !x.acquire(s.ctx) { // its outcome is known now
+		if !x.acquire(s.ctx) { // waits for the outcome of the earlier prepare
 			return false, cmp.Or(s.ctx.Err(), fmt.Errorf("%w: %q could not be prepared", ErrTransaction, id))
 		}
 		x.turn <- struct{}{}
@@ -141,7 +143,8 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	return true, s.propose(p, []Op{{OpPrepare, receipt, false}})
 }
 
-// prepare returns the proposal that stores a transaction, and enters that into the table.
+// prepareProposal adds t to the table and returns the proposal that stores it. On success the table
+// owns t.
 func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) {
 	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
 		return nil, err
@@ -165,7 +168,7 @@ func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) 
 	if err := xa.enter(x); err != nil {
 		return nil, err
 	}
-	xa.b.inTransaction.Add(int64(t.bytes - t.memory)) // what is in the log needs no memory
+	xa.b.inTransaction.Add(int64(t.bytes - t.memory)) // the batch is now in the log and no longer counts as memory
 	t.batch, t.memory = nil, t.bytes
 	p.hold(endFunc(func(o Outcome) {
 		if o.End == Refused {
@@ -177,7 +180,7 @@ func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) 
 	return p, nil
 }
 
-// count counts what a batch sends and acknowledges. Error: it cannot be read.
+// countRecords counts the sends and acks in a stored batch. It fails if the batch is malformed.
 func (x *preparation) count(batch []byte) error {
 	for r, err := range recordsOf(batch) {
 		if err != nil {
@@ -193,11 +196,11 @@ func (x *preparation) count(batch []byte) error {
 	return nil
 }
 
-// recordsOf returns the records of a batch that was stored as the body of a message:
-// values of record.Enqueue and record.Ack.
+// recordsOf iterates over the batch stored in a prepared transaction. It yields record.Enqueue and
+// record.Ack values.
 func recordsOf(batch []byte) func(yield func(any, error) bool) {
 	return func(yield func(any, error) bool) {
-		if len(batch) == 0 { // nothing of the transaction is for the log
+		if len(batch) == 0 { // the transaction affects only in-memory queues
 			return
 		}
 		if _, err := record.Verify(batch); err != nil {
@@ -235,7 +238,8 @@ func (xa *xaTable) enter(x *preparation) error {
 	return nil
 }
 
-// stored tells that a prepared transaction is in the index. e may be nil.
+// markIndexed records the index entry of a prepared transaction. If e is nil, it reads the record
+// from the log.
 func (xa *xaTable) stored(entry Entry, e *record.Enqueue) {
 	if e == nil {
 		found, _, err := xa.b.store.read(destination.Prepared, entry.Sequence, entry.Position)
@@ -253,9 +257,8 @@ func (xa *xaTable) stored(entry Entry, e *record.Enqueue) {
 	}
 }
 
-// Decide commits or rolls back a transaction that the session's login has prepared.
-// Errors: ErrTransaction if there is none, which may mean that it was decided before;
-// ErrClosed.
+// Decide commits or rolls back a transaction that the session's login has prepared. It returns
+// ErrTransaction if the ID is unknown or already decided. It may also return ErrClosed.
 func (s *Session) Decide(id string, commit bool, receipt string) error {
 	if err := s.Flush(); err != nil {
 		return err
@@ -267,8 +270,8 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 	return s.propose(p, []Op{{OpDecide, receipt, false}})
 }
 
-// decide returns the proposal that ends a prepared transaction. If that is refused it
-// is as before.
+// decisionProposal returns the proposal that commits or rolls back x. If the proposal is refused, x
+// stays prepared.
 func (xa *xaTable) decide(ctx context.Context, x *preparation, id string, commit bool) (*proposal, error) {
 	unknown := fmt.Errorf("%w: no transaction %q is prepared", ErrTransaction, id)
 	if x == nil || !x.acquire(ctx) {
@@ -318,7 +321,7 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparation,
 		}
 		switch r := r.(type) {
 		case record.Enqueue:
-			if name, _ := destination.SplitLevel(r.Queue); x.inherited && destination.Consumable(name) { // else it has its room
+			if name, _ := destination.SplitLevel(r.Queue); x.inherited && destination.Consumable(name) { // only a recovered transaction lacks a reservation
 				xa.b.admitAnyway(p, name, &r.Message)
 			}
 			p.add(record.TypeEnqueue, r.AppendTo, 0)
@@ -329,7 +332,7 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparation,
 	return p.check(record.Savepoint{})
 }
 
-// list returns the transactions that are prepared and not decided, the oldest first.
+// listPrepared returns the prepared, undecided transactions, oldest first.
 func (xa *xaTable) list() []adminapi.Transaction {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()

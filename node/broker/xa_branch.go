@@ -1,12 +1,12 @@
 package broker
 
-// branch names an open transaction of a coordinator. A coordinator knows the broker, not its
-// connections: it lets several of them work in one transaction, and ends that by any. The
-// transaction is in the table of the session that has begun it, counts there, and ends with it.
+// A branch identifies an open XA transaction. A coordinator may use and end it through any
+// connection of the same login. The transaction belongs to the session that began it, counts toward
+// that session's limits, and ends with that session.
 type branch struct{ login, name string }
 
-// Join opens a transaction that all sessions of the same login can work in and end, unless
-// one of them has it open. Errors: ErrTransaction, ErrClosed.
+// Join opens an XA transaction that all sessions of the same login can use and end. It does nothing
+// if the transaction is already open. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Join(name, receipt string) error {
 	if !s.IsOpen(name) {
 		if err := s.open.begin(name, true); err != nil {
@@ -16,15 +16,15 @@ func (s *Session) Join(name, receipt string) error {
 	return s.added(Op{OpBegin, receipt, true})
 }
 
-// IsOpen says whether the session can work in a transaction, and end it.
+// IsOpen reports whether the named transaction is open and available to the session.
 func (s *Session) IsOpen(name string) bool {
 	table, t := s.open.lockOwner(name)
 	table.Unlock()
 	return t != nil
 }
 
-// lockOwner returns an open transaction, nil if there is none, and its table, which the
-// caller unlocks.
+// lockOwner locks and returns the table that holds the named transaction, which may belong to
+// another session. The transaction is nil if it is not open. The caller must unlock the table.
 func (o *openTransactions) lockOwner(name string) (*openTransactions, *transaction) {
 	table := o
 	if table.Lock(); table.byName[name] == nil {
@@ -37,7 +37,7 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 	return table, table.byName[name]
 }
 
-// remove takes a transaction out of a table that is locked.
+// removeLocked removes t from the table. The caller holds the table's lock.
 func (o *openTransactions) remove(t *transaction) {
 	delete(o.byName, t.branch.name)
 	o.s.b.xa.branches.CompareAndDelete(t.branch, o)

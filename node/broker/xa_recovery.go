@@ -8,9 +8,9 @@ import (
 	"baton/store/record"
 )
 
-// recoverAll takes over what was prepared under earlier leaders, when the queues are
-// loaded and nobody is there yet. One that cannot be read is listed, so that an operator
-// can roll it back; what it acknowledged is delivered again.
+// recoverAll loads the transactions that were prepared under earlier leaders. It runs after the
+// queues are loaded and before clients connect. An unreadable transaction is still listed, so that
+// an operator can roll it back. The messages that it acknowledged are redelivered.
 func (xa *xaTable) recoverAll() error {
 	info, _ := xa.b.cfg.Index.Queue(destination.Prepared)
 	if info.Depth == 0 {
@@ -57,7 +57,7 @@ func (xa *xaTable) inherit(entry Entry, m *record.Message) error {
 		if !is {
 			continue
 		}
-		slices.Sort(ack.Sequences) // they are in the order of the acks
+		slices.Sort(ack.Sequences) // they were stored in acknowledgement order
 		found, err := xa.b.store.alive(ack.Queue, ack.Sequences)
 		if err != nil {
 			return err

@@ -10,9 +10,8 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// The goroutines of an index must not be in the bubble of a test that uses
-// testing/synctest, for some outlive its Close by a second. So indexes are
-// opened by a goroutine that is in none.
+// opened supplies indexes that were opened outside any synctest bubble. Some goroutines of an index
+// outlive Close by a second, which a bubble does not allow.
 var opened = func() <-chan *index.Index {
 	c := make(chan *index.Index)
 	go func() {
@@ -49,7 +48,7 @@ func queueInfo(q index.QueueInfo) broker.QueueInfo {
 		Duplicates: q.Duplicates, NextSequence: q.Next, FirstSequence: q.Head}
 }
 
-// Depth is the number of live messages of a queue.
+// Depth returns the number of live messages in a queue.
 func (l *Log) Depth(name string) int {
 	q, _ := l.Queue(name)
 	return int(q.Depth)

@@ -1,6 +1,5 @@
-// Package brokertest is a replicated log, an index and an applier in memory,
-// for tests of the broker and of the server in front of it. A test decides
-// when proposals commit, and whether.
+// Package brokertest provides an in-memory log, index and applier for testing the broker and the
+// protocol servers. Tests control whether and when proposals commit.
 package brokertest
 
 import (
@@ -20,37 +19,36 @@ import (
 	"baton/store/record"
 )
 
-// Log is a leader's log with the store's index. It implements the three
-// interfaces of the broker. By default a proposal commits at once, on the
-// proposer's goroutine.
+// Log simulates a leader's log on top of the real index. It implements broker.Proposer,
+// broker.Index and broker.Messages. By default a proposal commits immediately, on the caller's
+// goroutine.
 type Log struct {
 	clusterID string
 
 	index *index.Index
 
 	mu       sync.Mutex
-	apply    sync.Mutex // one applier at a time
+	apply    sync.Mutex // serializes the application of batches
 	broker   *broker.Broker
-	brokers  int // whose tests go on
+	brokers  int // number of brokers whose tests are still running
 	held     bool
-	fault    error // what proposals are answered while set
+	fault    error // if set, every proposal fails with this error
 	waiting  []proposal
 	proposed int
 	end      record.Position
-	records  map[record.Position]record.Record // that hold a message
+	records  map[record.Position]record.Record // enqueue and move records by position
 	reads    int
 	readErr  error
 	scanErr  error
-	bare     bool // Enqueued gets no message
-	lags     bool // see Lag
+	bare     bool // set by OmitMessages
+	lags     bool // set by DelayApply
 	told     error
-	late     [][]byte // batches that are not applied; guarded by apply
-	refused  []error  // of proposals that no log takes
-	raw      [][]byte // all batches, as followers get them
+	late     [][]byte // stored but unapplied batches; guarded by apply
+	refused  []error  // errors of permanently refused proposals
+	raw      [][]byte // all sealed batches, in log order
 }
 
-// epochs counts the brokers that were made, so that no two of them give the same
-// id to a message.
+// epochs counts the brokers created, so that each has a unique message ID prefix.
 var epochs atomic.Uint64
 
 type proposal struct {
@@ -58,14 +56,13 @@ type proposal struct {
 	done  func(broker.Outcome)
 }
 
-// NewLog returns an empty log, which is closed when the tests of all of its
-// brokers have ended.
+// NewLog returns an empty log. It is closed when the tests of all its brokers have ended.
 func NewLog() *Log {
 	return &Log{clusterID: rand.Text(), index: openIndex(), records: map[record.Position]record.Record{}}
 }
 
-// Policies returns a table in which everything is the default but for what
-// change changes, for all queues and topics.
+// Policies returns a table that applies one policy to all queues and topics. That policy is the
+// default, modified by change.
 func Policies(change func(*policy.Policy)) policy.Table {
 	p := policy.Default()
 	change(&p)
@@ -75,9 +72,9 @@ func Policies(change func(*policy.Policy)) policy.Table {
 	}
 }
 
-// Broker returns a broker over the log, closed at the end of the test. Its
-// messages are delivered again without delay, if change does not say
-// otherwise. A second call makes the broker of the next leadership: what was applied stays.
+// Broker returns a broker on the log and closes it when the test ends. The redelivery delay is zero
+// unless change sets one. A second call simulates a failover: the new broker starts from the
+// applied state.
 func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broker {
 	l.apply.Lock()
 	defer l.apply.Unlock()
@@ -109,21 +106,21 @@ func (l *Log) Broker(t testing.TB, change ...func(*broker.Config)) *broker.Broke
 	return b
 }
 
-// Hold makes proposals wait for Commit, Fail or Release.
+// Hold makes later proposals wait for Commit, Fail or Release.
 func (l *Log) Hold() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.held = true
 }
 
-// Bare makes the applier give the broker no messages, only positions.
+// OmitMessages makes the applier pass a nil record to Broker.Enqueued.
 func (l *Log) Bare() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.bare = true
 }
 
-// Release commits what waits, in order, and ends Hold.
+// Release ends Hold and commits the waiting proposals in order.
 func (l *Log) Release() {
 	l.mu.Lock()
 	l.held = false
@@ -133,28 +130,28 @@ func (l *Log) Release() {
 	}
 }
 
-// Break makes all later proposals end with err; nil ends that.
+// FailProposals makes all later proposals fail with err. A nil err restores normal operation.
 func (l *Log) Break(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = err
 }
 
-// BreakReads makes reads of messages and scans of the index fail.
+// FailReads makes message reads and index scans return the given errors.
 func (l *Log) BreakReads(message, scan error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.readErr, l.scanErr = message, scan
 }
 
-// Waiting is the number of proposals that wait.
+// Waiting returns the number of held proposals.
 func (l *Log) Waiting() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.waiting)
 }
 
-// WaitingBytes is the size of the proposals that wait.
+// WaitingBytes returns the total size of the held proposals.
 func (l *Log) WaitingBytes() (n int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -164,35 +161,35 @@ func (l *Log) WaitingBytes() (n int) {
 	return n
 }
 
-// Proposed is the number of proposals ever made.
+// Proposed returns the total number of proposals.
 func (l *Log) Proposed() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.proposed
 }
 
-// Refused is why proposals were refused for good.
+// Refused returns the errors of the permanently refused proposals.
 func (l *Log) Refused() []error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.refused)
 }
 
-// Raw returns the batches of the log, as a follower is sent them.
+// Raw returns the sealed batches in the form that followers receive.
 func (l *Log) Raw() [][]byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.raw)
 }
 
-// Dump is index.Index.Dump.
+// Dump returns the index's contents as text; see index.Index.Dump.
 func (l *Log) Dump() (string, error) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
 	return l.index.Dump()
 }
 
-// Reads is the number of messages that were read from the log.
+// Reads returns the number of message reads from the log.
 func (l *Log) Reads() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -230,7 +227,7 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	}
 }
 
-// OutcomeOf is what a proposer says that has met an error.
+// OutcomeOf returns the outcome that a proposer reports for err.
 func OutcomeOf(err error) broker.Outcome {
 	o := broker.Outcome{End: broker.Deposed, Why: err}
 	switch {
@@ -246,15 +243,15 @@ func OutcomeOf(err error) broker.Outcome {
 	return o
 }
 
-// Lag makes proposals end with err, nil or broker.ErrNoQuorum, when they are in
-// the log: they are applied by CatchUp.
+// DelayApply makes later proposals be stored but not applied until CatchUp. They end with err,
+// which must be nil or broker.ErrNoQuorum.
 func (l *Log) Lag(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.lags, l.told = true, err
 }
 
-// CatchUp applies what was held back by Lag, and ends that.
+// CatchUp ends DelayApply and applies the delayed batches.
 func (l *Log) CatchUp() {
 	l.apply.Lock()
 	defer l.apply.Unlock()
@@ -278,7 +275,7 @@ func (l *Log) pop() (proposal, bool) {
 	return p, true
 }
 
-// Commit commits the n oldest proposals that wait; false if there were fewer.
+// Commit commits the n oldest held proposals. It returns false if there were fewer.
 func (l *Log) Commit(n int) bool {
 	for range n {
 		p, ok := l.pop()
@@ -291,8 +288,7 @@ func (l *Log) Commit(n int) bool {
 	return true
 }
 
-// CommitLate applies the oldest proposal that waits after telling the proposer
-// that its outcome is in doubt.
+// CommitLate reports err for the oldest held proposal and then commits it anyway.
 func (l *Log) CommitLate(err error) {
 	if p, ok := l.pop(); ok {
 		p.done(OutcomeOf(err))
@@ -300,7 +296,7 @@ func (l *Log) CommitLate(err error) {
 	}
 }
 
-// Fail ends the n oldest proposals that wait with err.
+// Fail ends the n oldest held proposals with err. It returns false if there were fewer.
 func (l *Log) Fail(n int, err error) bool {
 	for range n {
 		p, ok := l.pop()
@@ -312,7 +308,7 @@ func (l *Log) Fail(n int, err error) bool {
 	return true
 }
 
-// commit appends a batch and applies it: index first, then the broker.
+// commitBatch stores a batch, applies it to the index, and notifies the broker.
 func (l *Log) commit(batch *record.Batch) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
@@ -341,8 +337,8 @@ func (l *Log) applyBatch(b []byte, to index.Sink) {
 	}
 }
 
-// Move gives a live message another position, as retention does: the old one
-// is gone from then on. The broker is told if tell is set.
+// Move rewrites a live message at a new position, as compaction does. The old position becomes
+// unreadable. The broker is notified only if notify is set.
 func (l *Log) Move(name string, seq record.Sequence, tell bool) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
@@ -364,13 +360,13 @@ func (l *Log) Move(name string, seq record.Sequence, tell bool) {
 	l.mu.Unlock()
 }
 
-// sink passes on to the broker what is applied.
+// sink forwards applied records to the current broker.
 type sink struct {
 	l     *Log
-	moves bool // tell of those too
+	moves bool // also forward move records
 }
 
-// tell calls f with the broker, if there is one.
+// withBroker calls f with the current broker, if there is one.
 func (s sink) tell(f func(b *broker.Broker)) {
 	s.l.mu.Lock()
 	b := s.l.broker

@@ -8,59 +8,58 @@ import (
 	"unicode/utf8"
 )
 
-// Kind of a destination.
+// Kind distinguishes queues, topics and temporary destinations.
 type Kind uint8
 
 // Kinds of destinations.
 const (
 	Queue Kind = iota
 	Topic
-	TempQueue // named by an alias of the connection
+	TempQueue // named by an alias that is local to the connection
 	TempTopic
-	RemoteTempQueue // named by the broker
+	RemoteTempQueue // named by its broker-wide name
 	RemoteTempTopic
 )
 
-// prefixes begin what clients write, by kind.
+// prefixes holds the STOMP prefix of each Kind.
 var prefixes = [...]string{
 	Queue: "/queue/", Topic: "/topic/", TempQueue: "/temp-queue/", TempTopic: "/temp-topic/",
 	RemoteTempQueue: "/remote-temp-queue/", RemoteTempTopic: "/remote-temp-topic/",
 }
 
-// Limits.
+// Limits on destinations.
 const (
-	NameMax  = 1024 // bytes of a name
-	PartsMax = 64   // destinations in a composite one
+	NameMax  = 1024 // maximum length of a name in bytes
+	PartsMax = 64   // maximum number of parts in a composite destination
 )
 
-// ErrInvalid means that a text names no destination. What is behind it is
-// meant for the client.
+// ErrInvalid means that a destination is malformed. The text of the wrapping error is suitable for
+// the client.
 var ErrInvalid = errors.New("invalid destination")
 
 func invalid(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
-// Destination is one thing to send to or to receive from.
+// A Destination is a single queue or topic, or a wildcard pattern.
 type Destination struct {
 	Kind    Kind
-	Pattern bool // the name has wildcards
+	Pattern bool // Name contains wildcards
 	Name    string
 }
 
-// String returns what a client writes for it.
+// String returns d in STOMP notation, as in "/queue/a".
 func (d Destination) String() string { return prefixes[d.Kind] + d.Name }
 
-// Temporary says whether it belongs to a connection.
+// Temporary reports whether d is a temporary queue or topic.
 func (d Destination) Temporary() bool { return d.Kind >= TempQueue }
 
 // Parse is like [Append], but returns a new slice.
 func Parse(text string) ([]Destination, error) { return Append(nil, text) }
 
-// Append parses a destination header and appends its destinations, each once,
-// to dst. Blanks around them are ignored. A name without a prefix is that of a
-// queue, unless it begins with a slash: that is a prefix misspelt. Error:
-// ErrInvalid.
+// Append parses a comma-separated destination header and appends its distinct parts to dst. It
+// ignores surrounding spaces and tabs. A name without a prefix is a queue. An unknown prefix that
+// starts with a slash is an error. Error: ErrInvalid.
 func Append(dst []Destination, text string) ([]Destination, error) {
 	first := len(dst)
 	for more := true; more; {
@@ -81,9 +80,9 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 	return dst, nil
 }
 
-// parse parses one destination without a comma.
+// parseOne parses one part of a destination header.
 func parse(text string) (Destination, error) {
-	for strings.HasSuffix(text, ".>.>") { // any levels and any levels
+	for strings.HasSuffix(text, ".>.>") { // a repeated ">" is redundant
 		text = strings.TrimSuffix(text, ".>")
 	}
 	for kind, prefix := range prefixes {
@@ -113,8 +112,8 @@ func parse(text string) (Destination, error) {
 	return Destination{Queue, pattern, text}, nil
 }
 
-// CheckName refuses names that cannot be stored or shown, and tells whether a
-// name is a pattern. Error: ErrInvalid.
+// CheckName validates a destination name and reports whether it contains wildcards. Error:
+// ErrInvalid.
 func CheckName(name string) (pattern bool, err error) {
 	if name == "" {
 		return false, invalid("the name is empty")
@@ -148,17 +147,16 @@ func CheckName(name string) (pattern bool, err error) {
 	return pattern, nil
 }
 
-// printable is for names that are not plain ASCII: they are UTF-8 and have none
-// of the control characters from U+0080 to U+009F.
+// isPrintable reports whether name is valid UTF-8 without the control characters U+0080 to U+009F.
 func printable(name string) bool {
 	return utf8.ValidString(name) && strings.IndexFunc(name, func(r rune) bool { return r >= 0x80 && r < 0xA0 }) < 0
 }
 
-// Matches says whether a pattern stands for a name, or for everything that another
-// pattern stands for. A name without wildcards stands for itself.
+// Matches reports whether pattern matches name. If name is a pattern too, every name that it
+// matches must also match pattern.
 func Matches(pattern, name string) bool {
 	if name == ">" {
-		name = "*.>" // the same, for each name has a level
+		name = "*.>" // equivalent, because every name has at least one segment
 	}
 	for {
 		level, rest, more := strings.Cut(pattern, ".")
@@ -179,7 +177,7 @@ func Matches(pattern, name string) bool {
 	}
 }
 
-// Topical says whether it is a topic, of a connection or not.
+// IsTopic reports whether d is a regular or temporary topic.
 func (d Destination) Topical() bool {
 	return d.Kind == Topic || d.Kind == TempTopic || d.Kind == RemoteTempTopic
 }

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// First bytes of names of the log that clients cannot send.
+// Marker bytes of internal queue names.
 const (
 	markLane    = "\x01"
 	markDurable = "\x02"
@@ -13,21 +13,20 @@ const (
 	between     = "\x00"
 )
 
-// PriorityNormal is the priority of messages that say none. Those of a queue
-// are in the log's queue of the same name, the others in levels.
+// PriorityNormal is the default message priority. Its messages are stored under the plain queue
+// name; see [Level].
 const PriorityNormal = 4
 
-// Schedule is the log's queue of messages that are to be sent later.
+// Schedule is the internal queue that stores scheduled messages.
 const Schedule = markOwn + "schedule"
 
-// Prepared is the log's queue of transactions that are prepared and not decided.
+// Prepared is the internal queue that stores prepared XA transactions.
 const Prepared = markOwn + "prepared"
 
-// Consumable says whether messages of a name of the log are ever delivered.
+// Consumable reports whether the named log queue delivers to consumers.
 func Consumable(name string) bool { return name != Schedule && name != Prepared }
 
-// Level is the log's queue of the messages of one priority, from 0 to 9, of a
-// queue.
+// Level returns the name of the log queue that stores one priority, from 0 to 9, of a queue.
 func Level(queue string, priority uint8) string {
 	if priority == PriorityNormal {
 		return queue
@@ -35,8 +34,7 @@ func Level(queue string, priority uint8) string {
 	return markLane + string('0'+priority) + queue
 }
 
-// SplitLevel is the reverse of Level; a name that is no level is of the normal
-// priority.
+// SplitLevel reverses Level. A name without a level marker has PriorityNormal.
 func SplitLevel(name string) (queue string, priority uint8) {
 	if len(name) > 2 && name[:1] == markLane && name[1] >= '0' && name[1] <= '9' {
 		return name[2:], name[1] - '0'
@@ -44,15 +42,14 @@ func SplitLevel(name string) (queue string, priority uint8) {
 	return name, PriorityNormal
 }
 
-// Durable is the log's queue of a durable subscription. A subscription that is
-// made anew, with another topic or selector, has another number, and so another
-// queue.
+// Durable returns the name of the log queue for a durable subscription. A recreated subscription
+// has a new number and therefore a new queue.
 func Durable(client, name string, number uint64) string {
 	return markDurable + client + between + name + between + strconv.FormatUint(number, 10)
 }
 
-// SplitDurable is the reverse of Durable; false if the name, which may be that
-// of a level, is not one of a durable subscription.
+// SplitDurable reverses Durable, ignoring any priority level. ok is false if the queue does not
+// belong to a durable subscription.
 func SplitDurable(queue string) (client, name string, number uint64, ok bool) {
 	queue, _ = SplitLevel(queue)
 	rest, ok := strings.CutPrefix(queue, markDurable)
@@ -70,8 +67,8 @@ func SplitDurable(queue string) (client, name string, number uint64, ok bool) {
 	return parts[0], parts[1], number, true
 }
 
-// CheckIdentity refuses a client id or a subscription name that cannot be part
-// of a name. Error: ErrInvalid.
+// CheckIdentity validates a client ID or subscription name for use in a queue name. The first
+// argument names the value in the error text. Error: ErrInvalid.
 func CheckIdentity(what, value string) error {
 	switch {
 	case value == "":
@@ -84,20 +81,19 @@ func CheckIdentity(what, value string) error {
 	return nil
 }
 
-// IdentityMax is the longest client id or subscription name, in bytes.
+// IdentityMax is the maximum length of a client ID or subscription name in bytes.
 const IdentityMax = 512
 
-// Internal says whether a name of the log is not one that clients can use.
+// Internal reports whether name is an internal queue name, which clients cannot use.
 func Internal(name string) bool { return name != "" && name[0] < ' ' }
 
-// virtual topics: what is sent to a topic VirtualTopic.X also goes to every
-// queue Consumer.C.VirtualTopic.X.
+// Messages sent to the topic VirtualTopic.X also go to every queue named Consumer.C.VirtualTopic.X.
 const (
 	virtualTopic  = "VirtualTopic."
 	virtualPrefix = "Consumer."
 )
 
-// VirtualTopic is the topic that a queue's name subscribes to, "" if none.
+// VirtualTopic returns the virtual topic that a queue name subscribes to, or "".
 func VirtualTopic(queue string) string {
 	rest, ok := strings.CutPrefix(queue, virtualPrefix)
 	if !ok {

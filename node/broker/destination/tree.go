@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Tree holds values by name or pattern, level by level, so that a search costs
-// about as much as it finds, not as much as there is. The zero value is empty.
+// A Tree is a trie that maps names or patterns to values. The cost of a search depends on its
+// matches, not on the size of the tree. The zero value is an empty tree.
 type Tree[V comparable] struct {
 	root node[V]
 	size int
@@ -17,10 +17,10 @@ type node[V comparable] struct {
 	values []V
 }
 
-// Len is the number of values.
+// Len returns the number of values in the tree.
 func (t *Tree[V]) Len() int { return t.size }
 
-// Add puts a value at a name or pattern. A value may be at several.
+// Add stores v under a name or pattern. A value may be stored under several names.
 func (t *Tree[V]) Add(name string, v V) {
 	n := &t.root
 	for level := range strings.SplitSeq(name, ".") {
@@ -38,7 +38,7 @@ func (t *Tree[V]) Add(name string, v V) {
 	t.size++
 }
 
-// Remove takes a value away; false if it was not there.
+// Remove removes v from a name and reports whether it was present.
 func (t *Tree[V]) Remove(name string, v V) bool {
 	if !t.root.remove(name, true, v) {
 		return false
@@ -47,7 +47,7 @@ func (t *Tree[V]) Remove(name string, v V) bool {
 	return true
 }
 
-// remove also drops what is left empty.
+// removeValue removes v and prunes the nodes that become empty.
 func (n *node[V]) remove(name string, more bool, v V) bool {
 	if !more {
 		for i := range n.values {
@@ -72,8 +72,8 @@ func (n *node[V]) remove(name string, more bool, v V) bool {
 	return true
 }
 
-// Matching returns the values at those names of the tree that a pattern stands
-// for. The tree must not be changed meanwhile.
+// Matching returns the values whose names match pattern. The tree must not be modified during the
+// iteration.
 func (t *Tree[V]) Matching(pattern string) iter.Seq[V] {
 	return func(yield func(V) bool) { t.root.matching(pattern, true, yield) }
 }
@@ -121,8 +121,8 @@ func (n *node[V]) everything(yield func(V) bool) bool {
 	return true
 }
 
-// StandingFor returns the values at those patterns of the tree that stand for
-// a name. The tree must not be changed meanwhile.
+// PatternsMatching returns the values whose patterns match name. The tree must not be modified
+// during the iteration.
 func (t *Tree[V]) StandingFor(name string) iter.Seq[V] {
 	return func(yield func(V) bool) { t.root.standing(name, true, yield) }
 }
@@ -142,7 +142,7 @@ func (n *node[V]) standing(name string, more bool, yield func(V) bool) bool {
 		return false
 	}
 	if level == "*" || level == ">" && !more {
-		return true // found above
+		return true // the wildcard branches have already been visited
 	}
 	if next := n.below[level]; next != nil {
 		return next.standing(rest, more, yield)

@@ -8,14 +8,14 @@ import (
 	"baton/store/record"
 )
 
-// Header is the one that holds what STOMP has no header for.
+// Header is the name of the header that stores the [Envelope].
 const Header = "baton-openwire"
 
 // HeaderRedelivered stores the redelivered flag of a message that came from another queue. Only
 // the broker writes it. Consumers see the flag of their protocol instead of this header.
 const HeaderRedelivered = "redelivered"
 
-// Headers of STOMP that stand for fields of OpenWire's messages.
+// STOMP headers that correspond to fields of a JMS message.
 const (
 	HeaderDestination   = "destination" // the topic that a copy was published to
 	HeaderOriginal      = "original-destination"
@@ -24,7 +24,7 @@ const (
 	HeaderReplyTo       = "reply-to"
 	HeaderGroup         = "JMSXGroupID"
 	HeaderGroupSequence = "JMSXGroupSeq"
-	HeaderLength        = "content-length" // a mark that the body is no text
+	HeaderLength        = "content-length" // marks a binary body
 	HeaderPersistent    = "persistent"
 	HeaderKind          = "amq-msg-type"
 )
@@ -34,7 +34,7 @@ const (
 	flagRare       = 2
 )
 
-// headerText joins the parts of Header.
+// headerText concatenates the values of all headers named Header.
 func headerText(headers []record.HeaderField) string {
 	first := slices.IndexFunc(headers, func(h record.HeaderField) bool { return h.Name == Header })
 	if first < 0 {
@@ -91,8 +91,8 @@ func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
 	return dst
 }
 
-// EnvelopeOf returns the block of a stored message. One that cannot be read, which nobody has
-// written, is as none.
+// EnvelopeOf decodes the envelope in a stored message's headers. It returns the zero Envelope if
+// there is none or it is malformed.
 func EnvelopeOf(headers []record.HeaderField) Envelope {
 	text := headerText(headers)
 	if len(text) < 2 {

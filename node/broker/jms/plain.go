@@ -14,19 +14,20 @@ import (
 	"baton/store/record"
 )
 
-// inflatedMax bounds a body that was compressed, in bytes: a small one can hold gigabytes.
+// inflatedMax limits the decompressed size of a body in bytes, to guard against compression bombs.
 const inflatedMax = 16 << 20
 
-// own are headers that the broker gives a message, or a frame. A property of such a name
-// would be taken for one of them.
+// reservedHeaders lists the headers that the broker sets. Plain omits properties with these names,
+// so that producers cannot forge them.
 var own = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction", "expires", "timestamp", "priority",
 	PropertyUser, "JMSXDeliveryCount", HeaderLength, HeaderPersistent, HeaderReplyTo, HeaderOriginal, Header}
 
-// Plain returns a stored message with nothing but headers and a body, as STOMP and the
-// operators' views show it; m itself if it has no more than that. Properties become headers,
-// a TextMessage its text in UTF-8, a MapMessage a JSON object, a StreamMessage a JSON array;
-// of an ObjectMessage or BlobMessage nothing is shown. A compressed body is inflated if it
-// then has at most 16 MiB, and stays as it is if not.
+// Plain converts a stored message to plain headers and a body, for STOMP clients and operators. It
+// returns m itself if m has no envelope.
+//
+// Properties become headers. A TextMessage becomes UTF-8 text, a MapMessage a JSON object, and a
+// StreamMessage a JSON array. The body of an ObjectMessage or BlobMessage is omitted. A compressed
+// body is decompressed unless it would exceed 16 MiB.
 func Plain(m *record.Message) *record.Message {
 	if !slices.ContainsFunc(m.Headers, func(h record.HeaderField) bool { return h.Name == Header }) {
 		return m
@@ -44,7 +45,7 @@ func Plain(m *record.Message) *record.Message {
 	}
 	fields := len(out.Headers)
 	if !m.Transient {
-		add(HeaderPersistent, "true") // as ActiveMQ does
+		add(HeaderPersistent, "true") // ActiveMQ adds this header too
 	}
 	properties, _ := primitive.ParseMap(b.Properties)
 	for _, e := range properties {
@@ -74,7 +75,7 @@ func Opaque(m *record.Message) bool {
 	return len(m.Body) > 0 && len(Plain(m).Body) == 0
 }
 
-// plainBody returns what is shown of a body, and whether it is text.
+// plainBody converts a JMS body for Plain and reports whether the result is text.
 func plainBody(kind Kind, body []byte) (text bool, shown []byte) {
 	switch kind {
 	case TextMessage:
@@ -99,14 +100,14 @@ func plainBody(kind Kind, body []byte) (text bool, shown []byte) {
 	return true, nil
 }
 
-// inflate returns a body as it was before it was compressed; not ok if that has more than
-// inflatedMax bytes, or is none.
+// decompressBody returns the uncompressed body. If the data is invalid or exceeds inflatedMax, it
+// returns body unchanged and false.
 func inflate(body []byte, b Envelope) (plain []byte, ok bool) {
 	if !b.Compressed || len(body) == 0 {
 		return body, true
 	}
 	packed := body
-	if b.Kind == BytesMessage { // begins with the length, which nobody has to believe
+	if b.Kind == BytesMessage { // skip the untrusted length prefix
 		packed = packed[min(4, len(packed)):]
 	}
 	r, err := zlib.NewReader(bytes.NewReader(packed))
@@ -120,7 +121,8 @@ func inflate(body []byte, b Envelope) (plain []byte, ok bool) {
 	return plain, true
 }
 
-// FormatValue returns a value as Java writes it.
+// FormatValue formats a property value as Java's toString does. Maps, lists and byte slices become
+// JSON.
 func FormatValue(v any) string {
 	switch v := v.(type) {
 	case nil:
@@ -147,7 +149,7 @@ func FormatValue(v any) string {
 	return string(appendJSON(nil, v))
 }
 
-// floating writes 1.0, 0.001 and 1.0E10 where Go has 1, 0.001 and 1e+10.
+// formatFloat formats f as Java does, for example 1.0, 0.001 and 1.0E10.
 func floating(f float64, bits int) string {
 	switch size := math.Abs(f); {
 	case math.IsInf(f, 1):
@@ -171,8 +173,8 @@ func floating(f float64, bits int) string {
 	return s
 }
 
-// appendJSON appends a value, in the order in which it came. What JSON has no number for is
-// a string.
+// appendJSON appends v as JSON, preserving the order of map entries. NaN and infinities become
+// strings.
 func appendJSON(b []byte, v any) []byte {
 	switch v := v.(type) {
 	case primitive.Map:

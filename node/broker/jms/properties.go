@@ -9,11 +9,11 @@ import (
 	"baton/store/record"
 )
 
-// Properties are those of a stored message as selectors see them. Message must be set.
+// Properties exposes a stored message to selectors. Message must be set.
 type Properties struct {
 	Message      *record.Message
 	Redeliveries uint32
-	Queue        string // that it is in, "" = none
+	Queue        string // queue that holds the message, or ""
 
 	read  bool
 	block Envelope
@@ -50,7 +50,7 @@ func (p *Properties) Property(name string) selector.Value {
 		header = HeaderType
 	case "JMSReplyTo":
 		header = HeaderReplyTo
-	case HeaderType, HeaderDestination: // to JMS they are names like any other
+	case HeaderType, HeaderDestination: // in JMS these are ordinary property names
 		if typed := p.properties(); p.block.Kind != 0 {
 			return value(typed.Get(name))
 		}
@@ -66,7 +66,7 @@ func (p *Properties) Property(name string) selector.Value {
 	return value(p.properties().Get(name))
 }
 
-// header is the value of one that the message has.
+// headerValue converts the text of a stored header to the value of the named property.
 func (p *Properties) header(name, text string) selector.Value {
 	p.properties()
 	switch name {
@@ -85,7 +85,7 @@ func (p *Properties) header(name, text string) selector.Value {
 	return selector.String(text)
 }
 
-// properties reads those that have types, once.
+// typedProperties returns the envelope's properties, decoding them on first use.
 func (p *Properties) properties() primitive.Map {
 	if !p.read {
 		p.read, p.block = true, EnvelopeOf(p.Message.Headers)
@@ -94,8 +94,8 @@ func (p *Properties) properties() primitive.Map {
 	return p.typed
 }
 
-// value returns a property as a selector computes with it. Maps, lists and blocks of bytes
-// are null.
+// selectorValue converts a typed property to a selector value. Maps, lists and byte slices become
+// null.
 func value(v any) selector.Value {
 	switch v := v.(type) {
 	case string:

@@ -5,18 +5,17 @@ import (
 	"slices"
 )
 
-// choice says what becomes of a message for which a consumer is sought.
+// assignResult is the result of choosing a consumer for a message.
 type choice uint8
 
 const (
 	assigned choice = iota
-	busy            // the consumer of its group cannot take it now; others may be served
+	busy            // the group's consumer is busy; later messages may proceed
 	nobody          // no consumer can take any message
 )
 
-// consumerFor finds the consumer of a message, and reserves room with it. first
-// says that the message's group was given to it just now. While there is an exclusive
-// consumer (elect) no other has credit. Those with selectors choose for themselves: see Look.
+// consumerFor chooses a consumer for m and reserves its credit. first is true if m's group was just
+// assigned to that consumer. Consumers with selectors are not considered; see SelectorScan.
 func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how choice) {
 	if m.group == 0 {
 		if c = q.nextConsumer(m.Size); c == nil {
@@ -36,8 +35,7 @@ func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how choice) {
 	return c, first, assigned
 }
 
-// join notes that a consumer has a message of a group, and with it the group
-// until it leaves, or the message is the group's last.
+// assignGroup assigns m's group to c, or ends the group if m is its last message.
 func (q *Queue) join(m *Message, c *Consumer) {
 	if q.groups == nil {
 		q.groups = map[int32]*Consumer{}
@@ -49,7 +47,8 @@ func (q *Queue) join(m *Message, c *Consumer) {
 	}
 }
 
-// reserve asks a consumer's credit for room, and blocks it if there is none.
+// reserveCredit reserves size bytes from the consumer's Credit, and blocks the consumer if that
+// fails.
 func (c *Consumer) reserve(size int) bool {
 	if c.Credit.Reserve(c, size) {
 		return true
@@ -59,8 +58,8 @@ func (c *Consumer) reserve(size int) bool {
 	return false
 }
 
-// nextConsumer finds who can take size more bytes: the next in turn of those
-// with the highest priority that can take any.
+// nextConsumer returns the next consumer that can take size bytes, or nil. It goes round-robin
+// within each priority, starting with the highest.
 func (q *Queue) nextConsumer(size int) *Consumer {
 	for from := 0; from < len(q.consumers); {
 		to := from + 1
@@ -68,7 +67,7 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 			to++
 		}
 		equals := q.consumers[from:to]
-		turn := &equals[0].turn // of their own: else what the others do decides who of these is asked
+		turn := &equals[0].turn // one position per priority keeps the rotation fair
 		for range equals {
 			c := equals[*turn%len(equals)]
 			*turn++
@@ -81,7 +80,7 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 	return nil
 }
 
-// Add makes a consumer one of the queue's. It is given nothing before Unblock.
+// Add attaches a consumer to the queue. It receives nothing until Unblock.
 func (q *Queue) Add(c *Consumer) {
 	c.q, c.here = q, true
 	i, _ := slices.BinarySearchFunc(q.consumers, c, func(x, c *Consumer) int {
@@ -96,7 +95,7 @@ func (q *Queue) Add(c *Consumer) {
 	c.update()
 }
 
-// Pause stops the deliveries, or lets them go on. What consumers have they keep.
+// Pause stops or resumes delivery. Messages in flight are not recalled.
 func (q *Queue) Pause(paused bool) {
 	q.paused = paused
 	for _, c := range q.consumers {
@@ -104,7 +103,7 @@ func (q *Queue) Pause(paused bool) {
 	}
 }
 
-// remove takes a consumer from the queue's, and its groups from it.
+// detachConsumer removes a consumer and releases its message groups.
 func (q *Queue) remove(c *Consumer) {
 	is := func(x *Consumer) bool { return x == c }
 	q.consumers = slices.DeleteFunc(q.consumers, is)
@@ -120,15 +119,16 @@ func (q *Queue) remove(c *Consumer) {
 	c.update()
 }
 
-// Unblock tells that a consumer has begun, or that its credit may have room
-// again. It is true if there is a message that it may get now.
+// Unblock starts a consumer, or resumes it when its Credit may have capacity again. It reports
+// whether a message may be available.
 func (q *Queue) Unblock(c *Consumer) bool {
 	c.ready = true
 	c.update()
 	return c.hasCredit && q.Ready()
 }
 
-// elect finds the exclusive consumer. What others have already they may settle.
+// chooseExclusive selects the active exclusive consumer. Other consumers may still acknowledge
+// their in-flight messages.
 func (q *Queue) elect() {
 	var chosen *Consumer
 	if i := slices.IndexFunc(q.consumers, func(c *Consumer) bool { return c.Exclusive }); i >= 0 {
@@ -139,7 +139,7 @@ func (q *Queue) elect() {
 	}
 	q.exclusive = chosen
 	if chosen != nil {
-		clear(q.groups) // nobody else gets messages of them
+		clear(q.groups) // the exclusive consumer takes over all groups
 		q.lookAgain()
 	}
 	for _, c := range q.consumers {

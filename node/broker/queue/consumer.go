@@ -6,54 +6,52 @@ import (
 	"slices"
 )
 
-// ErrUnknown means that a reference names no message that the consumer was
-// given and has not settled.
+// ErrUnknown means that a reference does not match an unacknowledged message of the consumer.
 var ErrUnknown = errors.New("message is not pending on this subscription")
 
-// Credit is what limits a consumer beside its own prefetch: what its connection
-// has room for, and what it may have together with others. Its methods do not
-// block and do not call the queue.
+// Credit limits a consumer in addition to its prefetch, for example by output buffer space or a
+// shared prefetch. Its methods must not block or call the queue.
 type Credit interface {
-	// Reserve sets room aside for a message of size bytes. If it is false the
-	// consumer is blocked until Unblock.
+	// Reserve reserves capacity for a message of size bytes. If it returns false, the consumer is
+	// blocked until Queue.Unblock.
 	Reserve(c *Consumer, size int) bool
-	// Settled tells that n of its messages are not in flight any more; less than
-	// 0 after a rollback, which gives them back.
+	// Settled reports that n messages are no longer in flight. n is negative when a rollback
+	// restores messages.
 	Settled(c *Consumer, n int)
 }
 
-// Options of a consumer.
+// Options configures a Consumer.
 type Options struct {
 	Credit     Credit
-	Prefetch   int  // messages that it may have in flight; see SetPrefetch and Ask
-	AckWindow  int  // messages whose acks may await their commit
-	Cumulative bool // a reference covers all that was delivered before, too
-	Priority   int  // those with a higher one are served first
-	Exclusive  bool // while it is there others get nothing
-	Selective  bool // it looks at messages before it takes them: see Look
+	Prefetch   int  // maximum number of messages in flight
+	AckWindow  int  // maximum number of uncommitted acks
+	Cumulative bool // an ack or nack also covers all earlier deliveries
+	Priority   int  // consumers with higher values are served first
+	Exclusive  bool // the consumer requests exclusive delivery
+	Selective  bool // the consumer has a selector; see SelectorScan
 }
 
-// Consumer is somebody who is given messages of one queue.
+// A Consumer receives messages from one queue.
 type Consumer struct {
 	Options
-	Data any // the caller's
+	Data any // arbitrary value for the caller
 
 	q    *Queue
-	here bool // it is one of the queue's consumers
+	here bool // the consumer is attached to the queue
 
-	// unsettled is what was given, in the order of its tags. A slot without a
-	// message is settled already; there are at most twice as many slots as others,
-	// and 64, so that one old message does not keep the list long.
+	// unsettled lists deliveries in tag order. A slot without a message is already settled. The
+	// list is compacted when it exceeds twice the live slots plus 64, so that one old message
+	// cannot keep it long.
 	unsettled []slot
-	inFlight  int    // slots of messages in flight, at most Prefetch but for what a rollback gave back
-	held      int    // slots of messages that open transactions hold
-	fresh     uint64 // no slot with a lower tag is in flight
-	acking    int    // messages whose ack awaits its commit
-	lastTag   uint64 // tags rise by one
-	asked     bool   // it may be given one message beyond Prefetch
-	ready     bool   // it has begun, and its credit is not used up
-	hasCredit bool   // it can be given a message; the queue counts those
-	turn      int    // whose turn it is among those of its priority, if it is their first
+	inFlight  int    // unacknowledged messages; exceeds Prefetch after a rollback
+	held      int    // number of messages held by open transactions
+	fresh     uint64 // lower bound for the tags of in-flight messages
+	acking    int    // number of messages whose ack is uncommitted
+	lastTag   uint64 // tag of the latest delivery; tags are consecutive
+	asked     bool   // a pull request allows one message beyond Prefetch
+	ready     bool   // started, and not blocked by Credit
+	hasCredit bool   // the consumer can take a message now
+	turn      int    // round-robin position, kept in the first consumer of a priority
 
 	view view
 }
@@ -63,61 +61,58 @@ type slot struct {
 	m   *Message
 }
 
-// Ref names a delivery of a consumer by its tag or, if that is 0, by the id of
-// its message. With both it names nothing if they do not belong together.
+// Ref identifies a delivery by tag or, if Tag is 0, by message ID. If both are set, both must
+// match.
 type Ref struct {
 	Tag uint64
 	ID  string
-	New bool // with ID: only what is in flight, not what a transaction holds
-	// UpTo: whatever is in flight up to Tag, which need not be, or up to ID; and not
-	// before From.
+	New bool // when matching by ID, skip messages that a transaction holds
+	// UpTo selects all in-flight messages from the tag From through Tag or ID. Tag itself does not
+	// have to be in flight.
 	UpTo bool
 	From uint64
 }
 
-// Settlement is a consumer's last word on messages.
+// A Settlement describes an ack or nack. The zero value is an ack outside a transaction.
 type Settlement struct {
-	Requeue bool // they are given back, not acknowledged
-	// Reject says why they are not to be delivered again, with Requeue; "" if they
-	// are, unless the policy says something else.
+	Requeue bool // nack instead of ack
+	// Reject, with Requeue, is the reason for dead-lettering the messages. If it is empty, the
+	// redelivery policy applies.
 	Reject string
 	// Release, with Requeue and outside a transaction, means that this delivery does not count
 	// as failed. Redelivery counts below Failures are raised to it.
 	Release  bool
 	Failures uint32
-	// Tx is the transaction with whose commit it counts, of a number that no other
-	// one of the broker has; 0: it counts now.
+	// Tx is the broker-wide number of the transaction that the settlement belongs to. 0 means that
+	// it takes effect immediately.
 	Tx uint64
 }
 
-// settles says whether a message that is covered is settled in this way. An ack
-// outside of transactions covers what open ones have acknowledged, too: that is
-// gone then, whatever becomes of them.
+// appliesTo reports whether the settlement can be applied to m. An ack outside a transaction also
+// removes messages that an open transaction has acknowledged.
 func (how Settlement) settles(m *Message) bool {
 	return m.state == inFlight || m.state == held && how == Settlement{}
 }
 
-// repeats says that the same was done with a message before, in the same
-// transaction.
+// isRepeat reports whether the same transaction has already settled m in the same way.
 func (how Settlement) repeats(m *Message) bool {
 	return how.Tx != 0 && m.tx == how.Tx && (m.state == heldBack) == how.Requeue
 }
 
-// Has says whether a delivery is not settled for good.
+// Has reports whether a delivery is in flight or held by a transaction.
 func (c *Consumer) Has(tag uint64) bool {
 	i, found := c.search(tag)
 	return found && c.unsettled[i].m != nil
 }
 
-// InFlight says whether a delivery awaits a first word on it: no open transaction
-// holds it.
+// InFlight reports whether a delivery is unacknowledged and not held by a transaction.
 func (c *Consumer) InFlight(tag uint64) bool {
 	i, found := c.search(tag)
 	return found && c.unsettled[i].m != nil && c.unsettled[i].m.state == inFlight
 }
 
-// Unsettled is how many messages the consumer has, those that its open
-// transactions hold included, and when it was given the oldest, Unix milliseconds.
+// Unsettled returns the number of messages that are in flight or held by transactions. since is the
+// delivery time of the oldest one in Unix milliseconds.
 func (c *Consumer) Unsettled() (n int, since int64) {
 	if i := slices.IndexFunc(c.unsettled, func(s slot) bool { return s.m != nil }); i >= 0 {
 		since = c.unsettled[i].m.since
@@ -125,17 +120,18 @@ func (c *Consumer) Unsettled() (n int, since int64) {
 	return c.inFlight + c.held, since
 }
 
-// Delivered is how many messages the consumer was ever given.
+// Delivered returns the total number of deliveries to the consumer.
 func (c *Consumer) Delivered() uint64 { return c.lastTag }
 
-// Slots is the length of the list of deliveries, settled ones among them included.
+// Slots returns the length of the delivery list, including settled slots.
 func (c *Consumer) Slots() int { return len(c.unsettled) }
 
 func (c *Consumer) search(tag uint64) (int, bool) {
 	return slices.BinarySearchFunc(c.unsettled, tag, func(s slot, t uint64) int { return cmp.Compare(s.tag, t) })
 }
 
-// first returns the first slot of a message in flight.
+// firstInFlight returns the index of the first in-flight slot, or the length of the list if there
+// is none.
 func (c *Consumer) first() int {
 	i, _ := c.search(c.fresh)
 	for ; i < len(c.unsettled); i++ {
@@ -148,7 +144,7 @@ func (c *Consumer) first() int {
 	return i
 }
 
-// locate returns the slot that a reference names, -1 if there is none.
+// findSlot returns the index of the slot that ref identifies, or -1.
 func (c *Consumer) locate(ref Ref) int {
 	if ref.Tag != 0 {
 		if i, found := c.search(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
@@ -167,8 +163,7 @@ func (c *Consumer) locate(ref Ref) int {
 	return slices.IndexFunc(c.unsettled, is)
 }
 
-// reach returns which slots a reference covers: those from one on and before
-// another. Error: ErrUnknown.
+// slotRange returns the range [from, to) of the slots that ref covers. Error: ErrUnknown.
 func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
 	if ref.UpTo {
 		i, found := c.search(ref.Tag)
@@ -191,15 +186,15 @@ func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
 	switch {
 	case !c.Cumulative:
 		return i, i + 1, nil
-	case how.Tx != 0: // so that to settle many in one transaction does not take long
+	case how.Tx != 0: // skip settled messages, so that many acks in a transaction stay cheap
 		return min(c.first(), i), i + 1, nil
 	}
 	return 0, i + 1, nil
 }
 
-// settle settles those messages of some slots that can be, and returns them.
-// What a transaction settles frees its place in the prefetch: a consumer may
-// settle more in one than it may have in flight.
+// settleSlots applies a settlement to the eligible messages in [from, to) and returns them.
+// Messages settled in a transaction no longer count toward the prefetch, so a transaction can
+// exceed it.
 func (c *Consumer) settle(from, to int, how Settlement) []*Message {
 	list := make([]*Message, 0, min(to-from, c.inFlight+c.held))
 	flew := 0
@@ -228,8 +223,7 @@ func (c *Consumer) settle(from, to int, how Settlement) []*Message {
 	return list
 }
 
-// landed notes that n messages are not in flight any more, and drops settled
-// slots: those at the front, and all of them when they are more than the others.
+// reduceInFlight subtracts n from the in-flight count and compacts the delivery list.
 func (c *Consumer) landed(n int) {
 	if c.inFlight -= n; n != 0 {
 		c.Credit.Settled(c, n)
@@ -246,7 +240,7 @@ func (c *Consumer) landed(n int) {
 	}
 }
 
-// drop forgets a message that the consumer, or a transaction of it, has.
+// removeDelivery removes an in-flight or held message from the consumer's delivery list.
 func (c *Consumer) drop(m *Message) {
 	i, found := c.search(m.tag)
 	if !found || c.unsettled[i].m != m {
@@ -261,7 +255,7 @@ func (c *Consumer) drop(m *Message) {
 	}
 }
 
-// delivered notes a delivery, at a time in Unix milliseconds.
+// addDelivery records a delivery at the time now, in Unix milliseconds.
 func (c *Consumer) delivered(m *Message, now int64) {
 	c.asked = c.asked && c.inFlight < c.Prefetch
 	c.lastTag++
@@ -272,7 +266,7 @@ func (c *Consumer) delivered(m *Message, now int64) {
 	c.update()
 }
 
-// update brings hasCredit, and the queue's count of it, up to date.
+// updateCredit recomputes c.hasCredit and the queue's withCredit count.
 func (c *Consumer) update() {
 	has := c.here && !c.q.paused && (c.q.exclusive == nil || c.q.exclusive == c) && c.ready && c.room() > 0 && c.acking < c.AckWindow
 	if has == c.hasCredit {
@@ -288,7 +282,7 @@ func (c *Consumer) update() {
 	}
 }
 
-// room is how many more messages it may be given.
+// freePrefetch returns the number of further messages that the consumer may receive.
 func (c *Consumer) room() int {
 	n := max(c.Prefetch-c.inFlight, 0)
 	if c.asked {
@@ -297,21 +291,21 @@ func (c *Consumer) room() int {
 	return n
 }
 
-// SetPrefetch changes how many messages a consumer may have in flight. What it has
-// above that it keeps.
+// SetPrefetch sets a consumer's limit on in-flight messages. Messages above the new limit are not
+// recalled.
 func (q *Queue) SetPrefetch(c *Consumer, n int) {
 	c.Prefetch = n
 	c.update()
 }
 
-// Ask lets a consumer have one message, however many it has in flight. To ask again
-// before that was given changes nothing.
+// Pull lets a consumer receive one message regardless of its prefetch. Repeated calls before the
+// delivery have no further effect.
 func (q *Queue) Ask(c *Consumer) {
 	c.asked = true
 	c.update()
 }
 
-// Unask undoes Ask. It is false if the message was given.
+// CancelPull cancels Pull. It returns false if the message was already delivered.
 func (q *Queue) Unask(c *Consumer) (asked bool) {
 	asked, c.asked = c.asked, false
 	c.update()

@@ -6,37 +6,37 @@ import (
 	"baton/store/record"
 )
 
-// stepMax bounds how many messages one Work delivers or reads.
+// stepMax is the maximum number of deliveries or reads in one Work.
 const stepMax = 64
 
-// Work is what the queue wants done next: one of its fields is set.
+// Work is the next task for the caller of [Queue.Next]. At most one field is set.
 type Work struct {
-	Deliveries []Delivery // hand them over
-	Reads      []Read     // read them, and answer with Loaded or Gone
-	Scan       Scan       // if Limit is not 0: read the index and answer with Scanned
-	Look       *Look      // let a consumer look, and call Claim
+	Deliveries []Delivery // messages to pass to consumers
+	Reads      []Read     // messages to read; answer with Loaded or Gone
+	Scan       Scan       // index range to read if Limit > 0; answer with Scanned
+	Look       *Look      // selector to evaluate; answer with Claim
 }
 
-// Idle says that there is nothing to do.
+// Idle reports whether there is nothing to do.
 func (w *Work) Idle() bool {
 	return len(w.Deliveries) == 0 && len(w.Reads) == 0 && w.Scan.Limit == 0 && w.Look == nil
 }
 
-// Delivery is a message for a consumer.
+// A Delivery is a message that was assigned to a consumer.
 type Delivery struct {
 	Consumer     *Consumer
 	Tag          uint64
-	Content      *record.Message // not to be changed
-	Position     record.Position // of its record; 0 in a queue in memory
-	Size         int             // what was reserved for it
-	Redeliveries uint32          // how often it came back and that counted
-	Again        bool            // it was delivered before
-	Inherited    bool            // an earlier leader had it, and may have delivered it
-	First        bool            // the first of its group for this consumer
+	Content      *record.Message // must not be modified
+	Position     record.Position // log position; 0 in an in-memory queue
+	Size         int             // bytes reserved from the consumer's Credit
+	Redeliveries uint32          // number of failed deliveries
+	Again        bool            // the message was delivered before
+	Inherited    bool            // an earlier leader may have delivered the message
+	First        bool            // first message of its group for this consumer
 }
 
-// Read asks for the content of a message. The other fields are copies, for use
-// without the lock of the queue.
+// A Read requests the content of a message. Priority and Entry are copies that may be used without
+// the queue's lock.
 type Read struct {
 	Message  *Message
 	Priority uint8
@@ -45,13 +45,13 @@ type Read struct {
 
 func readOf(m *Message) Read { return Read{m, m.Priority, m.Entry} }
 
-// Ready says whether Next may have something to do, which a change of the queue
-// has made possible. Once Next was idle there is nothing before the next change.
+// Ready reports whether Next may have work. After Next returns idle, only a change to the queue can
+// create more work.
 func (q *Queue) Ready() bool {
 	return q.withCredit > 0 && q.hasWork() || len(q.selective) > 0 && q.nextLooking() != nil
 }
 
-// hasWork says whether there is a message to be delivered.
+// hasWork reports whether any level has an undelivered message.
 func (q *Queue) hasWork() bool {
 	for _, l := range q.levels {
 		if l.hasWork() {
@@ -61,12 +61,12 @@ func (q *Queue) hasWork() bool {
 	return false
 }
 
-// Next says in w what to do next, at a time in Unix milliseconds. Do that, and
-// call it again, until it is idle. What w had is forgotten, its memory used again.
+// Next overwrites w with the next task, reusing its memory. now is in Unix milliseconds. The caller
+// performs the task and calls Next again until w is idle.
 func (q *Queue) Next(now int64, w *Work) {
 	clear(w.Deliveries)
 	*w = Work{Deliveries: w.Deliveries[:0]}
-	if q.looked = !q.looked; q.looked { // in turns, so that neither waits for the other's end
+	if q.looked = !q.looked; q.looked { // alternate, so that neither kind of consumer starves
 		if c := q.nextLooking(); c != nil {
 			w.Look = q.look(c)
 			return
@@ -80,9 +80,9 @@ func (q *Queue) Next(now int64, w *Work) {
 	}
 }
 
-// assign takes messages from the front and gives them to consumers. Those of a
-// group whose consumer is busy it passes over. It stops at a level whose next
-// messages are in the index alone: none of a lower level may overtake them.
+// assignMessages assigns messages from the head of the queue to consumers. It skips messages whose
+// group's consumer is busy. It stops at a level that needs an index scan, so that lower priorities
+// cannot overtake.
 func (q *Queue) assign(now int64, w *Work) {
 	for _, l := range q.levels {
 		for passed := 0; l.hasWork(); {
@@ -91,7 +91,7 @@ func (q *Queue) assign(now int64, w *Work) {
 			}
 			if passed == l.inOrder() {
 				if l.next > l.last || passed >= q.cfg.Window {
-					break // all of the window wait for the consumers of their groups
+					break // every message in the window waits for its group's consumer
 				}
 				if len(w.Deliveries) == 0 {
 					w.Scan = l.scan(l.next, min(max(q.recent.count(now), passed, scanMin), q.cfg.Window-passed))
@@ -128,8 +128,8 @@ func (q *Queue) assign(now int64, w *Work) {
 	}
 }
 
-// deliver notes that a consumer gets a message, which waits no more. content is
-// given if the queue does not have it.
+// recordDelivery marks m as delivered to c. m must not be in the waiting list. content is used if
+// the queue has not cached it.
 func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first bool, now int64) Delivery {
 	if kept := q.release(m); kept != nil {
 		content = kept
@@ -144,14 +144,14 @@ func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first 
 		Again: again, Inherited: inherited, First: first}
 }
 
-// A queue reads as far ahead in the index as it has delivered lately, up to its window:
-// ten thousand that each deliver now and then shall not hold a window each.
+// A queue reads ahead by as many entries as it has recently delivered, up to its window. This keeps
+// the memory of many slow queues small.
 const (
-	scanMin = 4   // messages
-	lately  = 128 // milliseconds, up to twice as many
+	scanMin = 4   // minimum number of entries per index scan
+	lately  = 128 // length of a rate period in milliseconds
 )
 
-// recent counts what happened in this period of lately and the one before.
+// rateCounter counts events in the current and the previous ratePeriod.
 type recent struct {
 	period       int64
 	this, before int
@@ -173,8 +173,8 @@ func (r *recent) count(now int64) int {
 	return r.this + r.before
 }
 
-// unread returns the messages from the i-th on whose contents have to be read,
-// as many as may be kept and delivered at once.
+// pendingReads returns the reads for the uncached messages starting at index i. The cache size and
+// the consumers' free prefetch limit their number.
 func (q *Queue) unread(l *level, i int) []Read {
 	room := 0
 	for _, c := range q.consumers {
@@ -192,23 +192,23 @@ func (q *Queue) unread(l *level, i int) []Read {
 	return list
 }
 
-// Loaded answers a Read with the content, which the queue keeps. It is false if
-// no more of the Work's need to be read for now.
+// Loaded completes a Read and caches the content. It returns false if the cache is full and the
+// remaining reads should be skipped.
 func (q *Queue) Loaded(r Read, content *record.Message) bool {
 	m := r.Message
 	if m.state != waiting || m.content != nil {
-		return true // taken meanwhile
+		return true // the message was taken or loaded during the read
 	}
 	m.learn(content)
-	q.keep(m, content) // the first must be kept, or it could never be delivered
+	q.keep(m, content) // cache it even if the cache is full, or it could never be delivered
 	return q.hasRoom(m.Size)
 }
 
-// Gone answers a Read whose message is not in the index any more: an ack that
-// was in doubt has been committed.
+// Gone completes a Read for a message that is no longer in the index, because an in-doubt ack has
+// committed.
 func (q *Queue) Gone(r Read) { q.Acked(r.Priority, []record.Sequence{r.Sequence}) }
 
-// Due is when Tick has something to do, the zero time if never.
+// Due returns the time at which to call Tick, or the zero time if no redelivery is delayed.
 func (q *Queue) Due() time.Time {
 	if len(q.deferred) == 0 {
 		return time.Time{}

@@ -1,44 +1,43 @@
-// Package queue decides which message of one queue goes to which consumer, and
-// what becomes of a message that comes back. It is to the broker what
-// repl/progress is to replication: a state machine without goroutine, lock,
-// clock, log or socket. The caller serialises the calls, passes the time, reads
-// index and log, and talks to clients and to the replicated log.
+// Package queue assigns the messages of one queue to consumers and decides on redelivery and
+// dead-lettering. It is a state machine without goroutines, locks, clock or I/O. The caller
+// serializes the calls, supplies the time, reads the index and the log, and communicates with
+// clients.
 //
-// # In and out
+// # Inputs and outputs
 //
-// In: a message is in the index (Enqueued), gone (Acked), or elsewhere in the
-// log (Moved); a consumer came (Add), has room again (Unblock), settled (Ack,
-// Hold, Requeue), or left (Remove); time has passed (Tick).
+// The caller reports index changes with [Queue.Enqueued], [Queue.Acked] and [Queue.Moved]. It
+// reports consumer events with [Queue.Add], [Queue.Unblock], [Queue.Settle] and [Queue.Remove].
+// [Queue.Due] returns the time at which to call [Queue.Tick].
 //
-// Out: Next says what to deliver to whom and what has to be read before more can
-// be said; TakeDead what is to leave the queue, and why; TakeCounts whose
-// redeliveries are to be written down; Due when to call Tick.
+// [Queue.Next] returns the next deliveries or reads. [Queue.TakeDead] returns the messages to
+// dead-letter. [Queue.TakeCounts] returns the redelivery counts to store.
 //
-// # A message's way
+// # Message states
 //
-//	index --Scanned--> waiting --Next--> in flight --Ack--> acking --Acked--> gone
-//	                    ^  ^               |  |  ^            |
-//	                    |  +---- Requeue --+  |  +-- Restore  |
-//	                    |  |                  +--Hold--> held +
-//	                    |  +--- Tick --- deferred             |
-//	                    +--------------- AckRefused ----------+
+//	index     --Scanned-------------> waiting
+//	waiting   --Next----------------> in flight
+//	in flight --Settle (ack)--------> acking
+//	in flight --Settle (nack)-------> waiting, or deferred until Tick
+//	in flight --Settle (in a tx)----> held
+//	held      --AckHeld-------------> acking
+//	held      --Restore-------------> in flight or waiting
+//	acking    --AckRefused----------> waiting
+//	acking    --Acked---------------> gone
 //
-// From anywhere but acking a message may become dead: it is expired, came back
-// too often, or was rejected. It leaves when the caller says Acked.
+// A message becomes dead if it expires, exceeds the redelivery limit or is rejected. It stays dead
+// until Acked removes it.
 //
 // # Order
 //
-// The messages of each priority are a level of their own, in the order of their
-// sequences. A message goes before all of lower levels that were not delivered
-// yet, whether they are in memory or in the index alone. What comes back goes to
-// its old place.
+// Each priority is a separate level, ordered by sequence. A message is delivered before all
+// undelivered messages of lower priority, even if it has not been read from the index yet. A
+// requeued message returns to its original position.
 //
-// # Who gets a message
+// # Choice of consumer
 //
-// If there are exclusive consumers, the first of them alone; then those of the
-// highest priority; then in turn. A group of messages stays with the consumer
-// that got its first one until that leaves or the group ends: what waits for a
-// busy one is passed over, within the window. A consumer with a selector does
-// not wait until its messages come into the window: it walks along the queue by
-// itself, sees each message once, and takes what it wants out of turn.
+// If there are exclusive consumers, only the first one receives messages. Otherwise the consumers
+// with the highest priority take turns. A message group stays with the consumer of its first
+// message until that consumer leaves or the group ends. Messages for a busy group are skipped,
+// within the window. A consumer with a selector scans the queue independently of the window and
+// examines each message once.
 package queue

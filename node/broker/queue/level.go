@@ -8,33 +8,32 @@ import (
 	"baton/store/record"
 )
 
-// level is the messages of one priority. Of those that are in the index it has
-// in memory the next ones to be delivered, and all that do not wait any more and are not gone.
+// A level holds the messages of one priority. It keeps in memory the next messages to deliver, and
+// all live messages that are not waiting.
 //
-// Each live message before next is in exactly one of waiting and notWaiting. One that
-// were in neither would not be delivered while this leadership lasts; one in
-// both would be delivered twice.
+// Each live message before next is in exactly one of waiting and notWaiting. A message in neither
+// would not be delivered by this leader. A message in both would be delivered twice.
 type level struct {
 	priority uint8
 
-	// waiting is sorted by sequence. What came back may be behind next: its order
-	// among those that are in the index alone is kept, so it waits for them.
+	// waiting is sorted by sequence. It may contain requeued messages at or after next. They are
+	// delivered only after the earlier messages have been read from the index.
 	waiting    []*Message
 	notWaiting map[record.Sequence]*Message
-	next       record.Sequence // of the first that only the index has
-	last       record.Sequence // the newest in the index, 0 if there was never one
-	// inherited is the newest that was there when the queue was loaded. If it is too low, a
-	// consumer may get a message twice and not be told.
+	next       record.Sequence // first sequence not yet read from the index
+	last       record.Sequence // highest sequence in the index; 0 if there never was one
+	// inherited is the highest sequence that existed when the queue was loaded. If it were too low,
+	// a consumer could receive a duplicate without the redelivered flag.
 	inherited record.Sequence
 
-	// removed collects what is acked behind next while the index is read, whose
-	// answer may still have it. nil: it is not read.
+	// removed collects the sequences at or after next that are acked during an index scan, because
+	// the scan may still return them. It is nil if no scan is running.
 	removed map[record.Sequence]struct{}
 }
 
 func bySequence(m *Message, s record.Sequence) int { return cmp.Compare(m.Sequence, s) }
 
-// search returns the place of a sequence among those that wait.
+// searchWaiting returns the position of a sequence in l.waiting, and whether it is present.
 func (l *level) search(s record.Sequence) (int, bool) {
 	if n := len(l.waiting); n == 0 || l.waiting[n-1].Sequence < s {
 		return n, false
@@ -42,22 +41,21 @@ func (l *level) search(s record.Sequence) (int, bool) {
 	return slices.BinarySearchFunc(l.waiting, s, bySequence)
 }
 
-// inOrder is how many of those that wait come before all that only the index has.
+// inOrder returns the number of waiting messages that precede all unread index entries.
 func (l *level) inOrder() int {
 	i, _ := l.search(l.next)
 	return i
 }
 
-// hasWork says whether there is a message to deliver.
+// hasWork reports whether the level has an undelivered message.
 func (l *level) hasWork() bool { return len(l.waiting) > 0 || l.next <= l.last }
 
-// hasSince says whether there may be one from a sequence on.
+// hasSince reports whether there may be an undelivered message at or after sequence s.
 func (l *level) hasSince(s record.Sequence) bool {
 	n := len(l.waiting)
 	return l.next <= l.last || n > 0 && l.waiting[n-1].Sequence >= s
 }
 
-// remove removes the i-th of those that wait from among them.
 func (l *level) remove(i int) {
 	if i > 0 {
 		l.waiting = slices.Delete(l.waiting, i, i+1)
@@ -69,8 +67,8 @@ func (l *level) remove(i int) {
 	}
 }
 
-// current returns the message as the level has it: one that was read from the
-// index may be in memory by now. It is nil if it does not wait any more.
+// resolveCandidate returns the level's own Message for m, which may have been loaded since m was
+// scanned. It returns nil if the message is no longer waiting.
 func (l *level) current(m *Message) *Message {
 	if l.notWaiting[m.Sequence] != nil {
 		return nil
@@ -84,7 +82,7 @@ func (l *level) current(m *Message) *Message {
 	return m
 }
 
-// find returns a message that is in memory, nil if only the index has it.
+// findMessage returns the message with sequence s, or nil if it is not in memory.
 func (l *level) find(s record.Sequence) *Message {
 	if m := l.notWaiting[s]; m != nil {
 		return m
@@ -95,7 +93,7 @@ func (l *level) find(s record.Sequence) *Message {
 	return nil
 }
 
-// merge puts messages among those that wait.
+// insertWaiting inserts messages into l.waiting in sequence order.
 func (l *level) merge(list []*Message) {
 	if len(list) == 1 {
 		i, _ := l.search(list[0].Sequence)
@@ -109,24 +107,24 @@ func (l *level) merge(list []*Message) {
 	}
 }
 
-// Scan asks for the live messages of a level in the index, from a sequence on, in
-// rising order, and fewer than Limit only if there are no more.
+// A Scan requests up to Limit live index entries of one level, in ascending order from the sequence
+// From. A shorter result means that there are no more.
 type Scan struct {
 	Priority uint8
 	From     record.Sequence
 	Limit    int
 
 	level *level
-	last  record.Sequence // the newest that the answer must have
+	last  record.Sequence // highest sequence known when the scan started
 }
 
-// scan begins to read the level from a sequence on.
+// beginScan starts an index scan at the sequence from.
 func (l *level) scan(from record.Sequence, limit int) Scan {
 	l.removed = map[record.Sequence]struct{}{}
 	return Scan{Priority: l.priority, From: from, Limit: limit, level: l, last: l.last}
 }
 
-// Scanned answers the Scan of a Work.
+// Scanned completes the Scan of a Work with the entries found.
 func (q *Queue) Scanned(s Scan, found []Entry) {
 	l := s.level
 	removed := l.removed
@@ -149,7 +147,7 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 	}
 }
 
-// track adds a message to those that do not wait.
+// addTracked adds m to l.notWaiting.
 func (l *level) track(m *Message) {
 	if l.notWaiting == nil {
 		l.notWaiting = map[record.Sequence]*Message{}
@@ -157,7 +155,8 @@ func (l *level) track(m *Message) {
 	l.notWaiting[m.Sequence] = m
 }
 
-// untrack undoes track. A map never shrinks, so an empty one goes.
+// removeTracked removes m from l.notWaiting. It frees the map when it is empty, because maps never
+// shrink.
 func (l *level) untrack(m *Message) {
 	if delete(l.notWaiting, m.Sequence); len(l.notWaiting) == 0 {
 		l.notWaiting = nil

@@ -12,33 +12,31 @@ import (
 	"baton/store/record"
 )
 
-// Budget bounds a number of bytes that several queues have together.
+// A Budget is a byte limit that several queues share.
 type Budget struct {
 	Max  int64
 	used atomic.Int64
 }
 
-// Used is how many bytes are in use.
+// Used returns the number of bytes in use.
 func (b *Budget) Used() int64 { return b.used.Load() }
 
-// crowded says that a queue in memory with so many bytes hoards too much. It may
-// have as much as is left of the first half, so that the more there is the less
-// each may have, and there is always some for another one. The second half is
-// for the newest message of each: it fits however large it is and whatever
-// others hoard.
+// exceedsShare reports whether an in-memory queue of this size exceeds its share. The share is the
+// unused part of the first half of the budget, so it shrinks as total usage grows. The second half
+// is kept for the newest message of each queue.
 func (b *Budget) crowded(bytes int) bool { return int64(bytes) > b.Max/2-b.Used() }
 
-// Memory makes a queue one whose messages are not in the log: those of a
-// temporary destination, or of one subscriber of a topic.
+// Memory configures an in-memory queue, whose messages are not in the log. Temporary queues and
+// non-durable topic subscribers use such queues.
 type Memory struct {
-	Budget *Budget // of all such queues
+	Budget *Budget // shared by all in-memory queues
 	// ReleaseDelivered frees a message at delivery instead of at its
 	// acknowledgement. The queue cannot redeliver such a message.
 	ReleaseDelivered bool
 }
 
-// Limit bounds the backlog of a queue in memory. The queue's share of the
-// Budget bounds it as well.
+// Limit bounds the backlog of an in-memory queue. The queue's share of the Budget bounds it as
+// well.
 type Limit struct {
 	Action   policy.Action // behaviour of Put when the backlog is full
 	Messages int           // undelivered messages beyond the consumers' free prefetch
@@ -47,22 +45,21 @@ type Limit struct {
 // Unlimited is the Limit.Messages of a backlog that only the Budget bounds.
 const Unlimited = math.MaxInt
 
-// Demand is the room that a sender requests in a queue in memory.
+// Demand is the room that a sender requests in an in-memory queue.
 type Demand struct {
 	Messages, Bytes int
-	Limit           int // see Limit.Messages
+	Limit           int // backlog limit, as in Limit.Messages
 }
 
-// Payload is a message in memory, which is there once for all queues that hold
-// it.
+// A Payload is a message that several in-memory queues share. It is charged to the Budget once.
 type Payload struct {
-	Content *record.Message // which must not change any more
-	Size    int             // what it counts, bytes
+	Content *record.Message // must not be modified
+	Size    int             // bytes charged to the Budget
 	users   atomic.Int32
 }
 
-// Fits reports whether a queue in memory has room for d. A demand that exceeds
-// a limit by itself fits into an empty queue, because waiting would not help.
+// Fits reports whether an in-memory queue has room for d. A demand that exceeds a limit by itself
+// fits into an empty queue, because waiting would not help.
 func (q *Queue) Fits(d Demand) bool {
 	if n := q.undelivered() + q.reserved.messages; n > 0 && n+d.Messages-q.freePrefetch() > d.Limit {
 		return false
@@ -91,7 +88,7 @@ func (q *Queue) Unreserve(messages, bytes int) {
 	q.reserved.bytes -= bytes
 }
 
-// undelivered is the number of messages that wait for delivery.
+// countUndelivered returns the number of messages that wait for delivery.
 func (q *Queue) undelivered() (n int) {
 	for _, l := range q.levels {
 		n += len(l.waiting)
@@ -99,7 +96,7 @@ func (q *Queue) undelivered() (n int) {
 	return n
 }
 
-// freePrefetch is the number of further messages that the consumers can accept.
+// freePrefetch returns the number of further messages that the consumers can accept.
 func (q *Queue) freePrefetch() (n int) {
 	for _, c := range q.consumers {
 		n += c.room()
@@ -161,16 +158,15 @@ func (q *Queue) overLimit(limit int) bool {
 	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.crowded(q.used))
 }
 
-// excludes reports whether the newest message would not fit even by itself.
+// exceedsAlone reports whether the newest message would not fit even by itself.
 func (q *Queue) excludes(newest *Message, limit int) bool {
 	b := q.cfg.Memory.Budget
 	return 1-q.freePrefetch() > limit || b.Used()-int64(newest.Size) >= b.Max
 }
 
-// shed drops the oldest messages of the lowest priority until the backlog is
-// within its limits. It drops the newest message last. A wildcard subscriber
-// can hold messages of topics whose policy forbids dropping. If only those are
-// first in line, shed drops the newest message instead.
+// trimBacklog drops the oldest messages of the lowest priority until the backlog is within its
+// limits. It drops the newest message last. A wildcard subscriber can hold messages of topics whose
+// policy forbids dropping. If only those are at the head, it drops the newest message instead.
 func (q *Queue) shed(newest *Message, limit int) {
 	for q.overLimit(limit) {
 		if !q.dropOldest(newest) {
@@ -197,14 +193,15 @@ func (q *Queue) dropOldest(keep *Message) bool {
 	return false
 }
 
-// lose drops a message of a queue in memory that waits no more.
+// dropMessage drops a message from an in-memory queue and records the reason. m must not be in the
+// waiting list.
 func (q *Queue) lose(m *Message, why string) {
 	m.state = gone
 	q.free(m)
 	q.lost = append(q.lost, why)
 }
 
-// free releases the memory of a message of a queue in memory. It is idempotent.
+// freePayload releases the memory of a message in an in-memory queue. It is idempotent.
 func (q *Queue) free(m *Message) {
 	if m.payload == nil {
 		return
@@ -216,14 +213,14 @@ func (q *Queue) free(m *Message) {
 	m.payload, m.content = nil, nil
 }
 
-// TakeLost returns why messages of a queue in memory were dropped, a reason each.
+// TakeLost returns one reason for each message dropped from an in-memory queue since the last call.
 func (q *Queue) TakeLost() []string {
 	lost := q.lost
 	q.lost = nil
 	return lost
 }
 
-// Done removes messages of a queue in memory whose ack is done.
+// Done removes acknowledged messages from an in-memory queue.
 func (q *Queue) Done(list []*Message) {
 	for _, m := range q.Acking(list) {
 		q.forget(m)
@@ -231,14 +228,14 @@ func (q *Queue) Done(list []*Message) {
 	}
 }
 
-// Held is a message of a queue in memory.
+// MemoryMessage is a message of an in-memory queue, with its content.
 type Held struct {
 	Entry
 	Content *record.Message
 }
 
-// InMemory returns the messages of a queue in memory in the order of delivery, whoever has
-// them.
+// InMemory returns the messages of an in-memory queue in delivery order, including unacknowledged
+// ones.
 func (q *Queue) InMemory() (all []Held) {
 	for _, l := range q.levels {
 		n := len(all)
@@ -250,7 +247,7 @@ func (q *Queue) InMemory() (all []Held) {
 	return all
 }
 
-// Discard drops all messages of a queue in memory, for its end.
+// Discard drops all messages of an in-memory queue that is being deleted.
 func (q *Queue) Discard() {
 	for _, l := range q.levels {
 		for _, m := range l.waiting {

@@ -8,57 +8,56 @@ import (
 	"baton/store/record"
 )
 
-// state of a message in memory.
+// state is the delivery state of a message.
 type state uint8
 
 const (
-	waiting        state = iota // to be delivered
-	inFlight                    // with a consumer, which has not settled it
-	held                        // acknowledged in a transaction that is open
-	heldBack                    // given back in one
-	prepared                    // acknowledged in one that is prepared: only its end changes that
-	acking                      // its ack is on its way to the log
-	deferred                    // came back, and is delivered again at a time
-	dead                        // on its way out of the queue
-	gone                        // by an ack, or a removal
-	ackedElsewhere              // by somebody else's ack while a transaction held it
+	waiting        state = iota // ready for delivery
+	inFlight                    // delivered and unacknowledged
+	held                        // acknowledged in an open transaction
+	heldBack                    // nacked in an open transaction
+	prepared                    // acknowledged in a prepared XA transaction
+	acking                      // the ack is proposed but not yet applied
+	deferred                    // waiting for a delayed redelivery
+	dead                        // expired, rejected or withdrawn; removal is pending
+	gone                        // removed from the queue
+	ackedElsewhere              // removed by another ack while a transaction held it
 )
 
-// Entry is a message as the index has it.
+// Entry is the index entry of a message.
 type Entry struct {
 	Sequence     record.Sequence
-	Position     record.Position // of its record in the log
-	Size         int             // of that record, bytes
-	Timestamp    int64           // Unix milliseconds
-	Deadline     int64           // Unix milliseconds; 0: it does not expire
-	Redeliveries uint32          // how often it came back and that counted
+	Position     record.Position // log position of the message's record
+	Size         int             // size of the record in bytes
+	Timestamp    int64           // send time in Unix milliseconds
+	Deadline     int64           // expiry in Unix milliseconds; 0 means never
+	Redeliveries uint32          // number of failed deliveries
 }
 
-// Message is a message that is in memory: one that waits within the window, or
-// one that was taken and is not gone. Its fields are for reading, and guarded by
-// whatever serialises the calls of the queue.
+// A Message is a message that the queue tracks in memory. Callers may read its fields while holding
+// the lock that serializes calls to the queue.
 type Message struct {
 	Entry
 	Priority uint8
-	ID       string // known once its content was
+	ID       string // set once the content has been read
 
 	level     *level
 	state     state
-	delivered bool            // some consumer had it, now or before
-	counts    bool            // Redeliveries is to be written down
-	until     time.Time       // while deferred
-	content   *record.Message // nil: it has to be read
-	consumer  *Consumer       // while in flight, held or acking
-	tag       uint64          // of that delivery
-	since     int64           // when that was, Unix milliseconds
-	tx        uint64          // the transaction that holds it
-	payload   *Payload        // of a queue in memory; nil after free
-	droppable bool            // its topic's policy is policy.DropOldest
+	delivered bool            // the message was delivered at least once
+	counts    bool            // Redeliveries must be stored in the log
+	until     time.Time       // redelivery time of a deferred message
+	content   *record.Message // nil until read from the log
+	consumer  *Consumer       // set while in flight, held or acking
+	tag       uint64          // tag of the current delivery
+	since     int64           // time of the current delivery in Unix milliseconds
+	tx        uint64          // number of the transaction that holds the message
+	payload   *Payload        // set in an in-memory queue until the message is freed
+	droppable bool            // the topic's policy is policy.DropOldest
 
-	// What its content says of groups, once that was read.
+	// Message group data, valid once known is true.
 	known bool
-	group int32 // from 1; 0: none
-	last  bool  // of its group
+	group int32 // group bucket, starting at 1; 0 means no group
+	last  bool  // the message closes its group
 }
 
 func newMessage(l *level, e Entry) *Message {
@@ -71,21 +70,21 @@ func (m *Message) Delivered() (again, inherited bool) {
 	return m.delivered, m.Sequence <= m.level.inherited
 }
 
-// Headers of message groups; the names are JMS's.
+// JMS headers for message groups.
 const (
 	headerGroup         = "JMSXGroupID"
 	headerGroupSequence = "JMSXGroupSeq"
 )
 
-// groupBuckets bounds what a queue remembers of groups: groups whose names fall
-// into one bucket go to one consumer together.
+// groupBuckets limits the memory used for message groups. Groups that hash to the same bucket share
+// a consumer.
 const groupBuckets = 8192
 
-// groupSeed makes the buckets of this process; they are not stored.
+// groupSeed seeds the group hash. Buckets are not stored, so it may differ between processes.
 var groupSeed = maphash.MakeSeed()
 
-// Group is the bucket of a message's group, from 1; 0 if it has none. last says
-// that the group ends with it.
+// Group returns the hash bucket of a message's group, starting at 1, or 0 if it has no group. last
+// is true if the message closes the group.
 func Group(m *record.Message) (bucket int32, last bool) {
 	for i := range m.Headers {
 		switch h := &m.Headers[i]; h.Name {
@@ -100,7 +99,7 @@ func Group(m *record.Message) (bucket int32, last bool) {
 	return bucket, last
 }
 
-// learn takes from a message's content what the choice of a consumer needs.
+// readHeaders records the ID and the message group from a message's content.
 func (m *Message) learn(content *record.Message) {
 	if !m.known {
 		m.known, m.ID = true, content.ID

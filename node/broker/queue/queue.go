@@ -8,54 +8,54 @@ import (
 	"baton/store/record"
 )
 
-// Config is what a queue is told when it is made.
+// Config configures a Queue.
 type Config struct {
 	Policy *policy.Policy
-	// DeadLetters says that it is the dead-letter queue of its policy: nothing
-	// leaves it but by an ack or an expiry.
+	// DeadLetters is true if the queue is its own dead-letter queue. Messages then leave it only by
+	// acknowledgement or expiry.
 	DeadLetters bool
-	Window      int     // messages of one level that are read ahead, at most
-	Cache       *Budget // of contents that wait for delivery, of all queues
-	CacheMax    int64   // the same of this queue, bytes
-	Memory      *Memory // nil: its messages are in the log
+	Window      int     // maximum index entries read ahead per priority level
+	Cache       *Budget // budget for cached contents, shared by all queues
+	CacheMax    int64   // maximum bytes of cached contents in this queue
+	Memory      *Memory // nil for a persistent queue
 }
 
-// Queue is the memory of one queue. The zero value is not ready: see New.
+// A Queue holds the in-memory state of one queue. Create it with [New].
 type Queue struct {
 	cfg    Config
-	levels []*level // the highest priority first
+	levels []*level // sorted by descending priority
 
-	consumers  []*Consumer // those of higher priority first, of one priority in the order of their coming
-	selective  []*Consumer // those with selectors
-	exclusive  *Consumer   // who alone is given messages, or nil
+	consumers  []*Consumer // sorted by descending priority, then by arrival
+	selective  []*Consumer // consumers that have a selector
+	exclusive  *Consumer   // the active exclusive consumer, or nil
 	groups     map[int32]*Consumer
 	lookTurn   int
-	looked     bool // the last step was a Look
-	withCredit int  // consumers without selectors that can take a message
-	paused     bool // nothing is delivered
+	looked     bool // alternates selector scans with ordinary assignment
+	withCredit int  // number of consumers without selectors that can take a message
+	paused     bool // delivery is paused
 
-	deferred  []*Message // by until
-	deadline  int64      // see TakeDeadline
-	deadCount int        // messages that are dead and not gone
-	dead      []Dead     // of them those that TakeDead has not returned
-	counts    []*Message // whose redeliveries TakeCounts has not returned
+	deferred  []*Message // delayed redeliveries, sorted by Message.until
+	deadline  int64      // value for the next TakeDeadline
+	deadCount int        // number of dead messages that are not yet removed
+	dead      []Dead     // dead messages that TakeDead has not returned
+	counts    []*Message // messages that TakeCounts has not returned
 
-	lost       []string                      // why messages of a queue in memory were dropped, see TakeLost
-	used       int                           // bytes of a queue in memory
-	reserved   struct{ messages, bytes int } // by senders, in a queue in memory
+	lost       []string                      // drop reasons that TakeLost has not returned
+	used       int                           // bytes held by an in-memory queue
+	reserved   struct{ messages, bytes int } // room that senders reserved in an in-memory queue
 	overflowed bool                          // the backlog was full under policy.Disconnect; see Put
 
-	cached int64  // bytes of contents
-	recent recent // deliveries; if it is wrong that costs time or memory, no more
+	cached int64  // bytes of cached contents
+	recent recent // recent delivery rate; only tunes read-ahead
 
-	Redelivered uint64 // how often messages came back and that counted, since it was made
+	Redelivered uint64 // total number of failed deliveries
 }
 
-// New returns a queue of which nothing is known yet: see Load.
+// New returns an empty queue. Use [Queue.Load] to add existing messages.
 func New(cfg Config) *Queue { return &Queue{cfg: cfg} }
 
-// Load tells at the beginning what the index has of a priority: the first live
-// sequence, if there is any message, and the next that will be given.
+// Load initializes a priority level from the index. first is the first live sequence and is ignored
+// if the level is empty. next is the next sequence to be assigned.
 func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 	l := q.level(priority, max(next, 1))
 	if !empty {
@@ -63,7 +63,7 @@ func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
 	}
 }
 
-// level returns the level of a priority. One that is new begins at a sequence.
+// ensureLevel returns the level for a priority. A new level starts at the sequence next.
 func (q *Queue) level(priority uint8, next record.Sequence) *level {
 	i := 0
 	for ; i < len(q.levels) && q.levels[i].priority >= priority; i++ {
@@ -85,27 +85,26 @@ func (q *Queue) find(priority uint8) *level {
 	return nil
 }
 
-// Enqueued tells that a message is in the index. The queue may keep a copy of
-// its content. If content is nil the queue reads
-// everything from the index when its turn comes.
+// Enqueued reports that a message is in the index. The queue may cache a copy of content. If
+// content is nil, the message is read later.
 func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	l := q.level(priority, e.Sequence)
 	if e.Sequence <= l.last {
-		return // the index had it already when the queue was loaded
+		return // Load has already covered this message
 	}
 	l.last = e.Sequence
-	if l.find(e.Sequence) != nil { // who read the index since has it already: it is ahead of what is told
+	if l.find(e.Sequence) != nil { // a scan found the message before the applier reported it
 		if e.Sequence == l.next && l.removed == nil {
 			l.next++
 		}
 		return
 	}
 	if content == nil || e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
-		return // it is read from the index when its turn comes
+		return // a later scan reads the message from the index
 	}
-	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4) // the rest is for queues that are read
+	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4) // idle queues may use only a quarter of the cache
 	if !soon && len(l.waiting) > 0 {
-		return // of ten thousand queues that nobody reads each costs one message: the oldest, for Summary
+		return // an idle queue keeps only its oldest entry, for Summary
 	}
 	m := newMessage(l, e)
 	l.next++
@@ -117,7 +116,7 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	}
 }
 
-// Acked tells that messages are gone. Those that are unknown are ignored.
+// Acked removes messages whose acknowledgement is committed. Unknown sequences are ignored.
 func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 	l := q.find(priority)
 	if l == nil {
@@ -138,8 +137,8 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 	}
 }
 
-// forget removes a message that was taken. It is acking or dead as a rule; in
-// any other state an ack whose outcome was in doubt has been committed.
+// removeTracked removes a message that is not waiting. It is usually acking or dead. Any other
+// state means that an in-doubt ack has committed.
 func (q *Queue) forget(m *Message) {
 	c := m.consumer
 	switch m.state {
@@ -163,7 +162,7 @@ func (q *Queue) forget(m *Message) {
 	m.level.untrack(m)
 }
 
-// Moved tells where the record of a message is from now on.
+// Moved updates the log position of a message after compaction.
 func (q *Queue) Moved(priority uint8, s record.Sequence, at record.Position) {
 	if l := q.find(priority); l != nil {
 		if m := l.find(s); m != nil {
@@ -172,20 +171,19 @@ func (q *Queue) Moved(priority uint8, s record.Sequence, at record.Position) {
 	}
 }
 
-// Forget drops a level that is not in the index any more, if nothing of it is in
-// use.
+// DropLevel removes a priority level that was deleted from the index, unless it is still in use.
 func (q *Queue) Forget(priority uint8) {
 	if l := q.find(priority); l != nil && l.removed == nil && len(l.waiting)+len(l.notWaiting) == 0 {
 		q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
 	}
 }
 
-// Empty says that there was never a message, as far as is known.
+// Empty reports whether none of the queue's levels has ever had a message.
 func (q *Queue) Empty() bool {
 	return !slices.ContainsFunc(q.levels, func(l *level) bool { return l.last > 0 })
 }
 
-// hasRoom says whether the content of a message may be kept.
+// hasRoom reports whether the cache can hold size more bytes.
 func (q *Queue) hasRoom(size int) bool {
 	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
 }
@@ -196,11 +194,12 @@ func (q *Queue) keep(m *Message, content *record.Message) {
 	q.cfg.Cache.used.Add(int64(m.Size))
 }
 
-// release takes the content out of a message, nil if it has none.
+// takeContent removes a message's content from the cache and returns it. It returns nil if the
+// content is not cached.
 func (q *Queue) release(m *Message) *record.Message {
 	content := m.content
 	if content == nil || q.cfg.Memory != nil {
-		return content // in memory it is nowhere else
+		return content // an in-memory queue holds the only copy
 	}
 	m.content = nil
 	q.cached -= int64(m.Size)

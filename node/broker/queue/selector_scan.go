@@ -7,23 +7,23 @@ import (
 )
 
 const (
-	lookMax      = 128     // messages that a consumer looks at in one go
-	lookBytesMax = 1 << 20 // of messages that it wants in one go, but for the first
+	lookMax      = 128     // maximum messages per selector scan
+	lookBytesMax = 1 << 20 // bytes of matching messages at which a selector scan stops
 )
 
-// view is how far a consumer with a selector has seen the queue. It sees each
-// message once, in the order of the queue and far beyond the window. What it
-// passes over costs it a reading, and the others nothing.
+// A selectorCursor records how far a consumer with a selector has scanned the queue. The consumer
+// examines each message once, in queue order and beyond the window. Skipped messages do not affect
+// other consumers.
 type view struct {
-	next   map[*level]record.Sequence // the first that it has not seen
-	back   []*Message                 // came back since, from before next
-	passed bool                       // a message was passed over because its group is another's
-	begun  int                        // how often it began at the front
+	next   map[*level]record.Sequence // first unexamined sequence of each level
+	back   []*Message                 // requeued messages that the cursor has already passed
+	passed bool                       // a match was skipped because another consumer owns its group
+	begun  int                        // number of resets, to detect stale scans
 }
 
 func (v *view) reset() { *v = view{next: map[*level]record.Sequence{}, begun: v.begun + 1} }
 
-// lookAgain lets consumers see again what they passed over for its group.
+// rescanGroups resets the cursors that skipped a message because of its group.
 func (q *Queue) lookAgain() {
 	for _, c := range q.selective {
 		if c.view.passed {
@@ -32,7 +32,7 @@ func (q *Queue) lookAgain() {
 	}
 }
 
-// requeued shows a message that waits again to those who have passed its place.
+// offerRequeued offers a requeued message to the selector consumers whose cursors have passed it.
 func (q *Queue) requeued(m *Message) {
 	for _, c := range q.selective {
 		if m.Sequence >= c.view.next[m.level] {
@@ -45,8 +45,7 @@ func (q *Queue) requeued(m *Message) {
 	}
 }
 
-// nextLooking returns a consumer with a selector that has something to look at,
-// and can take it if it wants it.
+// nextSelective returns a selector consumer that has credit and unexamined messages, or nil.
 func (q *Queue) nextLooking() *Consumer {
 	for range q.selective {
 		q.lookTurn++
@@ -64,30 +63,30 @@ func (c *Consumer) hasUnseen() bool {
 	})
 }
 
-// Look is what a consumer with a selector looks at. The caller answers Scan, if
-// it is set, with Found; marks what was looked at and what is wanted of List;
-// and calls Claim. It may stop early, and should when Enough says so.
+// A SelectorScan lists candidate messages for a consumer with a selector. If Scan is set, the
+// caller reads the index and calls Found. It then sets Seen and Wanted in List and calls
+// [Queue.Claim]. It may stop early, and should do so when Enough returns true.
 type Look struct {
 	Consumer *Consumer
-	Scan     Scan // Limit is 0 if there is nothing to scan
+	Scan     Scan // Limit is 0 if no index scan is needed
 	List     []Candidate
 
-	level *level // nil: List came back
+	level *level // nil if List holds requeued messages
 	next  record.Sequence
-	begun int // of the consumer's view
+	begun int // the cursor's reset count when the scan began
 }
 
-// Candidate is a message that is looked at.
+// A Candidate is a message on which the caller evaluates a selector.
 type Candidate struct {
 	Read
-	Content *record.Message // nil: to be read first
-	Seen    bool            // it was looked at, or is gone
+	Content *record.Message // nil if the caller must read it from the log
+	Seen    bool            // the message was examined or no longer exists
 	Wanted  bool
 }
 
 func candidate(m *Message) Candidate { return Candidate{Read: readOf(m), Content: m.content} }
 
-// look begins to look.
+// beginSelectorScan returns the next candidates for c.
 func (q *Queue) look(c *Consumer) *Look {
 	k := &Look{Consumer: c, begun: c.view.begun}
 	if n := min(len(c.view.back), lookMax); n > 0 {
@@ -125,7 +124,7 @@ func (q *Queue) look(c *Consumer) *Look {
 	return k
 }
 
-// Found answers Scan.
+// Found adds the result of k.Scan to the candidates.
 func (k *Look) Found(found []Entry) {
 	k.next = k.Scan.last + 1
 	if len(found) == k.Scan.Limit {
@@ -136,11 +135,11 @@ func (k *Look) Found(found []Entry) {
 	}
 }
 
-// Enough says that so many bytes of wanted messages are enough for one go.
+// Enough reports whether the scan should stop after matching this many bytes.
 func (k *Look) Enough(bytes int) bool { return bytes >= lookBytesMax }
 
-// Claim gives a consumer what it wants, if it is still there. What it cannot
-// take now it looks at again.
+// Claim delivers the matching candidates that are still waiting. Candidates that the consumer
+// cannot take now are examined again later.
 func (q *Queue) Claim(k *Look, now int64, w *Work) {
 	c := k.Consumer
 	if k.level != nil && k.begun == c.view.begun {
@@ -188,7 +187,7 @@ func (q *Queue) Claim(k *Look, now int64, w *Work) {
 	}
 }
 
-// seeAgain makes a consumer come back to a message.
+// revisitMessage makes the consumer's cursor examine m again.
 func (c *Consumer) seeAgain(m *Message) {
 	l := m.level
 	if i, found := l.search(m.Sequence); found {
@@ -198,7 +197,7 @@ func (c *Consumer) seeAgain(m *Message) {
 	}
 }
 
-// unqueue takes a message from those that wait, if it is in memory.
+// removeIfWaiting removes m from the waiting list if it is there.
 func (q *Queue) unqueue(m *Message) {
 	if i, found := m.level.search(m.Sequence); found {
 		m.level.remove(i)

@@ -10,41 +10,39 @@ import (
 	"baton/node/broker/policy"
 )
 
-// deadMax bounds the messages of a queue that are dead and not gone yet. With
-// more of them nothing is delivered until some are gone.
+// deadMax limits the dead messages that await removal. At the limit, delivery stops at the next
+// dead message until some are removed.
 const deadMax = 1024
 
-// Reason is why a message is in its queue again.
+// Reason is the reason for requeuing a message.
 type Reason uint8
 
 const (
-	Undelivered Reason = iota // it was never handed over
-	Left                      // its consumer left or released it, or its ack was refused
-	Seen                      // the same, and an application has seen it
-	Lost                      // its consumer's connection broke
-	Refused                   // its consumer gave it back
+	Undelivered Reason = iota // the client never received the message
+	Left                      // unsubscribed, released, or the ack was refused
+	Seen                      // unsubscribed after the application saw the message
+	Lost                      // the consumer's connection failed
+	Refused                   // the consumer nacked the message
 )
 
-// Expired is the cause of a message whose time is over, by the queue's clock or its
-// consumer's.
+// Expired is the cause for a message that expired according to the broker or its consumer.
 const Expired = "the message expired"
 
-// Cause is why a message is dead.
+// Cause is the reason for dead-lettering a message.
 type Cause struct {
-	Text    string // a sentence for people
+	Text    string // human-readable sentence
 	Expired bool
 }
 
-// Dead is a message that is to leave the queue. Until Acked it is delivered to
-// nobody, and neither is it after Withdraw.
+// Dead is a message that must be removed from the queue. It is no longer delivered.
 type Dead struct {
 	*Message
 	Cause
 }
 
-// Settle settles what a reference covers, and returns it. An ack is about to be
-// proposed then: Acked must follow, or AckRefused. What a transaction holds waits
-// for AckHeld, RequeueHeld or Restore. Error: ErrUnknown.
+// Settle acks or nacks the messages that ref covers and returns them. After an ack, the caller must
+// propose it and then call Acked or AckRefused. In a transaction, it must later call AckHeld,
+// RequeueHeld or Restore. Error: ErrUnknown.
 func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*Message, error) {
 	from, to, err := c.reach(ref, how)
 	if err != nil {
@@ -70,7 +68,7 @@ func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*
 	return list, nil
 }
 
-// await marks messages whose ack is about to be proposed.
+// markAcking marks messages whose ack is about to be proposed.
 func (c *Consumer) await(list []*Message) {
 	for _, m := range list {
 		m.state = acking
@@ -78,7 +76,7 @@ func (c *Consumer) await(list []*Message) {
 	c.acking += len(list)
 }
 
-// AckRefused gives messages back whose ack was not stored.
+// AckRefused requeues messages whose ack was not stored.
 func (q *Queue) AckRefused(list []*Message, now time.Time) {
 	list = q.Acking(list)
 	for _, m := range list {
@@ -88,21 +86,20 @@ func (q *Queue) AckRefused(list []*Message, now time.Time) {
 	q.requeue(list, Left, "", now)
 }
 
-// Acking returns those of the messages whose ack is not committed.
+// Acking filters list in place to the messages whose ack is still uncommitted.
 func (q *Queue) Acking(list []*Message) []*Message {
 	return slices.DeleteFunc(list, func(m *Message) bool { return m.state != acking })
 }
 
-// heldBy says whether a transaction still holds a message: an ack outside of it
-// may have covered that, and been refused, and another one may have it now.
+// heldBy reports whether the transaction tx still holds m. A refused ack outside the transaction
+// may have requeued it.
 func (m *Message) heldBy(tx uint64) bool {
 	return (m.state == held || m.state == heldBack || m.state == prepared) && m.tx == tx
 }
 
-// AckHeld acknowledges what a transaction holds, as Settle does. lost is how many
-// are not the transaction's any more: an operator has moved them, or an ack
-// outside of it covered them and was refused. Those that an ack of the same
-// consumer has removed are gone as the transaction wants it.
+// AckHeld moves the messages that a transaction holds to the acking state and returns them. lost
+// counts the messages that were requeued or removed by others meanwhile. Messages that the same
+// consumer has acknowledged again are not counted as lost.
 func (q *Queue) AckHeld(tx uint64, list []*Message) (acked []*Message, lost int) {
 	acked = list[:0]
 	for _, m := range list {
@@ -119,8 +116,8 @@ func (q *Queue) AckHeld(tx uint64, list []*Message) (acked []*Message, lost int)
 	return acked, lost
 }
 
-// Prepare keeps what a transaction has acknowledged for the end of that alone: no
-// other ack covers it any more. kept and lost are as of AckHeld.
+// Prepare marks a transaction's acknowledged messages as prepared, so that no other ack can affect
+// them. The results are as for AckHeld.
 func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) {
 	kept = list[:0]
 	for _, m := range list {
@@ -135,16 +132,16 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 	return kept, lost
 }
 
-// LoadPrepared tells at the beginning, after Load, that a transaction which was prepared
-// under an earlier leader has acknowledged a message of the index.
+// LoadPrepared withholds a message that a recovered XA transaction has acknowledged. Call it after
+// Load and before adding consumers.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
 	m := newMessage(q.level(priority, e.Sequence+1), e)
-	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q} // who had it is not there
+	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q} // placeholder for the original consumer
 	m.level.track(m)
 	return m
 }
 
-// RequeueHeld gives back what a transaction was told to give back.
+// RequeueHeld requeues the messages that a committed transaction has nacked.
 func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 	list = slices.DeleteFunc(list, func(m *Message) bool { return !m.heldBy(tx) })
 	for _, m := range list {
@@ -153,8 +150,8 @@ func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 	q.requeue(list, Refused, "", now)
 }
 
-// Restore puts what a transaction holds in flight again. Messages whose consumer
-// is gone are queued again, and so are all if toConsumers is not set.
+// Restore rolls back a transaction's messages to the in-flight state. It requeues them instead if
+// their consumer has left or toConsumers is false.
 func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.Time) {
 	var back []*Message
 	for _, m := range list {
@@ -176,12 +173,12 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 	q.requeue(back, Left, "", now)
 }
 
-// All stands for the tag of the last delivery.
+// All is a tag that covers every delivery.
 const All = math.MaxUint64
 
-// Remove ends a consumer. What it has not settled is queued again: for a reason what
-// it was given up to a tag, the rest as if it had never been delivered. What open
-// transactions hold stays with them. It is false if the consumer had ended.
+// Remove detaches a consumer and requeues its in-flight messages. why applies to deliveries up to
+// the tag upTo. Later ones are treated as never delivered. Transactions keep the messages that they
+// hold. Remove returns false if the consumer was already detached.
 func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool {
 	if !c.here {
 		return false
@@ -200,13 +197,11 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 	return true
 }
 
-// requeue puts messages that consumers had, in the order of their delivery,
-// back to their old places.
+// requeueMessages returns messages, given in delivery order, to their original positions.
 //
-// One that was refused, or seen, counts as redelivered. So does what a lost connection
-// had, but for its first message alone: that is the one its consumer was at,
-// which may be what broke it. The others, up to a whole prefetch, are not to
-// blame and would be dead after a few reconnects.
+// A message that was nacked or seen counts as a failed delivery. After a lost connection only the
+// first message counts, because it may have caused the failure. Counting the rest would dead-letter
+// a whole prefetch after a few reconnects.
 func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Time) {
 	var back []*Message
 	for i, m := range list {
@@ -244,7 +239,7 @@ func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Tim
 	q.wait(back)
 }
 
-// wait lets messages wait to be delivered, which nobody has.
+// makeWaiting makes messages ready for delivery again.
 func (q *Queue) wait(list []*Message) {
 	for len(list) > 0 {
 		l := list[0].level
@@ -260,13 +255,13 @@ func (q *Queue) wait(list []*Message) {
 	}
 }
 
-// verdict says whether a message is dead, and why. A consumer may have rejected
-// it.
+// deadLetterCause reports whether m must be dead-lettered, and why. reject is the consumer's
+// reason, if any.
 func (q *Queue) verdict(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
 		return Cause{Expired, true}, true
 	}
-	if q.cfg.DeadLetters { // where should it go?
+	if q.cfg.DeadLetters { // a dead-letter queue cannot dead-letter to itself
 		return Cause{}, false
 	}
 	if reject != "" {
@@ -280,7 +275,8 @@ func (q *Queue) verdict(m *Message, now int64, reject string) (Cause, bool) {
 
 func (q *Queue) deadFull() bool { return q.deadCount >= deadMax }
 
-// deadLetter makes a message dead that does not wait any more.
+// deadLetter marks m as dead, or drops it from an in-memory queue. m must not be in the waiting
+// list.
 func (q *Queue) deadLetter(m *Message, cause Cause) {
 	if q.cfg.Memory != nil {
 		q.lose(m, cause.Text)
@@ -290,7 +286,7 @@ func (q *Queue) deadLetter(m *Message, cause Cause) {
 	q.dead = append(q.dead, Dead{m, cause})
 }
 
-// retire takes a message out of delivery for good.
+// markDead withholds a message from delivery until it is removed.
 func (q *Queue) retire(m *Message) {
 	q.release(m)
 	m.state = dead
@@ -298,8 +294,7 @@ func (q *Queue) retire(m *Message) {
 	q.deadCount++
 }
 
-// count asks for a message's redeliveries to be written down. Many changes of
-// them before that are one.
+// markCountDirty schedules m's redelivery count to be stored. Several changes result in one write.
 func (q *Queue) count(m *Message) {
 	if q.cfg.Memory == nil && !m.counts {
 		m.counts = true
@@ -307,8 +302,7 @@ func (q *Queue) count(m *Message) {
 	}
 }
 
-// TakeDead returns up to n messages that are to leave the queue. What cannot be
-// removed for now is given back by ReturnDead.
+// TakeDead returns up to n dead messages for removal. Use ReturnDead if the removal fails.
 func (q *Queue) TakeDead(n int) []Dead {
 	n = min(n, len(q.dead))
 	list := slices.Clone(q.dead[:n])
@@ -318,13 +312,13 @@ func (q *Queue) TakeDead(n int) []Dead {
 	return list
 }
 
-// ReadDead says where a dead message is; false if it is gone.
+// ReadDead returns the location of a dead message, or false if it was already removed.
 func (q *Queue) ReadDead(x Dead) (Read, bool) { return readOf(x.Message), x.state == dead }
 
 // ReturnDead undoes TakeDead.
 func (q *Queue) ReturnDead(list []Dead) { q.dead = append(q.dead, list...) }
 
-// TakeCounts returns up to n messages whose redeliveries are to be written down.
+// TakeCounts returns up to n messages whose redelivery counts must be stored.
 func (q *Queue) TakeCounts(n int) []*Message {
 	var list []*Message
 	for n = min(n, len(q.counts)); n > 0; n-- {
@@ -341,17 +335,17 @@ func (q *Queue) TakeCounts(n int) []*Message {
 	return list
 }
 
-// CountAgain undoes TakeCounts.
+// ReturnCounts undoes TakeCounts.
 func (q *Queue) CountAgain(list []*Message) {
 	for _, m := range list {
 		q.count(m)
 	}
 }
 
-// HasChores says whether TakeDead or TakeCounts would return something.
+// NeedsMaintenance reports whether there are entries for TakeDead or TakeCounts.
 func (q *Queue) HasChores() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
-// deferUntil keeps a message out of delivery for a while.
+// deferUntil delays the redelivery of m until the given time.
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state, m.until = deferred, until
 	m.level.track(m)
@@ -365,7 +359,7 @@ func (q *Queue) undefer(m *Message) {
 	q.deferred = slices.DeleteFunc(q.deferred, func(x *Message) bool { return x == m })
 }
 
-// Tick lets those messages wait for delivery whose time has come.
+// Tick makes deferred messages ready if their redelivery delay has elapsed.
 func (q *Queue) Tick(now time.Time) {
 	n := 0
 	for ; n < len(q.deferred) && !q.deferred[n].until.After(now); n++ {
@@ -381,9 +375,9 @@ func (q *Queue) Tick(now time.Time) {
 	q.deferred = slices.Delete(q.deferred, 0, n)
 }
 
-// Withdraw takes a message out of delivery that somebody else removes: an
-// operator, or a deadline. It is nil if the message is gone or on its way out;
-// inUse says that a consumer has it. See Unsure.
+// Withdraw withholds a message that an operator or an expiry is about to remove. It returns nil if
+// the message is unavailable. inUse is then true if a consumer or a transaction has it. See
+// NeedsIndexCheck.
 func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	l := q.find(priority)
 	if l == nil {
@@ -407,12 +401,11 @@ func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
 	return m, false
 }
 
-// Unsure says of a message that was withdrawn just now that it is known from the
-// caller's entry alone, which may be older than an ack. The caller must look
-// whether the index still has it, and call Acked if not.
+// NeedsIndexCheck reports whether a just-withdrawn message is known only from the caller's entry,
+// which may be stale. If so, the caller must check the index and call Acked if the message is gone.
 func (q *Queue) Unsure(m *Message) bool { return m.Sequence >= m.level.next }
 
-// Return undoes Withdraw, if the message is still there.
+// Return undoes Withdraw, unless the message has been removed.
 func (q *Queue) Return(m *Message) {
 	if m.state != dead {
 		return
@@ -424,38 +417,37 @@ func (q *Queue) Return(m *Message) {
 		q.wait([]*Message{m})
 		return
 	}
-	for _, c := range q.selective { // it is found in the index, but not by those who have passed it meanwhile
+	for _, c := range q.selective { // rewind the selector cursors that have passed the message
 		if m.Sequence < c.view.next[m.level] {
 			c.view.reset()
 		}
 	}
 }
 
-// Expire is Withdraw for a message whose deadline is over, which the caller then
-// removes. It is false if there is nothing to remove. See Unsure.
+// Expire withdraws an expired message, which the caller then removes. It returns false if there is
+// nothing to remove. See NeedsIndexCheck.
 func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	m, _ := q.Withdraw(priority, e)
 	if m == nil {
-		return Dead{}, false // what a consumer gives back is looked at again
+		return Dead{}, false // an in-flight message is checked again when it is requeued
 	}
 	cause, is := q.verdict(m, now, "")
-	if !is { // the clock was set back
+	if !is { // the system clock was set back
 		q.Return(m)
 		q.noteDeadline(m)
 	}
 	return Dead{m, cause}, is
 }
 
-// noteDeadline notes that a message waits again that may expire: whoever looks
-// for those may be past it, as the clock may have been set back.
+// noteDeadline records the deadline of a requeued message, because the expiry scan may already have
+// passed it.
 func (q *Queue) noteDeadline(m *Message) {
 	if m.Deadline != 0 && (q.deadline == 0 || m.Deadline < q.deadline) {
 		q.deadline = m.Deadline
 	}
 }
 
-// TakeDeadline returns the earliest deadline of messages that wait again since it
-// was called last, 0 if there is none.
+// TakeDeadline returns the earliest deadline of the messages requeued since the last call, or 0.
 func (q *Queue) TakeDeadline() int64 {
 	t := q.deadline
 	q.deadline = 0

@@ -7,18 +7,18 @@ import (
 	"baton/store/record"
 )
 
-// Summary is what a queue says of itself.
+// Summary holds the current statistics of a queue.
 type Summary struct {
-	InFlight  int // messages that consumers have, or whose acks await their commit
+	InFlight  int // delivered messages whose ack is not yet committed
 	Deferred  int
 	Consumers int
-	Oldest    int64 // timestamp of the oldest message that is known; 0: none is
-	// Waiting says why nothing is delivered though there are messages; "" if there
-	// is no such reason.
+	Oldest    int64 // timestamp of the oldest message in memory; 0 if unknown
+	// Waiting explains why ready messages are not being delivered. It is empty if delivery is not
+	// blocked.
 	Waiting string
 }
 
-// Summary returns the figures of this moment.
+// Summary returns the queue's current statistics.
 func (q *Queue) Summary() Summary {
 	s := Summary{Consumers: len(q.consumers), Deferred: len(q.deferred)}
 	for _, l := range q.levels {
@@ -44,8 +44,7 @@ func (q *Queue) Summary() Summary {
 	return s
 }
 
-// whyWaiting says why nobody gets the messages that wait, "" if somebody is about
-// to.
+// whyWaiting explains why the ready messages are not being delivered, or returns "".
 func (q *Queue) whyWaiting() string {
 	const full = "take more now: %s as many messages as it takes before it acknowledges some, or does not read"
 	can := func(c *Consumer) bool { return c.hasCredit }
@@ -77,8 +76,8 @@ func (q *Queue) whyWaiting() string {
 	return ""
 }
 
-// Peek asks for the first message of each level of which nothing is in memory,
-// so that Summary knows the oldest. It is false if there is no such level.
+// Peek returns a Scan for the first entry of a level that has nothing in memory, so that Summary
+// can report the oldest message. It returns false if there is no such level.
 func (q *Queue) Peek() (Scan, bool) {
 	for _, l := range q.levels {
 		if len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.next <= l.last && l.removed == nil {
@@ -88,22 +87,22 @@ func (q *Queue) Peek() (Scan, bool) {
 	return Scan{}, false
 }
 
-// Consumers returns those that are there.
+// Consumers returns the attached consumers. The caller must not modify the slice.
 func (q *Queue) Consumers() []*Consumer { return q.consumers }
 
-// InUse says whether a consumer has a message, or its ack awaits its commit.
+// InUse reports whether a message is delivered and its ack is not yet committed.
 func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
 	l := q.find(priority)
 	return l != nil && l.notWaiting[s] != nil && l.notWaiting[s].consumer != nil
 }
 
-// Level is one priority of a queue.
+// Level describes one priority level of a queue.
 type Level struct {
 	Priority uint8
-	Last     record.Sequence // the newest message that Enqueued told of, or that was there before
+	Last     record.Sequence // highest sequence reported through Load or Enqueued
 }
 
-// Levels returns the priorities that messages had.
+// Levels returns the queue's priority levels, highest first.
 func (q *Queue) Levels() []Level {
 	list := make([]Level, len(q.levels))
 	for i, l := range q.levels {

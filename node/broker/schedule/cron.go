@@ -7,15 +7,15 @@ import (
 	"time"
 )
 
-// Cron is a parsed cron expression of five fields: minute (0 to 59), hour (0 to
-// 23), day of month (1 to 31), month (1 to 12 or JAN to DEC), day of week (0 to
-// 7 or SUN to SAT; 0 and 7 are Sunday). A field is * or a list, with commas, of
-// numbers and ranges, each with a step behind a slash if it likes. If both days
-// are restricted a time fits if either does, as in Unix.
+// Cron is a parsed cron expression with five fields: minute (0-59), hour (0-23), day of month
+// (1-31), month (1-12 or JAN-DEC) and day of week (0-7 or SUN-SAT, where 0 and 7 are Sunday).
+//
+// A field is "*" or a comma-separated list of numbers and ranges, each with an optional "/step". As
+// in Unix cron, if both day fields are restricted, either one may match.
 type Cron struct {
-	minute, hour, day, month, weekday uint64 // bit n: n fits
+	minute, hour, day, month, weekday uint64 // bit n is set if the value n matches
 	eitherDay                         bool
-	fixedTime                         bool // it names times of day, not an interval; see Next
+	fixedTime                         bool // the expression names fixed times of day; see Next
 }
 
 var (
@@ -23,7 +23,7 @@ var (
 	dayNames   = []string{"SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"}
 )
 
-// ParseCron parses an expression. Error: ErrPlan.
+// ParseCron parses a five-field cron expression. Error: ErrPlan.
 func ParseCron(text string) (Cron, error) {
 	f := strings.Fields(text)
 	if len(f) != 5 {
@@ -98,7 +98,7 @@ func parseValue(text string, first, last int, names []string) (int, error) {
 	return n, nil
 }
 
-// yearsMax is how far Next looks: every date of a calendar comes within it.
+// yearsMax is the number of years that Next searches. The calendar repeats within this period.
 const yearsMax = 29
 
 // Next returns the first matching time strictly after a time, in that time's zone.
@@ -119,7 +119,8 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 		}
 		earliest := wallClock(from)
 		if c.fixedTime && !start.IsZero() {
-			// The clock showed resumed just before the change. Earlier times have run.
+			// resumed is the wall-clock time just before the offset changed. Earlier times have
+			// already run.
 			resumed := start.UTC().Add(utcOffset(start.Add(-time.Second)))
 			if from.Equal(start) || resumed.After(earliest) {
 				earliest = resumed
@@ -130,7 +131,7 @@ func (c Cron) Next(after time.Time) (time.Time, error) {
 			break
 		}
 		at := wall.Add(-utcOffset(from)).In(after.Location())
-		if at.Before(from) { // the change skipped this time
+		if at.Before(from) { // the offset change skipped this time
 			return from, nil
 		}
 		if end.IsZero() || at.Before(end) {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Headers with which producers ask for a schedule.
+// Headers that producers use to schedule a message.
 const (
 	HeaderDelay  = "AMQ_SCHEDULED_DELAY"
 	HeaderPeriod = "AMQ_SCHEDULED_PERIOD"
@@ -15,32 +15,32 @@ const (
 	HeaderCron   = "AMQ_SCHEDULED_CRON"
 )
 
-// Forever is a Repeat without end.
+// Forever is the Plan.Repeat value for unlimited repetition.
 const Forever = -1
 
-// timeMax is the longest delay and period: 100 years, in milliseconds.
+// timeMax is the maximum delay and period in milliseconds, about 100 years.
 const timeMax = 100 * 366 * 24 * 3600 * 1000
 
-// ErrPlan means that a plan cannot be kept. The text is meant for the client.
+// ErrPlan means that a schedule is invalid. The error text is suitable for the client.
 var ErrPlan = errors.New("invalid schedule")
 
-// Plan is when a message is sent, and where to. Times are milliseconds.
+// A Plan specifies when and where a scheduled message is sent. Durations are in milliseconds.
 type Plan struct {
-	To     string `json:"to"` // destination, as the client wrote it
+	To     string `json:"to"` // destination in STOMP notation
 	Delay  int64  `json:"delay,omitempty"`
 	Period int64  `json:"period,omitempty"`
-	Repeat int64  `json:"repeat,omitempty"` // how often again; Forever
+	Repeat int64  `json:"repeat,omitempty"` // remaining repetitions, or Forever
 	Cron   string `json:"cron,omitempty"`
 	// Zone is the time zone of Cron; see LoadZone. Encode omits it, because an
 	// earlier version would drop the field when it stores the plan again.
 	Zone string `json:"-"`
-	// Life is how long each message lives that is sent, 0 for ever.
+	// TTL is the time to live of each delivered message. 0 means that it never expires.
 	Life int64 `json:"life,omitempty"`
-	// Sent says that the message was sent before.
+	// Sent is true if the plan has fired before.
 	Sent bool `json:"sent,omitempty"`
 }
 
-// Check refuses what cannot be kept. Error: ErrPlan.
+// Check validates the plan. Error: ErrPlan.
 func (p *Plan) Check() error {
 	switch {
 	case p.Delay < 0 || p.Delay > timeMax:
@@ -58,13 +58,13 @@ func (p *Plan) Check() error {
 	return nil
 }
 
-// Later says whether there is anything to wait for.
+// IsScheduled reports whether the plan has a delay, a period or a cron expression.
 func (p *Plan) Later() bool { return p.Delay > 0 || p.Period > 0 || p.Cron != "" }
 
-// Repeats says whether a message is sent more than once.
+// Repeats reports whether the message is sent more than once.
 func (p *Plan) Repeats() bool { return p.Repeat != 0 || p.Cron != "" }
 
-// wait is from the beginning of a series to its first time.
+// initialDelay returns the milliseconds from the start of a series to its first delivery.
 func (p *Plan) wait() int64 {
 	if p.Delay > 0 {
 		return p.Delay
@@ -72,34 +72,33 @@ func (p *Plan) wait() int64 {
 	return p.Period
 }
 
-// First returns when a plan that is made now is due first.
-// Error: ErrPlan if it never is.
+// First returns the first due time of a plan created at now. It returns ErrPlan if the plan is
+// never due.
 func (p *Plan) First(now time.Time) (time.Time, error) {
 	if p.Cron == "" {
 		return now.Add(ms(p.wait())), nil
 	}
 	at, err := p.nextCron(now)
-	if err != nil || p.Repeat != 0 { // the series waits, and not its beginning
+	if err != nil || p.Repeat != 0 { // with a repeat, the delay applies within each series
 		return at, err
 	}
 	return at.Add(ms(p.wait())), nil
 }
 
-// Next is what becomes of a plan when it is due.
+// Next is the result of firing a plan.
 type Next struct {
-	Send  bool   // the message is sent now
-	Plans []When // instead of this plan there are these, if any
+	Send  bool   // send the message now
+	Plans []When // plans that replace the fired plan; may be empty
 }
 
-// When is a plan and when it is due.
+// An Occurrence is a plan with its next due time.
 type When struct {
 	Plan Plan
 	Due  time.Time
 }
 
-// Fire returns what becomes of a plan that was due at a time. Times that were
-// missed before now are not made up for. Every returned time is after both due and
-// now, so a plan cannot fire in a loop.
+// Fire advances a plan that became due at the time due. Missed occurrences are skipped. Every
+// returned time is after both due and now, so a plan cannot fire in a loop.
 func (p *Plan) Fire(due, now time.Time) Next {
 	if now.Before(due) {
 		now = due
@@ -144,16 +143,16 @@ func (p *Plan) nextCron(after time.Time) (time.Time, error) {
 	return c.Next(after.In(p.location()))
 }
 
-// Encode returns the plan as text, for the log.
+// Encode returns the plan's stored form, which is JSON.
 func (p *Plan) Encode() string {
 	b, err := json.Marshal(p)
 	if err != nil {
-		panic(fmt.Sprintf("schedule: encode %+v: %v", p, err)) // it has plain fields only
+		panic(fmt.Sprintf("schedule: encode %+v: %v", p, err)) // unreachable: a Plan has only basic types
 	}
 	return string(b)
 }
 
-// Decode reads what Encode wrote.
+// Decode parses the output of Encode.
 func Decode(text string) (Plan, error) {
 	var p Plan
 	if err := json.Unmarshal([]byte(text), &p); err != nil {

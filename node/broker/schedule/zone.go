@@ -31,8 +31,8 @@ func LoadZone(name string) (*time.Location, error) {
 	return loc, nil
 }
 
-// location returns the plan's zone. It falls back to UTC for a name that only a
-// newer zone database knows, so that the schedule keeps running.
+// timeZone returns the plan's zone. It falls back to UTC for a name that only a newer zone database
+// knows, so that the schedule keeps running.
 func (p *Plan) location() *time.Location {
 	if loc, err := LoadZone(p.Zone); err == nil {
 		return loc
@@ -40,19 +40,19 @@ func (p *Plan) location() *time.Location {
 	return time.UTC
 }
 
-// InferZone returns a zone for a cron plan that an earlier version stored without
-// one. That version computed the due time in the local zone of its leader.
+// InferZone returns a zone for a cron plan that an earlier version stored without one. That version
+// computed the due time in the local zone of its leader.
 //
-// The result is preferred if the due time matches the expression in that zone.
-// Otherwise it is the smallest fixed offset at which the due time matches, so that
-// a daily message keeps its time of day. If no offset matches, it is preferred.
+// It returns preferred if the due time matches the expression in that zone. Otherwise it returns
+// the smallest fixed offset at which the due time matches, so that a daily message keeps its time
+// of day. If no offset matches, it returns preferred.
 func (p *Plan) InferZone(due time.Time, preferred string) string {
 	c, err := ParseCron(p.Cron)
 	if err != nil {
 		return preferred
 	}
 	if !p.Sent && p.Repeat == 0 {
-		due = due.Add(-ms(p.wait())) // see First
+		due = due.Add(-ms(p.wait())) // remove the delay that First added
 	}
 	matches := func(loc *time.Location) bool {
 		next, err := c.Next(due.Add(-time.Second).In(loc))
@@ -61,7 +61,7 @@ func (p *Plan) InferZone(due time.Time, preferred string) string {
 	if loc, err := LoadZone(preferred); err == nil && matches(loc) {
 		return preferred
 	}
-	const step, most = 15 * 60, 14 * 3600 // of real offsets, in seconds
+	const step, most = 15 * 60, 14 * 3600 // granularity and maximum of real UTC offsets, in seconds
 	for seconds := 0; seconds <= most; seconds += step {
 		for _, offset := range [...]int{seconds, -seconds} {
 			if loc := time.FixedZone("", offset); matches(loc) {

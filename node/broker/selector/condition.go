@@ -1,6 +1,6 @@
 package selector
 
-// test parses a comparison, or something that stands for itself.
+// parsePredicate parses a comparison, an IS, BETWEEN, IN or LIKE test, or a bare operand.
 func (p *parser) test() (typed, error) {
 	left, err := p.sum()
 	if err != nil {
@@ -45,7 +45,7 @@ func (p *parser) test() (typed, error) {
 	return typed{expression: e, kind: truth, at: left.at}, nil
 }
 
-// holds says which orders an operator accepts.
+// comparators maps each comparison operator to its test on the result of compareValues.
 var holds = map[string]func(order int) bool{
 	"=":  func(o int) bool { return o == 0 },
 	"<>": func(o int) bool { return o != 0 },
@@ -82,8 +82,8 @@ func (p *parser) comparison(left typed) (typed, error) {
 	}}, nil
 }
 
-// compared is unknown if a value is null. Values of two kinds are unequal, and
-// have no order.
+// evalComparison returns Null if either value is null. Values of incompatible types are unequal and
+// unordered.
 func compared(x, y Value, accepts func(int) bool, unequal bool) Value {
 	if x.kind == null || y.kind == null {
 		return Null
@@ -172,7 +172,7 @@ func (p *parser) in(left typed) (expression, error) {
 	}, p.expect(classOperator, ")")
 }
 
-// literal reads a string literal.
+// parseString parses a string literal.
 func (p *parser) literal() (string, error) {
 	if p.next.class != classString {
 		return "", p.invalid(p.next.at, "expected a string in single quotes")

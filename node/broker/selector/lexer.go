@@ -9,16 +9,16 @@ import (
 	"unicode/utf8"
 )
 
-// ErrInvalid means that a text is no selector. What is behind it is meant for
-// the client.
+// ErrInvalid means that a selector is malformed. The text of the wrapping error is suitable for the
+// client.
 var ErrInvalid = errors.New("invalid selector")
 
-// token is a piece of a selector.
+// A token is a lexical element of a selector.
 type token struct {
-	at    int // byte offset
+	at    int // byte offset in the selector
 	class class
-	word  string // keyword in capitals, operator, identifier or string
-	value Value  // of a number
+	word  string // uppercase keyword, operator, identifier or string
+	value Value  // set for a numeric literal
 }
 
 type class uint8
@@ -37,13 +37,13 @@ var keywords = map[string]bool{
 	"IS": true, "NULL": true, "TRUE": true, "FALSE": true,
 }
 
-// invalid is an error at a byte offset, which the client is told as a
-// character, counted from 1.
+// errorAt returns ErrInvalid for a byte offset. The text gives the position in characters, starting
+// at 1.
 func (p *parser) invalid(at int, format string, args ...any) error {
 	return fmt.Errorf("%w (at character %d: %s)", ErrInvalid, utf8.RuneCountInString(p.text[:at])+1, fmt.Sprintf(format, args...))
 }
 
-// advance reads the next token into p.next.
+// nextToken reads the next token into p.next.
 func (p *parser) advance() error {
 	for p.at < len(p.text) && strings.IndexByte(" \t\r\n\f", p.text[p.at]) >= 0 {
 		p.at++
@@ -84,7 +84,7 @@ func (p *parser) advance() error {
 	return nil
 }
 
-// quoted reads a string or a quoted identifier; its quote is doubled within.
+// scanQuoted reads a string or a quoted identifier. A doubled quote stands for one quote.
 func (p *parser) quoted(quote byte) error {
 	start := p.at
 	var b strings.Builder
@@ -108,7 +108,7 @@ func (p *parser) quoted(quote byte) error {
 	return p.invalid(start, "the quote is not closed")
 }
 
-// number reads a literal: decimal, hexadecimal, octal or floating.
+// scanNumber reads a decimal, hexadecimal, octal or floating-point literal.
 func (p *parser) number() error {
 	end := p.at
 	for end < len(p.text) {

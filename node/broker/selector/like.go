@@ -2,7 +2,7 @@ package selector
 
 import "unicode/utf8"
 
-// like is a pattern: characters, anyOne and anyMany.
+// A likePattern is a compiled LIKE pattern. Its elements are literal runes, anyOne and anyMany.
 type like []rune
 
 const (
@@ -10,7 +10,8 @@ const (
 	anyMany rune = -2
 )
 
-// parseLike is false if the pattern ends within an escape.
+// parseLike compiles a LIKE pattern. It returns false if the pattern ends with the escape
+// character.
 func parseLike(s string, escape rune) (like, bool) {
 	var l like
 	literal := false
@@ -33,11 +34,11 @@ func parseLike(s string, escape rune) (like, bool) {
 	return l, !literal
 }
 
-// matches compares in one pass, going back to the last anyMany alone: at most
-// the product of both lengths, and no memory.
+// matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it
+// takes O(len(l) * len(s)) time and does not allocate.
 func (l like) matches(s string) bool {
-	at, in := 0, 0           // what is compared next
-	retry, retryIn := -1, -1 // behind the last anyMany, and where it began to stand for something
+	at, in := 0, 0           // current positions in l and s
+	retry, retryIn := -1, -1 // backtracking positions in l and s, after the last anyMany
 	for in < len(s) {
 		r, size := utf8.DecodeRuneInString(s[in:])
 		switch {

@@ -5,38 +5,37 @@ import (
 	"unicode/utf8"
 )
 
-// Limits.
+// Limits on selectors.
 const (
-	TextMax  = 8 << 10 // bytes of a selector
-	DepthMax = 64      // of brackets, NOT and signs within each other
+	TextMax  = 8 << 10 // maximum length in bytes
+	DepthMax = 64      // maximum nesting of parentheses, NOT and signs
 )
 
-// Properties are those of one message.
+// Properties provides the properties of one message.
 type Properties interface {
-	// Property returns a property by its name, Null if there is none.
+	// Property returns the named property, or Null if it is missing.
 	Property(name string) Value
 }
 
-// expression computes a value from a message.
+// An expression computes a value from a message's properties.
 type expression func(Properties) Value
 
-// typed is an expression with what is known of its values before there is a
-// message: null means anything.
+// A typedExpr is an expression with its static type. The kind null means that the type is known
+// only at evaluation.
 type typed struct {
 	expression
 	kind kind
-	name string // of the property, if it is one and nothing else
+	name string // property name if the expression is a bare identifier
 	at   int
 }
 
-// Selector is a parsed selector. Its methods may be called by several
-// goroutines.
+// A Selector is a compiled message selector. It is safe for concurrent use.
 type Selector struct {
 	text string
 	root expression
 }
 
-// Parse parses a selector. Error: ErrInvalid, with the place.
+// Parse compiles a selector. Errors wrap ErrInvalid and give the position.
 func Parse(text string) (*Selector, error) {
 	p := &parser{text: text}
 	if len(text) > TextMax {
@@ -62,21 +61,21 @@ func Parse(text string) (*Selector, error) {
 	return &Selector{text, root}, nil
 }
 
-// String returns the text that was parsed.
+// String returns the source text of the selector.
 func (s *Selector) String() string { return s.text }
 
-// Matches says whether the selector is true for a message.
+// Matches reports whether the selector evaluates to true for a message.
 func (s *Selector) Matches(p Properties) bool { return s.root(p).isTrue() }
 
-// parser goes through the tokens of a text once.
+// parser is a recursive-descent parser with one token of lookahead.
 type parser struct {
 	text  string
-	at    int   // of what is behind next
-	next  token // not used yet
+	at    int   // byte offset after the lookahead token
+	next  token // lookahead token
 	depth int
 }
 
-// accept uses up the next token if it is this keyword or operator.
+// acceptToken consumes the next token if it matches, and reports whether it did.
 func (p *parser) accept(c class, word string) (bool, error) {
 	if p.next.class != c || p.next.word != word {
 		return false, nil
@@ -86,7 +85,7 @@ func (p *parser) accept(c class, word string) (bool, error) {
 
 func (p *parser) keyword(word string) (bool, error) { return p.accept(classKeyword, word) }
 
-// expect is take of what must be there.
+// expectToken is like acceptToken, but returns an error if the token does not match.
 func (p *parser) expect(c class, word string) error {
 	ok, err := p.accept(c, word)
 	if err == nil && !ok {
@@ -95,7 +94,7 @@ func (p *parser) expect(c class, word string) error {
 	return err
 }
 
-// within guards against nesting that is too deep.
+// parseNested calls parse one nesting level deeper. It fails beyond DepthMax.
 func (p *parser) within(parse func() (typed, error)) (typed, error) {
 	if p.depth++; p.depth > DepthMax {
 		return typed{}, p.invalid(p.next.at, "nested more than %d deep", DepthMax)
@@ -104,7 +103,7 @@ func (p *parser) within(parse func() (typed, error)) (typed, error) {
 	return parse()
 }
 
-// condition is an expression as an operand of AND, OR and NOT.
+// asCondition converts e to a boolean expression. It fails if e is a string or a number.
 func (p *parser) condition(e typed) (expression, error) {
 	switch e.kind {
 	case truth:
@@ -122,7 +121,7 @@ func (p *parser) or() (typed, error) {
 	}, anyOf)
 }
 
-// chain parses operands with a keyword between them.
+// parseLogical parses operands separated by the keyword word, and combines them with join.
 func (p *parser) chain(word string, operand func() (typed, error), join func([]expression) expression) (typed, error) {
 	first, err := operand()
 	if err != nil || p.next.class != classKeyword || p.next.word != word {
@@ -148,7 +147,7 @@ func (p *parser) chain(word string, operand func() (typed, error), join func([]e
 	}
 }
 
-// allOf is false if one is, else unknown if one is, else true.
+// allOf returns the three-valued AND of the expressions.
 func allOf(all []expression) expression {
 	return func(m Properties) Value {
 		result := Bool(true)
@@ -163,7 +162,7 @@ func allOf(all []expression) expression {
 	}
 }
 
-// anyOf is true if one is, else unknown if one is, else false.
+// anyOf returns the three-valued OR of the expressions.
 func anyOf(all []expression) expression {
 	return func(m Properties) Value {
 		result := Bool(false)
@@ -199,7 +198,7 @@ func (p *parser) sum() (typed, error) { return p.series("+-", p.product) }
 
 func (p *parser) product() (typed, error) { return p.series("*/%", p.sign) }
 
-// series parses operands with arithmetic operators of one rank between them.
+// parseArithmetic parses operands separated by left-associative operators of equal precedence.
 func (p *parser) series(operators string, operand func() (typed, error)) (typed, error) {
 	left, err := operand()
 	for err == nil && p.next.class == classOperator && len(p.next.word) == 1 && strings.Contains(operators, p.next.word) {
@@ -222,7 +221,7 @@ func (p *parser) series(operators string, operand func() (typed, error)) (typed,
 	return left, err
 }
 
-// numeric refuses what can never be a number.
+// requireNumeric returns an error if e is statically a string or a boolean.
 func (p *parser) numeric(e typed) error {
 	if e.kind == text || e.kind == truth {
 		return p.invalid(e.at, "expected a number")

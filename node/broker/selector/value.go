@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// kind of a value.
+// kind is the type of a Value.
 type kind uint8
 
 const (
@@ -18,30 +18,29 @@ const (
 	text
 )
 
-// Value of a property or of an expression. The zero value is null.
+// A Value is the value of a property or an expression. The zero value is null.
 type Value struct {
 	kind kind
-	n    int64 // a whole number; 1 for true
+	n    int64 // integer value, or 1 for true
 	f    float64
 	s    string
-	// typed values are what their sender meant them to be: a string that reads as a
-	// number is none.
+	// typed is true if the sender declared the type. A typed string is never converted.
 	typed bool
 }
 
-// Null is the value of what is not there.
+// Null is the value of a missing property and of an unknown condition.
 var Null = Value{}
 
 // String returns a string value.
 func String(s string) Value { return Value{kind: text, s: s} }
 
-// Int returns a whole number.
+// Int returns an integer value.
 func Int(n int64) Value { return Value{kind: whole, n: n} }
 
-// Float returns a floating number.
+// Float returns a floating-point value.
 func Float(f float64) Value { return Value{kind: floating, f: f} }
 
-// Bool returns a truth.
+// Bool returns a boolean value.
 func Bool(b bool) Value {
 	if b {
 		return Value{kind: truth, n: 1}
@@ -49,17 +48,17 @@ func Bool(b bool) Value {
 	return Value{kind: truth}
 }
 
-// Typed returns the value as one whose sender has types, as JMS has and STOMP has not.
+// Typed marks v as a JMS property with a declared type, which disables string conversion.
 func Typed(v Value) Value {
 	v.typed = true
 	return v
 }
 
-// Number returns the number that a string reads as, null if none.
+// Number parses a decimal string as a number. It returns Null if that fails.
 func Number(s string) Value {
 	s = strings.TrimSpace(s)
 	if s == "" || strings.Trim(s, "0123456789+-.eE") != "" {
-		return Null // what ParseFloat would take beside: Inf, hexadecimal
+		return Null // ParseFloat would also accept Inf and hexadecimal
 	}
 	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
 		return Int(n)
@@ -70,7 +69,7 @@ func Number(s string) Value {
 	return Null
 }
 
-// number is the value as a number; null if it is none.
+// toNumber converts v to a number, or returns Null.
 func (v Value) number() Value {
 	switch v.kind {
 	case whole, floating:
@@ -90,7 +89,7 @@ func (v Value) float() float64 {
 	return v.f
 }
 
-// truth is the value as a truth; null if it is none.
+// toBool converts v to a boolean, or returns Null.
 func (v Value) truth() Value {
 	switch {
 	case v.kind == truth:
@@ -108,7 +107,7 @@ func (v Value) truth() Value {
 func (v Value) isTrue() bool  { return v.kind == truth && v.n == 1 }
 func (v Value) isFalse() bool { return v.kind == truth && v.n == 0 }
 
-// not is the opposite of a truth; of unknown it is unknown.
+// logicalNot negates a boolean. It returns Null for any other value.
 func (v Value) not() Value {
 	if v.kind == truth {
 		return Bool(v.n == 0)
@@ -116,9 +115,8 @@ func (v Value) not() Value {
 	return Null
 }
 
-// compare returns how two values are ordered; alike is false if they are not
-// of one kind, even after a string was read as the kind of the other. Neither
-// is null.
+// compareValues orders two non-null values. alike is false if their types differ even after string
+// conversion.
 func compare(a, b Value) (order int, alike bool) {
 	if a.kind == text && b.kind == text {
 		return strings.Compare(a.s, b.s), true
@@ -141,7 +139,7 @@ func compare(a, b Value) (order int, alike bool) {
 	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }
 
-// arithmetic computes a op b; null if either is no number.
+// evalArithmetic computes a op b. It returns Null if either operand is not a number.
 func arithmetic(op byte, a, b Value) Value {
 	a, b = a.number(), b.number()
 	switch {
@@ -164,7 +162,7 @@ func arithmetic(op byte, a, b Value) Value {
 	return Float(math.Mod(x, y))
 }
 
-// integer computes on whole numbers; they wrap as Java's do.
+// evalInteger computes x op y. Overflow wraps as in Java, and division by zero yields Null.
 func integer(op byte, x, y int64) Value {
 	switch op {
 	case '+':
@@ -177,7 +175,7 @@ func integer(op byte, x, y int64) Value {
 	switch {
 	case y == 0:
 		return Null
-	case y == -1: // the smallest number has no opposite
+	case y == -1: // math.MinInt64 / -1 overflows
 		if op == '/' {
 			return Int(-x)
 		}

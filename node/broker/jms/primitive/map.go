@@ -7,12 +7,12 @@ import (
 	"slices"
 )
 
-// Map is what applications put into properties and MapMessages, in the order of the wire.
-// A value is one of nil, bool, int8, Char, int16, int32, int64, float64, float32, string,
-// []byte, Map and []any.
+// A Map holds message properties or the body of a MapMessage, in encoded order. Each value is nil
+// or has the type bool, int8, Char, int16, int32, int64, float64, float32, string, []byte, Map or
+// []any.
 type Map []Entry
 
-// Entry is one value of a Map.
+// Entry is one name and value in a Map.
 type Entry struct {
 	Name  string
 	Value any
@@ -21,7 +21,7 @@ type Entry struct {
 // Char is Java's char: a UTF-16 code unit.
 type Char uint16
 
-// Codes of values. A long string has one of its own.
+// Type codes of encoded values.
 const (
 	codeNull = iota
 	codeBool
@@ -39,16 +39,16 @@ const (
 	codeBigString
 )
 
-// valuesMax bounds what is made of a block, as each value costs many times the bytes that it has
-// there.
+// valuesMax limits the number of values in one input, because a decoded value is much larger than
+// its encoding.
 const valuesMax = 50_000
 
 const (
-	entryMin     = 3    // bytes of the shortest one: an empty name, and null
-	bigStringMin = 8191 // bytes from which Java writes a string as a long one
+	entryMin     = 3    // smallest encoded map entry in bytes
+	bigStringMin = 8191 // string length from which Java uses codeBigString
 )
 
-// Get returns the value of a name, nil if there is none.
+// Get returns the value of the named entry, or nil.
 func (m Map) Get(name string) any {
 	if i := slices.IndexFunc(m, func(e Entry) bool { return e.Name == name }); i >= 0 {
 		return m[i].Value
@@ -56,8 +56,8 @@ func (m Map) Get(name string) any {
 	return nil
 }
 
-// ParseMap reads a map: a message's Properties, or the body of a MapMessage. No bytes are
-// an empty map. Blocks of bytes in it alias b. Error: ErrMalformed.
+// ParseMap decodes message properties or the body of a MapMessage. Empty input is an empty map.
+// Byte slices in the result alias b. Error: ErrMalformed.
 func ParseMap(b []byte) (Map, error) {
 	if len(b) == 0 {
 		return nil, nil
@@ -67,16 +67,14 @@ func ParseMap(b []byte) (Map, error) {
 	return m, c.End()
 }
 
-// CutMap reads a map at the beginning of b, and returns what is behind it too. Error:
-// ErrMalformed.
+// CutMap decodes the map at the start of b and returns the remaining bytes. Error: ErrMalformed.
 func CutMap(b []byte) (m Map, rest []byte, err error) {
 	c := decoder{Cursor: Cursor{Buf: b}}
 	m = c.readMap()
 	return m, c.Buf, c.Err
 }
 
-// CheckMap tells whether ParseMap could read b, and makes nothing of it. Error:
-// ErrMalformed.
+// CheckMap validates b as ParseMap does, without building the map. Error: ErrMalformed.
 func CheckMap(b []byte) error {
 	if len(b) == 0 {
 		return nil
@@ -86,8 +84,8 @@ func CheckMap(b []byte) error {
 	return c.End()
 }
 
-// ParseStream reads the body of a StreamMessage: values one after the other. Blocks of
-// bytes alias b. Error: ErrMalformed.
+// ParseStream decodes the sequence of values in the body of a StreamMessage. Byte slices in the
+// result alias b. Error: ErrMalformed.
 func ParseStream(b []byte) ([]any, error) {
 	c := decoder{Cursor: Cursor{Buf: b}}
 	var all []any
@@ -106,7 +104,7 @@ type decoder struct {
 
 func (c *decoder) readMap() Map {
 	n := int32(c.number(4))
-	if n == -1 { // null
+	if n == -1 { // a count of -1 encodes a null map
 		return nil
 	}
 	if n < 0 || int(n) > len(c.Buf)/entryMin {
@@ -161,7 +159,7 @@ func (c *decoder) readBlock() []byte {
 	return c.Next(int(n))
 }
 
-// number reads n bytes as a number.
+// readUint reads an n-byte big-endian integer.
 func (c *decoder) number(n int) (x uint64) {
 	for _, b := range c.Next(n) {
 		x = x<<8 | uint64(b)
@@ -208,8 +206,8 @@ func (c *decoder) readValue() any {
 	}
 }
 
-// AppendMap appends a map. Java reads the names and strings of one as UTF-8, although it
-// writes modified UTF-8, and other clients read that: modified is for them.
+// AppendMap appends the encoding of m. If modified is true, names and strings use modified UTF-8,
+// which non-Java clients expect. The Java client writes modified UTF-8 but reads standard UTF-8.
 func AppendMap(dst []byte, m Map, modified bool) []byte {
 	dst = binary.BigEndian.AppendUint32(dst, uint32(len(m)))
 	for _, e := range m {
@@ -227,7 +225,7 @@ func appendName(dst []byte, s string, modified bool) []byte {
 	return append(dst, s...)
 }
 
-// appendValue panics at a value that is none of those of a Map.
+// appendValue appends the type code and data of v. It panics if a Map cannot hold v's type.
 func appendValue(dst []byte, v any, modified bool) []byte {
 	switch v := v.(type) {
 	case nil:

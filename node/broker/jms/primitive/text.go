@@ -8,10 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// Java's modified UTF-8 has C0 80 for U+0000, and two surrogates of three bytes each for
-// a character above U+FFFF.
+// Java's modified UTF-8 encodes U+0000 as C0 80, and a character above U+FFFF as two three-byte
+// surrogates.
 
-// AppendText appends s in modified UTF-8. What is not UTF-8 becomes U+FFFD.
+// AppendText appends s in modified UTF-8. Invalid bytes become U+FFFD.
 func AppendText(dst []byte, s string) []byte {
 	if isASCII(s) {
 		return append(dst, s...)
@@ -38,7 +38,7 @@ func appendSurrogate(dst []byte, r rune) []byte {
 	return append(dst, 0xe0|byte(r>>12), 0x80|byte(r>>6)&0x3f, 0x80|byte(r)&0x3f)
 }
 
-// isASCII tells whether s has neither U+0000 nor anything above U+007F.
+// isASCII reports whether s contains only U+0001 to U+007F.
 func isASCII(s string) bool {
 	for i := range len(s) {
 		if s[i]-1 >= utf8.RuneSelf-1 {
@@ -48,8 +48,7 @@ func isASCII(s string) bool {
 	return true
 }
 
-// IsPlain tells whether b is the same in UTF-8 and in modified UTF-8: no other text
-// needs to be converted.
+// IsPlain reports whether b is identical in UTF-8 and modified UTF-8, and so needs no conversion.
 func IsPlain(b []byte) bool {
 	for _, c := range b {
 		if c == 0 || c == 0xc0 || c == 0xed || c >= 0xf0 {
@@ -59,8 +58,8 @@ func IsPlain(b []byte) bool {
 	return utf8.Valid(b)
 }
 
-// ParseText returns modified UTF-8 as a string. It takes plain UTF-8 as well; what is
-// neither, a surrogate without its other half too, becomes U+FFFD.
+// ParseText decodes modified or standard UTF-8. Invalid bytes and unpaired surrogates become
+// U+FFFD.
 func ParseText(b []byte) string {
 	if utf8.Valid(b) {
 		return string(b)
@@ -83,17 +82,17 @@ func ParseText(b []byte) string {
 	return s.String()
 }
 
-// AppendString appends the length of s and its text. A string that is too long for its
-// length is cut between two characters.
+// AppendString appends a two-byte length and s in modified UTF-8. It truncates s at a character
+// boundary to fit 65535 bytes.
 func AppendString(dst []byte, s string) []byte {
 	at := len(dst)
 	dst = AppendText(append(dst, 0, 0), s)
 	if n := len(dst) - at - 2; n > math.MaxUint16 {
 		end := at + 2 + math.MaxUint16
-		for dst[end]&0xc0 == 0x80 { // the next one begins in the middle of a character
+		for dst[end]&0xc0 == 0x80 { // do not split a multi-byte sequence
 			end--
 		}
-		if surrogate(dst[end:]) >= 0xdc00 { // and its other half has to go with it
+		if surrogate(dst[end:]) >= 0xdc00 { // do not split a surrogate pair
 			end -= 3
 		}
 		dst = dst[:end]
@@ -102,7 +101,7 @@ func AppendString(dst []byte, s string) []byte {
 	return dst
 }
 
-// surrogate returns the one that b begins with, 0 if there is none.
+// decodeSurrogate returns the surrogate encoded at the start of b, or 0.
 func surrogate(b []byte) rune {
 	if len(b) < 3 || b[0] != 0xed || b[1]&0xe0 != 0xa0 || b[2]&0xc0 != 0x80 {
 		return 0
