@@ -25,8 +25,8 @@ var (
 )
 
 const (
-	operateRecords = 256     // maximum messages per batch of a bulk request
-	operateBytes   = 1 << 20 // maximum bytes per batch of a bulk request
+	bulkRecords = 256     // maximum messages per batch of a bulk request
+	bulkBytes   = 1 << 20 // maximum bytes per batch of a bulk request
 )
 
 // Admin carries out operator requests on a broker: listing, browsing, purging, moving, pausing and
@@ -42,23 +42,23 @@ type Admin struct {
 func (b *Broker) Admin() *Admin { return b.admin }
 
 // A messageRef identifies a message in a queue by priority and sequence.
-type ref struct {
+type messageRef struct {
 	priority uint8
 	seq      record.Sequence
 }
 
-func (r ref) String() string { return fmt.Sprintf("%d-%d", r.priority, r.seq) }
+func (r messageRef) String() string { return fmt.Sprintf("%d-%d", r.priority, r.seq) }
 
-func parseRef(s string) (ref, error) {
+func parseRef(s string) (messageRef, error) {
 	p, n, ok := strings.Cut(s, "-")
 	seq, err := strconv.ParseUint(n, 10, 64)
 	if !ok || err != nil || len(p) != 1 || p[0] < '0' || p[0] > '9' {
-		return ref{}, fmt.Errorf("%q is %w", s, ErrRef)
+		return messageRef{}, fmt.Errorf("%q is %w", s, ErrRef)
 	}
-	return ref{p[0] - '0', record.Sequence(seq)}, nil
+	return messageRef{p[0] - '0', record.Sequence(seq)}, nil
 }
 
-func parseRefs(texts []string) (refs []ref, err error) {
+func parseRefs(texts []string) (refs []messageRef, err error) {
 	for _, s := range texts {
 		r, err := parseRef(s)
 		if err != nil {
@@ -99,13 +99,13 @@ func (a *Admin) DeleteQueue(ctx context.Context, name string) error {
 		if l.Depth > 0 {
 			return fmt.Errorf("%w: the queue holds messages, purge it first", ErrInUse)
 		}
-		p.add(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
+		p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: l.Name}.AppendTo, 256)
 	}
 	if a.store.isPaused(name) { // a later queue with this name must not start paused
-		p.add(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
+		p.addRecord(record.TypePause, record.Pause{Queue: name}.AppendTo, 256)
 	}
 	if d := a.queues.find(name); d != nil {
-		if consumers := d.consumed(); consumers > 0 {
+		if consumers := d.countConsumers(); consumers > 0 {
 			return fmt.Errorf("%w: the queue has %d consumers", ErrInUse, consumers)
 		}
 	}
@@ -139,12 +139,12 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 		m.Timestamp = a.b.cfg.Now().UnixMilli()
 	}
 	r, p := newRouter(a.b, nil), &proposal{}
-	err := r.route([]destination.Destination{queueOf(queue)}, &m)
+	err := r.resolveTargets([]destination.Destination{queueOf(queue)}, &m)
 	if err == nil {
 		err = r.addTo(p, m, 0)
 	}
 	if err == nil {
-		err = a.b.reserve(p, r.rooms, true, nil, nil)
+		err = a.b.reserveRoom(p, r.rooms, true, nil, nil)
 	}
 	if err != nil {
 		return "", err
@@ -155,19 +155,19 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 // Purge removes the messages that are in a queue when it starts, except those delivered to
 // consumers. progress, if not nil, is called after each full batch. An error does not undo earlier
 // batches. Errors: ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
-func (a *Admin) Purge(ctx context.Context, name string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
-	return a.Remove(ctx, name, nil, tell)
+func (a *Admin) Purge(ctx context.Context, name string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
+	return a.Remove(ctx, name, nil, progress)
 }
 
 // Remove is like Purge, but removes only the messages in refs. A nil refs selects all messages. It
 // may also return ErrRef.
-func (a *Admin) Remove(ctx context.Context, name string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
+func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	picked, err := parseRefs(refs)
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	return a.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error {
-		w.remove(r, e)
+	return a.runBulk(ctx, name, picked, progress, func(w *bulkOperation, r messageRef, e Entry) error {
+		w.removeMessage(r, e)
 		return nil
 	})
 }
@@ -178,7 +178,7 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, tell fun
 // Each message moves atomically and ignores the target's limits. It keeps its ID, original
 // destination, failure cause and redelivered flag. Move returns the errors of Purge, ErrRef or
 // ErrDestination.
-func (a *Admin) Move(ctx context.Context, name, to string, refs []string, tell func(adminapi.Progress)) (adminapi.Progress, error) {
+func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {
 		if err := checkQueue(to); err != nil {
 			return adminapi.Progress{}, err
@@ -191,24 +191,24 @@ func (a *Admin) Move(ctx context.Context, name, to string, refs []string, tell f
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	return a.each(ctx, name, picked, tell, func(w *operation, r ref, e Entry) error { return a.moveOne(w, to, r, e) })
+	return a.runBulk(ctx, name, picked, progress, func(w *bulkOperation, r messageRef, e Entry) error { return a.moveOne(w, to, r, e) })
 }
 
 // moveOne adds the move of one message to the current batch.
-func (a *Admin) moveOne(w *operation, to string, r ref, e Entry) error {
-	old, gone, err := a.store.read(w.levelName(r.priority), e.Sequence, e.Position)
+func (a *Admin) moveOne(w *bulkOperation, to string, r messageRef, e Entry) error {
+	old, gone, err := a.store.readMessage(w.levelName(r.priority), e.Sequence, e.Position)
 	if err != nil || gone {
 		return err
 	}
 	m := old.Message
 	if to == "" {
 		var why string
-		if to, why = origin(&m); why != "" || to == w.name {
-			w.keep("some messages do not say which queue they came from: name the one to move them to")
+		if to, why = originalQueue(&m); why != "" || to == w.name {
+			w.skipMessage("some messages do not say which queue they came from: name the one to move them to")
 			return nil
 		}
 	}
-	removed, ok := w.remove(r, e)
+	removed, ok := w.removeMessage(r, e)
 	if !ok {
 		return nil
 	}
@@ -220,14 +220,14 @@ func (a *Admin) moveOne(w *operation, to string, r ref, e Entry) error {
 	}
 	addRedeliveryFlags(&m, removed.redelivered, removed.inherited)
 	// The redelivery count starts again, so the other queue grants its full number of attempts.
-	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiry(a.b.policyFor(queueOf(to)), &m), 0, ""
-	w.enqueue(to, m)
+	m.Deadline, m.Redeliveries, m.DedupID = a.b.expiryFor(a.b.policyFor(queueOf(to)), &m), 0, ""
+	w.addEnqueue(to, m)
 	return nil
 }
 
 // originalQueue returns the queue that a dead letter came from. If that is unknown, why holds the
 // reason.
-func origin(m *record.Message) (queue, why string) {
+func originalQueue(m *record.Message) (queue, why string) {
 	for _, h := range m.Headers {
 		if name, ok := strings.CutPrefix(h.Value, "/queue/"); ok && h.Name == HeaderOriginalDestination && checkQueue(name) == nil {
 			return name, ""
@@ -246,7 +246,7 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 		out[i] = adminapi.Subscription{ClientID: d.ClientID, Name: d.Name, Selector: d.Selector, NoLocal: d.NoLocal, Queue: queue,
 			Destination: destination.Destination{Kind: destination.Topic, Name: d.Destination}.String()}
 		if d := a.queues.find(queue); d != nil {
-			out[i].Consumers = d.consumed()
+			out[i].Consumers = d.countConsumers()
 		}
 		levels, _ := a.store.indexLevels(queue) // the queue does not exist before its first message
 		for _, l := range levels {
@@ -262,18 +262,18 @@ func (a *Admin) DurableSubscriptions() []adminapi.Subscription {
 // ctx.
 func (a *Admin) RemoveDurable(ctx context.Context, client, name string) error {
 	id := durableID{client, name}
-	if client == "-" && a.b.durables.find(id) == nil {
+	if client == "-" && a.b.durables.findByID(id) == nil {
 		id.client = ""
 	}
-	if client == "" || a.b.durables.find(id) == nil {
+	if client == "" || a.b.durables.findByID(id) == nil {
 		return fmt.Errorf("%w: %q of client %q", ErrNoSubscription, name, client)
 	}
-	if !a.b.durables.acquire(id) {
+	if !a.b.durables.tryAcquire(id) {
 		return fmt.Errorf("%w: a consumer has the subscription %q of client %q", ErrInUse, name, client)
 	}
 	defer a.b.durables.release(id)
 	p := &proposal{}
-	p.add(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: name}.AppendTo, 256)
+	p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: name}.AppendTo, 256)
 	return a.b.proposeAndWait(ctx, p).Err()
 }
 
@@ -292,7 +292,7 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 		return err
 	}
 	p := &proposal{}
-	p.add(record.TypePause, record.Pause{Queue: name, Paused: paused}.AppendTo, 64+len(name))
+	p.addRecord(record.TypePause, record.Pause{Queue: name, Paused: paused}.AppendTo, 64+len(name))
 	if err := a.b.proposeAndWait(ctx, p).Err(); err != nil {
 		return fmt.Errorf("queue %q: %w", name, err)
 	}
@@ -303,7 +303,7 @@ func (a *Admin) PauseQueue(ctx context.Context, name string, paused bool) error 
 // lost. It waits for the outcome. Errors: ErrTransaction, ErrClosed, and errors from the Proposer
 // and ctx.
 func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) error {
-	p, err := a.b.xa.decide(ctx, a.b.xa.find(id), id, commit)
+	p, err := a.b.xa.decisionProposal(ctx, a.b.xa.findPrepared(id), id, commit)
 	if err != nil {
 		return err
 	}
@@ -311,4 +311,4 @@ func (a *Admin) DecidePrepared(ctx context.Context, id string, commit bool) erro
 }
 
 // Prepared returns the prepared XA transactions that await a decision, oldest first.
-func (a *Admin) Prepared() []adminapi.Transaction { return a.b.xa.list() }
+func (a *Admin) Prepared() []adminapi.Transaction { return a.b.xa.listPrepared() }

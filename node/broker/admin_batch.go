@@ -13,7 +13,7 @@ import (
 
 // A bulkOperation removes or moves messages of one queue in batches and tracks its progress. The
 // messages in a batch are withheld from consumers until its outcome is known.
-type operation struct {
+type bulkOperation struct {
 	b     *Broker
 	name  string
 	p     *proposal
@@ -22,32 +22,32 @@ type operation struct {
 	adminapi.Progress
 }
 
-func (w *operation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
+func (w *bulkOperation) levelName(priority uint8) string { return destination.Level(w.name, priority) }
 
 // removal describes a message that leaves its queue. The flags are those of [Delivery].
 type removal struct{ redelivered, inherited bool }
 
 // removeMessage withholds a message and adds its removal to the batch. ok is false if the message
 // is gone or a consumer has it.
-func (w *operation) remove(r ref, e Entry) (removed removal, ok bool) {
+func (w *bulkOperation) removeMessage(r messageRef, e Entry) (removed removal, ok bool) {
 	removed.redelivered = e.Redeliveries > 0
 	if d := w.b.queues.find(w.name); d != nil {
 		inUse := false
-		m := d.withdraw(func(q *queue.Queue) (m *queue.Message) {
+		m := d.withdrawMessage(func(q *queue.Queue) (m *queue.Message) {
 			if m, inUse = q.Withdraw(r.priority, e); m != nil {
 				removed.redelivered, removed.inherited = m.Delivered()
 			}
 			return m
 		})
 		if inUse {
-			w.keep("consumers have some of the messages")
+			w.skipMessage("consumers have some of the messages")
 		}
 		if m == nil {
 			return removed, false
 		}
-		w.p.hold(endFunc(func(o Outcome) {
+		w.p.attachResource(resourceFunc(func(o Outcome) {
 			if o.End == Refused {
-				d.change(func(q *queue.Queue) { q.Return(m) })
+				d.updateQueue(func(q *queue.Queue) { q.Return(m) })
 			}
 		}))
 	}
@@ -56,25 +56,25 @@ func (w *operation) remove(r ref, e Entry) (removed removal, ok bool) {
 	return removed, true
 }
 
-func (w *operation) keep(why string) {
+func (w *bulkOperation) skipMessage(why string) {
 	w.Kept++
 	w.Why = why
 }
 
-func (w *operation) enqueue(to string, m record.Message) {
-	w.b.admitAnyway(w.p, to, &m)
-	w.p.add(record.TypeEnqueue, record.Enqueue{Queue: w.b.levelFor(to, m.Priority), Message: m}.AppendTo, len(m.Body)+1024)
+func (w *bulkOperation) addEnqueue(to string, m record.Message) {
+	w.b.forceReserve(w.p, to, &m)
+	w.p.addRecord(record.TypeEnqueue, record.Enqueue{Queue: w.b.levelFor(to, m.Priority), Message: m}.AppendTo, len(m.Body)+1024)
 }
 
-func (w *operation) full() bool { return w.count >= operateRecords || w.p.size() >= operateBytes }
+func (w *bulkOperation) isFull() bool { return w.count >= bulkRecords || w.p.size() >= bulkBytes }
 
 // commitBatch proposes the current batch, waits for the outcome, and starts a new batch.
-func (w *operation) commit(ctx context.Context) error {
+func (w *bulkOperation) commitBatch(ctx context.Context) error {
 	if w.count == 0 {
 		return nil
 	}
 	for priority, seqs := range w.acks {
-		w.p.add(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
+		w.p.addRecord(record.TypeAck, record.Ack{Queue: w.levelName(priority), Sequences: seqs}.AppendTo, 64+6*w.count)
 	}
 	o := w.b.proposeAndWait(ctx, w.p)
 	if o.End == Committed {
@@ -87,21 +87,21 @@ func (w *operation) commit(ctx context.Context) error {
 
 // runBulk calls add for each message in refs, or for all current messages if refs is nil. It
 // commits the resulting batches one at a time.
-func (a *Admin) each(ctx context.Context, name string, refs []ref, tell func(adminapi.Progress),
-	add func(*operation, ref, Entry) error) (adminapi.Progress, error) {
+func (a *Admin) runBulk(ctx context.Context, name string, refs []messageRef, progress func(adminapi.Progress),
+	add func(*bulkOperation, messageRef, Entry) error) (adminapi.Progress, error) {
 	a.b.cfg.CatchUp()
 	levels, err := a.store.indexLevels(name)
 	if err != nil {
 		return adminapi.Progress{}, err
 	}
-	w := &operation{b: a.b, name: name, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
-	visit := func(r ref, e Entry) error {
-		if err := add(w, r, e); err != nil || !w.full() {
+	w := &bulkOperation{b: a.b, name: name, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
+	visit := func(r messageRef, e Entry) error {
+		if err := add(w, r, e); err != nil || !w.isFull() {
 			return err
 		}
-		err := w.commit(ctx)
-		if err == nil && tell != nil {
-			tell(w.Progress)
+		err := w.commitBatch(ctx)
+		if err == nil && progress != nil {
+			progress(w.Progress)
 		}
 		return err
 	}
@@ -114,7 +114,7 @@ func (a *Admin) each(ctx context.Context, name string, refs []ref, tell func(adm
 	} else {
 		err = a.visitAll(ctx, levels, visit)
 	}
-	if cerr := w.commit(ctx); err == nil {
+	if cerr := w.commitBatch(ctx); err == nil {
 		err = cerr
 	}
 	w.Finished = err == nil
@@ -122,10 +122,10 @@ func (a *Admin) each(ctx context.Context, name string, refs []ref, tell func(adm
 }
 
 // visitAll calls visit for each message that was in the levels when they were read.
-func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(ref, Entry) error) error {
+func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(messageRef, Entry) error) error {
 	for _, l := range levels {
 		for from := l.FirstSequence; from < l.NextSequence && ctx.Err() == nil; {
-			list, err := a.store.index.Scan(l.Name, from, operateRecords)
+			list, err := a.store.index.Scan(l.Name, from, bulkRecords)
 			if err != nil {
 				return fmt.Errorf("read queue %q: %w", l.Name, err)
 			}
@@ -136,7 +136,7 @@ func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(re
 				if from = e.Sequence + 1; e.Sequence >= l.NextSequence {
 					break
 				}
-				if err := visit(ref{l.priority, e.Sequence}, e); err != nil {
+				if err := visit(messageRef{l.priority, e.Sequence}, e); err != nil {
 					return err
 				}
 			}
@@ -146,8 +146,8 @@ func (a *Admin) visitAll(ctx context.Context, levels []indexLevel, visit func(re
 }
 
 // visitRefs calls visit for each referenced message. Missing messages are counted as skipped.
-func (a *Admin) visitRefs(w *operation, refs []ref, visit func(ref, Entry) error) error {
-	slices.SortFunc(refs, func(x, y ref) int {
+func (a *Admin) visitRefs(w *bulkOperation, refs []messageRef, visit func(messageRef, Entry) error) error {
+	slices.SortFunc(refs, func(x, y messageRef) int {
 		if x.priority != y.priority {
 			return int(y.priority) - int(x.priority)
 		}
@@ -155,7 +155,7 @@ func (a *Admin) visitRefs(w *operation, refs []ref, visit func(ref, Entry) error
 	})
 	for _, r := range slices.Compact(refs) {
 		if _, ok := a.store.index.Queue(w.levelName(r.priority)); !ok {
-			w.keep("some of the messages are not there any more")
+			w.skipMessage("some of the messages are not there any more")
 			continue
 		}
 		found, err := a.store.index.Scan(w.levelName(r.priority), r.seq, 1)
@@ -163,7 +163,7 @@ func (a *Admin) visitRefs(w *operation, refs []ref, visit func(ref, Entry) error
 			return fmt.Errorf("read queue %q: %w", w.name, err)
 		}
 		if len(found) == 0 || found[0].Sequence != r.seq {
-			w.keep("some of the messages are not there any more")
+			w.skipMessage("some of the messages are not there any more")
 			continue
 		}
 		if err := visit(r, found[0]); err != nil {

@@ -30,13 +30,13 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 	if err != nil {
 		return page, err
 	}
-	after := ref{priority: 9}
+	after := messageRef{priority: 9}
 	if o.After != "" {
 		if after, err = parseRef(o.After); err != nil {
 			return page, err
 		}
 	}
-	want, err := newSearch(&o)
+	want, err := newBrowseFilter(&o)
 	if err != nil {
 		return page, err
 	}
@@ -50,7 +50,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 			from = max(from, after.seq+1)
 		}
 		for {
-			list, err := a.store.index.Scan(l.Name, from, want.ahead(o.Limit-len(page.Messages)+1))
+			list, err := a.store.index.Scan(l.Name, from, want.scanSize(o.Limit-len(page.Messages)+1))
 			if err != nil {
 				return page, fmt.Errorf("read queue %q: %w", name, err)
 			}
@@ -62,7 +62,7 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 					page.Next = after.String()
 					return page, nil
 				}
-				from, after = e.Sequence+1, ref{l.priority, e.Sequence}
+				from, after = e.Sequence+1, messageRef{l.priority, e.Sequence}
 				looked, read = looked+1, read+e.Size
 				m, ok, err := a.browseOne(name, l, e, o.Body, want)
 				if err != nil {
@@ -83,12 +83,12 @@ func (a *Admin) Browse(name string, o adminapi.Browse) (adminapi.Page, error) {
 const headerContentLength = "content-length"
 
 // A browseFilter selects messages by selector and by text.
-type search struct {
+type browseFilter struct {
 	selector *selector.Selector // nil matches all messages
 	text     []byte             // lowercase search text; empty matches all messages
 }
 
-func newSearch(o *adminapi.Browse) (s search, err error) {
+func newBrowseFilter(o *adminapi.Browse) (s browseFilter, err error) {
 	if o.Selector != "" {
 		s.selector, err = panics.Parse(selector.Parse, o.Selector)
 	}
@@ -97,7 +97,7 @@ func newSearch(o *adminapi.Browse) (s search, err error) {
 }
 
 // scanSize returns how many index entries to read at once when n more messages are needed.
-func (s search) ahead(n int) int {
+func (s browseFilter) scanSize(n int) int {
 	if s.selector != nil || len(s.text) > 0 {
 		return 100
 	}
@@ -105,7 +105,7 @@ func (s search) ahead(n int) int {
 }
 
 // matchesMessage reports whether a message passes the filter. m is the result of jms.Plain.
-func (s search) finds(p *jms.Properties, m *record.Message) bool {
+func (s browseFilter) matchesMessage(p *jms.Properties, m *record.Message) bool {
 	if s.selector != nil && !s.selector.Matches(p) {
 		return false
 	}
@@ -122,8 +122,8 @@ func decodeForBrowse(stored *record.Message) (_ *record.Message, err error) {
 
 // browseOne reads one message for Browse. ok is false if the message was removed or does not match
 // the filter.
-func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want search) (out adminapi.Message, ok bool, err error) {
-	got, gone, err := a.store.read(l.Name, e.Sequence, e.Position)
+func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want browseFilter) (out adminapi.Message, ok bool, err error) {
+	got, gone, err := a.store.readMessage(l.Name, e.Sequence, e.Position)
 	if err != nil || gone {
 		return out, false, err
 	}
@@ -131,11 +131,11 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want sea
 	if err != nil {
 		return out, false, err
 	}
-	if !want.finds(&jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}, m) {
+	if !want.matchesMessage(&jms.Properties{Message: &got.Message, Redeliveries: e.Redeliveries, Queue: name}, m) {
 		return out, false, nil
 	}
 	out = adminapi.Message{
-		Ref: ref{l.priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
+		Ref: messageRef{l.priority, e.Sequence}.String(), ID: m.ID, Priority: m.Priority, Sequence: uint64(e.Sequence), Position: uint64(e.Position),
 		Size: e.Size, Timestamp: m.Timestamp, Expires: m.Deadline, Redeliveries: e.Redeliveries, Persistent: !m.Transient, BodySize: len(m.Body),
 		Pending: a.isPending(name, l.priority, e.Sequence),
 	}
@@ -145,12 +145,12 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want sea
 		}
 		out.Headers = append(out.Headers, adminapi.Header{Name: h.Name, Value: h.Value})
 	}
-	show(&out, m.Body, body)
+	setBodyPreview(&out, m.Body, body)
 	return out, true, nil
 }
 
 // setBodyPreview stores the first most bytes of body in out, as text if they are valid UTF-8.
-func show(out *adminapi.Message, body []byte, most int) {
+func setBodyPreview(out *adminapi.Message, body []byte, most int) {
 	out.Cut = len(body) > most
 	part := body[:min(len(body), most)]
 	for n := 1; out.Cut && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {

@@ -17,7 +17,7 @@ var ErrPage = errors.New("no place in the schedule: use next of the page before"
 // Schedules returns one page of scheduled messages in due order. Errors: ErrPage, and errors from
 // the index and the log.
 func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage, err error) {
-	after, err := parsePlace(o.After)
+	after, err := parsePageToken(o.After)
 	if err != nil {
 		return page, err
 	}
@@ -31,7 +31,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 			return false
 		}
 		var body adminapi.Message
-		show(&body, s.Message.Body, o.Body)
+		setBodyPreview(&body, s.Message.Body, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
 			ID: s.Message.ID, Destination: s.Plan.To, Next: s.Next, Timestamp: s.Message.Timestamp, Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
 			BodySize: len(s.Message.Body), Text: body.Text, Body: body.Body, Cut: body.Cut,
@@ -43,7 +43,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 }
 
 // parsePageToken parses the Next field of a page of scheduled messages.
-func parsePlace(text string) (d Due, err error) {
+func parsePageToken(text string) (d Due, err error) {
 	if text == "" {
 		return d, nil
 	}
@@ -68,5 +68,5 @@ func parsePlace(text string) (d Due, err error) {
 // runs while deliveries continue. The second pauses deliveries and checks only the entries added
 // since.
 func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedules) (removed int, err error) {
-	return a.b.scheduler.remove(ctx, picked{PickSchedules: pick})
+	return a.b.scheduler.removeScheduled(ctx, scheduleFilter{PickSchedules: pick})
 }

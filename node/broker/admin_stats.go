@@ -47,11 +47,11 @@ func Sorted(rows map[string]adminapi.Queue) []adminapi.Queue {
 func (a *Admin) Snapshot() []adminapi.Queue {
 	rows := Rows(a.store.index)
 	now := a.b.cfg.Now().UnixMilli()
-	for _, d := range a.queues.sorted() {
+	for _, d := range a.queues.sortedQueues() {
 		row := rows[d.name]
 		row.Name = d.name
-		row.BlockedProducers, row.Blocked = d.blocked()
-		if oldest := d.summary(&row); oldest > 0 && row.Depth > 0 {
+		row.BlockedProducers, row.Blocked = d.blockedProducers()
+		if oldest := d.fillSummary(&row); oldest > 0 && row.Depth > 0 {
 			row.OldestMS = max(now-oldest, 0)
 		}
 		row.Alarms = d.policy.Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers)
@@ -62,10 +62,10 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 
 // fillSummary adds the queue's in-memory state to row. It returns the timestamp of the oldest
 // message, or 0 if that is unknown.
-func (d *dispatcher) summary(row *adminapi.Queue) (oldest int64) {
+func (d *dispatcher) fillSummary(row *adminapi.Queue) (oldest int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.peek()
+	d.loadOldest()
 	s := d.queue.Summary()
 	row.Pending, row.Consumers, row.Delayed, row.Waiting = s.InFlight, s.Consumers, s.Deferred, s.Waiting
 	if d.broken {
@@ -76,7 +76,7 @@ func (d *dispatcher) summary(row *adminapi.Queue) (oldest int64) {
 	return s.Oldest
 }
 
-func (d *dispatcher) consumed() int {
+func (d *dispatcher) countConsumers() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.queue.Consumers())
@@ -84,7 +84,7 @@ func (d *dispatcher) consumed() int {
 
 // loadOldest loads the first index entry of each priority level while no dispatch is running. The
 // caller holds d.mu, which is released during the reads.
-func (d *dispatcher) peek() {
+func (d *dispatcher) loadOldest() {
 	for !d.running && !d.broken {
 		ask, is := d.queue.Peek()
 		if !is {
@@ -92,14 +92,14 @@ func (d *dispatcher) peek() {
 		}
 		d.running = true
 		d.mu.Unlock()
-		found, err := d.scan(ask)
+		found, err := d.scanIndex(ask)
 		if err != nil {
-			d.fail(err)
+			d.stopWithError(err)
 		}
 		d.mu.Lock()
 		if d.running = false; err == nil {
 			d.queue.Scanned(ask, found)
 		}
-		d.follow()
+		d.afterChange()
 	}
 }

@@ -11,13 +11,13 @@ import (
 func (b *Broker) Duplicate(name string, e *record.Enqueue) {
 	name, _ = destination.SplitLevel(name)
 	q := b.queues.find(name)
-	if q == nil || q.flow.some.Load() == 0 {
+	if q == nil || q.flow.pending.Load() == 0 {
 		return
 	}
 	q.flow.Lock()
 	defer q.flow.Unlock()
-	q.arrived(e.Message.ID) // the duplicate will never be indexed
-	q.roomier()
+	q.releaseMessage(e.Message.ID) // the duplicate will never be indexed
+	q.wakeProducers()
 }
 
 // Redelivered does nothing. This broker proposed the redelivery counts itself, and a new broker
@@ -30,10 +30,10 @@ func (b *Broker) Enqueued(name string, seq record.Sequence, at record.Position, 
 	switch name {
 	case destination.Schedule:
 	case destination.Prepared:
-		b.xa.stored(Entry{Sequence: seq, Position: at, Size: size}, e)
+		b.xa.markIndexed(Entry{Sequence: seq, Position: at, Size: size}, e)
 	default:
 		name, priority := destination.SplitLevel(name)
-		for !b.queues.findOrAdd(name).enqueued(priority, seq, at, size, e) {
+		for !b.queues.findOrAdd(name).onEnqueued(priority, seq, at, size, e) {
 		}
 	}
 	if e != nil && e.Message.Deadline != 0 { // last, because the scheduler looks up the queue
@@ -49,7 +49,7 @@ func (b *Broker) Acked(name string, seqs []record.Sequence) {
 	}
 	name, priority := destination.SplitLevel(name)
 	if d := b.queues.find(name); d != nil {
-		d.acked(priority, seqs)
+		d.onAcked(priority, seqs)
 	}
 }
 
@@ -58,14 +58,14 @@ func (b *Broker) Acked(name string, seqs []record.Sequence) {
 func (b *Broker) Moved(name string, seq record.Sequence, at record.Position, size int) {
 	name, priority := destination.SplitLevel(name)
 	if d := b.queues.find(name); d != nil {
-		d.change(func(q *queue.Queue) { q.Moved(priority, seq, at) })
+		d.updateQueue(func(q *queue.Queue) { q.Moved(priority, seq, at) })
 	}
 }
 
 // Paused reports that a pause or resume of a queue is committed and indexed.
 func (b *Broker) Paused(name string, paused bool) {
 	if d := b.queues.find(name); d != nil {
-		d.change(func(q *queue.Queue) { q.Pause(paused) })
+		d.updateQueue(func(q *queue.Queue) { q.Pause(paused) })
 	}
 }
 
@@ -78,24 +78,26 @@ func (b *Broker) QueueDeleted(name string) {
 	}
 	d.mu.Lock()
 	if !d.running {
-		d.queue.Forget(priority)
+		d.queue.DropLevel(priority)
 	}
-	unused := d.unused()
+	unused := d.isUnused()
 	d.mu.Unlock()
 	if !unused {
 		return
 	}
-	b.queues.forget(d)
-	if b.durables.find(durableID{name: name}) != nil { // the queue consumed a virtual topic
-		b.durables.purge(name)
+	b.queues.dropQueue(d)
+	if b.durables.findByID(durableID{name: name}) != nil { // the queue consumed a virtual topic
+		b.durables.schedulePurge(name)
 	}
 }
 
 // Subscribed reports a committed durable subscription whose record is at position at. It replaces
 // any subscription with the same client ID and name.
 func (b *Broker) Subscribed(at record.Position, s *record.Subscribe) {
-	b.durables.put(Durable{Subscribe: *s, Position: at})
+	b.durables.putSubscription(Durable{Subscribe: *s, Position: at})
 }
 
 // Unsubscribed reports that the deletion of a durable subscription is committed.
-func (b *Broker) Unsubscribed(clientID, name string) { b.durables.remove(durableID{clientID, name}) }
+func (b *Broker) Unsubscribed(clientID, name string) {
+	b.durables.removeSubscription(durableID{clientID, name})
+}

@@ -24,21 +24,21 @@ type Rights interface {
 // Authorize sets the client's login, address and permissions. Call it before any other method. If
 // authentication is disabled, login is empty and r is nil, which allows everything.
 func (s *Session) Authorize(login, address string, r Rights) {
-	s.login, s.address, s.rights = login, address, r
+	s.login, s.address, s.permissions = login, address, r
 }
 
 // auditChange reports a change made by the client to Config.OnChange.
-func (s *Session) changed(verb, what string, messages *uint64) {
+func (s *Session) auditChange(verb, what string, messages *uint64) {
 	s.b.cfg.OnChange(adminapi.Change{User: cmp.Or(s.login, adminapi.Anybody), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.ChangeDone})
 }
 
 // MaySend returns an error unless the client may send to all of the destinations.
 func (s *Session) MaySend(to []destination.Destination) error {
-	if s.rights == nil {
+	if s.permissions == nil {
 		return nil
 	}
 	for _, d := range to {
-		if err := s.rights.MaySend(d); err != nil {
+		if err := s.permissions.MaySend(d); err != nil {
 			return err
 		}
 	}
@@ -47,11 +47,11 @@ func (s *Session) MaySend(to []destination.Destination) error {
 
 // mayReceive returns an error unless the client may receive from all of the destinations.
 func (s *Session) mayReceive(from []destination.Destination) error {
-	if s.rights == nil {
+	if s.permissions == nil {
 		return nil
 	}
 	for _, d := range from {
-		if err := s.rights.MayReceive(d); err != nil {
+		if err := s.permissions.MayReceive(d); err != nil {
 			return err
 		}
 	}
@@ -61,14 +61,14 @@ func (s *Session) mayReceive(from []destination.Destination) error {
 // MayReplyTo returns an error unless the client may send to or receive from each reply destination.
 // Otherwise a client could misuse the permissions of the responder.
 func (s *Session) MayReplyTo(to []destination.Destination) error {
-	if s.rights == nil {
+	if s.permissions == nil {
 		return nil
 	}
 	for _, d := range to {
-		if s.rights.MaySend(d) == nil {
+		if s.permissions.MaySend(d) == nil {
 			continue
 		}
-		if err := s.rights.MayReceive(d); err != nil {
+		if err := s.permissions.MayReceive(d); err != nil {
 			return err
 		}
 	}
@@ -77,7 +77,7 @@ func (s *Session) MayReplyTo(to []destination.Destination) error {
 
 // maySee reports whether the client may receive from all destinations of a scheduled message.
 func (s *Session) maySee(x *Scheduled) bool {
-	if s.rights == nil {
+	if s.permissions == nil {
 		return true
 	}
 	to, err := destination.Append(nil, x.Plan.To)
@@ -102,7 +102,7 @@ func (s *Session) ownerOf(id durableID, d *durable) (owner string, err error) {
 	if d == nil {
 		return s.login, nil
 	}
-	if s.rights != nil && d.Owner != "" && d.Owner != s.login {
+	if s.permissions != nil && d.Owner != "" && d.Owner != s.login {
 		return "", fmt.Errorf("%w: the durable subscription %q of client %q belongs to another login", ErrDestination, id.name, id.client)
 	}
 	return d.Owner, nil

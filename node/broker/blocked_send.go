@@ -31,12 +31,12 @@ type blockedSends struct {
 // A blockedSend is a transaction that waits for room. A single message is wrapped in a transaction.
 type blockedSend struct {
 	*transaction
-	op      Op
-	places  []string  // target queues, topics and temporary destinations
-	until   time.Time // deadline for waiting on a full queue or store
-	since   time.Time // time at which the send was blocked
-	waiter  *waiter   // position in line at a subscriber's backlog
-	blocked int       // buffered size in bytes
+	op        Op
+	orderKeys []string  // target queues, topics and temporary destinations
+	until     time.Time // deadline for waiting on a full queue or store
+	since     time.Time // time at which the send was blocked
+	waiter    *waiter   // position in line at a subscriber's backlog
+	bytesHeld int       // buffered size in bytes
 	// needsStore is true if a full queue or a full store can block it.
 	needsStore bool
 }
@@ -49,38 +49,38 @@ func (p *blockedSends) init(s *Session) {
 	p.s, p.changed, p.wake = s, sync.NewCond(&p.mu), make(chan struct{}, 1)
 }
 
-func (p *blockedSends) some() bool { return p.count.Load() > 0 }
+func (p *blockedSends) hasItems() bool { return p.count.Load() > 0 }
 
 // blocksAny reports whether a blocked send goes to one of the destinations.
-func (p *blockedSends) behind(places []string) bool {
+func (p *blockedSends) blocksAny(places []string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.ContainsFunc(p.items, func(x *blockedSend) bool {
-		return slices.ContainsFunc(places, func(place string) bool { return slices.Contains(x.places, place) })
+		return slices.ContainsFunc(places, func(place string) bool { return slices.Contains(x.orderKeys, place) })
 	})
 }
 
 // isFull reports whether adding x would exceed the session's limits.
-func (p *blockedSends) full(cfg *Config, x *blockedSend) bool {
-	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.blocked > cfg.InFlightBytes)
+func (p *blockedSends) isFull(cfg *Config, x *blockedSend) bool {
+	return len(p.items) > 0 && (len(p.items) >= cfg.InFlight || p.bytes+x.bytesHeld > cfg.InFlightBytes)
 }
 
 // addSend takes ownership of x and buffers it. If the buffer is full, it waits, but only for
 // blockGrace if the connection may carry acks that free room. It rejects x after that time, or if
 // Config.WaitingBytes is exceeded. Error: ErrClosed.
-func (p *blockedSends) add(x *blockedSend) error {
-	x.blocked, x.since, x.waiter = x.size(), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
-	acks, acksTopic := p.s.acknowledges()
+func (p *blockedSends) addSend(x *blockedSend) error {
+	x.bytesHeld, x.since, x.waiter = x.size(), p.s.b.cfg.Now(), p.s.b.newWaiter(p.wake)
+	acks, acksTopic := p.s.hasAckingConsumers()
 	needsStore := func(x *blockedSend) bool { return x.needsStore }
 	x.needsStore = len(x.rooms) > 0 || x.batch != nil && p.s.b.cfg.StoreBytes > 0
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for p.s.ctx.Err() == nil && p.full(&p.s.b.cfg, x) {
+	for p.s.ctx.Err() == nil && p.isFull(&p.s.b.cfg, x) {
 		// Only the acks of a topic subscriber make room in a subscriber's backlog.
 		if !acksTopic && !(acks && (x.needsStore || slices.ContainsFunc(p.items, needsStore))) {
 			p.changed.Wait()
-		} else if !p.patience() {
-			p.refuseToHold(x, fmt.Errorf("%w: %d messages of this connection, %d bytes, wait for room already; send synchronously, or on a connection without consumers", ErrFull, len(p.items), p.bytes))
+		} else if !p.waitWithinGrace() {
+			p.refuseUnlocked(x, fmt.Errorf("%w: %d messages of this connection, %d bytes, wait for room already; send synchronously, or on a connection without consumers", ErrFull, len(p.items), p.bytes))
 			return nil
 		}
 	}
@@ -88,24 +88,24 @@ func (p *blockedSends) add(x *blockedSend) error {
 		p.abandonSend(x)
 		return ErrClosed
 	}
-	if all := p.s.b.waiting.Add(int64(x.blocked)); all > p.s.b.cfg.WaitingBytes {
-		p.s.b.waiting.Add(int64(-x.blocked))
-		p.refuseToHold(x, fmt.Errorf("%w: messages of all connections with %d bytes wait for room already", ErrFull, all-int64(x.blocked)))
+	if all := p.s.b.waiting.Add(int64(x.bytesHeld)); all > p.s.b.cfg.WaitingBytes {
+		p.s.b.waiting.Add(int64(-x.bytesHeld))
+		p.refuseUnlocked(x, fmt.Errorf("%w: messages of all connections with %d bytes wait for room already", ErrFull, all-int64(x.bytesHeld)))
 		return nil
 	}
 	p.items = append(p.items, x)
-	p.bytes += x.blocked
+	p.bytes += x.bytesHeld
 	p.count.Add(1)
-	poke(p.wake) // runRetries must register the new send with its queues
+	trySignal(p.wake) // runRetries must register the new send with its queues
 	if !p.running {
-		p.running = p.s.b.run(p.run)
+		p.running = p.s.b.startGoroutine(p.runRetries)
 	}
 	return nil
 }
 
 // hasAckingConsumers reports whether the session has a consumer that sends acks, and whether such a
 // consumer is a non-durable topic subscriber.
-func (s *Session) acknowledges() (some, topic bool) {
+func (s *Session) hasAckingConsumers() (some, topic bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, sub := range s.mu.subs {
@@ -118,7 +118,7 @@ func (s *Session) acknowledges() (some, topic bool) {
 }
 
 // refuseUnlocked calls refuseSend with p.mu temporarily released. The caller holds p.mu.
-func (p *blockedSends) refuseToHold(x *blockedSend, why error) {
+func (p *blockedSends) refuseUnlocked(x *blockedSend, why error) {
 	p.mu.Unlock()
 	defer p.mu.Lock()
 	p.refuseSend(x, why)
@@ -126,7 +126,7 @@ func (p *blockedSends) refuseToHold(x *blockedSend, why error) {
 
 // waitWithinGrace waits for a change to the buffer. It returns false without waiting if the buffer
 // has been full for blockGrace. The caller holds p.mu.
-func (p *blockedSends) patience() bool {
+func (p *blockedSends) waitWithinGrace() bool {
 	now := p.s.b.cfg.Now()
 	if p.fullSince.IsZero() {
 		p.fullSince = now
@@ -146,20 +146,20 @@ func (p *blockedSends) patience() bool {
 }
 
 // removeSend removes a finished send. Later sends to its destinations cannot proceed before this.
-func (p *blockedSends) remove(x *blockedSend) {
+func (p *blockedSends) removeSend(x *blockedSend) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.s.b.waiting.Add(int64(-x.blocked))
+	p.s.b.waiting.Add(int64(-x.bytesHeld))
 	i := slices.Index(p.items, x)
 	p.items = slices.Delete(slices.Clone(p.items), i, i+1) // runRetries is iterating over the old slice
-	p.bytes -= x.blocked
+	p.bytes -= x.bytesHeld
 	p.fullSince = time.Time{}
 	p.count.Add(-1)
 	p.changed.Broadcast()
 }
 
 // runRetries retries blocked sends until none is left, preserving their order per destination.
-func (p *blockedSends) run() {
+func (p *blockedSends) runRetries() {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
 	for {
@@ -172,7 +172,7 @@ func (p *blockedSends) run() {
 		}
 		p.mu.Unlock()
 		if next := p.retryAll(items); !next.IsZero() {
-			p.await(timer, next.Sub(p.s.b.cfg.Now()))
+			p.waitForRoom(timer, next.Sub(p.s.b.cfg.Now()))
 		}
 	}
 }
@@ -184,29 +184,29 @@ func (p *blockedSends) retryAll(items []*blockedSend) (next time.Time) {
 	stays := func(place string) bool { _, ok := waiting[place]; return ok }
 	for _, x := range items {
 		dead := p.s.ctx.Err() != nil
-		if !dead && slices.ContainsFunc(x.places, stays) {
-			note(waiting, x.places)
+		if !dead && slices.ContainsFunc(x.orderKeys, stays) {
+			addKeys(waiting, x.orderKeys)
 			continue
 		}
 		err := ErrClosed
 		if !dead {
-			err = p.s.b.reserve(x.proposal, x.rooms, x.batch != nil, p.s, x.waiter)
+			err = p.s.b.reserveRoom(x.proposal, x.rooms, x.batch != nil, p.s, x.waiter)
 		}
 		now := p.s.b.cfg.Now()
 		if retry := x.retryAt(err, now); err != nil && !dead && retry.After(now) {
-			note(waiting, x.places)
+			addKeys(waiting, x.orderKeys)
 			if next.IsZero() || retry.Before(next) {
 				next = retry
 			}
 			continue
 		}
 		p.finishSend(x, err)
-		p.remove(x)
+		p.removeSend(x)
 	}
 	return next
 }
 
-func note(places map[string]struct{}, more []string) {
+func addKeys(places map[string]struct{}, more []string) {
 	for _, place := range more {
 		places[place] = struct{}{}
 	}
@@ -229,7 +229,7 @@ func (x *blockedSend) retryAt(err error, now time.Time) time.Time {
 // finishSend proposes a blocked send if err is nil, and otherwise rolls it back.
 func (p *blockedSends) finishSend(x *blockedSend, err error) {
 	if err != nil {
-		x.waiter.leave()
+		x.waiter.stopWaiting()
 		for _, d := range x.rooms {
 			d.d.stopWaiting(p.s)
 		}
@@ -247,7 +247,7 @@ func (p *blockedSends) finishSend(x *blockedSend, err error) {
 }
 
 // waitForRoom blocks until room may be available, the time has elapsed, or the session is aborted.
-func (p *blockedSends) await(timer *time.Timer, left time.Duration) {
+func (p *blockedSends) waitForRoom(timer *time.Timer, left time.Duration) {
 	if p.s.b.cfg.StoreBytes > 0 {
 		left = min(left, storageInterval) // poll: the store does not signal when space is freed
 	}
@@ -262,11 +262,11 @@ func (p *blockedSends) await(timer *time.Timer, left time.Duration) {
 // countDropped counts the topic messages of a failed send as dropped if the
 // producer requested no receipt. Such a producer cannot tell which sends failed.
 func (p *blockedSends) countDropped(x *blockedSend, why string) {
-	if x.op.Receipt != "" || p.s.b.closed() {
+	if x.op.Receipt != "" || p.s.b.isClosed() {
 		return
 	}
 	for i := range x.published {
-		p.s.b.losses.add(p.s.b, x.published[i].to.String(), why)
+		p.s.b.drops.countDrop(p.s.b, x.published[i].to.String(), why)
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 // A Broker serves the clients of a leader. Create it with [New] after the epoch's first record is
 // committed and applied. Close it when the node steps down.
 type Broker struct {
-	cfg      Config
-	standard policy.Policy // policy used when Config.Policies is nil
+	cfg           Config
+	defaultPolicy policy.Policy // policy used when Config.Policies is nil
 
 	store       *storeReader
 	queues      *queueTable
@@ -37,7 +37,7 @@ type Broker struct {
 	cancel context.CancelFunc
 
 	proposals proposalMemory
-	storage   storage
+	storage   storeUsage
 
 	lastID          atomic.Uint64
 	lastTransaction atomic.Uint64
@@ -46,7 +46,7 @@ type Broker struct {
 
 	inTransaction atomic.Int64 // bytes held by open transactions
 	waiting       atomic.Int64 // bytes held by blocked sends
-	losses        losses
+	drops         dropCounter
 	slow          slowSubscribers
 	delivered     atomic.Uint64
 	subscriptions atomic.Int64
@@ -58,7 +58,7 @@ func New(cfg Config) (*Broker, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	b := &Broker{cfg: cfg.WithDefaults(), standard: policy.Default()}
+	b := &Broker{cfg: cfg.WithDefaults(), defaultPolicy: policy.Default()}
 	b.ctx, b.cancel = context.WithCancel(context.Background())
 	b.began = b.cfg.Now()
 	b.store = &storeReader{index: cfg.Index, messages: cfg.Messages}
@@ -78,10 +78,10 @@ func New(cfg Config) (*Broker, error) {
 	if err := b.xa.recoverAll(); err != nil {
 		return nil, fmt.Errorf("broker: load the prepared transactions: %w", err)
 	}
-	b.run(b.maintenance.runAcks)
-	b.run(b.maintenance.runChores)
-	b.run(b.durables.runPurges)
-	b.run(b.scheduler.run)
+	b.startGoroutine(b.maintenance.runAutoAcks)
+	b.startGoroutine(b.maintenance.runQueueUpkeep)
+	b.startGoroutine(b.durables.runPurges)
+	b.startGoroutine(b.scheduler.run)
 	return b, nil
 }
 
@@ -92,31 +92,31 @@ func (b *Broker) Close() {
 	b.cancel()
 	b.life.Unlock()
 	b.life.wg.Wait()
-	for _, d := range b.queues.sorted() {
+	for _, d := range b.queues.sortedQueues() {
 		d.stopTimer()
 	}
-	b.losses.end(b)
+	b.drops.flushLog(b)
 }
 
 // startGoroutine runs f in a goroutine that Close waits for. It returns false if the broker is
 // closed.
-func (b *Broker) run(f func()) bool {
+func (b *Broker) startGoroutine(f func()) bool {
 	b.life.Lock()
 	defer b.life.Unlock()
-	if b.closed() {
+	if b.isClosed() {
 		return false
 	}
 	b.life.wg.Go(f)
 	return true
 }
 
-func (b *Broker) closed() bool { return b.ctx.Err() != nil }
+func (b *Broker) isClosed() bool { return b.ctx.Err() != nil }
 
 func (b *Broker) nextID(scratch []byte) string {
 	return string(strconv.AppendUint(append(scratch[:0], b.cfg.IDPrefix...), b.lastID.Add(1), 10))
 }
 
-func (b *Broker) fail(err error) { b.cfg.OnFailure(err) }
+func (b *Broker) reportFailure(err error) { b.cfg.OnFailure(err) }
 
 // Stats holds the counters and gauges of one broker. Counters start at zero in each leadership
 // term.
@@ -149,7 +149,7 @@ func (b *Broker) Stats() Stats {
 		Subscriptions: int(b.subscriptions.Load()),
 		CachedBytes:   b.cached.Used(),
 		MemoryBytes:   b.inMemory.Used(),
-		Dropped:       b.losses.total.Load(),
+		Dropped:       b.drops.total.Load(),
 
 		BlockedBySubscribers: int(b.slow.blocked.Load()),
 		EvictedSubscribers:   b.slow.evicted.Load(),

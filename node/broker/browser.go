@@ -35,7 +35,7 @@ type browser struct {
 const browsePage = 100
 
 // newBrowser returns a browser for the single queue in o.From. Error: ErrDestination.
-func (s *Session) browse(sub *Subscription, o *SubscribeOptions) (*browser, error) {
+func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, error) {
 	if o.Backlog {
 		return &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}, nil
 	}
@@ -53,9 +53,9 @@ func (s *Session) browse(sub *Subscription, o *SubscribeOptions) (*browser, erro
 	return w, nil
 }
 
-func (w *browser) start() { w.sub.b.subscriptions.Add(1) }
+func (w *browser) attachQueues() { w.sub.b.subscriptions.Add(1) }
 
-func (w *browser) stop(queue.Reason, uint64) {
+func (w *browser) detachQueues(queue.Reason, uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.mu.ended {
@@ -66,32 +66,32 @@ func (w *browser) stop(queue.Reason, uint64) {
 }
 
 // resumeDelivery starts the browser, or wakes it when the client can take more.
-func (w *browser) resume() {
+func (w *browser) resumeDelivery() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.mu.running {
-		w.mu.running = w.sub.b.run(w.runBrowse)
+		w.mu.running = w.sub.b.startGoroutine(w.runBrowse)
 		return
 	}
-	poke(w.room)
+	trySignal(w.room)
 }
 
 // settleMessages records the acknowledged tag for flow control. It removes no messages.
-func (w *browser) settle(sets []*acked, ref Ref, _ queue.Settlement) ([]*acked, error) {
+func (w *browser) settleMessages(sets []*ackSet, ref Ref, _ queue.Settlement) ([]*ackSet, error) {
 	if ref.Tag > w.seen.Load() {
 		w.seen.Store(ref.Tag)
-		poke(w.room)
+		trySignal(w.room)
 	}
 	return sets, nil
 }
 
-func (w *browser) written(uint64) {}
+func (w *browser) ackWritten(uint64) {}
 
 // A browser ignores prefetch and pull requests. SubscribeOptions.BrowseAhead limits its pace.
-func (w *browser) setPrefetch(int)       {}
-func (w *browser) ask()                  {}
-func (w *browser) unask() bool           { return false }
-func (w *browser) queues() []*dispatcher { return nil }
+func (w *browser) setPrefetch(int)              {}
+func (w *browser) requestPull()                 {}
+func (w *browser) cancelPull() bool             { return false }
+func (w *browser) currentQueues() []*dispatcher { return nil }
 
 // runBrowse delivers all messages, followed by an end marker.
 func (w *browser) runBrowse() {
@@ -102,7 +102,7 @@ func (w *browser) runBrowse() {
 	case w.memory != nil:
 		show = w.showMemory
 	}
-	if show() && w.reserve(endSize, 0) {
+	if show() && w.waitForClient(endSize, 0) {
 		w.sub.client.Deliver(Delivery{Subscription: w.sub, End: true, Reserved: endSize})
 	}
 }
@@ -114,7 +114,7 @@ func (w *browser) showMemory() bool {
 	all := w.memory.queue.InMemory()
 	w.memory.mu.Unlock()
 	for _, m := range all {
-		if ok := w.show(m.Content, m.Entry); !ok {
+		if ok := w.showMessage(m.Content, m.Entry); !ok {
 			return false
 		}
 	}
@@ -146,12 +146,12 @@ func (w *browser) showLog() bool {
 				if from > last {
 					break
 				}
-				got, gone, err := b.store.read(l.Name, e.Sequence, e.Position)
+				got, gone, err := b.store.readMessage(l.Name, e.Sequence, e.Position)
 				if err != nil {
 					b.browseFailed(w.queue, err)
 					return false
 				}
-				if !gone && !w.show(&got.Message, e) {
+				if !gone && !w.showMessage(&got.Message, e) {
 					return false
 				}
 			}
@@ -164,15 +164,15 @@ func (w *browser) showLog() bool {
 const endSize = 256
 
 func (b *Broker) browseFailed(queue string, err error) {
-	b.fail(fmt.Errorf("browse queue %q: %w", queue, err))
+	b.reportFailure(fmt.Errorf("browse queue %q: %w", queue, err))
 }
 
 // showMessage delivers m if it matches the selector. It returns false if the browser has stopped.
-func (w *browser) show(m *record.Message, e Entry) bool {
+func (w *browser) showMessage(m *record.Message, e Entry) bool {
 	if s := w.sub.options.Selector; s != nil && !s.Matches(&jms.Properties{Message: m, Redeliveries: e.Redeliveries, Queue: w.queue}) {
 		return true
 	}
-	if !w.reserve(e.Size, uint64(w.sub.options.BrowseAhead)) {
+	if !w.waitForClient(e.Size, uint64(w.sub.options.BrowseAhead)) {
 		return false
 	}
 	w.shown++
@@ -185,7 +185,7 @@ func (w *browser) show(m *record.Message, e Entry) bool {
 
 // waitForClient waits until the client has buffer space and fewer than ahead unacknowledged
 // messages. An ahead of 0 means no limit. It returns false if the browser has stopped.
-func (w *browser) reserve(size int, ahead uint64) bool {
+func (w *browser) waitForClient(size int, ahead uint64) bool {
 	for {
 		select {
 		case <-w.end:

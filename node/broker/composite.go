@@ -24,19 +24,19 @@ type composite struct {
 	from []compositeSource
 
 	inFlight atomic.Int64 // unacknowledged messages of all parts
-	asked    atomic.Bool  // a pull request allows one message beyond the prefetch
+	pulling  atomic.Bool  // a pull request allows one message beyond the prefetch
 
 	mu      sync.Mutex
 	started bool // new parts may deliver immediately
 	closed  bool
-	parts   map[*dispatcher]*part
-	waiting []*part    // parts blocked by the prefetch limit
-	stalled []*part    // parts blocked by the client's output buffer
-	waking  bool       // runWake is running
-	again   bool       // runWake must recompute the free prefetch
-	last    uint64     // most recently assigned delivery tag
-	order   []sighting // possibly unacknowledged deliveries, sorted by tag
-	tidyAt  int        // length of order that triggers pruning
+	parts   map[*dispatcher]*queueConsumer
+	waiting []*queueConsumer    // parts blocked by the prefetch limit
+	stalled []*queueConsumer    // parts blocked by the client's output buffer
+	waking  bool                // runWake is running
+	again   bool                // runWake must recompute the free prefetch
+	last    uint64              // most recently assigned delivery tag
+	order   []compositeDelivery // possibly unacknowledged deliveries, sorted by tag
+	tidyAt  int                 // length of order that triggers pruning
 	// near is the tag at which a search by message ID starts. In mode Cumulative, no lower tag is
 	// unacknowledged.
 	near uint64
@@ -45,23 +45,23 @@ type composite struct {
 // compositeSource is one destination of a composite subscription.
 type compositeSource struct {
 	destination.Destination
-	place
+	queueBinding
 }
 
 // A compositeDelivery maps a composite's delivery tag to the part that made the delivery.
-type sighting struct {
+type compositeDelivery struct {
 	number uint64
-	part   *part
+	part   *queueConsumer
 	tag    uint64 // the part's own delivery tag
 	id     string // message ID
 }
 
 func newComposite(sub *Subscription, from []compositeSource) *composite {
-	return &composite{sub: sub, from: from, parts: map[*dispatcher]*part{}}
+	return &composite{sub: sub, from: from, parts: map[*dispatcher]*queueConsumer{}}
 }
 
 // attachQueues adds a part to each queue. The parts deliver nothing until resumeDelivery.
-func (n *composite) start() {
+func (n *composite) attachQueues() {
 	b := n.sub.b
 	b.queues.Lock()
 	defer b.queues.Unlock()
@@ -70,46 +70,46 @@ func (n *composite) start() {
 		case x.Kind == destination.Queue && x.Pattern:
 			b.queues.patterns.Add(x.Name, n)
 			for d := range b.queues.names.Matching(x.Name) {
-				n.add(d, compositeSource{x.Destination, place{filters: true}})
+				n.addPart(d, compositeSource{x.Destination, queueBinding{filters: true}})
 			}
 		case x.Kind == destination.Queue:
-			n.add(b.queues.addLocked(x.Name), compositeSource{x.Destination, place{filters: true}})
+			n.addPart(b.queues.addLocked(x.Name), compositeSource{x.Destination, queueBinding{filters: true}})
 		default:
-			n.add(x.open(), x)
+			n.addPart(x.open(), x)
 		}
 	}
 }
 
 // addPart adds a part for a queue unless one exists. The caller holds the queueTable lock, so the
 // queue cannot be dropped.
-func (n *composite) add(d *dispatcher, x compositeSource) {
+func (n *composite) addPart(d *dispatcher, x compositeSource) {
 	n.mu.Lock()
 	if n.parts[d] != nil || n.closed {
 		n.mu.Unlock()
 		return
 	}
-	p := newPart(n.sub, n, x.place)
-	p.d, p.wild, p.origin = d, x.Pattern && x.Kind == destination.Queue, originOf(x.Destination, d)
+	p := newQueueConsumer(n.sub, n, x.queueBinding)
+	p.d, p.wildcard, p.origin = d, x.Pattern && x.Kind == destination.Queue, originOf(x.Destination, d)
 	n.parts[d] = p
 	started := n.started
 	n.mu.Unlock()
-	if p.attach(); started {
-		if n.asked.Load() {
-			p.ask()
+	if p.tryAttach(); started {
+		if n.pulling.Load() {
+			p.requestPull()
 		}
-		p.unblock()
+		p.unblockConsumer()
 	}
 }
 
 // removePart removes the part for a dropped queue.
-func (n *composite) removed(d *dispatcher) {
-	defer n.wake() // the removed part may have consumed a wakeup
+func (n *composite) removePart(d *dispatcher) {
+	defer n.wakeParts() // the removed part may have consumed a wakeup
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	delete(n.parts, d)
 }
 
-func (n *composite) stop(why queue.Reason, upTo uint64) {
+func (n *composite) detachQueues(why queue.Reason, upTo uint64) {
 	b := n.sub.b
 	b.queues.Lock()
 	n.mu.Lock()
@@ -121,8 +121,8 @@ func (n *composite) stop(why queue.Reason, upTo uint64) {
 	n.closed = true
 	n.inFlight.Add(math.MaxInt32) // stop further deliveries by the remaining parts
 	parts := n.parts
-	seen, _ := n.index(min(upTo, math.MaxUint64-1) + 1)
-	last := lastOf(n.order[:seen])
+	seen, _ := n.searchTag(min(upTo, math.MaxUint64-1) + 1)
+	last := lastTags(n.order[:seen])
 	n.parts, n.waiting, n.stalled, n.order = nil, nil, nil, nil
 	for _, x := range n.from {
 		if x.Kind == destination.Queue && x.Pattern {
@@ -135,13 +135,13 @@ func (n *composite) stop(why queue.Reason, upTo uint64) {
 		if upTo == queue.All {
 			last[p] = queue.All // n.order may lack messages that a rollback restored
 		}
-		p.stop(why, last[p])
+		p.detachQueues(why, last[p])
 	}
 }
 
 // lastTags returns the tag of each part's latest delivery in order.
-func lastOf(order []sighting) map[*part]uint64 {
-	last := map[*part]uint64{}
+func lastTags(order []compositeDelivery) map[*queueConsumer]uint64 {
+	last := map[*queueConsumer]uint64{}
 	for _, s := range order {
 		last[s.part] = s.tag
 	}
@@ -149,7 +149,7 @@ func lastOf(order []sighting) map[*part]uint64 {
 }
 
 // resumeDelivery starts delivery, or resumes the parts that the client's output buffer blocked.
-func (n *composite) resume() {
+func (n *composite) resumeDelivery() {
 	n.mu.Lock()
 	list := n.stalled
 	if !n.started {
@@ -160,16 +160,16 @@ func (n *composite) resume() {
 	}
 	n.mu.Unlock()
 	for _, p := range list {
-		p.unblock()
+		p.unblockConsumer()
 	}
-	n.wake()
+	n.wakeParts()
 }
 
 // reduceInFlight subtracts less from the in-flight count. less is negative after a rollback. The
 // caller holds a queue's lock, so other parts are woken asynchronously.
-func (n *composite) settled(less int) {
+func (n *composite) reduceInFlight(less int) {
 	if n.inFlight.Add(int64(-less)); less > 0 {
-		n.wake()
+		n.wakeParts()
 		return
 	}
 	n.mu.Lock()
@@ -178,46 +178,46 @@ func (n *composite) settled(less int) {
 }
 
 // freePrefetch returns the number of further messages that may be delivered.
-func (n *composite) room() int {
+func (n *composite) freePrefetch() int {
 	room := max(int(n.sub.prefetch.Load()-n.inFlight.Load()), 0)
-	if room == 0 && n.asked.Load() {
+	if room == 0 && n.pulling.Load() {
 		return 1
 	}
 	return room
 }
 
-func (n *composite) all() []*part {
+func (n *composite) allParts() []*queueConsumer {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Collect(maps.Values(n.parts))
 }
 
 func (n *composite) setPrefetch(most int) {
-	for _, p := range n.all() {
+	for _, p := range n.allParts() {
 		p.setPrefetch(most)
 	}
-	n.wake()
+	n.wakeParts()
 }
 
-func (n *composite) ask() {
-	n.asked.Store(true)
-	for _, p := range n.all() {
-		p.ask()
+func (n *composite) requestPull() {
+	n.pulling.Store(true)
+	for _, p := range n.allParts() {
+		p.requestPull()
 	}
-	n.wake()
+	n.wakeParts()
 }
 
-func (n *composite) unask() bool { return n.asked.Swap(false) }
+func (n *composite) cancelPull() bool { return n.pulling.Swap(false) }
 
-func (n *composite) queues() []*dispatcher {
+func (n *composite) currentQueues() []*dispatcher {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Collect(maps.Keys(n.parts))
 }
 
 // wakeParts resumes blocked parts if the prefetch limit allows more messages.
-func (n *composite) wake() {
-	if n.room() == 0 {
+func (n *composite) wakeParts() {
+	if n.freePrefetch() == 0 {
 		return
 	}
 	n.mu.Lock()
@@ -226,7 +226,7 @@ func (n *composite) wake() {
 	case n.waking:
 		n.again = true
 	case len(n.waiting) > 0:
-		n.waking = n.sub.b.run(n.runWake)
+		n.waking = n.sub.b.startGoroutine(n.runWake)
 	}
 }
 
@@ -237,10 +237,10 @@ const wakeMax = 2
 // runWake unblocks up to wakeMax parts that have messages. Each part's queue calls wakeParts again
 // when it becomes idle.
 func (n *composite) runWake() {
-	for room := min(n.room(), wakeMax); ; {
+	for room := min(n.freePrefetch(), wakeMax); ; {
 		n.mu.Lock()
 		if n.again {
-			n.again, room = false, min(n.room(), wakeMax)
+			n.again, room = false, min(n.freePrefetch(), wakeMax)
 		}
 		if room <= 0 || len(n.waiting) == 0 || len(n.stalled) > 0 { // stalled parts are woken by resumeDelivery
 			n.waking = false
@@ -250,20 +250,20 @@ func (n *composite) runWake() {
 		p := n.waiting[0]
 		n.waiting = n.waiting[1:]
 		n.mu.Unlock()
-		if p.unblock() {
+		if p.unblockConsumer() {
 			room--
 		}
 	}
 }
 
 // reserveCredit implements queue.Credit.Reserve for a part.
-func (n *composite) reserve(p *part, size int) bool {
+func (n *composite) reserveCredit(p *queueConsumer, size int) bool {
 	beyond := n.inFlight.Add(1) > n.sub.prefetch.Load()
-	if beyond && !n.asked.Swap(false) {
+	if beyond && !n.pulling.Swap(false) {
 		n.mu.Lock()
 		n.waiting = append(n.waiting, p)
 		n.mu.Unlock()
-		n.settled(1) // after the part is queued, or its wakeup could be lost
+		n.reduceInFlight(1) // after the part is queued, or its wakeup could be lost
 		return false
 	}
 	n.mu.Lock()
@@ -274,40 +274,40 @@ func (n *composite) reserve(p *part, size int) bool {
 	n.mu.Unlock()
 	if !has {
 		if beyond {
-			n.asked.Store(true)
+			n.pulling.Store(true)
 		}
-		n.settled(1)
+		n.reduceInFlight(1)
 	}
 	return has
 }
 
-func (n *composite) deliver(p *part, d Delivery) {
+func (n *composite) deliverMessage(p *queueConsumer, d Delivery) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.last++
-	n.order = append(n.order, sighting{n.last, p, d.Tag, d.Message.ID})
+	n.order = append(n.order, compositeDelivery{n.last, p, d.Tag, d.Message.ID})
 	d.Tag = n.last
 	n.sub.client.Deliver(d)
 }
 
-func (n *composite) written(tag uint64) {
+func (n *composite) ackWritten(tag uint64) {
 	n.mu.Lock()
-	to, _ := n.index(tag + 1)
-	last := lastOf(n.order[:to])
+	to, _ := n.searchTag(tag + 1)
+	last := lastTags(n.order[:to])
 	clear(n.order[:to])
 	n.order = n.order[to:]
 	n.mu.Unlock()
 	for p, tag := range last {
-		p.written(tag)
+		p.ackWritten(tag)
 	}
 }
 
 // settleMessages acks or nacks the referenced messages in each part. Only the message that ref
 // names must still be unacknowledged.
-func (n *composite) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, error) {
+func (n *composite) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if ref.UpTo {
 		if ref.ID != "" {
-			last, err := n.find(Ref{Tag: ref.Tag, ID: ref.ID})
+			last, err := n.findDelivery(Ref{Tag: ref.Tag, ID: ref.ID})
 			if err != nil {
 				return sets, err
 			}
@@ -315,32 +315,32 @@ func (n *composite) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*ack
 		}
 		return n.settleRange(sets, ref, how), nil
 	}
-	named, err := n.find(ref)
+	named, err := n.findDelivery(ref)
 	if err != nil {
 		return sets, err
 	}
-	if sets, err = named.part.settle(sets, Ref{Tag: named.tag}, how); err != nil {
+	if sets, err = named.part.settleMessages(sets, Ref{Tag: named.tag}, how); err != nil {
 		return sets, err
 	}
 	if n.sub.mode == Cumulative {
-		for p, tag := range n.before(named, how) {
-			sets, _ = p.settle(sets, Ref{Tag: tag, UpTo: true}, how)
+		for p, tag := range n.tagsBefore(named, how) {
+			sets, _ = p.settleMessages(sets, Ref{Tag: tag, UpTo: true}, how)
 		}
 	}
-	n.tidy(named, how)
+	n.pruneDeliveries(named, how)
 	return sets, nil
 }
 
 // settleRange acks or nacks the in-flight messages in a range of tags.
-func (n *composite) settleRange(sets []*acked, ref Ref, how queue.Settlement) []*acked {
+func (n *composite) settleRange(sets []*ackSet, ref Ref, how queue.Settlement) []*ackSet {
 	n.mu.Lock()
-	to, _ := n.index(ref.Tag + 1)
-	from, _ := n.index(ref.From)
+	to, _ := n.searchTag(ref.Tag + 1)
+	from, _ := n.searchTag(ref.From)
 	if from >= to {
 		n.mu.Unlock()
 		return sets
 	}
-	parts := map[*part]Ref{}
+	parts := map[*queueConsumer]Ref{}
 	for _, s := range n.order[from:to] {
 		r, is := parts[s.part]
 		if r.Tag, r.UpTo = s.tag, true; !is {
@@ -351,35 +351,35 @@ func (n *composite) settleRange(sets []*acked, ref Ref, how queue.Settlement) []
 	last := n.order[to-1]
 	n.mu.Unlock()
 	for p, r := range parts {
-		sets, _ = p.settle(sets, r, how)
+		sets, _ = p.settleMessages(sets, r, how)
 	}
-	n.tidy(last, how)
+	n.pruneDeliveries(last, how)
 	return sets
 }
 
 // searchTag returns the position of a tag in n.order, and whether it is present.
-func (n *composite) index(number uint64) (int, bool) {
-	return slices.BinarySearchFunc(n.order, number, func(s sighting, x uint64) int { return cmp.Compare(s.number, x) })
+func (n *composite) searchTag(number uint64) (int, bool) {
+	return slices.BinarySearchFunc(n.order, number, func(s compositeDelivery, x uint64) int { return cmp.Compare(s.number, x) })
 }
 
 // findDelivery returns the delivery that ref names, or ErrUnknownMessage.
-func (n *composite) find(ref Ref) (sighting, error) {
+func (n *composite) findDelivery(ref Ref) (compositeDelivery, error) {
 	if ref.Tag != 0 {
 		n.mu.Lock()
 		defer n.mu.Unlock()
-		if i, found := n.index(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
+		if i, found := n.searchTag(ref.Tag); found && (ref.ID == "" || n.order[i].id == ref.ID) {
 			return n.order[i], nil
 		}
-		return sighting{}, fmt.Errorf("%w", ErrUnknownMessage)
+		return compositeDelivery{}, fmt.Errorf("%w", ErrUnknownMessage)
 	}
 	n.mu.Lock()
 	near := n.near
 	n.mu.Unlock()
-	var held sighting // fallback: a match that an open transaction holds
+	var held compositeDelivery // fallback: a match that an open transaction holds
 	for _, span := range [][2]uint64{{near, math.MaxUint64}, {0, near}} {
-		s, found := n.named(ref.ID, span[0], span[1])
-		for ; found; s, found = n.named(ref.ID, s.number+1, span[1]) {
-			switch is, isNew := s.part.pending(s.tag); { // skip entries for earlier deliveries of the message
+		s, found := n.findByID(ref.ID, span[0], span[1])
+		for ; found; s, found = n.findByID(ref.ID, s.number+1, span[1]) {
+			switch is, isNew := s.part.deliveryState(s.tag); { // skip entries for earlier deliveries of the message
 			case isNew:
 				return s, nil
 			case is && held.part == nil:
@@ -390,31 +390,31 @@ func (n *composite) find(ref Ref) (sighting, error) {
 	if held.part != nil && !ref.New {
 		return held, nil
 	}
-	return sighting{}, fmt.Errorf("%w", ErrUnknownMessage)
+	return compositeDelivery{}, fmt.Errorf("%w", ErrUnknownMessage)
 }
 
 // findByID returns the first delivery of a message with a tag in [from, to).
-func (n *composite) named(id string, from, to uint64) (sighting, bool) {
+func (n *composite) findByID(id string, from, to uint64) (compositeDelivery, bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for i, _ := n.index(from); i < len(n.order) && n.order[i].number < to; i++ {
+	for i, _ := n.searchTag(from); i < len(n.order) && n.order[i].number < to; i++ {
 		if n.order[i].id == id {
 			return n.order[i], true
 		}
 	}
-	return sighting{}, false
+	return compositeDelivery{}, false
 }
 
 // tagsBefore returns, for each other part, the tag of its last delivery before named.
-func (n *composite) before(named sighting, how queue.Settlement) map[*part]uint64 {
+func (n *composite) tagsBefore(named compositeDelivery, how queue.Settlement) map[*queueConsumer]uint64 {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	from := 0
 	if how.Tx != 0 { // skip settled messages, so that many acks in a transaction stay cheap
-		from, _ = n.index(n.near)
+		from, _ = n.searchTag(n.near)
 	}
-	last := map[*part]uint64{}
-	to, _ := n.index(named.number)
+	last := map[*queueConsumer]uint64{}
+	to, _ := n.searchTag(named.number)
 	for _, s := range n.order[min(from, to):to] {
 		if s.part != named.part {
 			last[s.part] = s.tag
@@ -425,20 +425,20 @@ func (n *composite) before(named sighting, how queue.Settlement) map[*part]uint6
 
 // pruneDeliveries removes settled deliveries from n.order. It does so after each cumulative ack,
 // and otherwise when the list reaches tidyAt.
-func (n *composite) tidy(named sighting, how queue.Settlement) {
+func (n *composite) pruneDeliveries(named compositeDelivery, how queue.Settlement) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	to := 0
 	if n.sub.mode == Cumulative && how.Tx == 0 {
-		to, _ = n.index(named.number + 1)
+		to, _ = n.searchTag(named.number + 1)
 	} else if len(n.order) >= n.tidyAt {
 		to = len(n.order)
 	}
 	list := n.order[:to]
-	var rest []sighting
+	var rest []compositeDelivery
 	n.mu.Unlock() // dispatcher.mu must be locked before composite.mu
 	for _, s := range list {
-		if is, _ := s.part.pending(s.tag); is {
+		if is, _ := s.part.deliveryState(s.tag); is {
 			rest = append(rest, s)
 		}
 	}

@@ -16,7 +16,7 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 	subs := slices.Clone(s.mu.subs)
 	s.mu.Unlock()
 	for _, sub := range subs {
-		h, is := sub.from.figures(queue)
+		h, is := sub.from.deliveryStats(queue)
 		if !is {
 			continue
 		}
@@ -38,13 +38,13 @@ func (s *Session) Consumers(queue string) (views []adminapi.Consumer, data []any
 }
 
 // consumerStats holds the delivery statistics of a consumer.
-type figures struct {
+type consumerStats struct {
 	count     int    // number of unacknowledged messages
 	since     int64  // delivery time of the oldest unacknowledged message, in Unix ms
 	delivered uint64 // total since creation
 }
 
-func (h *figures) add(x figures) {
+func (h *consumerStats) add(x consumerStats) {
 	if x.count > 0 && (h.count == 0 || x.since < h.since) {
 		h.since = x.since
 	}
@@ -52,7 +52,7 @@ func (h *figures) add(x figures) {
 	h.delivered += x.delivered
 }
 
-func (p *part) figures(queue string) (h figures, is bool) {
+func (p *queueConsumer) deliveryStats(queue string) (h consumerStats, is bool) {
 	if queue != "" && p.d.name != queue {
 		return h, false
 	}
@@ -63,15 +63,15 @@ func (p *part) figures(queue string) (h figures, is bool) {
 	return h, true
 }
 
-func (n *composite) figures(queue string) (all figures, is bool) {
+func (n *composite) deliveryStats(queue string) (all consumerStats, is bool) {
 	n.mu.Lock()
-	parts := make([]*part, 0, len(n.parts))
+	parts := make([]*queueConsumer, 0, len(n.parts))
 	for _, p := range n.parts {
 		parts = append(parts, p)
 	}
 	n.mu.Unlock() // dispatcher.mu must be locked before composite.mu
 	for _, p := range parts {
-		if h, of := p.figures(queue); of {
+		if h, of := p.deliveryStats(queue); of {
 			all.add(h)
 			is = true
 		}
@@ -79,6 +79,6 @@ func (n *composite) figures(queue string) (all figures, is bool) {
 	return all, is || queue == ""
 }
 
-func (w *browser) figures(queue string) (figures, bool) {
-	return figures{}, queue == "" || queue == w.queue
+func (w *browser) deliveryStats(queue string) (consumerStats, bool) {
+	return consumerStats{}, queue == "" || queue == w.queue
 }

@@ -31,7 +31,7 @@ type deadMessage struct {
 
 // end counts the message if its removal was stored. After a temporary refusal it schedules a retry.
 func (x *deadMessage) end(o Outcome) {
-	x.d.change(func(q *queue.Queue) {
+	x.d.updateQueue(func(q *queue.Queue) {
 		switch {
 		case o.End == Refused && !o.Never:
 			q.ReturnDead([]queue.Dead{x.Dead})
@@ -42,13 +42,13 @@ func (x *deadMessage) end(o Outcome) {
 }
 
 // deadCounters counts a queue's expired and dead-lettered messages in this leadership term.
-type counters struct {
+type deadCounters struct {
 	expired      uint64
 	deadLettered uint64 // rejected, or over the redelivery limit
 	discarded    uint64 // expired or rejected messages that were dropped
 }
 
-func (c *counters) count(x *deadMessage) {
+func (c *deadCounters) count(x *deadMessage) {
 	if x.Expired {
 		c.expired++
 	} else {
@@ -64,11 +64,11 @@ func (c *counters) count(x *deadMessage) {
 func (mt *maintenance) removeDead(dead []deadMessage) bool {
 	for len(dead) > 0 {
 		p := &proposal{}
-		for len(dead) > 0 && (p.batch == nil || p.batch.Len() < choreBatchBytes) {
+		for len(dead) > 0 && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes) {
 			mt.addDead(p, &dead[0])
 			dead = dead[1:]
 		}
-		if len(p.held) > 0 && mt.b.proposeChore(p).End == Deposed {
+		if len(p.resources) > 0 && mt.b.proposeMaintenance(p).End == Deposed {
 			return false
 		}
 	}
@@ -85,9 +85,9 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 	if !there {
 		return
 	}
-	e, gone, err := d.read(&r)
+	e, gone, err := d.readMessage(&r)
 	if err != nil {
-		d.fail(err)
+		d.stopWithError(err)
 	}
 	if gone || err != nil {
 		return
@@ -101,18 +101,18 @@ func (mt *maintenance) addDead(p *proposal, x *deadMessage) {
 		}
 		letter := mt.b.deadLetter(policy, from, &e.Message, r.Redeliveries, x.Text)
 		before := p.savepoint()
-		p.add(record.TypeEnqueue, letter.AppendTo, len(e.Message.Body)+1024)
-		if err := p.check(before); err != nil {
+		p.addRecord(record.TypeEnqueue, letter.AppendTo, len(e.Message.Body)+1024)
+		if err := p.checkBatch(before); err != nil {
 			mt.b.cfg.Logger.Error("a dead message cannot be put into its dead-letter queue; it stays where it is, undelivered",
 				"queue", d.name, "message", e.Message.ID, "error", err)
 			return
 		}
-		mt.b.admitAnyway(p, policy.Queue, &letter.Message)
+		mt.b.forceReserve(p, policy.Queue, &letter.Message)
 	}
 	// Do not use p.acks: a refusal would requeue the dead message.
 	name := destination.Level(d.name, r.Priority)
-	p.add(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{r.Sequence}}.AppendTo, 64+len(name))
-	p.hold(x)
+	p.addRecord(record.TypeAck, record.Ack{Queue: name, Sequences: []record.Sequence{r.Sequence}}.AppendTo, 64+len(name))
+	p.attachResource(x)
 }
 
 // deadLetter returns the record that stores m in the dead-letter queue, with the same ID. from is

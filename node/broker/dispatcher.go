@@ -19,7 +19,7 @@ type dispatcher struct {
 	name     string
 	policy   policy.Policy
 	inMemory bool // the queue's messages are not stored in the log
-	flow     flow
+	flow     flowControl
 
 	mu        sync.Mutex // guards the fields below
 	queue     *queue.Queue
@@ -31,9 +31,9 @@ type dispatcher struct {
 	timer     *time.Timer
 	due       time.Time // time at which the timer fires
 	idle      []func()  // callbacks to run under mu when the queue becomes idle
-	counters  counters
-	waiters   []waiting // senders that this topic subscriber blocks, by ticket
-	warned    time.Time // when blocked senders were last logged
+	counters  deadCounters
+	waiters   []queuedWaiter // senders that this topic subscriber blocks, by ticket
+	warned    time.Time      // when blocked senders were last logged
 }
 
 // newDispatcher returns a dispatcher without adding it to the queue table. memory is nil for a
@@ -47,33 +47,33 @@ func newDispatcher(b *Broker, name string, p policy.Policy, memory *queue.Memory
 }
 
 // updateQueue calls f under the lock and then starts any resulting work.
-func (d *dispatcher) change(f func(q *queue.Queue)) {
+func (d *dispatcher) updateQueue(f func(q *queue.Queue)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f(d.queue)
-	d.follow()
+	d.afterChange()
 }
 
 // afterChange starts the work that a change to the queue requires. The caller holds d.mu.
-func (d *dispatcher) follow() {
-	d.note()
+func (d *dispatcher) afterChange() {
+	d.forwardEvents()
 	if !d.running && !d.broken && d.queue.Ready() {
-		d.running = d.b.run(d.runDispatch)
+		d.running = d.b.startGoroutine(d.runDispatch)
 	}
 }
 
 // forwardEvents passes the queue's dropped messages, maintenance needs and deadlines to the broker.
 // The caller holds d.mu.
-func (d *dispatcher) note() {
+func (d *dispatcher) forwardEvents() {
 	if d.inMemory {
 		for _, why := range d.queue.TakeLost() {
-			d.b.losses.add(d.b, d.name, why)
+			d.b.drops.countDrop(d.b, d.name, why)
 		}
 		d.wakeWaiter()
 	}
-	if !d.listed && d.queue.HasChores() {
+	if !d.listed && d.queue.NeedsMaintenance() {
 		d.listed = true
-		d.b.maintenance.chores.add(d)
+		d.b.maintenance.upkeep.add(d)
 	}
 	if t := d.queue.TakeDeadline(); t != 0 {
 		d.b.scheduler.noteDeadline(t)
@@ -90,17 +90,17 @@ func (d *dispatcher) setTimer() {
 	case d.due.IsZero():
 		d.timer.Stop()
 	case d.timer == nil:
-		d.timer = time.AfterFunc(max(d.due.Sub(d.b.cfg.Now()), 0), d.tick)
+		d.timer = time.AfterFunc(max(d.due.Sub(d.b.cfg.Now()), 0), d.onTimer)
 	default:
 		d.timer.Reset(max(d.due.Sub(d.b.cfg.Now()), 0))
 	}
 }
 
-func (d *dispatcher) tick() {
-	if d.b.closed() {
+func (d *dispatcher) onTimer() {
+	if d.b.isClosed() {
 		return
 	}
-	d.change(func(q *queue.Queue) {
+	d.updateQueue(func(q *queue.Queue) {
 		d.due = time.Time{} // force forwardEvents to reset the timer
 		q.Tick(d.b.cfg.Now())
 	})
@@ -123,7 +123,7 @@ func (d *dispatcher) runDispatch() {
 		d.mu.Lock()
 		if d.queue.Next(d.b.cfg.Now().UnixMilli(), &w); w.Idle() || d.broken {
 			d.running = false
-			d.note() // not afterChange: a queue blocked by a message group is Ready but idle
+			d.forwardEvents() // not afterChange: a queue blocked by a message group is Ready but idle
 			d.wakeComposites()
 			for _, f := range d.idle {
 				f()
@@ -133,27 +133,27 @@ func (d *dispatcher) runDispatch() {
 			return
 		}
 		d.mu.Unlock()
-		if d.b.closed() {
+		if d.b.isClosed() {
 			return
 		}
 		var err error
 		switch {
 		case len(w.Deliveries) > 0:
 			for i := range w.Deliveries {
-				w.Deliveries[i].Consumer.Data.(*part).deliver(&w.Deliveries[i])
+				w.Deliveries[i].Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 			}
 		case len(w.Reads) > 0:
-			err = d.load(w.Reads)
-		case w.Look != nil:
-			err = d.look(w.Look)
+			err = d.loadMessages(w.Reads)
+		case w.SelectorScan != nil:
+			err = d.runSelectorScan(w.SelectorScan)
 		default:
 			var found []queue.Entry
-			if found, err = d.scan(w.Scan); err == nil {
-				d.change(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
+			if found, err = d.scanIndex(w.Scan); err == nil {
+				d.updateQueue(func(q *queue.Queue) { q.Scanned(w.Scan, found) })
 			}
 		}
 		if err != nil {
-			d.fail(err)
+			d.stopWithError(err)
 		}
 	}
 }
@@ -162,45 +162,45 @@ func (d *dispatcher) runDispatch() {
 // composite subscriptions.
 func (d *dispatcher) wakeComposites() {
 	for _, c := range d.queue.Consumers() {
-		if n := c.Data.(*part).of; n != nil {
-			n.wake()
+		if n := c.Data.(*queueConsumer).of; n != nil {
+			n.wakeParts()
 		}
 	}
 }
 
 // stopWithError stops delivery from the queue after a read error, so that no message is skipped.
-func (d *dispatcher) fail(err error) {
+func (d *dispatcher) stopWithError(err error) {
 	d.mu.Lock()
 	d.broken = true
 	d.mu.Unlock()
-	d.b.fail(fmt.Errorf("dispatch queue %q: %w", d.name, err))
+	d.b.reportFailure(fmt.Errorf("dispatch queue %q: %w", d.name, err))
 }
 
 // withdrawMessage calls take to withhold a message whose index entry was read earlier. It returns
 // the message, or nil if the message is unavailable or has been removed since.
-func (d *dispatcher) withdraw(take func(q *queue.Queue) *queue.Message) *queue.Message {
+func (d *dispatcher) withdrawMessage(take func(q *queue.Queue) *queue.Message) *queue.Message {
 	var m *queue.Message
 	unsure := false
-	d.change(func(q *queue.Queue) {
+	d.updateQueue(func(q *queue.Queue) {
 		m = take(q)
-		unsure = m != nil && q.Unsure(m)
+		unsure = m != nil && q.NeedsIndexCheck(m)
 	})
 	if !unsure {
 		return m
 	}
-	found, err := d.scan(queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
+	found, err := d.scanIndex(queue.Scan{Priority: m.Priority, From: m.Sequence, Limit: 1})
 	if err != nil {
-		d.fail(err)
+		d.stopWithError(err)
 	} else if len(found) > 0 && found[0].Sequence == m.Sequence {
 		return m
 	}
-	d.change(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
+	d.updateQueue(func(q *queue.Queue) { q.Acked(m.Priority, []record.Sequence{m.Sequence}) })
 	return nil
 }
 
 // loadMessages reads messages from the log before they are assigned, because the choice of consumer
 // may depend on their headers.
-func (d *dispatcher) load(reads []queue.Read) (err error) {
+func (d *dispatcher) loadMessages(reads []queue.Read) (err error) {
 	at := make([]record.Position, len(reads))
 	for i, r := range reads {
 		at[i] = r.Position
@@ -216,12 +216,12 @@ func (d *dispatcher) load(reads []queue.Read) (err error) {
 		}
 		gone := false
 		if e.Queue != destination.Level(d.name, r.Priority) { // the read-ahead failed or the record has moved
-			if e, gone, err = d.read(&r); err != nil {
+			if e, gone, err = d.readMessage(&r); err != nil {
 				return err
 			}
 		}
 		more := true
-		d.change(func(q *queue.Queue) {
+		d.updateQueue(func(q *queue.Queue) {
 			if gone {
 				q.Gone(r)
 			} else {
@@ -236,15 +236,15 @@ func (d *dispatcher) load(reads []queue.Read) (err error) {
 }
 
 // runSelectorScan evaluates a consumer's selector on candidate messages and delivers the matches.
-func (d *dispatcher) look(k *queue.Look) error {
+func (d *dispatcher) runSelectorScan(k *queue.SelectorScan) error {
 	if k.Scan.Limit > 0 {
-		found, err := d.scan(k.Scan)
+		found, err := d.scanIndex(k.Scan)
 		if err != nil {
 			return err
 		}
 		k.Found(found)
 	}
-	selector, wanted := k.Consumer.Data.(*part).sub.options.Selector, 0
+	selector, wanted := k.Consumer.Data.(*queueConsumer).sub.options.Selector, 0
 	for i := range k.List {
 		x := &k.List[i]
 		if k.Enough(wanted) {
@@ -252,7 +252,7 @@ func (d *dispatcher) look(k *queue.Look) error {
 		}
 		x.Seen = true
 		if x.Content == nil {
-			e, gone, err := d.read(&x.Read)
+			e, gone, err := d.readMessage(&x.Read)
 			if err != nil {
 				return err
 			}
@@ -266,14 +266,14 @@ func (d *dispatcher) look(k *queue.Look) error {
 		}
 	}
 	var w queue.Work
-	d.change(func(q *queue.Queue) { q.Claim(k, d.b.cfg.Now().UnixMilli(), &w) })
+	d.updateQueue(func(q *queue.Queue) { q.Claim(k, d.b.cfg.Now().UnixMilli(), &w) })
 	for i := range w.Deliveries {
-		k.Consumer.Data.(*part).deliver(&w.Deliveries[i])
+		k.Consumer.Data.(*queueConsumer).deliverMessage(&w.Deliveries[i])
 	}
 	return nil
 }
 
-func (d *dispatcher) scan(s queue.Scan) ([]queue.Entry, error) {
+func (d *dispatcher) scanIndex(s queue.Scan) ([]queue.Entry, error) {
 	found, err := d.b.cfg.Index.Scan(destination.Level(d.name, s.Priority), s.From, s.Limit)
 	if err != nil {
 		return nil, fmt.Errorf("scan index from sequence %d: %w", s.From, err)
@@ -281,14 +281,14 @@ func (d *dispatcher) scan(s queue.Scan) ([]queue.Entry, error) {
 	return found, nil
 }
 
-func (d *dispatcher) read(r *queue.Read) (e record.Enqueue, gone bool, err error) {
-	return d.b.store.read(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
+func (d *dispatcher) readMessage(r *queue.Read) (e record.Enqueue, gone bool, err error) {
+	return d.b.store.readMessage(destination.Level(d.name, r.Priority), r.Sequence, r.Position)
 }
 
 // onEnqueued adds an indexed message to the queue. It returns false if the queue was dropped.
-func (d *dispatcher) enqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
+func (d *dispatcher) onEnqueued(priority uint8, seq record.Sequence, at record.Position, size int, e *record.Enqueue) bool {
 	if d.policy.Limits.Bounded() {
-		defer d.arrival(at, e)()
+		defer d.beginArrival(at, e)()
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -304,54 +304,54 @@ func (d *dispatcher) enqueued(priority uint8, seq record.Sequence, at record.Pos
 		d.queue.Enqueued(priority, entry, m)
 	}
 	if d.abandoned {
-		d.b.durables.purge(d.name)
+		d.b.durables.schedulePurge(d.name)
 	}
-	d.follow()
+	d.afterChange()
 	return true
 }
 
 // beginArrival locks d.flow while a message is added to the queue. The returned function releases
 // the message's reservation and unlocks, so the message is never counted twice.
-func (d *dispatcher) arrival(at record.Position, e *record.Enqueue) func() {
+func (d *dispatcher) beginArrival(at record.Position, e *record.Enqueue) func() {
 	d.flow.Lock()
 	return func() {
 		defer d.flow.Unlock()
-		if d.flow.some.Load() == 0 {
+		if d.flow.pending.Load() == 0 {
 			return
 		}
 		if e == nil {
 			found, err := d.b.cfg.Messages.Enqueued(at)
 			if err != nil {
-				d.fail(err)
+				d.stopWithError(err)
 				return
 			}
 			e = &found
 		}
-		d.arrived(e.Message.ID)
+		d.releaseMessage(e.Message.ID)
 		if d.policy.Limits.Bytes > 0 {
-			d.roomier()
+			d.wakeProducers()
 		}
 	}
 }
 
 // onAcked removes messages whose acknowledgement is committed, and wakes blocked producers.
-func (d *dispatcher) acked(priority uint8, seqs []record.Sequence) {
-	d.change(func(q *queue.Queue) { q.Acked(priority, seqs) })
+func (d *dispatcher) onAcked(priority uint8, seqs []record.Sequence) {
+	d.updateQueue(func(q *queue.Queue) { q.Acked(priority, seqs) })
 	if d.policy.Limits.Bounded() {
 		d.flow.Lock()
 		defer d.flow.Unlock()
-		d.roomier()
+		d.wakeProducers()
 	}
 }
 
 // isUnused reports whether the queue never had a message, has no reservations, and has only
 // wildcard consumers. The caller holds d.mu.
-func (d *dispatcher) unused() bool {
-	if d.flow.some.Load() != 0 || d.running || !d.queue.Empty() {
+func (d *dispatcher) isUnused() bool {
+	if d.flow.pending.Load() != 0 || d.running || !d.queue.Empty() {
 		return false
 	}
 	for _, c := range d.queue.Consumers() {
-		if !c.Data.(*part).wild {
+		if !c.Data.(*queueConsumer).wildcard {
 			return false
 		}
 	}
@@ -365,18 +365,18 @@ func (b *Broker) newMemoryQueue(name string, p policy.Policy, m *queue.Memory) *
 }
 
 // putMessage adds a message to an in-memory queue. See queue.Queue.Put.
-func (d *dispatcher) put(p *queue.Payload, limit queue.Limit) (disconnect bool) {
+func (d *dispatcher) putMessage(p *queue.Payload, limit queue.Limit) (disconnect bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if !d.dropped {
 		disconnect = d.queue.Put(p, limit)
-		d.follow()
+		d.afterChange()
 	}
 	return disconnect
 }
 
 // discardQueue drops an in-memory queue and its messages.
-func (d *dispatcher) discard() {
+func (d *dispatcher) discardQueue() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.dropped {
@@ -387,6 +387,6 @@ func (d *dispatcher) discard() {
 		d.timer.Stop()
 	}
 	for _, w := range d.waiters {
-		poke(w.wake)
+		trySignal(w.wake)
 	}
 }

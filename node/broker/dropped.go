@@ -8,55 +8,55 @@ import (
 
 // dropCounter counts messages that were dropped from in-memory queues. It logs the first drop
 // immediately and then logs a summary at intervals.
-type losses struct {
+type dropCounter struct {
 	total atomic.Uint64
 
-	mu     sync.Mutex
-	untold int
-	queue  string // queue of the most recent drop
-	why    string
-	timer  *time.Timer // non-nil while logging is rate-limited
+	mu       sync.Mutex
+	unlogged int
+	queue    string // queue of the most recent drop
+	why      string
+	timer    *time.Timer // non-nil while logging is rate-limited
 }
 
 // dropLogInterval is the minimum time between log lines about dropped messages.
-const lossesInterval = 10 * time.Second
+const dropLogInterval = 10 * time.Second
 
-func (l *losses) add(b *Broker, queue, why string) {
+func (l *dropCounter) countDrop(b *Broker, queue, why string) {
 	l.total.Add(1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.untold++
+	l.unlogged++
 	l.queue, l.why = queue, why
 	if l.timer != nil {
 		return
 	}
-	l.tell(b)
-	l.timer = time.AfterFunc(lossesInterval, func() {
+	l.logDrops(b)
+	l.timer = time.AfterFunc(dropLogInterval, func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.tell(b); l.timer != nil {
-			l.timer.Reset(lossesInterval)
+		if l.logDrops(b); l.timer != nil {
+			l.timer.Reset(dropLogInterval)
 		}
 	})
 }
 
 // logDrops logs the drops since the last line, or clears the timer if there were none. The caller
 // holds l.mu.
-func (l *losses) tell(b *Broker) {
-	if l.untold == 0 {
+func (l *dropCounter) logDrops(b *Broker) {
+	if l.unlogged == 0 {
 		l.timer = nil
 		return
 	}
-	b.cfg.Logger.Warn("messages were dropped", "count", l.untold, "last_of", l.queue, "why", l.why)
-	l.untold = 0
+	b.cfg.Logger.Warn("messages were dropped", "count", l.unlogged, "last_of", l.queue, "why", l.why)
+	l.unlogged = 0
 }
 
 // flushLog stops the timer and logs any remaining drops.
-func (l *losses) end(b *Broker) {
+func (l *dropCounter) flushLog(b *Broker) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer != nil {
 		l.timer.Stop()
-		l.tell(b)
+		l.logDrops(b)
 	}
 }

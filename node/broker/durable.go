@@ -40,8 +40,8 @@ func (ds *durables) newDurable(d Durable) *durable {
 }
 
 // acceptsMessage reports whether m passes the subscription's no-local option and selector.
-func (d *durable) wants(from *Session, m *record.Message) bool {
-	if d.NoLocal && from != nil && from.identity == d.ClientID {
+func (d *durable) acceptsMessage(from *Session, m *record.Message) bool {
+	if d.NoLocal && from != nil && from.clientID == d.ClientID {
 		return false
 	}
 	return d.selector == nil || d.selector.Matches(&jms.Properties{Message: m})
@@ -53,43 +53,43 @@ type durables struct {
 	b      *Broker
 	purges worklist[string] // names of queues for runPurges
 
-	mu       sync.RWMutex // guards the fields below
-	byID     map[durableID]*durable
-	byTopic  destination.Tree[*durable]
-	occupied map[durableID]bool          // true while a subscription is consumed or changed
-	applied  map[durableID]chan struct{} // closed when the subscription's next record is applied
+	mu      sync.RWMutex // guards the fields below
+	byID    map[durableID]*durable
+	byTopic destination.Tree[*durable]
+	inUse   map[durableID]bool          // true while a subscription is consumed or changed
+	applied map[durableID]chan struct{} // closed when the subscription's next record is applied
 }
 
 // loadDurables reads the durable subscriptions from the index. It must run before queues are
 // loaded, because the policy of a subscription's queue depends on its topic.
 func loadDurables(b *Broker) *durables {
 	ds := &durables{b: b, purges: newWorklist[string](), byID: map[durableID]*durable{},
-		occupied: map[durableID]bool{}, applied: map[durableID]chan struct{}{}}
+		inUse: map[durableID]bool{}, applied: map[durableID]chan struct{}{}}
 	for _, d := range b.cfg.Index.Subscriptions() {
-		ds.put(d)
+		ds.putSubscription(d)
 	}
 	return ds
 }
 
 // putSubscription adds or replaces a committed subscription.
-func (ds *durables) put(stored Durable) {
+func (ds *durables) putSubscription(stored Durable) {
 	d := ds.newDurable(stored)
-	if old := ds.swap(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
-		ds.purge(old.queue)
+	if old := ds.swapSubscription(durableID{d.ClientID, d.Name}, d); old != nil && old.queue != d.queue {
+		ds.schedulePurge(old.queue)
 	}
 }
 
 // removeSubscription drops a subscription whose deletion is committed. A virtual topic's queue is
 // kept.
-func (ds *durables) remove(id durableID) {
-	if old := ds.swap(id, nil); old != nil && destination.Internal(old.queue) {
-		ds.purge(old.queue)
+func (ds *durables) removeSubscription(id durableID) {
+	if old := ds.swapSubscription(id, nil); old != nil && destination.Internal(old.queue) {
+		ds.schedulePurge(old.queue)
 	}
 }
 
 // swapSubscription replaces a subscription with d, wakes the sessions that wait in proposeRecord,
 // and returns the previous subscription. Either subscription may be nil.
-func (ds *durables) swap(id durableID, d *durable) (old *durable) {
+func (ds *durables) swapSubscription(id durableID, d *durable) (old *durable) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	if old = ds.byID[id]; old != nil {
@@ -108,7 +108,7 @@ func (ds *durables) swap(id durableID, d *durable) (old *durable) {
 }
 
 // findByID returns the subscription with the ID, or nil.
-func (ds *durables) find(id durableID) *durable {
+func (ds *durables) findByID(id durableID) *durable {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
 	return ds.byID[id]
@@ -121,7 +121,7 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 	if !ok {
 		return nil, false
 	}
-	if d := ds.find(durableID{client, name}); d != nil && d.queue == queue {
+	if d := ds.findByID(durableID{client, name}); d != nil && d.queue == queue {
 		return d, false
 	}
 	return nil, true
@@ -132,15 +132,15 @@ func (ds *durables) findByQueue(queue string) (d *durable, abandoned bool) {
 func (ds *durables) appendTargets(targets []target, from *Session, topic destination.Destination, m *record.Message, original string) (_ []target, err error) {
 	ds.mu.RLock()
 	defer ds.mu.RUnlock()
-	for x := range ds.byTopic.StandingFor(topic.Name) {
+	for x := range ds.byTopic.PatternsMatching(topic.Name) {
 		switch {
-		case !x.wants(from, m):
+		case !x.acceptsMessage(from, m):
 		case x.ClientID == "":
 			if targets, err = ds.appendGroupTarget(targets, x, topic); err != nil {
 				return targets, err
 			}
 		default:
-			targets = append(targets, target{queue: x.queue, topic: topic.String(), original: original, deadline: ds.b.expiry(ds.b.policyFor(topic), m)})
+			targets = append(targets, target{queue: x.queue, topic: topic.String(), original: original, deadline: ds.b.expiryFor(ds.b.policyFor(topic), m)})
 		}
 	}
 	return targets, nil
@@ -148,66 +148,66 @@ func (ds *durables) appendTargets(targets []target, from *Session, topic destina
 
 // tryAcquire takes exclusive use of a subscription until release. It returns false if the
 // subscription is already in use.
-func (ds *durables) acquire(id durableID) bool {
+func (ds *durables) tryAcquire(id durableID) bool {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	if ds.occupied[id] {
+	if ds.inUse[id] {
 		return false
 	}
-	ds.occupied[id] = true
+	ds.inUse[id] = true
 	return true
 }
 
 func (ds *durables) release(id durableID) {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
-	delete(ds.occupied, id)
+	delete(ds.inUse, id)
 }
 
 // SetClientID sets the client ID under which the session's durable subscriptions are stored.
-func (s *Session) Identify(client string) { s.identity = client }
+func (s *Session) Identify(client string) { s.clientID = client }
 
 // subscribe creates or resumes a durable subscription and waits for the commit. Errors:
 // ErrDestination, ErrClosed, and errors from the Proposer.
-func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (place, error) {
+func (ds *durables) subscribe(s *Session, o *SubscribeOptions) (queueBinding, error) {
 	if err := s.checkDurable(o.Durable); err != nil {
-		return place{}, err
+		return queueBinding{}, err
 	}
 	if len(o.From) != 1 || o.From[0].Kind != destination.Topic {
-		return place{}, fmt.Errorf("%w: a durable subscription is one to a topic, not to a queue or to several destinations", ErrDestination)
+		return queueBinding{}, fmt.Errorf("%w: a durable subscription is one to a topic, not to a queue or to several destinations", ErrDestination)
 	}
-	want := record.Subscribe{ClientID: s.identity, Name: o.Durable, Destination: o.From[0].Name, NoLocal: o.NoLocal}
+	want := record.Subscribe{ClientID: s.clientID, Name: o.Durable, Destination: o.From[0].Name, NoLocal: o.NoLocal}
 	if o.Selector != nil {
 		want.Selector = o.Selector.String()
 	}
-	id := durableID{s.identity, o.Durable}
-	if !ds.acquire(id) {
-		return place{}, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
+	id := durableID{s.clientID, o.Durable}
+	if !ds.tryAcquire(id) {
+		return queueBinding{}, fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
-	was, name := ds.find(id), ""
+	was, name := ds.findByID(id), ""
 	owner, err := s.ownerOf(id, was)
 	if err == nil {
 		want.Owner = owner
-		name, err = ds.ensure(s, want)
+		name, err = ds.ensureSubscription(s, want)
 	}
 	if err == nil && (was == nil || was.Subscribe != want) {
-		s.changed("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, o.From[0]), nil)
+		s.auditChange("subscribe", fmt.Sprintf("%s %s to %s", id.client, id.name, o.From[0]), nil)
 	}
 	if err != nil {
 		ds.release(id)
-		return place{}, err
+		return queueBinding{}, err
 	}
-	return place{
+	return queueBinding{
 		open:  func() *dispatcher { return s.b.queues.findOrAdd(name) },
 		close: func() { ds.release(id) },
 	}, nil
 }
 
 func (s *Session) checkDurable(name string) error {
-	if s.identity == "" {
+	if s.clientID == "" {
 		return fmt.Errorf("%w: a durable subscription needs a client-id header in CONNECT", ErrDestination)
 	}
-	if err := destination.CheckIdentity("client id", s.identity); err != nil {
+	if err := destination.CheckIdentity("client id", s.clientID); err != nil {
 		return err
 	}
 	return destination.CheckIdentity("subscription name", name)
@@ -215,7 +215,7 @@ func (s *Session) checkDurable(name string) error {
 
 // ensureSubscription creates or replaces a subscription unless an identical one exists. It returns
 // the queue name after the record is applied.
-func (ds *durables) ensure(s *Session, want record.Subscribe) (queue string, err error) {
+func (ds *durables) ensureSubscription(s *Session, want record.Subscribe) (queue string, err error) {
 	id := durableID{want.ClientID, want.Name}
 	for {
 		ds.mu.RLock()
@@ -241,12 +241,12 @@ func (ds *durables) unsubscribe(s *Session, name string) error {
 	if err := s.checkDurable(name); err != nil {
 		return err
 	}
-	id := durableID{s.identity, name}
-	if !ds.acquire(id) {
+	id := durableID{s.clientID, name}
+	if !ds.tryAcquire(id) {
 		return fmt.Errorf("%w: the durable subscription %q of client %q is in use", ErrDestination, id.name, id.client)
 	}
 	defer ds.release(id)
-	d := ds.find(id)
+	d := ds.findByID(id)
 	if d == nil {
 		return fmt.Errorf("%w: client %q has no durable subscription %q", ErrDestination, id.client, id.name)
 	}
@@ -255,7 +255,7 @@ func (ds *durables) unsubscribe(s *Session, name string) error {
 	}
 	err := ds.proposeRecord(s, id, record.TypeUnsubscribe, record.Unsubscribe{ClientID: id.client, Name: id.name}.AppendTo)
 	if err == nil {
-		s.changed("unsubscribe", id.client+" "+id.name, nil)
+		s.auditChange("unsubscribe", id.client+" "+id.name, nil)
 	}
 	return err
 }
@@ -274,9 +274,9 @@ func (ds *durables) proposeRecord(s *Session, id durableID, typ record.Type, enc
 		return err
 	}
 	p, got := &proposal{}, Outcome{}
-	p.add(typ, encode, 256)
-	p.hold(endFunc(func(o Outcome) { got = o }))
-	if err := s.propose(p, nil); err != nil {
+	p.addRecord(typ, encode, 256)
+	p.attachResource(resourceFunc(func(o Outcome) { got = o }))
+	if err := s.submitProposal(p, nil); err != nil {
 		return err
 	}
 	if err := s.Drain(); err != nil {

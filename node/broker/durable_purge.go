@@ -13,11 +13,11 @@ import (
 const purgeStep = 1024
 
 // schedulePurge schedules deleteQueue for a queue. It does not block.
-func (ds *durables) purge(queue string) { ds.purges.add(queue) }
+func (ds *durables) schedulePurge(queue string) { ds.purges.add(queue) }
 
 // runPurges deletes the queues of removed durable subscriptions, one at a time.
 func (ds *durables) runPurges() {
-	ds.purges.work(ds.b, math.MaxInt, func(names []string) bool {
+	ds.purges.runWorker(ds.b, math.MaxInt, func(names []string) bool {
 		slices.Sort(names)
 		return !slices.ContainsFunc(slices.Compact(names), func(name string) bool { return !ds.deleteQueue(name) })
 	})
@@ -29,8 +29,8 @@ func (ds *durables) runPurges() {
 func (ds *durables) deleteQueue(queue string) bool {
 	if !destination.Internal(queue) {
 		p := &proposal{}
-		p.add(record.TypeUnsubscribe, record.Unsubscribe{Name: queue}.AppendTo, 256)
-		return ds.b.proposeChore(p).End != Deposed
+		p.addRecord(record.TypeUnsubscribe, record.Unsubscribe{Name: queue}.AppendTo, 256)
+		return ds.b.proposeMaintenance(p).End != Deposed
 	}
 	if d := ds.b.queues.find(queue); d != nil { // a message that is still in flight must trigger another purge
 		d.mu.Lock()
@@ -45,20 +45,20 @@ func (ds *durables) deleteQueue(queue string) bool {
 		for {
 			found, err := ds.b.cfg.Index.Scan(name, 1, purgeStep)
 			if err != nil {
-				ds.b.fail(fmt.Errorf("purge queue %q: %w", name, err))
+				ds.b.reportFailure(fmt.Errorf("purge queue %q: %w", name, err))
 				return true // the next leader retries the purge
 			}
 			p, size := &proposal{}, 64+len(name)+6*len(found)
 			if len(found) == 0 {
-				p.add(record.TypeDeleteQueue, record.DeleteQueue{Queue: name}.AppendTo, size)
+				p.addRecord(record.TypeDeleteQueue, record.DeleteQueue{Queue: name}.AppendTo, size)
 			} else {
 				ack := record.Ack{Queue: name}
 				for _, e := range found {
 					ack.Sequences = append(ack.Sequences, e.Sequence)
 				}
-				p.add(record.TypeAck, ack.AppendTo, size)
+				p.addRecord(record.TypeAck, ack.AppendTo, size)
 			}
-			o := ds.b.proposeChore(p)
+			o := ds.b.proposeMaintenance(p)
 			if o.End == Deposed {
 				return false
 			}

@@ -24,7 +24,7 @@ func Dispatching(b *Broker, name string) bool {
 // UnsettledSlots is the length of the list of deliveries, settled ones among
 // them included.
 func (c *Subscription) UnsettledSlots() int {
-	p := c.from.(*part)
+	p := c.from.(*queueConsumer)
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	return p.c.Slots()
@@ -33,15 +33,15 @@ func (c *Subscription) UnsettledSlots() int {
 // Reservations names the queues in which room is reserved. It checks all persistent queues, and
 // the in-memory queues of subs, which must have no undelivered messages.
 func Reservations(b *Broker, subs ...*Subscription) (names []string) {
-	for _, d := range b.queues.sorted() {
+	for _, d := range b.queues.sortedQueues() {
 		d.flow.Lock()
-		if d.flow.messages != 0 || d.flow.bytes != 0 || d.flow.some.Load() != 0 || len(d.flow.admitted) > 0 {
+		if d.flow.messages != 0 || d.flow.bytes != 0 || d.flow.pending.Load() != 0 || len(d.flow.reserved) > 0 {
 			names = append(names, d.name)
 		}
 		d.flow.Unlock()
 	}
 	for _, sub := range subs {
-		d := sub.from.queues()[0]
+		d := sub.from.currentQueues()[0]
 		d.mu.Lock()
 		if !d.queue.Fits(queue.Demand{Limit: math.MinInt}) { // only an empty queue ignores the limit
 			names = append(names, d.name)

@@ -16,35 +16,35 @@ import (
 //
 // Limits apply only to producers. Dead letters, scheduled messages and moved messages may enter a
 // full queue, and then count toward its usage.
-type flow struct {
+type flowControl struct {
 	sync.Mutex
-	messages, bytes int64               // reserved, but not yet in the index
-	admitted        map[string]admitted // keyed by message ID
-	some            atomic.Int64        // reserved messages, including reservations in progress
+	messages, bytes int64                     // reserved, but not yet in the index
+	reserved        map[string]reservedCopies // keyed by message ID
+	pending         atomic.Int64              // reserved messages, including reservations in progress
 	waiting         map[*Session]struct{}
 	why             string // the limit that blocked the most recent producer
 }
 
 // reservedCopies counts the reserved messages that share one ID. Clients may reuse IDs.
-type admitted struct{ copies, bytes int64 }
+type reservedCopies struct{ copies, bytes int64 }
 
 // A reservation is the room that a message or transaction needs in one bounded queue.
-type room struct {
+type reservation struct {
 	d               *dispatcher
 	messages, bytes int64
-	each            []sized
+	each            []reservedMessage
 }
 
 // reservedMessage is one message of a reservation.
-type sized struct {
+type reservedMessage struct {
 	id    string
 	bytes int64
 }
 
 // mergeReservations adds more to all, keeping one entry per queue.
-func merge(all, more []room) []room {
+func mergeReservations(all, more []reservation) []reservation {
 	for _, d := range more {
-		i := slices.IndexFunc(all, func(x room) bool { return x.d.name == d.d.name })
+		i := slices.IndexFunc(all, func(x reservation) bool { return x.d.name == d.d.name })
 		if i < 0 {
 			all = append(all, d)
 			continue
@@ -59,11 +59,11 @@ func merge(all, more []room) []room {
 // tryReserve reserves the room and attaches it to p. If the queue is full, it returns ErrFull and
 // registers s, unless it is nil, to be woken when room may be available. The registration lasts
 // until a reservation succeeds or stopWaiting is called.
-func (x *room) reserve(p *proposal, s *Session) error {
-	d := x.open()
+func (x *reservation) tryReserve(p *proposal, s *Session) error {
+	d := x.lockFlow()
 	defer d.flow.Unlock()
 	most := &d.policy.Limits
-	messages, bytes := d.stored()
+	messages, bytes := d.indexedUsage()
 	messages, bytes = messages+d.flow.messages, bytes+d.flow.bytes
 	why := ""
 	switch {
@@ -74,7 +74,7 @@ func (x *room) reserve(p *proposal, s *Session) error {
 		why = fmt.Sprintf("queue %q has %d bytes, at most %d", d.name, bytes, most.Bytes)
 	}
 	if why != "" {
-		d.flow.some.Add(-x.messages)
+		d.flow.pending.Add(-x.messages)
 		if s != nil {
 			if d.flow.waiting == nil {
 				d.flow.waiting = map[*Session]struct{}{}
@@ -84,45 +84,45 @@ func (x *room) reserve(p *proposal, s *Session) error {
 		return fmt.Errorf("%w: %s", ErrFull, why)
 	}
 	delete(d.flow.waiting, s)
-	d.admit(p, x)
+	d.addReservation(p, x)
 	return nil
 }
 
 // reserveUnchecked reserves the room and attaches it to p, even if the queue is full.
-func (x *room) force(p *proposal) {
-	d := x.open()
+func (x *reservation) reserveUnchecked(p *proposal) {
+	d := x.lockFlow()
 	defer d.flow.Unlock()
-	d.admit(p, x)
+	d.addReservation(p, x)
 }
 
 // lockFlow locks the queue's flow control and returns its dispatcher. It creates the queue if
 // necessary, and prevents it from being dropped.
-func (x *room) open() *dispatcher {
+func (x *reservation) lockFlow() *dispatcher {
 	for {
 		d := x.d
 		d.flow.Lock()
-		d.flow.some.Add(x.messages)
+		d.flow.pending.Add(x.messages)
 		d.mu.Lock()
 		dropped := d.dropped
 		d.mu.Unlock()
 		if !dropped {
 			return d
 		}
-		d.flow.some.Add(-x.messages)
+		d.flow.pending.Add(-x.messages)
 		d.flow.Unlock()
 		x.d = d.b.queues.findOrAdd(d.name)
 	}
 }
 
 // addReservation records x and attaches it to p. The caller holds d.flow.
-func (d *dispatcher) admit(p *proposal, x *room) {
-	p.hold(*x)
-	if d.flow.admitted == nil {
-		d.flow.admitted = map[string]admitted{}
+func (d *dispatcher) addReservation(p *proposal, x *reservation) {
+	p.attachResource(*x)
+	if d.flow.reserved == nil {
+		d.flow.reserved = map[string]reservedCopies{}
 	}
 	for _, m := range x.each {
-		a := d.flow.admitted[m.id]
-		d.flow.admitted[m.id] = admitted{a.copies + 1, a.bytes + m.bytes}
+		a := d.flow.reserved[m.id]
+		d.flow.reserved[m.id] = reservedCopies{a.copies + 1, a.bytes + m.bytes}
 	}
 	d.flow.messages += x.messages
 	d.flow.bytes += x.bytes
@@ -130,26 +130,26 @@ func (d *dispatcher) admit(p *proposal, x *room) {
 
 // releaseMessage releases the reservation of a message that is now indexed or will never be stored.
 // The caller holds d.flow.
-func (d *dispatcher) arrived(id string) {
-	a, ok := d.flow.admitted[id]
+func (d *dispatcher) releaseMessage(id string) {
+	a, ok := d.flow.reserved[id]
 	if !ok {
 		return // the message has no reservation, for example because an earlier leader accepted it
 	}
 	bytes := a.bytes / a.copies
 	if a.copies > 1 {
-		d.flow.admitted[id] = admitted{a.copies - 1, a.bytes - bytes}
+		d.flow.reserved[id] = reservedCopies{a.copies - 1, a.bytes - bytes}
 	} else {
-		delete(d.flow.admitted, id)
+		delete(d.flow.reserved, id)
 	}
 	d.flow.messages--
 	d.flow.bytes -= bytes
-	d.flow.some.Add(-1)
+	d.flow.pending.Add(-1)
 }
 
 // indexedUsage returns the queue's usage according to the index. It excludes messages that the
 // applier has not reported yet, because they are still reserved. Their bytes are briefly counted
 // twice. The caller holds d.flow.
-func (d *dispatcher) stored() (messages, bytes int64) {
+func (d *dispatcher) indexedUsage() (messages, bytes int64) {
 	d.mu.Lock()
 	known := d.queue.Levels()
 	d.mu.Unlock()
@@ -168,43 +168,43 @@ func (d *dispatcher) stored() (messages, bytes int64) {
 
 // end releases the reservation unless its messages are in the log. The applier releases the
 // reservation of each stored message when that message reaches the index.
-func (x room) end(o Outcome) {
+func (x reservation) end(o Outcome) {
 	if o.Stored() {
 		return
 	}
 	d := x.d
 	d.flow.Lock()
 	for _, m := range x.each {
-		d.arrived(m.id)
+		d.releaseMessage(m.id)
 	}
-	d.roomier()
+	d.wakeProducers()
 	d.flow.Unlock()
-	d.b.queues.forgetUnused(d)
+	d.b.queues.dropIfUnused(d)
 }
 
 // forceReserve reserves room for a message that the broker itself enqueues, ignoring the queue's
 // limits.
-func (b *Broker) admitAnyway(p *proposal, name string, m *record.Message) {
+func (b *Broker) forceReserve(p *proposal, name string, m *record.Message) {
 	if b.cfg.Policies == nil {
 		return
 	}
 	d := b.queues.findOrAdd(name)
 	if d.policy.Limits.Bounded() {
-		x := roomOf(d, m)
-		x.force(p)
+		x := reservationFor(d, m)
+		x.reserveUnchecked(p)
 	}
 }
 
 // reservationFor returns the room that m needs in a queue.
-func roomOf(d *dispatcher, m *record.Message) room {
+func reservationFor(d *dispatcher, m *record.Message) reservation {
 	n := int64(recordSize(m))
-	return room{d: d, messages: 1, bytes: n, each: []sized{{m.ID, n}}}
+	return reservation{d: d, messages: 1, bytes: n, each: []reservedMessage{{m.ID, n}}}
 }
 
 // wakeProducers wakes the sessions that wait for room. The caller holds d.flow.
-func (d *dispatcher) roomier() {
+func (d *dispatcher) wakeProducers() {
 	for s := range d.flow.waiting {
-		poke(s.blocked.wake)
+		trySignal(s.blocked.wake)
 	}
 }
 
@@ -216,7 +216,7 @@ func (d *dispatcher) stopWaiting(s *Session) {
 }
 
 // blockedProducers returns the number of sessions that wait for room, and the reason.
-func (d *dispatcher) blocked() (producers int, why string) {
+func (d *dispatcher) blockedProducers() (producers int, why string) {
 	d.flow.Lock()
 	defer d.flow.Unlock()
 	if len(d.flow.waiting) == 0 {
@@ -228,18 +228,18 @@ func (d *dispatcher) blocked() (producers int, why string) {
 // reserveRoom reserves room in queues and subscriber backlogs and attaches it to p. On failure it
 // reserves nothing. stored is true if the send writes to the log. If w is not nil, a failure
 // registers the session s to be woken when room may be available. Error: ErrFull.
-func (b *Broker) reserve(p *proposal, rooms []room, stored bool, s *Session, w *waiter) (err error) {
-	before := len(p.held)
+func (b *Broker) reserveRoom(p *proposal, rooms []reservation, stored bool, s *Session, w *waiter) (err error) {
+	before := len(p.resources)
 	if stored {
-		err = b.storage.check(b)
+		err = b.storage.checkLimit(b)
 	}
 	for i := 0; err == nil && i < len(rooms); i++ {
-		err = rooms[i].reserve(p, s)
+		err = rooms[i].tryReserve(p, s)
 	}
 	if err == nil {
 		err = b.reserveBacklogs(p.published, w)
 	} else {
-		w.leave() // a sender that waits for a queue must not delay others at a backlog
+		w.stopWaiting() // a sender that waits for a queue must not delay others at a backlog
 	}
 	if err != nil {
 		p.releaseSince(before)

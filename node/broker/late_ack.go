@@ -15,7 +15,7 @@ const lateMax = 2048
 func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.Message) bool) error {
 	s.b.cfg.CatchUp()
 	var found []storedMessage
-	for _, d := range sub.from.queues() {
+	for _, d := range sub.from.currentQueues() {
 		if d.inMemory {
 			continue
 		}
@@ -33,9 +33,9 @@ func (s *Session) AckLate(sub *Subscription, match func(queue string, m *record.
 		return nil
 	}
 	m := found[0]
-	w := &operation{b: s.b, name: m.queue, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
-	w.remove(ref{m.priority, m.Sequence}, m.Entry)
-	return w.commit(s.b.ctx)
+	w := &bulkOperation{b: s.b, name: m.queue, p: &proposal{}, acks: map[uint8][]record.Sequence{}}
+	w.removeMessage(messageRef{m.priority, m.Sequence}, m.Entry)
+	return w.commitBatch(s.b.ctx)
 }
 
 // storedMessage locates a message in the index.

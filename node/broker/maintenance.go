@@ -10,37 +10,39 @@ import (
 )
 
 const (
-	choreBatchRecords = 256
-	choreBatchBytes   = 1 << 20
+	maintenanceBatchRecords = 256
+	maintenanceBatchBytes   = 1 << 20
 )
 
 // maintenance proposes the records that no client waits for: automatic acknowledgements,
 // redelivery counts and dead letters.
 type maintenance struct {
-	b      *Broker
-	autos  worklist[*acked]      // automatic acknowledgements, bounded by Config.AckWindow per consumer
-	chores worklist[*dispatcher] // queues with redelivery counts or dead letters to store
+	b        *Broker
+	autoAcks worklist[*ackSet]     // automatic acknowledgements, bounded by Config.AckWindow per consumer
+	upkeep   worklist[*dispatcher] // queues with redelivery counts or dead letters to store
 }
 
 func newMaintenance(b *Broker) *maintenance {
-	return &maintenance{b: b, autos: newWorklist[*acked](), chores: newWorklist[*dispatcher]()}
+	return &maintenance{b: b, autoAcks: newWorklist[*ackSet](), upkeep: newWorklist[*dispatcher]()}
 }
 
 // runQueueUpkeep proposes redelivery counts and dead letters, one batch at a time. It is separate
 // from runAutoAcks, because these records need disk space and must not delay acks.
-func (mt *maintenance) runChores() { mt.chores.work(mt.b, choreBatchRecords, mt.doChores) }
+func (mt *maintenance) runQueueUpkeep() {
+	mt.upkeep.runWorker(mt.b, maintenanceBatchRecords, mt.proposeUpkeep)
+}
 
 // proposeUpkeep stores the redelivery counts of the queues and removes their dead letters. It
 // returns false if the leadership has ended.
-func (mt *maintenance) doChores(list []*dispatcher) bool {
-	var counts []counted
+func (mt *maintenance) proposeUpkeep(list []*dispatcher) bool {
+	var counts []redeliveryCounts
 	var dead []deadMessage
-	left := choreBatchRecords // a queue with more work adds itself to the list again
+	left := maintenanceBatchRecords // a queue with more work adds itself to the list again
 	for _, d := range list {
-		d.change(func(q *queue.Queue) {
+		d.updateQueue(func(q *queue.Queue) {
 			d.listed = false
 			if list := q.TakeCounts(left); len(list) > 0 {
-				counts = append(counts, counted{d, list})
+				counts = append(counts, redeliveryCounts{d, list})
 				left -= len(list)
 			}
 			for _, x := range q.TakeDead(left) {
@@ -53,13 +55,13 @@ func (mt *maintenance) doChores(list []*dispatcher) bool {
 }
 
 // redeliveryCounts lists the messages of a queue whose redelivery counts must be stored.
-type counted struct {
+type redeliveryCounts struct {
 	d    *dispatcher
 	list []*queue.Message
 }
 
 // proposeCounts stores redelivery counts. It returns false if the leadership has ended.
-func (mt *maintenance) proposeCounts(counts []counted) bool {
+func (mt *maintenance) proposeCounts(counts []redeliveryCounts) bool {
 	if len(counts) == 0 {
 		return true
 	}
@@ -72,13 +74,13 @@ func (mt *maintenance) proposeCounts(counts []counted) bool {
 		}
 		x.d.mu.Unlock()
 		for priority, messages := range byPriority {
-			p.add(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
+			p.addRecord(record.TypeRedeliver, record.Redeliver{Queue: destination.Level(x.d.name, priority), Messages: messages}.AppendTo, 1024)
 		}
 	}
-	o := mt.b.proposeChore(p)
+	o := mt.b.proposeMaintenance(p)
 	if o.End == Refused && !o.Never {
 		for _, x := range counts {
-			x.d.change(func(q *queue.Queue) { q.CountAgain(x.list) })
+			x.d.updateQueue(func(q *queue.Queue) { q.ReturnCounts(x.list) })
 		}
 	}
 	return o.End != Deposed
@@ -90,11 +92,11 @@ const autoBatchMax = 1 << 10
 
 // runAutoAcks proposes the acks of mode Auto, one batch at a time. Acks that arrive meanwhile form
 // the next batch.
-func (mt *maintenance) runAcks() { mt.autos.work(mt.b, autoBatchMax, mt.proposeAcks) }
+func (mt *maintenance) runAutoAcks() { mt.autoAcks.runWorker(mt.b, autoBatchMax, mt.proposeAcks) }
 
 // proposeAcks proposes automatic acks, and returns false if the leadership has ended. The clients
 // already have the messages, so uncommitted acks are retried. A duplicate ack is harmless.
-func (mt *maintenance) proposeAcks(list []*acked) bool {
+func (mt *maintenance) proposeAcks(list []*ackSet) bool {
 	sets := list[:1]
 	for _, a := range list[1:] {
 		if last := sets[len(sets)-1]; last.d == a.d && last.priority == a.priority {
@@ -113,9 +115,9 @@ func (mt *maintenance) proposeAcks(list []*acked) bool {
 		return false
 	}
 	for _, a := range sets {
-		a.d.change(func(q *queue.Queue) { a.list = q.Acking(a.list) })
+		a.d.updateQueue(func(q *queue.Queue) { a.list = q.Acking(a.list) })
 		if len(a.list) > 0 {
-			mt.autos.add(a)
+			mt.autoAcks.add(a)
 		}
 	}
 	return true

@@ -55,37 +55,37 @@ func (o Outcome) Stored() bool { return o.End == Committed || o.End == InDoubt }
 // Attach each resource when it is acquired. The owner of a proposal must propose it, pass it to
 // another owner, or call end. end runs exactly once and releases all resources.
 type proposal struct {
-	batch *record.Batch // nil if there are no records
-	acks  []*acked      // acknowledgements that appendAcks adds to the batch
-	held  []holding
+	batch     *record.Batch // nil if there are no records
+	acks      []*ackSet     // acknowledgements that appendAcks adds to the batch
+	resources []resource
 	// published holds the messages for in-memory queues, and their reservations. After end it holds
 	// only the messages that the owner must pass to Broker.publishInMemory.
 	published      []publication
 	bytes          int  // total size of published
 	publishInDoubt bool // keep published after InDoubt, because the owner waits for the commit
-	sealed         bool
+	acksAppended   bool
 	ended          bool
 }
 
 // A resource is something that a proposal holds, such as room in a queue or withheld messages.
-type holding interface {
+type resource interface {
 	// end releases or consumes the resource, depending on the outcome. It must not block.
 	end(Outcome)
 }
 
 // resourceFunc adapts a function to the resource interface.
-type endFunc func(Outcome)
+type resourceFunc func(Outcome)
 
-func (f endFunc) end(o Outcome) { f(o) }
+func (f resourceFunc) end(o Outcome) { f(o) }
 
-func (p *proposal) hold(h holding) { p.held = append(p.held, h) }
+func (p *proposal) attachResource(h resource) { p.resources = append(p.resources, h) }
 
 // releaseSince releases and detaches all resources except the first n.
 func (p *proposal) releaseSince(n int) {
-	for _, h := range p.held[n:] {
+	for _, h := range p.resources[n:] {
 		h.end(canceled)
 	}
-	p.held = slices.Delete(p.held, n, len(p.held))
+	p.resources = slices.Delete(p.resources, n, len(p.resources))
 }
 
 // takeResources moves the resources and publications of from to p.
@@ -93,18 +93,18 @@ func (p *proposal) takeResources(from *proposal) {
 	for i := range from.published {
 		p.bytes += from.published[i].Size
 	}
-	p.held, p.published = append(p.held, from.held...), append(p.published, from.published...)
-	clear(from.held)
+	p.resources, p.published = append(p.resources, from.resources...), append(p.published, from.published...)
+	clear(from.resources)
 	clear(from.published)
-	from.held, from.published = from.held[:0], from.published[:0]
+	from.resources, from.published = from.resources[:0], from.published[:0]
 }
 
 // addRecord appends a record. If there is no batch yet, it allocates one for size bytes.
-func (p *proposal) add(t record.Type, encode func([]byte) []byte, size int) {
-	p.open(size).Add(t, encode)
+func (p *proposal) addRecord(t record.Type, encode func([]byte) []byte, size int) {
+	p.ensureBatch(size).Add(t, encode)
 }
 
-func (p *proposal) open(size int) *record.Batch {
+func (p *proposal) ensureBatch(size int) *record.Batch {
 	if p.batch == nil {
 		p.batch = reuse.NewBatch(size)
 	}
@@ -129,7 +129,7 @@ func (p *proposal) savepoint() record.Savepoint {
 
 // checkBatch rolls the batch back to a savepoint if it contains an invalid record, and then returns
 // ErrMessageSize.
-func (p *proposal) check(since record.Savepoint) error {
+func (p *proposal) checkBatch(since record.Savepoint) error {
 	if p.batch == nil {
 		return nil
 	}
@@ -151,7 +151,7 @@ func (p *proposal) rollBackTo(s record.Savepoint) {
 }
 
 // An ackSet holds the acknowledged messages of one priority level of a queue.
-type acked struct {
+type ackSet struct {
 	d        *dispatcher
 	priority uint8
 	list     []*queue.Message
@@ -159,24 +159,24 @@ type acked struct {
 
 // end handles the cases that the applier does not report. It removes messages from in-memory
 // queues, and requeues messages whose acknowledgement was refused.
-func (a *acked) end(o Outcome) {
+func (a *ackSet) end(o Outcome) {
 	switch {
 	case a.d.inMemory && o.Stored():
-		a.d.change(func(q *queue.Queue) { q.Done(a.list) })
+		a.d.updateQueue(func(q *queue.Queue) { q.Done(a.list) })
 	case o.End == Refused:
-		a.d.change(func(q *queue.Queue) { q.AckRefused(a.list, a.d.b.cfg.Now()) })
+		a.d.updateQueue(func(q *queue.Queue) { q.AckRefused(a.list, a.d.b.cfg.Now()) })
 	}
 }
 
 // groupByLevel adds messages of a queue to the set for their priority, creating sets as needed.
-func byLevel(sets []*acked, d *dispatcher, list []*queue.Message) []*acked {
-	var set *acked
+func groupByLevel(sets []*ackSet, d *dispatcher, list []*queue.Message) []*ackSet {
+	var set *ackSet
 	for _, m := range list {
 		if set == nil || set.priority != m.Priority {
-			i := slices.IndexFunc(sets, func(a *acked) bool { return a.d == d && a.priority == m.Priority })
+			i := slices.IndexFunc(sets, func(a *ackSet) bool { return a.d == d && a.priority == m.Priority })
 			if i < 0 {
 				i = len(sets)
-				sets = append(sets, &acked{d: d, priority: m.Priority})
+				sets = append(sets, &ackSet{d: d, priority: m.Priority})
 			}
 			set = sets[i]
 		}
@@ -186,15 +186,15 @@ func byLevel(sets []*acked, d *dispatcher, list []*queue.Message) []*acked {
 }
 
 // appendAcks adds the records for p.acks to the batch. Later calls do nothing.
-func (p *proposal) seal() {
-	if !p.sealed {
-		p.sealed = true
+func (p *proposal) appendAcks() {
+	if !p.acksAppended {
+		p.acksAppended = true
 		p.addAckRecords(p.acks)
 	}
 }
 
 // addAckRecords adds an ack record for each set that belongs to a persistent queue.
-func (p *proposal) addAckRecords(sets []*acked) {
+func (p *proposal) addAckRecords(sets []*ackSet) {
 	for _, a := range sets {
 		if len(a.list) == 0 || a.d.inMemory {
 			continue
@@ -204,7 +204,7 @@ func (p *proposal) addAckRecords(sets []*acked) {
 			seqs[i] = m.Sequence
 		}
 		name := destination.Level(a.d.name, a.priority)
-		p.add(record.TypeAck, record.Ack{Queue: name, Sequences: seqs}.AppendTo, 64+len(name)+6*len(seqs))
+		p.addRecord(record.TypeAck, record.Ack{Queue: name, Sequences: seqs}.AppendTo, 64+len(name)+6*len(seqs))
 	}
 }
 
@@ -226,7 +226,7 @@ func (p *proposal) end(o Outcome) {
 	for _, a := range p.acks {
 		a.end(o)
 	}
-	for _, h := range p.held {
+	for _, h := range p.resources {
 		h.end(o)
 	}
 }
@@ -234,9 +234,9 @@ func (p *proposal) end(o Outcome) {
 // proposeAndWait proposes p outside any session and waits for the outcome. If ctx ends or the
 // broker closes first, p may still commit.
 func (b *Broker) proposeAndWait(ctx context.Context, p *proposal) Outcome {
-	p.seal()
+	p.appendAcks()
 	ended := make(chan Outcome, 1)
-	p.hold(endFunc(func(o Outcome) { ended <- o }))
+	p.attachResource(resourceFunc(func(o Outcome) { ended <- o }))
 	if p.batch == nil {
 		p.end(Outcome{})
 	} else {
@@ -257,7 +257,7 @@ const retryInterval = time.Second
 
 // proposeMaintenance is proposeAndWait for background work that the caller retries. After a
 // temporary refusal it sleeps for retryInterval. It logs a permanent refusal.
-func (b *Broker) proposeChore(p *proposal) Outcome {
+func (b *Broker) proposeMaintenance(p *proposal) Outcome {
 	o := b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End != Refused:

@@ -14,31 +14,31 @@ func (c *Subscription) SetPrefetch(n int) {
 // Pull requests one message regardless of the prefetch limit. It returns a request number for
 // CancelPull. A second call before the delivery replaces the first request.
 func (c *Subscription) Ask() (number uint64) {
-	c.asks.Lock()
-	defer c.asks.Unlock()
-	c.asks.last++
-	c.from.ask()
-	return c.asks.last
+	c.pulls.Lock()
+	defer c.pulls.Unlock()
+	c.pulls.last++
+	c.from.requestPull()
+	return c.pulls.last
 }
 
 // CancelPull cancels the pull request with this number, unless a newer one has replaced it. If no
 // message was delivered for it, the client receives a Delivery with End set.
 func (c *Subscription) Unask(number uint64) {
-	c.asks.Lock()
-	defer c.asks.Unlock()
-	if c.asks.last == number && c.from.unask() {
+	c.pulls.Lock()
+	defer c.pulls.Unlock()
+	if c.pulls.last == number && c.from.cancelPull() {
 		c.client.Deliver(Delivery{Subscription: c, End: true})
 	}
 }
 
 // idleWaitMax limits how long CancelPullIfEmpty waits, because other consumers can keep a queue
 // busy indefinitely.
-const lookMax = time.Second
+const idleWaitMax = time.Second
 
 // CancelPullIfEmpty calls CancelPull once the subscription's queues have nothing to deliver, taking
 // all earlier commits into account. It does not block.
 func (c *Subscription) UnaskIfNone(number uint64) {
-	c.b.run(func() {
+	c.b.startGoroutine(func() {
 		c.b.cfg.CatchUp()
 		c.awaitIdle()
 		c.Unask(number)
@@ -47,9 +47,9 @@ func (c *Subscription) UnaskIfNone(number uint64) {
 
 // awaitIdle blocks until each queue of the subscription has been idle, for at most idleWaitMax.
 func (c *Subscription) awaitIdle() {
-	patience := time.NewTimer(lookMax)
+	patience := time.NewTimer(idleWaitMax)
 	defer patience.Stop()
-	for _, d := range c.from.queues() {
+	for _, d := range c.from.currentQueues() {
 		idle := make(chan struct{})
 		d.whenIdle(func() { close(idle) })
 		select {

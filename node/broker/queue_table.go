@@ -37,7 +37,7 @@ func (t *queueTable) findOrAdd(name string) *dispatcher {
 
 // findOrPlaceholder returns the named queue. If there is none, it returns a dispatcher that is
 // marked as dropped and is not in the table, so that a rejected send creates no queue.
-func (t *queueTable) findOrOutline(name string) *dispatcher {
+func (t *queueTable) findOrPlaceholder(name string) *dispatcher {
 	d := t.find(name)
 	if d == nil {
 		d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
@@ -55,12 +55,12 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 	d = newDispatcher(t.b, name, t.b.policyOf(name), nil)
 	t.byName[name] = d
 	if _, abandoned := t.b.durables.findByQueue(name); abandoned {
-		t.b.durables.purge(name)
+		t.b.durables.schedulePurge(name)
 	}
 	if !destination.Internal(name) {
 		t.names.Add(name, d)
-		for n := range t.patterns.StandingFor(name) {
-			n.add(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, place{filters: true}})
+		for n := range t.patterns.PatternsMatching(name) {
+			n.addPart(d, compositeSource{destination.Destination{Kind: destination.Queue, Pattern: true}, queueBinding{filters: true}})
 		}
 	}
 	return d
@@ -68,36 +68,36 @@ func (t *queueTable) addLocked(name string) *dispatcher {
 
 // dropIfUnused removes a persistent queue from the table if it is unused. It takes the table's lock
 // only in that case.
-func (t *queueTable) forgetUnused(d *dispatcher) {
+func (t *queueTable) dropIfUnused(d *dispatcher) {
 	d.mu.Lock()
-	unused := !d.inMemory && d.unused()
+	unused := !d.inMemory && d.isUnused()
 	d.mu.Unlock()
 	if unused {
-		t.forget(d)
+		t.dropQueue(d)
 	}
 }
 
 // dropQueue removes a queue from the table if it never had a message and has only wildcard
 // consumers.
-func (t *queueTable) forget(d *dispatcher) {
+func (t *queueTable) dropQueue(d *dispatcher) {
 	t.Lock()
 	defer t.Unlock()
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.dropped || !d.unused() {
+	if d.dropped || !d.isUnused() {
 		return
 	}
 	d.dropped = true
 	for _, c := range slices.Clone(d.queue.Consumers()) { // only wildcard consumers remain
 		d.queue.Remove(c, queue.Left, queue.All, t.b.cfg.Now())
 		t.b.subscriptions.Add(-1)
-		c.Data.(*part).of.removed(d)
+		c.Data.(*queueConsumer).of.removePart(d)
 	}
 	delete(t.byName, d.name)
 	t.names.Remove(d.name, d)
 }
 
-func (t *queueTable) sorted() []*dispatcher {
+func (t *queueTable) sortedQueues() []*dispatcher {
 	t.RLock()
 	defer t.RUnlock()
 	all := make([]*dispatcher, 0, len(t.byName))

@@ -48,7 +48,7 @@ type router struct {
 	// State of the current message.
 	targets []target
 	staged  proposal      // owns the publications and reservations until addTo or reset
-	rooms   []room        // room needed in bounded queues
+	rooms   []reservation // room needed in bounded queues
 	wait    time.Duration // how long the send may wait for room
 	fields  []record.HeaderField
 	message record.Enqueue
@@ -65,28 +65,28 @@ func newRouter(b *Broker, from *Session) *router {
 // message, unless addTo has moved them to a proposal.
 func (r *router) reset() {
 	r.staged.end(canceled)
-	clear(r.staged.held)
-	r.staged = proposal{held: r.staged.held[:0], published: r.staged.published}
+	clear(r.staged.resources)
+	r.staged = proposal{resources: r.staged.resources[:0], published: r.staged.published}
 	r.targets, r.rooms, r.wait = r.targets[:0], r.rooms[:0], 0
 }
 
 // resolveTargets finds the queues and subscribers for a message that already has its ID. The caller
 // must call reset afterwards, also on failure. Errors: ErrDestination, ErrMessageSize.
-func (r *router) route(to []destination.Destination, m *record.Message) (err error) {
+func (r *router) resolveTargets(to []destination.Destination, m *record.Message) (err error) {
 	original := ""
 	if len(to) > 1 {
 		original = compositeText(to)
 	}
 	for _, d := range to {
 		p := r.b.policyFor(d)
-		if err = admits(d, p, m); err != nil {
+		if err = checkBodyLimit(d, p, m); err != nil {
 			return err
 		}
 		switch {
 		case d.Pattern:
 			err = fmt.Errorf("%w: a message cannot be sent to wildcards", ErrDestination)
 		case d.Kind == destination.Queue:
-			r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiry(p, m)})
+			r.targets = append(r.targets, target{queue: d.Name, original: original, deadline: r.b.expiryFor(p, m)})
 		case d.Kind == destination.Topic:
 			err = r.toTopic(d, m, original)
 		default:
@@ -96,8 +96,8 @@ func (r *router) route(to []destination.Destination, m *record.Message) (err err
 			return err
 		}
 	}
-	r.measure(m)
-	return copiesFit(m, len(r.targets))
+	r.applyQueuePolicies(m)
+	return checkCopiesSize(m, len(r.targets))
 }
 
 // unknownDeadline marks a target whose expiry depends on its queue's policy. That policy cannot be
@@ -106,7 +106,7 @@ const unknownDeadline = -1
 
 // applyQueuePolicies sets the remaining deadlines, computes the room needed in bounded queues, and
 // determines how long the send may wait.
-func (r *router) measure(m *record.Message) {
+func (r *router) applyQueuePolicies(m *record.Message) {
 	wait := time.Duration(-1)
 	for i := range r.targets {
 		t := &r.targets[i]
@@ -116,22 +116,22 @@ func (r *router) measure(m *record.Message) {
 			}
 			continue
 		}
-		q := r.b.queues.findOrOutline(t.queue)
+		q := r.b.queues.findOrPlaceholder(t.queue)
 		if t.deadline == unknownDeadline {
-			t.deadline = r.b.expiry(&q.policy, m)
+			t.deadline = r.b.expiryFor(&q.policy, m)
 		}
 		if q.policy.Limits.Bounded() {
-			r.rooms = append(r.rooms, roomOf(q, m))
+			r.rooms = append(r.rooms, reservationFor(q, m))
 			wait = max(wait, q.policy.Limits.Wait)
 		}
 	}
 	if r.wait = wait; wait < 0 { // no bounded queue; only the store limit applies
-		r.wait = r.b.standard.Limits.Wait
+		r.wait = r.b.defaultPolicy.Limits.Wait
 	}
 }
 
 // checkBodyLimit returns ErrMessageSize if the body exceeds the destination's limit.
-func admits(d destination.Destination, p *policy.Policy, m *record.Message) error {
+func checkBodyLimit(d destination.Destination, p *policy.Policy, m *record.Message) error {
 	if most := p.Limits.MessageSize; most > 0 && int64(len(m.Body)) > most {
 		return fmt.Errorf("%w (its body has %d bytes, %s takes at most %d)", ErrMessageSize, len(m.Body), d, most)
 	}
@@ -139,7 +139,7 @@ func admits(d destination.Destination, p *policy.Policy, m *record.Message) erro
 }
 
 // expiryFor returns the deadline of m under the policy p, in Unix milliseconds.
-func (b *Broker) expiry(p *policy.Policy, m *record.Message) int64 {
+func (b *Broker) expiryFor(p *policy.Policy, m *record.Message) int64 {
 	if p.Expiry == (policy.Expiry{}) {
 		return m.Deadline
 	}
@@ -149,7 +149,7 @@ func (b *Broker) expiry(p *policy.Policy, m *record.Message) int64 {
 // policyFor returns the policy of a queue or topic. The destination does not have to exist.
 func (b *Broker) policyFor(d destination.Destination) *policy.Policy {
 	if b.cfg.Policies == nil {
-		return &b.standard
+		return &b.defaultPolicy
 	}
 	if d.Kind == destination.Queue {
 		if q := b.queues.find(d.Name); q != nil {
@@ -182,7 +182,7 @@ func compositeText(to []destination.Destination) string {
 }
 
 // checkCopiesSize returns ErrMessageSize if the copies of a message do not fit into one batch.
-func copiesFit(m *record.Message, copies int) error {
+func checkCopiesSize(m *record.Message, copies int) error {
 	if size := copies * recordSize(m); copies > 1 && size > BodyMax {
 		return fmt.Errorf("%w (its %d copies have %d bytes, at most %d)", ErrMessageSize, copies, size, BodyMax)
 	}
@@ -225,9 +225,9 @@ func (r *router) addTo(p *proposal, m record.Message, hint int) error {
 		if t.queue != destination.Schedule {
 			r.message.Queue = r.b.levelFor(t.queue, m.Priority)
 		}
-		p.open(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
+		p.ensureBatch(max(hint, len(m.Body)+1024)).Add(record.TypeEnqueue, r.encode)
 	}
-	if err := p.check(before); err != nil {
+	if err := p.checkBatch(before); err != nil {
 		return err
 	}
 	p.takeResources(&r.staged)
@@ -253,7 +253,7 @@ func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.He
 
 // addPublication stages a copy of m for in-memory queues. All publications of one message share the
 // body.
-func (r *router) publish(p publication, m *record.Message, original string) {
+func (r *router) addPublication(p publication, m *record.Message, original string) {
 	p.from = r.from
 	c := r.b.copyMessage(m, p.to, original)
 	if i := slices.IndexFunc(r.staged.published, func(p publication) bool { return len(p.Content.Body) > 0 }); i >= 0 {
@@ -269,7 +269,7 @@ func (r *router) publish(p publication, m *record.Message, original string) {
 // body.
 func (b *Broker) copyMessage(m *record.Message, to destination.Destination, original string) *record.Message {
 	c := *m
-	c.Deadline = b.expiry(b.policyFor(to), m)
+	c.Deadline = b.expiryFor(b.policyFor(to), m)
 	c.Headers = make([]record.HeaderField, 0, len(m.Headers)+2)
 	if to.Kind == destination.Topic {
 		c.Headers = append(c.Headers, record.HeaderField{Name: headerDestination, Value: to.String()})
@@ -283,13 +283,13 @@ func (b *Broker) copyMessage(m *record.Message, to destination.Destination, orig
 
 // publishInMemory delivers publications to the current subscribers and temporary queues, and
 // releases their reservations.
-func (b *Broker) hand(published []publication) {
+func (b *Broker) publishInMemory(published []publication) {
 	for i := range published {
 		p := &published[i]
 		if p.temp != nil && !p.temp.topic {
-			p.temp.d.put(p.Payload, queue.Limit{Action: policy.Block})
+			p.temp.d.putMessage(p.Payload, queue.Limit{Action: policy.Block})
 		} else {
-			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.put(p) })
+			b.eachSubscriber(p, func(sub *topicSubscriber) { sub.addToBacklog(p) })
 		}
 		p.releaseRoom()
 	}
@@ -297,7 +297,7 @@ func (b *Broker) hand(published []publication) {
 
 func (p *publication) releaseRoom() {
 	for _, d := range p.reserved {
-		d.change(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
+		d.updateQueue(func(q *queue.Queue) { q.Unreserve(1, p.Size) })
 	}
 	p.reserved = nil
 }
@@ -338,7 +338,7 @@ func (b *Broker) policyOf(queue string) policy.Policy {
 
 // appendOrderKeys appends the destinations of the routed message. Blocked sends preserve their
 // order per destination.
-func (r *router) places(list []string) []string {
+func (r *router) appendOrderKeys(list []string) []string {
 	add := func(place string) {
 		if n := len(list); n == 0 || list[n-1] != place {
 			list = append(list, place)

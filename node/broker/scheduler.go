@@ -56,12 +56,12 @@ func (sc *scheduler) noteDeadline(deadline int64) {
 		return
 	}
 	d.earliest = deadline
-	poke(d.wake)
+	trySignal(d.wake)
 }
 
 // takeEarliest returns and clears the earliest new deadline. All deadlines are then tracked until
 // setSleep is called.
-func (d *deadlines) awake() int64 {
+func (d *deadlines) takeEarliest() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	t := d.earliest
@@ -71,7 +71,7 @@ func (d *deadlines) awake() int64 {
 
 // setSleep records when the scheduler will wake and the last deadline that it processed. Deadlines
 // noted since takeEarliest have already signaled wake.
-func (d *deadlines) sleep(until, done int64) {
+func (d *deadlines) setSleep(until, done int64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.until, d.done = until, done
@@ -89,29 +89,29 @@ func (sc *scheduler) run() {
 		case <-timer.C:
 		case <-sc.deadlines.wake:
 		}
-		for _, t := range [...]int64{sc.deadlines.awake(), sc.postponed.resume()} {
+		for _, t := range [...]int64{sc.deadlines.takeEarliest(), sc.postponed.resumeReady()} {
 			if t != 0 && t <= after.Deadline {
 				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}} // rewind the scan to the new deadline
 			}
 		}
-		wait, leading := sc.doDue(&after)
+		wait, leading := sc.processAllDue(&after)
 		if !leading {
 			return
 		}
-		if sc.postponed.prune(); len(sc.postponed) > 0 {
+		if sc.postponed.pruneEmpty(); len(sc.postponed) > 0 {
 			wait = min(wait, backlogPollInterval)
 		}
-		sc.deadlines.sleep(sc.b.cfg.Now().Add(wait).UnixMilli(), after.Deadline)
+		sc.deadlines.setSleep(sc.b.cfg.Now().Add(wait).UnixMilli(), after.Deadline)
 		timer.Reset(wait)
 	}
 }
 
 // processAllDue processes all due messages that follow after, and advances after. It returns the
 // time until the next deadline, and false if the leadership has ended.
-func (sc *scheduler) doDue(after *Due) (next time.Duration, leading bool) {
+func (sc *scheduler) processAllDue(after *Due) (next time.Duration, leading bool) {
 	var err error
 	for more := true; more; {
-		if more, leading, err = sc.doSome(after); !leading {
+		if more, leading, err = sc.processNextDue(after); !leading {
 			return 0, false
 		}
 	}
@@ -120,7 +120,7 @@ func (sc *scheduler) doDue(after *Due) (next time.Duration, leading bool) {
 		list, err = sc.b.cfg.Index.DueBefore(math.MaxInt64, *after, 1)
 	}
 	if err != nil {
-		sc.b.fail(fmt.Errorf("read what is due: %w", err))
+		sc.b.reportFailure(fmt.Errorf("read what is due: %w", err))
 		return dueWaitMax, true
 	}
 	if len(list) == 0 {
@@ -131,7 +131,7 @@ func (sc *scheduler) doDue(after *Due) (next time.Duration, leading bool) {
 
 // processNextDue processes up to dueBatch due messages and advances after. more is true if further
 // messages may be due. err comes from the index.
-func (sc *scheduler) doSome(after *Due) (more, leading bool, err error) {
+func (sc *scheduler) processNextDue(after *Due) (more, leading bool, err error) {
 	select {
 	case <-sc.token:
 		defer func() { sc.token <- struct{}{} }()
@@ -143,7 +143,7 @@ func (sc *scheduler) doSome(after *Due) (more, leading bool, err error) {
 	if err != nil || len(list) == 0 {
 		return false, true, err
 	}
-	stored, leading := sc.do(list, now)
+	stored, leading := sc.expireOrDeliver(list, now)
 	if stored {
 		*after = list[len(list)-1]
 	}
@@ -151,7 +151,7 @@ func (sc *scheduler) doSome(after *Due) (more, leading bool, err error) {
 }
 
 // expireOrDeliver expires or sends the due messages. stored is false if they must be retried.
-func (sc *scheduler) do(list []Due, now time.Time) (stored, leading bool) {
+func (sc *scheduler) expireOrDeliver(list []Due, now time.Time) (stored, leading bool) {
 	var dead []deadMessage
 	var scheduled []Due
 	for _, d := range list {
@@ -162,7 +162,7 @@ func (sc *scheduler) do(list []Due, now time.Time) (stored, leading bool) {
 		name, priority := destination.SplitLevel(d.Queue)
 		if at := sc.b.queues.find(name); at != nil {
 			var x queue.Dead
-			if at.withdraw(func(q *queue.Queue) (m *queue.Message) {
+			if at.withdrawMessage(func(q *queue.Queue) (m *queue.Message) {
 				if found, is := q.Expire(priority, d.Entry, now.UnixMilli()); is {
 					x, m = found, found.Message
 				}
@@ -176,7 +176,7 @@ func (sc *scheduler) do(list []Due, now time.Time) (stored, leading bool) {
 		return false, false
 	}
 	for len(scheduled) > 0 {
-		n, stored, leading := sc.fire(scheduled, now)
+		n, stored, leading := sc.deliverDue(scheduled, now)
 		if !stored || !leading {
 			return stored, leading
 		}
@@ -223,7 +223,7 @@ func (sc *scheduler) forEach(after Due, f func(Due, Scheduled) bool) error {
 			if d.Queue != destination.Schedule {
 				continue
 			}
-			e, gone, err := sc.b.store.read(d.Queue, d.Sequence, d.Position)
+			e, gone, err := sc.b.store.readMessage(d.Queue, d.Sequence, d.Position)
 			if err != nil {
 				return err
 			}

@@ -35,24 +35,24 @@ func (s *Session) SendLater(to []destination.Destination, m record.Message, p sc
 	if err := s.MaySend(to); err != nil {
 		return s.Refuse(tx, err)
 	}
-	if err := s.b.scheduler.later(to, &m, p); err != nil {
+	if err := s.b.scheduler.prepareScheduled(to, &m, p); err != nil {
 		return s.Refuse(tx, err)
 	}
-	if err := s.identify(&m); err != nil {
+	if err := s.validateAndAssignID(&m); err != nil {
 		return s.Refuse(tx, err)
 	}
 	defer s.router.reset()
 	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
-	s.router.wait = s.b.standard.Limits.Wait
-	return s.gather(m, tx, receipt)
+	s.router.wait = s.b.defaultPolicy.Limits.Wait
+	return s.addRouted(m, tx, receipt)
 }
 
 // prepareScheduled adds the plan and the first due time to m. It rejects a message that could not
 // be sent if it were due now. Errors: schedule.ErrPlan, ErrDestination, ErrMessageSize.
-func (sc *scheduler) later(to []destination.Destination, m *record.Message, p schedule.Plan) error {
+func (sc *scheduler) prepareScheduled(to []destination.Destination, m *record.Message, p schedule.Plan) error {
 	copies := 0
 	for _, d := range to {
-		if err := admits(d, sc.b.policyFor(d), m); err != nil {
+		if err := checkBodyLimit(d, sc.b.policyFor(d), m); err != nil {
 			return err
 		}
 		switch {
@@ -67,7 +67,7 @@ func (sc *scheduler) later(to []destination.Destination, m *record.Message, p sc
 	if p.Repeats() { // the next occurrence is stored in the same batch
 		copies = max(copies, 1) + 1
 	}
-	if err := copiesFit(m, copies); err != nil {
+	if err := checkCopiesSize(m, copies); err != nil {
 		return err
 	}
 	p.Zone = sc.b.cfg.CronZone
@@ -76,7 +76,7 @@ func (sc *scheduler) later(to []destination.Destination, m *record.Message, p sc
 		return err
 	}
 	if m.Deadline != 0 {
-		p.Life = max(m.Deadline-m.Timestamp, 1)
+		p.TTL = max(m.Deadline-m.Timestamp, 1)
 	}
 	p.To = compositeText(to)
 	if len(p.Encode()) > record.MaxStringSize-planGrowth {
@@ -129,18 +129,18 @@ func dedupScope(to string) string {
 // deliverDue proposes one batch that sends due messages, removes them from the schedule, and stores
 // their next occurrences. It returns the number of entries processed. stored is false if they must
 // be retried, and leading is false if the leadership has ended.
-func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading bool) {
+func (sc *scheduler) deliverDue(list []Due, now time.Time) (n int, stored, leading bool) {
 	p, last := &proposal{publishInDoubt: true}, record.Sequence(0) // last sequence that the batch removes
-	for ; n < len(list) && (p.batch == nil || p.batch.Len() < choreBatchBytes); n++ {
-		e, gone, err := sc.b.store.read(destination.Schedule, list[n].Sequence, list[n].Position)
+	for ; n < len(list) && (p.batch == nil || p.batch.Len() < maintenanceBatchBytes); n++ {
+		e, gone, err := sc.b.store.readMessage(destination.Schedule, list[n].Sequence, list[n].Position)
 		if err != nil {
-			sc.b.fail(fmt.Errorf("send what is scheduled: %w", err))
+			sc.b.reportFailure(fmt.Errorf("send what is scheduled: %w", err))
 		}
 		if gone || err != nil {
 			continue
 		}
-		f := sc.newFiring(list[n], &e.Message, now)
-		err = sc.send(p, f)
+		f := sc.newDueMessage(list[n], &e.Message, now)
+		err = sc.appendDelivery(p, f)
 		if errors.Is(err, ErrFull) {
 			continue // a slow subscriber postponed the message
 		}
@@ -148,7 +148,7 @@ func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading boo
 			break // retry the message in a batch of its own
 		}
 		if err != nil {
-			sc.sendDead(p, f, err)
+			sc.appendDeadLetter(p, f, err)
 		}
 		if p.batch != nil {
 			last = f.Sequence
@@ -157,16 +157,16 @@ func (sc *scheduler) fire(list []Due, now time.Time) (n int, stored, leading boo
 	if p.batch == nil {
 		return n, true, true
 	}
-	o := sc.b.proposeChore(p)
+	o := sc.b.proposeMaintenance(p)
 	if !o.Stored() {
 		return n, o.Never, o.End != Deposed
 	}
 	if o.End == Committed {
-		sc.b.hand(p.published)
+		sc.b.publishInMemory(p.published)
 	}
 	leading = sc.awaitRemoval(last)
 	if o.End == InDoubt && leading {
-		sc.b.hand(p.published)
+		sc.b.publishInMemory(p.published)
 	}
 	return n, true, leading
 }
@@ -177,7 +177,7 @@ func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 	for sc.b.cfg.CatchUp(); ; {
 		found, err := sc.b.cfg.Index.Scan(destination.Schedule, seq, 1)
 		if err != nil {
-			sc.b.fail(fmt.Errorf("read the schedule: %w", err))
+			sc.b.reportFailure(fmt.Errorf("read the schedule: %w", err))
 		} else if len(found) == 0 || found[0].Sequence != seq {
 			return true
 		}
@@ -188,7 +188,7 @@ func (sc *scheduler) awaitRemoval(seq record.Sequence) bool {
 }
 
 // A dueMessage is a scheduled message whose delivery time has come.
-type firing struct {
+type dueMessage struct {
 	Due
 	now     time.Time
 	job     *record.Message
@@ -198,8 +198,8 @@ type firing struct {
 	err     error // set if the plan cannot be decoded
 }
 
-func (sc *scheduler) newFiring(d Due, job *record.Message, now time.Time) *firing {
-	f := &firing{Due: d, now: now, job: job}
+func (sc *scheduler) newDueMessage(d Due, job *record.Message, now time.Time) *dueMessage {
+	f := &dueMessage{Due: d, now: now, job: job}
 	if f.plan, f.headers, f.err = sc.splitPlan(job); f.err == nil {
 		f.next = f.plan.Fire(time.UnixMilli(d.Deadline), now)
 	}
@@ -208,14 +208,14 @@ func (sc *scheduler) newFiring(d Due, job *record.Message, now time.Time) *firin
 
 // outgoingMessage returns the message to send. Each occurrence of a recurring message gets a new
 // ID.
-func (f *firing) message(b *Broker) record.Message {
+func (f *dueMessage) outgoingMessage(b *Broker) record.Message {
 	m := *f.job
 	if m.Headers = []record.HeaderField{{Name: HeaderJob, Value: m.ID}}; f.err == nil {
 		m.Headers = append(m.Headers, f.headers...)
 	}
 	m.Timestamp, m.Deadline, m.DedupID = f.now.UnixMilli(), 0, strings.TrimPrefix(m.DedupID, dedupScope(f.plan.To))
-	if f.plan.Life > 0 {
-		m.Deadline = m.Timestamp + min(f.plan.Life, math.MaxInt64-m.Timestamp)
+	if f.plan.TTL > 0 {
+		m.Deadline = m.Timestamp + min(f.plan.TTL, math.MaxInt64-m.Timestamp)
 	}
 	if len(f.next.Plans) > 0 || f.plan.Sent {
 		m.ID, m.DedupID = b.nextID(nil), ""
@@ -224,14 +224,14 @@ func (f *firing) message(b *Broker) record.Message {
 }
 
 // appendReschedule adds records that remove the scheduled message and store its next occurrences.
-func (f *firing) leave(p *proposal, again []schedule.When) {
+func (f *dueMessage) appendReschedule(p *proposal, again []schedule.Occurrence) {
 	size := len(f.job.Body) + 1024
-	p.add(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
+	p.addRecord(record.TypeAck, record.Ack{Queue: destination.Schedule, Sequences: []record.Sequence{f.Sequence}}.AppendTo, size)
 	for _, w := range again {
 		m := *f.job
 		m.Headers = withPlan(w.Plan, f.headers)
 		m.Deadline, m.DedupID = w.Due.UnixMilli(), ""
-		p.add(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
+		p.addRecord(record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo, size)
 	}
 }
 
@@ -239,21 +239,21 @@ func (f *firing) leave(p *proposal, again []schedule.When) {
 // unchanged. ErrFull means that a slow subscriber postponed the message. Other errors mean that the
 // message is undeliverable, for example because a policy has changed or its copies no longer fit
 // into one batch.
-func (sc *scheduler) send(p *proposal, f *firing) error {
+func (sc *scheduler) appendDelivery(p *proposal, f *dueMessage) error {
 	if f.err != nil {
 		return f.err
 	}
 	before := p.savepoint()
-	f.leave(p, f.next.Plans)
-	if err := p.check(before); err != nil || !f.next.Send {
+	f.appendReschedule(p, f.next.Plans)
+	if err := p.checkBatch(before); err != nil || !f.next.Send {
 		return err
 	}
-	m := f.message(sc.b)
+	m := f.outgoingMessage(sc.b)
 	to, err := destination.Append(nil, f.plan.To)
 	r := newRouter(sc.b, nil)
 	defer r.reset()
 	if err == nil {
-		err = r.route(to, &m)
+		err = r.resolveTargets(to, &m)
 	}
 	if err == nil {
 		err = sc.reserveOrPostpone(f, r.staged.published)
@@ -266,7 +266,7 @@ func (sc *scheduler) send(p *proposal, f *firing) error {
 		return err
 	}
 	for i := range r.rooms {
-		r.rooms[i].force(p)
+		r.rooms[i].reserveUnchecked(p)
 	}
 	return nil
 }
@@ -274,8 +274,8 @@ func (sc *scheduler) send(p *proposal, f *firing) error {
 // appendDeadLetter moves an undeliverable scheduled message to the dead-letter queue of its first
 // destination. Its next occurrences are kept if they fit into the same batch. If nothing can be
 // stored, the message stays in the schedule.
-func (sc *scheduler) sendDead(p *proposal, f *firing, cause error) {
-	dead, policy := f.message(sc.b), &sc.b.standard
+func (sc *scheduler) appendDeadLetter(p *proposal, f *dueMessage, cause error) {
+	dead, policy := f.outgoingMessage(sc.b), &sc.b.defaultPolicy
 	to, _ := destination.Append(nil, f.plan.To)
 	if len(to) > 0 {
 		policy = sc.b.policyFor(to[0])
@@ -283,12 +283,12 @@ func (sc *scheduler) sendDead(p *proposal, f *firing, cause error) {
 	dead.Deadline = 0
 	kept := policy.DeadLetter.Accepts(false, !dead.Transient)
 	e := sc.b.deadLetter(&policy.DeadLetter, f.plan.To, &dead, 0, "the scheduled message could not be sent: "+cause.Error())
-	add := func(again []schedule.When) error {
+	add := func(again []schedule.Occurrence) error {
 		before := p.savepoint()
-		if f.leave(p, again); kept {
-			p.add(record.TypeEnqueue, e.AppendTo, 0)
+		if f.appendReschedule(p, again); kept {
+			p.addRecord(record.TypeEnqueue, e.AppendTo, 0)
 		}
-		return p.check(before)
+		return p.checkBatch(before)
 	}
 	err := add(f.next.Plans)
 	if err != nil && len(f.next.Plans) > 0 {
@@ -300,7 +300,7 @@ func (sc *scheduler) sendDead(p *proposal, f *firing, cause error) {
 		return
 	}
 	if kept {
-		sc.b.admitAnyway(p, policy.DeadLetter.Queue, &e.Message)
+		sc.b.forceReserve(p, policy.DeadLetter.Queue, &e.Message)
 	}
 	log.Warn("a scheduled message could not be sent", "dead-letter-queue", policy.DeadLetter.Queue, "kept", kept)
 }

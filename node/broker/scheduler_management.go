@@ -44,7 +44,7 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 	if transaction != "" {
 		return fmt.Errorf("%w: %s cannot be part of a transaction: it is done at once", schedule.ErrPlan, schedulerAction)
 	}
-	pick, err := timesOf(header)
+	pick, err := parseTimeRange(header)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 
 // parseTimeRange parses the time range of a management request. It rejects a single bound, which
 // ActiveMQ would ignore and then remove all messages.
-func timesOf(header func(string) (string, bool)) (p adminapi.PickSchedules, err error) {
+func parseTimeRange(header func(string) (string, bool)) (p adminapi.PickSchedules, err error) {
 	for _, x := range []struct {
 		name string
 		to   *int64

@@ -17,7 +17,7 @@ type postponement struct {
 // reserveOrPostpone reserves backlog room for a scheduled message. Without room, or
 // behind a postponed message to the same destination, it postpones the message.
 // Error: ErrFull.
-func (sc *scheduler) reserveOrPostpone(f *firing, published []publication) error {
+func (sc *scheduler) reserveOrPostpone(f *dueMessage, published []publication) error {
 	x := sc.postponed[f.plan.To]
 	if x != nil && x.since != 0 {
 		x.since = min(x.since, f.Deadline)
@@ -39,9 +39,9 @@ func (sc *scheduler) reserveOrPostpone(f *firing, published []publication) error
 
 // resumeReady starts a retry for each destination that has room again. It returns the earliest
 // deadline to revisit, or 0.
-func (all postponements) resume() (earliest int64) {
+func (all postponements) resumeReady() (earliest int64) {
 	for _, x := range all {
-		if x.since != 0 && x.ready() {
+		if x.since != 0 && x.shouldRetry() {
 			earliest, x.since = min(cmp.Or(earliest, x.since), x.since), 0
 		}
 	}
@@ -49,10 +49,10 @@ func (all postponements) resume() (earliest int64) {
 }
 
 // pruneEmpty removes the destinations that have no postponed messages.
-func (all postponements) prune() {
+func (all postponements) pruneEmpty() {
 	for to, x := range all {
 		if x.since == 0 {
-			x.leave()
+			x.stopWaiting()
 			delete(all, to)
 		}
 	}

@@ -17,23 +17,23 @@ const unscheduleBatch = 16 << 10
 // authorized to remove.
 func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedules) (removed int, err error) {
 	by := s
-	if s.rights == nil {
+	if s.permissions == nil {
 		by = nil
 	}
-	if removed, err = s.b.scheduler.remove(ctx, picked{pick, by}); removed > 0 {
+	if removed, err = s.b.scheduler.removeScheduled(ctx, scheduleFilter{pick, by}); removed > 0 {
 		n := uint64(removed)
-		s.changed("unschedule", pick.ID, &n)
+		s.auditChange("unschedule", pick.ID, &n)
 	}
 	return removed, err
 }
 
 // A scheduleFilter selects the scheduled messages to remove.
-type picked struct {
+type scheduleFilter struct {
 	adminapi.PickSchedules
 	by *Session // session whose permissions apply; nil allows all
 }
 
-func (sc *scheduler) remove(ctx context.Context, pick picked) (removed int, err error) {
+func (sc *scheduler) removeScheduled(ctx context.Context, pick scheduleFilter) (removed int, err error) {
 	sc.b.cfg.CatchUp()
 	found, next, err := sc.findScheduled(pick, 0)
 	if err != nil || len(found) == 0 {
@@ -51,9 +51,9 @@ func (sc *scheduler) remove(ctx context.Context, pick picked) (removed int, err 
 		err     error
 	}
 	done := make(chan outcome, 1)
-	if !sc.b.run(func() { // the removal continues even if the caller stops waiting
+	if !sc.b.startGoroutine(func() { // the removal continues even if the caller stops waiting
 		defer func() { sc.token <- struct{}{} }()
-		n, doubtful, err := sc.unschedule(pick, found, next)
+		n, doubtful, err := sc.removeMatches(pick, found, next)
 		if done <- (outcome{n, err}); doubtful != 0 {
 			sc.awaitRemoval(doubtful)
 		}
@@ -70,10 +70,10 @@ func (sc *scheduler) remove(ctx context.Context, pick picked) (removed int, err 
 
 // findScheduled returns the matching scheduled messages, starting at the sequence from. next is the
 // sequence at which a later search should continue.
-func (sc *scheduler) findScheduled(pick picked, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
+func (sc *scheduler) findScheduled(pick scheduleFilter, from record.Sequence) (found []record.Sequence, next record.Sequence, err error) {
 	info, _ := sc.b.cfg.Index.Queue(destination.Schedule)
 	for next = info.NextSequence; from < next; {
-		list, err := sc.b.cfg.Index.Scan(destination.Schedule, from, operateRecords)
+		list, err := sc.b.cfg.Index.Scan(destination.Schedule, from, bulkRecords)
 		if err != nil {
 			return nil, next, fmt.Errorf("read the schedule: %w", err)
 		}
@@ -84,7 +84,7 @@ func (sc *scheduler) findScheduled(pick picked, from record.Sequence) (found []r
 			if from = e.Sequence + 1; from > next {
 				break
 			}
-			is, err := sc.isPicked(pick, e)
+			is, err := sc.matchesFilter(pick, e)
 			if err != nil {
 				return nil, next, err
 			}
@@ -98,14 +98,14 @@ func (sc *scheduler) findScheduled(pick picked, from record.Sequence) (found []r
 
 // matchesFilter reports whether the filter selects a scheduled message. It reads the log only if
 // necessary.
-func (sc *scheduler) isPicked(pick picked, e Entry) (bool, error) {
+func (sc *scheduler) matchesFilter(pick scheduleFilter, e Entry) (bool, error) {
 	if e.Deadline < pick.From || pick.Until != 0 && e.Deadline > pick.Until {
 		return false, nil
 	}
 	if pick.ID == "" && pick.Queue == "" && pick.by == nil {
 		return true, nil
 	}
-	m, gone, err := sc.b.store.read(destination.Schedule, e.Sequence, e.Position)
+	m, gone, err := sc.b.store.readMessage(destination.Schedule, e.Sequence, e.Position)
 	if err != nil || gone || pick.ID != "" && m.Message.ID != pick.ID {
 		return false, err
 	}
@@ -119,8 +119,8 @@ func (sc *scheduler) isPicked(pick picked, e Entry) (bool, error) {
 
 // removeMatches removes the messages in found, and any matching messages from the sequence next on.
 // The caller holds the scheduler's token. doubtful is a sequence whose removal is in doubt, or 0.
-func (sc *scheduler) unschedule(pick picked, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
-	still, err := sc.b.store.alive(destination.Schedule, found)
+func (sc *scheduler) removeMatches(pick scheduleFilter, found []record.Sequence, next record.Sequence) (removed int, doubtful record.Sequence, err error) {
+	still, err := sc.b.store.lookupEntries(destination.Schedule, found)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -135,7 +135,7 @@ func (sc *scheduler) unschedule(pick picked, found []record.Sequence, next recor
 	for part := range slices.Chunk(append(found, more...), unscheduleBatch) {
 		ack := record.Ack{Queue: destination.Schedule, Sequences: part}
 		p := &proposal{}
-		p.add(record.TypeAck, ack.AppendTo, 64+10*len(part))
+		p.addRecord(record.TypeAck, ack.AppendTo, 64+10*len(part))
 		switch o := sc.b.proposeAndWait(context.Background(), p); {
 		case o.End == InDoubt:
 			return removed, part[0], o.Err()

@@ -27,20 +27,20 @@ func (s *Session) Send(to []destination.Destination, m record.Message, tx, recei
 	s.message = m // a session field avoids one allocation per frame
 	defer func() { s.message = record.Message{} }()
 	defer s.router.reset()
-	if err := s.identify(&s.message); err != nil {
+	if err := s.validateAndAssignID(&s.message); err != nil {
 		return s.Refuse(tx, err)
 	}
-	if err := s.router.route(to, &s.message); err != nil {
+	if err := s.router.resolveTargets(to, &s.message); err != nil {
 		return s.Refuse(tx, err)
 	}
 	if s.mandatory && !s.router.hasReceiver() {
 		return s.Refuse(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, compositeText(to)))
 	}
-	return s.gather(s.message, tx, receipt)
+	return s.addRouted(s.message, tx, receipt)
 }
 
 // validateAndAssignID checks the size limits of m and generates an ID if it has none.
-func (s *Session) identify(m *record.Message) error {
+func (s *Session) validateAndAssignID(m *record.Message) error {
 	if err := checkSize(m); err != nil {
 		return err
 	}
@@ -55,37 +55,37 @@ func (s *Session) identify(m *record.Message) error {
 
 // addRouted adds the routed message to the current batch or to a transaction. If there is no room,
 // it blocks the send.
-func (s *Session) gather(m record.Message, tx, receipt string) error {
+func (s *Session) addRouted(m record.Message, tx, receipt string) error {
 	r := s.router
 	if tx != "" {
-		if err := s.sendIn(tx, m); err != nil {
+		if err := s.sendInTransaction(tx, m); err != nil {
 			return err
 		}
-		return s.added(Op{OpSend, receipt, true})
+		return s.addOp(Op{OpSend, receipt, true})
 	}
 	op := Op{OpSend, receipt, len(r.targets) == 0}
-	if s.blocked.some() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
-		if s.placesOf = r.places(s.placesOf[:0]); s.mustWait(&r.staged, s.placesOf, r.rooms, !op.Local) {
-			return s.holdAside(m, op)
+	if s.blocked.hasItems() || len(r.rooms) > 0 || s.b.cfg.StoreBytes > 0 || mayBlock(r.staged.published) {
+		if s.orderKeys = r.appendOrderKeys(s.orderKeys[:0]); s.mustWait(&r.staged, s.orderKeys, r.rooms, !op.Local) {
+			return s.blockRouted(m, op)
 		}
 	}
 	for i := range r.staged.published {
 		r.staged.published[i].local = op.Local
 	}
-	if err := r.addTo(s.gathered, m, s.hint); err != nil {
+	if err := r.addTo(s.current, m, s.hint); err != nil {
 		return err
 	}
-	return s.added(op)
+	return s.addOp(op)
 }
 
 // mustWait tries to reserve room for a send and attach it to p. It returns true, with nothing
 // reserved, if there is no room or an earlier send to one of the destinations is blocked.
-func (s *Session) mustWait(p *proposal, places []string, rooms []room, stored bool) bool {
-	return s.blocked.some() && s.blocked.behind(places) || s.b.reserve(p, rooms, stored, nil, nil) != nil
+func (s *Session) mustWait(p *proposal, places []string, rooms []reservation, stored bool) bool {
+	return s.blocked.hasItems() && s.blocked.blocksAny(places) || s.b.reserveRoom(p, rooms, stored, nil, nil) != nil
 }
 
 // blockRouted moves the routed message to the session's blocked sends.
-func (s *Session) holdAside(m record.Message, op Op) error {
+func (s *Session) blockRouted(m record.Message, op Op) error {
 	r := s.router
 	if err := s.Flush(); err != nil { // earlier operations must be proposed first
 		return err
@@ -94,5 +94,5 @@ func (s *Session) holdAside(m record.Message, op Op) error {
 	if err := r.addTo(t.proposal, m, 0); err != nil {
 		return err
 	}
-	return s.blocked.add(&blockedSend{transaction: t, op: op, places: slices.Clone(s.placesOf), until: s.b.cfg.Now().Add(r.wait)})
+	return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: slices.Clone(s.orderKeys), until: s.b.cfg.Now().Add(r.wait)})
 }

@@ -41,20 +41,20 @@ type Session struct {
 	client Client
 
 	// Only the connection's reader uses these fields.
-	gathered *proposal
-	hint     int // size of the previous batch in bytes
-	ops      []Op
-	router   *router
-	message  record.Message // the message that Send is processing
-	scratch  []byte
+	current *proposal
+	hint    int // size of the previous batch in bytes
+	ops     []Op
+	router  *router
+	message record.Message // the message that Send is processing
+	scratch []byte
 	// orderKeys is a reusable buffer for the destinations of the current message.
-	placesOf []string
-	aliases  map[destination.Destination]*temporary // temporary destinations that this session owns
+	orderKeys []string
+	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns
 	// clientID is empty if the client did not set one.
-	identity string
-	login    string // "" if authentication is disabled
-	address  string // client address for the audit log
-	rights   Rights // nil allows every operation
+	clientID    string
+	login       string // "" if authentication is disabled
+	address     string // client address for the audit log
+	permissions Rights // nil allows every operation
 
 	mandatory bool // see RequireReceiver
 
@@ -67,7 +67,7 @@ type Session struct {
 	mu struct {
 		sync.Mutex
 		changed *sync.Cond
-		reports []*report // unanswered proposals, oldest first
+		reports []*pendingAnswer // unanswered proposals, oldest first
 		bytes   int
 		count   int
 		subs    []*Subscription // started subscriptions
@@ -76,7 +76,7 @@ type Session struct {
 
 // A pendingAnswer reports the outcome of one proposal to the client, in session order. It is the
 // last resource attached to the proposal.
-type report struct {
+type pendingAnswer struct {
 	s        *Session
 	ops      []Op
 	proposal *proposal
@@ -88,7 +88,7 @@ type report struct {
 
 // NewSession returns a session for a client connection. The caller must close it.
 func (b *Broker) NewSession(c Client) *Session {
-	s := &Session{b: b, client: c, gathered: &proposal{}}
+	s := &Session{b: b, client: c, current: &proposal{}}
 	s.ctx, s.cancel = context.WithCancel(b.ctx)
 	s.blocked.init(s)
 	s.open.s = s
@@ -101,34 +101,34 @@ func (b *Broker) NewSession(c Client) *Session {
 // effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Ack(sub *Subscription, ref Ref, tx, receipt string) (err error) {
 	if tx != "" {
-		if _, err = s.settleIn(tx, sub, ref, false); err != nil {
+		if _, err = s.settleInTransaction(tx, sub, ref, false); err != nil {
 			return err
 		}
-		return s.added(Op{OpAck, receipt, true})
+		return s.addOp(Op{OpAck, receipt, true})
 	}
-	if s.gathered.acks, err = sub.from.settle(s.gathered.acks, ref, queue.Settlement{}); err != nil {
+	if s.current.acks, err = sub.from.settleMessages(s.current.acks, ref, queue.Settlement{}); err != nil {
 		return err
 	}
-	return s.added(Op{OpAck, receipt, false})
+	return s.addOp(Op{OpAck, receipt, false})
 }
 
 // AckCounted is Ack in a transaction, without a receipt. It returns the number of messages
 // that it added to the transaction, so that the caller can compare it with the client's count.
 func (s *Session) AckCounted(sub *Subscription, ref Ref, tx string) (int, error) {
-	return s.settleIn(tx, sub, ref, false)
+	return s.settleInTransaction(tx, sub, ref, false)
 }
 
 // Nack returns a message to its queue, and all earlier ones in mode Cumulative. In a transaction it
 // takes effect at the commit. Errors: ErrUnknownMessage, ErrTransaction, ErrClosed.
 func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 	if tx != "" {
-		if _, err := s.settleIn(tx, sub, ref, true); err != nil {
+		if _, err := s.settleInTransaction(tx, sub, ref, true); err != nil {
 			return err
 		}
-	} else if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true}); err != nil {
+	} else if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true}); err != nil {
 		return err
 	}
-	return s.added(Op{OpNack, receipt, true})
+	return s.addOp(Op{OpNack, receipt, true})
 }
 
 // Release requeues messages at their original positions and marks them as redelivered. Unlike
@@ -136,10 +136,10 @@ func (s *Session) Nack(sub *Subscription, ref Ref, tx, receipt string) error {
 // failed deliveries that the client has counted; lower redelivery counts are raised to it.
 // Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Release(sub *Subscription, ref Ref, failures uint32, receipt string) error {
-	if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
+	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Release: true, Failures: failures}); err != nil {
 		return err
 	}
-	return s.added(Op{OpNack, receipt, true})
+	return s.addOp(Op{OpNack, receipt, true})
 }
 
 // Expired is the cause to pass to Reject for a message whose time to live has elapsed.
@@ -148,15 +148,15 @@ const Expired = queue.Expired
 // Reject dead-letters a message or a range of messages. cause is a human-readable sentence. The
 // cause [Expired] selects the policy for expired messages. Errors: ErrUnknownMessage, ErrClosed.
 func (s *Session) Reject(sub *Subscription, ref Ref, cause, receipt string) error {
-	if _, err := sub.from.settle(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
+	if _, err := sub.from.settleMessages(nil, ref, queue.Settlement{Requeue: true, Reject: cause}); err != nil {
 		return err
 	}
-	return s.added(Op{OpNack, receipt, true})
+	return s.addOp(Op{OpNack, receipt, true})
 }
 
-func (s *Session) added(op Op) error {
+func (s *Session) addOp(op Op) error {
 	s.ops = append(s.ops, op)
-	p := s.gathered
+	p := s.current
 	if len(s.ops) >= s.b.cfg.BatchRecords || p.bytes >= s.b.cfg.BatchBytes || p.batch != nil && p.batch.Len() >= s.b.cfg.BatchBytes {
 		return s.Flush()
 	}
@@ -169,24 +169,24 @@ func (s *Session) Flush() error {
 	if len(s.ops) == 0 {
 		return nil
 	}
-	p, ops := s.gathered, s.ops
-	s.gathered, s.ops = &proposal{}, make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
-	if p.seal(); p.batch != nil {
+	p, ops := s.current, s.ops
+	s.current, s.ops = &proposal{}, make([]Op, 0, min(2*len(ops), s.b.cfg.BatchRecords))
+	if p.appendAcks(); p.batch != nil {
 		s.hint = min(p.batch.Len(), s.b.cfg.BatchBytes)
 	}
-	return s.propose(p, ops)
+	return s.submitProposal(p, ops)
 }
 
 // submitProposal takes ownership of p and proposes it when the in-flight limits allow. The outcome
 // of ops is reported to the client. Error: ErrClosed.
-func (s *Session) propose(p *proposal, ops []Op) error {
-	p.seal()
-	r := &report{s: s, ops: ops, proposal: p, bytes: p.size()}
-	if !s.admit(r) {
+func (s *Session) submitProposal(p *proposal, ops []Op) error {
+	p.appendAcks()
+	r := &pendingAnswer{s: s, ops: ops, proposal: p, bytes: p.size()}
+	if !s.acquireWindow(r) {
 		p.end(abandoned)
 		return ErrClosed
 	}
-	p.hold(r)
+	p.attachResource(r)
 	if p.batch == nil { // there is nothing to write to the log
 		p.end(Outcome{})
 	} else {
@@ -197,7 +197,7 @@ func (s *Session) propose(p *proposal, ops []Op) error {
 
 // acquireWindow waits until r fits the in-flight limits of the session and the broker, and then
 // queues it. It returns false if the session is aborted.
-func (s *Session) admit(r *report) bool {
+func (s *Session) acquireWindow(r *pendingAnswer) bool {
 	s.mu.Lock()
 	for s.ctx.Err() == nil && len(s.mu.reports) > 0 &&
 		(s.mu.bytes+r.bytes > s.b.cfg.InFlightBytes || s.mu.count+len(r.ops) > s.b.cfg.InFlight) {
@@ -205,13 +205,13 @@ func (s *Session) admit(r *report) bool {
 	}
 	s.mu.Unlock()
 	var err error
-	if r.held, err = s.b.proposals.acquire(s.ctx, r.bytes); err != nil {
+	if r.held, err = s.b.proposals.acquireBytes(s.ctx, r.bytes); err != nil {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.ctx.Err() != nil {
-		s.b.proposals.release(r.held)
+		s.b.proposals.releaseBytes(r.held)
 		return false
 	}
 	s.mu.reports = append(s.mu.reports, r)
@@ -222,9 +222,9 @@ func (s *Session) admit(r *report) bool {
 
 // end records the outcome and answers all finished proposals in the order of submission. It runs on
 // the proposer's goroutine.
-func (r *report) end(o Outcome) {
+func (r *pendingAnswer) end(o Outcome) {
 	s := r.s
-	s.b.proposals.release(r.held)
+	s.b.proposals.releaseBytes(r.held)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	r.done, r.outcome = true, o
@@ -234,7 +234,7 @@ func (r *report) end(o Outcome) {
 		s.mu.reports[n] = nil
 		s.mu.bytes -= head.bytes
 		s.mu.count -= len(head.ops)
-		s.b.hand(head.proposal.published)
+		s.b.publishInMemory(head.proposal.published)
 		s.client.Answer(head.ops, head.outcome)
 	}
 	if s.mu.reports = s.mu.reports[n:]; len(s.mu.reports) == 0 {
@@ -265,7 +265,7 @@ func (s *Session) Drain() error {
 // Start attaches a subscription to its queues. Delivery begins at [Subscription.Resume], so the
 // server can confirm the subscription in between.
 func (s *Session) Start(sub *Subscription) {
-	sub.from.start()
+	sub.from.attachQueues()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.subs = append(s.mu.subs, sub)
@@ -280,7 +280,7 @@ func (s *Session) Unsubscribe(sub *Subscription) { s.unsubscribe(sub, queue.Left
 func (s *Session) UnsubscribeAt(sub *Subscription, last uint64) { s.unsubscribe(sub, queue.Seen, last) }
 
 func (s *Session) unsubscribe(sub *Subscription, why queue.Reason, last uint64) {
-	sub.from.stop(why, last)
+	sub.from.detachQueues(why, last)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.subs = slices.DeleteFunc(s.mu.subs, func(x *Subscription) bool { return x == sub })
@@ -312,7 +312,7 @@ func (s *Session) Leave(broken bool) error {
 	s.mu.subs = nil
 	s.mu.Unlock()
 	for _, sub := range subs {
-		sub.from.stop(why, queue.All)
+		sub.from.detachQueues(why, queue.All)
 	}
 	s.open.abandonAll() // after the consumers have stopped, so that the messages are requeued
 	return err

@@ -56,7 +56,7 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 	if h.OriginalDestination != "" {
 		m.Headers = append(m.Headers, record.HeaderField{Name: HeaderOriginalDestination, Value: h.OriginalDestination})
 	}
-	if queue, why := origin(m); why == "" {
+	if queue, why := originalQueue(m); why == "" {
 		if err := s.MaySend([]destination.Destination{queueOf(queue)}); err != nil {
 			return fmt.Errorf("%w: cannot keep the original destination of the message: %w", ErrDestination, err)
 		}
@@ -78,21 +78,21 @@ func (s *Session) RestoreHistory(to []destination.Destination, m *record.Message
 // showBacklog delivers the backlog as one message with a JSON body. It reports whether the
 // browser is still open.
 func (w *browser) showBacklog() bool {
-	backlog, err := w.sub.b.admin.backlog(w.sub.session, w.sub.options)
+	backlog, err := w.sub.b.admin.countBacklog(w.sub.session, w.sub.options)
 	if err != nil {
-		w.sub.b.fail(fmt.Errorf("count the backlog: %w", err))
+		w.sub.b.reportFailure(fmt.Errorf("count the backlog: %w", err))
 		return false
 	}
 	body, _ := json.Marshal(backlog) // strings and numbers always marshal
 	m := &record.Message{ID: w.sub.b.nextID(nil), Body: body, Headers: []record.HeaderField{{Name: headerContentLength}}}
-	return w.show(m, Entry{Size: messageSize(m)})
+	return w.showMessage(m, Entry{Size: messageSize(m)})
 }
 
 // countBacklog counts the messages in the queues that o.From names. With o.Relay it includes the
 // messages that are scheduled for those queues. With o.Relay and the pattern ">" it also includes
 // durable subscriptions, messages scheduled for topics, and prepared transactions. Messages that
 // the client has no permission to receive are omitted.
-func (a *Admin) backlog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, error) {
+func (a *Admin) countBacklog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, error) {
 	selected := func(d destination.Destination) bool {
 		return d.Kind == destination.Queue && slices.ContainsFunc(o.From, func(from destination.Destination) bool {
 			return from.Kind == destination.Queue && destination.Matches(from.Name, d.Name)
@@ -128,7 +128,7 @@ func (a *Admin) backlog(s *Session, o *SubscribeOptions) ([]adminapi.Backlog, er
 // backlogReason explains why the messages of q are not delivered, or returns "".
 func (a *Admin) backlogReason(q adminapi.Queue) string {
 	if d := a.queues.find(q.Name); d != nil {
-		d.summary(&q)
+		d.fillSummary(&q)
 	}
 	switch {
 	case q.Paused:
@@ -151,7 +151,7 @@ func (a *Admin) backlogOutsideQueues(s *Session) (backlog []adminapi.Backlog) {
 		}
 	}
 	var sends uint64
-	for _, t := range s.b.xa.list() {
+	for _, t := range s.b.xa.listPrepared() {
 		sends += uint64(t.Sends)
 	}
 	if sends > 0 {

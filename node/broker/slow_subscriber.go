@@ -28,7 +28,7 @@ type slowSubscribers struct {
 
 // backlogLimit returns the backlog limit of the subscriber for one publication. A subscriber that
 // sets its own limit has asked for old messages to be dropped.
-func (t *topicSubscriber) limit(p *publication) queue.Limit {
+func (t *topicSubscriber) backlogLimit(p *publication) queue.Limit {
 	l := queue.Limit{Action: p.slow.Action, Messages: queue.Unlimited}
 	if n := p.slow.Messages; n > 0 {
 		l.Messages = int(min(n, queue.Unlimited))
@@ -43,18 +43,18 @@ func (t *topicSubscriber) limit(p *publication) queue.Limit {
 }
 
 // addToBacklog adds a publication to the subscriber's backlog and enforces the policy.
-func (t *topicSubscriber) put(p *publication) {
-	if !t.d.put(p.Payload, t.limit(p)) {
+func (t *topicSubscriber) addToBacklog(p *publication) {
+	if !t.d.putMessage(p.Payload, t.backlogLimit(p)) {
 		return
 	}
 	t.session.b.slow.evicted.Add(1)
-	t.warn("slow subscriber disconnected")
+	t.logWarning("slow subscriber disconnected")
 	t.session.client.Evict(fmt.Sprintf("slow subscriber: the backlog for %s is full and was dropped; consume faster, or use a durable subscription", p.to))
 }
 
-func (t *topicSubscriber) warn(message string) {
+func (t *topicSubscriber) logWarning(message string) {
 	s := t.session
-	s.b.cfg.Logger.Warn(message, "subscription", t.d.name, "client", s.identity, "remote", s.address)
+	s.b.cfg.Logger.Warn(message, "subscription", t.d.name, "client", s.clientID, "remote", s.address)
 }
 
 // mayBlock reports whether a slow subscriber can block one of the publications.
@@ -80,7 +80,7 @@ func (e *backlogFullError) Error() string {
 func (e *backlogFullError) Unwrap() error { return ErrFull }
 
 // A backlogClaim is the room that one send or transaction needs in one subscriber's backlog.
-type claim struct {
+type backlogClaim struct {
 	queue.Demand
 	sub          *topicSubscriber
 	timeout      time.Duration
@@ -88,7 +88,7 @@ type claim struct {
 }
 
 // backlogClaims returns one claim for each subscriber that can block the publications.
-func (b *Broker) claims(published []publication) (list []claim) {
+func (b *Broker) backlogClaims(published []publication) (list []backlogClaim) {
 	index := map[*topicSubscriber]int{}
 	for i := range published {
 		p := &published[i]
@@ -96,14 +96,14 @@ func (b *Broker) claims(published []publication) (list []claim) {
 			continue
 		}
 		b.eachSubscriber(p, func(sub *topicSubscriber) {
-			limit := sub.limit(p)
+			limit := sub.backlogLimit(p)
 			if limit.Action != policy.Block {
 				return
 			}
 			at, known := index[sub]
 			if !known {
 				at, index[sub] = len(list), len(list)
-				list = append(list, claim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
+				list = append(list, backlogClaim{Demand: queue.Demand{Limit: limit.Messages}, sub: sub, timeout: p.slow.Timeout})
 			}
 			c := &list[at]
 			c.Messages, c.Bytes, c.Limit = c.Messages+1, c.Bytes+p.Size, min(c.Limit, limit.Messages)
@@ -117,19 +117,19 @@ func (b *Broker) claims(published []publication) (list []claim) {
 // none. On failure it queues w, unless it is nil, at the full backlog. On success w is not queued
 // anywhere. Error: *backlogFullError.
 func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
-	list := b.claims(published)
+	list := b.backlogClaims(published)
 	for i := range list {
 		c := &list[i]
-		if c.reserve(w) {
+		if c.tryReserve(w) {
 			continue
 		}
 		w.moveTo(c.sub.d)
 		for _, granted := range list[:i] {
-			granted.sub.d.change(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
+			granted.sub.d.updateQueue(func(q *queue.Queue) { q.Unreserve(granted.Messages, granted.Bytes) })
 		}
 		return &backlogFullError{subscription: c.sub.d.name, timeout: c.timeout}
 	}
-	w.leave()
+	w.stopWaiting()
 	for _, c := range list {
 		for _, p := range c.publications {
 			p.reserved = append(p.reserved, c.sub.d)
@@ -139,7 +139,7 @@ func (b *Broker) reserveBacklogs(published []publication, w *waiter) error {
 }
 
 // tryReserve reserves the claimed room, or adds w to the backlog's waiters.
-func (c *claim) reserve(w *waiter) bool {
+func (c *backlogClaim) tryReserve(w *waiter) bool {
 	d := c.sub.d
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -151,13 +151,13 @@ func (c *claim) reserve(w *waiter) bool {
 	}
 	i, found := d.findWaiter(w)
 	if !found {
-		d.waiters = slices.Insert(d.waiters, i, waiting{waiter: w})
+		d.waiters = slices.Insert(d.waiters, i, queuedWaiter{waiter: w})
 		d.b.slow.blocked.Add(1)
 	}
 	d.waiters[i].demand = c.Demand
 	if now := d.b.cfg.Now(); now.Sub(d.warned) >= backlogWarnInterval {
 		d.warned = now
-		c.sub.warn("slow subscriber blocks producers")
+		c.sub.logWarning("slow subscriber blocks producers")
 	}
 	return false
 }
@@ -174,7 +174,7 @@ type waiter struct {
 }
 
 // A queuedWaiter is a waiter and the room that it needs in one backlog.
-type waiting struct {
+type queuedWaiter struct {
 	*waiter
 	demand queue.Demand
 }
@@ -184,7 +184,7 @@ func (b *Broker) newWaiter(wake chan struct{}) *waiter {
 }
 
 // stopWaiting removes the waiter from the backlog at which it is queued.
-func (w *waiter) leave() { w.moveTo(nil) }
+func (w *waiter) stopWaiting() { w.moveTo(nil) }
 
 // moveTo records that the waiter is queued at next, and removes it from its previous backlog.
 func (w *waiter) moveTo(next *dispatcher) {
@@ -204,7 +204,7 @@ func (w *waiter) moveTo(next *dispatcher) {
 }
 
 // shouldRetry reports whether a queued waiter is first and its demand fits, or its backlog is gone.
-func (w *waiter) ready() bool {
+func (w *waiter) shouldRetry() bool {
 	d := w.at
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -213,7 +213,7 @@ func (w *waiter) ready() bool {
 
 // findWaiter returns the position of w in d.waiters. The caller holds d.mu.
 func (d *dispatcher) findWaiter(w *waiter) (int, bool) {
-	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x waiting, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
+	return slices.BinarySearchFunc(d.waiters, w.ticket, func(x queuedWaiter, ticket uint64) int { return cmp.Compare(x.ticket, ticket) })
 }
 
 // isNext reports whether no waiter is ahead of w. The caller holds d.mu.
@@ -224,6 +224,6 @@ func (d *dispatcher) isNext(w *waiter) bool {
 // wakeWaiter wakes the first waiter if its demand fits. The caller holds d.mu.
 func (d *dispatcher) wakeWaiter() {
 	if len(d.waiters) > 0 && d.queue.Fits(d.waiters[0].demand) {
-		poke(d.waiters[0].wake)
+		trySignal(d.waiters[0].wake)
 	}
 }

@@ -7,7 +7,7 @@ import (
 )
 
 // storeUsage caches the total size of all queues, for enforcing Config.StoreBytes.
-type storage struct {
+type storeUsage struct {
 	sync.Mutex
 	at    time.Time
 	bytes int64
@@ -18,7 +18,7 @@ type storage struct {
 const storageInterval = 50 * time.Millisecond
 
 // checkLimit returns ErrFull if the total size of all queues has reached Config.StoreBytes.
-func (st *storage) check(b *Broker) error {
+func (st *storeUsage) checkLimit(b *Broker) error {
 	if b.cfg.StoreBytes == 0 {
 		return nil
 	}

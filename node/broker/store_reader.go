@@ -23,7 +23,7 @@ type indexLevel struct {
 
 // readMessage reads a message of a persistent queue, following the index if compaction has moved
 // it. gone is true if the message is unreadable because it has been removed.
-func (st *storeReader) read(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
+func (st *storeReader) readMessage(name string, seq record.Sequence, at record.Position) (e record.Enqueue, gone bool, err error) {
 	for {
 		e, err = st.messages.Enqueued(at)
 		if err == nil && e.Queue != name {
@@ -69,9 +69,9 @@ func (st *storeReader) indexLevels(name string) (levels []indexLevel, err error)
 
 // lookupEntries returns the index entries of those sequences that are still live. seqs must be
 // sorted in ascending order.
-func (st *storeReader) alive(name string, seqs []record.Sequence) (found []Entry, err error) {
+func (st *storeReader) lookupEntries(name string, seqs []record.Sequence) (found []Entry, err error) {
 	for len(seqs) > 0 {
-		list, err := st.index.Scan(name, seqs[0], min(len(seqs), operateRecords))
+		list, err := st.index.Scan(name, seqs[0], min(len(seqs), bulkRecords))
 		if err != nil {
 			return nil, fmt.Errorf("read the index of %q: %w", name, err)
 		}
@@ -102,7 +102,7 @@ func (st *storeReader) appendMatches(found []storedMessage, queue string, l inde
 		return nil, fmt.Errorf("read queue %q: %w", queue, err)
 	}
 	for _, e := range list {
-		m, gone, err := st.read(l.Name, e.Sequence, e.Position)
+		m, gone, err := st.readMessage(l.Name, e.Sequence, e.Position)
 		if err != nil {
 			return nil, err
 		}

@@ -65,7 +65,7 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 	}
 	sub.prefetch.Store(int64(min(o.Prefetch, s.b.cfg.PrefetchMax)))
 	if o.Browse {
-		w, err := s.browse(sub, &o)
+		w, err := s.newBrowser(sub, &o)
 		if err != nil {
 			return nil, err
 		}
@@ -77,19 +77,19 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 		if err != nil {
 			return nil, err
 		}
-		sub.from = newPart(sub, nil, p)
+		sub.from = newQueueConsumer(sub, nil, p)
 		return sub, nil
 	}
 	parts := make([]compositeSource, len(o.From))
 	for i, d := range o.From {
-		p, err := s.placeOf(d, &o)
+		p, err := s.bindingFor(d, &o)
 		if err != nil {
 			return nil, err
 		}
 		parts[i] = compositeSource{d, p}
 	}
 	if len(parts) == 1 && (parts[0].Kind != destination.Queue || !parts[0].Pattern) {
-		sub.from = newPart(sub, nil, parts[0].place)
+		sub.from = newQueueConsumer(sub, nil, parts[0].queueBinding)
 	} else {
 		sub.from = newComposite(sub, parts)
 	}
@@ -97,10 +97,10 @@ func (s *Session) Subscribe(o SubscribeOptions) (*Subscription, error) {
 }
 
 // bindingFor returns the binding between a consumer and the queue for destination d.
-func (s *Session) placeOf(d destination.Destination, o *SubscribeOptions) (place, error) {
+func (s *Session) bindingFor(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
 	switch d.Kind {
 	case destination.Queue:
-		return place{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinVirtual(s, d)
+		return queueBinding{open: func() *dispatcher { return s.b.queues.findOrAdd(d.Name) }, filters: true}, s.b.durables.joinVirtual(s, d)
 	case destination.Topic:
 		return s.subscribeTopic(d, o), nil
 	}

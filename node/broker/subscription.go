@@ -68,7 +68,7 @@ type Subscription struct {
 	prefetch atomic.Int64
 	options  *SubscribeOptions
 	from     source
-	asks     struct {
+	pulls    struct {
 		sync.Mutex
 		last uint64 // number of the latest pull request
 	}
@@ -77,23 +77,23 @@ type Subscription struct {
 // A source supplies the messages of a subscription. It is a queueConsumer, a composite or a
 // browser.
 type source interface {
-	start()
+	attachQueues()
 	// detachQueues requeues the unacknowledged messages. why applies to deliveries up to the tag
 	// upTo. Later ones are treated as never delivered.
-	stop(why queue.Reason, upTo uint64)
-	resume()
+	detachQueues(why queue.Reason, upTo uint64)
+	resumeDelivery()
 	setPrefetch(n int)
-	ask()
-	unask() (asked bool)
+	requestPull()
+	cancelPull() (asked bool)
 	// currentQueues returns the queues that the source consumes from.
-	queues() []*dispatcher
-	written(tag uint64)
+	currentQueues() []*dispatcher
+	ackWritten(tag uint64)
 	// settleMessages acks or nacks the referenced messages and adds them to sets. Error:
 	// ErrUnknownMessage.
-	settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, error)
+	settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error)
 	// deliveryStats returns the statistics for one queue, or for all queues if the name is empty.
 	// It returns false if the source does not consume from that queue.
-	figures(queue string) (figures, bool)
+	deliveryStats(queue string) (consumerStats, bool)
 }
 
 // Mode returns the subscription's acknowledgement mode.
@@ -101,18 +101,18 @@ func (c *Subscription) Mode() Mode { return c.mode }
 
 // Resume begins delivery after Session.Start. Call it again when buffer space is available after a
 // failed Client.Reserve.
-func (c *Subscription) Resume() { c.from.resume() }
+func (c *Subscription) Resume() { c.from.resumeDelivery() }
 
 // Written reports that all deliveries up to tag were written to the client. In mode Auto this
 // acknowledges them.
 func (c *Subscription) Written(tag uint64) {
 	if c.mode == Auto {
-		c.from.written(tag)
+		c.from.ackWritten(tag)
 	}
 }
 
 // A queueBinding connects a consumer to its queue.
-type place struct {
+type queueBinding struct {
 	open  func() *dispatcher
 	close func() // called after the consumer is removed; may be nil
 	// filters is true if selectors must be evaluated at delivery. It is false for a subscriber's
@@ -121,49 +121,49 @@ type place struct {
 }
 
 // A queueConsumer consumes from one queue on behalf of a subscription.
-type part struct {
-	sub    *Subscription
-	of     *composite // nil if the subscription has a single queue
-	place  place
-	wild   bool   // the consumer belongs to a wildcard subscription
-	origin string // value for Delivery.Destination
-	d      *dispatcher
-	c      queue.Consumer
+type queueConsumer struct {
+	sub      *Subscription
+	of       *composite // nil if the subscription has a single queue
+	binding  queueBinding
+	wildcard bool   // the consumer belongs to a wildcard subscription
+	origin   string // value for Delivery.Destination
+	d        *dispatcher
+	c        queue.Consumer
 }
 
-func newPart(sub *Subscription, of *composite, where place) *part {
+func newQueueConsumer(sub *Subscription, of *composite, where queueBinding) *queueConsumer {
 	o := sub.options
-	p := &part{sub: sub, of: of, place: where}
+	p := &queueConsumer{sub: sub, of: of, binding: where}
 	p.c = queue.Consumer{Data: p, Options: queue.Options{Credit: p, Prefetch: int(sub.prefetch.Load()), AckWindow: sub.b.cfg.AckWindow,
 		Cumulative: sub.mode == Cumulative, Priority: o.Priority, Exclusive: o.Exclusive, Selective: o.Selector != nil && where.filters}}
 	return p
 }
 
 // attachQueues adds the consumer to its queue. It receives nothing until resumeDelivery.
-func (p *part) start() {
+func (p *queueConsumer) attachQueues() {
 	for {
-		if p.d = p.place.open(); p.attach() {
+		if p.d = p.binding.open(); p.tryAttach() {
 			return
 		}
 	}
 }
 
 // tryAttach adds the consumer to p.d. It returns false if that queue was dropped.
-func (p *part) attach() bool {
+func (p *queueConsumer) tryAttach() bool {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	if p.d.dropped {
 		return false
 	}
 	p.d.queue.Add(&p.c)
-	p.d.follow()
+	p.d.afterChange()
 	p.sub.b.subscriptions.Add(1)
 	return true
 }
 
 // detachQueues removes the consumer and requeues its unacknowledged messages. In mode Auto and for
 // relays, no application has seen them, so they count as never delivered.
-func (p *part) stop(why queue.Reason, upTo uint64) {
+func (p *queueConsumer) detachQueues(why queue.Reason, upTo uint64) {
 	if p.d == nil {
 		return
 	}
@@ -171,88 +171,90 @@ func (p *part) stop(why queue.Reason, upTo uint64) {
 		why = queue.Undelivered
 	}
 	here := false
-	p.d.change(func(q *queue.Queue) { here = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
+	p.d.updateQueue(func(q *queue.Queue) { here = q.Remove(&p.c, why, upTo, p.sub.b.cfg.Now()) })
 	if !here {
 		return
 	}
 	p.sub.b.subscriptions.Add(-1)
-	p.sub.b.queues.forgetUnused(p.d)
-	if p.place.close != nil {
-		p.place.close()
+	p.sub.b.queues.dropIfUnused(p.d)
+	if p.binding.close != nil {
+		p.binding.close()
 	}
 }
 
-func (p *part) resume() { p.unblock() }
+func (p *queueConsumer) resumeDelivery() { p.unblockConsumer() }
 
-func (p *part) setPrefetch(n int) { p.d.change(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) }) }
+func (p *queueConsumer) setPrefetch(n int) {
+	p.d.updateQueue(func(q *queue.Queue) { q.SetPrefetch(&p.c, n) })
+}
 
-func (p *part) ask() { p.d.change(func(q *queue.Queue) { q.Ask(&p.c) }) }
+func (p *queueConsumer) requestPull() { p.d.updateQueue(func(q *queue.Queue) { q.Pull(&p.c) }) }
 
-func (p *part) unask() (asked bool) {
-	p.d.change(func(q *queue.Queue) { asked = q.Unask(&p.c) })
+func (p *queueConsumer) cancelPull() (asked bool) {
+	p.d.updateQueue(func(q *queue.Queue) { asked = q.CancelPull(&p.c) })
 	return asked
 }
 
-func (p *part) queues() []*dispatcher { return []*dispatcher{p.d} }
+func (p *queueConsumer) currentQueues() []*dispatcher { return []*dispatcher{p.d} }
 
 // unblockConsumer resumes delivery and reports whether a message may be available.
-func (p *part) unblock() (served bool) {
-	p.d.change(func(q *queue.Queue) { served = q.Unblock(&p.c) })
+func (p *queueConsumer) unblockConsumer() (served bool) {
+	p.d.updateQueue(func(q *queue.Queue) { served = q.Unblock(&p.c) })
 	return served
 }
 
-func (p *part) written(tag uint64) {
+func (p *queueConsumer) ackWritten(tag uint64) {
 	var list []*queue.Message
-	p.d.change(func(q *queue.Queue) {
+	p.d.updateQueue(func(q *queue.Queue) {
 		list, _ = q.Settle(&p.c, queue.Ref{Tag: tag, UpTo: true}, queue.Settlement{}, p.sub.b.cfg.Now())
 		if p.d.inMemory {
 			q.Done(list)
 			list = nil
 		}
 	})
-	p.sub.b.maintenance.autos.add(byLevel(nil, p.d, list)...)
+	p.sub.b.maintenance.autoAcks.add(groupByLevel(nil, p.d, list)...)
 }
 
-func (p *part) settle(sets []*acked, ref Ref, how queue.Settlement) ([]*acked, error) {
+func (p *queueConsumer) settleMessages(sets []*ackSet, ref Ref, how queue.Settlement) ([]*ackSet, error) {
 	if p.sub.mode == Auto {
 		return sets, fmt.Errorf("%w (its ack mode is auto)", ErrUnknownMessage)
 	}
 	var list []*queue.Message
 	var err error
-	p.d.change(func(q *queue.Queue) { list, err = q.Settle(&p.c, ref, how, p.sub.b.cfg.Now()) })
-	return byLevel(sets, p.d, list), err
+	p.d.updateQueue(func(q *queue.Queue) { list, err = q.Settle(&p.c, ref, how, p.sub.b.cfg.Now()) })
+	return groupByLevel(sets, p.d, list), err
 }
 
 // deliveryState reports whether a delivery is unacknowledged or held by an open transaction. isNew
 // is true only in the first case.
-func (p *part) pending(tag uint64) (is, isNew bool) {
+func (p *queueConsumer) deliveryState(tag uint64) (is, isNew bool) {
 	p.d.mu.Lock()
 	defer p.d.mu.Unlock()
 	return p.c.Has(tag), p.c.InFlight(tag)
 }
 
 // Reserve implements queue.Credit.
-func (p *part) Reserve(_ *queue.Consumer, size int) bool {
+func (p *queueConsumer) Reserve(_ *queue.Consumer, size int) bool {
 	if p.of != nil {
-		return p.of.reserve(p, size)
+		return p.of.reserveCredit(p, size)
 	}
 	return p.sub.client.Reserve(p.sub, size)
 }
 
 // Settled implements queue.Credit.
-func (p *part) Settled(_ *queue.Consumer, n int) {
+func (p *queueConsumer) Settled(_ *queue.Consumer, n int) {
 	if p.of != nil {
-		p.of.settled(n)
+		p.of.reduceInFlight(n)
 	}
 }
 
-func (p *part) deliver(x *queue.Delivery) {
+func (p *queueConsumer) deliverMessage(x *queue.Delivery) {
 	p.sub.b.delivered.Add(1)
 	redelivered, inherited := redeliveryFlags(x.Content)
 	d := Delivery{Subscription: p.sub, Message: x.Content, Position: x.Position, Destination: p.origin, Tag: x.Tag,
-		First: x.First, Redelivered: x.Again || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
+		First: x.First, Redelivered: x.Redelivered || redelivered, Inherited: x.Inherited || inherited, Redeliveries: int(x.Redeliveries), Reserved: x.Size}
 	if p.of != nil {
-		p.of.deliver(p, d)
+		p.of.deliverMessage(p, d)
 		return
 	}
 	p.sub.client.Deliver(d)

@@ -50,7 +50,7 @@ func (s *Session) Temporary(d destination.Destination) (destination.Destination,
 
 // findTemporary returns the temporary destination d, resolving aliases through the session from.
 // from is nil if the broker itself sends.
-func (b *Broker) temporary(from *Session, d destination.Destination) (*temporary, error) {
+func (b *Broker) findTemporary(from *Session, d destination.Destination) (*temporary, error) {
 	if from != nil {
 		var err error
 		if d, err = from.Temporary(d); err != nil {
@@ -69,7 +69,7 @@ func (b *Broker) temporary(from *Session, d destination.Destination) (*temporary
 // toTemporary routes a message to a temporary destination. A full temporary queue rejects the
 // message, because only its owner can free room and messages must not be dropped.
 func (r *router) toTemporary(d destination.Destination, m *record.Message) error {
-	t, err := r.b.temporary(r.from, d)
+	t, err := r.b.findTemporary(r.from, d)
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (r *router) toTemporary(d destination.Destination, m *record.Message) error
 		p.slow = t.slow
 	} else {
 		has := false
-		t.d.change(func(q *queue.Queue) {
+		t.d.updateQueue(func(q *queue.Queue) {
 			has = q.Reserve(queue.Demand{Messages: 1, Bytes: messageSize(m), Limit: queue.Unlimited})
 		})
 		if !has {
@@ -86,24 +86,24 @@ func (r *router) toTemporary(d destination.Destination, m *record.Message) error
 		}
 		p.reserved = []*dispatcher{t.d}
 	}
-	r.publish(p, m, "")
+	r.addPublication(p, m, "")
 	return nil
 }
 
 // subscribeTemporary returns the binding for a consumer of a temporary destination. Error:
 // ErrDestination.
-func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOptions) (place, error) {
-	t, err := s.b.temporary(s, d)
+func (s *Session) subscribeTemporary(d destination.Destination, o *SubscribeOptions) (queueBinding, error) {
+	t, err := s.b.findTemporary(s, d)
 	if err != nil {
-		return place{}, err
+		return queueBinding{}, err
 	}
 	if t.owner != s {
-		return place{}, fmt.Errorf("%w: only the connection that a temporary destination belongs to receives from it", ErrDestination)
+		return queueBinding{}, fmt.Errorf("%w: only the connection that a temporary destination belongs to receives from it", ErrDestination)
 	}
 	if !t.topic {
-		return place{open: func() *dispatcher { return t.d }, filters: true}, nil
+		return queueBinding{open: func() *dispatcher { return t.d }, filters: true}, nil
 	}
-	return s.listen(t.name, t.name, o, &t.mu, func(x *topicSubscriber) { t.subscribers = append(t.subscribers, x) },
+	return s.newTopicBinding(t.name, t.name, o, &t.mu, func(x *topicSubscriber) { t.subscribers = append(t.subscribers, x) },
 		func(x *topicSubscriber) {
 			t.subscribers = slices.DeleteFunc(t.subscribers, func(y *topicSubscriber) bool { return y == x })
 		}), nil

@@ -61,7 +61,7 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 		s.aliases = map[destination.Destination]*temporary{}
 	}
 	s.aliases[d] = t
-	all.tell(t, false)
+	all.notifyWatchers(t, false)
 	return t, nil
 }
 
@@ -69,16 +69,16 @@ func (s *Session) addTemporary(d destination.Destination, name string, topic boo
 func (t *topics) removeTemporary(x *temporary) {
 	delete(t.temporary, x.name)
 	if x.d != nil {
-		x.d.discard()
+		x.d.discardQueue()
 	}
-	t.tell(x, true)
+	t.notifyWatchers(x, true)
 }
 
 // notifyWatchers reports the creation or deletion of x to all watchers. The caller holds t's lock.
-func (t *topics) tell(x *temporary, gone bool) {
+func (t *topics) notifyWatchers(x *temporary, gone bool) {
 	for _, list := range t.watchers {
 		for _, w := range list {
-			w.hear(x.destination(), gone)
+			w.notify(x.destination(), gone)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (t *temporary) destination() destination.Destination {
 
 // A watcher is a callback registered with WatchTemporaries.
 type watcher struct {
-	hear func(d destination.Destination, gone bool)
+	notify func(d destination.Destination, gone bool)
 }
 
 // WatchTemporaries calls f for every existing temporary destination of any session. It then calls f

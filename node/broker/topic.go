@@ -32,7 +32,7 @@ type topicSubscriber struct {
 }
 
 // acceptsMessage reports whether p passes the subscriber's no-local option and selector.
-func (t *topicSubscriber) wants(p *publication) bool {
+func (t *topicSubscriber) acceptsMessage(p *publication) bool {
 	if t.options.NoLocal && t.session == p.from {
 		return false
 	}
@@ -48,8 +48,8 @@ func (r *router) toTopic(d destination.Destination, m *record.Message, original 
 	t := &r.b.topics
 	t.RLock()
 	defer t.RUnlock()
-	for range t.subscribers.StandingFor(d.Name) {
-		r.publish(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
+	for range t.subscribers.PatternsMatching(d.Name) {
+		r.addPublication(publication{to: d, slow: r.b.policyFor(d).SlowSubscriber}, m, original)
 		break
 	}
 	return nil
@@ -62,7 +62,7 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		for _, sub := range t.subscribers {
-			if sub.wants(p) {
+			if sub.acceptsMessage(p) {
 				f(sub)
 			}
 		}
@@ -70,26 +70,26 @@ func (b *Broker) eachSubscriber(p *publication, f func(*topicSubscriber)) {
 	}
 	b.topics.RLock()
 	defer b.topics.RUnlock()
-	for sub := range b.topics.subscribers.StandingFor(p.to.Name) {
-		if sub.wants(p) {
+	for sub := range b.topics.subscribers.PatternsMatching(p.to.Name) {
+		if sub.acceptsMessage(p) {
 			f(sub)
 		}
 	}
 }
 
 // subscribeTopic creates the in-memory queue for a subscriber of a topic or topic pattern.
-func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) place {
+func (s *Session) subscribeTopic(d destination.Destination, o *SubscribeOptions) queueBinding {
 	t := &s.b.topics
-	return s.listen(d.String(), d.Name, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
+	return s.newTopicBinding(d.String(), d.Name, o, t, func(x *topicSubscriber) { t.subscribers.Add(d.Name, x) },
 		func(x *topicSubscriber) { t.subscribers.Remove(d.Name, x) })
 }
 
 // newTopicBinding creates a subscriber's in-memory queue. Opening the binding calls join and
 // closing it calls leave, both under lock.
-func (s *Session) listen(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) place {
+func (s *Session) newTopicBinding(queueName, topic string, o *SubscribeOptions, lock sync.Locker, join, leave func(*topicSubscriber)) queueBinding {
 	q := s.b.newMemoryQueue(queueName, s.b.cfg.Policies.Lookup(destination.Topic, topic), &queue.Memory{ReleaseDelivered: o.ClientRedelivers})
 	x := &topicSubscriber{d: q, session: s, options: o}
-	return place{
+	return queueBinding{
 		open: func() *dispatcher {
 			lock.Lock()
 			defer lock.Unlock()
@@ -100,7 +100,7 @@ func (s *Session) listen(queueName, topic string, o *SubscribeOptions, lock sync
 			lock.Lock()
 			defer lock.Unlock()
 			leave(x)
-			q.discard()
+			q.discardQueue()
 		},
 	}
 }

@@ -27,44 +27,44 @@ type openTransactions struct {
 // only in memory, is invisible to other clients, and ends with its session.
 type transaction struct {
 	*proposal
-	b        *Broker
-	number   uint64   // unique within the broker, starting at 1
-	branch   branch   // the owner's login and the transaction's name
-	heldAcks []*acked // acknowledged messages; a commit moves them to proposal.acks
-	nacks    []*acked
-	rooms    []room   // room that the commit must reserve in bounded queues
-	places   []string // target destinations; may contain duplicates
-	wait     time.Duration
-	memory   int // bytes charged to Broker.inTransaction
+	b         *Broker
+	number    uint64    // unique within the broker, starting at 1
+	branch    branch    // the owner's login and the transaction's name
+	heldAcks  []*ackSet // acknowledged messages; a commit moves them to proposal.acks
+	nacks     []*ackSet
+	rooms     []reservation // room that the commit must reserve in bounded queues
+	orderKeys []string      // target destinations; may contain duplicates
+	wait      time.Duration
+	memory    int // bytes charged to Broker.inTransaction
 	// refused is the error that rolled the transaction back. The empty transaction stays in its
 	// table until the client ends it.
-	refused error
-	told    bool // the client has received the rollback error
-	timer   *time.Timer
+	refused  error
+	reported bool // the client has received the rollback error
+	timer    *time.Timer
 }
 
 // newTransaction returns an empty transaction. The end of its proposal releases everything that
 // the transaction acquires.
 func newTransaction(b *Broker) *transaction {
 	t := &transaction{proposal: &proposal{}, b: b, number: b.lastTransaction.Add(1)}
-	t.hold(endFunc(t.release))
+	t.attachResource(resourceFunc(t.releaseHeld))
 	return t
 }
 
 // releaseHeld frees the transaction's memory and the messages that it still holds. After a commit
 // has been stored, only a prepared transaction still holds messages. The applier removes those that
 // it acknowledged in persistent queues.
-func (t *transaction) release(o Outcome) {
+func (t *transaction) releaseHeld(o Outcome) {
 	defer t.b.inTransaction.Add(int64(-t.memory))
 	if !o.Stored() {
 		for _, a := range slices.Concat(t.heldAcks, t.nacks) {
-			a.d.change(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.requeue, t.b.cfg.Now()) })
+			a.d.updateQueue(func(q *queue.Queue) { q.Restore(t.number, a.list, !o.requeue, t.b.cfg.Now()) })
 		}
 		return
 	}
 	for _, a := range t.heldAcks {
 		if a.d.inMemory {
-			a.d.change(func(q *queue.Queue) {
+			a.d.updateQueue(func(q *queue.Queue) {
 				list, _ := q.AckHeld(t.number, a.list)
 				q.Done(list)
 			})
@@ -75,7 +75,7 @@ func (t *transaction) release(o Outcome) {
 
 func (t *transaction) requeueNacks() {
 	for _, a := range t.nacks {
-		a.d.change(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, t.b.cfg.Now()) })
+		a.d.updateQueue(func(q *queue.Queue) { q.RequeueHeld(t.number, a.list, t.b.cfg.Now()) })
 	}
 	t.nacks = nil
 }
@@ -85,7 +85,7 @@ func (t *transaction) requeueNacks() {
 func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Message) ([]*queue.Message, int)) error {
 	lost := 0
 	for _, a := range t.heldAcks {
-		a.d.change(func(q *queue.Queue) {
+		a.d.updateQueue(func(q *queue.Queue) {
 			list, n := confirm(q, t.number, a.list)
 			a.list = list
 			lost += n
@@ -99,13 +99,13 @@ func (t *transaction) confirmAcks(confirm func(*queue.Queue, uint64, []*queue.Me
 
 // Begin opens a transaction. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Begin(name, receipt string) error {
-	if err := s.open.begin(name, false); err != nil {
+	if err := s.open.beginTransaction(name, false); err != nil {
 		return err
 	}
-	return s.added(Op{OpBegin, receipt, true})
+	return s.addOp(Op{OpBegin, receipt, true})
 }
 
-func (o *openTransactions) begin(name string, shared bool) error {
+func (o *openTransactions) beginTransaction(name string, shared bool) error {
 	o.Lock()
 	defer o.Unlock()
 	switch {
@@ -123,7 +123,7 @@ func (o *openTransactions) begin(name string, shared bool) error {
 			return nil
 		}
 	}
-	t.timer = time.AfterFunc(o.s.b.cfg.TransactionTimeout, func() { o.expire(t) })
+	t.timer = time.AfterFunc(o.s.b.cfg.TransactionTimeout, func() { o.expireTransaction(t) })
 	if o.byName == nil {
 		o.byName = map[string]*transaction{}
 	}
@@ -140,9 +140,9 @@ func (s *Session) Commit(name, receipt string) error {
 	}
 	op := Op{OpCommit, receipt, false}
 	if t.batch != nil || len(t.published) > 0 { // a transaction with only acks needs no room
-		slices.Sort(t.places)
-		if t.places = slices.Compact(t.places); s.mustWait(t.proposal, t.places, t.rooms, t.batch != nil) {
-			return s.blocked.add(&blockedSend{transaction: t, op: op, places: t.places, until: s.b.cfg.Now().Add(t.wait)})
+		slices.Sort(t.orderKeys)
+		if t.orderKeys = slices.Compact(t.orderKeys); s.mustWait(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
+			return s.blocked.addSend(&blockedSend{transaction: t, op: op, orderKeys: t.orderKeys, until: s.b.cfg.Now().Add(t.wait)})
 		}
 	}
 	return s.proposeTransaction(t, op)
@@ -159,18 +159,18 @@ func (s *Session) proposeTransaction(t *transaction, op Op) error {
 		return fmt.Errorf("%w: it was rolled back: %w", ErrTransaction, err)
 	}
 	t.requeueNacks()
-	return s.propose(t.proposal, []Op{op})
+	return s.submitProposal(t.proposal, []Op{op})
 }
 
 // Rollback discards a transaction. Messages that it acked or nacked return to their consumers as
 // unacknowledged. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Rollback(name, receipt string) error {
-	t, err := s.open.take(name)
+	t, err := s.open.takeTransaction(name)
 	if err != nil {
 		return err
 	}
 	t.end(canceled)
-	return s.added(Op{OpRollback, receipt, true})
+	return s.addOp(Op{OpRollback, receipt, true})
 }
 
 // FailTransaction rolls back the transaction tx because one of its frames was rejected, and returns
@@ -183,27 +183,27 @@ func (s *Session) Refuse(tx string, why error) error {
 	table, t := s.open.lockOwner(tx)
 	defer table.Unlock()
 	if t != nil {
-		t.refuse(why, canceled)
-		t.told = true
+		t.markFailed(why, canceled)
+		t.reported = true
 	}
 	return why
 }
 
 // takeTransaction removes an open transaction from its table. The caller then owns its proposal.
-func (o *openTransactions) take(name string) (*transaction, error) {
+func (o *openTransactions) takeTransaction(name string) (*transaction, error) {
 	table, t := o.lockOwner(name)
 	defer table.Unlock()
 	if t == nil {
 		return nil, fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
-	table.remove(t)
+	table.removeLocked(t)
 	return t, nil
 }
 
 // takeForCommit is like takeTransaction, but also flushes the session's earlier operations and
 // fails for a transaction that was rolled back. Errors: ErrTransaction, ErrClosed.
 func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
-	t, err := o.take(name)
+	t, err := o.takeTransaction(name)
 	if err != nil {
 		return nil, err
 	}
@@ -219,54 +219,54 @@ func (o *openTransactions) takeForCommit(name string) (*transaction, error) {
 
 // withTransaction calls f for an open transaction, and rolls the transaction back if f fails.
 // ErrUnknownMessage is exempt, because the message may belong to another subscription.
-func (o *openTransactions) update(name string, f func(t *transaction) error) error {
+func (o *openTransactions) withTransaction(name string, f func(t *transaction) error) error {
 	table, t := o.lockOwner(name)
 	defer table.Unlock()
 	if t == nil {
 		return fmt.Errorf("%w: %q is not open on this connection", ErrTransaction, name)
 	}
 	if t.refused != nil {
-		again := t.told
-		t.told = true
-		return &rolledBack{fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused), again}
+		again := t.reported
+		t.reported = true
+		return &rolledBackError{fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, t.refused), again}
 	}
 	err := f(t)
 	if err == nil || errors.Is(err, ErrUnknownMessage) {
 		return err
 	}
-	t.refuse(err, canceled)
-	t.told = true
+	t.markFailed(err, canceled)
+	t.reported = true
 	return fmt.Errorf("%w: %q was rolled back: %w", ErrTransaction, name, err)
 }
 
 // rolledBackError is returned for a frame whose transaction was already rolled back.
-type rolledBack struct {
+type rolledBackError struct {
 	error
-	told bool // an earlier frame already returned this error
+	reported bool // an earlier frame already returned this error
 }
 
-func (r *rolledBack) Unwrap() error { return r.error }
+func (r *rolledBackError) Unwrap() error { return r.error }
 
 // AlreadyReported reports whether an error from Send, Ack or Nack repeats the error of an earlier
 // frame in the same transaction. Servers suppress such errors, because a pipelining client would
 // get one per frame and may not be reading.
 func ToldBefore(err error) bool {
-	var r *rolledBack
-	return errors.As(err, &r) && r.told
+	var r *rolledBackError
+	return errors.As(err, &r) && r.reported
 }
 
 // sendInTransaction adds the routed message to a transaction and charges its encoded size.
-func (s *Session) sendIn(name string, m record.Message) error {
-	return s.open.update(name, func(t *transaction) error {
+func (s *Session) sendInTransaction(name string, m record.Message) error {
+	return s.open.withTransaction(name, func(t *transaction) error {
 		before := t.size()
-		t.places = s.router.places(t.places)
+		t.orderKeys = s.router.appendOrderKeys(t.orderKeys)
 		if err := s.router.addTo(t.proposal, m, 0); err != nil {
 			return err
 		}
-		if err := t.grow(t.size() - before); err != nil {
+		if err := t.reserveMemory(t.size() - before); err != nil {
 			return err
 		}
-		t.rooms = merge(t.rooms, s.router.rooms)
+		t.rooms = mergeReservations(t.rooms, s.router.rooms)
 		t.wait = max(t.wait, s.router.wait)
 		return nil
 	})
@@ -274,26 +274,26 @@ func (s *Session) sendIn(name string, m record.Message) error {
 
 // settleInTransaction adds an ack or nack to a transaction and returns the number of newly covered
 // messages. Repeating an ack or nack adds nothing.
-func (s *Session) settleIn(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
-	err = s.open.update(name, func(t *transaction) error {
+func (s *Session) settleInTransaction(name string, sub *Subscription, ref Ref, nack bool) (added int, err error) {
+	err = s.open.withTransaction(name, func(t *transaction) error {
 		sets := &t.heldAcks
 		if nack {
 			sets = &t.nacks
 		}
 		before := countOf(*sets)
-		all, err := sub.from.settle(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
+		all, err := sub.from.settleMessages(*sets, ref, queue.Settlement{Requeue: nack, Tx: t.number})
 		*sets = all // before the error check, so that a rollback restores the messages
 		if err != nil {
 			return err
 		}
 		added = countOf(all) - before
-		return t.grow(settledBytes * (4 + added))
+		return t.reserveMemory(settledBytes * (4 + added))
 	})
 	return added, err
 }
 
 // reserveMemory charges n more bytes to the transaction. It fails if that exceeds a limit.
-func (t *transaction) grow(n int) error {
+func (t *transaction) reserveMemory(n int) error {
 	b := t.b
 	if int64(t.memory+n) > b.cfg.TransactionBytes {
 		return fmt.Errorf("it would have %d bytes, at most %d fit into one", t.memory+n, b.cfg.TransactionBytes)
@@ -307,11 +307,11 @@ func (t *transaction) grow(n int) error {
 }
 
 // markFailed rolls back a transaction that stays in its table, and records the reason.
-func (t *transaction) refuse(why error, o Outcome) {
+func (t *transaction) markFailed(why error, o Outcome) {
 	if t.refused == nil {
 		t.end(o)
 		t.refused, t.proposal = why, &proposal{}
-		t.heldAcks, t.nacks, t.rooms, t.places = nil, nil, nil, nil
+		t.heldAcks, t.nacks, t.rooms, t.orderKeys = nil, nil, nil, nil
 	}
 }
 
@@ -320,12 +320,12 @@ func (t *transaction) refuse(why error, o Outcome) {
 func (s *Session) OnExpiry(f func()) { s.onExpiry = f }
 
 // expireTransaction rolls back a transaction that has timed out and requeues its messages.
-func (o *openTransactions) expire(t *transaction) {
+func (o *openTransactions) expireTransaction(t *transaction) {
 	o.Lock()
 	defer o.Unlock()
 	for _, x := range o.byName {
 		if x == t {
-			t.refuse(fmt.Errorf("it was open for longer than %s", o.s.b.cfg.TransactionTimeout), abandoned)
+			t.markFailed(fmt.Errorf("it was open for longer than %s", o.s.b.cfg.TransactionTimeout), abandoned)
 			if o.s.onExpiry != nil {
 				o.s.onExpiry()
 			}
@@ -337,13 +337,13 @@ func (o *openTransactions) abandonAll() {
 	o.Lock()
 	defer o.Unlock()
 	for _, t := range o.byName {
-		o.remove(t)
+		o.removeLocked(t)
 		t.end(abandoned)
 	}
 	o.byName = nil
 }
 
-func countOf(sets []*acked) (n int) {
+func countOf(sets []*ackSet) (n int) {
 	for _, a := range sets {
 		n += len(a.list)
 	}

@@ -17,7 +17,7 @@ func (ds *durables) joinVirtual(s *Session, d destination.Destination) error {
 	if d.Kind != destination.Queue || topic == "" || strings.HasSuffix(strings.TrimSuffix(d.Name, topic), ".*.") { // a wildcard does not name a consumer group
 		return nil
 	}
-	_, err := ds.ensure(s, record.Subscribe{Name: d.Name, Destination: topic})
+	_, err := ds.ensureSubscription(s, record.Subscribe{Name: d.Name, Destination: topic})
 	return err
 }
 

@@ -18,11 +18,11 @@ func (w *worklist[T]) add(more ...T) {
 	w.mu.Lock()
 	w.list = append(w.list, more...)
 	w.mu.Unlock()
-	poke(w.wake)
+	trySignal(w.wake)
 }
 
 // popOldest removes and returns up to n tasks.
-func (w *worklist[T]) pop(n int) []T {
+func (w *worklist[T]) popOldest(n int) []T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	n = min(n, len(w.list))
@@ -32,14 +32,14 @@ func (w *worklist[T]) pop(n int) []T {
 }
 
 // runWorker passes tasks to do, up to n at a time, until do returns false or the broker closes.
-func (w *worklist[T]) work(b *Broker, n int, do func([]T) bool) {
+func (w *worklist[T]) runWorker(b *Broker, n int, do func([]T) bool) {
 	for {
 		select {
 		case <-b.ctx.Done():
 			return
 		case <-w.wake:
 		}
-		for list := w.pop(n); len(list) > 0; list = w.pop(n) {
+		for list := w.popOldest(n); len(list) > 0; list = w.popOldest(n) {
 			if !do(list) {
 				return
 			}
@@ -48,7 +48,7 @@ func (w *worklist[T]) work(b *Broker, n int, do func([]T) bool) {
 }
 
 // trySignal sends on c without blocking.
-func poke(c chan struct{}) {
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

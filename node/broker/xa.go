@@ -30,64 +30,64 @@ type xaTable struct {
 	branches sync.Map // maps each open branch to the *openTransactions that holds it
 
 	mu   sync.Mutex
-	byID map[string]*preparation // prepared and undecided; guarded by mu
+	byID map[string]*preparedTx // prepared and undecided; guarded by mu
 }
 
-func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*preparation{}} }
+func newXATable(b *Broker) *xaTable { return &xaTable{b: b, byID: map[string]*preparedTx{}} }
 
 // A preparedTx is a prepared XA transaction. The messages that it acknowledges stay in their queues
 // and are not delivered until it is committed or rolled back.
-type preparation struct {
+type preparedTx struct {
 	*transaction        // in-memory resources; the batch is only in the log
 	id           string // transaction ID assigned by the coordinator
 	login        string // owner; "" if authentication is disabled
 	since        int64  // time of the prepare in Unix milliseconds
 	sends, acks  int    // number of messages
-	inherited    bool   // prepared under an earlier leader
+	recovered    bool   // prepared under an earlier leader
 
-	turn  chan struct{} // token held while a prepare or decision is in progress
-	over  bool          // decided, or the prepare was refused; guarded by the token
-	known chan struct{} // closed when the applier has set entry
-	entry Entry
+	token    chan struct{} // token held while a prepare or decision is in progress
+	finished bool          // decided, or the prepare was refused; guarded by the token
+	indexed  chan struct{} // closed when the applier has set entry
+	entry    Entry
 }
 
 // newPreparedTx returns a prepared transaction whose token the caller holds.
-func newPreparation(id, login string, since int64, t *transaction) *preparation {
-	return &preparation{transaction: t, id: id, login: login, since: since, turn: make(chan struct{}, 1), known: make(chan struct{})}
+func newPreparedTx(id, login string, since int64, t *transaction) *preparedTx {
+	return &preparedTx{transaction: t, id: id, login: login, since: since, token: make(chan struct{}, 1), indexed: make(chan struct{})}
 }
 
 // acquireToken waits for the transaction's token. It returns false, without the token, if the
 // transaction has finished or ctx ends.
-func (x *preparation) acquire(ctx context.Context) bool {
+func (x *preparedTx) acquireToken(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-x.turn:
+	case <-x.token:
 	}
-	if x.over {
-		x.turn <- struct{}{}
+	if x.finished {
+		x.token <- struct{}{}
 	}
-	return !x.over
+	return !x.finished
 }
 
 // removePrepared removes a finished transaction from the table. The caller holds its token.
-func (xa *xaTable) remove(x *preparation) {
+func (xa *xaTable) removePrepared(x *preparedTx) {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
-	x.over = true
+	x.finished = true
 	delete(xa.byID, x.id)
 }
 
 // findPrepared returns the prepared transaction with the ID, or nil.
-func (xa *xaTable) find(id string) *preparation {
+func (xa *xaTable) findPrepared(id string) *preparedTx {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	return xa.byID[id]
 }
 
 // findOwned is like findPrepared, but ignores transactions that another login prepared.
-func (xa *xaTable) findOwned(login, id string) *preparation {
-	if x := xa.find(id); x != nil && x.login == login {
+func (xa *xaTable) findOwned(login, id string) *preparedTx {
+	if x := xa.findPrepared(id); x != nil && x.login == login {
 		return x
 	}
 	return nil
@@ -99,7 +99,7 @@ func (s *Session) IsPrepared(id string) bool { return s.b.xa.findOwned(s.login, 
 
 // Prepared returns the IDs of the undecided transactions that the session's login has prepared.
 func (s *Session) Prepared() (ids []string) {
-	for _, t := range s.b.xa.list() {
+	for _, t := range s.b.xa.listPrepared() {
 		if t.Login == s.login {
 			ids = append(ids, t.ID)
 		}
@@ -116,11 +116,11 @@ func (s *Session) Prepared() (ids []string) {
 // back, or ErrClosed.
 func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 	if x := s.b.xa.findOwned(s.login, id); x != nil {
-		if !x.acquire(s.ctx) { // waits for the outcome of the earlier prepare
+		if !x.acquireToken(s.ctx) { // waits for the outcome of the earlier prepare
 			return false, cmp.Or(s.ctx.Err(), fmt.Errorf("%w: %q could not be prepared", ErrTransaction, id))
 		}
-		x.turn <- struct{}{}
-		return true, s.added(Op{OpPrepare, receipt, true})
+		x.token <- struct{}{}
+		return true, s.addOp(Op{OpPrepare, receipt, true})
 	}
 	t, err := s.open.takeForCommit(id)
 	if err != nil {
@@ -131,29 +131,29 @@ func (s *Session) Prepare(id, receipt string) (work bool, err error) {
 		return false, nil
 	}
 	var p *proposal
-	if (t.batch != nil || mayBlock(t.published)) && s.mustWait(t.proposal, t.places, t.rooms, t.batch != nil) {
+	if (t.batch != nil || mayBlock(t.published)) && s.mustWait(t.proposal, t.orderKeys, t.rooms, t.batch != nil) {
 		err = ErrFull
 	} else {
-		p, err = s.b.xa.prepare(s.login, id, t)
+		p, err = s.b.xa.prepareProposal(s.login, id, t)
 	}
 	if err != nil {
 		t.end(canceled)
 		return false, fmt.Errorf("%w: it was rolled back: %w", ErrTransaction, err)
 	}
-	return true, s.propose(p, []Op{{OpPrepare, receipt, false}})
+	return true, s.submitProposal(p, []Op{{OpPrepare, receipt, false}})
 }
 
 // prepareProposal adds t to the table and returns the proposal that stores it. On success the table
 // owns t.
-func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) {
+func (xa *xaTable) prepareProposal(login, id string, t *transaction) (*proposal, error) {
 	if err := t.confirmAcks((*queue.Queue).Prepare); err != nil {
 		return nil, err
 	}
-	x := newPreparation(id, login, xa.b.cfg.Now().UnixMilli(), t)
+	x := newPreparedTx(id, login, xa.b.cfg.Now().UnixMilli(), t)
 	m := record.Message{ID: id, Timestamp: x.since, Priority: destination.PriorityNormal, Headers: []record.HeaderField{{Name: headerLogin, Value: login}}}
 	if t.addAckRecords(t.heldAcks); t.batch != nil {
 		m.Body = t.batch.Seal(0, 0, 0, xa.b.cfg.Now(), t.batch.BodyChecksum())
-		if err := x.count(m.Body); err != nil {
+		if err := x.countRecords(m.Body); err != nil {
 			return nil, err
 		}
 	}
@@ -161,27 +161,27 @@ func (xa *xaTable) prepare(login, id string, t *transaction) (*proposal, error) 
 		return nil, err
 	}
 	p := &proposal{}
-	p.add(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, len(m.Body)+1024)
-	if err := p.check(record.Savepoint{}); err != nil {
+	p.addRecord(record.TypeEnqueue, record.Enqueue{Queue: destination.Prepared, Message: m}.AppendTo, len(m.Body)+1024)
+	if err := p.checkBatch(record.Savepoint{}); err != nil {
 		return nil, err
 	}
-	if err := xa.enter(x); err != nil {
+	if err := xa.addPrepared(x); err != nil {
 		return nil, err
 	}
 	xa.b.inTransaction.Add(int64(t.bytes - t.memory)) // the batch is now in the log and no longer counts as memory
 	t.batch, t.memory = nil, t.bytes
-	p.hold(endFunc(func(o Outcome) {
+	p.attachResource(resourceFunc(func(o Outcome) {
 		if o.End == Refused {
 			t.end(canceled)
-			xa.remove(x)
+			xa.removePrepared(x)
 		}
-		x.turn <- struct{}{}
+		x.token <- struct{}{}
 	}))
 	return p, nil
 }
 
 // countRecords counts the sends and acks in a stored batch. It fails if the batch is malformed.
-func (x *preparation) count(batch []byte) error {
+func (x *preparedTx) countRecords(batch []byte) error {
 	for r, err := range recordsOf(batch) {
 		if err != nil {
 			return err
@@ -225,13 +225,13 @@ func recordsOf(batch []byte) func(yield func(any, error) bool) {
 	}
 }
 
-func (xa *xaTable) enter(x *preparation) error {
+func (xa *xaTable) addPrepared(x *preparedTx) error {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	switch {
 	case xa.byID[x.id] != nil:
 		return fmt.Errorf("another one has the id %q", x.id)
-	case len(xa.byID) >= preparedMax && !x.inherited:
+	case len(xa.byID) >= preparedMax && !x.recovered:
 		return fmt.Errorf("%d transactions are prepared and not decided, which is the limit; their coordinators must end them, or an operator", preparedMax)
 	}
 	xa.byID[x.id] = x
@@ -240,11 +240,11 @@ func (xa *xaTable) enter(x *preparation) error {
 
 // markIndexed records the index entry of a prepared transaction. If e is nil, it reads the record
 // from the log.
-func (xa *xaTable) stored(entry Entry, e *record.Enqueue) {
+func (xa *xaTable) markIndexed(entry Entry, e *record.Enqueue) {
 	if e == nil {
-		found, _, err := xa.b.store.read(destination.Prepared, entry.Sequence, entry.Position)
+		found, _, err := xa.b.store.readMessage(destination.Prepared, entry.Sequence, entry.Position)
 		if err != nil {
-			xa.b.fail(fmt.Errorf("read a prepared transaction: %w", err))
+			xa.b.reportFailure(fmt.Errorf("read a prepared transaction: %w", err))
 			return
 		}
 		e = &found
@@ -253,7 +253,7 @@ func (xa *xaTable) stored(entry Entry, e *record.Enqueue) {
 	defer xa.mu.Unlock()
 	if x := xa.byID[e.Message.ID]; x != nil && x.entry.Sequence == 0 {
 		x.entry = entry
-		close(x.known)
+		close(x.indexed)
 	}
 }
 
@@ -263,31 +263,31 @@ func (s *Session) Decide(id string, commit bool, receipt string) error {
 	if err := s.Flush(); err != nil {
 		return err
 	}
-	p, err := s.b.xa.decide(s.ctx, s.b.xa.findOwned(s.login, id), id, commit)
+	p, err := s.b.xa.decisionProposal(s.ctx, s.b.xa.findOwned(s.login, id), id, commit)
 	if err != nil {
 		return cmp.Or(s.ctx.Err(), err)
 	}
-	return s.propose(p, []Op{{OpDecide, receipt, false}})
+	return s.submitProposal(p, []Op{{OpDecide, receipt, false}})
 }
 
 // decisionProposal returns the proposal that commits or rolls back x. If the proposal is refused, x
 // stays prepared.
-func (xa *xaTable) decide(ctx context.Context, x *preparation, id string, commit bool) (*proposal, error) {
+func (xa *xaTable) decisionProposal(ctx context.Context, x *preparedTx, id string, commit bool) (*proposal, error) {
 	unknown := fmt.Errorf("%w: no transaction %q is prepared", ErrTransaction, id)
-	if x == nil || !x.acquire(ctx) {
+	if x == nil || !x.acquireToken(ctx) {
 		return nil, cmp.Or(ctx.Err(), unknown)
 	}
 	p := &proposal{}
-	p.hold(endFunc(func(o Outcome) {
+	p.attachResource(resourceFunc(func(o Outcome) {
 		if o.Stored() {
-			xa.remove(x)
+			xa.removePrepared(x)
 			if !commit {
 				o = canceled
 			}
 			x.end(o)
-			xa.b.hand(x.published)
+			xa.b.publishInMemory(x.published)
 		}
-		x.turn <- struct{}{}
+		x.token <- struct{}{}
 	}))
 	if err := xa.addDecision(ctx, p, x, commit); err != nil {
 		p.end(canceled)
@@ -298,17 +298,17 @@ func (xa *xaTable) decide(ctx context.Context, x *preparation, id string, commit
 
 // addDecision adds the removal of the prepared transaction to p. For a commit it also adds the
 // transaction's records.
-func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparation, commit bool) error {
+func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, commit bool) error {
 	select {
-	case <-x.known:
+	case <-x.indexed:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	p.add(record.TypeAck, record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}.AppendTo, x.entry.Size+1024)
+	p.addRecord(record.TypeAck, record.Ack{Queue: destination.Prepared, Sequences: []record.Sequence{x.entry.Sequence}}.AppendTo, x.entry.Size+1024)
 	if !commit {
 		return nil
 	}
-	e, gone, err := xa.b.store.read(destination.Prepared, x.entry.Sequence, x.entry.Position)
+	e, gone, err := xa.b.store.readMessage(destination.Prepared, x.entry.Sequence, x.entry.Position)
 	if err != nil {
 		return err
 	}
@@ -321,19 +321,19 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparation,
 		}
 		switch r := r.(type) {
 		case record.Enqueue:
-			if name, _ := destination.SplitLevel(r.Queue); x.inherited && destination.Consumable(name) { // only a recovered transaction lacks a reservation
-				xa.b.admitAnyway(p, name, &r.Message)
+			if name, _ := destination.SplitLevel(r.Queue); x.recovered && destination.Consumable(name) { // only a recovered transaction lacks a reservation
+				xa.b.forceReserve(p, name, &r.Message)
 			}
-			p.add(record.TypeEnqueue, r.AppendTo, 0)
+			p.addRecord(record.TypeEnqueue, r.AppendTo, 0)
 		case record.Ack:
-			p.add(record.TypeAck, r.AppendTo, 0)
+			p.addRecord(record.TypeAck, r.AppendTo, 0)
 		}
 	}
-	return p.check(record.Savepoint{})
+	return p.checkBatch(record.Savepoint{})
 }
 
 // listPrepared returns the prepared, undecided transactions, oldest first.
-func (xa *xaTable) list() []adminapi.Transaction {
+func (xa *xaTable) listPrepared() []adminapi.Transaction {
 	xa.mu.Lock()
 	defer xa.mu.Unlock()
 	list := make([]adminapi.Transaction, 0, len(xa.byID))

@@ -9,11 +9,11 @@ type branch struct{ login, name string }
 // if the transaction is already open. Errors: ErrTransaction, ErrClosed.
 func (s *Session) Join(name, receipt string) error {
 	if !s.IsOpen(name) {
-		if err := s.open.begin(name, true); err != nil {
+		if err := s.open.beginTransaction(name, true); err != nil {
 			return err
 		}
 	}
-	return s.added(Op{OpBegin, receipt, true})
+	return s.addOp(Op{OpBegin, receipt, true})
 }
 
 // IsOpen reports whether the named transaction is open and available to the session.
@@ -38,7 +38,7 @@ func (o *openTransactions) lockOwner(name string) (*openTransactions, *transacti
 }
 
 // removeLocked removes t from the table. The caller holds the table's lock.
-func (o *openTransactions) remove(t *transaction) {
+func (o *openTransactions) removeLocked(t *transaction) {
 	delete(o.byName, t.branch.name)
 	o.s.b.xa.branches.CompareAndDelete(t.branch, o)
 	t.timer.Stop()

@@ -17,39 +17,39 @@ func (xa *xaTable) recoverAll() error {
 		return nil
 	}
 	for from := info.FirstSequence; ; {
-		list, err := xa.b.cfg.Index.Scan(destination.Prepared, from, operateRecords)
+		list, err := xa.b.cfg.Index.Scan(destination.Prepared, from, bulkRecords)
 		if err != nil || len(list) == 0 {
 			return err
 		}
 		for _, entry := range list {
 			from = entry.Sequence + 1
-			e, gone, err := xa.b.store.read(destination.Prepared, entry.Sequence, entry.Position)
+			e, gone, err := xa.b.store.readMessage(destination.Prepared, entry.Sequence, entry.Position)
 			if err != nil {
 				return err
 			}
 			if gone {
 				continue
 			}
-			if err := xa.inherit(entry, &e.Message); err != nil {
+			if err := xa.recoverPrepared(entry, &e.Message); err != nil {
 				xa.b.cfg.Logger.Error("a prepared transaction cannot be read; roll it back", "id", e.Message.ID, "error", err)
 			}
 		}
 	}
 }
 
-func (xa *xaTable) inherit(entry Entry, m *record.Message) error {
+func (xa *xaTable) recoverPrepared(entry Entry, m *record.Message) error {
 	t := newTransaction(xa.b)
-	x := newPreparation(m.ID, "", m.Timestamp, t)
+	x := newPreparedTx(m.ID, "", m.Timestamp, t)
 	if len(m.Headers) > 0 {
 		x.login = m.Headers[0].Value
 	}
-	x.inherited, x.entry = true, entry
-	close(x.known)
-	x.turn <- struct{}{}
-	if err := xa.enter(x); err != nil {
+	x.recovered, x.entry = true, entry
+	close(x.indexed)
+	x.token <- struct{}{}
+	if err := xa.addPrepared(x); err != nil {
 		return err
 	}
-	if err := x.count(m.Body); err != nil {
+	if err := x.countRecords(m.Body); err != nil {
 		return err
 	}
 	for r := range recordsOf(m.Body) {
@@ -58,14 +58,14 @@ func (xa *xaTable) inherit(entry Entry, m *record.Message) error {
 			continue
 		}
 		slices.Sort(ack.Sequences) // they were stored in acknowledgement order
-		found, err := xa.b.store.alive(ack.Queue, ack.Sequences)
+		found, err := xa.b.store.lookupEntries(ack.Queue, ack.Sequences)
 		if err != nil {
 			return err
 		}
 		name, priority := destination.SplitLevel(ack.Queue)
 		if d := xa.b.queues.find(name); d != nil {
 			for _, e := range found {
-				t.heldAcks = byLevel(t.heldAcks, d, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
+				t.heldAcks = groupByLevel(t.heldAcks, d, []*queue.Message{d.queue.LoadPrepared(t.number, priority, e)})
 			}
 		}
 	}

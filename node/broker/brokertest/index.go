@@ -68,12 +68,12 @@ func (l *Log) Scan(name string, from record.Sequence, limit int) ([]broker.Entry
 	}
 	var found []broker.Entry
 	for _, e := range list {
-		found = append(found, entry(e))
+		found = append(found, brokerEntry(e))
 	}
 	return found, err
 }
 
-func entry(e index.Entry) broker.Entry {
+func brokerEntry(e index.Entry) broker.Entry {
 	return broker.Entry{Sequence: e.Seq, Position: e.Position, Size: e.Size, Timestamp: e.Timestamp,
 		Deadline: e.Deadline, Redeliveries: e.Redeliveries}
 }
@@ -90,7 +90,7 @@ func (l *Log) DueBefore(t int64, after broker.Due, limit int) ([]broker.Due, err
 		Entry: index.Entry{Seq: after.Sequence, Deadline: after.Deadline}}, limit)
 	var due []broker.Due
 	for _, d := range list {
-		due = append(due, broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: entry(d.Entry)})
+		due = append(due, broker.Due{Queue: d.Queue, QueueID: d.QueueID, Entry: brokerEntry(d.Entry)})
 	}
 	return due, err
 }
@@ -116,7 +116,7 @@ func (l *Log) Enqueued(at record.Position) (record.Enqueue, error) {
 	if err != nil {
 		return record.Enqueue{}, err
 	}
-	return l.read(at)
+	return l.readRecord(at)
 }
 
 // ReadAhead implements broker.Messages.
@@ -131,7 +131,7 @@ func (l *Log) ReadAhead(at []record.Position) (list []record.Enqueue) {
 	return list
 }
 
-func (l *Log) read(at record.Position) (record.Enqueue, error) {
+func (l *Log) readRecord(at record.Position) (record.Enqueue, error) {
 	l.mu.Lock()
 	r, ok := l.records[at]
 	l.mu.Unlock()

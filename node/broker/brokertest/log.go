@@ -27,25 +27,25 @@ type Log struct {
 
 	index *index.Index
 
-	mu       sync.Mutex
-	apply    sync.Mutex // serializes the application of batches
-	broker   *broker.Broker
-	brokers  int // number of brokers whose tests are still running
-	held     bool
-	fault    error // if set, every proposal fails with this error
-	waiting  []proposal
-	proposed int
-	end      record.Position
-	records  map[record.Position]record.Record // enqueue and move records by position
-	reads    int
-	readErr  error
-	scanErr  error
-	bare     bool // set by OmitMessages
-	lags     bool // set by DelayApply
-	told     error
-	late     [][]byte // stored but unapplied batches; guarded by apply
-	refused  []error  // errors of permanently refused proposals
-	raw      [][]byte // all sealed batches, in log order
+	mu           sync.Mutex
+	apply        sync.Mutex // serializes the application of batches
+	broker       *broker.Broker
+	brokers      int // number of brokers whose tests are still running
+	held         bool
+	fault        error // if set, every proposal fails with this error
+	waiting      []proposal
+	proposed     int
+	end          record.Position
+	records      map[record.Position]record.Record // enqueue and move records by position
+	reads        int
+	readErr      error
+	scanErr      error
+	omitMessages bool // set by OmitMessages
+	delayApply   bool // set by DelayApply
+	delayedErr   error
+	unapplied    [][]byte // stored but unapplied batches; guarded by apply
+	refused      []error  // errors of permanently refused proposals
+	raw          [][]byte // all sealed batches, in log order
 }
 
 // epochs counts the brokers created, so that each has a unique message ID prefix.
@@ -117,7 +117,7 @@ func (l *Log) Hold() {
 func (l *Log) Bare() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.bare = true
+	l.omitMessages = true
 }
 
 // Release ends Hold and commits the waiting proposals in order.
@@ -200,7 +200,7 @@ func (l *Log) Reads() int {
 func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	l.mu.Lock()
 	l.proposed++
-	fault, held, lags, told := l.fault, l.held && b.Err() == nil, l.lags, l.told
+	fault, held, lags, told := l.fault, l.held && b.Err() == nil, l.delayApply, l.delayedErr
 	if held {
 		l.waiting = append(l.waiting, proposal{b, done})
 	}
@@ -216,13 +216,13 @@ func (l *Log) Propose(b *record.Batch, done func(broker.Outcome)) {
 	case held:
 	case lags:
 		l.apply.Lock()
-		l.late = append(l.late, l.write(b))
+		l.unapplied = append(l.unapplied, l.writeBatch(b))
 		l.apply.Unlock()
 		done(OutcomeOf(told))
 	case fault != nil:
 		done(OutcomeOf(fault))
 	default:
-		l.commit(b)
+		l.commitBatch(b)
 		done(broker.Outcome{})
 	}
 }
@@ -248,7 +248,7 @@ func OutcomeOf(err error) broker.Outcome {
 func (l *Log) Lag(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lags, l.told = true, err
+	l.delayApply, l.delayedErr = true, err
 }
 
 // CatchUp ends DelayApply and applies the delayed batches.
@@ -256,15 +256,15 @@ func (l *Log) CatchUp() {
 	l.apply.Lock()
 	defer l.apply.Unlock()
 	l.mu.Lock()
-	l.lags = false
+	l.delayApply = false
 	l.mu.Unlock()
-	for _, b := range l.late {
+	for _, b := range l.unapplied {
 		l.applyBatch(b, sink{l, true})
 	}
-	l.late = nil
+	l.unapplied = nil
 }
 
-func (l *Log) pop() (proposal, bool) {
+func (l *Log) popHeld() (proposal, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.waiting) == 0 {
@@ -278,11 +278,11 @@ func (l *Log) pop() (proposal, bool) {
 // Commit commits the n oldest held proposals. It returns false if there were fewer.
 func (l *Log) Commit(n int) bool {
 	for range n {
-		p, ok := l.pop()
+		p, ok := l.popHeld()
 		if !ok {
 			return false
 		}
-		l.commit(p.batch)
+		l.commitBatch(p.batch)
 		p.done(broker.Outcome{})
 	}
 	return true
@@ -290,16 +290,16 @@ func (l *Log) Commit(n int) bool {
 
 // CommitLate reports err for the oldest held proposal and then commits it anyway.
 func (l *Log) CommitLate(err error) {
-	if p, ok := l.pop(); ok {
+	if p, ok := l.popHeld(); ok {
 		p.done(OutcomeOf(err))
-		l.commit(p.batch)
+		l.commitBatch(p.batch)
 	}
 }
 
 // Fail ends the n oldest held proposals with err. It returns false if there were fewer.
 func (l *Log) Fail(n int, err error) bool {
 	for range n {
-		p, ok := l.pop()
+		p, ok := l.popHeld()
 		if !ok {
 			return false
 		}
@@ -309,15 +309,15 @@ func (l *Log) Fail(n int, err error) bool {
 }
 
 // commitBatch stores a batch, applies it to the index, and notifies the broker.
-func (l *Log) commit(batch *record.Batch) {
+func (l *Log) commitBatch(batch *record.Batch) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
-	l.append(batch, sink{l, true})
+	l.appendBatch(batch, sink{l, true})
 }
 
-func (l *Log) append(batch *record.Batch, to index.Sink) { l.applyBatch(l.write(batch), to) }
+func (l *Log) appendBatch(batch *record.Batch, to index.Sink) { l.applyBatch(l.writeBatch(batch), to) }
 
-func (l *Log) write(batch *record.Batch) []byte {
+func (l *Log) writeBatch(batch *record.Batch) []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	b := batch.Seal(1, l.end, l.end, time.Now(), batch.BodyChecksum())
@@ -339,7 +339,7 @@ func (l *Log) applyBatch(b []byte, to index.Sink) {
 
 // Move rewrites a live message at a new position, as compaction does. The old position becomes
 // unreadable. The broker is notified only if notify is set.
-func (l *Log) Move(name string, seq record.Sequence, tell bool) {
+func (l *Log) Move(name string, seq record.Sequence, notify bool) {
 	l.apply.Lock()
 	defer l.apply.Unlock()
 	found, err := l.index.Scan(name, seq, 1)
@@ -347,14 +347,14 @@ func (l *Log) Move(name string, seq record.Sequence, tell bool) {
 		panic(fmt.Sprintf("brokertest: move of message %d of %q, which is not there: %v", seq, name, err))
 	}
 	from := found[0].Position
-	e, err := l.read(from)
+	e, err := l.readRecord(from)
 	if err != nil {
 		panic(err)
 	}
 	e.Message.Redeliveries = found[0].Redeliveries
 	b := record.NewBatch(found[0].Size)
 	b.Add(record.TypeMove, record.Move{Sequence: seq, From: from, Enqueue: e}.AppendTo)
-	l.append(b, sink{l, tell})
+	l.appendBatch(b, sink{l, notify})
 	l.mu.Lock()
 	delete(l.records, from)
 	l.mu.Unlock()
@@ -367,7 +367,7 @@ type sink struct {
 }
 
 // withBroker calls f with the current broker, if there is one.
-func (s sink) tell(f func(b *broker.Broker)) {
+func (s sink) withBroker(f func(b *broker.Broker)) {
 	s.l.mu.Lock()
 	b := s.l.broker
 	s.l.mu.Unlock()
@@ -378,43 +378,43 @@ func (s sink) tell(f func(b *broker.Broker)) {
 
 func (s sink) Enqueued(queue string, seq record.Sequence, at record.Position, size int, e *record.Enqueue) {
 	s.l.mu.Lock()
-	if s.l.bare {
+	if s.l.omitMessages {
 		e = nil
 	}
 	s.l.mu.Unlock()
-	s.tell(func(b *broker.Broker) { b.Enqueued(queue, seq, at, size, e) })
+	s.withBroker(func(b *broker.Broker) { b.Enqueued(queue, seq, at, size, e) })
 }
 
 func (s sink) Acked(queue string, seqs []record.Sequence) {
-	s.tell(func(b *broker.Broker) { b.Acked(queue, seqs) })
+	s.withBroker(func(b *broker.Broker) { b.Acked(queue, seqs) })
 }
 
 func (s sink) Duplicate(queue string, e *record.Enqueue) {
-	s.tell(func(b *broker.Broker) { b.Duplicate(queue, e) })
+	s.withBroker(func(b *broker.Broker) { b.Duplicate(queue, e) })
 }
 
 func (s sink) Moved(queue string, seq record.Sequence, at record.Position, size int) {
 	if s.moves {
-		s.tell(func(b *broker.Broker) { b.Moved(queue, seq, at, size) })
+		s.withBroker(func(b *broker.Broker) { b.Moved(queue, seq, at, size) })
 	}
 }
 
 func (s sink) Redelivered(queue string, messages []record.Redelivered) {
-	s.tell(func(b *broker.Broker) { b.Redelivered(queue, messages) })
+	s.withBroker(func(b *broker.Broker) { b.Redelivered(queue, messages) })
 }
 
 func (s sink) QueueDeleted(queue string) {
-	s.tell(func(b *broker.Broker) { b.QueueDeleted(queue) })
+	s.withBroker(func(b *broker.Broker) { b.QueueDeleted(queue) })
 }
 
 func (s sink) Paused(queue string, paused bool) {
-	s.tell(func(b *broker.Broker) { b.Paused(queue, paused) })
+	s.withBroker(func(b *broker.Broker) { b.Paused(queue, paused) })
 }
 
 func (s sink) Subscribed(at record.Position, sub *record.Subscribe) {
-	s.tell(func(b *broker.Broker) { b.Subscribed(at, sub) })
+	s.withBroker(func(b *broker.Broker) { b.Subscribed(at, sub) })
 }
 
 func (s sink) Unsubscribed(clientID, name string) {
-	s.tell(func(b *broker.Broker) { b.Unsubscribed(clientID, name) })
+	s.withBroker(func(b *broker.Broker) { b.Unsubscribed(clientID, name) })
 }

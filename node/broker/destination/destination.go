@@ -37,7 +37,7 @@ const (
 // the client.
 var ErrInvalid = errors.New("invalid destination")
 
-func invalid(format string, args ...any) error {
+func invalidf(format string, args ...any) error {
 	return fmt.Errorf("%w (%s)", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
@@ -65,7 +65,7 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 	for more := true; more; {
 		var part string
 		part, text, more = strings.Cut(text, ",")
-		d, err := parse(strings.Trim(part, " \t"))
+		d, err := parseOne(strings.Trim(part, " \t"))
 		if err != nil {
 			return dst[:first], err
 		}
@@ -73,7 +73,7 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 			continue
 		}
 		if len(dst)-first == PartsMax {
-			return dst[:first], invalid("it has more than %d parts", PartsMax)
+			return dst[:first], invalidf("it has more than %d parts", PartsMax)
 		}
 		dst = append(dst, d)
 	}
@@ -81,7 +81,7 @@ func Append(dst []Destination, text string) ([]Destination, error) {
 }
 
 // parseOne parses one part of a destination header.
-func parse(text string) (Destination, error) {
+func parseOne(text string) (Destination, error) {
 	for strings.HasSuffix(text, ".>.>") { // a repeated ">" is redundant
 		text = strings.TrimSuffix(text, ".>")
 	}
@@ -95,15 +95,15 @@ func parse(text string) (Destination, error) {
 			return Destination{}, err
 		}
 		if pattern && Kind(kind) >= TempQueue {
-			return Destination{}, invalid("a temporary destination has no wildcards")
+			return Destination{}, invalidf("a temporary destination has no wildcards")
 		}
 		return Destination{Kind(kind), pattern, name}, nil
 	}
 	if text == "" {
-		return Destination{}, invalid("it is empty")
+		return Destination{}, invalidf("it is empty")
 	}
 	if text[0] == '/' {
-		return Destination{}, invalid("each must begin with /queue/, /topic/, /temp-queue/ or /temp-topic/")
+		return Destination{}, invalidf("each must begin with /queue/, /topic/, /temp-queue/ or /temp-topic/")
 	}
 	pattern, err := CheckName(text)
 	if err != nil {
@@ -116,10 +116,10 @@ func parse(text string) (Destination, error) {
 // ErrInvalid.
 func CheckName(name string) (pattern bool, err error) {
 	if name == "" {
-		return false, invalid("the name is empty")
+		return false, invalidf("the name is empty")
 	}
 	if len(name) > NameMax {
-		return false, invalid("the name has %d bytes, at most %d", len(name), NameMax)
+		return false, invalidf("the name has %d bytes, at most %d", len(name), NameMax)
 	}
 	ascii, start := true, 0
 	for i := range len(name) {
@@ -127,28 +127,28 @@ func CheckName(name string) (pattern bool, err error) {
 		case c >= utf8.RuneSelf:
 			ascii = false
 		case c < ' ' || c == 0x7F:
-			return false, invalid("the name has a control character")
+			return false, invalidf("the name has a control character")
 		case c == ',':
-			return false, invalid("the name has a comma")
+			return false, invalidf("the name has a comma")
 		case c == '?':
-			return false, invalid("options after a question mark are not supported; use headers")
+			return false, invalidf("options after a question mark are not supported; use headers")
 		case c == '.':
 			start = i + 1
 		case (c == '*' || c == '>') && i == start && (i+1 == len(name) || name[i+1] == '.'):
 			if c == '>' && i+1 < len(name) {
-				return false, invalid("the level > must be the last")
+				return false, invalidf("the level > must be the last")
 			}
 			pattern = true
 		}
 	}
-	if !ascii && !printable(name) {
-		return false, invalid("the name is not UTF-8, or has a control character")
+	if !ascii && !isPrintable(name) {
+		return false, invalidf("the name is not UTF-8, or has a control character")
 	}
 	return pattern, nil
 }
 
 // isPrintable reports whether name is valid UTF-8 without the control characters U+0080 to U+009F.
-func printable(name string) bool {
+func isPrintable(name string) bool {
 	return utf8.ValidString(name) && strings.IndexFunc(name, func(r rune) bool { return r >= 0x80 && r < 0xA0 }) < 0
 }
 

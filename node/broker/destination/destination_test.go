@@ -97,7 +97,7 @@ func TestMatches(t *testing.T) {
 		check := func(name string, want bool) {
 			require.Equal(t, want, destination.Matches(c.pattern, name), "%s for %s", c.pattern, name)
 			found := false
-			for range tree.StandingFor(name) {
+			for range tree.PatternsMatching(name) {
 				found = true
 			}
 			require.Equal(t, want, found, "tree: %s for %s", c.pattern, name)

@@ -7,10 +7,10 @@ import (
 
 // Marker bytes of internal queue names.
 const (
-	markLane    = "\x01"
+	markLevel   = "\x01"
 	markDurable = "\x02"
-	markOwn     = "\x03"
-	between     = "\x00"
+	markSystem  = "\x03"
+	separator   = "\x00"
 )
 
 // PriorityNormal is the default message priority. Its messages are stored under the plain queue
@@ -18,10 +18,10 @@ const (
 const PriorityNormal = 4
 
 // Schedule is the internal queue that stores scheduled messages.
-const Schedule = markOwn + "schedule"
+const Schedule = markSystem + "schedule"
 
 // Prepared is the internal queue that stores prepared XA transactions.
-const Prepared = markOwn + "prepared"
+const Prepared = markSystem + "prepared"
 
 // Consumable reports whether the named log queue delivers to consumers.
 func Consumable(name string) bool { return name != Schedule && name != Prepared }
@@ -31,12 +31,12 @@ func Level(queue string, priority uint8) string {
 	if priority == PriorityNormal {
 		return queue
 	}
-	return markLane + string('0'+priority) + queue
+	return markLevel + string('0'+priority) + queue
 }
 
 // SplitLevel reverses Level. A name without a level marker has PriorityNormal.
 func SplitLevel(name string) (queue string, priority uint8) {
-	if len(name) > 2 && name[:1] == markLane && name[1] >= '0' && name[1] <= '9' {
+	if len(name) > 2 && name[:1] == markLevel && name[1] >= '0' && name[1] <= '9' {
 		return name[2:], name[1] - '0'
 	}
 	return name, PriorityNormal
@@ -45,7 +45,7 @@ func SplitLevel(name string) (queue string, priority uint8) {
 // Durable returns the name of the log queue for a durable subscription. A recreated subscription
 // has a new number and therefore a new queue.
 func Durable(client, name string, number uint64) string {
-	return markDurable + client + between + name + between + strconv.FormatUint(number, 10)
+	return markDurable + client + separator + name + separator + strconv.FormatUint(number, 10)
 }
 
 // SplitDurable reverses Durable, ignoring any priority level. ok is false if the queue does not
@@ -56,7 +56,7 @@ func SplitDurable(queue string) (client, name string, number uint64, ok bool) {
 	if !ok {
 		return "", "", 0, false
 	}
-	parts := strings.Split(rest, between)
+	parts := strings.Split(rest, separator)
 	if len(parts) != 3 {
 		return "", "", 0, false
 	}
@@ -72,11 +72,11 @@ func SplitDurable(queue string) (client, name string, number uint64, ok bool) {
 func CheckIdentity(what, value string) error {
 	switch {
 	case value == "":
-		return invalid("the %s is empty", what)
+		return invalidf("the %s is empty", what)
 	case len(value) > IdentityMax:
-		return invalid("the %s has %d bytes, at most %d", what, len(value), IdentityMax)
-	case strings.IndexFunc(value, func(r rune) bool { return r < ' ' || r >= 0x7F && r < 0xA0 }) >= 0 || !printable(value):
-		return invalid("the %s is not UTF-8, or has a control character", what)
+		return invalidf("the %s has %d bytes, at most %d", what, len(value), IdentityMax)
+	case strings.IndexFunc(value, func(r rune) bool { return r < ' ' || r >= 0x7F && r < 0xA0 }) >= 0 || !isPrintable(value):
+		return invalidf("the %s is not UTF-8, or has a control character", what)
 	}
 	return nil
 }

@@ -13,8 +13,8 @@ type Tree[V comparable] struct {
 }
 
 type node[V comparable] struct {
-	below  map[string]*node[V]
-	values []V
+	children map[string]*node[V]
+	values   []V
 }
 
 // Len returns the number of values in the tree.
@@ -24,13 +24,13 @@ func (t *Tree[V]) Len() int { return t.size }
 func (t *Tree[V]) Add(name string, v V) {
 	n := &t.root
 	for level := range strings.SplitSeq(name, ".") {
-		next := n.below[level]
+		next := n.children[level]
 		if next == nil {
 			next = &node[V]{}
-			if n.below == nil {
-				n.below = map[string]*node[V]{}
+			if n.children == nil {
+				n.children = map[string]*node[V]{}
 			}
-			n.below[level] = next
+			n.children[level] = next
 		}
 		n = next
 	}
@@ -40,7 +40,7 @@ func (t *Tree[V]) Add(name string, v V) {
 
 // Remove removes v from a name and reports whether it was present.
 func (t *Tree[V]) Remove(name string, v V) bool {
-	if !t.root.remove(name, true, v) {
+	if !t.root.removeValue(name, true, v) {
 		return false
 	}
 	t.size--
@@ -48,7 +48,7 @@ func (t *Tree[V]) Remove(name string, v V) bool {
 }
 
 // removeValue removes v and prunes the nodes that become empty.
-func (n *node[V]) remove(name string, more bool, v V) bool {
+func (n *node[V]) removeValue(name string, more bool, v V) bool {
 	if !more {
 		for i := range n.values {
 			if n.values[i] == v {
@@ -62,12 +62,12 @@ func (n *node[V]) remove(name string, more bool, v V) bool {
 		return false
 	}
 	level, rest, more := strings.Cut(name, ".")
-	next := n.below[level]
-	if next == nil || !next.remove(rest, more, v) {
+	next := n.children[level]
+	if next == nil || !next.removeValue(rest, more, v) {
 		return false
 	}
-	if len(next.below) == 0 && len(next.values) == 0 {
-		delete(n.below, level)
+	if len(next.children) == 0 && len(next.values) == 0 {
+		delete(n.children, level)
 	}
 	return true
 }
@@ -75,32 +75,32 @@ func (n *node[V]) remove(name string, more bool, v V) bool {
 // Matching returns the values whose names match pattern. The tree must not be modified during the
 // iteration.
 func (t *Tree[V]) Matching(pattern string) iter.Seq[V] {
-	return func(yield func(V) bool) { t.root.matching(pattern, true, yield) }
+	return func(yield func(V) bool) { t.root.yieldMatches(pattern, true, yield) }
 }
 
-func (n *node[V]) matching(pattern string, more bool, yield func(V) bool) bool {
+func (n *node[V]) yieldMatches(pattern string, more bool, yield func(V) bool) bool {
 	if !more {
-		return n.all(yield)
+		return n.yieldValues(yield)
 	}
 	level, rest, more := strings.Cut(pattern, ".")
 	switch {
 	case level == ">" && !more:
-		return n.everything(yield)
+		return n.yieldSubtree(yield)
 	case level == "*":
-		for _, next := range n.below {
-			if !next.matching(rest, more, yield) {
+		for _, next := range n.children {
+			if !next.yieldMatches(rest, more, yield) {
 				return false
 			}
 		}
 		return true
 	}
-	if next := n.below[level]; next != nil {
-		return next.matching(rest, more, yield)
+	if next := n.children[level]; next != nil {
+		return next.yieldMatches(rest, more, yield)
 	}
 	return true
 }
 
-func (n *node[V]) all(yield func(V) bool) bool {
+func (n *node[V]) yieldValues(yield func(V) bool) bool {
 	for _, v := range n.values {
 		if !yield(v) {
 			return false
@@ -109,12 +109,12 @@ func (n *node[V]) all(yield func(V) bool) bool {
 	return true
 }
 
-func (n *node[V]) everything(yield func(V) bool) bool {
-	if !n.all(yield) {
+func (n *node[V]) yieldSubtree(yield func(V) bool) bool {
+	if !n.yieldValues(yield) {
 		return false
 	}
-	for _, next := range n.below {
-		if !next.everything(yield) {
+	for _, next := range n.children {
+		if !next.yieldSubtree(yield) {
 			return false
 		}
 	}
@@ -123,29 +123,29 @@ func (n *node[V]) everything(yield func(V) bool) bool {
 
 // PatternsMatching returns the values whose patterns match name. The tree must not be modified
 // during the iteration.
-func (t *Tree[V]) StandingFor(name string) iter.Seq[V] {
-	return func(yield func(V) bool) { t.root.standing(name, true, yield) }
+func (t *Tree[V]) PatternsMatching(name string) iter.Seq[V] {
+	return func(yield func(V) bool) { t.root.yieldPatterns(name, true, yield) }
 }
 
-func (n *node[V]) standing(name string, more bool, yield func(V) bool) bool {
-	if len(n.below) == 0 && more {
+func (n *node[V]) yieldPatterns(name string, more bool, yield func(V) bool) bool {
+	if len(n.children) == 0 && more {
 		return true
 	}
-	if rest := n.below[">"]; rest != nil && !rest.all(yield) {
+	if rest := n.children[">"]; rest != nil && !rest.yieldValues(yield) {
 		return false
 	}
 	if !more {
-		return n.all(yield)
+		return n.yieldValues(yield)
 	}
 	level, rest, more := strings.Cut(name, ".")
-	if next := n.below["*"]; next != nil && !next.standing(rest, more, yield) {
+	if next := n.children["*"]; next != nil && !next.yieldPatterns(rest, more, yield) {
 		return false
 	}
 	if level == "*" || level == ">" && !more {
 		return true // the wildcard branches have already been visited
 	}
-	if next := n.below[level]; next != nil {
-		return next.standing(rest, more, yield)
+	if next := n.children[level]; next != nil {
+		return next.yieldPatterns(rest, more, yield)
 	}
 	return true
 }

@@ -61,7 +61,7 @@ func TestTreesAgreeWithMatches(t *testing.T) {
 		}
 		n, p := path("", "a", "b", "c", ""), path(">", "a", "b", "*")
 		require.Equal(t, filter(allNames, func(n string) bool { return destination.Matches(p, n) }), slices.Sorted(names.Matching(p)), p)
-		require.Equal(t, filter(allPatterns, func(p string) bool { return destination.Matches(p, n) }), slices.Sorted(patterns.StandingFor(n)), n)
+		require.Equal(t, filter(allPatterns, func(p string) bool { return destination.Matches(p, n) }), slices.Sorted(patterns.PatternsMatching(n)), n)
 	}
 	require.Equal(t, len(allNames), names.Len())
 	require.Equal(t, len(allPatterns), patterns.Len())
@@ -95,7 +95,7 @@ func TestSearchStops(t *testing.T) {
 		require.Equal(t, 3, n)
 	}
 	n := 0
-	for range tree.StandingFor("y.x.b") {
+	for range tree.PatternsMatching("y.x.b") {
 		if n++; n == 3 {
 			break
 		}
@@ -148,7 +148,7 @@ func BenchmarkTree(b *testing.B) {
 		}
 		b.Run(fmt.Sprint("patterns of ", n), func(b *testing.B) {
 			for b.Loop() {
-				for range patterns.StandingFor("orders.r5.c17") {
+				for range patterns.PatternsMatching("orders.r5.c17") {
 				}
 			}
 		})

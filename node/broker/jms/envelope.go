@@ -31,7 +31,7 @@ const (
 
 const (
 	flagCompressed = 1
-	flagRare       = 2
+	flagExtra      = 2
 )
 
 // headerText concatenates the values of all headers named Header.
@@ -82,7 +82,7 @@ func (e Envelope) AppendHeaders(dst []record.HeaderField) []record.HeaderField {
 		b[1] |= flagCompressed
 	}
 	if len(e.Extra) > 0 {
-		b[1] |= flagRare
+		b[1] |= flagExtra
 		b = primitive.AppendMap(b, e.Extra, false)
 	}
 	for part := range slices.Chunk(append(b, e.Properties...), record.MaxStringSize) {
@@ -102,7 +102,7 @@ func EnvelopeOf(headers []record.HeaderField) Envelope {
 	if b.Kind < Message || b.Kind > BlobMessage {
 		return Envelope{}
 	}
-	if text[1]&flagRare != 0 {
+	if text[1]&flagExtra != 0 {
 		var err error
 		if b.Extra, b.Properties, err = primitive.CutMap(b.Properties); err != nil {
 			return Envelope{}

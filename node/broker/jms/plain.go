@@ -19,7 +19,7 @@ const inflatedMax = 16 << 20
 
 // reservedHeaders lists the headers that the broker sets. Plain omits properties with these names,
 // so that producers cannot forge them.
-var own = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction", "expires", "timestamp", "priority",
+var reservedHeaders = []string{"destination", "message-id", "subscription", "ack", "redelivered", "receipt", "transaction", "expires", "timestamp", "priority",
 	PropertyUser, "JMSXDeliveryCount", HeaderLength, HeaderPersistent, HeaderReplyTo, HeaderOriginal, Header}
 
 // Plain converts a stored message to plain headers and a body, for STOMP clients and operators. It
@@ -49,11 +49,11 @@ func Plain(m *record.Message) *record.Message {
 	}
 	properties, _ := primitive.ParseMap(b.Properties)
 	for _, e := range properties {
-		if !slices.Contains(own, e.Name) && !slices.ContainsFunc(out.Headers[:fields], func(h record.HeaderField) bool { return h.Name == e.Name }) {
+		if !slices.Contains(reservedHeaders, e.Name) && !slices.ContainsFunc(out.Headers[:fields], func(h record.HeaderField) bool { return h.Name == e.Name }) {
 			add(e.Name, FormatValue(e.Value))
 		}
 	}
-	body, is := inflate(m.Body, b)
+	body, is := decompressBody(m.Body, b)
 	if is {
 		is, body = plainBody(b.Kind, body)
 	}
@@ -102,7 +102,7 @@ func plainBody(kind Kind, body []byte) (text bool, shown []byte) {
 
 // decompressBody returns the uncompressed body. If the data is invalid or exceeds inflatedMax, it
 // returns body unchanged and false.
-func inflate(body []byte, b Envelope) (plain []byte, ok bool) {
+func decompressBody(body []byte, b Envelope) (plain []byte, ok bool) {
 	if !b.Compressed || len(body) == 0 {
 		return body, true
 	}
@@ -142,15 +142,15 @@ func FormatValue(v any) string {
 	case int64:
 		return strconv.FormatInt(v, 10)
 	case float32:
-		return floating(float64(v), 32)
+		return formatFloat(float64(v), 32)
 	case float64:
-		return floating(v, 64)
+		return formatFloat(v, 64)
 	}
 	return string(appendJSON(nil, v))
 }
 
 // formatFloat formats f as Java does, for example 1.0, 0.001 and 1.0E10.
-func floating(f float64, bits int) string {
+func formatFloat(f float64, bits int) string {
 	switch size := math.Abs(f); {
 	case math.IsInf(f, 1):
 		return "Infinity"

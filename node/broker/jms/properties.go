@@ -15,9 +15,9 @@ type Properties struct {
 	Redeliveries uint32
 	Queue        string // queue that holds the message, or ""
 
-	read  bool
-	block Envelope
-	typed primitive.Map
+	read     bool
+	envelope Envelope
+	typed    primitive.Map
 }
 
 // Property implements selector.Properties.
@@ -51,27 +51,27 @@ func (p *Properties) Property(name string) selector.Value {
 	case "JMSReplyTo":
 		header = HeaderReplyTo
 	case HeaderType, HeaderDestination: // in JMS these are ordinary property names
-		if typed := p.properties(); p.block.Kind != 0 {
-			return value(typed.Get(name))
+		if typed := p.typedProperties(); p.envelope.Kind != 0 {
+			return selectorValue(typed.Get(name))
 		}
 	}
 	for i := range m.Headers {
 		if h := &m.Headers[i]; h.Name == header {
-			return p.header(name, h.Value)
+			return p.headerValue(name, h.Value)
 		}
 	}
 	if name == "JMSDestination" && p.Queue != "" {
 		return selector.String("queue://" + p.Queue)
 	}
-	return value(p.properties().Get(name))
+	return selectorValue(p.typedProperties().Get(name))
 }
 
 // headerValue converts the text of a stored header to the value of the named property.
-func (p *Properties) header(name, text string) selector.Value {
-	p.properties()
+func (p *Properties) headerValue(name, text string) selector.Value {
+	p.typedProperties()
 	switch name {
 	case "JMSDestination", "JMSReplyTo":
-		if d := ParseDestination(text); d.Kind != 0 && (p.block.Kind != 0 || name == "JMSDestination") {
+		if d := ParseDestination(text); d.Kind != 0 && (p.envelope.Kind != 0 || name == "JMSDestination") {
 			return selector.String(d.String())
 		}
 	case HeaderGroupSequence:
@@ -79,24 +79,24 @@ func (p *Properties) header(name, text string) selector.Value {
 			return selector.Int(int64(n))
 		}
 	}
-	if p.block.Kind != 0 {
+	if p.envelope.Kind != 0 {
 		return selector.Typed(selector.String(text))
 	}
 	return selector.String(text)
 }
 
 // typedProperties returns the envelope's properties, decoding them on first use.
-func (p *Properties) properties() primitive.Map {
+func (p *Properties) typedProperties() primitive.Map {
 	if !p.read {
-		p.read, p.block = true, EnvelopeOf(p.Message.Headers)
-		p.typed, _ = primitive.ParseMap(p.block.Properties)
+		p.read, p.envelope = true, EnvelopeOf(p.Message.Headers)
+		p.typed, _ = primitive.ParseMap(p.envelope.Properties)
 	}
 	return p.typed
 }
 
 // selectorValue converts a typed property to a selector value. Maps, lists and byte slices become
 // null.
-func value(v any) selector.Value {
+func selectorValue(v any) selector.Value {
 	switch v := v.(type) {
 	case string:
 		return selector.Typed(selector.String(v))

@@ -6,55 +6,55 @@ import (
 )
 
 // assignResult is the result of choosing a consumer for a message.
-type choice uint8
+type assignResult uint8
 
 const (
-	assigned choice = iota
-	busy            // the group's consumer is busy; later messages may proceed
-	nobody          // no consumer can take any message
+	assigned   assignResult = iota
+	busy                    // the group's consumer is busy; later messages may proceed
+	noConsumer              // no consumer can take any message
 )
 
 // consumerFor chooses a consumer for m and reserves its credit. first is true if m's group was just
 // assigned to that consumer. Consumers with selectors are not considered; see SelectorScan.
-func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how choice) {
+func (q *Queue) consumerFor(m *Message) (c *Consumer, first bool, how assignResult) {
 	if m.group == 0 {
 		if c = q.nextConsumer(m.Size); c == nil {
-			return nil, false, nobody
+			return nil, false, noConsumer
 		}
 		return c, false, assigned
 	}
 	if c = q.groups[m.group]; c == nil {
 		if c = q.nextConsumer(m.Size); c == nil {
-			return nil, false, nobody
+			return nil, false, noConsumer
 		}
 		first = true
-	} else if c.Selective || !c.hasCredit || !c.reserve(m.Size) {
+	} else if c.Selective || !c.hasCredit || !c.reserveCredit(m.Size) {
 		return nil, false, busy
 	}
-	q.join(m, c)
+	q.assignGroup(m, c)
 	return c, first, assigned
 }
 
 // assignGroup assigns m's group to c, or ends the group if m is its last message.
-func (q *Queue) join(m *Message, c *Consumer) {
+func (q *Queue) assignGroup(m *Message, c *Consumer) {
 	if q.groups == nil {
 		q.groups = map[int32]*Consumer{}
 	}
 	q.groups[m.group] = c
 	if m.last {
 		delete(q.groups, m.group)
-		q.lookAgain()
+		q.rescanGroups()
 	}
 }
 
 // reserveCredit reserves size bytes from the consumer's Credit, and blocks the consumer if that
 // fails.
-func (c *Consumer) reserve(size int) bool {
+func (c *Consumer) reserveCredit(size int) bool {
 	if c.Credit.Reserve(c, size) {
 		return true
 	}
 	c.ready = false
-	c.update()
+	c.updateCredit()
 	return false
 }
 
@@ -71,7 +71,7 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 		for range equals {
 			c := equals[*turn%len(equals)]
 			*turn++
-			if c.hasCredit && !c.Selective && c.reserve(size) {
+			if c.hasCredit && !c.Selective && c.reserveCredit(size) {
 				return c
 			}
 		}
@@ -82,29 +82,29 @@ func (q *Queue) nextConsumer(size int) *Consumer {
 
 // Add attaches a consumer to the queue. It receives nothing until Unblock.
 func (q *Queue) Add(c *Consumer) {
-	c.q, c.here = q, true
+	c.q, c.attached = q, true
 	i, _ := slices.BinarySearchFunc(q.consumers, c, func(x, c *Consumer) int {
 		return cmp.Or(cmp.Compare(c.Priority, x.Priority), -1)
 	})
 	q.consumers = slices.Insert(q.consumers, i, c)
 	if c.Selective {
 		q.selective = append(q.selective, c)
-		c.view.reset()
+		c.cursor.reset()
 	}
-	q.elect()
-	c.update()
+	q.chooseExclusive()
+	c.updateCredit()
 }
 
 // Pause stops or resumes delivery. Messages in flight are not recalled.
 func (q *Queue) Pause(paused bool) {
 	q.paused = paused
 	for _, c := range q.consumers {
-		c.update()
+		c.updateCredit()
 	}
 }
 
 // detachConsumer removes a consumer and releases its message groups.
-func (q *Queue) remove(c *Consumer) {
+func (q *Queue) detachConsumer(c *Consumer) {
 	is := func(x *Consumer) bool { return x == c }
 	q.consumers = slices.DeleteFunc(q.consumers, is)
 	q.selective = slices.DeleteFunc(q.selective, is)
@@ -113,23 +113,23 @@ func (q *Queue) remove(c *Consumer) {
 			delete(q.groups, g)
 		}
 	}
-	c.here = false
-	q.elect()
-	q.lookAgain()
-	c.update()
+	c.attached = false
+	q.chooseExclusive()
+	q.rescanGroups()
+	c.updateCredit()
 }
 
 // Unblock starts a consumer, or resumes it when its Credit may have capacity again. It reports
 // whether a message may be available.
 func (q *Queue) Unblock(c *Consumer) bool {
 	c.ready = true
-	c.update()
+	c.updateCredit()
 	return c.hasCredit && q.Ready()
 }
 
 // chooseExclusive selects the active exclusive consumer. Other consumers may still acknowledge
 // their in-flight messages.
-func (q *Queue) elect() {
+func (q *Queue) chooseExclusive() {
 	var chosen *Consumer
 	if i := slices.IndexFunc(q.consumers, func(c *Consumer) bool { return c.Exclusive }); i >= 0 {
 		chosen = q.consumers[i]
@@ -140,9 +140,9 @@ func (q *Queue) elect() {
 	q.exclusive = chosen
 	if chosen != nil {
 		clear(q.groups) // the exclusive consumer takes over all groups
-		q.lookAgain()
+		q.rescanGroups()
 	}
 	for _, c := range q.consumers {
-		c.update()
+		c.updateCredit()
 	}
 }

@@ -36,8 +36,8 @@ type Consumer struct {
 	Options
 	Data any // arbitrary value for the caller
 
-	q    *Queue
-	here bool // the consumer is attached to the queue
+	q        *Queue
+	attached bool // the consumer is attached to the queue
 
 	// unsettled lists deliveries in tag order. A slot without a message is already settled. The
 	// list is compacted when it exceeds twice the live slots plus 64, so that one old message
@@ -48,12 +48,12 @@ type Consumer struct {
 	fresh     uint64 // lower bound for the tags of in-flight messages
 	acking    int    // number of messages whose ack is uncommitted
 	lastTag   uint64 // tag of the latest delivery; tags are consecutive
-	asked     bool   // a pull request allows one message beyond Prefetch
+	pulling   bool   // a pull request allows one message beyond Prefetch
 	ready     bool   // started, and not blocked by Credit
 	hasCredit bool   // the consumer can take a message now
 	turn      int    // round-robin position, kept in the first consumer of a priority
 
-	view view
+	cursor selectorCursor
 }
 
 type slot struct {
@@ -90,24 +90,24 @@ type Settlement struct {
 
 // appliesTo reports whether the settlement can be applied to m. An ack outside a transaction also
 // removes messages that an open transaction has acknowledged.
-func (how Settlement) settles(m *Message) bool {
+func (how Settlement) appliesTo(m *Message) bool {
 	return m.state == inFlight || m.state == held && how == Settlement{}
 }
 
 // isRepeat reports whether the same transaction has already settled m in the same way.
-func (how Settlement) repeats(m *Message) bool {
-	return how.Tx != 0 && m.tx == how.Tx && (m.state == heldBack) == how.Requeue
+func (how Settlement) isRepeat(m *Message) bool {
+	return how.Tx != 0 && m.tx == how.Tx && (m.state == heldNack) == how.Requeue
 }
 
 // Has reports whether a delivery is in flight or held by a transaction.
 func (c *Consumer) Has(tag uint64) bool {
-	i, found := c.search(tag)
+	i, found := c.searchTag(tag)
 	return found && c.unsettled[i].m != nil
 }
 
 // InFlight reports whether a delivery is unacknowledged and not held by a transaction.
 func (c *Consumer) InFlight(tag uint64) bool {
-	i, found := c.search(tag)
+	i, found := c.searchTag(tag)
 	return found && c.unsettled[i].m != nil && c.unsettled[i].m.state == inFlight
 }
 
@@ -126,14 +126,14 @@ func (c *Consumer) Delivered() uint64 { return c.lastTag }
 // Slots returns the length of the delivery list, including settled slots.
 func (c *Consumer) Slots() int { return len(c.unsettled) }
 
-func (c *Consumer) search(tag uint64) (int, bool) {
+func (c *Consumer) searchTag(tag uint64) (int, bool) {
 	return slices.BinarySearchFunc(c.unsettled, tag, func(s slot, t uint64) int { return cmp.Compare(s.tag, t) })
 }
 
 // firstInFlight returns the index of the first in-flight slot, or the length of the list if there
 // is none.
-func (c *Consumer) first() int {
-	i, _ := c.search(c.fresh)
+func (c *Consumer) firstInFlight() int {
+	i, _ := c.searchTag(c.fresh)
 	for ; i < len(c.unsettled); i++ {
 		if s := &c.unsettled[i]; s.m != nil && s.m.state == inFlight {
 			c.fresh = s.tag
@@ -145,15 +145,15 @@ func (c *Consumer) first() int {
 }
 
 // findSlot returns the index of the slot that ref identifies, or -1.
-func (c *Consumer) locate(ref Ref) int {
+func (c *Consumer) findSlot(ref Ref) int {
 	if ref.Tag != 0 {
-		if i, found := c.search(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
+		if i, found := c.searchTag(ref.Tag); found && c.unsettled[i].m != nil && (ref.ID == "" || c.unsettled[i].m.ID == ref.ID) {
 			return i
 		}
 		return -1
 	}
 	is := func(s slot) bool { return s.m != nil && s.m.ID == ref.ID }
-	first := c.first()
+	first := c.firstInFlight()
 	if i := slices.IndexFunc(c.unsettled[first:], func(s slot) bool { return is(s) && s.m.state == inFlight }); i >= 0 {
 		return first + i
 	}
@@ -164,13 +164,13 @@ func (c *Consumer) locate(ref Ref) int {
 }
 
 // slotRange returns the range [from, to) of the slots that ref covers. Error: ErrUnknown.
-func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
+func (c *Consumer) slotRange(ref Ref, how Settlement) (from, to int, err error) {
 	if ref.UpTo {
-		i, found := c.search(ref.Tag)
+		i, found := c.searchTag(ref.Tag)
 		if ref.ID != "" {
-			i, found = c.locate(Ref{Tag: ref.Tag, ID: ref.ID}), true
+			i, found = c.findSlot(Ref{Tag: ref.Tag, ID: ref.ID}), true
 		}
-		first, _ := c.search(ref.From)
+		first, _ := c.searchTag(ref.From)
 		if i < 0 {
 			return 0, 0, ErrUnknown
 		}
@@ -179,15 +179,15 @@ func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
 		}
 		return min(first, i), i, nil
 	}
-	i := c.locate(ref)
-	if i < 0 || !how.settles(c.unsettled[i].m) && !how.repeats(c.unsettled[i].m) {
+	i := c.findSlot(ref)
+	if i < 0 || !how.appliesTo(c.unsettled[i].m) && !how.isRepeat(c.unsettled[i].m) {
 		return 0, 0, ErrUnknown
 	}
 	switch {
 	case !c.Cumulative:
 		return i, i + 1, nil
 	case how.Tx != 0: // skip settled messages, so that many acks in a transaction stay cheap
-		return min(c.first(), i), i + 1, nil
+		return min(c.firstInFlight(), i), i + 1, nil
 	}
 	return 0, i + 1, nil
 }
@@ -195,12 +195,12 @@ func (c *Consumer) reach(ref Ref, how Settlement) (from, to int, err error) {
 // settleSlots applies a settlement to the eligible messages in [from, to) and returns them.
 // Messages settled in a transaction no longer count toward the prefetch, so a transaction can
 // exceed it.
-func (c *Consumer) settle(from, to int, how Settlement) []*Message {
+func (c *Consumer) settleSlots(from, to int, how Settlement) []*Message {
 	list := make([]*Message, 0, min(to-from, c.inFlight+c.held))
 	flew := 0
 	for i := from; i < to; i++ {
 		m := c.unsettled[i].m
-		if m == nil || !how.settles(m) {
+		if m == nil || !how.appliesTo(m) {
 			continue
 		}
 		list = append(list, m)
@@ -216,15 +216,15 @@ func (c *Consumer) settle(from, to int, how Settlement) []*Message {
 		c.held++
 		m.tx, m.state = how.Tx, held
 		if how.Requeue {
-			m.state = heldBack
+			m.state = heldNack
 		}
 	}
-	c.landed(flew)
+	c.reduceInFlight(flew)
 	return list
 }
 
 // reduceInFlight subtracts n from the in-flight count and compacts the delivery list.
-func (c *Consumer) landed(n int) {
+func (c *Consumer) reduceInFlight(n int) {
 	if c.inFlight -= n; n != 0 {
 		c.Credit.Settled(c, n)
 	}
@@ -241,34 +241,34 @@ func (c *Consumer) landed(n int) {
 }
 
 // removeDelivery removes an in-flight or held message from the consumer's delivery list.
-func (c *Consumer) drop(m *Message) {
-	i, found := c.search(m.tag)
+func (c *Consumer) removeDelivery(m *Message) {
+	i, found := c.searchTag(m.tag)
 	if !found || c.unsettled[i].m != m {
 		return
 	}
 	c.unsettled[i].m = nil
 	if m.state == inFlight {
-		c.landed(1)
+		c.reduceInFlight(1)
 	} else {
 		c.held--
-		c.landed(0)
+		c.reduceInFlight(0)
 	}
 }
 
 // addDelivery records a delivery at the time now, in Unix milliseconds.
-func (c *Consumer) delivered(m *Message, now int64) {
-	c.asked = c.asked && c.inFlight < c.Prefetch
+func (c *Consumer) addDelivery(m *Message, now int64) {
+	c.pulling = c.pulling && c.inFlight < c.Prefetch
 	c.lastTag++
 	m.state, m.consumer, m.tag, m.since = inFlight, c, c.lastTag, now
-	m.level.track(m)
+	m.level.addTracked(m)
 	c.unsettled = append(c.unsettled, slot{c.lastTag, m})
 	c.inFlight++
-	c.update()
+	c.updateCredit()
 }
 
 // updateCredit recomputes c.hasCredit and the queue's withCredit count.
-func (c *Consumer) update() {
-	has := c.here && !c.q.paused && (c.q.exclusive == nil || c.q.exclusive == c) && c.ready && c.room() > 0 && c.acking < c.AckWindow
+func (c *Consumer) updateCredit() {
+	has := c.attached && !c.q.paused && (c.q.exclusive == nil || c.q.exclusive == c) && c.ready && c.freePrefetch() > 0 && c.acking < c.AckWindow
 	if has == c.hasCredit {
 		return
 	}
@@ -283,9 +283,9 @@ func (c *Consumer) update() {
 }
 
 // freePrefetch returns the number of further messages that the consumer may receive.
-func (c *Consumer) room() int {
+func (c *Consumer) freePrefetch() int {
 	n := max(c.Prefetch-c.inFlight, 0)
-	if c.asked {
+	if c.pulling {
 		return max(n, 1)
 	}
 	return n
@@ -295,19 +295,19 @@ func (c *Consumer) room() int {
 // recalled.
 func (q *Queue) SetPrefetch(c *Consumer, n int) {
 	c.Prefetch = n
-	c.update()
+	c.updateCredit()
 }
 
 // Pull lets a consumer receive one message regardless of its prefetch. Repeated calls before the
 // delivery have no further effect.
-func (q *Queue) Ask(c *Consumer) {
-	c.asked = true
-	c.update()
+func (q *Queue) Pull(c *Consumer) {
+	c.pulling = true
+	c.updateCredit()
 }
 
 // CancelPull cancels Pull. It returns false if the message was already delivered.
-func (q *Queue) Unask(c *Consumer) (asked bool) {
-	asked, c.asked = c.asked, false
-	c.update()
+func (q *Queue) CancelPull(c *Consumer) (asked bool) {
+	asked, c.pulling = c.pulling, false
+	c.updateCredit()
 	return asked
 }

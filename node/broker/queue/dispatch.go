@@ -11,15 +11,15 @@ const stepMax = 64
 
 // Work is the next task for the caller of [Queue.Next]. At most one field is set.
 type Work struct {
-	Deliveries []Delivery // messages to pass to consumers
-	Reads      []Read     // messages to read; answer with Loaded or Gone
-	Scan       Scan       // index range to read if Limit > 0; answer with Scanned
-	Look       *Look      // selector to evaluate; answer with Claim
+	Deliveries   []Delivery    // messages to pass to consumers
+	Reads        []Read        // messages to read; answer with Loaded or Gone
+	Scan         Scan          // index range to read if Limit > 0; answer with Scanned
+	SelectorScan *SelectorScan // selector to evaluate; answer with Claim
 }
 
 // Idle reports whether there is nothing to do.
 func (w *Work) Idle() bool {
-	return len(w.Deliveries) == 0 && len(w.Reads) == 0 && w.Scan.Limit == 0 && w.Look == nil
+	return len(w.Deliveries) == 0 && len(w.Reads) == 0 && w.Scan.Limit == 0 && w.SelectorScan == nil
 }
 
 // A Delivery is a message that was assigned to a consumer.
@@ -30,7 +30,7 @@ type Delivery struct {
 	Position     record.Position // log position; 0 in an in-memory queue
 	Size         int             // bytes reserved from the consumer's Credit
 	Redeliveries uint32          // number of failed deliveries
-	Again        bool            // the message was delivered before
+	Redelivered  bool            // the message was delivered before
 	Inherited    bool            // an earlier leader may have delivered the message
 	First        bool            // first message of its group for this consumer
 }
@@ -48,7 +48,7 @@ func readOf(m *Message) Read { return Read{m, m.Priority, m.Entry} }
 // Ready reports whether Next may have work. After Next returns idle, only a change to the queue can
 // create more work.
 func (q *Queue) Ready() bool {
-	return q.withCredit > 0 && q.hasWork() || len(q.selective) > 0 && q.nextLooking() != nil
+	return q.withCredit > 0 && q.hasWork() || len(q.selective) > 0 && q.nextSelective() != nil
 }
 
 // hasWork reports whether any level has an undelivered message.
@@ -66,24 +66,24 @@ func (q *Queue) hasWork() bool {
 func (q *Queue) Next(now int64, w *Work) {
 	clear(w.Deliveries)
 	*w = Work{Deliveries: w.Deliveries[:0]}
-	if q.looked = !q.looked; q.looked { // alternate, so that neither kind of consumer starves
-		if c := q.nextLooking(); c != nil {
-			w.Look = q.look(c)
+	if q.selectorFirst = !q.selectorFirst; q.selectorFirst { // alternate, so that neither kind of consumer starves
+		if c := q.nextSelective(); c != nil {
+			w.SelectorScan = q.beginSelectorScan(c)
 			return
 		}
 	}
-	if q.assign(now, w); !w.Idle() {
+	if q.assignMessages(now, w); !w.Idle() {
 		return
 	}
-	if c := q.nextLooking(); c != nil {
-		w.Look = q.look(c)
+	if c := q.nextSelective(); c != nil {
+		w.SelectorScan = q.beginSelectorScan(c)
 	}
 }
 
 // assignMessages assigns messages from the head of the queue to consumers. It skips messages whose
 // group's consumer is busy. It stops at a level that needs an index scan, so that lower priorities
 // cannot overtake.
-func (q *Queue) assign(now int64, w *Work) {
+func (q *Queue) assignMessages(now int64, w *Work) {
 	for _, l := range q.levels {
 		for passed := 0; l.hasWork(); {
 			if len(w.Deliveries) == stepMax || q.withCredit == 0 {
@@ -94,92 +94,92 @@ func (q *Queue) assign(now int64, w *Work) {
 					break // every message in the window waits for its group's consumer
 				}
 				if len(w.Deliveries) == 0 {
-					w.Scan = l.scan(l.next, min(max(q.recent.count(now), passed, scanMin), q.cfg.Window-passed))
+					w.Scan = l.beginScan(l.next, min(max(q.recent.count(now), passed, scanMin), q.cfg.Window-passed))
 				}
 				return
 			}
 			m := l.waiting[passed]
 			if m.content == nil {
 				if len(w.Deliveries) == 0 {
-					w.Reads = q.unread(l, passed)
+					w.Reads = q.pendingReads(l, passed)
 				}
 				return
 			}
-			m.learn(m.content)
-			if cause, is := q.verdict(m, now, ""); is {
+			m.readHeaders(m.content)
+			if cause, is := q.deadLetterCause(m, now, ""); is {
 				if q.deadFull() {
 					return
 				}
-				l.remove(passed)
+				l.removeWaiting(passed)
 				q.deadLetter(m, cause)
 				continue
 			}
 			c, first, how := q.consumerFor(m)
-			if how == nobody {
+			if how == noConsumer {
 				return
 			}
 			if how == busy {
 				passed++
 				continue
 			}
-			l.remove(passed)
-			w.Deliveries = append(w.Deliveries, q.deliver(m, c, nil, first, now))
+			l.removeWaiting(passed)
+			w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, nil, first, now))
 		}
 	}
 }
 
 // recordDelivery marks m as delivered to c. m must not be in the waiting list. content is used if
 // the queue has not cached it.
-func (q *Queue) deliver(m *Message, c *Consumer, content *record.Message, first bool, now int64) Delivery {
-	if kept := q.release(m); kept != nil {
+func (q *Queue) recordDelivery(m *Message, c *Consumer, content *record.Message, first bool, now int64) Delivery {
+	if kept := q.takeContent(m); kept != nil {
 		content = kept
 	}
 	if mem := q.cfg.Memory; mem != nil && mem.ReleaseDelivered {
-		q.free(m)
+		q.freePayload(m)
 	}
-	c.delivered(m, now)
+	c.addDelivery(m, now)
 	q.recent.add(now)
 	again, inherited := m.Delivered()
 	return Delivery{Consumer: c, Tag: m.tag, Content: content, Position: m.Position, Size: m.Size, Redeliveries: m.Redeliveries,
-		Again: again, Inherited: inherited, First: first}
+		Redelivered: again, Inherited: inherited, First: first}
 }
 
 // A queue reads ahead by as many entries as it has recently delivered, up to its window. This keeps
 // the memory of many slow queues small.
 const (
-	scanMin = 4   // minimum number of entries per index scan
-	lately  = 128 // length of a rate period in milliseconds
+	scanMin    = 4   // minimum number of entries per index scan
+	ratePeriod = 128 // length of a rate period in milliseconds
 )
 
 // rateCounter counts events in the current and the previous ratePeriod.
-type recent struct {
+type rateCounter struct {
 	period       int64
 	this, before int
 }
 
-func (r *recent) add(now int64) {
+func (r *rateCounter) add(now int64) {
 	r.count(now)
 	r.this++
 }
 
-func (r *recent) count(now int64) int {
-	switch period := now / lately; period {
+func (r *rateCounter) count(now int64) int {
+	switch period := now / ratePeriod; period {
 	case r.period:
 	case r.period + 1:
-		*r = recent{period: period, before: r.this}
+		*r = rateCounter{period: period, before: r.this}
 	default:
-		*r = recent{period: period}
+		*r = rateCounter{period: period}
 	}
 	return r.this + r.before
 }
 
 // pendingReads returns the reads for the uncached messages starting at index i. The cache size and
 // the consumers' free prefetch limit their number.
-func (q *Queue) unread(l *level, i int) []Read {
+func (q *Queue) pendingReads(l *level, i int) []Read {
 	room := 0
 	for _, c := range q.consumers {
 		if c.hasCredit {
-			room += c.room()
+			room += c.freePrefetch()
 		}
 	}
 	var list []Read
@@ -199,8 +199,8 @@ func (q *Queue) Loaded(r Read, content *record.Message) bool {
 	if m.state != waiting || m.content != nil {
 		return true // the message was taken or loaded during the read
 	}
-	m.learn(content)
-	q.keep(m, content) // cache it even if the cache is full, or it could never be delivered
+	m.readHeaders(content)
+	q.cacheContent(m, content) // cache it even if the cache is full, or it could never be delivered
 	return q.hasRoom(m.Size)
 }
 

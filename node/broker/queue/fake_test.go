@@ -115,9 +115,9 @@ func (w *world) run(between func()) (out []queue.Delivery) {
 			between()
 			w.q.Scanned(work.Scan, found)
 		default:
-			w.look(work.Look, between)
+			w.look(work.SelectorScan, between)
 			more := queue.Work{}
-			w.q.Claim(work.Look, w.now.UnixMilli(), &more)
+			w.q.Claim(work.SelectorScan, w.now.UnixMilli(), &more)
 			out = w.hand(more.Deliveries, out)
 		}
 	}
@@ -135,7 +135,7 @@ func (w *world) hand(list, out []queue.Delivery) []queue.Delivery {
 	return append(out, list...)
 }
 
-func (w *world) look(k *queue.Look, between func()) {
+func (w *world) look(k *queue.SelectorScan, between func()) {
 	if k.Scan.Limit > 0 {
 		found := w.scan(k.Scan)
 		between()

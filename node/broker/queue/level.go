@@ -34,7 +34,7 @@ type level struct {
 func bySequence(m *Message, s record.Sequence) int { return cmp.Compare(m.Sequence, s) }
 
 // searchWaiting returns the position of a sequence in l.waiting, and whether it is present.
-func (l *level) search(s record.Sequence) (int, bool) {
+func (l *level) searchWaiting(s record.Sequence) (int, bool) {
 	if n := len(l.waiting); n == 0 || l.waiting[n-1].Sequence < s {
 		return n, false
 	}
@@ -43,7 +43,7 @@ func (l *level) search(s record.Sequence) (int, bool) {
 
 // inOrder returns the number of waiting messages that precede all unread index entries.
 func (l *level) inOrder() int {
-	i, _ := l.search(l.next)
+	i, _ := l.searchWaiting(l.next)
 	return i
 }
 
@@ -56,7 +56,7 @@ func (l *level) hasSince(s record.Sequence) bool {
 	return l.next <= l.last || n > 0 && l.waiting[n-1].Sequence >= s
 }
 
-func (l *level) remove(i int) {
+func (l *level) removeWaiting(i int) {
 	if i > 0 {
 		l.waiting = slices.Delete(l.waiting, i, i+1)
 		return
@@ -69,11 +69,11 @@ func (l *level) remove(i int) {
 
 // resolveCandidate returns the level's own Message for m, which may have been loaded since m was
 // scanned. It returns nil if the message is no longer waiting.
-func (l *level) current(m *Message) *Message {
+func (l *level) resolveCandidate(m *Message) *Message {
 	if l.notWaiting[m.Sequence] != nil {
 		return nil
 	}
-	if i, found := l.search(m.Sequence); found {
+	if i, found := l.searchWaiting(m.Sequence); found {
 		return l.waiting[i]
 	}
 	if _, is := l.removed[m.Sequence]; is || m.Sequence < l.next {
@@ -83,20 +83,20 @@ func (l *level) current(m *Message) *Message {
 }
 
 // findMessage returns the message with sequence s, or nil if it is not in memory.
-func (l *level) find(s record.Sequence) *Message {
+func (l *level) findMessage(s record.Sequence) *Message {
 	if m := l.notWaiting[s]; m != nil {
 		return m
 	}
-	if i, found := l.search(s); found {
+	if i, found := l.searchWaiting(s); found {
 		return l.waiting[i]
 	}
 	return nil
 }
 
 // insertWaiting inserts messages into l.waiting in sequence order.
-func (l *level) merge(list []*Message) {
+func (l *level) insertWaiting(list []*Message) {
 	if len(list) == 1 {
-		i, _ := l.search(list[0].Sequence)
+		i, _ := l.searchWaiting(list[0].Sequence)
 		l.waiting = slices.Insert(l.waiting, i, list[0])
 		return
 	}
@@ -119,7 +119,7 @@ type Scan struct {
 }
 
 // beginScan starts an index scan at the sequence from.
-func (l *level) scan(from record.Sequence, limit int) Scan {
+func (l *level) beginScan(from record.Sequence, limit int) Scan {
 	l.removed = map[record.Sequence]struct{}{}
 	return Scan{Priority: l.priority, From: from, Limit: limit, level: l, last: l.last}
 }
@@ -135,12 +135,12 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 			panic(fmt.Sprintf("queue: the index was read from %d and returned %d", l.next, e.Sequence))
 		}
 		l.next = e.Sequence + 1
-		if _, is := removed[e.Sequence]; !is && l.find(e.Sequence) == nil {
+		if _, is := removed[e.Sequence]; !is && l.findMessage(e.Sequence) == nil {
 			list = append(list, newMessage(l, e))
 		}
 	}
 	if len(list) > 0 {
-		l.merge(list)
+		l.insertWaiting(list)
 	}
 	if len(found) < s.Limit {
 		l.next = max(l.next, s.last+1)
@@ -148,7 +148,7 @@ func (q *Queue) Scanned(s Scan, found []Entry) {
 }
 
 // addTracked adds m to l.notWaiting.
-func (l *level) track(m *Message) {
+func (l *level) addTracked(m *Message) {
 	if l.notWaiting == nil {
 		l.notWaiting = map[record.Sequence]*Message{}
 	}
@@ -157,7 +157,7 @@ func (l *level) track(m *Message) {
 
 // removeTracked removes m from l.notWaiting. It frees the map when it is empty, because maps never
 // shrink.
-func (l *level) untrack(m *Message) {
+func (l *level) removeTracked(m *Message) {
 	if delete(l.notWaiting, m.Sequence); len(l.notWaiting) == 0 {
 		l.notWaiting = nil
 	}

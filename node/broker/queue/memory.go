@@ -24,7 +24,7 @@ func (b *Budget) Used() int64 { return b.used.Load() }
 // exceedsShare reports whether an in-memory queue of this size exceeds its share. The share is the
 // unused part of the first half of the budget, so it shrinks as total usage grows. The second half
 // is kept for the newest message of each queue.
-func (b *Budget) crowded(bytes int) bool { return int64(bytes) > b.Max/2-b.Used() }
+func (b *Budget) exceedsShare(bytes int) bool { return int64(bytes) > b.Max/2-b.Used() }
 
 // Memory configures an in-memory queue, whose messages are not in the log. Temporary queues and
 // non-durable topic subscribers use such queues.
@@ -61,14 +61,14 @@ type Payload struct {
 // Fits reports whether an in-memory queue has room for d. A demand that exceeds a limit by itself
 // fits into an empty queue, because waiting would not help.
 func (q *Queue) Fits(d Demand) bool {
-	if n := q.undelivered() + q.reserved.messages; n > 0 && n+d.Messages-q.freePrefetch() > d.Limit {
+	if n := q.countUndelivered() + q.reserved.messages; n > 0 && n+d.Messages-q.freePrefetch() > d.Limit {
 		return false
 	}
 	b, has := q.cfg.Memory.Budget, q.used+q.reserved.bytes
 	if has == 0 {
 		return b.Used() < b.Max
 	}
-	return !b.crowded(has + d.Bytes)
+	return !b.exceedsShare(has + d.Bytes)
 }
 
 // Reserve reserves room for d if it fits. Unreserve must follow, whether or not
@@ -89,7 +89,7 @@ func (q *Queue) Unreserve(messages, bytes int) {
 }
 
 // countUndelivered returns the number of messages that wait for delivery.
-func (q *Queue) undelivered() (n int) {
+func (q *Queue) countUndelivered() (n int) {
 	for _, l := range q.levels {
 		n += len(l.waiting)
 	}
@@ -99,7 +99,7 @@ func (q *Queue) undelivered() (n int) {
 // freePrefetch returns the number of further messages that the consumers can accept.
 func (q *Queue) freePrefetch() (n int) {
 	for _, c := range q.consumers {
-		n += c.room()
+		n += c.freePrefetch()
 	}
 	return n
 }
@@ -126,7 +126,7 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	if q.cfg.Policy.IgnorePriority {
 		priority = destination.PriorityNormal
 	}
-	l := q.level(priority, 1)
+	l := q.ensureLevel(priority, 1)
 	l.last++
 	l.next = l.last + 1
 	x := newMessage(l, Entry{Sequence: l.last, Size: p.Size, Timestamp: m.Timestamp, Deadline: m.Deadline})
@@ -138,12 +138,12 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 	}
 	switch {
 	case limit.Action == policy.DropOldest:
-		q.shed(x, limit.Messages)
-	case limit.Action == policy.Disconnect && (q.overLimit(limit.Messages) || q.excludes(x, limit.Messages)):
+		q.trimBacklog(x, limit.Messages)
+	case limit.Action == policy.Disconnect && (q.overLimit(limit.Messages) || q.exceedsAlone(x, limit.Messages)):
 		q.overflowed = true
 		for _, l := range q.levels {
 			for _, m := range l.waiting {
-				q.lose(m, disconnected)
+				q.dropMessage(m, disconnected)
 			}
 			l.waiting = nil
 		}
@@ -154,12 +154,12 @@ func (q *Queue) Put(p *Payload, limit Limit) (disconnect bool) {
 // overLimit reports whether the backlog is too large and holds more than the
 // newest message.
 func (q *Queue) overLimit(limit int) bool {
-	n := q.undelivered()
-	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.crowded(q.used))
+	n := q.countUndelivered()
+	return n > 1 && (n-q.freePrefetch() > limit || q.cfg.Memory.Budget.exceedsShare(q.used))
 }
 
 // exceedsAlone reports whether the newest message would not fit even by itself.
-func (q *Queue) excludes(newest *Message, limit int) bool {
+func (q *Queue) exceedsAlone(newest *Message, limit int) bool {
 	b := q.cfg.Memory.Budget
 	return 1-q.freePrefetch() > limit || b.Used()-int64(newest.Size) >= b.Max
 }
@@ -167,15 +167,15 @@ func (q *Queue) excludes(newest *Message, limit int) bool {
 // trimBacklog drops the oldest messages of the lowest priority until the backlog is within its
 // limits. It drops the newest message last. A wildcard subscriber can hold messages of topics whose
 // policy forbids dropping. If only those are at the head, it drops the newest message instead.
-func (q *Queue) shed(newest *Message, limit int) {
+func (q *Queue) trimBacklog(newest *Message, limit int) {
 	for q.overLimit(limit) {
 		if !q.dropOldest(newest) {
 			break
 		}
 	}
-	if q.overLimit(limit) || q.excludes(newest, limit) {
-		newest.level.remove(len(newest.level.waiting) - 1)
-		q.lose(newest, backlogFull)
+	if q.overLimit(limit) || q.exceedsAlone(newest, limit) {
+		newest.level.removeWaiting(len(newest.level.waiting) - 1)
+		q.dropMessage(newest, backlogFull)
 	}
 }
 
@@ -185,8 +185,8 @@ func (q *Queue) dropOldest(keep *Message) bool {
 	for _, l := range slices.Backward(q.levels) {
 		if len(l.waiting) > 0 && l.waiting[0] != keep && l.waiting[0].droppable {
 			m := l.waiting[0]
-			l.remove(0)
-			q.lose(m, backlogFull)
+			l.removeWaiting(0)
+			q.dropMessage(m, backlogFull)
 			return true
 		}
 	}
@@ -195,14 +195,14 @@ func (q *Queue) dropOldest(keep *Message) bool {
 
 // dropMessage drops a message from an in-memory queue and records the reason. m must not be in the
 // waiting list.
-func (q *Queue) lose(m *Message, why string) {
+func (q *Queue) dropMessage(m *Message, why string) {
 	m.state = gone
-	q.free(m)
+	q.freePayload(m)
 	q.lost = append(q.lost, why)
 }
 
 // freePayload releases the memory of a message in an in-memory queue. It is idempotent.
-func (q *Queue) free(m *Message) {
+func (q *Queue) freePayload(m *Message) {
 	if m.payload == nil {
 		return
 	}
@@ -223,26 +223,26 @@ func (q *Queue) TakeLost() []string {
 // Done removes acknowledged messages from an in-memory queue.
 func (q *Queue) Done(list []*Message) {
 	for _, m := range q.Acking(list) {
-		q.forget(m)
-		q.free(m)
+		q.removeTracked(m)
+		q.freePayload(m)
 	}
 }
 
 // MemoryMessage is a message of an in-memory queue, with its content.
-type Held struct {
+type MemoryMessage struct {
 	Entry
 	Content *record.Message
 }
 
 // InMemory returns the messages of an in-memory queue in delivery order, including unacknowledged
 // ones.
-func (q *Queue) InMemory() (all []Held) {
+func (q *Queue) InMemory() (all []MemoryMessage) {
 	for _, l := range q.levels {
 		n := len(all)
 		for _, m := range slices.Concat(l.waiting, slices.Collect(maps.Values(l.notWaiting))) {
-			all = append(all, Held{m.Entry, m.payload.Content})
+			all = append(all, MemoryMessage{m.Entry, m.payload.Content})
 		}
-		slices.SortFunc(all[n:], func(x, y Held) int { return cmp.Compare(x.Sequence, y.Sequence) })
+		slices.SortFunc(all[n:], func(x, y MemoryMessage) int { return cmp.Compare(x.Sequence, y.Sequence) })
 	}
 	return all
 }
@@ -251,10 +251,10 @@ func (q *Queue) InMemory() (all []Held) {
 func (q *Queue) Discard() {
 	for _, l := range q.levels {
 		for _, m := range l.waiting {
-			q.free(m)
+			q.freePayload(m)
 		}
 		for _, m := range l.notWaiting {
-			q.free(m)
+			q.freePayload(m)
 		}
 	}
 	q.levels, q.deferred = nil, nil

@@ -15,7 +15,7 @@ const (
 	waiting        state = iota // ready for delivery
 	inFlight                    // delivered and unacknowledged
 	held                        // acknowledged in an open transaction
-	heldBack                    // nacked in an open transaction
+	heldNack                    // nacked in an open transaction
 	prepared                    // acknowledged in a prepared XA transaction
 	acking                      // the ack is proposed but not yet applied
 	deferred                    // waiting for a delayed redelivery
@@ -41,18 +41,18 @@ type Message struct {
 	Priority uint8
 	ID       string // set once the content has been read
 
-	level     *level
-	state     state
-	delivered bool            // the message was delivered at least once
-	counts    bool            // Redeliveries must be stored in the log
-	until     time.Time       // redelivery time of a deferred message
-	content   *record.Message // nil until read from the log
-	consumer  *Consumer       // set while in flight, held or acking
-	tag       uint64          // tag of the current delivery
-	since     int64           // time of the current delivery in Unix milliseconds
-	tx        uint64          // number of the transaction that holds the message
-	payload   *Payload        // set in an in-memory queue until the message is freed
-	droppable bool            // the topic's policy is policy.DropOldest
+	level      *level
+	state      state
+	delivered  bool            // the message was delivered at least once
+	countDirty bool            // Redeliveries must be stored in the log
+	until      time.Time       // redelivery time of a deferred message
+	content    *record.Message // nil until read from the log
+	consumer   *Consumer       // set while in flight, held or acking
+	tag        uint64          // tag of the current delivery
+	since      int64           // time of the current delivery in Unix milliseconds
+	tx         uint64          // number of the transaction that holds the message
+	payload    *Payload        // set in an in-memory queue until the message is freed
+	droppable  bool            // the topic's policy is policy.DropOldest
 
 	// Message group data, valid once known is true.
 	known bool
@@ -100,7 +100,7 @@ func Group(m *record.Message) (bucket int32, last bool) {
 }
 
 // readHeaders records the ID and the message group from a message's content.
-func (m *Message) learn(content *record.Message) {
+func (m *Message) readHeaders(content *record.Message) {
 	if !m.known {
 		m.known, m.ID = true, content.ID
 		m.group, m.last = Group(content)

@@ -25,14 +25,14 @@ type Queue struct {
 	cfg    Config
 	levels []*level // sorted by descending priority
 
-	consumers  []*Consumer // sorted by descending priority, then by arrival
-	selective  []*Consumer // consumers that have a selector
-	exclusive  *Consumer   // the active exclusive consumer, or nil
-	groups     map[int32]*Consumer
-	lookTurn   int
-	looked     bool // alternates selector scans with ordinary assignment
-	withCredit int  // number of consumers without selectors that can take a message
-	paused     bool // delivery is paused
+	consumers     []*Consumer // sorted by descending priority, then by arrival
+	selective     []*Consumer // consumers that have a selector
+	exclusive     *Consumer   // the active exclusive consumer, or nil
+	groups        map[int32]*Consumer
+	selectorTurn  int
+	selectorFirst bool // alternates selector scans with ordinary assignment
+	withCredit    int  // number of consumers without selectors that can take a message
+	paused        bool // delivery is paused
 
 	deferred  []*Message // delayed redeliveries, sorted by Message.until
 	deadline  int64      // value for the next TakeDeadline
@@ -45,8 +45,8 @@ type Queue struct {
 	reserved   struct{ messages, bytes int } // room that senders reserved in an in-memory queue
 	overflowed bool                          // the backlog was full under policy.Disconnect; see Put
 
-	cached int64  // bytes of cached contents
-	recent recent // recent delivery rate; only tunes read-ahead
+	cached int64       // bytes of cached contents
+	recent rateCounter // recent delivery rate; only tunes read-ahead
 
 	Redelivered uint64 // total number of failed deliveries
 }
@@ -57,14 +57,14 @@ func New(cfg Config) *Queue { return &Queue{cfg: cfg} }
 // Load initializes a priority level from the index. first is the first live sequence and is ignored
 // if the level is empty. next is the next sequence to be assigned.
 func (q *Queue) Load(priority uint8, first, next record.Sequence, empty bool) {
-	l := q.level(priority, max(next, 1))
+	l := q.ensureLevel(priority, max(next, 1))
 	if !empty {
 		l.next, l.inherited = max(first, 1), l.last
 	}
 }
 
 // ensureLevel returns the level for a priority. A new level starts at the sequence next.
-func (q *Queue) level(priority uint8, next record.Sequence) *level {
+func (q *Queue) ensureLevel(priority uint8, next record.Sequence) *level {
 	i := 0
 	for ; i < len(q.levels) && q.levels[i].priority >= priority; i++ {
 		if q.levels[i].priority == priority {
@@ -76,7 +76,7 @@ func (q *Queue) level(priority uint8, next record.Sequence) *level {
 	return l
 }
 
-func (q *Queue) find(priority uint8) *level {
+func (q *Queue) findLevel(priority uint8) *level {
 	for _, l := range q.levels {
 		if l.priority == priority {
 			return l
@@ -88,12 +88,12 @@ func (q *Queue) find(priority uint8) *level {
 // Enqueued reports that a message is in the index. The queue may cache a copy of content. If
 // content is nil, the message is read later.
 func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
-	l := q.level(priority, e.Sequence)
+	l := q.ensureLevel(priority, e.Sequence)
 	if e.Sequence <= l.last {
 		return // Load has already covered this message
 	}
 	l.last = e.Sequence
-	if l.find(e.Sequence) != nil { // a scan found the message before the applier reported it
+	if l.findMessage(e.Sequence) != nil { // a scan found the message before the applier reported it
 		if e.Sequence == l.next && l.removed == nil {
 			l.next++
 		}
@@ -112,13 +112,13 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if soon {
 		own := *content
 		own.Body = bytes.Clone(own.Body)
-		q.keep(m, &own)
+		q.cacheContent(m, &own)
 	}
 }
 
 // Acked removes messages whose acknowledgement is committed. Unknown sequences are ignored.
 func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
-	l := q.find(priority)
+	l := q.findLevel(priority)
 	if l == nil {
 		return
 	}
@@ -127,11 +127,11 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 			l.removed[s] = struct{}{}
 		}
 		if m := l.notWaiting[s]; m != nil {
-			q.forget(m)
-		} else if i, found := l.search(s); found {
+			q.removeTracked(m)
+		} else if i, found := l.searchWaiting(s); found {
 			m := l.waiting[i]
-			q.release(m)
-			l.remove(i)
+			q.takeContent(m)
+			l.removeWaiting(i)
 			m.state = gone
 		}
 	}
@@ -139,41 +139,41 @@ func (q *Queue) Acked(priority uint8, seqs []record.Sequence) {
 
 // removeTracked removes a message that is not waiting. It is usually acking or dead. Any other
 // state means that an in-doubt ack has committed.
-func (q *Queue) forget(m *Message) {
+func (q *Queue) removeTracked(m *Message) {
 	c := m.consumer
 	switch m.state {
-	case inFlight, held, heldBack, prepared:
-		c.drop(m)
+	case inFlight, held, heldNack, prepared:
+		c.removeDelivery(m)
 	case acking:
 		c.acking--
 	case deferred:
-		q.undefer(m)
+		q.removeDeferred(m)
 	case dead:
 		q.deadCount--
 	}
 	if c != nil {
-		c.update()
+		c.updateCredit()
 	}
 	if m.state == held {
 		m.state = ackedElsewhere
 	} else {
 		m.state = gone
 	}
-	m.level.untrack(m)
+	m.level.removeTracked(m)
 }
 
 // Moved updates the log position of a message after compaction.
 func (q *Queue) Moved(priority uint8, s record.Sequence, at record.Position) {
-	if l := q.find(priority); l != nil {
-		if m := l.find(s); m != nil {
+	if l := q.findLevel(priority); l != nil {
+		if m := l.findMessage(s); m != nil {
 			m.Position = at
 		}
 	}
 }
 
 // DropLevel removes a priority level that was deleted from the index, unless it is still in use.
-func (q *Queue) Forget(priority uint8) {
-	if l := q.find(priority); l != nil && l.removed == nil && len(l.waiting)+len(l.notWaiting) == 0 {
+func (q *Queue) DropLevel(priority uint8) {
+	if l := q.findLevel(priority); l != nil && l.removed == nil && len(l.waiting)+len(l.notWaiting) == 0 {
 		q.levels = slices.DeleteFunc(q.levels, func(x *level) bool { return x == l })
 	}
 }
@@ -188,7 +188,7 @@ func (q *Queue) hasRoom(size int) bool {
 	return q.cached+int64(size) <= q.cfg.CacheMax && q.cfg.Cache.used.Load()+int64(size) <= q.cfg.Cache.Max
 }
 
-func (q *Queue) keep(m *Message, content *record.Message) {
+func (q *Queue) cacheContent(m *Message, content *record.Message) {
 	m.content = content
 	q.cached += int64(m.Size)
 	q.cfg.Cache.used.Add(int64(m.Size))
@@ -196,7 +196,7 @@ func (q *Queue) keep(m *Message, content *record.Message) {
 
 // takeContent removes a message's content from the cache and returns it. It returns nil if the
 // content is not cached.
-func (q *Queue) release(m *Message) *record.Message {
+func (q *Queue) takeContent(m *Message) *record.Message {
 	content := m.content
 	if content == nil || q.cfg.Memory != nil {
 		return content // an in-memory queue holds the only copy

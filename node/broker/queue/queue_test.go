@@ -224,7 +224,7 @@ func TestLostConnectionCountsOnce(t *testing.T) {
 	c = w.consumer(3)
 	w.run(nil)
 	for i, d := range c.got {
-		require.True(t, d.Again)
+		require.True(t, d.Redelivered)
 		require.Equal(t, i == 0, d.Redeliveries == 1)
 	}
 }

@@ -7,49 +7,51 @@ import (
 )
 
 const (
-	lookMax      = 128     // maximum messages per selector scan
-	lookBytesMax = 1 << 20 // bytes of matching messages at which a selector scan stops
+	selectorScanMax      = 128     // maximum messages per selector scan
+	selectorScanBytesMax = 1 << 20 // bytes of matching messages at which a selector scan stops
 )
 
 // A selectorCursor records how far a consumer with a selector has scanned the queue. The consumer
 // examines each message once, in queue order and beyond the window. Skipped messages do not affect
 // other consumers.
-type view struct {
-	next   map[*level]record.Sequence // first unexamined sequence of each level
-	back   []*Message                 // requeued messages that the cursor has already passed
-	passed bool                       // a match was skipped because another consumer owns its group
-	begun  int                        // number of resets, to detect stale scans
+type selectorCursor struct {
+	next     map[*level]record.Sequence // first unexamined sequence of each level
+	requeued []*Message                 // requeued messages that the cursor has already passed
+	passed   bool                       // a match was skipped because another consumer owns its group
+	resets   int                        // number of resets, to detect stale scans
 }
 
-func (v *view) reset() { *v = view{next: map[*level]record.Sequence{}, begun: v.begun + 1} }
+func (v *selectorCursor) reset() {
+	*v = selectorCursor{next: map[*level]record.Sequence{}, resets: v.resets + 1}
+}
 
 // rescanGroups resets the cursors that skipped a message because of its group.
-func (q *Queue) lookAgain() {
+func (q *Queue) rescanGroups() {
 	for _, c := range q.selective {
-		if c.view.passed {
-			c.view.reset()
+		if c.cursor.passed {
+			c.cursor.reset()
 		}
 	}
 }
 
 // offerRequeued offers a requeued message to the selector consumers whose cursors have passed it.
-func (q *Queue) requeued(m *Message) {
+func (q *Queue) offerRequeued(m *Message) {
 	for _, c := range q.selective {
-		if m.Sequence >= c.view.next[m.level] {
+		if m.Sequence >= c.cursor.next[m.level] {
 			continue
 		}
-		if len(c.view.back) > 2*len(m.level.waiting)+lookMax {
-			c.view.back = slices.DeleteFunc(c.view.back, func(x *Message) bool { return x.state != waiting })
+		if len(c.cursor.requeued) > 2*len(m.level.waiting)+selectorScanMax {
+			c.cursor.requeued = slices.DeleteFunc(c.cursor.requeued, func(x *Message) bool { return x.state != waiting })
 		}
-		c.view.back = append(c.view.back, m)
+		c.cursor.requeued = append(c.cursor.requeued, m)
 	}
 }
 
 // nextSelective returns a selector consumer that has credit and unexamined messages, or nil.
-func (q *Queue) nextLooking() *Consumer {
+func (q *Queue) nextSelective() *Consumer {
 	for range q.selective {
-		q.lookTurn++
-		if c := q.selective[q.lookTurn%len(q.selective)]; c.hasCredit && c.hasUnseen() {
+		q.selectorTurn++
+		if c := q.selective[q.selectorTurn%len(q.selective)]; c.hasCredit && c.hasUnseen() {
 			return c
 		}
 	}
@@ -57,8 +59,8 @@ func (q *Queue) nextLooking() *Consumer {
 }
 
 func (c *Consumer) hasUnseen() bool {
-	return len(c.view.back) > 0 || slices.ContainsFunc(c.q.levels, func(l *level) bool {
-		from := c.view.next[l]
+	return len(c.cursor.requeued) > 0 || slices.ContainsFunc(c.q.levels, func(l *level) bool {
+		from := c.cursor.next[l]
 		return l.last > 0 && from <= l.last && l.hasSince(from)
 	})
 }
@@ -66,14 +68,14 @@ func (c *Consumer) hasUnseen() bool {
 // A SelectorScan lists candidate messages for a consumer with a selector. If Scan is set, the
 // caller reads the index and calls Found. It then sets Seen and Wanted in List and calls
 // [Queue.Claim]. It may stop early, and should do so when Enough returns true.
-type Look struct {
+type SelectorScan struct {
 	Consumer *Consumer
 	Scan     Scan // Limit is 0 if no index scan is needed
 	List     []Candidate
 
-	level *level // nil if List holds requeued messages
-	next  record.Sequence
-	begun int // the cursor's reset count when the scan began
+	level  *level // nil if List holds requeued messages
+	next   record.Sequence
+	resets int // the cursor's reset count when the scan began
 }
 
 // A Candidate is a message on which the caller evaluates a selector.
@@ -84,66 +86,66 @@ type Candidate struct {
 	Wanted  bool
 }
 
-func candidate(m *Message) Candidate { return Candidate{Read: readOf(m), Content: m.content} }
+func newCandidate(m *Message) Candidate { return Candidate{Read: readOf(m), Content: m.content} }
 
 // beginSelectorScan returns the next candidates for c.
-func (q *Queue) look(c *Consumer) *Look {
-	k := &Look{Consumer: c, begun: c.view.begun}
-	if n := min(len(c.view.back), lookMax); n > 0 {
-		for _, m := range c.view.back[:n] {
+func (q *Queue) beginSelectorScan(c *Consumer) *SelectorScan {
+	k := &SelectorScan{Consumer: c, resets: c.cursor.resets}
+	if n := min(len(c.cursor.requeued), selectorScanMax); n > 0 {
+		for _, m := range c.cursor.requeued[:n] {
 			if m.state == waiting {
-				k.List = append(k.List, candidate(m))
+				k.List = append(k.List, newCandidate(m))
 			}
 		}
-		c.view.back = c.view.back[n:]
+		c.cursor.requeued = c.cursor.requeued[n:]
 		return k
 	}
 	for _, l := range q.levels {
-		from := c.view.next[l]
+		from := c.cursor.next[l]
 		if from > l.last || l.last == 0 {
 			continue
 		}
 		k.level = l
 		if from < l.next {
-			first, _ := l.search(from)
+			first, _ := l.searchWaiting(from)
 			rest := l.waiting[first:l.inOrder()]
-			for _, m := range rest[:min(len(rest), lookMax)] {
-				k.List = append(k.List, candidate(m))
+			for _, m := range rest[:min(len(rest), selectorScanMax)] {
+				k.List = append(k.List, newCandidate(m))
 			}
-			if k.next = l.next; len(rest) > lookMax {
-				k.next = rest[lookMax].Sequence
+			if k.next = l.next; len(rest) > selectorScanMax {
+				k.next = rest[selectorScanMax].Sequence
 			}
 			if len(k.List) > 0 || k.next > l.last {
 				return k
 			}
 			from = l.next
 		}
-		k.Scan = l.scan(from, lookMax)
+		k.Scan = l.beginScan(from, selectorScanMax)
 		return k
 	}
 	return k
 }
 
 // Found adds the result of k.Scan to the candidates.
-func (k *Look) Found(found []Entry) {
+func (k *SelectorScan) Found(found []Entry) {
 	k.next = k.Scan.last + 1
 	if len(found) == k.Scan.Limit {
 		k.next = found[len(found)-1].Sequence + 1
 	}
 	for _, e := range found {
-		k.List = append(k.List, candidate(newMessage(k.level, e)))
+		k.List = append(k.List, newCandidate(newMessage(k.level, e)))
 	}
 }
 
 // Enough reports whether the scan should stop after matching this many bytes.
-func (k *Look) Enough(bytes int) bool { return bytes >= lookBytesMax }
+func (k *SelectorScan) Enough(bytes int) bool { return bytes >= selectorScanBytesMax }
 
 // Claim delivers the matching candidates that are still waiting. Candidates that the consumer
 // cannot take now are examined again later.
-func (q *Queue) Claim(k *Look, now int64, w *Work) {
+func (q *Queue) Claim(k *SelectorScan, now int64, w *Work) {
 	c := k.Consumer
-	if k.level != nil && k.begun == c.view.begun {
-		c.view.next[k.level] = k.next
+	if k.level != nil && k.resets == c.cursor.resets {
+		c.cursor.next[k.level] = k.next
 	}
 	if k.Scan.Limit > 0 {
 		defer func() { k.level.removed = nil }()
@@ -154,52 +156,52 @@ func (q *Queue) Claim(k *Look, now int64, w *Work) {
 		if x.Seen && !x.Wanted {
 			continue
 		}
-		m := x.Message.level.current(x.Message)
+		m := x.Message.level.resolveCandidate(x.Message)
 		if m == nil {
 			continue
 		}
 		if full || !x.Seen {
-			c.seeAgain(m)
+			c.revisitMessage(m)
 			continue
 		}
-		m.learn(x.Content)
+		m.readHeaders(x.Content)
 		if owner := q.groups[m.group]; m.group != 0 && owner != nil && owner != c {
-			c.view.passed = true
+			c.cursor.passed = true
 			continue
 		}
-		if cause, is := q.verdict(m, now, ""); is {
+		if cause, is := q.deadLetterCause(m, now, ""); is {
 			if !q.deadFull() {
-				q.unqueue(m)
+				q.removeIfWaiting(m)
 				q.deadLetter(m, cause)
 			}
 			continue
 		}
-		if full = !c.hasCredit || !c.reserve(m.Size); full {
-			c.seeAgain(m)
+		if full = !c.hasCredit || !c.reserveCredit(m.Size); full {
+			c.revisitMessage(m)
 			continue
 		}
-		q.unqueue(m)
+		q.removeIfWaiting(m)
 		first := m.group != 0 && q.groups[m.group] == nil
 		if m.group != 0 {
-			q.join(m, c)
+			q.assignGroup(m, c)
 		}
-		w.Deliveries = append(w.Deliveries, q.deliver(m, c, x.Content, first, now))
+		w.Deliveries = append(w.Deliveries, q.recordDelivery(m, c, x.Content, first, now))
 	}
 }
 
 // revisitMessage makes the consumer's cursor examine m again.
-func (c *Consumer) seeAgain(m *Message) {
+func (c *Consumer) revisitMessage(m *Message) {
 	l := m.level
-	if i, found := l.search(m.Sequence); found {
-		c.view.back = append(c.view.back, l.waiting[i])
+	if i, found := l.searchWaiting(m.Sequence); found {
+		c.cursor.requeued = append(c.cursor.requeued, l.waiting[i])
 	} else {
-		c.view.next[l] = min(c.view.next[l], m.Sequence)
+		c.cursor.next[l] = min(c.cursor.next[l], m.Sequence)
 	}
 }
 
 // removeIfWaiting removes m from the waiting list if it is there.
-func (q *Queue) unqueue(m *Message) {
-	if i, found := m.level.search(m.Sequence); found {
-		m.level.remove(i)
+func (q *Queue) removeIfWaiting(m *Message) {
+	if i, found := m.level.searchWaiting(m.Sequence); found {
+		m.level.removeWaiting(i)
 	}
 }

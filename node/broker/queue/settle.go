@@ -44,32 +44,32 @@ type Dead struct {
 // propose it and then call Acked or AckRefused. In a transaction, it must later call AckHeld,
 // RequeueHeld or Restore. Error: ErrUnknown.
 func (q *Queue) Settle(c *Consumer, ref Ref, how Settlement, now time.Time) ([]*Message, error) {
-	from, to, err := c.reach(ref, how)
+	from, to, err := c.slotRange(ref, how)
 	if err != nil {
 		return nil, err
 	}
-	list := c.settle(from, to, how)
+	list := c.settleSlots(from, to, how)
 	switch {
 	case how.Tx != 0:
 	case how.Release:
 		for _, m := range list {
 			if m.Redeliveries < how.Failures {
 				m.Redeliveries = how.Failures
-				q.count(m)
+				q.markCountDirty(m)
 			}
 		}
-		q.requeue(list, Left, "", now)
+		q.requeueMessages(list, Left, "", now)
 	case how.Requeue:
-		q.requeue(list, Refused, how.Reject, now)
+		q.requeueMessages(list, Refused, how.Reject, now)
 	default:
-		c.await(list)
+		c.markAcking(list)
 	}
-	c.update()
+	c.updateCredit()
 	return list, nil
 }
 
 // markAcking marks messages whose ack is about to be proposed.
-func (c *Consumer) await(list []*Message) {
+func (c *Consumer) markAcking(list []*Message) {
 	for _, m := range list {
 		m.state = acking
 	}
@@ -81,9 +81,9 @@ func (q *Queue) AckRefused(list []*Message, now time.Time) {
 	list = q.Acking(list)
 	for _, m := range list {
 		m.consumer.acking--
-		m.consumer.update()
+		m.consumer.updateCredit()
 	}
-	q.requeue(list, Left, "", now)
+	q.requeueMessages(list, Left, "", now)
 }
 
 // Acking filters list in place to the messages whose ack is still uncommitted.
@@ -94,7 +94,7 @@ func (q *Queue) Acking(list []*Message) []*Message {
 // heldBy reports whether the transaction tx still holds m. A refused ack outside the transaction
 // may have requeued it.
 func (m *Message) heldBy(tx uint64) bool {
-	return (m.state == held || m.state == heldBack || m.state == prepared) && m.tx == tx
+	return (m.state == held || m.state == heldNack || m.state == prepared) && m.tx == tx
 }
 
 // AckHeld moves the messages that a transaction holds to the acking state and returns them. lost
@@ -105,9 +105,9 @@ func (q *Queue) AckHeld(tx uint64, list []*Message) (acked []*Message, lost int)
 	for _, m := range list {
 		switch {
 		case m.heldBy(tx):
-			m.consumer.drop(m)
-			m.consumer.await([]*Message{m})
-			m.consumer.update()
+			m.consumer.removeDelivery(m)
+			m.consumer.markAcking([]*Message{m})
+			m.consumer.updateCredit()
 			acked = append(acked, m)
 		case m.state != acking && m.state != gone:
 			lost++
@@ -135,9 +135,9 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // LoadPrepared withholds a message that a recovered XA transaction has acknowledged. Call it after
 // Load and before adding consumers.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
-	m := newMessage(q.level(priority, e.Sequence+1), e)
+	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
 	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q} // placeholder for the original consumer
-	m.level.track(m)
+	m.level.addTracked(m)
 	return m
 }
 
@@ -145,9 +145,9 @@ func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
 func (q *Queue) RequeueHeld(tx uint64, list []*Message, now time.Time) {
 	list = slices.DeleteFunc(list, func(m *Message) bool { return !m.heldBy(tx) })
 	for _, m := range list {
-		m.consumer.drop(m)
+		m.consumer.removeDelivery(m)
 	}
-	q.requeue(list, Refused, "", now)
+	q.requeueMessages(list, Refused, "", now)
 }
 
 // Restore rolls back a transaction's messages to the in-flight state. It requeues them instead if
@@ -159,18 +159,18 @@ func (q *Queue) Restore(tx uint64, list []*Message, toConsumers bool, now time.T
 			continue
 		}
 		c := m.consumer
-		if !toConsumers || !c.here {
-			c.drop(m)
+		if !toConsumers || !c.attached {
+			c.removeDelivery(m)
 			back = append(back, m)
 			continue
 		}
 		m.state = inFlight
 		c.held--
-		c.landed(-1)
+		c.reduceInFlight(-1)
 		c.fresh = min(c.fresh, m.tag)
-		c.update()
+		c.updateCredit()
 	}
-	q.requeue(back, Left, "", now)
+	q.requeueMessages(back, Left, "", now)
 }
 
 // All is a tag that covers every delivery.
@@ -180,20 +180,20 @@ const All = math.MaxUint64
 // the tag upTo. Later ones are treated as never delivered. Transactions keep the messages that they
 // hold. Remove returns false if the consumer was already detached.
 func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool {
-	if !c.here {
+	if !c.attached {
 		return false
 	}
-	list := c.settle(0, len(c.unsettled), Settlement{Requeue: true})
+	list := c.settleSlots(0, len(c.unsettled), Settlement{Requeue: true})
 	c.unsettled, c.held = nil, 0
-	q.remove(c)
+	q.detachConsumer(c)
 	seen, _ := slices.BinarySearchFunc(list, upTo, func(m *Message, tag uint64) int {
 		if m.tag <= tag {
 			return -1
 		}
 		return 1
 	})
-	q.requeue(list[:seen], why, "", now)
-	q.requeue(list[seen:], Undelivered, "", now)
+	q.requeueMessages(list[:seen], why, "", now)
+	q.requeueMessages(list[seen:], Undelivered, "", now)
 	return true
 }
 
@@ -202,10 +202,10 @@ func (q *Queue) Remove(c *Consumer, why Reason, upTo uint64, now time.Time) bool
 // A message that was nacked or seen counts as a failed delivery. After a lost connection only the
 // first message counts, because it may have caused the failure. Counting the rest would dead-letter
 // a whole prefetch after a few reconnects.
-func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Time) {
+func (q *Queue) requeueMessages(list []*Message, why Reason, reject string, now time.Time) {
 	var back []*Message
 	for i, m := range list {
-		m.level.untrack(m)
+		m.level.removeTracked(m)
 		m.state, m.consumer = waiting, nil
 		m.delivered = m.delivered || why != Undelivered
 		counts := why == Refused || why == Seen || why == Lost && i == 0
@@ -216,19 +216,19 @@ func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Tim
 		if reject == "" && why == Refused && q.cfg.Policy.Redelivery.Nack == policy.NackDeadLetter {
 			reject = "a consumer refused the message"
 		}
-		if cause, is := q.verdict(m, now.UnixMilli(), reject); is {
+		if cause, is := q.deadLetterCause(m, now.UnixMilli(), reject); is {
 			q.deadLetter(m, cause)
 			continue
 		}
 		if q.cfg.Memory != nil && m.payload == nil { // it was freed at delivery, or by Discard
 			if m.state = gone; why == Refused {
-				q.lose(m, "a consumer refused the message")
+				q.dropMessage(m, "a consumer refused the message")
 			}
 			continue
 		}
 		q.noteDeadline(m)
 		if counts {
-			q.count(m)
+			q.markCountDirty(m)
 			if delay := q.cfg.Policy.Redelivery.DelayOf(m.Redeliveries); delay > 0 && why == Refused {
 				q.deferUntil(m, now.Add(delay))
 				continue
@@ -236,20 +236,20 @@ func (q *Queue) requeue(list []*Message, why Reason, reject string, now time.Tim
 		}
 		back = append(back, m)
 	}
-	q.wait(back)
+	q.makeWaiting(back)
 }
 
 // makeWaiting makes messages ready for delivery again.
-func (q *Queue) wait(list []*Message) {
+func (q *Queue) makeWaiting(list []*Message) {
 	for len(list) > 0 {
 		l := list[0].level
 		n := 1
 		for n < len(list) && list[n].level == l {
 			n++
 		}
-		l.merge(list[:n])
+		l.insertWaiting(list[:n])
 		for _, m := range list[:n] {
-			q.requeued(m)
+			q.offerRequeued(m)
 		}
 		list = list[n:]
 	}
@@ -257,7 +257,7 @@ func (q *Queue) wait(list []*Message) {
 
 // deadLetterCause reports whether m must be dead-lettered, and why. reject is the consumer's
 // reason, if any.
-func (q *Queue) verdict(m *Message, now int64, reject string) (Cause, bool) {
+func (q *Queue) deadLetterCause(m *Message, now int64, reject string) (Cause, bool) {
 	if m.Deadline != 0 && (now >= m.Deadline || reject == Expired) {
 		return Cause{Expired, true}, true
 	}
@@ -279,25 +279,25 @@ func (q *Queue) deadFull() bool { return q.deadCount >= deadMax }
 // list.
 func (q *Queue) deadLetter(m *Message, cause Cause) {
 	if q.cfg.Memory != nil {
-		q.lose(m, cause.Text)
+		q.dropMessage(m, cause.Text)
 		return
 	}
-	q.retire(m)
+	q.markDead(m)
 	q.dead = append(q.dead, Dead{m, cause})
 }
 
 // markDead withholds a message from delivery until it is removed.
-func (q *Queue) retire(m *Message) {
-	q.release(m)
+func (q *Queue) markDead(m *Message) {
+	q.takeContent(m)
 	m.state = dead
-	m.level.track(m)
+	m.level.addTracked(m)
 	q.deadCount++
 }
 
 // markCountDirty schedules m's redelivery count to be stored. Several changes result in one write.
-func (q *Queue) count(m *Message) {
-	if q.cfg.Memory == nil && !m.counts {
-		m.counts = true
+func (q *Queue) markCountDirty(m *Message) {
+	if q.cfg.Memory == nil && !m.countDirty {
+		m.countDirty = true
 		q.counts = append(q.counts, m)
 	}
 }
@@ -324,7 +324,7 @@ func (q *Queue) TakeCounts(n int) []*Message {
 	for n = min(n, len(q.counts)); n > 0; n-- {
 		m := q.counts[0]
 		q.counts = q.counts[1:]
-		m.counts = false
+		m.countDirty = false
 		if m.state != dead && m.state != gone {
 			list = append(list, m)
 		}
@@ -336,26 +336,26 @@ func (q *Queue) TakeCounts(n int) []*Message {
 }
 
 // ReturnCounts undoes TakeCounts.
-func (q *Queue) CountAgain(list []*Message) {
+func (q *Queue) ReturnCounts(list []*Message) {
 	for _, m := range list {
-		q.count(m)
+		q.markCountDirty(m)
 	}
 }
 
 // NeedsMaintenance reports whether there are entries for TakeDead or TakeCounts.
-func (q *Queue) HasChores() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
+func (q *Queue) NeedsMaintenance() bool { return len(q.dead) > 0 || len(q.counts) > 0 }
 
 // deferUntil delays the redelivery of m until the given time.
 func (q *Queue) deferUntil(m *Message, until time.Time) {
 	m.state, m.until = deferred, until
-	m.level.track(m)
+	m.level.addTracked(m)
 	i, _ := slices.BinarySearchFunc(q.deferred, m, func(x, y *Message) int {
 		return cmp.Or(x.until.Compare(y.until), cmp.Compare(x.Sequence, y.Sequence))
 	})
 	q.deferred = slices.Insert(q.deferred, i, m)
 }
 
-func (q *Queue) undefer(m *Message) {
+func (q *Queue) removeDeferred(m *Message) {
 	q.deferred = slices.DeleteFunc(q.deferred, func(x *Message) bool { return x == m })
 }
 
@@ -364,12 +364,12 @@ func (q *Queue) Tick(now time.Time) {
 	n := 0
 	for ; n < len(q.deferred) && !q.deferred[n].until.After(now); n++ {
 		m := q.deferred[n]
-		m.level.untrack(m)
+		m.level.removeTracked(m)
 		m.state = waiting
-		if cause, is := q.verdict(m, now.UnixMilli(), ""); is {
+		if cause, is := q.deadLetterCause(m, now.UnixMilli(), ""); is {
 			q.deadLetter(m, cause)
 		} else {
-			q.wait([]*Message{m})
+			q.makeWaiting([]*Message{m})
 		}
 	}
 	q.deferred = slices.Delete(q.deferred, 0, n)
@@ -379,47 +379,47 @@ func (q *Queue) Tick(now time.Time) {
 // the message is unavailable. inUse is then true if a consumer or a transaction has it. See
 // NeedsIndexCheck.
 func (q *Queue) Withdraw(priority uint8, e Entry) (m *Message, inUse bool) {
-	l := q.find(priority)
+	l := q.findLevel(priority)
 	if l == nil {
 		return nil, false
 	}
-	m = l.find(e.Sequence)
+	m = l.findMessage(e.Sequence)
 	switch {
 	case m == nil && e.Sequence < l.next:
 		return nil, false
 	case m == nil:
 		m = newMessage(l, e)
 	case m.state == waiting:
-		q.unqueue(m)
+		q.removeIfWaiting(m)
 	case m.state == deferred:
-		q.undefer(m)
-		l.untrack(m)
+		q.removeDeferred(m)
+		l.removeTracked(m)
 	default:
-		return nil, m.state == inFlight || m.state == held || m.state == heldBack || m.state == prepared
+		return nil, m.state == inFlight || m.state == held || m.state == heldNack || m.state == prepared
 	}
-	q.retire(m)
+	q.markDead(m)
 	return m, false
 }
 
 // NeedsIndexCheck reports whether a just-withdrawn message is known only from the caller's entry,
 // which may be stale. If so, the caller must check the index and call Acked if the message is gone.
-func (q *Queue) Unsure(m *Message) bool { return m.Sequence >= m.level.next }
+func (q *Queue) NeedsIndexCheck(m *Message) bool { return m.Sequence >= m.level.next }
 
 // Return undoes Withdraw, unless the message has been removed.
 func (q *Queue) Return(m *Message) {
 	if m.state != dead {
 		return
 	}
-	m.level.untrack(m)
+	m.level.removeTracked(m)
 	q.deadCount--
 	m.state = waiting
 	if m.Sequence < m.level.next {
-		q.wait([]*Message{m})
+		q.makeWaiting([]*Message{m})
 		return
 	}
 	for _, c := range q.selective { // rewind the selector cursors that have passed the message
-		if m.Sequence < c.view.next[m.level] {
-			c.view.reset()
+		if m.Sequence < c.cursor.next[m.level] {
+			c.cursor.reset()
 		}
 	}
 }
@@ -431,7 +431,7 @@ func (q *Queue) Expire(priority uint8, e Entry, now int64) (Dead, bool) {
 	if m == nil {
 		return Dead{}, false // an in-flight message is checked again when it is requeued
 	}
-	cause, is := q.verdict(m, now, "")
+	cause, is := q.deadLetterCause(m, now, "")
 	if !is { // the system clock was set back
 		q.Return(m)
 		q.noteDeadline(m)

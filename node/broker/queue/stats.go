@@ -81,7 +81,7 @@ func (q *Queue) whyWaiting() string {
 func (q *Queue) Peek() (Scan, bool) {
 	for _, l := range q.levels {
 		if len(l.waiting) == 0 && len(l.notWaiting) == 0 && l.next <= l.last && l.removed == nil {
-			return l.scan(l.next, 1), true
+			return l.beginScan(l.next, 1), true
 		}
 	}
 	return Scan{}, false
@@ -92,7 +92,7 @@ func (q *Queue) Consumers() []*Consumer { return q.consumers }
 
 // InUse reports whether a message is delivered and its ack is not yet committed.
 func (q *Queue) InUse(priority uint8, s record.Sequence) bool {
-	l := q.find(priority)
+	l := q.findLevel(priority)
 	return l != nil && l.notWaiting[s] != nil && l.notWaiting[s].consumer != nil
 }
 

@@ -158,7 +158,7 @@ func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
 		switch {
 		case c.month>>m&1 == 0:
 			t = time.Date(y, m+1, 1, 0, 0, 0, 0, time.UTC)
-		case !c.fitsDay(t):
+		case !c.matchesDay(t):
 			t = time.Date(y, m, d+1, 0, 0, 0, 0, time.UTC)
 		case c.hour>>t.Hour()&1 == 0:
 			t = t.Truncate(time.Hour).Add(time.Hour)
@@ -171,7 +171,7 @@ func (c Cron) firstMatch(t time.Time) (_ time.Time, ok bool) {
 	return time.Time{}, false
 }
 
-func (c Cron) fitsDay(t time.Time) bool {
+func (c Cron) matchesDay(t time.Time) bool {
 	day, weekday := c.day>>t.Day()&1 == 1, c.weekday>>t.Weekday()&1 == 1
 	if c.eitherDay {
 		return day || weekday

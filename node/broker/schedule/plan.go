@@ -35,7 +35,7 @@ type Plan struct {
 	// earlier version would drop the field when it stores the plan again.
 	Zone string `json:"-"`
 	// TTL is the time to live of each delivered message. 0 means that it never expires.
-	Life int64 `json:"life,omitempty"`
+	TTL int64 `json:"life,omitempty"`
 	// Sent is true if the plan has fired before.
 	Sent bool `json:"sent,omitempty"`
 }
@@ -65,7 +65,7 @@ func (p *Plan) Later() bool { return p.Delay > 0 || p.Period > 0 || p.Cron != ""
 func (p *Plan) Repeats() bool { return p.Repeat != 0 || p.Cron != "" }
 
 // initialDelay returns the milliseconds from the start of a series to its first delivery.
-func (p *Plan) wait() int64 {
+func (p *Plan) initialDelay() int64 {
 	if p.Delay > 0 {
 		return p.Delay
 	}
@@ -76,23 +76,23 @@ func (p *Plan) wait() int64 {
 // never due.
 func (p *Plan) First(now time.Time) (time.Time, error) {
 	if p.Cron == "" {
-		return now.Add(ms(p.wait())), nil
+		return now.Add(ms(p.initialDelay())), nil
 	}
 	at, err := p.nextCron(now)
 	if err != nil || p.Repeat != 0 { // with a repeat, the delay applies within each series
 		return at, err
 	}
-	return at.Add(ms(p.wait())), nil
+	return at.Add(ms(p.initialDelay())), nil
 }
 
 // Next is the result of firing a plan.
 type Next struct {
-	Send  bool   // send the message now
-	Plans []When // plans that replace the fired plan; may be empty
+	Send  bool         // send the message now
+	Plans []Occurrence // plans that replace the fired plan; may be empty
 }
 
 // An Occurrence is a plan with its next due time.
-type When struct {
+type Occurrence struct {
 	Plan Plan
 	Due  time.Time
 }
@@ -106,7 +106,7 @@ func (p *Plan) Fire(due, now time.Time) Next {
 	n := Next{Send: true}
 	add := func(next Plan, at time.Time) {
 		if next.Sent = true; at.UnixMilli() > now.UnixMilli() {
-			n.Plans = append(n.Plans, When{next, at})
+			n.Plans = append(n.Plans, Occurrence{next, at})
 		}
 	}
 	switch {
@@ -117,7 +117,7 @@ func (p *Plan) Fire(due, now time.Time) Next {
 		if p.Repeat != 0 {
 			series := *p
 			series.Cron, series.Zone, n.Send = "", "", false
-			add(series, now.Add(ms(p.wait())))
+			add(series, now.Add(ms(p.initialDelay())))
 		}
 	case p.Repeat != 0:
 		again := *p
@@ -140,7 +140,7 @@ func (p *Plan) nextCron(after time.Time) (time.Time, error) {
 	if err != nil {
 		return time.Time{}, err
 	}
-	return c.Next(after.In(p.location()))
+	return c.Next(after.In(p.timeZone()))
 }
 
 // Encode returns the plan's stored form, which is JSON.

@@ -115,7 +115,7 @@ func run(t *testing.T, p schedule.Plan, now time.Time, until time.Duration) (sen
 	require.NoError(t, p.Check())
 	first, err := p.First(now)
 	require.NoError(t, err)
-	open := []schedule.When{{Plan: p, Due: first}}
+	open := []schedule.Occurrence{{Plan: p, Due: first}}
 	for len(open) > 0 && len(sent) < 1000 {
 		i := 0
 		for j := range open {

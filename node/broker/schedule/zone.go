@@ -33,7 +33,7 @@ func LoadZone(name string) (*time.Location, error) {
 
 // timeZone returns the plan's zone. It falls back to UTC for a name that only a newer zone database
 // knows, so that the schedule keeps running.
-func (p *Plan) location() *time.Location {
+func (p *Plan) timeZone() *time.Location {
 	if loc, err := LoadZone(p.Zone); err == nil {
 		return loc
 	}
@@ -52,7 +52,7 @@ func (p *Plan) InferZone(due time.Time, preferred string) string {
 		return preferred
 	}
 	if !p.Sent && p.Repeat == 0 {
-		due = due.Add(-ms(p.wait())) // remove the delay that First added
+		due = due.Add(-ms(p.initialDelay())) // remove the delay that First added
 	}
 	matches := func(loc *time.Location) bool {
 		next, err := c.Next(due.Add(-time.Second).In(loc))

@@ -39,12 +39,12 @@ var keywords = map[string]bool{
 
 // errorAt returns ErrInvalid for a byte offset. The text gives the position in characters, starting
 // at 1.
-func (p *parser) invalid(at int, format string, args ...any) error {
+func (p *parser) errorAt(at int, format string, args ...any) error {
 	return fmt.Errorf("%w (at character %d: %s)", ErrInvalid, utf8.RuneCountInString(p.text[:at])+1, fmt.Sprintf(format, args...))
 }
 
 // nextToken reads the next token into p.next.
-func (p *parser) advance() error {
+func (p *parser) nextToken() error {
 	for p.at < len(p.text) && strings.IndexByte(" \t\r\n\f", p.text[p.at]) >= 0 {
 		p.at++
 	}
@@ -55,9 +55,9 @@ func (p *parser) advance() error {
 	rest := p.text[p.at:]
 	switch c := rest[0]; {
 	case c == '\'' || c == '"':
-		return p.quoted(c)
+		return p.scanQuoted(c)
 	case c >= '0' && c <= '9' || c == '.' && len(rest) > 1 && rest[1] >= '0' && rest[1] <= '9':
-		return p.number()
+		return p.scanNumber()
 	}
 	for _, op := range [...]string{"<>", "<=", ">=", "=", "<", ">", "+", "-", "*", "/", "%", "(", ")", ","} {
 		if strings.HasPrefix(rest, op) {
@@ -74,7 +74,7 @@ func (p *parser) advance() error {
 		n = i + utf8.RuneLen(r)
 	}
 	if n == 0 {
-		return p.invalid(p.at, "this character has no meaning here; put identifiers with such characters in double quotes")
+		return p.errorAt(p.at, "this character has no meaning here; put identifiers with such characters in double quotes")
 	}
 	p.next.class, p.next.word = classIdentifier, rest[:n]
 	if up := strings.ToUpper(rest[:n]); keywords[up] {
@@ -85,7 +85,7 @@ func (p *parser) advance() error {
 }
 
 // scanQuoted reads a string or a quoted identifier. A doubled quote stands for one quote.
-func (p *parser) quoted(quote byte) error {
+func (p *parser) scanQuoted(quote byte) error {
 	start := p.at
 	var b strings.Builder
 	for i := p.at + 1; i < len(p.text); i++ {
@@ -105,15 +105,15 @@ func (p *parser) quoted(quote byte) error {
 		p.at = i + 1
 		return nil
 	}
-	return p.invalid(start, "the quote is not closed")
+	return p.errorAt(start, "the quote is not closed")
 }
 
 // scanNumber reads a decimal, hexadecimal, octal or floating-point literal.
-func (p *parser) number() error {
+func (p *parser) scanNumber() error {
 	end := p.at
 	for end < len(p.text) {
 		c := p.text[end]
-		sign := (c == '+' || c == '-') && (p.text[end-1] == 'e' || p.text[end-1] == 'E') && !hexadecimal(p.text[p.at:end])
+		sign := (c == '+' || c == '-') && (p.text[end-1] == 'e' || p.text[end-1] == 'E') && !isHex(p.text[p.at:end])
 		if !sign && c != '.' && (c < '0' || c > '9') && (c|0x20 < 'a' || c|0x20 > 'z') {
 			break
 		}
@@ -122,17 +122,17 @@ func (p *parser) number() error {
 	literal := p.text[p.at:end]
 	v, ok := parseNumber(literal)
 	if !ok {
-		return p.invalid(p.at, "this is not a number, or is too large")
+		return p.errorAt(p.at, "this is not a number, or is too large")
 	}
 	p.next.class, p.next.value = classNumber, v
 	p.at = end
 	return nil
 }
 
-func hexadecimal(s string) bool { return len(s) > 1 && s[0] == '0' && s[1]|0x20 == 'x' }
+func isHex(s string) bool { return len(s) > 1 && s[0] == '0' && s[1]|0x20 == 'x' }
 
 func parseNumber(s string) (Value, bool) {
-	if hexadecimal(s) {
+	if isHex(s) {
 		n, err := strconv.ParseInt(s[2:], 16, 64)
 		return Int(n), err == nil
 	}

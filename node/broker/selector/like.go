@@ -3,7 +3,7 @@ package selector
 import "unicode/utf8"
 
 // A likePattern is a compiled LIKE pattern. Its elements are literal runes, anyOne and anyMany.
-type like []rune
+type likePattern []rune
 
 const (
 	anyOne  rune = -1
@@ -12,8 +12,8 @@ const (
 
 // parseLike compiles a LIKE pattern. It returns false if the pattern ends with the escape
 // character.
-func parseLike(s string, escape rune) (like, bool) {
-	var l like
+func parseLike(s string, escape rune) (likePattern, bool) {
+	var l likePattern
 	literal := false
 	for _, r := range s {
 		switch {
@@ -36,7 +36,7 @@ func parseLike(s string, escape rune) (like, bool) {
 
 // matchString reports whether s matches the pattern. It backtracks only to the last anyMany, so it
 // takes O(len(l) * len(s)) time and does not allocate.
-func (l like) matches(s string) bool {
+func (l likePattern) matchString(s string) bool {
 	at, in := 0, 0           // current positions in l and s
 	retry, retryIn := -1, -1 // backtracking positions in l and s, after the last anyMany
 	for in < len(s) {

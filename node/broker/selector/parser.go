@@ -22,7 +22,7 @@ type expression func(Properties) Value
 
 // A typedExpr is an expression with its static type. The kind null means that the type is known
 // only at evaluation.
-type typed struct {
+type typedExpr struct {
 	expression
 	kind kind
 	name string // property name if the expression is a bare identifier
@@ -39,22 +39,22 @@ type Selector struct {
 func Parse(text string) (*Selector, error) {
 	p := &parser{text: text}
 	if len(text) > TextMax {
-		return nil, p.invalid(0, "it has %d bytes, at most %d", len(text), TextMax)
+		return nil, p.errorAt(0, "it has %d bytes, at most %d", len(text), TextMax)
 	}
 	if !utf8.ValidString(text) {
-		return nil, p.invalid(0, "it is not UTF-8")
+		return nil, p.errorAt(0, "it is not UTF-8")
 	}
-	if err := p.advance(); err != nil {
+	if err := p.nextToken(); err != nil {
 		return nil, err
 	}
-	e, err := p.or()
+	e, err := p.parseOr()
 	if err != nil {
 		return nil, err
 	}
 	if p.next.class != classEnd {
-		return nil, p.invalid(p.next.at, "expected AND, OR or the end")
+		return nil, p.errorAt(p.next.at, "expected AND, OR or the end")
 	}
-	root, err := p.condition(e)
+	root, err := p.asCondition(e)
 	if err != nil {
 		return nil, err
 	}
@@ -76,73 +76,73 @@ type parser struct {
 }
 
 // acceptToken consumes the next token if it matches, and reports whether it did.
-func (p *parser) accept(c class, word string) (bool, error) {
+func (p *parser) acceptToken(c class, word string) (bool, error) {
 	if p.next.class != c || p.next.word != word {
 		return false, nil
 	}
-	return true, p.advance()
+	return true, p.nextToken()
 }
 
-func (p *parser) keyword(word string) (bool, error) { return p.accept(classKeyword, word) }
+func (p *parser) acceptKeyword(word string) (bool, error) { return p.acceptToken(classKeyword, word) }
 
 // expectToken is like acceptToken, but returns an error if the token does not match.
-func (p *parser) expect(c class, word string) error {
-	ok, err := p.accept(c, word)
+func (p *parser) expectToken(c class, word string) error {
+	ok, err := p.acceptToken(c, word)
 	if err == nil && !ok {
-		err = p.invalid(p.next.at, "expected %s", word)
+		err = p.errorAt(p.next.at, "expected %s", word)
 	}
 	return err
 }
 
 // parseNested calls parse one nesting level deeper. It fails beyond DepthMax.
-func (p *parser) within(parse func() (typed, error)) (typed, error) {
+func (p *parser) parseNested(parse func() (typedExpr, error)) (typedExpr, error) {
 	if p.depth++; p.depth > DepthMax {
-		return typed{}, p.invalid(p.next.at, "nested more than %d deep", DepthMax)
+		return typedExpr{}, p.errorAt(p.next.at, "nested more than %d deep", DepthMax)
 	}
 	defer func() { p.depth-- }()
 	return parse()
 }
 
 // asCondition converts e to a boolean expression. It fails if e is a string or a number.
-func (p *parser) condition(e typed) (expression, error) {
+func (p *parser) asCondition(e typedExpr) (expression, error) {
 	switch e.kind {
-	case truth:
+	case boolean:
 		return e.expression, nil
 	case null:
 		f := e.expression
-		return func(m Properties) Value { return f(m).truth() }, nil
+		return func(m Properties) Value { return f(m).toBool() }, nil
 	}
-	return nil, p.invalid(e.at, "expected a condition, found a string or number")
+	return nil, p.errorAt(e.at, "expected a condition, found a string or number")
 }
 
-func (p *parser) or() (typed, error) {
-	return p.chain("OR", func() (typed, error) {
-		return p.chain("AND", p.not, allOf)
+func (p *parser) parseOr() (typedExpr, error) {
+	return p.parseLogical("OR", func() (typedExpr, error) {
+		return p.parseLogical("AND", p.parseNot, allOf)
 	}, anyOf)
 }
 
 // parseLogical parses operands separated by the keyword word, and combines them with join.
-func (p *parser) chain(word string, operand func() (typed, error), join func([]expression) expression) (typed, error) {
+func (p *parser) parseLogical(word string, operand func() (typedExpr, error), join func([]expression) expression) (typedExpr, error) {
 	first, err := operand()
 	if err != nil || p.next.class != classKeyword || p.next.word != word {
 		return first, err
 	}
 	var all []expression
 	for e := first; ; {
-		f, err := p.condition(e)
+		f, err := p.asCondition(e)
 		if err != nil {
-			return typed{}, err
+			return typedExpr{}, err
 		}
 		all = append(all, f)
-		more, err := p.keyword(word)
+		more, err := p.acceptKeyword(word)
 		if err != nil {
-			return typed{}, err
+			return typedExpr{}, err
 		}
 		if !more {
-			return typed{expression: join(all), kind: truth, at: first.at}, nil
+			return typedExpr{expression: join(all), kind: boolean, at: first.at}, nil
 		}
 		if e, err = operand(); err != nil {
-			return typed{}, err
+			return typedExpr{}, err
 		}
 	}
 }
@@ -177,106 +177,106 @@ func anyOf(all []expression) expression {
 	}
 }
 
-func (p *parser) not() (typed, error) {
+func (p *parser) parseNot() (typedExpr, error) {
 	at := p.next.at
-	is, err := p.keyword("NOT")
+	is, err := p.acceptKeyword("NOT")
 	if err != nil || !is {
 		if err == nil {
-			return p.test()
+			return p.parsePredicate()
 		}
-		return typed{}, err
+		return typedExpr{}, err
 	}
-	e, err := p.within(p.not)
+	e, err := p.parseNested(p.parseNot)
 	if err != nil {
-		return typed{}, err
+		return typedExpr{}, err
 	}
-	f, err := p.condition(e)
-	return typed{expression: func(m Properties) Value { return f(m).not() }, kind: truth, at: at}, err
+	f, err := p.asCondition(e)
+	return typedExpr{expression: func(m Properties) Value { return f(m).logicalNot() }, kind: boolean, at: at}, err
 }
 
-func (p *parser) sum() (typed, error) { return p.series("+-", p.product) }
+func (p *parser) parseSum() (typedExpr, error) { return p.parseArithmetic("+-", p.parseProduct) }
 
-func (p *parser) product() (typed, error) { return p.series("*/%", p.sign) }
+func (p *parser) parseProduct() (typedExpr, error) { return p.parseArithmetic("*/%", p.parseUnary) }
 
 // parseArithmetic parses operands separated by left-associative operators of equal precedence.
-func (p *parser) series(operators string, operand func() (typed, error)) (typed, error) {
+func (p *parser) parseArithmetic(operators string, operand func() (typedExpr, error)) (typedExpr, error) {
 	left, err := operand()
 	for err == nil && p.next.class == classOperator && len(p.next.word) == 1 && strings.Contains(operators, p.next.word) {
 		op := p.next.word[0]
-		if err = p.advance(); err != nil {
+		if err = p.nextToken(); err != nil {
 			break
 		}
-		var right typed
+		var right typedExpr
 		if right, err = operand(); err != nil {
 			break
 		}
-		for _, e := range []typed{left, right} {
-			if err = p.numeric(e); err != nil {
-				return typed{}, err
+		for _, e := range []typedExpr{left, right} {
+			if err = p.requireNumeric(e); err != nil {
+				return typedExpr{}, err
 			}
 		}
 		a, b := left.expression, right.expression
-		left = typed{expression: func(m Properties) Value { return arithmetic(op, a(m), b(m)) }, kind: floating, at: left.at}
+		left = typedExpr{expression: func(m Properties) Value { return evalArithmetic(op, a(m), b(m)) }, kind: floating, at: left.at}
 	}
 	return left, err
 }
 
 // requireNumeric returns an error if e is statically a string or a boolean.
-func (p *parser) numeric(e typed) error {
-	if e.kind == text || e.kind == truth {
-		return p.invalid(e.at, "expected a number")
+func (p *parser) requireNumeric(e typedExpr) error {
+	if e.kind == text || e.kind == boolean {
+		return p.errorAt(e.at, "expected a number")
 	}
 	return nil
 }
 
-func (p *parser) sign() (typed, error) {
+func (p *parser) parseUnary() (typedExpr, error) {
 	at := p.next.at
 	if p.next.class != classOperator || p.next.word != "+" && p.next.word != "-" {
-		return p.primary()
+		return p.parsePrimary()
 	}
 	minus := p.next.word == "-"
-	if err := p.advance(); err != nil {
-		return typed{}, err
+	if err := p.nextToken(); err != nil {
+		return typedExpr{}, err
 	}
-	e, err := p.within(p.sign)
+	e, err := p.parseNested(p.parseUnary)
 	if err != nil {
-		return typed{}, err
+		return typedExpr{}, err
 	}
-	if err := p.numeric(e); err != nil {
-		return typed{}, err
+	if err := p.requireNumeric(e); err != nil {
+		return typedExpr{}, err
 	}
 	f := e.expression
-	return typed{kind: floating, at: at, expression: func(m Properties) Value {
+	return typedExpr{kind: floating, at: at, expression: func(m Properties) Value {
 		if minus {
-			return arithmetic('-', Int(0), f(m))
+			return evalArithmetic('-', Int(0), f(m))
 		}
-		return f(m).number()
+		return f(m).toNumber()
 	}}, nil
 }
 
-func constant(v Value) expression { return func(Properties) Value { return v } }
+func constantExpr(v Value) expression { return func(Properties) Value { return v } }
 
-func (p *parser) primary() (typed, error) {
+func (p *parser) parsePrimary() (typedExpr, error) {
 	t := p.next
-	if err := p.advance(); err != nil {
-		return typed{}, err
+	if err := p.nextToken(); err != nil {
+		return typedExpr{}, err
 	}
 	switch {
 	case t.class == classIdentifier:
 		name := t.word
-		return typed{expression: func(m Properties) Value { return m.Property(name) }, name: name, at: t.at}, nil
+		return typedExpr{expression: func(m Properties) Value { return m.Property(name) }, name: name, at: t.at}, nil
 	case t.class == classString:
-		return typed{expression: constant(String(t.word)), kind: text, at: t.at}, nil
+		return typedExpr{expression: constantExpr(String(t.word)), kind: text, at: t.at}, nil
 	case t.class == classNumber:
-		return typed{expression: constant(t.value), kind: floating, at: t.at}, nil
+		return typedExpr{expression: constantExpr(t.value), kind: floating, at: t.at}, nil
 	case t.class == classKeyword && (t.word == "TRUE" || t.word == "FALSE"):
-		return typed{expression: constant(Bool(t.word == "TRUE")), kind: truth, at: t.at}, nil
+		return typedExpr{expression: constantExpr(Bool(t.word == "TRUE")), kind: boolean, at: t.at}, nil
 	case t.class == classOperator && t.word == "(":
-		e, err := p.within(p.or)
+		e, err := p.parseNested(p.parseOr)
 		if err != nil {
-			return typed{}, err
+			return typedExpr{}, err
 		}
-		return e, p.expect(classOperator, ")")
+		return e, p.expectToken(classOperator, ")")
 	}
-	return typed{}, p.invalid(t.at, "expected an identifier, a string, a number, TRUE, FALSE or a bracket")
+	return typedExpr{}, p.errorAt(t.at, "expected an identifier, a string, a number, TRUE, FALSE or a bracket")
 }

@@ -12,7 +12,7 @@ type kind uint8
 
 const (
 	null kind = iota
-	truth
+	boolean
 	whole
 	floating
 	text
@@ -43,9 +43,9 @@ func Float(f float64) Value { return Value{kind: floating, f: f} }
 // Bool returns a boolean value.
 func Bool(b bool) Value {
 	if b {
-		return Value{kind: truth, n: 1}
+		return Value{kind: boolean, n: 1}
 	}
-	return Value{kind: truth}
+	return Value{kind: boolean}
 }
 
 // Typed marks v as a JMS property with a declared type, which disables string conversion.
@@ -70,7 +70,7 @@ func Number(s string) Value {
 }
 
 // toNumber converts v to a number, or returns Null.
-func (v Value) number() Value {
+func (v Value) toNumber() Value {
 	switch v.kind {
 	case whole, floating:
 		return v
@@ -82,7 +82,7 @@ func (v Value) number() Value {
 	return Null
 }
 
-func (v Value) float() float64 {
+func (v Value) toFloat() float64 {
 	if v.kind == whole {
 		return float64(v.n)
 	}
@@ -90,9 +90,9 @@ func (v Value) float() float64 {
 }
 
 // toBool converts v to a boolean, or returns Null.
-func (v Value) truth() Value {
+func (v Value) toBool() Value {
 	switch {
-	case v.kind == truth:
+	case v.kind == boolean:
 		return v
 	case v.typed:
 		return Null
@@ -104,12 +104,12 @@ func (v Value) truth() Value {
 	return Null
 }
 
-func (v Value) isTrue() bool  { return v.kind == truth && v.n == 1 }
-func (v Value) isFalse() bool { return v.kind == truth && v.n == 0 }
+func (v Value) isTrue() bool  { return v.kind == boolean && v.n == 1 }
+func (v Value) isFalse() bool { return v.kind == boolean && v.n == 0 }
 
 // logicalNot negates a boolean. It returns Null for any other value.
-func (v Value) not() Value {
-	if v.kind == truth {
+func (v Value) logicalNot() Value {
+	if v.kind == boolean {
 		return Bool(v.n == 0)
 	}
 	return Null
@@ -117,38 +117,38 @@ func (v Value) not() Value {
 
 // compareValues orders two non-null values. alike is false if their types differ even after string
 // conversion.
-func compare(a, b Value) (order int, alike bool) {
+func compareValues(a, b Value) (order int, alike bool) {
 	if a.kind == text && b.kind == text {
 		return strings.Compare(a.s, b.s), true
 	}
 	if (a.typed || b.typed) && (a.kind == text || b.kind == text) {
 		return 0, false
 	}
-	if a.kind == truth || b.kind == truth {
-		a, b = a.truth(), b.truth()
-		return cmp.Compare(a.n, b.n), a.kind == truth && b.kind == truth
+	if a.kind == boolean || b.kind == boolean {
+		a, b = a.toBool(), b.toBool()
+		return cmp.Compare(a.n, b.n), a.kind == boolean && b.kind == boolean
 	}
-	a, b = a.number(), b.number()
+	a, b = a.toNumber(), b.toNumber()
 	switch {
 	case a.kind == null || b.kind == null:
 		return 0, false
 	case a.kind == whole && b.kind == whole:
 		return cmp.Compare(a.n, b.n), true
 	}
-	x, y := a.float(), b.float()
+	x, y := a.toFloat(), b.toFloat()
 	return cmp.Compare(x, y), !math.IsNaN(x) && !math.IsNaN(y)
 }
 
 // evalArithmetic computes a op b. It returns Null if either operand is not a number.
-func arithmetic(op byte, a, b Value) Value {
-	a, b = a.number(), b.number()
+func evalArithmetic(op byte, a, b Value) Value {
+	a, b = a.toNumber(), b.toNumber()
 	switch {
 	case a.kind == null || b.kind == null:
 		return Null
 	case a.kind == whole && b.kind == whole:
-		return integer(op, a.n, b.n)
+		return evalInteger(op, a.n, b.n)
 	}
-	x, y := a.float(), b.float()
+	x, y := a.toFloat(), b.toFloat()
 	switch op {
 	case '+':
 		return Float(x + y)
@@ -163,7 +163,7 @@ func arithmetic(op byte, a, b Value) Value {
 }
 
 // evalInteger computes x op y. Overflow wraps as in Java, and division by zero yields Null.
-func integer(op byte, x, y int64) Value {
+func evalInteger(op byte, x, y int64) Value {
 	switch op {
 	case '+':
 		return Int(x + y)

@@ -103,7 +103,7 @@ type decoder struct {
 }
 
 func (c *decoder) readMap() Map {
-	n := int32(c.number(4))
+	n := int32(c.readUint(4))
 	if n == -1 { // a count of -1 encodes a null map
 		return nil
 	}
@@ -125,7 +125,7 @@ func (c *decoder) readMap() Map {
 }
 
 func (c *decoder) readList() []any {
-	n := int32(c.number(4))
+	n := int32(c.readUint(4))
 	if n < 0 || int(n) > len(c.Buf) {
 		c.Fail("a list of %d values in %d bytes", n, len(c.Buf))
 		return nil
@@ -144,10 +144,10 @@ func (c *decoder) readList() []any {
 }
 
 func (c *decoder) readString() string {
-	return c.parse(c.Next(int(c.number(2))))
+	return c.decodeText(c.Next(int(c.readUint(2))))
 }
 
-func (c *decoder) parse(text []byte) string {
+func (c *decoder) decodeText(text []byte) string {
 	if c.checking {
 		return ""
 	}
@@ -155,12 +155,12 @@ func (c *decoder) parse(text []byte) string {
 }
 
 func (c *decoder) readBlock() []byte {
-	n := int32(c.number(4))
+	n := int32(c.readUint(4))
 	return c.Next(int(n))
 }
 
 // readUint reads an n-byte big-endian integer.
-func (c *decoder) number(n int) (x uint64) {
+func (c *decoder) readUint(n int) (x uint64) {
 	for _, b := range c.Next(n) {
 		x = x<<8 | uint64(b)
 	}
@@ -171,25 +171,25 @@ func (c *decoder) readValue() any {
 	if c.values++; c.values > valuesMax {
 		c.Fail("more than %d values", valuesMax)
 	}
-	switch code := c.number(1); code {
+	switch code := c.readUint(1); code {
 	case codeNull:
 		return nil
 	case codeBool:
-		return c.number(1) != 0
+		return c.readUint(1) != 0
 	case codeByte:
-		return int8(c.number(1))
+		return int8(c.readUint(1))
 	case codeChar:
-		return Char(c.number(2))
+		return Char(c.readUint(2))
 	case codeShort:
-		return int16(c.number(2))
+		return int16(c.readUint(2))
 	case codeInt:
-		return int32(c.number(4))
+		return int32(c.readUint(4))
 	case codeLong:
-		return int64(c.number(8))
+		return int64(c.readUint(8))
 	case codeDouble:
-		return math.Float64frombits(c.number(8))
+		return math.Float64frombits(c.readUint(8))
 	case codeFloat:
-		return math.Float32frombits(uint32(c.number(4)))
+		return math.Float32frombits(uint32(c.readUint(4)))
 	case codeString:
 		return c.readString()
 	case codeBytes:
@@ -199,7 +199,7 @@ func (c *decoder) readValue() any {
 	case codeList:
 		return c.readList()
 	case codeBigString:
-		return c.parse(c.readBlock())
+		return c.decodeText(c.readBlock())
 	default:
 		c.Fail("a value with the code %d", code)
 		return nil

@@ -68,7 +68,7 @@ func ParseText(b []byte) string {
 	s.Grow(len(b))
 	for len(b) > 0 {
 		r, n := utf8.DecodeRune(b)
-		switch high, low := surrogate(b), surrogate(b[min(3, len(b)):]); {
+		switch high, low := decodeSurrogate(b), decodeSurrogate(b[min(3, len(b)):]); {
 		case b[0] == 0xc0 && len(b) > 1 && b[1] == 0x80:
 			r, n = 0, 2
 		case high != 0:
@@ -92,7 +92,7 @@ func AppendString(dst []byte, s string) []byte {
 		for dst[end]&0xc0 == 0x80 { // do not split a multi-byte sequence
 			end--
 		}
-		if surrogate(dst[end:]) >= 0xdc00 { // do not split a surrogate pair
+		if decodeSurrogate(dst[end:]) >= 0xdc00 { // do not split a surrogate pair
 			end -= 3
 		}
 		dst = dst[:end]
@@ -102,7 +102,7 @@ func AppendString(dst []byte, s string) []byte {
 }
 
 // decodeSurrogate returns the surrogate encoded at the start of b, or 0.
-func surrogate(b []byte) rune {
+func decodeSurrogate(b []byte) rune {
 	if len(b) < 3 || b[0] != 0xed || b[1]&0xe0 != 0xa0 || b[2]&0xc0 != 0x80 {
 		return 0
 	}
