@@ -15,6 +15,7 @@ import (
 	"baton/demo/fault"
 	"baton/demo/supervisor"
 	"baton/node/sleep"
+	"baton/store/durable"
 )
 
 // ErrNoDiskFaults is returned for a disk fault if Config.Direct disables disk fault injection.
@@ -51,11 +52,7 @@ func (c *Cluster) setDiskFaults(m *member, change func(*diskfault.Faults)) error
 	if err != nil {
 		return err
 	}
-	file := c.diskFaultFile(m.name)
-	if err := os.WriteFile(file+".new", b, 0o600); err != nil {
-		return err
-	}
-	return os.Rename(file+".new", file)
+	return durable.WriteFile(c.diskFaultFile(m.name), b)
 }
 
 // clearDiskFaults removes all disk faults of a node.
