@@ -39,7 +39,7 @@ func outcomeOf(err error) broker.Outcome {
 	case errors.Is(err, repl.ErrOverloaded), errors.Is(err, repl.ErrTransferring):
 		return broker.Outcome{End: broker.Refused, Why: broker.ErrBusy}
 	case errors.Is(err, record.ErrRefused):
-		return broker.Outcome{End: broker.Refused, Why: err, Never: true}
+		return broker.Outcome{End: broker.Refused, Why: err, Permanent: true}
 	}
 	return broker.Outcome{End: broker.Deposed, Why: err}
 }

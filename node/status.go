@@ -204,7 +204,7 @@ func (n *Node) Queues() []adminapi.Queue {
 	if _, b, _, err := (operator{n}).requireLeader(); err == nil {
 		list = b.Admin().Snapshot()
 	} else {
-		list = broker.Sorted(broker.Rows(brokerIndex{n.store}))
+		list = broker.SortQueues(broker.QueueRows(brokerIndex{n.store}))
 	}
 	n.queueRates.FillQueues(list, time.Now())
 	return list

@@ -12,7 +12,7 @@ import (
 
 // QueueRows returns the index's counters for each queue, keyed by name. The priority levels of a
 // queue are summed. Internal queues are omitted, except those of durable subscriptions.
-func Rows(index Index) map[string]adminapi.Queue {
+func QueueRows(index Index) map[string]adminapi.Queue {
 	rows := map[string]adminapi.Queue{}
 	for _, i := range index.Queues() {
 		name, _ := destination.SplitLevel(i.Name)
@@ -38,14 +38,14 @@ func Rows(index Index) map[string]adminapi.Queue {
 }
 
 // SortQueues returns the rows sorted by queue name.
-func Sorted(rows map[string]adminapi.Queue) []adminapi.Queue {
+func SortQueues(rows map[string]adminapi.Queue) []adminapi.Queue {
 	return slices.SortedFunc(maps.Values(rows), func(x, y adminapi.Queue) int { return strings.Compare(x.Name, y.Name) })
 }
 
 // Snapshot returns the state of all queues, sorted by name. For an idle queue it may read one index
 // entry per priority to find the oldest message.
 func (a *Admin) Snapshot() []adminapi.Queue {
-	rows := Rows(a.store.index)
+	rows := QueueRows(a.store.index)
 	now := a.b.cfg.Now().UnixMilli()
 	for _, d := range a.queues.sortedQueues() {
 		row := rows[d.name]
@@ -57,7 +57,7 @@ func (a *Admin) Snapshot() []adminapi.Queue {
 		row.Alarms = d.policy.Alarm.Evaluate(row.Depth, time.Duration(row.OldestMS)*time.Millisecond, row.Consumers)
 		rows[d.name] = row
 	}
-	return Sorted(rows)
+	return SortQueues(rows)
 }
 
 // fillSummary adds the queue's in-memory state to row. It returns the timestamp of the oldest

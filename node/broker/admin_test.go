@@ -160,12 +160,12 @@ func TestPurgeOnAFullDisk(t *testing.T) {
 		put(t, b, "q", 4, strconv.Itoa(i))
 		want = append(want, strconv.Itoa(i))
 	}
-	log.Break(broker.ErrDiskFull)
+	log.FailProposals(broker.ErrDiskFull)
 	p, err := b.Admin().Purge(context.Background(), "q", nil)
 	require.ErrorIs(t, err, broker.ErrDiskFull)
 	require.Zero(t, p.Done)
 	require.False(t, p.Finished)
-	log.Break(nil)
+	log.FailProposals(nil)
 	c := attach(t, b)
 	c.subscribe(t, "q", broker.Auto, 100)
 	var got []string
@@ -324,7 +324,7 @@ func TestRemoveDurable(t *testing.T) {
 	eventually(t, "its queue goes", func() bool { _, ok := log.Queue(queue); return !ok })
 
 	c := attach(t, b)
-	c.sess.Identify("c")
+	c.sess.SetClientID("c")
 	sub, err := c.sess.Subscribe(broker.SubscribeOptions{From: []destination.Destination{{Kind: destination.Topic, Name: "t.>", Pattern: true}}, Durable: "used", Prefetch: 1})
 	require.NoError(t, err)
 	c.sess.Start(sub)
@@ -360,7 +360,7 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		c.sendLater(t, "q", "2", schedule.Plan{Delay: 200_000})
 		both, err := destination.Append(nil, "/queue/q,/topic/t")
 		require.NoError(t, err)
-		require.NoError(t, c.sess.SendLater(both, record.Message{Body: []byte{0xff}}, schedule.Plan{Cron: "0 0 1 1 *"}, "", ""))
+		require.NoError(t, c.sess.Schedule(both, record.Message{Body: []byte{0xff}}, schedule.Plan{Cron: "0 0 1 1 *"}, "", ""))
 		require.NoError(t, c.sess.Flush())
 
 		list := func(l adminapi.ListSchedules) (all []adminapi.Schedule) {

@@ -13,7 +13,7 @@ import (
 // client names in a send, subscription, browse, reply-to header or scheduled message. It checks
 // each part of a composite destination. The broker's own actions, such as dead-lettering, need no
 // permission.
-type Rights interface {
+type Permissions interface {
 	// MaySend and MayReceive return an error for the client if access is denied. Receiving from a
 	// pattern requires permission for every name that it can match. Temporary destinations need no
 	// permission; see Session.Temporary.
@@ -23,7 +23,7 @@ type Rights interface {
 
 // Authorize sets the client's login, address and permissions. Call it before any other method. If
 // authentication is disabled, login is empty and r is nil, which allows everything.
-func (s *Session) Authorize(login, address string, r Rights) {
+func (s *Session) Authorize(login, address string, r Permissions) {
 	s.login, s.address, s.permissions = login, address, r
 }
 
@@ -92,7 +92,7 @@ func (s *Session) mayUnschedule(x *Scheduled) bool {
 		return false
 	}
 	to, _ := destination.Append(nil, x.Plan.To)
-	return s.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.Topical() })) == nil
+	return s.MaySend(slices.DeleteFunc(to, func(d destination.Destination) bool { return !d.IsTopic() })) == nil
 }
 
 // ownerOf returns the login that owns the durable subscription d, or the session's login if d is

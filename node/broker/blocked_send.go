@@ -111,7 +111,7 @@ func (s *Session) hasAckingConsumers() (some, topic bool) {
 	for _, sub := range s.mu.subs {
 		if o := sub.options; sub.mode != Auto {
 			some = true
-			topic = topic || o.Durable == "" && slices.ContainsFunc(o.From, destination.Destination.Topical)
+			topic = topic || o.Durable == "" && slices.ContainsFunc(o.From, destination.Destination.IsTopic)
 		}
 	}
 	return some, topic

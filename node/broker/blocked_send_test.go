@@ -100,10 +100,10 @@ func TestNamesOfRefusedMessagesAreForgotten(t *testing.T) {
 					require.NoError(t, p.sess.Begin("t", ""))
 					require.NoError(t, p.sess.Send(queueNamed(fmt.Sprint("rolled-back-", i)), record.Message{Priority: 4}, "t", ""))
 					require.NoError(t, p.sess.Rollback("t", ""))
-					log.Break(broker.ErrDiskFull)
+					log.FailProposals(broker.ErrDiskFull)
 					p.send(t, fmt.Sprint("refused-", i), "x")
 					synctest.Wait()
-					log.Break(nil)
+					log.FailProposals(nil)
 				}
 				p.send(t, "q", "x")
 				synctest.Wait()

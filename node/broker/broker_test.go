@@ -266,7 +266,7 @@ func TestFailureOfIndexOrLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			attach(t, log.Broker(t)).publish(t, "q", 1, 5)
-			log.BreakReads(errs[0], errs[1])
+			log.FailReads(errs[0], errs[1])
 			failed := make(chan error, 10)
 			b := log.Broker(t, func(c *broker.Config) { c.OnFailure = func(err error) { failed <- err } })
 			c := attach(t, b)
@@ -275,7 +275,7 @@ func TestFailureOfIndexOrLog(t *testing.T) {
 			for ; !strings.Contains(err.Error(), `queue "q"`); err = <-failed { // what looks for deadlines reads the index, too
 			}
 			require.ErrorIs(t, err, broken)
-			log.BreakReads(nil, nil)
+			log.FailReads(nil, nil)
 			attach(t, b).publish(t, "q", 6, 6) // never skips what it could not read
 			require.Zero(t, c.count())
 			require.Equal(t, 6, log.Depth("q"))

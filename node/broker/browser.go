@@ -39,7 +39,7 @@ func (s *Session) newBrowser(sub *Subscription, o *SubscribeOptions) (*browser, 
 	if o.Backlog {
 		return &browser{sub: sub, room: make(chan struct{}, 1), end: make(chan struct{})}, nil
 	}
-	if len(o.From) != 1 || o.From[0].Topical() || o.From[0].Pattern || o.Durable != "" {
+	if len(o.From) != 1 || o.From[0].IsTopic() || o.From[0].Pattern || o.Durable != "" {
 		return nil, fmt.Errorf("%w: only one queue by its name can be browsed", ErrDestination)
 	}
 	w := &browser{sub: sub, queue: o.From[0].Name, room: make(chan struct{}, 1), end: make(chan struct{})}

@@ -33,7 +33,7 @@ type deadMessage struct {
 func (x *deadMessage) end(o Outcome) {
 	x.d.updateQueue(func(q *queue.Queue) {
 		switch {
-		case o.End == Refused && !o.Never:
+		case o.End == Refused && !o.Permanent:
 			q.ReturnDead([]queue.Dead{x.Dead})
 		case o.Stored():
 			x.d.counters.count(x)

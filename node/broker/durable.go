@@ -165,7 +165,7 @@ func (ds *durables) release(id durableID) {
 }
 
 // SetClientID sets the client ID under which the session's durable subscriptions are stored.
-func (s *Session) Identify(client string) { s.clientID = client }
+func (s *Session) SetClientID(client string) { s.clientID = client }
 
 // subscribe creates or resumes a durable subscription and waits for the commit. Errors:
 // ErrDestination, ErrClosed, and errors from the Proposer.
@@ -235,7 +235,7 @@ func (ds *durables) ensureSubscription(s *Session, want record.Subscribe) (queue
 
 // DeleteDurable deletes a durable subscription of this client, with its messages. Its consumer must
 // be closed first. Errors: ErrDestination, ErrClosed, and errors from the Proposer.
-func (s *Session) Forget(name string) error { return s.b.durables.unsubscribe(s, name) }
+func (s *Session) DeleteDurable(name string) error { return s.b.durables.unsubscribe(s, name) }
 
 func (ds *durables) unsubscribe(s *Session, name string) error {
 	if err := s.checkDurable(name); err != nil {

@@ -62,7 +62,7 @@ func (ds *durables) deleteQueue(queue string) bool {
 			if o.End == Deposed {
 				return false
 			}
-			if o.Never || o.Stored() && len(found) == 0 {
+			if o.Permanent || o.Stored() && len(found) == 0 {
 				break
 			}
 		}

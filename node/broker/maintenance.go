@@ -78,7 +78,7 @@ func (mt *maintenance) proposeCounts(counts []redeliveryCounts) bool {
 		}
 	}
 	o := mt.b.proposeMaintenance(p)
-	if o.End == Refused && !o.Never {
+	if o.End == Refused && !o.Permanent {
 		for _, x := range counts {
 			x.d.updateQueue(func(q *queue.Queue) { q.ReturnCounts(x.list) })
 		}
@@ -109,7 +109,7 @@ func (mt *maintenance) proposeAcks(list []*ackSet) bool {
 	p.addAckRecords(sets) // not in p.acks: a refusal must not requeue the messages
 	o := mt.b.proposeAndWait(context.Background(), p)
 	switch {
-	case o.End == Committed || o.Never:
+	case o.End == Committed || o.Permanent:
 		return true
 	case o.End == Deposed || !sleep.For(mt.b.ctx, retryInterval):
 		return false

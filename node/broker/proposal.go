@@ -30,7 +30,7 @@ type Outcome struct {
 	End End
 	Why error // reason for the failure; nil if committed
 	// Permanent is true if a refused batch is invalid, so that a retry cannot succeed.
-	Never bool
+	Permanent bool
 
 	unproposed bool // the broker ended the proposal without passing it to the Proposer
 	requeue    bool // return a transaction's messages to their queues, not to their consumers
@@ -261,7 +261,7 @@ func (b *Broker) proposeMaintenance(p *proposal) Outcome {
 	o := b.proposeAndWait(context.Background(), p)
 	switch {
 	case o.End != Refused:
-	case o.Never: // unexpected, because each message was validated
+	case o.Permanent: // unexpected, because each message was validated
 		b.cfg.Logger.Error("the log refused work of the broker's own; it is left undone until another node leads", "error", o.Why)
 	case !sleep.For(b.ctx, retryInterval):
 		return Outcome{End: Deposed, Why: ErrClosed}

@@ -13,7 +13,7 @@ func (c *Subscription) SetPrefetch(n int) {
 
 // Pull requests one message regardless of the prefetch limit. It returns a request number for
 // CancelPull. A second call before the delivery replaces the first request.
-func (c *Subscription) Ask() (number uint64) {
+func (c *Subscription) Pull() (number uint64) {
 	c.pulls.Lock()
 	defer c.pulls.Unlock()
 	c.pulls.last++
@@ -23,7 +23,7 @@ func (c *Subscription) Ask() (number uint64) {
 
 // CancelPull cancels the pull request with this number, unless a newer one has replaced it. If no
 // message was delivered for it, the client receives a Delivery with End set.
-func (c *Subscription) Unask(number uint64) {
+func (c *Subscription) CancelPull(number uint64) {
 	c.pulls.Lock()
 	defer c.pulls.Unlock()
 	if c.pulls.last == number && c.from.cancelPull() {
@@ -37,11 +37,11 @@ const idleWaitMax = time.Second
 
 // CancelPullIfEmpty calls CancelPull once the subscription's queues have nothing to deliver, taking
 // all earlier commits into account. It does not block.
-func (c *Subscription) UnaskIfNone(number uint64) {
+func (c *Subscription) CancelPullIfEmpty(number uint64) {
 	c.b.startGoroutine(func() {
 		c.b.cfg.CatchUp()
 		c.awaitIdle()
-		c.Unask(number)
+		c.CancelPull(number)
 	})
 }
 

@@ -65,7 +65,7 @@ func TestLimitIsExactBehindTheIndex(t *testing.T) {
 						log := brokertest.NewLog()
 						b := log.Broker(t, limited(policy.Limits{Messages: limit, Wait: wait}))
 						var producers []*consumer
-						log.Lag(outcome)
+						log.DelayApply(outcome)
 						for i := range 3 * limit {
 							p := attach(t, b)
 							send(t, p, i)
@@ -129,15 +129,15 @@ func TestLimitForgetsWhatIsNotInTheQueue(t *testing.T) {
 		full := limited(policy.Limits{Messages: 3})
 		b := log.Broker(t, full)
 		p := attach(t, b)
-		log.Break(broker.ErrDiskFull)
+		log.FailProposals(broker.ErrDiskFull)
 		p.send(t, "q", "no space")
-		log.Break(nil)
+		log.FailProposals(nil)
 		for _, id := range []string{"a", "a", "a"} {
 			require.NoError(t, p.sess.Send(queueNamed("q"), record.Message{Priority: 4, DedupID: id}, "", id))
 			require.NoError(t, p.sess.Flush())
 		}
 		require.Equal(t, 1, log.Depth("q"))
-		log.Lag(broker.ErrNoQuorum)
+		log.DelayApply(broker.ErrNoQuorum)
 		p.send(t, "q", "in doubt")
 		log.CatchUp()
 		require.Equal(t, 2, log.Depth("q"))
@@ -171,10 +171,10 @@ func TestLimitCountsWhatTheBrokerSends(t *testing.T) {
 		b := log.Broker(t, limited(policy.Limits{Messages: 2}))
 		p := attach(t, b)
 		for range 2 {
-			require.NoError(t, p.sess.SendLater(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(t, p.sess.Schedule(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(t, p.sess.Flush())
 		}
-		log.Lag(nil)
+		log.DelayApply(nil)
 		<-time.After(2 * time.Second)
 		synctest.Wait()
 		p.send(t, "q", "too many")

@@ -184,7 +184,7 @@ func TestDeadMessagesOutwaitAFullDisk(t *testing.T) {
 		c := attach(t, b)
 		sub := c.subscribe(t, "q", broker.Individual, 2)
 		c.publish(t, "q", 1, 2)
-		log.Break(broker.ErrDiskFull)
+		log.FailProposals(broker.ErrDiskFull)
 		got := c.next(t, 2)
 		nack := func(d broker.Delivery) { require.NoError(t, c.sess.Nack(sub, broker.Ref{Tag: d.Tag}, "", "")) }
 		nack(got[0])
@@ -194,7 +194,7 @@ func TestDeadMessagesOutwaitAFullDisk(t *testing.T) {
 		require.Equal(t, "2", string(again.Message.Body))
 		<-time.After(time.Minute)
 		require.Equal(t, 2, log.Depth("q"))
-		log.Break(nil)
+		log.FailProposals(nil)
 		<-time.After(3 * time.Second)
 		require.Equal(t, 1, log.Depth("DLQ"))
 		require.Equal(t, 1, log.Depth("q"))

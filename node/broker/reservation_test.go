@@ -92,10 +92,10 @@ func (r *reservationTest) begin() {
 // loseAck takes the acknowledged message from the transaction, by a cumulative
 // acknowledgement that the log refuses.
 func (r *reservationTest) loseAck() {
-	r.log.Break(broker.ErrBusy)
+	r.log.FailProposals(broker.ErrBusy)
 	require.NoError(r, r.producer.sess.Ack(r.input, broker.Ref{Tag: 2}, "", ""))
 	require.NoError(r, r.producer.sess.Drain())
-	r.log.Break(nil)
+	r.log.FailProposals(nil)
 }
 
 func (r *reservationTest) commit() error { return r.producer.sess.Commit("tx", "commit") }
@@ -129,7 +129,7 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			require.ErrorIs(r, r.producer.sess.Send(destinations(r, r.to), m, "", ""), broker.ErrMessageSize)
 		},
 		"log refuses": func(r *reservationTest) {
-			r.log.Break(broker.ErrBusy)
+			r.log.FailProposals(broker.ErrBusy)
 			r.producer.post(r, r.to, "send", "")
 			r.requireRefused("send", broker.ErrBusy)
 		},
@@ -168,11 +168,11 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 			require.ErrorIs(r, r.send(r.to, "", 1), broker.ErrClosed)
 		},
 		"log refuses a scheduled delivery": func(r *reservationTest) {
-			require.NoError(r, r.producer.sess.SendLater(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
+			require.NoError(r, r.producer.sess.Schedule(destinations(r, "/topic/t,/queue/q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "", ""))
 			require.NoError(r, r.producer.sess.Drain())
-			r.log.Break(broker.ErrBusy)
+			r.log.FailProposals(broker.ErrBusy)
 			<-time.After(10500 * time.Millisecond)
-			r.log.Break(nil)
+			r.log.FailProposals(nil)
 			<-time.After(time.Minute)
 			require.Equal(r, 1, r.log.Depth("q"))
 		},
@@ -205,7 +205,7 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 			require.ErrorIs(r, r.commit(), broker.ErrClosed)
 		},
 		"commit refused": func(r *reservationTest) {
-			r.log.Break(broker.ErrBusy)
+			r.log.FailProposals(broker.ErrBusy)
 			require.NoError(r, r.commit())
 			r.requireRefused("commit", broker.ErrBusy)
 		},
@@ -252,15 +252,15 @@ func TestFailedTransactionReleasesReservations(t *testing.T) {
 			require.NoError(r, other.sess.Decide("tx", true, ""))
 		},
 		"prepare refused": func(r *reservationTest) {
-			r.log.Break(broker.ErrBusy)
+			r.log.FailProposals(broker.ErrBusy)
 			require.NoError(r, r.prepare())
 			r.requireRefused("prepare", broker.ErrBusy)
 		},
 		"prepared, commit refused, rollback": func(r *reservationTest) {
 			require.NoError(r, r.prepare())
-			r.log.Break(broker.ErrBusy)
+			r.log.FailProposals(broker.ErrBusy)
 			r.decide(true)
-			r.log.Break(nil)
+			r.log.FailProposals(nil)
 			require.Len(r, broker.Reservations(r.b, r.inMemory...), 3, "a prepared transaction keeps its room")
 			r.decide(false)
 		},

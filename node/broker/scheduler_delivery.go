@@ -31,15 +31,15 @@ const (
 
 // Schedule is like Send, but stores the message for delivery according to the plan p. It sets p.To.
 // It returns the errors of Send, or schedule.ErrPlan.
-func (s *Session) SendLater(to []destination.Destination, m record.Message, p schedule.Plan, tx, receipt string) error {
+func (s *Session) Schedule(to []destination.Destination, m record.Message, p schedule.Plan, tx, receipt string) error {
 	if err := s.MaySend(to); err != nil {
-		return s.Refuse(tx, err)
+		return s.FailTransaction(tx, err)
 	}
 	if err := s.b.scheduler.prepareScheduled(to, &m, p); err != nil {
-		return s.Refuse(tx, err)
+		return s.FailTransaction(tx, err)
 	}
 	if err := s.validateAndAssignID(&m); err != nil {
-		return s.Refuse(tx, err)
+		return s.FailTransaction(tx, err)
 	}
 	defer s.router.reset()
 	s.router.targets = append(s.router.targets, target{queue: destination.Schedule, deadline: m.Deadline})
@@ -159,7 +159,7 @@ func (sc *scheduler) deliverDue(list []Due, now time.Time) (n int, stored, leadi
 	}
 	o := sc.b.proposeMaintenance(p)
 	if !o.Stored() {
-		return n, o.Never, o.End != Deposed
+		return n, o.Permanent, o.End != Deposed
 	}
 	if o.End == Committed {
 		sc.b.publishInMemory(p.published)

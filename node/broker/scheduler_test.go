@@ -124,7 +124,7 @@ func TestExpiryPolicy(t *testing.T) {
 
 func (c *consumer) sendLater(t testing.TB, queue, body string, p schedule.Plan) {
 	t.Helper()
-	require.NoError(t, c.sess.SendLater(queueNamed(queue), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(body)}, p, "", ""))
+	require.NoError(t, c.sess.Schedule(queueNamed(queue), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(body)}, p, "", ""))
 	require.NoError(t, c.sess.Flush())
 }
 
@@ -216,10 +216,10 @@ func TestScheduleFiresOnceInDoubt(t *testing.T) {
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
 		c.sendLater(t, "q", "refused", schedule.Plan{Delay: 1000})
-		log.Break(broker.ErrDiskFull)
+		log.FailProposals(broker.ErrDiskFull)
 		<-time.After(10 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
-		log.Break(nil)
+		log.FailProposals(nil)
 		<-time.After(2 * time.Second)
 		require.Equal(t, 2, log.Depth("q"))
 		<-time.After(time.Hour)
@@ -236,7 +236,7 @@ func TestScheduleWithExpiry(t *testing.T) {
 		c := attach(t, b)
 		now := time.Now().UnixMilli()
 		m := record.Message{Priority: 9, Timestamp: now, Deadline: now + 5000, Body: []byte("x")}
-		require.NoError(t, c.sess.SendLater(queueNamed("q"), m, schedule.Plan{Delay: 60000}, "", ""))
+		require.NoError(t, c.sess.Schedule(queueNamed("q"), m, schedule.Plan{Delay: 60000}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		<-time.After(64 * time.Second)
 		require.Equal(t, 1, log.Depth("\x019q"))
@@ -254,7 +254,7 @@ func TestScheduleInATransaction(t *testing.T) {
 		c := attach(t, b)
 		for i, end := range []func(name, receipt string) error{c.sess.Commit, c.sess.Rollback} {
 			require.NoError(t, c.sess.Begin("t", ""))
-			require.NoError(t, c.sess.SendLater(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "t", ""))
+			require.NoError(t, c.sess.Schedule(queueNamed("q"), record.Message{Priority: 4}, schedule.Plan{Delay: 1000}, "t", ""))
 			require.NoError(t, end("t", ""))
 			require.NoError(t, c.sess.Flush())
 			<-time.After(2 * time.Second)
@@ -277,7 +277,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		require.NoError(t, err)
 		c.sess.Start(sub)
 		sub.Resume()
-		require.NoError(t, c.sess.SendLater(to, record.Message{Priority: 6, Body: []byte("x")}, schedule.Plan{Period: 1000, Repeat: 1}, "", ""))
+		require.NoError(t, c.sess.Schedule(to, record.Message{Priority: 6, Body: []byte("x")}, schedule.Plan{Period: 1000, Repeat: 1}, "", ""))
 		require.NoError(t, c.sess.Flush())
 		synctest.Wait()
 		require.Zero(t, c.count())
@@ -290,7 +290,7 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 		for _, bad := range []string{"/temp-queue/x", "/queue/a.*", "/queue/a,/topic/>"} {
 			to, err := destination.Append(nil, bad)
 			require.NoError(t, err)
-			require.ErrorIs(t, c.sess.SendLater(to, record.Message{}, schedule.Plan{Delay: 1}, "", ""), broker.ErrDestination, bad)
+			require.ErrorIs(t, c.sess.Schedule(to, record.Message{}, schedule.Plan{Delay: 1}, "", ""), broker.ErrDestination, bad)
 		}
 		b.Close()
 	})
@@ -305,7 +305,7 @@ func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
 			b := log.Broker(t)
 			c := attach(t, b)
 			c.sendLater(t, "q", "often", schedule.Plan{Delay: 1000, Period: 1000, Repeat: 2})
-			log.Lag(told)
+			log.DelayApply(told)
 			<-time.After(time.Second)
 			synctest.Wait()
 			for i := range 3 { // each is due before the one that was sent

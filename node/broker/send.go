@@ -14,27 +14,27 @@ import (
 // [Permissions].
 func (s *Session) Send(to []destination.Destination, m record.Message, tx, receipt string) error {
 	if err := s.MaySend(to); err != nil {
-		return s.Refuse(tx, err)
+		return s.FailTransaction(tx, err)
 	}
 	for _, d := range to {
 		if d.Pattern {
 			continue // the router rejects wildcards
 		}
 		if err := s.b.durables.joinVirtual(s, d); err != nil {
-			return s.Refuse(tx, err)
+			return s.FailTransaction(tx, err)
 		}
 	}
 	s.message = m // a session field avoids one allocation per frame
 	defer func() { s.message = record.Message{} }()
 	defer s.router.reset()
 	if err := s.validateAndAssignID(&s.message); err != nil {
-		return s.Refuse(tx, err)
+		return s.FailTransaction(tx, err)
 	}
 	if err := s.router.resolveTargets(to, &s.message); err != nil {
-		return s.Refuse(tx, err)
+		return s.FailTransaction(tx, err)
 	}
 	if s.mandatory && !s.router.hasReceiver() {
-		return s.Refuse(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, compositeText(to)))
+		return s.FailTransaction(tx, fmt.Errorf("%w: no queue or subscriber would receive the message; subscribe to %s first, or send to a queue", ErrDestination, compositeText(to)))
 	}
 	return s.addRouted(s.message, tx, receipt)
 }

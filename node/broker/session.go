@@ -52,9 +52,9 @@ type Session struct {
 	aliases   map[destination.Destination]*temporary // temporary destinations that this session owns
 	// clientID is empty if the client did not set one.
 	clientID    string
-	login       string // "" if authentication is disabled
-	address     string // client address for the audit log
-	permissions Rights // nil allows every operation
+	login       string      // "" if authentication is disabled
+	address     string      // client address for the audit log
+	permissions Permissions // nil allows every operation
 
 	mandatory bool // see RequireReceiver
 

@@ -236,7 +236,7 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 		c.hear(t, "/topic/t", 1)
 		for i, body := range sequence(30) {
 			m := record.Message{Priority: 4, Body: []byte(body)}
-			require.NoError(t, p.sess.SendLater(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
+			require.NoError(t, p.sess.Schedule(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
 		}
 		p.sendLater(t, "q", "unrelated", schedule.Plan{Delay: 5000})
 		<-time.After(time.Minute)

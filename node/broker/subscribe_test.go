@@ -92,12 +92,12 @@ func TestConsumersAreBounded(t *testing.T) {
 	c.listen(t, broker.SubscribeOptions{From: pattern("*.1"), Prefetch: 1})
 
 	topic := []destination.Destination{{Kind: destination.Topic, Name: "t"}}
-	c.sess.Identify("me")
+	c.sess.SetClientID("me")
 	sub := c.listen(t, broker.SubscribeOptions{From: topic, Durable: "a", Prefetch: 1})
 	c.sess.Unsubscribe(sub)
 	_, err = c.sess.Subscribe(broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 	require.ErrorContains(t, err, "1 durable subscriptions, which is the limit")
-	require.NoError(t, c.sess.Forget("a"))
+	require.NoError(t, c.sess.DeleteDurable("a"))
 	c.listen(t, broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 }
 

@@ -60,7 +60,7 @@ func (b *Broker) findTemporary(from *Session, d destination.Destination) (*tempo
 	b.topics.RLock()
 	defer b.topics.RUnlock()
 	t := b.topics.temporary[d.Name]
-	if t == nil || t.topic != d.Topical() {
+	if t == nil || t.topic != d.IsTopic() {
 		return nil, fmt.Errorf("%w: there is no such temporary destination; its connection may have ended", ErrDestination)
 	}
 	return t, nil

@@ -15,7 +15,7 @@ const announceGrace = 10 * time.Second
 
 // CreateTemporary creates a temporary destination with a client-chosen name. d must be of a remote
 // kind. Repeating the call in the same session has no effect. Error: ErrDestination.
-func (s *Session) Announce(d destination.Destination) error {
+func (s *Session) CreateTemporary(d destination.Destination) error {
 	if s.aliases[d] != nil {
 		return nil
 	}
@@ -25,7 +25,7 @@ func (s *Session) Announce(d destination.Destination) error {
 
 // DeleteTemporary deletes a temporary destination of the session and stops delivery to its
 // consumers. It returns false if the session has no such destination.
-func (s *Session) Dismiss(d destination.Destination) bool {
+func (s *Session) DeleteTemporary(d destination.Destination) bool {
 	t := s.aliases[d]
 	if t == nil {
 		return false

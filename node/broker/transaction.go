@@ -176,7 +176,7 @@ func (s *Session) Rollback(name, receipt string) error {
 // FailTransaction rolls back the transaction tx because one of its frames was rejected, and returns
 // why. A later commit fails, because the transaction would be incomplete. tx may be empty or
 // unknown.
-func (s *Session) Refuse(tx string, why error) error {
+func (s *Session) FailTransaction(tx string, why error) error {
 	if tx == "" {
 		return why
 	}
@@ -250,7 +250,7 @@ func (r *rolledBackError) Unwrap() error { return r.error }
 // AlreadyReported reports whether an error from Send, Ack or Nack repeats the error of an earlier
 // frame in the same transaction. Servers suppress such errors, because a pipelining client would
 // get one per frame and may not be reading.
-func ToldBefore(err error) bool {
+func AlreadyReported(err error) bool {
 	var r *rolledBackError
 	return errors.As(err, &r) && r.reported
 }

@@ -123,7 +123,7 @@ func (r *transfers) lead(seed, epoch uint64) {
 	}
 	close(stop)
 	deposed := errors.New("not the leader any more")
-	r.log.Break(deposed)
+	r.log.FailProposals(deposed)
 	ended := make(chan struct{})
 	go func() {
 		all.Wait()
@@ -139,7 +139,7 @@ func (r *transfers) lead(seed, epoch uint64) {
 		}
 	}
 	r.log.Fail(r.log.Waiting(), deposed)
-	r.log.Break(nil)
+	r.log.FailProposals(nil)
 }
 
 func (r *transfers) runCommitter(rng *rand.Rand, stop chan struct{}) {

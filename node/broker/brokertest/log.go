@@ -114,7 +114,7 @@ func (l *Log) Hold() {
 }
 
 // OmitMessages makes the applier pass a nil record to Broker.Enqueued.
-func (l *Log) Bare() {
+func (l *Log) OmitMessages() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.omitMessages = true
@@ -131,14 +131,14 @@ func (l *Log) Release() {
 }
 
 // FailProposals makes all later proposals fail with err. A nil err restores normal operation.
-func (l *Log) Break(err error) {
+func (l *Log) FailProposals(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.fault = err
 }
 
 // FailReads makes message reads and index scans return the given errors.
-func (l *Log) BreakReads(message, scan error) {
+func (l *Log) FailReads(message, scan error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.readErr, l.scanErr = message, scan
@@ -236,7 +236,7 @@ func OutcomeOf(err error) broker.Outcome {
 	case errors.Is(err, broker.ErrNoQuorum):
 		o.End = broker.InDoubt
 	case errors.Is(err, record.ErrRefused):
-		o.End, o.Never = broker.Refused, true
+		o.End, o.Permanent = broker.Refused, true
 	case errors.Is(err, broker.ErrDiskFull), errors.Is(err, broker.ErrBusy):
 		o.End = broker.Refused
 	}
@@ -245,7 +245,7 @@ func OutcomeOf(err error) broker.Outcome {
 
 // DelayApply makes later proposals be stored but not applied until CatchUp. They end with err,
 // which must be nil or broker.ErrNoQuorum.
-func (l *Log) Lag(err error) {
+func (l *Log) DelayApply(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.delayApply, l.delayedErr = true, err

@@ -178,6 +178,6 @@ func Matches(pattern, name string) bool {
 }
 
 // IsTopic reports whether d is a regular or temporary topic.
-func (d Destination) Topical() bool {
+func (d Destination) IsTopic() bool {
 	return d.Kind == Topic || d.Kind == TempTopic || d.Kind == RemoteTempTopic
 }

@@ -59,7 +59,7 @@ func (p *Plan) Check() error {
 }
 
 // IsScheduled reports whether the plan has a delay, a period or a cron expression.
-func (p *Plan) Later() bool { return p.Delay > 0 || p.Period > 0 || p.Cron != "" }
+func (p *Plan) IsScheduled() bool { return p.Delay > 0 || p.Period > 0 || p.Cron != "" }
 
 // Repeats reports whether the message is sent more than once.
 func (p *Plan) Repeats() bool { return p.Repeat != 0 || p.Cron != "" }

@@ -182,7 +182,7 @@ func TestPlanMistakes(t *testing.T) {
 	} {
 		require.ErrorIs(t, p.Check(), schedule.ErrPlan, "%+v", p)
 	}
-	require.False(t, (&schedule.Plan{}).Later())
+	require.False(t, (&schedule.Plan{}).IsScheduled())
 	_, err := (&schedule.Plan{Cron: "0 0 30 2 *"}).First(time.Now())
 	require.ErrorIs(t, err, schedule.ErrPlan)
 }

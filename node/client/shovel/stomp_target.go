@@ -76,7 +76,7 @@ func (t *STOMPTarget) topicWarning(ctx context.Context) string {
 // hasTopic reports whether a STOMP destination is a topic or a composite that includes one.
 func hasTopic(text string) bool {
 	parts, _ := destination.Append(nil, text) // the broker reports an invalid destination
-	return slices.ContainsFunc(parts, destination.Destination.Topical)
+	return slices.ContainsFunc(parts, destination.Destination.IsTopic)
 }
 
 // Substitutes for headers that a broker without the shovel extension ignores in SEND.

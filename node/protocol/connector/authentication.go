@@ -41,7 +41,7 @@ func (c *Conn) Login(req LoginRequest) error {
 	}
 	c.info.Store(p)
 	c.refreshUser() // the users file may have been reloaded during the login
-	c.Session.Identify(req.ID)
+	c.Session.SetClientID(req.ID)
 	c.nc.SetReadDeadline(time.Time{})
 	return nil
 }

@@ -72,9 +72,9 @@ func (c *conn) handleAck(x *openwire.MessageAck) error {
 			err = c.settleUnmatched(co, x)
 		}
 	default:
-		return c.Session.Refuse(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
+		return c.Session.FailTransaction(tx, fmt.Errorf("acknowledgements of type %d are unknown", x.AckType))
 	}
-	if broker.ToldBefore(err) && !x.ResponseRequired {
+	if broker.AlreadyReported(err) && !x.ResponseRequired {
 		return nil
 	}
 	// The application still waits for a message.
@@ -195,7 +195,7 @@ func ackMatches(x *openwire.MessageAck, queue string, stored *record.Message) bo
 // rollback. Other consumers may receive the messages, so the results must not be committed.
 func (c *conn) refuseTransaction(x *openwire.MessageAck) error {
 	if !c.isPrepared(x.TransactionID) {
-		_ = c.Session.Refuse(transactionName(x.TransactionID), errors.New("it acknowledges messages that were requeued, typically by a failover"))
+		_ = c.Session.FailTransaction(transactionName(x.TransactionID), errors.New("it acknowledges messages that were requeued, typically by a failover"))
 	}
 	return c.sendResponse(&x.BaseCommand)
 }

@@ -76,7 +76,7 @@ func (c *conn) handleConsumerInfo(x *openwire.ConsumerInfo) error {
 	if x.MaximumPendingMessageLimit > 0 {
 		o.Pending = int(x.MaximumPendingMessageLimit)
 	}
-	if o.NoLocal && slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.Topical() }) {
+	if o.NoLocal && slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() }) {
 		o.NoLocal = false
 	}
 	if x.Selector != "" {
@@ -188,10 +188,10 @@ func (c *conn) handlePull(x *openwire.MessagePull) error {
 		}
 	}
 	co.lastPull = &openwire.MessagePull{ConsumerID: co.id, Timeout: x.Timeout}
-	number := co.sub.Ask()
+	number := co.sub.Pull()
 	switch {
 	case x.Timeout < 0:
-		co.sub.UnaskIfNone(number)
+		co.sub.CancelPullIfEmpty(number)
 	default:
 		co.setPullTimeout(x.Timeout, number)
 	}
@@ -206,13 +206,13 @@ func (co *consumer) setPullTimeout(ms int64, number uint64) {
 		co.pullTimer = nil
 	}
 	if ms > 0 {
-		co.pullTimer = time.AfterFunc(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond, func() { co.sub.Unask(number) })
+		co.pullTimer = time.AfterFunc(time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond, func() { co.sub.CancelPull(number) })
 	}
 }
 
 // handleRemoveSubscription deletes a durable subscription.
 func (c *conn) handleRemoveSubscription(x *openwire.RemoveSubscriptionInfo) error {
-	if err := c.Session.Forget(x.SubscriptionName); err != nil {
+	if err := c.Session.DeleteDurable(x.SubscriptionName); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)

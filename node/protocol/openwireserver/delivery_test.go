@@ -176,7 +176,7 @@ func TestWindowOfAProducer(t *testing.T) {
 	c.tell(m)
 	require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
 
-	log.Break(broker.ErrDiskFull)
+	log.FailProposals(broker.ErrDiskFull)
 	for _, to := range []string{"q", "a.*"} { // what is refused makes room as well
 		c.tell(c.message(queue(to), "text"))
 		require.ElementsMatch(t, []openwire.Type{(&openwire.ProducerAck{}).Type(), (&openwire.ConnectionError{}).Type()}, []openwire.Type{c.next().Type(), c.next().Type()})

@@ -87,7 +87,7 @@ func (c *conn) trackReplayedTransaction(x *openwire.TransactionInfo) {
 	case x.Operation == txEnd, x.Operation == txCommitOnePhase && !xa:
 		// A client begins a local transaction with its first send or receive.
 		if (t.consumes || !xa && !t.sends) && t.received < x.CommandID-t.begin {
-			_ = c.Session.Refuse(name, errAckLost)
+			_ = c.Session.FailTransaction(name, errAckLost)
 		}
 	}
 	if x.Operation == txCommitOnePhase {

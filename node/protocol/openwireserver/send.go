@@ -68,10 +68,10 @@ func (c *conn) handleMessage(x *openwire.Message) error {
 	if !x.ResponseRequired { // a refused message must also free its space in the producer window
 		c.writeReceipt(c.messageReceipt(x))
 	}
-	if broker.ToldBefore(err) && !x.ResponseRequired {
+	if broker.AlreadyReported(err) && !x.ResponseRequired {
 		return nil
 	}
-	return c.Session.Refuse(transactionName(x.TransactionID), err)
+	return c.Session.FailTransaction(transactionName(x.TransactionID), err)
 }
 
 // refuseLarge refuses an oversized command that the decoder skipped. It frees the message's space
@@ -80,7 +80,7 @@ func (c *conn) refuseLarge(x *openwire.TooLargeError) {
 	if c.windows[x.Producer] && !x.ResponseRequired {
 		c.writeCommand(&openwire.ProducerAck{ProducerID: x.Producer, Size: int32(min(messageOverhead+x.Size, math.MaxInt32))})
 	}
-	_ = c.Session.Refuse(transactionName(x.Transaction), errors.New(x.Error())) // a later commit then rolls back
+	_ = c.Session.FailTransaction(transactionName(x.Transaction), errors.New(x.Error())) // a later commit then rolls back
 	c.sendError(&openwire.BaseCommand{CommandID: x.CommandID, ResponseRequired: x.ResponseRequired}, x)
 }
 
@@ -126,8 +126,8 @@ func (c *conn) submitMessage(x *openwire.Message) error {
 	}
 	c.Sent.Add(1)
 	tx := transactionName(x.TransactionID)
-	if plan.Later() && !c.format.Shovel { // a message that was in a queue is already due
-		return c.Session.SendLater(to, m, plan, tx, c.messageReceipt(x))
+	if plan.IsScheduled() && !c.format.Shovel { // a message that was in a queue is already due
+		return c.Session.Schedule(to, m, plan, tx, c.messageReceipt(x))
 	}
 	return c.Session.Send(to, m, tx, c.messageReceipt(x))
 }

@@ -34,8 +34,8 @@ func (c *conn) handleDestinationInfo(x *openwire.DestinationInfo) error {
 		return fmt.Errorf("%w: %s is not a temporary destination of this connection", broker.ErrDestination, x.Destination)
 	}
 	if x.OperationType == destinationRemove {
-		c.Session.Dismiss(to[0])
-	} else if err := c.Session.Announce(to[0]); err != nil {
+		c.Session.DeleteTemporary(to[0])
+	} else if err := c.Session.CreateTemporary(to[0]); err != nil {
 		return err
 	}
 	return c.sendResponse(&x.BaseCommand)

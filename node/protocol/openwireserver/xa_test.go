@@ -120,9 +120,9 @@ func TestADecisionThatCannotBeStored(t *testing.T) {
 	c := dial(t, address, nil)
 	c.work(queue("q"), "x")
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, prepare))
-	log.Break(broker.ErrDiskFull)
+	log.FailProposals(broker.ErrDiskFull)
 	require.Contains(t, c.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit}).Message, " xaErrorCode:-7", "it is not rolled back")
-	log.Break(nil)
+	log.FailProposals(nil)
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
 	c.consume(queue("q"), nil).want("x")
 }

@@ -30,10 +30,10 @@ func TestCompositeSend(t *testing.T) {
 	require.Equal(t, "/queue/a,/topic/t,/queue/b", f.Get("original-destination"))
 	require.Equal(t, "y", f.Get("x"))
 
-	log.Break(broker.ErrNoQuorum)
+	log.FailProposals(broker.ErrNoQuorum)
 	c.frame("SEND", "destination:/queue/a,/topic/t", "receipt:r")
 	c.wantError("no quorum")
-	log.Break(nil)
+	log.FailProposals(nil)
 	c.wantSilence()
 }
 

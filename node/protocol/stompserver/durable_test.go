@@ -145,10 +145,10 @@ func TestDurableRefusals(t *testing.T) {
 	c.wantError("is empty")
 	c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "activemq.subscriptionName:a\\nb")
 	c.wantError("control character")
-	log.Break(broker.ErrNoQuorum)
+	log.FailProposals(broker.ErrNoQuorum)
 	c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "activemq.subscriptionName:s", "receipt:r")
 	require.Equal(t, "r", c.wantError("no quorum").Get("receipt-id"))
-	log.Break(nil)
+	log.FailProposals(nil)
 	c.durably("/topic/t") // it may try again
 }
 

@@ -47,12 +47,12 @@ func (c *conn) handleFrame(f *stomp.Frame) error {
 // any, as failed. Later frames of that transaction get an ERROR only if they request a receipt.
 // COMMIT always gets one.
 func (c *conn) failTransaction(f *stomp.Frame, err error) error {
-	if err == nil || broker.ToldBefore(err) && f.Get("receipt") == "" {
+	if err == nil || broker.AlreadyReported(err) && f.Get("receipt") == "" {
 		return nil
 	}
 	err = clientError(err)
 	if no := (*refusal)(nil); errors.As(err, &no) {
-		return c.Session.Refuse(f.Get("transaction"), no)
+		return c.Session.FailTransaction(f.Get("transaction"), no)
 	}
 	return err
 }

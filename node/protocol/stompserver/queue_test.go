@@ -292,7 +292,7 @@ func TestNoQuorum(t *testing.T) {
 	c.send("q", "2")
 	eventually(t, "a proposal", func() bool { return log.Waiting() > 0 })
 	c.wantSilence()
-	log.Break(broker.ErrNoQuorum)
+	log.FailProposals(broker.ErrNoQuorum)
 	for log.Waiting() > 0 {
 		log.Fail(1, broker.ErrNoQuorum)
 	}
@@ -303,7 +303,7 @@ func TestNoQuorum(t *testing.T) {
 		seen[f.Get("receipt-id")] = true
 	}
 	require.Equal(t, map[string]bool{"r1": true, "": true}, seen)
-	log.Break(nil)
+	log.FailProposals(nil)
 	log.Release()
 	c.frame("SEND", "destination:/nowhere")
 	_, doubtful := c.wantError("begin with").Lookup(stompserver.OutcomeHeader)
@@ -317,7 +317,7 @@ func TestLeadershipEnds(t *testing.T) {
 		log := brokertest.NewLog()
 		_, address := startServer(t, log)
 		c := dial(t, address, "1.2")
-		log.Break(errors.New("not the leader any more"))
+		log.FailProposals(errors.New("not the leader any more"))
 		c.send("q", "1", "receipt:r1")
 		c.wantClosed()
 	})
@@ -342,7 +342,7 @@ func TestNextLeadership(t *testing.T) {
 	for _, bare := range []bool{false, true} {
 		log := brokertest.NewLog()
 		if bare {
-			log.Bare()
+			log.OmitMessages()
 		}
 		s, address := startServer(t, log)
 		c := dial(t, address, "1.2")
@@ -369,10 +369,10 @@ func TestDiskFull(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c := dial(t, address, "1.2")
-	log.Break(broker.ErrDiskFull)
+	log.FailProposals(broker.ErrDiskFull)
 	c.send("q", "1", "receipt:r1")
 	require.Equal(t, "r1", c.wantError("disk full").Get("receipt-id"))
-	log.Break(nil)
+	log.FailProposals(nil)
 	c.publish("q", "2")
 	require.EqualValues(t, 1, log.Depth("q"), "what was refused is not there")
 }

@@ -46,8 +46,8 @@ func (c *conn) handleSend(f *stomp.Frame) error {
 		return err
 	}
 	c.Sent.Add(1)
-	if c.plan.Later() {
-		return c.Session.SendLater(to, m, c.plan, tx, f.Get("receipt"))
+	if c.plan.IsScheduled() {
+		return c.Session.Schedule(to, m, c.plan, tx, f.Get("receipt"))
 	}
 	return c.Session.Send(to, m, tx, f.Get("receipt"))
 }

@@ -90,7 +90,7 @@ func (c *conn) handleUnsubscribe(f *stomp.Frame) error {
 		c.removeConsumer(co)
 	}
 	if durable != "" {
-		if err := c.Session.Forget(durable); err != nil {
+		if err := c.Session.DeleteDurable(durable); err != nil {
 			return err
 		}
 	}

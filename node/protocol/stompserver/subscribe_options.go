@@ -27,7 +27,7 @@ func (c *conn) parseSubscribeOptions(f *stomp.Frame) (o broker.SubscribeOptions,
 		return o, err
 	}
 	o.From, o.Durable, o.Pending, o.Prefetch = slices.Clone(from), durable, -1, c.cfg.Prefetch
-	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.Topical() })
+	onTopics := !slices.ContainsFunc(from, func(d destination.Destination) bool { return !d.IsTopic() })
 	if onTopics && durable == "" {
 		o.Prefetch = topicPrefetch
 	}
