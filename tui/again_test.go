@@ -1,11 +1,15 @@
 package tui
 
 import (
+	"regexp"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"baton/tui/playback"
 	"baton/tui/style"
 	"baton/tui/tuitest"
 )
@@ -21,10 +25,10 @@ func witness(t *testing.T, th style.Theme) *Model {
 	after.Derive()
 	heard := *after
 	heard.At = r.FirstReceipt.Add(300 * time.Millisecond)
-	m := screen(t, Config{Launched: true, Theme: th}, before, 140, 40, "A")
+	m := startModel(Config{Launched: true, Theme: th}, before, 140, 40, "A")
 	require.Contains(t, m.View(), "this console was not there yet", "n3 was killed long before this console began")
-	m.Update(snapMsg{&heard, time.Time{}})
-	m.Update(snapMsg{after, time.Time{}})
+	m.Update(snapshotMsg{&heard, time.Time{}})
+	m.Update(snapshotMsg{after, time.Time{}})
 	return m
 }
 
@@ -33,13 +37,13 @@ func witness(t *testing.T, th style.Theme) *Model {
 func TestAgain(t *testing.T) {
 	m := witness(t, plain())
 	press(m, "3", "A")
-	require.NotNil(t, m.film)
+	require.True(t, m.playback.Replaying())
 	at := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	seen := ""
+	seen, sentence := "", regexp.MustCompile(`^ ▸ (.*?\.)  `)
 	for range 400 {
 		at = at.Add(40 * time.Millisecond)
-		m.Update(filmMsg{at, m.filmTurn})
-		if text, _ := caption(m.snap()); len(seen) < len(text) || seen[len(seen)-len(text):] != text {
+		m.Update(playback.FrameMsg{At: at, Generation: 1})
+		if text := sentence.FindStringSubmatch(m.playback.Caption())[1]; !strings.HasSuffix(seen, text) {
 			seen += "\n" + text
 			require.Contains(t, m.View(), text)
 		}
@@ -54,27 +58,28 @@ n2 serves clients. Producers find it and send again.
 A producer hears success again. Nothing that was receipted is lost.`, seen)
 	require.Contains(t, m.View(), "done in 93 ms")
 	press(m, "esc")
-	require.Nil(t, m.snap().Player)
-	require.Equal(t, "replication", m.page().Name(), "back where it was begun")
+	require.Nil(t, m.ctx.Snap.Player)
+	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")
 }
 
 // TestAgainLongAfter: a failover can be played again when it has left the history.
 func TestAgainLongAfter(t *testing.T) {
-	m := screen(t, Config{Launched: true, Theme: plain()}, nil, 80, 24)
+	m := startModel(Config{Launched: true, Theme: plain()}, nil, 80, 24)
 	begin := tuitest.Story()
 	r := begin.Failovers[1]
-	for i := range 3 * historyMax {
+	for i := range 1500 {
 		s := *begin
 		s.At = r.Fault.Add(time.Duration(i-2) * 250 * time.Millisecond)
 		if s.At.Before(r.FirstReceipt) {
 			s.Failovers, s.Events, s.EventsAll = s.Failovers[:1], s.Events[:1], 1
 		}
-		m.Update(snapMsg{&s, time.Time{}})
+		m.Update(snapshotMsg{&s, time.Time{}})
 	}
-	require.True(t, m.history[0].At.After(r.FirstReceipt.Add(time.Minute)))
+	press(m, slices.Repeat([]string{"["}, 1500)...)
+	require.True(t, m.ctx.Snap.At.After(r.FirstReceipt.Add(time.Minute)), "the failover has left the history")
 	press(m, "A")
-	require.NotNil(t, m.film, m.flash.text)
-	require.True(t, m.snap().At.Before(r.Fault))
+	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
+	require.True(t, m.ctx.Snap.At.Before(r.Fault))
 }
 
 // TestAgainForWhoCameLate: a console that began after a failover plays what the nodes
@@ -83,18 +88,18 @@ func TestAgainForWhoCameLate(t *testing.T) {
 	late := tuitest.Story()
 	late.Launched, late.Processes = false, nil
 	late.Derive()
-	m := screen(t, Config{Theme: plain()}, late, 140, 40, "A")
-	require.NotNil(t, m.film, m.flash.text)
+	m := startModel(Config{Theme: plain()}, late, 140, 40, "A")
+	require.True(t, m.playback.Replaying(), m.ctx.Status.Text)
 	at := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	leaders := []string{m.snap().Leader}
+	leaders := []string{m.ctx.Snap.Leader}
 	states := map[string]bool{}
 	for range 400 {
 		at = at.Add(40 * time.Millisecond)
-		m.Update(filmMsg{at, m.filmTurn})
-		if l := m.snap().Leader; l != leaders[len(leaders)-1] {
+		m.Update(playback.FrameMsg{At: at, Generation: 1})
+		if l := m.ctx.Snap.Leader; l != leaders[len(leaders)-1] {
 			leaders = append(leaders, l)
 		}
-		for _, n := range m.snap().Nodes {
+		for _, n := range m.ctx.Snap.Nodes {
 			states[n.ID+" "+n.State.Word()] = true
 		}
 	}

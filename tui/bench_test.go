@@ -43,13 +43,13 @@ func many(n int) *data.Snapshot {
 func BenchmarkFrame(b *testing.B) {
 	snaps := []*data.Snapshot{many(0), many(1), many(2), many(3)}
 	for _, size := range [][2]int{{80, 24}, {140, 40}} {
-		for i, name := range pageNames {
-			b.Run(fmt.Sprintf("%s-%dx%d", name, size[0], size[1]), func(b *testing.B) {
-				m := screen(b, Config{Launched: true, Theme: style.New(style.Colour, false, false)}, snaps[0], size[0], size[1])
-				m.show(i)
+		for _, s := range screens {
+			b.Run(fmt.Sprintf("%s-%dx%d", s.Name, size[0], size[1]), func(b *testing.B) {
+				m := startModelWith(screens, Config{Launched: true, Theme: style.New(style.Colour, false, false)}, snaps[0], size[0], size[1])
+				m.ctx.Show(s.Name)
 				n, before := 0, used()
 				for ; b.Loop(); n++ {
-					m.Update(snapMsg{snaps[n%len(snaps)], time.Time{}})
+					m.Update(snapshotMsg{snaps[n%len(snaps)], time.Time{}})
 					_ = m.View()
 				}
 				b.ReportMetric(float64((used()-before).Microseconds())/float64(n), "cpu-µs/op") // whatever else runs
@@ -59,7 +59,7 @@ func BenchmarkFrame(b *testing.B) {
 }
 
 // moving publishes four snapshots a second.
-type moving struct{ still }
+type moving struct{ fakeSource }
 
 func (*moving) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	tick := time.NewTicker(250 * time.Millisecond)

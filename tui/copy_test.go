@@ -11,6 +11,7 @@ import (
 	"github.com/charmbracelet/x/ansi"
 	"github.com/stretchr/testify/require"
 
+	"baton/tui/page/pagetest"
 	"baton/tui/style"
 	"baton/tui/tuitest"
 )
@@ -43,40 +44,31 @@ func TestCopy(t *testing.T) {
 	s := tuitest.Story()
 	s.Derive()
 	clip := &clipboard{}
-	cfg := setup(style.New(style.Mono, false, false), s)
-	cfg.Clipboard, cfg.Queues = clip, &shelf{}
-	m := screen(t, cfg, s, 140, 40)
-	typed := func(keys ...string) {
-		for _, k := range keys {
-			m.Update(keyMsg(k))
-			if k != "y" && k != "enter" || len(m.cmds) == 0 {
-				continue
-			}
-			m.Update(m.cmds[0]()) // what comes after it clears a line in some seconds
-		}
-	}
+	cfg := configFor(style.New(style.Mono, false, false), s)
+	cfg.Clipboard, cfg.Queues = clip, &pagetest.Queues{}
+	m := startModel(cfg, s, 140, 40)
 	press(m, "y")
 	require.Zero(t, clip.got.Len())
 	require.Contains(t, ansi.Strip(m.View()), "nothing is selected on this screen")
 
-	typed("4", "y")
+	settle(t, m, "4", "y")
 	require.Contains(t, clip.text(t), s.Logs[len(s.Logs)-1].Text)
 	require.Contains(t, ansi.Strip(m.View()), "copied the last line, if the terminal allows it")
 
-	typed("5", "y")
+	settle(t, m, "5", "y")
 	require.Contains(t, clip.text(t), "Failover 2: kill n1, n1 to n2, epoch 7 to 8")
 
-	typed("1", "x", "y")
+	settle(t, m, "1", "x", "y")
 	require.Regexp(t, `^baton chaos kill n\d$`, clip.text(t))
-	typed("esc", "1", "tab", "tab", "tab", "tab", "down", "enter")
-	require.Equal(t, "queue", m.page().Name())
-	typed("y")
+	settle(t, m, "esc", "1", "tab", "tab", "tab", "tab", "down", "enter")
+	require.Equal(t, "queue", m.router.currentState().Title)
+	settle(t, m, "y")
 	require.Contains(t, clip.text(t), `"sku": "A-17"`)
-	typed("down", "down", "y")
+	settle(t, m, "down", "down", "y")
 	require.Contains(t, clip.text(t), "00 01 02 ff 1b", "as it is shown")
 
 	clip.err = errors.New("gone")
-	typed("y")
+	settle(t, m, "y")
 	require.Contains(t, ansi.Strip(m.View()), "copy: gone")
 }
 
@@ -84,13 +76,12 @@ func TestCopyIsBounded(t *testing.T) {
 	s := tuitest.Healthy()
 	s.Derive()
 	clip := &clipboard{}
-	cfg := setup(style.New(style.Mono, false, false), s)
+	cfg := configFor(style.New(style.Mono, false, false), s)
 	cfg.Clipboard = clip
-	m := screen(t, cfg, s, 80, 24)
-	m.cmds = nil
-	m.copyText("much", strings.Repeat("日", copyMax))
-	msg := m.cmds[0]().(copiedMsg)
-	require.Equal(t, "much, its first 64 KiB", msg.what)
+	m := startModel(cfg, s, 80, 24)
+	const copyMax = 64 << 10
+	deliver(t, m, m.ctx.Copy("much", strings.Repeat("日", copyMax))())
+	require.Contains(t, m.ctx.Status.Text, "much, its first 64 KiB")
 	text := clip.text(t)
 	require.LessOrEqual(t, len(text), copyMax)
 	require.Greater(t, len(text), copyMax-3)

@@ -1,100 +1,13 @@
 package tui
 
 import (
-	"context"
-	"flag"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
-	"time"
 
-	tea "github.com/charmbracelet/bubbletea"
-	"github.com/stretchr/testify/require"
-
-	"baton/tui/data"
-	"baton/tui/shot"
 	"baton/tui/style"
 	"baton/tui/tuitest"
 )
-
-var update = flag.Bool("update", false, "write the golden frames anew")
-
-// still is a source that never publishes; it records what it is asked to do.
-type still struct {
-	did []string
-	err error
-	no  string // action that is not supported
-}
-
-func (s *still) Run(ctx context.Context, _ func(*data.Snapshot)) error {
-	<-ctx.Done()
-	return ctx.Err()
-}
-func (s *still) Do(_ context.Context, action, node string) error {
-	s.did = append(s.did, action+" "+node)
-	return s.err
-}
-func (s *still) Can(action string) (bool, string) { return action != s.no, "not supported here" }
-
-// screen is a model driven by hand.
-func screen(t testing.TB, cfg Config, snap *data.Snapshot, w, h int, keys ...string) *Model {
-	if cfg.Clipboard == nil {
-		cfg.Clipboard = io.Discard
-	}
-	t.Helper()
-	if cfg.Source == nil {
-		cfg.Source = &still{}
-	}
-	m := NewModel(context.Background(), cfg)
-	m.Update(tea.WindowSizeMsg{Width: w, Height: h})
-	if snap != nil {
-		m.Update(snapMsg{snap, time.Time{}})
-	}
-	press(m, keys...)
-	return m
-}
-
-func press(m *Model, keys ...string) {
-	for _, k := range keys {
-		m.Update(keyMsg(k))
-	}
-}
-
-// keyMsg makes the message for a key as bubbletea names it.
-func keyMsg(k string) tea.KeyMsg {
-	for typ := tea.KeyType(-60); typ < 128; typ++ {
-		if msg := (tea.KeyMsg{Type: typ}); typ != tea.KeyRunes && msg.String() == k && k != " " {
-			return msg
-		}
-	}
-	if k == " " {
-		return tea.KeyMsg{Type: tea.KeySpace, Runes: []rune(" ")}
-	}
-	return tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(k)}
-}
-
-func plain() style.Theme { return style.New(style.Plain, false, false) }
-
-func setup(th style.Theme, s *data.Snapshot) Config {
-	return Config{Theme: th, Launched: s.Launched, ReadOnly: !s.Launched, Cluster: s.Cluster}
-}
-
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name+".golden")
-	if *update {
-		require.NoError(t, os.MkdirAll("testdata", 0o755))
-		require.NoError(t, os.WriteFile(path, []byte(got+"\n"), 0o644))
-		return
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err, "run with -update to write it")
-	require.Equal(t, string(want), got+"\n", "frame %s differs; look at it, then run with -update", name)
-}
 
 func TestGolden(t *testing.T) {
 	for _, st := range tuitest.States() {
@@ -104,7 +17,7 @@ func TestGolden(t *testing.T) {
 		for _, size := range [][2]int{{80, 24}, {140, 40}} {
 			name := fmt.Sprintf("overview-%s-%d", st.Name, size[0])
 			t.Run(name, func(t *testing.T) {
-				golden(t, name, screen(t, setup(plain(), st.Snap), st.Snap, size[0], size[1]).View())
+				golden(t, name, startModel(configFor(plain(), st.Snap), st.Snap, size[0], size[1]).View())
 			})
 		}
 	}
@@ -112,19 +25,19 @@ func TestGolden(t *testing.T) {
 
 // TestGoldenScreens pins every other screen in the states that it is about.
 func TestGoldenScreens(t *testing.T) {
-	for _, c := range screens {
+	for _, c := range screenCases {
 		for _, size := range [][2]int{{80, 24}, {140, 40}} {
 			name := fmt.Sprintf("%s-%d", c.name, size[0])
 			t.Run(name, func(t *testing.T) {
-				snap := stateOf(t, c.state)
-				golden(t, name, screen(t, setup(plain(), snap), snap, size[0], size[1], c.keys...).View())
+				snap := tuitest.MustState(c.state)
+				golden(t, name, startModel(configFor(plain(), snap), snap, size[0], size[1], c.keys...).View())
 			})
 		}
 	}
 }
 
 // screens are all screens but the overview.
-var screens = []struct {
+var screenCases = []struct {
 	name, state string
 	keys        []string
 }{
@@ -189,57 +102,13 @@ var scenes = []struct {
 	{name: "colour-140", state: "catching-up", w: 140, h: 40, level: style.Colour},
 }
 
-func stateOf(t testing.TB, name string) *data.Snapshot {
-	t.Helper()
-	for _, s := range tuitest.States() {
-		if s.Name == name {
-			return s.Snap
-		}
-	}
-	t.Fatalf("no scripted state %q", name)
-	return nil
-}
-
 func TestGoldenScenes(t *testing.T) {
 	for _, sc := range scenes {
 		t.Run(sc.name, func(t *testing.T) {
-			snap := stateOf(t, sc.state)
-			cfg := setup(style.New(sc.level, false, sc.ascii), snap)
+			snap := tuitest.MustState(sc.state)
+			cfg := configFor(style.New(sc.level, false, sc.ascii), snap)
 			cfg.ReadOnly = sc.readOnly
-			golden(t, sc.name, screen(t, cfg, snap, sc.w, sc.h, sc.keys...).View())
+			golden(t, sc.name, startModel(cfg, snap, sc.w, sc.h, sc.keys...).View())
 		})
-	}
-}
-
-// TestShots writes pictures of the states: SHOTS=dir go test -run TestShots
-func TestShots(t *testing.T) {
-	dir := os.Getenv("SHOTS")
-	if dir == "" {
-		t.Skip("SHOTS is not set")
-	}
-	require.NoError(t, os.MkdirAll(dir, 0o755))
-	write := func(name string, m *Model, w, h int) {
-		view := m.View()
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".ansi"), []byte(view), 0o644))
-		svg := shot.SVG(view, shot.Options{Title: "baton: " + strings.ReplaceAll(name, "-", " "), Cols: w, Rows: h})
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".svg"), svg, 0o644))
-	}
-	colour := style.New(style.Colour, false, false)
-	for _, st := range tuitest.States() {
-		for _, size := range [][2]int{{80, 24}, {140, 40}} {
-			write(fmt.Sprintf("%s-%d", st.Name, size[0]), screen(t, setup(colour, st.Snap), st.Snap, size[0], size[1]), size[0], size[1])
-		}
-	}
-	for _, c := range screens {
-		for _, size := range [][2]int{{80, 24}, {140, 40}} {
-			snap := stateOf(t, c.state)
-			write(fmt.Sprintf("%s-%d", c.name, size[0]), screen(t, setup(colour, snap), snap, size[0], size[1], c.keys...), size[0], size[1])
-		}
-	}
-	for _, sc := range scenes {
-		snap := stateOf(t, sc.state)
-		cfg := setup(style.New(style.Colour, false, sc.ascii), snap)
-		cfg.ReadOnly = sc.readOnly
-		write("scene-"+sc.name, screen(t, cfg, snap, sc.w, sc.h, sc.keys...), sc.w, sc.h)
 	}
 }

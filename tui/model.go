@@ -1,441 +1,218 @@
-// Package tui is the console: the one bubbletea model, the pump that brings
-// snapshots to it, and Run, which owns the terminal from the first escape
-// sequence to the last.
+// Package tui implements the terminal console. [Model] is the root Bubble Tea model, which routes
+// messages to the screens and draws the header and footer. [Run] and [RunRemote] own the terminal and
+// feed the model with snapshots from a [Source]. See DESIGN.md.
 package tui
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	tea "github.com/charmbracelet/bubbletea"
 
-	"baton/tui/component"
+	"baton/tui/actionmenu"
 	"baton/tui/data"
+	"baton/tui/dialog"
 	"baton/tui/keymap"
 	"baton/tui/page"
-	"baton/tui/record"
+	"baton/tui/playback"
 )
 
-// Source brings snapshots and performs actions. data.Source is the real one.
+// Source produces snapshots of a cluster and performs actions on it. [data.Source] implements it for
+// a live cluster.
 type Source interface {
-	// Run publishes until ctx ends, then returns after all it started has ended.
+	// Run calls publish with each new snapshot until ctx is done. It waits for its goroutines before
+	// it returns.
 	Run(ctx context.Context, publish func(*data.Snapshot)) error
-	// Do performs an action on a node, within ctx.
-	Do(ctx context.Context, action, node string) error
-	// Can says whether the cluster supports an action, and if not why. It must
-	// not block.
-	Can(action string) (ok bool, why string)
+	actionmenu.Cluster
 }
 
-// Model is the console's state. Update changes it and does no I/O; View draws
-// it and changes nothing.
+// Model is the root model of the console. Update performs no I/O, and View changes no visible state.
 type Model struct {
-	cfg   Config
-	table keymap.Table[*Model]
-	pages []page.Page
-	shown int // index into pages
-	// landed: a screen was chosen, by the user or by what the cluster is about.
-	landed bool
-	trail  []int // screens that esc goes back to
+	cfg        Config
+	ctx        *page.Context
+	router     *router
+	playback   *playback.Controller
+	menu       *actionmenu.Menu
+	suspension *suspension // shared with the goroutine that handles signals
 
-	w, h        int
-	sized       bool
-	live        *data.Snapshot // newest
-	frozen      *data.Snapshot // what the screen is held at, nil when live
-	history     []moment       // what a live console remembers, oldest first
-	historyRows int            // of all of them
-	film        *record.Film   // a failover that a live console plays again, nil if it does not
-	filmAt      time.Time      // up to which it has advanced
-	filmTurn    int            // generation of its timer
-	filmFrom    int            // screen to go back to
-	kept        []moment       // of the last failover, when they left the history
-	received    time.Time      // when live arrived, by the clock of ticks
-	now         time.Time      // of the stopwatch
-	ticking     bool
-
-	dialogs []dialog // the last one is on top and sees keys first
-	input   *filterInput
-	flash   flash
-	target  string // of the chaos menu
-	mouse   bool
-	clicked bool // the last input was a click on the page
-	// suspension is shared with the goroutine that hears signals.
-	suspension *suspension
-	doing      int // actions under way
-	undo       undoable
-	undoOf     time.Time // of the newest action that was heard of
-	ctx        context.Context
-	cmds       []tea.Cmd // gathered during one Update
+	w, h       int             // terminal size in cells; 0 until the first WindowSizeMsg
+	filter     *filterBar      // nil unless the user is typing a filter
+	quitDialog *dialog.Confirm // most recent confirmation dialog for quitting
+	mouse      bool            // mouse reporting is enabled
+	clicked    bool            // the last input was a click on the current screen
 }
 
-// flash is a line of its own for a while.
-type flash struct {
-	text  string
-	bad   bool // stays until a key is pressed
-	until int  // generation, so that an old timer does not clear a new text
+// snapshotMsg delivers a snapshot from the source, with the local time of its arrival.
+type snapshotMsg struct {
+	snap *data.Snapshot
+	at   time.Time
 }
 
-// Messages to the model.
-type (
-	snapMsg struct {
-		snap *data.Snapshot
-		at   time.Time
-	}
-	tickMsg struct{ at time.Time }
-	filmMsg struct {
-		at   time.Time
-		turn int
-	}
-	flashMsg struct{ generation int }
-	doneMsg  struct {
-		action, node string
-		took         time.Duration
-		err          error
-	}
-)
+// defaultReadOnlyReason is shown when a read-only console refuses an action.
+const defaultReadOnlyReason = "read only: start with --allow-actions to act on this cluster"
 
-// NewModel returns the model; it can be driven by hand in tests. Actions run
-// under ctx.
-func NewModel(ctx context.Context, cfg Config) *Model {
+// newModel returns a root model with the given screens. Its commands run under base.
+func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 	cfg = cfg.withDefaults()
+	ctx := &page.Context{
+		Frame: page.Frame{Theme: cfg.Theme, ShowResult: cfg.ShowResult, Hints: page.Hints{Filter: filterKey, Sort: sortKey}},
+		Base:  base, Queues: cfg.Queues, Teacher: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
+	}
+	if cfg.ReadOnly {
+		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyWhy, defaultReadOnlyReason)
+	} else {
+		ctx.Hints.ActionMenu = actionmenu.OpenKey
+	}
+	r := newRouter(ctx, screens)
 	return &Model{
-		cfg: cfg, table: actions(), pages: newPages(), ctx: ctx, mouse: !cfg.NoMouse, suspension: &suspension{},
+		cfg: cfg, ctx: ctx, router: r, playback: playback.New(ctx, r, cfg.Player), suspension: &suspension{}, mouse: !cfg.NoMouse,
+		menu: actionmenu.New(ctx, cfg.Source, cfg.CLI, func() keymap.Map { return r.collectKeys(keymap.Menu) }),
 	}
 }
 
-// Init implements tea.Model.
-func (m *Model) Init() tea.Cmd { return nil }
+// Init implements [tea.Model]. It starts the initial commands of all screens.
+func (m *Model) Init() tea.Cmd {
+	var cmds []tea.Cmd
+	for _, p := range m.router.pages {
+		cmds = append(cmds, p.Init())
+	}
+	return tea.Batch(cmds...)
+}
 
-// Update implements tea.Model.
+// Update implements [tea.Model].
 func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
-	m.cmds = nil
+	var cmd tea.Cmd
 	switch msg := msg.(type) {
 	case tea.WindowSizeMsg:
-		m.resize(msg.Width, msg.Height)
-	case snapMsg:
-		m.arrived(msg)
-	case tickMsg:
-		m.ticking = false
-		if m.live != nil {
-			m.now = m.live.At.Add(max(0, msg.at.Sub(m.received)))
-		}
-		m.tick()
-	case filmMsg:
-		m.roll(msg)
-	case flashMsg:
-		if msg.generation == m.flash.until && !m.flash.bad {
-			m.flash.text = ""
-		}
-	case doneMsg:
-		m.done(msg)
-	case savedMsg:
-		m.saved(msg)
-	case copiedMsg:
-		m.copied(msg)
-	case browsedMsg:
-		m.browsed(msg)
-	case schedulesMsg:
-		msg.of.took(msg)
-	case clientsMsg:
-		msg.of.took(msg)
-	case fetchedMsg:
-		m.fetched(msg)
-	case changedMsg:
-		m.changed(msg)
-	case tracedMsg:
-		m.traced(msg)
-	case taughtMsg:
-		m.taught(msg)
+		m.setSize(msg.Width, msg.Height)
 	case tea.KeyMsg:
-		m.keys(msg)
+		cmd = m.handleInput(msg)
 	case tea.MouseMsg:
-		m.click(msg)
+		cmd = m.handleMouse(msg)
+	case snapshotMsg:
+		cmd = tea.Batch(m.playback.Receive(msg.snap, msg.at), m.broadcast(page.SnapshotMsg{}))
+		m.router.showFirstScreen(msg.snap)
 	case suspendMsg:
-		m.runSuspension()
+		cmd = m.suspension.execCommand()
 	case tea.ResumeMsg:
-		if m.mouse { // bubbletea brings back all but the mouse
-			m.cmds = append(m.cmds, tea.EnableMouseCellMotion)
+		if m.mouse { // Bubble Tea restores every terminal mode except mouse reporting
+			cmd = tea.EnableMouseCellMotion
 		}
+	default:
+		cmd = m.broadcast(msg)
 	}
-	return m, tea.Batch(m.cmds...)
+	if m.filter != nil && m.filter.screen != m.ctx.Screen { // a click or a snapshot switched screens
+		m.filter = nil
+	}
+	return m, cmd
 }
 
-// arrived takes a snapshot. A lesson, and a tree of ActiveMQ, bring up their
-// own screen once.
-func (m *Model) arrived(msg snapMsg) {
-	m.live, m.received, m.now = msg.snap, msg.at, msg.snap.At
-	m.remember(msg.snap)
-	m.heardOf(msg.snap)
-	for _, p := range m.pages {
-		if w, ok := p.(page.Watcher); ok {
-			w.Arrived(msg.snap)
-		}
-	}
-	if q := m.queuePage(); m.cfg.Queues != nil && m.frozen == nil && m.page().Name() == pageQueue && q.Changed(m.live) {
-		m.browse(false)
-	}
-	if n := len(m.dialogs); n > 0 {
-		if d, ok := m.dialogs[n-1].(*clients); ok {
-			d.lookAgain(m)
-		}
-	}
-	switch {
-	case m.landed:
-	case msg.snap.Lesson != nil && msg.snap.Lesson.Name != "":
-		m.showName(pageLesson)
-	case msg.snap.Tree.Foreign:
-		m.showName("election")
-	}
-	m.tick()
+// broadcast delivers msg to every component and screen. Each one ignores unknown message types.
+func (m *Model) broadcast(msg tea.Msg) tea.Cmd {
+	return tea.Batch(m.ctx.Status.Update(msg), m.playback.Update(msg), m.menu.Update(msg), m.router.broadcast(msg))
 }
 
-// resize notes the size. A terminal that reports none is taken for 80x24.
-func (m *Model) resize(w, h int) {
+// setSize records the terminal size and derives the sizes of the body and the dialogs. It assumes
+// 80x24 if the terminal reports no size.
+func (m *Model) setSize(w, h int) {
 	if w <= 0 || h <= 0 {
 		w, h = 80, 24
 	}
-	m.w, m.h, m.sized = w, h, true
-}
-
-// tickEvery is how often the stopwatch moves between snapshots.
-const tickEvery = 100 * time.Millisecond
-
-// tick arms the one timer, only while a stopwatch runs on a live screen.
-func (m *Model) tick() {
-	if m.ticking || m.live == nil || m.frozen != nil || m.live.Player != nil || m.live.FailoverNow() == nil {
-		return
-	}
-	m.ticking = true
-	m.cmds = append(m.cmds, tea.Tick(tickEvery, func(at time.Time) tea.Msg { return tickMsg{at} }))
-}
-
-// snap is what the screen shows.
-func (m *Model) snap() *data.Snapshot {
-	if m.frozen != nil {
-		return m.frozen
-	}
-	return m.live
-}
-
-func (m *Model) page() page.Page { return m.pages[m.shown] }
-
-// keyView is what actions decide by. Faults always look at the live cluster.
-func (m *Model) keyView() keymap.View {
-	return keymap.View{
-		Snap: m.live, Page: m.page().Name(), Target: m.target,
-		ReadOnly: m.cfg.ReadOnly, Can: m.cfg.Source.Can, Replay: m.film != nil || m.cfg.Player != nil,
-		Opens: m.opens().Label, Files: m.cfg.ExportDir != "", Taught: m.cfg.Lesson != nil, Queues: m.cfg.Queues != nil, Queue: m.queuePage().Queue(), Undo: m.undo.action, Why: m.cfg.ReadOnlyWhy,
+	m.w, m.h = w, h
+	m.ctx.W, m.ctx.H = w, max(0, h-2)
+	m.ctx.Dialogs.Area = dialog.Area{Theme: m.ctx.Theme, W: w, H: h}
+	if h > 12 { // leave the header and footer visible
+		m.ctx.Dialogs.H = h - 2
 	}
 }
 
-// keys takes apart what arrived as one message: keys that were pressed quickly
-// come as several runes. Pasted text is text, never keys.
-func (m *Model) keys(msg tea.KeyMsg) {
-	if n := len(m.dialogs); n > 0 && msg.Paste {
-		if d, ok := m.dialogs[n-1].(*ask); ok {
-			d.input.key(msg)
+// handleInput splits a KeyMsg into key presses, because fast typing arrives as one message with
+// several runes. Pasted text goes only to the filter bar or a prompt, and never runs a binding.
+func (m *Model) handleInput(msg tea.KeyMsg) tea.Cmd {
+	if msg.Paste && m.filter == nil {
+		if p, ok := m.ctx.Dialogs.Top().(*dialog.Prompt); ok {
+			p.Input.HandleKey(msg)
 		}
-		return
+		return nil
 	}
-	if msg.Type != tea.KeyRunes || len(msg.Runes) < 2 || m.input != nil {
-		if !msg.Paste || m.input != nil {
-			m.key(msg)
-		}
-		return
+	var cmds []tea.Cmd
+	for msg.Type == tea.KeyRunes && len(msg.Runes) > 1 && m.filter == nil {
+		cmds = append(cmds, m.handleKey(tea.KeyMsg{Type: tea.KeyRunes, Runes: msg.Runes[:1], Alt: msg.Alt}))
+		msg.Runes = msg.Runes[1:]
 	}
-	if msg.Paste {
-		return
-	}
-	for i, r := range msg.Runes {
-		if m.input != nil { // the keys before began a text: the rest belongs to it
-			m.key(tea.KeyMsg{Type: tea.KeyRunes, Runes: msg.Runes[i:]})
-			return
-		}
-		m.key(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune{r}, Alt: msg.Alt})
-	}
+	return tea.Batch(append(cmds, m.handleKey(msg))...)
 }
 
-// key gives a key to the input line, the top dialog, or the action table.
-func (m *Model) key(msg tea.KeyMsg) {
-	k := msg.String()
+// handleKey routes a key press to the filter bar, the top dialog, the current screen's bindings or the
+// global bindings, in that order.
+func (m *Model) handleKey(msg tea.KeyMsg) tea.Cmd {
+	key, top := msg.String(), m.ctx.Dialogs.Top()
 	m.clicked = false
-	if m.flash.bad {
-		m.flash = flash{until: m.flash.until}
+	if m.ctx.Status.IsError {
+		m.ctx.Status.Clear()
 	}
-	if k == "ctrl+c" {
-		m.interrupt()
-		return
-	}
-	if m.input != nil {
-		m.typed(msg)
-		return
-	}
-	if n := len(m.dialogs); n > 0 {
-		m.dialogs[n-1].key(m, msg)
-		return
-	}
-	a := m.table.Find(k, m.page().Name(), keymap.Global)
-	if a == nil {
-		m.unknown(k)
-		return
-	}
-	m.act(a)
-}
-
-// act runs an action if it is allowed, after asking if it is dangerous.
-func (m *Model) act(a *keymap.Action[*Model]) {
-	if a == nil {
-		return
-	}
-	v := m.keyView()
-	if ok, why := a.Allowed(v); !ok {
-		m.say(a.Label+": "+why, false)
-		return
-	}
-	if a.Danger != nil {
-		if risk := a.Danger(v); len(risk) > 0 {
-			subject := v.Target
-			switch {
-			case a.Scope == pageQueue:
-				subject = v.Queue
-			case a.Whole:
-				subject = data.Everything
-			}
-			m.open(&confirm{title: a.Label + " " + subject, text: risk, action: a, target: v.Target, word: m.confirmWord(subject), typed: newInput("", nameMax)})
-			return
+	switch {
+	case key == "ctrl+c" && top == m.quitDialog:
+		return tea.Quit
+	case key == "ctrl+c":
+		m.filter = nil
+		return m.requestQuit()
+	case m.filter != nil:
+		text, done := m.filter.handleKey(msg)
+		if done {
+			m.filter = nil
 		}
-	}
-	a.Run(m)
-}
-
-// confirmWord is what has to be typed: the node's name on somebody else's
-// cluster, nothing but y on our own. Of a long name it is the end.
-func (m *Model) confirmWord(target string) string {
-	if m.cfg.Launched {
-		return ""
-	}
-	const longest = 16
-	name := []rune(target)
-	return string(name[max(0, len(name)-longest):])
-}
-
-// say shows a line; an error stays until a key is pressed.
-func (m *Model) say(text string, bad bool) {
-	m.flash = flash{text: component.Clean(text), bad: bad, until: m.flash.until + 1}
-	generation := m.flash.until
-	if !bad {
-		m.cmds = append(m.cmds, tea.Tick(6*time.Second, func(time.Time) tea.Msg { return flashMsg{generation} }))
-	}
-}
-
-// actionTimeout bounds one action; a dying node may never answer.
-const actionTimeout = 20 * time.Second
-
-// later has something done outside Update, within a time, and takes the message
-// that comes of it.
-func (m *Model) later(limit time.Duration, do func(context.Context) tea.Msg) {
-	parent := m.ctx
-	m.cmds = append(m.cmds, func() tea.Msg {
-		ctx, cancel := context.WithTimeout(parent, limit)
-		defer cancel()
-		return do(ctx)
-	})
-}
-
-// do performs an action of the cluster.
-func (m *Model) do(action, node string) {
-	src := m.cfg.Source
-	m.doing++
-	m.dialogs = nil // make room for what follows
-	m.say(did(action, node)+m.cfg.Theme.Glyphs.Ellipsis, false)
-	m.later(actionTimeout, func(ctx context.Context) tea.Msg {
-		begun := time.Now()
-		err := src.Do(ctx, action, node)
-		return doneMsg{action, node, time.Since(begun), err}
-	})
-}
-
-// did names what is done to a target; what is done to all needs no other name.
-func did(action, target string) string {
-	if target == data.Everything {
-		return action
-	}
-	return action + " " + target
-}
-
-func (m *Model) done(msg doneMsg) {
-	m.doing--
-	if msg.err != nil {
-		m.say(msg.err.Error(), true)
-		return
-	}
-	text := did(msg.action, msg.node) + ": done in " + component.Span(msg.took)
-	m.undo = undoable{}
-	if v, ok := data.VerbByName(msg.action); ok && v.Undo != "" {
-		m.undo = undoable{v.Undo, msg.node}
-		text += "   " + m.table.ByID("undo").Key() + " takes it back: " + v.Undo
-	}
-	m.say(text, false)
-}
-
-// interrupt is ctrl+c: the first asks like q, the next one leaves at once.
-func (m *Model) interrupt() {
-	if n := len(m.dialogs); n > 0 {
-		if c, ok := m.dialogs[n-1].(*confirm); ok && c.quits {
-			m.cmds = append(m.cmds, tea.Quit)
-			return
+		if key == "enter" {
+			return nil
 		}
+		return m.router.sendToCurrent(page.FilterMsg(text))
+	case top != nil:
+		return top.HandleKey(&m.ctx.Dialogs, msg)
 	}
-	m.input = nil
-	m.quit()
+	if b, ok := slices.Concat(m.router.localKeys(), m.activeKeys(nil)).Find(key); ok {
+		return m.ctx.Run(b)
+	}
+	return m.ctx.Status.Info(unboundKeyHint(key, len(m.router.screens)))
 }
 
-// quit asks first when the nodes would stop with the console.
-func (m *Model) quit() {
+func (m *Model) handleMouse(msg tea.MouseMsg) tea.Cmd {
+	switch {
+	case m.ctx.Snap == nil || m.ctx.Dialogs.Top() != nil:
+	case msg.Button == tea.MouseButtonWheelUp:
+		return m.router.sendToCurrent(page.Up)
+	case msg.Button == tea.MouseButtonWheelDown:
+		return m.router.sendToCurrent(page.Down)
+	case msg.Button != tea.MouseButtonLeft || msg.Action != tea.MouseActionPress:
+	case msg.Y == m.h-1:
+		return m.clickFooter(msg.X)
+	default:
+		click := page.ClickMsg{X: msg.X, Y: msg.Y - 1, Repeat: m.clicked}
+		m.clicked = true
+		return m.router.sendToCurrent(click)
+	}
+	return nil
+}
+
+// requestQuit quits, after confirmation if launched processes would stop with the console.
+func (m *Model) requestQuit() tea.Cmd {
 	running := 0
-	if m.live != nil {
-		for _, p := range m.live.Processes {
+	if live := m.ctx.Live; live != nil {
+		for _, p := range live.Processes {
 			if p.State != data.ProcessExited {
 				running++
 			}
 		}
 	}
 	if !m.cfg.Launched || m.cfg.Stays || running == 0 {
-		m.cmds = append(m.cmds, tea.Quit)
-		return
+		return tea.Quit
 	}
-	m.open(&confirm{title: "stop the cluster and quit", quits: true, text: quitText(running)})
-}
-
-func (m *Model) click(msg tea.MouseMsg) {
-	if m.snap() == nil || len(m.dialogs) > 0 {
-		return
+	text := fmt.Sprintf("%d launched processes stop with the console.", running)
+	if running == 1 {
+		text = "1 launched process stops with the console."
 	}
-	f := m.frame()
-	switch {
-	case msg.Button == tea.MouseButtonWheelUp:
-		m.page().Command(page.Up, f)
-	case msg.Button == tea.MouseButtonWheelDown:
-		m.page().Command(page.Down, f)
-	case msg.Button != tea.MouseButtonLeft || msg.Action != tea.MouseActionPress:
-	case msg.Y == m.h-1:
-		if id := m.keyAt(msg.X); id != "" {
-			m.act(m.table.ByID(id))
-		}
-	default:
-		m.clickPage(msg.X, msg.Y-m.bodyTop(), f)
-	}
-}
-
-// clickPage gives a click to the page. One on what has the focus already opens it.
-func (m *Model) clickPage(x, y int, f page.Frame) {
-	p, opens := m.page().(page.Opener)
-	was := m.opens()
-	hit := opens && p.Hits(x, y, f)
-	m.page().Click(x, y, f)
-	if hit && was.Label != "" && was == m.opens() && m.clicked {
-		m.openFocused()
-		return
-	}
-	m.clicked = true
+	m.quitDialog = &dialog.Confirm{Title: "stop the cluster and quit", Text: []string{text}, OnAccept: func() tea.Cmd { return tea.Quit }}
+	return m.ctx.OpenDialog(m.quitDialog)
 }

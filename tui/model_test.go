@@ -2,221 +2,18 @@ package tui
 
 import (
 	"errors"
-	"fmt"
-	"math/rand/v2"
-	"os"
-	"reflect"
-	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
-	"unicode"
 
 	tea "github.com/charmbracelet/bubbletea"
 	"github.com/charmbracelet/x/ansi"
 	"github.com/stretchr/testify/require"
 
-	"baton/tui/data"
-	"baton/tui/keymap"
-	"baton/tui/style"
+	"baton/tui/page/pagetest"
+	"baton/tui/playback"
 	"baton/tui/tuitest"
 )
-
-// fits checks what every frame must be: no more lines and cells than there are.
-func fits(t *testing.T, what, view string, w, h int) {
-	t.Helper()
-	lines := strings.Split(view, "\n")
-	if len(lines) > h {
-		t.Fatalf("%s: %d lines on %d rows", what, len(lines), h)
-	}
-	for i, l := range lines {
-		if n := ansi.StringWidth(l); n > w {
-			t.Fatalf("%s: line %d is %d cells on %d columns: %q", what, i, n, w, l)
-		}
-	}
-}
-
-// TestSizes draws every state with every kind of dialog and focus at sizes from
-// 1x1 to 300x100: a grid that begins somewhere else in each run, or all of them
-// with BATON_SIZES=all.
-func TestSizes(t *testing.T) {
-	n := seed(t)
-	all := os.Getenv("BATON_SIZES") == "all"
-	variants := [][]string{nil, {"x"}, {"x", "k"}, {"?"}, {"q"}, {"/"}, {"2"}, {"3"}, {"4"}, {"5"}, {"6"}, {"7"}, {":"}, {"2", "v"}, {"4", "w"}}
-	for i, st := range tuitest.States() {
-		t.Run(st.Name, func(t *testing.T) {
-			for v, keys := range variants {
-				if v > 0 && !all && (n+uint64(v+i))%3 > 0 { // another third in each run
-					continue
-				}
-				m := screen(t, setup(style.New(style.Level(v%3), false, v%2 == 1), st.Snap), st.Snap, 80, 24, keys...)
-				stepW, stepH := 47, 23
-				switch {
-				case all:
-					stepW, stepH = 1, 1
-				case raceEnabled: // the race detector has nothing to find here
-					stepW, stepH = 97, 41
-				case v == 0:
-					stepW, stepH = 19, 11
-				}
-				for w := 1 + int(n+uint64(v))%stepW; w <= 300; w += stepW {
-					for h := 1 + int(n/100+uint64(w))%stepH; h <= 100; h += stepH {
-						m.Update(tea.WindowSizeMsg{Width: w, Height: h})
-						if v == 0 {
-							press(m, "tab")
-						}
-						fits(t, fmt.Sprintf("%v %dx%d", keys, w, h), m.View(), w, h)
-					}
-				}
-			}
-		})
-	}
-}
-
-// TestScrolledFarInAWindowWithoutRows: what was scrolled stays so when the window
-// becomes too low to show any of it.
-func TestScrolledFarInAWindowWithoutRows(t *testing.T) {
-	for _, page := range []string{"2", "3", "4", "5", "7", "?"} {
-		snap := stateOf(t, "story")
-		m := screen(t, setup(plain(), snap), snap, 80, 24, page, "pgdown", "pgdown", "pgdown", "pgdown", "pgdown", "pgdown")
-		for w := 1; w <= 120; w += 17 {
-			for h := 1; h <= 12; h++ {
-				m.Update(tea.WindowSizeMsg{Width: w, Height: h})
-				fits(t, fmt.Sprintf("%s %dx%d", page, w, h), m.View(), w, h)
-			}
-		}
-	}
-}
-
-func seed(t *testing.T) uint64 {
-	n := uint64(time.Now().UnixNano())
-	if s := os.Getenv("BATON_SEED"); s != "" {
-		n, _ = strconv.ParseUint(s, 10, 64)
-	}
-	t.Logf("BATON_SEED=%d", n)
-	return n
-}
-
-// TestRandomKeys presses everything in every order: nothing panics, every frame
-// fits, and a read-only console never asks its source for anything.
-func TestRandomKeys(t *testing.T) {
-	r := rand.New(rand.NewPCG(seed(t), 1))
-	keys := []string{"esc", "enter", "y", "n", "é", "ctrl+c", "backspace", "日"}
-	for _, a := range actions() {
-		keys = append(keys, a.Keys...)
-	}
-	states := tuitest.States()
-	src := &still{}
-	m := screen(t, Config{Source: src, ReadOnly: true, Launched: true, Theme: plain()}, states[0].Snap, 80, 24)
-	for i := range 1000 {
-		switch r.IntN(6) {
-		case 0:
-			m.Update(snapMsg{states[r.IntN(len(states))].Snap, time.Time{}})
-		case 1:
-			m.Update(tea.WindowSizeMsg{Width: 1 + r.IntN(180), Height: 1 + r.IntN(50)})
-		case 2:
-			m.Update(tea.MouseMsg{X: r.IntN(200), Y: r.IntN(60), Button: tea.MouseButton(r.IntN(6)), Action: tea.MouseActionPress})
-		default:
-			press(m, keys[r.IntN(len(keys))])
-		}
-		fits(t, fmt.Sprint("step ", i), m.View(), m.w, m.h)
-	}
-	require.Empty(t, src.did)
-	require.Zero(t, m.doing)
-}
-
-// TestHostileText lets no control character of the outside through.
-func TestHostileText(t *testing.T) {
-	for _, st := range tuitest.States() {
-		for _, size := range [][2]int{{80, 24}, {140, 40}, {46, 12}, {20, 4}} {
-			view := screen(t, setup(plain(), st.Snap), st.Snap, size[0], size[1], "x").View()
-			for _, r := range view {
-				if r != '\n' && (unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r)) {
-					t.Fatalf("%s: %U reached the terminal", st.Name, r)
-				}
-			}
-		}
-	}
-}
-
-func TestASCIIThemeIsASCII(t *testing.T) {
-	for _, st := range tuitest.States() {
-		if st.Name == "hostile" {
-			continue
-		}
-		for i := range st.Snap.Queues {
-			if st.Snap.Queues[i].Name[0] > 127 {
-				st.Snap.Queues[i].Name = "names keep their letters"
-			}
-		}
-		for _, keys := range [][]string{nil, {"x"}, {"?"}, {"2"}, {"3"}, {"4"}, {"5"}, {"6"}, {"7"}, {":"}} {
-			view := screen(t, setup(style.New(style.Plain, false, true), st.Snap), st.Snap, 140, 40, keys...).View()
-			for _, r := range view {
-				require.Less(t, r, rune(128), "%s %v: %q", st.Name, keys, r)
-			}
-		}
-	}
-}
-
-func TestActionTable(t *testing.T) {
-	table := actions()
-	snap := stateOf(t, "healthy")
-	ids := map[string]bool{}
-	for _, a := range table {
-		require.NotEmpty(t, a.Keys, a.ID)
-		require.NotEmpty(t, a.Help, a.ID)
-		require.NotEmpty(t, a.Label, a.ID)
-		require.NotNil(t, a.Run, a.ID)
-		require.False(t, ids[a.ID], "two actions named %s", a.ID)
-		ids[a.ID] = true
-		if a.Scope != keymap.Chaos && a.ID != "undo" && a.ID != "lesson.go" && a.Scope != pageQueue { // one takes back what the menu did, the others ask in their own words
-			require.False(t, a.Mutates, "%s: one key outside the chaos menu must not change the cluster", a.ID)
-		}
-		for _, k := range a.Keys {
-			require.Same(t, table.ByID(a.ID), table.Find(k, a.Scope), "key %q of %s is taken", k, a.ID)
-			require.NotContains(t, []string{"ctrl+i", "ctrl+m", "ctrl+[", "ctrl+c"}, k)
-		}
-		if a.Mutates {
-			for _, target := range snap.Targets() {
-				ok, why := a.Allowed(keymap.View{Snap: snap, Target: target, ReadOnly: true, Can: (&still{}).Can})
-				require.False(t, ok, "%s is allowed although read-only", a.ID)
-				require.NotEmpty(t, why)
-			}
-		}
-	}
-	mutating := slices.DeleteFunc(slices.Clone(table), func(a action) bool { return !a.Mutates })
-	require.Len(t, mutating, len(data.Verbs())+8, "a new action that changes the cluster needs its tests")
-}
-
-// patience bounds every wait: the machine may be busy.
-const patience = time.Minute
-
-// run gives a message to the model and performs the commands that follow by
-// hand: it waits for actions, not for timers, and reports a wish to quit.
-func run(t *testing.T, m *Model, msg tea.Msg) (quit bool) {
-	t.Helper()
-	m.Update(msg)
-	results := make(chan tea.Msg, 16)
-	for _, cmd := range m.cmds {
-		if reflect.ValueOf(cmd).Pointer() == reflect.ValueOf(tea.Quit).Pointer() {
-			quit = true
-			continue
-		}
-		go func() { results <- cmd() }()
-	}
-	for deadline := time.After(patience); m.doing > 0; {
-		select {
-		case msg := <-results:
-			if done, ok := msg.(doneMsg); ok {
-				m.Update(done)
-			}
-		case <-deadline:
-			t.Fatal("the action never ended")
-		}
-	}
-	return quit
-}
 
 func TestKeys(t *testing.T) {
 	cases := []struct {
@@ -290,11 +87,11 @@ func TestKeys(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			src := &still{no: c.no}
-			m := screen(t, Config{Source: src, Theme: plain(), ReadOnly: c.readOnly, Launched: !c.attached}, stateOf(t, c.state), 80, 24)
+			src := &fakeSource{unsupported: c.no}
+			m := startModel(Config{Source: src, Theme: plain(), ReadOnly: c.readOnly, Launched: !c.attached}, tuitest.MustState(c.state), 80, 24)
 			quit := false
 			for _, k := range c.keys {
-				quit = run(t, m, keyMsg(k)) || quit
+				quit = deliver(t, m, pagetest.Key(k)) || quit
 			}
 			require.Equal(t, c.did, src.did)
 			require.Equal(t, c.quit, quit)
@@ -309,41 +106,29 @@ func TestKeys(t *testing.T) {
 }
 
 func TestFailedActionStaysUntilAKey(t *testing.T) {
-	m := screen(t, Config{Source: &still{err: errors.New("no such process\x1b[2J")}, Launched: true, Theme: plain()}, stateOf(t, "healthy"), 80, 24)
+	m := startModel(Config{Source: &fakeSource{err: errors.New("no such process\x1b[2J")}, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
 	for _, k := range []string{"x", "right", "k", "y"} {
-		run(t, m, keyMsg(k))
+		deliver(t, m, pagetest.Key(k))
 	}
 	require.Contains(t, m.View(), "no such process")
-	m.Update(flashMsg{m.flash.until})
-	require.Contains(t, m.View(), "no such process", "an error does not fade")
 	press(m, "tab")
 	require.NotContains(t, m.View(), "no such process")
 }
 
-func TestFlashFadesButNotANewerOne(t *testing.T) {
-	m := screen(t, Config{Theme: plain()}, stateOf(t, "healthy"), 80, 24, "s")
-	old := m.flash.until
-	press(m, "s")
-	m.Update(flashMsg{old})
-	require.Contains(t, m.View(), "sorted by out")
-	m.Update(flashMsg{m.flash.until})
-	require.NotContains(t, m.View(), "sorted by out")
-}
-
 // TestConfirmAsksTheClusterAgain: between question and answer the leader moved.
 func TestConfirmAsksTheClusterAgain(t *testing.T) {
-	src := &still{}
-	m := screen(t, Config{Source: src, Launched: true, Theme: plain()}, stateOf(t, "healthy"), 80, 24, "x", "k")
-	m.Update(snapMsg{stateOf(t, "failed-over"), time.Time{}})
-	run(t, m, keyMsg("y"))
+	src := &fakeSource{}
+	m := startModel(Config{Source: src, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "x", "k")
+	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
+	deliver(t, m, pagetest.Key("y"))
 	require.Empty(t, src.did)
 	require.Contains(t, m.View(), "not done: n1 is down")
 }
 
 func TestFreezeHoldsTheScreen(t *testing.T) {
-	m := screen(t, Config{Launched: true, Theme: plain()}, stateOf(t, "healthy"), 80, 24, " ")
+	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, " ")
 	held := m.View()
-	m.Update(snapMsg{stateOf(t, "failed-over"), time.Time{}})
+	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
 	require.Contains(t, m.View(), "FROZEN +6")
 	require.Contains(t, m.View(), "HEALTHY")
 	require.Equal(t, strings.Split(held, "\n")[1:], strings.Split(m.View(), "\n")[1:])
@@ -355,31 +140,30 @@ func TestFreezeHoldsTheScreen(t *testing.T) {
 }
 
 func TestStopwatchTicksBetweenSnapshots(t *testing.T) {
-	m := NewModel(t.Context(), Config{Source: &still{}, Launched: true, Theme: plain()})
-	m.Update(tea.WindowSizeMsg{Width: 80, Height: 24})
+	m := startModel(Config{Launched: true, Theme: plain()}, nil, 80, 24)
 	received := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
-	_, cmd := m.Update(snapMsg{stateOf(t, "failover"), received})
+	_, cmd := m.Update(snapshotMsg{tuitest.MustState("failover"), received})
 	require.NotNil(t, cmd, "the tick is armed")
 	require.Contains(t, m.View(), "running 71 ms")
-	_, again := m.Update(snapMsg{stateOf(t, "failover"), received})
+	_, again := m.Update(snapshotMsg{tuitest.MustState("failover"), received})
 	require.Nil(t, again, "only one tick at a time")
-	_, cmd = m.Update(tickMsg{received.Add(300 * time.Millisecond)})
+	_, cmd = m.Update(playback.TickMsg{At: received.Add(300 * time.Millisecond)})
 	require.NotNil(t, cmd)
 	require.Contains(t, m.View(), "running 371 ms")
-	m.Update(snapMsg{stateOf(t, "failed-over"), received})
-	_, cmd = m.Update(tickMsg{received.Add(time.Second)})
+	m.Update(snapshotMsg{tuitest.MustState("failed-over"), received})
+	_, cmd = m.Update(playback.TickMsg{At: received.Add(time.Second)})
 	require.Nil(t, cmd, "no tick when nothing runs")
 }
 
 func TestResultLeavesTheMiddleRow(t *testing.T) {
 	snap := tuitest.FailedOver()
 	snap.Derive()
-	m := screen(t, Config{Launched: true, Theme: plain()}, snap, 80, 24)
+	m := startModel(Config{Launched: true, Theme: plain()}, snap, 80, 24)
 	require.Contains(t, m.View(), "done in 93 ms")
 	later := tuitest.FailedOver()
 	later.At = later.At.Add(20 * time.Second)
 	later.Derive()
-	m.Update(snapMsg{later, time.Time{}})
+	m.Update(snapshotMsg{later, time.Time{}})
 	require.NotContains(t, m.View(), "done in")
 	require.Contains(t, m.View(), "last failover #2 93 ms")
 	require.Contains(t, m.View(), "replication lag")
@@ -387,9 +171,11 @@ func TestResultLeavesTheMiddleRow(t *testing.T) {
 
 // TestBundledKeys: keys that arrive in one read come as one message.
 func TestBundledKeys(t *testing.T) {
-	src := &still{}
-	m := screen(t, Config{Source: src, Launched: true, Theme: plain()}, stateOf(t, "healthy"), 80, 24)
-	bundle := func(s string, paste bool) { run(t, m, tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(s), Paste: paste}) }
+	src := &fakeSource{}
+	m := startModel(Config{Source: src, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
+	bundle := func(s string, paste bool) {
+		deliver(t, m, tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(s), Paste: paste})
+	}
 	bundle("jhhxty", false)
 	require.Equal(t, []string{"stop n3"}, src.did)
 	bundle("xky", true)
@@ -402,7 +188,7 @@ func TestBundledKeys(t *testing.T) {
 }
 
 func TestMouse(t *testing.T) {
-	m := screen(t, Config{Launched: true, Theme: plain()}, stateOf(t, "healthy"), 80, 24)
+	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
 	click := func(x, y int) {
 		m.Update(tea.MouseMsg{X: x, Y: y, Button: tea.MouseButtonLeft, Action: tea.MouseActionPress})
 	}
@@ -429,24 +215,24 @@ func TestMouse(t *testing.T) {
 }
 
 func TestCursorStaysOnItsQueue(t *testing.T) {
-	m := screen(t, Config{Theme: plain()}, stateOf(t, "healthy"), 80, 24, "down")
+	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "down")
 	require.Contains(t, m.View(), "▸ orders")
 	moved := tuitest.Healthy()
 	moved.Queues[4].Depth = 5_000_000 // payments passes everything
 	moved.Derive()
-	m.Update(snapMsg{moved, time.Time{}})
+	m.Update(snapshotMsg{moved, time.Time{}})
 	require.Contains(t, m.View(), "▸ orders")
 	none := tuitest.Healthy()
 	none.Queues = nil
 	none.Derive()
-	m.Update(snapMsg{none, time.Time{}})
+	m.Update(snapshotMsg{none, time.Time{}})
 	require.Contains(t, m.View(), "no queues")
-	m.Update(snapMsg{moved, time.Time{}})
+	m.Update(snapshotMsg{moved, time.Time{}})
 	require.Contains(t, m.View(), "▸ orders", "the cursor survives a moment without rows")
 }
 
 func TestFirstFrames(t *testing.T) {
-	m := NewModel(t.Context(), Config{Source: &still{}, Cluster: "demo", Theme: plain()})
+	m := newModel(t.Context(), Config{Source: &fakeSource{}, Cluster: "demo", Theme: plain()}, screens)
 	require.Contains(t, m.View(), "starting")
 	m.Update(tea.WindowSizeMsg{})
 	require.Contains(t, m.View(), "waiting for the first answer")
@@ -458,7 +244,7 @@ func TestWhatStatusWarnsOfIsOnTheScreen(t *testing.T) {
 		s := tuitest.Healthy()
 		shown := func() string {
 			s.Derive()
-			return screen(t, Config{Theme: plain()}, s, size[0], size[1]).View()
+			return startModel(Config{Theme: plain()}, s, size[0], size[1]).View()
 		}
 		for i := range s.Nodes {
 			s.Nodes[i].Status.Settings = "users=1"

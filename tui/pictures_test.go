@@ -1,16 +1,15 @@
 package tui
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
+	"baton/tui/page/pagetest"
+	"baton/tui/playback"
 	"baton/tui/shot"
 	"baton/tui/style"
+	"baton/tui/tuitest"
 )
 
 // pictures are those that README shows, each drawn from a scripted state.
@@ -40,13 +39,13 @@ func TestPictures(t *testing.T) {
 		t.Run(p.name, func(t *testing.T) {
 			snap := many(0)
 			if p.state != "many" {
-				snap = stateOf(t, p.state)
+				snap = tuitest.MustState(p.state)
 			}
-			cfg := setup(style.New(style.Colour, false, false), snap)
-			cfg.Queues = &shelf{}
-			m := screen(t, cfg, snap, p.w, p.h)
+			cfg := configFor(style.New(style.Colour, false, false), snap)
+			cfg.Queues = &pagetest.Queues{}
+			m := startModel(cfg, snap, p.w, p.h)
 			settle(t, m, p.keys...)
-			m.flash = flash{}
+			m.ctx.Status.Clear()
 			picture(t, p.name, p.title, m)
 		})
 	}
@@ -54,7 +53,7 @@ func TestPictures(t *testing.T) {
 		m := witness(t, style.New(style.Colour, false, false))
 		press(m, "A")
 		for at := time.Unix(0, 0); !strings.Contains(m.View(), "is elected:"); at = at.Add(40 * time.Millisecond) {
-			m.Update(filmMsg{at, m.filmTurn})
+			m.Update(playback.FrameMsg{At: at, Generation: 1})
 		}
 		picture(t, "again", "a failover again, slowly", m)
 	})
@@ -64,12 +63,5 @@ func TestPictures(t *testing.T) {
 func picture(t *testing.T, name, title string, m *Model) {
 	t.Helper()
 	svg := shot.SVG(m.View(), shot.Options{Title: "baton: " + title, Cols: m.w, Rows: m.h})
-	path := filepath.Join("pictures", name+".svg")
-	if *update {
-		require.NoError(t, os.WriteFile(path, svg, 0o644))
-		return
-	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.True(t, string(want) == string(svg), "%s shows what the console no longer draws: look at it, then run with -update", path)
+	pagetest.Golden(t, "pictures/"+name+".svg", string(svg))
 }

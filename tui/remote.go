@@ -22,7 +22,7 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
-	c.program = tea.NewProgram(NewModel(ctx, cfg), tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
+	c.program = tea.NewProgram(newModel(ctx, cfg, screens), tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
 		tea.WithInput(in), tea.WithOutput(out), tea.WithContext(ctx))
 	c.spawn(func() {
 		for w, h := range sizes {

@@ -18,6 +18,7 @@ import (
 	"github.com/charmbracelet/x/term"
 
 	"baton/tui/data"
+	"baton/tui/page"
 	"baton/tui/record"
 	"baton/tui/style"
 )
@@ -73,8 +74,8 @@ type Config struct {
 	// ReadOnlyWhy is said instead of the usual reason.
 	ReadOnlyWhy string
 	Player      *record.Player // of the recording that Source shows, nil if it shows a cluster
-	Queues      Queues         // reads and changes messages, nil if nobody can
-	Lesson      Teacher        // leads the lesson under way, nil if there is none
+	Queues      page.Queues    // reads and changes messages, nil if nobody can
+	Lesson      page.Teacher   // leads the lesson under way, nil if there is none
 	ExportDir   string         // where reports and pictures are saved, "" is nowhere
 	Remote      bool           // somebody else's terminal: no shell, no files
 	Theme       style.Theme
@@ -159,7 +160,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if !cfg.NoMouse {
 		options = append(options, tea.WithMouseCellMotion())
 	}
-	model := NewModel(ctx, cfg)
+	model := newModel(ctx, cfg, screens)
 	c.program = tea.NewProgram(model, options...)
 	stops := make(chan os.Signal, 4)
 	signal.Notify(stops, syscall.SIGTSTP, syscall.SIGCONT)
@@ -176,7 +177,7 @@ func Run(ctx context.Context, cfg Config) error {
 
 // start shows the console, and says when and why it ended.
 func (c *console) start(ctx context.Context) <-chan error {
-	newest := newMailbox[snapMsg]()
+	newest := newMailbox[snapshotMsg]()
 	c.spawn(func() {
 		for {
 			select {
@@ -188,7 +189,7 @@ func (c *console) start(ctx context.Context) <-chan error {
 		}
 	})
 	c.spawn(func() {
-		err := c.cfg.Source.Run(ctx, func(s *data.Snapshot) { newest.put(snapMsg{s, time.Now()}) })
+		err := c.cfg.Source.Run(ctx, func(s *data.Snapshot) { newest.put(snapshotMsg{s, time.Now()}) })
 		if err != nil && ctx.Err() == nil {
 			c.fail(fmt.Errorf("collect data: %w", err))
 		}

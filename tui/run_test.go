@@ -66,7 +66,7 @@ func (tm *terminal) saw(s string) bool {
 
 // scripted publishes one snapshot and waits.
 type scripted struct {
-	still
+	fakeSource
 	panics  bool
 	started chan struct{}
 }
@@ -170,7 +170,7 @@ func TestStalledTerminal(t *testing.T) {
 
 // flood publishes a different screen every few milliseconds.
 type flood struct {
-	still
+	fakeSource
 	mu sync.Mutex
 	n  int
 }
@@ -202,7 +202,7 @@ func TestRunNeedsATerminal(t *testing.T) {
 	require.NoError(t, err)
 	defer r.Close()
 	defer w.Close()
-	err = Run(t.Context(), Config{Source: &still{}, In: r, Out: w})
+	err = Run(t.Context(), Config{Source: &fakeSource{}, In: r, Out: w})
 	require.ErrorIs(t, err, ErrNoTerminal)
 	require.Equal(t, 2, ExitCode(err))
 	require.ErrorIs(t, Run(t.Context(), Config{}), ErrConfig)

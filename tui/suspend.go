@@ -73,23 +73,22 @@ func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, s
 	}
 }
 
-// suspend goes back to the shell.
-func (m *Model) suspend() {
-	switch {
-	case m.cfg.Remote:
-		m.say("suspend: there is no shell behind this screen", false)
-	case m.suspension.want():
-		m.runSuspension()
-	default:
-		m.say("suspend: no shell would bring the console back", false)
-	}
-}
-
-func (m *Model) runSuspension() {
-	m.cmds = append(m.cmds, tea.Exec(m.suspension, func(err error) tea.Msg {
-		if err != nil { // the terminal could not be given back: nothing was stopped
-			m.suspension.wanted.Store(false)
+// execCommand returns the command that releases the terminal, runs s and restores the terminal.
+func (s *suspension) execCommand() tea.Cmd {
+	return tea.Exec(s, func(err error) tea.Msg {
+		if err != nil { // the terminal was not released, so the process was not stopped
+			s.wanted.Store(false)
 		}
 		return tea.ResumeMsg{}
-	}))
+	})
+}
+
+func (m *Model) suspendToShell() tea.Cmd {
+	switch {
+	case m.cfg.Remote:
+		return m.ctx.Status.Info("suspend: there is no shell behind this screen")
+	case m.suspension.want():
+		return m.suspension.execCommand()
+	}
+	return m.ctx.Status.Info("suspend: no shell would bring the console back")
 }

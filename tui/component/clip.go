@@ -5,6 +5,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/charmbracelet/x/ansi"
+
+	"baton/tui/style"
 )
 
 // Clip makes a frame of at most h lines of at most w cells. It is the last
@@ -124,3 +126,16 @@ var ambiguous = strings.NewReplacer("–", "-", "…", "~", "·", ".", "→", ">
 // ToASCII replaces what is left of the ambiguous characters after a theme's
 // own ASCII glyphs were used. Names from outside keep their letters.
 func ToASCII(s string) string { return ambiguous.Replace(s) }
+
+// Finish turns lines into terminal output for the theme. It clips them to w by h cells, removes all
+// styling for a plain theme, and replaces symbols for an ASCII theme.
+func Finish(t style.Theme, lines []string, w, h int) string {
+	out := strings.Join(Clip(lines, w, h), "\n")
+	if t.Level == style.Plain {
+		out = ansi.Strip(out)
+	}
+	if t.ASCII {
+		out = ToASCII(out)
+	}
+	return out
+}

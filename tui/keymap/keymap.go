@@ -1,175 +1,131 @@
-// Package keymap is the one table of what a user can do. Keys, key line, help,
-// menus, the read-only rule and the questions before dangerous steps are all
-// read from it, so none of them can disagree with another.
+// Package keymap defines key bindings. Key dispatch, the footer, the help and the command palette
+// all read the same bindings, so they cannot disagree.
 package keymap
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
-	"baton/tui/data"
+	tea "github.com/charmbracelet/bubbletea"
 )
 
-// Scopes besides the names of pages.
+// Scope determines where a screen's binding is active.
+type Scope uint8
+
+// The scopes of a binding.
 const (
-	Global = ""      // on every page, not in dialogs
-	Chaos  = "chaos" // in the menu of faults
+	Local  Scope = iota // active while its screen is shown; overrides a global binding of the same key
+	Global              // active on every screen
+	Menu                // a row in the action menu of an attached cluster
 )
 
-// View is what decides whether an action is possible now.
-type View struct {
-	Snap     *data.Snapshot // nil before the first
-	Page     string         // name of the page shown
-	Target   string         // node or process that the chaos menu points at
-	ReadOnly bool
-	Replay   bool                                      // a recording is shown
-	Queues   bool                                      // messages can be looked at
-	Queue    string                                    // the queue that is open, "" if none
-	Taught   bool                                      // a lesson is led from here
-	Opens    string                                    // what enter opens, "" if nothing has the focus
-	Files    bool                                      // reports and pictures can be saved
-	Undo     string                                    // what the last action can be taken back by, "" if it cannot
-	Why      string                                    // why it is read-only, "" for the usual reason
-	Can      func(action string) (ok bool, why string) // what the cluster supports
+// Binding maps keys to an action. Bindings are rebuilt from the current state on every use, so they
+// should not be stored.
+type Binding struct {
+	Keys        []string // key names as returned by tea.KeyMsg.String; the first is displayed
+	Label       string   // name of the action in one or two words
+	Help        string   // one-line description for the help and the command palette
+	Detail      string   // longer description, shown in the action menu
+	Topic       string   // heading in the help; defaults to the name of the screen
+	Scope       Scope
+	InFooter    bool   // list the binding in the footer
+	FooterLabel string // replaces Label in the footer if not empty
+	Mutates     bool   // the action changes the cluster, so a read-only console refuses it
+	Disabled    string // reason why the action is unavailable; empty if it is available
+	Run         func() tea.Cmd
 }
 
-// Action is one thing that a user can do; H is what it is done with.
-type Action[H any] struct {
-	ID      string
-	Keys    []string // as bubbletea names them; the first is shown
-	Label   string   // one or two words, for the key line and menus
-	Help    string   // one line for the help
-	Topic   string   // under which the help lists it, "" for its screen
-	Scope   string   // Global, Chaos or the name of a page
-	Short   bool     // belongs in the key line
-	Mutates bool     // changes the cluster: refused when read-only
-	Whole   bool     // of the menu of faults: acts on all nodes, whatever the target
-	// Danger returns the sentences that are asked about first; none if harmless
-	// now. nil: never asks.
-	Danger func(View) []string
-	// Enabled says whether the action is possible, and if not why. nil: always.
-	Enabled func(View) (ok bool, why string)
-	Run     func(H)
-}
-
-// ReadOnlyWhy is the reason why a changing action is refused.
-const ReadOnlyWhy = "read only: start with --allow-actions to act on this cluster"
-
-// Refusal is why a changing action is refused.
-func (v View) Refusal() string {
-	if v.Why != "" {
-		return v.Why
+// Unless returns reason if ok is false, and "" otherwise. It builds values for [Binding.Disabled].
+func Unless(ok bool, reason string) string {
+	if ok {
+		return ""
 	}
-	return ReadOnlyWhy
+	return reason
 }
 
-// Allowed applies the read-only rule and then the action's own.
-func (a Action[H]) Allowed(v View) (ok bool, why string) {
-	if a.Mutates && v.ReadOnly {
-		return false, v.Refusal()
+// Toggle returns an action that inverts *flag.
+func Toggle(flag *bool) func() tea.Cmd {
+	return func() tea.Cmd {
+		*flag = !*flag
+		return nil
 	}
-	if a.Enabled == nil {
-		return true, ""
-	}
-	return a.Enabled(v)
 }
 
-// Key is the first key as people write it.
-func (a Action[H]) Key() string { return KeyName(a.Keys[0]) }
-
-// KeyName writes a key for people.
-func KeyName(k string) string {
-	switch k {
-	case " ":
-		return "space"
-	case "up":
-		return "↑"
-	case "down":
-		return "↓"
-	case "left":
-		return "←"
-	case "right":
-		return "→"
-	case "shift+tab":
-		return "S-tab"
-	case "pgdown":
-		return "pgdn"
+// Key returns the display name of the binding's first key, or "" if it has no key.
+func (b Binding) Key() string {
+	if len(b.Keys) == 0 {
+		return ""
 	}
-	return k
+	return KeyName(b.Keys[0])
 }
 
-// Table is all actions, in the order in which help lists them.
-type Table[H any] []Action[H]
+var keyNames = map[string]string{" ": "space", "up": "↑", "down": "↓", "left": "←", "right": "→", "shift+tab": "S-tab", "pgdown": "pgdn"}
 
-// Find returns the action of a key in the first of the scopes that has one.
-func (t Table[H]) Find(key string, scopes ...string) *Action[H] {
-	for _, scope := range scopes {
-		for i := range t {
-			if t[i].Scope == scope && slices.Contains(t[i].Keys, key) {
-				return &t[i]
-			}
+// KeyName returns the display name of a key, such as "↑" for "up".
+func KeyName(key string) string {
+	if name, ok := keyNames[key]; ok {
+		return name
+	}
+	return key
+}
+
+// Map is a list of bindings in display order.
+type Map []Binding
+
+// Find returns the first binding of the key.
+func (m Map) Find(key string) (Binding, bool) {
+	for _, b := range m {
+		if slices.Contains(b.Keys, key) {
+			return b, true
 		}
 	}
-	return nil
+	return Binding{}, false
 }
 
-// ByID returns an action by its name.
-func (t Table[H]) ByID(id string) *Action[H] {
-	for i := range t {
-		if t[i].ID == id {
-			return &t[i]
-		}
-	}
-	return nil
-}
-
-// In returns the actions of the scopes, in table order.
-func (t Table[H]) In(scopes ...string) []Action[H] {
-	var out []Action[H]
-	for _, a := range t {
-		if slices.Contains(scopes, a.Scope) {
-			out = append(out, a)
+// InScope returns a copy of the bindings that have the scope.
+func (m Map) InScope(s Scope) Map {
+	var out Map
+	for _, b := range m {
+		if b.Scope == s {
+			out = append(out, b)
 		}
 	}
 	return out
 }
 
-// Topic is a part of the help.
+// WithTopic sets the help topic of every binding that has none, and returns m.
+func (m Map) WithTopic(topic string) Map {
+	for i := range m {
+		if m[i].Topic == "" {
+			m[i].Topic = topic
+		}
+	}
+	return m
+}
+
+// Topic is a section of the help.
 type Topic struct {
 	Name  string
 	Lines []HelpLine
 }
 
-// HelpLine is one line of the help.
+// HelpLine describes one binding in the help.
 type HelpLine struct{ Keys, Help string }
 
-// Topics lists the help of the scopes in the order of the table; what has no
-// topic of its own is under the name of its scope.
-func (t Table[H]) Topics(scopes ...string) []Topic {
+// Topics groups the bindings by help topic, in order of first appearance.
+func (m Map) Topics() []Topic {
 	var out []Topic
-	for _, a := range t.In(scopes...) {
-		names := make([]string, len(a.Keys))
-		for i, k := range a.Keys {
+	for _, b := range m {
+		names := make([]string, len(b.Keys))
+		for i, k := range b.Keys {
 			names[i] = KeyName(k)
 		}
-		name := cmp.Or(a.Topic, a.Scope)
-		at := slices.IndexFunc(out, func(x Topic) bool { return x.Name == name })
+		at := slices.IndexFunc(out, func(t Topic) bool { return t.Name == b.Topic })
 		if at < 0 {
 			at = len(out)
-			out = append(out, Topic{Name: name})
+			out = append(out, Topic{Name: b.Topic})
 		}
-		out[at].Lines = append(out[at].Lines, HelpLine{strings.Join(names, " "), a.Help})
+		out[at].Lines = append(out[at].Lines, HelpLine{strings.Join(names, " "), b.Help})
 	}
 	return out
-}
-
-// About gives actions a topic of the help.
-func About[H any](topic string, actions ...Action[H]) []Action[H] {
-	for i := range actions {
-		if actions[i].Scope == Global {
-			actions[i].Topic = topic
-		}
-	}
-	return actions
 }

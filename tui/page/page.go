@@ -1,35 +1,107 @@
-// Package page defines what a screen of the console is: state of its own,
-// commands that move in it, and a drawing function from a Frame to lines.
-// Screens know neither bubbletea nor each other.
+// Package page defines the contract between the console's root model and its screens. A screen is a
+// Bubble Tea model that implements [Page]. It reads the cluster state from a shared [Context] and
+// receives the messages declared here. Each subpackage implements one screen. See tui/DESIGN.md.
 package page
 
 import (
-	"time"
+	"strings"
+
+	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/data"
-	"baton/tui/style"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 )
 
-// Frame is all that a screen may look at when it draws.
-type Frame struct {
-	Snap  *data.Snapshot
-	Theme style.Theme
-	W, H  int       // cells for the screen's own part
-	Now   time.Time // clock of the stopwatch, at or after Snap.At
-	// ShowResult is how long a finished failover stays in the middle row.
-	ShowResult time.Duration
-	Hints      Hints // keys to name in borders, "" where there is no such action
+// Screen describes a screen to the registry in package tui.
+type Screen struct {
+	Name string // unique name, used in the tab bar, the command palette and links
+	Help string // one-line description
+	New  func(*Context) Page
+	// ShowFirst reports whether the console should open with this screen for the given cluster. It is
+	// ignored once a screen has been selected. It may be nil.
+	ShowFirst func(*data.Snapshot) bool
 }
 
-// Hints are keys of actions that screens mention, taken from the action table.
-type Hints struct{ Filter, Sort, Chaos, Again string }
+// Page is the Bubble Tea model of a screen. The root model calls all methods from one goroutine.
+// Update must modify the page in place, because the root ignores the returned model. View must fit
+// into Context.W by Context.H cells. View, KeyMap and State are not called before the first snapshot.
+type Page interface {
+	tea.Model
+	// KeyMap returns the screen's key bindings for its current state.
+	KeyMap() keymap.Map
+	// State describes the screen to the header and the global key bindings.
+	State() State
+}
 
-// Command is a movement that every screen understands in its own way.
-type Command uint8
+// State describes the focus and capabilities of a screen. The zero value describes a static screen.
+type State struct {
+	Title       string             // text for the header
+	Node        string             // ID of the node under the cursor, if any
+	Link        Link               // destination of the enter key
+	Explanation dialog.Explanation // description of the focused pane
+	InDetail    bool               // a detail view is open, which CloseMsg closes
+	Sortable    bool               // the screen handles SortMsg
+	Filterable  bool               // the screen handles FilterMsg and FindMsg
+	Filter      string             // current filter text
+	// Selection returns a description of the selected item and its plain text for the clipboard. The
+	// text is empty if nothing is selected. Selection is nil if the screen has no selectable items.
+	Selection func() (description, text string)
+}
 
-// Commands.
+// Link points to a screen, and optionally to an item on it. The zero value points nowhere.
+type Link struct {
+	Screen   string // name of the destination screen
+	Item     string // node ID or queue name
+	Details  bool   // show the item's details as well
+	Label    string // name of the destination in the footer
+	Disabled string // reason why the link cannot be followed; empty if it can
+}
+
+// Names of the screens that several packages link to.
 const (
-	Up Command = iota
+	LogsScreen  = "logs"
+	QueueScreen = "queue"
+)
+
+// NodeLink returns a link to the logs and details of a node, or the zero Link if id is empty.
+func NodeLink(id string) Link {
+	if id == "" {
+		return Link{}
+	}
+	return Link{Screen: LogsScreen, Item: id, Details: true, Label: id + ": details"}
+}
+
+// SnapshotMsg notifies every screen, shown or not, that Context.Live has changed.
+type SnapshotMsg struct{}
+
+// OpenMsg notifies a screen that the user followed a link to it.
+type OpenMsg Link
+
+// CloseMsg asks the current screen to close its detail view.
+type CloseMsg struct{}
+
+// ClickMsg reports a left click on the current screen.
+type ClickMsg struct {
+	X, Y   int  // cell relative to the top left corner of the screen's body
+	Repeat bool // the previous input was also a click on the screen
+}
+
+// FilterMsg sets the filter text of the current screen. An empty text clears the filter.
+type FilterMsg string
+
+// FindMsg moves the cursor to the next (1) or previous (-1) match of the filter.
+type FindMsg int
+
+// SortMsg asks the current screen to sort by the next column, or to reverse the sort order.
+type SortMsg struct{ Reverse bool }
+
+// MoveMsg is a cursor or focus movement. Each screen decides what it means.
+type MoveMsg uint8
+
+// The movements.
+const (
+	Up MoveMsg = iota
 	Down
 	PageUp
 	PageDown
@@ -41,81 +113,11 @@ const (
 	PrevPane
 )
 
-// Page is one screen. Its methods are called from one goroutine.
-type Page interface {
-	Name() string                   // scope of its actions in the table, unique
-	Crumb() string                  // words for the status bar, "" on the overview
-	Render(f Frame) []string        // at most f.H lines; a pure function of f and the page's state
-	Command(c Command, f Frame)     // move
-	Click(x, y int, f Frame)        // focus or select what lies there
-	Target(s *data.Snapshot) string // the node under the cursor, "" if none
+// JoinLines joins the lines of a screen into the result of View. It removes line breaks within a line,
+// so that untrusted text cannot add rows.
+func JoinLines(lines []string) string {
+	for i, l := range lines {
+		lines[i] = strings.ReplaceAll(l, "\n", "")
+	}
+	return strings.Join(lines, "\n")
 }
-
-// Base is what most screens have in common: a name, and nothing to point at.
-type Base struct{ name, crumb string }
-
-// Called returns the base of a screen with its name and its words for the status bar.
-func Called(name, crumb string) Base { return Base{name, crumb} }
-
-// Name implements Page.
-func (b Base) Name() string { return b.name }
-
-// Crumb implements Page.
-func (b Base) Crumb() string { return b.crumb }
-
-// Click implements Page.
-func (Base) Click(int, int, Frame) {}
-
-// Target implements Page.
-func (Base) Target(*data.Snapshot) string { return "" }
-
-// Watcher is a page that is told of every new snapshot, shown or not.
-type Watcher interface{ Arrived(s *data.Snapshot) }
-
-// Filterer is a page that has rows to filter.
-type Filterer interface {
-	Filter() string
-	SetFilter(string)
-}
-
-// Presser is a page with keys of its own. Press does what the action of that
-// name in the table means and returns a line to show, "" for none.
-type Presser interface {
-	Press(id string, f Frame) string
-}
-
-// Copier is a page on which something can be selected that is worth copying.
-type Copier interface {
-	// Copy says what is selected and gives it as plain text, "" if nothing is.
-	Copy(f Frame) (what, text string)
-}
-
-// Sorter is a page whose rows can be ordered in several ways. Both return the
-// order that is now.
-type Sorter interface {
-	NextSort() string
-	Reverse() string
-}
-
-// Finder is a page that goes from one place to the next that the filter matches;
-// step is 1 or -1. It returns a line to show, "" for none.
-type Finder interface {
-	Find(step int, f Frame) string
-}
-
-// Place is what enter opens: a screen, and what it is to show.
-type Place struct {
-	Screen  string // name of a page, "" if there is nothing to open
-	Subject string // node or queue, "" for none
-	Label   string // one or two words for the key line
-}
-
-// Opener is a page on which enter, or a second click, opens what has the focus.
-type Opener interface {
-	Opens(s *data.Snapshot) Place
-	// Hits says that something to open lies there.
-	Hits(x, y int, f Frame) bool
-}
-
-// Paneled is a page with several panes; Panel names the one with the focus.
-type Paneled interface{ Panel() string }

@@ -202,3 +202,13 @@ func run(id int, ago time.Duration, cause string, phases ...time.Duration) failo
 	r.Heard = r.Done()
 	return r
 }
+
+// MustState returns the snapshot of the named state in [States]. It panics if there is none.
+func MustState(name string) *data.Snapshot {
+	for _, s := range States() {
+		if s.Name == name {
+			return s.Snap
+		}
+	}
+	panic("tuitest: unknown state " + name)
+}

@@ -107,7 +107,7 @@ func (m *Model) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 }
 
 func (m *Model) key(k string) tea.Cmd {
-	move, ok := map[string]page.Command{"up": page.Up, "k": page.Up, "down": page.Down, "j": page.Down, "pgup": page.PageUp, "pgdown": page.PageDown, "home": page.Top, "end": page.Bottom}[k]
+	move, ok := page.ListKeys[k]
 	switch {
 	case m.leaving:
 		m.leaving = false

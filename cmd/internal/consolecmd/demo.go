@@ -29,6 +29,7 @@ import (
 	"baton/tui"
 	"baton/tui/data"
 	"baton/tui/local"
+	"baton/tui/page"
 	"baton/tui/record"
 	"baton/tui/report"
 	"baton/tui/style"
@@ -316,7 +317,7 @@ func (f *demoFlags) runConsole(cmd *cobra.Command) error {
 }
 
 // show opens the console on the launched cluster.
-func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues tui.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
+func (f *demoFlags) show(ctx context.Context, cmd *cobra.Command, c *cluster.Cluster, src tui.Source, queues page.Queues, course *runner.Course, theme style.Theme, logger *slog.Logger) error {
 	cfg := tui.Config{Cluster: "demo", Launched: true, CLI: cliOf(c), Theme: theme, NoMouse: f.console.noMouse, ExportDir: exportDir(), Queues: queues, Lesson: course, Logger: logger}
 	shown, stop, err := f.serve.start(src, course, cfg, cmd.ErrOrStderr(), logger)
 	if err != nil {

@@ -1,41 +1,64 @@
-// Package failovers is the report screen: every failover of the run with its
-// phases, the reason for the length of each, who stood for election, what
-// became of the messages, and how it compares with the others.
+// Package failovers implements the failover report screen. For each failover it shows the phases and
+// their durations, the election candidates, the message counts and a comparison with other failovers.
 package failovers
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/node/admin/failover"
-	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/report"
-	"baton/tui/style"
 )
+
+// Screen is the registry entry of this screen.
+var Screen = page.Screen{Name: "failovers", Help: "every failover in phases, with reasons",
+	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
+}
+
+// Explanation describes this screen and the failover pane of the overview.
+var Explanation = dialog.Explanation{Title: "failovers",
+	Text:  "The last change of leader, phase by phase, from the fault until producers hear success again. A shows it again in ten seconds.",
+	Terms: []string{"suspected", "sealed", "elected", "promoted", "receipted", "in doubt"}}
 
 // Page is the screen; back counts runs from the newest, scroll the lines of
 // reasons above the first that is shown.
 type Page struct {
-	page.Base
+	ctx    *page.Context
 	back   int
 	scroll int
 }
 
-// whyMax bounds scrolling.
-const whyMax = 40
+// Init implements [tea.Model].
+func (p *Page) Init() tea.Cmd { return nil }
 
-// New returns the page at the newest failover.
-func New() *Page { return &Page{Base: page.Called("failovers", "failovers")} }
+// View implements [tea.Model].
+func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 
-// Command implements page.Page.
-func (p *Page) Command(c page.Command, f page.Frame) {
-	n := len(runs(f.Snap))
-	switch c {
+// Update implements [tea.Model].
+func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	if move, ok := msg.(page.MoveMsg); ok {
+		p.moveCursor(move)
+	}
+	return p, nil
+}
+
+// KeyMap implements [page.Page].
+func (p *Page) KeyMap() keymap.Map { return nil }
+
+// State implements [page.Page].
+func (p *Page) State() page.State {
+	return page.State{Title: "failovers", Explanation: Explanation, Selection: p.selectedReport}
+}
+
+func (p *Page) moveCursor(move page.MoveMsg) {
+	n := len(runs(p.ctx.Snap))
+	switch move {
 	case page.Left, page.PrevPane:
 		p.back, p.scroll = p.back+1, 0
 	case page.Right, page.NextPane:
@@ -53,6 +76,9 @@ func (p *Page) Command(c page.Command, f page.Frame) {
 	p.back = max(0, min(p.back, n-1))
 }
 
+// whyMax bounds scrolling.
+const whyMax = 40
+
 // runs are the failovers without false alarms, oldest first.
 func runs(s *data.Snapshot) []failover.Run {
 	return slices.DeleteFunc(slices.Clone(s.Failovers), func(r failover.Run) bool { return r.FalseAlarm() })
@@ -67,264 +93,11 @@ func (p *Page) Selected(s *data.Snapshot) (failover.Run, bool) {
 	return all[len(all)-1-min(p.back, len(all)-1)], true
 }
 
-// Copy implements page.Copier: the report on the failover that is shown.
-func (p *Page) Copy(f page.Frame) (what, text string) {
-	r, ok := p.Selected(f.Snap)
+// selectedReport returns the report of the selected failover as plain text.
+func (p *Page) selectedReport() (description, text string) {
+	r, ok := p.Selected(p.ctx.Snap)
 	if !ok {
 		return "", ""
 	}
-	return fmt.Sprintf("the report on failover %d", r.ID), report.OfRun(r, f.Snap.Events).Text()
-}
-
-// Render implements page.Page.
-func (p *Page) Render(f page.Frame) []string {
-	t := f.Theme
-	run, ok := p.Selected(f.Snap)
-	if !ok {
-		lines := []string{"", "  No leader was lost yet.", "",
-			"  The stopwatch starts by itself, whoever causes it: a fault of yours, a crash,",
-			"  a network. The actions under x cause one, and so does the first lesson under 7.", ""}
-		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
-	}
-	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.OfRun(run, f.Snap.Events), n: len(runs(f.Snap))}
-	phases := min(9, f.H)
-	out := v.phases(f.W, phases)
-	rest := f.H - phases
-	if page.Small(f) {
-		return append(out, v.why(v.reasons(f.W), f.W, max(0, rest))...)
-	}
-	facts := 7
-	if f.H >= 30 {
-		facts = 9
-	}
-	facts = min(facts, rest)
-	cols := component.Split(f.W, 3)
-	blocks := [][]string{v.messages(cols[0], facts), v.candidates(cols[1], facts), v.compared(cols[2], facts)}
-	if f.W < 110 {
-		cols = component.Split(f.W, 2)
-		blocks = [][]string{v.messages(cols[0], facts), v.compared(cols[1], facts)}
-	}
-	out = append(out, component.Beside(cols, blocks...)...)
-	rest -= facts
-	if rest < 3 {
-		return out
-	}
-	reasons := v.reasons(f.W)
-	why := rest
-	if rest > 16 { // what the reasons do not need is for the timeline
-		why = min(13, len(reasons)+2)
-	}
-	out = append(out, v.why(reasons, f.W, why)...)
-	return append(out, v.timeline(f.W, rest-why)...)
-}
-
-// Chart draws one failover in phases, for other screens.
-func Chart(f page.Frame, r failover.Run, w, h int) []string {
-	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(runs(f.Snap)), aside: true}.phases(w, h)
-}
-
-type view struct {
-	page.Frame
-	aside bool // on another screen, where something else has the focus
-	t     style.Theme
-	s     *data.Snapshot
-	r     failover.Run
-	rep   report.Failover
-	n     int
-
-	scroll int
-}
-
-var phaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
-
-// phases is the waterfall: each phase a bar that begins where the last ended.
-func (v view) phases(w, h int) []string {
-	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n)) + "  " + v.r.Cause + v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
-	right := v.t.Paint(style.Warn, v.rep.Outcome)
-	if v.r.Served() {
-		right = v.t.Paint(style.Good, v.rep.Outcome)
-	}
-	lines := v.waterfall(w - 2)
-	to := cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis)
-	who := " " + cmp.Or(v.r.LeaderBefore, "–") + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, to) + fmt.Sprintf("   epoch %d", v.r.EpochBefore)
-	if v.r.Epoch != 0 {
-		who += fmt.Sprintf(" %s %d", v.t.Glyphs.Arrow, v.r.Epoch)
-	}
-	redundant := ""
-	if v.rep.RedundantMS != nil {
-		redundant = fmt.Sprintf("a follower in sync again after %.0f ms ", *v.rep.RedundantMS)
-	}
-	below := ""
-	if component.Width(title)+component.Width(right)+11 > w { // the frame has no room for it
-		below, right = " "+right, ""
-	}
-	lines = append(lines, below, component.FitSpread(w-2, [2]string{who, v.t.Paint(style.Dim, redundant)}, [2]string{who, ""}))
-	return component.Box{Title: title, Right: right, Focus: !v.aside}.Render(v.t, lines, w, h)
-}
-
-// waterfall has a line for each phase: a bar from where the last one ended, over
-// the time that nobody was served, or until now.
-func (v view) waterfall(w int) []string {
-	const name, took, since = 16, 12, 11
-	bar := max(4, w-name-took-since-2)
-	total, running := v.span(), v.r.Running()
-	var lines []string
-	before := 0.0
-	for i, p := range v.rep.Phases {
-		at, length, mark, fill := before, "", v.t.Glyphs.OK, v.t.Glyphs.Fill[len(v.t.Glyphs.Fill)-1]
-		stamp := ""
-		switch {
-		case p.AtMS != nil:
-			at, length, stamp = *p.AtMS, "+"+spanOf(*p.TookMS), spanOf(*p.AtMS)
-		case i == running:
-			at, length, mark, fill = total, spanOf(total-before)+v.t.Glyphs.Ellipsis, v.t.Glyphs.Timer, "."
-			if !v.t.ASCII {
-				fill = "▒"
-			}
-		default:
-			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.unreached(i), took)))
-			continue
-		}
-		line := " " + v.t.Paint(phaseRoles[i%5], mark+" "+component.Pad(p.Name, name-3)) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
-		if from, to := int(before/total*float64(bar)), int(at/total*float64(bar)); at <= total {
-			from = min(from, bar-1)
-			line += component.Fill("", from) + v.t.Paint(phaseRoles[i%5], strings.Repeat(fill, min(max(to-from, 1), bar-from)))
-		}
-		before = max(before, at)
-		lines = append(lines, line)
-	}
-	return lines
-}
-
-func spanOf(ms float64) string { return component.Span(time.Duration(ms * float64(time.Millisecond))) }
-
-// span is what the bars are drawn to, in milliseconds.
-func (v view) span() float64 {
-	if v.rep.TotalMS != nil {
-		return max(1, *v.rep.TotalMS)
-	}
-	return max(1, float64(v.s.At.Sub(v.r.Fault).Milliseconds()))
-}
-
-// unreached says why a phase has no time.
-func (v view) unreached(phase int) string {
-	switch {
-	case !v.r.Served() && phase > v.r.Running():
-		return "–"
-	case phase == 4:
-		return "nobody sent"
-	case phase == 0:
-		return "not needed"
-	}
-	return "not seen"
-}
-
-// newest says that the failover that is shown is the last: what the cluster waits
-// for now is what it waits for.
-func (v view) newest() bool {
-	r := v.s.LastFailover()
-	return r != nil && r.ID == v.r.ID
-}
-
-func (v view) messages(w, h int) []string {
-	l := v.s.Ledger
-	lines := []string{v.t.Paint(style.Dim, "the console has no load here:"), v.t.Paint(style.Dim, "nobody counts the messages")}
-	if l.OK {
-		verdict := v.t.Paint(style.Good, v.t.Glyphs.OK+" 0")
-		if l.Lost > 0 {
-			verdict = v.t.Paint(style.Bad, v.t.Glyphs.Down+" "+component.Grouped(l.Lost))
-		}
-		lines = []string{
-			component.Spread("receipted", component.Grouped(l.Receipted), w-4), component.Spread("received", component.Grouped(l.Received), w-4),
-			component.Spread("in doubt", component.Grouped(l.InDoubt), w-4), component.Spread("duplicates", component.Grouped(l.Duplicates), w-4),
-			component.Spread("out of order", component.Grouped(l.OutOfOrder), w-4), component.Spread("receipted and lost", verdict, w-4),
-		}
-		if h < 9 {
-			lines = append(lines[:4:4], lines[5])
-		}
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "messages of the run"), Pad: true}.Render(v.t, lines, w, h)
-}
-
-func (v view) candidates(w, h int) []string {
-	var lines []string
-	for _, b := range v.rep.Candidates {
-		mark := "  "
-		if b.Won {
-			mark = v.t.Paint(style.Good, v.t.Glyphs.Vote+" ")
-		}
-		lines = append(lines, component.Spread(mark+b.Node+v.t.Paint(style.Dim, " epoch "+b.LastEpoch), b.Position, w-4))
-	}
-	if len(lines) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "nobody was seen to seal")}
-	}
-	if v.rep.Rule != "" {
-		lines = append(lines, "", v.t.Paint(style.Accent, data.Rule(v.rep.Rule)))
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "who stood, where its log ended"), Pad: true}.Render(v.t, lines, w, h)
-}
-
-func (v view) compared(w, h int) []string {
-	var lines []string
-	for _, c := range report.Compare(v.s.Failovers) {
-		figures := fmt.Sprintf("%.0f / %.0f / %.0f ms", c.BestMS, c.MedianMS, c.WorstMS)
-		if c.Runs == 1 {
-			figures = spanOf(c.MedianMS)
-		}
-		lines = append(lines, component.Spread(fmt.Sprintf("%s n=%d", component.Pad(c.Action, 9), c.Runs), figures, w-4))
-	}
-	if len(lines) == 0 {
-		lines = []string{v.t.Paint(style.Dim, "none is finished yet")}
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "compared") + v.t.Paint(style.Dim, "  best / median / worst"), Pad: true}.Render(v.t, lines, w, h)
-}
-
-// reasons says of each phase why it took so long.
-func (v view) reasons(w int) []string {
-	var lines []string
-	explain := func(i int, text string) {
-		lines = append(lines, component.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
-	}
-	running, waits := -1, ""
-	if v.newest() && v.r.Running() >= 0 { // what everybody waits for comes first
-		running, waits = v.r.Running(), v.s.WaitsFor()
-	}
-	if waits != "" {
-		explain(running, waits)
-	}
-	for i, p := range v.rep.Phases {
-		if i != running || waits == "" {
-			explain(i, p.Why)
-		}
-	}
-	return lines
-}
-
-func (v view) why(lines []string, w, h int) []string {
-	foot := "E export  ←→ other failovers"
-	if over := len(lines) - (h - 2); over > 0 {
-		foot = "↑↓ scroll  " + foot
-		lines = lines[min(v.scroll, over, len(lines)):]
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "why these numbers"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, lines, w, h)
-}
-
-func (v view) timeline(w, h int) []string {
-	if h < 3 {
-		return nil
-	}
-	var lines []string
-	for _, e := range v.s.Events {
-		d := e.At.Sub(v.r.Fault)
-		if d < -100*time.Millisecond || d > 15*time.Second {
-			continue
-		}
-		sign := "+"
-		if d < 0 {
-			sign, d = "-", -d
-		}
-		head := v.t.Paint(style.Dim, component.PadLeft(fmt.Sprintf("%s%.1f ms", sign, float64(d.Microseconds())/1000), 12)) + "  " + component.Pad(e.Node, 9) + " "
-		lines = append(lines, component.Hang(head, data.Cause(e.Text), w-2)...)
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "timeline since the fault")}.Render(v.t, lines, w, h)
+	return fmt.Sprintf("the report on failover %d", r.ID), report.OfRun(r, p.ctx.Snap.Events).Text()
 }

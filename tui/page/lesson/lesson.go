@@ -1,64 +1,145 @@
-// Package lesson is the screen of a guided lesson: its steps, the story of the
-// one under way, the prediction that it asks for, what the learner shall do,
-// and the facts that the live cluster has to show before it goes on.
+// Package lesson implements the lesson screen. It shows the table of contents, or the current step of
+// a guided lesson with its question, its action and the checks that the cluster must pass.
 package lesson
 
 import (
-	"fmt"
+	"context"
+	"errors"
+	"time"
 
-	"baton/node/admin/failover"
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/demo/lesson"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 	"baton/tui/page"
-	"baton/tui/style"
 )
 
-// Chart draws a failover in phases.
-type Chart func(f page.Frame, r failover.Run, w, h int) []string
+// Screen is the registry entry of this screen.
+var Screen = page.Screen{Name: "lesson", Help: "all lessons; enter starts one",
+	New:       func(ctx *page.Context) page.Page { return &Page{ctx: ctx} },
+	ShowFirst: inProgress,
+}
+
+var explanation = dialog.Explanation{Title: "lesson",
+	Text:  "A story, a question, an action, and what the live cluster then has to show. Guess first: what surprises you is what you keep.",
+	Terms: []string{"quorum", "receipted", "in doubt"}}
+
+// Time limits for the action of a step, and for preparing the cluster for a lesson.
+const (
+	actionTimeout = 20 * time.Second
+	startTimeout  = time.Minute
+)
 
 // Page is the screen: the lesson under way, or the table of contents.
 type Page struct {
-	page.Base
-	chart Chart
+	ctx   *page.Context
 	hint  bool
 	list  bool // the contents, though a lesson is under way
 	row   page.Cursor
 	moved bool // the row was chosen; until then it is the lesson to take next
 }
 
-// New returns the page.
-func New(chart Chart) *Page { return &Page{Base: page.Called("lesson", "lessons"), chart: chart} }
-
-// Command implements page.Page.
-func (p *Page) Command(c page.Command, f page.Frame) {
-	if l := f.Snap.Lesson; p.lists(l) {
-		p.row.At, p.moved = p.at(book(l)), true
-		p.row.Move(c, len(book(l)), max(1, f.H-4))
-	}
+// doneMsg is the result of a step's action or of starting a lesson.
+type doneMsg struct {
+	started bool
+	err     error
 }
 
-// Click implements page.Page.
-func (p *Page) Click(_, y int, f page.Frame) {
-	if l := f.Snap.Lesson; p.lists(l) && y > 0 {
-		n := len(book(l))
-		if i := component.Scroll(0, p.at(book(l)), p.rows(f, n), n) + y - 1; i < n {
-			p.row.At, p.moved = i, true
+func inProgress(s *data.Snapshot) bool { return s.Lesson != nil && s.Lesson.Name != "" }
+
+// Init implements [tea.Model].
+func (p *Page) Init() tea.Cmd { return nil }
+
+// View implements [tea.Model].
+func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
+
+// Update implements [tea.Model].
+func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case page.MoveMsg:
+		if l := p.ctx.Snap.Lesson; p.lists(l) {
+			p.row.At, p.moved = p.at(book(l)), true
+			p.row.Move(msg, len(book(l)), max(1, p.ctx.H-4))
+		}
+	case page.ClickMsg:
+		if l := p.ctx.Snap.Lesson; p.lists(l) && msg.Y > 0 {
+			n := len(book(l))
+			if i := component.Scroll(0, p.at(book(l)), p.rows(p.ctx.Frame, n), n) + msg.Y - 1; i < n {
+				p.row.At, p.moved = i, true
+			}
+		}
+	case doneMsg:
+		if msg.err != nil && !errors.Is(msg.err, lesson.ErrNoAction) {
+			return p, p.ctx.Status.Error(msg.err.Error())
+		}
+		if msg.started && msg.err == nil {
+			p.ctx.Status.Clear()
+			p.list = false
 		}
 	}
+	return p, nil
 }
 
-// Press implements page.Presser.
-func (p *Page) Press(id string, f page.Frame) string {
-	switch id {
-	case "lesson.hint":
-		p.hint = !p.hint
-	case "lesson.contents":
-		p.moved = false
-		p.list = !p.list && f.Snap.Lesson != nil && f.Snap.Lesson.Name != ""
-	case "lesson.started":
-		p.list = false
+// KeyMap implements [page.Page].
+func (p *Page) KeyMap() keymap.Map {
+	live, teacher := p.ctx.Live, p.ctx.Teacher
+	noTeacher := keymap.Unless(live.Lesson != nil && teacher != nil, "no lesson is led from here")
+	noLesson := keymap.Unless(inProgress(live), "no lesson is under way")
+	keys := keymap.Map{
+		{Keys: []string{"enter"}, Label: "go on", Help: "start the lesson, do what it asks for, or go on to its next step", InFooter: true, Mutates: true, Disabled: noTeacher, Run: p.advanceLesson},
+		{Keys: []string{"t"}, Label: "all lessons", Help: "the table of contents, or back to the lesson under way", InFooter: true, Disabled: noLesson, Run: p.toggleContents},
+		{Keys: []string{"r"}, Label: "reveal", Help: "show the audience what all have predicted", Disabled: noTeacher, Run: func() tea.Cmd {
+			teacher.Reveal()
+			return nil
+		}},
+		{Keys: []string{"h"}, Label: "hint", Help: "show or hide the hint of this step", InFooter: true, Disabled: noLesson, Run: keymap.Toggle(&p.hint)},
 	}
-	return ""
+	if noTeacher == "" && p.Chosen(live) != "" {
+		keys[0].FooterLabel = "start"
+	}
+	for i, key := range []string{"a", "b", "c", "d"} {
+		keys = append(keys, keymap.Binding{Keys: []string{key}, Label: "guess " + key, Help: "predict: choice " + key, Disabled: noTeacher, Run: func() tea.Cmd {
+			teacher.Guess(i)
+			return nil
+		}})
+	}
+	return keys
+}
+
+// State implements [page.Page].
+func (p *Page) State() page.State {
+	return page.State{Title: "lessons", Explanation: explanation}
+}
+
+func (p *Page) toggleContents() tea.Cmd {
+	p.moved, p.list = false, !p.list && inProgress(p.ctx.Snap)
+	return nil
+}
+
+// advanceLesson handles the enter key. It starts the selected lesson, performs the action of the
+// current step, or continues with the next step.
+func (p *Page) advanceLesson() tea.Cmd {
+	l, teacher, status := p.ctx.Live.Lesson, p.ctx.Teacher, &p.ctx.Status
+	if name := p.Chosen(p.ctx.Live); name != "" {
+		return tea.Batch(status.Info("putting the cluster in order"+p.ctx.Theme.Glyphs.Ellipsis),
+			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: teacher.Start(ctx, name)} }))
+	}
+	if l.Step >= len(l.Steps) || l.Failed != "" {
+		return status.Info("that was the last lesson; the cluster goes on")
+	}
+	switch step := l.Steps[l.Step]; {
+	case step.Ready:
+		teacher.Next()
+		return nil
+	case step.Ask != "" && step.Guess < 0:
+		return status.Info("guess first: press the letter of what you expect")
+	case step.Do == "":
+		return status.Info("wait until the cluster shows it")
+	}
+	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: teacher.Act(ctx)} })
 }
 
 // Chosen is the lesson that enter starts: the one under the cursor, or the next
@@ -79,125 +160,3 @@ func (p *Page) Chosen(s *data.Snapshot) string {
 }
 
 func (p *Page) lists(l *data.Lesson) bool { return l == nil || l.Name == "" || p.list }
-
-// Render implements page.Page.
-func (p *Page) Render(f page.Frame) []string {
-	l := f.Snap.Lesson
-	if p.lists(l) {
-		return p.contents(f, l)
-	}
-	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap, l: l}
-	run, failed := v.run()
-	if f.W < 110 || f.H < 24 {
-		nodes, chart := 3, 0
-		if f.H < 14 {
-			nodes = 0
-		}
-		text := v.text(component.Box{Pad: true}.Inner(f.W), f.H)
-		if failed && f.H-nodes-len(text)-2 >= chartRows {
-			chart = chartRows
-		}
-		out := append(v.nodes(f.W, nodes), v.step(f.W, max(0, f.H-nodes-chart))...)
-		if chart > 0 {
-			out = append(out, p.chart(f, run, f.W, chart)...)
-		}
-		return out
-	}
-	left := max(50, f.W*45/100)
-	right := f.W - left
-	side := v.nodes(right, 3)
-	side = append(side, v.ledger(right, 5)...)
-	if failed {
-		side = append(side, p.chart(f, run, right, chartRows)...)
-	}
-	if h := len(v.audience(right - 4)); h > 0 {
-		side = append(side, v.looking(right, min(h+2, f.H-len(side)))...)
-	}
-	side = append(side, v.steps(right, min(f.H-len(side), len(l.Steps)+2))...)
-	if rest := f.H - len(side); rest > 2 {
-		side = append(side, v.events(right, rest)...)
-	}
-	return component.Beside([]int{left, right}, v.step(left, f.H), side)
-}
-
-// chartRows is the height of a failover in phases.
-const chartRows = 9
-
-// run is the failover that belongs to the lesson: the last one since it began.
-func (v view) run() (failover.Run, bool) {
-	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
-		if r := v.s.Failovers[i]; !r.FalseAlarm() {
-			return r, r.Fault.After(v.l.Begun)
-		}
-	}
-	return failover.Run{}, false
-}
-
-type view struct {
-	*Page
-	page.Frame
-	t style.Theme
-	s *data.Snapshot
-	l *data.Lesson
-}
-
-// nodes is one line of what each node is.
-func (v view) nodes(w, h int) []string {
-	if h < 3 {
-		return nil
-	}
-	line := ""
-	for i := range v.s.Nodes {
-		n := &v.s.Nodes[i]
-		g, role := page.StateLook(v.t, n.State)
-		text := n.State.Word()
-		if n.State.Follows() {
-			text = n.Detail()
-			if n.LagBytes > 0 && n.State != data.StateInSync {
-				text += " -" + component.BytesShort(n.LagBytes)
-			}
-		}
-		if n.State == data.StateReplaced { // two leaders look alike without colour
-			text += " " + n.Detail()
-		}
-		line += "  " + v.t.Paint(role, g) + " " + n.ID + " " + v.t.Paint(role, text)
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t, []string{line}, w, h)
-}
-
-func (v view) ledger(w, h int) []string {
-	l := v.s.Ledger
-	lost := v.t.Paint(style.Good, "0")
-	if l.Lost > 0 {
-		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
-	}
-	lines := []string{
-		fmt.Sprintf(" sent %s   receipted %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
-		" lost " + lost + fmt.Sprintf("   duplicates %d   in doubt %d", l.Duplicates, l.InDoubt),
-		" in " + component.Spark(v.t, v.s.InRate, max(0, w-16)) + " " + component.Short(l.Rate) + "/s",
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "the counting producers")}.Render(v.t, lines, w, h)
-}
-
-func (v view) steps(w, h int) []string {
-	var lines []string
-	for i, s := range v.l.Steps {
-		mark, role := v.t.Glyphs.Pending, style.Dim
-		switch {
-		case i < v.l.Step:
-			mark, role = v.t.Glyphs.OK, style.Good
-		case i == v.l.Step:
-			mark, role = v.t.Glyphs.Cursor, style.Focus
-		}
-		lines = append(lines, v.t.Paint(role, fmt.Sprintf(" %s %d  ", mark, i+1))+s.Title)
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "steps")}.Render(v.t, lines, w, h)
-}
-
-func (v view) events(w, h int) []string {
-	var lines []string
-	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
-		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.Cause(e.Text), w-2)...)
-	}
-	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
-}

@@ -144,7 +144,7 @@ func (v view) silentCard(n *data.Node, w int) []string {
 			[2]string{"last pos " + component.Grouped(st.Positions.Append), "epoch " + strconv.FormatUint(st.Epoch, 10)},
 			[2]string{"last pos " + component.Grouped(st.Positions.Append), ""})))
 	}
-	if k := v.Hints.Chaos; k != "" && p != nil {
+	if k := v.Hints.ActionMenu; k != "" && p != nil {
 		verb := "start it again"
 		if p.State == data.ProcessPaused {
 			verb = "let it continue"

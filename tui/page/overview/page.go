@@ -1,12 +1,17 @@
-// Package overview is the first screen: node cards, ZooKeeper's election tree,
-// replication lag, queues, events, and, while a failover runs, its stopwatch.
+// Package overview implements the home screen. It shows node cards, the election state in ZooKeeper,
+// replication lag, queues, events, and a stopwatch during a failover.
 package overview
 
 import (
 	"slices"
 
+	tea "github.com/charmbracelet/bubbletea"
+
 	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 	"baton/tui/page"
+	"baton/tui/page/failovers"
 	"baton/tui/page/queuelist"
 )
 
@@ -20,60 +25,91 @@ const (
 	paneEvents
 )
 
+// Screen is the registry entry of this screen.
+var Screen = page.Screen{Name: "overview", Help: "nodes, lag, queues, events, failover",
+	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, queues: queuelist.New()} },
+}
+
+var explanations = []dialog.Explanation{
+	paneNode: {Title: "node",
+		Text:  "One node of the cluster: what it is now, how far its log reaches, and what it costs. The leader serves all clients; the followers copy its log and refuse clients.",
+		Terms: []string{"leader", "follower", "in sync", "position", "lag", "epoch"}},
+	paneTree: {Title: "zookeeper",
+		Text:  "What the nodes have written into ZooKeeper, by which they choose their leader. No message goes through it, so a leader serves on while it is away.",
+		Terms: []string{"epoch", "sealed", "elected", "suspected", "quorum", "session"}},
+	paneLag: {Title: "lag",
+		Text:  "How far each follower is behind the leader, in bytes and seconds, over the last minute. A follower that is behind takes over only if no other log is newer.",
+		Terms: []string{"lag", "in sync", "catching up", "commit"}},
+	paneQueues:    queuelist.Explanation,
+	paneFailovers: failovers.Explanation,
+	paneEvents: {Title: "events",
+		Text:  "What the nodes tell, and what was done to them, in the order of its time. Each event is one step in the life of a node.",
+		Terms: []string{"suspected", "sealed", "elected", "promoted"}},
+}
+
 // Page is the overview with its cursor and its list of queues.
 type Page struct {
-	page.Base
-	queuelist.List
-	kind int // focused pane
-	node int // index of the focused card
-	back int // events scrolled back from the newest
+	ctx    *page.Context
+	queues queuelist.List
+	kind   int // focused pane
+	node   int // index of the focused card
+	back   int // events scrolled back from the newest
 	// settled: a card was chosen, by the user or because its node led.
 	settled bool
 	outlook
 }
 
-// New returns the overview with the first node focused.
-func New() *Page { return &Page{Base: page.Called("overview", ""), List: queuelist.New()} }
+// Init implements [tea.Model].
+func (p *Page) Init() tea.Cmd { return nil }
 
-// Arrived implements page.Watcher: the first leader that is seen gets the focus,
-// because it is the one that people want to act on, unless they chose before.
-func (p *Page) Arrived(s *data.Snapshot) {
-	if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.settled {
-		p.node, p.settled = at, true
+// View implements [tea.Model].
+func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
+
+// Update implements [tea.Model].
+func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case page.SnapshotMsg:
+		// Focus the first leader, because it is the usual target of actions.
+		s := p.ctx.Live
+		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.settled {
+			p.node, p.settled = at, true
+		}
+	case page.MoveMsg:
+		p.moveFocus(msg, p.ctx.Frame)
+	case page.ClickMsg:
+		p.settled = true
+		before := p.State().Link
+		if p.click(msg.X, msg.Y, p.ctx.Frame) && msg.Repeat && before == p.State().Link {
+			return p, p.ctx.Open(before)
+		}
+	case page.FindMsg:
+		p.kind = paneQueues
+		return p, p.queues.Update(p.ctx, msg)
+	default:
+		return p, p.queues.Update(p.ctx, msg)
 	}
+	return p, nil
 }
 
-// Target implements page.Page.
-func (p *Page) Target(s *data.Snapshot) string {
-	if p.kind == paneNode && p.node < len(s.Nodes) {
-		return s.Nodes[p.node].ID
-	}
-	return ""
-}
+// KeyMap implements [page.Page].
+func (p *Page) KeyMap() keymap.Map { return nil }
 
-// Panel implements page.Paneled.
-func (p *Page) Panel() string { return panelNames[p.kind] }
-
-var panelNames = []string{paneNode: "node", paneTree: "zookeeper", paneLag: "lag", paneQueues: "queues", paneEvents: "events", paneFailovers: "failovers"}
-
-// Opens implements page.Opener.
-func (p *Page) Opens(s *data.Snapshot) page.Place {
+// State implements [page.Page].
+func (p *Page) State() page.State {
+	s := page.State{Explanation: explanations[p.kind], Sortable: true, Filterable: true, Filter: p.queues.Filter()}
 	switch p.kind {
 	case paneNode:
-		if n := p.Target(s); n != "" {
-			return page.Place{Screen: "logs", Subject: n, Label: n + ": details"}
+		if nodes := p.ctx.Snap.Nodes; p.node < len(nodes) {
+			s.Node = nodes[p.node].ID
 		}
-		return page.Place{}
-	case paneTree:
-		return page.Place{Screen: "election", Label: "election"}
-	case paneLag:
-		return page.Place{Screen: "replication", Label: "replication"}
-	case paneFailovers:
-		return page.Place{Screen: "failovers", Label: "failovers"}
-	case paneEvents:
-		return page.Place{Screen: "logs", Label: "logs"}
+		s.Link = page.NodeLink(s.Node)
+	case paneQueues:
+		s.Link = p.queues.Link(p.ctx)
+	default:
+		screen := [...]string{paneTree: "election", paneLag: "replication", paneFailovers: "failovers", paneEvents: page.LogsScreen}[p.kind]
+		s.Link = page.Link{Screen: screen, Label: screen}
 	}
-	return page.Place{Screen: "queue", Subject: p.Selected(s), Label: "messages"}
+	return s
 }
 
 // panes are those on the screen, in the order of tab: a card per node and the others.
@@ -88,58 +124,51 @@ func (p *Page) panes(f page.Frame) []rect {
 	return append(out, rect{kind: paneTree}, rect{kind: paneLag}, rect{kind: paneQueues}, rect{kind: paneEvents})
 }
 
-// Command implements page.Page.
-func (p *Page) Command(c page.Command, f page.Frame) {
+func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 	p.settled = true
-	switch c {
+	switch move {
 	case page.NextPane:
 		p.nextPane(f, 1)
 	case page.PrevPane:
 		p.nextPane(f, -1)
 	case page.Left, page.Right:
-		p.sideways(c, f.Snap)
+		p.sideways(move, f.Snap)
 	default:
 		if p.kind == paneEvents {
-			p.moveEvents(c, f)
+			p.moveEvents(move, f)
 			return
 		}
 		p.kind = paneQueues // on the other panes up and down have nothing else to do
-		p.Move(c, f.Snap, max(1, layoutOf(f).queueRows))
+		p.queues.Move(move, f.Snap, max(1, layoutOf(f).queueRows))
 	}
-}
-
-// Find implements page.Finder.
-func (p *Page) Find(step int, f page.Frame) string {
-	p.kind = paneQueues
-	return p.List.Find(step, f)
 }
 
 func (p *Page) nextPane(f page.Frame, step int) {
 	all := p.panes(f)
 	at := slices.IndexFunc(all, func(r rect) bool { return r.kind == p.kind && (r.kind != paneNode || r.node == p.node) })
-	to := all[((max(0, at)+step)%len(all)+len(all))%len(all)]
+	to := all[page.Cycle(max(0, at), step, len(all))]
 	p.kind = to.kind
 	if to.kind == paneNode {
 		p.node = to.node
 	}
 }
 
-func (p *Page) sideways(c page.Command, s *data.Snapshot) {
+func (p *Page) sideways(move page.MoveMsg, s *data.Snapshot) {
 	step := 1
-	if c == page.Left {
+	if move == page.Left {
 		step = -1
 	}
 	if n := len(s.Nodes); n > 0 {
 		if p.kind == paneNode {
-			p.node = ((p.node+step)%n + n) % n
+			p.node = page.Cycle(p.node, step, n)
 		}
 		p.kind = paneNode
 	}
 }
 
-func (p *Page) moveEvents(c page.Command, f page.Frame) {
+func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	step := max(1, layoutOf(f).eventRows-1)
-	switch c {
+	switch move {
 	case page.Up:
 		p.back++
 	case page.Down:
@@ -154,18 +183,6 @@ func (p *Page) moveEvents(c page.Command, f page.Frame) {
 		p.back = 0
 	}
 	p.back = max(0, min(p.back, len(f.Snap.Events)-1))
-}
-
-// Click implements page.Page.
-func (p *Page) Click(x, y int, f page.Frame) {
-	p.settled = true
-	p.click(x, y, f)
-}
-
-// Hits implements page.Opener.
-func (p *Page) Hits(x, y int, f page.Frame) bool {
-	same := *p // looking changes nothing
-	return same.click(x, y, f)
 }
 
 // click focuses what lies there, and says whether that can be opened.
@@ -183,7 +200,7 @@ func (p *Page) click(x, y int, f page.Frame) bool {
 		case paneNode:
 			p.node = r.node
 		case paneQueues:
-			return p.List.Click(x-r.x, y-r.y, f, r.w, r.h, queuelist.Look{Pad: l.tall})
+			return p.queues.Click(x-r.x, y-r.y, f, r.w, r.h, queuelist.Look{Pad: l.tall})
 		}
 		return true
 	}

@@ -10,8 +10,7 @@ import (
 	"baton/tui/style"
 )
 
-// Render implements page.Page.
-func (p *Page) Render(f page.Frame) []string {
+func (p *Page) render(f page.Frame) []string {
 	l := layoutOf(f)
 	if l.one {
 		return p.small(f, l)
@@ -22,7 +21,7 @@ func (p *Page) Render(f page.Frame) []string {
 	if l.ledger > 0 {
 		out = append(out, v.ledgerLine(l.w))
 	}
-	queues := p.List.Render(f, l.queueWidth, l.queues, queuelist.Look{Title: "queues", Focus: v.focused(paneQueues), Pad: v.tall})
+	queues := p.queues.Render(f, l.queueWidth, l.queues, queuelist.Look{Title: "queues", Focus: v.focused(paneQueues), Pad: v.tall})
 	if l.wide {
 		side := l.w - l.queueWidth
 		queues = component.Beside([]int{l.queueWidth, side}, queues, v.failoverPane(side, l.queues))

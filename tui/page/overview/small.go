@@ -44,7 +44,7 @@ func (p *Page) small(f page.Frame, l layout) []string {
 	case paneLag:
 		out = append(out, v.lagPane(f.W, h)...)
 	case paneQueues:
-		out = append(out, p.List.Render(f, f.W, h, queuelist.Look{Title: "queues", Focus: true})...)
+		out = append(out, p.queues.Render(f, f.W, h, queuelist.Look{Title: "queues", Focus: true})...)
 	case paneEvents:
 		out = append(out, v.eventsPane(f.W, h)...)
 	}

@@ -107,8 +107,8 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 		v.t.Paint(style.Dim, " at "+r.Fault.Format("15:04:05.000"))
 	right := v.t.Paint(role, state+" "+component.Span(elapsed))
 	box := component.Box{Title: title, Right: right, Alarm: role, Pad: v.tall, Focus: v.focused(paneFailovers)}
-	if r.Served() && v.Hints.Again != "" {
-		box.Footer = v.t.Paint(style.Strong, v.Hints.Again) + v.t.Paint(style.Dim, " again, slowly")
+	if r.Served() && v.Hints.Replay != "" {
+		box.Footer = v.t.Paint(style.Strong, v.Hints.Replay) + v.t.Paint(style.Dim, " again, slowly")
 	}
 	inner := box.Inner(w)
 	var lines []string

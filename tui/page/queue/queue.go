@@ -1,502 +1,339 @@
-// Package queue is the screen of queues: all of them until one is chosen; then
-// its figures, the messages in it, and one of them in full, as text, JSON or
-// hexadecimal, with where its record lies in the log and which nodes hold it.
-// Browsing consumes nothing.
+// Package queue implements the queue screen. It lists all queues, and shows the statistics and
+// messages of an open queue without consuming them. It also provides the operator's actions on
+// messages, and the dialogs for client connections and scheduled messages.
 package queue
 
 import (
-	"bytes"
+	"context"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	tea "github.com/charmbracelet/bubbletea"
+
 	"baton/node/admin/adminapi"
 	"baton/tui/component"
 	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 	"baton/tui/page"
 	"baton/tui/page/queuelist"
-	"baton/tui/style"
 )
 
-// Forms in which a body is shown.
+// Screen is the registry entry of this screen.
+var Screen = page.Screen{Name: page.QueueScreen, Help: "all queues; the messages of one",
+	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, list: queuelist.New()} },
+}
+
+var explanation = dialog.Explanation{Title: "queue",
+	Text:  "The messages of one queue in the order in which they are delivered. Looking takes nothing, and a message stays until a consumer has acknowledged it.",
+	Terms: []string{"pending", "redelivered", "dead letter", "position"}}
+
 const (
-	formAuto = iota // JSON if it is, else text, else hexadecimal
-	formText
-	formHex
-	forms
+	// requestTimeout limits one request to the leader.
+	requestTimeout = 30 * time.Second
+	// refreshInterval is the minimum time between automatic reloads of messages or clients.
+	refreshInterval = 2 * time.Second
 )
 
-var formNames = [forms]string{"auto", "text", "hex"}
-
-// Page is the screen with what was browsed last.
+// Page is the model of the queue screen.
 type Page struct {
-	page.Base
-	queuelist.List // of all queues
-	name           string
-	page           adminapi.Page
-	later          adminapi.SchedulePage // what is scheduled for it
-	err            string
-	looking        bool   // an answer is on its way
-	asked          bool   // and somebody waits for it
-	figure         figure // of the queue when it was asked
-	at             time.Time
-	after          []string // where this part and those before it begin
-	cursor         page.Cursor
-	form           int
-	search         string
-	marked         map[string]struct{} // refs of messages
-	scroll         int
+	ctx  *page.Context
+	list queuelist.List
+	form int // format of message bodies
+	browser
 }
 
-// New returns the page of no queue yet.
-func New() *Page { return &Page{List: queuelist.New()} }
+// browser is the state of the open queue. The zero value means that the list of queues is shown.
+type browser struct {
+	name       string
+	search     string   // text to search for, or "=" followed by a selector
+	pageStarts []string // browse cursor of each page up to the current one
 
-// Open shows another queue from its head; "" shows all queues.
-func (p *Page) Open(name string) {
-	*p = Page{List: p.List, name: name, form: p.form, after: []string{""}}
+	loading  bool     // a browse request is pending
+	waiting  bool     // the user triggered the pending request, so the title shows it
+	counters counters // counters of the queue at the time of the last request
+
+	result    adminapi.Page
+	schedules adminapi.SchedulePage // scheduled messages for this queue
+	err       string
+	loadedAt  time.Time // snapshot time at which the last result arrived
+
+	cursor page.Cursor
+	marked map[string]struct{} // refs of the marked messages
+	scroll int                 // first visible line of the selected message
 }
 
-// Queue is the queue that is shown, "" if none was opened.
-func (p *Page) Queue() string { return p.name }
-
-// changedEvery is how often the messages of a queue that changes are read again.
-const changedEvery = 2 * time.Second
-
-// Changed says that the queue is not any more what was browsed, and that it is
-// time to look again.
-func (p *Page) Changed(s *data.Snapshot) bool {
-	if p.name == "" || p.looking || p.at.IsZero() || s.At.Sub(p.at) < changedEvery {
-		return false
-	}
-	q := s.QueueByName(p.name)
-	return q != nil && p.figure != figureOf(q)
-}
-
-// figure tells one state of a queue from the next.
-type figure struct {
+// counters are the queue statistics that change whenever its messages do.
+type counters struct {
 	enqueued, acked, depth uint64
 	pending                int
 }
 
-func figureOf(q *data.QueueRow) figure { return figure{q.Enqueued, q.Acked, q.Depth, q.Pending} }
+func countersOf(q *data.QueueRow) counters { return counters{q.Enqueued, q.Acked, q.Depth, q.Pending} }
 
-// Asked notes that an answer is on its way, and whether somebody waits for it.
-func (p *Page) Asked(s *data.Snapshot, waits bool) {
-	p.looking, p.asked = true, waits
-	if q := s.QueueByName(p.name); q != nil {
-		p.figure = figureOf(q)
+// browseMsg is the result of a browse request.
+type browseMsg struct {
+	queue     string
+	result    adminapi.Page
+	schedules adminapi.SchedulePage
+	err       error
+}
+
+// Init implements [tea.Model].
+func (p *Page) Init() tea.Cmd { return nil }
+
+// View implements [tea.Model].
+func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
+
+// Update implements [tea.Model].
+func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
+	switch msg := msg.(type) {
+	case page.OpenMsg:
+		if p.browser = (browser{name: msg.Item, pageStarts: []string{""}}); p.name != "" {
+			return p, p.loadMessages(true)
+		}
+	case page.CloseMsg:
+		p.browser = browser{}
+	case page.MoveMsg:
+		p.moveCursor(msg)
+	case page.ClickMsg:
+		before := p.list.Link(p.ctx)
+		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H, listLook) && msg.Repeat && before == p.list.Link(p.ctx) {
+			return p, p.ctx.Open(before)
+		}
+	case page.SnapshotMsg:
+		return p, p.reloadIfStale()
+	case browseMsg:
+		p.applyResult(msg)
+	case resultMsg:
+		return p, msg()
+	default:
+		return p, p.list.Update(p.ctx, msg)
+	}
+	return p, nil
+}
+
+// KeyMap implements [page.Page].
+func (p *Page) KeyMap() keymap.Map {
+	noQueues := func(reason string) string { return keymap.Unless(p.ctx.Queues != nil, reason) }
+	keys := keymap.Map{
+		{Keys: []string{"C"}, Label: "clients", Help: "who is connected and holds messages; disconnect one", Scope: keymap.Global, Topic: "do",
+			Disabled: noQueues("the clients cannot be looked at from here"), Run: p.openClients},
+		{Keys: []string{"T"}, Label: "schedules", Help: "what is sent later, to the open queue or anywhere", Scope: keymap.Global, Topic: "do",
+			Disabled: noQueues("the schedule cannot be looked at from here"), Run: p.openSchedules},
+	}
+	if p.ctx.Queues == nil {
+		return keys
+	}
+	messageKeys := p.messageKeys()
+	keys = append(keys, keymap.Binding{Keys: keys[0].Keys, Label: "disconnect", Help: "choose among those who are connected", Detail: keys[0].Help, Scope: keymap.Menu, Run: p.openClients},
+		p.menuRow(messageKeys, "Z", "pause queue", "stop its deliveries, or let them go on"),
+		p.menuRow(messageKeys, "M", "move messages", "to another queue, or dead letters back"),
+		p.menuRow(messageKeys, "P", "purge queue", "remove every message that no consumer has"))
+	if p.name != "" {
+		keys = append(keys, messageKeys...)
+	}
+	return keys
+}
+
+// State implements [page.Page].
+func (p *Page) State() page.State {
+	if p.name == "" {
+		return page.State{Title: "queues", Link: p.list.Link(p.ctx), Explanation: queuelist.Explanation,
+			Sortable: true, Filterable: true, Filter: p.list.Filter(), Selection: p.selectedBody}
+	}
+	return page.State{Title: "queue", Explanation: explanation, InDetail: true, Selection: p.selectedBody}
+}
+
+// messageKeys returns the bindings that apply to an open queue.
+func (p *Page) messageKeys() keymap.Map {
+	return keymap.Map{
+		{Keys: []string{"r", "enter"}, Label: "again", Help: "ask the leader again", InFooter: true, Run: func() tea.Cmd { return p.loadMessages(true) }},
+		{Keys: []string{"n"}, Label: "next part", Help: "the next messages", InFooter: true, Run: p.nextPage},
+		{Keys: []string{"b"}, Label: "part back", Help: "the messages before", Run: p.previousPage},
+		{Keys: []string{"v"}, Label: "form", Help: "bodies as JSON or text, plain text, or hexadecimal", InFooter: true, Run: p.cycleFormat},
+		{Keys: []string{"/"}, Label: "search", Help: "only messages with a text, or that a selector fits", InFooter: true, Run: p.promptSearch},
+		{Keys: []string{" "}, Label: "mark", Help: "mark messages to move, delete or write them together", InFooter: true, Run: p.toggleMark},
+		{Keys: []string{"w"}, Label: "write", Help: "write the marked messages, or the one under the cursor, to a file", Run: p.saveMessages},
+		{Keys: []string{"D"}, Label: "delete", Help: "remove the marked messages, or the one under the cursor", Mutates: true, Run: p.confirmDelete},
+		{Keys: []string{"Z"}, Label: "pause", Help: "stop deliveries from the queue, or let them go on, whoever leads", Mutates: true, Run: p.togglePause},
+		{Keys: []string{"p"}, Label: "publish", Help: "put a text into the queue", InFooter: true, Mutates: true, Run: p.promptPublish},
+		{Keys: []string{"M"}, Label: "move", Help: "move the marked messages, the one under the cursor, or all; dead letters go back", Mutates: true, Run: p.promptMove},
+		{Keys: []string{"t"}, Label: "trace", Help: "send one message through a queue of its own and follow it: logs, commit, delivery, acknowledgement", InFooter: true, Mutates: true, Run: p.traceMessage},
+		{Keys: []string{"P"}, Label: "purge", Help: "remove every message that no consumer has", Mutates: true, Run: p.confirmPurge},
 	}
 }
 
-// Want is the part of the queue that is to be browsed now.
-func (p *Page) Want() adminapi.Browse {
-	b := adminapi.Browse{Limit: adminapi.BrowseLimit, Body: 8 << 10}
-	if n := len(p.after); n > 0 {
-		b.After = p.after[n-1]
-	}
-	if selector, is := strings.CutPrefix(p.search, "="); is {
-		b.Selector = selector
-	} else {
-		b.Text = p.search
+// menuRow returns an action menu row for the binding of key. The row acts only on a queue that the
+// user can see. If no queue is visible, it shows the list of queues instead.
+func (p *Page) menuRow(keys keymap.Map, key, label, help string) keymap.Binding {
+	b, _ := keys.Find(key)
+	b.Scope, b.Label, b.Help, b.Detail = keymap.Menu, label, help, b.Help
+	if p.visibleQueue() == "" {
+		b.Run = func() tea.Cmd {
+			p.browser = browser{}
+			p.ctx.Show(page.QueueScreen)
+			return p.ctx.Status.Info(label + ": open one with enter, then press " + key)
+		}
 	}
 	return b
 }
 
-// Search is what the shown messages have in common, "" if they are all.
-func (p *Page) Search() string { return p.search }
-
-// SetSearch shows only messages with a text or, behind a =, those that a selector
-// fits.
-func (p *Page) SetSearch(s string) {
-	p.search, p.after, p.cursor = strings.TrimSpace(s), []string{""}, page.Cursor{}
+// visibleQueue returns the name of the open queue if this screen is shown, and "" otherwise.
+func (p *Page) visibleQueue() string {
+	if p.ctx.Screen != page.QueueScreen {
+		return ""
+	}
+	return p.name
 }
 
-// Picked names the marked messages or, if none is, the one under the cursor.
-func (p *Page) Picked() []string {
+// moveCursor selects a queue or a message. In an open queue, left and right scroll the message body.
+func (p *Page) moveCursor(move page.MoveMsg) {
+	switch {
+	case p.name == "":
+		p.list.Move(move, p.ctx.Snap, max(1, p.ctx.H-3))
+	case move == page.Left || move == page.PrevPane:
+		p.scroll = max(0, p.scroll-1)
+	case move == page.Right || move == page.NextPane:
+		p.scroll = min(p.scroll+1, 1000)
+	default:
+		p.cursor.Move(move, len(p.result.Messages), p.ctx.H/2)
+		p.scroll = 0
+	}
+}
+
+// loadMessages requests the current page of the open queue. If byUser is true, the title shows that a
+// request is pending.
+func (p *Page) loadMessages(byUser bool) tea.Cmd {
+	p.loading, p.waiting = true, byUser
+	if q := p.ctx.Live.QueueByName(p.name); q != nil {
+		p.counters = countersOf(q)
+	}
+	request := adminapi.Browse{Limit: adminapi.BrowseLimit, Body: 8 << 10, After: p.pageStarts[len(p.pageStarts)-1]}
+	if selector, ok := strings.CutPrefix(p.search, "="); ok {
+		request.Selector = selector
+	} else {
+		request.Text = p.search
+	}
+	queues, name := p.ctx.Queues, p.name
+	return p.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg {
+		result, err := queues.Browse(ctx, name, request)
+		schedules, _ := queues.Schedules(ctx, adminapi.ListSchedules{Queue: name}) // older leaders lack this endpoint
+		return browseMsg{name, result, schedules, err}
+	})
+}
+
+// reloadIfStale reloads the open client list periodically, and the visible queue if its counters changed.
+func (p *Page) reloadIfStale() tea.Cmd {
+	live := p.ctx.Live
+	var cmds []tea.Cmd
+	if d, ok := p.ctx.Dialogs.Top().(*clientsDialog); ok && !d.loading && live.At.Sub(d.requestedAt) >= refreshInterval {
+		cmds = append(cmds, d.loadClients())
+	}
+	if p.visibleQueue() != "" && p.ctx.Snap == live && !p.loading && live.At.Sub(p.loadedAt) >= refreshInterval {
+		if q := live.QueueByName(p.name); q != nil && p.counters != countersOf(q) {
+			cmds = append(cmds, p.loadMessages(false))
+		}
+	}
+	return tea.Batch(cmds...)
+}
+
+// applyResult shows the result of a browse request and keeps the cursor on the same message.
+func (p *Page) applyResult(msg browseMsg) {
+	if msg.queue != p.name {
+		return // the user has opened another queue
+	}
+	p.loading, p.waiting, p.loadedAt, p.err, p.schedules = false, false, p.ctx.Live.At, "", msg.schedules
+	if msg.err != nil {
+		p.err = component.Clean(msg.err.Error())
+		return
+	}
+	selected, _ := p.selectedMessage()
+	p.result = msg.result
+	if i := slices.IndexFunc(p.result.Messages, func(m adminapi.Message) bool { return m.Ref == selected.Ref }); i >= 0 {
+		p.cursor.At = i
+	}
+	p.cursor.At = max(0, min(p.cursor.At, len(p.result.Messages)-1))
+}
+
+func (p *Page) nextPage() tea.Cmd {
+	if p.result.Next == "" {
+		return nil
+	}
+	return p.turnToPage(append(p.pageStarts, p.result.Next))
+}
+
+func (p *Page) previousPage() tea.Cmd {
+	if len(p.pageStarts) < 2 {
+		return nil
+	}
+	return p.turnToPage(p.pageStarts[:len(p.pageStarts)-1])
+}
+
+// turnToPage loads the page that begins at the last of starts.
+func (p *Page) turnToPage(starts []string) tea.Cmd {
+	p.pageStarts, p.cursor = starts, page.Cursor{}
+	return p.loadMessages(true)
+}
+
+func (p *Page) cycleFormat() tea.Cmd {
+	p.form = (p.form + 1) % forms
+	return p.ctx.Status.Info("bodies as " + formNames[p.form])
+}
+
+// toggleMark marks or unmarks the selected message, and moves the cursor down.
+func (p *Page) toggleMark() tea.Cmd {
+	m, ok := p.selectedMessage()
+	if !ok {
+		return nil
+	}
+	if p.marked == nil {
+		p.marked = map[string]struct{}{}
+	}
+	if _, marked := p.marked[m.Ref]; marked {
+		delete(p.marked, m.Ref)
+	} else {
+		p.marked[m.Ref] = struct{}{}
+	}
+	p.cursor.At = min(p.cursor.At+1, len(p.result.Messages)-1)
+	return p.ctx.Status.Info(fmt.Sprintf("%d marked: M moves, D deletes, w writes them to a file", len(p.marked)))
+}
+
+func (p *Page) selectedMessage() (adminapi.Message, bool) {
+	if len(p.result.Messages) == 0 {
+		return adminapi.Message{}, false
+	}
+	return p.result.Messages[max(0, min(p.cursor.At, len(p.result.Messages)-1))], true
+}
+
+// selectedRefs returns the refs of the marked messages, or of the selected message if none is marked.
+func (p *Page) selectedRefs() []string {
 	if len(p.marked) > 0 {
 		return slices.Sorted(maps.Keys(p.marked))
 	}
-	if m, ok := p.Message(); ok {
+	if m, ok := p.selectedMessage(); ok {
 		return []string{m.Ref}
 	}
 	return nil
 }
 
-// Unmark takes all marks away. Those of messages that have left could not be seen.
-func (p *Page) Unmark() { p.marked = nil }
-
-// mark marks the message under the cursor, or takes its mark away, and goes on to
-// the next one.
-func (p *Page) mark() string {
-	m, ok := p.Message()
-	if !ok {
-		return ""
-	}
-	if p.marked == nil {
-		p.marked = map[string]struct{}{}
-	}
-	if _, is := p.marked[m.Ref]; is {
-		delete(p.marked, m.Ref)
-	} else {
-		p.marked[m.Ref] = struct{}{}
-	}
-	p.cursor.At = min(p.cursor.At+1, len(p.page.Messages)-1)
-	return fmt.Sprintf("%d marked: M moves, D deletes, w writes them to a file", len(p.marked))
-}
-
-// Took is the answer to a browse of a queue, with what is scheduled for it.
-func (p *Page) Took(queue string, got adminapi.Page, later adminapi.SchedulePage, err error, at time.Time) {
-	if queue != p.name {
-		return // another was opened meanwhile
-	}
-	p.looking, p.asked, p.at, p.err, p.later = false, false, at, "", later
-	if err != nil {
-		p.err = component.Clean(err.Error())
-		return
-	}
-	was, _ := p.Message()
-	p.page = got
-	if i := slices.IndexFunc(got.Messages, func(m adminapi.Message) bool { return m.Ref == was.Ref }); i >= 0 {
-		p.cursor.At = i // the cursor stays on its message
-	}
-	p.cursor.At = max(0, min(p.cursor.At, len(got.Messages)-1))
-}
-
-// Next goes to the part after this one; false if this is the last.
-func (p *Page) Next() bool {
-	if p.page.Next == "" {
-		return false
-	}
-	p.after = append(p.after, p.page.Next)
-	p.cursor = page.Cursor{}
-	return true
-}
-
-// Back goes to the part before this one; false if this is the first.
-func (p *Page) Back() bool {
-	if len(p.after) < 2 {
-		return false
-	}
-	p.after = p.after[:len(p.after)-1]
-	p.cursor = page.Cursor{}
-	return true
-}
-
-// Message is the one under the cursor.
-func (p *Page) Message() (adminapi.Message, bool) {
-	if len(p.page.Messages) == 0 {
-		return adminapi.Message{}, false
-	}
-	return p.page.Messages[max(0, min(p.cursor.At, len(p.page.Messages)-1))], true
-}
-
-// Copy implements page.Copier: the body as it is shown, as far as it is known.
-func (p *Page) Copy(page.Frame) (what, text string) {
-	m, ok := p.Message()
+// selectedBody returns the loaded part of the selected message's body in the displayed format.
+func (p *Page) selectedBody() (description, text string) {
+	m, ok := p.selectedMessage()
 	if !ok {
 		return "", ""
 	}
-	what = "the body of " + m.ID
+	description = "the body of " + m.ID
 	if m.Cut {
-		what = "the beginning of the body of " + m.ID
+		description = "the beginning of the body of " + m.ID
 	}
 	raw, form := bodyOf(m, p.form)
 	if form == formHex {
-		return what, hex.Dump(raw)
+		return description, hex.Dump(raw)
 	}
-	return what, string(raw)
-}
-
-// Name implements page.Page: the list has keys of its own.
-func (p *Page) Name() string {
-	if p.name == "" {
-		return "queues"
-	}
-	return "queue"
-}
-
-// Crumb implements page.Page.
-func (p *Page) Crumb() string { return p.Name() }
-
-// Click implements page.Page.
-func (p *Page) Click(x, y int, f page.Frame) {
-	if p.name == "" {
-		p.List.Click(x, y, f, f.W, f.H, listLook)
-	}
-}
-
-// Hits implements page.Opener.
-func (p *Page) Hits(x, y int, f page.Frame) bool {
-	same := p.List // looking changes nothing
-	return p.name == "" && same.Click(x, y, f, f.W, f.H, listLook)
-}
-
-// Opens implements page.Opener.
-func (p *Page) Opens(s *data.Snapshot) page.Place {
-	if p.name != "" {
-		return page.Place{}
-	}
-	return page.Place{Screen: "queue", Subject: p.Selected(s), Label: "messages"}
-}
-
-var listLook = queuelist.Look{Title: "queues", Focus: true}
-
-// Command implements page.Page: up and down choose a message, left and right
-// scroll in it.
-func (p *Page) Command(c page.Command, f page.Frame) {
-	if p.name == "" {
-		p.Move(c, f.Snap, max(1, f.H-3))
-		return
-	}
-	switch c {
-	case page.Left, page.PrevPane:
-		p.scroll = max(0, p.scroll-1)
-	case page.Right, page.NextPane:
-		p.scroll = min(p.scroll+1, 1000)
-	default:
-		p.cursor.Move(c, len(p.page.Messages), f.H/2)
-		p.scroll = 0
-	}
-}
-
-// Press implements page.Presser.
-func (p *Page) Press(id string, _ page.Frame) string {
-	if id == "queue.form" {
-		p.form = (p.form + 1) % forms
-		return "bodies as " + formNames[p.form]
-	}
-	if id == "queue.mark" {
-		return p.mark()
-	}
-	return ""
-}
-
-// Render implements page.Page.
-func (p *Page) Render(f page.Frame) []string {
-	t := f.Theme
-	if p.name == "" {
-		return p.List.Render(f, f.W, f.H, listLook)
-	}
-	v := view{Page: p, Frame: f, t: t, s: f.Snap}
-	head := v.figures(f.W, min(5, f.H))
-	rest := f.H - len(head)
-	if rest < 4 {
-		return head
-	}
-	if f.W >= 110 {
-		right := f.W * 2 / 5
-		return append(head, component.Beside([]int{f.W - right, right}, v.messages(f.W-right, rest), v.message(right, rest))...)
-	}
-	list := max(4, rest/2)
-	return append(append(head, v.messages(f.W, list)...), v.message(f.W, rest-list)...)
-}
-
-type view struct {
-	*Page
-	page.Frame
-	t style.Theme
-	s *data.Snapshot
-}
-
-// figures are what the leader counts.
-func (v view) figures(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
-	if v.s.QueuesStale {
-		box.Right = v.t.Paint(style.Warn, "old figures: no leader answers")
-	}
-	if q := v.s.QueueByName(v.name); q != nil {
-		oldest := "–"
-		if q.OldestMS > 0 {
-			oldest = component.Span(time.Duration(q.OldestMS) * time.Millisecond)
-		}
-		return box.Render(v.t, []string{
-			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Depth(v.t, q.Trend, min(30, max(0, w-70))),
-				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   pending %d", q.Consumers, q.Pending) + v.paused(q) + v.scheduled(),
-			fmt.Sprintf("ever in %s   ever acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
-		}, w, h)
-	}
-	return box.Render(v.t, []string{v.t.Paint(style.Dim, "the leader tells of no queue of that name")}, w, h)
-}
-
-// paused says that nobody gets anything, and what ends it.
-func (v view) paused(q *data.QueueRow) string {
-	if !q.Paused {
-		return ""
-	}
-	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z lets deliveries go on")
-}
-
-// scheduled says that more will come by itself.
-func (v view) scheduled() string {
-	n := len(v.later.Schedules)
-	if n == 0 {
-		return ""
-	}
-	count := fmt.Sprint(n)
-	if v.later.Next != "" {
-		count += " or more"
-	}
-	next := time.UnixMilli(v.later.Schedules[0].Next).In(v.s.At.Location())
-	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.When(v.s.At, next))) + v.t.Paint(style.Dim, "  T shows them")
-}
-
-func (v view) messages(w, h int) []string {
-	title := v.t.Paint(style.Strong, "messages")
-	if v.search != "" {
-		title += v.t.Paint(style.Accent, "  search "+v.search)
-	}
-	if v.asked {
-		title += v.t.Paint(style.Warn, "  asking the leader"+v.t.Glyphs.Ellipsis)
-	} else {
-		title += v.t.Paint(style.Dim, fmt.Sprintf("  part %d, as of %s; browsing consumes nothing", len(v.after), v.at.Format("15:04:05")))
-	}
-	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
-	switch {
-	case v.err != "":
-		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
-	case len(v.page.Messages) == 0 && v.page.Next != "" && !v.asked:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  nothing among the messages of this part: n looks further")}, w, h)
-	case len(v.page.Messages) == 0 && v.search != "" && !v.asked:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no message has that")}, w, h)
-	case len(v.page.Messages) == 0 && !v.asked:
-		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
-	}
-	tb := component.Table{
-		Columns: []component.Column{{Title: "SEQUENCE", Width: 10, Right: true}, {Title: "SENT", Width: 12}, {Title: "BYTES", Width: 5, Right: true},
-			{Title: "STATE", Width: 8}, {Title: "BODY"}},
-		Cursor: v.cursor.At, Focus: true,
-	}
-	for i := range v.page.Messages {
-		m := &v.page.Messages[i]
-		state := "waits"
-		switch {
-		case m.Pending:
-			state = "pending"
-		case m.Redeliveries > 0:
-			state = fmt.Sprint("tried ", m.Redeliveries)
-		}
-		number := component.Grouped(m.Sequence)
-		if _, is := v.marked[m.Ref]; is {
-			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
-		}
-		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
-			state, preview(m)})
-	}
-	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
-	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
-}
-
-// preview is the beginning of a body on one line.
-func preview(m *adminapi.Message) string {
-	if m.Text == "" && len(m.Body) > 0 {
-		return fmt.Sprintf("<binary, %d bytes>", m.BodySize)
-	}
-	return component.Clean(m.Text)
-}
-
-func (v view) message(w, h int) []string {
-	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Footer: v.t.Paint(style.Dim, "v form  ←→ scroll")}
-	m, ok := v.Message()
-	if !ok || h < 3 {
-		return box.Render(v.t, nil, w, max(0, h))
-	}
-	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
-	lines := v.where(m)
-	facts := fmt.Sprintf("priority %d", m.Priority)
-	if !m.Persistent {
-		facts += "   not durable"
-	}
-	if m.Expires > 0 {
-		facts += "   expires " + time.UnixMilli(m.Expires).In(v.s.At.Location()).Format("15:04:05")
-	}
-	if m.Pending {
-		facts += "   a consumer has it"
-	}
-	if m.Redeliveries > 0 {
-		facts += fmt.Sprintf("   redelivered %d", m.Redeliveries)
-	}
-	lines = append(lines, facts)
-	for _, hd := range m.Headers {
-		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
-	}
-	lines = append(lines, "")
-	lines = append(lines, v.body(m, w-2)...)
-	if m.Cut {
-		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s it goes on: %d bytes in all", v.t.Glyphs.Ellipsis, m.BodySize)))
-	}
-	over := max(0, len(lines)-(h-2))
-	return box.Render(v.t, lines[min(v.scroll, over):], w, h)
-}
-
-// where says how far the message's record has come: in which logs, and whether
-// it is committed.
-func (v view) where(m adminapi.Message) []string {
-	out := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
-	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
-		out += v.t.Paint(style.Good, " committed")
-	}
-	at := out
-	out = v.t.Paint(style.Dim, "on disk of  ")
-	for i := range v.s.Nodes {
-		n := &v.s.Nodes[i]
-		flushed := n.Status.Positions.Flush
-		if n.Follower != nil {
-			flushed = n.Follower.Flushed
-		}
-		switch {
-		case n.SeenAt.IsZero():
-			out += " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown+n.ID)
-		case flushed > m.Position:
-			out += " " + v.t.Paint(style.Good, v.t.Glyphs.OK+n.ID)
-		default:
-			out += " " + v.t.Paint(style.Bad, v.t.Glyphs.Down+n.ID)
-		}
-	}
-	return []string{at, out}
-}
-
-// bodyOf is a body, and the form it is shown in: the one that was chosen, or the
-// one that suits it.
-func bodyOf(m adminapi.Message, form int) ([]byte, int) {
-	raw := m.Body
-	if m.Text != "" {
-		raw = []byte(m.Text)
-	}
-	var pretty bytes.Buffer
-	if form == formAuto {
-		form = formText
-		switch {
-		case json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
-			raw = pretty.Bytes()
-		case m.Text == "" && len(m.Body) > 0:
-			form = formHex
-		}
-	}
-	return raw, form
-}
-
-// body writes a body in the form that was chosen.
-func (v view) body(m adminapi.Message, w int) []string {
-	raw, form := bodyOf(m, v.form)
-	var out []string
-	if form == formHex {
-		for _, l := range strings.Split(strings.TrimRight(hex.Dump(raw), "\n"), "\n") {
-			out = append(out, component.Clean(l))
-		}
-		return out
-	}
-	for _, l := range strings.Split(string(raw), "\n") {
-		l = component.Clean(l)
-		for component.Width(l) > w && w > 8 {
-			head := component.Cut(l, w, "")
-			out, l = append(out, head), strings.TrimPrefix(l, head)
-		}
-		out = append(out, l)
-	}
-	return out
+	return description, string(raw)
 }

@@ -9,9 +9,18 @@ import (
 	"slices"
 	"strings"
 
+	tea "github.com/charmbracelet/bubbletea"
+
 	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
 	"baton/tui/page"
 )
+
+// Explanation describes the queue table.
+var Explanation = dialog.Explanation{Title: "queues",
+	Text:  "All queues as the leader counts them. Click on a heading to order by it, and open a queue to see its messages without taking them.",
+	Terms: []string{"depth", "pending", "oldest", "consumers"}}
 
 // List is the table's state. Make it with New.
 type List struct {
@@ -44,21 +53,6 @@ func New() List { return List{order: byDepth} }
 // Filter is the text that the shown queues have in their names.
 func (l *List) Filter() string { return l.filter }
 
-// SetFilter shows only queues with a text in their names.
-func (l *List) SetFilter(s string) { l.filter, l.cursor, l.queue = s, page.Cursor{}, "" }
-
-// NextSort orders by the next column and says how.
-func (l *List) NextSort() string {
-	l.order, l.turned = (l.order+1)%len(columns), false
-	return l.Order()
-}
-
-// Reverse turns the order round and says how it is now.
-func (l *List) Reverse() string {
-	l.turned = !l.turned
-	return l.Order()
-}
-
 // Order is the order in words.
 func (l *List) Order() string {
 	c := columns[l.order]
@@ -82,22 +76,39 @@ func (l *List) Selected(s *data.Snapshot) string {
 }
 
 // Move moves the cursor; seen is how many rows the screen has.
-func (l *List) Move(c page.Command, s *data.Snapshot, seen int) {
+func (l *List) Move(move page.MoveMsg, s *data.Snapshot, seen int) {
 	l.look(s)
 	l.cursor.At = l.place(s)
-	l.cursor.Move(c, len(l.rows.shown), seen)
+	l.cursor.Move(move, len(l.rows.shown), seen)
 	l.choose(s, l.cursor.At)
 }
 
-// Find goes to the next queue that passes the filter, or the one before, and
-// begins anew at the end.
-func (l *List) Find(step int, f page.Frame) string {
-	l.look(f.Snap)
-	if n := len(l.rows.shown); n > 0 {
-		l.choose(f.Snap, ((l.place(f.Snap)+step)%n+n)%n)
-		return ""
+// Update handles [page.FilterMsg], [page.FindMsg] and [page.SortMsg] for the screen that owns the list.
+func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
+	switch msg := msg.(type) {
+	case page.FilterMsg:
+		l.filter, l.cursor, l.queue = string(msg), page.Cursor{}, ""
+	case page.FindMsg:
+		if l.look(ctx.Snap); len(l.rows.shown) == 0 {
+			return ctx.Status.Info("no queue matches")
+		}
+		l.choose(ctx.Snap, page.Cycle(l.place(ctx.Snap), int(msg), len(l.rows.shown)))
+	case page.SortMsg:
+		if msg.Reverse {
+			l.turned = !l.turned
+		} else {
+			l.order, l.turned = (l.order+1)%len(columns), false
+		}
+		return ctx.Status.Info("sorted by " + l.Order())
 	}
-	return "no queue matches"
+	return nil
+}
+
+// Link returns the link to the messages of the selected queue.
+func (l *List) Link(ctx *page.Context) page.Link {
+	name := l.Selected(ctx.Snap)
+	return page.Link{Screen: page.QueueScreen, Item: name, Label: "messages",
+		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "messages cannot be looked at from here"), keymap.Unless(name != "", "choose a queue first"))}
 }
 
 func (l *List) choose(s *data.Snapshot, at int) {

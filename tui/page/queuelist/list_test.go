@@ -51,6 +51,7 @@ func TestLongNames(t *testing.T) {
 func TestEveryColumnSortsBothWays(t *testing.T) {
 	l, s := queuelist.New(), named()
 	f := frame(s, 80, 20)
+	ctx := &page.Context{Frame: f}
 	first := func() int {
 		l.Move(page.Top, s, 10)
 		var n int
@@ -60,9 +61,11 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 	}
 	seen := map[string]int{"depth, most first": first()}
 	for range 8 {
-		seen[l.NextSort()] = first()
+		l.Update(ctx, page.SortMsg{})
+		seen[l.Order()] = first()
 		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20, queuelist.Look{Title: "queues"}), "\n"), "the column that orders is always shown")
-		seen[l.Reverse()] = first()
+		l.Update(ctx, page.SortMsg{Reverse: true})
+		seen[l.Order()] = first()
 	}
 	for order, want := range map[string]int{"name, a first": 0, "name, z first": 4999, "depth, most first": 976, "oldest message, oldest first": 4999,
 		"oldest message, youngest first": 0, "pending, most first": 0, "pending, fewest first": 4999, "consumers, most first": 2} {
@@ -72,17 +75,18 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 
 func TestFindMarksAndGoesRound(t *testing.T) {
 	l, s := queuelist.New(), named()
-	l.SetFilter("TENANT-000000123")
 	f := frame(s, 80, 20)
+	ctx := &page.Context{Frame: f}
+	l.Update(ctx, page.FilterMsg("TENANT-000000123"))
 	f.Theme = style.New(style.Colour, false, false)
 	view := strings.Join(l.Render(f, 80, 20, queuelist.Look{Title: "queues", Focus: true}), "\n")
 	require.Contains(t, view, "10/5000")
 	require.Contains(t, view, f.Theme.Paint(style.Found, "tenant-000000123"))
 	begin := l.Selected(s)
 	for range 10 {
-		require.Empty(t, l.Find(1, f))
+		require.Nil(t, l.Update(ctx, page.FindMsg(1)))
 	}
 	require.Equal(t, begin, l.Selected(s))
-	l.Find(-1, f)
+	l.Update(ctx, page.FindMsg(-1))
 	require.NotEqual(t, begin, l.Selected(s))
 }

@@ -1,69 +1,69 @@
-package tui
+package dialog
 
 import (
 	tea "github.com/charmbracelet/bubbletea"
 
 	"baton/tui/component"
 	"baton/tui/keymap"
-	"baton/tui/page"
 	"baton/tui/style"
 )
 
-// help lists the keys of the screen by topic, in columns. Any other key closes it
-// and does what it does without it.
-type help struct{ offset int }
+// Help lists the key bindings by topic.
+type Help struct {
+	Topics  []keymap.Topic
+	Forward func(tea.KeyMsg) tea.Cmd // receives any key that Help does not use, after Help has closed
+	offset  int
+}
 
-func (h *help) key(m *Model, msg tea.KeyMsg) {
-	f := m.dialogFrame()
-	most := max(0, len(h.lines(m, f))-(f.H-2))
-	switch k := msg.String(); k {
+// HandleKey implements [Dialog].
+func (h *Help) HandleKey(s *Stack, key tea.KeyMsg) tea.Cmd {
+	switch key.String() {
 	case "down", "j":
 		h.offset++
 	case "up", "k":
 		h.offset--
 	case "pgdown", "ctrl+d", " ":
-		h.offset += max(1, f.H-4)
+		h.offset += max(1, s.H-4)
 	case "pgup", "ctrl+u":
-		h.offset -= max(1, f.H-4)
+		h.offset -= max(1, s.H-4)
 	case "?", "q", "esc", "enter":
-		m.close()
+		s.Pop()
 	default:
-		m.close()
-		m.key(msg)
+		s.Pop()
+		return h.Forward(key)
 	}
-	h.offset = max(0, min(h.offset, most))
+	h.offset = max(0, min(h.offset, len(h.renderColumns(s.Area))-(s.H-2)))
+	return nil
 }
 
-// Columns of the help.
 const (
-	helpColumn = 38 // cells of one at least
-	helpMost   = 3
+	minColumnWidth = 38 // in cells
+	maxColumns     = 3
 )
 
-// lines is the whole help: as many columns as fit, all of about the same height.
-func (h *help) lines(m *Model, f page.Frame) []string {
-	n := max(1, min(helpMost, (f.W-2)/helpColumn))
-	widths := component.Split(f.W-2, n)
+// renderColumns lays out the whole help in as many columns of similar height as fit.
+func (h *Help) renderColumns(a Area) []string {
+	n := max(1, min(maxColumns, (a.W-2)/minColumnWidth))
+	widths := component.Split(a.W-2, n)
 	var blocks [][]string
-	for _, t := range m.table.Topics(m.page().Name(), keymap.Global) {
-		blocks = append(blocks, topicLines(f.Theme, t, widths[0]-1))
+	for _, t := range h.Topics {
+		blocks = append(blocks, topicLines(a.Theme, t, widths[0]-1))
 	}
-	blocks = append(blocks, signLines(f.Theme))
-	for high := 1; ; high++ {
-		if columns := pack(blocks, high, n); columns != nil {
+	blocks = append(blocks, legendLines(a.Theme))
+	for height := 1; ; height++ {
+		if columns := packColumns(blocks, height, n); columns != nil {
 			return component.Beside(widths, columns...)
 		}
 	}
 }
 
-// pack puts blocks one below the other into n columns of a height; nil if they do
-// not fit.
-func pack(blocks [][]string, high, n int) [][]string {
+// packColumns stacks the blocks into n columns of the given height. It returns nil if they do not fit.
+func packColumns(blocks [][]string, height, n int) [][]string {
 	out := make([][]string, 1, n)
 	for _, b := range blocks {
 		last := len(out) - 1
-		if len(out[last])+len(b) > high {
-			if len(b) > high || len(out) == n {
+		if len(out[last])+len(b) > height {
+			if len(b) > height || len(out) == n {
 				return nil
 			}
 			out, last = append(out, nil), last+1
@@ -94,8 +94,8 @@ func topicLines(t style.Theme, topic keymap.Topic, w int) []string {
 	return out
 }
 
-// signLines explain the glyphs of nodes.
-func signLines(t style.Theme) []string {
+// legendLines returns the legend of the node state symbols.
+func legendLines(t style.Theme) []string {
 	g := t.Glyphs
 	sign := func(r style.Role, glyph, word string) string {
 		return t.Paint(r, glyph) + " " + component.Pad(word, 13)
@@ -109,13 +109,14 @@ func signLines(t style.Theme) []string {
 	}
 }
 
-func (h *help) render(m *Model, f page.Frame) []string {
-	t, lines := f.Theme, h.lines(m, f)
-	height := min(len(lines)+2, f.H)
-	offset := max(0, min(h.offset, len(lines)-(height-2))) // the window may have grown
+// View implements [Dialog].
+func (h *Help) View(a Area) []string {
+	t, lines := a.Theme, h.renderColumns(a)
+	height := min(len(lines)+2, a.H)
+	offset := max(0, min(h.offset, len(lines)-(height-2))) // the terminal may have grown since the last key
 	box := component.Box{Title: t.Paint(style.Strong, "help"), Footer: t.Paint(style.Dim, "esc closes"), Focus: true}
 	if len(lines) > height-2 {
 		box.Footer = t.Paint(style.Dim, "space scrolls  esc closes")
 	}
-	return box.Render(t, lines[min(offset, len(lines)):], f.W, height)
+	return box.Render(t, lines[min(offset, len(lines)):], a.W, height)
 }

@@ -33,28 +33,3 @@ func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 	}
 	return out
 }
-
-// Cursor is a position in a list with its scrolling; the zero value is the top.
-type Cursor struct{ At int }
-
-// Move applies a command to a list of n rows of which page are shown.
-func (c *Cursor) Move(cmd Command, n, page int) {
-	switch cmd {
-	case Up:
-		c.At--
-	case Down:
-		c.At++
-	case PageUp:
-		c.At -= max(1, page-1)
-	case PageDown:
-		c.At += max(1, page-1)
-	case Top:
-		c.At = 0
-	case Bottom:
-		c.At = n - 1
-	}
-	c.At = max(0, min(c.At, n-1))
-}
-
-// Small says that a frame has no room for panes side by side.
-func Small(f Frame) bool { return f.W < 70 || f.H < 16 }

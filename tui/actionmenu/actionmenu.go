@@ -1,0 +1,254 @@
+// Package actionmenu implements the console's action menu, which injects faults and runs operator
+// actions. It shows a forecast for each action, asks for confirmation, and can undo the last action.
+package actionmenu
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+)
+
+// Cluster performs the actions.
+type Cluster interface {
+	// Do performs an action on a node. It may block until ctx is done.
+	Do(ctx context.Context, action, node string) error
+	// Can reports whether the cluster supports an action, and if not, why. It must not block.
+	Can(action string) (ok bool, why string)
+}
+
+// The keys that open the menu and undo the last action.
+const (
+	OpenKey = "x"
+	undoKey = "U"
+)
+
+// actionTimeout limits one action, because a failing node may never respond.
+const actionTimeout = 20 * time.Second
+
+// Menu is the action menu. It implements [dialog.Dialog] and keeps its target while it is closed.
+// It always uses the live snapshot, even during playback.
+type Menu struct {
+	ctx        *page.Context
+	cluster    Cluster
+	cli        data.CLI
+	screenRows func() keymap.Map
+
+	target   string // selected node or process
+	cursor   int
+	undo     request   // reverses the last action; zero if that is impossible
+	lastSeen time.Time // time of the newest action event in a snapshot
+}
+
+// request is an action and its target.
+type request struct{ action, target string }
+
+// String returns the request as shown in the status line, such as "kill n1".
+func (r request) String() string {
+	if r.target == data.Everything {
+		return r.action
+	}
+	return r.action + " " + r.target
+}
+
+type doneMsg struct {
+	request
+	took time.Duration
+	err  error
+}
+
+// New returns a closed menu. On an attached cluster, the menu lists the result of screenRows after
+// the faults.
+func New(ctx *page.Context, cluster Cluster, cli data.CLI, screenRows func() keymap.Map) *Menu {
+	return &Menu{ctx: ctx, cluster: cluster, cli: cli, screenRows: screenRows}
+}
+
+// OpenBinding returns the binding that opens the menu. A non-empty node becomes the target.
+func (m *Menu) OpenBinding(node string) keymap.Binding {
+	live := m.ctx.Live
+	return keymap.Binding{Keys: []string{OpenKey}, Label: "actions", Help: "what can be done to nodes, links, disks and load", InFooter: true,
+		Disabled: cmp.Or(m.ctx.ReadOnly, keymap.Unless(live != nil && len(live.Targets()) > 0, "no node is known yet")),
+		Run: func() tea.Cmd {
+			m.target, m.cursor = cmp.Or(node, m.target), 0
+			if targets := live.Targets(); !slices.Contains(targets, m.target) {
+				m.target = targets[0]
+			}
+			return m.ctx.OpenDialog(m)
+		}}
+}
+
+// UndoBinding returns the binding that reverses the last action.
+func (m *Menu) UndoBinding() keymap.Binding {
+	return keymap.Binding{Keys: []string{undoKey}, Label: "undo", Help: "take the last action back: start what was killed, heal what was cut", Mutates: true,
+		Disabled: keymap.Unless(m.undo.action != "", "nothing to take back"),
+		Run: func() tea.Cmd {
+			r := m.undo
+			m.undo = request{}
+			return m.startAction(r)
+		}}
+}
+
+// PaletteEntries returns a command palette entry for every fault and target.
+func (m *Menu) PaletteEntries() []dialog.Entry {
+	live := m.ctx.Live
+	if live == nil || m.ctx.ReadOnly != "" {
+		return nil
+	}
+	var out []dialog.Entry
+	for _, v := range data.Verbs() {
+		if v.Scope == data.ScopeCluster {
+			out = append(out, dialog.Entry{Binding: m.faultBinding(v, m.target), Name: v.Label})
+			continue
+		}
+		for _, target := range live.Targets() {
+			e := dialog.Entry{Binding: m.faultBinding(v, target), Name: v.Label + " " + target}
+			if target == live.Leader {
+				e.Keywords = "leader"
+			}
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// faultBinding returns the binding that applies v to target, after confirmation if v has a warning.
+func (m *Menu) faultBinding(v data.Verb, target string) keymap.Binding {
+	r := request{v.Name, v.Aim(target)}
+	return keymap.Binding{Keys: []string{v.Key}, Label: v.Label, Help: v.Help, Mutates: true, Disabled: m.disabledReason(v, target),
+		Run: func() tea.Cmd {
+			m.target = target
+			warning := v.Warning(m.ctx.Live, target)
+			if len(warning) == 0 {
+				return m.startAction(r)
+			}
+			return m.ctx.Confirm(v.Label+" "+r.target, warning, r.target, func() tea.Cmd {
+				// The cluster may have changed while the dialog was open.
+				if reason := m.disabledReason(v, target); reason != "" {
+					return m.ctx.Status.Error("not done: " + reason)
+				}
+				return m.startAction(r)
+			})
+		}}
+}
+
+// disabledReason returns the reason why v cannot be applied to target now, or "" if it can.
+func (m *Menu) disabledReason(v data.Verb, target string) string {
+	if target == "" && v.Scope != data.ScopeCluster {
+		return "no target"
+	}
+	return cmp.Or(keymap.Unless(m.cluster.Can(v.Name)), keymap.Unless(v.Fits(m.ctx.Live, target)))
+}
+
+func (m *Menu) startAction(r request) tea.Cmd {
+	cluster := m.cluster
+	m.ctx.Dialogs.Clear()
+	return tea.Batch(m.ctx.Status.Info(r.String()+m.ctx.Theme.Glyphs.Ellipsis), m.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg {
+		start := time.Now()
+		err := cluster.Do(ctx, r.action, r.target)
+		return doneMsg{r, time.Since(start), err}
+	}))
+}
+
+// Update handles the result of an action and [page.SnapshotMsg].
+func (m *Menu) Update(msg tea.Msg) tea.Cmd {
+	switch msg := msg.(type) {
+	case page.SnapshotMsg:
+		m.trackLastAction(m.ctx.Live.Events)
+	case doneMsg:
+		if msg.err != nil {
+			return m.ctx.Status.Error(msg.err.Error())
+		}
+		text := msg.String() + ": done in " + component.Span(msg.took)
+		m.undo = request{}
+		if v, ok := data.VerbByName(msg.action); ok && v.Undo != "" {
+			m.undo = request{v.Undo, msg.target}
+			text += "   " + undoKey + " takes it back: " + v.Undo
+		}
+		return m.ctx.Status.Info(text)
+	}
+	return nil
+}
+
+// trackLastAction derives the undo request from the newest action event, so that undo also covers
+// actions from other terminals.
+func (m *Menu) trackLastAction(events []adminapi.Event) {
+	for _, e := range slices.Backward(events) {
+		if !e.At.After(m.lastSeen) {
+			return
+		}
+		if verb, target, ok := data.Done(e); ok {
+			m.lastSeen, m.undo = e.At, request{verb.Undo, target}
+			return
+		}
+	}
+}
+
+// listRows returns the rows of the menu. The first len(verbs) rows are faults. On an attached cluster
+// it omits unsupported faults and appends the rows of the screens.
+func (m *Menu) listRows() (rows keymap.Map, verbs []data.Verb) {
+	for _, v := range data.Verbs() {
+		if ok, _ := m.cluster.Can(v.Name); ok || m.ctx.Launched {
+			rows, verbs = append(rows, m.faultBinding(v, m.target)), append(verbs, v)
+		}
+	}
+	if !m.ctx.Launched {
+		rows = append(rows, m.screenRows()...)
+	}
+	return rows, verbs
+}
+
+// HandleKey implements [dialog.Dialog].
+func (m *Menu) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
+	rows, verbs := m.listRows()
+	m.cursor = min(m.cursor, len(rows)-1)
+	run := func(b keymap.Binding) tea.Cmd {
+		if b.Scope == keymap.Menu {
+			s.Pop()
+		}
+		return m.ctx.Run(b)
+	}
+	switch k := key.String(); k {
+	case "esc", OpenKey, "q":
+		s.Pop()
+	case "left", "shift+tab":
+		m.cycleTarget(-1)
+	case "right", "tab":
+		m.cycleTarget(1)
+	case "up":
+		m.cursor = max(0, m.cursor-1)
+	case "down":
+		m.cursor = min(m.cursor+1, len(rows)-1)
+	case "enter":
+		return run(rows[m.cursor])
+	case "y":
+		if m.cursor >= len(verbs) {
+			break
+		}
+		if command := verbs[m.cursor].Command(m.cli, m.target, m.ctx.Live.Leader); command != "" {
+			return m.ctx.Copy("the command", command)
+		}
+	default:
+		for _, v := range data.Verbs() { // the key of an omitted fault shows why it is unsupported
+			rows = append(rows, m.faultBinding(v, m.target))
+		}
+		if b, ok := rows.Find(k); ok {
+			return run(b)
+		}
+	}
+	return nil
+}
+
+func (m *Menu) cycleTarget(step int) {
+	if targets := m.ctx.Live.Targets(); len(targets) > 0 {
+		m.target = targets[page.Cycle(slices.Index(targets, m.target), step, len(targets))]
+	}
+}

@@ -1,0 +1,116 @@
+package actionmenu
+
+import (
+	"fmt"
+	"strings"
+
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// View implements [dialog.Dialog].
+func (m *Menu) View(a dialog.Area) []string {
+	t, w, live := a.Theme, min(76, a.W), m.ctx.Live
+	inner := w - 2
+	rows, verbs := m.listRows()
+	cursor := min(m.cursor, len(rows)-1)
+	title, forecast, command := rows[cursor].Label, []string{rows[cursor].Detail}, ""
+	if cursor < len(verbs) {
+		v := verbs[cursor]
+		title, forecast, command = title+" "+v.Aim(m.target), v.Warning(live, m.target), v.Command(m.cli, m.target, live.Leader)
+	}
+	lines := []string{targetsLine(t, live, m.target, inner), ""}
+	extra := forecastLines(t, title, forecast, command, inner)
+	height := a.H - 2 - len(lines)
+	if height-len(extra)-1 < min(6, len(rows)) {
+		extra = extra[:max(0, min(len(extra), height-7))]
+	}
+	visible := max(1, min(len(rows), height-len(extra)))
+	from := component.Scroll(0, cursor, visible, len(rows))
+	for i := from; i < min(len(rows), from+visible); i++ {
+		lines = append(lines, rowLine(t, rows[i], i < len(verbs) && verbs[i].Confirm, i == cursor, inner))
+	}
+	lines = append(lines, extra...)
+	box := component.Box{Title: t.Paint(style.Strong, "actions") + t.Paint(style.Dim, "  one key acts on the target"),
+		Footer: t.Paint(style.Dim, "↑↓ forecast  ←→ target  esc close"), Focus: true}
+	if visible < len(rows) {
+		box.Right = t.Paint(style.Dim, fmt.Sprintf("%d of %d", cursor+1, len(rows)))
+	}
+	return box.Render(t, lines, w, min(len(lines)+2, a.H))
+}
+
+// forecastLines draws the expected effect of an action, followed by the equivalent shell command.
+func forecastLines(t style.Theme, title string, forecast []string, command string, w int) []string {
+	out := []string{t.Paint(style.Dim, " "+strings.Repeat(t.Glyphs.Border.H, 2)) + " " + t.Paint(style.Strong, title) + t.Paint(style.Dim, ": what will happen")}
+	if len(forecast) == 0 {
+		out = append(out, "   "+t.Paint(style.Dim, "nothing is put at risk: it happens at once"))
+	}
+	for _, s := range forecast {
+		for _, l := range component.Wrap(s, w-5) {
+			out = append(out, "   "+l)
+		}
+	}
+	if command != "" {
+		line := "in another terminal: " + command
+		if component.Width(line) > w-4 {
+			line = component.Cut("y copies: "+command, w-4, t.Glyphs.Ellipsis)
+		}
+		out = append(out, "   "+t.Paint(style.Dim, line))
+	}
+	return out
+}
+
+// targetsLine lists all targets and highlights the selected one.
+func targetsLine(t style.Theme, s *data.Snapshot, target string, w int) string {
+	for _, gap := range []string{"   ", "  "} {
+		if line := joinTargets(t, s, target, gap); component.Width(line) <= w {
+			return component.FitSpread(w, [2]string{line, t.Paint(style.Dim, "choose target ")}, [2]string{line, ""})
+		}
+	}
+	return component.Cut(joinTargets(t, s, target, " "), w, t.Glyphs.Ellipsis)
+}
+
+func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
+	line := " " + t.Paint(style.Focus, t.Glyphs.Left) + " "
+	for _, id := range s.Targets() {
+		glyph, role := t.Glyphs.Leader, style.Follow
+		word := ""
+		if n := s.NodeByID(id); n != nil {
+			glyph, role = page.StateLook(t, n.State)
+			word = " " + n.State.Word()
+		} else if p := s.ProcessByName(id); p != nil {
+			if p.State != data.ProcessRunning {
+				glyph, role = t.Glyphs.Down, style.Bad
+			} else if p.Mode != "" {
+				word = " " + p.Mode
+			}
+		}
+		if id == target {
+			line += t.Paint(role, glyph) + t.Paint(style.Badge, " "+id+word+" ") + gap[1:]
+			continue
+		}
+		line += t.Paint(role, glyph) + " " + id + gap
+	}
+	return line + t.Paint(style.Focus, t.Glyphs.Right)
+}
+
+func rowLine(t style.Theme, r keymap.Binding, confirms, cursor bool, w int) string {
+	label := component.Pad(r.Label, 15)
+	lead := "  "
+	if cursor {
+		lead = t.Paint(style.Focus, t.Glyphs.Cursor) + " "
+	}
+	if r.Disabled != "" {
+		return lead + t.Paint(style.Dim, component.Pad(r.Key()+"  "+label+"("+r.Disabled+")", w-2))
+	}
+	asks := ""
+	if confirms {
+		asks = t.Paint(style.Warn, "asks ")
+	}
+	text := lead + t.Paint(style.Focus, r.Key()) + "  " + t.Paint(style.Strong, label) + r.Help
+	return component.FitSpread(w, [2]string{text, asks}, [2]string{text, ""})
+}

@@ -1,0 +1,49 @@
+package dialog
+
+import (
+	"github.com/charmbracelet/bubbles/textinput"
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/component"
+	"baton/tui/style"
+)
+
+// Input is a single-line text field. It uses textinput for editing, and draws with the console's theme
+// so that the cursor is visible without color.
+type Input struct{ model textinput.Model }
+
+// NewInput returns a field that contains text and accepts up to limit characters.
+func NewInput(text string, limit int) *Input {
+	m := textinput.New()
+	m.CharLimit = limit
+	m.Prompt = ""
+	m.Focus()
+	m.SetValue(text)
+	m.CursorEnd()
+	return &Input{m}
+}
+
+// HandleKey edits the text. It strips control characters and escape sequences from pasted text.
+func (i *Input) HandleKey(key tea.KeyMsg) {
+	if key.Type == tea.KeyRunes {
+		key.Runes = []rune(component.Clean(string(key.Runes)))
+		if len(key.Runes) == 0 {
+			return
+		}
+	}
+	i.model, _ = i.model.Update(key) // the returned command only blinks textinput's own cursor
+}
+
+// Text returns the content of the field.
+func (i *Input) Text() string { return i.model.Value() }
+
+// View returns the text with the cursor highlighted.
+func (i *Input) View(t style.Theme) string {
+	r := []rune(i.Text())
+	at := min(i.model.Position(), len(r))
+	under, rest := " ", ""
+	if at < len(r) {
+		under, rest = string(r[at]), string(r[at+1:])
+	}
+	return string(r[:at]) + t.Paint(style.Badge, under) + rest
+}

@@ -1,0 +1,90 @@
+package tui
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"baton/tui/component"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// renderHeader draws the first line, with the health, quorum, rates and time of the cluster. It omits
+// less important parts on narrow terminals.
+func (m *Model) renderHeader() string {
+	s, t := m.ctx.Snap, m.ctx.Theme
+	left := " " + t.Paint(style.Strong, m.cfg.Product) + "  " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
+	g, role := page.HealthLook(t, s.Health)
+	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Word()))
+	quorum := fmt.Sprintf("quorum %d/%d", s.Quorum.Have, s.Quorum.Replicas)
+	if s.Quorum.Replicas == 0 {
+		quorum = fmt.Sprintf("%d members", s.Quorum.Have)
+	}
+	if !s.Quorum.OK {
+		quorum = t.Paint(style.Bad, quorum)
+	}
+	rates, short := formatRates(m.ctx.Frame)
+	epoch, clock := fmt.Sprintf("epoch %d", s.Epoch), s.At.Format("15:04:05")
+	end := m.playback.Badge()
+	extra := ""
+	if l := s.LeaderNode(); l != nil && l.Status.Sync != "" {
+		extra = "   sync " + l.Status.Sync
+	}
+	zk := t.Paint(style.Good, t.Glyphs.Leader)
+	if !s.ZooKeeperUp() {
+		zk = t.Paint(style.Bad, t.Glyphs.Down)
+	}
+	extra += "   zookeeper " + zk
+	title := m.router.currentState().Title
+	return component.FitSpread(m.w,
+		[2]string{left + "  " + health + "   " + quorum + extra + "   " + title, rates + "   " + epoch + "   " + clock + end},
+		[2]string{left + "  " + health + "   " + quorum + extra, rates + "   " + epoch + "   " + clock + end},
+		[2]string{left + "  " + health + "  " + quorum, short + "  " + epoch + "  " + clock + end},
+		[2]string{left + "  " + health + "  " + quorum, short + "  " + clock + end},
+		[2]string{left + "  " + health + "  " + quorum, clock + end},
+		[2]string{left + "  " + health, clock + end},
+		[2]string{" " + health + "  " + quorum, clock + end},
+		[2]string{" " + health, strings.TrimSpace(end)})
+}
+
+// formatRates returns the leader's message rates, or the elapsed time during a failover.
+func formatRates(f page.Frame) (long, short string) {
+	s, t := f.Snap, f.Theme
+	if r := s.FailoverNow(); r != nil {
+		text := t.Paint(style.Bad, "failover "+component.Span(max(0, f.Now.Sub(r.Fault))))
+		return text, text
+	}
+	l := s.LeaderNode()
+	if l == nil || l.InRate < 0 {
+		return "–/s in   –/s out", "–/s"
+	}
+	in := component.Short(l.InRate) + "/s"
+	return in + " in   " + component.Short(max(0, l.OutRate)) + "/s out", in
+}
+
+// modeBadge shows whether the cluster is launched, attached or recorded, and whether it is read-only.
+func (m *Model) modeBadge() string {
+	t := m.ctx.Theme
+	switch {
+	case m.ctx.Live.Player != nil:
+		return t.Paint(style.WarnBadge, "[recording]")
+	case m.cfg.ReadOnly && m.cfg.Launched:
+		return t.Paint(style.WarnBadge, "[READ ONLY]")
+	case m.cfg.ReadOnly:
+		return t.Paint(style.WarnBadge, "[attached READ ONLY]")
+	case m.cfg.Launched:
+		return t.Paint(style.Dim, "[launched]")
+	}
+	return t.Paint(style.WarnBadge, "[attached]")
+}
+
+// summaryLine returns the health, leader and quorum in one line, for very small terminals.
+func summaryLine(f page.Frame) string {
+	s, t := f.Snap, f.Theme
+	g, role := page.HealthLook(t, s.Health)
+	leader := cmp.Or(s.Leader, "no leader")
+	return component.Fit(f.W,
+		t.Paint(role, g+" "+s.Health.Word())+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),
+		t.Paint(role, g+" "+s.Health.Word()), t.Paint(role, g))
+}

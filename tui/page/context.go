@@ -1,0 +1,141 @@
+package page
+
+import (
+	"context"
+	"io"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/demo/trace"
+	"baton/node/admin/adminapi"
+	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/style"
+)
+
+// Frame is the input for drawing a screen.
+type Frame struct {
+	Snap       *data.Snapshot // displayed snapshot, which is older than the live one during playback
+	Theme      style.Theme
+	W, H       int           // size of the screen's body in cells
+	Now        time.Time     // time for the failover stopwatch, never before Snap.At
+	ShowResult time.Duration // how long the overview shows a completed failover
+	Hints      Hints
+}
+
+// Small reports whether the frame is too small for panes side by side.
+func (f Frame) Small() bool { return f.W < 70 || f.H < 16 }
+
+// Hints holds the keys of global actions that screens mention. A key is empty if its action is
+// unavailable.
+type Hints struct{ Filter, Sort, ActionMenu, Replay string }
+
+// Context is the state and the services that the root model shares with all screens. The root keeps
+// the fields current. Only the Bubble Tea goroutine may use a Context, so a command must copy the
+// values that it needs.
+//
+// The methods change the status line and the dialogs synchronously. A dialog opened through a command
+// would miss keys that are typed ahead, and those keys would run other actions.
+type Context struct {
+	Frame
+	Live    *data.Snapshot // newest snapshot; actions must use it instead of Snap
+	Screen  string         // name of the current screen
+	Status  Status
+	Dialogs dialog.Stack
+
+	Base      context.Context // parent context of all commands
+	Queues    Queues          // nil if queues cannot be accessed
+	Teacher   Teacher         // nil if this console cannot run lessons
+	Launched  bool            // the console started the cluster
+	ReadOnly  string          // reason why changes to the cluster are refused; empty if they are allowed
+	ExportDir string          // directory for saved files; empty disables saving
+	Clipboard io.Writer       // terminal that receives OSC 52 sequences
+
+	// Open follows a link. The esc key then returns to the current screen.
+	Open func(Link) tea.Cmd
+	// Show switches to the named screen and clears the navigation history.
+	Show func(screen string)
+}
+
+// Refusal returns the reason why b cannot run now, or "" if it can.
+func (c *Context) Refusal(b keymap.Binding) string {
+	if b.Mutates && c.ReadOnly != "" {
+		return c.ReadOnly
+	}
+	return b.Disabled
+}
+
+// NoSnapshot returns a value for [keymap.Binding.Disabled] that is empty once a snapshot has arrived.
+func (c *Context) NoSnapshot() string { return keymap.Unless(c.Snap != nil, "nothing is known yet") }
+
+// Run runs the action of b, or shows the reason why it is refused.
+func (c *Context) Run(b keymap.Binding) tea.Cmd {
+	if reason := c.Refusal(b); reason != "" {
+		return c.Status.Info(b.Label + ": " + reason)
+	}
+	return b.Run()
+}
+
+// Async returns a command that calls f with a timeout. Its result is delivered to every screen.
+func (c *Context) Async(timeout time.Duration, f func(context.Context) tea.Msg) tea.Cmd {
+	parent := c.Base
+	return func() tea.Msg {
+		ctx, cancel := context.WithTimeout(parent, timeout)
+		defer cancel()
+		return f(ctx)
+	}
+}
+
+// Confirm opens a confirmation dialog that calls accept if the user agrees. On an attached cluster the
+// user must type the last 16 characters of subject. On a launched cluster, or if subject is empty,
+// the y key is enough.
+func (c *Context) Confirm(title string, text []string, subject string, accept func() tea.Cmd) tea.Cmd {
+	d := &dialog.Confirm{Title: title, Text: text, OnAccept: accept}
+	if name := []rune(subject); !c.Launched {
+		d.Word = string(name[max(0, len(name)-16):])
+		d.OnMismatch = func() tea.Cmd { return c.Status.Info("not done: the name did not match") }
+	}
+	return c.OpenDialog(d)
+}
+
+// OpenDialog opens d above the other dialogs. The result is always nil, so that a binding can return it.
+func (c *Context) OpenDialog(d dialog.Dialog) tea.Cmd {
+	c.Dialogs.Push(d)
+	return nil
+}
+
+// Queues reads and changes queues, client connections and scheduled messages on the leader. Every
+// method may block until its context is done.
+type Queues interface {
+	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
+	Publish(ctx context.Context, queue, text string) (id string, err error)
+	// Purge removes the messages identified by refs, or all messages if refs is nil.
+	Purge(ctx context.Context, queue string, refs []string) (adminapi.Progress, error)
+	Pause(ctx context.Context, queue string, paused bool) error
+	// Connections returns the clients that consume from the queue, or all clients if queue is empty.
+	Connections(ctx context.Context, queue string) ([]adminapi.Connection, error)
+	// Disconnect closes a client's connection and blocks reconnects for the given duration.
+	Disconnect(ctx context.Context, client uint64, blockFor time.Duration) error
+	MoveMessages(ctx context.Context, queue string, m adminapi.Move) (adminapi.Progress, error)
+	Schedules(ctx context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error)
+	RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (removed int, err error)
+	// Trace sends a probe message through a dedicated queue and reports the time of each step.
+	Trace(ctx context.Context) (trace.Trace, error)
+}
+
+// Teacher runs lessons. Act and Start may block until their context is done. The other methods return
+// immediately.
+type Teacher interface {
+	// Guess records the user's answer to the current question. Choices are numbered from 0.
+	Guess(choice int)
+	// Act performs the action of the current step.
+	Act(ctx context.Context) error
+	// Next advances to the next step.
+	Next()
+	// Start restores the cluster to a healthy state and starts the named lesson.
+	Start(ctx context.Context, name string) error
+	// Reveal shows the audience's answers to the audience.
+	Reveal()
+}

@@ -1,0 +1,29 @@
+package page
+
+// Cursor is the index of the selected row in a list. The zero value selects the first row.
+type Cursor struct{ At int }
+
+// Move moves the cursor in a list of n rows, of which visible rows fit on the screen.
+func (c *Cursor) Move(move MoveMsg, n, visible int) {
+	switch move {
+	case Up:
+		c.At--
+	case Down:
+		c.At++
+	case PageUp:
+		c.At -= max(1, visible-1)
+	case PageDown:
+		c.At += max(1, visible-1)
+	case Top:
+		c.At = 0
+	case Bottom:
+		c.At = n - 1
+	}
+	c.At = max(0, min(c.At, n-1))
+}
+
+// ListKeys maps key names to movements, for lists that handle their own keys, such as in dialogs.
+var ListKeys = map[string]MoveMsg{"up": Up, "k": Up, "down": Down, "j": Down, "pgup": PageUp, "pgdown": PageDown, "home": Top, "end": Bottom}
+
+// Cycle returns the index step positions after i in a circular list of n > 0 elements.
+func Cycle(i, step, n int) int { return ((i+step)%n + n) % n }

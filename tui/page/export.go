@@ -1,0 +1,77 @@
+package page
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	tea "github.com/charmbracelet/bubbletea"
+	"github.com/charmbracelet/x/ansi"
+
+	"baton/store/durable"
+	"baton/tui/keymap"
+)
+
+// File is the content of a file to save.
+type File struct {
+	Ext     string // file name extension without the dot
+	Content []byte
+}
+
+// ExportDisabled returns the reason why files cannot be saved, or "" if they can.
+func (c *Context) ExportDisabled() string {
+	return keymap.Unless(c.Snap != nil && c.ExportDir != "", "nothing can be saved from here")
+}
+
+// Save returns a command that writes files with a common base name to ExportDir, and shows the result
+// as the status. If the first file already exists, a number is appended to the base name.
+func (c *Context) Save(name string, files ...File) tea.Cmd {
+	dir := c.ExportDir
+	return func() tea.Msg {
+		if err := durable.MkdirAll(dir); err != nil {
+			return resultMsg{err: fmt.Errorf("create %s: %w", dir, err)}
+		}
+		base := filepath.Join(dir, name)
+		for i := 2; ; i++ {
+			if _, err := os.Stat(base + "." + files[0].Ext); errors.Is(err, os.ErrNotExist) {
+				break
+			}
+			base = filepath.Join(dir, fmt.Sprintf("%s-%d", name, i))
+		}
+		var exts []string
+		for _, f := range files {
+			if err := durable.WriteFile(base+"."+f.Ext, f.Content); err != nil {
+				return resultMsg{err: fmt.Errorf("save %s.%s: %w", base, f.Ext, err)}
+			}
+			exts = append(exts, f.Ext)
+		}
+		return resultMsg{text: fmt.Sprintf("saved %s (%s)", base, strings.Join(exts, " "))}
+	}
+}
+
+// maxCopyBytes limits clipboard content, because terminals ignore much longer sequences.
+const maxCopyBytes = 64 << 10
+
+// Copy returns a command that puts up to 64 KiB of text on the terminal's clipboard. It uses OSC 52,
+// which also works over SSH. The terminal may ignore the sequence and sends no confirmation.
+func (c *Context) Copy(description, text string) tea.Cmd {
+	if len(text) > maxCopyBytes {
+		end := maxCopyBytes
+		for end > maxCopyBytes-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+			end--
+		}
+		text = text[:end]
+		description += fmt.Sprintf(", its first %d KiB", maxCopyBytes>>10)
+	}
+	terminal := c.Clipboard
+	return func() tea.Msg {
+		if _, err := io.WriteString(terminal, ansi.SetSystemClipboard(text)); err != nil {
+			return resultMsg{err: fmt.Errorf("copy: %w", err)}
+		}
+		return resultMsg{text: "copied " + description + ", if the terminal allows it (OSC 52)"}
+	}
+}

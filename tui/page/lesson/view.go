@@ -1,0 +1,133 @@
+package lesson
+
+import (
+	"fmt"
+
+	"baton/node/admin/failover"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/page/failovers"
+	"baton/tui/style"
+)
+
+func (p *Page) render(f page.Frame) []string {
+	l := f.Snap.Lesson
+	if p.lists(l) {
+		return p.contents(f, l)
+	}
+	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap, l: l}
+	run, failed := v.run()
+	if f.W < 110 || f.H < 24 {
+		nodes, chart := 3, 0
+		if f.H < 14 {
+			nodes = 0
+		}
+		text := v.text(component.Box{Pad: true}.Inner(f.W), f.H)
+		if failed && f.H-nodes-len(text)-2 >= chartRows {
+			chart = chartRows
+		}
+		out := append(v.nodes(f.W, nodes), v.step(f.W, max(0, f.H-nodes-chart))...)
+		if chart > 0 {
+			out = append(out, failovers.Chart(f, run, f.W, chart)...)
+		}
+		return out
+	}
+	left := max(50, f.W*45/100)
+	right := f.W - left
+	side := v.nodes(right, 3)
+	side = append(side, v.ledger(right, 5)...)
+	if failed {
+		side = append(side, failovers.Chart(f, run, right, chartRows)...)
+	}
+	if h := len(v.audience(right - 4)); h > 0 {
+		side = append(side, v.looking(right, min(h+2, f.H-len(side)))...)
+	}
+	side = append(side, v.steps(right, min(f.H-len(side), len(l.Steps)+2))...)
+	if rest := f.H - len(side); rest > 2 {
+		side = append(side, v.events(right, rest)...)
+	}
+	return component.Beside([]int{left, right}, v.step(left, f.H), side)
+}
+
+// chartRows is the height of a failover in phases.
+const chartRows = 9
+
+// run is the failover that belongs to the lesson: the last one since it began.
+func (v view) run() (failover.Run, bool) {
+	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
+		if r := v.s.Failovers[i]; !r.FalseAlarm() {
+			return r, r.Fault.After(v.l.Begun)
+		}
+	}
+	return failover.Run{}, false
+}
+
+type view struct {
+	*Page
+	page.Frame
+	t style.Theme
+	s *data.Snapshot
+	l *data.Lesson
+}
+
+// nodes is one line of what each node is.
+func (v view) nodes(w, h int) []string {
+	if h < 3 {
+		return nil
+	}
+	line := ""
+	for i := range v.s.Nodes {
+		n := &v.s.Nodes[i]
+		g, role := page.StateLook(v.t, n.State)
+		text := n.State.Word()
+		if n.State.Follows() {
+			text = n.Detail()
+			if n.LagBytes > 0 && n.State != data.StateInSync {
+				text += " -" + component.BytesShort(n.LagBytes)
+			}
+		}
+		if n.State == data.StateReplaced { // two leaders look alike without colour
+			text += " " + n.Detail()
+		}
+		line += "  " + v.t.Paint(role, g) + " " + n.ID + " " + v.t.Paint(role, text)
+	}
+	return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t, []string{line}, w, h)
+}
+
+func (v view) ledger(w, h int) []string {
+	l := v.s.Ledger
+	lost := v.t.Paint(style.Good, "0")
+	if l.Lost > 0 {
+		lost = v.t.Paint(style.Bad, component.Grouped(l.Lost))
+	}
+	lines := []string{
+		fmt.Sprintf(" sent %s   receipted %s   received %s", component.Grouped(l.Sent), component.Grouped(l.Receipted), component.Grouped(l.Received)),
+		" lost " + lost + fmt.Sprintf("   duplicates %d   in doubt %d", l.Duplicates, l.InDoubt),
+		" in " + component.Spark(v.t, v.s.InRate, max(0, w-16)) + " " + component.Short(l.Rate) + "/s",
+	}
+	return component.Box{Title: v.t.Paint(style.Strong, "the counting producers")}.Render(v.t, lines, w, h)
+}
+
+func (v view) steps(w, h int) []string {
+	var lines []string
+	for i, s := range v.l.Steps {
+		mark, role := v.t.Glyphs.Pending, style.Dim
+		switch {
+		case i < v.l.Step:
+			mark, role = v.t.Glyphs.OK, style.Good
+		case i == v.l.Step:
+			mark, role = v.t.Glyphs.Cursor, style.Focus
+		}
+		lines = append(lines, v.t.Paint(role, fmt.Sprintf(" %s %d  ", mark, i+1))+s.Title)
+	}
+	return component.Box{Title: v.t.Paint(style.Strong, "steps")}.Render(v.t, lines, w, h)
+}
+
+func (v view) events(w, h int) []string {
+	var lines []string
+	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
+		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.Cause(e.Text), w-2)...)
+	}
+	return component.Box{Title: v.t.Paint(style.Strong, "events")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+}

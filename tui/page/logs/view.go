@@ -1,0 +1,119 @@
+package logs
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+func (p *Page) render(f page.Frame) []string {
+	t := f.Theme
+	var head []string
+	if n := f.Snap.NodeByID(p.only); n != nil && p.about && f.H >= 12 {
+		head = about(f, n)
+		f.H -= len(head)
+	}
+	lines, hidden := p.shown(f.Snap)
+	if p.among && p.held { // what was found stands in the middle
+		rest := p.passing(f.Snap)[len(lines):]
+		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
+	}
+	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  from "+levels[p.least]+" up   source ") + cmp.Or(p.only, "all")
+	if p.filter != "" {
+		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter+`"`)
+	}
+	right := t.Paint(style.Good, "following")
+	if p.held {
+		right = t.Paint(style.WarnBadge, fmt.Sprintf(" HELD +%d new ", f.Snap.LogsAll+f.Snap.EventsAll-min(p.heldAll, f.Snap.LogsAll+f.Snap.EventsAll)))
+	}
+	foot := fmt.Sprintf("%d lines, %d hidden", len(lines), hidden)
+	if gone := f.Snap.LogsAll - min(f.Snap.LogsAll, uint64(len(f.Snap.Logs))); gone > 0 {
+		foot += fmt.Sprintf(", %d older or dropped", gone)
+	}
+	if len(f.Snap.Logs) == 0 {
+		foot = "what nodes tell; their log files stay where they run"
+	}
+	box := component.Box{Title: title, Right: right, Footer: t.Paint(style.Dim, foot), Focus: true}
+	return append(head, box.Render(t, p.body(f, lines, f.W-2, f.H-2), f.W, f.H)...)
+}
+
+// body fills h rows from the end of the lines.
+func (p *Page) body(f page.Frame, lines []line, w, h int) []string {
+	if len(lines) == 0 {
+		return []string{f.Theme.Paint(style.Dim, " nothing passes: v changes the level, tab the source, esc clears the filter")}
+	}
+	names := 2
+	for _, l := range lines[max(0, len(lines)-200):] {
+		names = max(names, min(10, component.Width(l.source)))
+	}
+	var out []string
+	for i := len(lines) - 1; i >= 0 && len(out) < h; i-- {
+		rows := p.rows(f, lines[i], names, w)
+		out = append(slices.Clone(rows), out...)
+	}
+	return out[max(0, len(out)-h):]
+}
+
+func (p *Page) rows(f page.Frame, l line, names, w int) []string {
+	t := f.Theme
+	if l.ruler {
+		side := max(0, (w-component.Width(l.text)-2)/2)
+		rule := strings.Repeat(t.Glyphs.Border.H, side)
+		return []string{t.Paint(style.Accent, rule+" "+l.text+" "+rule)}
+	}
+	role := style.Text
+	switch l.level {
+	case data.LevelWarn:
+		role = style.Warn
+	case data.LevelError:
+		role = style.Bad
+	case data.LevelDebug:
+		role = style.Dim
+	}
+	level := cmp.Or(l.level, "-")
+	stamp := style.Dim
+	if p.among && p.held && l.at.Equal(p.at) && l.seq == p.seq {
+		stamp = style.Badge
+	}
+	head := t.Paint(stamp, l.at.Format("15:04:05.000")) + " " + p.sourceText(f, l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
+	room := w - component.Width(head)
+	if !p.wrap || room < 20 {
+		return []string{head + p.paint(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
+	}
+	var out []string
+	for i, part := range component.Wrap(l.text, room) {
+		if i > 0 {
+			head = component.Fill("", w-room)
+		}
+		out = append(out, head+component.Mark(t, component.Cut(part, room, t.Glyphs.Ellipsis), p.filter))
+	}
+	return out
+}
+
+// paint makes what belongs to a message paler than the message.
+func (p *Page) paint(t style.Theme, text string) string {
+	msg, rest, _ := strings.Cut(text, "  ")
+	out := component.Mark(t, msg, p.filter)
+	if rest == "" {
+		return out
+	}
+	return out + t.PaintAll(style.Dim, "  "+component.Mark(t, rest, p.filter))
+}
+
+// sourceRoles tell the nodes apart; none of them means a state.
+var sourceRoles = []style.Role{style.Follow, style.Accent, style.Focus}
+
+func (p *Page) sourceText(f page.Frame, source string, w int) string {
+	for i := range f.Snap.Nodes {
+		if f.Snap.Nodes[i].ID == source {
+			return f.Theme.Paint(sourceRoles[i%len(sourceRoles)], component.Pad(source, w))
+		}
+	}
+	return component.Pad(source, w)
+}

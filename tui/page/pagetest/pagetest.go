@@ -1,0 +1,159 @@
+// Package pagetest tests a screen without the root model. It provides a [Driver] for one screen,
+// golden file comparison and a fake [page.Queues].
+package pagetest
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+	"github.com/stretchr/testify/require"
+
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+	"baton/tui/style"
+	"baton/tui/tuitest"
+)
+
+var update = flag.Bool("update", false, "rewrite the golden files")
+
+// Golden compares got with the file at path. With the -update flag it writes the file instead.
+func Golden(t *testing.T, path, got string) {
+	t.Helper()
+	if *update {
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, []byte(got), 0o644))
+		return
+	}
+	want, err := os.ReadFile(path)
+	require.NoError(t, err, "run with -update to create the file")
+	require.Equal(t, string(want), got, "%s differs; review the change, then run with -update", path)
+}
+
+// Key returns the message for a key name as returned by tea.KeyMsg.String. Other text becomes runes.
+func Key(name string) tea.KeyMsg {
+	if name == " " {
+		return tea.KeyMsg{Type: tea.KeySpace, Runes: []rune(name)}
+	}
+	for typ := tea.KeyType(-60); typ < 128; typ++ {
+		if msg := (tea.KeyMsg{Type: typ}); typ != tea.KeyRunes && msg.String() == name {
+			return msg
+		}
+	}
+	return tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(name)}
+}
+
+// Settle passes msg to update and runs the resulting commands, and their successors, until only timers
+// remain. It discards the timers. It reports whether a command asked the program to quit.
+func Settle(t *testing.T, update func(tea.Msg) tea.Cmd, msg tea.Msg) (quit bool) {
+	t.Helper()
+	synctest.Test(t, func(*testing.T) {
+		results := make(chan tea.Msg, 256)
+		for results <- msg; len(results) > 0; synctest.Wait() {
+			var cmds tea.BatchMsg
+			switch msg := (<-results).(type) {
+			case tea.QuitMsg:
+				quit = true
+			case tea.BatchMsg:
+				cmds = msg
+			default:
+				cmds = tea.BatchMsg{update(msg)}
+			}
+			for _, cmd := range cmds {
+				if cmd != nil {
+					go func() { results <- cmd() }()
+				}
+			}
+		}
+		time.Sleep(time.Hour) // fake time; lets the timer goroutines exit
+	})
+	return quit
+}
+
+// Driver runs one screen in place of the root model.
+type Driver struct {
+	t    *testing.T
+	page page.Page
+	// Context is the screen's context. Tests may change it between steps.
+	Context *page.Context
+}
+
+// New starts the screen with a plain theme and the named state of [tuitest.States]. The terminal has
+// w by h cells, of which the body gets all but two rows. A state that is not launched is read-only.
+func New(t *testing.T, screen page.Screen, state string, w, h int) *Driver {
+	t.Helper()
+	snap := tuitest.MustState(state)
+	ctx := &page.Context{
+		Frame: page.Frame{Snap: snap, Now: snap.At, Theme: style.New(style.Plain, false, false), W: w, H: h - 2, ShowResult: 8 * time.Second,
+			Hints: page.Hints{Filter: "/", Sort: "s", ActionMenu: "x", Replay: "A"}},
+		Live: snap, Screen: screen.Name, Base: context.Background(), Launched: snap.Launched,
+	}
+	if !snap.Launched {
+		ctx.ReadOnly, ctx.Hints.ActionMenu = "read only", ""
+	}
+	d := &Driver{t: t, page: screen.New(ctx), Context: ctx}
+	return d.Send(tea.BatchMsg{d.page.Init()}, page.SnapshotMsg{})
+}
+
+// Send delivers each message and settles its commands. A string is a key name, which must belong to
+// an open dialog or to the screen's key map.
+func (d *Driver) Send(msgs ...tea.Msg) *Driver {
+	d.t.Helper()
+	for _, msg := range msgs {
+		if name, ok := msg.(string); ok {
+			msg = Key(name)
+		}
+		Settle(d.t, d.routeMessage, msg)
+	}
+	return d
+}
+
+func (d *Driver) routeMessage(msg tea.Msg) tea.Cmd {
+	ctx := d.Context
+	key, isKey := msg.(tea.KeyMsg)
+	if !isKey {
+		_, cmd := d.page.Update(msg)
+		return tea.Batch(cmd, ctx.Status.Update(msg))
+	}
+	if top := ctx.Dialogs.Top(); top != nil {
+		return top.HandleKey(&ctx.Dialogs, key)
+	}
+	keys := d.page.KeyMap()
+	b, ok := append(keys.InScope(keymap.Local), keys.InScope(keymap.Global)...).Find(key.String())
+	if !ok {
+		d.t.Errorf("the screen has no binding for %q", key)
+		return nil
+	}
+	return ctx.Run(b)
+}
+
+// View returns the body of the screen with its open dialogs.
+func (d *Driver) View() string {
+	ctx := d.Context
+	ctx.Dialogs.Area = dialog.Area{Theme: ctx.Theme, W: ctx.W, H: ctx.H}
+	return component.Finish(ctx.Theme, ctx.Dialogs.Overlay(strings.Split(d.page.View(), "\n"), ctx.W, ctx.H), ctx.W, ctx.H)
+}
+
+// Golden compares the view with testdata/NAME-WIDTH.golden.
+func (d *Driver) Golden(name string) {
+	d.t.Helper()
+	Golden(d.t, fmt.Sprintf("testdata/%s-%d.golden", name, d.Context.W), d.View()+"\n")
+}
+
+// GoldenSizes sends msgs to the screen and compares the view with golden files at 80x24 and 140x40.
+func GoldenSizes(t *testing.T, screen page.Screen, name, state string, msgs ...tea.Msg) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		New(t, screen, state, 80, 24).Send(msgs...).Golden(name)
+		New(t, screen, state, 140, 40).Send(msgs...).Golden(name)
+	})
+}

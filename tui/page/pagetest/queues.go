@@ -1,0 +1,110 @@
+package pagetest
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"baton/demo/trace"
+	"baton/node/admin/adminapi"
+)
+
+// Queues is a fake [page.Queues] that returns fixed data, including text with escape sequences.
+type Queues struct {
+	Calls []string // one line per call, with its arguments
+	Err   error    // returned by every method
+}
+
+// Browse implements [page.Queues].
+func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adminapi.Page, error) {
+	s.Calls = append(s.Calls, "browse "+queue+" after "+b.After)
+	if s.Err != nil {
+		return adminapi.Page{}, s.Err
+	}
+	at := time.Date(2026, 5, 14, 12, 40, 0, 0, time.UTC)
+	bodies := []string{`{"order":88121,"sku":"A-17","qty":2,"customer":"東京-0042"}`, "plain words \x1b[2J that do not clear", "", "<b>not markup</b>"}
+	p := adminapi.Page{Next: "4-1047009"}
+	for i, body := range bodies {
+		m := adminapi.Message{Ref: fmt.Sprintf("4-%d", 1_047_006+i), ID: fmt.Sprintf("n1-1-%d", i), Priority: 4, Sequence: uint64(1_047_006 + i), Position: uint64(1_040_000 + 100_000*i),
+			Timestamp: at.Add(time.Duration(i) * time.Second).UnixMilli(), Persistent: true, Pending: i == 1, Redeliveries: uint32(i), Text: body, BodySize: len(body),
+			Headers: []adminapi.Header{{Name: "content-type", Value: "application/json"}}}
+		if body == "" {
+			m.Body, m.BodySize, m.Cut = []byte{0, 1, 2, 0xff, 0x1b}, 401, true
+		}
+		p.Messages = append(p.Messages, m)
+	}
+	return p, nil
+}
+
+// Publish implements [page.Queues].
+func (s *Queues) Publish(_ context.Context, queue, text string) (string, error) {
+	s.Calls = append(s.Calls, "publish "+queue+" "+text)
+	return "n1-1-9", s.Err
+}
+
+// Purge implements [page.Queues].
+func (s *Queues) Purge(_ context.Context, queue string, refs []string) (adminapi.Progress, error) {
+	if refs != nil {
+		s.Calls = append(s.Calls, fmt.Sprintf("delete %v of %s", refs, queue))
+		return adminapi.Progress{Done: uint64(len(refs)), Total: uint64(len(refs)), Finished: true}, s.Err
+	}
+	s.Calls = append(s.Calls, "purge "+queue)
+	return adminapi.Progress{Done: 1203, Kept: 1, Total: 1204, Why: "a consumer has it", Finished: true}, s.Err
+}
+
+// Pause implements [page.Queues].
+func (s *Queues) Pause(_ context.Context, queue string, paused bool) error {
+	s.Calls = append(s.Calls, fmt.Sprintf("pause %s %v", queue, paused))
+	return s.Err
+}
+
+// Connections implements [page.Queues].
+func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connection, error) {
+	s.Calls = append(s.Calls, "clients "+queue)
+	since := time.Date(2026, 5, 14, 9, 10, 11, 0, time.UTC)
+	return []adminapi.Connection{
+		{ID: 3, Address: "10.0.0.7:40100", Name: "shop \x1b[2J", Protocol: "STOMP 1.2", Since: since, Sent: 91_003, InRate: 50},
+		{ID: 7, Address: "10.0.0.9:51002", ClientID: "billing-2", Protocol: "STOMP 1.1", Since: since, Delivered: 4711, OutRate: 12.5, Unsettled: 25, UnsettledMS: 3_725_000, Unread: 70_000, Subscriptions: 7,
+			Consumers: []adminapi.Consumer{{ID: "1", Destination: "/queue/orders", Ack: "individual", Prefetch: 25, Unsettled: 25, Selector: "region = 'eu'"}, {Destination: "/topic/news", Ack: "auto", Prefetch: 32766}}},
+		{ID: 8, Address: "10.0.0.9:51004", Protocol: "STOMP 1.2", Since: since, Subscriptions: 1, Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}}},
+	}, s.Err
+}
+
+// Disconnect implements [page.Queues].
+func (s *Queues) Disconnect(_ context.Context, client uint64, keepOut time.Duration) error {
+	s.Calls = append(s.Calls, fmt.Sprintf("disconnect %d for %s", client, keepOut))
+	return s.Err
+}
+
+// MoveMessages implements [page.Queues].
+func (s *Queues) MoveMessages(_ context.Context, queue string, m adminapi.Move) (adminapi.Progress, error) {
+	s.Calls = append(s.Calls, fmt.Sprintf("move %s %v all=%v to=%q", queue, m.Refs, m.All, m.To))
+	return adminapi.Progress{Done: 1, Total: 1, Finished: true}, s.Err
+}
+
+// Schedules implements [page.Queues]. It is not recorded in Calls, because every browse calls it too.
+func (s *Queues) Schedules(_ context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
+	at := time.Date(2026, 5, 14, 12, 50, 0, 0, time.UTC)
+	p := adminapi.SchedulePage{Schedules: []adminapi.Schedule{
+		{ID: "n1-1-3", Destination: "/queue/orders", Next: at.UnixMilli(), Period: 1500, Repeat: -1, BodySize: 4, Text: "tick"},
+		{ID: "n1-1-4", Destination: "/queue/orders,/topic/audit", Next: at.Add(15 * time.Hour).UnixMilli(), Cron: "50 3 * * *", BodySize: 3, Body: []byte{0, 1, 2}},
+	}}
+	if l.Queue == "" {
+		p.Schedules = append(p.Schedules, adminapi.Schedule{ID: "n1-1-5", Destination: "/topic/news", Next: at.AddDate(1, 0, 0).UnixMilli(), BodySize: 16, Text: "later \x1b[2J today"})
+	}
+	return p, s.Err
+}
+
+// RemoveSchedules implements [page.Queues].
+func (s *Queues) RemoveSchedules(_ context.Context, p adminapi.PickSchedules) (int, error) {
+	s.Calls = append(s.Calls, fmt.Sprintf("unschedule id=%q queue=%q all=%v", p.ID, p.Queue, p.All))
+	return 2, s.Err
+}
+
+// Trace implements [page.Queues].
+func (s *Queues) Trace(context.Context) (trace.Trace, error) {
+	s.Calls = append(s.Calls, "trace")
+	ms := time.Millisecond
+	return trace.Trace{ID: "n1-1-12", Position: 1_048_210, Steps: []trace.Step{{What: "sent"}, {At: ms, What: "in the log", Node: "n1"}, {At: 2 * ms, What: "on disk", Node: "n2"},
+		{At: 3 * ms, What: "receipted: the producer hears success"}, {At: -1, What: "on disk", Node: "n3"}, {At: 9 * ms, What: "delivered to the consumer"}}}, s.Err
+}

@@ -1,0 +1,179 @@
+package queue
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/dialog"
+	"baton/tui/page"
+)
+
+// Limits of the prompts, in characters.
+const (
+	maxInputLength   = 1000
+	maxPublishLength = 4096
+)
+
+// resultMsg applies the result of a request. Page.Update calls it on the Bubble Tea goroutine.
+type resultMsg func() tea.Cmd
+
+// startRequest returns a command that calls f with the request timeout.
+func (p *Page) startRequest(f func(context.Context, page.Queues) resultMsg) tea.Cmd {
+	queues := p.ctx.Queues
+	return p.ctx.Async(requestTimeout, func(ctx context.Context) tea.Msg { return f(ctx, queues) })
+}
+
+// startChange closes all dialogs and runs change in a command. It then shows the returned text or
+// error, and reloads the open queue.
+func (p *Page) startChange(change func(context.Context, page.Queues) (string, error)) tea.Cmd {
+	p.ctx.Dialogs.Clear()
+	return tea.Batch(p.ctx.Status.Info("asked the leader"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+		text, err := change(ctx, q)
+		return func() tea.Cmd {
+			cmd := p.ctx.Status.Report(text, err)
+			if p.name != "" {
+				cmd = tea.Batch(cmd, p.loadMessages(true))
+			}
+			return cmd
+		}
+	}))
+}
+
+func (p *Page) promptSearch() tea.Cmd {
+	return p.ctx.OpenDialog(&dialog.Prompt{Title: "search in " + p.name, Input: dialog.NewInput(p.search, maxInputLength),
+		Text: "A text that the id, a header or the body has; or = and a selector, as in =customer = '4711'. Nothing shows all messages.",
+		OnSubmit: func(text string) tea.Cmd {
+			p.search = strings.TrimSpace(text)
+			return p.turnToPage([]string{""})
+		}})
+}
+
+func (p *Page) promptPublish() tea.Cmd {
+	name := p.name
+	return p.ctx.OpenDialog(&dialog.Prompt{Title: "publish to " + name, Input: dialog.NewInput("", maxPublishLength),
+		Text: "The text becomes the body of a durable message.",
+		OnSubmit: func(text string) tea.Cmd {
+			if text == "" {
+				return p.ctx.Status.Info("nothing was published: the text is empty")
+			}
+			return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+				id, err := q.Publish(ctx, name, text)
+				return "committed: " + id, err
+			})
+		}})
+}
+
+func (p *Page) promptMove() tea.Cmd {
+	name, refs := p.name, p.selectedRefs()
+	if len(refs) == 0 {
+		return p.ctx.Status.Info("the queue shows no message to move")
+	}
+	return p.ctx.OpenDialog(&dialog.Prompt{Title: "move " + formatCount(len(refs)) + " from " + name, Input: dialog.NewInput("", maxInputLength),
+		Text: "Where to, as in /queue/orders? Nothing means where a dead letter came from. Begin with * to move all that are there.",
+		OnSubmit: func(text string) tea.Cmd {
+			move := adminapi.Move{Refs: refs}
+			if rest, all := strings.CutPrefix(text, "*"); all {
+				move, text = adminapi.Move{All: true}, rest
+			}
+			move.To, p.marked = strings.TrimSpace(text), nil
+			return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+				progress, err := q.MoveMessages(ctx, name, move)
+				return formatProgress("moved", progress), err
+			})
+		}})
+}
+
+func (p *Page) confirmDelete() tea.Cmd {
+	refs := p.selectedRefs()
+	if len(refs) == 0 {
+		return p.ctx.Status.Info("the queue shows no message to delete")
+	}
+	return p.ctx.Confirm("delete "+formatCount(len(refs))+" of "+p.name, []string{"Gone for good, but for what consumers have: that stays."}, p.name, p.purgeAction("deleted", refs))
+}
+
+func (p *Page) confirmPurge() tea.Cmd {
+	var text []string
+	if q := p.ctx.Live.QueueByName(p.name); q != nil {
+		text = []string{fmt.Sprintf("%s messages are in %s; %d are with consumers and stay.", component.Grouped(q.Depth), q.Name, q.Pending)}
+	}
+	return p.ctx.Confirm("purge "+p.name, append(text, "What is purged is gone for good."), p.name, p.purgeAction("purged", nil))
+}
+
+// purgeAction returns an action that removes the given messages from the open queue. If refs is nil,
+// it removes all messages.
+func (p *Page) purgeAction(verb string, refs []string) func() tea.Cmd {
+	name := p.name
+	return func() tea.Cmd {
+		p.marked = nil
+		return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+			progress, err := q.Purge(ctx, name, refs)
+			return formatProgress(verb, progress), err
+		})
+	}
+}
+
+// togglePause pauses or resumes deliveries from the open queue.
+func (p *Page) togglePause() tea.Cmd {
+	name, row := p.name, p.ctx.Live.QueueByName(p.name)
+	paused := row != nil && row.Paused
+	return p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+		text := "deliveries from " + name + " have stopped, consumers keep what they have; Z lets them go on"
+		if paused {
+			text = "deliveries from " + name + " go on"
+		}
+		return text, q.Pause(ctx, name, !paused)
+	})
+}
+
+// saveMessages fetches the selected messages and saves them as JSON lines. It skips messages that
+// have left the queue.
+func (p *Page) saveMessages() tea.Cmd {
+	if reason := p.ctx.ExportDisabled(); reason != "" {
+		return p.ctx.Status.Info(reason)
+	}
+	name, refs := p.name, p.selectedRefs()
+	return p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+		var lines bytes.Buffer
+		for _, ref := range refs {
+			m, found, err := data.Fetch(ctx, q, name, ref)
+			if err == nil && found {
+				err = json.NewEncoder(&lines).Encode(m)
+			}
+			if err != nil {
+				return func() tea.Cmd { return p.ctx.Status.Error(err.Error()) }
+			}
+		}
+		return func() tea.Cmd {
+			if lines.Len() == 0 {
+				return p.ctx.Status.Info("nothing was written: the messages are gone")
+			}
+			return p.ctx.Save("messages-"+p.ctx.Live.At.Format("20060102-150405"), page.File{Ext: "json", Content: lines.Bytes()})
+		}
+	})
+}
+
+func formatCount(n int) string {
+	if n == 1 {
+		return "1 message"
+	}
+	return fmt.Sprintf("%d messages", n)
+}
+
+func formatProgress(verb string, p adminapi.Progress) string {
+	text := fmt.Sprintf("%s %d of %d messages", verb, p.Done, p.Total)
+	if p.Kept > 0 {
+		text += fmt.Sprintf(", %d stay", p.Kept)
+		if p.Why != "" {
+			text += ": " + p.Why
+		}
+	}
+	return text
+}

@@ -1,0 +1,104 @@
+package queue
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// schedulesDialog lists scheduled messages in order of their next delivery.
+type schedulesDialog struct {
+	owner   *Page
+	queue   string // lists only the messages for this queue if not empty
+	page    adminapi.SchedulePage
+	err     error
+	loading bool
+	cursor  page.Cursor
+}
+
+func (p *Page) openSchedules() tea.Cmd {
+	d := &schedulesDialog{owner: p, queue: p.visibleQueue()}
+	p.ctx.Dialogs.Push(d)
+	return d.loadSchedules()
+}
+
+func (d *schedulesDialog) loadSchedules() tea.Cmd {
+	d.loading = true
+	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+		result, err := q.Schedules(ctx, adminapi.ListSchedules{Queue: d.queue, Limit: adminapi.BrowseLimitMax, Body: 100})
+		return func() tea.Cmd {
+			d.loading, d.page, d.err, d.cursor.At = false, result, err, max(0, min(d.cursor.At, len(result.Schedules)-1))
+			return nil
+		}
+	})
+}
+
+// HandleKey implements [dialog.Dialog].
+func (d *schedulesDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
+	k, ctx := key.String(), d.owner.ctx
+	switch move, isMove := page.ListKeys[k]; {
+	case isMove:
+		d.cursor.Move(move, len(d.page.Schedules), s.H-4)
+	case k == "r":
+		return d.loadSchedules()
+	case k != "d" && k != "D":
+		s.Pop()
+	case len(d.page.Schedules) == 0:
+	case ctx.ReadOnly != "":
+		s.Pop()
+		return ctx.Status.Error(ctx.ReadOnly)
+	case k == "d":
+		x := d.page.Schedules[d.cursor.At]
+		return d.confirmRemove(adminapi.PickSchedules{ID: x.ID}, "remove what is scheduled for "+x.Destination, "It is not sent any more: "+x.Again()+".", x.ID)
+	case d.queue != "":
+		return d.confirmRemove(adminapi.PickSchedules{Queue: d.queue}, "remove everything that is scheduled for "+d.queue, "What goes to other places, too, stays.")
+	default:
+		return d.confirmRemove(adminapi.PickSchedules{All: true}, "remove everything that is scheduled", "Nothing of it is sent any more, to any queue or topic.")
+	}
+	return nil
+}
+
+func (d *schedulesDialog) confirmRemove(which adminapi.PickSchedules, title string, text ...string) tea.Cmd {
+	return d.owner.ctx.Confirm(title, text, "", func() tea.Cmd {
+		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
+			n, err := q.RemoveSchedules(ctx, which)
+			return fmt.Sprintf("%d removed from the schedule", n), err
+		})
+	})
+}
+
+// View implements [dialog.Dialog].
+func (d *schedulesDialog) View(a dialog.Area) []string {
+	t, w, now := a.Theme, min(110, a.W), d.owner.ctx.Live.At
+	box := component.Box{Title: t.Paint(style.Strong, "schedules"), Focus: true, Footer: t.Paint(style.Dim, "d remove  D all of them  r again  esc close")}
+	if d.queue != "" {
+		box.Title += t.Paint(style.Dim, " to ") + component.Cut(d.queue, w/2, t.Glyphs.Ellipsis)
+	}
+	if d.err != nil || len(d.page.Schedules) == 0 {
+		return renderPlaceholder(a, box, w, d.loading, d.err, "nothing is scheduled")
+	}
+	box.Right = component.Grouped(uint64(len(d.page.Schedules)))
+	if d.page.Next != "" {
+		box.Right += " first"
+	}
+	tb := component.Table{Columns: []component.Column{{Title: "NEXT", Width: 12}, {Title: "THEN", Width: 22}, {Title: "TO", Width: 18}, {Title: "BODY"}}, Cursor: d.cursor.At, Focus: true}
+	for i := range d.page.Schedules {
+		x := &d.page.Schedules[i]
+		body := component.Clean(x.Text)
+		if x.Body != nil {
+			body = fmt.Sprintf("<binary, %d bytes>", x.BodySize)
+		}
+		tb.Rows = append(tb.Rows, []string{component.When(now, time.UnixMilli(x.Next).In(now.Location())), x.Again(), x.Destination, body})
+	}
+	h := min(a.H, len(tb.Rows)+3)
+	tb.Offset = component.Scroll(0, tb.Cursor, h-3, len(tb.Rows))
+	return box.Render(t, tb.Render(t, w-2, h-2), w, h)
+}

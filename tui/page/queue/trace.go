@@ -1,0 +1,55 @@
+package queue
+
+import (
+	"context"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/demo/trace"
+	"baton/tui/component"
+	"baton/tui/dialog"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// traceMessage sends a probe message and then shows its path through the cluster.
+func (p *Page) traceMessage() tea.Cmd {
+	return tea.Batch(p.ctx.Status.Info("a message is on its way"+p.ctx.Theme.Glyphs.Ellipsis), p.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
+		t, err := q.Trace(ctx)
+		return func() tea.Cmd {
+			if err != nil {
+				return p.ctx.Status.Error(err.Error())
+			}
+			p.ctx.Status.Clear()
+			return p.ctx.OpenDialog(&traceDialog{t})
+		}
+	}))
+}
+
+// traceDialog shows the steps of a traced message. Any key closes it.
+type traceDialog struct{ trace.Trace }
+
+// HandleKey implements [dialog.Dialog].
+func (d *traceDialog) HandleKey(s *dialog.Stack, _ tea.KeyMsg) tea.Cmd {
+	s.Pop()
+	return nil
+}
+
+// View implements [dialog.Dialog].
+func (d *traceDialog) View(a dialog.Area) []string {
+	t, w := a.Theme, min(76, a.W)
+	lines := []string{" " + d.ID + t.Paint(style.Dim, "   position "+component.Grouped(d.Position)+" of the log"), ""}
+	for _, s := range d.Steps {
+		at, role := s.When(), style.Accent
+		if s.At < 0 {
+			role = style.Warn
+		}
+		node := ""
+		if s.Node != "" {
+			node = t.Paint(style.Strong, component.Pad(s.Node, 5))
+		}
+		lines = append(lines, t.Paint(role, component.PadLeft(at, 12))+"  "+component.Pad(node, 5)+" "+s.What)
+	}
+	box := component.Box{Title: t.Paint(style.Strong, "one message's way"), Focus: true, Footer: t.Paint(style.Dim, "by the clocks of the nodes; any key closes")}
+	return box.Render(t, lines, w, min(a.H, len(lines)+2))
+}

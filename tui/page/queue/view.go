@@ -1,0 +1,254 @@
+package queue
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"time"
+
+	"baton/node/admin/adminapi"
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/page/queuelist"
+	"baton/tui/style"
+)
+
+// Forms in which a body is shown.
+const (
+	formAuto = iota // JSON if it is, else text, else hexadecimal
+	formText
+	formHex
+	forms
+)
+
+var formNames = [forms]string{"auto", "text", "hex"}
+
+var listLook = queuelist.Look{Title: "queues", Focus: true}
+
+func (p *Page) render(f page.Frame) []string {
+	t := f.Theme
+	if p.name == "" {
+		return p.list.Render(f, f.W, f.H, listLook)
+	}
+	v := view{Page: p, Frame: f, t: t, s: f.Snap}
+	head := v.figures(f.W, min(5, f.H))
+	rest := f.H - len(head)
+	if rest < 4 {
+		return head
+	}
+	if f.W >= 110 {
+		right := f.W * 2 / 5
+		return append(head, component.Beside([]int{f.W - right, right}, v.messages(f.W-right, rest), v.message(right, rest))...)
+	}
+	list := max(4, rest/2)
+	return append(append(head, v.messages(f.W, list)...), v.message(f.W, rest-list)...)
+}
+
+type view struct {
+	*Page
+	page.Frame
+	t style.Theme
+	s *data.Snapshot
+}
+
+// figures are what the leader counts.
+func (v view) figures(w, h int) []string {
+	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
+	if v.s.QueuesStale {
+		box.Right = v.t.Paint(style.Warn, "old figures: no leader answers")
+	}
+	if q := v.s.QueueByName(v.name); q != nil {
+		oldest := "–"
+		if q.OldestMS > 0 {
+			oldest = component.Span(time.Duration(q.OldestMS) * time.Millisecond)
+		}
+		return box.Render(v.t, []string{
+			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Depth(v.t, q.Trend, min(30, max(0, w-70))),
+				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
+			fmt.Sprintf("consumers %d   pending %d", q.Consumers, q.Pending) + v.paused(q) + v.scheduled(),
+			fmt.Sprintf("ever in %s   ever acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
+		}, w, h)
+	}
+	return box.Render(v.t, []string{v.t.Paint(style.Dim, "the leader tells of no queue of that name")}, w, h)
+}
+
+// paused says that nobody gets anything, and what ends it.
+func (v view) paused(q *data.QueueRow) string {
+	if !q.Paused {
+		return ""
+	}
+	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z lets deliveries go on")
+}
+
+// scheduled says that more will come by itself.
+func (v view) scheduled() string {
+	n := len(v.schedules.Schedules)
+	if n == 0 {
+		return ""
+	}
+	count := fmt.Sprint(n)
+	if v.schedules.Next != "" {
+		count += " or more"
+	}
+	next := time.UnixMilli(v.schedules.Schedules[0].Next).In(v.s.At.Location())
+	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.When(v.s.At, next))) + v.t.Paint(style.Dim, "  T shows them")
+}
+
+func (v view) messages(w, h int) []string {
+	title := v.t.Paint(style.Strong, "messages")
+	if v.search != "" {
+		title += v.t.Paint(style.Accent, "  search "+v.search)
+	}
+	if v.waiting {
+		title += v.t.Paint(style.Warn, "  asking the leader"+v.t.Glyphs.Ellipsis)
+	} else {
+		title += v.t.Paint(style.Dim, fmt.Sprintf("  part %d, as of %s; browsing consumes nothing", len(v.pageStarts), v.loadedAt.Format("15:04:05")))
+	}
+	box := component.Box{Title: title, Focus: true, Footer: v.t.Paint(style.Dim, "n next  b back  C clients  Z pause  M move  D delete  P purge")}
+	switch {
+	case v.err != "":
+		return box.Render(v.t, append([]string{""}, component.Wrap(v.t.Glyphs.Down+" "+v.err, w-4)...), w, h)
+	case len(v.result.Messages) == 0 && v.result.Next != "" && !v.waiting:
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  nothing among the messages of this part: n looks further")}, w, h)
+	case len(v.result.Messages) == 0 && v.search != "" && !v.waiting:
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  no message has that")}, w, h)
+	case len(v.result.Messages) == 0 && !v.waiting:
+		return box.Render(v.t, []string{"", v.t.Paint(style.Dim, "  the queue is empty")}, w, h)
+	}
+	tb := component.Table{
+		Columns: []component.Column{{Title: "SEQUENCE", Width: 10, Right: true}, {Title: "SENT", Width: 12}, {Title: "BYTES", Width: 5, Right: true},
+			{Title: "STATE", Width: 8}, {Title: "BODY"}},
+		Cursor: v.cursor.At, Focus: true,
+	}
+	for i := range v.result.Messages {
+		m := &v.result.Messages[i]
+		state := "waits"
+		switch {
+		case m.Pending:
+			state = "pending"
+		case m.Redeliveries > 0:
+			state = fmt.Sprint("tried ", m.Redeliveries)
+		}
+		number := component.Grouped(m.Sequence)
+		if _, is := v.marked[m.Ref]; is {
+			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
+		}
+		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
+			state, preview(m)})
+	}
+	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
+	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+}
+
+// preview is the beginning of a body on one line.
+func preview(m *adminapi.Message) string {
+	if m.Text == "" && len(m.Body) > 0 {
+		return fmt.Sprintf("<binary, %d bytes>", m.BodySize)
+	}
+	return component.Clean(m.Text)
+}
+
+func (v view) message(w, h int) []string {
+	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Footer: v.t.Paint(style.Dim, "v form  ←→ scroll")}
+	m, ok := v.selectedMessage()
+	if !ok || h < 3 {
+		return box.Render(v.t, nil, w, max(0, h))
+	}
+	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
+	lines := v.where(m)
+	facts := fmt.Sprintf("priority %d", m.Priority)
+	if !m.Persistent {
+		facts += "   not durable"
+	}
+	if m.Expires > 0 {
+		facts += "   expires " + time.UnixMilli(m.Expires).In(v.s.At.Location()).Format("15:04:05")
+	}
+	if m.Pending {
+		facts += "   a consumer has it"
+	}
+	if m.Redeliveries > 0 {
+		facts += fmt.Sprintf("   redelivered %d", m.Redeliveries)
+	}
+	lines = append(lines, facts)
+	for _, hd := range m.Headers {
+		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
+	}
+	lines = append(lines, "")
+	lines = append(lines, v.body(m, w-2)...)
+	if m.Cut {
+		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s it goes on: %d bytes in all", v.t.Glyphs.Ellipsis, m.BodySize)))
+	}
+	over := max(0, len(lines)-(h-2))
+	return box.Render(v.t, lines[min(v.scroll, over):], w, h)
+}
+
+// where says how far the message's record has come: in which logs, and whether
+// it is committed.
+func (v view) where(m adminapi.Message) []string {
+	out := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
+	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
+		out += v.t.Paint(style.Good, " committed")
+	}
+	at := out
+	out = v.t.Paint(style.Dim, "on disk of  ")
+	for i := range v.s.Nodes {
+		n := &v.s.Nodes[i]
+		flushed := n.Status.Positions.Flush
+		if n.Follower != nil {
+			flushed = n.Follower.Flushed
+		}
+		switch {
+		case n.SeenAt.IsZero():
+			out += " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown+n.ID)
+		case flushed > m.Position:
+			out += " " + v.t.Paint(style.Good, v.t.Glyphs.OK+n.ID)
+		default:
+			out += " " + v.t.Paint(style.Bad, v.t.Glyphs.Down+n.ID)
+		}
+	}
+	return []string{at, out}
+}
+
+// bodyOf is a body, and the form it is shown in: the one that was chosen, or the
+// one that suits it.
+func bodyOf(m adminapi.Message, form int) ([]byte, int) {
+	raw := m.Body
+	if m.Text != "" {
+		raw = []byte(m.Text)
+	}
+	var pretty bytes.Buffer
+	if form == formAuto {
+		form = formText
+		switch {
+		case json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
+			raw = pretty.Bytes()
+		case m.Text == "" && len(m.Body) > 0:
+			form = formHex
+		}
+	}
+	return raw, form
+}
+
+// body writes a body in the form that was chosen.
+func (v view) body(m adminapi.Message, w int) []string {
+	raw, form := bodyOf(m, v.form)
+	var out []string
+	if form == formHex {
+		for _, l := range strings.Split(strings.TrimRight(hex.Dump(raw), "\n"), "\n") {
+			out = append(out, component.Clean(l))
+		}
+		return out
+	}
+	for _, l := range strings.Split(string(raw), "\n") {
+		l = component.Clean(l)
+		for component.Width(l) > w && w > 8 {
+			head := component.Cut(l, w, "")
+			out, l = append(out, head), strings.TrimPrefix(l, head)
+		}
+		out = append(out, l)
+	}
+	return out
+}

@@ -1,0 +1,193 @@
+// Package playback decides which snapshot the console displays. The user can freeze the display, step
+// through recent snapshots, replay the last failover in slow motion, or control a recording.
+package playback
+
+import (
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/data"
+	"baton/tui/keymap"
+	"baton/tui/page"
+	"baton/tui/record"
+)
+
+// replayKey is the key that replays the last failover.
+const replayKey = "A"
+
+// tickInterval is how often the failover stopwatch advances between snapshots.
+const tickInterval = 100 * time.Millisecond
+
+// TickMsg advances the failover stopwatch.
+type TickMsg struct{ At time.Time }
+
+// FrameMsg advances the replay of a failover.
+type FrameMsg struct {
+	At         time.Time
+	Generation int // counts the starts and adjustments of replays from 1; outdated messages are ignored
+}
+
+// Navigator switches screens at the start and end of a replay.
+type Navigator interface {
+	// BeginReplay shows the overview. If remember is true, it records the current screen.
+	BeginReplay(remember bool)
+	// EndReplay returns to the recorded screen, unless the user has left the overview.
+	EndReplay()
+}
+
+// Controller holds the playback state. It maintains Snap, Live, Now and Hints.Replay in the context.
+type Controller struct {
+	ctx    *page.Context
+	nav    Navigator
+	player *record.Player // nil unless this console plays a recording
+
+	history    history
+	frozen     *data.Snapshot // displayed instead of the live snapshot if not nil
+	receivedAt time.Time      // local time at which the live snapshot arrived
+	now        time.Time      // stopwatch time on the clock of the live snapshot
+	ticking    bool           // a TickMsg is pending
+
+	replay     *record.Film // nil unless a failover of the live cluster is being replayed
+	advancedAt time.Time    // time of the last FrameMsg
+	generation int          // generation of the pending FrameMsg
+}
+
+// New returns a controller that displays the live snapshot. The player is nil for a live cluster.
+func New(ctx *page.Context, nav Navigator, player *record.Player) *Controller {
+	return &Controller{ctx: ctx, nav: nav, player: player}
+}
+
+// Receive makes s the live snapshot. The time at is the local time of its arrival.
+func (c *Controller) Receive(s *data.Snapshot, at time.Time) tea.Cmd {
+	c.ctx.Live, c.receivedAt, c.now = s, at, s.At
+	c.history.addSnapshot(s)
+	return c.showSnapshot(c.frozen)
+}
+
+// Update handles [TickMsg] and [FrameMsg].
+func (c *Controller) Update(msg tea.Msg) tea.Cmd {
+	switch msg := msg.(type) {
+	case TickMsg:
+		c.ticking, c.now = false, c.ctx.Live.At.Add(max(0, msg.At.Sub(c.receivedAt)))
+		return c.showSnapshot(c.frozen)
+	case FrameMsg:
+		if c.replay == nil || msg.Generation != c.generation {
+			break
+		}
+		if !c.advancedAt.IsZero() {
+			c.replay.Advance(msg.At.Sub(c.advancedAt))
+		}
+		c.advancedAt = msg.At
+		return c.showReplayFrame()
+	}
+	return nil
+}
+
+// showSnapshot freezes the screen at the given snapshot, or shows the live snapshot if frozen is nil. It
+// starts the stopwatch timer while a live failover is in progress.
+func (c *Controller) showSnapshot(frozen *data.Snapshot) tea.Cmd {
+	live := c.ctx.Live
+	c.frozen, c.ctx.Snap, c.ctx.Now, c.ctx.Hints.Replay = frozen, live, c.now, ""
+	if frozen != nil {
+		c.ctx.Snap, c.ctx.Now = frozen, frozen.At
+	}
+	if c.ctx.Snap.Player == nil {
+		c.ctx.Hints.Replay = replayKey
+	}
+	if frozen != nil || c.ticking || live.Player != nil || live.FailoverNow() == nil {
+		return nil
+	}
+	c.ticking = true
+	return tea.Tick(tickInterval, func(at time.Time) tea.Msg { return TickMsg{at} })
+}
+
+// Frozen reports whether the displayed snapshot does not follow the live cluster.
+func (c *Controller) Frozen() bool { return c.frozen != nil }
+
+// Replaying reports whether a failover of the live cluster is being replayed.
+func (c *Controller) Replaying() bool { return c.replay != nil }
+
+// GoLive ends a replay or a freeze, and displays the live snapshot.
+func (c *Controller) GoLive() tea.Cmd {
+	if c.replay != nil {
+		c.nav.EndReplay()
+	}
+	c.replay = nil
+	return c.showSnapshot(nil)
+}
+
+// KeyMap returns the playback key bindings.
+func (c *Controller) KeyMap() keymap.Map {
+	noData := c.ctx.NoSnapshot()
+	noFilm := keymap.Unless(c.hasFilm(), "only in a recording, or while a failover is shown again (A)")
+	skip := func(d time.Duration) func() tea.Cmd {
+		return func() tea.Cmd { return c.adjustFilm(func(f *record.Film) { f.Skip(d) }) }
+	}
+	speedUp := func(steps int) func() tea.Cmd {
+		return func() tea.Cmd { return c.adjustFilm(func(f *record.Film) { f.Faster(steps) }) }
+	}
+	return keymap.Map{
+		{Keys: []string{replayKey}, Label: "again, slowly", Help: "play the last failover again in ten seconds; - and + change the speed, any other time key steps, esc ends it",
+			Disabled: noData, Run: c.replayLastFailover},
+		{Keys: []string{" "}, Label: "freeze", Help: "hold the screen while the data goes on, or play and hold a recording", InFooter: true, Disabled: noData, Run: c.toggleFreeze},
+		{Keys: []string{"["}, Label: "back in time", Help: "one step back in time", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(-1) }},
+		{Keys: []string{"]"}, Label: "on in time", Help: "one step on in time", Disabled: noData, Run: func() tea.Cmd { return c.stepSnapshot(1) }},
+		{Keys: []string{"{"}, Label: "event back", Help: "back to where the last event came", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(-1) }},
+		{Keys: []string{"}"}, Label: "event on", Help: "on to where the next event came", Disabled: noData, Run: func() tea.Cmd { return c.stepEvent(1) }},
+		{Keys: []string{"L"}, Label: "live", Help: "back to now", Disabled: noData, Run: c.GoLive},
+		{Keys: []string{"("}, Label: "10 s back", Help: "ten seconds back in a recording", Disabled: noFilm, Run: skip(-10 * time.Second)},
+		{Keys: []string{")"}, Label: "10 s on", Help: "ten seconds on in a recording", Disabled: noFilm, Run: skip(10 * time.Second)},
+		{Keys: []string{"-"}, Label: "slower", Help: "play slower, down to a thousandth of the real speed", Disabled: noFilm, Run: speedUp(-1)},
+		{Keys: []string{"+"}, Label: "faster", Help: "play faster", Disabled: noFilm, Run: speedUp(1)},
+	}
+}
+
+// hasFilm reports whether this console controls a replay or a recording.
+func (c *Controller) hasFilm() bool { return c.replay != nil || c.player != nil }
+
+// adjustFilm applies change to the current replay or recording. One of them must exist.
+func (c *Controller) adjustFilm(change func(*record.Film)) tea.Cmd {
+	if c.replay == nil {
+		c.player.Change(change)
+		return nil
+	}
+	change(c.replay)
+	c.generation++
+	c.advancedAt = time.Time{}
+	return c.showReplayFrame()
+}
+
+func (c *Controller) stepSnapshot(step int) tea.Cmd {
+	all := c.history.recent
+	switch {
+	case c.hasFilm():
+		return c.adjustFilm(func(f *record.Film) { f.Step(step) })
+	case len(all) == 0:
+		return nil
+	}
+	return c.showSnapshot(all[max(0, min(c.history.indexOf(c.frozen)+step, len(all)-1))].Snapshot)
+}
+
+func (c *Controller) stepEvent(step int) tea.Cmd {
+	if c.hasFilm() {
+		return c.adjustFilm(func(f *record.Film) { f.Event(step) })
+	}
+	all := c.history.recent
+	for i := c.history.indexOf(c.frozen) + step; i > 0 && i < len(all); i += step {
+		if all[i].EventsAll > all[i-1].EventsAll {
+			return c.showSnapshot(all[i].Snapshot)
+		}
+	}
+	return nil
+}
+
+func (c *Controller) toggleFreeze() tea.Cmd {
+	switch {
+	case c.hasFilm():
+		return c.adjustFilm((*record.Film).Toggle)
+	case c.frozen != nil:
+		return c.GoLive()
+	}
+	return c.showSnapshot(c.ctx.Live)
+}

@@ -1,0 +1,86 @@
+package playback
+
+import (
+	"slices"
+	"time"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/node/admin/failover"
+	"baton/tui/data"
+	"baton/tui/record"
+)
+
+// replayMargin is the time before and after a failover that its replay includes.
+const replayMargin = time.Second
+
+// frames adapts history entries to [record.Frames].
+type frames []entry
+
+func (f frames) Len() int                               { return len(f) }
+func (f frames) Begin() time.Time                       { return f[0].At }
+func (f frames) Time(i int) time.Duration               { return f[i].At.Sub(f[0].At) }
+func (f frames) EventsBy(i int) uint64                  { return f[i].EventsAll }
+func (f frames) Snapshot(i int) (*data.Snapshot, error) { return f[i].Snapshot, nil }
+
+// lastFinishedFailover returns the newest finished failover, or nil if there is none. Without
+// producers, a failover counts as finished replayMargin after the new leader's promotion.
+func lastFinishedFailover(s *data.Snapshot) *failover.Run {
+	for i := len(s.Failovers) - 1; i >= 0; i-- {
+		if r := &s.Failovers[i]; r.Done() || !r.Promoted.IsZero() && s.At.Sub(r.Promoted) > replayMargin {
+			return r
+		}
+	}
+	return nil
+}
+
+// inReplayWindow reports whether a snapshot taken at the given time belongs to the replay of r.
+func inReplayWindow(r *failover.Run, at time.Time) bool {
+	end := r.Promoted
+	if r.Done() {
+		end = r.FirstReceipt
+	}
+	return at.After(r.Fault.Add(-replayMargin)) && (end.IsZero() || at.Before(end.Add(replayMargin)))
+}
+
+// replayLastFailover starts a slow-motion replay of the newest finished failover.
+func (c *Controller) replayLastFailover() tea.Cmd {
+	live, status := c.ctx.Live, &c.ctx.Status
+	r := lastFinishedFailover(live)
+	switch {
+	case r == nil && live.FailoverNow() != nil:
+		return status.Info("the failover is still under way")
+	case r == nil:
+		return status.Info("there was no failover yet: on the leader's card, x and k cause one")
+	case c.player != nil:
+		c.nav.BeginReplay(false)
+	case live.Player != nil:
+		return status.Info("whoever plays this recording can play it again")
+	default:
+		seen := slices.DeleteFunc(slices.Concat(c.history.pinned, c.history.recent), func(e entry) bool { return !inReplayWindow(r, e.At) })
+		if len(seen) < 2 || seen[0].At.After(r.Fault) {
+			// The console started after the fault. Reconstruct the earlier state from the nodes' events.
+			before := record.Before(live, *r)
+			if before == nil {
+				return status.Info("this console was not there yet when it happened, and the nodes do not tell any more; a recording can show it: baton replay")
+			}
+			seen = []entry{{Snapshot: before}, {Snapshot: live}}
+		}
+		status.Clear()
+		c.nav.BeginReplay(c.replay == nil)
+		c.replay = record.NewFilm(frames(seen))
+	}
+	return c.adjustFilm(func(f *record.Film) { f.Again(*r) })
+}
+
+// showReplayFrame displays the replay's current frame, and schedules the next one unless it is paused.
+func (c *Controller) showReplayFrame() tea.Cmd {
+	if s, err := c.replay.Show(); err == nil {
+		c.showSnapshot(s)
+	}
+	if !c.frozen.Player.Playing {
+		return nil
+	}
+	generation := c.generation
+	return tea.Tick(c.replay.Wait(), func(at time.Time) tea.Msg { return FrameMsg{at, generation} })
+}

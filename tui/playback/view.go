@@ -1,0 +1,92 @@
+package playback
+
+import (
+	"fmt"
+	"time"
+
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/style"
+)
+
+// Badge returns the playback indicator for the header. It is a single space while the display is live.
+func (c *Controller) Badge() string {
+	t := c.ctx.Theme
+	if s := c.ctx.Snap; s.Player != nil {
+		p := s.Player
+		word := "held"
+		if p.Playing {
+			word = formatSpeed(p.Speed)
+		}
+		if c.replay != nil {
+			return "  " + t.Paint(style.WarnBadge, " again "+word+" ") + " "
+		}
+		return "  " + t.Paint(style.WarnBadge, fmt.Sprintf(" %s/%s %s ", component.Span(p.At), component.Span(p.Length), word)) + " "
+	}
+	if c.frozen == nil {
+		return " "
+	}
+	text := fmt.Sprintf(" FROZEN +%d ", c.ctx.Live.EventsAll-min(c.ctx.Live.EventsAll, c.frozen.EventsAll))
+	if ago := c.ctx.Live.At.Sub(c.frozen.At); ago > time.Second {
+		text = fmt.Sprintf(" %s ago +%d ", component.Span(ago), c.ctx.Live.EventsAll-min(c.ctx.Live.EventsAll, c.frozen.EventsAll))
+	}
+	return "  " + t.Paint(style.WarnBadge, text) + " "
+}
+
+// formatSpeed formats a playback speed, such as "x1", "x0.5" or "x1/200".
+func formatSpeed(speed float64) string {
+	if speed > 0 && speed < 0.2 {
+		return fmt.Sprintf("x1/%.0f", 1/speed)
+	}
+	return fmt.Sprintf("x%.3g", speed)
+}
+
+// Caption returns a footer line that describes the current failover phase during slow playback. It
+// returns "" at normal speed.
+func (c *Controller) Caption() string {
+	s, t := c.ctx.Snap, c.ctx.Theme
+	if s.Player == nil || s.Player.Speed >= 1 {
+		return ""
+	}
+	text, since := describePhase(s)
+	if text == "" {
+		return ""
+	}
+	left := t.Paint(style.Accent, " "+t.Glyphs.Cursor+" ") + t.Paint(style.Strong, text)
+	right := t.Paint(style.Accent, since) + " "
+	keys := t.Paint(style.Dim, "space hold  - slower  + faster  ")
+	if c.replay != nil {
+		keys += t.Paint(style.Dim, "esc now  ")
+	}
+	return component.FitSpread(c.ctx.W, [2]string{left, keys + right}, [2]string{left, right}, [2]string{left, ""})
+}
+
+// describePhase returns a sentence about the current failover phase, and the time since the fault.
+func describePhase(s *data.Snapshot) (text, since string) {
+	r := s.LastFailover()
+	if r == nil || r.Done() && s.At.Sub(r.FirstReceipt) > replayMargin {
+		if s.Leader == "" {
+			return "", ""
+		}
+		return fmt.Sprintf("%s leads epoch %d, and producers hear success.", s.Leader, s.Epoch), ""
+	}
+	old, next := r.LeaderBefore, r.LeaderAfter
+	epoch := max(r.Epoch, r.EpochBefore+1)
+	switch {
+	case r.Done() && s.Ledger.OK && s.Ledger.Lost == 0:
+		text = "A producer hears success again. Nothing that was receipted is lost."
+	case r.Done():
+		text = "A producer hears success again."
+	case !r.Promoted.IsZero():
+		text = next + " serves clients. Producers find it and send again."
+	case !r.Elected.IsZero():
+		text = next + " is elected: no log is newer. It commits its first record."
+	case !r.Sealed.IsZero():
+		text = fmt.Sprintf("A quorum sealed epoch %d: %s can commit nothing any more.", epoch, old)
+	case !r.Detected.IsZero():
+		text = fmt.Sprintf("A follower lost %s for good. Now a quorum must seal epoch %d.", old, epoch)
+	default:
+		text = r.Cause + ": nobody has noticed yet."
+	}
+	return text, "+" + component.Span(s.At.Sub(r.Fault))
+}

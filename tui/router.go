@@ -1,0 +1,169 @@
+package tui
+
+import (
+	"slices"
+	"strconv"
+
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/data"
+	"baton/tui/keymap"
+	"baton/tui/page"
+)
+
+// router owns the pages, tracks which one is shown, and delivers messages to them.
+type router struct {
+	ctx     *page.Context
+	screens []page.Screen
+	pages   []page.Page // parallel to screens
+
+	current      int
+	selected     bool  // a screen has been selected, so Screen.ShowFirst no longer applies
+	trail        []int // screens from which links were followed; esc returns to the last
+	beforeReplay int   // screen to show again when the replay of a failover ends
+}
+
+// homeScreen is the index of the screen that is shown at startup.
+const homeScreen = 0
+
+func newRouter(ctx *page.Context, screens []page.Screen) *router {
+	r := &router{ctx: ctx, screens: screens}
+	ctx.Open, ctx.Show = r.openLink, r.showScreen
+	for _, s := range screens {
+		r.pages = append(r.pages, s.New(ctx))
+	}
+	r.setCurrent(homeScreen)
+	return r
+}
+
+func (r *router) currentPage() page.Page { return r.pages[r.current] }
+
+func (r *router) setCurrent(i int) { r.current, r.ctx.Screen = i, r.screens[i].Name }
+
+// currentState returns the state of the current page, or the zero State before the first snapshot.
+func (r *router) currentState() page.State {
+	if r.ctx.Snap == nil {
+		return page.State{}
+	}
+	return r.currentPage().State()
+}
+
+// sendToCurrent delivers msg to the current page.
+func (r *router) sendToCurrent(msg tea.Msg) tea.Cmd {
+	_, cmd := r.currentPage().Update(msg)
+	return cmd
+}
+
+// broadcast delivers msg to every page.
+func (r *router) broadcast(msg tea.Msg) tea.Cmd {
+	cmds := make([]tea.Cmd, len(r.pages))
+	for i, p := range r.pages {
+		_, cmds[i] = p.Update(msg)
+	}
+	return tea.Batch(cmds...)
+}
+
+// showScreen switches to the named screen and clears the trail. It ignores unknown names.
+func (r *router) showScreen(name string) {
+	if i := slices.IndexFunc(r.screens, func(s page.Screen) bool { return s.Name == name }); i >= 0 {
+		r.setCurrent(i)
+		r.selected, r.trail = true, nil
+	}
+}
+
+// showFirstScreen applies Screen.ShowFirst to s, unless a screen has been selected.
+func (r *router) showFirstScreen(s *data.Snapshot) {
+	for _, screen := range r.screens {
+		if !r.selected && screen.ShowFirst != nil && screen.ShowFirst(s) {
+			r.showScreen(screen.Name)
+		}
+	}
+}
+
+// openLink follows a link and adds the current screen to the trail.
+func (r *router) openLink(l page.Link) tea.Cmd {
+	if l.Disabled != "" {
+		return r.ctx.Status.Info(l.Disabled)
+	}
+	trail := append(r.trail, r.current)
+	if r.showScreen(l.Screen); r.ctx.Screen != l.Screen {
+		return nil
+	}
+	r.trail = trail
+	return r.sendToCurrent(page.OpenMsg(l))
+}
+
+// goBack undoes one navigation step. It clears the filter, closes a detail view, or returns to the
+// previous or the home screen. It reports false if there was nothing to undo.
+func (r *router) goBack() (cmd tea.Cmd, ok bool) {
+	state := r.currentState()
+	if state.Filter != "" {
+		return r.sendToCurrent(page.FilterMsg("")), true
+	}
+	if state.InDetail {
+		cmd = r.sendToCurrent(page.CloseMsg{})
+	}
+	switch n := len(r.trail); {
+	case n > 0:
+		r.setCurrent(r.trail[n-1])
+		r.trail = r.trail[:n-1]
+	case state.InDetail:
+	case r.current != homeScreen:
+		r.setCurrent(homeScreen)
+	default:
+		return nil, false
+	}
+	return cmd, true
+}
+
+// BeginReplay implements [playback.Navigator].
+func (r *router) BeginReplay(remember bool) {
+	if remember {
+		r.beforeReplay = r.current
+	}
+	r.showScreen(r.screens[homeScreen].Name)
+}
+
+// EndReplay implements [playback.Navigator].
+func (r *router) EndReplay() {
+	if r.current == homeScreen {
+		r.setCurrent(r.beforeReplay)
+	}
+}
+
+// localKeys returns the bindings that apply only to the current screen.
+func (r *router) localKeys() keymap.Map {
+	if r.ctx.Snap == nil {
+		return nil
+	}
+	return r.currentPage().KeyMap().InScope(keymap.Local).WithTopic(r.ctx.Screen)
+}
+
+// collectKeys returns the bindings of all screens that have the given scope.
+func (r *router) collectKeys(scope keymap.Scope) (keys keymap.Map) {
+	for i, p := range r.pages {
+		if r.ctx.Snap != nil {
+			keys = append(keys, p.KeyMap().InScope(scope).WithTopic(r.screens[i].Name)...)
+		}
+	}
+	return keys
+}
+
+// screenKeys returns one binding per screen that switches to it. The first nine screens have number
+// keys. The key of the current screen closes its detail view.
+func (r *router) screenKeys() keymap.Map {
+	keys := make(keymap.Map, len(r.screens))
+	for i, s := range r.screens {
+		keys[i] = keymap.Binding{Label: s.Name, Help: s.Help, Run: func() (cmd tea.Cmd) {
+			if i == r.current && r.currentState().InDetail {
+				cmd = r.sendToCurrent(page.CloseMsg{})
+			}
+			r.showScreen(s.Name)
+			return cmd
+		}}
+		if i < 9 {
+			keys[i].Keys = []string{strconv.Itoa(i + 1)}
+		}
+	}
+	return keys
+}

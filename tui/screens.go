@@ -1,0 +1,24 @@
+package tui
+
+import (
+	"baton/tui/page"
+	"baton/tui/page/election"
+	"baton/tui/page/failovers"
+	"baton/tui/page/lesson"
+	"baton/tui/page/logs"
+	"baton/tui/page/overview"
+	"baton/tui/page/queue"
+	"baton/tui/page/replication"
+)
+
+// screens is the registry of all screens, in the order of their number keys. The first is the home
+// screen. Append new screens at the end, because hints and the README mention these numbers.
+var screens = []page.Screen{
+	overview.Screen,
+	election.Screen,
+	replication.Screen,
+	logs.Screen,
+	failovers.Screen,
+	queue.Screen,
+	lesson.Screen,
+}
