@@ -18,7 +18,7 @@ import (
 	"baton/zkclient/porttest"
 )
 
-// patience bounds every wait: the machine may be busy.
+// patience bounds every wait. It is long because the machine may be busy.
 const patience = time.Minute
 
 func listen(t *testing.T, addr string) net.Listener {
@@ -27,7 +27,7 @@ func listen(t *testing.T, addr string) net.Listener {
 	return ln
 }
 
-// freeAddr returns an address at which nobody listens.
+// freeAddr returns an address without a listener.
 func freeAddr(t *testing.T) string { return porttest.Address(t) }
 
 func serve(t *testing.T, addr string, change func(*clienttest.Config)) *clienttest.Server {
@@ -60,7 +60,7 @@ func TestFindsTheLeader(t *testing.T) {
 	defer silent.Close()
 	dead := freeAddr(t)
 	began := time.Now()
-	// To wait for the silent address would take longer than the test does.
+	// Waiting for the unresponsive address would exceed the test's timeout.
 	c := connect(t, client.Config{Addresses: []string{silent.Addr().String(), dead, s.Addr()}, ConnectTimeout: 10 * patience})
 	r, err := c.Send(within(t), "/queue/a", "text/plain", []byte("hi"), map[string]string{"k": "v:1"})
 	require.NoError(t, err)
@@ -95,7 +95,7 @@ func TestInDoubt(t *testing.T) {
 		require.NoError(t, c.Wait(within(t)))
 		s.Mute(true)
 		errs := make(chan error, 8)
-		for range cap(errs) { // many share the connection, all are woken
+		for range cap(errs) { // all concurrent sends on the connection fail
 			go func() {
 				_, err := c.Send(within(t), "/queue/a", "", []byte("x"), nil)
 				errs <- err
@@ -146,7 +146,7 @@ func TestInDoubt(t *testing.T) {
 				done <- err
 			}()
 			require.Eventually(t, func() bool { return s.Depth("/queue/a") == i+1 }, patience, time.Millisecond)
-			s.Mute(false) // first: a CONNECT that nobody answers would be waited for
+			s.Mute(false) // unmute first, or the client would wait for CONNECTED
 			s.Drop()
 			require.NoError(t, <-done)
 			require.Equal(t, i+1, s.Depth("/queue/a"))
@@ -247,7 +247,7 @@ func TestSilentServerIsLeft(t *testing.T) {
 		second := freeAddr(t)
 		c := connect(t, client.Config{Addresses: []string{a.Addr(), second}, IdleProbe: 50 * time.Millisecond, ProbeAfter: 20 * time.Millisecond})
 		require.NoError(t, c.Wait(within(t)))
-		b := serve(t, second, nil) // a still answers heart-beats, like a leader that was cut off
+		b := serve(t, second, nil) // a still sends heartbeats, like a partitioned leader
 		require.Eventually(t, func() bool { return b.Stats().Connects > 0 && c.Server() == b.Addr() || c.Connections() > 1 }, patience, time.Millisecond)
 	})
 }
@@ -486,7 +486,7 @@ func FuzzParseURI(f *testing.F) {
 			return
 		}
 		require.NotEmpty(t, c.Addresses)
-		// What was understood can be said again in the plain form.
+		// A parsed address list round-trips through the plain form.
 		again, err := client.ParseURI(strings.Join(c.Addresses, ","))
 		require.NoError(t, err)
 		require.Equal(t, c.Addresses, again.Addresses)

@@ -16,8 +16,8 @@ import (
 	"baton/node/client"
 )
 
-// TestThousandsLookForAServer: they do not try more often than a few would, and all are
-// there as soon as one is.
+// Thousands of clients dial no more often than a few would. All of them connect as soon as one
+// does.
 func TestThousandsLookForAServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var open atomic.Bool
@@ -55,11 +55,11 @@ func TestThousandsLookForAServer(t *testing.T) {
 		require.Less(t, time.Since(since), 500*time.Millisecond, "of a clock that only waiting moves")
 		require.Less(t, tries.Load(), int64(many/4), "not each asks the follower")
 		for _, c := range clients {
-			go c.Close() // each waits for its goodbye
+			go c.Close() // each Close waits for its DISCONNECT receipt
 		}
 		for _, c := range clients {
 			require.NoError(t, c.Close())
 		}
-		<-time.After(time.Second) // all places are free again
+		<-time.After(time.Second) // all dial slots are free again
 	})
 }

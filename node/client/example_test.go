@@ -11,7 +11,7 @@ import (
 	"baton/node/client/clienttest"
 )
 
-// startBroker stands in for a cluster, so that the examples run anywhere.
+// startBroker replaces a cluster, so that the examples run anywhere.
 func startBroker() *clienttest.Server {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -24,8 +24,8 @@ func startBroker() *clienttest.Server {
 	return broker
 }
 
-// A producer and a consumer that live through the death of a leader. List all
-// nodes, in any order: the client finds the one that serves.
+// This producer and consumer survive a leader failure. List all nodes in any order; the client
+// finds the leader.
 func Example() {
 	broker := startBroker()
 	defer broker.Close()
@@ -33,15 +33,15 @@ func Example() {
 	defer cancel()
 
 	c, err := client.Dial(ctx, client.Config{
-		Addresses: []string{broker.Addr()}, // of the demo: 127.0.0.1:61613, :61623 and :61633
-		Resend:    true,                    // what is in doubt is sent again, and stored once
+		Addresses: []string{broker.Addr()}, // for the demo: 127.0.0.1:61613, :61623 and :61633
+		Resend:    true,                    // resend in-doubt messages with deduplication
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
 
-	// Without an error a quorum of the nodes has the message on disk.
+	// If Send returns no error, a quorum of nodes has the message on disk.
 	if _, err := c.Send(ctx, "/queue/orders", "text/plain", []byte("two coffees"), map[string]string{"table": "7"}); err != nil {
 		log.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func Example() {
 	served := make(chan error)
 	sub, err := c.Subscribe(ctx, "/queue/orders", client.AckIndividual, 0, func(m *client.Message) {
 		fmt.Printf("table %s: %s\n", m.Get("table"), m.Body)
-		served <- m.Ack(ctx) // after an error the message may come again
+		served <- m.Ack(ctx) // after an error the message may be redelivered
 	})
 	if err != nil {
 		log.Fatal(err)
@@ -61,7 +61,7 @@ func Example() {
 	// Output: table 7: two coffees
 }
 
-// Many messages in their order, without a pause for each receipt.
+// This example sends many messages in order without waiting for each receipt.
 func ExampleClient_NewStream() {
 	broker := startBroker()
 	defer broker.Close()
@@ -77,10 +77,10 @@ func ExampleClient_NewStream() {
 	}
 	defer c.Close()
 
-	stream := c.NewStream(256) // receipts that may be outstanding
+	stream := c.NewStream(256) // maximum number of unconfirmed messages
 	for i := range 1000 {
 		if err := stream.Send(ctx, "/queue/numbers", "text/plain", fmt.Append(nil, i), nil); err != nil {
-			log.Fatal(err) // it says which message, and what became of those behind it
+			log.Fatal(err) // the error identifies the message and the outcome of later ones
 		}
 	}
 	if err := stream.Flush(ctx); err != nil {

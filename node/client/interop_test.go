@@ -9,8 +9,8 @@ import (
 	"baton/node/client"
 )
 
-// A server that was not written for this client. Its acks are left out: it wants
-// the header of STOMP 1.1 from a client of 1.2.
+// The client works with a third-party server. Acknowledgements are not tested, because that server
+// expects STOMP 1.1 headers from a 1.2 client.
 func TestAgainstGoStompServer(t *testing.T) {
 	ln := listen(t, "127.0.0.1:0")
 	go server.Serve(ln) // ends with the listener

@@ -33,7 +33,7 @@ func TestStream(t *testing.T) {
 		var want []string
 		for i := range 200 {
 			switch i % 50 {
-			case 20: // those that it takes from here on are in doubt
+			case 20: // later messages are stored but in doubt
 				require.NoError(t, stream.Flush(within(t)))
 				s.Mute(true)
 			case 30:
@@ -90,7 +90,7 @@ func TestStream(t *testing.T) {
 		}()
 		require.NoError(t, <-sends)
 		require.Eventually(t, func() bool { return s.Depth("/queue/q") == 3 }, patience, time.Millisecond)
-		cancel() // too late for a call that did not wait
+		cancel() // has no effect on a call that has returned
 		require.ErrorIs(t, <-sends, context.Canceled, "two bodies of 40 MiB are outstanding")
 	})
 	t.Run("a refusal says which message", func(t *testing.T) {

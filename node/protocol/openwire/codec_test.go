@@ -17,7 +17,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// captured is a frame that was seen between a client and ActiveMQ.
+// captured is a frame recorded between a client and ActiveMQ.
 type captured struct {
 	name  string
 	frame []byte

@@ -28,7 +28,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// FuzzDecoder looks for streams that are understood in another way when they come in pieces.
+// FuzzDecoder checks that a stream decodes the same way however it is split into reads.
 func FuzzDecoder(f *testing.F) {
 	for _, x := range frames(f) {
 		f.Add(append(x.frame, 0, 0, 0, 1, 0), 200)
@@ -72,7 +72,7 @@ func FuzzParseMap(f *testing.F) {
 		out := primitive.AppendMap(nil, m, true)
 		again, err := primitive.ParseMap(out)
 		require.NoError(t, err)
-		require.Equal(t, out, primitive.AppendMap(nil, again, true)) // not the maps: there is NaN
+		require.Equal(t, out, primitive.AppendMap(nil, again, true)) // compare the encodings, because NaN differs from itself
 	})
 }
 

@@ -16,7 +16,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// A frame that lies about a length, a count or a type is refused, whatever it claims.
+// A frame with a false length, count or type is rejected.
 func TestFramesThatLie(t *testing.T) {
 	command := "\x00\x00\x00\x01\x00" // id, no response
 	for name, c := range map[string]struct {
@@ -48,7 +48,7 @@ func TestFramesThatLie(t *testing.T) {
 	}
 }
 
-// The class of an exception was looked up and instantiated by others: here it is text.
+// An exception's class name is plain text and is never instantiated.
 func TestExceptionsAreText(t *testing.T) {
 	evil := openwire.Throwable{Class: "org.springframework.context.support.ClassPathXmlApplicationContext", Message: "http://evil/x.xml"}
 	cmd, err := openwire.Decode(openwire.Append(nil, &openwire.ExceptionResponse{Exception: evil})[4:])
@@ -56,7 +56,7 @@ func TestExceptionsAreText(t *testing.T) {
 	require.Equal(t, evil, cmd.(*openwire.ExceptionResponse).Exception)
 }
 
-// claims is a stream that begins a frame of n bytes and ends after a few of them.
+// truncatedFrame returns a stream that declares a frame of n bytes and ends after a few of them.
 func claims(n uint32) io.Reader {
 	return bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 1000)...))
 }
@@ -97,7 +97,7 @@ func TestFrameAboveTheLimitIsPassedOver(t *testing.T) {
 	require.Equal(t, io.ErrUnexpectedEOF, err)
 }
 
-// purse is room that has so many bytes.
+// fixedLimiter is a MemoryLimiter with a fixed number of bytes.
 type purse struct{ left int }
 
 func (p *purse) Reserve(n, _ int) error {

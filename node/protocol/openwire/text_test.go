@@ -11,7 +11,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// A string is cut between two characters, or the client that gets it would not go on.
+// A long string is truncated at a character boundary, because clients fail on invalid text.
 func TestLongStringsAreCut(t *testing.T) {
 	for _, char := range []string{"a", "ä", "€", "😀"} {
 		for shift := range 7 {
@@ -63,7 +63,7 @@ func TestAgree(t *testing.T) {
 	_, err = openwire.Negotiate(&openwire.WireFormatInfo{Version: 12, Properties: []byte{1}})
 	require.ErrorIs(t, err, openwire.ErrMalformed)
 
-	for _, f := range frames(t) { // what real clients say
+	for _, f := range frames(t) { // frames recorded from real clients
 		if cmd, err := openwire.Decode(f.frame[4:]); err == nil && cmd.Type() == 1 {
 			a, err := openwire.Negotiate(cmd.(*openwire.WireFormatInfo))
 			require.NoError(t, err)
@@ -72,7 +72,7 @@ func TestAgree(t *testing.T) {
 	}
 	answer, err := primitive.ParseMap(openwire.ServerWireFormat("Baton", "1").Properties)
 	require.NoError(t, err)
-	for name, want := range map[string]any{ // by its type, too: clients cast them
+	for name, want := range map[string]any{ // the types matter, because clients cast the values
 		"TightEncodingEnabled": false, "CacheEnabled": false, "StackTraceEnabled": false, "TcpNoDelayEnabled": true, "CacheSize": int32(0), "MaxInactivityDuration": int64(30000),
 	} {
 		require.Equal(t, want, answer.Get(name), name)

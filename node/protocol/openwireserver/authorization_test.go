@@ -15,7 +15,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// Every way to name a destination is held against the rights of the login.
+// Permissions are checked for every way of naming a destination.
 func TestRights(t *testing.T) {
 	passcode, kept := auth.NewPasscode()
 	everything := []string{"/queue/>", "/topic/>"}
@@ -37,7 +37,7 @@ func TestRights(t *testing.T) {
 	root.ask(announce(temporary, 0))
 	root.consume(temporary, nil)
 	root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).leave(0)
-	c := dial(t, address, func(x *openwire.ConnectionInfo) { // the ids of another login are no one's but theirs
+	c := dial(t, address, func(x *openwire.ConnectionInfo) { // IDs are scoped to the user
 		x.UserName, x.Password, x.ClientID, x.ConnectionID = "u", passcode, "shared", root.id
 	})
 
@@ -73,7 +73,7 @@ func TestRights(t *testing.T) {
 		want string // part of the exception, "" for none
 	}{
 		{produce(queue("out")), ""},
-		{produce(openwire.Destination{}), ""}, // each message names its own
+		{produce(openwire.Destination{}), ""}, // an anonymous producer names the destination in each message
 		{produce(queue("secret")), noSend + "/queue/secret"},
 		{produce(queue("out,secret")), noSend + "/queue/secret"},
 
@@ -124,9 +124,9 @@ func TestRights(t *testing.T) {
 		{receive(temporary, nil), "belongs to"},
 		{receive(queue("in.a,temp-queue://"+temporary.PhysicalName), nil), "belongs to"},
 		{announce(temporary, 0), "another connection has"},
-		{announce(temporary, 1), ""}, // which does nothing
+		{announce(temporary, 1), ""}, // removing an unknown temporary destination has no effect
 		{receive(temporary, nil), "belongs to"},
-		{announce(queue("secret"), 0), ""}, // nor does this
+		{announce(queue("secret"), 0), ""}, // announcing a queue has no effect
 		{announce(queue("secret"), 1), "only temporary destinations"},
 		{&openwire.RemoveSubscriptionInfo{ConnectionID: root.id, ClientID: "shared", SubscriptionName: "d"}, "belongs to another login"},
 		{receive(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }), "belongs to another login"},

@@ -18,7 +18,7 @@ import (
 	"baton/node/protocol/openwireserver"
 )
 
-// patience bounds every wait: the machine may be busy.
+// patience bounds every wait. It is long because the machine may be busy.
 const patience = time.Minute
 
 // serve serves log until the end of the test and returns the address.
@@ -41,20 +41,20 @@ func serve(t testing.TB, log *brokertest.Log, change ...func(*connector.Config, 
 	return s, ln.Addr().String()
 }
 
-// client is an OpenWire client whose every step a test can see.
+// client is a bare OpenWire client. Its methods fail the test after an error.
 type client struct {
 	t     testing.TB
 	nc    net.Conn
 	dec   *openwire.Decoder
 	id    openwire.ConnectionID
-	last  int32 // commandId
+	last  int32 // ID of the latest command
 	early []openwire.Command
-	sent  int64 // messages
+	sent  int64 // number of messages sent
 }
 
 var connections atomic.Int64
 
-// dialRaw connects and says nothing.
+// dialRaw connects without sending anything.
 func dialRaw(t testing.TB, address string) *client {
 	t.Helper()
 	nc, err := net.Dial("tcp", address)
@@ -69,7 +69,7 @@ func newClient(t testing.TB, nc net.Conn) *client {
 	return c
 }
 
-// dial connects as clients do. change may be nil.
+// dial connects and logs in. change may be nil.
 func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *client {
 	t.Helper()
 	c := dialRaw(t, address)
@@ -83,7 +83,7 @@ func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *
 	return c
 }
 
-// dialInBubble connects to a server of its own, in a bubble of fake time.
+// dialInBubble starts a server in the current synctest bubble and connects to it.
 func dialInBubble(t testing.TB) *client {
 	t.Helper()
 	l := &pipes{make(chan net.Conn), make(chan struct{})}
@@ -96,7 +96,7 @@ func dialInBubble(t testing.TB) *client {
 	return c
 }
 
-// nothingComes is for a bubble: the server has done all that it will, and has sent nothing.
+// wantNoFrames verifies that the idle server has sent nothing. It needs a synctest bubble.
 func (c *client) nothingComes() {
 	c.t.Helper()
 	synctest.Wait()
@@ -104,7 +104,7 @@ func (c *client) nothingComes() {
 	require.Empty(c.t, c.early)
 }
 
-// greet exchanges WireFormatInfos as a client of a version.
+// greet exchanges WireFormatInfo commands as the given version of ActiveMQ's client.
 func (c *client) greet(version string) {
 	c.t.Helper()
 	c.tell(&openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{
@@ -113,7 +113,6 @@ func (c *client) greet(version string) {
 	require.Equal(c.t, "prod", c.next().(*openwire.BrokerInfo).BrokerID.Value)
 }
 
-// tell sends a command.
 func (c *client) tell(cmd openwire.Command) {
 	c.t.Helper()
 	c.last++
@@ -123,7 +122,7 @@ func (c *client) tell(cmd openwire.Command) {
 	require.NoError(c.t, err)
 }
 
-// read returns what comes next on the wire, keep-alives left out.
+// read returns the next command other than a keep-alive.
 func (c *client) read() (openwire.Command, error) {
 	for {
 		c.nc.SetReadDeadline(time.Now().Add(patience))
@@ -134,7 +133,7 @@ func (c *client) read() (openwire.Command, error) {
 	}
 }
 
-// detach copies a command, whose bytes are the decoder's.
+// detach copies a command that aliases the decoder's buffer.
 func detach(cmd openwire.Command) openwire.Command {
 	if cmd == nil {
 		return nil
@@ -158,7 +157,7 @@ func (c *client) next() openwire.Command {
 	return cmd
 }
 
-// request sends a command and returns its answer; what comes before that is for next.
+// request sends a command and returns its response. Earlier frames are kept for next.
 func (c *client) request(cmd openwire.Command) openwire.Command {
 	c.t.Helper()
 	cmd.Base().ResponseRequired = true
@@ -193,13 +192,13 @@ func (c *client) answer(number int32) openwire.Command {
 	}
 }
 
-// ask is request for what has to succeed.
+// mustRequest is like request, but expects success.
 func (c *client) ask(cmd openwire.Command) {
 	c.t.Helper()
 	require.IsType(c.t, &openwire.Response{}, c.request(cmd))
 }
 
-// refused expects an exception of a class, without its package.
+// wantException expects an exception of a class, given without its package.
 func (c *client) refused(class string, cmd openwire.Command) openwire.Throwable {
 	c.t.Helper()
 	x, is := c.request(cmd).(*openwire.ExceptionResponse)
@@ -208,7 +207,7 @@ func (c *client) refused(class string, cmd openwire.Command) openwire.Throwable 
 	return x.Exception
 }
 
-// closed expects the end of the stream without another frame.
+// wantClosed expects the end of the stream without another frame.
 func (c *client) closed() {
 	c.t.Helper()
 	cmd, err := c.read()
@@ -228,7 +227,7 @@ func content(text string) []byte {
 	return append([]byte{0, 0, byte(len(text) >> 8), byte(len(text))}, text...)
 }
 
-// message returns a TextMessage under the next id.
+// message returns a TextMessage with the next message ID.
 func (c *client) message(to openwire.Destination, text string) *openwire.Message {
 	c.sent++
 	p := openwire.ProducerID{ConnectionID: c.id.Value, SessionID: 1, Value: 1}
@@ -244,7 +243,6 @@ func (c *client) send(to openwire.Destination, texts ...string) {
 	}
 }
 
-// consumer is one of a client.
 type consumer struct {
 	c    *client
 	info *openwire.ConsumerInfo
@@ -282,7 +280,7 @@ func (co *consumer) want(texts ...string) (all []*openwire.MessageDispatch) {
 	return all
 }
 
-// ack acknowledges deliveries from one to another.
+// ack acknowledges a range of deliveries.
 func (co *consumer) ack(kind int8, first, last *openwire.MessageDispatch, change func(*openwire.MessageAck)) {
 	co.c.t.Helper()
 	a := &openwire.MessageAck{Destination: last.Destination, ConsumerID: co.info.ConsumerID, AckType: kind, LastMessageID: last.Message.MessageID, MessageCount: 1}

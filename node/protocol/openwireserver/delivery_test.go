@@ -98,7 +98,7 @@ func TestPoison(t *testing.T) {
 	require.Equal(t, got[0].Message.MessageID.String(), dead[0].Message.MessageID.String())
 }
 
-// An application that has seen a message and leaves without a word has had its chance.
+// A message that the application received counts as a failed delivery if the connection breaks.
 func TestRedeliveriesCount(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
@@ -111,7 +111,7 @@ func TestRedeliveriesCount(t *testing.T) {
 	}
 }
 
-// One batch may be larger than the prefetch: the client says that it has had the first ones.
+// A delivered acknowledgement extends the prefetch, so a batch can exceed it.
 func TestCreditIsExtended(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
@@ -177,13 +177,13 @@ func TestWindowOfAProducer(t *testing.T) {
 	require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
 
 	log.FailProposals(broker.ErrDiskFull)
-	for _, to := range []string{"q", "a.*"} { // what is refused makes room as well
+	for _, to := range []string{"q", "a.*"} { // a refused message also frees its window space
 		c.tell(c.message(queue(to), "text"))
 		require.ElementsMatch(t, []openwire.Type{(&openwire.ProducerAck{}).Type(), (&openwire.ConnectionError{}).Type()}, []openwire.Type{c.next().Type(), c.next().Type()})
 	}
 }
 
-// A client reads whatever comes into its memory, and a queue may be larger than that.
+// A browser respects its prefetch, because a queue can exceed the client's memory.
 func TestBrowserHasAPrefetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := dialInBubble(t)
@@ -200,7 +200,8 @@ func TestBrowserHasAPrefetch(t *testing.T) {
 	})
 }
 
-// What a consumer that pulls has not asked for would lie with it, and others wait.
+// A pull consumer receives only the messages that it requests. Others would be withheld from the
+// remaining consumers.
 func TestWhoPullsGetsNoCredit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := dialInBubble(t)
@@ -208,7 +209,7 @@ func TestWhoPullsGetsNoCredit(t *testing.T) {
 		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 		c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
 		got := co.want("1")[0]
-		for _, kind := range []int8{delivered, delivered, standard} { // twice: the session was recovered
+		for _, kind := range []int8{delivered, delivered, standard} { // repeated, as after a session recovery
 			co.ack(kind, nil, got, nil)
 			c.nothingComes()
 		}

@@ -10,7 +10,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// listen makes the consumer by which a client hears of temporary destinations.
+// listen creates an advisory consumer for temporary destinations.
 func (c *client) listen() *consumer {
 	return c.consume(topic("ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"), func(x *openwire.ConsumerInfo) { x.ConsumerID.SessionID = -1 })
 }
@@ -87,7 +87,7 @@ func TestCompositesAndPatterns(t *testing.T) {
 	require.Equal(t, map[string]openwire.Destination{onTopics.info.ConsumerID.String(): topic("w.a"), onQueues.info.ConsumerID.String(): queue("m.1")}, seen)
 }
 
-// An application that lists destinations listens beside its client, which must go on hearing.
+// An application's advisory consumer does not displace the client's own.
 func TestSeveralListenToAdvisories(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)

@@ -9,7 +9,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// again is what a failover client says on a new socket.
+// asReconnect makes a ConnectionInfo look like that of a reconnected failover client.
 func again(c *client) func(*openwire.ConnectionInfo) {
 	return func(x *openwire.ConnectionInfo) {
 		x.ConnectionID, x.ClientID, x.FaultTolerant, x.FailoverReconnect = c.id, c.id.Value+"-client", true, true
@@ -30,7 +30,7 @@ func TestMessagesThatComeAgain(t *testing.T) {
 	require.Equal(t, 2, log.Depth("q"))
 }
 
-// A client is back before the server knows that its socket is dead.
+// A client reconnects before the server has noticed that its old socket is dead.
 func TestTheSameConnectionOnAnotherSocket(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	old := dial(t, address, nil)
@@ -55,7 +55,7 @@ func TestTheSameConnectionOnAnotherSocket(t *testing.T) {
 	c.consume(queue("q"), nil).want("2")
 }
 
-// A listener was at work while its leader died, and acknowledges on the new socket.
+// A listener finishes a message during a failover and acknowledges it on the new socket.
 func TestLateAcknowledgement(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
@@ -75,11 +75,12 @@ func TestLateAcknowledgement(t *testing.T) {
 	require.EqualValues(t, 1, rest[0].RedeliveryCounter)
 }
 
-// A client plays a transaction back without its acknowledgement, whose number is missing then.
+// A client replays a transaction without its acknowledgement, which leaves a gap in the command
+// IDs.
 func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
 	for name, x := range map[string]struct {
 		xa, lost bool
-		session  int64 // of the consumer; the producer's is 1
+		session  int64 // the consumer's session; the producer uses session 1
 		stored   int
 	}{
 		"lost":                        {false, true, 1, 0},
@@ -137,7 +138,8 @@ func TestLostAcknowledgementOfAConsumeOnlyTransaction(t *testing.T) {
 	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
 }
 
-// A transaction that only consumed was committed, and the answer lost: nothing of it comes again.
+// The response to the commit of a consume-only transaction is lost. Its messages are not
+// redelivered.
 func TestCommitThatIsPlayedBack(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, again(dial(t, address, nil)))
@@ -159,7 +161,7 @@ func TestPullThroughAFailover(t *testing.T) {
 	co.want("suppressed")
 }
 
-// What a client sends after a failover for no reason is not answered, and does no harm.
+// Spurious commands after a failover are ignored.
 func TestSlipsOfAFailover(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dialRaw(t, address)

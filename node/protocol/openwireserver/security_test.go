@@ -22,7 +22,7 @@ import (
 	"baton/node/protocol/openwire"
 )
 
-// What nobody says who means well ends a connection without a word, and no other one.
+// A protocol violation closes that connection without a response and affects no other.
 func TestStrangersAreCutOff(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	hello := &openwire.WireFormatInfo{Version: 12}
@@ -45,7 +45,7 @@ func TestStrangersAreCutOff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := dialRaw(t, address)
 			for _, cmd := range say {
-				c.nc.Write(openwire.Append(nil, cmd)) // it may be closed before the last
+				c.nc.Write(openwire.Append(nil, cmd)) // the server may already have closed the socket
 			}
 			for {
 				cmd, err := c.read()
@@ -61,7 +61,7 @@ func TestStrangersAreCutOff(t *testing.T) {
 	dial(t, address, nil).send(queue("q"), "the server is there")
 }
 
-// What is refused leaves the connection as it was.
+// A refused command leaves the connection usable.
 func TestRefusals(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
@@ -138,7 +138,7 @@ func TestRefusals(t *testing.T) {
 	c.send(queue("q"), "it goes on")
 }
 
-// A client may open so many transactions and temporary destinations, and no more.
+// The transactions and temporary destinations of a connection are limited.
 func TestLimitsOfAConnection(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	for name, open := range map[string]func(*client, int64) openwire.Command{
@@ -168,7 +168,7 @@ func TestLimitsOfAConnection(t *testing.T) {
 	}
 }
 
-// journal is a log that several may write and read.
+// logBuffer is a log output that is safe for concurrent use.
 type journal struct {
 	mu sync.Mutex
 	b  bytes.Buffer
@@ -186,7 +186,8 @@ func (j *journal) String() string {
 	return j.b.String()
 }
 
-// Rights are held against each part of a list, and passcodes are not told.
+// Permissions are checked for each part of a composite destination, and passwords are never
+// disclosed.
 func TestLogins(t *testing.T) {
 	var written journal
 	logger := slog.New(slog.NewTextHandler(&written, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -225,7 +226,7 @@ func TestLogins(t *testing.T) {
 		c.refused("SecurityException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: to})
 	}
 
-	// Whoever knows the name of a connection does not get it.
+	// Knowing a connection ID does not give access to the connection.
 	thief := dial(t, address, func(x *openwire.ConnectionInfo) {
 		as("v")(x)
 		x.ConnectionID, x.ClientID, x.FailoverReconnect = c.id, c.id.Value+"-client", true
@@ -234,7 +235,7 @@ func TestLogins(t *testing.T) {
 	thief.refused("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
 	c.send(temporary, "it is still there")
 
-	// Nor does who knows that of a transaction.
+	// Knowing a transaction ID does not give access to the transaction.
 	c.work(queue("mine.a"), "x")
 	for _, operation := range []int8{prepare, commit} {
 		thief.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: rollback})
@@ -244,7 +245,7 @@ func TestLogins(t *testing.T) {
 	require.NotContains(t, written.String(), "wr0ng")
 }
 
-// A text of a client comes to others as it is, and to the log as one line.
+// A client's poison cause reaches consumers unchanged, and the log as a single line.
 func TestPoisonWithATale(t *testing.T) {
 	var written journal
 	log := brokertest.NewLog()
@@ -272,7 +273,7 @@ func TestNobodySaysWhoHeIs(t *testing.T) {
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{rest}, false), got.Properties)
 }
 
-// Objects are not read on their way, and nothing is inflated: these could not be.
+// The server neither deserializes nor decompresses bodies, so invalid ones pass through.
 func TestBodiesAreNotLookedInto(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
@@ -288,7 +289,7 @@ func TestBodiesAreNotLookedInto(t *testing.T) {
 	}
 }
 
-// A server says no more of itself than its name.
+// The server discloses only its name.
 func TestWhatTheServerTells(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dialRaw(t, address)
@@ -301,7 +302,7 @@ func TestWhatTheServerTells(t *testing.T) {
 	require.Empty(t, c.next().(*openwire.BrokerInfo).BrokerURL)
 }
 
-// pipes accepts one end of pipes, for a bubble of fake time.
+// pipeListener accepts in-memory connections, for tests in a synctest bubble.
 type pipes struct {
 	conns chan net.Conn
 	end   chan struct{}
@@ -360,7 +361,7 @@ func TestSilence(t *testing.T) {
 	}
 }
 
-// hello is that of a client which gives up after so many milliseconds of silence.
+// hello returns a WireFormatInfo with the given inactivity timeout in milliseconds.
 func hello(silence int64) *openwire.WireFormatInfo {
 	return &openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{{Name: "MaxInactivityDuration", Value: silence}}, false)}
 }

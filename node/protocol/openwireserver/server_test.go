@@ -50,7 +50,7 @@ func TestSendAndReceive(t *testing.T) {
 	c.closed()
 }
 
-// A pool takes a connection back and hands it to somebody else, on the same socket.
+// A connection pool logs out and logs in as another client on the same socket.
 func TestAConnectionThatBeginsAnew(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c, other := dial(t, address, nil), dial(t, address, nil)
@@ -62,7 +62,7 @@ func TestAConnectionThatBeginsAnew(t *testing.T) {
 	c.ask(&openwire.RemoveInfo{ObjectID: &c.id, LastDeliveredSequenceID: -1})
 	news.hears(temporary(c, 1), 1)
 
-	dial(t, address, func(x *openwire.ConnectionInfo) { x.ClientID = c.id.Value + "-client" }) // which is free
+	dial(t, address, func(x *openwire.ConnectionInfo) { x.ClientID = c.id.Value + "-client" }) // the old client ID is free
 	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "new"})
 	require.Zero(t, c.consume(queue("q"), nil).want("1")[0].RedeliveryCounter, "no application has seen it")
 }

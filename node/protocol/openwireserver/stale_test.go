@@ -178,7 +178,7 @@ func TestStaleRangeOutsideATransaction(t *testing.T) {
 func TestLateAcknowledgementAmongCopies(t *testing.T) {
 	for name, x := range map[string]struct {
 		to        [2]string
-		sameID    bool // else only the text view is equal
+		sameID    bool // otherwise only the text view is equal
 		remaining []string
 	}{
 		"in another queue":    {[2]string{"a", "b"}, true, []string{"first"}},

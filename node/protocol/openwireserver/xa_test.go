@@ -44,7 +44,7 @@ func TestXA(t *testing.T) {
 
 var branch = openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: "g", BranchQualifier: "b"}
 
-// work begins or joins a coordinator's transaction, and sends a text in it.
+// sendInXA begins or joins an XA transaction and sends a text in it.
 func (c *client) work(to openwire.Destination, text string) {
 	c.t.Helper()
 	c.tell(&openwire.TransactionInfo{TransactionID: branch})
@@ -54,8 +54,8 @@ func (c *client) work(to openwire.Destination, text string) {
 	c.ask(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
 }
 
-// A coordinator that finds two connections to be of one broker gives them one transaction, and
-// ends it by whichever it likes.
+// A transaction manager can share one transaction between two connections to the same broker, and
+// complete it on either.
 func TestConnectionsJoinATransaction(t *testing.T) {
 	for name, operations := range map[string][]int8{"two phases": {prepare, commit}, "one": {onePhase}} {
 		t.Run(name, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// pieces feeds a stream whole, halved and byte by byte.
+// pieces returns readers that deliver the input whole, in halves and byte by byte.
 func pieces(in string) map[string]io.Reader {
 	half := len(in) / 2
 	return map[string]io.Reader{
@@ -147,10 +147,10 @@ func TestLimits(t *testing.T) {
 	})
 }
 
-// endless gives the same bytes for ever and counts what was taken.
+// endless is a reader that repeats the same bytes and counts how many were read.
 type endless struct {
 	head, body []byte
-	at         int // in body
+	at         int // offset in body
 	given      int
 }
 
@@ -165,7 +165,7 @@ func (e *endless) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// What is not a frame is cut while it arrives, not when it has arrived.
+// Oversized input is rejected while it arrives, before the frame is complete.
 func TestLimitsAreCountedWhileReading(t *testing.T) {
 	for name, head := range map[string]string{
 		"endless command":    "X",
@@ -186,7 +186,7 @@ func TestLimitsAreCountedWhileReading(t *testing.T) {
 	}
 }
 
-// A claimed length costs no memory before its bytes arrive.
+// A declared content-length allocates no memory before the body arrives.
 func TestClaimedLengthIsNotAllocated(t *testing.T) {
 	const claim = 64 << 20
 	head := fmt.Sprintf("SEND\ncontent-length:%d\n\n", claim)
@@ -232,7 +232,7 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// What is encoded decodes to the same, in every version that can say it.
+// Encoding and decoding preserve a frame in every version that can represent it.
 func FuzzRoundTrip(f *testing.F) {
 	f.Add("a", "b:\\\r\n", []byte("x\x00y"), uint8(2))
 	f.Fuzz(func(t *testing.T, name, value string, body []byte, version uint8) {
@@ -242,7 +242,7 @@ func FuzzRoundTrip(f *testing.F) {
 		}
 		if v == stomp.V10 && (strings.ContainsAny(name+value, "\r\n") || strings.ContainsRune(name, ':') ||
 			strings.TrimSpace(name) != name || strings.TrimSpace(value) != value) {
-			t.Skip() // 1.0 cannot say it
+			t.Skip() // STOMP 1.0 cannot represent this header
 		}
 		in := stomp.AppendFrame(nil, v, &stomp.Frame{Command: "MESSAGE", Headers: []stomp.Header{{Name: name, Value: value}}, Body: body})
 		d := stomp.NewDecoder(bytes.NewReader(in), stomp.Limits{})

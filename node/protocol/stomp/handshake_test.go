@@ -51,7 +51,7 @@ func TestHeartBeat(t *testing.T) {
 	}
 }
 
-// In 1.0 a line end in a value would begin another header; it becomes a space.
+// STOMP 1.0 has no escapes, so a line end in a value is replaced by a space.
 func TestHeaderInjectionIn10(t *testing.T) {
 	got := stomp.AppendHeader(nil, stomp.V10, "a", "b\nmessage-id:1\r\n")
 	require.Equal(t, "a:b message-id:1  \n", string(got))

@@ -17,7 +17,7 @@ import (
 	"baton/node/broker/destination"
 )
 
-// users are in a file, all with one passcode.
+// users is a users file in which all users have the same password.
 type users struct {
 	t              testing.TB
 	path, passcode string
@@ -53,7 +53,7 @@ func (u *users) login(name string, more ...string) []string {
 	return append([]string{"login:" + name, "passcode:" + u.passcode}, more...)
 }
 
-// Every way to name a destination is held against the rights of the login.
+// Permissions are checked for every way of naming a destination.
 func TestRights(t *testing.T) {
 	everything := []string{"/queue/>", "/topic/>"}
 	u := newUsers(t, auth.Entry{Name: "root", Send: everything, Receive: everything},
@@ -66,13 +66,13 @@ func TestRights(t *testing.T) {
 	root.wantReceipt("s")
 	root.frame("SEND", "destination:/queue/names", "reply-to:/temp-queue/mine", "receipt:s")
 	root.wantReceipt("s")
-	reader := dial(t, address, "1.2", u.login("root")...) // the connection itself is told its alias
+	reader := dial(t, address, "1.2", u.login("root")...) // the owning connection sees its alias
 	reader.frame("SUBSCRIBE", "id:1", "destination:/queue/names")
 	temporary := reader.want("MESSAGE").Get("reply-to")
 	root.frame("SUBSCRIBE", "id:d", "destination:/topic/t.durable", "durable-subscription-name:d", "receipt:s")
 	root.wantReceipt("s")
 
-	c := dial(t, address, "1.2", u.login("u", "client-id:root")...) // the id of another login is no one's but theirs
+	c := dial(t, address, "1.2", u.login("u", "client-id:root")...) // client IDs are scoped to the user
 	const send, receive = "u may not send to ", "u may not receive from "
 	for i, x := range []struct {
 		frame string // command and headers, with semicolons between them
@@ -104,9 +104,9 @@ func TestRights(t *testing.T) {
 		{"SEND;destination:/queue/out;reply-to:/queue/out", ""},
 		{"SEND;destination:/queue/out;reply-to:/temp-queue/own", ""},
 		{"SEND;destination:/queue/out;reply-to:" + temporary, ""},
-		{"SEND;destination:/topic/ActiveMQ.Scheduler.Management;AMQ_SCHEDULER_ACTION:BROWSE;reply-to:/queue/secret", ""}, // nothing is there to be sent
+		{"SEND;destination:/topic/ActiveMQ.Scheduler.Management;AMQ_SCHEDULER_ACTION:BROWSE;reply-to:/queue/secret", ""}, // there are no scheduled messages to list
 		{"SEND;destination:/queue/secret;destination:/queue/out", send + "/queue/secret"},
-		{"SEND;destination:/queue/out.first;destination:/queue/secret", ""}, // which is where it goes
+		{"SEND;destination:/queue/out.first;destination:/queue/secret", ""}, // the first destination header is used
 		{"SEND;destination:/queue/out.first;reply-to:/queue/out;reply-to:/queue/secret", ""},
 		{"SEND;destination:/remote-temp-queue/secret", "no such temporary destination"},
 		{"SEND;destination:/queue/out?a=b", "options after a question mark"},
@@ -152,7 +152,7 @@ func TestRights(t *testing.T) {
 		c.frame(parts[0], append(parts[1:], "receipt:"+id)...)
 		f, err := c.Next()
 		require.NoError(t, err, x.frame)
-		for f.Command == "MESSAGE" { // of subscriptions that were allowed
+		for f.Command == "MESSAGE" { // from subscriptions that were authorized
 			f, err = c.Next()
 			require.NoError(t, err, x.frame)
 		}
@@ -168,7 +168,7 @@ func TestRights(t *testing.T) {
 	require.Equal(t, 5, log.Depth("out"))
 }
 
-// What clients change beside sending and receiving is noted, once.
+// Client operations other than sending and receiving are audited once each.
 func TestAudit(t *testing.T) {
 	all, topic := []string{"/queue/>", "/topic/>"}, "/topic/ActiveMQ.Scheduler.Management"
 	u := newUsers(t, auth.Entry{Name: "u", Send: all, Receive: all})
@@ -202,8 +202,8 @@ func TestAudit(t *testing.T) {
 	require.Equal(t, []string{"u subscribe c d to /topic/t 0 done", "u unsubscribe c d 0 done", "u unschedule  1 done"}, changes)
 }
 
-// An operator can move dead letters back to where they came from. What says so is the
-// broker's word: else a client could have its messages put where it may not send.
+// A client cannot set the original destination. Otherwise an operator's dead-letter retry would
+// move its messages to a queue that it may not send to.
 func TestOriginCannotBeForged(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dial(t, address, "1.2")
@@ -233,8 +233,8 @@ func TestShovelExtensionRespectsRights(t *testing.T) {
 	require.JSONEq(t, `[{"place":"queue DLQ","messages":1}]`, string(c.want("MESSAGE").Body))
 }
 
-// A login sees those messages of the schedule that it could receive. It removes them unless
-// that takes them from others.
+// A user sees only the scheduled messages that it may receive. It cannot delete one that also goes
+// to other users.
 func TestScheduleOfALogin(t *testing.T) {
 	all, topic := []string{"/queue/>", "/topic/>"}, "/topic/ActiveMQ.Scheduler.Management"
 	u := newUsers(t, auth.Entry{Name: "root", Send: all, Receive: all}, auth.Entry{Name: "u", Send: []string{topic}, Receive: []string{"/queue/mine", "/topic/read"}},
@@ -250,7 +250,8 @@ func TestScheduleOfALogin(t *testing.T) {
 		t.Helper()
 		c.frame("SEND", append(headers, "destination:"+topic, "AMQ_SCHEDULER_ACTION:"+action, "receipt:"+action)...)
 	}
-	// browse returns the ids of what is shown, by where it is sent. The receipt may come first.
+	// browse returns the IDs of the visible scheduled messages by destination. The receipt may
+	// arrive first.
 	browse := func(c *client) map[string]string {
 		t.Helper()
 		c.frame("SUBSCRIBE", "id:r", "destination:/temp-queue/r", "receipt:s")
@@ -293,8 +294,8 @@ func TestScheduleOfALogin(t *testing.T) {
 	nobody.wantError("nobody may not send to " + topic)
 }
 
-// A durable subscription belongs to the login that made it, whatever client id
-// another one gives.
+// A durable subscription belongs to the user that created it, even if another user has the same
+// client ID.
 func TestDurableSubscriptionOfALogin(t *testing.T) {
 	topics := []string{"/topic/>"}
 	u := newUsers(t, auth.Entry{Name: "a", Receive: topics, Send: topics}, auth.Entry{Name: "b", Receive: topics})

@@ -14,8 +14,8 @@ import (
 	"baton/node/broker/brokertest"
 )
 
-// lateListener accepts connections whose writes, while hold is set, return when
-// the connection is closed, though the client has read what was written.
+// lateListener accepts connections whose writes, while hold is set, deliver the data but return
+// only when the connection is closed.
 type lateListener struct {
 	*pipeListener
 	hold atomic.Bool
@@ -48,8 +48,8 @@ func (c *lateConn) Close() error {
 	return c.Conn.Close()
 }
 
-// In mode auto a message is the client's when it can read it, and nobody else
-// gets it, though the server knows only later that it was written.
+// In auto mode, a message that the client could read is not redelivered, even if the write had not
+// returned yet.
 func TestWhatWasReadDoesNotComeAgain(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"UNSUBSCRIBE": func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q") },
@@ -84,9 +84,8 @@ func TestWhatWasReadDoesNotComeAgain(t *testing.T) {
 	}
 }
 
-// What waits to be written to a consumer that leaves goes to the next one, as if
-// it had never been given away; each message goes to one of them, and what others
-// on that connection get is whole.
+// When a consumer leaves, its buffered messages go to another consumer as first deliveries. No
+// message is duplicated, and other subscriptions on the connection are unaffected.
 func TestLeavingWithOutputWaiting(t *testing.T) {
 	const messages = 60
 	for _, mode := range []string{"auto", "client"} {
@@ -137,8 +136,8 @@ func TestLeavingWithOutputWaiting(t *testing.T) {
 	}
 }
 
-// A consumer that dies takes with it what its machine has taken, which is
-// bounded, and not what the server's would take.
+// A failed auto-mode consumer loses only the messages in its own host's receive buffer, and not a
+// full server send buffer.
 func TestConsumerThatDiesLosesLittle(t *testing.T) {
 	const messages = 20_000
 	log := brokertest.NewLog()

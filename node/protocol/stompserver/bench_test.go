@@ -37,7 +37,7 @@ func startServer(t testing.TB, log *brokertest.Log, change ...func(*config)) (*c
 	return s, l.Addr().String()
 }
 
-// benchClient is a client that costs little itself.
+// benchClient is a client with minimal overhead.
 type benchClient struct {
 	nc net.Conn
 	r  *bufio.Reader
@@ -80,7 +80,7 @@ func benchPublish(b *testing.B, window int) {
 	b.ReportAllocs()
 	b.SetBytes(1024)
 	b.ResetTimer()
-	// Half a window at a time, so that the pipe never runs dry.
+	// Send half a window at a time, so that the pipeline stays full.
 	step := max(window/2, 1)
 	burst := bytes.Repeat(send, step)
 	for sent, got := 0, 0; got < b.N; {
@@ -106,8 +106,8 @@ func BenchmarkConsume(b *testing.B) {
 	}
 }
 
-// benchConsume reads b.N messages that are in the queue already; acks have no
-// receipts and go out when the client has read all that it has.
+// benchConsume reads b.N messages that are already queued. It sends acknowledgements without
+// receipts whenever its read buffer is empty.
 func benchConsume(b *testing.B, mode string) {
 	log := brokertest.NewLog()
 	_, address := startServer(b, log)

@@ -15,8 +15,7 @@ import (
 	"baton/node/protocol/connector"
 )
 
-// largeBody is large enough to come for longer than anybody waits, at the least
-// rate.
+// largeBody is so large that, at the minimum rate, it takes longer than the wait for body memory.
 const largeBody = 3 << 20
 
 // serveLarge runs a server that has memory for two large bodies at a time.
@@ -43,7 +42,7 @@ func (c *client) nextWithin(t *testing.T, d time.Duration) (command, what string
 	return f.Command, f.Get("receipt-id") + f.Get("message")
 }
 
-// drip sends a byte at a time until the connection ends.
+// drip sends one byte at a time until the connection ends.
 func (c *client) drip(every time.Duration, bytes int) {
 	c.Socket.SetWriteDeadline(time.Time{})
 	for {
@@ -54,8 +53,7 @@ func (c *client) drip(every time.Duration, bytes int) {
 	}
 }
 
-// Large bodies take turns when they are more than there is memory for, and all
-// of them arrive.
+// Large bodies that exceed the body memory together are received one after another.
 func TestLargeBodiesTakeTurns(t *testing.T) {
 	for name, sized := range map[string]bool{"their length known": true, "their end unknown": false} {
 		t.Run(name, func(t *testing.T) {
@@ -82,7 +80,7 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 									t.Errorf("client %d: %v %v", i, f, err)
 									return
 								}
-								c.Socket.Close() // one that grows may find no room halfway
+								c.Socket.Close() // a body without content-length may be refused halfway
 								c = l.dial(t)
 								c.connect("1.2")
 							}
@@ -100,7 +98,7 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 						most = max(most, s.Stats().BodyBytes)
 					}
 				}
-				synctest.Wait() // room is given back a moment after the receipt
+				synctest.Wait() // the memory is released shortly after the receipt
 				require.LessOrEqual(t, most, int64(4*largeBody))
 				require.Greater(t, most, int64(largeBody))
 				require.Zero(t, s.Stats().BodyBytes)
@@ -109,8 +107,7 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 	}
 }
 
-// Those who claim much and send little are left in peace until somebody else
-// wants their room; then he gets it.
+// A slow sender of a large body is disconnected only when another client needs its memory.
 func TestSlowLargeBodiesGiveWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveLarge(t)
@@ -132,7 +129,7 @@ func TestSlowLargeBodiesGiveWay(t *testing.T) {
 		command, what := c.nextWithin(t, time.Minute)
 		require.Equal(t, []string{"RECEIPT", "fast"}, []string{command, what})
 		require.LessOrEqual(t, time.Since(began), 2*time.Second)
-		// One of them had to go, or both if they were looked at together.
+		// At least one of them was disconnected.
 		told := make(chan string, len(slow))
 		for _, c := range slow {
 			go func() {
@@ -158,8 +155,8 @@ func TestSlowLargeBodiesGiveWay(t *testing.T) {
 	})
 }
 
-// Who waits for room is told after a while; small messages need none, and who
-// is gone waits no more.
+// A wait for body memory times out with an error, and ends when the client disconnects. Small
+// messages do not wait.
 func TestNoRoomForALargeBody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveLarge(t)
@@ -169,7 +166,7 @@ func TestNoRoomForALargeBody(t *testing.T) {
 			c.raw(largeHead(receipt, true))
 			return c
 		}
-		for range 2 { // slow, and not too slow
+		for range 2 { // slow, but above the minimum rate
 			go ask("busy").drip(100*time.Millisecond, 7<<10)
 		}
 		synctest.Wait()
@@ -191,7 +188,7 @@ func TestNoRoomForALargeBody(t *testing.T) {
 		require.Equal(t, 1, s.Stats().BodyWaiting)
 		s.Abort("end of test")
 		synctest.Wait()
-		<-time.After(time.Second) // the slow ones find out
+		<-time.After(time.Second) // let the slow senders notice the closed sockets
 		require.Equal(t, connector.Stats{}, connector.Stats{BodyBytes: s.Stats().BodyBytes, BodyWaiting: s.Stats().BodyWaiting})
 	})
 }

@@ -31,14 +31,14 @@ func TestBrowser(t *testing.T) {
 				p.post("/queue/q", "high", "priority:9", "color:red")
 				holder := dial(t, address, "1.2")
 				holder.subscribe("q", "client-individual", "activemq.prefetchSize:2")
-				holder.wantBodies("high", "1") // pending messages are shown, too
+				holder.wantBodies("high", "1") // a browser also sees unacknowledged messages
 				proposed := log.Proposed()
 				c := dial(t, address, version)
 				c.listen("b", "/queue/q", "browser:true", "ack:"+mode, "activemq.prefetchSize:1")
 				got := c.wantBodies("high", "1", "2", "3")
 				require.Equal(t, "b", got[0].Get("subscription"))
 				c.wantEnd()
-				if mode != "auto" { // of no effect
+				if mode != "auto" { // a browser's acknowledgements have no effect
 					if version == "1.2" {
 						c.ack(got[3], "receipt:a")
 					} else {
@@ -72,8 +72,8 @@ func TestBrowserOfNothing(t *testing.T) {
 	old.wantError("STOMP 1.0")
 }
 
-// A browser of a deep queue waits for a client that reads slowly, and ends
-// when that leaves.
+// A browser of a long queue applies backpressure to a slow client, and ends when the client
+// disconnects.
 func TestBrowserOfDeepQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker

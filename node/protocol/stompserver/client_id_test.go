@@ -13,7 +13,7 @@ import (
 	"baton/node/protocol/connector"
 )
 
-// refusedAs connects with a client id that another connection has.
+// refusedAs expects a login to fail because another connection holds the client ID.
 func refusedAs(t *testing.T, address, id string) {
 	t.Helper()
 	c := dialRaw(t, address)
@@ -28,15 +28,15 @@ func TestClientIDIsTheSession(t *testing.T) {
 	a := dialRaw(t, address)
 	require.Equal(t, "me", a.connect("1.1", "client-id:me").Get("session"))
 	require.Equal(t, "you", dialRaw(t, address).connect("1.2", "client-id:you").Get("session"))
-	for range 2 { // none is nobody's
+	for range 2 { // an empty client ID is not exclusive
 		require.Regexp(t, `^ID:baton-\d+$`, dialRaw(t, address).connect("1.2", "client-id:").Get("session"))
 	}
 	refusedAs(t, address, "me")
 	a.publish("q", "still there")
 }
 
-// A client is let in again at once, however it left, and finds its durable
-// subscription free.
+// However a client disconnects, it can log in again immediately and resume its durable
+// subscription.
 func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"with a receipt":     func(c *client) { c.frame("DISCONNECT", "receipt:d"); c.wantReceipt("d") },
@@ -56,8 +56,7 @@ func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
 	}
 }
 
-// What a client sent before it left may take its time; it does not lose that by
-// coming back.
+// A reconnect does not lose the sends of the previous connection that are still being stored.
 func TestClientIDWhileTheLastFramesAreStored(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) { c.HolderTimeout = 100 * time.Millisecond })
@@ -73,11 +72,11 @@ func TestClientIDWhileTheLastFramesAreStored(t *testing.T) {
 	require.Equal(t, 1, log.Depth("q"))
 }
 
-// A connection whose other end is gone without a word makes way for the same
-// client, and what it had not settled is delivered again.
+// A reconnecting client replaces its dead connection, whose unacknowledged messages are
+// redelivered.
 func TestClientIsBackBeforeItsConnectionIsMissed(t *testing.T) {
 	log := brokertest.NewLog()
-	var cut atomic.Bool // the client's machine is off
+	var cut atomic.Bool // the client's host is unreachable
 	var br *broker.Broker
 	_, address := startServer(t, log, func(c *config) {
 		c.HolderTimeout, br = 50*time.Millisecond, c.Broker

@@ -14,10 +14,10 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// patience bounds every wait: the machine may be busy.
+// patience bounds every wait. It is long because the machine may be busy.
 const patience = time.Minute
 
-// client is a raw STOMP client whose every step a test can see.
+// client wraps a bare STOMP connection. Its methods fail the test after an error.
 type client struct {
 	*stomptest.Conn
 	t *testing.T
@@ -35,7 +35,7 @@ func newClient(t *testing.T, nc net.Conn) *client {
 	return &client{Conn: stomptest.NewConn(nc), t: t}
 }
 
-// dial connects and speaks the version.
+// dial connects with the given STOMP version.
 func dial(t *testing.T, address, version string, headers ...string) *client {
 	t.Helper()
 	c := dialRaw(t, address)
@@ -109,7 +109,8 @@ func (c *client) wantBodies(bodies ...string) []*stomp.Frame {
 	return all
 }
 
-// wantSilence proves that nothing comes: the answer to a refused frame is next.
+// wantSilence verifies that no frame is pending. It sends an invalid frame and expects the ERROR
+// next.
 func (c *client) wantSilence() {
 	c.t.Helper()
 	c.frame("ABORT")
@@ -130,7 +131,7 @@ func (c *client) subscribe(queue, ack string, headers ...string) {
 	c.wantReceipt("sub")
 }
 
-// ack settles a message in the way of STOMP 1.2.
+// ack sends a STOMP 1.2 ACK.
 func (c *client) ack(f *stomp.Frame, headers ...string) {
 	c.t.Helper()
 	c.frame("ACK", append([]string{"id:" + f.Get("ack")}, headers...)...)

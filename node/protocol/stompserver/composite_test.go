@@ -12,7 +12,7 @@ import (
 	"baton/node/broker/brokertest"
 )
 
-// What is sent to several destinations is one batch: stored for all or none.
+// A send to a composite destination is atomic.
 func TestCompositeSend(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -56,7 +56,7 @@ func TestCompositeSubscribe(t *testing.T) {
 			p.publish("a", "a1")
 			last := c.wantBodies("a1")[0]
 			switch mode {
-			case "client": // covers all that came before on this subscription
+			case "client": // the acknowledgement is cumulative
 				c.ack(f, "receipt:a")
 				c.wantReceipt("a")
 				require.Equal(t, 1, log.Depth("a"))
@@ -77,7 +77,7 @@ func TestCompositeSubscribe(t *testing.T) {
 	}
 }
 
-// The prefetch is that of the whole subscription.
+// The prefetch applies to the whole subscription, not to each queue.
 func TestPrefetchOfManyQueues(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -127,7 +127,7 @@ func TestWildcardSubscribe(t *testing.T) {
 				c.wantReceipt("a")
 			}
 			name := "orders.new.v" + version[2:]
-			p.publish(name, "1") // a queue that was not there
+			p.publish(name, "1") // this creates a new queue
 			f := c.wantBodies("1")[0]
 			require.Equal(t, "/queue/"+name, f.Get("destination"))
 			p.publish("other", version)
@@ -145,8 +145,7 @@ func TestWildcardSubscribe(t *testing.T) {
 	require.Equal(t, 3, log.Depth("other"))
 }
 
-// Acks of a wildcard consumer in a transaction that is rolled back are pending
-// again.
+// A rollback restores the messages of a wildcard consumer to the unacknowledged state.
 func TestWildcardTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -165,7 +164,7 @@ func TestWildcardTransaction(t *testing.T) {
 	require.Zero(t, log.Depth("a.1")+log.Depth("a.2"))
 }
 
-// A consumer of a pattern does not keep queues that nobody uses.
+// A wildcard consumer does not prevent the removal of unused queues.
 func TestWildcardHoldsNoQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
@@ -185,8 +184,8 @@ func TestWildcardHoldsNoQueue(t *testing.T) {
 	c.wantFrom("/queue/brief.x", "1")
 }
 
-// Copies of a message have one id. ACKs that name that, in any order and in a
-// transaction, too, settle a copy each.
+// Copies of a message share its ID. Each ACK with that ID acknowledges one copy, also in a
+// transaction.
 func TestCopiesAreAcknowledgedAsOften(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1"} {
 		for _, transaction := range []string{"", "tx"} {
@@ -196,7 +195,7 @@ func TestCopiesAreAcknowledgedAsOften(t *testing.T) {
 					_, address := startServer(t, log)
 					c := dial(t, address, version)
 					ack := []string{"receipt:a"}
-					if version == "1.0" { // a subscription each
+					if version == "1.0" { // one subscription for each queue
 						c.frame("SUBSCRIBE", "destination:/queue/a", "ack:client-individual")
 						c.frame("SUBSCRIBE", "destination:/queue/b", "ack:client-individual")
 					} else {

@@ -11,7 +11,7 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// What clients that were written for ActiveMQ count on.
+// The default configuration has the behaviour that ActiveMQ clients rely on.
 func TestClientsOfActiveMQ(t *testing.T) {
 	t.Parallel()
 	_, address := startServer(t, brokertest.NewLog())
@@ -19,7 +19,7 @@ func TestClientsOfActiveMQ(t *testing.T) {
 	stomptest.Run(t, stomptest.Baton, address, stomptest.Consumers)
 }
 
-// The same with the one line of configuration that is for them.
+// The compatibility setting reproduces further ActiveMQ behaviour.
 func TestLikeActiveMQ(t *testing.T) {
 	t.Parallel()
 	log := brokertest.NewLog()

@@ -22,7 +22,7 @@ import (
 	"baton/node/protocol/connector"
 )
 
-// pipeListener accepts one end of pipes, for tests in a bubble of fake time.
+// pipeListener accepts in-memory connections, for tests in a synctest bubble.
 type pipeListener struct {
 	conns chan net.Conn
 	end   chan struct{}
@@ -48,7 +48,7 @@ func (l *pipeListener) dial(t *testing.T) *client {
 	return newClient(t, a)
 }
 
-// servePipes runs a server in the bubble of t.
+// servePipes runs a server in the synctest bubble of t.
 func servePipes(t *testing.T, change ...func(*config)) *pipeListener {
 	_, l := serveOnPipes(t, change...)
 	return l
@@ -91,7 +91,7 @@ func TestHeartBeats(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := servePipes(t).dial(t)
 			require.Equal(t, "0,1000", c.connect("1.2", "heart-beat:1000,0").Get("heart-beat"))
-			for range 10 { // late by less than the grace
+			for range 10 { // each heartbeat is late, but within the grace period
 				<-time.After(1900 * time.Millisecond)
 				c.raw("\n")
 			}
@@ -110,8 +110,7 @@ func TestHeartBeats(t *testing.T) {
 	})
 }
 
-// A CONNECT that never ends is cut 30 s after the connection was made, however
-// busy the client is.
+// An incomplete CONNECT times out 30 s after the accept, even if bytes keep arriving.
 func TestSlowConnect(t *testing.T) {
 	for name, drip := range map[string]string{"silent": "", "frame": "CONNECT\n" + strings.Repeat("a:b\n", 30), "beats": strings.Repeat("\n", 60)} {
 		t.Run(name, func(t *testing.T) {
@@ -178,16 +177,16 @@ func TestOutputIsBounded(t *testing.T) {
 	c.Socket.(*net.TCPConn).SetReadBuffer(64 << 10)
 	c.subscribe("q", "client-individual")
 	c.want("MESSAGE")
-	p.publish("other", "1") // others are served meanwhile
+	p.publish("other", "1") // other clients are still served
 	runtime.GC()
 	runtime.ReadMemStats(&after)
 	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(16<<20))
-	for range n - 1 { // and when it reads again, everything comes
+	for range n - 1 { // all messages arrive when the client reads again
 		c.want("MESSAGE")
 	}
 }
 
-// Receipts that nobody reads stop the reading of frames.
+// The server stops reading from a client that does not read its receipts.
 func TestUnreadReceiptsAreBackPressure(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) { c.MaxOutput = 16 << 10 })
@@ -226,7 +225,7 @@ func TestConnectionFlood(t *testing.T) {
 	dial(t, address, "1.2").publish("q", "2")
 }
 
-// Who does not even log in keeps nobody out, and those who have are left alone.
+// Unauthenticated connections cannot lock out new clients or displace logged-in ones.
 func TestFloodOfStrangers(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnections = 5 })
 	member := dial(t, address, "1.2")
@@ -252,8 +251,8 @@ func TestConnectionsPerAddress(t *testing.T) {
 	dial(t, address, "1.2")
 }
 
-// goroutines counts those of servers and brokers: the index below a log of a
-// test has some of its own, which come and go.
+// goroutines counts the goroutines of servers and brokers. It excludes the short-lived ones of the
+// test log's index.
 func goroutines() (n int) {
 	stacks := make([]byte, 4<<20)
 	stacks = stacks[:runtime.Stack(stacks, true)]

@@ -15,7 +15,7 @@ func TestWhoHoldsMessages(t *testing.T) {
 	s, address := startServer(t, log)
 	holder := dial(t, address, "1.2", "client-id:holder", "login:ann")
 	other := dial(t, address, "1.2")
-	dialRaw(t, address) // which has not said who it is
+	dialRaw(t, address) // a client that has not logged in is not listed
 	holder.subscribe("q", "client-individual", "selector:a IS NULL", "activemq.prefetchSize:3")
 	other.frame("SUBSCRIBE", "id:w", "destination:/queue/w.>,/queue/r", "ack:client", "receipt:sub")
 	other.wantReceipt("sub")
@@ -45,8 +45,8 @@ func TestWhoHoldsMessages(t *testing.T) {
 	require.Empty(t, s.Connections("q"))
 }
 
-// What the client had goes to others, uncounted, and it is kept out for as long as
-// the operator says, others are not.
+// The messages of a disconnected client are requeued without counting as a failed delivery. Only
+// that client is blocked, for the requested time.
 func TestDisconnect(t *testing.T) {
 	log := brokertest.NewLog()
 	s, address := startServer(t, log)

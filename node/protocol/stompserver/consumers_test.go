@@ -29,14 +29,14 @@ func TestExclusiveConsumer(t *testing.T) {
 	kept := plain.wantBodies("0")[0]
 	first.subscribe("q", "client-individual", "activemq.exclusive:true", "activemq.prefetchSize:2")
 	second.subscribe("q", "client-individual", "activemq.exclusive:true")
-	first.wantSilence() // the server is past the receipts: both are there
+	first.wantSilence() // both subscriptions are now active
 	second.wantSilence()
 	p.publish("q", "1", "2", "3")
 	first.wantBodies("1", "2")
 	plain.wantSilence()
 	second.wantSilence()
 	plain.ack(kept, "receipt:a")
-	plain.wantReceipt("a") // what it has it may settle
+	plain.wantReceipt("a") // it can still acknowledge earlier deliveries
 	first.Socket.Close()
 	second.wantBodies("1", "2", "3") // takes over, in order
 	plain.wantSilence()
@@ -53,7 +53,7 @@ func TestConsumerPriority(t *testing.T) {
 	high.subscribe("q", "client-individual", "activemq.priority:7", "activemq.prefetchSize:1")
 	high2.subscribe("q", "client-individual", "activemq.priority:7", "activemq.prefetchSize:2")
 	for _, c := range []*client{low, high, high2} {
-		c.wantSilence() // the server is past the receipts: all are there
+		c.wantSilence() // all subscriptions are now active
 	}
 	p.publish("q", numbers(1, 5)...)
 	high.wantBodies("1")
@@ -72,18 +72,18 @@ func TestMessageGroups(t *testing.T) {
 	a, b, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
 	a.subscribe("q", "client-individual", "activemq.prefetchSize:2")
 	b.subscribe("q", "client-individual", "activemq.prefetchSize:10")
-	a.wantSilence() // the server is past the receipts: both are there
+	a.wantSilence() // both subscriptions are now active
 	b.wantSilence()
 	send := func(body, group string, headers ...string) {
 		p.post("/queue/q", body, append(headers, "JMSXGroupID:"+group)...)
 	}
-	send("x1", "x") // a's, it is its turn
-	send("y1", "y") // b's
+	send("x1", "x") // group x is assigned to a
+	send("y1", "y") // group y is assigned to b
 	x := a.wantBodies("x1")[0]
 	require.Equal(t, "true", x.Get("JMSXGroupFirstForConsumer"))
 	b.wantBodies("y1")
 	send("x2", "x")
-	send("x3", "x") // a is full: this waits, and holds nobody up
+	send("x3", "x") // waits for a's prefetch without blocking other groups
 	send("y2", "y")
 	p.publish("q", "none")
 	require.Empty(t, a.wantBodies("x2")[0].Get("JMSXGroupFirstForConsumer"))
@@ -92,11 +92,11 @@ func TestMessageGroups(t *testing.T) {
 	a.ack(x)
 	a.wantBodies("x3")
 
-	// The end of a group sets it free.
+	// Closing a group releases its assignment.
 	send("y3", "y", "JMSXGroupSeq:-1")
 	b.wantBodies("y3")
 
-	// When its consumer goes the group goes to another, in order.
+	// When its consumer leaves, the group moves to another consumer in order.
 	a.Socket.Close()
 	got := b.wantBodies("x2", "x3")
 	require.Equal(t, "true", got[0].Get("JMSXGroupFirstForConsumer"))
@@ -104,8 +104,8 @@ func TestMessageGroups(t *testing.T) {
 	b.wantBodies("x4")
 }
 
-// Groups of a queue that is deeper than its window, and of a new leader, which
-// knows nothing of them, keep their order and their consumer.
+// Message groups keep their order and their consumer if the queue exceeds its memory window, and on
+// a new leader.
 func TestGroupsOfDeepQueue(t *testing.T) {
 	t.Parallel()
 	log := brokertest.NewLog()
@@ -148,8 +148,8 @@ func TestGroupsOfDeepQueue(t *testing.T) {
 	require.Len(t, owner, groups)
 }
 
-// A consumer finds what its selector wants far behind messages that nobody
-// takes, and the others go on.
+// A selector finds matching messages behind a long run of unmatched ones, without blocking other
+// consumers.
 func TestSelectorOnQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, smallWindow(t, log))
@@ -177,7 +177,7 @@ func TestSelectorOnQueue(t *testing.T) {
 		}
 	}
 	plain.wantSilence()
-	// What comes back goes to whoever wants it.
+	// A requeued message goes to any consumer whose selector matches.
 	plain.frame("UNSUBSCRIBE", "id:s-q", "receipt:u")
 	plain.wantReceipt("u")
 	red.frame("NACK", "id:"+got[1].Get("ack"))
@@ -195,7 +195,7 @@ func TestSelectorOnQueue(t *testing.T) {
 	last.wantBodies("99", "299")
 }
 
-// Consumers with selectors share a queue with their like, in turn.
+// Consumers with overlapping selectors receive messages in turn.
 func TestSelectorsShare(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, smallWindow(t, log))
@@ -220,8 +220,7 @@ func TestSelectorsShare(t *testing.T) {
 	eventually(t, "acks", func() bool { return log.Depth("q") == 40 })
 }
 
-// Nothing that a selector does not want is ever lost or held, whatever comes
-// back and goes.
+// A message that a selector rejects is never lost or blocked, even with redeliveries.
 func TestSelectorAndPlainLeaveNothing(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, smallWindow(t, log))

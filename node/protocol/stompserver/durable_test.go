@@ -12,7 +12,7 @@ import (
 	"baton/node/broker/policy"
 )
 
-// durably subscribes to a topic under the name "sub".
+// subscribeDurable subscribes to a topic with the durable name "sub".
 func (c *client) durably(destination string, headers ...string) {
 	c.t.Helper()
 	c.listen("d", destination, append([]string{"activemq.subscriptionName:sub"}, headers...)...)
@@ -42,7 +42,7 @@ func TestDurableSubscription(t *testing.T) {
 			p.post("/topic/other", "not for it")
 			p.post("/topic/a.c", "3", "priority:9")
 
-			// Another leader goes on with it.
+			// The subscription survives a failover.
 			_, address = startServer(t, log)
 			c, p = dial(t, address, version, "client-id:me"), dial(t, address, "1.2")
 			proposed := log.Proposed()
@@ -51,7 +51,7 @@ func TestDurableSubscription(t *testing.T) {
 			c.wantFrom("/topic/a.c", "3")
 			f = c.wantBodies("2")[0]
 			require.Equal(t, "y", f.Get("x"))
-			c.leave() // unsettled: they come again
+			c.leave() // unacknowledged messages are redelivered
 
 			c = dial(t, address, version, "client-id:me")
 			c.durably("/topic/a.>")
@@ -94,8 +94,7 @@ func TestDurableSubscriptionIsUsedOnce(t *testing.T) {
 	a.wantError("no durable subscription")
 }
 
-// A subscription that is made anew with another topic or selector begins
-// empty.
+// Changing the topic or selector of a durable subscription discards its messages.
 func TestDurableSubscriptionChanges(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -149,11 +148,10 @@ func TestDurableRefusals(t *testing.T) {
 	c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "activemq.subscriptionName:s", "receipt:r")
 	require.Equal(t, "r", c.wantError("no quorum").Get("receipt-id"))
 	log.FailProposals(nil)
-	c.durably("/topic/t") // it may try again
+	c.durably("/topic/t") // the client can retry
 }
 
-// Messages for a durable subscription and those for queues are one batch, and
-// are there when the transaction commits.
+// A transaction stores its messages for durable subscriptions and queues in one batch.
 func TestDurableInTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -169,8 +167,7 @@ func TestDurableInTransaction(t *testing.T) {
 	require.Equal(t, "/topic/t,/queue/q", c.wantBodies("1")[0].Get("original-destination"))
 	require.Equal(t, 1, log.Depth("q"))
 
-	// One that comes from a transaction after the subscription has ended is
-	// not kept for ever.
+	// A message that commits after the subscription was deleted is eventually removed.
 	p.frame("BEGIN", "transaction:y")
 	p.raw("SEND\ndestination:/topic/t\ntransaction:y\n\n2\x00")
 	p.wantSilence()
@@ -182,8 +179,8 @@ func TestDurableInTransaction(t *testing.T) {
 	eventually(t, "its queue is deleted again", func() bool { return len(log.Queues()) == 1 })
 }
 
-// What is left of a subscription when its leader dies in the middle of
-// removing it is removed by the next one.
+// If a leader fails while it deletes a durable subscription, the next leader removes the remaining
+// queue.
 func TestAbandonedQueuesAreRemoved(t *testing.T) {
 	log := brokertest.NewLog()
 	s, address := startServer(t, log)
@@ -204,7 +201,7 @@ func TestAbandonedQueuesAreRemoved(t *testing.T) {
 	log.Hold()
 	c.frame("UNSUBSCRIBE", "id:d", "activemq.subscriptionName:sub", "receipt:u")
 	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
-	log.Commit(1) // the record, and nothing after it
+	log.Commit(1) // commit only the unsubscribe record
 	c.wantReceipt("u")
 	s.Close("the leader dies")
 	for log.Fail(1, broker.ErrClosed) {
@@ -218,8 +215,7 @@ func TestAbandonedQueuesAreRemoved(t *testing.T) {
 	c.wantSilence()
 }
 
-// The dead letters of a durable subscription say which topic they are from, and
-// its policy is the topic's.
+// Dead letters of a durable subscription name their topic, and follow the topic's policy.
 func TestDeadLetterOfDurable(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
@@ -240,8 +236,8 @@ func TestDeadLetterOfDurable(t *testing.T) {
 	require.Equal(t, "/topic/t", f.Get("original-destination"))
 }
 
-// A consumer of a virtual topic gets what is published while it is away, once
-// per group of consumers.
+// Each consumer group of a virtual topic receives every message once, including those published
+// while it was offline.
 func TestVirtualTopic(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -251,7 +247,7 @@ func TestVirtualTopic(t *testing.T) {
 	a1.listen("1", "/queue/Consumer.A.VirtualTopic.Orders")
 	a2.listen("1", "/queue/Consumer.A.VirtualTopic.Orders")
 	b.listen("1", "/queue/Consumer.B.VirtualTopic.Orders,/topic/VirtualTopic.>")
-	a1.wantSilence() // the server is past the receipts: both are there
+	a1.wantSilence() // both subscriptions are now active
 	a2.wantSilence()
 	p.post("/topic/VirtualTopic.Orders", "1")
 	p.post("/topic/VirtualTopic.Orders", "2")

@@ -27,7 +27,7 @@ func testsIn(t *testing.T, pkg string) map[string]bool {
 	return names
 }
 
-// Every row of both FEATURES.md names the tests behind it, and they exist.
+// Every row of both FEATURES.md files names at least one test, and all named tests exist.
 func TestFeaturesAreTested(t *testing.T) {
 	b, err := os.ReadFile("FEATURES.md")
 	require.NoError(t, err)

@@ -12,7 +12,7 @@ import (
 	"baton/node/broker/brokertest"
 )
 
-// A client of somebody else's, in all versions.
+// The third-party client go-stomp works with all STOMP versions.
 func TestGoStomp(t *testing.T) {
 	for _, version := range []gostomp.Version{gostomp.V10, gostomp.V11, gostomp.V12} {
 		for _, mode := range []gostomp.AckMode{gostomp.AckAuto, gostomp.AckClient, gostomp.AckClientIndividual} {
@@ -52,8 +52,8 @@ func goStomp(t *testing.T, version gostomp.Version, mode gostomp.AckMode) {
 		}
 	}
 	eventually(t, "acks", func() bool { return log.Depth("q") == 0 })
-	// A fast receipt gets past this client's Unsubscribe, which then waits in
-	// vain; the receipt has closed the channel in any case.
+	// go-stomp's Unsubscribe can miss a fast receipt and then time out. The receipt closes the
+	// channel in either case.
 	if err := sub.Unsubscribe(); err != nil {
 		require.ErrorIs(t, err, &gostomp.ErrUnsubscribeReceiptTimeout)
 	}

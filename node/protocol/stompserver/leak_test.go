@@ -15,10 +15,9 @@ import (
 	"baton/node/broker/policy"
 )
 
-// Whatever a client did, and however it left, nothing of its connection stays in
-// memory.
+// A closed connection retains no memory, whatever its client did.
 func TestNothingIsLeftOfClients(t *testing.T) {
-	const times, most = 150, 4 << 10 // a connection that is held has 20 KiB and more
+	const times, most = 150, 4 << 10 // a leaked connection takes at least 20 KiB
 	for name, frames := range map[string][]string{
 		"refused by a full queue":       {"SEND destination:/queue/full receipt:end"},
 		"refused in a transaction":      {"BEGIN transaction:t", "SEND destination:/queue/full transaction:t", "COMMIT transaction:t receipt:end"},
@@ -43,7 +42,7 @@ func TestNothingIsLeftOfClients(t *testing.T) {
 					c.Broker.Close()
 					c.Broker = log.Broker(t, func(b *broker.Config) {
 						b.Policies = brokertest.Policies(func(p *policy.Policy) { p.Limits.Messages, p.Redelivery.Max = 1, -1 })
-						b.WaitingBytes = 1 // nobody may wait for room
+						b.WaitingBytes = 1 // refuse blocked sends instead of holding them
 					})
 				})
 				dial(t, address, "1.2").publish("full", "x")
@@ -62,8 +61,7 @@ func TestNothingIsLeftOfClients(t *testing.T) {
 	}
 }
 
-// visit does what a client does who sends some frames, waits for the last answer,
-// and leaves.
+// visit connects, sends frames, waits for the last response and disconnects.
 func visit(t *testing.T, address string, i int, frames []string, polite bool) {
 	t.Helper()
 	nc, err := net.Dial("tcp", address)

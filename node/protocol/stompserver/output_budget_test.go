@@ -18,14 +18,14 @@ const (
 	budgetMemory  = 16 << 20
 )
 
-// serveBudget runs a server with little memory for what it writes.
+// serveBudget runs a server with a small output budget.
 func serveBudget(t *testing.T) (*connector.Server, *pipeListener) {
 	return serveOnPipes(t, func(cfg *config) {
 		cfg.OutputMemory, cfg.WriteTimeout, cfg.Limits.Body = budgetMemory, time.Hour, budgetMessage
 	})
 }
 
-// fillQueue sends large messages, each with its number in front.
+// fillQueue sends large messages whose bodies start with their number.
 func fillQueue(l *pipeListener, t *testing.T, queue string, n int) {
 	p := l.dial(t)
 	p.connect("1.2")
@@ -38,7 +38,7 @@ func fillQueue(l *pipeListener, t *testing.T, queue string, n int) {
 	p.Socket.Close()
 }
 
-// consume subscribes; what comes nobody reads.
+// consume subscribes without reading the messages.
 func (c *client) consume(queue string) {
 	c.frame("SUBSCRIBE", "id:1", "destination:/queue/"+queue, "ack:client-individual", "activemq.prefetchSize:1000")
 }
@@ -51,7 +51,7 @@ func (c *client) consumeAll(t *testing.T, queue string, n int) {
 		f := c.want("MESSAGE")
 		require.Equal(t, fmt.Sprintf("%03d", i), string(f.Body[:3]))
 		c.frame("ACK", "id:"+f.Get("ack"), fmt.Sprintf("receipt:ack-%d", i))
-		for answered := false; !answered; { // between the messages that are on their way
+		for answered := false; !answered; { // the receipt arrives among further messages
 			f, err := c.Read(patience)
 			require.NoError(t, err)
 			if answered = f.Command == "RECEIPT"; !answered {
@@ -70,9 +70,8 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// Consumers that do not read hold no more than the first half of the memory
-// and a message each; one that reads gets everything at once, and nobody is cut
-// off.
+// Stalled consumers hold at most half of the output budget plus one message each. A consumer that
+// reads is not delayed, and no client is disconnected.
 func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveBudget(t)
@@ -100,9 +99,9 @@ func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
 		require.Less(t, time.Since(began), time.Second)
 		require.Equal(t, slow+1, s.Stats().Connections)
 
-		// They get on when they read, all of it.
+		// The stalled consumers receive the remaining messages when they read again.
 		got := make(chan string, 16*slow)
-		for _, c := range all { // who gets how many is nobody's business
+		for _, c := range all { // the distribution among the consumers is unspecified
 			go func() {
 				for f, err := c.Read(patience); err == nil; f, err = c.Read(patience) {
 					got <- string(f.Body[:3])
@@ -124,9 +123,8 @@ func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
 	})
 }
 
-// When the messages of those that do not read fill all of the memory they make
-// way for one that reads: those who have held theirs for long, and no more of
-// them than it takes. What they were given goes to others.
+// If stalled consumers use the whole output budget, the server disconnects as many as needed for a
+// consumer that reads. Their messages are redelivered.
 func TestConsumersThatDoNotReadMakeWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveBudget(t)
@@ -144,7 +142,7 @@ func TestConsumersThatDoNotReadMakeWay(t *testing.T) {
 		require.LessOrEqual(t, s.Stats().OutputBytes, int64(budgetMemory))
 		require.Positive(t, s.Stats().OutputWaiting)
 
-		// Others hear of what they do, though there is no room for messages.
+		// Other clients still get receipts while the budget is exhausted.
 		c := l.dial(t)
 		c.connect("1.2")
 		c.consume("fast")

@@ -33,9 +33,8 @@ func TestPrefetchAndMessageSizeByPolicy(t *testing.T) {
 	d.wantBodies("3", "4", "5")
 }
 
-// A producer of a full queue waits for its receipt while the acks on the same
-// connection get through; without room in time it gets an ERROR, and stays
-// connected.
+// A send to a full queue blocks, while acknowledgements on the same connection proceed. After the
+// timeout the producer gets an ERROR and stays connected.
 func TestFullQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -71,7 +70,7 @@ func TestFullQueue(t *testing.T) {
 		require.Contains(t, e.Get("message"), `queue "q" has 2 messages, at most 2`)
 		require.Equal(t, 20*time.Second, time.Since(began))
 		c.send("q", "last", "receipt:last")
-		c.frame("DISCONNECT", "receipt:bye") // waits for what waits
+		c.frame("DISCONNECT", "receipt:bye") // DISCONNECT waits for the blocked send
 		e = patient()
 		require.Equal(t, []string{"ERROR", "last"}, []string{e.Command, e.Get("receipt-id")})
 		c.wantReceipt("bye")
@@ -79,8 +78,7 @@ func TestFullQueue(t *testing.T) {
 	})
 }
 
-// What a client has sent before it is lost is stored when there is room for
-// it, though nobody waits for a receipt any more.
+// A blocked send is stored when the queue has space, even if its connection was lost.
 func TestLostWhileTheQueueIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -94,7 +92,7 @@ func TestLostWhileTheQueueIsFull(t *testing.T) {
 		c.connect("1.2")
 		c.publish("q", "1")
 		c.subscribe("q", "client-individual", "activemq.prefetchSize:1")
-		c.wantBodies("1") // pending with who is lost
+		c.wantBodies("1") // unacknowledged on the connection that will be lost
 		c.send("q", "2")
 		c.send("q", "3")
 		synctest.Wait()

@@ -65,7 +65,7 @@ func TestLogin(t *testing.T) {
 	}
 }
 
-// What we cannot do is refused, by name, and the connection stays open.
+// Unsupported requests get a specific error, and the connection stays open.
 func TestRefusals(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) { c.MaxSubscriptions = 1 })
@@ -135,7 +135,7 @@ func TestRefusals(t *testing.T) {
 	require.Zero(t, len(log.Queues())-1)
 }
 
-// Names that would be dangerous as paths are just names.
+// Queue names that would be dangerous as file paths have no special meaning.
 func TestOddQueueNames(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	for _, name := range []string{"../../x", "a/b", "/", ".", "..", "😀", "a b", "a*b", strings.Repeat("x", 1024)} {
@@ -211,7 +211,7 @@ func TestMessageHeaders(t *testing.T) {
 	require.Equal(t, "5", c.wantBodies("bytes")[0].Get("content-length"))
 }
 
-// A body with a NUL reaches a consumer whole whatever the producer said.
+// A body that contains NUL arrives intact between clients of different versions.
 func TestVersionsMeet(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	p := dial(t, address, "1.2")

@@ -28,12 +28,12 @@ func TestNothingUncommittedIsDeliveredOrConfirmed(t *testing.T) {
 	log.Release()
 	producer.wantReceipt("r1")
 	consumer.wantBodies("1")
-	eventually(t, "the first receipt is told of", func() bool { return first.Load() == 1 }) // a moment after it is sent
+	eventually(t, "the first receipt is told of", func() bool { return first.Load() == 1 }) // counted shortly after it is sent
 	producer.publish("q", "2")
-	producer.wantSilence() // the server is past that receipt
+	producer.wantSilence() // the server has finished processing that receipt
 	require.EqualValues(t, 1, first.Load(), "once")
 	eventually(t, "auto acks", func() bool { return log.Depth("q") == 0 })
-	eventually(t, "three receipts counted", func() bool { return s.Stats().Receipts >= 3 }) // a moment after they are sent
+	eventually(t, "three receipts counted", func() bool { return s.Stats().Receipts >= 3 }) // counted shortly after they are sent
 	require.Equal(t, uint64(3), s.Stats().Receipts)
 }
 
@@ -42,8 +42,8 @@ func TestReceiptsComeInOrder(t *testing.T) {
 	_, address := startServer(t, log)
 	c := dial(t, address, "1.2")
 	log.Hold()
-	// Each of these is proposed by itself: the server's answer shows that it
-	// has read it.
+	// Each send is proposed separately, because the server's response proves that it has read the
+	// frame.
 	for _, r := range numbers(1, 5) {
 		c.send("q", r, "receipt:"+r)
 		c.wantSilence()
@@ -56,7 +56,7 @@ func TestReceiptsComeInOrder(t *testing.T) {
 	for _, r := range numbers(1, 6) {
 		c.wantReceipt(r)
 	}
-	for { // messages between the two are fine
+	for { // messages may arrive between the two receipts
 		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "RECEIPT" {
@@ -69,7 +69,8 @@ func TestReceiptsComeInOrder(t *testing.T) {
 	require.Equal(t, 5, log.Depth("q"))
 }
 
-// A client that sends ahead costs few proposals, and is not read from for ever.
+// Pipelined sends are batched into few proposals, and the window bounds how far the server reads
+// ahead.
 func TestWindow(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
@@ -94,7 +95,7 @@ func TestWindow(t *testing.T) {
 	require.LessOrEqual(t, log.Proposed(), 20)
 }
 
-// A SEND without a receipt is stored even if the client leaves at once.
+// A SEND without a receipt is stored even if the client disconnects immediately.
 func TestSendAndLeave(t *testing.T) {
 	for name, end := range map[string]string{"cut": "", "disconnect": "DISCONNECT\n\n\x00", "then a bad frame": ":\n\n\x00"} {
 		t.Run(name, func(t *testing.T) {
@@ -234,7 +235,7 @@ func TestRoundRobin(t *testing.T) {
 	a, b := dial(t, address, "1.2"), dial(t, address, "1.2")
 	a.subscribe("q", "client")
 	b.subscribe("q", "client")
-	a.wantSilence() // the server is past the receipts
+	a.wantSilence() // both subscriptions are now active
 	b.wantSilence()
 	dial(t, address, "1.2").publish("q", numbers(1, 6)...)
 	a.wantBodies("1", "3", "5")
@@ -274,8 +275,8 @@ func TestAckInDoubtThatCommitsLater(t *testing.T) {
 	a.ack(got[0], "receipt:a")
 	eventually(t, "the proposal", func() bool { return log.Waiting() == 1 })
 	log.CommitLate(broker.ErrNoQuorum)
-	// The message does not come again: its ack is in the log, and if this leader
-	// stays it will be committed. Its place in the window is free then.
+	// The message is not redelivered, because its acknowledgement is in the log and may still
+	// commit. The commit frees its prefetch slot.
 	require.Equal(t, "a", a.wantError("no quorum").Get("receipt-id"))
 	require.Zero(t, log.Depth("q"))
 	log.Release()
@@ -308,10 +309,11 @@ func TestNoQuorum(t *testing.T) {
 	c.frame("SEND", "destination:/nowhere")
 	_, doubtful := c.wantError("begin with").Lookup(stompserver.OutcomeHeader)
 	require.False(t, doubtful)
-	c.publish("q", "3") // the connection is still good
+	c.publish("q", "3") // the connection is still usable
 }
 
-// At the end of a leadership the client learns nothing: the outcome is in doubt.
+// When the leadership ends, the connection closes without a response, because the outcome is in
+// doubt.
 func TestLeadershipEnds(t *testing.T) {
 	t.Run("proposal fails", func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -337,7 +339,7 @@ func TestLeadershipEnds(t *testing.T) {
 	})
 }
 
-// What was committed under one leadership is delivered under the next.
+// A new leader delivers the messages that the previous one committed.
 func TestNextLeadership(t *testing.T) {
 	for _, bare := range []bool{false, true} {
 		log := brokertest.NewLog()
@@ -364,7 +366,8 @@ func TestNextLeadership(t *testing.T) {
 	}
 }
 
-// TestDiskFull: producers are told, stay connected, and go on afterwards.
+// While the disk is full, producers get an error and stay connected. They can send again
+// afterwards.
 func TestDiskFull(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)

@@ -29,13 +29,12 @@ import (
 	"baton/store/vfs/vfstest"
 )
 
-// Whatever clients and operators send, a leader goes on leading, and each node
-// can apply what is in its log.
+// No input from clients or operators may stop a leader or produce a log that another node cannot
+// apply.
 //
-// Random frames, with numbers and lengths at their ends, go through a server and
-// its broker into a log and an index, under one leadership after the other, each
-// with other policies, while the clock runs and jumps. Then a second node gets
-// that log and has to come to the same index, and again after a restart.
+// Random frames with boundary values pass through a server and its broker into a log and an index.
+// The leadership and the policies change several times while the clock runs and jumps. A second
+// node then applies the log and must reach the same index, also after a restart.
 func TestExtremeFrames(t *testing.T) {
 	t.Parallel()
 	seed, runs := uint64(time.Now().UnixNano()), 5
@@ -59,7 +58,7 @@ func TestExtremeFrames(t *testing.T) {
 	t.Logf("seeds %d to %d: %d frames, %d records applied by two nodes", seed, seed+uint64(runs)-1, frames, records)
 }
 
-// FuzzFrames: whatever a client writes, a second node comes to the same index.
+// FuzzFrames checks that a second node reaches the same index after arbitrary client input.
 func FuzzFrames(f *testing.F) {
 	x := &extremes{rng: rand.New(rand.NewPCG(1, 1))}
 	var id atomic.Value
@@ -80,7 +79,7 @@ func FuzzFrames(f *testing.F) {
 			_, l, end := x.serve(t)
 			c := x.connect(t, l)
 			c.write(string(frames))
-			<-time.After(3 * time.Second) // for what is scheduled
+			<-time.After(3 * time.Second) // let scheduled messages become due
 			c.nc.Close()
 			end()
 			x.end(t)
@@ -89,7 +88,7 @@ func FuzzFrames(f *testing.F) {
 	})
 }
 
-// extremes is one run.
+// randomRun is the state of one run.
 type extremes struct {
 	rng    *rand.Rand
 	frames int
@@ -105,13 +104,13 @@ func (x *extremes) run(t *testing.T) {
 		x.log = brokertest.NewLog()
 		for range 4 {
 			x.lead(t)
-			<-time.After(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // a bubble ends in 2262
+			<-time.After(pickOne(x.rng, 0, time.Second, 24*time.Hour, 50*366*24*time.Hour)) // synctest's clock ends in the year 2262
 		}
 		x.end(t)
 	})
 }
 
-// end notes what the first node has.
+// end records the final state of the first node.
 func (x *extremes) end(t *testing.T) {
 	require.Empty(t, x.log.Refused(), "what the log refuses was refused before, with a reason for whoever sent it")
 	var err error
@@ -120,7 +119,7 @@ func (x *extremes) end(t *testing.T) {
 	x.raw = x.log.Raw()
 }
 
-// lead is one leadership.
+// lead runs one leadership.
 func (x *extremes) lead(t *testing.T) {
 	b, l, end := x.serve(t)
 	var clients []*scribe
@@ -147,7 +146,7 @@ func (x *extremes) lead(t *testing.T) {
 	end()
 }
 
-// serve begins a leadership, and returns what ends it.
+// serve starts a leadership and returns a function that ends it.
 func (x *extremes) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) {
 	failed := func(err error) { t.Errorf("the leadership ended: %v", err) }
 	b := x.log.Broker(t, func(c *broker.Config) {
@@ -167,8 +166,8 @@ func (x *extremes) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) {
 	}
 }
 
-// policies are other ones for each leadership, so that what is scheduled meets
-// destinations that have changed.
+// policies returns different policies for each leadership, so that scheduled messages reach
+// destinations whose policy has changed.
 func (x *extremes) policies() policy.Table {
 	if x.rng.IntN(3) == 0 {
 		return nil
@@ -182,8 +181,7 @@ func (x *extremes) policies() policy.Table {
 	})
 }
 
-// operate does what an operator may do, with values that the admin API would
-// not even let through.
+// operate performs random admin operations, including values that the admin API would reject.
 func (x *extremes) operate(b *broker.Broker) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -204,13 +202,13 @@ func (x *extremes) operate(b *broker.Broker) {
 	}
 }
 
-// scribe is a client that reads all it is sent.
+// drainingClient is a client that reads and discards all frames in the background.
 type scribe struct {
 	nc interface {
 		Write([]byte) (int, error)
 		Close() error
 	}
-	ack *atomic.Value // string: of the last message
+	ack *atomic.Value // ack ID of the latest message, as a string
 }
 
 func (x *extremes) connect(t *testing.T, l *pipeListener) *scribe {
@@ -246,11 +244,11 @@ func (s *scribe) write(frame string) bool {
 	return err == nil
 }
 
-// bad says whether to write something that is refused: seldom, for one such
-// value makes a whole frame useless.
+// bad reports whether to generate an invalid value. That is rare, because one such value
+// invalidates the whole frame.
 func (x *extremes) bad() bool { return x.rng.IntN(40) == 0 }
 
-// text is short, or as long as it may be.
+// text returns a short string or one of maximum length.
 func (x *extremes) text(most int) string {
 	n := pickOne(x.rng, 1, 1, 1, 1, most/2, most-1, most)
 	if x.bad() {
@@ -288,7 +286,7 @@ func (x *extremes) destination() string {
 	return strings.Join(parts, ",")
 }
 
-// frame is the next one of a client.
+// frame returns a client's next frame.
 func (x *extremes) frame(c *scribe) string {
 	var b strings.Builder
 	header := func(name, value string) { fmt.Fprintf(&b, "%s:%s\n", name, value) }
@@ -324,7 +322,7 @@ func (x *extremes) frame(c *scribe) string {
 			header("h"+strconv.Itoa(i), "")
 		}
 		size := pickOne(x.rng, 0, 1, 11, 1000)
-		if !strings.Contains(to, ",") { // else it takes time and shows nothing new
+		if !strings.Contains(to, ",") { // a composite would only make the test slower
 			size = pickOne(x.rng, size, size, size, size, size, size, 1<<16, 1<<20>>x.rng.IntN(8))
 		}
 		body = strings.Repeat("x", size)
@@ -357,10 +355,10 @@ func (x *extremes) frame(c *scribe) string {
 	return b.String() + "\n" + body + "\x00"
 }
 
-// plan adds headers that schedule a message. Most are due soon: a bubble's clock
-// runs a few minutes only.
+// plan adds scheduling headers. Most messages are due soon, because the fake clock advances only a
+// few minutes.
 func (x *extremes) plan(maybe func(of int, name string, value func() string), long func() string) {
-	const century = "3162240000000" // the longest time
+	const century = "3162240000000" // the maximum delay in milliseconds
 	time := func() string { return pickOne(x.rng, "0", "100", "700", "2000", century) }
 	if x.rng.IntN(3) == 0 {
 		return
@@ -373,8 +371,7 @@ func (x *extremes) plan(maybe func(of int, name string, value func() string), lo
 	maybe(20, "AMQ_SCHEDULED_CRON", func() string { return pickOne(x.rng, "* * * * *", "0 0 29 2 *", long()) })
 }
 
-// follow gives the log to a second node, some of it at a time, and returns how
-// many records it has.
+// follow applies the log to a second node in random chunks, and returns the number of records.
 func (x *extremes) follow(t *testing.T) (records int) {
 	cfg := store.Config{Dir: "/data", FS: vfstest.NewMem(), SegmentSize: 1 << 20}
 	s, err := store.Open(cfg)

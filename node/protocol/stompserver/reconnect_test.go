@@ -11,10 +11,10 @@ import (
 	"baton/node/protocol/stompserver/stomptest"
 )
 
-// BenchmarkReconnect is how long it takes until a thousand clients are served by a new
-// leader, each with the receipt for a message: without logins, with passcodes that
-// Baton made, and with one that a person chose. They take turns, and the best of each
-// counts, so that the ratios hold on a machine that is busy.
+// BenchmarkReconnect measures how long a new leader takes to log in a thousand clients and confirm
+// one message from each. It compares no authentication, generated passwords and a user-chosen
+// password. The variants alternate and the best time of each is reported, so the ratios hold on a
+// busy machine.
 func BenchmarkReconnect(b *testing.B) {
 	own, err := auth.HashPassword("a passcode of my own")
 	if err != nil {
@@ -35,14 +35,14 @@ func BenchmarkReconnect(b *testing.B) {
 	b.ReportMetric(float64(best[2])/float64(best[0]), "chosen/open")
 }
 
-// comeBack has all clients connect at once to a server that has just begun.
+// reconnectAll connects all clients at once to a newly started server.
 func comeBack(b *testing.B, u *users) time.Duration {
 	b.StopTimer()
 	defer b.StartTimer()
 	var headers string
 	change := func(*config) {}
 	if u != nil {
-		gate, err := auth.Open(u.path, nil) // which remembers nothing
+		gate, err := auth.Open(u.path, nil) // starts with an empty login cache
 		if err != nil {
 			b.Fatal(err)
 		}

@@ -47,7 +47,7 @@ func TestDeadLetter(t *testing.T) {
 	eventually(t, "both queues are empty", func() bool { return log.Depth("\x016q")+log.Depth("\x016DLQ") == 0 })
 }
 
-// A consumer whose connection breaks is not one that leaves.
+// A broken connection counts as a failed delivery. A graceful disconnect does not.
 func TestBrokenConnectionCounts(t *testing.T) {
 	for name, leave := range map[string]struct {
 		how  func(c *client)

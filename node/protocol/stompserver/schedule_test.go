@@ -75,7 +75,7 @@ func TestScheduledHeaders(t *testing.T) {
 	})
 }
 
-// A client lists the schedule and removes from it as it does on ActiveMQ.
+// A client browses and deletes scheduled messages with ActiveMQ's management topic.
 func TestSchedulerManagement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -87,7 +87,7 @@ func TestSchedulerManagement(t *testing.T) {
 		manage := func(action string, headers ...string) {
 			c.frame("SEND", append(headers, "destination:/topic/ActiveMQ.Scheduler.Management", "AMQ_SCHEDULER_ACTION:"+action, "receipt:"+action)...)
 		}
-		// browse wants a receipt and these messages, the next one first.
+		// browse expects a receipt and these messages, ordered by due time.
 		browse := func(bodies []string, headers ...string) (found []*stomp.Frame) {
 			manage("BROWSE", append(headers, "reply-to:/temp-queue/r")...)
 			for range len(bodies) + 1 {

@@ -9,7 +9,7 @@ import (
 	"baton/node/protocol/stompserver"
 )
 
-// config is all that tests change of a server for STOMP.
+// config holds the settings that tests can change.
 type config struct {
 	connector.Config
 	Listener net.Listener

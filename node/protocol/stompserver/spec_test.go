@@ -11,7 +11,7 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-// The specification grants a receipt to every frame of a client but CONNECT.
+// The specification allows a receipt for every client frame except CONNECT.
 func TestReceiptOfEveryFrame(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		t.Run(version, func(t *testing.T) {
@@ -52,8 +52,7 @@ func TestReceiptOfEveryFrame(t *testing.T) {
 	}
 }
 
-// An ERROR says in one line what is wrong and with which frame, and a refusal
-// leaves the connection open.
+// An ERROR has a one-line message and identifies the refused frame. The connection stays open.
 func TestErrorFrame(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dial(t, address, "1.2")
@@ -67,20 +66,19 @@ func TestErrorFrame(t *testing.T) {
 	require.False(t, named)
 	c.publish("q", "1")
 
-	// The frame that ends a connection is named, too.
+	// A fatal ERROR also identifies the frame.
 	c.frame("MESSAGE", "receipt:r")
 	require.Equal(t, "r", c.wantError("unknown command").Get("receipt-id"))
 	c.wantClosed()
 
-	// Who speaks no common version learns which there are.
+	// A failed version negotiation lists the supported versions.
 	old := dialRaw(t, address)
 	old.frame("CONNECT", "accept-version:0.9,3.0")
 	require.Equal(t, "1.0,1.1,1.2", old.wantError("no common protocol version").Get("version"))
 	old.wantClosed()
 }
 
-// What CONNECTED says is never escaped, and of what CONNECT says nothing is
-// unescaped.
+// The headers of CONNECT and CONNECTED are never escaped.
 func TestConnectedIsNotEscaped(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.ServerName = "baton" })
 	c := dialRaw(t, address)
@@ -93,7 +91,7 @@ func TestConnectedIsNotEscaped(t *testing.T) {
 	require.NotEqual(t, f.Get("session"), other.want("CONNECTED").Get("session"))
 }
 
-// Line ends between frames mean nothing, and NULs there are no frames.
+// Line ends and NUL bytes between frames are ignored.
 func TestBetweenFrames(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dialRaw(t, address)
@@ -109,7 +107,7 @@ func TestBetweenFrames(t *testing.T) {
 	c.wantBodies("c")
 }
 
-// Characters of four bytes pass unharmed, as a client sees them.
+// Four-byte UTF-8 characters are preserved.
 func TestFourByteCharacters(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
@@ -125,7 +123,7 @@ func TestFourByteCharacters(t *testing.T) {
 	}
 }
 
-// Each limit cuts a frame while it arrives, and the answer names the limit.
+// Each limit rejects a frame before it is complete, and the ERROR names the limit.
 func TestLimitsOfFrames(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) {
 		c.Limits = stomp.Limits{Command: 64, HeaderLine: 128, Headers: 10, HeaderBytes: 1024, Body: 4096}
@@ -142,15 +140,15 @@ func TestLimitsOfFrames(t *testing.T) {
 		"SEND\ndestination:/queue/q\ncontent-length:99999999999999999999999999\n\nx": "not a number",
 	} {
 		c := dial(t, address, "1.2")
-		c.raw(in) // no frame ends in it
+		c.raw(in) // the input contains no complete frame
 		c.wantError(want)
 		c.wantClosed()
 	}
 	bystander.publish("q", "1")
 }
 
-// Clients acknowledge with all headers of the message, its length among them:
-// only a SEND has a body for it to count.
+// Some clients copy all headers of a message into the ACK. The server therefore uses content-length
+// only in SEND.
 func TestLengthOfWhatHasNoBody(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		t.Run(version, func(t *testing.T) {
@@ -172,14 +170,13 @@ func TestLengthOfWhatHasNoBody(t *testing.T) {
 			c.frame("ACK", headers...)
 			c.wantReceipt("a")
 			require.Zero(t, log.Depth("q"))
-			c.raw("UNSUBSCRIBE\nid:1\ncontent-length:1\nreceipt:u\n\na body that means nothing\x00") // up to its NUL
+			c.raw("UNSUBSCRIBE\nid:1\ncontent-length:1\nreceipt:u\n\na body that means nothing\x00") // the body ends at the NUL
 			c.wantReceipt("u")
 		})
 	}
 }
 
-// There are clients that take a frame for whole when they have read the line
-// end behind it, and take that off the stream with it.
+// Some clients consider a frame complete only after the line end that follows it.
 func TestLineEndBehindEachFrame(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dialRaw(t, address)

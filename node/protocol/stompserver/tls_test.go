@@ -21,7 +21,7 @@ import (
 	"baton/node/broker/brokertest"
 )
 
-// secure puts TLS on a server's port, and returns what clients dial with.
+// enableTLS enables TLS on a server's port and returns the client configuration.
 func secure(t *testing.T, plain bool) (func(*config), *tls.Config) {
 	a := certstest.Authority(t, "prod", time.Now())
 	n1, ann := certstest.Keys(t, a, certs.Node, "n1"), certstest.Keys(t, a, certs.User, "ann")
@@ -107,14 +107,14 @@ func TestTLSAtAPlainPort(t *testing.T) {
 	require.Contains(t, log.String(), "start it with --tls")
 }
 
-// TestFullServerWithTLS: whoever is one too many, and says nothing, holds up nobody.
+// Silent clients above the connection limit do not block the accept loop with their TLS handshakes.
 func TestFullServerWithTLS(t *testing.T) {
 	t.Parallel()
 	port, dialer := secure(t, false)
 	s, address := startServer(t, brokertest.NewLog(), port, func(c *config) { c.MaxConnections = 1 })
 	first := dialTLS(t, address, dialer)
 	first.connect("1.2")
-	for range 100 { // more than are told
+	for range 100 { // more than the limit on concurrent rejections
 		dialRaw(t, address)
 	}
 	require.Eventually(t, func() bool { return s.Stats().Refused == 100 }, patience, time.Millisecond, "all were accepted and refused")
@@ -139,8 +139,8 @@ func (c countedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-// TestTLSClientThatDoesNotRead: it is tried once a second and not without a pause,
-// is served on when it reads again, and else ends after the write timeout.
+// The server retries writing to a stalled TLS client once a second without spinning. It continues
+// if the client reads again, and otherwise disconnects it after the write timeout.
 func TestTLSClientThatDoesNotRead(t *testing.T) {
 	for _, reads := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -172,8 +172,8 @@ func TestTLSClientThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestCertificateAsLogin: it stands for a passcode if nobody else is named, and only one
-// of this cluster does.
+// A client certificate replaces the password if no login is given. Only certificates of this
+// cluster are accepted.
 func TestCertificateAsLogin(t *testing.T) {
 	prod := certstest.Authority(t, "prod", time.Now())
 	n1 := certstest.Keys(t, prod, certs.Node, "n1")

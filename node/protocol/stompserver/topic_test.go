@@ -62,8 +62,8 @@ func TestTopic(t *testing.T) {
 	require.Empty(t, log.Queues(), "nothing of it is in the log")
 }
 
-// wantEach expects messages, "subscription body", of several subscriptions,
-// which are in no order to each other.
+// wantEach expects messages, written as "subscription body". The order between subscriptions is
+// unspecified.
 func (c *client) wantEach(want ...string) {
 	c.t.Helper()
 	var got []string
@@ -89,7 +89,7 @@ func TestTopicFilters(t *testing.T) {
 	c.wantSilence()
 }
 
-// A topic's messages may be settled in every way; none of that is in the log.
+// Topic messages support every acknowledgement mode, and their acknowledgements are not logged.
 func TestTopicAckModes(t *testing.T) {
 	for _, mode := range []string{"auto", "client", "client-individual"} {
 		t.Run(mode, func(t *testing.T) {
@@ -144,8 +144,7 @@ func (c *client) wantBothReceipt(receipt string, bodies ...string) (frames map[s
 	return frames
 }
 
-// A message to a topic is handed out when the transaction that it is part of
-// commits, and in the order of the producer.
+// A transaction's topic messages are delivered at the commit, in the producer's order.
 func TestTopicInTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -171,7 +170,7 @@ func TestTopicInTransaction(t *testing.T) {
 	p.wantReceipt("a")
 	c.wantSilence()
 
-	// Acks in a transaction, rolled back: pending again.
+	// A rollback restores the messages to the unacknowledged state.
 	c.frame("BEGIN", "transaction:z")
 	c.ack(first, "transaction:z")
 	c.frame("ABORT", "transaction:z")
@@ -179,8 +178,8 @@ func TestTopicInTransaction(t *testing.T) {
 	c.wantReceipt("again")
 }
 
-// A subscriber that does not read loses its oldest messages. The producer and
-// the others do not wait for it.
+// A subscriber that does not read loses its oldest messages. It does not block the producer or
+// other subscribers.
 func TestSlowSubscriber(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
@@ -224,7 +223,7 @@ func TestTemporaryQueue(t *testing.T) {
 	require.Equal(t, "/temp-queue/mine", answer.Get("destination"))
 	asker.ack(answer)
 
-	// Nobody else receives, whatever name is used.
+	// No other connection can consume from it, under any name.
 	thief.frame("SUBSCRIBE", "id:1", "destination:"+to)
 	thief.wantError("only the connection that a temporary destination belongs to")
 	thief.listen("1", "/temp-queue/mine")
@@ -232,7 +231,7 @@ func TestTemporaryQueue(t *testing.T) {
 	asker.wantBodies("second")
 	thief.wantSilence()
 
-	// A message may come before the owner subscribes, and its kind counts.
+	// A message may arrive before the owner subscribes. Queues and topics have separate names.
 	asker.post("/queue/work", "again", "reply-to:/temp-queue/later")
 	later := server.wantBodies("again")[0].Get("reply-to")
 	require.NotEqual(t, to, later)
@@ -242,7 +241,7 @@ func TestTemporaryQueue(t *testing.T) {
 	server.frame("SEND", "destination:"+strings.Replace(later, "queue", "topic", 1), "receipt:r")
 	server.wantError("no such temporary destination")
 
-	// It is gone with its connection.
+	// The queue is deleted with its connection.
 	asker.frame("DISCONNECT", "receipt:d")
 	asker.wantReceipt("d")
 	asker.wantClosed()
@@ -252,8 +251,8 @@ func TestTemporaryQueue(t *testing.T) {
 	require.Len(t, log.Queues(), 1)
 }
 
-// A full temporary queue refuses; nothing is lost, and it goes on when the
-// owner has received.
+// A full temporary queue refuses sends without losing messages, and accepts them again after the
+// owner has consumed.
 func TestTemporaryQueueIsBounded(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
@@ -269,7 +268,7 @@ func TestTemporaryQueueIsBounded(t *testing.T) {
 	}
 	c.frame("SEND", "destination:/temp-queue/t", "receipt:x", "h:"+strings.Repeat("y", 2500))
 	c.wantError("temporary queue is full")
-	// In a transaction that is dropped the room is given back.
+	// A rollback releases the reserved space.
 	c.frame("BEGIN", "transaction:t")
 	c.frame("SEND", "destination:/temp-queue/t", "transaction:t", "h:"+strings.Repeat("y", 500))
 	c.frame("ABORT", "transaction:t")
@@ -302,7 +301,7 @@ func TestTemporaryTopic(t *testing.T) {
 	c.wantSilence()
 }
 
-// An alias is no name for others, and there is a limit.
+// An alias is private to its connection, and the number of temporary destinations is limited.
 func TestTemporaryLimit(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {

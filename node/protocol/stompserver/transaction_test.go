@@ -13,7 +13,7 @@ import (
 	"baton/store/record"
 )
 
-// startSmall serves with small limits of transactions.
+// startSmall starts a server with small transaction limits.
 func startSmall(t *testing.T, log *brokertest.Log) string {
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker.Close()
@@ -62,8 +62,8 @@ func TestTransactionIsOneBatch(t *testing.T) {
 	c.wantReceipt("again")
 }
 
-// What a transaction has settled is pending again after ABORT, with the same
-// ids, and is not delivered again.
+// After ABORT, the acknowledged messages are unacknowledged again. They keep their IDs and are not
+// redelivered.
 func TestAbortMakesAcksPendingAgain(t *testing.T) {
 	for _, mode := range []string{"client", "client-individual"} {
 		t.Run(mode, func(t *testing.T) {
@@ -76,7 +76,7 @@ func TestAbortMakesAcksPendingAgain(t *testing.T) {
 			c.frame("BEGIN", "transaction:t")
 			c.send("out", "x", "transaction:t")
 			c.ack(got[0], "transaction:t")
-			got = append(got, c.wantBodies("3")...) // an ack in a transaction frees its place
+			got = append(got, c.wantBodies("3")...) // a transacted acknowledgement frees its prefetch slot
 			c.frame("NACK", "id:"+got[1].Get("ack"), "transaction:t")
 			got = append(got, c.wantBodies("4")...)
 			c.frame("NACK", "id:"+got[0].Get("ack"))
@@ -129,8 +129,8 @@ func TestTransactionsSideBySide(t *testing.T) {
 	d.wantBodies("plain", "b1", "a1", "a2")
 }
 
-// In STOMP 1.0 an ack names the message alone; that it is none of the first
-// subscription's does not end the transaction.
+// A STOMP 1.0 ACK names no subscription. The transaction survives if the message does not belong to
+// the first subscription tried.
 func TestTransactedAckInVersion10(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -147,8 +147,7 @@ func TestTransactedAckInVersion10(t *testing.T) {
 	require.Zero(t, log.Depth("q3"))
 }
 
-// A frame that is refused takes its transaction with it: what was meant to
-// happen at once cannot any more.
+// A refused frame fails its transaction, which could no longer be atomic.
 func TestRefusedFrameRefusesItsTransaction(t *testing.T) {
 	for _, x := range []struct{ name, frame, want string }{
 		{"bad header", "SEND\ndestination:/queue/q\npriority:x\ntransaction:t\n\n\x00", "priority"},
@@ -167,15 +166,15 @@ func TestRefusedFrameRefusesItsTransaction(t *testing.T) {
 			c.ack(f, "transaction:t")
 			c.raw(x.frame)
 			c.wantError(x.want)
-			c.send("q", "2", "transaction:t") // the client knows already
+			c.send("q", "2", "transaction:t") // no second error is sent
 			c.send("q", "2", "transaction:t", "receipt:s")
 			require.Equal(t, "s", c.wantError("rolled back").Get("receipt-id"))
 			c.frame("COMMIT", "transaction:t", "receipt:r")
 			require.Equal(t, "r", c.wantError(x.want).Get("receipt-id"))
 			require.Zero(t, log.Depth("q"))
-			c.ack(f, "receipt:a") // it is pending again
+			c.ack(f, "receipt:a") // the message is unacknowledged again
 			c.wantReceipt("a")
-			c.frame("BEGIN", "transaction:t", "receipt:b") // its name is free
+			c.frame("BEGIN", "transaction:t", "receipt:b") // the transaction name can be reused
 			c.wantReceipt("b")
 		})
 	}
@@ -197,9 +196,9 @@ func TestTransactionLimits(t *testing.T) {
 	c.wantError("all clients may have 6000 bytes")
 	c.frame("COMMIT", "transaction:a", "receipt:2")
 	c.wantReceipt("2")
-	c.frame("ABORT", "transaction:b", "receipt:3") // refused ones can be ended
+	c.frame("ABORT", "transaction:b", "receipt:3") // a failed transaction can be aborted
 	c.wantReceipt("3")
-	for range 3 { // what they held is free again
+	for range 3 { // their reservations were released
 		d := dial(t, address, "1.2")
 		d.frame("BEGIN", "transaction:a")
 		d.send("q", strings.Repeat("x", 3500), "transaction:a", "receipt:4")
@@ -211,7 +210,7 @@ func TestTransactionLimits(t *testing.T) {
 	require.Equal(t, 1, log.Depth("q"), "a connection that ends aborts")
 }
 
-// A client that goes away, or unsubscribes, with acks in a transaction.
+// A client disconnects or unsubscribes while a transaction holds its acknowledgements.
 func TestTransactionOfOneWhoLeaves(t *testing.T) {
 	start := func(t *testing.T) (*brokertest.Log, string, *client) {
 		log := brokertest.NewLog()
@@ -258,7 +257,7 @@ func TestTransactionOfOneWhoLeaves(t *testing.T) {
 	})
 }
 
-// A COMMIT that found no quorum is in doubt as a whole.
+// A COMMIT without a quorum is in doubt as a whole.
 func TestTransactionInDoubt(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		log := brokertest.NewLog()
@@ -280,13 +279,13 @@ func TestTransactionInDoubt(t *testing.T) {
 			log.Fail(1, broker.ErrNoQuorum)
 		}
 		require.Equal(t, "c", c.wantError("no quorum").Get("receipt-id"))
-		c.wantSilence() // nobody gets what may have been acknowledged
+		c.wantSilence() // a message that may be acknowledged is not redelivered
 		want := map[bool][2]int{false: {1, 0}, true: {0, 1}}[late]
 		require.Equal(t, want, [2]int{log.Depth("in"), log.Depth("out")}, "both or none")
 	}
 }
 
-// A transaction that is forgotten does not keep messages from others.
+// An abandoned transaction times out and releases its messages.
 func TestTransactionTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -306,8 +305,8 @@ func TestTransactionTimeout(t *testing.T) {
 	})
 }
 
-// A message that is gone, because an operator has moved it, cannot be part of a
-// transaction: with its copy it would be there twice.
+// A transaction cannot acknowledge a message that an operator has moved, because the message would
+// be processed twice.
 func TestTransactionWithoutItsMessage(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -324,7 +323,7 @@ func TestTransactionWithoutItsMessage(t *testing.T) {
 	batch.Add(record.TypeAck, record.Ack{Queue: "in", Sequences: []record.Sequence{2}}.AppendTo)
 	log.Propose(batch, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 	c.frame("COMMIT", "transaction:t", "receipt:c")
-	for range 2 { // the other message comes again
+	for range 2 { // the other message is redelivered
 		f, err := c.Next()
 		require.NoError(t, err)
 		if f.Command == "ERROR" {

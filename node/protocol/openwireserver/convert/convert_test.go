@@ -100,7 +100,7 @@ func TestMessagesOfStomp(t *testing.T) {
 	require.Same(t, plain, jms.Plain(plain))
 }
 
-// stored returns what is stored of a message.
+// stored returns the stored form of a message.
 func stored(t *testing.T, m openwire.Message) *record.Message {
 	out, err := convert.Store(&m, nil)
 	require.NoError(t, err)
@@ -181,7 +181,7 @@ func TestSelectorsSeeTypes(t *testing.T) {
 func TestMalformedPropertiesAreRefused(t *testing.T) {
 	_, err := convert.Store(&openwire.Message{Kind: openwire.ActiveMQTextMessage, Properties: []byte{0, 0, 0, 9}}, nil)
 	require.ErrorIs(t, err, openwire.ErrMalformed)
-	for _, block := range []string{"", "\x1c", "\x00\x00", "\x1c\x02\x7f\xff\xff\xff", "\xff\xff\xff"} { // nobody stores such
+	for _, block := range []string{"", "\x1c", "\x00\x00", "\x1c\x02\x7f\xff\xff\xff", "\xff\xff\xff"} { // the broker never stores these
 		m := stomp("body", jms.Header, block)
 		jms.Plain(m)
 		require.Equal(t, "\x00\x00\x00\x04body", string(convert.OpenWire(m, true).Content), "%q", block)

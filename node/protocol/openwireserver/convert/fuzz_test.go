@@ -11,8 +11,8 @@ import (
 	"baton/node/protocol/openwireserver/convert"
 )
 
-// Whatever is stored can be shown to everybody. That happens far from the sender's connection,
-// where a panic would end the node.
+// Every stored message can be converted for every protocol. The conversion runs outside the
+// sender's connection, where a panic would end the node.
 func FuzzStored(f *testing.F) {
 	values := primitive.AppendMap(nil, primitive.Map{{Name: "n", Value: 1e10}, {Name: "l", Value: []any{"x", nil}}}, true)
 	for kind := range uint8(7) {
