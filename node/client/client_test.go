@@ -194,7 +194,7 @@ func TestInDoubt(t *testing.T) {
 	})
 }
 
-func TestSilentServerIsLeft(t *testing.T) {
+func TestFailsOverFromUnresponsiveServer(t *testing.T) {
 	t.Parallel()
 	t.Run("for one that serves", func(t *testing.T) {
 		a := serve(t, "127.0.0.1:0", nil)
@@ -294,7 +294,7 @@ func TestRefused(t *testing.T) {
 	})
 }
 
-func TestSubscriptionSurvives(t *testing.T) {
+func TestSubscriptionSurvivesFailover(t *testing.T) {
 	var journal bytes.Buffer
 	first, second := listen(t, "127.0.0.1:0"), freeAddr(t)
 	a, err := clienttest.New(clienttest.Config{Listener: first, Journal: &journal}, nil)
@@ -365,7 +365,7 @@ func TestSubscribeWaitsForAServer(t *testing.T) {
 	require.Equal(t, "late", <-got)
 }
 
-func TestCloseLeavesNothing(t *testing.T) {
+func TestCloseLeaksNoGoroutines(t *testing.T) {
 	s := serve(t, "127.0.0.1:0", nil)
 	before := runtime.NumGoroutine()
 	for range 10 {
@@ -388,7 +388,7 @@ func stacks() string {
 	return string(b[:runtime.Stack(b, true)])
 }
 
-func TestCloseWhileSilent(t *testing.T) {
+func TestCloseWithUnresponsiveServer(t *testing.T) {
 	t.Parallel()
 	s := serve(t, "127.0.0.1:0", nil)
 	c, err := client.New(client.Config{Addresses: []string{s.Addr()}, ReceiptTimeout: 10 * patience})
@@ -407,7 +407,7 @@ func TestCloseWhileSilent(t *testing.T) {
 	require.NotErrorIs(t, err, context.DeadlineExceeded, "nobody's patience had to end")
 }
 
-func TestServerThatTalksNonsense(t *testing.T) {
+func TestMalformedServerResponse(t *testing.T) {
 	for name, answer := range map[string]string{
 		"wrong frame":      "RECEIPT\nreceipt-id:1\n\n\x00",
 		"not stomp":        "HTTP/1.1 400 Bad Request\r\n\r\n",

@@ -10,7 +10,7 @@ import (
 	"baton/node/protocol/stomp"
 )
 
-func TestOneConnection(t *testing.T) {
+func TestConnDoesNotReconnect(t *testing.T) {
 	s := serve(t, "127.0.0.1:0", nil)
 	send := func(body string) *stomp.Frame {
 		return &stomp.Frame{Command: stomp.CmdSend, Headers: []stomp.Header{{Name: "destination", Value: "/queue/a"}}, Body: []byte(body)}

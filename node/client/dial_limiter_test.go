@@ -18,7 +18,7 @@ import (
 
 // Thousands of clients dial no more often than a few would. All of them connect as soon as one
 // does.
-func TestThousandsLookForAServer(t *testing.T) {
+func TestConcurrentDialsAreLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var open atomic.Bool
 		var tries atomic.Int64

@@ -44,7 +44,7 @@ func TestUncountablePlaces(t *testing.T) {
 	}
 }
 
-func TestQueueListAdviceFitsTheBroker(t *testing.T) {
+func TestQueueListAdviceMatchesBroker(t *testing.T) {
 	require.ErrorContains(t, noQueueListError(false), "statisticsBrokerPlugin")
 	require.ErrorIs(t, noQueueListError(true), errNoQueueList)
 	require.NotContains(t, noQueueListError(true).Error(), "ActiveMQ")

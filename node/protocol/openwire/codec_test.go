@@ -37,7 +37,7 @@ func frames(t testing.TB) (all []captured) {
 	return all
 }
 
-func TestGeneratedCodeIsThatOfTheTable(t *testing.T) {
+func TestGeneratedCodeIsUpToDate(t *testing.T) {
 	want, err := exec.Command("go", "run", "./generate", "print").Output()
 	require.NoError(t, err)
 	got, err := os.ReadFile("commands_gen.go")
@@ -45,7 +45,7 @@ func TestGeneratedCodeIsThatOfTheTable(t *testing.T) {
 	require.Equal(t, string(want), string(got), "run go generate")
 }
 
-func TestCapturedFramesComeOutAsTheyWentIn(t *testing.T) {
+func TestCapturedFramesRoundTrip(t *testing.T) {
 	for _, f := range frames(t) {
 		cmd, err := openwire.Decode(f.frame[4:])
 		require.NoError(t, err, f.name)
@@ -64,7 +64,7 @@ func TestCapturedFramesComeOutAsTheyWentIn(t *testing.T) {
 	}
 }
 
-func TestFieldsOfAMessage(t *testing.T) {
+func TestMessageFields(t *testing.T) {
 	for _, f := range frames(t) {
 		cmd, err := openwire.Decode(f.frame[4:])
 		require.NoError(t, err)
@@ -91,7 +91,7 @@ func TestFieldsOfAMessage(t *testing.T) {
 	t.Fatal("the message is missing in testdata")
 }
 
-func TestDecoderReadsWholeAndInPieces(t *testing.T) {
+func TestDecoderHandlesSplitReads(t *testing.T) {
 	var stream []byte
 	all := frames(t)
 	for _, f := range all {

@@ -17,7 +17,7 @@ import (
 )
 
 // A frame with a false length, count or type is rejected.
-func TestFramesThatLie(t *testing.T) {
+func TestMalformedFramesAreRejected(t *testing.T) {
 	command := "\x00\x00\x00\x01\x00" // id, no response
 	for name, c := range map[string]struct {
 		frame string
@@ -57,26 +57,26 @@ func TestExceptionsAreText(t *testing.T) {
 }
 
 // truncatedFrame returns a stream that declares a frame of n bytes and ends after a few of them.
-func claims(n uint32) io.Reader {
+func truncatedFrame(n uint32) io.Reader {
 	return bytes.NewReader(append(binary.BigEndian.AppendUint32(nil, n), make([]byte, 1000)...))
 }
 
-func TestALengthIsNotBelievedBeforeItsBytesCome(t *testing.T) {
+func TestDeclaredSizeIsNotAllocated(t *testing.T) {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	d := openwire.NewDecoder(claims(100 << 20))
+	d := openwire.NewDecoder(truncatedFrame(100 << 20))
 	d.Limit(100 << 20)
 	_, err := d.Next()
 	require.Equal(t, io.ErrUnexpectedEOF, err)
 	runtime.ReadMemStats(&after)
 	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(1<<20))
 	for _, n := range []uint32{0, 1 << 31, math.MaxUint32} {
-		_, err := openwire.NewDecoder(claims(n)).Next()
+		_, err := openwire.NewDecoder(truncatedFrame(n)).Next()
 		require.ErrorIs(t, err, openwire.ErrMalformed, "%d", n)
 	}
 }
 
-func TestFrameAboveTheLimitIsPassedOver(t *testing.T) {
+func TestOversizedFrameIsSkipped(t *testing.T) {
 	large := openwire.Append(nil, &openwire.Message{BaseCommand: openwire.BaseCommand{CommandID: 77, ResponseRequired: true}, Kind: openwire.ActiveMQBytesMessage, Content: make([]byte, 300_000)})
 	next := openwire.Append(nil, &openwire.ShutdownInfo{BaseCommand: openwire.BaseCommand{CommandID: 78}})
 	stream := append(append([]byte(nil), large...), next...)
@@ -98,9 +98,9 @@ func TestFrameAboveTheLimitIsPassedOver(t *testing.T) {
 }
 
 // fixedLimiter is a MemoryLimiter with a fixed number of bytes.
-type purse struct{ left int }
+type fixedLimiter struct{ left int }
 
-func (p *purse) Reserve(n, _ int) error {
+func (p *fixedLimiter) Reserve(n, _ int) error {
 	if n > p.left {
 		return errors.New("no room")
 	}
@@ -108,12 +108,12 @@ func (p *purse) Reserve(n, _ int) error {
 	return nil
 }
 
-func (p *purse) Release(n int) { p.left += n }
+func (p *fixedLimiter) Release(n int) { p.left += n }
 
-func TestLargeFramesShareRoom(t *testing.T) {
+func TestLargeFramesReserveMemory(t *testing.T) {
 	frame := openwire.Append(nil, &openwire.Message{Kind: openwire.ActiveMQBytesMessage, Content: bytes.Repeat([]byte("x"), 100_000)})
 	d := openwire.NewDecoder(bytes.NewReader(append(append([]byte(nil), frame...), frame...)))
-	p := &purse{150_000}
+	p := &fixedLimiter{150_000}
 	d.Limit(1 << 20)
 	d.SetLimiter(p)
 	for range 2 {

@@ -12,7 +12,7 @@ import (
 )
 
 // A long string is truncated at a character boundary, because clients fail on invalid text.
-func TestLongStringsAreCut(t *testing.T) {
+func TestLongStringsAreTruncated(t *testing.T) {
 	for _, char := range []string{"a", "ä", "€", "😀"} {
 		for shift := range 7 {
 			long := strings.Repeat("a", shift) + strings.Repeat(char, 70_000)
@@ -25,7 +25,7 @@ func TestLongStringsAreCut(t *testing.T) {
 	}
 }
 
-func TestNames(t *testing.T) {
+func TestIDStrings(t *testing.T) {
 	producer := openwire.ProducerID{ConnectionID: "ID:vm-1-2-3:4", SessionID: -1, Value: 5}
 	id := openwire.MessageID{ProducerID: producer, ProducerSequenceID: 6}
 	require.Equal(t, "ID:vm-1-2-3:4:-1:5", producer.String())
@@ -40,7 +40,7 @@ func TestNames(t *testing.T) {
 	}
 }
 
-func TestAgree(t *testing.T) {
+func TestNegotiate(t *testing.T) {
 	client := func(version int32, m primitive.Map) *openwire.WireFormatInfo {
 		return &openwire.WireFormatInfo{Version: version, Properties: primitive.AppendMap(nil, m, true)}
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // Permissions are checked for every way of naming a destination.
-func TestRights(t *testing.T) {
+func TestAuthorization(t *testing.T) {
 	passcode, kept := auth.NewPasscode()
 	everything := []string{"/queue/>", "/topic/>"}
 	text, err := auth.Add(nil, auth.Entry{Name: "root", Passcode: kept, Send: everything, Receive: everything})
@@ -34,7 +34,7 @@ func TestRights(t *testing.T) {
 	announce := func(d openwire.Destination, operation int8) *openwire.DestinationInfo {
 		return &openwire.DestinationInfo{Destination: d, OperationType: operation}
 	}
-	root.ask(announce(temporary, 0))
+	root.mustRequest(announce(temporary, 0))
 	root.consume(temporary, nil)
 	root.consume(topic("t.root"), func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }).leave(0)
 	c := dial(t, address, func(x *openwire.ConnectionInfo) { // IDs are scoped to the user
@@ -144,5 +144,5 @@ func TestRights(t *testing.T) {
 
 	raw := dialRaw(t, address)
 	raw.greet("5.17.2")
-	require.Equal(t, "java.lang.SecurityException", raw.refused("SecurityException", &openwire.ConnectionInfo{ConnectionID: raw.id, UserName: "u", Password: "wrong"}).Class)
+	require.Equal(t, "java.lang.SecurityException", raw.wantException("SecurityException", &openwire.ConnectionInfo{ConnectionID: raw.id, UserName: "u", Password: "wrong"}).Class)
 }

@@ -79,41 +79,41 @@ func dial(t testing.TB, address string, change func(*openwire.ConnectionInfo)) *
 		change(info)
 		c.id = info.ConnectionID
 	}
-	c.ask(info)
+	c.mustRequest(info)
 	return c
 }
 
 // dialInBubble starts a server in the current synctest bubble and connects to it.
 func dialInBubble(t testing.TB) *client {
 	t.Helper()
-	l := &pipes{make(chan net.Conn), make(chan struct{})}
+	l := &pipeListener{make(chan net.Conn), make(chan struct{})}
 	serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
 	own, other := net.Pipe()
 	l.conns <- other
 	c := newClient(t, own)
 	c.greet("5.17.2")
-	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id})
+	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id})
 	return c
 }
 
 // wantNoFrames verifies that the idle server has sent nothing. It needs a synctest bubble.
-func (c *client) nothingComes() {
+func (c *client) wantNoFrames() {
 	c.t.Helper()
 	synctest.Wait()
-	c.ask(&openwire.SessionInfo{})
+	c.mustRequest(&openwire.SessionInfo{})
 	require.Empty(c.t, c.early)
 }
 
 // greet exchanges WireFormatInfo commands as the given version of ActiveMQ's client.
 func (c *client) greet(version string) {
 	c.t.Helper()
-	c.tell(&openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{
+	c.write(&openwire.WireFormatInfo{Version: 12, Properties: primitive.AppendMap(nil, primitive.Map{
 		{Name: "MaxInactivityDuration", Value: int64(30000)}, {Name: "ProviderName", Value: "ActiveMQ"}, {Name: "ProviderVersion", Value: version}}, false)})
 	require.IsType(c.t, &openwire.WireFormatInfo{}, c.next())
 	require.Equal(c.t, "prod", c.next().(*openwire.BrokerInfo).BrokerID.Value)
 }
 
-func (c *client) tell(cmd openwire.Command) {
+func (c *client) write(cmd openwire.Command) {
 	c.t.Helper()
 	c.last++
 	cmd.Base().CommandID = c.last
@@ -161,7 +161,7 @@ func (c *client) next() openwire.Command {
 func (c *client) request(cmd openwire.Command) openwire.Command {
 	c.t.Helper()
 	cmd.Base().ResponseRequired = true
-	c.tell(cmd)
+	c.write(cmd)
 	return c.answer(c.last)
 }
 
@@ -193,13 +193,13 @@ func (c *client) answer(number int32) openwire.Command {
 }
 
 // mustRequest is like request, but expects success.
-func (c *client) ask(cmd openwire.Command) {
+func (c *client) mustRequest(cmd openwire.Command) {
 	c.t.Helper()
 	require.IsType(c.t, &openwire.Response{}, c.request(cmd))
 }
 
 // wantException expects an exception of a class, given without its package.
-func (c *client) refused(class string, cmd openwire.Command) openwire.Throwable {
+func (c *client) wantException(class string, cmd openwire.Command) openwire.Throwable {
 	c.t.Helper()
 	x, is := c.request(cmd).(*openwire.ExceptionResponse)
 	require.True(c.t, is, "%T was accepted", cmd)
@@ -208,7 +208,7 @@ func (c *client) refused(class string, cmd openwire.Command) openwire.Throwable 
 }
 
 // wantClosed expects the end of the stream without another frame.
-func (c *client) closed() {
+func (c *client) wantClosed() {
 	c.t.Helper()
 	cmd, err := c.read()
 	require.Error(c.t, err, "%#v", cmd)
@@ -239,7 +239,7 @@ func (c *client) message(to openwire.Destination, text string) *openwire.Message
 func (c *client) send(to openwire.Destination, texts ...string) {
 	c.t.Helper()
 	for _, text := range texts {
-		c.ask(c.message(to, text))
+		c.mustRequest(c.message(to, text))
 	}
 }
 
@@ -255,7 +255,7 @@ func (c *client) consume(from openwire.Destination, change func(*openwire.Consum
 	if change != nil {
 		change(info)
 	}
-	c.ask(info)
+	c.mustRequest(info)
 	return &consumer{c, info}
 }
 
@@ -291,11 +291,11 @@ func (co *consumer) ack(kind int8, first, last *openwire.MessageDispatch, change
 	if change != nil {
 		change(a)
 	}
-	co.c.ask(a)
+	co.c.mustRequest(a)
 }
 
 // leave ends the consumer.
 func (co *consumer) leave(last int64) {
 	co.c.t.Helper()
-	co.c.ask(&openwire.RemoveInfo{ObjectID: &co.info.ConsumerID, LastDeliveredSequenceID: last})
+	co.c.mustRequest(&openwire.RemoveInfo{ObjectID: &co.info.ConsumerID, LastDeliveredSequenceID: last})
 }

@@ -16,7 +16,7 @@ import (
 
 func begin(c *client, number int64) openwire.TransactionID {
 	id := openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: number, ConnectionID: c.id}
-	c.tell(&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: id})
+	c.write(&openwire.TransactionInfo{ConnectionID: c.id, TransactionID: id})
 	return id
 }
 
@@ -46,7 +46,7 @@ func TestTransactions(t *testing.T) {
 		tx := begin(c, int64(operation))
 		m := c.message(queue("out"), "answer")
 		m.TransactionID = tx
-		c.tell(m)
+		c.write(m)
 		co.ack(standard, got[0], got[2], func(a *openwire.MessageAck) { a.TransactionID = tx })
 		require.Equal(t, 3, log.Depth("in"))
 		require.IsType(t, &openwire.Response{}, finish(c, tx, operation))
@@ -55,28 +55,28 @@ func TestTransactions(t *testing.T) {
 	require.Equal(t, 1, log.Depth("out"), "that of the commit")
 	require.Empty(t, c.early, "what was rolled back stays with the client, which delivers it again by itself")
 
-	c.refused("JMSException", &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 99, ConnectionID: c.id}, Operation: onePhase})
+	c.wantException("JMSException", &openwire.TransactionInfo{TransactionID: openwire.TransactionID{Kind: openwire.LocalTransactionID, Value: 99, ConnectionID: c.id}, Operation: onePhase})
 
 	tx := begin(c, 9)
 	bad := c.message(queue("a.*"), "to a pattern")
 	bad.TransactionID = tx
-	c.tell(bad)
-	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+	c.write(bad)
+	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
 	require.IsType(t, &openwire.ConnectionError{}, c.early[0], "the message wanted no answer")
 }
 
-func TestMessageThatIsTooLargeToBeRead(t *testing.T) {
+func TestOversizedMessageIsRefused(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog(), func(c *connector.Config, _ *connector.Listener) { c.BodyMax = 1000 })
 	c := dial(t, address, nil)
 	m := c.message(queue("q"), string(make([]byte, 2<<20)))
-	c.ask(&openwire.ProducerInfo{ProducerID: m.ProducerID, WindowSize: 5000})
+	c.mustRequest(&openwire.ProducerInfo{ProducerID: m.ProducerID, WindowSize: 5000})
 	m.TransactionID = begin(c, 1)
-	c.tell(m)
+	c.write(m)
 	require.GreaterOrEqual(t, int(c.next().(*openwire.ProducerAck).Size), 1024+len(m.Content))
-	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
 }
 
-func TestPoison(t *testing.T) {
+func TestPoisonAckDeadLetters(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, nil)
@@ -99,7 +99,7 @@ func TestPoison(t *testing.T) {
 }
 
 // A message that the application received counts as a failed delivery if the connection breaks.
-func TestRedeliveriesCount(t *testing.T) {
+func TestRedeliveryCounter(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
 	c.send(queue("q"), "1", "2")
@@ -112,7 +112,7 @@ func TestRedeliveriesCount(t *testing.T) {
 }
 
 // A delivered acknowledgement extends the prefetch, so a batch can exceed it.
-func TestCreditIsExtended(t *testing.T) {
+func TestDeliveredAckExtendsPrefetch(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
 	c.send(queue("q"), "1", "2", "3", "4", "5", "6", "7")
@@ -125,7 +125,7 @@ func TestCreditIsExtended(t *testing.T) {
 	}
 	co.ack(standard, nil, last, func(a *openwire.MessageAck) { a.MessageCount = 5 })
 	co.want("6", "7")
-	c.tell(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 3})
+	c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 3})
 	c.send(queue("q"), "8", "9")
 	co.want("8")
 	require.Empty(t, c.early)
@@ -136,7 +136,7 @@ func TestPull(t *testing.T) {
 	c := dial(t, address, nil)
 	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 	pull := func(timeout int64) {
-		c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID, Destination: queue("q"), Timeout: timeout})
+		c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID, Destination: queue("q"), Timeout: timeout})
 	}
 	for _, timeout := range []int64{-1, 1} {
 		pull(timeout)
@@ -156,7 +156,7 @@ func TestPull(t *testing.T) {
 func TestBrowser(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
-	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
 	for _, q := range []openwire.Destination{queue("q"), temporary(c, 1)} {
 		c.send(q, "1", "2")
 		co := c.consume(q, func(x *openwire.ConsumerInfo) { x.Browser = true })
@@ -167,33 +167,33 @@ func TestBrowser(t *testing.T) {
 	}
 }
 
-func TestWindowOfAProducer(t *testing.T) {
+func TestProducerWindow(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, nil)
 	m := c.message(queue("q"), "text")
-	c.ask(&openwire.ProducerInfo{ProducerID: m.ProducerID, Destination: queue("q"), WindowSize: 5000})
-	c.tell(m)
+	c.mustRequest(&openwire.ProducerInfo{ProducerID: m.ProducerID, Destination: queue("q"), WindowSize: 5000})
+	c.write(m)
 	require.EqualValues(t, 1024+8, c.next().(*openwire.ProducerAck).Size)
 
 	log.FailProposals(broker.ErrDiskFull)
 	for _, to := range []string{"q", "a.*"} { // a refused message also frees its window space
-		c.tell(c.message(queue(to), "text"))
+		c.write(c.message(queue(to), "text"))
 		require.ElementsMatch(t, []openwire.Type{(&openwire.ProducerAck{}).Type(), (&openwire.ConnectionError{}).Type()}, []openwire.Type{c.next().Type(), c.next().Type()})
 	}
 }
 
 // A browser respects its prefetch, because a queue can exceed the client's memory.
-func TestBrowserHasAPrefetch(t *testing.T) {
+func TestBrowserRespectsPrefetch(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := dialInBubble(t)
 		c.send(queue("q"), "1", "2", "3", "4")
 		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Browser, x.PrefetchSize = true, 2 })
 		got := co.want("1", "2")
-		c.nothingComes()
+		c.wantNoFrames()
 		co.ack(delivered, nil, got[0], nil)
 		co.want("3")
-		c.nothingComes()
+		c.wantNoFrames()
 		co.ack(standard, nil, got[1], nil)
 		co.want("4")
 		require.Nil(t, co.dispatched().Message)
@@ -202,16 +202,16 @@ func TestBrowserHasAPrefetch(t *testing.T) {
 
 // A pull consumer receives only the messages that it requests. Others would be withheld from the
 // remaining consumers.
-func TestWhoPullsGetsNoCredit(t *testing.T) {
+func TestPullConsumerGetsNoPrefetchExtension(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := dialInBubble(t)
 		c.send(queue("q"), "1", "2")
 		co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
-		c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
+		c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
 		got := co.want("1")[0]
 		for _, kind := range []int8{delivered, delivered, standard} { // repeated, as after a session recovery
 			co.ack(kind, nil, got, nil)
-			c.nothingComes()
+			c.wantNoFrames()
 		}
 	})
 }

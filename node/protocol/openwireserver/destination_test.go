@@ -15,7 +15,7 @@ func (c *client) listen() *consumer {
 	return c.consume(topic("ActiveMQ.Advisory.TempQueue,ActiveMQ.Advisory.TempTopic"), func(x *openwire.ConsumerInfo) { x.ConsumerID.SessionID = -1 })
 }
 
-func (co *consumer) hears(d openwire.Destination, operation int8) {
+func (co *consumer) wantAdvisory(d openwire.Destination, operation int8) {
 	co.c.t.Helper()
 	m := co.dispatched()
 	require.Equal(co.c.t, "ActiveMQ.Advisory.TempQueue", m.Destination.PhysicalName)
@@ -28,29 +28,29 @@ func TestRequestAndReply(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	asks, answers := dial(t, address, nil), dial(t, address, nil)
 	reply, second := temporary(asks, 1), temporary(asks, 2)
-	asks.ask(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: reply})
+	asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: reply})
 	news, requests := answers.listen(), answers.consume(queue("requests"), nil)
-	news.hears(reply, 0)
+	news.wantAdvisory(reply, 0)
 
-	asks.ask(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second})
+	asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second})
 	m := asks.message(queue("requests"), "question")
 	m.ReplyTo = second
-	asks.ask(m)
-	news.hears(second, 0)
+	asks.mustRequest(m)
+	news.wantAdvisory(second, 0)
 	require.Equal(t, second, requests.want("question")[0].Message.ReplyTo, "and no sooner")
 
 	co := asks.consume(second, nil)
 	answers.send(second, "answer")
 	require.Equal(t, second, co.want("answer")[0].Destination)
-	answers.refused("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: answers.id.Value, Value: 99}, Destination: second, PrefetchSize: 1})
+	answers.wantException("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{ConnectionID: answers.id.Value, Value: 99}, Destination: second, PrefetchSize: 1})
 
-	asks.ask(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second, OperationType: 1})
-	news.hears(second, 1)
+	asks.mustRequest(&openwire.DestinationInfo{ConnectionID: asks.id, Destination: second, OperationType: 1})
+	news.wantAdvisory(second, 1)
 	asks.nc.Close()
-	news.hears(reply, 1)
+	news.wantAdvisory(reply, 1)
 }
 
-func TestDurables(t *testing.T) {
+func TestDurableSubscriptions(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	named := func(x *openwire.ConnectionInfo) { x.ClientID = "me" }
 	selective := func(x *openwire.ConsumerInfo) {
@@ -58,18 +58,18 @@ func TestDurables(t *testing.T) {
 	}
 	c, p := dial(t, address, named), dial(t, address, nil)
 	co := c.consume(topic("t"), selective)
-	c.refused("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
+	c.wantException("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
 	co.leave(0)
 	c.send(topic("t"), "own")
 	p.send(topic("t"), "other's")
-	c.ask(&openwire.RemoveInfo{ObjectID: &c.id})
+	c.mustRequest(&openwire.RemoveInfo{ObjectID: &c.id})
 
 	c = dial(t, address, named)
 	co = c.consume(topic("t"), selective)
 	require.Equal(t, topic("t"), co.want("other's")[0].Destination)
 	co.leave(0)
-	c.ask(&openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
-	c.refused("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
+	c.mustRequest(&openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
+	c.wantException("InvalidDestinationException", &openwire.RemoveSubscriptionInfo{SubscriptionName: "d"})
 }
 
 func TestCompositesAndPatterns(t *testing.T) {
@@ -88,27 +88,27 @@ func TestCompositesAndPatterns(t *testing.T) {
 }
 
 // An application's advisory consumer does not displace the client's own.
-func TestSeveralListenToAdvisories(t *testing.T) {
+func TestMultipleAdvisoryConsumers(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
 	own, queues := c.listen(), c.consume(topic("ActiveMQ.Advisory.TempQueue"), nil)
 	c.consume(topic("ActiveMQ.Advisory.TempTopic"), nil)
-	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 1)})
-	own.hears(temporary(c, 1), 0)
-	queues.hears(temporary(c, 1), 0)
+	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+	own.wantAdvisory(temporary(c, 1), 0)
+	queues.wantAdvisory(temporary(c, 1), 0)
 	queues.leave(0)
-	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 2)})
-	own.hears(temporary(c, 2), 0)
+	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 2)})
+	own.wantAdvisory(temporary(c, 2), 0)
 	require.Empty(t, c.early)
 }
 
-func TestScheduleIsManaged(t *testing.T) {
+func TestSchedulerManagement(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
 	send := func(to openwire.Destination, text string, properties ...primitive.Entry) {
 		m := c.message(to, text)
 		m.ReplyTo, m.Properties = queue("list"), primitive.AppendMap(nil, properties, false)
-		c.ask(m)
+		c.mustRequest(m)
 	}
 	manage := func(action string, more ...primitive.Entry) {
 		send(topic("ActiveMQ.Scheduler.Management"), "", append(more, primitive.Entry{Name: "AMQ_SCHEDULER_ACTION", Value: action})...)

@@ -10,43 +10,43 @@ import (
 )
 
 // asReconnect makes a ConnectionInfo look like that of a reconnected failover client.
-func again(c *client) func(*openwire.ConnectionInfo) {
+func asReconnect(c *client) func(*openwire.ConnectionInfo) {
 	return func(x *openwire.ConnectionInfo) {
 		x.ConnectionID, x.ClientID, x.FaultTolerant, x.FailoverReconnect = c.id, c.id.Value+"-client", true, true
 	}
 }
 
-func TestMessagesThatComeAgain(t *testing.T) {
+func TestResentMessagesAreDeduplicated(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, func(x *openwire.ConnectionInfo) { x.FaultTolerant = true })
 	m, transient := c.message(queue("q"), "1"), c.message(queue("q"), "2")
 	transient.Persistent = false
 	for range 2 {
-		c.ask(m)
-		c.ask(transient)
-		c = dial(t, address, again(c))
+		c.mustRequest(m)
+		c.mustRequest(transient)
+		c = dial(t, address, asReconnect(c))
 	}
 	require.Equal(t, 2, log.Depth("q"))
 }
 
 // A client reconnects before the server has noticed that its old socket is dead.
-func TestTheSameConnectionOnAnotherSocket(t *testing.T) {
+func TestReconnectReplacesOldSocket(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	old := dial(t, address, nil)
-	old.ask(&openwire.DestinationInfo{ConnectionID: old.id, Destination: temporary(old, 1)})
+	old.mustRequest(&openwire.DestinationInfo{ConnectionID: old.id, Destination: temporary(old, 1)})
 	durable := func(x *openwire.ConsumerInfo) { x.SubscriptionName = "d" }
 	old.consume(topic("t"), durable)
 	old.consume(queue("q"), nil)
 
 	c := dialRaw(t, address)
 	c.greet("5.17.2")
-	c.refused("InvalidClientIDException", &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: old.id.Value + "-client"})
-	c.closed()
+	c.wantException("InvalidClientIDException", &openwire.ConnectionInfo{ConnectionID: c.id, ClientID: old.id.Value + "-client"})
+	c.wantClosed()
 
-	c = dial(t, address, again(old))
-	old.closed()
-	c.ask(&openwire.DestinationInfo{ConnectionID: c.id, Destination: temporary(c, 1)})
+	c = dial(t, address, asReconnect(old))
+	old.wantClosed()
+	c.mustRequest(&openwire.DestinationInfo{ConnectionID: c.id, Destination: temporary(c, 1)})
 	co := c.consume(topic("t"), durable)
 	c.send(topic("t"), "1")
 	co.want("1")
@@ -64,20 +64,20 @@ func TestLateAcknowledgement(t *testing.T) {
 	got := c.consume(queue("q"), nil).want("1", "2", "3")
 	c.nc.Close()
 
-	c = dial(t, address, again(c))
+	c = dial(t, address, asReconnect(c))
 	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 	co.ack(standard, got[1], got[1], nil)
 	require.Equal(t, 2, log.Depth("q"))
 	co.ack(standard, got[1], got[1], nil)
 	require.Equal(t, 2, log.Depth("q"), "it is gone, which is no error")
-	c.tell(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
+	c.write(&openwire.ConsumerControl{ConsumerID: co.info.ConsumerID, Prefetch: 10})
 	rest := co.want("1", "3")
 	require.EqualValues(t, 1, rest[0].RedeliveryCounter)
 }
 
 // A client replays a transaction without its acknowledgement, which leaves a gap in the command
 // IDs.
-func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
+func TestReplayWithoutAckRollsBack(t *testing.T) {
 	for name, x := range map[string]struct {
 		xa, lost bool
 		session  int64 // the consumer's session; the producer uses session 1
@@ -92,20 +92,20 @@ func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
-			c := dial(t, address, again(dial(t, address, nil)))
+			c := dial(t, address, asReconnect(dial(t, address, nil)))
 			c.consume(queue("in"), func(info *openwire.ConsumerInfo) { info.ConsumerID.SessionID = x.session })
 			m := c.message(queue("out"), "made of it")
 			if m.TransactionID = branch; !x.xa {
 				m.TransactionID = openwire.TransactionID{Kind: openwire.LocalTransactionID, ConnectionID: c.id}
 			}
-			c.tell(&openwire.TransactionInfo{TransactionID: m.TransactionID})
-			c.tell(m)
+			c.write(&openwire.TransactionInfo{TransactionID: m.TransactionID})
+			c.write(m)
 			if x.lost {
 				c.last++
 			}
-			c.tell(&openwire.RemoveInfo{ObjectID: &m.ProducerID})
+			c.write(&openwire.RemoveInfo{ObjectID: &m.ProducerID})
 			if x.xa {
-				c.ask(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
+				c.mustRequest(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
 			}
 			_, refused := finish(c, m.TransactionID, onePhase).(*openwire.ExceptionResponse)
 			require.Equal(t, x.stored == 0, refused)
@@ -117,61 +117,61 @@ func TestAcknowledgementThatIsNotPlayedBack(t *testing.T) {
 // With transactedIndividualAck, the lost acknowledgement precedes the transaction's messages.
 func TestLostAcknowledgementAtTheStartOfATransaction(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, again(dial(t, address, nil)))
+	c := dial(t, address, asReconnect(dial(t, address, nil)))
 	c.consume(queue("in"), nil)
 	m := c.message(queue("out"), "result")
 	m.TransactionID = begin(c, 1)
 	c.last++
-	c.tell(m)
+	c.write(m)
 	c.last-- // a repeated command does not fill the gap
-	c.tell(m)
-	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
+	c.write(m)
+	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: m.TransactionID, Operation: onePhase})
 }
 
 // A commit must not succeed without its acknowledgement, or the committed message is redelivered.
 func TestLostAcknowledgementOfAConsumeOnlyTransaction(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, again(dial(t, address, nil)))
+	c := dial(t, address, asReconnect(dial(t, address, nil)))
 	c.consume(queue("in"), nil)
 	tx := begin(c, 1)
 	c.last++
-	c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+	c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
 }
 
 // The response to the commit of a consume-only transaction is lost. Its messages are not
 // redelivered.
-func TestCommitThatIsPlayedBack(t *testing.T) {
+func TestReplayedCommit(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, again(dial(t, address, nil)))
+	c := dial(t, address, asReconnect(dial(t, address, nil)))
 	for _, operation := range []int8{0, end, prepare} {
 		finish(c, branch, operation)
 	}
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
-	c.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
+	c.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit})
 }
 
 // A delivery that the client withholds from the application does not answer a pull.
-func TestPullThroughAFailover(t *testing.T) {
+func TestPullAcrossFailover(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
-	c := dial(t, address, again(dial(t, address, nil)))
+	c := dial(t, address, asReconnect(dial(t, address, nil)))
 	c.send(queue("q"), "suppressed", "new")
 	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
-	c.tell(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
+	c.write(&openwire.MessagePull{ConsumerID: co.info.ConsumerID})
 	co.ack(poison, nil, co.want("suppressed")[0], suppress)
 	co.want("suppressed")
 }
 
 // Spurious commands after a failover are ignored.
-func TestSlipsOfAFailover(t *testing.T) {
+func TestSpuriousCommandsAfterFailover(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dialRaw(t, address)
 	c.greet("5.17.2")
-	c.tell(&openwire.ConnectionControl{FaultTolerant: true})
-	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "x", FailoverReconnect: true})
-	c.tell(&openwire.Response{})
-	c.tell(&openwire.KeepAliveInfo{})
-	c.ask(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: -1}})
-	c.ask(&openwire.MessageAck{ConsumerID: openwire.ConsumerID{ConnectionID: "gone"}, AckType: standard})
+	c.write(&openwire.ConnectionControl{FaultTolerant: true})
+	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "x", FailoverReconnect: true})
+	c.write(&openwire.Response{})
+	c.write(&openwire.KeepAliveInfo{})
+	c.mustRequest(&openwire.SessionInfo{SessionID: openwire.SessionID{ConnectionID: c.id.Value, Value: -1}})
+	c.mustRequest(&openwire.MessageAck{ConsumerID: openwire.ConsumerID{ConnectionID: "gone"}, AckType: standard})
 	require.Empty(t, c.early)
 }
 

@@ -28,7 +28,7 @@ type failoverClient struct {
 	log    *brokertest.Log
 	broker *broker.Broker
 	server *connector.Server
-	pipes  *pipes
+	pipes  *pipeListener
 	audit  map[string]bool
 }
 
@@ -40,7 +40,7 @@ func newFailoverClient(t *testing.T) *failoverClient {
 
 // lead starts a leader and connects to it.
 func (f *failoverClient) lead(t testing.TB, change func(*openwire.ConnectionInfo)) {
-	f.pipes = &pipes{make(chan net.Conn), make(chan struct{})}
+	f.pipes = &pipeListener{make(chan net.Conn), make(chan struct{})}
 	f.server, _ = serve(t, f.log, func(cfg *connector.Config, x *connector.Listener) {
 		x.Listener.Close()
 		x.Listener = f.pipes
@@ -60,13 +60,13 @@ func (f *failoverClient) connect(t testing.TB, change func(*openwire.ConnectionI
 	info := &openwire.ConnectionInfo{ConnectionID: f.id}
 	change(info)
 	f.id = info.ConnectionID
-	f.ask(info)
+	f.mustRequest(info)
 }
 
 func (f *failoverClient) failOver() {
 	f.server.Close("failover")
 	synctest.Wait()
-	f.lead(f.t, again(f.client))
+	f.lead(f.t, asReconnect(f.client))
 }
 
 // receive returns the next deliveries that pass the duplicate check, and suppresses the others.
@@ -126,7 +126,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 						for i, text := range texts {
 							m := f.message(to, text)
 							m.GroupID = new(strconv.Itoa(i % 3))
-							f.ask(m)
+							f.mustRequest(m)
 						}
 						old := f.receive(co, texts[:32]...)
 						for _, d := range old[:rolledBack] { // the client removes some discarded messages from its record
@@ -156,7 +156,7 @@ func TestSuppressedMessagesKeepTheirOrder(t *testing.T) {
 						f.failOver()
 						f.consume(source, options)
 						f.consume(queue("DLQ.suppressed,DLQ"), nil)
-						f.nothingComes()
+						f.wantNoFrames()
 					})
 				})
 			}
@@ -172,7 +172,7 @@ func TestProbingEnds(t *testing.T) {
 		co := f.consume(queue("q"), nil)
 		for _, text := range numbers(26) {
 			d := co.want(text)[0]
-			f.nothingComes()
+			f.wantNoFrames()
 			advanceClock(400 * time.Millisecond)
 			co.ack(standard, d, d, nil)
 		}
@@ -212,10 +212,10 @@ func TestWithheldProbeIsRedelivered(t *testing.T) {
 			if kind == individual {
 				ack.TransactionID = begin(f.client, 1)
 			}
-			f.tell(ack)
-			f.closed()
+			f.write(ack)
+			f.wantClosed()
 
-			f.connect(t, again(f.client))
+			f.connect(t, asReconnect(f.client))
 			co = f.consume(queue("q"), nil)
 			for i, d := range co.want("1", "2") {
 				require.NotEqual(t, ack.LastMessageID.ProducerID, d.Message.MessageID.ProducerID)
@@ -330,7 +330,7 @@ func TestCopiesWithOneIDAreDelivered(t *testing.T) {
 		f := newFailoverClient(t)
 		m := f.message(queue("q"), "copy")
 		for range 4 {
-			f.ask(m)
+			f.mustRequest(m)
 		}
 		co := f.consume(queue("q"), nil)
 		for _, d := range f.receive(co, "copy", "copy", "copy", "copy") {
@@ -345,7 +345,7 @@ func TestCopiesWithOneIDAreDelivered(t *testing.T) {
 func TestAliasesAcrossTwoFailovers(t *testing.T) {
 	idle := func(i *openwire.ConsumerInfo) { i.PrefetchSize = 0 }
 	xa := func(f *failoverClient, co *consumer, got []*openwire.MessageDispatch) openwire.Command {
-		f.tell(&openwire.TransactionInfo{TransactionID: branch})
+		f.write(&openwire.TransactionInfo{TransactionID: branch})
 		co.ack(standard, got[0], got[1], inTransaction(branch, 2))
 		finish(f.client, branch, end)
 		return finish(f.client, branch, prepare)

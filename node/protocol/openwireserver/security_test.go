@@ -23,7 +23,7 @@ import (
 )
 
 // A protocol violation closes that connection without a response and affects no other.
-func TestStrangersAreCutOff(t *testing.T) {
+func TestProtocolViolationClosesConnection(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	hello := &openwire.WireFormatInfo{Version: 12}
 	named := &openwire.ConnectionInfo{ConnectionID: openwire.ConnectionID{Value: "ID:x"}, ClientID: "x"}
@@ -122,24 +122,24 @@ func TestRefusals(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.t = t
-			require.Less(t, len(c.refused(x.class, x.cmd).Message), 2000)
+			require.Less(t, len(c.wantException(x.class, x.cmd).Message), 2000)
 		})
 	}
 	c.t = t
 	for n := range int64(3) {
-		c.ask(&openwire.ConsumerInfo{ConsumerID: id(n), Destination: queue("other")})
+		c.mustRequest(&openwire.ConsumerInfo{ConsumerID: id(n), Destination: queue("other")})
 	}
-	c.refused("ResourceAllocationException", &openwire.ConsumerInfo{ConsumerID: id(4), Destination: queue("other")})
+	c.wantException("ResourceAllocationException", &openwire.ConsumerInfo{ConsumerID: id(4), Destination: queue("other")})
 	for n := range int64(4) {
-		c.ask(&openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: n}, WindowSize: 1})
+		c.mustRequest(&openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: n}, WindowSize: 1})
 	}
-	c.refused("ResourceAllocationException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: 4}, WindowSize: 1})
+	c.wantException("ResourceAllocationException", &openwire.ProducerInfo{ProducerID: openwire.ProducerID{Value: 4}, WindowSize: 1})
 	require.Zero(t, log.Depth("q"))
 	c.send(queue("q"), "it goes on")
 }
 
 // The transactions and temporary destinations of a connection are limited.
-func TestLimitsOfAConnection(t *testing.T) {
+func TestConnectionLimits(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	for name, open := range map[string]func(*client, int64) openwire.Command{
 		"transactions": func(c *client, n int64) openwire.Command {
@@ -169,18 +169,18 @@ func TestLimitsOfAConnection(t *testing.T) {
 }
 
 // logBuffer is a log output that is safe for concurrent use.
-type journal struct {
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (j *journal) Write(p []byte) (int, error) {
+func (j *logBuffer) Write(p []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.b.Write(p)
 }
 
-func (j *journal) String() string {
+func (j *logBuffer) String() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.b.String()
@@ -188,8 +188,8 @@ func (j *journal) String() string {
 
 // Permissions are checked for each part of a composite destination, and passwords are never
 // disclosed.
-func TestLogins(t *testing.T) {
-	var written journal
+func TestAuthentication(t *testing.T) {
+	var written logBuffer
 	logger := slog.New(slog.NewTextHandler(&written, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	passcode, kept := auth.NewPasscode()
 	path := filepath.Join(t.TempDir(), "users.yaml")
@@ -211,19 +211,19 @@ func TestLogins(t *testing.T) {
 	for _, wrong := range []string{"u", "nobody"} {
 		c := dialRaw(t, address)
 		c.greet("6.1.0")
-		require.Equal(t, "java.lang.SecurityException", c.refused("SecurityException", &openwire.ConnectionInfo{
+		require.Equal(t, "java.lang.SecurityException", c.wantException("SecurityException", &openwire.ConnectionInfo{
 			ConnectionID: c.id, ClientID: "x", UserName: wrong, Password: "wr0ng-passcode"}).Class)
-		c.closed()
+		c.wantClosed()
 	}
 	c := dial(t, address, as("u"))
 	c.send(queue("mine.a"), "x")
 	temporary := openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: c.id.Value + ":1"}
-	c.ask(&openwire.DestinationInfo{Destination: temporary})
+	c.mustRequest(&openwire.DestinationInfo{Destination: temporary})
 	for _, to := range []openwire.Destination{queue("theirs"), queue("mine.a,theirs"), queue("mine.a,topic://t"),
 		{Kind: openwire.ActiveMQTempQueue, PhysicalName: temporary.PhysicalName + ",queue://theirs"}} {
-		c.refused("SecurityException", c.message(to, "x"))
-		c.refused("SecurityException", &openwire.ProducerInfo{Destination: to})
-		c.refused("SecurityException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: to})
+		c.wantException("SecurityException", c.message(to, "x"))
+		c.wantException("SecurityException", &openwire.ProducerInfo{Destination: to})
+		c.wantException("SecurityException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: to})
 	}
 
 	// Knowing a connection ID does not give access to the connection.
@@ -231,14 +231,14 @@ func TestLogins(t *testing.T) {
 		as("v")(x)
 		x.ConnectionID, x.ClientID, x.FailoverReconnect = c.id, c.id.Value+"-client", true
 	})
-	thief.refused("InvalidDestinationException", &openwire.DestinationInfo{Destination: temporary})
-	thief.refused("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
+	thief.wantException("InvalidDestinationException", &openwire.DestinationInfo{Destination: temporary})
+	thief.wantException("InvalidDestinationException", &openwire.ConsumerInfo{ConsumerID: openwire.ConsumerID{Value: 1}, Destination: temporary})
 	c.send(temporary, "it is still there")
 
 	// Knowing a transaction ID does not give access to the transaction.
-	c.work(queue("mine.a"), "x")
+	c.sendInXA(queue("mine.a"), "x")
 	for _, operation := range []int8{prepare, commit} {
-		thief.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: rollback})
+		thief.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: rollback})
 		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, operation))
 	}
 	require.NotContains(t, written.String(), passcode)
@@ -246,8 +246,8 @@ func TestLogins(t *testing.T) {
 }
 
 // A client's poison cause reaches consumers unchanged, and the log as a single line.
-func TestPoisonWithATale(t *testing.T) {
-	var written journal
+func TestPoisonCauseCannotForgeLogLines(t *testing.T) {
+	var written logBuffer
 	log := brokertest.NewLog()
 	_, address := serve(t, log, func(c *connector.Config, _ *connector.Listener) {
 		c.Logger = slog.New(slog.NewTextHandler(&written, &slog.HandlerOptions{Level: slog.LevelDebug}))
@@ -262,19 +262,19 @@ func TestPoisonWithATale(t *testing.T) {
 	require.NotContains(t, written.String(), "\nlevel=ERROR")
 }
 
-func TestNobodySaysWhoHeIs(t *testing.T) {
+func TestUserIDCannotBeForged(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
 	m, rest := c.message(queue("q"), "1"), primitive.Entry{Name: "n", Value: int32(1)}
 	m.UserID, m.Properties = "root", primitive.AppendMap(nil, primitive.Map{{Name: "JMSXUserID", Value: "root"}, rest}, false)
-	c.ask(m)
+	c.mustRequest(m)
 	got := c.consume(queue("q"), nil).want("1")[0].Message
 	require.Empty(t, got.UserID)
 	require.Equal(t, primitive.AppendMap(nil, primitive.Map{rest}, false), got.Properties)
 }
 
 // The server neither deserializes nor decompresses bodies, so invalid ones pass through.
-func TestBodiesAreNotLookedInto(t *testing.T) {
+func TestBodiesAreOpaque(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dial(t, address, nil)
 	co := c.consume(queue("q"), func(x *openwire.ConsumerInfo) { x.Selector = "n IS NULL" })
@@ -283,17 +283,17 @@ func TestBodiesAreNotLookedInto(t *testing.T) {
 	} {
 		m := c.message(queue("q"), "")
 		m.Kind, m.Content, m.Compressed = kind, []byte(body), kind == openwire.ActiveMQBytesMessage
-		c.ask(m)
+		c.mustRequest(m)
 		got := co.dispatched().Message
 		require.Equal(t, []any{kind, body, m.Compressed}, []any{got.Kind, string(got.Content), got.Compressed})
 	}
 }
 
 // The server discloses only its name.
-func TestWhatTheServerTells(t *testing.T) {
+func TestServerDisclosesOnlyItsName(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c := dialRaw(t, address)
-	c.tell(&openwire.WireFormatInfo{Version: 12})
+	c.write(&openwire.WireFormatInfo{Version: 12})
 	properties, err := primitive.ParseMap(c.next().(*openwire.WireFormatInfo).Properties)
 	require.NoError(t, err)
 	for _, e := range properties {
@@ -303,12 +303,12 @@ func TestWhatTheServerTells(t *testing.T) {
 }
 
 // pipeListener accepts in-memory connections, for tests in a synctest bubble.
-type pipes struct {
+type pipeListener struct {
 	conns chan net.Conn
 	end   chan struct{}
 }
 
-func (l *pipes) Accept() (net.Conn, error) {
+func (l *pipeListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
@@ -317,10 +317,10 @@ func (l *pipes) Accept() (net.Conn, error) {
 	}
 }
 
-func (l *pipes) Close() error   { close(l.end); return nil }
-func (l *pipes) Addr() net.Addr { return &net.TCPAddr{} }
+func (l *pipeListener) Close() error   { close(l.end); return nil }
+func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-func TestSilence(t *testing.T) {
+func TestInactivityTimeout(t *testing.T) {
 	for name, x := range map[string]struct {
 		say  []openwire.Command
 		ends time.Duration
@@ -331,7 +331,7 @@ func TestSilence(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				l := &pipes{make(chan net.Conn), make(chan struct{})}
+				l := &pipeListener{make(chan net.Conn), make(chan struct{})}
 				serve(t, brokertest.NewLog(), func(_ *connector.Config, x *connector.Listener) { x.Listener.Close(); x.Listener = l })
 				a, b := net.Pipe()
 				l.conns <- b

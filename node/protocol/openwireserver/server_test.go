@@ -45,24 +45,24 @@ func TestSendAndReceive(t *testing.T) {
 	require.EqualValues(t, 1, d.RedeliveryCounter)
 	require.EqualValues(t, 1, d.Message.RedeliveryCounter)
 
-	c.ask(&openwire.RemoveInfo{ObjectID: &c.id})
-	c.tell(&openwire.ShutdownInfo{})
-	c.closed()
+	c.mustRequest(&openwire.RemoveInfo{ObjectID: &c.id})
+	c.write(&openwire.ShutdownInfo{})
+	c.wantClosed()
 }
 
 // A connection pool logs out and logs in as another client on the same socket.
-func TestAConnectionThatBeginsAnew(t *testing.T) {
+func TestPooledConnectionLogsInAgain(t *testing.T) {
 	_, address := serve(t, brokertest.NewLog())
 	c, other := dial(t, address, nil), dial(t, address, nil)
 	news := other.listen()
-	c.ask(&openwire.DestinationInfo{Destination: temporary(c, 1)})
-	news.hears(temporary(c, 1), 0)
+	c.mustRequest(&openwire.DestinationInfo{Destination: temporary(c, 1)})
+	news.wantAdvisory(temporary(c, 1), 0)
 	c.send(queue("q"), "1")
 	c.consume(queue("q"), nil).want("1")
-	c.ask(&openwire.RemoveInfo{ObjectID: &c.id, LastDeliveredSequenceID: -1})
-	news.hears(temporary(c, 1), 1)
+	c.mustRequest(&openwire.RemoveInfo{ObjectID: &c.id, LastDeliveredSequenceID: -1})
+	news.wantAdvisory(temporary(c, 1), 1)
 
 	dial(t, address, func(x *openwire.ConnectionInfo) { x.ClientID = c.id.Value + "-client" }) // the old client ID is free
-	c.ask(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "new"})
+	c.mustRequest(&openwire.ConnectionInfo{ConnectionID: c.id, ClientID: "new"})
 	require.Zero(t, c.consume(queue("q"), nil).want("1")[0].RedeliveryCounter, "no application has seen it")
 }

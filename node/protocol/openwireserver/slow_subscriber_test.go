@@ -46,5 +46,5 @@ func TestTimedOutTopicSendThrows(t *testing.T) {
 	c, p := dial(t, address, nil), dial(t, address, nil)
 	c.consume(topic("t"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 1 })
 	p.send(topic("t"), "0", "1")
-	p.refused("ResourceAllocationException", p.message(topic("t"), "2"))
+	p.wantException("ResourceAllocationException", p.message(topic("t"), "2"))
 }

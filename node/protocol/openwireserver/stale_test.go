@@ -28,12 +28,12 @@ func counting(count int32) func(*openwire.MessageAck) {
 
 // A consumer rolled back 0, 2 and 3, and receives 0, 1 and 3 after a reconnect. Its retry
 // acknowledges "from 0 to 3, three messages", which must not delete 1.
-func TestTransactionThroughAFailover(t *testing.T) {
+func TestTransactionAcrossFailover(t *testing.T) {
 	for name, from := range map[string]openwire.Destination{"a queue": queue("in"), "several": queue("in,other")} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
 			_, address := serve(t, log)
-			c := dial(t, address, again(dial(t, address, nil)))
+			c := dial(t, address, asReconnect(dial(t, address, nil)))
 			c.send(queue("in"), "0", "1", "3")
 			co := c.consume(from, nil)
 			got := co.want("0", "1", "3")
@@ -42,17 +42,17 @@ func TestTransactionThroughAFailover(t *testing.T) {
 			tx := begin(c, 1)
 			m := c.message(queue("out"), "result")
 			m.TransactionID = tx
-			c.tell(m)
+			c.write(m)
 			co.ack(standard, first, last, inTransaction(tx, 3))
-			c.refused("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
+			c.wantException("TransactionRolledBackException", &openwire.TransactionInfo{TransactionID: tx, Operation: onePhase})
 			require.Equal(t, 3, log.Depth("in"))
 			require.Zero(t, log.Depth("out"))
 
 			// The client would retry for as long as its policy allows. A reconnect ends that.
-			c.tell(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, TransactionID: begin(c, 2), AckType: standard, MessageCount: 3,
+			c.write(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, TransactionID: begin(c, 2), AckType: standard, MessageCount: 3,
 				FirstMessageID: first.Message.MessageID, LastMessageID: last.Message.MessageID})
-			c.closed()
-			c = dial(t, address, again(c))
+			c.wantClosed()
+			c = dial(t, address, asReconnect(c))
 			co = c.consume(from, nil)
 			got = co.want("0", "1", "3")
 			tx = begin(c, 3)
@@ -64,7 +64,7 @@ func TestTransactionThroughAFailover(t *testing.T) {
 }
 
 // The broker has delivered 1 to 4. Negative numbers in the table are stale copies.
-func TestRangeWithStrangersInIt(t *testing.T) {
+func TestRangeAckWithStaleCopies(t *testing.T) {
 	all := []string{"1", "2", "3", "4"}
 	for name, x := range map[string]struct {
 		first, last int
@@ -92,7 +92,7 @@ func TestRangeWithStrangersInIt(t *testing.T) {
 				}
 				log := brokertest.NewLog()
 				_, address := serve(t, log)
-				c := dial(t, address, again(dial(t, address, nil)))
+				c := dial(t, address, asReconnect(dial(t, address, nil)))
 				c.send(queue("in"), all...)
 				co := c.consume(queue(v.from), nil)
 				got := co.want(all...)
@@ -104,7 +104,7 @@ func TestRangeWithStrangersInIt(t *testing.T) {
 				}
 				tx := branch
 				if v.xa {
-					c.tell(&openwire.TransactionInfo{TransactionID: tx})
+					c.write(&openwire.TransactionInfo{TransactionID: tx})
 				} else {
 					tx = begin(c, 1)
 				}
@@ -148,14 +148,14 @@ func TestReorderedRangeBeforeTheFirstFailover(t *testing.T) {
 func TestStalePoisonRangeIsRedelivered(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
-	c := dial(t, address, again(dial(t, address, nil)))
+	c := dial(t, address, asReconnect(dial(t, address, nil)))
 	c.send(queue("q"), "1", "2", "3")
 	co := c.consume(queue("q"), nil)
 	got := co.want("1", "2", "3")
-	c.tell(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: poison, MessageCount: 3,
+	c.write(&openwire.MessageAck{ConsumerID: co.info.ConsumerID, AckType: poison, MessageCount: 3,
 		FirstMessageID: staleCopy(got[0], 1).Message.MessageID, LastMessageID: got[2].Message.MessageID})
-	c.closed()
-	dial(t, address, again(c)).consume(queue("q"), nil).want("1", "2", "3")
+	c.wantClosed()
+	dial(t, address, asReconnect(c)).consume(queue("q"), nil).want("1", "2", "3")
 	require.Zero(t, log.Depth("DLQ"))
 }
 
@@ -163,7 +163,7 @@ func TestStalePoisonRangeIsRedelivered(t *testing.T) {
 func TestStaleRangeOutsideATransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
-	c := dial(t, address, again(dial(t, address, nil)))
+	c := dial(t, address, asReconnect(dial(t, address, nil)))
 	c.send(queue("q"), "1", "2", "3", "4")
 	co := c.consume(queue("q"), nil)
 	got := co.want("1", "2", "3", "4")
@@ -194,9 +194,9 @@ func TestLateAcknowledgementAmongCopies(t *testing.T) {
 			if x.sameID {
 				second.MessageID = first.MessageID
 			}
-			c.ask(first)
-			c.ask(second)
-			c = dial(t, address, again(c))
+			c.mustRequest(first)
+			c.mustRequest(second)
+			c = dial(t, address, asReconnect(c))
 			co := c.consume(queue("a,b"), func(x *openwire.ConsumerInfo) { x.PrefetchSize = 0 })
 			co.ack(standard, nil, &openwire.MessageDispatch{Destination: second.Destination, Message: second}, nil)
 			require.Equal(t, len(x.remaining), log.Depth("a")+log.Depth("b"))

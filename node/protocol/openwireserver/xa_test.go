@@ -16,14 +16,14 @@ func TestXA(t *testing.T) {
 	c := dial(t, address, nil)
 	xid := openwire.TransactionID{Kind: openwire.XATransactionID, FormatID: -7, GlobalTransactionID: "g\x00\xff", BranchQualifier: "b"}
 	start := func(c *client) {
-		c.tell(&openwire.TransactionInfo{TransactionID: xid})
+		c.write(&openwire.TransactionInfo{TransactionID: xid})
 		m := c.message(queue("q"), "x")
 		m.TransactionID = xid
-		c.tell(m)
+		c.write(m)
 		require.IsType(t, &openwire.Response{}, finish(c, xid, end))
 	}
 	start(c)
-	require.Contains(t, c.refused("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-6")
+	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-6")
 	require.Zero(t, finish(c, xid, prepare).(*openwire.IntegerResponse).Result)
 	c.nc.Close()
 
@@ -36,27 +36,27 @@ func TestXA(t *testing.T) {
 	c.consume(queue("q"), nil).want("x")
 	require.Equal(t, 1, log.Depth("q"))
 	require.Equal(t, []openwire.Structure{}, finish(c, openwire.TransactionID{}, recovery).(*openwire.DataArrayResponse).Data)
-	require.Contains(t, c.refused("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-4")
+	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{TransactionID: xid, Operation: commit}).Message, " xaErrorCode:-4")
 
-	c.tell(&openwire.TransactionInfo{TransactionID: xid})
+	c.write(&openwire.TransactionInfo{TransactionID: xid})
 	require.EqualValues(t, 3, finish(c, xid, prepare).(*openwire.IntegerResponse).Result, "there is nothing in it")
 }
 
 var branch = openwire.TransactionID{Kind: openwire.XATransactionID, GlobalTransactionID: "g", BranchQualifier: "b"}
 
 // sendInXA begins or joins an XA transaction and sends a text in it.
-func (c *client) work(to openwire.Destination, text string) {
+func (c *client) sendInXA(to openwire.Destination, text string) {
 	c.t.Helper()
-	c.tell(&openwire.TransactionInfo{TransactionID: branch})
+	c.write(&openwire.TransactionInfo{TransactionID: branch})
 	m := c.message(to, text)
 	m.TransactionID = branch
-	c.tell(m)
-	c.ask(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
+	c.write(m)
+	c.mustRequest(&openwire.TransactionInfo{TransactionID: branch, Operation: end})
 }
 
 // A transaction manager can share one transaction between two connections to the same broker, and
 // complete it on either.
-func TestConnectionsJoinATransaction(t *testing.T) {
+func TestConnectionsShareXATransaction(t *testing.T) {
 	for name, operations := range map[string][]int8{"two phases": {prepare, commit}, "one": {onePhase}} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -66,8 +66,8 @@ func TestConnectionsJoinATransaction(t *testing.T) {
 				b.send(queue("in"), "order")
 				co := b.consume(queue("in"), nil)
 				got := co.want("order")[0]
-				a.work(queue("out"), "of a")
-				b.work(queue("out"), "of b")
+				a.sendInXA(queue("out"), "of a")
+				b.sendInXA(queue("out"), "of b")
 				co.ack(standard, got, got, func(x *openwire.MessageAck) { x.TransactionID = branch })
 				co.leave(0)
 				for _, operation := range operations {
@@ -84,44 +84,44 @@ func TestConnectionsJoinATransaction(t *testing.T) {
 		for n := range int64(1000) {
 			begin(b, n)
 		}
-		b.tell(&openwire.TransactionInfo{TransactionID: branch})
+		b.write(&openwire.TransactionInfo{TransactionID: branch})
 		require.IsType(t, &openwire.ConnectionError{}, b.next())
-		a.work(queue("out"), "of a")
-		b.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end})
-		a.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare})
+		a.sendInXA(queue("out"), "of a")
+		b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end})
+		a.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare})
 	})
 	t.Run("old ones that are played back make room", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
-		c, old := dial(t, address, again(dial(t, address, nil))), branch
+		c, old := dial(t, address, asReconnect(dial(t, address, nil))), branch
 		for old.FormatID = 1; old.FormatID < 1500; old.FormatID++ {
-			c.ask(&openwire.TransactionInfo{TransactionID: old})
-			c.ask(&openwire.TransactionInfo{TransactionID: old, Operation: end})
+			c.mustRequest(&openwire.TransactionInfo{TransactionID: old})
+			c.mustRequest(&openwire.TransactionInfo{TransactionID: old, Operation: end})
 		}
-		c.work(queue("out"), "new")
+		c.sendInXA(queue("out"), "new")
 		require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, onePhase))
 		old.FormatID = 1
-		c.refused("XAException", &openwire.TransactionInfo{TransactionID: old, Operation: prepare})
+		c.wantException("XAException", &openwire.TransactionInfo{TransactionID: old, Operation: prepare})
 	})
 	t.Run("it ends with who has begun it", func(t *testing.T) {
 		_, address := serve(t, brokertest.NewLog())
 		a, b := dial(t, address, nil), dial(t, address, nil)
-		a.work(queue("out"), "of a")
-		b.work(queue("out"), "of b")
-		a.ask(&openwire.RemoveInfo{ObjectID: &a.id})
-		require.Contains(t, b.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}).Message, " xaErrorCode:-4")
-		require.Contains(t, b.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end}).Message, " xaErrorCode:100")
+		a.sendInXA(queue("out"), "of a")
+		b.sendInXA(queue("out"), "of b")
+		a.mustRequest(&openwire.RemoveInfo{ObjectID: &a.id})
+		require.Contains(t, b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: prepare}).Message, " xaErrorCode:-4")
+		require.Contains(t, b.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: end}).Message, " xaErrorCode:100")
 		require.IsType(t, &openwire.IntegerResponse{}, finish(b, branch, rollback))
 	})
 }
 
-func TestADecisionThatCannotBeStored(t *testing.T) {
+func TestXACompletionFailureIsRetryable(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := serve(t, log)
 	c := dial(t, address, nil)
-	c.work(queue("q"), "x")
+	c.sendInXA(queue("q"), "x")
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, prepare))
 	log.FailProposals(broker.ErrDiskFull)
-	require.Contains(t, c.refused("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit}).Message, " xaErrorCode:-7", "it is not rolled back")
+	require.Contains(t, c.wantException("XAException", &openwire.TransactionInfo{TransactionID: branch, Operation: commit}).Message, " xaErrorCode:-7", "it is not rolled back")
 	log.FailProposals(nil)
 	require.IsType(t, &openwire.IntegerResponse{}, finish(c, branch, commit))
 	c.consume(queue("q"), nil).want("x")

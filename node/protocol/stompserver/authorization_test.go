@@ -54,7 +54,7 @@ func (u *users) login(name string, more ...string) []string {
 }
 
 // Permissions are checked for every way of naming a destination.
-func TestRights(t *testing.T) {
+func TestAuthorization(t *testing.T) {
 	everything := []string{"/queue/>", "/topic/>"}
 	u := newUsers(t, auth.Entry{Name: "root", Send: everything, Receive: everything},
 		auth.Entry{Name: "u", Send: []string{"/queue/out.>", "/topic/VirtualTopic.ok", "/topic/ActiveMQ.Scheduler.Management"},
@@ -216,7 +216,7 @@ func TestOriginCannotBeForged(t *testing.T) {
 
 // The shovel extension accepts an original queue only from a login that may send to it, and
 // reports only the backlog that the login may receive.
-func TestShovelExtensionRespectsRights(t *testing.T) {
+func TestShovelExtensionAuthorization(t *testing.T) {
 	all := []string{"/queue/>", "/topic/>"}
 	u := newUsers(t, auth.Entry{Name: "root", Send: all}, auth.Entry{Name: "u", Send: []string{"/queue/DLQ", "/queue/orders"}, Receive: []string{"/queue/>"}})
 	log := brokertest.NewLog()
@@ -235,7 +235,7 @@ func TestShovelExtensionRespectsRights(t *testing.T) {
 
 // A user sees only the scheduled messages that it may receive. It cannot delete one that also goes
 // to other users.
-func TestScheduleOfALogin(t *testing.T) {
+func TestScheduleAuthorization(t *testing.T) {
 	all, topic := []string{"/queue/>", "/topic/>"}, "/topic/ActiveMQ.Scheduler.Management"
 	u := newUsers(t, auth.Entry{Name: "root", Send: all, Receive: all}, auth.Entry{Name: "u", Send: []string{topic}, Receive: []string{"/queue/mine", "/topic/read"}},
 		auth.Entry{Name: "nobody", Receive: all})
@@ -296,7 +296,7 @@ func TestScheduleOfALogin(t *testing.T) {
 
 // A durable subscription belongs to the user that created it, even if another user has the same
 // client ID.
-func TestDurableSubscriptionOfALogin(t *testing.T) {
+func TestDurableSubscriptionBelongsToUser(t *testing.T) {
 	topics := []string{"/topic/>"}
 	u := newUsers(t, auth.Entry{Name: "a", Receive: topics, Send: topics}, auth.Entry{Name: "b", Receive: topics})
 	log := brokertest.NewLog()
@@ -336,7 +336,7 @@ func TestDurableSubscriptionOfALogin(t *testing.T) {
 	})
 }
 
-func TestUsersChange(t *testing.T) {
+func TestUsersFileReload(t *testing.T) {
 	out := []string{"/queue/out"}
 	kept := auth.Entry{Name: "kept", Send: out}
 	u := newUsers(t, kept, auth.Entry{Name: "removed", Send: out}, auth.Entry{Name: "less", Send: out, Receive: out})

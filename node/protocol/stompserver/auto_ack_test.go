@@ -50,7 +50,7 @@ func (c *lateConn) Close() error {
 
 // In auto mode, a message that the client could read is not redelivered, even if the write had not
 // returned yet.
-func TestWhatWasReadDoesNotComeAgain(t *testing.T) {
+func TestAutoAckDoesNotRedeliverWrittenMessages(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"UNSUBSCRIBE": func(c *client) { c.frame("UNSUBSCRIBE", "id:s-q") },
 		"DISCONNECT":  func(c *client) { c.frame("DISCONNECT") },
@@ -86,7 +86,7 @@ func TestWhatWasReadDoesNotComeAgain(t *testing.T) {
 
 // When a consumer leaves, its buffered messages go to another consumer as first deliveries. No
 // message is duplicated, and other subscriptions on the connection are unaffected.
-func TestLeavingWithOutputWaiting(t *testing.T) {
+func TestUnsubscribeRequeuesBufferedMessages(t *testing.T) {
 	const messages = 60
 	for _, mode := range []string{"auto", "client"} {
 		t.Run(mode, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestLeavingWithOutputWaiting(t *testing.T) {
 
 // A failed auto-mode consumer loses only the messages in its own host's receive buffer, and not a
 // full server send buffer.
-func TestConsumerThatDiesLosesLittle(t *testing.T) {
+func TestAutoAckLossIsBounded(t *testing.T) {
 	const messages = 20_000
 	log := brokertest.NewLog()
 	var b *broker.Broker

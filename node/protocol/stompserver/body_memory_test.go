@@ -54,7 +54,7 @@ func (c *client) drip(every time.Duration, bytes int) {
 }
 
 // Large bodies that exceed the body memory together are received one after another.
-func TestLargeBodiesTakeTurns(t *testing.T) {
+func TestLargeBodiesWaitForMemory(t *testing.T) {
 	for name, sized := range map[string]bool{"their length known": true, "their end unknown": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -108,7 +108,7 @@ func TestLargeBodiesTakeTurns(t *testing.T) {
 }
 
 // A slow sender of a large body is disconnected only when another client needs its memory.
-func TestSlowLargeBodiesGiveWay(t *testing.T) {
+func TestSlowLargeBodyIsEvictedForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveLarge(t)
 		var slow []*client
@@ -157,7 +157,7 @@ func TestSlowLargeBodiesGiveWay(t *testing.T) {
 
 // A wait for body memory times out with an error, and ends when the client disconnects. Small
 // messages do not wait.
-func TestNoRoomForALargeBody(t *testing.T) {
+func TestBodyMemoryWaitTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveLarge(t)
 		ask := func(receipt string) *client {

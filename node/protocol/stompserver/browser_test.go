@@ -60,7 +60,7 @@ func TestBrowser(t *testing.T) {
 	}
 }
 
-func TestBrowserOfNothing(t *testing.T) {
+func TestBrowseEmptyQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c := dial(t, address, "1.2")
@@ -74,7 +74,7 @@ func TestBrowserOfNothing(t *testing.T) {
 
 // A browser of a long queue applies backpressure to a slow client, and ends when the client
 // disconnects.
-func TestBrowserOfDeepQueue(t *testing.T) {
+func TestBrowseLongQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
 	_, address := startServer(t, log, func(c *config) { c.MaxOutput, b = 1000, c.Broker })

@@ -22,7 +22,7 @@ func refusedAs(t *testing.T, address, id string) {
 	c.wantClosed()
 }
 
-func TestClientIDIsTheSession(t *testing.T) {
+func TestClientIDIsExclusiveSessionID(t *testing.T) {
 	t.Parallel()
 	_, address := startServer(t, brokertest.NewLog())
 	a := dialRaw(t, address)
@@ -37,7 +37,7 @@ func TestClientIDIsTheSession(t *testing.T) {
 
 // However a client disconnects, it can log in again immediately and resume its durable
 // subscription.
-func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
+func TestClientIDIsReleasedOnDisconnect(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"with a receipt":     func(c *client) { c.frame("DISCONNECT", "receipt:d"); c.wantReceipt("d") },
 		"without one":        func(c *client) { c.frame("DISCONNECT") },
@@ -49,7 +49,7 @@ func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
 			_, address := startServer(t, brokertest.NewLog())
 			for range 20 {
 				c := dial(t, address, "1.2", "client-id:me")
-				c.durably("/topic/t")
+				c.subscribeDurable("/topic/t")
 				leave(c)
 			}
 		})
@@ -57,7 +57,7 @@ func TestClientIDIsFreeWhenItsClientHasLeft(t *testing.T) {
 }
 
 // A reconnect does not lose the sends of the previous connection that are still being stored.
-func TestClientIDWhileTheLastFramesAreStored(t *testing.T) {
+func TestReconnectKeepsPendingSends(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) { c.HolderTimeout = 100 * time.Millisecond })
 	c := dial(t, address, "1.2", "client-id:me")
@@ -74,7 +74,7 @@ func TestClientIDWhileTheLastFramesAreStored(t *testing.T) {
 
 // A reconnecting client replaces its dead connection, whose unacknowledged messages are
 // redelivered.
-func TestClientIsBackBeforeItsConnectionIsMissed(t *testing.T) {
+func TestReconnectReplacesDeadConnection(t *testing.T) {
 	log := brokertest.NewLog()
 	var cut atomic.Bool // the client's host is unreachable
 	var br *broker.Broker
@@ -89,14 +89,14 @@ func TestClientIsBackBeforeItsConnectionIsMissed(t *testing.T) {
 		}
 	})
 	a := dial(t, address, "1.2", "client-id:me")
-	a.durably("/topic/t", "ack:client")
+	a.subscribeDurable("/topic/t", "ack:client")
 	dial(t, address, "1.2").post("/topic/t", "1")
 	a.wantBodies("1")
 	refusedAs(t, address, "me")
 	cut.Store(true)
 	b := dial(t, address, "1.2", "client-id:me")
 	a.wantClosed()
-	b.durably("/topic/t", "ack:client")
+	b.subscribeDurable("/topic/t", "ack:client")
 	require.Equal(t, "true", b.wantBodies("1")[0].Get("redelivered"))
 	require.Equal(t, 1, br.Stats().Subscriptions)
 }

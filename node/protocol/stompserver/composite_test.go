@@ -78,7 +78,7 @@ func TestCompositeSubscribe(t *testing.T) {
 }
 
 // The prefetch applies to the whole subscription, not to each queue.
-func TestPrefetchOfManyQueues(t *testing.T) {
+func TestPrefetchSpansCompositeQueues(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	p := dial(t, address, "1.2")
@@ -165,7 +165,7 @@ func TestWildcardTransaction(t *testing.T) {
 }
 
 // A wildcard consumer does not prevent the removal of unused queues.
-func TestWildcardHoldsNoQueue(t *testing.T) {
+func TestWildcardDoesNotRetainUnusedQueues(t *testing.T) {
 	log := brokertest.NewLog()
 	var b *broker.Broker
 	_, address := startServer(t, log, func(c *config) { b = c.Broker })
@@ -186,7 +186,7 @@ func TestWildcardHoldsNoQueue(t *testing.T) {
 
 // Copies of a message share its ID. Each ACK with that ID acknowledges one copy, also in a
 // transaction.
-func TestCopiesAreAcknowledgedAsOften(t *testing.T) {
+func TestEachAckSettlesOneCopy(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1"} {
 		for _, transaction := range []string{"", "tx"} {
 			for _, order := range []string{"xyxy", "xyyx", "xxyy"} {

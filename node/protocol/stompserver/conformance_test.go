@@ -12,7 +12,7 @@ import (
 )
 
 // The default configuration has the behaviour that ActiveMQ clients rely on.
-func TestClientsOfActiveMQ(t *testing.T) {
+func TestActiveMQConformance(t *testing.T) {
 	t.Parallel()
 	_, address := startServer(t, brokertest.NewLog())
 	stomptest.Run(t, stomptest.Baton, address, stomptest.Plain)
@@ -20,7 +20,7 @@ func TestClientsOfActiveMQ(t *testing.T) {
 }
 
 // The compatibility setting reproduces further ActiveMQ behaviour.
-func TestLikeActiveMQ(t *testing.T) {
+func TestActiveMQCompatibilityMode(t *testing.T) {
 	t.Parallel()
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {

@@ -111,7 +111,7 @@ func TestHeartBeats(t *testing.T) {
 }
 
 // An incomplete CONNECT times out 30 s after the accept, even if bytes keep arriving.
-func TestSlowConnect(t *testing.T) {
+func TestConnectTimeout(t *testing.T) {
 	for name, drip := range map[string]string{"silent": "", "frame": "CONNECT\n" + strings.Repeat("a:b\n", 30), "beats": strings.Repeat("\n", 60)} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -138,7 +138,7 @@ func TestSlowConnect(t *testing.T) {
 	}
 }
 
-func TestSlowReaderIsCut(t *testing.T) {
+func TestSlowReaderIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := servePipes(t)
 		slow, other, p := l.dial(t), l.dial(t), l.dial(t)
@@ -187,7 +187,7 @@ func TestOutputIsBounded(t *testing.T) {
 }
 
 // The server stops reading from a client that does not read its receipts.
-func TestUnreadReceiptsAreBackPressure(t *testing.T) {
+func TestUnreadReceiptsCauseBackpressure(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) { c.MaxOutput = 16 << 10 })
 	c := dial(t, address, "1.2")
@@ -226,7 +226,7 @@ func TestConnectionFlood(t *testing.T) {
 }
 
 // Unauthenticated connections cannot lock out new clients or displace logged-in ones.
-func TestFloodOfStrangers(t *testing.T) {
+func TestUnauthenticatedConnectionsAreEvicted(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.MaxConnections = 5 })
 	member := dial(t, address, "1.2")
 	for range 10 {
@@ -264,7 +264,7 @@ func goroutines() (n int) {
 	return n
 }
 
-func TestNothingIsLeftOfBadConnections(t *testing.T) {
+func TestFailedConnectionsLeakNothing(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 64)

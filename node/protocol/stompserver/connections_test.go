@@ -10,7 +10,7 @@ import (
 	"baton/node/protocol/connector"
 )
 
-func TestWhoHoldsMessages(t *testing.T) {
+func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 	log := brokertest.NewLog()
 	s, address := startServer(t, log)
 	holder := dial(t, address, "1.2", "client-id:holder", "login:ann")
@@ -47,7 +47,7 @@ func TestWhoHoldsMessages(t *testing.T) {
 
 // The messages of a disconnected client are requeued without counting as a failed delivery. Only
 // that client is blocked, for the requested time.
-func TestDisconnect(t *testing.T) {
+func TestOperatorDisconnectsAndBlocksClient(t *testing.T) {
 	log := brokertest.NewLog()
 	s, address := startServer(t, log)
 	holder, p := dial(t, address, "1.2", "client-id:holder"), dial(t, address, "1.2")

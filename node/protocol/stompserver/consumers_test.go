@@ -106,7 +106,7 @@ func TestMessageGroups(t *testing.T) {
 
 // Message groups keep their order and their consumer if the queue exceeds its memory window, and on
 // a new leader.
-func TestGroupsOfDeepQueue(t *testing.T) {
+func TestMessageGroupsInLongQueue(t *testing.T) {
 	t.Parallel()
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
@@ -196,7 +196,7 @@ func TestSelectorOnQueue(t *testing.T) {
 }
 
 // Consumers with overlapping selectors receive messages in turn.
-func TestSelectorsShare(t *testing.T) {
+func TestOverlappingSelectorsShareQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, smallWindow(t, log))
 	even, third, p := dial(t, address, "1.2"), dial(t, address, "1.2"), dial(t, address, "1.2")
@@ -221,7 +221,7 @@ func TestSelectorsShare(t *testing.T) {
 }
 
 // A message that a selector rejects is never lost or blocked, even with redeliveries.
-func TestSelectorAndPlainLeaveNothing(t *testing.T) {
+func TestMixedSelectorsDrainQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, smallWindow(t, log))
 	p := dial(t, address, "1.2")

@@ -13,7 +13,7 @@ import (
 )
 
 // subscribeDurable subscribes to a topic with the durable name "sub".
-func (c *client) durably(destination string, headers ...string) {
+func (c *client) subscribeDurable(destination string, headers ...string) {
 	c.t.Helper()
 	c.listen("d", destination, append([]string{"activemq.subscriptionName:sub"}, headers...)...)
 }
@@ -32,7 +32,7 @@ func TestDurableSubscription(t *testing.T) {
 			_, address := startServer(t, log)
 			c, p := dial(t, address, version, "client-id:me"), dial(t, address, "1.2")
 			p.post("/topic/a.b", "too early")
-			c.durably("/topic/a.>")
+			c.subscribeDurable("/topic/a.>")
 			p.post("/topic/a.b", "1")
 			f := c.wantBodies("1")[0]
 			require.Equal(t, "/topic/a.b", f.Get("destination"))
@@ -46,7 +46,7 @@ func TestDurableSubscription(t *testing.T) {
 			_, address = startServer(t, log)
 			c, p = dial(t, address, version, "client-id:me"), dial(t, address, "1.2")
 			proposed := log.Proposed()
-			c.durably("/topic/a.>", "ack:client-individual")
+			c.subscribeDurable("/topic/a.>", "ack:client-individual")
 			require.Equal(t, proposed, log.Proposed(), "nothing is written for a subscription that is there")
 			c.wantFrom("/topic/a.c", "3")
 			f = c.wantBodies("2")[0]
@@ -54,25 +54,25 @@ func TestDurableSubscription(t *testing.T) {
 			c.leave() // unacknowledged messages are redelivered
 
 			c = dial(t, address, version, "client-id:me")
-			c.durably("/topic/a.>")
+			c.subscribeDurable("/topic/a.>")
 			c.wantBodies("3", "2")
 			c.frame("UNSUBSCRIBE", "id:d", "activemq.subscriptionName:sub", "receipt:u")
 			c.wantReceipt("u")
 			p.post("/topic/a", "4")
 			eventually(t, "its queue is deleted", func() bool { return len(log.Queues()) == 0 })
-			c.durably("/topic/a.>")
+			c.subscribeDurable("/topic/a.>")
 			c.wantSilence()
 		})
 	}
 }
 
-func TestDurableSubscriptionIsUsedOnce(t *testing.T) {
+func TestDurableSubscriptionHasOneConsumer(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	a, p := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
 	other := dial(t, address, "1.2", "client-id:other")
-	a.durably("/topic/t")
-	other.durably("/topic/t")
+	a.subscribeDurable("/topic/t")
+	other.subscribeDurable("/topic/t")
 	a.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "activemq.subscriptionName:sub", "receipt:r")
 	require.Equal(t, "r", a.wantError("is in use").Get("receipt-id"))
 	a.frame("UNSUBSCRIBE", "id:1", "activemq.subscriptionName:sub")
@@ -84,7 +84,7 @@ func TestDurableSubscriptionIsUsedOnce(t *testing.T) {
 	a.frame("UNSUBSCRIBE", "id:d", "receipt:u")
 	a.wantReceipt("u")
 	p.post("/topic/t", "2")
-	a.durably("/topic/t")
+	a.subscribeDurable("/topic/t")
 	a.wantBodies("2")
 	a.leave()
 	a = dial(t, address, "1.2", "client-id:me")
@@ -103,7 +103,7 @@ func TestDurableSubscriptionChanges(t *testing.T) {
 		{"/topic/t"}, {"/topic/t", "selector:n > 1"}, {"/topic/u", "selector:n > 1"}, {"/topic/u", "activemq.noLocal:true", "selector:n > 1"},
 	} {
 		c := dial(t, address, "1.2", "client-id:me")
-		c.durably(change[0], change[1:]...)
+		c.subscribeDurable(change[0], change[1:]...)
 		c.wantSilence()
 		p.post(change[0], fmt.Sprint("low", i), "n:1")
 		p.post(change[0], fmt.Sprint("high", i), "n:2")
@@ -120,7 +120,7 @@ func TestDurableSubscriptionChanges(t *testing.T) {
 	}
 	eventually(t, "the old queues are deleted", func() bool { return len(log.Queues()) == 1 })
 	c := dial(t, address, "1.2", "client-id:me")
-	c.durably("/topic/u", "activemq.noLocal:true", "selector:n > 1")
+	c.subscribeDurable("/topic/u", "activemq.noLocal:true", "selector:n > 1")
 	c.wantBodies("left3")
 }
 
@@ -148,7 +148,7 @@ func TestDurableRefusals(t *testing.T) {
 	c.frame("SUBSCRIBE", "id:1", "destination:/topic/t", "activemq.subscriptionName:s", "receipt:r")
 	require.Equal(t, "r", c.wantError("no quorum").Get("receipt-id"))
 	log.FailProposals(nil)
-	c.durably("/topic/t") // the client can retry
+	c.subscribeDurable("/topic/t") // the client can retry
 }
 
 // A transaction stores its messages for durable subscriptions and queues in one batch.
@@ -156,7 +156,7 @@ func TestDurableInTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c, p := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
-	c.durably("/topic/t", "ack:client")
+	c.subscribeDurable("/topic/t", "ack:client")
 	p.frame("BEGIN", "transaction:x")
 	p.raw("SEND\ndestination:/topic/t,/queue/q\ntransaction:x\n\n1\x00")
 	c.wantSilence()
@@ -185,7 +185,7 @@ func TestAbandonedQueuesAreRemoved(t *testing.T) {
 	log := brokertest.NewLog()
 	s, address := startServer(t, log)
 	c := dial(t, address, "1.2", "client-id:me")
-	c.durably("/topic/t", "ack:client", "activemq.prefetchSize:1")
+	c.subscribeDurable("/topic/t", "ack:client", "activemq.prefetchSize:1")
 	for i := range 5 {
 		c.post("/topic/t", fmt.Sprint(i), fmt.Sprint("priority:", i))
 	}
@@ -211,12 +211,12 @@ func TestAbandonedQueuesAreRemoved(t *testing.T) {
 	_, address = startServer(t, log)
 	eventually(t, "its queues are deleted", func() bool { return len(log.Queues()) == 0 })
 	c = dial(t, address, "1.2", "client-id:me")
-	c.durably("/topic/t")
+	c.subscribeDurable("/topic/t")
 	c.wantSilence()
 }
 
 // Dead letters of a durable subscription name their topic, and follow the topic's policy.
-func TestDeadLetterOfDurable(t *testing.T) {
+func TestDurableSubscriptionDeadLetters(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker.Close()
@@ -227,7 +227,7 @@ func TestDeadLetterOfDurable(t *testing.T) {
 		})
 	})
 	c, p := dial(t, address, "1.2", "client-id:me"), dial(t, address, "1.2")
-	c.durably("/topic/t", "ack:client-individual")
+	c.subscribeDurable("/topic/t", "ack:client-individual")
 	p.post("/topic/t", "1")
 	c.frame("NACK", "id:"+c.wantBodies("1")[0].Get("ack"))
 	p.listen("dlq", "/queue/DLQ")
@@ -270,7 +270,7 @@ func TestVirtualTopic(t *testing.T) {
 	require.Zero(t, log.Depth("VirtualTopic.Orders"))
 }
 
-func TestPatternsOfVirtualTopics(t *testing.T) {
+func TestVirtualTopicWildcards(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c, p := dial(t, address, "1.2"), dial(t, address, "1.2")

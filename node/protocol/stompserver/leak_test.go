@@ -16,7 +16,7 @@ import (
 )
 
 // A closed connection retains no memory, whatever its client did.
-func TestNothingIsLeftOfClients(t *testing.T) {
+func TestClosedConnectionsRetainNoMemory(t *testing.T) {
 	const times, most = 150, 4 << 10 // a leaked connection takes at least 20 KiB
 	for name, frames := range map[string][]string{
 		"refused by a full queue":       {"SEND destination:/queue/full receipt:end"},

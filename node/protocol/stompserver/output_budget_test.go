@@ -72,7 +72,7 @@ func heap() int64 {
 
 // Stalled consumers hold at most half of the output budget plus one message each. A consumer that
 // reads is not delayed, and no client is disconnected.
-func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
+func TestStalledConsumersUseBoundedMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveBudget(t)
 		const slow = 40
@@ -125,7 +125,7 @@ func TestConsumersThatDoNotReadHoldBoundedMemory(t *testing.T) {
 
 // If stalled consumers use the whole output budget, the server disconnects as many as needed for a
 // consumer that reads. Their messages are redelivered.
-func TestConsumersThatDoNotReadMakeWay(t *testing.T) {
+func TestStalledConsumersAreEvictedForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, l := serveBudget(t)
 		const slow = 300

@@ -79,7 +79,7 @@ func TestFullQueue(t *testing.T) {
 }
 
 // A blocked send is stored when the queue has space, even if its connection was lost.
-func TestLostWhileTheQueueIsFull(t *testing.T) {
+func TestBlockedSendSurvivesConnectionLoss(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		l := servePipes(t, func(c *config) {

@@ -136,7 +136,7 @@ func TestRefusals(t *testing.T) {
 }
 
 // Queue names that would be dangerous as file paths have no special meaning.
-func TestOddQueueNames(t *testing.T) {
+func TestPathLikeQueueNames(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	for _, name := range []string{"../../x", "a/b", "/", ".", "..", "😀", "a b", "a*b", strings.Repeat("x", 1024)} {
 		c := dial(t, address, "1.2")
@@ -212,7 +212,7 @@ func TestMessageHeaders(t *testing.T) {
 }
 
 // A body that contains NUL arrives intact between clients of different versions.
-func TestVersionsMeet(t *testing.T) {
+func TestBodyWithNULAcrossVersions(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	p := dial(t, address, "1.2")
 	p.raw("SEND\ndestination:/queue/q\nk:a\\nmessage-id\\cfake\namq-msg-type:text\ncontent-length:3\n\na\x00b\x00")

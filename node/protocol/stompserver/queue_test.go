@@ -71,7 +71,7 @@ func TestReceiptsComeInOrder(t *testing.T) {
 
 // Pipelined sends are batched into few proposals, and the window bounds how far the server reads
 // ahead.
-func TestWindow(t *testing.T) {
+func TestSendWindowBoundsReadAhead(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log, func(c *config) {
 		c.Broker.Close()
@@ -96,7 +96,7 @@ func TestWindow(t *testing.T) {
 }
 
 // A SEND without a receipt is stored even if the client disconnects immediately.
-func TestSendAndLeave(t *testing.T) {
+func TestSendBeforeDisconnectIsStored(t *testing.T) {
 	for name, end := range map[string]string{"cut": "", "disconnect": "DISCONNECT\n\n\x00", "then a bad frame": ":\n\n\x00"} {
 		t.Run(name, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -109,7 +109,7 @@ func TestSendAndLeave(t *testing.T) {
 	}
 }
 
-func TestUnsettledMessagesGoBackInOrder(t *testing.T) {
+func TestUnacknowledgedMessagesAreRequeuedInOrder(t *testing.T) {
 	for name, leave := range map[string]func(*client){
 		"disconnect":  func(c *client) { c.frame("DISCONNECT") },
 		"cut":         func(c *client) { c.Socket.Close() },
@@ -242,7 +242,7 @@ func TestRoundRobin(t *testing.T) {
 	b.wantBodies("2", "4", "6")
 }
 
-func TestAckAwaitsItsCommit(t *testing.T) {
+func TestAckReceiptWaitsForCommit(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	dial(t, address, "1.2").publish("q", "1", "2")
@@ -340,7 +340,7 @@ func TestLeadershipEnds(t *testing.T) {
 }
 
 // A new leader delivers the messages that the previous one committed.
-func TestNextLeadership(t *testing.T) {
+func TestNewLeaderDeliversCommittedMessages(t *testing.T) {
 	for _, bare := range []bool{false, true} {
 		log := brokertest.NewLog()
 		if bare {

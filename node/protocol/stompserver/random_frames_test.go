@@ -35,7 +35,7 @@ import (
 // Random frames with boundary values pass through a server and its broker into a log and an index.
 // The leadership and the policies change several times while the clock runs and jumps. A second
 // node then applies the log and must reach the same index, also after a restart.
-func TestExtremeFrames(t *testing.T) {
+func TestRandomFramesKeepReplicasConsistent(t *testing.T) {
 	t.Parallel()
 	seed, runs := uint64(time.Now().UnixNano()), 5
 	if v := os.Getenv("BATON_SEED"); v != "" {
@@ -47,7 +47,7 @@ func TestExtremeFrames(t *testing.T) {
 	for i := range runs {
 		seed := seed + uint64(i)
 		if !t.Run(fmt.Sprintf("BATON_SEED=%d", seed), func(t *testing.T) {
-			r := &extremes{rng: rand.New(rand.NewPCG(seed, 0))}
+			r := &randomRun{rng: rand.New(rand.NewPCG(seed, 0))}
 			r.run(t)
 			frames += r.frames
 			records += r.follow(t)
@@ -60,20 +60,20 @@ func TestExtremeFrames(t *testing.T) {
 
 // FuzzFrames checks that a second node reaches the same index after arbitrary client input.
 func FuzzFrames(f *testing.F) {
-	x := &extremes{rng: rand.New(rand.NewPCG(1, 1))}
+	x := &randomRun{rng: rand.New(rand.NewPCG(1, 1))}
 	var id atomic.Value
 	id.Store("1-1")
 	for range 20 {
 		var frames strings.Builder
 		for range 5 {
-			if frame := x.frame(&scribe{ack: &id}); len(frame) < 4000 {
+			if frame := x.frame(&drainingClient{ack: &id}); len(frame) < 4000 {
 				frames.WriteString(frame)
 			}
 		}
 		f.Add([]byte(frames.String()))
 	}
 	f.Fuzz(func(t *testing.T, frames []byte) {
-		x := &extremes{rng: rand.New(rand.NewPCG(1, 1))}
+		x := &randomRun{rng: rand.New(rand.NewPCG(1, 1))}
 		synctest.Test(t, func(t *testing.T) {
 			x.log = brokertest.NewLog()
 			_, l, end := x.serve(t)
@@ -89,7 +89,7 @@ func FuzzFrames(f *testing.F) {
 }
 
 // randomRun is the state of one run.
-type extremes struct {
+type randomRun struct {
 	rng    *rand.Rand
 	frames int
 	log    *brokertest.Log
@@ -99,7 +99,7 @@ type extremes struct {
 
 func pickOne[T any](r *rand.Rand, list ...T) T { return list[r.IntN(len(list))] }
 
-func (x *extremes) run(t *testing.T) {
+func (x *randomRun) run(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x.log = brokertest.NewLog()
 		for range 4 {
@@ -111,7 +111,7 @@ func (x *extremes) run(t *testing.T) {
 }
 
 // end records the final state of the first node.
-func (x *extremes) end(t *testing.T) {
+func (x *randomRun) end(t *testing.T) {
 	require.Empty(t, x.log.Refused(), "what the log refuses was refused before, with a reason for whoever sent it")
 	var err error
 	x.dump, err = x.log.Dump()
@@ -120,9 +120,9 @@ func (x *extremes) end(t *testing.T) {
 }
 
 // lead runs one leadership.
-func (x *extremes) lead(t *testing.T) {
+func (x *randomRun) lead(t *testing.T) {
 	b, l, end := x.serve(t)
-	var clients []*scribe
+	var clients []*drainingClient
 	for range 3 {
 		clients = append(clients, x.connect(t, l))
 	}
@@ -147,7 +147,7 @@ func (x *extremes) lead(t *testing.T) {
 }
 
 // serve starts a leadership and returns a function that ends it.
-func (x *extremes) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) {
+func (x *randomRun) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) {
 	failed := func(err error) { t.Errorf("the leadership ended: %v", err) }
 	b := x.log.Broker(t, func(c *broker.Config) {
 		c.OnFailure, c.Policies = failed, x.policies()
@@ -168,7 +168,7 @@ func (x *extremes) serve(t *testing.T) (*broker.Broker, *pipeListener, func()) {
 
 // policies returns different policies for each leadership, so that scheduled messages reach
 // destinations whose policy has changed.
-func (x *extremes) policies() policy.Table {
+func (x *randomRun) policies() policy.Table {
 	if x.rng.IntN(3) == 0 {
 		return nil
 	}
@@ -182,7 +182,7 @@ func (x *extremes) policies() policy.Table {
 }
 
 // operate performs random admin operations, including values that the admin API would reject.
-func (x *extremes) operate(b *broker.Broker) {
+func (x *randomRun) operate(b *broker.Broker) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	queue := pickOne(x.rng, "a", "b", "DLQ", destination.Schedule, x.text(destination.NameMax))
@@ -203,7 +203,7 @@ func (x *extremes) operate(b *broker.Broker) {
 }
 
 // drainingClient is a client that reads and discards all frames in the background.
-type scribe struct {
+type drainingClient struct {
 	nc interface {
 		Write([]byte) (int, error)
 		Close() error
@@ -211,9 +211,9 @@ type scribe struct {
 	ack *atomic.Value // ack ID of the latest message, as a string
 }
 
-func (x *extremes) connect(t *testing.T, l *pipeListener) *scribe {
+func (x *randomRun) connect(t *testing.T, l *pipeListener) *drainingClient {
 	c := l.dial(t)
-	s := &scribe{nc: c.Socket, ack: new(atomic.Value)}
+	s := &drainingClient{nc: c.Socket, ack: new(atomic.Value)}
 	s.ack.Store("1-1")
 	var connected sync.WaitGroup
 	connected.Add(1)
@@ -239,17 +239,17 @@ func (x *extremes) connect(t *testing.T, l *pipeListener) *scribe {
 	return s
 }
 
-func (s *scribe) write(frame string) bool {
+func (s *drainingClient) write(frame string) bool {
 	_, err := s.nc.Write([]byte(frame))
 	return err == nil
 }
 
 // bad reports whether to generate an invalid value. That is rare, because one such value
 // invalidates the whole frame.
-func (x *extremes) bad() bool { return x.rng.IntN(40) == 0 }
+func (x *randomRun) bad() bool { return x.rng.IntN(40) == 0 }
 
 // text returns a short string or one of maximum length.
-func (x *extremes) text(most int) string {
+func (x *randomRun) text(most int) string {
 	n := pickOne(x.rng, 1, 1, 1, 1, most/2, most-1, most)
 	if x.bad() {
 		n = pickOne(x.rng, 0, most+1)
@@ -257,7 +257,7 @@ func (x *extremes) text(most int) string {
 	return strings.Repeat(pickOne(x.rng, "a", "b", "<"), n)
 }
 
-func (x *extremes) number() int64 {
+func (x *randomRun) number() int64 {
 	if x.bad() {
 		return pickOne[int64](x.rng, -1, math.MinInt64)
 	}
@@ -265,7 +265,7 @@ func (x *extremes) number() int64 {
 		math.MaxInt32, math.MaxInt32+1, math.MaxUint32, math.MaxInt64-1, math.MaxInt64)
 }
 
-func (x *extremes) destination() string {
+func (x *randomRun) destination() string {
 	one := func() string {
 		if x.bad() {
 			return pickOne(x.rng, "", "a", "/queue/*", "/topic/>", "/queue/a?b=c")
@@ -287,7 +287,7 @@ func (x *extremes) destination() string {
 }
 
 // frame returns a client's next frame.
-func (x *extremes) frame(c *scribe) string {
+func (x *randomRun) frame(c *drainingClient) string {
 	var b strings.Builder
 	header := func(name, value string) { fmt.Fprintf(&b, "%s:%s\n", name, value) }
 	maybe := func(of int, name string, value func() string) {
@@ -357,7 +357,7 @@ func (x *extremes) frame(c *scribe) string {
 
 // plan adds scheduling headers. Most messages are due soon, because the fake clock advances only a
 // few minutes.
-func (x *extremes) plan(maybe func(of int, name string, value func() string), long func() string) {
+func (x *randomRun) plan(maybe func(of int, name string, value func() string), long func() string) {
 	const century = "3162240000000" // the maximum delay in milliseconds
 	time := func() string { return pickOne(x.rng, "0", "100", "700", "2000", century) }
 	if x.rng.IntN(3) == 0 {
@@ -372,7 +372,7 @@ func (x *extremes) plan(maybe func(of int, name string, value func() string), lo
 }
 
 // follow applies the log to a second node in random chunks, and returns the number of records.
-func (x *extremes) follow(t *testing.T) (records int) {
+func (x *randomRun) follow(t *testing.T) (records int) {
 	cfg := store.Config{Dir: "/data", FS: vfstest.NewMem(), SegmentSize: 1 << 20}
 	s, err := store.Open(cfg)
 	require.NoError(t, err)

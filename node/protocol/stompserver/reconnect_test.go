@@ -27,7 +27,7 @@ func BenchmarkReconnect(b *testing.B) {
 	best := [3]time.Duration{time.Hour, time.Hour, time.Hour}
 	for b.Loop() {
 		for i, u := range []*users{nil, made, chosen} {
-			best[i] = min(best[i], comeBack(b, u))
+			best[i] = min(best[i], reconnectAll(b, u))
 		}
 	}
 	b.ReportMetric(float64(best[0].Milliseconds()), "ms-open")
@@ -36,7 +36,7 @@ func BenchmarkReconnect(b *testing.B) {
 }
 
 // reconnectAll connects all clients at once to a newly started server.
-func comeBack(b *testing.B, u *users) time.Duration {
+func reconnectAll(b *testing.B, u *users) time.Duration {
 	b.StopTimer()
 	defer b.StartTimer()
 	var headers string

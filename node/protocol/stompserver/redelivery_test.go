@@ -48,7 +48,7 @@ func TestDeadLetter(t *testing.T) {
 }
 
 // A broken connection counts as a failed delivery. A graceful disconnect does not.
-func TestBrokenConnectionCounts(t *testing.T) {
+func TestBrokenConnectionCountsAsFailedDelivery(t *testing.T) {
 	for name, leave := range map[string]struct {
 		how  func(c *client)
 		want string

@@ -151,7 +151,7 @@ func TestDuplicatesAreSuppressed(t *testing.T) {
 	require.Equal(t, 1, log.Depth("other"))
 }
 
-func TestScheduledDuplicatesGoByTheirDestination(t *testing.T) {
+func TestScheduledDeduplicationIsPerDestination(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c := dial(t, address, "1.2")

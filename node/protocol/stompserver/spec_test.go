@@ -12,7 +12,7 @@ import (
 )
 
 // The specification allows a receipt for every client frame except CONNECT.
-func TestReceiptOfEveryFrame(t *testing.T) {
+func TestEveryFrameCanRequestReceipt(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		t.Run(version, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -92,7 +92,7 @@ func TestConnectedIsNotEscaped(t *testing.T) {
 }
 
 // Line ends and NUL bytes between frames are ignored.
-func TestBetweenFrames(t *testing.T) {
+func TestBytesBetweenFramesAreIgnored(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dialRaw(t, address)
 	c.raw("\n\r\n\nCONNECT\r\naccept-version:1.2\r\n\r\n\x00\n\n\r\n")
@@ -124,7 +124,7 @@ func TestFourByteCharacters(t *testing.T) {
 }
 
 // Each limit rejects a frame before it is complete, and the ERROR names the limit.
-func TestLimitsOfFrames(t *testing.T) {
+func TestFrameLimits(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) {
 		c.Limits = stomp.Limits{Command: 64, HeaderLine: 128, Headers: 10, HeaderBytes: 1024, Body: 4096}
 	})
@@ -149,7 +149,7 @@ func TestLimitsOfFrames(t *testing.T) {
 
 // Some clients copy all headers of a message into the ACK. The server therefore uses content-length
 // only in SEND.
-func TestLengthOfWhatHasNoBody(t *testing.T) {
+func TestContentLengthIsIgnoredOutsideSend(t *testing.T) {
 	for _, version := range []string{"1.0", "1.1", "1.2"} {
 		t.Run(version, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -177,7 +177,7 @@ func TestLengthOfWhatHasNoBody(t *testing.T) {
 }
 
 // Some clients consider a frame complete only after the line end that follows it.
-func TestLineEndBehindEachFrame(t *testing.T) {
+func TestLineEndFollowsEachFrame(t *testing.T) {
 	_, address := startServer(t, brokertest.NewLog())
 	c := dialRaw(t, address)
 	c.raw("CONNECT\n\n\x00SUBSCRIBE\ndestination:/queue/q\nreceipt:s\n\n\x00" +

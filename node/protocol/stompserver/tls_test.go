@@ -22,7 +22,7 @@ import (
 )
 
 // enableTLS enables TLS on a server's port and returns the client configuration.
-func secure(t *testing.T, plain bool) (func(*config), *tls.Config) {
+func enableTLS(t *testing.T, plain bool) (func(*config), *tls.Config) {
 	a := certstest.Authority(t, "prod", time.Now())
 	n1, ann := certstest.Keys(t, a, certs.Node, "n1"), certstest.Keys(t, a, certs.User, "ann")
 	return func(c *config) {
@@ -37,7 +37,7 @@ func dialTLS(t *testing.T, address string, c *tls.Config) *client {
 }
 
 func TestTLS(t *testing.T) {
-	port, dialer := secure(t, false)
+	port, dialer := enableTLS(t, false)
 	_, address := startServer(t, brokertest.NewLog(), port)
 
 	t.Run("messages of all sizes go both ways", func(t *testing.T) {
@@ -71,8 +71,8 @@ func TestTLS(t *testing.T) {
 	})
 }
 
-func TestTLSAndPlainAtOnePort(t *testing.T) {
-	port, dialer := secure(t, true)
+func TestTLSAndPlaintextOnOnePort(t *testing.T) {
+	port, dialer := enableTLS(t, true)
 	_, address := startServer(t, brokertest.NewLog(), port)
 	a, b := dial(t, address, "1.2"), dialTLS(t, address, dialer)
 	b.connect("1.2")
@@ -99,7 +99,7 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-func TestTLSAtAPlainPort(t *testing.T) {
+func TestTLSOnPlaintextPort(t *testing.T) {
 	var log lockedBuffer
 	_, address := startServer(t, brokertest.NewLog(), func(c *config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 	_, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
@@ -110,7 +110,7 @@ func TestTLSAtAPlainPort(t *testing.T) {
 // Silent clients above the connection limit do not block the accept loop with their TLS handshakes.
 func TestFullServerWithTLS(t *testing.T) {
 	t.Parallel()
-	port, dialer := secure(t, false)
+	port, dialer := enableTLS(t, false)
 	s, address := startServer(t, brokertest.NewLog(), port, func(c *config) { c.MaxConnections = 1 })
 	first := dialTLS(t, address, dialer)
 	first.connect("1.2")
@@ -141,10 +141,10 @@ func (c countedConn) Write(b []byte) (int, error) {
 
 // The server retries writing to a stalled TLS client once a second without spinning. It continues
 // if the client reads again, and otherwise disconnects it after the write timeout.
-func TestTLSClientThatDoesNotRead(t *testing.T) {
+func TestStalledTLSClient(t *testing.T) {
 	for _, reads := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
-			port, dialer := secure(t, false)
+			port, dialer := enableTLS(t, false)
 			s, l := serveOnPipes(t, port, func(c *config) { c.WriteTimeout = 30 * time.Second })
 			var writes atomic.Int64
 			a, b := net.Pipe()
@@ -174,7 +174,7 @@ func TestTLSClientThatDoesNotRead(t *testing.T) {
 
 // A client certificate replaces the password if no login is given. Only certificates of this
 // cluster are accepted.
-func TestCertificateAsLogin(t *testing.T) {
+func TestMutualTLSAuthentication(t *testing.T) {
 	prod := certstest.Authority(t, "prod", time.Now())
 	n1 := certstest.Keys(t, prod, certs.Node, "n1")
 	u := newUsers(t, auth.Entry{Name: "ann", Send: []string{"/queue/q"}}, auth.Entry{Name: "bob"})

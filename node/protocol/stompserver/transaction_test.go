@@ -64,7 +64,7 @@ func TestTransactionIsOneBatch(t *testing.T) {
 
 // After ABORT, the acknowledged messages are unacknowledged again. They keep their IDs and are not
 // redelivered.
-func TestAbortMakesAcksPendingAgain(t *testing.T) {
+func TestAbortRestoresUnacknowledgedMessages(t *testing.T) {
 	for _, mode := range []string{"client", "client-individual"} {
 		t.Run(mode, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -110,7 +110,7 @@ func TestTransactedNack(t *testing.T) {
 	require.Equal(t, 1, log.Depth("in"))
 }
 
-func TestTransactionsSideBySide(t *testing.T) {
+func TestConcurrentTransactions(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	c := dial(t, address, "1.0")
@@ -148,7 +148,7 @@ func TestTransactedAckInVersion10(t *testing.T) {
 }
 
 // A refused frame fails its transaction, which could no longer be atomic.
-func TestRefusedFrameRefusesItsTransaction(t *testing.T) {
+func TestRefusedFrameFailsTransaction(t *testing.T) {
 	for _, x := range []struct{ name, frame, want string }{
 		{"bad header", "SEND\ndestination:/queue/q\npriority:x\ntransaction:t\n\n\x00", "priority"},
 		{"bad destination", "SEND\ndestination:/q\ntransaction:t\n\n\x00", "begin with"},
@@ -211,7 +211,7 @@ func TestTransactionLimits(t *testing.T) {
 }
 
 // A client disconnects or unsubscribes while a transaction holds its acknowledgements.
-func TestTransactionOfOneWhoLeaves(t *testing.T) {
+func TestTransactionAfterConsumerLeaves(t *testing.T) {
 	start := func(t *testing.T) (*brokertest.Log, string, *client) {
 		log := brokertest.NewLog()
 		_, address := startServer(t, log)
@@ -307,7 +307,7 @@ func TestTransactionTimeout(t *testing.T) {
 
 // A transaction cannot acknowledge a message that an operator has moved, because the message would
 // be processed twice.
-func TestTransactionWithoutItsMessage(t *testing.T) {
+func TestTransactionFailsIfMessageWasMoved(t *testing.T) {
 	log := brokertest.NewLog()
 	_, address := startServer(t, log)
 	dial(t, address, "1.2").publish("in", "1", "2")

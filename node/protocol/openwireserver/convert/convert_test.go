@@ -41,7 +41,7 @@ func captured(t *testing.T) (all []*openwire.Message) {
 	return all
 }
 
-func TestMessagesComeBackAsTheyWere(t *testing.T) {
+func TestMessagesRoundTrip(t *testing.T) {
 	big := &openwire.Message{Kind: openwire.ActiveMQBlobMessage, RemoteBlobURL: "http://x", MimeType: "a/b", DeletedByBroker: true, Persistent: true,
 		MessageID:  openwire.MessageID{TextView: "foreign", ProducerID: openwire.ProducerID{ConnectionID: "c", SessionID: 1, Value: 2}, ProducerSequenceID: 3},
 		ReplyTo:    openwire.Destination{Kind: openwire.ActiveMQTempQueue, PhysicalName: "ID:a-1:2:3"},
@@ -75,7 +75,7 @@ func stomp(body string, headers ...string) *record.Message {
 	return m
 }
 
-func TestMessagesOfStomp(t *testing.T) {
+func TestSTOMPMessagesConvertToOpenWire(t *testing.T) {
 	m := convert.OpenWire(stomp("ä😀", "correlation-id", "c", "type", "", "reply-to", "/topic/r", "JMSXGroupID", "g", "JMSXGroupSeq", " -1", "n", "1", "persistent", "true",
 		"amq-msg-type", "text", "original-destination", "/queue/a,/topic/b,/queue/c"), false)
 	require.Equal(t, openwire.ActiveMQTextMessage, m.Kind)
