@@ -137,10 +137,10 @@ type changeSet struct {
 	spans   map[int]*span                    // drafts of the changed spans, by index in Index.mu.spans
 	sink    Sink
 
-	forgotten   record.Position            // deduplication DedupIDs below this position have expired
-	newIDs      []dedupEntry               // new deduplication DedupIDs in ascending position order
-	idPositions map[string]record.Position // positions of the new deduplication DedupIDs, by key
-	expiredIDs  leveldb.Batch              // deletions of expired deduplication DedupIDs from the database
+	forgotten   record.Position            // deduplication IDs below this position have expired
+	newIDs      []dedupEntry               // new deduplication IDs in ascending position order
+	idPositions map[string]record.Position // positions of the new deduplication IDs, by key
+	expiredIDs  leveldb.Batch              // deletions of expired deduplication IDs from the database
 }
 
 // scratchLists holds the slices of a changeSet that are reused by the next one.

@@ -23,7 +23,7 @@ type Base struct {
 	// is 0 if there is no such record.
 	Start      record.EpochStart
 	StartEpoch record.Epoch
-	IDs        uint64          // number of queue DedupIDs assigned, including deleted queues
+	IDs        uint64          // number of queue IDs assigned, including deleted queues
 	Floor      record.Sequence // lowest sequence above all those used by deleted queues
 	Queues     []BaseQueue     // queues in ascending ID order
 	// Subscriptions lists the durable subscriptions, sorted by client ID and name.
@@ -96,7 +96,7 @@ func (ix *Index) Base() Base {
 //
 //	magic "BTNBASE1" (8 bytes), version (4 bytes, little-endian)
 //	position, epoch, running hash, epoch of the epoch-start record, its body
-//	queue DedupIDs assigned, sequence floor, queue count
+//	queue IDs assigned, sequence floor, queue count
 //	  per queue: ID, next sequence, enqueued, duplicates, name
 //	subscription count
 //	  per subscription: position, record body
@@ -107,7 +107,7 @@ func (ix *Index) Base() Base {
 //	CRC-32C of all preceding bytes (4 bytes)
 //
 // Encode writes the lowest of versions 2 to 4 that can represent b. Version 1 is only read. It
-// lacks the assigned DedupIDs, the floor, the duplicate counts and the subscriptions.
+// lacks the assigned IDs, the floor, the duplicate counts and the subscriptions.
 func (b Base) Encode() []byte {
 	out := make([]byte, 0, 256+32*len(b.Queues))
 	version := uint32(baseVersion)

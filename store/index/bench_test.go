@@ -58,7 +58,7 @@ func BenchmarkKeepUp(b *testing.B) {
 	}
 }
 
-// BenchmarkIDs measures the extra cost of deduplication, with a window of 200,000 DedupIDs.
+// BenchmarkIDs measures the extra cost of deduplication, with a window of 200,000 IDs.
 func BenchmarkIDs(b *testing.B) {
 	const size, kept = 100, 200_000
 	for _, ids := range []bool{false, true} {

@@ -31,7 +31,7 @@ func idKey(queue, id string) []byte {
 	return append(append(b, queue...), id...)
 }
 
-// orderKey returns the database key that orders deduplication DedupIDs by log position.
+// orderKey returns the database key that orders deduplication IDs by log position.
 func orderKey(at record.Position) []byte {
 	return binary.BigEndian.AppendUint64([]byte{'o'}, uint64(at))
 }
@@ -53,7 +53,7 @@ func decodeDedupEntry(key, value []byte) (dedupEntry, error) {
 	return r, d.finishValue("id")
 }
 
-// unwrittenIDs holds the deduplication DedupIDs that are not yet in the database. DedupIDs below
+// unwrittenIDs holds the deduplication IDs that are not yet in the database. IDs below
 // Index.mu.forgotten have expired, even if they are still stored here or in the database.
 type unwrittenIDs struct {
 	list []dedupEntry               // ascending by position; readers keep subslices of it
@@ -120,7 +120,7 @@ func writtenID(db *leveldb.DB, key []byte) (record.Position, error) {
 	return at, d.finishValue("position of an id")
 }
 
-// applyForget expires the deduplication DedupIDs below the position in a Forget record.
+// applyForget expires the deduplication IDs below the position in a Forget record.
 func (c *changeSet) applyForget(r record.Record) error {
 	f, err := record.ParseForget(r.Body)
 	if err != nil {
@@ -152,7 +152,7 @@ func (c *changeSet) applyForget(r record.Record) error {
 	return err
 }
 
-// loadFilter adds all retained deduplication DedupIDs to the Bloom filter.
+// loadFilter adds all retained deduplication IDs to the Bloom filter.
 func (ix *Index) loadFilter() error {
 	ix.filter.seed = maphash.MakeSeed()
 	return ix.idsFrom(0, func(r dedupEntry) bool {
@@ -161,7 +161,7 @@ func (ix *Index) loadFilter() error {
 	})
 }
 
-// publishIDs publishes the new and expired deduplication DedupIDs. The caller holds Index.mu.
+// publishIDs publishes the new and expired deduplication IDs. The caller holds Index.mu.
 func (c *changeSet) publishIDs() {
 	m := &c.ix.mu
 	if m.forgotten < c.forgotten {
@@ -186,7 +186,7 @@ func (c *changeSet) publishIDs() {
 	}
 }
 
-// putIDs adds the unwritten changes to deduplication DedupIDs to a database batch.
+// putIDs adds the unwritten changes to deduplication IDs to a database batch.
 func (ix *Index) putIDs(kv *leveldb.Batch) {
 	if err := ix.changed.ids.Replay(kv); err != nil {
 		panic("index: batch that was never a file: " + err.Error())
@@ -250,7 +250,7 @@ func (ix *Index) writtenIDs(snap *leveldb.Snapshot, from record.Position, yield 
 	return nil
 }
 
-// DedupIDs returns the number of retained deduplication DedupIDs.
+// DedupIDs returns the number of retained deduplication IDs.
 func (ix *Index) DedupIDs() uint64 {
 	ix.mu.RLock()
 	defer ix.mu.RUnlock()
@@ -284,16 +284,16 @@ func (ix *Index) raiseOldestID(at record.Position) {
 	}
 }
 
-// DedupWindow limits the retained deduplication DedupIDs. An ID expires when it exceeds any of the
+// DedupWindow limits the retained deduplication IDs. An ID expires when it exceeds any of the
 // limits.
 type DedupWindow struct {
-	Count uint64          // maximum number of DedupIDs
+	Count uint64          // maximum number of IDs
 	Bytes record.Position // maximum bytes of log after the oldest ID
-	Since time.Time       // DedupIDs from batches before this time expire
+	Since time.Time       // IDs from batches before this time expire
 }
 
-// DedupCutoff returns the position below which deduplication DedupIDs must expire to satisfy w, or 0 if
-// none must. It considers at most limit DedupIDs, oldest first, which bounds the work of the resulting
+// DedupCutoff returns the position below which deduplication IDs must expire to satisfy w, or 0 if
+// none must. It considers at most limit IDs, oldest first, which bounds the work of the resulting
 // [record.Forget].
 func (ix *Index) DedupCutoff(w DedupWindow, limit int) (below record.Position, err error) {
 	ix.mu.RLock()

@@ -13,8 +13,8 @@ const (
 	filterProbes   = 5
 )
 
-// idFilter is a Bloom filter of deduplication DedupIDs, which avoids a database lookup for almost every
-// new ID. It uses two bytes per ID. DedupIDs expire in insertion order, so it drops whole generations at
+// idFilter is a Bloom filter of deduplication IDs, which avoids a database lookup for almost every
+// new ID. It uses two bytes per ID. IDs expire in insertion order, so it drops whole generations at
 // a time. It is owned by Apply.
 type idFilter struct {
 	seed        maphash.Seed
@@ -68,7 +68,7 @@ func (g *generation) has(h, step uint64) bool {
 	return true
 }
 
-// dropBelow removes the generations whose DedupIDs have all expired.
+// dropBelow removes the generations whose IDs have all expired.
 func (f *idFilter) dropBelow(below record.Position) {
 	n := 0
 	for n < len(f.generations) && f.generations[n].last < below {

@@ -19,7 +19,7 @@
 //	'u' queue name length,          position of the record that introduced the
 //	    queue name, ID              deduplication ID
 //	'o' position (8)                time (zigzag), queue name length, queue name, ID;
-//	                                orders deduplication DedupIDs by age
+//	                                orders deduplication IDs by age
 //	'c' client ID length,           position and record body of a durable subscription
 //	    client ID, name
 //	'v' position (8)                position of the record that made this record void
@@ -29,8 +29,8 @@
 //	'q' queue name                  ID, next sequence, head, depth, bytes, enqueued,
 //	                                acked, duplicates
 //	'm' "state"                     format, applied position, epoch, running hash, queue
-//	                                DedupIDs assigned, deleted queues, sequence floor,
-//	                                deduplication DedupIDs, ignored acknowledgements
+//	                                IDs assigned, deleted queues, sequence floor,
+//	                                deduplication IDs, ignored acknowledgements
 //	'm' "epoch"                     epoch and body of the last epoch-start record
 //	'm' "trim"                      the Trim that the index was initialized with
 //

@@ -70,10 +70,10 @@ type state struct {
 	applied record.Position
 	epoch   record.Epoch // epoch of the last applied batch
 	chain   uint64
-	queues  uint64          // number of queue DedupIDs assigned
+	queues  uint64          // number of queue IDs assigned
 	deleted uint64          // number of deleted queues
 	floor   record.Sequence // first sequence of a new queue, above those of all deleted queues
-	ids     uint64          // number of retained deduplication DedupIDs
+	ids     uint64          // number of retained deduplication IDs
 	ignored uint64          // number of acknowledgements for messages that did not exist
 }
 
@@ -88,7 +88,7 @@ type Index struct {
 	storage  *fileStorage
 	blocks   *blockCache   // block cache; owned by Apply
 	lists    scratchLists  // reusable slices; owned by Apply
-	filter   idFilter      // Bloom filter of deduplication DedupIDs; owned by Apply
+	filter   idFilter      // Bloom filter of deduplication IDs; owned by Apply
 	trim     *Trim         // set by InitFromBase; nil if the index was built from position 0
 	oldestID atomic.Uint64 // lower bound for the position of the oldest deduplication ID
 
@@ -100,7 +100,7 @@ type Index struct {
 	changed   struct {        // unwritten changes other than blocks and mu.pending
 		queues map[string]*queue // changed queues by name; ID 0 marks a deletion
 		spans  map[record.Position]struct{}
-		ids    leveldb.Batch // deletions of expired deduplication DedupIDs
+		ids    leveldb.Batch // deletions of expired deduplication IDs
 	}
 	failed error // write error; the database is unusable until Reopen
 
@@ -119,8 +119,8 @@ type Index struct {
 
 		unwritten map[uint64][]*block // unwritten blocks by queue ID, sorted by block number
 		pending   *pendingWrites      // unwritten keys; replaced after each database write
-		newIDs    unwrittenIDs        // unwritten deduplication DedupIDs; replaced after each database write
-		forgotten record.Position     // deduplication DedupIDs below this position have expired
+		newIDs    unwrittenIDs        // unwritten deduplication IDs; replaced after each database write
+		forgotten record.Position     // deduplication IDs below this position have expired
 	}
 }
 

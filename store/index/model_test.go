@@ -365,7 +365,7 @@ func (w *logGenerator) someMoves(b *record.Batch, queue string, n int) {
 	}
 }
 
-// finishOld acknowledges or moves all old messages and expires old DedupIDs, so that the log can be
+// finishOld acknowledges or moves all old messages and expires old IDs, so that the log can be
 // trimmed.
 func (w *logGenerator) finishOld(b *record.Batch) {
 	b.Add(record.TypeForget, record.Forget{Below: w.end}.AppendTo)

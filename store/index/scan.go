@@ -141,7 +141,7 @@ func (ix *Index) Dump() (string, error) {
 	return b.String(), nil
 }
 
-// dumpIDs writes the deduplication DedupIDs in position order, and verifies that each can also be looked
+// dumpIDs writes the deduplication IDs in position order, and verifies that each can also be looked
 // up by value.
 func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	n, bad := uint64(0), error(nil)
@@ -169,7 +169,7 @@ func (ix *Index) dumpIDs(b *strings.Builder, want uint64) error {
 	return err
 }
 
-// countNamedIDs returns the number of deduplication DedupIDs that can be looked up by value.
+// countNamedIDs returns the number of deduplication IDs that can be looked up by value.
 func (ix *Index) countNamedIDs() (n uint64, err error) {
 	ix.mu.RLock()
 	forgotten := ix.mu.forgotten

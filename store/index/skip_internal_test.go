@@ -30,7 +30,7 @@ func TestPanicLeavesIndexUnchanged(t *testing.T) {
 	var bad *BatchError
 	require.ErrorAs(t, ix.Apply(raw, nil), &bad)
 	require.ErrorIs(t, bad, ErrRecord)
-	require.Contains(t, bad.Stack, "enqueue")
+	require.Contains(t, bad.Stack, "applyEnqueue")
 	ix.blocks = blocks
 	after, err := ix.Dump()
 	require.NoError(t, err)

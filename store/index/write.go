@@ -19,7 +19,7 @@ const (
 	writeQueues                   = 1 << 14  // changed queues
 	queueLogBytes                 = 8 << 10  // bytes of log per changed queue; raises writeLogBytes for many queues
 	writePending                  = 1 << 20  // bytes of pending keys and values
-	writeIDs                      = 1 << 14  // new deduplication DedupIDs
+	writeIDs                      = 1 << 14  // new deduplication IDs
 	syncLogBytes  record.Position = 64 << 20 // bytes of log between database syncs
 )
 

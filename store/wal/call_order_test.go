@@ -35,8 +35,8 @@ func (tr *callTrace) before(op vfs.Op) error {
 			return nil
 		}
 	}
-	filler := op.Length != 776 && op.Length != 16 && op.Length != 1024 && op.Offset != 4096
-	if op.Kind == vfs.OpWrite && filler && (op.Offset > 0 || name == "spare" && op.Length > 4096) && !strings.HasPrefix(name, "1-") {
+	preallocation := op.Length != 776 && op.Length != 16 && op.Length != 1024 && op.Offset != 4096
+	if op.Kind == vfs.OpWrite && preallocation && (op.Offset > 0 || name == "spare" && op.Length > 4096) && !strings.HasPrefix(name, "1-") {
 		return nil
 	}
 	line := fmt.Sprintf("%s %s", op.Kind, name)
