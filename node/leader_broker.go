@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"os"
 
 	"baton/node/broker"
 	"baton/repl"
@@ -10,8 +9,6 @@ import (
 	"baton/store/index"
 	"baton/store/record"
 )
-
-var processID = os.Getpid()
 
 // Propose implements [broker.Proposer]. It refuses a batch that a running member could not decode.
 func (l *leadership) Propose(b *record.Batch, done func(broker.Outcome)) {

@@ -147,7 +147,8 @@ func (t *trimmer) limitPins(free record.Position) {
 	}
 }
 
-// followerNeed implements trimmer.followerNeed.
+// followerNeed returns the lowest log position that a follower has not flushed. The result leading
+// is false if this node is not the leader.
 func (n *Node) followerNeed() (need record.Position, leading bool) {
 	l, _ := n.state.currentLeadership()
 	if l == nil {

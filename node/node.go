@@ -39,7 +39,7 @@ type Node struct {
 	policy   quorum.Policy
 	process  string // random ID of this process, published in its member znode
 	host     host.Identity
-	settings string // cached result of Config.settingsDigest
+	settings string // cached result of Config.settingsDigestDigest
 	started  time.Time
 	fdLimit  fdlimit.Limit
 	events   *events.Ring
@@ -202,7 +202,8 @@ func (n *Node) openStore(hasPeers bool) (err error) {
 // It then stops all components. It returns nil after a requested, clean stop.
 func (n *Node) Run(ctx context.Context) error {
 	defer context.AfterFunc(ctx, n.Shutdown)()
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // the leadership transfer at shutdown still needs the loops
+	// The loops outlive the caller's context, because the leadership transfer at shutdown needs them.
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubPause, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
 	var loops sync.WaitGroup

@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"time"
 
@@ -83,7 +84,7 @@ func (n *Node) Status() adminapi.Status {
 	meta := n.store.Meta()
 	s := adminapi.Status{
 		Node: n.cfg.ID, ClusterID: meta.ClusterID, Incarnation: meta.Incarnation, Version: n.cfg.Version,
-		PID: processID, StartedAt: n.started, Now: time.Now(),
+		PID: os.Getpid(), StartedAt: n.started, Now: time.Now(),
 		Role: rs.role, State: rs.state, Reason: rs.reason, Leader: rs.leader, Epoch: rs.epoch, Sealed: uint64(meta.Sealed),
 		Addresses: adminapi.Addresses{Stomp: n.host.Advertise(n.cfg.AdvertiseStomp, n.cfg.ListenStomp), Repl: n.replAddress(), Admin: n.adminAddress()},
 		Sync:      n.policy.String(), Settings: n.settings + " users=" + n.users.digest(),

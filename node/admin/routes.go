@@ -37,7 +37,7 @@ func (s *Server) routes() []route {
 		{"metrics", "GET /metrics", auth.View, s.cfg.Metrics.ServeHTTP},
 		{"clients", "GET /v1/clients", auth.View, s.handleClients},
 		{"subscriptions", "GET /v1/subscriptions", auth.View, s.handleSubscriptions},
-		{"schedules", "GET /v1/schedules", auth.View, s.handleSchedules}, // bodies require auth.Operate; the handler checks that
+		{"schedules", "GET /v1/schedules", auth.View, s.handleSchedules}, // message bodies require auth.Operate
 		{"transactions", "GET /v1/transactions", auth.View, s.handleTransactions},
 
 		{"queues", "GET /admin/xml/queues.jsp", auth.View, watch.QueuePage},

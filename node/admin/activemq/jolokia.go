@@ -103,7 +103,8 @@ func (s Source) Jolokia(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", kind+";charset=utf-8")
 	w.Header().Set("Cache-Control", "no-cache")
-	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(b.Bytes()), []byte("/"), []byte(`\/`))) // in JSON, slashes occur only inside strings
+	// Escape slashes as Jolokia does. In JSON they occur only inside strings.
+	_, _ = w.Write(bytes.ReplaceAll(bytes.TrimSpace(b.Bytes()), []byte("/"), []byte(`\/`)))
 }
 
 // parsePath parses the path of a GET request. An exclamation mark escapes the next character.

@@ -128,7 +128,8 @@ func brokerAttributes(st adminapi.Status, queues []adminapi.Queue) map[string]an
 		"BrokerId": st.ClusterID, "BrokerVersion": st.Version, "Slave": st.Role != adminapi.RoleLeader, "Persistent": true, "StatisticsEnabled": true,
 		"Uptime": fmt.Sprint(uptime(st).Round(time.Second)), "UptimeMillis": uptime(st).Milliseconds(),
 		"MemoryPercentUsage": st.Usage.Memory.Percent(), "MemoryLimit": st.Usage.Memory.Limit,
-		"StorePercentUsage": st.Usage.Store.Percent(), "StoreLimit": st.Usage.Store.Limit, "TempPercentUsage": 0, "TempLimit": 0, // Baton has no temporary store
+		// The Temp attributes are zero, because Baton has no temporary store.
+		"StorePercentUsage": st.Usage.Store.Percent(), "StoreLimit": st.Usage.Store.Limit, "TempPercentUsage": 0, "TempLimit": 0,
 		"TotalMessageCount": depth, "TotalEnqueueCount": enqueued, "TotalDequeueCount": acked, "AverageMessageSize": averageSize(bytes, depth),
 		"TotalConsumerCount": st.Clients.Subscriptions, "TotalProducerCount": 0, "CurrentConnectionsCount": st.Clients.Connections,
 		"TotalConnectionsCount": st.Clients.Connections, "TransportConnectors": map[string]any{"stomp": "stomp://" + st.Addresses.Stomp},

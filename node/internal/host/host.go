@@ -65,7 +65,8 @@ func LocalServer(zk []string) (server string) {
 // outboundIP returns the local IP address on the route to ZooKeeper. If ZooKeeper is on loopback,
 // it uses the default route, and then any global unicast address.
 func outboundIP(zk []string) string {
-	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") { // reserved for documentation; they select the default route
+	// The two extra addresses are reserved for documentation, so they select the default route.
+	for _, to := range append(slices.Clip(zk), "192.0.2.1:9", "[2001:db8::1]:9") {
 		if ip, _ := routeTo(to); ip != nil && !ip.IsLoopback() {
 			return ip.String()
 		}

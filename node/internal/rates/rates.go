@@ -30,7 +30,8 @@ type sample struct {
 func (r sample) withRates(was sample, known bool) sample {
 	passed := r.at.Sub(was.at)
 	switch {
-	case !known || r.inTotal < was.inTotal || r.outTotal < was.outTotal: // counters fall when a queue is deleted and recreated
+	// The counters decrease when a queue is deleted and recreated.
+	case !known || r.inTotal < was.inTotal || r.outTotal < was.outTotal:
 		return r
 	case passed < minInterval:
 		return was
