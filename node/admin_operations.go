@@ -79,7 +79,7 @@ func toAPIError(err error) error {
 		{context.Canceled, http.StatusServiceUnavailable, "in_doubt"},
 	} {
 		if errors.Is(err, c.is) {
-			return &admin.Refusal{Status: c.status, Code: c.code, Err: err}
+			return &admin.StatusError{Status: c.status, Code: c.code, Err: err}
 		}
 	}
 	return err
@@ -140,7 +140,7 @@ func (o operator) Transactions() ([]adminapi.Transaction, error) {
 	return callBroker(o, false, func(a *broker.Admin) ([]adminapi.Transaction, error) { return a.Prepared(), nil })
 }
 
-func (o operator) Decide(ctx context.Context, id string, commit bool) error {
+func (o operator) ResolveTransaction(ctx context.Context, id string, commit bool) error {
 	return o.changeBroker(func(a *broker.Admin) error { return a.DecidePrepared(ctx, id, commit) })
 }
 
@@ -174,6 +174,6 @@ func (o operator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePage, er
 	return callBroker(o, false, func(a *broker.Admin) (adminapi.SchedulePage, error) { return a.Schedules(l) })
 }
 
-func (o operator) RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (int, error) {
+func (o operator) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
 	return callBroker(o, false, func(a *broker.Admin) (int, error) { return a.RemoveSchedules(ctx, p) })
 }

@@ -101,10 +101,10 @@ type Config struct {
 	// ScrubRate is the rate at which the scrubber reads the log, in bytes per second. The default
 	// is 4 MiB.
 	ScrubRate int64
-	// ScrubPause is the minimum time between the starts of two scrubber passes. The default is 1
+	// ScrubInterval is the minimum time between the starts of two scrubber passes. The default is 1
 	// minute.
-	ScrubPause time.Duration
-	Limits     Limits // resource limits for clients
+	ScrubInterval time.Duration
+	Limits        Limits // resource limits for clients
 	// StoreLimit is the total size of all queues, in bytes, at which producers are blocked. Zero
 	// means unlimited.
 	StoreLimit int64
@@ -151,7 +151,7 @@ func (c Config) withDefaults() Config {
 	c.DedupBytes = cmp.Or(c.DedupBytes, c.CompactBytes)
 	c.RetentionInterval = cmp.Or(max(c.RetentionInterval, 0), time.Second)
 	c.ScrubRate = cmp.Or(c.ScrubRate, DefaultScrubRate)
-	c.ScrubPause = cmp.Or(max(c.ScrubPause, 0), time.Minute)
+	c.ScrubInterval = cmp.Or(max(c.ScrubInterval, 0), time.Minute)
 	c.Limits = c.Limits.withDefaults()
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c

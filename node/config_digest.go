@@ -11,7 +11,7 @@ import (
 )
 
 // settingsDigest summarizes the settings that should be equal on all nodes, in the format of
-// [adminapi.Differences]. The configuration must be valid and have its defaults applied.
+// [adminapi.DiffSettings]. The configuration must be valid and have its defaults applied.
 func (c Config) settingsDigest() string {
 	digest := func(v ...any) string {
 		sum := sha256.Sum256(fmt.Appendf(nil, "%+v", v))

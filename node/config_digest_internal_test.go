@@ -12,7 +12,7 @@ import (
 
 // The digest was recorded from a version without the slow-subscriber policy.
 func TestDestinationsDigestMatchesEarlierVersions(t *testing.T) {
-	require.Empty(t, adminapi.Differences("destinations=495f192e", Config{Like: "activemq"}.settingsDigest()))
+	require.Empty(t, adminapi.DiffSettings("destinations=495f192e", Config{Like: "activemq"}.settingsDigest()))
 }
 
 func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
@@ -21,5 +21,5 @@ func TestDifferentSlowSubscriberPoliciesAreReported(t *testing.T) {
 		p.SlowSubscriber.Action = action
 		return Config{Policies: policy.Table{{Match: destination.Destination{Kind: destination.Topic, Name: "t"}, Policy: p}}}.settingsDigest()
 	}
-	require.Equal(t, []string{"slow subscriber policies"}, adminapi.Differences(settings(policy.Block), settings(policy.Disconnect)))
+	require.Equal(t, []string{"slow subscriber policies"}, adminapi.DiffSettings(settings(policy.Block), settings(policy.Disconnect)))
 }

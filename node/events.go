@@ -62,10 +62,10 @@ func (n *Node) reportRecovery() {
 		text += " (saved in " + rec.Log.TornCopy + ")"
 	}
 	if rec.MetaLost != "" {
-		n.events.Add(adminapi.KindDamaged, 0, "META is unusable, joining as a new disk with the existing log: "+rec.MetaLost)
+		n.events.Add(adminapi.KindCorruption, 0, "META is unusable, joining as a new disk with the existing log: "+rec.MetaLost)
 	}
 	if rec.Quarantined != "" {
-		n.events.Add(adminapi.KindDamaged, 0, "corrupt log quarantined, waiting for a leader to repair it: "+rec.Quarantined)
+		n.events.Add(adminapi.KindCorruption, 0, "corrupt log quarantined, waiting for a leader to repair it: "+rec.Quarantined)
 	}
 	if rec.LogLost {
 		text += "; its log was gone, so it begins as a new disk"

@@ -78,7 +78,7 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 	n.state.setLeadership(l)
 	l.wg.Go(l.runProgress)
 	if r.Self.Donor {
-		n.events.Add(adminapi.KindDamaged, uint64(epoch), "leading without clients, so that an intact log can copy the end of this one")
+		n.events.Add(adminapi.KindCorruption, uint64(epoch), "leading without clients, so that an intact log can copy the end of this one")
 		return nil
 	}
 	l.wg.Go(l.runServe)
@@ -174,7 +174,7 @@ func (l *leadership) openService() (*connector.Server, error) {
 		ClusterID: n.store.Meta().ClusterID,
 		CatchUp:   func() { _ = l.awaitApplied() }, // an error ends the leadership and is reported there
 		OnFailure: l.handleReadError,
-		OnChange:  func(c adminapi.Change) { n.audit.Add(c) },
+		OnChange:  func(c adminapi.AuditEntry) { n.audit.Add(c) },
 	}
 	ln, err := net.Listen("tcp", n.cfg.ListenStomp)
 	if err != nil {

@@ -61,7 +61,7 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	l, leader := o.n.state.currentLeadership()
 	h := o.n.halt.current.Load()
 	refuse := func(code string, err error) error {
-		return &admin.Refusal{Status: http.StatusConflict, Code: code, Err: err}
+		return &admin.StatusError{Status: http.StatusConflict, Code: code, Err: err}
 	}
 	switch {
 	case l == nil:
@@ -79,7 +79,7 @@ func (o operator) Skip(ctx context.Context, s adminapi.Skip) error {
 	batch.Add(record.TypeSkip, record.Skip{Position: record.Position(s.Position), Epoch: record.Epoch(s.Epoch), BodyCRC: s.Checksum}.AppendTo)
 	err := l.proposeAndWait(batch)
 	if errors.Is(err, repl.ErrNoQuorum) {
-		return &admin.Refusal{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}
+		return &admin.StatusError{Status: http.StatusServiceUnavailable, Code: "no_quorum", Err: err}
 	}
 	if err != nil {
 		return toAPIError(err)

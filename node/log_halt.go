@@ -32,7 +32,7 @@ func (t *haltTracker) update(e *store.HaltError) {
 	defer t.mail.post(func(*role) {}) // wakes the role loop, which publishes the new state
 	if e == nil {
 		was := t.current.Swap(nil)
-		t.events.Add(adminapi.KindWentOn, was.Epoch, fmt.Sprintf("%s is past the batch at position %d", t.cfg.ID, was.Position), "position", fmt.Sprint(was.Position))
+		t.events.Add(adminapi.KindHaltCleared, was.Epoch, fmt.Sprintf("%s is past the batch at position %d", t.cfg.ID, was.Position), "position", fmt.Sprint(was.Position))
 		return
 	}
 	h := t.describeBatch(e)

@@ -41,7 +41,7 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 		return err
 	})
 	if ok {
-		r.n.events.Add(adminapi.KindDamaged, uint64(r.n.sealedEpoch()), fmt.Sprintf("log quarantined in %s: %s", moved, why))
+		r.n.events.Add(adminapi.KindCorruption, uint64(r.n.sealedEpoch()), fmt.Sprintf("log quarantined in %s: %s", moved, why))
 	}
 	return ok
 }
@@ -102,7 +102,7 @@ func (r *role) handleCorruption(err error) {
 
 func (r *role) markDamaged(err error) {
 	if r.Self.Damaged == "" {
-		r.n.events.Add(adminapi.KindDamaged, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected, requesting a snapshot from the leader: %v", err))
+		r.n.events.Add(adminapi.KindCorruption, uint64(r.Self.Sealed), fmt.Sprintf("log corruption detected, requesting a snapshot from the leader: %v", err))
 		r.n.logs.setDamage(err.Error())
 	}
 	var after record.Position
@@ -158,6 +158,6 @@ func (n *Node) handleScrubError(log *wal.Log, err error) {
 	}
 	n.logs.setDamage(err.Error())
 	if n.repeats.allow(err.Error()) {
-		n.events.Add(adminapi.KindDamaged, uint64(n.sealedEpoch()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
+		n.events.Add(adminapi.KindCorruption, uint64(n.sealedEpoch()), fmt.Sprintf("its log is damaged and no other node has a copy: %v", err))
 	}
 }

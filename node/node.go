@@ -205,7 +205,7 @@ func (n *Node) Run(ctx context.Context) error {
 	// The loops outlive the caller's context, because the leadership transfer at shutdown needs them.
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubPause, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
+	scrub := scrubber.Scrubber{Store: n.store, Rate: n.cfg.ScrubRate, Interval: n.cfg.ScrubInterval, Logger: n.cfg.Logger, OnCorruption: n.handleScrubError}
 	var loops sync.WaitGroup
 	loops.Go(func() { n.runApplier(ctx) })
 	loops.Go(func() { n.trimmer.run(ctx) })

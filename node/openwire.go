@@ -26,12 +26,12 @@ func (c Config) openwireAddress() (address string, asked bool) {
 	default:
 		return c.ListenOpenwire, true
 	}
-	return OpenwireBeside(c.ListenStomp), false
+	return DefaultOpenwireAddress(c.ListenStomp), false
 }
 
-// OpenwireBeside returns the default OpenWire address for a STOMP address. It returns "" if the
+// DefaultOpenwireAddress returns the default OpenWire address for a STOMP address. It returns "" if the
 // STOMP port is 0, invalid or too high.
-func OpenwireBeside(stomp string) string {
+func DefaultOpenwireAddress(stomp string) string {
 	host, port, err := net.SplitHostPort(stomp)
 	n, perr := strconv.Atoi(port)
 	if err != nil || perr != nil || n == 0 || n+openwirePortOffset > 65535 {

@@ -110,7 +110,7 @@ func (n *Node) Status() adminapi.Status {
 // computeUsage derives the usage of the memory and store limits from the other fields of s.
 func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	l, m := n.cfg.Limits.withDefaults(), s.Clients.Memory
-	for _, x := range []adminapi.Share{
+	for _, x := range []adminapi.Utilization{
 		{Used: m.Bodies, Limit: l.Server.BodyMemory}, {Used: m.Outputs, Limit: l.Server.OutputMemory}, {Used: m.Transactions, Limit: l.Broker.TransactionMemory},
 		{Used: m.Topics, Limit: l.Broker.MemoryBytes}, {Used: m.Proposals, Limit: l.Broker.ProposalBytes}, {Used: m.Waiting, Limit: l.Broker.WaitingBytes},
 	} {
@@ -119,7 +119,7 @@ func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 		}
 	}
 	if u.Store.Limit = n.cfg.StoreLimit; u.Store.Limit == 0 {
-		u.Store = adminapi.Share{Used: int64(s.Process.StoreBytes), Limit: int64(s.Process.StoreBytes + s.Process.DiskFree)}
+		u.Store = adminapi.Utilization{Used: int64(s.Process.StoreBytes), Limit: int64(s.Process.StoreBytes + s.Process.DiskFree)}
 		return u
 	}
 	for _, q := range n.store.Index().Queues() {
@@ -128,12 +128,12 @@ func (n *Node) computeUsage(s *adminapi.Status) (u adminapi.Usage) {
 	return u
 }
 
-// Passage returns when the record at position was written, flushed, committed and applied on this
+// RecordTimes returns when the record at position was written, flushed, committed and applied on this
 // node.
-func (n *Node) Passage(position uint64) adminapi.Passage {
+func (n *Node) RecordTimes(position uint64) adminapi.RecordTimes {
 	p := record.Position(position)
 	l, _ := n.state.currentLeadership()
-	out := adminapi.Passage{Leads: l != nil}
+	out := adminapi.RecordTimes{Leads: l != nil}
 	out.Committed, out.Applied = n.applier.Times(p)
 	out.Written, out.Flushed = n.store.Log().WriteTimes(p)
 	out.Now = time.Now()
@@ -243,7 +243,7 @@ func (n *Node) queueAlarms() (list []string) {
 		case len(list) == maxAlarms:
 			more++
 		default:
-			list = append(list, "queue "+q.Label()+" "+q.Alarmed())
+			list = append(list, "queue "+q.Label()+" "+q.AlarmText())
 		}
 	}
 	if more > 0 {

@@ -112,7 +112,7 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeStranger,
 			Text: fmt.Sprintf("node %s speaks TLS for replication, and this node does not: start it with --tls", c.cfg.ID)})
 	case portAdmin:
-		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.SpeaksTLS + "\n")
+		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")
 	}
 	own, _ := c.keys.Name()
 	return &certs.Port{TLS: c.keys.ServerConfig(ask), Cluster: own.Cluster, Plain: c.cfg.allowsPlaintext(name), Hint: hint, Refused: func(remote net.Addr, why error) {
@@ -169,11 +169,11 @@ func (c *certificates) describe() adminapi.Security {
 	if c.keys == nil {
 		return s
 	}
-	s.Trouble = c.reloadErr.get()
-	s.File, s.Ends = c.keys.Expiry()
+	s.Problem = c.reloadErr.get()
+	s.File, s.Expires = c.keys.Expiry()
 	s.TLS = true
-	if s.Trouble == "" && time.Now().After(s.Ends) {
-		s.Trouble = fmt.Sprintf("%s ended on %s: make a new one with baton cert", s.File, s.Ends.UTC().Format(time.DateOnly))
+	if s.Problem == "" && time.Now().After(s.Expires) {
+		s.Problem = fmt.Sprintf("%s ended on %s: make a new one with baton cert", s.File, s.Expires.UTC().Format(time.DateOnly))
 	}
 	return s
 }

@@ -250,7 +250,7 @@ func TestWhatStatusWarnsOfIsOnTheScreen(t *testing.T) {
 			s.Nodes[i].Status.Settings = "users=1"
 		}
 		n2 := &s.NodeByID("n2").Status
-		n2.Security.TLS, n2.Security.Ends = true, s.At.Add(48*time.Hour)
+		n2.Security.TLS, n2.Security.Expires = true, s.At.Add(48*time.Hour)
 		require.Contains(t, shown(), "n2's certificate ends in 2 days")
 		require.Contains(t, shown(), "HEALTHY")
 		n2.Settings = "users=2"

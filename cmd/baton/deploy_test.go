@@ -114,7 +114,7 @@ func balanced(t *testing.T, dir, address string) {
 	requireProgram(t, "haproxy")
 	o := baton(t, "", "deploy", "haproxy")
 	require.Zero(t, o.code, o.stderr)
-	path, openwire := filepath.Join(t.TempDir(), "haproxy.cfg"), node.OpenwireBeside(address)
+	path, openwire := filepath.Join(t.TempDir(), "haproxy.cfg"), node.DefaultOpenwireAddress(address)
 	text := strings.NewReplacer("/etc/haproxy/baton-ca.crt", filepath.Join(dir, "ca.crt"), "bind :61613", "bind "+address,
 		"bind :61616", "bind "+openwire).Replace(o.stdout)
 	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))

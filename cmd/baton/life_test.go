@@ -169,15 +169,15 @@ func (l *life) stop(id string) {
 func (l *life) leaderLast() (ids []string) {
 	var h adminapi.Health
 	require.Eventually(l.t, func() bool {
-		var all []adminapi.Answer
+		var all []adminapi.NodeReport
 		for id := range l.nodes {
 			s, err := (&adminapi.Client{Address: l.address(id, "61611")}).Status(context.Background())
 			if err != nil {
 				return false
 			}
-			all = append(all, adminapi.Answer{Node: id, Status: &s})
+			all = append(all, adminapi.NodeReport{Node: id, Status: &s})
 		}
-		h = adminapi.Judge(nil, all)
+		h = adminapi.AssessHealth(nil, all)
 		return h.Condition == adminapi.Healthy && h.Leader.Quorum.Replicas == len(l.nodes)
 	}, patience, 50*time.Millisecond, "%v", &h)
 	for id := range l.nodes {

@@ -32,22 +32,22 @@ func (c *Cluster) Health(ctx context.Context) Health {
 // may stop ZooKeeper.
 func EvaluateHealth(procs []Process, statuses []NodeStatus) Health {
 	var h Health
-	var answers []adminapi.Answer
+	var answers []adminapi.NodeReport
 	for i, p := range procs {
-		a := adminapi.Answer{Node: p.Name, Status: &statuses[i].Status, Excused: p.ExpectedDown()}
+		a := adminapi.NodeReport{Node: p.Name, Status: &statuses[i].Status, ExpectedDown: p.ExpectedDown()}
 		switch {
-		case a.Excused:
+		case a.ExpectedDown:
 			h.ExpectedDown = append(h.ExpectedDown, p.Name)
 		case p.State == supervisor.StateExited:
-			a.Status, a.Silence = nil, fmt.Sprintf("ended by itself: %v", p.Exit)
+			a.Status, a.Unreachable = nil, fmt.Sprintf("ended by itself: %v", p.Exit)
 		case statuses[i].Err != nil:
-			a.Status, a.Silence = nil, fmt.Sprintf("does not answer: %v", statuses[i].Err)
+			a.Status, a.Unreachable = nil, fmt.Sprintf("does not answer: %v", statuses[i].Err)
 		case p.PID != statuses[i].Status.PID:
-			a.Status, a.Silence = nil, "has not answered since it was started"
+			a.Status, a.Unreachable = nil, "has not answered since it was started"
 		}
 		answers = append(answers, a)
 	}
-	v := adminapi.Judge(nil, answers)
+	v := adminapi.AssessHealth(nil, answers)
 	if h.OK = v.Condition == adminapi.Healthy || v.Condition == adminapi.NoSession; !h.OK {
 		h.Problem = v.Reason
 	}

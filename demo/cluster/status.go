@@ -77,7 +77,7 @@ func (c *Cluster) pollStatus(ctx context.Context, m *member) NodeStatus {
 // runEvents copies the events of a node to the event log and the failover tracker. It reconnects
 // after each restart of the node.
 func (c *Cluster) runEvents(m *member) {
-	m.api.Follow(c.ctx, startEvery, m.changed, func(e adminapi.Event) {
+	m.api.WatchEvents(c.ctx, startEvery, m.changed, func(e adminapi.Event) {
 		c.tracker.Observe(e)
 		c.log.add(e)
 	})

@@ -198,7 +198,7 @@ func (t *Trace) addStep(what string, at time.Time) {
 // that node.
 type nodeTimes struct {
 	node string
-	adminapi.Passage
+	adminapi.RecordTimes
 	offset, within time.Duration
 }
 
@@ -208,8 +208,8 @@ func pollNodeTimes(ctx context.Context, id string, api *adminapi.Client, positio
 	s := nodeTimes{node: id}
 	for {
 		asked := time.Now()
-		if p, err := api.Passage(ctx, position); err == nil {
-			s.Passage = p
+		if p, err := api.RecordTimes(ctx, position); err == nil {
+			s.RecordTimes = p
 			s.offset, s.within = clockOffset(asked, p.Now, time.Now())
 		}
 		if !s.Applied.IsZero() && !s.Flushed.IsZero() || !sleep.For(ctx, pollInterval) {

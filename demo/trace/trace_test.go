@@ -35,8 +35,8 @@ func TestTraceMergesNodeTimestamps(t *testing.T) {
 	tr := Trace{Begun: begun, Steps: []Step{{What: "sent"}}}
 	tr.addStep("receipted: the producer hears success", at(5))
 	tr.addNodeSteps([]nodeTimes{
-		{node: "n1", Passage: adminapi.Passage{Leads: true, Written: at(1), Flushed: at(3), Committed: at(4), Applied: at(4)}},
-		{node: "n2", Passage: adminapi.Passage{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)}},
+		{node: "n1", RecordTimes: adminapi.RecordTimes{Leads: true, Written: at(1), Flushed: at(3), Committed: at(4), Applied: at(4)}},
+		{node: "n2", RecordTimes: adminapi.RecordTimes{Written: at(2), Flushed: at(4), Committed: at(4), Applied: at(6)}},
 		{node: "n3"},
 	})
 	require.Equal(t, []string{"sent 0s", "n1 in the log 1ms", "n2 in the log 2ms", "n1 on disk 3ms", "n2 on disk 4ms", "n1 committed: a quorum has it 4ms", "n1 applied to the index 4ms",
@@ -54,9 +54,9 @@ func TestTraceCorrectsClockOffset(t *testing.T) {
 
 	tr := Trace{Begun: begun}
 	tr.addNodeSteps([]nodeTimes{
-		{node: "n1", Passage: adminapi.Passage{Leads: true, Flushed: at(3), Committed: at(4)}},
-		{node: "n2", offset: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(5).Add(time.Hour)}},
-		{node: "n3", offset: time.Hour, within: time.Millisecond, Passage: adminapi.Passage{Flushed: at(6).Add(time.Hour)}},
+		{node: "n1", RecordTimes: adminapi.RecordTimes{Leads: true, Flushed: at(3), Committed: at(4)}},
+		{node: "n2", offset: time.Hour, within: time.Millisecond, RecordTimes: adminapi.RecordTimes{Flushed: at(5).Add(time.Hour)}},
+		{node: "n3", offset: time.Hour, within: time.Millisecond, RecordTimes: adminapi.RecordTimes{Flushed: at(6).Add(time.Hour)}},
 	})
 	require.Equal(t, []string{"n1 on disk 3ms", "n2 on disk 5ms", "n1 committed: a quorum has it 4ms", "n3 on disk 6ms"}, stepTexts(tr)[:4])
 	require.Contains(t, tr.Text(), "+5.0 ms ±1.0")
@@ -77,9 +77,9 @@ func TestRunWaitsForSlowFollower(t *testing.T) {
 			now := time.Now()
 			switch {
 			case r.URL.Path == "/v1/passage" && id == "n2" && (broker.Stats().Acked == 0 || asked.Add(1) < 20):
-				_ = json.NewEncoder(w).Encode(adminapi.Passage{Now: now})
+				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{Now: now})
 			case r.URL.Path == "/v1/passage":
-				_ = json.NewEncoder(w).Encode(adminapi.Passage{Now: now, Leads: id == "n1", Written: now, Flushed: now, Committed: now, Applied: now})
+				_ = json.NewEncoder(w).Encode(adminapi.RecordTimes{Now: now, Leads: id == "n1", Written: now, Flushed: now, Committed: now, Applied: now})
 			case r.Method == http.MethodDelete && id == "n1" && deleted.Add(1) > 2: // simulate a leader that notices the unsubscribe late
 				w.WriteHeader(http.StatusNoContent)
 			case strings.HasSuffix(r.URL.Path, "/messages") && broker.Stats().Enqueued > 0:

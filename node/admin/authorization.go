@@ -32,7 +32,7 @@ func callerOf(r *http.Request) caller { return r.Context().Value(callerKey{}).(c
 // certificate. A request without valid credentials yields the anonymous caller. The error is from a
 // failed login.
 func (s *Server) authenticateRequest(r *http.Request) (caller, error) {
-	anybody := caller{name: adminapi.Anybody}
+	anybody := caller{name: adminapi.AnonymousUser}
 	name, certified, tls := peerCertificate(r)
 	switch {
 	case s.hasToken(r):
@@ -81,7 +81,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 		r = r.WithContext(context.WithValue(r.Context(), callerKey{}, who))
 		changes := !strings.HasPrefix(rt.pattern, "GET ") && rt.role > auth.View
 		switch {
-		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.name == adminapi.Anybody && who.role == auth.Admin && !isLiteralHost(r.Host)):
+		case rt.role > auth.View && (r.Header.Get("Origin") != "" || who.name == adminapi.AnonymousUser && who.role == auth.Admin && !isLiteralHost(r.Host)):
 			writeError(out, http.StatusForbidden, "cross_origin", "control verbs are not for web pages: ask by address, or as localhost")
 		case err != nil:
 			s.writeUnauthorized(out, err.Error())
@@ -103,7 +103,7 @@ func (s *Server) requireRole(rt route) http.HandlerFunc {
 
 // denialLimiter returns the rate limit for logging the denied requests of a caller.
 func (s *Server) denialLimiter(who caller) *auth.LogLimiter {
-	if who.user == nil && who.name == adminapi.Anybody {
+	if who.user == nil && who.name == adminapi.AnonymousUser {
 		return &s.denials.strangers
 	}
 	return &s.denials.known
@@ -146,14 +146,14 @@ func (s *Server) writeUnauthorized(w http.ResponseWriter, why string) {
 // callers go only to the node's log, so that they cannot flood the audit log.
 func (s *Server) auditRequest(rt route, r *http.Request, o *auditWriter, more ...any) {
 	who := callerOf(r)
-	c := adminapi.Change{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: auditSubject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.ChangeDone)}
+	c := adminapi.AuditEntry{User: who.name, Remote: r.RemoteAddr, Verb: rt.verb, What: auditSubject(r) + o.detail, Messages: o.messages, Outcome: cmp.Or(o.failure, adminapi.OutcomeDone)}
 	limit := textMax
 	if who.role < rt.role {
 		limit = refusedTextMax
 	}
 	c.What, c.Outcome = truncateText(c.What, limit), truncateText(c.Outcome, textMax)
 	if who.role == auth.NoRole && who.user == nil {
-		s.cfg.Audit.Tell(c, more...)
+		s.cfg.Audit.LogOnly(c, more...)
 	} else {
 		s.cfg.Audit.Add(c, more...)
 	}

@@ -20,23 +20,25 @@ func errorOf[T any](_ T, err error) error { return err }
 func clientCalls(ctx context.Context, c *adminapi.Client) map[string]func() error {
 	const q = "a/b %?"
 	return map[string]func() error{
-		"Audit":           func() error { return errorOf(c.Audit(ctx)) },
-		"Browse":          func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
-		"ChangeMembers":   func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
-		"Claim":           func() error { return errorOf(c.Claim(ctx, "127.0.0.1:1")) },
-		"Connections":     func() error { return errorOf(c.Connections(ctx, q)) },
-		"Decide":          func() error { return errors.Join(c.Decide(ctx, "1:2", true), c.Decide(ctx, "1:2", false)) },
+		"Audit":         func() error { return errorOf(c.Audit(ctx)) },
+		"Browse":        func() error { return errorOf(c.Browse(ctx, q, adminapi.Browse{Selector: "a = 'b c'"})) },
+		"ChangeMembers": func() error { return errorOf(c.ChangeMembers(ctx, []string{"n4"}, nil)) },
+		"Claim":         func() error { return errorOf(c.Claim(ctx, "127.0.0.1:1")) },
+		"Connections":   func() error { return errorOf(c.Connections(ctx, q)) },
+		"ResolveTransaction": func() error {
+			return errors.Join(c.ResolveTransaction(ctx, "1:2", true), c.ResolveTransaction(ctx, "1:2", false))
+		},
 		"DeleteQueue":     func() error { return c.DeleteQueue(ctx, q) },
 		"Disconnect":      func() error { return c.Disconnect(ctx, 1, 0) },
 		"Log":             func() error { return errorOf(c.Log(ctx, 0)) },
 		"MoveMessages":    func() error { return errorOf(c.MoveMessages(ctx, q, adminapi.Move{All: true}, nil)) },
-		"Passage":         func() error { return errorOf(c.Passage(ctx, 7)) },
+		"RecordTimes":     func() error { return errorOf(c.RecordTimes(ctx, 7)) },
 		"PauseQueue":      func() error { return errors.Join(c.PauseQueue(ctx, q, true), c.PauseQueue(ctx, q, false)) },
 		"Publish":         func() error { return errorOf(c.Publish(ctx, q, adminapi.Publish{Text: "x"})) },
 		"Purge":           func() error { return errorOf(c.Purge(ctx, q, nil)) },
 		"Queues":          func() error { return errorOf(c.Queues(ctx)) },
 		"Remove":          func() error { return errorOf(c.Remove(ctx, q, []string{"4-1"}, nil)) },
-		"RemoveSchedules": func() error { return errorOf(c.RemoveSchedules(ctx, adminapi.PickSchedules{Queue: q})) },
+		"RemoveSchedules": func() error { return errorOf(c.RemoveSchedules(ctx, adminapi.ScheduleFilter{Queue: q})) },
 		"Schedules":       func() error { return errorOf(c.Schedules(ctx, adminapi.ListSchedules{Queue: q})) },
 		"Shutdown":        func() error { return c.Shutdown(ctx) },
 		"Skip":            func() error { return c.Skip(ctx, adminapi.Skip{}) },
@@ -76,7 +78,7 @@ func TestEveryClientMethodWithEveryCredential(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			calls := clientCalls(t.Context(), connect(t))
 			for method := range reflect.TypeFor[*adminapi.Client]().Methods() {
-				if method.Name == "Events" || method.Name == "Follow" { // endless streams
+				if method.Name == "Events" || method.Name == "WatchEvents" { // endless streams
 					continue
 				}
 				require.Contains(t, calls, method.Name, "add the method to clientCalls")

@@ -43,30 +43,30 @@ type Operator interface {
 	Backup(ctx context.Context) (backup io.WriterTo, release func(), err error)
 	// Transactions returns the prepared XA transactions, oldest first.
 	Transactions() ([]adminapi.Transaction, error)
-	// Decide commits or rolls back a prepared transaction, and waits for the result.
-	Decide(ctx context.Context, id string, commit bool) error
+	// ResolveTransaction commits or rolls back a prepared transaction, and waits for the result.
+	ResolveTransaction(ctx context.Context, id string, commit bool) error
 	// RemoveSchedules deletes scheduled messages and returns their number. The server has validated
 	// p.
-	RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (removed int, err error)
+	RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (removed int, err error)
 }
 
-// Refusal is an error with an HTTP status and an API error code.
-type Refusal struct {
+// StatusError is an error with an HTTP status and an API error code.
+type StatusError struct {
 	Status int    // HTTP status code
 	Code   string // value of adminapi.Error.Code
 	Err    error
 }
 
-func (r *Refusal) Error() string { return r.Err.Error() }
-func (r *Refusal) Unwrap() error { return r.Err }
+func (r *StatusError) Error() string { return r.Err.Error() }
+func (r *StatusError) Unwrap() error { return r.Err }
 
-// toStatusError returns the [Refusal] in err's chain, or wraps err as an internal server error.
-func toStatusError(err error) *Refusal {
-	var r *Refusal
+// toStatusError returns the [StatusError] in err's chain, or wraps err as an internal server error.
+func toStatusError(err error) *StatusError {
+	var r *StatusError
 	if errors.As(err, &r) {
 		return r
 	}
-	return &Refusal{http.StatusInternalServerError, "failed", err}
+	return &StatusError{http.StatusInternalServerError, "failed", err}
 }
 
 func writeStatusError(w http.ResponseWriter, err error) {
@@ -256,7 +256,7 @@ func (s *Server) handleTransactions(w http.ResponseWriter, _ *http.Request) {
 
 func (s *Server) resolveHandler(commit bool) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		writeResult(w, struct{}{}, s.cfg.Operator.Decide(r.Context(), r.PathValue("id"), commit))
+		writeResult(w, struct{}{}, s.cfg.Operator.ResolveTransaction(r.Context(), r.PathValue("id"), commit))
 	}
 }
 
@@ -271,7 +271,7 @@ func (s *Server) handleDisconnect(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "%q is no id of a client: it is a number", r.PathValue("id"))
 		return
 	}
-	keepOut, err := queryInt(r, "keep-out-ms", 0, int(adminapi.KeepOutMax/time.Millisecond))
+	keepOut, err := queryInt(r, "keep-out-ms", 0, int(adminapi.MaxBlockDuration/time.Millisecond))
 	if err != nil {
 		badRequest(w, "%v", err)
 		return

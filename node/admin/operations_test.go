@@ -24,7 +24,7 @@ type fakeOperator struct {
 	skip               adminapi.Skip
 	progress           []adminapi.Progress
 	listed             adminapi.ListSchedules
-	picked             adminapi.PickSchedules
+	picked             adminapi.ScheduleFilter
 	refs               []string
 	committed          bool
 	paused             bool
@@ -73,7 +73,7 @@ func (f *fakeOperator) Backup(context.Context) (io.WriterTo, func(), error) {
 
 func (f *fakeOperator) Transactions() ([]adminapi.Transaction, error) { return nil, f.err }
 
-func (f *fakeOperator) Decide(_ context.Context, id string, commit bool) error {
+func (f *fakeOperator) ResolveTransaction(_ context.Context, id string, commit bool) error {
 	f.name, f.committed = id, commit
 	return f.err
 }
@@ -105,7 +105,7 @@ func (f *fakeOperator) Schedules(l adminapi.ListSchedules) (adminapi.SchedulePag
 	return adminapi.SchedulePage{}, f.err
 }
 
-func (f *fakeOperator) RemoveSchedules(_ context.Context, p adminapi.PickSchedules) (int, error) {
+func (f *fakeOperator) RemoveSchedules(_ context.Context, p adminapi.ScheduleFilter) (int, error) {
 	f.picked = p
 	return 3, f.err
 }
@@ -116,9 +116,9 @@ func TestTransactions(t *testing.T) {
 	list, err := c.Transactions(t.Context())
 	require.NoError(t, err)
 	require.NotNil(t, list, "an empty list, not null")
-	require.ErrorContains(t, c.Decide(t.Context(), "1:a", true), "token")
+	require.ErrorContains(t, c.ResolveTransaction(t.Context(), "1:a", true), "token")
 	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
-	require.NoError(t, c.Decide(t.Context(), "1:a/b c", true))
+	require.NoError(t, c.ResolveTransaction(t.Context(), "1:a/b c", true))
 	require.Equal(t, "1:a/b c", f.name)
 	require.True(t, f.committed)
 }
@@ -132,20 +132,20 @@ func TestSchedules(t *testing.T) {
 	require.Equal(t, adminapi.ListSchedules{Queue: "a&b", After: "1-2-3", Limit: adminapi.BrowseLimit}, f.listed)
 	_, err = c.Schedules(t.Context(), adminapi.ListSchedules{Body: 10})
 	require.ErrorContains(t, err, "token", "bodies are not for everybody")
-	_, err = c.RemoveSchedules(t.Context(), adminapi.PickSchedules{All: true})
+	_, err = c.RemoveSchedules(t.Context(), adminapi.ScheduleFilter{All: true})
 	require.ErrorContains(t, err, "token")
 	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
-	for _, p := range []adminapi.PickSchedules{{All: true}, {ID: "ID-1"}, {Queue: "q", From: 1, Until: 2}} {
+	for _, p := range []adminapi.ScheduleFilter{{All: true}, {ID: "ID-1"}, {Queue: "q", From: 1, Until: 2}} {
 		n, err := c.RemoveSchedules(t.Context(), p)
 		require.NoError(t, err)
 		require.Equal(t, 3, n)
 		require.Equal(t, p, f.picked)
 	}
-	for _, p := range []adminapi.PickSchedules{{}, {All: true, ID: "x"}} {
+	for _, p := range []adminapi.ScheduleFilter{{}, {All: true, ID: "x"}} {
 		_, err = c.RemoveSchedules(t.Context(), p)
 		require.ErrorContains(t, err, "say which schedules")
 	}
-	_, err = c.RemoveSchedules(t.Context(), adminapi.PickSchedules{From: -1})
+	_, err = c.RemoveSchedules(t.Context(), adminapi.ScheduleFilter{From: -1})
 	require.ErrorContains(t, err, "from is")
 }
 
@@ -163,7 +163,7 @@ func TestClientsAndPauses(t *testing.T) {
 	c.HTTP = newHTTPClient(t, adminapi.Credentials{Token: "secret"})
 	require.NoError(t, c.Disconnect(ctx, 1<<63, time.Minute))
 	require.Equal(t, []any{uint64(1 << 63), time.Minute}, []any{f.id, f.keepOut})
-	require.ErrorContains(t, c.Disconnect(ctx, 7, adminapi.KeepOutMax+time.Second), "it is a number from 0 to")
+	require.ErrorContains(t, c.Disconnect(ctx, 7, adminapi.MaxBlockDuration+time.Second), "it is a number from 0 to")
 	require.NoError(t, c.PauseQueue(ctx, "a/b", true))
 	require.Equal(t, []any{"a/b", true}, []any{f.queue, f.paused})
 	require.NoError(t, c.PauseQueue(ctx, "q", false))
@@ -255,7 +255,7 @@ func TestProgress(t *testing.T) {
 	f.err = errors.New("it broke")
 	_, err = c.Purge(t.Context(), "q", nil)
 	require.ErrorContains(t, err, "stopped after 3 messages: it broke")
-	f.progress, f.err = nil, &admin.Refusal{Status: http.StatusNotFound, Code: "no_queue", Err: f.err}
+	f.progress, f.err = nil, &admin.StatusError{Status: http.StatusNotFound, Code: "no_queue", Err: f.err}
 	_, err = c.Purge(t.Context(), "q", nil)
 	require.ErrorContains(t, err, "it broke (404 Not Found)", "nothing was done: the status says so")
 }

@@ -41,7 +41,7 @@ func (s *Server) handleRemoveSchedules(w http.ResponseWriter, r *http.Request) {
 		badRequest(w, "%v", err)
 		return
 	}
-	p := adminapi.PickSchedules{ID: q.Get("id"), Queue: q.Get("queue"), From: from, Until: until, All: q.Get("all") == "true"}
+	p := adminapi.ScheduleFilter{ID: q.Get("id"), Queue: q.Get("queue"), From: from, Until: until, All: q.Get("all") == "true"}
 	if !p.Valid() {
 		badRequest(w, "say which schedules: either all=true, or id, queue, from, until")
 		return

@@ -31,7 +31,7 @@ type Node interface {
 	// Status and Queues return snapshots. They must not wait for other nodes.
 	Status() adminapi.Status
 	Queues() []adminapi.Queue
-	Passage(position uint64) adminapi.Passage
+	RecordTimes(position uint64) adminapi.RecordTimes
 	// Transfer transfers leadership to the follower to, or to any follower if to is empty. It
 	// blocks until the transfer ends.
 	Transfer(ctx context.Context, to string) error
@@ -139,7 +139,7 @@ func (s *Server) handleRecordTimes(w http.ResponseWriter, r *http.Request) {
 		writeError(w, http.StatusBadRequest, "bad_request", "position is not a number")
 		return
 	}
-	writeJSON(w, s.cfg.Node.Passage(p))
+	writeJSON(w, s.cfg.Node.RecordTimes(p))
 }
 
 // handleIdentity answers the probe of a process that has the same node ID.
@@ -248,7 +248,7 @@ func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch wanted, err := s.cfg.Node.ChangeMembers(r.Context(), q["join"], q["leave"]); {
 	case errors.Is(err, election.ErrNotNow):
-		writeError(w, http.StatusServiceUnavailable, adminapi.CodeNotNow, err.Error())
+		writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, err.Error())
 	case err != nil:
 		writeError(w, http.StatusConflict, "change_refused", err.Error())
 	default:

@@ -29,8 +29,10 @@ func (f *fakeNode) Transfer(_ context.Context, to string) error { f.to = to; ret
 func (f *fakeNode) ChangeMembers(_ context.Context, join, _ []string) ([]string, error) {
 	return join, f.err
 }
-func (f *fakeNode) Passage(p uint64) adminapi.Passage { return adminapi.Passage{Leads: p == 7} }
-func (f *fakeNode) Shutdown()                         { close(f.shutdown) }
+func (f *fakeNode) RecordTimes(p uint64) adminapi.RecordTimes {
+	return adminapi.RecordTimes{Leads: p == 7}
+}
+func (f *fakeNode) Shutdown() { close(f.shutdown) }
 
 func start(t *testing.T, f *fakeNode, token string) (*adminapi.Client, *events.Ring) {
 	return startWith(t, f, &fakeOperator{}, token)

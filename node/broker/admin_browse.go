@@ -151,9 +151,9 @@ func (a *Admin) browseOne(name string, l indexLevel, e Entry, body int, want bro
 
 // setBodyPreview stores the first most bytes of body in out, as text if they are valid UTF-8.
 func setBodyPreview(out *adminapi.Message, body []byte, most int) {
-	out.Cut = len(body) > most
+	out.Truncated = len(body) > most
 	part := body[:min(len(body), most)]
-	for n := 1; out.Cut && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
+	for n := 1; out.Truncated && n < utf8.UTFMax && !utf8.Valid(part) && len(part) > n; n++ {
 		if text := part[:len(part)-n]; utf8.Valid(text) {
 			part = text // do not split a UTF-8 sequence
 		}

@@ -34,7 +34,7 @@ func (a *Admin) Schedules(o adminapi.ListSchedules) (page adminapi.SchedulePage,
 		setBodyPreview(&body, s.Message.Body, o.Body)
 		page.Schedules = append(page.Schedules, adminapi.Schedule{
 			ID: s.Message.ID, Destination: s.Plan.To, Next: s.Next, Timestamp: s.Message.Timestamp, Period: s.Plan.Period, Repeat: s.Plan.Repeat, Cron: s.Plan.Cron, Zone: s.Plan.Zone,
-			BodySize: len(s.Message.Body), Text: body.Text, Body: body.Body, Cut: body.Cut,
+			BodySize: len(s.Message.Body), Text: body.Text, Body: body.Body, Truncated: body.Truncated,
 		})
 		last, bytes = d, bytes+len(body.Text)+len(body.Body)
 		return true
@@ -67,6 +67,6 @@ func parsePageToken(text string) (d Due, err error) {
 // A recurring message is stored anew after each delivery, so the search has two passes. The first
 // runs while deliveries continue. The second pauses deliveries and checks only the entries added
 // since.
-func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedules) (removed int, err error) {
-	return a.b.scheduler.removeScheduled(ctx, scheduleFilter{PickSchedules: pick})
+func (a *Admin) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFilter) (removed int, err error) {
+	return a.b.scheduler.removeScheduled(ctx, scheduleFilter{ScheduleFilter: pick})
 }

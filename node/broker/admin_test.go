@@ -100,7 +100,7 @@ func TestBrowseShowsPartsOfBodies(t *testing.T) {
 				got = fmt.Sprintf("=%x", m.Body)
 			}
 			require.Equal(t, c.want[i], got, "%d bytes of message %d", c.most, i)
-			require.Equal(t, m.BodySize > c.most, m.Cut, "%d bytes of message %d", c.most, i)
+			require.Equal(t, m.BodySize > c.most, m.Truncated, "%d bytes of message %d", c.most, i)
 		}
 	}
 }
@@ -389,15 +389,15 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		}
 
 		for _, x := range []struct {
-			pick    adminapi.PickSchedules
+			pick    adminapi.ScheduleFilter
 			removed int
 			left    []string
 		}{
-			{adminapi.PickSchedules{ID: "other"}, 0, []string{"1", "2", "3", ""}},
-			{adminapi.PickSchedules{From: now + 200_000, Until: now + 200_000}, 1, []string{"1", "3", ""}},
-			{adminapi.PickSchedules{Queue: "q"}, 1, []string{"3", ""}},
-			{adminapi.PickSchedules{ID: all[2].ID}, 1, []string{""}},
-			{adminapi.PickSchedules{All: true}, 1, nil},
+			{adminapi.ScheduleFilter{ID: "other"}, 0, []string{"1", "2", "3", ""}},
+			{adminapi.ScheduleFilter{From: now + 200_000, Until: now + 200_000}, 1, []string{"1", "3", ""}},
+			{adminapi.ScheduleFilter{Queue: "q"}, 1, []string{"3", ""}},
+			{adminapi.ScheduleFilter{ID: all[2].ID}, 1, []string{""}},
+			{adminapi.ScheduleFilter{All: true}, 1, nil},
 		} {
 			n, err := b.Admin().RemoveSchedules(t.Context(), x.pick)
 			require.NoError(t, err)
@@ -424,7 +424,7 @@ func TestDeleteQueueOfASchedule(t *testing.T) {
 	_, err := b.Admin().Purge(t.Context(), "q", nil)
 	require.NoError(t, err)
 	require.ErrorIs(t, b.Admin().DeleteQueue(t.Context(), "q"), broker.ErrInUse)
-	_, err = b.Admin().RemoveSchedules(t.Context(), adminapi.PickSchedules{Queue: "q"})
+	_, err = b.Admin().RemoveSchedules(t.Context(), adminapi.ScheduleFilter{Queue: "q"})
 	require.NoError(t, err)
 	require.NoError(t, b.Admin().DeleteQueue(t.Context(), "q"))
 }

@@ -29,7 +29,7 @@ func (s *Session) Authorize(login, address string, r Permissions) {
 
 // auditChange reports a change made by the client to Config.OnChange.
 func (s *Session) auditChange(verb, what string, messages *uint64) {
-	s.b.cfg.OnChange(adminapi.Change{User: cmp.Or(s.login, adminapi.Anybody), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.ChangeDone})
+	s.b.cfg.OnChange(adminapi.AuditEntry{User: cmp.Or(s.login, adminapi.AnonymousUser), Remote: s.address, Verb: verb, What: what, Messages: messages, Outcome: adminapi.OutcomeDone})
 }
 
 // MaySend returns an error unless the client may send to all of the destinations.

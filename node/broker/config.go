@@ -183,7 +183,7 @@ type Config struct {
 	OnFailure func(error)
 	// OnChange is called when a client changes a durable subscription or removes scheduled
 	// messages. It may be nil and must not block.
-	OnChange func(adminapi.Change)
+	OnChange func(adminapi.AuditEntry)
 	Now      func() time.Time // defaults to time.Now
 	Logger   *slog.Logger     // nil discards all log output
 }
@@ -208,7 +208,7 @@ func (c Config) WithDefaults() Config {
 		c.OnFailure = func(error) {}
 	}
 	if c.OnChange == nil {
-		c.OnChange = func(adminapi.Change) {}
+		c.OnChange = func(adminapi.AuditEntry) {}
 	}
 	if c.Now == nil {
 		c.Now = time.Now

@@ -57,7 +57,7 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 		return s.browseSchedule(replyTo, pick)
 	case "REMOVE":
 		id, _ := header(HeaderJob)
-		if pick = (adminapi.PickSchedules{ID: id}); id == "" {
+		if pick = (adminapi.ScheduleFilter{ID: id}); id == "" {
 			return fmt.Errorf("%w: %s needs the header %s: the id of what is to be removed", schedule.ErrPlan, action, HeaderJob)
 		}
 	case "REMOVEALL":
@@ -74,7 +74,7 @@ func (s *Session) ManageSchedule(topic []destination.Destination, header func(st
 
 // parseTimeRange parses the time range of a management request. It rejects a single bound, which
 // ActiveMQ would ignore and then remove all messages.
-func parseTimeRange(header func(string) (string, bool)) (p adminapi.PickSchedules, err error) {
+func parseTimeRange(header func(string) (string, bool)) (p adminapi.ScheduleFilter, err error) {
 	for _, x := range []struct {
 		name string
 		to   *int64
@@ -95,7 +95,7 @@ func parseTimeRange(header func(string) (string, bool)) (p adminapi.PickSchedule
 }
 
 // browseSchedule sends a copy of each scheduled message to replyTo, in due order.
-func (s *Session) browseSchedule(replyTo string, pick adminapi.PickSchedules) error {
+func (s *Session) browseSchedule(replyTo string, pick adminapi.ScheduleFilter) error {
 	to, err := panics.Parse(destination.Parse, replyTo)
 	if err != nil {
 		return fmt.Errorf("%w: BROWSE needs the header reply-to: %w", schedule.ErrPlan, err)

@@ -167,7 +167,7 @@ func (r *dueRun) remove() {
 		return // it goes on for ever
 	}
 	j := &r.jobs[i]
-	if _, j.err = r.b.Admin().RemoveSchedules(r.t.Context(), adminapi.PickSchedules{ID: x.ID}); j.err != nil {
+	if _, j.err = r.b.Admin().RemoveSchedules(r.t.Context(), adminapi.ScheduleFilter{ID: x.ID}); j.err != nil {
 		j.err = errDoubt
 		return
 	}

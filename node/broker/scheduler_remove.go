@@ -15,7 +15,7 @@ const unscheduleBatch = 16 << 10
 
 // RemoveSchedules is like [Admin.RemoveSchedules], but skips messages that the client is not
 // authorized to remove.
-func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedules) (removed int, err error) {
+func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.ScheduleFilter) (removed int, err error) {
 	by := s
 	if s.permissions == nil {
 		by = nil
@@ -29,7 +29,7 @@ func (s *Session) RemoveSchedules(ctx context.Context, pick adminapi.PickSchedul
 
 // A scheduleFilter selects the scheduled messages to remove.
 type scheduleFilter struct {
-	adminapi.PickSchedules
+	adminapi.ScheduleFilter
 	by *Session // session whose permissions apply; nil allows all
 }
 

@@ -31,7 +31,7 @@ func depths(t *testing.T, cl *adminapi.Client) map[string]uint64 {
 func TestAdminOperationsSurviveFailover(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
 	leader := c.Leader()
 	cl := adminOf(c, leader)
@@ -81,7 +81,7 @@ func TestAdminOperationsSurviveFailover(t *testing.T) {
 func TestDeduplicationIDsExpire(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{Edit: fastRetention})
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
 	cl := adminOf(c, c.Leader())
 	put := func(id string) uint64 {

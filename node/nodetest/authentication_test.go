@@ -50,7 +50,7 @@ func TestPasswordAuthentication(t *testing.T) {
 	require.ErrorContains(t, err, "login or passcode is not accepted")
 
 	leader := c.Healthy()
-	ctx, cancel := context.WithTimeout(t.Context(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
 	defer cancel()
 	ask := adminapi.Client{Address: c.Status(leader).Addresses.Admin}
 	_, err = ask.Status(ctx)
@@ -73,14 +73,14 @@ func TestPasswordAuthentication(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, []byte("users: [{name: b, passcode: clear}]"), 0o600))
 	c.Reload(leader)
 	c.AwaitEvent(leader, adminapi.KindUsers, func(e nodetest.Event) bool { return strings.Contains(e.Text, "line 1: a passcode does not stand here") })
-	require.Contains(t, c.Status(leader).Users.Trouble, "users.yaml, line 1")
+	require.Contains(t, c.Status(leader).Users.Problem, "users.yaml, line 1")
 	require.NoError(t, b.Request("SEND", "", "destination:/temp-queue/x"), "it goes on")
 
 	write(auth.Entry{Name: "a", Send: orders})
 	c.Reload(leader)
 	_, err = b.Await("RECEIPT")
 	require.ErrorContains(t, err, "connect again")
-	require.Eventually(t, func() bool { return c.Status(leader).Users.Trouble == "" }, nodetest.Patience, time.Millisecond)
+	require.Eventually(t, func() bool { return c.Status(leader).Users.Problem == "" }, nodetest.WaitTimeout, time.Millisecond)
 }
 
 // A user certificate replaces the password, on the client ports and on the admin port.
@@ -92,7 +92,7 @@ func TestCertificateAuthentication(t *testing.T) {
 	require.NoError(t, os.WriteFile(path, text, 0o600))
 	c := nodetest.Start(t, nodetest.Config{Nodes: 1, Edit: func(cfg *node.Config) { cfg.TLS, cfg.Users = dirs[cfg.ID], path }})
 	leader := c.Healthy()
-	ctx, cancel := context.WithTimeout(t.Context(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
 	defer cancel()
 	send := func(as *certs.Keys, queue string) error {
 		cl, err := client.Dial(ctx, client.Config{Addresses: []string{c.Stomp(leader)}, Secure: true, TLS: as.NodeClientConfig(""), MaxReconnectAttempts: 1})

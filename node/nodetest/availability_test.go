@@ -42,7 +42,7 @@ func TestSendFailsWithoutQuorum(t *testing.T) {
 
 	cl := c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
 	began := time.Now()
 	_, err := cl.Send(ctx, "/queue/other", "text/plain", []byte("x"), nil)

@@ -16,9 +16,9 @@ import (
 	"baton/zkclient/zktest"
 )
 
-// Patience is the timeout of every wait in a test. It is long because the machine may be busy.
+// WaitTimeout is the timeout of every wait in a test. It is long because the machine may be busy.
 // Tests of timing guarantees use their own limits.
-const Patience = 3 * time.Minute
+const WaitTimeout = 3 * time.Minute
 
 // ElectionTimeout is the default election timeout of test nodes. It is long, so that a busy machine
 // does not cause elections in unrelated tests. Followers detect a stopped leader without waiting
@@ -239,7 +239,7 @@ func (c *Cluster) awaitStop(m *member) {
 		if err != nil {
 			c.t.Errorf("%s ended with an error: %v", m.id, err)
 		}
-	case <-time.After(Patience):
+	case <-time.After(WaitTimeout):
 		c.t.Fatalf("%s did not stop", m.id)
 	}
 	m.node = nil
@@ -253,7 +253,7 @@ func (c *Cluster) Ended(id string) error {
 	case err := <-m.ended:
 		m.node = nil
 		return err
-	case <-time.After(Patience):
+	case <-time.After(WaitTimeout):
 		c.t.Fatalf("%s did not end", id)
 		return nil
 	}

@@ -83,6 +83,6 @@ func TestStoppedNodesLeakNothing(t *testing.T) {
 		c.Stop(leader)
 		orders.ExactlyOnce()
 	})
-	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before }, nodetest.Patience, time.Millisecond,
+	require.Eventually(t, func() bool { return runtime.NumGoroutine() <= before }, nodetest.WaitTimeout, time.Millisecond,
 		"goroutines: %d before", before)
 }

@@ -48,7 +48,7 @@ func TestCorruptLeaderIsRepaired(t *testing.T) {
 	corruptOldestSegment(t, c.NodeConfig(leader).DataDir)
 	c.StartNodes(fresh) // makes the leader read what is damaged
 
-	c.AwaitEvent(leader, adminapi.KindDamaged, nil)
+	c.AwaitEvent(leader, adminapi.KindCorruption, nil)
 	c.AwaitEvent(leader, adminapi.KindSnapshotStarted, nil)
 	e := c.AwaitEvent(leader, adminapi.KindSnapshotFinished, nil)
 	require.Contains(t, e.Text, "installed the log of")
@@ -79,7 +79,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 			id := whose(c, leader)
 			incarnation := c.Status(id).Incarnation
 			corruptOldestSegment(t, c.NodeConfig(id).DataDir)
-			found := c.AwaitEvent(id, adminapi.KindDamaged, nil)
+			found := c.AwaitEvent(id, adminapi.KindCorruption, nil)
 			require.Contains(t, found.Text, "requesting a snapshot from the leader")
 			c.AwaitEvent(id, adminapi.KindSnapshotFinished, func(e nodetest.Event) bool { return contains(e.Text, "installed the log of") })
 			c.Converged()
@@ -96,7 +96,7 @@ func TestScrubberDetectsCorruption(t *testing.T) {
 		orders := c.Traffic("orders")
 		orders.Send(300)
 		corruptOldestSegment(t, c.NodeConfig("n1").DataDir)
-		found := c.AwaitEvent("n1", adminapi.KindDamaged, nil)
+		found := c.AwaitEvent("n1", adminapi.KindCorruption, nil)
 		require.Contains(t, found.Text, "no other node has a copy")
 		orders.Send(20) // what is sound is still served
 	})
@@ -129,7 +129,7 @@ func TestConsumerReadDetectsCorruption(t *testing.T) {
 		require.NoError(t, err)
 		defer conn.Close()
 		require.NoError(t, conn.Request("SUBSCRIBE", "", "id:1", "destination:/queue/orders", "ack:client"))
-		found := c.AwaitEvent("n1", adminapi.KindDamaged, nil)
+		found := c.AwaitEvent("n1", adminapi.KindCorruption, nil)
 		require.Contains(t, found.Text, "goes on without what it cannot read")
 		others := c.Traffic("others") // an error in one queue is that queue's
 		others.Send(20)
@@ -155,7 +155,7 @@ func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 	c.StartAs(id, cfg) // as on the first node of a cluster to which members were added
 	c.Stop(id)
 	c.StartNodes(id)
-	c.AwaitEvent(id, adminapi.KindDamaged, nil)
+	c.AwaitEvent(id, adminapi.KindCorruption, nil)
 	c.Converged()
 	require.Equal(t, incarnation, c.Status(id).Incarnation)
 	names, err := filepath.Glob(filepath.Join(cfg.DataDir, "damaged-1", "*.log"))
@@ -167,5 +167,5 @@ func TestCorruptLogIsQuarantinedAtStart(t *testing.T) {
 
 // scrubQuickly configures small segments and a scrubber that finds corruption within milliseconds.
 func scrubQuickly(cfg *node.Config) {
-	cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubPause = 16<<10, 1<<30, 10*time.Millisecond
+	cfg.SegmentSize, cfg.ScrubRate, cfg.ScrubInterval = 16<<10, 1<<30, 10*time.Millisecond
 }

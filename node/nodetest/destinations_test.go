@@ -139,7 +139,7 @@ func testGroups(t *testing.T, consumers ...*stomptest.Conn) {
 		var d delivery
 		select {
 		case d = <-all:
-		case <-time.After(nodetest.Patience):
+		case <-time.After(nodetest.WaitTimeout):
 			t.Fatalf("deliveries stopped at %v", next)
 		}
 		if _, ok := owner[d.group]; !ok {

@@ -109,7 +109,7 @@ func TestLeadershipMovesToNodeThatCanApply(t *testing.T) {
 func TestSkipUnappliableBatch(t *testing.T) {
 	t.Parallel()
 	c := nodetest.Start(t, nodetest.Config{})
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
 	orders := c.Traffic("orders")
 	orders.Send(50)
@@ -133,7 +133,7 @@ func TestSkipUnappliableBatch(t *testing.T) {
 	require.NoError(t, adminOf(c, leader.Node).Skip(ctx, h.Skip()))
 
 	c.Healthy()
-	require.Eventually(t, func() bool { return c.Status(leader.Node).Halt == nil }, nodetest.Patience, time.Millisecond, "another may be past it first")
+	require.Eventually(t, func() bool { return c.Status(leader.Node).Halt == nil }, nodetest.WaitTimeout, time.Millisecond, "another may be past it first")
 	require.ErrorContains(t, adminOf(c, c.Leader()).Skip(ctx, h.Skip()), "can apply its whole log")
 	orders.Send(10)
 	same := func() {

@@ -51,7 +51,7 @@ func (c *Cluster) Queue(id, name string) adminapi.Queue {
 
 // Transfer asks the leader from to transfer leadership to the node to.
 func (c *Cluster) Transfer(from, to string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 	defer cancel()
 	return c.lookupMember(from).node.Transfer(ctx, to)
 }
@@ -59,7 +59,7 @@ func (c *Cluster) Transfer(from, to string) error {
 // ChangeMembers requests a membership change, and retries until a leader accepts it.
 func (c *Cluster) ChangeMembers(join, leave []string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 	defer cancel()
 	c.Until("the change is written down", func() string {
 		if _, err := c.lookupMember(c.Leader()).node.ChangeMembers(ctx, join, leave); err != nil {
@@ -69,11 +69,11 @@ func (c *Cluster) ChangeMembers(join, leave []string) {
 	})
 }
 
-// Until polls problem until it returns "". If that takes longer than [Patience], the test fails
+// Until polls problem until it returns "". If that takes longer than [WaitTimeout], the test fails
 // with the last result.
 func (c *Cluster) Until(what string, problem func() string) {
 	c.t.Helper()
-	deadline := time.NewTimer(Patience)
+	deadline := time.NewTimer(WaitTimeout)
 	defer deadline.Stop()
 	again := time.NewTicker(2 * time.Millisecond)
 	defer again.Stop()
@@ -85,7 +85,7 @@ func (c *Cluster) Until(what string, problem func() string) {
 		select {
 		case <-again.C:
 		case <-deadline.C:
-			c.t.Fatalf("%s: not within %v: %s", what, Patience, p)
+			c.t.Fatalf("%s: not within %v: %s", what, WaitTimeout, p)
 		}
 	}
 }

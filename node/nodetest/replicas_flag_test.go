@@ -48,7 +48,7 @@ func TestHigherReplicasNeedsMemberAdd(t *testing.T) {
 			}
 			cl.Until("the member names the command", func() string {
 				s := cl.Status("n1")
-				text := strings.Join(adminapi.Misfits([]adminapi.Answer{{Node: "n1", Status: &s}}, nil), "; ")
+				text := strings.Join(adminapi.ConfigProblems([]adminapi.NodeReport{{Node: "n1", Status: &s}}, nil), "; ")
 				if !strings.HasSuffix(text, "baton member add "+strings.Join(fresh, " ")) {
 					return fmt.Sprintf("it reports %q", text)
 				}

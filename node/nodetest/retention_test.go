@@ -35,7 +35,7 @@ func fillLog(t *testing.T, c *nodetest.Cluster, queue string, bytes int64) {
 	t.Helper()
 	cl := c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
 	leader := c.Leader()
 	until := int64(c.Status(leader).Positions.Append) + bytes
@@ -51,7 +51,7 @@ func fillAndConsume(t *testing.T, c *nodetest.Cluster, queue string, bytes int64
 	t.Helper()
 	cl := c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), nodetest.WaitTimeout)
 	defer cancel()
 	_, err := cl.Subscribe(ctx, "/queue/"+queue, client.AckIndividual, 0, func(m *client.Message) { _ = m.AckAsync(func(error) {}) })
 	require.NoError(t, err)

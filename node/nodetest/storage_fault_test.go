@@ -70,7 +70,7 @@ func TestRolledBackDiskDoesNotVote(t *testing.T) {
 			}
 
 			c.StartNodes(victim, stale)
-			require.Contains(t, c.AwaitEvent(victim, adminapi.KindDamaged, nil).Text, "rolled back")
+			require.Contains(t, c.AwaitEvent(victim, adminapi.KindCorruption, nil).Text, "rolled back")
 			awaitReason(c, stale, "start "+leader)
 			require.NotEqual(t, incarnation, c.Status(victim).Incarnation)
 			require.DirExists(t, filepath.Join(dir, "damaged-1"))

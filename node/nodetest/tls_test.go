@@ -56,7 +56,7 @@ func TestClusterWithTLS(t *testing.T) {
 	ann := certstest.Keys(t, a, certs.User, "ann")
 	nobody, err := certs.Open(certs.Files{CA: certs.FilesIn(dirs["n1"]).CA}, "", nil)
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), nodetest.Patience)
+	ctx, cancel := context.WithTimeout(t.Context(), nodetest.WaitTimeout)
 	defer cancel()
 
 	t.Run("clients need a certificate", func(t *testing.T) {
@@ -84,7 +84,7 @@ func TestClusterWithTLS(t *testing.T) {
 		st, err := (&adminapi.Client{Address: at, HTTP: adminapi.NewHTTPClient(adminapi.HTTPConfig{TLS: ann.NodeClientConfig(leader)})}).Status(ctx)
 		require.NoError(t, err)
 		require.True(t, st.Security.TLS)
-		require.WithinDuration(t, time.Now().Add(certs.Lifetime), st.Security.Ends, time.Hour)
+		require.WithinDuration(t, time.Now().Add(certs.Lifetime), st.Security.Expires, time.Hour)
 	})
 	t.Run("only nodes replicate, each as itself", func(t *testing.T) {
 		at := c.Status(leader).Addresses.Repl

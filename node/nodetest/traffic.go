@@ -86,7 +86,7 @@ func (t *Traffic) Send(n int) {
 	t.c.t.Helper()
 	cl := t.c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 	defer cancel()
 	for range n {
 		if err := t.sendNext(ctx, cl); err != nil {
@@ -156,7 +156,7 @@ func (t *Traffic) Drain() {
 	t.c.t.Helper()
 	cl := t.c.Client(nil)
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), WaitTimeout)
 	defer cancel()
 	sub, err := cl.Subscribe(ctx, "/queue/"+t.queue, client.AckIndividual, 0, func(m *client.Message) {
 		body := string(m.Body)

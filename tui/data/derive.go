@@ -231,19 +231,19 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 
 // servedHealth is the verdict that baton status comes to, in the console's words.
 func (s *Snapshot) servedHealth() Health {
-	var answers []adminapi.Answer
+	var answers []adminapi.NodeReport
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
-		a := adminapi.Answer{Node: n.ID, Silence: s.silence(n.ID)}
+		a := adminapi.NodeReport{Node: n.ID, Unreachable: s.silence(n.ID)}
 		if n.Fresh == Fresh {
 			a.Status = &n.Status
 		}
 		answers = append(answers, a)
 	}
-	v := adminapi.Judge(s.Tree.Registered, answers)
-	s.Trouble = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, adminapi.Misfits(answers, v.Leader)...), "; "), "; ")
+	v := adminapi.AssessHealth(s.Tree.Registered, answers)
+	s.Trouble = strings.TrimPrefix(strings.Join(append([]string{v.Reason}, adminapi.ConfigProblems(answers, v.Leader)...), "; "), "; ")
 	switch {
-	case v.Condition == adminapi.LeftAlone:
+	case v.Condition == adminapi.NoQuorum:
 		return HealthNoQuorum
 	case v.Condition == adminapi.Promoting:
 		return HealthFailover

@@ -78,7 +78,7 @@ type runLog struct {
 const runEventsMax = 5000
 
 func (l *runLog) add(e adminapi.Event) {
-	if failover.Concerns(e) {
+	if failover.IsRelevant(e) {
 		l.events.limit = runEventsMax
 		l.events.add(e)
 	}
@@ -86,7 +86,7 @@ func (l *runLog) add(e adminapi.Event) {
 
 func (l *runLog) list() []failover.Run {
 	if l.of != l.events.total {
-		l.runs, l.of = failover.Of(l.events.list()), l.events.total
+		l.runs, l.of = failover.FromEvents(l.events.list()), l.events.total
 	}
 	return l.runs
 }

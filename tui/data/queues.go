@@ -153,7 +153,7 @@ func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (admin
 }
 
 // RemoveSchedules removes what is sent later, and returns how much it was.
-func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (int, error) {
+func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
 	c, err := s.leaderClient()
 	if err != nil {
 		return 0, err

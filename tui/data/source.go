@@ -259,7 +259,7 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	s.mu.pollers[e.Admin] = p
 	s.running.Go(func() { p.runStatus(ctx) })
 	if s.cfg.Local == nil {
-		s.running.Go(func() { p.client.Follow(ctx, s.cfg.Refresh, p.stream, s.tookEvent) })
+		s.running.Go(func() { p.client.WatchEvents(ctx, s.cfg.Refresh, p.stream, s.tookEvent) })
 	}
 }
 

@@ -120,7 +120,7 @@ type Queues interface {
 	Disconnect(ctx context.Context, client uint64, blockFor time.Duration) error
 	MoveMessages(ctx context.Context, queue string, m adminapi.Move) (adminapi.Progress, error)
 	Schedules(ctx context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error)
-	RemoveSchedules(ctx context.Context, p adminapi.PickSchedules) (removed int, err error)
+	RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (removed int, err error)
 	// Trace sends a probe message through a dedicated queue and reports the time of each step.
 	Trace(ctx context.Context) (trace.Trace, error)
 }

@@ -41,7 +41,7 @@ newest thousand changes, and some more in audit.jsonl in its data directory. The
 			if err != nil {
 				return err
 			}
-			list = slices.DeleteFunc(list, func(c adminapi.Change) bool {
+			list = slices.DeleteFunc(list, func(c adminapi.AuditEntry) bool {
 				text := strings.Join([]string{c.Node, c.User, c.Remote, c.Verb, c.What, c.Outcome}, " ")
 				return since > 0 && time.Since(c.At) > since || !strings.Contains(strings.ToLower(text), strings.ToLower(match))
 			})
@@ -56,14 +56,14 @@ newest thousand changes, and some more in audit.jsonl in its data directory. The
 }
 
 // changes are those of all nodes, by time. A node that does not answer is named.
-func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.Change, error) {
+func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.AuditEntry, error) {
 	d, err := cli.Discover(ctx, at)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, cli.DiscoverTimeout)
 	defer cancel()
-	lists, failed := make([][]adminapi.Change, len(d.Nodes)), make([]error, len(d.Nodes))
+	lists, failed := make([][]adminapi.AuditEntry, len(d.Nodes)), make([]error, len(d.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range d.Nodes {
 		if failed[i] = n.Err; n.Err == nil {
@@ -89,12 +89,12 @@ func changes(ctx context.Context, at cli.Target, warn io.Writer) ([]adminapi.Cha
 		}
 	}
 	list := slices.Concat(lists...)
-	slices.SortStableFunc(list, func(a, b adminapi.Change) int { return a.At.Compare(b.At) })
+	slices.SortStableFunc(list, func(a, b adminapi.AuditEntry) int { return a.At.Compare(b.At) })
 	return list, nil
 }
 
 // printChanges quotes what clients have chosen.
-func printChanges(out io.Writer, list []adminapi.Change) error {
+func printChanges(out io.Writer, list []adminapi.AuditEntry) error {
 	w := cli.NewTable(out)
 	fmt.Fprintln(w, "AT\tNODE\tUSER\tFROM\tVERB\tWHAT\tMESSAGES\tOUTCOME")
 	for _, c := range list {

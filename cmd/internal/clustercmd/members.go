@@ -89,7 +89,7 @@ func (ch *memberChange) run(cmd *cobra.Command) error {
 		var waits string
 		var err error
 		if wanted == nil {
-			if wanted, err = ch.ask(ctx); errors.Is(err, adminapi.ErrNotNow) {
+			if wanted, err = ch.ask(ctx); errors.Is(err, adminapi.ErrRetryLater) {
 				waits, err = "for a leader that has its quorum and no other change under way", nil
 			} else if err == nil {
 				continue

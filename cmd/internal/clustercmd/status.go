@@ -106,11 +106,11 @@ func judge(d cli.Cluster) clusterStatus {
 			}
 		}
 	}
-	var answers []adminapi.Answer
+	var answers []adminapi.NodeReport
 	for _, n := range s.Nodes {
-		answers = append(answers, adminapi.Answer{Node: n.Node, Status: n.Status, Silence: n.Error})
+		answers = append(answers, adminapi.NodeReport{Node: n.Node, Status: n.Status, Unreachable: n.Error})
 	}
-	h := adminapi.Judge(members, answers)
+	h := adminapi.AssessHealth(members, answers)
 	s.Reason = h.Reason
 	if h.Leader != nil {
 		s.Leader, s.Epoch = h.Leader.Node, h.Leader.Epoch
@@ -118,7 +118,7 @@ func judge(d cli.Cluster) clusterStatus {
 	if outage := election.Diagnose(d.RunningView()); !d.WithoutZooKeeper && (outage.Forcible || outage.Reason != "" && !h.Condition.Serves()) {
 		s.Reason = withOutage(h, answers, outage.Reason)
 	}
-	trouble := strings.Join(append(adminapi.Misfits(answers, h.Leader), troubleReports(d, s.Leader)...), "; ")
+	trouble := strings.Join(append(adminapi.ConfigProblems(answers, h.Leader), troubleReports(d, s.Leader)...), "; ")
 	switch {
 	case h.Condition == adminapi.Healthy && trouble == "":
 		s.Health = "healthy"
@@ -133,14 +133,14 @@ func judge(d cli.Cluster) clusterStatus {
 
 // withOutage adds the diagnosis of an outage to the reason of a verdict. Without
 // a leader, the diagnosis replaces the reason that a waiting node gives.
-func withOutage(h adminapi.Health, answers []adminapi.Answer, outage string) string {
+func withOutage(h adminapi.Health, answers []adminapi.NodeReport, outage string) string {
 	if h.Leader != nil {
 		return strings.TrimPrefix(h.Reason+"; "+outage, "; ")
 	}
 	silent := ""
 	for _, a := range answers {
 		if a.Status == nil {
-			silent += a.Node + " " + a.Silence + "; "
+			silent += a.Node + " " + a.Unreachable + "; "
 		}
 	}
 	return silent + outage
@@ -254,7 +254,7 @@ func (s clusterStatus) notes(now time.Time) (notes []string) {
 		if n.Status == nil {
 			continue
 		}
-		notes = append(notes, n.Status.Cautions(now)...)
+		notes = append(notes, n.Status.SecurityWarnings(now)...)
 		notes = append(notes, quarantineNotes(n.Status, s.Health == "healthy")...)
 		if why := n.Status.Reason; n.Status.Role == adminapi.RoleRefused && !strings.Contains(s.Reason, why) {
 			notes = append(notes, why)

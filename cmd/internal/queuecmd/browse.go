@@ -99,7 +99,7 @@ func printMessage(out io.Writer, m adminapi.Message) error {
 	if m.Body != nil {
 		body = fmt.Sprintf("% x", m.Body)
 	}
-	if m.Cut {
+	if m.Truncated {
 		body += " ..."
 	}
 	for line := range strings.Lines(body) {

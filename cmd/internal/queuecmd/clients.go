@@ -31,7 +31,7 @@ since when they have the oldest. With --queue only those that consume it, and wh
 				return err
 			}
 			slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
-				return cmp.Or(cmp.Compare(y.Unsettled, x.Unsettled), cmp.Compare(y.UnsettledMS, x.UnsettledMS))
+				return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
 			})
 			return cli.PrintList(cmd.OutOrStdout(), list, asJSON, printClients)
 		}),
@@ -60,10 +60,10 @@ func printClients(out io.Writer, list []adminapi.Connection) error {
 		if c.Subscriptions > 1 {
 			consumes += fmt.Sprintf(" and %d more", c.Subscriptions-1)
 		}
-		if c.Unsettled > 0 {
-			held = (time.Duration(c.UnsettledMS) * time.Millisecond).Round(time.Second).String()
+		if c.Unacked > 0 {
+			held = (time.Duration(c.UnackedMS) * time.Millisecond).Round(time.Second).String()
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\n", c.ID, c.Address, quoted(c.Who()), c.Unsettled, held,
+		fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%.0f\t%.0f\t%s\t%s\n", c.ID, c.Address, quoted(c.DisplayName()), c.Unacked, held,
 			c.OutRate, c.InRate, time.Since(c.Since).Round(time.Second), consumes)
 	}
 	return w.Flush()
@@ -84,8 +84,8 @@ or, if it gave none, by its login, its name and the host it comes from. A change
 			if err != nil {
 				return cli.UsageError("%q is no client: name it by its number in baton clients", args[0])
 			}
-			if keepOut < 0 || keepOut > adminapi.KeepOutMax {
-				return cli.UsageError("--keep-out is %s: from 0s to %s", keepOut, adminapi.KeepOutMax)
+			if keepOut < 0 || keepOut > adminapi.MaxBlockDuration {
+				return cli.UsageError("--keep-out is %s: from 0s to %s", keepOut, adminapi.MaxBlockDuration)
 			}
 			admin, err := o.Leader(cmd.Context())
 			if err != nil {

@@ -80,7 +80,7 @@ scheduled for it and for nothing else: it would come back.`,
 				return err
 			}
 			if remove { // first, so that nothing comes while the queue is emptied
-				n, err := admin.RemoveSchedules(cmd.Context(), adminapi.PickSchedules{Queue: queue})
+				n, err := admin.RemoveSchedules(cmd.Context(), adminapi.ScheduleFilter{Queue: queue})
 				if err != nil {
 					return err
 				}

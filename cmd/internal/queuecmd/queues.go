@@ -181,7 +181,7 @@ func printQueues(t *cli.Table, list []scheduledQueue) error {
 		if note == "" {
 			note = q.Waiting
 		}
-		if a := q.Alarmed(); a != "" {
+		if a := q.AlarmText(); a != "" {
 			note = strings.TrimSuffix("alarm: "+a+"; "+note, "; ")
 		}
 		if q.Scheduled > 0 {

@@ -80,19 +80,19 @@ func printSchedules(out io.Writer, list []adminapi.Schedule) error {
 		if s.Body != nil {
 			body = fmt.Sprintf("% x", s.Body)
 		}
-		if s.Cut {
+		if s.Truncated {
 			body += " ..."
 		}
 		next := time.UnixMilli(s.Next)
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", s.ID, cmp.Or(s.Destination, "?"), next.UTC().Format(time.RFC3339),
-			max(time.Until(next), 0).Round(time.Second), s.Again(), s.BodySize, body)
+			max(time.Until(next), 0).Round(time.Second), s.Recurrence(), s.BodySize, body)
 	}
 	return w.Flush()
 }
 
 func UnscheduleCommand() *cobra.Command {
 	var o cli.OperatorFlags
-	var p adminapi.PickSchedules
+	var p adminapi.ScheduleFilter
 	var yes bool
 	c := &cobra.Command{
 		Use:   "unschedule [ID]",

@@ -73,7 +73,7 @@ func decideCommand(commit bool) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := admin.Decide(cmd.Context(), args[0], commit); err != nil {
+		if err := admin.ResolveTransaction(cmd.Context(), args[0], commit); err != nil {
 			return err
 		}
 		fmt.Fprintf(cmd.OutOrStdout(), "%s is %s\n", args[0], done)

@@ -184,7 +184,7 @@ func retentionFlags(c *cobra.Command, cfg *node.Config) {
 	f := c.Flags()
 	f.Var(bytesize.Flag(&cfg.SegmentSize, node.DefaultSegmentSize), "segment-size", "bytes of one log segment")
 	f.Var(bytesize.Flag(&cfg.ScrubRate, node.DefaultScrubRate), "scrub-rate", "bytes per second at which the log is read to find damage")
-	f.DurationVar(&cfg.ScrubPause, "scrub-pause", time.Minute, "minimum time between the starts of two scans of the log for damage")
+	f.DurationVar(&cfg.ScrubInterval, "scrub-pause", time.Minute, "minimum time between the starts of two scans of the log for damage")
 	f.Var(bytesize.Flag(&cfg.RetainBytes, node.DefaultRetainBytes), "retain-bytes", "bytes of log that no queue needs which a leader keeps for members that lack them")
 	f.DurationVar(&cfg.DedupWindow, "dedup-window", node.DefaultDedupWindow, "how long the id that a producer gave to a message suppresses another one of the same id")
 	f.Int64Var(&cfg.DedupCount, "dedup-count", node.DefaultDedupCount, "of how many messages at most the id is remembered")

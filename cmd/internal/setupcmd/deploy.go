@@ -176,7 +176,7 @@ func deployedNodes(snap group.Snapshot) (all []deployedNode, err error) {
 	}
 	for _, id := range slices.Sorted(maps.Keys(there)) {
 		m := there[id]
-		all = append(all, deployedNode{id, m.Clients, node.OpenwireBeside(m.Clients), m.Admin})
+		all = append(all, deployedNode{id, m.Clients, node.DefaultOpenwireAddress(m.Clients), m.Admin})
 	}
 	return all, nil
 }
@@ -215,7 +215,7 @@ func (d *deployment) readFolder() (servers []string, err error) {
 			}
 			return settings["listen-"+port]
 		}
-		openwire := node.OpenwireBeside(address("stomp"))
+		openwire := node.DefaultOpenwireAddress(address("stomp"))
 		switch own := settings["listen-openwire"]; own {
 		case "":
 		case node.NoOpenwire:

@@ -28,7 +28,7 @@ func source() activemq.Source {
 	now := time.Now()
 	return activemq.Source{
 		Status: func() adminapi.Status {
-			return adminapi.Status{Version: "1", Role: adminapi.RoleLeader, StartedAt: now, Now: now.Add(time.Minute), Usage: adminapi.Usage{Store: adminapi.Share{Used: 1, Limit: 4}}}
+			return adminapi.Status{Version: "1", Role: adminapi.RoleLeader, StartedAt: now, Now: now.Add(time.Minute), Usage: adminapi.Usage{Store: adminapi.Utilization{Used: 1, Limit: 4}}}
 		},
 		Queues: func() []adminapi.Queue { return queues },
 		Subscriptions: func() ([]adminapi.Subscription, error) {

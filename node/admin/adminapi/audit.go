@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Change is an audit log entry. It records a change, or an attempted change, by an operator or a
+// AuditEntry is an audit log entry. It records a change, or an attempted change, by an operator or a
 // client.
-type Change struct {
+type AuditEntry struct {
 	At       time.Time `json:"at"`
 	Node     string    `json:"node"`
 	User     string    `json:"user"`   // "anybody" for an anonymous caller
@@ -16,17 +16,17 @@ type Change struct {
 	Verb     string    `json:"verb"`
 	What     string    `json:"what,omitempty"`     // target of the operation, usually a queue
 	Messages *uint64   `json:"messages,omitempty"` // number of affected messages; nil if not applicable
-	Outcome  string    `json:"outcome"`            // ChangeDone, or the error message
+	Outcome  string    `json:"outcome"`            // OutcomeDone, or the error message
 }
 
-// ChangeDone is the outcome of a successful change.
-const ChangeDone = "done"
+// OutcomeDone is the outcome of a successful change.
+const OutcomeDone = "done"
 
-// Anybody is the user name of an anonymous caller.
-const Anybody = "anybody"
+// AnonymousUser is the user name of an anonymous caller.
+const AnonymousUser = "anybody"
 
 // Audit returns the node's most recent audit log entries, oldest first.
-func (c *Client) Audit(ctx context.Context) ([]Change, error) {
-	var list []Change
+func (c *Client) Audit(ctx context.Context) ([]AuditEntry, error) {
+	var list []AuditEntry
 	return list, c.callJSON(ctx, http.MethodGet, "/v1/audit", nil, &list)
 }

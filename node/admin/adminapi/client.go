@@ -31,10 +31,10 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	return s, c.callJSON(ctx, http.MethodGet, "/v1/status", nil, &s)
 }
 
-// Passage returns when the node wrote, flushed, committed and applied the record that starts at
+// RecordTimes returns when the node wrote, flushed, committed and applied the record that starts at
 // position.
-func (c *Client) Passage(ctx context.Context, position uint64) (Passage, error) {
-	var p Passage
+func (c *Client) RecordTimes(ctx context.Context, position uint64) (RecordTimes, error) {
+	var p RecordTimes
 	return p, c.callJSON(ctx, http.MethodGet, "/v1/passage", url.Values{"position": {strconv.FormatUint(position, 10)}}, &p)
 }
 
@@ -63,12 +63,12 @@ func (c *Client) Transfer(ctx context.Context, to string) error {
 	return c.callJSON(ctx, http.MethodPost, "/v1/transfer", url.Values{"to": {to}}, nil)
 }
 
-// CodeNotNow is the [Error] code of a temporary failure. The caller may retry with the current
+// CodeRetryLater is the [Error] code of a temporary failure. The caller may retry with the current
 // leader.
-const CodeNotNow = "not_now"
+const CodeRetryLater = "not_now"
 
-// ErrNotNow is the error that a [Client] returns for [CodeNotNow].
-var ErrNotNow = errors.New("cannot do that now")
+// ErrRetryLater is the error that a [Client] returns for [CodeRetryLater].
+var ErrRetryLater = errors.New("cannot do that now")
 
 // ChangeMembers asks the leader to add the nodes in join and remove those in leave. It returns the
 // target members. The change completes later, when the new nodes have caught up.
@@ -114,11 +114,11 @@ func (c *Client) Events(ctx context.Context, after uint64, fn func(Event)) error
 // statusTimeout bounds the status request that precedes each event stream.
 const statusTimeout = time.Second
 
-// Follow calls fn once for each event of the node until ctx ends, across reconnections and node
+// WatchEvents calls fn once for each event of the node until ctx ends, across reconnections and node
 // restarts. It reconnects with exponential backoff from retry up to 2 s. A receive from again
 // triggers an immediate reconnection. Sequence numbers restart with each process, so it checks the
 // process before each stream.
-func (c *Client) Follow(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
+func (c *Client) WatchEvents(ctx context.Context, retry time.Duration, again <-chan struct{}, fn func(Event)) {
 	after, of, wait := uint64(0), Status{}, retry
 	for ctx.Err() == nil {
 		call, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -227,10 +227,10 @@ func (c *Client) doRequest(ctx context.Context, method, path string, q url.Value
 			e.Message = "it does not know this command: upgrade it, if it runs an older version"
 		}
 	}
-	if e.Code == CodeNotNow {
-		return nil, fmt.Errorf("node at %s %w: %s", c.Address, ErrNotNow, e.Message)
+	if e.Code == CodeRetryLater {
+		return nil, fmt.Errorf("node at %s %w: %s", c.Address, ErrRetryLater, e.Message)
 	}
-	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Message == SpeaksTLS {
+	if resp.StatusCode == http.StatusUnauthorized || resp.StatusCode == http.StatusForbidden || e.Message == TLSRequiredMessage {
 		return nil, fmt.Errorf("node at %s %w: %s (%s)", c.Address, ErrDenied, e.Message, resp.Status)
 	}
 	return nil, fmt.Errorf("node at %s refused: %s (%s)", c.Address, e.Message, resp.Status)

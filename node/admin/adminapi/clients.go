@@ -24,9 +24,9 @@ type Connection struct {
 	InRate    float64 `json:"in_rate"`   // recent rate of Sent, per second
 	OutRate   float64 `json:"out_rate"`  // recent rate of Delivered, per second
 
-	Unsettled   int   `json:"unsettled"`    // delivered but unacknowledged messages
-	UnsettledMS int64 `json:"unsettled_ms"` // age of the oldest unacknowledged delivery
-	Unread      int   `json:"unread"`       // bytes waiting to be written to the client
+	Unacked   int   `json:"unsettled"`    // delivered but unacknowledged messages
+	UnackedMS int64 `json:"unsettled_ms"` // age of the oldest unacknowledged delivery
+	Unread    int   `json:"unread"`       // bytes waiting to be written to the client
 
 	// Consumers lists up to [ConsumersMax] subscriptions of the connection. Subscriptions is their
 	// total number.
@@ -37,8 +37,8 @@ type Connection struct {
 // ConsumersMax is the maximum length of Connection.Consumers.
 const ConsumersMax = 100
 
-// Who returns the first non-empty value among the client ID, the name and the login.
-func (c Connection) Who() string { return cmp.Or(c.ClientID, c.Name, c.Login) }
+// DisplayName returns the first non-empty value among the client ID, the name and the login.
+func (c Connection) DisplayName() string { return cmp.Or(c.ClientID, c.Name, c.Login) }
 
 // Consumer is a subscription that receives messages.
 type Consumer struct {
@@ -47,8 +47,8 @@ type Consumer struct {
 	Selector    string `json:"selector,omitempty"`
 	Ack         string `json:"ack"` // acknowledgement mode: auto, cumulative or individual
 	Prefetch    int    `json:"prefetch"`
-	Unsettled   int    `json:"unsettled"`
-	UnsettledMS int64  `json:"unsettled_ms"`
+	Unacked     int    `json:"unsettled"`
+	UnackedMS   int64  `json:"unsettled_ms"`
 	Delivered   uint64 `json:"delivered"`
 	Browser     bool   `json:"browser,omitempty"` // a queue browser, which does not consume
 }
@@ -63,7 +63,7 @@ func (c *Client) Connections(ctx context.Context, queue string) ([]Connection, e
 }
 
 // Disconnect closes a client connection. Its unacknowledged messages return to their queues. The
-// leader blocks reconnections for keepOut, which is at most [KeepOutMax]. It recognizes the client
+// leader blocks reconnections for keepOut, which is at most [MaxBlockDuration]. It recognizes the client
 // by its client ID, or else by its login, name and host address.
 func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duration) error {
 	q := url.Values{}
@@ -71,5 +71,5 @@ func (c *Client) Disconnect(ctx context.Context, id uint64, keepOut time.Duratio
 	return c.callJSON(ctx, http.MethodDelete, "/v1/clients/"+strconv.FormatUint(id, 10), q, nil)
 }
 
-// KeepOutMax is the longest time for which a disconnected client can be blocked.
-const KeepOutMax = 24 * time.Hour
+// MaxBlockDuration is the longest time for which a disconnected client can be blocked.
+const MaxBlockDuration = 24 * time.Hour

@@ -41,9 +41,9 @@ const (
 	// either follower or leader.
 	KindSnapshotStarted  = "repl.snapshot_started"
 	KindSnapshotFinished = "repl.snapshot_finished"
-	KindDamaged          = "store.damaged" // log corruption was detected
+	KindCorruption       = "store.damaged" // log corruption was detected
 	KindHalted           = "store.halted"  // a committed batch cannot be applied; field: position
-	KindWentOn           = "store.went_on" // the halted batch was applied or skipped; field: position
+	KindHaltCleared      = "store.went_on" // the halted batch was applied or skipped; field: position
 
 	KindSuspected    = "election.suspected"
 	KindSealing      = "election.sealing"       // a new epoch was written to ZooKeeper

@@ -17,19 +17,19 @@ const (
 	NoSession Condition = "no session" // all followers are in sync, but a node has lost ZooKeeper
 	Degraded  Condition = "degraded"   // a replica is missing or lagging, or a queue has an alarm
 	Promoting Condition = "promoting"  // a new leader is waiting for its quorum
-	LeftAlone Condition = "no quorum"  // the leader has too few followers
+	NoQuorum  Condition = "no quorum"  // the leader has too few followers
 	NoLeader  Condition = "no leader"
 )
 
 // Serves reports whether clients can send and receive.
 func (c Condition) Serves() bool { return c == Healthy || c == NoSession || c == Degraded }
 
-// Answer is the result of a status request to one node.
-type Answer struct {
-	Node    string
-	Status  *Status // nil if the node did not respond
-	Silence string  // why there is no status, such as "is down"
-	Excused bool    // the node is down on purpose, which does not degrade the cluster
+// NodeReport is the result of a status request to one node.
+type NodeReport struct {
+	Node         string
+	Status       *Status // nil if the node did not respond
+	Unreachable  string  // why there is no status, such as "is down"
+	ExpectedDown bool    // the node is down on purpose, which does not degrade the cluster
 }
 
 // Health is the assessment of a cluster.
@@ -39,16 +39,16 @@ type Health struct {
 	Leader    *Status // leader of the newest epoch; nil if there is none
 }
 
-// Judge derives the health of a cluster from the status of its nodes. The argument members lists
+// AssessHealth derives the health of a cluster from the status of its nodes. The argument members lists
 // the cluster's members, or is empty if they are unknown. Non-members are ignored unless they lead,
 // follow or learn.
-func Judge(members []string, nodes []Answer) Health {
+func AssessHealth(members []string, nodes []NodeReport) Health {
 	h := Health{Condition: NoLeader}
-	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Answer) bool {
+	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n NodeReport) bool {
 		return len(members) > 0 && !slices.Contains(members, n.Node) && (n.Status == nil || !n.Status.takesPart())
 	})
 	for _, n := range nodes {
-		if s := n.Status; s != nil && !n.Excused && s.Role == RoleLeader && (h.Leader == nil || s.Epoch > h.Leader.Epoch) {
+		if s := n.Status; s != nil && !n.ExpectedDown && s.Role == RoleLeader && (h.Leader == nil || s.Epoch > h.Leader.Epoch) {
 			h.Leader = s
 		}
 	}
@@ -61,7 +61,7 @@ func Judge(members []string, nodes []Answer) Health {
 	case l.State == StatePromoting:
 		h.Condition, h.Reason = Promoting, l.Node+" was elected and waits for its quorum"
 	case !l.Quorum.OK:
-		h.Condition, h.Reason = LeftAlone, fmt.Sprintf("%s leads without a quorum (%d of %d): producers wait", l.Node, l.Quorum.Have, l.Quorum.Size)
+		h.Condition, h.Reason = NoQuorum, fmt.Sprintf("%s leads without a quorum (%d of %d): producers wait", l.Node, l.Quorum.Have, l.Quorum.Size)
 	default:
 		h.Condition = Healthy
 		replicas, sessions := replicaProblems(nodes, l), sessionProblems(nodes, l)
@@ -85,13 +85,13 @@ func (s *Status) takesPart() bool {
 }
 
 // explainNoLeader explains why there is no leader, and lists the unreachable nodes.
-func explainNoLeader(nodes []Answer) string {
+func explainNoLeader(nodes []NodeReport) string {
 	why, silent := "no node says that it leads", ""
 	for _, n := range nodes {
 		switch {
-		case n.Excused:
+		case n.ExpectedDown:
 		case n.Status == nil:
-			silent += "; " + n.Node + " " + n.Silence
+			silent += "; " + n.Node + " " + n.Unreachable
 		case n.Status.Reason != "":
 			why = n.Status.Reason
 		}
@@ -100,11 +100,11 @@ func explainNoLeader(nodes []Answer) string {
 }
 
 // replicaProblems describes the replicas that are not in sync with leader l, or returns "".
-func replicaProblems(nodes []Answer, l *Status) string {
+func replicaProblems(nodes []NodeReport, l *Status) string {
 	var bad []string
 	excused := 0
 	for _, n := range nodes {
-		if n.Excused {
+		if n.ExpectedDown {
 			excused++
 		} else if why := n.replicaProblem(l); why != "" {
 			bad = append(bad, n.Node+" "+why)
@@ -118,11 +118,11 @@ func replicaProblems(nodes []Answer, l *Status) string {
 }
 
 // replicaProblem explains why the node is not an in-sync replica of leader l, or returns "".
-func (n Answer) replicaProblem(l *Status) string {
+func (n NodeReport) replicaProblem(l *Status) string {
 	s := n.Status
 	switch {
 	case s == nil:
-		return n.Silence
+		return n.Unreachable
 	case s.Halt != nil:
 		return s.Halt.String()
 	case s.Node == l.Node:
@@ -144,41 +144,41 @@ func (n Answer) replicaProblem(l *Status) string {
 	return ""
 }
 
-// Misfits lists configuration and file problems: settings that differ from the leader's, unusable
+// ConfigProblems lists configuration and file problems: settings that differ from the leader's, unusable
 // certificates or users files, and a leader's corrupt log. The leader l may be nil.
-func Misfits(nodes []Answer, l *Status) (list []string) {
+func ConfigProblems(nodes []NodeReport, l *Status) (list []string) {
 	l = cmp.Or(l, &Status{})
 	for _, n := range nodes {
 		s := n.Status
-		if s == nil || n.Excused {
+		if s == nil || n.ExpectedDown {
 			continue
 		}
-		if other := Differences(l.Settings, s.Settings); len(other) > 0 {
+		if other := DiffSettings(l.Settings, s.Settings); len(other) > 0 {
 			list = append(list, fmt.Sprintf("%s has other %s than %s", n.Node, strings.Join(other, " and "), l.Node))
 		}
 		if m := s.SizeMismatch; m != nil && m.Degraded {
 			list = append(list, m.Advice)
 		}
-		if why := s.Security.Trouble; why != "" {
+		if why := s.Security.Problem; why != "" {
 			list = append(list, n.Node+": "+why)
 		}
 		if st := s.Storage; st != nil && st.Corruption != "" && s.Role == RoleLeader {
 			list = append(list, n.Node+" leads with a corrupt log: "+st.Corruption)
 		}
-		if u := s.Users; u != nil && u.Trouble != "" {
-			list = append(list, n.Node+" goes on with the users that it had: "+u.Trouble)
+		if u := s.Users; u != nil && u.Problem != "" {
+			list = append(list, n.Node+" goes on with the users that it had: "+u.Problem)
 		}
 	}
 	return list
 }
 
 // sessionProblems describes the nodes that have lost their ZooKeeper session, or returns "".
-func sessionProblems(nodes []Answer, l *Status) string {
+func sessionProblems(nodes []NodeReport, l *Status) string {
 	var lost []string
 	others := false // at least one node has a session
 	for _, n := range nodes {
 		switch {
-		case n.Excused, n.Status == nil, n.replicaProblem(l) != "": // already reported as a replica problem
+		case n.ExpectedDown, n.Status == nil, n.replicaProblem(l) != "": // already reported as a replica problem
 		case n.Status.ZooKeeper.Connected:
 			others = true
 		default:
@@ -196,9 +196,9 @@ func sessionProblems(nodes []Answer, l *Status) string {
 	return strings.Join(lost, " and ") + " cannot vote: no session in ZooKeeper"
 }
 
-// Cautions lists the node's security warnings: plaintext ports, and a certificate that expires
+// SecurityWarnings lists the node's security warnings: plaintext ports, and a certificate that expires
 // soon.
-func (s *Status) Cautions(now time.Time) (list []string) {
+func (s *Status) SecurityWarnings(now time.Time) (list []string) {
 	sec := s.Security
 	if m := s.SizeMismatch; m != nil && !m.Degraded {
 		list = append(list, m.Advice)
@@ -206,7 +206,7 @@ func (s *Status) Cautions(now time.Time) (list []string) {
 	if len(sec.Plain) > 0 {
 		list = append(list, fmt.Sprintf("%s takes connections without TLS: --plain %s", s.Node, strings.Join(sec.Plain, ",")))
 	}
-	if left := sec.Ends.Sub(now); sec.TLS && left < ExpiryWarning {
+	if left := sec.Expires.Sub(now); sec.TLS && left < ExpiryWarning {
 		list = append(list, fmt.Sprintf("%s's certificate ends in %d days: make a new one with baton cert", s.Node, int((left+12*time.Hour)/(24*time.Hour))))
 	}
 	return list

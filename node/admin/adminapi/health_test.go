@@ -12,54 +12,56 @@ import (
 func TestClusterHealthAssessment(t *testing.T) {
 	const serves = adminapi.StateServing
 	for name, c := range map[string]struct {
-		change func(n []adminapi.Answer)
+		change func(n []adminapi.NodeReport)
 		want   adminapi.Condition
 		reason string
 	}{
-		"all well": {func([]adminapi.Answer) {}, adminapi.Healthy, ""},
-		"the leader has lost ZooKeeper": {func(n []adminapi.Answer) { n[0].Status.ZooKeeper.Connected = false }, adminapi.NoSession,
+		"all well": {func([]adminapi.NodeReport) {}, adminapi.Healthy, ""},
+		"the leader has lost ZooKeeper": {func(n []adminapi.NodeReport) { n[0].Status.ZooKeeper.Connected = false }, adminapi.NoSession,
 			"the leader n1 has lost its session in ZooKeeper: it serves, and cannot hand over"},
-		"two have lost ZooKeeper": {func(n []adminapi.Answer) {
+		"two have lost ZooKeeper": {func(n []adminapi.NodeReport) {
 			n[0].Status.ZooKeeper.Connected, n[2].Status.ZooKeeper.Connected = false, false
 		}, adminapi.NoSession,
 			"n1 and n3 cannot vote: no session in ZooKeeper"},
-		"ZooKeeper is away": {func(n []adminapi.Answer) {
+		"ZooKeeper is away": {func(n []adminapi.NodeReport) {
 			for i := range n {
 				n[i].Status.ZooKeeper.Connected = false
 			}
 		}, adminapi.NoSession, "no node reaches ZooKeeper: no failover is possible"},
-		"one is down, and one has lost ZooKeeper": {func(n []adminapi.Answer) {
+		"one is down, and one has lost ZooKeeper": {func(n []adminapi.NodeReport) {
 			n[0].Status.Quorum.Have, n[1].Status.ZooKeeper.Connected = 2, false
-			n[2].Status, n[2].Silence = nil, "is down"
+			n[2].Status, n[2].Unreachable = nil, "is down"
 		}, adminapi.Degraded, "2 of 3 replicas are in sync: n3 is down; n2 cannot vote: no session in ZooKeeper"},
-		"one was taken away": {func(n []adminapi.Answer) { n[0].Status.Quorum.Have, n[2].Excused = 2, true }, adminapi.Healthy, ""},
-		"a stranger": {func(n []adminapi.Answer) {
+		"one was taken away": {func(n []adminapi.NodeReport) { n[0].Status.Quorum.Have, n[2].ExpectedDown = 2, true }, adminapi.Healthy, ""},
+		"a stranger": {func(n []adminapi.NodeReport) {
 			n[2].Node, n[2].Status.Role, n[2].Status.State = "n4", adminapi.RoleRefused, adminapi.StateWaiting
 		}, adminapi.Healthy, ""},
-		"one never came": {func(n []adminapi.Answer) { n[0].Status.Quorum.Replicas = 5 }, adminapi.Degraded, "3 of 5 replicas are in sync"},
-		"promoting":      {func(n []adminapi.Answer) { n[0].Status.State = adminapi.StatePromoting }, adminapi.Promoting, "n1 was elected and waits for its quorum"},
-		"alone": {func(n []adminapi.Answer) { n[0].Status.Quorum = adminapi.Quorum{Replicas: 3, Size: 2, Have: 1} }, adminapi.LeftAlone,
+		"one never came": {func(n []adminapi.NodeReport) { n[0].Status.Quorum.Replicas = 5 }, adminapi.Degraded, "3 of 5 replicas are in sync"},
+		"promoting":      {func(n []adminapi.NodeReport) { n[0].Status.State = adminapi.StatePromoting }, adminapi.Promoting, "n1 was elected and waits for its quorum"},
+		"alone": {func(n []adminapi.NodeReport) { n[0].Status.Quorum = adminapi.Quorum{Replicas: 3, Size: 2, Have: 1} }, adminapi.NoQuorum,
 			"n1 leads without a quorum (1 of 2): producers wait"},
-		"halted": {func(n []adminapi.Answer) { n[1].Status.Halt = &adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"} }, adminapi.Degraded,
+		"halted": {func(n []adminapi.NodeReport) {
+			n[1].Status.Halt = &adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}
+		}, adminapi.Degraded,
 			"n2 " + (&adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}).String()},
-		"the leader is gone": {func(n []adminapi.Answer) { n[0].Status, n[0].Silence = nil, "is down" }, adminapi.NoLeader,
+		"the leader is gone": {func(n []adminapi.NodeReport) { n[0].Status, n[0].Unreachable = nil, "is down" }, adminapi.NoLeader,
 			"no node says that it leads; n1 is down"},
-		"two lead": {func(n []adminapi.Answer) {
+		"two lead": {func(n []adminapi.NodeReport) {
 			n[1].Status.Role, n[1].Status.State, n[1].Status.Leader, n[1].Status.Epoch, n[2].Status.Leader, n[2].Status.Epoch = adminapi.RoleLeader, serves, "n2", 4, "n2", 4
 		}, adminapi.Degraded, "n1 leads the old epoch 3"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var n []adminapi.Answer
+			var n []adminapi.NodeReport
 			for _, id := range []string{"n1", "n2", "n3"} {
 				s := adminapi.Status{Node: id, Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 3,
 					Quorum: adminapi.Quorum{Replicas: 3, Size: 2, Have: 3, OK: true}, ZooKeeper: adminapi.ZooKeeper{Connected: true}}
 				if id == "n1" {
 					s.Role, s.State = adminapi.RoleLeader, serves
 				}
-				n = append(n, adminapi.Answer{Node: id, Status: &s})
+				n = append(n, adminapi.NodeReport{Node: id, Status: &s})
 			}
 			c.change(n)
-			h := adminapi.Judge([]string{"n1", "n2", "n3"}, n)
+			h := adminapi.AssessHealth([]string{"n1", "n2", "n3"}, n)
 			require.Equal(t, c.reason, h.Reason)
 			require.Equal(t, c.want, h.Condition)
 			require.Equal(t, c.want == adminapi.Healthy || c.want == adminapi.NoSession || c.want == adminapi.Degraded, h.Condition.Serves())

@@ -50,8 +50,8 @@ type Message struct {
 	// Text holds the start of the body if that is valid UTF-8. Otherwise Body holds it.
 	Text string `json:"text,omitempty"`
 	Body []byte `json:"body,omitempty"` // base64 in JSON
-	// Cut is set if Text or Body holds only part of the body.
-	Cut bool `json:"cut,omitempty"`
+	// Truncated is set if Text or Body holds only part of the body.
+	Truncated bool `json:"cut,omitempty"`
 }
 
 // Page is a part of a queue, in delivery order. Next is the cursor of the next page, or empty on

@@ -23,14 +23,14 @@ type Schedule struct {
 	Cron        string `json:"cron,omitempty"`
 	Zone        string `json:"time_zone,omitempty"` // time zone of Cron
 	BodySize    int    `json:"body_size"`
-	// Text, Body and Cut have the same meaning as in [Message].
-	Text string `json:"text,omitempty"`
-	Body []byte `json:"body,omitempty"`
-	Cut  bool   `json:"cut,omitempty"`
+	// Text, Body and Truncated have the same meaning as in [Message].
+	Text      string `json:"text,omitempty"`
+	Body      []byte `json:"body,omitempty"`
+	Truncated bool   `json:"cut,omitempty"`
 }
 
-// Again describes the recurrence in a few words. It returns "-" for a single delivery.
-func (s Schedule) Again() string {
+// Recurrence describes the recurrence in a few words. It returns "-" for a single delivery.
+func (s Schedule) Recurrence() string {
 	every := (time.Duration(s.Period) * time.Millisecond).String()
 	cron := strings.TrimSpace(fmt.Sprintf("%q %s", s.Cron, s.Zone))
 	switch {
@@ -61,8 +61,8 @@ type ListSchedules struct {
 	Body  int    // bytes of each body; more than 0 requires the operate role
 }
 
-// PickSchedules selects scheduled messages to delete. A message must match all fields that are set.
-type PickSchedules struct {
+// ScheduleFilter selects scheduled messages to delete. A message must match all fields that are set.
+type ScheduleFilter struct {
 	ID          string
 	Queue       string // matches messages whose only destination is this queue
 	From, Until int64  // range of the next delivery, in Unix milliseconds; 0 means unbounded
@@ -70,10 +70,10 @@ type PickSchedules struct {
 }
 
 // Valid reports whether either All or at least one other field is set, but not both.
-func (p PickSchedules) Valid() bool {
+func (p ScheduleFilter) Valid() bool {
 	all := p.All
 	p.All = false
-	return all == (p == PickSchedules{})
+	return all == (p == ScheduleFilter{})
 }
 
 // Schedules returns one page of scheduled messages from the leader.
@@ -89,7 +89,7 @@ func (c *Client) Schedules(ctx context.Context, l ListSchedules) (SchedulePage, 
 
 // RemoveSchedules deletes scheduled messages and returns their number. None of them is delivered
 // afterwards.
-func (c *Client) RemoveSchedules(ctx context.Context, p PickSchedules) (removed int, err error) {
+func (c *Client) RemoveSchedules(ctx context.Context, p ScheduleFilter) (removed int, err error) {
 	q := url.Values{}
 	setString(q, "id", p.ID)
 	setString(q, "queue", p.Queue)

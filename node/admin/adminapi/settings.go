@@ -2,10 +2,10 @@ package adminapi
 
 import "strings"
 
-// Differences compares two values of Status.Settings and returns the names of the settings that
+// DiffSettings compares two values of Status.Settings and returns the names of the settings that
 // differ. Each value is a list of pairs such as "destinations=1f0c77ab". A setting that only one
 // value contains is ignored.
-func Differences(a, b string) []string {
+func DiffSettings(a, b string) []string {
 	of := map[string]string{}
 	for _, word := range strings.Fields(a) {
 		name, value, _ := strings.Cut(word, "=")

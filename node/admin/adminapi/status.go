@@ -89,8 +89,8 @@ type Security struct {
 	// admin.
 	Plain   []string  `json:"plain,omitempty"`
 	File    string    `json:"file,omitempty"` // certificate file that expires first
-	Ends    time.Time `json:"ends,omitzero"`
-	Trouble string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
+	Expires time.Time `json:"ends,omitzero"`
+	Problem string    `json:"trouble,omitempty"` // why the certificates must be replaced; empty if they are valid
 }
 
 // ExpiryWarning is how long before a certificate expires the warnings begin.
@@ -101,7 +101,7 @@ type Users struct {
 	Digest  string `json:"digest"` // hash of the file
 	Count   int    `json:"count"`
 	Refused uint64 `json:"refused"`           // failed logins since the process started
-	Trouble string `json:"trouble,omitempty"` // why the current file could not be loaded; empty if it was
+	Problem string `json:"trouble,omitempty"` // why the current file could not be loaded; empty if it was
 }
 
 // Identity identifies a node process.
@@ -131,10 +131,10 @@ type Positions struct {
 	LeaderCommit uint64 `json:"leader_commit"` // may exceed Append on a follower
 }
 
-// Passage holds the times at which a node processed a record, by that node's clock. A time is zero
+// RecordTimes holds the times at which a node processed a record, by that node's clock. A time is zero
 // if the step has not happened yet. It is also zero for old records, because a node remembers only
 // the last few thousand positions.
-type Passage struct {
+type RecordTimes struct {
 	Now       time.Time `json:"now"` // time of the response
 	Leads     bool      `json:"leads"`
 	Written   time.Time `json:"written,omitzero"`
@@ -261,18 +261,18 @@ type Counters struct {
 
 // Usage shows how close a node is to its limits. Producers are blocked when a limit is reached.
 type Usage struct {
-	Memory Share `json:"memory"` // the ClientMemory budget with the highest utilization
-	Store  Share `json:"store"`  // relative to --store-limit, or to the disk if that is not set
+	Memory Utilization `json:"memory"` // the ClientMemory budget with the highest utilization
+	Store  Utilization `json:"store"`  // relative to --store-limit, or to the disk if that is not set
 }
 
-// Share is a number of used bytes and their limit.
-type Share struct {
+// Utilization is a number of used bytes and their limit.
+type Utilization struct {
 	Used  int64 `json:"used"`
 	Limit int64 `json:"limit"` // 0 if unknown
 }
 
 // Percent returns Used as a percentage of Limit, or 0 if the limit is unknown.
-func (s Share) Percent() int {
+func (s Utilization) Percent() int {
 	if s.Limit <= 0 {
 		return 0
 	}
@@ -333,8 +333,8 @@ type Alarm struct {
 	Text string `json:"text"` // description, to be printed after the queue name
 }
 
-// Alarmed returns the texts of all alarms on one line, or "" if there are none.
-func (q Queue) Alarmed() string {
+// AlarmText returns the texts of all alarms on one line, or "" if there are none.
+func (q Queue) AlarmText() string {
 	var texts []string
 	for _, a := range q.Alarms {
 		texts = append(texts, a.Text)

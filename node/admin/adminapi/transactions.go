@@ -21,8 +21,8 @@ func (c *Client) Transactions(ctx context.Context) (list []Transaction, err erro
 	return list, c.callJSON(ctx, http.MethodGet, "/v1/transactions", nil, &list)
 }
 
-// Decide commits a prepared transaction, or rolls it back if commit is false.
-func (c *Client) Decide(ctx context.Context, id string, commit bool) error {
+// ResolveTransaction commits a prepared transaction, or rolls it back if commit is false.
+func (c *Client) ResolveTransaction(ctx context.Context, id string, commit bool) error {
 	verb := "rollback"
 	if commit {
 		verb = "commit"

@@ -19,8 +19,8 @@ var ErrDenied = errors.New("refused")
 // to the address. See [NewHTTPClient] for the rule. Such an error also matches [ErrDenied].
 var ErrCredentialsWithheld = errors.New("the connection is not encrypted and the address is not loopback")
 
-// SpeaksTLS is the response body with which a TLS port rejects a plaintext request.
-const SpeaksTLS = "this port speaks TLS: use https, or --ca with Baton's commands"
+// TLSRequiredMessage is the response body with which a TLS port rejects a plaintext request.
+const TLSRequiredMessage = "this port speaks TLS: use https, or --ca with Baton's commands"
 
 // Credentials authenticate a client. The token takes precedence over the login. The zero value is
 // anonymous.

@@ -1,7 +1,7 @@
 // Package audit records administrative changes in the node's log, in memory and in a file.
 // Recording never waits for the disk.
 //
-// The file holds one [adminapi.Change] per line, in JSON. When it is full, it is renamed with the
+// The file holds one [adminapi.AuditEntry] per line, in JSON. When it is full, it is renamed with the
 // suffix ".1", which replaces the previous such file.
 package audit
 
@@ -35,7 +35,7 @@ type Log struct {
 	end, done  chan struct{}
 
 	mu   sync.Mutex
-	list []adminapi.Change // most recent entries, oldest first
+	list []adminapi.AuditEntry // most recent entries, oldest first
 }
 
 // Open loads the existing entries from path and appends new ones to it. File errors are only
@@ -49,7 +49,7 @@ func Open(path, node string, log *slog.Logger) *Log {
 			l.log.Warn("earlier changes are not known", "err", err)
 		}
 		for line := range bytes.Lines(text) {
-			var c adminapi.Change
+			var c adminapi.AuditEntry
 			if json.Unmarshal(line, &c) == nil { // skips a line that a crash left incomplete
 				l.addToList(c)
 			}
@@ -64,7 +64,7 @@ func Open(path, node string, log *slog.Logger) *Log {
 
 func rotatedPath(path string) string { return path + ".1" }
 
-func (l *Log) addToList(c adminapi.Change) {
+func (l *Log) addToList(c adminapi.AuditEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.list = append(l.list, c); len(l.list) > maxEntries {
@@ -73,11 +73,11 @@ func (l *Log) addToList(c adminapi.Change) {
 }
 
 // Add records c with the current time. The key-value pairs in more appear only in the node's log.
-func (l *Log) Add(c adminapi.Change, more ...any) {
+func (l *Log) Add(c adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
 	}
-	l.Tell(c, more...)
+	l.LogOnly(c, more...)
 	c.At, c.Node = time.Now().UTC(), l.node
 	l.addToList(c)
 	line, err := json.Marshal(c)
@@ -91,9 +91,9 @@ func (l *Log) Add(c adminapi.Change, more ...any) {
 	}
 }
 
-// Tell writes c only to the node's log. Use it for entries that unauthenticated callers can cause
+// LogOnly writes c only to the node's log. Use it for entries that unauthenticated callers can cause
 // at will.
-func (l *Log) Tell(c adminapi.Change, more ...any) {
+func (l *Log) LogOnly(c adminapi.AuditEntry, more ...any) {
 	if l == nil {
 		return
 	}
@@ -105,13 +105,13 @@ func (l *Log) Tell(c adminapi.Change, more ...any) {
 }
 
 // List returns the most recent entries, oldest first.
-func (l *Log) List() []adminapi.Change {
+func (l *Log) List() []adminapi.AuditEntry {
 	if l == nil {
-		return []adminapi.Change{}
+		return []adminapi.AuditEntry{}
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append([]adminapi.Change{}, l.list...)
+	return append([]adminapi.AuditEntry{}, l.list...)
 }
 
 // Close writes the queued entries. It waits at most one second.

@@ -20,8 +20,8 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	l := audit.Open(path, "n1", slog.New(slog.NewTextHandler(&log, nil)))
 	require.Empty(t, l.List())
 	n := uint64(7)
-	l.Add(adminapi.Change{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.ChangeDone}, "more", 1)
-	l.Tell(adminapi.Change{User: "anybody", Verb: "purge", Outcome: "no"})
+	l.Add(adminapi.AuditEntry{User: "ann", Remote: "10.0.0.9:5", Verb: "purge", What: "orders", Messages: &n, Outcome: adminapi.OutcomeDone}, "more", 1)
+	l.LogOnly(adminapi.AuditEntry{User: "anybody", Verb: "purge", Outcome: "no"})
 	require.Contains(t, log.String(), `msg="audit: purge" user=ann remote=10.0.0.9:5 what=orders messages=7 outcome=done more=1`)
 	require.Contains(t, log.String(), "user=anybody")
 	l.Close()
@@ -32,7 +32,7 @@ func TestAuditLogSurvivesRestart(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, f.Close())
 	l = audit.Open(path, "n1", nil)
-	l.Add(adminapi.Change{User: "bob"})
+	l.Add(adminapi.AuditEntry{User: "bob"})
 	l.Close()
 	l = audit.Open(path, "n1", nil)
 	defer l.Close()
@@ -54,7 +54,7 @@ func TestAuditLogIsBounded(t *testing.T) {
 	for i := range rounds {
 		l := audit.Open(path, "n1", nil)
 		for j := range each {
-			l.Add(adminapi.Change{What: strings.Repeat("x", 1000), Verb: fmt.Sprint(i*each + j)})
+			l.Add(adminapi.AuditEntry{What: strings.Repeat("x", 1000), Verb: fmt.Sprint(i*each + j)})
 		}
 		l.Close()
 	}

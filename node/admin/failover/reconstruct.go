@@ -6,18 +6,18 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Concerns reports whether [Of] uses events of this kind.
-func Concerns(e adminapi.Event) bool {
+// IsRelevant reports whether [FromEvents] uses events of this kind.
+func IsRelevant(e adminapi.Event) bool {
 	return slices.Contains([]string{
 		adminapi.KindSuspected, adminapi.KindStopping, adminapi.KindTransfer, adminapi.KindFollowing, adminapi.KindSealed,
 		adminapi.KindQuorumSealed, adminapi.KindElected, adminapi.KindServing, adminapi.KindFirstReceipt, adminapi.KindInSync,
 	}, e.Kind)
 }
 
-// Of reconstructs the runs from the events that nodes have retained, which must be sorted by time.
+// FromEvents reconstructs the runs from the events that nodes have retained, which must be sorted by time.
 // A restarted node has lost the events of its own leadership. Such a leadership is assumed to have
 // served from the moment a follower was in sync; otherwise all of it would count as an outage.
-func Of(events []adminapi.Event) []Run {
+func FromEvents(events []adminapi.Event) []Run {
 	type leadership struct {
 		node  string
 		epoch uint64

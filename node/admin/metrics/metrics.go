@@ -88,7 +88,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(leader, boolToFloat(s.Role == adminapi.RoleLeader && s.State != adminapi.StatePromoting && s.State != adminapi.StateHalted))
 	gauge(halted, boolToFloat(s.Halt != nil))
 	if s.Users != nil {
-		gauge(usersStale, boolToFloat(s.Users.Trouble != ""))
+		gauge(usersStale, boolToFloat(s.Users.Problem != ""))
 		count(badLogins, s.Users.Refused)
 	}
 	gauge(quorumOK, boolToFloat(s.Quorum.OK))
@@ -126,7 +126,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 	gauge(commitTime, s.Counters.CommitP99/1000, "0.99")
 	gauge(storeBytes, float64(s.Process.StoreBytes))
 	if s.Security.TLS {
-		gauge(certificate, float64(s.Security.Ends.Unix()), s.Security.File)
+		gauge(certificate, float64(s.Security.Expires.Unix()), s.Security.File)
 	}
 	gauge(diskSize, float64(s.Process.DiskTotal))
 	gauge(buildInfo, 1, s.Version)

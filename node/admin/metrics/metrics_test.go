@@ -16,7 +16,7 @@ type source struct{}
 func (source) Status() adminapi.Status {
 	return adminapi.Status{Role: adminapi.RoleLeader, State: adminapi.StateServing, Epoch: 7,
 		Quorum:    adminapi.Quorum{OK: true},
-		Users:     &adminapi.Users{Refused: 9, Trouble: "line 1"},
+		Users:     &adminapi.Users{Refused: 9, Problem: "line 1"},
 		Clients:   adminapi.Clients{Refused: 5, Dropped: 8, Memory: adminapi.ClientMemory{Bodies: 1, Transactions: 2, Outputs: 7, Topics: 3, Proposals: 4, Waiting: 6}},
 		Followers: []adminapi.Follower{{Node: "n2", State: adminapi.StateInSync, LagBytes: 12}}}
 }

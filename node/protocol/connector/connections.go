@@ -45,8 +45,8 @@ func (c *Conn) describeConn(info *clientInfo, queue string) adminapi.Connection 
 	for i := range consumers {
 		x := &consumers[i]
 		x.ID = data[i].(*Consumer).ID
-		v.Unsettled += x.Unsettled
-		v.UnsettledMS = max(v.UnsettledMS, x.UnsettledMS)
+		v.Unacked += x.Unacked
+		v.UnackedMS = max(v.UnackedMS, x.UnackedMS)
 	}
 	v.Subscriptions = len(consumers)
 	v.Consumers = consumers[:min(len(consumers), adminapi.ConsumersMax)]

@@ -176,7 +176,7 @@ func TestAudit(t *testing.T) {
 	var changes []string
 	_, address := startServer(t, log, u.serve, func(c *config) {
 		c.Broker = log.Broker(t, func(c *broker.Config) {
-			c.OnChange = func(x adminapi.Change) {
+			c.OnChange = func(x adminapi.AuditEntry) {
 				require.NotEmpty(t, x.Remote)
 				n := uint64(0)
 				if x.Messages != nil {

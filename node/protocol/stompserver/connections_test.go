@@ -30,15 +30,15 @@ func TestConnectionsReportUnacknowledgedMessages(t *testing.T) {
 	list := s.Connections("")
 	require.Len(t, list, 2)
 	h := list[0]
-	require.Equal(t, []any{"holder", "ann", "STOMP 1.2", 3, uint64(4), uint64(0)}, []any{h.ClientID, h.Login, h.Protocol, h.Unsettled, h.Delivered, h.Sent})
+	require.Equal(t, []any{"holder", "ann", "STOMP 1.2", 3, uint64(4), uint64(0)}, []any{h.ClientID, h.Login, h.Protocol, h.Unacked, h.Delivered, h.Sent})
 	require.Len(t, h.Consumers, 1)
 	require.Equal(t, []any{"s-q", "/queue/q", "a IS NULL", "individual", 3}, []any{h.Consumers[0].ID, h.Consumers[0].Destination, h.Consumers[0].Selector, h.Consumers[0].Ack, h.Consumers[0].Prefetch})
-	require.Equal(t, []any{1, uint64(6), "/queue/w.>,/queue/r"}, []any{list[1].Unsettled, list[1].Sent, list[1].Consumers[0].Destination})
+	require.Equal(t, []any{1, uint64(6), "/queue/w.>,/queue/r"}, []any{list[1].Unacked, list[1].Sent, list[1].Consumers[0].Destination})
 
 	list = s.Connections("q")
 	require.Len(t, list, 1)
 	require.Equal(t, "holder", list[0].ClientID)
-	require.Equal(t, 1, s.Connections("r")[0].Unsettled)
+	require.Equal(t, 1, s.Connections("r")[0].Unacked)
 	require.Empty(t, s.Connections("none"))
 	holder.frame("UNSUBSCRIBE", "id:s-q", "receipt:u")
 	holder.wantReceipt("u")

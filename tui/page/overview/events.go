@@ -34,7 +34,7 @@ func (v view) caution() string {
 	}
 	for i := range v.s.Nodes {
 		if n := &v.s.Nodes[i]; n.Fresh == data.Fresh {
-			list = append(list, n.Status.Cautions(v.s.At)...)
+			list = append(list, n.Status.SecurityWarnings(v.s.At)...)
 		}
 	}
 	return strings.Join(list, "; ")

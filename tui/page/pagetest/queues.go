@@ -29,7 +29,7 @@ func (s *Queues) Browse(_ context.Context, queue string, b adminapi.Browse) (adm
 			Timestamp: at.Add(time.Duration(i) * time.Second).UnixMilli(), Persistent: true, Pending: i == 1, Redeliveries: uint32(i), Text: body, BodySize: len(body),
 			Headers: []adminapi.Header{{Name: "content-type", Value: "application/json"}}}
 		if body == "" {
-			m.Body, m.BodySize, m.Cut = []byte{0, 1, 2, 0xff, 0x1b}, 401, true
+			m.Body, m.BodySize, m.Truncated = []byte{0, 1, 2, 0xff, 0x1b}, 401, true
 		}
 		p.Messages = append(p.Messages, m)
 	}
@@ -64,8 +64,8 @@ func (s *Queues) Connections(_ context.Context, queue string) ([]adminapi.Connec
 	since := time.Date(2026, 5, 14, 9, 10, 11, 0, time.UTC)
 	return []adminapi.Connection{
 		{ID: 3, Address: "10.0.0.7:40100", Name: "shop \x1b[2J", Protocol: "STOMP 1.2", Since: since, Sent: 91_003, InRate: 50},
-		{ID: 7, Address: "10.0.0.9:51002", ClientID: "billing-2", Protocol: "STOMP 1.1", Since: since, Delivered: 4711, OutRate: 12.5, Unsettled: 25, UnsettledMS: 3_725_000, Unread: 70_000, Subscriptions: 7,
-			Consumers: []adminapi.Consumer{{ID: "1", Destination: "/queue/orders", Ack: "individual", Prefetch: 25, Unsettled: 25, Selector: "region = 'eu'"}, {Destination: "/topic/news", Ack: "auto", Prefetch: 32766}}},
+		{ID: 7, Address: "10.0.0.9:51002", ClientID: "billing-2", Protocol: "STOMP 1.1", Since: since, Delivered: 4711, OutRate: 12.5, Unacked: 25, UnackedMS: 3_725_000, Unread: 70_000, Subscriptions: 7,
+			Consumers: []adminapi.Consumer{{ID: "1", Destination: "/queue/orders", Ack: "individual", Prefetch: 25, Unacked: 25, Selector: "region = 'eu'"}, {Destination: "/topic/news", Ack: "auto", Prefetch: 32766}}},
 		{ID: 8, Address: "10.0.0.9:51004", Protocol: "STOMP 1.2", Since: since, Subscriptions: 1, Consumers: []adminapi.Consumer{{Destination: "/queue/orders", Ack: "auto", Prefetch: 1}}},
 	}, s.Err
 }
@@ -96,7 +96,7 @@ func (s *Queues) Schedules(_ context.Context, l adminapi.ListSchedules) (adminap
 }
 
 // RemoveSchedules implements [page.Queues].
-func (s *Queues) RemoveSchedules(_ context.Context, p adminapi.PickSchedules) (int, error) {
+func (s *Queues) RemoveSchedules(_ context.Context, p adminapi.ScheduleFilter) (int, error) {
 	s.Calls = append(s.Calls, fmt.Sprintf("unschedule id=%q queue=%q all=%v", p.ID, p.Queue, p.All))
 	return 2, s.Err
 }

@@ -39,7 +39,7 @@ func (d *clientsDialog) loadClients() tea.Cmd {
 	return d.owner.startRequest(func(ctx context.Context, q page.Queues) resultMsg {
 		list, err := q.Connections(ctx, d.queue)
 		slices.SortStableFunc(list, func(x, y adminapi.Connection) int {
-			return cmp.Or(cmp.Compare(y.Unsettled, x.Unsettled), cmp.Compare(y.UnsettledMS, x.UnsettledMS))
+			return cmp.Or(cmp.Compare(y.Unacked, x.Unacked), cmp.Compare(y.UnackedMS, x.UnackedMS))
 		})
 		return func() tea.Cmd {
 			id := d.selectedClient().ID
@@ -84,11 +84,11 @@ func (d *clientsDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 func (d *clientsDialog) promptDisconnect(c adminapi.Connection) tea.Cmd {
 	p := d.owner
 	return p.ctx.OpenDialog(&dialog.Prompt{Title: "disconnect " + clientName(c), Input: dialog.NewInput("", 16),
-		Text: fmt.Sprintf("The %d messages that it has and did not acknowledge go to others. Most clients come back at once: for how long is it to be kept out, as in 30s or 5m? Nothing means not at all.", c.Unsettled),
+		Text: fmt.Sprintf("The %d messages that it has and did not acknowledge go to others. Most clients come back at once: for how long is it to be kept out, as in 30s or 5m? Nothing means not at all.", c.Unacked),
 		OnSubmit: func(text string) tea.Cmd {
 			blockFor, err := time.ParseDuration(cmp.Or(text, "0"))
-			if err != nil || blockFor < 0 || blockFor > adminapi.KeepOutMax {
-				return p.ctx.Status.Error(fmt.Sprintf("not done: %q is no time from 0s to %s, as in 30s or 5m", text, adminapi.KeepOutMax))
+			if err != nil || blockFor < 0 || blockFor > adminapi.MaxBlockDuration {
+				return p.ctx.Status.Error(fmt.Sprintf("not done: %q is no time from 0s to %s, as in 30s or 5m", text, adminapi.MaxBlockDuration))
 			}
 			cmd := p.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 				return "disconnected " + clientName(c), q.Disconnect(ctx, c.ID, blockFor)
@@ -98,7 +98,9 @@ func (d *clientsDialog) promptDisconnect(c adminapi.Connection) tea.Cmd {
 		}})
 }
 
-func clientName(c adminapi.Connection) string { return component.Clean(cmp.Or(c.Who(), c.Address)) }
+func clientName(c adminapi.Connection) string {
+	return component.Clean(cmp.Or(c.DisplayName(), c.Address))
+}
 
 // renderPlaceholder draws a list dialog that has no rows. It shows a pending request, an error or the
 // text empty.
@@ -130,8 +132,8 @@ func (d *clientsDialog) View(a dialog.Area) []string {
 		{Title: "GETS/s", Width: 7, Right: true}, {Title: "SENDS/s", Width: 7, Right: true}, {Title: "ADDRESS", Width: 21}, {Title: "CONSUMES", Width: max(12, w/4)}}, Cursor: d.cursor.At, Focus: true}
 	for _, c := range d.list {
 		held, consumes := "–", "–"
-		if c.Unsettled > 0 {
-			held = component.Span(time.Duration(c.UnsettledMS) * time.Millisecond)
+		if c.Unacked > 0 {
+			held = component.Span(time.Duration(c.UnackedMS) * time.Millisecond)
 		}
 		if len(c.Consumers) > 0 {
 			consumes = component.Clean(c.Consumers[0].Destination)
@@ -139,7 +141,7 @@ func (d *clientsDialog) View(a dialog.Area) []string {
 		if c.Subscriptions > 1 {
 			consumes = fmt.Sprintf("%d: %s", c.Subscriptions, consumes)
 		}
-		tb.Rows = append(tb.Rows, []string{clientName(c), component.Grouped(uint64(c.Unsettled)), held, component.Short(c.OutRate), component.Short(c.InRate), c.Address, consumes})
+		tb.Rows = append(tb.Rows, []string{clientName(c), component.Grouped(uint64(c.Unacked)), held, component.Short(c.OutRate), component.Short(c.InRate), c.Address, consumes})
 	}
 	rows := min(len(tb.Rows)+1, max(2, a.H-2-len(details)))
 	tb.Offset = component.Scroll(0, tb.Cursor, rows-1, len(tb.Rows))
@@ -161,7 +163,7 @@ func (d *clientsDialog) renderDetails(t style.Theme, w int) []string {
 		if i == maxConsumerLines {
 			return append(facts, t.Paint(style.Dim, fmt.Sprintf("  %s and %d more", t.Glyphs.Ellipsis, c.Subscriptions-i)))
 		}
-		text := fmt.Sprintf("  %s %s   holds %d of at most %d   acknowledges: %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unsettled, x.Prefetch, x.Ack)
+		text := fmt.Sprintf("  %s %s   holds %d of at most %d   acknowledges: %s", t.Glyphs.Dot, component.Clean(x.Destination), x.Unacked, x.Prefetch, x.Ack)
 		if x.Selector != "" {
 			text += "   selector " + component.Clean(x.Selector)
 		}

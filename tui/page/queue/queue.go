@@ -328,7 +328,7 @@ func (p *Page) selectedBody() (description, text string) {
 		return "", ""
 	}
 	description = "the body of " + m.ID
-	if m.Cut {
+	if m.Truncated {
 		description = "the beginning of the body of " + m.ID
 	}
 	raw, form := bodyOf(m, p.form)

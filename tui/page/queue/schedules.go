@@ -57,16 +57,16 @@ func (d *schedulesDialog) HandleKey(s *dialog.Stack, key tea.KeyMsg) tea.Cmd {
 		return ctx.Status.Error(ctx.ReadOnly)
 	case k == "d":
 		x := d.page.Schedules[d.cursor.At]
-		return d.confirmRemove(adminapi.PickSchedules{ID: x.ID}, "remove what is scheduled for "+x.Destination, "It is not sent any more: "+x.Again()+".", x.ID)
+		return d.confirmRemove(adminapi.ScheduleFilter{ID: x.ID}, "remove what is scheduled for "+x.Destination, "It is not sent any more: "+x.Recurrence()+".", x.ID)
 	case d.queue != "":
-		return d.confirmRemove(adminapi.PickSchedules{Queue: d.queue}, "remove everything that is scheduled for "+d.queue, "What goes to other places, too, stays.")
+		return d.confirmRemove(adminapi.ScheduleFilter{Queue: d.queue}, "remove everything that is scheduled for "+d.queue, "What goes to other places, too, stays.")
 	default:
-		return d.confirmRemove(adminapi.PickSchedules{All: true}, "remove everything that is scheduled", "Nothing of it is sent any more, to any queue or topic.")
+		return d.confirmRemove(adminapi.ScheduleFilter{All: true}, "remove everything that is scheduled", "Nothing of it is sent any more, to any queue or topic.")
 	}
 	return nil
 }
 
-func (d *schedulesDialog) confirmRemove(which adminapi.PickSchedules, title string, text ...string) tea.Cmd {
+func (d *schedulesDialog) confirmRemove(which adminapi.ScheduleFilter, title string, text ...string) tea.Cmd {
 	return d.owner.ctx.Confirm(title, text, "", func() tea.Cmd {
 		return d.owner.startChange(func(ctx context.Context, q page.Queues) (string, error) {
 			n, err := q.RemoveSchedules(ctx, which)
@@ -96,7 +96,7 @@ func (d *schedulesDialog) View(a dialog.Area) []string {
 		if x.Body != nil {
 			body = fmt.Sprintf("<binary, %d bytes>", x.BodySize)
 		}
-		tb.Rows = append(tb.Rows, []string{component.When(now, time.UnixMilli(x.Next).In(now.Location())), x.Again(), x.Destination, body})
+		tb.Rows = append(tb.Rows, []string{component.When(now, time.UnixMilli(x.Next).In(now.Location())), x.Recurrence(), x.Destination, body})
 	}
 	h := min(a.H, len(tb.Rows)+3)
 	tb.Offset = component.Scroll(0, tb.Cursor, h-3, len(tb.Rows))

@@ -178,7 +178,7 @@ func (v view) message(w, h int) []string {
 	}
 	lines = append(lines, "")
 	lines = append(lines, v.body(m, w-2)...)
-	if m.Cut {
+	if m.Truncated {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s it goes on: %d bytes in all", v.t.Glyphs.Ellipsis, m.BodySize)))
 	}
 	over := max(0, len(lines)-(h-2))

@@ -181,7 +181,7 @@ func (l *List) foot(f page.Frame, q *data.QueueRow, focus bool, w int) string {
 	if f.Hints.Sort != "" {
 		keys += "  " + f.Hints.Sort + " sort"
 	}
-	why := cmp.Or(q.Blocked, q.Alarmed(), q.Waiting)
+	why := cmp.Or(q.Blocked, q.AlarmText(), q.Waiting)
 	if why == "" || !focus {
 		return t.Paint(style.Dim, keys)
 	}
