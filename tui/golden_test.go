@@ -2,113 +2,82 @@ package tui
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 	"testing"
 
+	tea "github.com/charmbracelet/bubbletea"
+
+	"baton/tui/dialog"
+	"baton/tui/keymap"
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
 	"baton/tui/style"
 	"baton/tui/tuitest"
 )
 
-func TestGolden(t *testing.T) {
-	for _, st := range tuitest.States() {
-		if slices.Contains([]string{"hostile", "story", "lesson", "taught", "disturbed", "replayed", "foreign", "ensemble"}, st.Name) {
-			continue // these are for other screens
-		}
-		for _, size := range [][2]int{{80, 24}, {140, 40}} {
-			name := fmt.Sprintf("overview-%s-%d", st.Name, size[0])
-			t.Run(name, func(t *testing.T) {
-				golden(t, name, startModel(configFor(plain(), st.Snap), st.Snap, size[0], size[1]).View())
-			})
-		}
+// stubPage stands in for the real screens, so that the root's golden files depend neither on the
+// registry nor on the body of any screen.
+type stubPage struct{ name string }
+
+func (p stubPage) Init() tea.Cmd                       { return nil }
+func (p stubPage) Update(tea.Msg) (tea.Model, tea.Cmd) { return p, nil }
+func (p stubPage) View() string                        { return " body of the " + p.name + " screen" }
+
+func (p stubPage) KeyMap() keymap.Map {
+	return keymap.Map{{Keys: []string{"v"}, Label: "view", Help: "a key of this screen", InFooter: true, Run: p.Init}}
+}
+
+func (p stubPage) State() page.State {
+	return page.State{Title: p.name, Node: "n1", Link: page.NodeLink("n1"), Sortable: true, Filterable: true,
+		Explanation: dialog.Explanation{Title: p.name, Text: "A screen for tests.", Terms: []string{"epoch", "in doubt"}}}
+}
+
+// TestGoldenHeaderFooterAndDialogs checks everything that the root model draws around a screen.
+func TestGoldenHeaderFooterAndDialogs(t *testing.T) {
+	var stubs []page.Screen
+	for _, name := range []string{"first", "second"} {
+		stubs = append(stubs, page.Screen{Name: name, Help: "the " + name + " screen", New: func(*page.Context) page.Page { return stubPage{name} }})
 	}
-}
-
-// TestGoldenScreens pins every other screen in the states that it is about.
-func TestGoldenScreens(t *testing.T) {
-	for _, c := range screenCases {
-		for _, size := range [][2]int{{80, 24}, {140, 40}} {
-			name := fmt.Sprintf("%s-%d", c.name, size[0])
-			t.Run(name, func(t *testing.T) {
-				snap := tuitest.MustState(c.state)
-				golden(t, name, startModel(configFor(plain(), snap), snap, size[0], size[1], c.keys...).View())
-			})
+	for _, w := range []int{46, 80, 140} {
+		var bars strings.Builder
+		add := func(name, state string, theme style.Theme, keys ...string) {
+			snap := tuitest.MustState(state)
+			lines := strings.Split(startModelWith(stubs, configFor(theme, snap), snap, w, 24, keys...).View(), "\n")
+			fmt.Fprintf(&bars, "%s\n%s\n%s\n\n", name, lines[0], lines[23])
 		}
+		for _, st := range tuitest.States() {
+			add(st.Name, st.Name, plain())
+		}
+		add("second screen", "healthy", plain(), "2")
+		add("filter", "healthy", plain(), "/", "or")
+		add("frozen", "healthy", plain(), " ")
+		add("refused", "attached", plain(), "x")
+		add("ascii", "catching-up", style.New(style.Plain, false, true))
+		add("mono", "failed-over", style.New(style.Mono, false, false))
+		add("colour", "failover", style.New(style.Colour, false, false))
+		pagetest.Golden(t, fmt.Sprintf("testdata/bars-%d.golden", w), bars.String())
 	}
-}
-
-// screens are all screens but the overview.
-var screenCases = []struct {
-	name, state string
-	keys        []string
-}{
-	{"election-healthy", "healthy", []string{"2"}},
-	{"election-story", "story", []string{"2"}},
-	{"election-failover", "failover", []string{"2"}},
-	{"election-raw", "story", []string{"2", "down", "v"}},
-	{"election-no-quorum", "no-quorum", []string{"2"}},
-	{"election-zk-down", "zk-down", []string{"2"}},
-	{"election-ensemble", "ensemble", []string{"2"}},
-	{"actions-ensemble", "ensemble", []string{"x", "left", "k"}},
-	{"election-activemq", "foreign", nil},
-	{"overview-activemq", "foreign", []string{"1"}},
-	{"overview-recording", "replayed", nil},
-	{"replication-healthy", "healthy", []string{"3"}},
-	{"replication-catching-up", "catching-up", []string{"3"}},
-	{"replication-disturbed", "disturbed", []string{"3"}},
-	{"logs-story", "story", []string{"4"}},
-	{"logs-held", "story", []string{"4", "up", "w"}},
-	{"logs-attached", "attached", []string{"4"}},
-	{"failovers-none", "attached", []string{"5"}},
-	{"failovers-story", "story", []string{"5"}},
-	{"failovers-older", "story", []string{"5", "left"}},
-	{"lesson", "lesson", []string{"7"}},
-	{"lessons", "lesson", []string{"7", "t"}},
-	{"lessons-elsewhere", "healthy", []string{"7", "down"}},
-	{"queue-none", "healthy", []string{"6"}},
-	{"palette", "healthy", []string{":", "k", "i", "l", "l"}},
-	{"actions-forecast", "story", []string{"right", "x", "down", "down", "down", "down"}},
-}
-
-// scenes are screens that need keys.
-var scenes = []struct {
-	name, state string
-	w, h        int
-	level       style.Level
-	ascii       bool
-	readOnly    bool
-	keys        []string
-}{
-	{name: "chaos-80", state: "healthy", w: 80, h: 24, keys: []string{"x"}},
-	{name: "chaos-140", state: "failed-over", w: 140, h: 40, keys: []string{"right", "x"}},
-	{name: "chaos-follower-80", state: "failed-over", w: 80, h: 24, keys: []string{"x"}},
-	{name: "confirm-80", state: "healthy", w: 80, h: 24, keys: []string{"x", "k"}},
-	{name: "quit-80", state: "healthy", w: 80, h: 24, keys: []string{"q"}},
-	{name: "help-80", state: "healthy", w: 80, h: 24, keys: []string{"?"}},
-	{name: "help-140", state: "healthy", w: 140, h: 40, keys: []string{"?"}},
-	{name: "filter-80", state: "healthy", w: 80, h: 24, keys: []string{"/", "o", "r"}},
-	{name: "queues-80", state: "healthy", w: 80, h: 24, keys: []string{"down", "down", "s"}},
-	{name: "frozen-80", state: "healthy", w: 80, h: 24, keys: []string{" "}},
-	{name: "attached-refused-80", state: "attached", w: 80, h: 24, readOnly: true, keys: []string{"x"}},
-	{name: "small-46", state: "catching-up", w: 46, h: 12},
-	{name: "small-failover-46", state: "failover", w: 46, h: 12},
-	{name: "small-queues-60", state: "healthy", w: 60, h: 16, keys: []string{"tab", "tab", "tab", "tab", "tab"}},
-	{name: "tiny-24", state: "healthy", w: 24, h: 3},
-	{name: "middle-100", state: "catching-up", w: 100, h: 30},
-	{name: "wide-200", state: "catching-up", w: 200, h: 60},
-	{name: "ascii-80", state: "catching-up", w: 80, h: 24, ascii: true},
-	{name: "ascii-failover-140", state: "failover", w: 140, h: 40, ascii: true},
-	{name: "mono-80", state: "failed-over", w: 80, h: 24, level: style.Mono},
-	{name: "colour-80", state: "failover", w: 80, h: 24, level: style.Colour},
-	{name: "colour-140", state: "catching-up", w: 140, h: 40, level: style.Colour},
-}
-
-func TestGoldenScenes(t *testing.T) {
-	for _, sc := range scenes {
-		t.Run(sc.name, func(t *testing.T) {
-			snap := tuitest.MustState(sc.state)
-			cfg := configFor(style.New(sc.level, false, sc.ascii), snap)
-			cfg.ReadOnly = sc.readOnly
-			golden(t, sc.name, startModel(cfg, snap, sc.w, sc.h, sc.keys...).View())
-		})
+	for _, c := range []struct {
+		name, state string
+		w, h        int
+		keys        []string
+	}{
+		{"actions", "healthy", 80, 24, []string{"x"}},
+		{"actions", "failed-over", 140, 40, []string{"x", "right"}},
+		{"actions-down", "failed-over", 80, 24, []string{"x"}},
+		{"actions-ensemble", "ensemble", 80, 24, []string{"x", "left", "k"}},
+		{"actions-ensemble", "ensemble", 140, 40, []string{"x", "left", "k"}},
+		{"actions-forecast", "story", 80, 24, []string{"x", "left", "left", "down", "down", "down", "down"}},
+		{"confirm", "healthy", 80, 24, []string{"x", "k"}},
+		{"quit", "healthy", 80, 24, []string{"q"}},
+		{"explain", "healthy", 80, 24, []string{"i"}},
+		{"help", "healthy", 80, 24, []string{"?"}},
+		{"help", "healthy", 140, 40, []string{"?"}},
+		{"palette", "healthy", 80, 24, []string{":", "kill"}},
+		{"tiny", "healthy", 24, 3, nil},
+	} {
+		snap := tuitest.MustState(c.state)
+		view := startModelWith(stubs, configFor(plain(), snap), snap, c.w, c.h, c.keys...).View()
+		pagetest.Golden(t, fmt.Sprintf("testdata/%s-%d.golden", c.name, c.w), view+"\n")
 	}
 }

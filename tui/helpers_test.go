@@ -100,8 +100,3 @@ func plain() style.Theme { return style.New(style.Plain, false, false) }
 func configFor(theme style.Theme, s *data.Snapshot) Config {
 	return Config{Theme: theme, Launched: s.Launched, ReadOnly: !s.Launched, Cluster: s.Cluster}
 }
-
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	pagetest.Golden(t, "testdata/"+name+".golden", got+"\n")
-}

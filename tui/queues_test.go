@@ -2,6 +2,10 @@ package tui
 
 import (
 	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	tea "github.com/charmbracelet/bubbletea"
@@ -21,13 +25,9 @@ func TestQueueScreen(t *testing.T) {
 	t.Run("browse, read, turn the page", func(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := open(queues, Config{})
-		golden(t, "queue-json-80", m.View())
 		settle(t, m, "down", "down")
-		golden(t, "queue-binary-80", m.View())
 		settle(t, m, "n", "b")
 		require.Equal(t, []string{"browse orders after ", "browse orders after 4-1047009", "browse orders after "}, queues.Calls)
-		m.Update(tea.WindowSizeMsg{Width: 140, Height: 40})
-		golden(t, "queue-140", m.View())
 	})
 	t.Run("what changes asks first", func(t *testing.T) {
 		queues := &pagetest.Queues{}
@@ -60,7 +60,6 @@ func TestQueueScreen(t *testing.T) {
 		m := open(queues, Config{})
 		require.Contains(t, m.View(), "scheduled 2, next 12:50:00  T shows them")
 		settle(t, m, "T")
-		golden(t, "schedules-queue-80", m.View())
 		settle(t, m, "down", "d")
 		require.Contains(t, m.View(), "remove what is scheduled for /queue/orders,/topic/audit?")
 		settle(t, m, "n", "d", "y", "T", "D", "y")
@@ -71,7 +70,6 @@ func TestQueueScreen(t *testing.T) {
 		queues := &pagetest.Queues{}
 		m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 80, 24)
 		settle(t, m, "T")
-		golden(t, "schedules-80", m.View())
 		settle(t, m, "D", "x", "r", "D", "y")
 		require.Equal(t, []string{`unschedule id="" queue="" all=true`}, queues.Calls)
 	})
@@ -80,7 +78,7 @@ func TestQueueScreen(t *testing.T) {
 		m := open(queues, Config{})
 		settle(t, m, "t")
 		require.Contains(t, queues.Calls, "trace")
-		golden(t, "trace-80", m.View())
+		require.Contains(t, m.View(), "position 1 048 210 of the log")
 	})
 	t.Run("an error is shown", func(t *testing.T) {
 		m := open(&pagetest.Queues{Err: errors.New("node at 127.0.0.1:1 refused: needs a token")}, Config{})
@@ -91,3 +89,83 @@ func TestQueueScreen(t *testing.T) {
 		require.Contains(t, m.View(), "messages cannot be looked at from here")
 	})
 }
+
+// mutatingCalls returns the recorded calls except reads.
+func mutatingCalls(queues *pagetest.Queues) []string {
+	return slices.DeleteFunc(slices.Clone(queues.Calls), func(s string) bool { return strings.HasPrefix(s, "browse ") || strings.HasPrefix(s, "clients ") })
+}
+
+func TestPickedMessages(t *testing.T) {
+	queues, dir := &pagetest.Queues{}, t.TempDir()
+	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true, ExportDir: dir}, tuitest.MustState("healthy"), 140, 40)
+	settle(t, m, "down", "enter", " ", "down", " ")
+	require.Contains(t, m.View(), "2 marked")
+	settle(t, m, "w")
+	files, err := filepath.Glob(filepath.Join(dir, "*.json"))
+	require.NoError(t, err)
+	require.Len(t, files, 1)
+	settle(t, m, "D", "n", "M", "x", "enter", "g", " ", "down", " ", "D", "y", "g", "D", "y", "Z")
+	require.Equal(t, []string{`move orders [4-1047006 4-1047008] all=false to="x"`, "delete [4-1047006 4-1047008] of orders",
+		"delete [4-1047006] of orders", "pause orders true"}, mutatingCalls(queues))
+	text, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	require.Equal(t, 1, strings.Count(string(text), "\n"), "the shelf has the first alone")
+	settle(t, m, "/", "a", "b", "enter")
+	require.Contains(t, m.View(), "search ab")
+}
+
+func TestClients(t *testing.T) {
+	queues := &pagetest.Queues{}
+	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 140, 40)
+	settle(t, m, "C")
+	settle(t, m, "d", "5", "m", "enter")
+	settle(t, m, "d", "x", "enter")
+	require.Contains(t, m.View(), "no time from")
+	require.Equal(t, []string{"disconnect 7 for 5m0s"}, mutatingCalls(queues))
+	m = startModel(Config{Queues: queues, Theme: plain(), ReadOnly: true}, tuitest.MustState("healthy"), 80, 24)
+	settle(t, m, "down", "enter", "C")
+	require.Equal(t, "clients orders", queues.Calls[len(queues.Calls)-1])
+	settle(t, m, "d")
+	require.Contains(t, m.View(), "read only")
+}
+
+// The menu of an attached console has what can be done from there, and nothing
+// that says no.
+func TestMenuOfAnAttachedCluster(t *testing.T) {
+	m := startModel(Config{Theme: plain(), Source: operator}, tuitest.MustState("healthy"), 140, 40)
+	settle(t, m, "x")
+	for text, is := range map[string]bool{"transfer": true, "terminate": true, "wipe disk": false, "blackout": false} {
+		require.Equal(t, is, strings.Contains(m.View(), text), text)
+	}
+	settle(t, m, "down", "down", "down") // the cursor stays on a row that is there
+	m.View()
+}
+
+func TestOperatorChangesAQueueWithALongName(t *testing.T) {
+	queues := &pagetest.Queues{}
+	m := startModel(Config{Theme: plain(), Queues: queues, Source: operator}, many(0), 80, 24)
+	settle(t, m, "x", "Z")
+	require.Contains(t, m.View(), "open one with enter, then press Z")
+	require.Empty(t, mutatingCalls(queues))
+
+	settle(t, m, "enter", "x", "P")
+	name := strings.Fields(queues.Calls[0])[1]
+	end := name[len(name)-16:]
+	require.Contains(t, m.View(), "type "+end+" to go on")
+	settle(t, m, end, "enter", "x", "M")
+	m.Update(tea.KeyMsg{Type: tea.KeyRunes, Runes: []rune(name + ".old"), Paste: true})
+	settle(t, m, "enter")
+	require.Len(t, mutatingCalls(queues), 2)
+	require.Contains(t, mutatingCalls(queues)[0], "purge "+name)
+	require.Contains(t, mutatingCalls(queues)[1], name+".old")
+}
+
+var operator = &only{&fakeSource{}, []string{"transfer", "stop"}}
+
+// only is a source that can do a few things.
+type only struct {
+	Source
+	can []string
+}
+
+func (o *only) Can(action string) (bool, string) { return slices.Contains(o.can, action), "not ours" }

@@ -1,0 +1,14 @@
+package failovers
+
+import (
+	"testing"
+
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+)
+
+func TestGolden(t *testing.T) {
+	pagetest.GoldenSizes(t, Screen, "none", "attached")
+	pagetest.GoldenSizes(t, Screen, "story", "story")
+	pagetest.GoldenSizes(t, Screen, "older", "story", page.Left)
+}

@@ -1,0 +1,39 @@
+package overview
+
+import (
+	"testing"
+
+	"baton/tui/page"
+	"baton/tui/page/pagetest"
+	"baton/tui/style"
+)
+
+func TestGolden(t *testing.T) {
+	for _, state := range []string{"healthy", "catching-up", "failover", "failed-over", "no-quorum", "zk-down", "paused", "stale", "attached", "starting", "empty", "five"} {
+		pagetest.GoldenSizes(t, Screen, state, state)
+	}
+	pagetest.GoldenSizes(t, Screen, "activemq", "foreign")
+	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.FilterMsg("or")).Golden("filter")
+	pagetest.New(t, Screen, "healthy", 80, 24).Send(page.Down, page.Down, page.SortMsg{}).Golden("queues")
+}
+
+func TestGoldenSizes(t *testing.T) {
+	pagetest.New(t, Screen, "catching-up", 46, 12).Golden("small")
+	pagetest.New(t, Screen, "failover", 46, 12).Golden("small-failover")
+	pagetest.New(t, Screen, "healthy", 60, 16).Send(page.PrevPane, page.PrevPane).Golden("small-queues")
+	pagetest.New(t, Screen, "catching-up", 100, 30).Golden("middle")
+	pagetest.New(t, Screen, "catching-up", 200, 60).Golden("wide")
+}
+
+func TestGoldenThemes(t *testing.T) {
+	check := func(name, state string, w, h int, level style.Level, ascii bool) {
+		d := pagetest.New(t, Screen, state, w, h)
+		d.Context.Theme = style.New(level, false, ascii)
+		d.Golden(name)
+	}
+	check("ascii", "catching-up", 80, 24, style.Plain, true)
+	check("ascii-failover", "failover", 140, 40, style.Plain, true)
+	check("mono", "failed-over", 80, 24, style.Mono, false)
+	check("colour", "failover", 80, 24, style.Colour, false)
+	check("colour", "catching-up", 140, 40, style.Colour, false)
+}
