@@ -305,7 +305,7 @@ func TestNothingIsLeftUndone(t *testing.T) {
 }
 
 func TestHardPackagesHaveADesignPage(t *testing.T) {
-	for _, d := range []string{"store", "repl", "zkclient", "node"} {
+	for _, d := range []string{"store", "repl", "zkclient", "node", "tui"} {
 		if _, err := os.Stat(filepath.Join("..", d, "DESIGN.md")); err != nil {
 			t.Error(fmt.Errorf("%s needs a DESIGN.md: %w", d, err))
 		}
