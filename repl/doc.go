@@ -1,8 +1,7 @@
-// Package repl replicates one node's log to others: a leader that proposes
-// batches, ships them and decides what is committed; followers that append
-// what continues their log and acknowledge it. Who leads, and in which epoch,
-// is decided elsewhere (repl/election); this package makes sure that a leader
-// whose epoch is over can commit nothing.
+// Package repl replicates a log from a leader to its followers. A [Leader] appends batches, sends
+// them and computes the commit position. A [Follower] appends the batches and acknowledges them.
+// Package election chooses the leader and its epoch. This package guarantees that a leader cannot
+// commit after its epoch has ended.
 //
-// See DESIGN.md for the invariants, the safety argument and the threads.
+// See DESIGN.md for the invariants, the safety argument and the goroutines.
 package repl

@@ -16,69 +16,67 @@ import (
 	"baton/store/record"
 )
 
-// FollowerListener is told what happens to a follower. Any field may be nil.
-// The functions must not block and must not call Stop; they run on the
-// follower's goroutines with no lock held.
+// FollowerListener holds callbacks for a follower's events. Any field may be nil. The callbacks run
+// on the follower's goroutines with no lock held. They must not block or call Stop.
 type FollowerListener struct {
-	// LinkUp says that the leader has answered where the log goes on and the
-	// log is there.
+	// LinkUp is called when the log ends at the position from which the leader replicates.
 	LinkUp   func()
 	LinkLost func(err error)
-	// LeaderDead says, once per loss of the link, that the leader should be
-	// suspected: the link closed and could not be opened again at once, or
-	// nothing was heard for DeadAfter. The follower goes on trying.
+	// LeaderDead is called once for each outage in which the leader should be suspected: an
+	// immediate reconnect failed, or no frame arrived for DeadAfter. The follower keeps
+	// reconnecting.
 	LeaderDead func(reason string)
-	// Commit tells the leader's commit position when it moves; it may be past
-	// this node's own end.
+	// Commit is called when the leader's commit position advances. The position may be beyond the
+	// end of this node's log.
 	Commit    func(leaderCommit record.Position)
 	Truncated func(from, to record.Position, epoch record.Epoch)
-	// InSync says, once per link, that all that the leader had when the link
-	// came up has been appended.
+	// InSync is called once for each link, when the log reaches the end that the leader had when
+	// the link came up.
 	InSync func()
-	// SnapshotStarted says that the leader sends its whole log, because it no
-	// longer retains what this node lacks.
+	// SnapshotStarted is called when the leader starts to send a snapshot.
 	SnapshotStarted func(SnapshotEvent)
-	// SnapshotReceived says that the follower has ended because Snapshots has
-	// a whole log, durably: install it and follow again.
+	// SnapshotReceived is called when a complete snapshot is durable and the follower has ended.
+	// The owner must install the snapshot and start a new follower.
 	SnapshotReceived func(SnapshotEvent)
-	// NoRoom says that the follower has ended because its disk is full, there is no
-	// room for the leader's whole log, and nothing of its own is needed: remove
-	// that, as a new incarnation, and follow again.
+	// NoSpaceForSnapshot is called when the follower has ended because a snapshot does not fit on
+	// the disk and the local log is obsolete. The owner must delete the log, take a new incarnation
+	// and start a new follower.
 	NoRoom func(SnapshotEvent)
-	// Fenced says that the followed epoch is over: this node has sealed a
-	// higher one, or the leader's node has. The follower has ended.
+	// Fenced is called when the follower has ended because this node or the leader's node has
+	// sealed a higher epoch.
 	Fenced func(epoch record.Epoch)
-	// Refused says that one side will not replicate with the other, and why.
-	// The follower goes on trying. Told once until the reason changes.
+	// Refused is called when either side refuses to replicate, once for each new reason. The
+	// follower keeps reconnecting.
 	Refused func(code wire.Code, text string)
-	// LogFailed says that the follower has ended because its log or its seal
-	// failed, or because the leader asked it to cut committed records.
+	// LogFailed is called when the follower has ended because its log or its seal failed, or
+	// because the leader asked it to truncate committed records.
 	LogFailed func(err error)
 }
 
 // FollowerConfig configures a Follower.
 type FollowerConfig struct {
 	Identity Identity
-	Leader   string // node id of the leader
-	Address  string // where it listens
+	Leader   string // node ID of the leader
+	Address  string // replication address of the leader
 	Epoch    record.Epoch
 	Log      Log
 	Policy   quorum.Policy   // default quorum_disk
-	Commit   record.Position // what the node knows to be committed in its own log
-	// Snapshots receives the leader's whole log if that is needed. nil: it is
-	// refused. Whole asks for it because Log is damaged.
+	Commit   record.Position // known commit position of the local log
+	// Snapshots stores snapshots from the leader. If it is nil, snapshots are refused.
+	// ForceSnapshot requests a snapshot because Log is corrupt.
 	Snapshots SnapshotSink
 	Whole     bool
-	// Applied is sent along with acks, for the leader's status; may be nil.
+	// Applied returns the applied position, which acks carry for the leader's status. It may be
+	// nil.
 	Applied func() record.Position
-	// Seal is the durable word to refuse every epoch below the given one. Sealed
-	// returns the highest one sealed; it does not wait for I/O.
+	// Seal durably promises to reject all epochs below the given one. Sealed returns the highest
+	// sealed epoch without waiting for I/O.
 	Seal              func(record.Epoch) error
 	Sealed            func() record.Epoch
 	DeadAfter         time.Duration // default 1 s
 	HeartbeatInterval time.Duration // default 100 ms
-	// Patience, if not nil, stands for DeadAfter while the link is up. The follower owns it
-	// until Stop has returned.
+	// AdaptiveTimeout, if not nil, replaces DeadAfter while the link is up. The follower owns it
+	// until Stop returns.
 	Patience *suspicion.Patience
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
 	Listener FollowerListener
@@ -103,7 +101,7 @@ func (c FollowerConfig) withDefaults() FollowerConfig {
 	return c
 }
 
-// Validate checks what has no default.
+// Validate checks the required fields. Errors wrap [ErrConfig].
 func (c FollowerConfig) Validate() error {
 	if err := c.Identity.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
@@ -121,8 +119,8 @@ func (c FollowerConfig) Validate() error {
 	return nil
 }
 
-// Follower keeps a link to the leader of one epoch until it is stopped or the
-// epoch is over.
+// Follower replicates from the leader of one epoch. It reconnects until it is stopped or the epoch
+// ends.
 type Follower struct {
 	cfg    FollowerConfig
 	ctx    context.Context
@@ -132,11 +130,11 @@ type Follower struct {
 	mu struct {
 		sync.Mutex
 		status   FollowerLink
-		heard    time.Time // last frame of the leader
+		heard    time.Time // time of the last frame from the leader
 		commit   record.Position
-		incoming *transfer // nil while no snapshot is received
+		incoming *transfer // snapshot being received, or nil
 
-		// as in package progress: the leader's end at markAt was mark
+		// These fields measure the lag as in package progress. mark was the leader's end at markAt.
 		caughtUp time.Time
 		mark     record.Position
 		markAt   time.Time
@@ -148,25 +146,24 @@ type FollowerLink struct {
 	Leader, Address string
 	Epoch           record.Epoch
 	Connected       bool
-	Since           time.Time // of Connected
+	Since           time.Time // time at which Connected last changed
 	LastHeard       time.Duration
 	InSync          bool
-	LeaderEnd       record.Position // the leader's end, as last told
+	LeaderEnd       record.Position // last reported end of the leader's log
 	LeaderCommit    record.Position
-	LagBytes        uint64        // what the leader has and this node has not written
-	Lag             time.Duration // since it held all that the leader had
-	Err             error         // why the last attempt failed, or the follower ended
+	LagBytes        uint64        // bytes of the leader's log that this node has not written
+	Lag             time.Duration // time since the follower last had the leader's whole log
+	Err             error         // why the last attempt failed or the follower ended
 	Ended           bool
-	// Snapshot is set while the leader's whole log is received: its start, its
-	// end, and how far it is.
+	// Snapshot is the progress of the snapshot being received, or nil.
 	Snapshot *SnapshotProgress
 }
 
-// SnapshotProgress is how far a snapshot is.
+// SnapshotProgress holds a snapshot's log range and the position received so far.
 type SnapshotProgress struct{ Start, End, At record.Position }
 
-// StartFollower begins to follow. It returns at once; the link is made, and
-// made again after every loss, in the background.
+// StartFollower starts a follower and returns immediately. The follower connects and reconnects in
+// the background.
 func StartFollower(cfg FollowerConfig) (*Follower, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -181,16 +178,15 @@ func StartFollower(cfg FollowerConfig) (*Follower, error) {
 	return f, nil
 }
 
-// Stop ends the link and waits for the follower's goroutines: no append and no
-// ack happens after it returns. If a higher epoch was sealed before, the leader
-// is told so. It waits for an append that the disk is holding up. It may be
-// called again; it must not be called from a callback.
+// Stop closes the link and waits for the follower's goroutines, including an append that is blocked
+// on the disk. No append or ack happens after it returns. If a higher epoch was sealed, the leader
+// is notified. Stop is idempotent and must not be called from a callback.
 func (f *Follower) Stop() {
 	f.cancel()
 	<-f.done
 }
 
-// Done is closed when the follower has ended by itself or was stopped.
+// Done returns a channel that is closed when the follower has ended or was stopped.
 func (f *Follower) Done() <-chan struct{} { return f.done }
 
 // Status returns the state of the link.
@@ -209,14 +205,14 @@ func (f *Follower) Status() FollowerLink {
 	return s
 }
 
-// known is what this node knows to be committed in its own log.
+// localCommit returns the commit position, limited to the end of the local log.
 func (f *Follower) known() record.Position {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return min(f.mu.commit, f.cfg.Log.Positions().Append)
 }
 
-// setCommit notes the leader's commit position.
+// setCommit records the leader's commit position and notifies the listener if it advanced.
 func (f *Follower) setCommit(c record.Position) {
 	f.mu.Lock()
 	moved := c > f.mu.commit
@@ -229,7 +225,8 @@ func (f *Follower) setCommit(c record.Position) {
 	}
 }
 
-// heard notes a sign of life, with the leader's end if it told one.
+// recordContact records a frame from the leader and updates the lag. leaderEnd is 0 if the frame
+// does not carry it. own is the end of the local log.
 func (f *Follower) heard(leaderEnd, own record.Position) {
 	now := time.Now()
 	f.mu.Lock()
@@ -255,13 +252,13 @@ func (f *Follower) setLink(up bool, err error) {
 	f.mu.status.Err = err
 }
 
-// over is an error that ends the follower.
+// terminalError ends the follower instead of causing a reconnect.
 type over struct {
 	err    error
-	fenced record.Epoch // set if the epoch is over
+	fenced record.Epoch // higher epoch that ended the followed epoch, or 0
 
-	received *SnapshotEvent // set if a snapshot is complete
-	noRoom   *SnapshotEvent // set if one found no room, and the own log is of no use
+	received *SnapshotEvent // set if a snapshot was received completely
+	noRoom   *SnapshotEvent // set if a snapshot does not fit and the local log is obsolete
 }
 
 func (o *over) Error() string { return o.err.Error() }
@@ -275,7 +272,7 @@ func logOver(what string, err error) error {
 	return &over{err: fmt.Errorf("%s: %w: %w", what, ErrLog, err)}
 }
 
-// refuse is a refusal by this side.
+// newRefusal returns the error for a refusal by this node.
 func refuse(code wire.Code, e record.Epoch, format string, args ...any) *transport.RefusedError {
 	return &transport.RefusedError{Refuse: wire.Refuse{Code: code, Epoch: e, Text: fmt.Sprintf(format, args...)}}
 }

@@ -7,20 +7,19 @@ import (
 	"baton/store/record"
 )
 
-// runAck tells the leader how far the log got, answers heartbeats, and says
-// something at least every HeartbeatInterval, also while an append hangs. When
-// the link ends from this side it has the last word.
+// runAck sends acks and answers heartbeats. It sends a frame at least every HeartbeatInterval, even
+// while an append is blocked. If this node ends the link, runAck sends the final refusal.
 func (l *link) runAck(done chan<- struct{}) {
 	defer close(done)
 	if err := l.ack(); err != nil {
 		l.fail(err)
-		l.conn.Close() // wakes the reader
+		l.conn.Close() // unblock the reader
 		return
 	}
 	l.part()
 }
 
-// ack returns nil when the link ends from this side, or the reader has ended.
+// sendAcks returns nil when this node ends the link or the reader has stopped.
 func (l *link) ack() error {
 	f := l.f
 	logC, cancel := f.cfg.Log.Subscribe(l.ackMoves())
@@ -75,8 +74,8 @@ func (l *link) ack() error {
 	}
 }
 
-// ackMoves names what of the log is acknowledged when it moves. The leader
-// waits for flushes, or for writes too.
+// ackMoves returns the log events that trigger an ack: flushes, and writes if the leader's sync
+// policy counts them.
 func (l *link) ackMoves() record.PositionMask {
 	if l.ackWrites {
 		return record.WrittenChanged | record.FlushChanged
@@ -95,7 +94,7 @@ func (l *link) pong() error {
 	return l.conn.Send(l.f.cfg.Epoch, wire.HeartbeatAck{Time: echo})
 }
 
-// part says the last word, if there is one, and makes the reader end.
+// closeWithRefusal sends the pending refusal, if there is one, and closes the connection.
 func (l *link) part() {
 	defer l.conn.Close()
 	epoch := l.f.cfg.Epoch
@@ -111,7 +110,7 @@ func (l *link) part() {
 	if parting.Code == wire.CodeFenced {
 		epoch = parting.Epoch
 	}
-	// The reader discards meanwhile, until the leader closes.
+	// The reader discards frames until the leader closes the connection.
 	if l.conn.Send(epoch, *parting) == nil {
 		l.conn.HalfClose(l.stop, partingTime)
 	}

@@ -8,12 +8,11 @@ import (
 	"baton/store/record"
 )
 
-// fullRetry is how often a follower with a full disk tries again.
+// diskFullRetry is the interval at which a follower retries an append on a full disk.
 const fullRetry = 100 * time.Millisecond
 
-// appendRaw appends batches and waits for as long as the disk is full: the
-// link stays up, its acks go on saying how far the log got, and the leader does
-// without this node meanwhile.
+// appendRaw appends batches, and retries while the disk is full. The link stays up and keeps
+// sending acks, and the leader commits without this node.
 func (l *link) appendRaw(b []byte) (record.Position, error) {
 	f := l.f
 	for told := false; ; told = true {

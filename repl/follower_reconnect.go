@@ -12,8 +12,7 @@ import (
 	"baton/repl/wire"
 )
 
-// runLink makes the link again and again until the follower is stopped or the
-// epoch is over.
+// runLink connects and reconnects until the follower is stopped or the epoch ends.
 func (f *Follower) runLink() {
 	defer close(f.done)
 	defer f.cancel()
@@ -45,13 +44,13 @@ func (f *Follower) runLink() {
 	f.finish(ErrStopped)
 }
 
-// judge is the suspicion of the leader, and the refusal that was told last.
+// failureDetector combines the leader's failure detector with the last reported refusal.
 type judge struct {
 	*suspicion.Suspicion
 	refusal wire.Refuse
 }
 
-// outcome is how an attempt or a link ended, as far as suspicion goes.
+// classifyOutcome maps a connection error to an outcome for the failure detector.
 func outcome(err error) suspicion.Outcome {
 	var r *transport.RefusedError
 	switch {
@@ -65,7 +64,7 @@ func outcome(err error) suspicion.Outcome {
 	return suspicion.Closed
 }
 
-// judge tells about a refusal and about a dead leader.
+// reportFailure notifies the listener of a new refusal or of a suspected leader.
 func (f *Follower) judge(s *judge, err error, up time.Duration) {
 	var r *transport.RefusedError
 	if errors.As(err, &r) && (r.Code != s.refusal.Code || r.Text != s.refusal.Text) {
@@ -90,7 +89,7 @@ func (f *Follower) judge(s *judge, err error, up time.Duration) {
 	}
 }
 
-// end tells why the follower ends by itself.
+// reportEnd marks the follower as ended and calls the listener for the cause.
 func (f *Follower) end(o *over) {
 	f.finish(o.err)
 	if o.fenced != 0 {
@@ -127,8 +126,8 @@ func (f *Follower) finish(err error) {
 	f.mu.status.Ended = true
 }
 
-// attempt dials, attaches and follows until the link is lost. It returns how
-// long the link lasted, 0 if none came up.
+// followOnce connects to the leader and replicates until the link is lost. It returns the duration
+// of the link, or 0 if none was established.
 func (f *Follower) attempt(s *judge) (up time.Duration, err error) {
 	sealed := f.cfg.Sealed()
 	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.DeadAfter)

@@ -14,48 +14,48 @@ import (
 )
 
 const (
-	// ackDelay is how long an ack that only says "written" may wait when the
-	// leader's policy does not count it. Such an ack is for the leader's window:
-	// it is thought of after that many bytes.
+	// If the sync policy does not count writes, write acks only free the leader's flow control
+	// window. They are then sent after ackDelay or ackBytes, whichever comes first.
 	ackDelay = 5 * time.Millisecond
 	ackBytes = 256 << 10
-	// partingTime bounds the last words of a link that is being stopped.
+	// closeTimeout limits the time for sending the final frames of a link.
 	partingTime = 100 * time.Millisecond
 )
 
-// link is one session of a follower with its leader. runLink's goroutine
-// reads; runAck is the only one that writes once the link is up.
+// link is one connection from a follower to its leader. The runLink goroutine reads from it. Once
+// the link is up, only runAck writes to it.
 type link struct {
 	f    *Follower
 	conn *transport.Conn
-	stop chan struct{} // closed when the reader has ended
-	wake chan struct{} // there is something to say
+	stop chan struct{} // closed when the reader has stopped
+	wake chan struct{} // signals the writer that a frame is due
 
-	// the reader's own
-	end       record.Position // of the log
-	epoch     record.Epoch    // of its last batch
+	// These fields are owned by the reading goroutine.
+	end       record.Position // end of the local log
+	epoch     record.Epoch    // epoch of the last batch in the local log
 	target    record.Position // the leader's end when the link came up
 	ackWrites bool
 	synced    bool
-	unsaid    int // bytes appended since runAck was woken for them
+	unsaid    int // bytes appended since runAck was last signalled
 
 	mu struct {
 		sync.Mutex
-		err     error        // why the link ends; the reader only discards from then on
-		parting *wire.Refuse // what to tell the leader about that
-		echo    int64        // time of the heartbeat to answer
+		err     error        // why the link is closing; once set, the reader discards frames
+		parting *wire.Refuse // refusal to send to the leader before closing, or nil
+		echo    int64        // Time field of the heartbeat to answer
 		pinged  bool
 	}
 }
 
-// attach agrees with the leader where the log goes on, and gets the log there.
+// attach seals the leader's epoch and negotiates the position from which to replicate. It then
+// truncates the log or receives a snapshot if necessary.
 func (l *link) attach(peer transport.Peer) error {
 	f := l.f
 	e := f.cfg.Epoch
 	sealed := f.cfg.Sealed()
 	switch v, by := accept.Epoch(peer.Epoch, e, sealed); {
 	case v == accept.Over && by == sealed:
-		// The hello has told the leader, or this tells it.
+		// Notify the leader, in case the seal is newer than the Hello frame.
 		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 		return fencedBy(sealed, "this node has sealed epoch %d, above %d", sealed, e)
 	case v == accept.Over:
@@ -65,8 +65,8 @@ func (l *link) attach(peer transport.Peer) error {
 	}
 	if sealed < e {
 		if err := f.cfg.Seal(e); err != nil {
-			// The node may have sealed more since it was asked above: then
-			// the epoch is over, and nothing is wrong with the disk.
+			// The node may have sealed a higher epoch concurrently. That is fencing, not a disk
+			// failure.
 			if sealed = f.cfg.Sealed(); sealed > e {
 				l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 				return fencedBy(sealed, "this node has sealed epoch %d, above %d", sealed, e)
@@ -99,7 +99,7 @@ func (l *link) attach(peer transport.Peer) error {
 	return refuse(wire.CodeProtocol, epoch, "a %s frame came where a position frame belongs", body.Type())
 }
 
-// adopt brings the log to where the leader says that it goes on.
+// alignLog truncates the log to the leader's position if necessary, and marks the link as up.
 func (l *link) adopt(a wire.Position, p record.Positions) error {
 	f := l.f
 	v, why := accept.Position(a.At, a.Truncate, accept.Log{Start: p.Start, End: p.Append, Known: f.known(), Durable: f.cfg.Policy.Durable()})
@@ -118,7 +118,7 @@ func (l *link) adopt(a wire.Position, p record.Positions) error {
 		f.cfg.Logger.Warn("cutting a divergent tail", "from", p.Append, "to", a.At, "tail_epoch", p.Epoch)
 		err := f.cfg.Log.TruncateTo(a.At)
 		if errors.Is(err, ErrFull) {
-			return fmt.Errorf("truncate log from %d to %d: %w", p.Append, a.At, err) // the next attempt may find space
+			return fmt.Errorf("truncate log from %d to %d: %w", p.Append, a.At, err) // not terminal: space may be free at the next attempt
 		}
 		if err != nil {
 			return logOver(fmt.Sprintf("truncate log from %d to %d", p.Append, a.At), err)
@@ -143,11 +143,11 @@ func (l *link) adopt(a wire.Position, p record.Positions) error {
 	return nil
 }
 
-// run follows until the link is lost, and says why it was.
+// run replicates until the link is lost, and returns the cause.
 func (l *link) run() error {
 	acked := make(chan struct{})
 	go l.runAck(acked)
-	// A leader that does not read must not hold up Stop.
+	// Close the connection after a timeout, so that a stalled leader cannot block Stop.
 	defer context.AfterFunc(l.f.ctx, func() {
 		select {
 		case <-time.After(partingTime):
@@ -165,8 +165,8 @@ func (l *link) run() error {
 	return err
 }
 
-// read handles the leader's frames until the connection ends. After the link
-// has failed on this side it only discards, so that the leader can read why.
+// readFrames handles the leader's frames until the connection ends. After a local failure it
+// discards them, which keeps the connection open while the leader reads the refusal.
 func (l *link) read() error {
 	for {
 		epoch, body, err := l.conn.Next()
@@ -182,7 +182,8 @@ func (l *link) read() error {
 	}
 }
 
-// check says why a frame ends the link, nil if it is to be handled.
+// checkFrame returns an error if the frame has the wrong epoch or is a refusal, or if the follower
+// is stopping.
 func (l *link) check(epoch record.Epoch, body wire.Body) error {
 	e := l.f.cfg.Epoch
 	v, by := accept.Epoch(epoch, e, l.f.cfg.Sealed())
@@ -202,7 +203,7 @@ func (l *link) check(epoch record.Epoch, body wire.Body) error {
 	return nil
 }
 
-// refusedBy is the error of a refusal by the leader.
+// refusedBy converts a refusal from the leader to an error.
 func (l *link) refusedBy(r wire.Refuse, epoch record.Epoch) error {
 	if by := max(r.Epoch, epoch); by > l.f.cfg.Epoch {
 		return fencedBy(by, "%s", r.Text)
@@ -236,11 +237,12 @@ func (l *link) handle(epoch record.Epoch, body wire.Body) error {
 	return nil
 }
 
-// append takes whole, valid batches that continue the log, or none.
+// appendBatches appends the batches in b if all are valid and continue the log. Otherwise it
+// appends nothing.
 func (l *link) append(b []byte) error {
 	at, epoch := l.end, l.epoch
 	for rest := b; ; {
-		h, err := record.ParseHeader(rest) // AppendRaw verifies the rest
+		h, err := record.ParseHeader(rest) // AppendRaw verifies the checksums
 		if err == nil && int(h.Length) > len(rest) {
 			err = record.ErrShort
 		}
@@ -287,7 +289,7 @@ func (l *link) checkSync() {
 	}
 }
 
-// fail ends the link from this side: runAck tells the leader what concerns it.
+// fail ends the link with err. runAck then sends the matching refusal, if there is one.
 func (l *link) fail(err error) {
 	var r *transport.RefusedError
 	var o *over

@@ -11,14 +11,14 @@ import (
 	"baton/store/record"
 )
 
-// incoming is a follower that receives a snapshot. The link's reader owns snapshot;
-// runWant is the only one that writes to the connection.
+// snapshotReceiver is the follower's state while it receives a snapshot. The link's reader owns the
+// snapshot field, and only runWant writes to the connection.
 type incoming struct {
 	f        *Follower
 	l        *link
 	snapshot IncomingSnapshot
-	stop     chan struct{} // closed when the reader has ended
-	wake     chan struct{} // there is something to say
+	stop     chan struct{} // closed when the reader has stopped
+	wake     chan struct{} // signals the writer that a frame is due
 	mu       struct {
 		sync.Mutex
 		want   wire.Want
@@ -27,9 +27,9 @@ type incoming struct {
 	}
 }
 
-// receive takes in the leader's log in place of catching up. Nothing is
-// acknowledged meanwhile. It always returns an error: an *over if the snapshot
-// is complete, for whoever follows has to install it first.
+// receiveSnapshot receives a snapshot and sends no acks meanwhile. It always returns an error.
+// After a complete snapshot that is a *terminalError, because the owner must install the snapshot
+// before following again.
 func (l *link) receive(b wire.Snapshot) error {
 	f := l.f
 	e := f.cfg.Epoch
@@ -78,16 +78,16 @@ func (l *link) receive(b wire.Snapshot) error {
 	return &over{err: fmt.Errorf("%w: the snapshot of the %s is complete", ErrSnapshot, event), received: &event}
 }
 
-// noRoom says that a snapshot from start on failed for want of space, and that
-// the log which takes it up is of no use.
+// logBlocksSnapshot reports whether err means a full disk, and the snapshot beginning at start
+// makes the local log obsolete.
 func (l *link) noRoom(start record.Position, err error) bool {
 	p := l.f.cfg.Log.Positions()
 	return errors.Is(err, ErrFull) && accept.Superseded(start, accept.Log{Start: p.Start, End: p.Append})
 }
 
-// keepAlive says something to the leader until the function that it returns is
-// called, which waits for the last word: a receiver that goes on with gigabytes
-// reads them first, and the leader must not take that for silence.
+// keepAlive sends heartbeat acks until the returned function is called, which waits for the last
+// write. Resuming a large snapshot first rereads it from disk, and the leader must not time out
+// meanwhile.
 func (l *link) keepAlive() (end func()) {
 	stop, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -101,7 +101,7 @@ func (l *link) keepAlive() (end func()) {
 				return
 			}
 			if l.conn.Send(l.f.cfg.Epoch, wire.HeartbeatAck{}) != nil {
-				return // the reader will find out
+				return // the next read reports the error
 			}
 		}
 	}()
@@ -111,8 +111,8 @@ func (l *link) keepAlive() (end func()) {
 	}
 }
 
-// read handles the leader's frames until everything is here, and then makes it
-// durable.
+// readChunks handles the leader's frames until the snapshot is complete, and then makes the
+// snapshot durable.
 func (t *incoming) read() error {
 	for {
 		if _, _, complete := t.snapshot.Want(); complete {
@@ -135,7 +135,7 @@ func (t *incoming) read() error {
 	return nil
 }
 
-// failed is a refusal because of an error of the receiver, which it wraps.
+// refuseSnapshot wraps an error from the snapshot sink in a refusal.
 func (t *incoming) failed(what string, err error) error {
 	return fmt.Errorf("%w (%w)", refuse(wire.CodeReceive, t.f.cfg.Epoch, "%s: %v", what, err), err)
 }
@@ -158,8 +158,8 @@ func (t *incoming) handle(epoch record.Epoch, body wire.Body) error {
 		f.heard(0, 0)
 		poke(t.wake)
 	case wire.Heartbeat:
-		// Its commit position is not passed on: the log that this node has now
-		// may part from the leader's below it.
+		// Ignore the heartbeat's commit position. The current local log may diverge from the
+		// leader's log before that position.
 		f.heard(b.LeaderEnd, 0)
 		t.mu.Lock()
 		t.mu.echo, t.mu.pinged = b.Time, true
@@ -171,22 +171,22 @@ func (t *incoming) handle(epoch record.Epoch, body wire.Body) error {
 	return nil
 }
 
-// runWant tells the leader how far the snapshot is, and something at least
-// every HeartbeatInterval, also while a write hangs.
+// runWant reports the snapshot's progress to the leader. It sends a frame at least every
+// HeartbeatInterval, even while a disk write is blocked.
 func (t *incoming) runWant(done chan<- struct{}) {
 	defer close(done)
 	beat := time.NewTicker(t.f.cfg.HeartbeatInterval)
 	defer beat.Stop()
 	for {
 		if err := t.say(); err != nil {
-			t.l.conn.Close() // wakes the reader
+			t.l.conn.Close() // unblock the reader
 			return
 		}
 		select {
 		case <-t.wake:
 		case <-beat.C:
 		case <-t.stop:
-			t.say() // the last word: all of it is here, or not
+			t.say() // report the final position
 			return
 		case <-t.f.ctx.Done():
 			t.l.conn.Close()

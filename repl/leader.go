@@ -16,43 +16,42 @@ import (
 	"baton/store/record"
 )
 
-// LeaderListener is told what happens to a leader. Any field may be nil. The
-// functions must not block and must not call Stop; they run on the leader's
-// goroutines, one at a time where they tell of commits and of the quorum.
+// LeaderListener holds callbacks for a leader's events. Any field may be nil. The callbacks run on
+// the leader's goroutines and must not block or call Stop. The commit and quorum callbacks never
+// run concurrently with each other.
 type LeaderListener struct {
-	// Commit tells the commit position when it moves, before the proposals below
-	// it are answered.
+	// Commit is called when the commit position advances, before the callbacks of the committed
+	// proposals.
 	Commit           func(record.Position)
 	FollowerAttached func(FollowerAttached)
 	FollowerLost     func(node string, err error)
 	FollowerInSync   func(node string)
-	// CatchUp says that a follower attached behind the leader.
+	// CatchUp is called when a follower connects with more than Progress.InSyncBytes of lag.
 	CatchUp func(node string, from, to record.Position)
-	// SnapshotStarted says that a follower gets the whole log, and from where;
-	// SnapshotFinished that it has it (nil) or that the transfer was cut.
+	// SnapshotStarted and SnapshotFinished are called at the start and the end of a snapshot
+	// transfer. The error is nil if the follower received the whole snapshot.
 	SnapshotStarted  func(SnapshotEvent)
 	SnapshotFinished func(SnapshotEvent, error)
-	// LearnerCaughtUp says that a member which does not vote holds everything
-	// that is committed, on stable storage. Whoever registers members may now
-	// register this incarnation and call SetVoter. It is told again every
-	// second until that happens or the learner goes away.
+	// LearnerCaughtUp is called when a learner has flushed all committed records. The owner may
+	// then register the incarnation and make it a voter. The call repeats every second until the
+	// learner is promoted or disconnects.
 	LearnerCaughtUp func(node, incarnation string)
-	// Fenced says that a higher epoch exists. The leader has ended: everything
-	// that waited has got ErrFenced.
+	// Fenced is called when the leader has ended because a higher epoch exists. Pending proposals
+	// fail with ErrFenced.
 	Fenced func(epoch record.Epoch)
-	// QuorumLost names the voters that are missing.
+	// QuorumLost is called when too few voters are in sync. missing lists the others.
 	QuorumLost func(missing []string)
 	QuorumBack func()
-	// LogFailed says that the leader has ended because its own log failed.
+	// LogFailed is called when the leader has ended because its own log failed.
 	LogFailed func(err error)
 }
 
-// FollowerAttached is a follower that began to be served.
+// FollowerAttached describes a follower whose session has started.
 type FollowerAttached struct {
 	Node, Incarnation, Remote string
 	Voter                     bool
-	From                      record.Position // where its log goes on
-	Truncated                 bool            // it had to cut its log there
+	From                      record.Position // position from which replication continues
+	Truncated                 bool            // the follower had to truncate its log at From
 }
 
 // LeaderConfig configures a Leader.
@@ -60,22 +59,20 @@ type LeaderConfig struct {
 	Identity Identity
 	Epoch    record.Epoch
 	Log      Log
-	Commit   record.Position // what the node knows to be committed already
-	// Roster has the registered members, this node included, with the
-	// incarnations that count. A member with an empty incarnation is served
-	// but never counted.
+	Commit   record.Position // commit position known before this epoch
+	// Membership holds the members, including this node, with their voting incarnations. A member
+	// with an empty incarnation is a learner.
 	Roster quorum.Roster
 	Policy quorum.Policy // default quorum_disk
-	// Snapshots makes them for followers that need what is no longer retained.
-	// nil: they are refused.
+	// Snapshots creates snapshots for followers that need records which are no longer retained. If
+	// it is nil, such followers are refused.
 	Snapshots         SnapshotSource
-	Progress          progress.Config // Disk is set from Policy
+	Progress          progress.Config // its Disk field is derived from Policy
 	HeartbeatInterval time.Duration   // default 100 ms
-	QuorumTimeout     time.Duration   // bound of a proposal, default 10 s
-	// HandOverTimeout bounds how long Transfer keeps proposals waiting, default
-	// 1 s.
+	QuorumTimeout     time.Duration   // time limit for committing a proposal; default 10 s
+	// TransferTimeout limits how long Transfer blocks proposals. The default is 1 s.
 	HandOverTimeout  time.Duration
-	OutstandingBytes int // proposals not yet committed, default 64 MiB
+	OutstandingBytes int // limit for uncommitted proposals; default 64 MiB
 	Listener         LeaderListener
 	Logger           *slog.Logger
 	Now              func() time.Time // default time.Now
@@ -104,7 +101,7 @@ func (c LeaderConfig) withDefaults() LeaderConfig {
 	return c
 }
 
-// Validate checks what has no default.
+// Validate checks the required fields. Errors wrap [ErrConfig].
 func (c LeaderConfig) Validate() error {
 	if err := c.Identity.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
@@ -127,44 +124,43 @@ func (c LeaderConfig) Validate() error {
 	return nil
 }
 
-// Leader replicates one epoch of the log. It ends by Stop, by being fenced, or
-// because its log failed; then it commits nothing more.
+// Leader replicates the log for one epoch. It ends when it is stopped, when it is fenced, or when
+// its log fails. After that it commits nothing.
 type Leader struct {
 	cfg      LeaderConfig
 	epochEnd record.Position // end of the epoch-start record
 	started  time.Time
-	ctx      context.Context // done when leadership has ended
+	ctx      context.Context // cancelled when leadership ends
 	cancel   context.CancelFunc
-	wg       sync.WaitGroup // runCommit and sessions
+	wg       sync.WaitGroup // tracks runCommit and the sessions
 	kick     chan struct{}  // wakes runCommit
 	ready    chan struct{}
 	commit   atomic.Uint64
-	changed  chan struct{} // a signal that something moved that a transfer waits for
+	changed  chan struct{} // signals replication progress to a pending leadership transfer
 
-	// answering is held while the commit position moves and proposals are
-	// answered, callbacks included. It comes before appendMu.
+	// completion is held while the commit position advances and proposal callbacks run. Lock order:
+	// completion, appendMu, mu.
 	answering struct {
 		sync.Mutex
-		fin []finished // reused
+		fin []finished // buffer reused between calls
 	}
 
-	// appendMu puts proposals in order: it is held over Log.Append and the
-	// entry into the queue, so that the queue has the order of the log. It
-	// comes before mu.
+	// appendMu is held across Log.Append and the push onto the queue, so that the queue is in log
+	// order. It must be acquired before mu.
 	appendMu sync.Mutex
 	mu       struct {
 		sync.Mutex
-		ended        error // why leadership ended, nil while it lasts
+		ended        error // why leadership ended; nil while it lasts
 		roster       quorum.Roster
-		rosterEnd    record.Position // of the record that tells of it
+		rosterEnd    record.Position // end of the log record that stores the membership
 		peers        map[string]*peer
-		acks         []quorum.Ack // reused
-		self         quorum.Self  // as answer saw it last
+		acks         []quorum.Ack // buffer reused by voterAcks
+		self         quorum.Self  // leader's log positions at the last commit update
 		waiting      queue
-		group        groupcommit.Group // the newest of them, for which the log is corked
-		groupDue     *time.Timer       // ends that; nil while it is not
-		outstanding  int               // bytes between admission and done
-		room         chan struct{}     // closed when admission should look again, nil if nobody waits for it
+		group        groupcommit.Group // newest proposals, delayed for group commit
+		groupDue     *time.Timer       // uncorks the log; nil while the log is not corked
+		outstanding  int               // bytes of admitted proposals that have not completed
+		room         chan struct{}     // closed to wake proposals blocked in admission; nil if there are none
 		transferring bool
 		fencedBy     record.Epoch
 		quorum       quorumState
@@ -172,9 +168,9 @@ type Leader struct {
 	}
 }
 
-// StartLeader appends the epoch-start record and begins to commit. Followers
-// are served once the Server knows the leader. The log must hold no batch of
-// this epoch yet: an epoch is led once.
+// StartLeader appends the epoch-start record and starts the commit loop. Followers can connect
+// after the leader is passed to [Server.SetLeader]. It fails if the log already contains this
+// epoch, because an epoch may be led only once.
 func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -202,43 +198,41 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	return l, nil
 }
 
-// Ready is closed when the epoch-start record is committed: from then on the
-// leader holds, and knows as committed, all that earlier leaders committed.
+// Ready returns a channel that is closed when the epoch-start record is committed. From then on,
+// the commit position covers all commits of earlier leaders.
 func (l *Leader) Ready() <-chan struct{} { return l.ready }
 
-// Done is closed when leadership has ended; Err says why.
+// Done returns a channel that is closed when leadership ends. Err returns the cause.
 func (l *Leader) Done() <-chan struct{} { return l.ctx.Done() }
 
-// Err is why leadership ended, nil while it lasts.
+// Err returns why leadership ended, or nil if it has not.
 func (l *Leader) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.ended
 }
 
-// Commit is the commit position. It never goes back.
+// Commit returns the commit position, which never decreases.
 func (l *Leader) Commit() record.Position { return record.Position(l.commit.Load()) }
 
-// Stop ends leadership, gives everything that waits the error (ErrStopped if
-// nil), closes all sessions and waits for the leader's goroutines. No append
-// happens after it returns. It may be called again, and after the leader ended
-// by itself. It must not be called from a callback.
+// Stop ends leadership, fails pending proposals with err (ErrStopped if nil), closes all sessions,
+// and waits for the leader's goroutines. No append happens after it returns. Stop is idempotent and
+// must not be called from a callback.
 func (l *Leader) Stop(err error) {
 	if err == nil {
 		err = ErrStopped
 	}
 	l.end(err)
-	l.appendMu.Lock() // a Propose that was in Append has left it
+	l.appendMu.Lock() // wait for a Propose that is inside Log.Append
 	l.appendMu.Unlock()
 	l.wg.Wait()
 }
 
-// End is Stop without the waiting: clients of Propose and followers hear at once
-// that leadership is over, while the disk may still hold up what was begun. Stop
-// has to follow.
+// End ends leadership like Stop, but does not wait for pending disk I/O. Proposers and followers
+// are notified immediately. The caller must still call Stop.
 func (l *Leader) End(err error) { l.end(err) }
 
-// end makes err the reason why leadership ended; false if it has one already.
+// endWith ends leadership with err. It returns false if leadership had already ended.
 func (l *Leader) end(err error) bool {
 	l.mu.Lock()
 	first := l.mu.ended == nil
@@ -270,7 +264,7 @@ func (l *Leader) logFailed(err error) {
 	}
 }
 
-// notLeading is the refusal of a leader that has ended.
+// notLeaderRefusal returns the refusal for followers that connect after leadership has ended.
 func (l *Leader) notLeading() wire.Refuse {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -10,29 +10,27 @@ import (
 	"baton/store/record"
 )
 
-// quorumState is whether enough voters are in sync.
+// quorumState tracks whether enough voters are in sync.
 type quorumState struct {
 	ok       bool
-	lost     bool // QuorumLost was told
-	have     int  // replicas in sync, the leader included
+	lost     bool // the loss of the quorum was reported
+	have     int  // replicas in sync, including the leader
 	missing  []string
-	since    time.Time // when ok last changed
+	since    time.Time // time at which ok last changed
 	everFull bool
 }
 
-// formingTime is how long a new leader may be without quorum before that is
-// reported: its followers are only now being told about it.
+// quorumGrace is how long a new leader waits for its followers before it reports a missing quorum.
 const formingTime = time.Second
 
-// finished is a waiter and its outcome.
+// proposalResult is a proposal together with its outcome.
 type finished struct {
 	waiter
 	err error
 }
 
-// runCommit looks at the commit position whenever the leader's own log, or the
-// time, may have moved it. What followers do is looked at where their acks are
-// read.
+// runCommit updates the commit position after local log events and on a timer. Acks are processed
+// by the session goroutines that read them.
 func (l *Leader) runCommit() {
 	logC, cancel := l.cfg.Log.Subscribe(l.commitMoves())
 	defer cancel()
@@ -53,13 +51,13 @@ func (l *Leader) runCommit() {
 	}
 }
 
-// answer moves the commit position and answers the proposals that it covers.
-// One goroutine at a time does, so answers come in the order of the log.
+// completeProposals advances the commit position and runs the callbacks of finished proposals.
+// Calls are serialized, so the callbacks run in log order.
 func (l *Leader) answer(ticked bool) {
 	l.answering.Lock()
 	defer l.answering.Unlock()
-	// First the positions: what they say is true even if the log has failed
-	// since, but nothing may be committed after that was seen.
+	// Read the positions before the error, so that nothing is committed from positions read after a
+	// log failure.
 	p := l.cfg.Log.Positions()
 	if err := l.cfg.Log.Err(); err != nil {
 		l.logFailed(fmt.Errorf("write or flush log: %w: %w", ErrLog, err))
@@ -67,7 +65,8 @@ func (l *Leader) answer(ticked bool) {
 	}
 	was := l.Commit()
 	fin := l.advance(p, ticked, l.answering.fin[:0])
-	// Whoever is woken last runs first, and that is to be who answers.
+	// Run the proposal callbacks last, because Go schedules the most recently woken goroutine
+	// first.
 	if c := l.Commit(); c != was && l.cfg.Listener.Commit != nil {
 		l.cfg.Listener.Commit(c)
 	}
@@ -78,8 +77,7 @@ func (l *Leader) answer(ticked bool) {
 	l.answering.fin = fin
 }
 
-// commitMoves names what of the leader's own log can move the commit position.
-// What its followers do comes with their acks.
+// commitMoves returns the local log events that can advance the commit position.
 func (l *Leader) commitMoves() record.PositionMask {
 	if l.cfg.Policy.OwnWrite() {
 		return record.WrittenChanged | record.FlushChanged
@@ -87,8 +85,8 @@ func (l *Leader) commitMoves() record.PositionMask {
 	return record.FlushChanged
 }
 
-// advance computes the commit position and takes out the proposals that are
-// finished. Everything it tells others it tells after it has let go of mu.
+// advanceCommit updates the commit position and appends the finished proposals to fin. It calls
+// listeners only after releasing mu.
 func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []finished {
 	now := l.cfg.Now()
 	l.mu.Lock()
@@ -133,13 +131,14 @@ func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []fini
 	return fin
 }
 
-// reached computes the commit position anew; was is the one so far. Call with
-// mu held.
+// computeCommit returns the new commit position, given the previous position was. The caller must
+// hold mu.
 func (l *Leader) reached(was record.Position) record.Position {
 	return l.rule().Advance(l.mu.self, l.acks(), was)
 }
 
-// acks are those that count, until the next call. Call with mu held.
+// voterAcks returns the acks of the voters. The slice is valid until the next call. The caller must
+// hold mu.
 func (l *Leader) acks() []quorum.Ack {
 	l.mu.acks = l.mu.acks[:0]
 	for node, pe := range l.mu.peers {
@@ -148,7 +147,7 @@ func (l *Leader) acks() []quorum.Ack {
 	return l.mu.acks
 }
 
-// announce tells followers that the commit position moved.
+// notifySessions wakes the sessions so that they send the new commit position.
 func (l *Leader) announce() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -159,7 +158,7 @@ func (l *Leader) announce() {
 	}
 }
 
-// expire takes out the proposals whose time is up. Call with mu held.
+// expireProposals moves the proposals that exceeded QuorumTimeout to fin. The caller must hold mu.
 func (l *Leader) expire(now time.Time, fin []finished) []finished {
 	for w := l.mu.waiting.first(); w != nil && now.Sub(w.at) >= l.cfg.QuorumTimeout; w = l.mu.waiting.first() {
 		missing := "nobody is missing, the disks are too slow"
@@ -172,15 +171,15 @@ func (l *Leader) expire(now time.Time, fin []finished) []finished {
 	return fin
 }
 
-// observe updates followers' states and the quorum as time and log move on. It
-// returns what to tell. Call with mu held.
+// updateQuorum updates the state of each follower and of the quorum. The caller must hold mu, and
+// must run the returned callbacks after releasing it.
 func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
 	q := &l.mu.quorum
 	q.have, q.missing = 1, q.missing[:0:0]
 	for node, pe := range l.mu.peers {
 		events = append(events, l.follow(node, pe, end, now)...)
 		if _, is := l.mu.roster.Members[node]; !is && slices.Contains(l.mu.roster.Wanted, node) {
-			continue // nobody waits for it yet
+			continue // a joining learner does not count as missing
 		}
 		if pe.Counts() && pe.InSync() {
 			q.have++
@@ -213,7 +212,7 @@ func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
 	return events
 }
 
-// drain answers all that still waits when leadership has ended.
+// failPending fails all pending proposals after leadership has ended.
 func (l *Leader) drain() {
 	l.answering.Lock()
 	defer l.answering.Unlock()

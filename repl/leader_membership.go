@@ -8,9 +8,8 @@ import (
 	"baton/store/record"
 )
 
-// SetVoter says which incarnation of a member counts from now on, after it was
-// registered. A member that was unknown is served from now on. "" serves it
-// without counting it.
+// SetVoter sets the voting incarnation of a node after its registration. An unknown node is added.
+// An empty incarnation makes the node a learner.
 func (l *Leader) SetVoter(node, incarnation string) {
 	l.mu.Lock()
 	l.addPeer(node).SetVoter(incarnation)
@@ -18,9 +17,9 @@ func (l *Leader) SetVoter(node, incarnation string) {
 	poke(l.kick)
 }
 
-// SetRoster commits by another roster from now on, in which these incarnations have
-// changed, and serves nobody else. Then it puts the roster into the log, ahead of the
-// proposals that wait for room; an error says that this has to be tried again. Calls must
+// SetMembership switches the commit rule to a new membership and disconnects the nodes outside it.
+// changed holds the nodes whose voting incarnation has changed. It then appends the membership to
+// the log, bypassing the OutstandingBytes limit. After an error the caller must retry. Calls must
 // not overlap.
 func (l *Leader) SetRoster(changed map[string]string, r quorum.Roster) error {
 	served := r.Served()
@@ -56,7 +55,7 @@ func (l *Leader) SetRoster(changed map[string]string, r quorum.Roster) error {
 	return nil
 }
 
-// batchOf is the epoch-start record that tells of a roster.
+// membershipBatch returns a batch with the epoch-start record for a membership.
 func (c LeaderConfig) batchOf(r quorum.Roster) *record.Batch {
 	b := record.NewBatch(256)
 	b.Add(record.TypeEpochStart, r.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)

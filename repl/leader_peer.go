@@ -8,21 +8,20 @@ import (
 	"baton/store/record"
 )
 
-// peer is a member as its leader knows it, over all of its sessions. Guarded
-// by Leader.mu.
+// peer is the leader's state for one follower, across all its sessions. It is guarded by Leader.mu.
 type peer struct {
 	tally.Peer
-	prog     *progress.Follower // of the Peer
-	outgoing *outgoing          // the snapshot that its session sends, nil if none
-	session  *session           // newest; nil when it is not connected
+	prog     *progress.Follower // points to Peer.Prog
+	outgoing *outgoing          // snapshot being sent, or nil
+	session  *session           // newest session; nil while disconnected
 	remote   string
 	applied  record.Position
-	rtt      time.Duration  // last append to its flushed ack
-	state    progress.State // last one observed
+	rtt      time.Duration  // latest time from an append to its ack
+	state    progress.State // state at the last call of updatePeer
 }
 
-// addPeer returns the peer of a member, nil for this node itself. Call with mu
-// held or before the leader is shared.
+// addPeer returns the node's peer and creates it if necessary. The peer for the leader's own node
+// is not stored. The caller must hold mu, unless the leader is not shared yet.
 func (l *Leader) addPeer(node string) *peer {
 	pe := l.mu.peers[node]
 	if pe == nil {
@@ -35,13 +34,13 @@ func (l *Leader) addPeer(node string) *peer {
 	return pe
 }
 
-// rule is what the commit position is computed by. Call with mu held.
+// commitRule returns the current commit rule. The caller must hold mu.
 func (l *Leader) rule() tally.Rule {
 	return tally.Rule{Policy: l.cfg.Policy, Roster: l.mu.roster, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
 }
 
-// follow notes how a peer's state changed and what that means. It returns what
-// to tell. Call with mu held.
+// updatePeer updates a follower's state and checks whether a learner has caught up. The caller must
+// hold mu, and must run the returned callbacks after releasing it.
 func (l *Leader) follow(node string, pe *peer, end record.Position, now time.Time) (events []func()) {
 	pe.prog.Tick(end, now)
 	if s := pe.prog.State(); s != pe.state {

@@ -9,7 +9,7 @@ import (
 	"baton/store/record"
 )
 
-// waiter is a proposal that was appended and waits to be committed.
+// pendingProposal is a proposal that is appended but not yet committed.
 type waiter struct {
 	end  record.Position
 	size int
@@ -17,8 +17,8 @@ type waiter struct {
 	done func(error)
 }
 
-// queue of waiters in the order of the log, so also of their deadlines. It is
-// bounded by LeaderConfig.OutstandingBytes.
+// proposalQueue holds pending proposals in log order, which is also the order of their deadlines.
+// LeaderConfig.OutstandingBytes limits its size.
 type queue struct {
 	items []waiter
 	head  int
@@ -49,19 +49,20 @@ func (q *queue) pop() waiter {
 	return w
 }
 
-// Propose appends b, which the leader owns from then on, and calls done exactly
-// once: with nil when the batch is committed, in the order of the log, or with
-// the reason why that is not known. done must not block; it runs on a goroutine
-// of the leader, or on the caller's if the batch was not appended.
+// Propose takes ownership of b, appends it, and calls done exactly once. done receives nil when the
+// batch is committed, in log order. done must not block. It runs on a goroutine of the leader, or
+// on the caller's goroutine if Propose itself fails.
 //
-// Propose never waits for the network by itself. It waits while more than
-// OutstandingBytes are not yet committed, or during a transfer, but at most
-// QuorumTimeout; then done gets ErrOverloaded or ErrTransferring. It gets
-// ErrFull if the disk is full, which leadership survives; batches that are
-// urgent (record.Batch) still have the log's reserve then. It gets
-// record.ErrRefused for a batch that no log takes. After the
-// append done gets ErrNoQuorum when QuorumTimeout has passed, ErrStopped,
-// ErrFenced or ErrLog when leadership ended; each with ErrInDoubt.
+// Propose blocks for at most QuorumTimeout while more than OutstandingBytes are uncommitted or
+// leadership is being transferred. These errors mean that the batch was not appended:
+//
+//   - [ErrOverloaded] or [ErrTransferring]: the wait timed out.
+//   - [ErrFull]: the disk is full. Leadership continues, and urgent batches may still use the log's
+//     reserve.
+//   - record.ErrRefused: the batch is invalid.
+//
+// After the append, done receives [ErrNoQuorum] when QuorumTimeout expires, or [ErrStopped],
+// [ErrFenced] or [ErrLog] when leadership ends. These errors also wrap [ErrInDoubt].
 func (l *Leader) Propose(b *record.Batch, done func(error)) {
 	size := b.Len()
 	at := l.cfg.Now()
@@ -108,13 +109,13 @@ func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
 		l.uncork()
 	}
 	if end <= l.Commit() {
-		poke(l.kick) // committed before it was queued
+		poke(l.kick) // the batch was committed before it was queued
 	}
 	return nil
 }
 
-// joinGroup corks the log if the next batch is to wait for others. The error is why
-// leadership has ended.
+// joinGroup corks the log if the next batch should be delayed for group commit. It returns an error
+// if leadership has ended.
 func (l *Leader) joinGroup(size int, now time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -135,7 +136,7 @@ func (l *Leader) joinGroup(size int, now time.Time) error {
 	return nil
 }
 
-// uncork lets the log write what has waited. Call with mu held.
+// uncork lets the log write the delayed batches. The caller must hold mu.
 func (l *Leader) uncork() {
 	if l.mu.groupDue != nil {
 		l.mu.groupDue.Stop()
@@ -144,7 +145,8 @@ func (l *Leader) uncork() {
 	}
 }
 
-// admit waits for room and reserves it.
+// reserveBytes waits until size bytes fit within OutstandingBytes and no transfer is in progress,
+// and then reserves them.
 func (l *Leader) admit(size int) error {
 	var timeout <-chan time.Time
 	for {
@@ -180,13 +182,13 @@ func (l *Leader) admit(size int) error {
 	}
 }
 
-// release gives room back. Call with mu held.
+// releaseBytes releases a reservation made by reserveBytes. The caller must hold mu.
 func (l *Leader) release(size int) {
 	l.mu.outstanding -= size
 	l.wakeAdmission()
 }
 
-// wakeAdmission lets those who wait for admission look again. Call with mu held.
+// wakeAdmission wakes the proposals that are blocked in reserveBytes. The caller must hold mu.
 func (l *Leader) wakeAdmission() {
 	if l.mu.room != nil {
 		close(l.mu.room)

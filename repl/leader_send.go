@@ -11,11 +11,10 @@ import (
 	"baton/store/record/reuse"
 )
 
-// runSend ships the log from where the follower is, as far as it is written.
-// It reads the log only when it is ready to send, so that a slow follower
-// costs no memory, and nobody waits for it.
+// runSend streams the written log to the follower. It reads the log only when it can send, so a
+// slow follower neither uses memory nor blocks the leader.
 func (s *session) runSend() error {
-	defer s.conn.Close() // wakes the reader
+	defer s.conn.Close() // unblock the reader
 	logC, cancel := s.l.cfg.Log.Subscribe(record.WrittenChanged)
 	defer cancel()
 	beat := time.NewTicker(s.l.cfg.HeartbeatInterval)
@@ -23,7 +22,7 @@ func (s *session) runSend() error {
 	late := time.NewTimer(time.Hour)
 	late.Stop()
 	defer late.Stop()
-	var due record.Position // what late is to tell, if nothing else does
+	var due record.Position // commit position to send when the late timer fires
 	if err := s.heartbeat(); err != nil {
 		return err
 	}
@@ -46,8 +45,8 @@ func (s *session) runSend() error {
 		case <-beat.C:
 			err = s.beat()
 		case <-late.C:
-			s.telling.Store(false)  // before the commit position is looked at again
-			if s.sentCommit < due { // no Append has taken it along
+			s.telling.Store(false)  // must be cleared before the commit position is read again
+			if s.sentCommit < due { // no Append has carried the commit position
 				err = s.heartbeat()
 			}
 		}
@@ -57,8 +56,8 @@ func (s *session) runSend() error {
 	}
 }
 
-// atOnce is for a select that has to look at its signals, but not to wait for them
-// if there is more to do.
+// readyIf returns a closed channel if more is true, and nil otherwise. It lets a select poll its
+// other cases without blocking.
 func atOnce(more bool) <-chan struct{} {
 	if more {
 		return closed
@@ -72,13 +71,12 @@ var closed = func() <-chan struct{} {
 	return c
 }()
 
-// stuckBeats is for how many heartbeats a follower may take nothing although the
-// leader would not have it to send again.
+// maxStalledHeartbeats is the number of heartbeats for which a follower may stall at a position
+// that the leader no longer retains.
 const stuckBeats = 20
 
-// superseded says that a follower takes nothing, as with a full disk, and that what
-// it lacks is no longer retained. Attached anew it gets the whole log, which
-// has become short.
+// checkStalled returns an error if the follower has stalled, for example on a full disk, at a
+// position that is no longer retained. The follower then reconnects and receives a snapshot.
 func (s *session) superseded() error {
 	start := s.l.cfg.Log.Positions().Start
 	s.l.mu.Lock()
@@ -94,7 +92,7 @@ func (s *session) superseded() error {
 	return fmt.Errorf("it takes nothing, and the log from %d is no longer retained", match)
 }
 
-// beat is what is done in each HeartbeatInterval.
+// onHeartbeatTick runs once every HeartbeatInterval.
 func (s *session) beat() error {
 	if err := s.superseded(); err != nil {
 		return err
@@ -102,7 +100,7 @@ func (s *session) beat() error {
 	return s.heartbeat()
 }
 
-// heartbeat tells commit position and end.
+// sendHeartbeat sends the commit position and the end of the log.
 func (s *session) heartbeat() error {
 	l := s.l
 	commit := l.Commit()
@@ -115,7 +113,8 @@ func (s *session) heartbeat() error {
 	return nil
 }
 
-// sendAppend sends the next chunk; false if there is none or no room for it.
+// sendAppend sends the next batches. It returns false if there is nothing to send or the flow
+// control window is full.
 func (s *session) sendAppend() (more bool, err error) {
 	l := s.l
 	written := l.cfg.Log.Positions().Written
@@ -134,7 +133,7 @@ func (s *session) sendAppend() (more bool, err error) {
 		return true, nil
 	}
 	read := l.cfg.Log.ReadInto
-	if written-next > chunkSize { // there may be a batch that is larger
+	if written-next > chunkSize { // the next batch may be large and slow to read
 		read = s.readAlive
 	}
 	defer s.buf.Reset()
@@ -162,7 +161,8 @@ func (s *session) sendAppend() (more bool, err error) {
 	return true, nil
 }
 
-// rank notes whether an ack came in time to be of use: commit is the position before it.
+// updateSurplus records whether the follower's ack arrived after the quorum was already complete.
+// commit is the commit position before the ack.
 func (s *session) rank(a wire.Ack, commit record.Position) {
 	counts := a.Flushed
 	if s.l.cfg.Policy.Mem() {
@@ -172,17 +172,17 @@ func (s *session) rank(a wire.Ack, commit record.Position) {
 		return
 	}
 	s.counted = counts
-	surplus := counts <= commit && s.l.cfg.Policy.Fenced() // else a failover loses what was not sent
+	surplus := counts <= commit && s.l.cfg.Policy.Fenced() // without a quorum policy, a failover would lose delayed batches
 	if s.surplus.Swap(surplus) && !surplus {
 		poke(s.needed)
 	}
 }
 
-// gather lets batches gather for a follower that nobody waits for: it then takes
-// them with one read and one sync.
+// delayForBatching pauses sending to a follower that the quorum does not need, so that it receives
+// several batches with one read and one fsync.
 func (s *session) gather(longer bool) {
 	select {
-	case <-s.needed: // of an earlier ack
+	case <-s.needed: // discard a stale signal
 	default:
 	}
 	if !s.surplus.Load() {
@@ -199,23 +199,23 @@ func (s *session) gather(longer bool) {
 	}
 }
 
-// readPatience is for how long the follower is kept waiting for one read of the
-// log. A disk that stands still is a reason to suspect its leader.
+// maxSlowRead is how long the leader keeps sending heartbeats during one log read. After that, the
+// follower may suspect a leader whose disk has stalled.
 const readPatience = 10 * time.Second
 
-// readAlive is Log.ReadInto with heartbeats meanwhile. One batch may hold large
-// messages for many queues, and the disk be slow: a follower that hears nothing
-// takes the leader for dead, comes back, and waits for the same batch again.
+// readWithHeartbeats is like Log.ReadInto, but sends heartbeats while it reads. Otherwise a slow
+// read of a large batch would make the follower time out, reconnect, and wait for the same batch
+// again.
 func (s *session) readAlive(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
 	every := s.l.cfg.HeartbeatInterval
-	var mu sync.Mutex // held while a heartbeat is written, which runSend does otherwise
+	var mu sync.Mutex // keeps timer heartbeats from overlapping later writes by runSend
 	left := int(readPatience / every)
 	mu.Lock()
 	var beat *time.Timer
 	beat = time.AfterFunc(every, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if left--; left >= 0 && s.heartbeat() == nil { // an error comes again with the next frame
+		if left--; left >= 0 && s.heartbeat() == nil { // the next write reports any error again
 			beat.Reset(every)
 		}
 	})
@@ -228,7 +228,8 @@ func (s *session) readAlive(buf *reuse.Buffer, from record.Position, most int) (
 	return b, err
 }
 
-// sending notes what is about to be sent, before an ack of it can arrive.
+// markSent records the end of the data before it is sent, because the ack may arrive immediately.
+// It returns false if a newer session has replaced this one.
 func (s *session) sending(to record.Position) bool {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()
@@ -242,8 +243,8 @@ func (s *session) sending(to record.Position) bool {
 	return true
 }
 
-// paced says whether a catch-up may go on now beside the producers that are at
-// work. If not, it has waited a little.
+// mayContinueCatchUp reports whether the pacer allows the next chunk. If it does not, the call
+// sleeps briefly before it returns.
 func (s *session) paced(inFlight int) bool {
 	send, wait := s.pace.Next(s.l.cfg.Now(), s.l.Commit(), inFlight)
 	if send {

@@ -18,60 +18,59 @@ import (
 )
 
 const (
-	// chunkSize is how much one Append carries, unless one batch is larger.
+	// chunkSize is the maximum payload of an Append in bytes, unless a single batch is larger.
 	chunkSize = 512 << 10
-	// commitDelay is how long a moved commit position waits for an Append to
-	// travel with before it is sent alone. Followers are in no hurry: what is
-	// committed stays so, and who takes over commits it again.
+	// commitDelay is how long a new commit position waits for an Append to carry it before it is
+	// sent in a heartbeat. The delay does not affect safety, because a new leader commits the same
+	// records again.
 	commitDelay = 5 * time.Millisecond
-	// gatherFor is the least time between two Appends to a follower that the quorum does
-	// without. So long a commit may be late, once, when a faster follower stands still.
+	// batchDelay is the minimum interval between Appends to a follower that the quorum does not
+	// need. If a faster follower stalls, one commit can be late by this much.
 	gatherFor = 2 * time.Millisecond
-	// gatherLonger takes its place while several proposals are outstanding that have less than
-	// smallBytes together: then it is the number of syncs that bounds producers.
+	// longBatchDelay replaces batchDelay while several proposals with less than smallBytes in total
+	// are outstanding. The number of fsyncs then limits throughput.
 	gatherLonger = 6 * time.Millisecond
 	smallBytes   = 32 << 10
-	// pauseMax bounds how long a catch-up that is paced does not look up.
+	// maxPaceSleep limits one sleep of a throttled catch-up, so that heartbeats continue.
 	pauseMax = 50 * time.Millisecond
 )
 
 // errReplaced ends a session whose follower has opened a newer one.
 var errReplaced = errors.New("repl: a newer session of the same node took over")
 
-// session serves one connection of a follower. The goroutine that reads is the
-// one that called serve; runSend is the only one that writes once it runs.
+// session is the leader's side of one follower connection. The goroutine that called serveFollower
+// reads from it. Once runSend has started, only runSend writes to it.
 type session struct {
 	l    *Leader
 	node string
 	pe   *peer
 	conn *transport.Conn
-	kick chan struct{} // the commit position moved, or there is room again
-	stop chan struct{} // closed when the reader has ended
-	done chan struct{} // closed when serve has returned
+	kick chan struct{} // signals a new commit position or free window space
+	stop chan struct{} // closed when the reader has stopped
+	done chan struct{} // closed when serveFollower has returned
 
-	blocked bool        // the window was full; guarded by Leader.mu
-	telling atomic.Bool // runSend looks at the commit position again by itself, soon
+	blocked bool        // the flow control window was full; guarded by Leader.mu
+	telling atomic.Bool // runSend has set a timer to send the commit position
 
-	counted record.Position // of its last ack, by the policy; the reader's own
-	surplus atomic.Bool     // the quorum was complete without that ack
-	needed  chan struct{}   // that has ended
+	counted record.Position // last acknowledged position that the policy counts; owned by the reader
+	surplus atomic.Bool     // the quorum was complete before the last ack arrived
+	needed  chan struct{}   // signals that the quorum needs this follower again
 
-	// rtt sample under way, guarded by Leader.mu
+	// These fields hold the pending round-trip sample and are guarded by Leader.mu.
 	rttEnd record.Position
 	rttAt  time.Time
 
-	sentCommit record.Position // runSend's own
-	stuckAt    record.Position // runSend's own: how far the follower was at the last heartbeat
-	stuck      int             // runSend's own: for how many it has been there
-	buf        reuse.Buffer    // runSend's own: what it read last
-	pace       pace.Pacer      // of a catch-up or a snapshot; runSend's or runSendSnapshot's own
+	sentCommit record.Position // last commit position sent; owned by runSend
+	stuckAt    record.Position // follower's position at the last heartbeat; owned by runSend
+	stuck      int             // heartbeats for which the follower has not advanced; owned by runSend
+	buf        reuse.Buffer    // log read buffer; owned by runSend
+	pace       pace.Pacer      // throttles a catch-up or a snapshot; owned by the sending goroutine
 
-	outgoing *outgoing // set before runSendSnapshot starts, nil in a session that sends the log
+	outgoing *outgoing // set before runSendSnapshot starts; nil if the session sends no snapshot
 }
 
-// serve runs a session until it ends and reports how it went. It returns soon
-// after the connection was closed or leadership ended: with a RefusedError if
-// this side would not serve the follower, otherwise nil.
+// serveFollower runs a session until the connection closes or leadership ends. It returns a
+// *transport.RefusedError if the leader refused the follower, and nil otherwise.
 func (l *Leader) serve(conn *transport.Conn, p transport.Peer, a wire.Attach) error {
 	s := &session{l: l, node: p.Node, conn: conn, kick: make(chan struct{}, 1), needed: make(chan struct{}, 1),
 		stop: make(chan struct{}), done: make(chan struct{})}
@@ -116,8 +115,8 @@ func (l *Leader) serve(conn *transport.Conn, p transport.Peer, a wire.Attach) er
 	return nil
 }
 
-// meet learns from the first words of a member that has sealed a higher epoch;
-// it may have no more to say to this leader.
+// checkPeerEpoch fences the leader if a member's handshake shows a higher epoch. The member may
+// disconnect without sending another frame.
 func (l *Leader) meet(p transport.Peer) {
 	l.mu.Lock()
 	known := l.mu.peers[p.Node] != nil
@@ -127,8 +126,8 @@ func (l *Leader) meet(p transport.Peer) {
 	}
 }
 
-// claim makes s the newest session of its node, or says why not. The older
-// session is returned and is the caller's to close and to wait for.
+// registerSession makes s the node's current session, or returns a refusal. The caller must close
+// the returned previous session and wait for it.
 func (l *Leader) claim(s *session, p transport.Peer) (refusal *wire.Refuse, old *session) {
 	l.mu.Lock()
 	pe := l.mu.peers[p.Node]
@@ -160,7 +159,7 @@ func (l *Leader) unclaim(s *session) {
 	poke(l.kick)
 }
 
-// serveSnapshot runs a session that sends a snapshot.
+// serveSnapshot runs a session that sends a snapshot, and reports its end to the listener.
 func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *slog.Logger) {
 	err := s.serveSnapshot(p, why, log)
 	log.Info("snapshot session ended", keyError, err)
@@ -173,8 +172,8 @@ func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *sl
 	}
 }
 
-// decide answers where the follower's log goes on, or why it gets the whole
-// log, or why it gets nothing.
+// answerAttach returns one of three results: the position from which to replicate, the reason why
+// the follower needs a snapshot, or a refusal.
 func (l *Leader) decide(a wire.Attach) (answer wire.Position, whole string, refusal *wire.Refuse) {
 	p := l.cfg.Log.Positions()
 	if a.Whole && l.cfg.Snapshots != nil {
@@ -195,7 +194,7 @@ func (l *Leader) decide(a wire.Attach) (answer wire.Position, whole string, refu
 	return answer, "", &wire.Refuse{Code: wire.CodeDiverged, Epoch: l.cfg.Epoch, Text: v.Reason}
 }
 
-// attach begins the session's progress and tells about it.
+// attach starts tracking the session's progress and notifies the listener.
 func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) error {
 	l.mu.Lock()
 	if l.mu.ended != nil || s.pe.session != s {
@@ -222,13 +221,13 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 	return nil
 }
 
-// lost notes that an attached session is over.
+// detach unregisters an ended session and wakes a pending leadership transfer.
 func (l *Leader) lost(s *session) {
 	l.unclaim(s)
 	poke(l.changed)
 }
 
-// run sends the answer, then reads until the session ends.
+// run sends the start position, starts the sender, and reads frames until the session ends.
 func (s *session) run(answer wire.Position) error {
 	if err := s.conn.Send(s.l.cfg.Epoch, answer); err != nil {
 		return fmt.Errorf("send position: %w", err)
@@ -245,7 +244,7 @@ func (s *session) run(answer wire.Position) error {
 	return err
 }
 
-// receive handles the follower's frames until the connection ends.
+// readFrames handles the follower's frames until the connection ends.
 func (s *session) receive() error {
 	for {
 		epoch, body, err := s.conn.Next()
@@ -265,7 +264,7 @@ func (s *session) receive() error {
 		switch b := body.(type) {
 		case wire.Ack:
 			err = s.acked(b)
-		case wire.HeartbeatAck: // a sign of life
+		case wire.HeartbeatAck: // only resets the read timeout
 		case wire.Want:
 			err = s.wanted(b)
 		default:
@@ -277,7 +276,8 @@ func (s *session) receive() error {
 	}
 }
 
-// acked notes an ack of this session, if it is still the newest of its node.
+// handleAck records an ack and advances the commit position if possible. It fails if a newer
+// session has replaced this one.
 func (s *session) acked(a wire.Ack) error {
 	l := s.l
 	now, end := l.cfg.Now(), l.cfg.Log.Positions().Append
@@ -300,8 +300,8 @@ func (s *session) acked(a wire.Ack) error {
 	if wake {
 		s.blocked = false
 	}
-	// Of the acks for a batch only one moves the commit position. l.mu.self may
-	// be behind: then runCommit is about to look at this ack too.
+	// Only one ack for each batch advances the commit position. If l.mu.self is stale, runCommit is
+	// about to run and will count this ack.
 	was := l.Commit()
 	commits := moved && l.reached(was) > was
 	changed := s.pe.prog.State() != before

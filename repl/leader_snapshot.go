@@ -12,20 +12,20 @@ import (
 	"baton/store/record"
 )
 
-// outgoing is a session that sends a snapshot in place of the log. The fields
-// but the first are guarded by Leader.mu.
+// snapshotSender is the state of a session that sends a snapshot. All fields except snapshot are
+// guarded by Leader.mu.
 type outgoing struct {
 	snapshot OutgoingSnapshot
-	started  bool      // the follower said where to begin
-	next     wire.Want // what to send next
+	started  bool      // the follower has sent its first Want
+	next     wire.Want // start of the next chunk to send
 	flight   flight
 	transfer
 	began time.Time
-	from  record.Position // where the transfer began
+	from  record.Position // position at which this transfer started or resumed
 }
 
-// serveSnapshot sends the whole log to a follower. It returns when the session is over,
-// nil if the follower then had all of it.
+// serveSnapshot sends a snapshot to the follower and returns when the session ends. The error is
+// nil if the follower received all of it.
 func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) error {
 	l := s.l
 	if err := l.forget(s, p); err != nil {
@@ -68,10 +68,9 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 	return err
 }
 
-// forget makes the leader count nothing of what the follower acknowledged
-// before: its log is about to be replaced. It must come before the snapshot is
-// made. Whatever was committed with the follower's help until now is below the
-// leader's append position, and so will be in the snapshot.
+// discardAcks discards the follower's earlier acks, because its log is about to be replaced. It
+// must run before the snapshot is created. The snapshot then contains every record that those acks
+// helped to commit.
 func (l *Leader) forget(s *session, p transport.Peer) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -96,7 +95,7 @@ func (l *Leader) endSnapshot(s *session) {
 	}
 }
 
-// wanted notes how far the follower is.
+// handleWant records the follower's snapshot progress and frees the flow control window.
 func (s *session) wanted(w wire.Want) error {
 	g := s.outgoing
 	if g == nil {
@@ -127,11 +126,11 @@ func (s *session) wanted(w wire.Want) error {
 	return nil
 }
 
-// runSendSnapshot sends the chunks of a snapshot as the follower makes room.
+// runSendSnapshot sends the chunks of a snapshot as the flow control window allows.
 func (s *session) runSendSnapshot(result chan<- error) {
 	err := s.sendSnapshot()
 	if err != nil {
-		s.conn.Close() // wakes the reader
+		s.conn.Close() // unblock the reader
 	}
 	result <- err
 }
@@ -158,7 +157,8 @@ func (s *session) sendSnapshot() error {
 	}
 }
 
-// sendChunk sends the next chunk; false if there is none or no room for it.
+// sendChunk sends the next chunk. It returns false if there is nothing to send or the flow control
+// window is full.
 func (s *session) sendChunk() (more bool, err error) {
 	l, g := s.l, s.outgoing
 	l.mu.Lock()
@@ -190,7 +190,7 @@ func (s *session) sendChunk() (more bool, err error) {
 	return true, nil
 }
 
-// catchUp is the progress of a snapshot in the words of a catch-up.
+// catchUp returns the snapshot's progress as a progress.CatchUp.
 func (g *outgoing) catchUp(now time.Time) *progress.CatchUp {
 	c := &progress.CatchUp{From: g.from, To: g.End, Done: max(g.at, g.from)}
 	if took := now.Sub(g.began).Seconds(); took > 0 {

@@ -9,30 +9,30 @@ import (
 	"baton/store/record"
 )
 
-// LeaderStatus is a leader's view at one moment.
+// LeaderStatus is a point-in-time copy of a leader's state.
 type LeaderStatus struct {
 	Epoch        record.Epoch
-	Ready        bool // its epoch-start record is committed
-	Agreed       bool // its roster is on the disks of a quorum
+	Ready        bool // the epoch-start record is committed
+	Agreed       bool // a quorum has flushed the newest membership record
 	Commit       record.Position
 	Quorum       QuorumStatus
-	Followers    []FollowerStatus // sorted by node
+	Followers    []FollowerStatus // sorted by node ID
 	Outstanding  int              // bytes proposed and not yet committed
-	CommitP50    time.Duration    // proposal to commit, recent
+	CommitP50    time.Duration    // median of the recent commit latencies
 	CommitP99    time.Duration
 	Transferring bool
 }
 
-// QuorumStatus says how many replicas are in sync.
+// QuorumStatus reports how many replicas are in sync.
 type QuorumStatus struct {
 	Replicas, Size int
-	Have           int // in sync, the leader included
+	Have           int // replicas in sync, including the leader
 	OK             bool
-	Missing        []string  // other members that are not in sync, sorted
-	LostSince      time.Time // zero while OK
+	Missing        []string  // sorted IDs of the members that are not in sync
+	LostSince      time.Time // time at which the quorum was lost; zero while OK is true
 }
 
-// FollowerStatus is one follower as its leader sees it.
+// FollowerStatus is the leader's view of one follower.
 type FollowerStatus struct {
 	Node, Incarnation, Remote string
 	State                     progress.State
@@ -40,13 +40,13 @@ type FollowerStatus struct {
 	Received, Flushed         record.Position
 	Applied, Next             record.Position
 	LagBytes                  uint64
-	Lag                       time.Duration // since it held all that the leader had
-	RTT                       time.Duration // last append to its ack under the policy
+	Lag                       time.Duration // time since the follower last had the leader's whole log
+	RTT                       time.Duration // latest time from an append to the ack that the policy counts
 	CatchUp                   *progress.CatchUp
-	Snapshot                  bool // CatchUp is that of a whole log
+	Snapshot                  bool // CatchUp describes a snapshot transfer
 }
 
-// Status returns the leader's view.
+// Status returns the current state of the leader and its followers.
 func (l *Leader) Status() LeaderStatus {
 	end, now := l.cfg.Log.Positions().Append, l.cfg.Now()
 	l.mu.Lock()
@@ -91,7 +91,7 @@ func (l *Leader) Status() LeaderStatus {
 // latencies keeps the most recent commit latencies.
 type latencies struct {
 	ring [1024]time.Duration
-	n    int // ever
+	n    int // total number of samples added
 }
 
 func (r *latencies) add(d time.Duration) {

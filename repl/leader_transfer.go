@@ -8,14 +8,14 @@ import (
 	"baton/store/record"
 )
 
-// Transfer waits until node (any voter if "") is in sync, then stops taking
-// proposals until everything is committed and that node has all of it on stable
-// storage, and returns the node chosen. Proposals keep waiting until Stop or
-// Resume. If ctx or leadership ends, or the node does not get that far within
-// HandOverTimeout, Transfer resumes by itself and returns an error: nothing has
-// changed then.
+// Transfer prepares a leadership transfer to node, or to any voter if node is "". It waits until
+// the target is in sync, blocks new proposals, and waits until the whole log is committed and
+// flushed by the target. It returns the chosen node. Proposals stay blocked until Stop or Resume.
+//
+// If ctx or leadership ends, or the target is not ready within TransferTimeout, Transfer unblocks
+// proposals and returns an error.
 func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
-	look := time.NewTicker(l.cfg.HeartbeatInterval) // states also change with time, and another transfer may get the signal
+	look := time.NewTicker(l.cfg.HeartbeatInterval) // also poll: states change with time, and another transfer may take the signal
 	defer look.Stop()
 	if err := l.awaitInSync(ctx, look.C, node); err != nil {
 		return "", err
@@ -51,8 +51,8 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 	}
 }
 
-// awaitInSync waits until whoever may take over is in sync, while proposals go
-// on: a node that is far behind costs the producers nothing.
+// awaitInSync waits until a transfer target is in sync. Proposals continue meanwhile, so a lagging
+// target does not stall producers.
 func (l *Leader) awaitInSync(ctx context.Context, look <-chan time.Time, node string) error {
 	for {
 		lack, err := l.lacking(node)
@@ -70,7 +70,7 @@ func (l *Leader) awaitInSync(ctx context.Context, look <-chan time.Time, node st
 	}
 }
 
-// lacking says why nobody can take over yet, "" if somebody is in sync.
+// describeTargetLag explains why no transfer target is in sync, or returns "" if one is.
 func (l *Leader) lacking(node string) (lack string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
@@ -91,7 +91,7 @@ func (l *Leader) lacking(node string) (lack string, err error) {
 	return lack, nil
 }
 
-// Resume takes proposals again after a Transfer that is not followed up.
+// Resume unblocks proposals after a Transfer that the caller abandons.
 func (l *Leader) Resume() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -109,7 +109,8 @@ func (l *Leader) closeGate(node string) error {
 	return nil
 }
 
-// eligible says why leadership cannot go to node at all. Call with mu held.
+// checkTransferTarget returns an error if leadership cannot be transferred to node. The caller must
+// hold mu.
 func (l *Leader) eligible(node string) error {
 	pe := l.mu.peers[node]
 	switch {
@@ -127,7 +128,7 @@ func (l *Leader) eligible(node string) error {
 	return nil
 }
 
-// hasVoter says whether a follower is connected that counts. Call with mu held.
+// hasVoter reports whether a voting follower is connected. The caller must hold mu.
 func (l *Leader) hasVoter() bool {
 	for _, pe := range l.mu.peers {
 		if pe.session != nil && pe.Counts() {
@@ -137,7 +138,8 @@ func (l *Leader) hasVoter() bool {
 	return false
 }
 
-// successor returns who may take over now, "" and what is lacking if nobody yet.
+// findSuccessor returns a node that can take over now. If there is none, to is "" and lack explains
+// why.
 func (l *Leader) successor(node string) (to, lack string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()

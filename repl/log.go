@@ -11,62 +11,57 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Log is the node's log as replication uses it. Safe for concurrent use. One
-// role at a time appends: the leader's Propose or the follower's link.
+// Log is the write-ahead log that is replicated. It must be safe for concurrent use. Only one
+// leader or follower appends at a time.
 type Log interface {
-	// Append puts b at the end in the given epoch and returns the new end. It
-	// returns when the batch is accepted, before it is written. The log owns b.
-	// An error that wraps ErrFull or record.ErrRefused refuses this batch only. One
-	// that is urgent may use what is held in reserve for a full disk.
+	// Append takes ownership of b, queues it in the given epoch, and returns the new end. It does
+	// not wait for the write. An error that wraps ErrFull or record.ErrRefused affects only this
+	// batch. An urgent batch may use the space reserved for a full disk.
 	Append(epoch record.Epoch, commit record.Position, b *record.Batch) (end record.Position, err error)
-	// AppendRaw appends whole batches of a leader, which continue the log
-	// exactly. It keeps nothing of b. It verifies all of them first: an
-	// error of record.Verify means that nothing was appended, as one that wraps
-	// ErrFull does, which may be tried again.
+	// AppendRaw appends encoded batches from a leader, which must continue the log exactly. It does
+	// not retain b. Nothing is appended if any batch fails record.Verify, or if the error wraps
+	// ErrFull. The caller may retry after ErrFull.
 	AppendRaw(b []byte) (end record.Position, err error)
-	// Cork lets the log put off writing what is appended until it is called with false.
-	// It does not wait for I/O.
+	// Cork(true) lets the log delay writes until Cork(false). It does not wait for I/O.
 	Cork(on bool)
-	// ReadInto returns whole batches from a batch boundary on, up to Written: at
-	// most max bytes, but at least one batch. nil, nil at the end. The bytes are
-	// not to be changed, and valid until buf is used again.
+	// ReadInto returns whole batches from a batch boundary up to the written position. It returns
+	// at most max bytes, but at least one batch, and nil at the end of the log. The result is
+	// read-only and is valid until buf is reused.
 	ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte, error)
-	// Positions returns the marks; it does not wait for I/O.
+	// Positions returns the log's current positions without waiting for I/O.
 	Positions() record.Positions
 	// EpochBoundaries lists the epochs of the log, oldest first.
 	EpochBoundaries() []record.EpochBoundary
-	// TruncateTo cuts the log at a batch boundary, durably. After ErrFull
-	// nothing has changed.
+	// TruncateTo durably truncates the log at a batch boundary. After ErrFull the log is unchanged.
 	TruncateTo(to record.Position) error
-	// Subscribe returns a coalesced signal of every move of the named marks and
-	// of a failure, and what ends it.
+	// Subscribe returns a channel that signals when one of the given positions moves or the log
+	// fails, and a function that cancels the subscription. Signals are coalesced.
 	Subscribe(of record.PositionMask) (<-chan struct{}, func())
-	// Err is what ended the log for good, nil while it works. From then on
-	// Append and AppendRaw return errors too.
+	// Err returns the error that made the log fail permanently, or nil. After a failure, Append and
+	// AppendRaw return errors too.
 	Err() error
 }
 
-// Identity is who a node says it is, and the token that proves it.
+// Identity holds a node's IDs and the token with which it authenticates.
 type Identity = transport.Identity
 
-// Errors of this package. Test with errors.Is.
+// Errors returned by this package. Test for them with errors.Is.
 var (
-	// ErrConfig means that a configuration cannot work.
+	// ErrConfig means that a configuration is invalid.
 	ErrConfig = errors.New("repl: bad configuration")
 	// ErrNoQuorum means that too few replicas acknowledged in time.
 	ErrNoQuorum = errors.New("repl: no quorum")
-	// ErrOverloaded means that a proposal found no room in time; it was not
+	// ErrOverloaded means that too many bytes stayed uncommitted for too long. The proposal was not
 	// appended.
 	ErrOverloaded = errors.New("repl: too much is waiting to be committed")
-	// ErrTransferring means that leadership is being handed over; the proposal
-	// was not appended.
+	// ErrTransferring means that leadership is being transferred. The proposal was not appended.
 	ErrTransferring = errors.New("repl: leadership is being transferred")
 	// ErrStopped means that the leader or follower was stopped.
 	ErrStopped = errors.New("repl: stopped")
 	// ErrFenced means that a higher epoch exists.
 	ErrFenced = errors.New("repl: fenced by a higher epoch")
-	// ErrInDoubt comes along with another error when a proposal was appended:
-	// a later leader may commit it or cut it off.
+	// ErrInDoubt accompanies another error if the proposal was appended. A later leader may either
+	// commit or truncate it.
 	ErrInDoubt = errors.New("repl: outcome in doubt")
 	// ErrFull means that the disk is full: the proposal was not appended.
 	ErrFull = record.ErrFull
@@ -74,13 +69,13 @@ var (
 	ErrLog = errors.New("repl: log failed")
 	// ErrNotCandidate means that a node cannot take over leadership.
 	ErrNotCandidate = errors.New("repl: node cannot take over")
-	// ErrSnapshot means that a whole log was received and has to be installed.
+	// ErrSnapshot means that a snapshot was received and must be installed.
 	ErrSnapshot = errors.New("repl: snapshot received")
-	// ErrBelowCommit means that a leader asked to cut off committed records.
+	// ErrBelowCommit means that a leader asked the follower to truncate committed records.
 	ErrBelowCommit = errors.New("repl: truncation below the commit position")
 )
 
-// Log keys.
+// Attribute keys for structured logging.
 const (
 	keyEpoch    = "epoch"
 	keyPeer     = "peer"
@@ -96,7 +91,7 @@ func loggerOr(l *slog.Logger) *slog.Logger {
 	return l
 }
 
-// poke sets a signal; one that is set already stays so.
+// trySignal sends on c without blocking. Pending signals are coalesced.
 func poke(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -104,7 +99,7 @@ func poke(c chan struct{}) {
 	}
 }
 
-// DialTCP is the dial function of a follower that was given none.
+// DialTCP is the default for FollowerConfig.Dial.
 func DialTCP(ctx context.Context, address string) (net.Conn, error) {
 	var d net.Dialer
 	return d.DialContext(ctx, "tcp", address)

@@ -14,22 +14,21 @@ import (
 	"baton/store/record"
 )
 
-// handshakesMax bounds connections that have not proved themselves.
+// maxHandshakes limits the number of concurrent unauthenticated connections.
 const handshakesMax = 64
 
 // ServerConfig configures a Server.
 type ServerConfig struct {
-	Identity         func() Identity     // called for each connection
-	Sealed           func() record.Epoch // highest epoch that the node sealed; nil means 0
-	Listener         net.Listener        // closed by Close
+	Identity         func() Identity     // returns the node's identity; called for each connection
+	Sealed           func() record.Epoch // returns the highest sealed epoch; nil means 0
+	Listener         net.Listener        // closed by Server.Close
 	HandshakeTimeout time.Duration       // default 2 s
-	DeadAfter        time.Duration       // silence after which a follower is lost, default 1 s
-	// Refused hears of every peer that was refused, or that refused this node,
-	// except one that only took it for the leader. It must not block; may be
-	// nil. A peer that goes on trying is told of again each time.
+	DeadAfter        time.Duration       // read timeout for follower connections; default 1 s
+	// Refused, if not nil, is called for each connection that either side refused, unless the only
+	// reason is that this node is not the leader. It must not block.
 	Refused func(Refusal)
-	// Vouch is that of transport.Options: with TLS, whether a certificate is that
-	// of the node that says it is there. May be nil.
+	// VerifyPeer, if not nil, checks that the connection's TLS certificate belongs to the node that
+	// the peer claims to be.
 	Vouch  func(nc net.Conn, node string) error
 	Logger *slog.Logger
 }
@@ -48,7 +47,7 @@ func (c ServerConfig) withDefaults() ServerConfig {
 	return c
 }
 
-// Validate checks what has no default.
+// Validate checks the required fields. Errors wrap [ErrConfig].
 func (c ServerConfig) Validate() error {
 	if c.Listener == nil || c.Identity == nil {
 		return fmt.Errorf("%w: server needs a listener and an identity", ErrConfig)
@@ -56,22 +55,22 @@ func (c ServerConfig) Validate() error {
 	return nil
 }
 
-// Refusal is a session that one side would not have.
+// Refusal describes a session that one side refused.
 type Refusal struct {
-	Node   string // who the other side says it is, "" if it did not come to that
-	Remote string // its address
+	Node   string // node ID that the peer claimed; "" if it sent none
+	Remote string // network address of the peer
 	Code   wire.Code
 	Text   string
-	ByPeer bool // the other side refused; otherwise this one
+	ByPeer bool // true if the peer refused, false if this node did
 }
 
-// Server accepts replication connections as long as the node lives, and hands
-// those that prove themselves to the leader, if this node is one.
+// Server accepts replication connections for the lifetime of the node. It authenticates them and
+// passes them to the current [Leader], or refuses them if the node does not lead.
 type Server struct {
 	cfg    ServerConfig
 	ctx    context.Context
 	cancel context.CancelFunc
-	slots  chan struct{} // one per handshake under way
+	slots  chan struct{} // semaphore that limits concurrent handshakes
 	wg     sync.WaitGroup
 	mu     struct {
 		sync.Mutex
@@ -81,7 +80,7 @@ type Server struct {
 	}
 }
 
-// NewServer starts to accept on cfg.Listener, which it owns from then on.
+// NewServer takes ownership of cfg.Listener and starts accepting connections.
 func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -93,15 +92,15 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	return s, nil
 }
 
-// SetLeader says who serves followers from now on; nil means that this node
-// does not lead. Sessions of an earlier leader end with that leader's Stop.
+// SetLeader sets the leader that serves new connections, or nil if this node does not lead.
+// Existing sessions end when their own leader stops.
 func (s *Server) SetLeader(l *Leader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.leader = l
 }
 
-// Addr is the address that the server listens at.
+// Addr returns the address on which the server listens.
 func (s *Server) Addr() net.Addr { return s.cfg.Listener.Addr() }
 
 // Close stops accepting, closes every connection and waits for their
@@ -134,7 +133,7 @@ func (s *Server) runAccept() {
 		case s.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
 		}
-		// Out of file descriptors, or a connection that died in the queue.
+		// Back off after a temporary error, such as running out of file descriptors.
 		pause = min(max(2*pause, 5*time.Millisecond), time.Second)
 		s.cfg.Logger.Warn("cannot accept a replication connection, trying again", keyError, err, "pause", pause)
 		select {
@@ -145,8 +144,8 @@ func (s *Server) runAccept() {
 	}
 }
 
-// start runs the connection on a goroutine of its own, or closes it if too
-// many others are still in their handshake.
+// startConn serves the connection on a new goroutine, or closes it if too many handshakes are in
+// progress.
 func (s *Server) start(nc net.Conn) {
 	select {
 	case s.slots <- struct{}{}:
@@ -192,7 +191,7 @@ func (s *Server) runConn(nc net.Conn) {
 	s.refused(peer.Node, remote, l.serve(conn, peer, attach))
 }
 
-// refused tells about a session that ended by a refusal.
+// reportRefusal calls the Refused callback if err is a refusal.
 func (s *Server) refused(node string, remote net.Addr, err error) {
 	var r *transport.RefusedError
 	if s.cfg.Refused == nil || !errors.As(err, &r) || r.Code == wire.CodeNotLeader {

@@ -8,73 +8,73 @@ import (
 	"baton/store/record"
 )
 
-// SnapshotSource lets a leader send its whole log to a follower that lacks what the
-// leader no longer retains.
+// SnapshotSource creates snapshots for followers that need records which the leader no longer
+// retains. A snapshot is a copy of the whole retained log.
 type SnapshotSource interface {
-	// Snapshot holds the log from its start to an end at or above the append
-	// position of the moment of the call. ctx ends with the session.
+	// Snapshot pins the log from its start to at least the current append position. ctx is
+	// cancelled when the session ends.
 	Snapshot(ctx context.Context) (OutgoingSnapshot, error)
 }
 
 // OutgoingSnapshot is a snapshot being sent. Its methods are called by one goroutine at a
 // time.
 type OutgoingSnapshot interface {
-	// Describe says what will come: the log from start to end, and the bytes
-	// that the other side's SnapshotSink understands, at most wire.MaxManifest.
+	// Describe returns the snapshot's log range and its manifest. The manifest is passed to the
+	// follower's SnapshotSink and must not exceed wire.MaxManifest bytes.
 	Describe() (start, end record.Position, manifest []byte)
-	// Next returns the chunk that begins where w says, at most max bytes unless
-	// one batch is larger, and where the one after it begins. No data: that was
-	// all. What w says comes from a peer and is to be checked.
+	// Next returns the chunk that starts at w, and the start of the following chunk. A chunk has at
+	// most max bytes, unless a single batch is larger. An empty chunk marks the end. w comes from
+	// the peer and must be validated.
 	Next(w wire.Want, max int) (wire.Chunk, wire.Want, error)
-	// Release is called once, at the end.
+	// Release frees the snapshot. It is called exactly once.
 	Release()
 }
 
-// SnapshotSink lets a follower receive its leader's whole log, aside from its own.
+// SnapshotSink stores a snapshot from the leader separately from the follower's current log.
 type SnapshotSink interface {
-	// Receive begins or goes on with a snapshot. The manifest is a peer's.
+	// Receive starts or resumes a snapshot. The manifest comes from the peer and must be validated.
 	Receive(manifest []byte) (IncomingSnapshot, error)
 }
 
 // IncomingSnapshot is a snapshot being received. Its methods are called by one goroutine
 // at a time.
 type IncomingSnapshot interface {
-	// Want says which chunk comes next, and how far the log is.
+	// Want returns the start of the next missing chunk, the log position received so far, and
+	// whether the snapshot is complete.
 	Want() (w wire.Want, at record.Position, complete bool)
-	// Write keeps a chunk, which is a peer's, if it is the one that is wanted.
+	// Write validates and stores a chunk from the peer, which must be the next missing chunk.
 	Write(c wire.Chunk) error
-	// Finish verifies the whole and makes it durable. It is not in use yet.
+	// Finish verifies the complete snapshot and makes it durable. It does not install it.
 	Finish(ctx context.Context) error
-	// Close is called once, at the end. What was written is kept, so that the
-	// next Receive can go on.
+	// Close is called exactly once. It keeps the received data, so that a later Receive can resume.
 	Close() error
 }
 
-// SnapshotEvent is a snapshot that is being sent or received, or was.
+// SnapshotEvent describes a snapshot transfer.
 type SnapshotEvent struct {
-	Node       string // the other side
+	Node       string // node ID of the peer
 	Start, End record.Position
-	Resumed    record.Position // where the transfer began; Start if it is a new one
-	Reason     string          // why the log is not caught up instead; "" on the receiving side
+	Resumed    record.Position // position at which the transfer resumed; Start for a new transfer
+	Reason     string          // why a snapshot is needed; "" on the receiving side
 }
 
 func (e SnapshotEvent) String() string {
 	return fmt.Sprintf("log from %d to %d", e.Start, e.End)
 }
 
-// transfer is the progress of a snapshot.
+// snapshotTransfer tracks the progress of a snapshot.
 type transfer struct {
 	SnapshotEvent
 	at record.Position
 }
 
-// sentChunk is one in flight.
+// sentChunk is a chunk that is not acknowledged yet.
 type sentChunk struct {
-	end  wire.Want // where the chunk after it begins
+	end  wire.Want // start of the following chunk
 	size int
 }
 
-// flight is what was sent of a snapshot and not yet acknowledged.
+// inFlightChunks tracks the unacknowledged chunks of a snapshot.
 type flight struct {
 	chunks []sentChunk
 	bytes  int
@@ -85,7 +85,7 @@ func (f *flight) sent(end wire.Want, size int) {
 	f.bytes += size
 }
 
-// landed takes out what the follower has.
+// acknowledge removes the chunks that end at or before w.
 func (f *flight) landed(w wire.Want) {
 	for len(f.chunks) > 0 && !before(w, f.chunks[0].end) {
 		f.bytes -= f.chunks[0].size
@@ -93,7 +93,7 @@ func (f *flight) landed(w wire.Want) {
 	}
 }
 
-// before tells whether a is an earlier place in a snapshot than b.
+// wantLess reports whether a is an earlier offset in a snapshot than b.
 func before(a, b wire.Want) bool {
 	return a.Part < b.Part || a.Part == b.Part && a.At < b.At
 }

@@ -19,13 +19,12 @@ const donorTimeouts = 5
 // donation is the state of a node's attempts to be a donor.
 type donation struct {
 	tried    record.LogEnd   // the newest intact log at the last attempt
-	flushed  record.Position // Followers.Flushed when it last grew
+	flushed  record.Position // last value of Followers.Flushed, to detect progress
 	deadline time.Time
 }
 
-// offerTail makes this node a donor if the election in the view is blocked and
-// the node can help. It reports whether it did. There is one attempt for each
-// state of the newest intact log.
+// offerTail makes this node a donor if the election in the view is blocked and the node can help.
+// It reports whether it did. There is one attempt for each state of the newest intact log.
 func (l *Loop) offerTail() bool {
 	s, c := &l.Self, l.View.Cluster
 	if s.DamagedAt == 0 || s.Donor || s.Loss != (record.Loss{}) || !l.View.Connected || c.Phase != PhaseSealing || s.SealedHere != c.Epoch {

@@ -11,17 +11,16 @@ import (
 	"baton/store/record"
 )
 
-// Config of an Elector.
+// Config configures an [Elector] or a [Loop].
 type Config struct {
-	// ElectionTimeout is how long an elected node may take to publish its
-	// address, and how long the next in line waits for the one before it.
-	// Default 1 s.
+	// ElectionTimeout is how long an elected node may take to publish its address. It is also the
+	// delay between the turns of nodes that could write the same step. The default is 1 s.
 	ElectionTimeout time.Duration
 	// JoinGrace is how long a quorum waits for the remaining members before it
 	// recreates the cluster node or starts the first election. Default 200 ms.
 	JoinGrace time.Duration
-	// Name makes up a name that nobody ever made up, for a cluster or a ballot.
-	// Default: a random one.
+	// NewID returns a globally unique ID for a cluster or a ballot. The default returns random
+	// text.
 	Name func() string
 }
 
@@ -38,8 +37,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Elector holds the little that a decision needs from the past: since when
-// conditions hold. It is used by one goroutine.
+// Elector decides the next step of one node. It keeps the timers and past observations that
+// decisions depend on. It is not safe for concurrent use.
 type Elector struct {
 	cfg     Config
 	now     time.Time
@@ -47,17 +46,16 @@ type Elector struct {
 	wake    time.Duration
 	suspect record.Epoch
 	decided decision
-	changed bool // a cluster node was seen whose members were changed, or were to be
+	changed bool // a completed or pending membership change was observed
 
-	read    bool   // something was read
-	reads   uint64 // View.Reads of the connection that the rest is about
-	found   string // the ballot that the cluster node had when it was first read
-	watched string // a ballot that came after that one, "" if none did
+	read    bool   // at least one view was observed
+	reads   uint64 // View.Reads of the current ZooKeeper connection
+	found   string // ballot in the first view on the current connection
+	watched string // ballot whose start was observed on the current connection, or ""
 }
 
-// decision is the newest outcome of an election that this process has seen.
-// ZooKeeper may forget it, and would then decide the same epoch again, from
-// seals that were used already.
+// decision is the newest election result that this process has observed. It prevents a second
+// decision for the same epoch after a ZooKeeper rollback.
 type decision struct {
 	epoch  record.Epoch
 	leader string
@@ -74,12 +72,12 @@ func New(cfg Config) *Elector {
 	return &Elector{cfg: cfg.withDefaults(), since: map[string]condition{}}
 }
 
-// Decide says what the node must do now. It must be called again whenever the
-// view or the node's own state changed, and after Decision.Wake.
+// Decide returns the node's next step. The caller must call it again when the view or the node's
+// state changes, and after Decision.Wake.
 func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 	e.now, e.wake, e.suspect = now, 0, 0
 	step := e.step(v, s)
-	for name, c := range e.since { // a condition that was not looked at no longer holds
+	for name, c := range e.since { // reset the timers of conditions that this decision did not check
 		if !c.touched {
 			delete(e.since, name)
 			continue
@@ -118,10 +116,9 @@ func (e *Elector) step(v View, s Self) Step {
 	}
 }
 
-// watch notes which election was seen to begin, on one connection. ZooKeeper
-// that goes back to an older copy may show an election as open that was decided,
-// with seals that are used up. It cannot do so to whoever was connected from
-// its beginning on.
+// observeBallot records whether an election started during the current ZooKeeper connection. Only
+// such an election may be decided. Any other could be a decided election that a ZooKeeper rollback
+// has reopened.
 func (e *Elector) watch(v View) {
 	if v.Reads != e.reads || !e.read {
 		e.read, e.reads, e.found, e.watched = true, v.Reads, v.Cluster.Ballot, ""
@@ -130,7 +127,8 @@ func (e *Elector) watch(v View) {
 	}
 }
 
-// enrol checks that this node belongs to the cluster and is registered.
+// checkMembership reports whether this node may take part in the cluster. If it may not, the step
+// refuses the node, registers it or restores a lost membership.
 func (e *Elector) enrol(v View, s Self) (Step, bool) {
 	c := v.Cluster
 	if s.ClusterID != "" && s.ClusterID != c.ID {
@@ -154,7 +152,7 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 	if known && (inc == s.Incarnation || c.Epoch != 0) {
 		return Step{}, true
 	}
-	if known { // nobody ever sealed anything: a new disk is as good as the old
+	if known { // before the first epoch, a new disk can safely replace the registered disk
 		for _, m := range v.Members {
 			if m.Node == s.Node && m.Incarnation == inc {
 				return refuse("node id %s is in use by another process: give each node its own --id", s.Node), false
@@ -170,15 +168,14 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 	w := c.clone()
 	w.Members[s.Node] = s.Incarnation
 	if c.Restored && disks(c.Members) >= quorum.Size(c.Replicas) {
-		// The others have a history that this disk may lack: if ZooKeeper has
-		// forgotten an earlier registration, it may even be a wiped one. The
-		// leader brings it up to date and registers it.
+		// ZooKeeper may have lost an earlier registration, so this could be a wiped disk. Register
+		// the node as a learner, which the leader promotes after it catches up.
 		w.Members[s.Node] = ""
 	}
 	return Step{Kind: Register, Cluster: w, Reason: s.Node + " registers as a member"}, false
 }
 
-// leading: a leader is demoted by a higher epoch and by nothing else.
+// stepLeader returns a leader's next step. Only a higher epoch makes the leader step down.
 func (e *Elector) leading(v View, s Self) Step {
 	c := v.Cluster
 	mine := s.leads(c) && c.Replicas == s.roster().Replicas && c.Changed == s.Changed
@@ -198,8 +195,8 @@ func (e *Elector) leading(v View, s Self) Step {
 		Reason: fmt.Sprintf("ZooKeeper went back to epoch %d, %s still leads epoch %d", c.Epoch, s.Node, s.Leading)}
 }
 
-// formLeading: ZooKeeper was wiped under a leader. That may have been succeeded without
-// knowing. Of a quorum of its voters one would tell.
+// recreateAsLeader lets a leader recreate the cluster znode after ZooKeeper was wiped. It waits for
+// a quorum of its voters, because one of them would reveal a newer epoch.
 func formLeading(v View, s Self) Step {
 	if top := highestSealed(v, s); top > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
@@ -211,14 +208,15 @@ func formLeading(v View, s Self) Step {
 	return Step{Kind: Form, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: c}
 }
 
-// bound says that this node forms the cluster that its log tells of, whatever it was
-// started for: the members were changed, or it was about to join and so has no say in the size.
+// sizeComesFromLog reports whether the node ignores --replicas when it recreates the cluster znode.
+// That is the case after a membership change, and for a learner that was about to join.
 func (s Self) bound() bool {
 	h := s.History
 	return h.Changed > 0 || h.Old.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
 }
 
-// form: there is no cluster node. It was never there, or ZooKeeper was wiped.
+// stepBootstrap returns the next step when the cluster znode does not exist, because the cluster is
+// new or ZooKeeper was wiped.
 func (e *Elector) form(v View, s Self) Step {
 	if s.Leading != 0 {
 		return formLeading(v, s)
@@ -245,7 +243,7 @@ func (e *Elector) form(v View, s Self) Step {
 			return wait("for %s, which leads, to write the cluster node again", m.Node)
 		}
 	}
-	// The one with the newest history knows who the voters are.
+	// Only a node with the newest log knows the current voters.
 	order := make([]Member, 0, len(nodes))
 	var top record.Epoch
 	for _, m := range nodes {
@@ -281,8 +279,8 @@ func (e *Elector) form(v View, s Self) Step {
 	if s.Replicas < s.History.Replicas {
 		c.Epoch += aloneLeap
 	}
-	// Without a history, or with that of a larger cluster, members are those who
-	// register first. Told to be alone, whoever was there before, it is itself.
+	// If the log has no membership, or that of a larger cluster, the first nodes to register become
+	// the members. With --replicas 1, this node is the only member.
 	if len(c.Members) == 0 || disks(c.Members) > c.Replicas || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
@@ -307,12 +305,11 @@ func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool
 	return st, e.held("bootstrap", "", bootstrapGrace)
 }
 
-// aloneLeap keeps the epochs of a part that serves without the others apart
-// from those that the others may begin meanwhile: one number must not stand for
-// two histories.
+// standaloneEpochGap is added to the epoch when nodes continue without the other members. The other
+// members may start epochs too, and one epoch number must never identify two histories.
 const aloneLeap = 1000
 
-// sealing: epoch c.Epoch is being prepared.
+// stepSealing returns the next step while an election is in progress.
 func (e *Elector) sealing(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
@@ -353,21 +350,21 @@ func (e *Elector) sealing(v View, s Self) Step {
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
 		if c.changes() {
-			w.Changed = c.nextChanged() // above every roster that a leader in between may have left on some disk
+			w.Changed = c.nextChanged() // supersedes any membership that an interim leader left in a log
 		}
 		return Step{Kind: Elect, Cluster: w, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
 	if quorumOf(c.configuration(), sealed) && !c.quorum(sealed) && !e.held("sealing", key(v), 2*e.cfg.ElectionTimeout) {
 		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Old.Replicas, names(c.Old.Members))
 	}
-	able := 0 // voters that are in, or can still seal
+	able := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
 		if m.Sealed < c.Epoch || m.Position >= 0 || m.witness() {
 			able++
 		}
 	}
-	// The next try takes a moment also when this one is known to be lost: who
-	// stands back does so in the next epoch too.
+	// Delay the retry even if this election cannot succeed. An ineligible node would still be
+	// ineligible in an election that starts immediately.
 	stuck := able < need && e.held("unable", key(v), e.cfg.ElectionTimeout/4) || e.held("sealing", key(v), 2*e.cfg.ElectionTimeout)
 	if stuck && len(voters) >= need {
 		return e.start(v, s, voters, fmt.Sprintf("epoch %d found no quorum of seals", c.Epoch))
@@ -378,7 +375,7 @@ func (e *Elector) sealing(v View, s Self) Step {
 	return wait("epoch %d has %d of %d seals needed%s", c.Epoch, len(sealed), need, advice(v))
 }
 
-// elected: epoch c.Epoch has a leader, or the cluster was just formed.
+// stepElected returns the next step when the epoch has a leader, or the cluster was just created.
 func (e *Elector) elected(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
@@ -390,9 +387,8 @@ func (e *Elector) elected(v View, s Self) Step {
 		return e.start(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
 	}
 	if s.Sealed < c.Epoch && !s.LinkUp {
-		// A disk that was not there for the election seals as much as it can
-		// see. An empty one is told from one that has never been in a cluster by
-		// this alone, should ZooKeeper forget too.
+		// A node that missed the election still seals the epoch. If ZooKeeper is wiped later, only
+		// this seal distinguishes an empty member from a node that never joined.
 		return Step{Kind: SealLate, Epoch: c.Epoch}
 	}
 	if c.Leader == "" {
@@ -419,13 +415,13 @@ func (e *Elector) elected(v View, s Self) Step {
 	return e.follow(v, s, why)
 }
 
-// redecided says that c names another leader than was seen before for the same
-// epoch, or an older epoch: neither may be led or followed.
+// contradictsDecision reports whether c shows an older epoch than this process has observed, or
+// another leader for the same epoch. Such an epoch must not be led or followed.
 func (e *Elector) redecided(c Cluster) bool {
 	return c.Epoch < e.decided.epoch || c.Epoch == e.decided.epoch && c.Leader != e.decided.leader
 }
 
-// follow gives the leader of the day, once its address is known.
+// stepFollower returns the step that follows the current leader, once its address is known.
 func (e *Elector) follow(v View, s Self, why string) Step {
 	c := v.Cluster
 	m, ok := v.member(c.Leader)
@@ -444,7 +440,7 @@ func (e *Elector) follow(v View, s Self, why string) Step {
 	return wait("for the address of %s", c.Leader)
 }
 
-// suspicion says why this node believes that the leader is gone, "" if not.
+// suspicionReason returns why this node considers the leader failed, or "" if it does not.
 func (e *Elector) suspicion(v View, s Self) string {
 	c := v.Cluster
 	if c.Leader == s.Node {
@@ -470,7 +466,7 @@ func (e *Elector) suspicion(v View, s Self) string {
 	return ""
 }
 
-// start asks for the next epoch, when it is this node's turn among order.
+// startElection starts the next epoch when it is this node's turn among the nodes in order.
 func (e *Elector) start(v View, s Self, order []Member, why string) Step {
 	top := max(highestSealed(v, s), v.Cluster.Epoch, e.decided.epoch)
 	if !e.turn("start", key(v), order, s) {
@@ -479,9 +475,8 @@ func (e *Elector) start(v View, s Self, order []Member, why string) Step {
 	return Step{Kind: StartElection, Cluster: Next(v.Cluster, top, "", e.cfg.Name()), Reason: why}
 }
 
-// Next is the cluster node that begins the election after epoch top. prefer
-// names the node that wins a tie: "" unless leadership is handed over. ballot
-// was never used before.
+// NextElection returns the cluster znode that starts an election for the epoch after top. prefer is
+// the target of a leadership transfer, which wins a tie, or "". ballot must be unique.
 func Next(c Cluster, top record.Epoch, prefer, ballot string) Cluster {
 	w := c.clone()
 	w.Ballot = ballot

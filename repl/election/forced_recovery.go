@@ -19,8 +19,8 @@ const forceCommand = "baton form --discard-history"
 // records may be missing from it. Each node applies it before it seals Epoch.
 type Forced struct {
 	Epoch       record.Epoch  // first epoch of the new history; 0 if there was no forced recovery
-	Incarnation string        // of the chosen disk
-	End         record.LogEnd // of the chosen log
+	Incarnation string        // incarnation of the chosen disk
+	End         record.LogEnd // end of the chosen log
 	Salvage     bool          // the chosen log is corrupt or quarantined
 }
 
@@ -61,8 +61,8 @@ func Diagnose(v View) Outage {
 	return Outage{Reason: cause + "; " + remedy + " (add --dry-run to see what would be lost)", Forcible: true}
 }
 
-// diagnoseWiped is Diagnose for a view without a cluster node. A running leader
-// recreates that node only with a quorum of its voters.
+// diagnoseWiped is Diagnose for a view without a cluster znode. A running leader recreates the
+// znode only with a quorum of its voters.
 func diagnoseWiped(v View) Outage {
 	nodes := v.nodes()
 	i := slices.IndexFunc(nodes, func(m Member) bool { return m.Address != "" })
@@ -77,7 +77,7 @@ func diagnoseWiped(v View) Outage {
 		"continue from the log of %s with: %s", nodes[i].Node, forceCommand)}
 }
 
-// advice is the suffix that a waiting node adds to its reason when data was lost.
+// recoveryAdvice returns the suffix that a waiting node adds to its reason when data was lost.
 func advice(v View) string {
 	if o := Diagnose(v); o.Forcible {
 		return "; " + o.Reason
@@ -95,7 +95,7 @@ func (c Cluster) quorumOfIDs(nodes []Member) bool {
 	return true
 }
 
-// among returns the nodes whose ids are members of the configuration.
+// filterMembers returns the nodes whose IDs are members of the configuration.
 func among(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
 }
@@ -110,7 +110,7 @@ func (v View) tooFewNodes() string {
 		len(among(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas), cmp.Or(strings.Join(down, " or "), "the other nodes"))
 }
 
-// newDisks names the running members whose disks do not vote, or returns "".
+// describeNewDisks names the running members whose disks do not vote, or returns "".
 func (v View) newDisks() string {
 	var ids []string
 	for _, m := range v.nodes() {
@@ -125,7 +125,7 @@ func (v View) newDisks() string {
 	return fmt.Sprintf("%s cannot vote after a disk replacement, a rollback or the loss of META", strings.Join(ids, " and "))
 }
 
-// lostData explains why the sealed voters cannot elect a leader.
+// describeDataLoss explains why the sealed voters cannot elect a leader.
 func lostData(sealed []Member) string {
 	var have record.LogEnd
 	text := "no running voter has an intact log"
@@ -149,19 +149,19 @@ func lostData(sealed []Member) string {
 // Offer is the newest log that a node can contribute to a forced recovery.
 type Offer struct {
 	End     record.LogEnd
-	Salvage bool // it is the intact prefix of a corrupt or quarantined log
+	Salvage bool // the offer is the intact prefix of a corrupt or quarantined log
 }
 
 // ErrTooFewNodes means that a forced recovery needs more running members.
 var ErrTooFewNodes = errors.New("a quorum of the members must be running; start them, with empty data directories if their disks are lost")
 
-// Force returns the cluster node that begins a forced recovery from the newest
-// offer, and the id of the node that made it. offers is indexed by node id.
-// ballot must be a new name. clusterID is used if v has no cluster node.
+// Force returns the cluster znode that starts a forced recovery from the newest offer, and the ID
+// of the node that made that offer. offers is indexed by node ID. ballot must be unique. clusterID
+// is used if v has no cluster znode.
 //
-// Exactly one quorum of disks is registered, and the chosen disk is among them,
-// so the election cannot be decided without it. The other members become
-// learners, and the leader registers them when they have caught up.
+// Exactly one quorum of disks is registered, and the chosen disk is among them, so the election
+// cannot be decided without it. The other members become learners, and the leader promotes them
+// when they have caught up.
 func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster, chosen string, err error) {
 	c, nodes, top := v.Cluster.clone(), v.nodes(), highestSealed(v, Self{})
 	for _, o := range offers {
@@ -173,7 +173,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 			c.Members[m.Node], c.Replicas = "", max(c.Replicas, m.Replicas, len(nodes))
 		}
 		if top > 0 {
-			top += aloneLeap // an absent member may have sealed more
+			top += aloneLeap // an absent member may have sealed a higher epoch
 		}
 	}
 	if len(nodes) == 0 || !c.quorumOfIDs(nodes) {
@@ -190,7 +190,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		w.Members[m.Node] = m.Incarnation
 	}
 	if w.Restored = v.Exists || top > 0; w.Changed > 0 || wanted != nil || !v.Exists && top > 0 {
-		w.Changed = w.nextChanged() // supersedes the rosters in the logs
+		w.Changed = w.nextChanged() // supersedes the memberships in the logs
 	}
 	offer := offers[nodes[0].Node]
 	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.leads(offer.End.Epoch) {
@@ -199,9 +199,9 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	return w, nodes[0].Node, nil
 }
 
-// Restore returns the cluster node that makes the cluster in v continue from the
-// restored log of m, which ends at end. The caller must ensure that the cluster has
-// stored nothing. ok is false if the cluster has no place for m.
+// Restore returns the cluster znode that makes the cluster in v continue from the restored log of
+// m, which ends at end. The caller must ensure that the cluster has stored nothing. ok is false if
+// m cannot become a member, or was started with another cluster size.
 func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok bool) {
 	v.Cluster = v.Cluster.clone()
 	if _, is := v.Cluster.Members[m.Node]; !is {
@@ -237,7 +237,7 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 	return conf, nil
 }
 
-// leads reports whether a running member leads the epoch.
+// hasRunningLeader reports whether a running member leads the epoch.
 func (v View) leads(epoch record.Epoch) bool {
 	return slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Address != "" && m.Sealed == epoch })
 }

@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// ReplicasMax is the size of the largest cluster.
+// MaxReplicas is the maximum number of members in a cluster.
 const ReplicasMax = 99
 
-// ErrNotNow means that the members cannot be changed at this moment, and may in the next.
+// ErrChangeUnavailable means that the membership cannot be changed right now. The caller may retry.
 var ErrNotNow = errors.New("election: the members cannot be changed at this moment: try again")
 
-// Change asks for nodes to join the cluster and for members to leave it, in place of
-// whatever was asked for and is not begun. then hears who the members are to be, when that
-// is written down: from then on whoever leads sees to it. To repeat it changes nothing.
+// ChangeMembership requests that the nodes in join be added and the members in leave be removed. It
+// replaces an earlier request that has not entered joint consensus yet, and it is idempotent. then
+// receives the sorted target members once the request is stored in ZooKeeper. From then on, any
+// leader completes the change. The error wraps [ErrChangeUnavailable] if a retry may succeed.
 func (l *Loop) Change(join, leave []string, then func(wanted []string, err error)) {
 	c := l.View.Cluster.clone()
 	if !l.View.Connected || !l.Self.leads(c) || !l.Self.Ready || c.changes() {
@@ -31,7 +32,7 @@ func (l *Loop) Change(join, leave []string, then func(wanted []string, err error
 	if !slices.Equal(wanted, slices.Sorted(maps.Keys(c.Members))) {
 		c.Wanted = wanted
 	} else if slices.ContainsFunc(leave, c.wants) || slices.ContainsFunc(join, func(id string) bool { return !c.wants(id) }) {
-		c.Wanted = nil // the opposite was asked for, and is called off
+		c.Wanted = nil // the opposite request cancels the pending change
 	}
 	if slices.Equal(c.Wanted, l.View.Cluster.Wanted) {
 		then(wanted, nil)
@@ -45,7 +46,7 @@ func (l *Loop) Change(join, leave []string, then func(wanted []string, err error
 	})
 }
 
-// after returns the members when some have joined and some have left, sorted.
+// membersAfter validates a membership change and returns the sorted IDs of the resulting members.
 func (c Cluster) after(join, leave []string) ([]string, error) {
 	all := slices.AppendSeq(slices.Clone(join), maps.Keys(c.Members))
 	slices.Sort(all)
@@ -74,15 +75,17 @@ func (c Cluster) after(join, leave []string) ([]string, error) {
 
 func (c Cluster) wants(node string) bool { return slices.Contains(c.Wanted, node) }
 
-// changes says that the cluster is between the members that it had and those that are wanted.
+// isJoint reports whether the cluster is in joint consensus.
 func (c Cluster) changes() bool { return c.Old.Replicas > 0 }
 
-// nextChanged numbers a roster that is written in the epoch of c. The epoch is its upper
-// part, so that it is also above those of earlier leaders which ZooKeeper has forgotten.
+// nextMembershipVersion returns the version for a membership written in the epoch of c. The epoch
+// forms the high bits, so the result also exceeds versions of earlier leaders that ZooKeeper has
+// lost.
 func (c Cluster) nextChanged() uint64 { return max(c.Changed+1, uint64(c.Epoch)<<20) }
 
-// beginChange gives those who are wanted a say, beside the members. That they are in
-// sync by then is for the producers' sake: safety does not rest on it.
+// enterJoint starts joint consensus: commits and elections need a quorum of both the old and the
+// new members. It first waits for the learners to catch up. That avoids stalling producers and is
+// not needed for safety.
 func beginChange(c Cluster, s Self) Step {
 	w := c.clone()
 	w.Replicas, w.Members, w.Old, w.Changed = len(c.Wanted), map[string]string{}, c.configuration(), c.nextChanged()
@@ -106,8 +109,8 @@ func beginChange(c Cluster, s Self) Step {
 	return Step{Kind: Change, Cluster: w, Reason: fmt.Sprintf("the members change from %s to %s", names(c.Members), names(w.Members))}
 }
 
-// endChange lets the old members go once a quorum of them, and one of the new, has on
-// disk that they change. A leader that goes with them ends its epoch by the same write.
+// leaveJoint ends joint consensus once a quorum of both the old and the new members has flushed the
+// joint membership. If the leader itself is removed, the same write starts an election.
 func (e *Elector) endChange(c Cluster, s Self) Step {
 	if !s.Followers.Agreed {
 		e.wake = e.cfg.ElectionTimeout / 100
@@ -122,8 +125,8 @@ func (e *Elector) endChange(c Cluster, s Self) Step {
 	return Step{Kind: Change, Cluster: w, Reason: why}
 }
 
-// remind: the log of this node knows of a change that ZooKeeper has forgotten. Those whom
-// that shows must not elect among themselves, so an election of the right ones begins.
+// restoreMembership handles a log whose membership is newer than ZooKeeper's. It writes the newer
+// membership back and starts an election, so that the outdated members cannot elect a leader.
 func (e *Elector) remind(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("for the leader to write the cluster node again")

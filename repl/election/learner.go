@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Enlist makes a caught-up disk of a member a voter: first in ZooKeeper, by a write that
-// fails if another epoch has begun, then in the leader's count, then in the log.
-// If it cannot be done now the leader reports the disk again.
+// PromoteLearner makes the caught-up disk of a member a voter. It first updates ZooKeeper, which
+// fails if a newer epoch has started, then the commit rule, and then the log. If the promotion is
+// not possible now, the call has no effect and the leader reports the learner again.
 func (l *Loop) Enlist(node, incarnation string) {
 	epoch, c := l.Self.Leading, l.View.Cluster.clone()
 	if _, is := c.Members[node]; !is || !l.Self.leads(c) || c.changes() || c.Changed != l.Self.Changed {
@@ -26,11 +26,10 @@ func (l *Loop) Enlist(node, incarnation string) {
 	})
 }
 
-// adopt has a leader count by what was written to the cluster node under its epoch: by
-// a roster that it wrote itself, and with who registered since it was elected. Such a
-// disk registered itself for a node id that had none, so it never acknowledged or sealed
-// anything as another; and the next election would count it too. Without it, a leader
-// whose voters lost a disk before its first commit could never commit at all.
+// syncMembership makes the leader use the membership that ZooKeeper shows for its epoch. This
+// includes nodes that registered for the first time after the election. Such a node ID never had
+// another disk, so it can safely vote at once. Without its vote, a leader that loses a voter before
+// its first commit could never commit.
 func (l *Loop) adopt() {
 	c, s := l.View.Cluster, &l.Self
 	if !s.leads(c) || c.Changed < s.Changed {
@@ -53,7 +52,8 @@ func (l *Loop) adopt() {
 	}
 }
 
-// count tells the leader of its roster, in which some disks have changed.
+// applyMembership passes the current membership to the leader. changed holds the nodes whose voting
+// incarnation has changed.
 func (l *Loop) count(changed map[string]string) {
 	l.unlogged = !l.parts.Count(changed, l.Self.roster())
 }

@@ -13,8 +13,8 @@ func (s Self) knowsLegacyGrowth(c Cluster) bool {
 	return isMember && c.Changed == 0 && min(s.History.Replicas, s.Replicas) > c.Replicas
 }
 
-// legacyJoiner returns the ID of a node in newest that may have joined by a growth which
-// the log of s has missed, or "". That node must recreate the cluster node instead of s.
+// legacyJoiner returns the ID of a node in newest that may have joined during a growth that this
+// node's log has missed, or "". That node must recreate the cluster znode instead of this node.
 func legacyJoiner(newest []Member, s Self) string {
 	for _, m := range newest {
 		if _, isMember := s.History.Members[m.Node]; !isMember && m.Replicas == s.Replicas {

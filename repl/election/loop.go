@@ -10,8 +10,8 @@ import (
 	"baton/store/record"
 )
 
-// Parts are what a Loop moves. The loop alone calls them. A function that is
-// given as then is called once, in the loop: before the call returns, or later.
+// Host is the node that a [Loop] controls. Only the loop calls its methods. A callback named then
+// must be called exactly once on the loop's goroutine, either before the method returns or later.
 type Parts interface {
 	Disk
 	Repairer
@@ -20,87 +20,90 @@ type Parts interface {
 	ZooKeeper
 
 	Now() time.Time
-	// Resigns tells why this node gives up leading, or cannot begin to.
+	// ReportResignation reports why this node stops leading or cannot start to lead.
 	Resigns(why string)
 }
 
-// Disk holds the node's seal and its log. While then is awaited the loop
-// takes no other step.
+// Disk stores the node's seal and log. The loop takes no other step while a Disk callback is
+// pending.
 type Disk interface {
-	// Seal refuses every frame of a lower epoch from now on, whatever happens
-	// to this process. It fails if more was sealed, as a link may do.
+	// Seal durably promises to reject all frames of lower epochs. It fails if a higher epoch is
+	// already sealed, which the replication link can do concurrently.
 	Seal(epoch record.Epoch, then func(ok bool))
 	SealedEpoch() record.Epoch
-	// Flush waits, however long it takes, until the log is on disk up to a position.
+	// Flush waits without a timeout until the log is durable up to end.
 	Flush(end record.Position, then func(ok bool))
-	// Log is the epoch of the last record, and where the log ends.
+	// Log returns the epoch of the last record and the end position of the log.
 	Log() (last record.Epoch, end record.Position)
-	// History is who the newest epoch-start record names, applied or not; false if there is none.
+	// LoggedMembership returns the membership in the newest epoch-start record, even if that record
+	// is not applied yet. It returns false if the log has no such record.
 	History() (Roster, bool)
-	// Belong writes down the cluster that this disk is of.
+	// SetClusterID durably records the cluster to which this disk belongs.
 	Belong(clusterID string) (ok bool)
 }
 
-// Leader is this node while it leads.
+// Leader controls the node's leader role.
 type Leader interface {
-	// Lead begins to lead, with the roster as the first record of the epoch.
+	// Lead starts leading the epoch, and appends the membership as the epoch's first record.
 	Lead(epoch record.Epoch, r Roster) error
-	// StopLeading returns when nothing of that leadership writes any more.
+	// StopLeading ends the leader role. It returns after the role's last write.
 	StopLeading(why string)
 	Followers() Followers
-	// Count commits by a roster from now on, in which some disks have changed, and serves
-	// nobody else. Then it puts the roster into the log, so that a wiped ZooKeeper can be
-	// told of it; false if the log has no room. It does not wait for a quorum.
+	// SetMembership switches the commit rule to a membership and disconnects the nodes outside it.
+	// changed holds the nodes whose voting incarnation has changed. It then appends the membership
+	// to the log, which allows recovery after a ZooKeeper wipe. It returns false if the append
+	// failed. It does not wait for a quorum.
 	Count(changed map[string]string, r Roster) (logged bool)
 }
 
-// Followers is what a leader knows of the voters besides itself.
+// Followers summarizes a leader's replication state.
 type Followers struct {
 	Ready    bool              // the first record of the epoch is committed
-	Attached int               // how many have a link
-	InSync   []string          // which of these hold what the leader writes
-	Learners map[string]string // the disks that hold it too and do not count, by node id
-	Complete int               // how many have flushed the whole log
-	Flushed  record.Position   // the sum of their flush positions
-	Agreed   bool              // the newest roster is on the disks of a quorum
+	Attached int               // number of connected voters, excluding the leader
+	InSync   []string          // IDs of the voters that are in sync
+	Learners map[string]string // incarnations of the learners that are in sync, by node ID
+	Complete int               // number of voters that have flushed the whole log
+	Flushed  record.Position   // sum of the voters' flushed positions
+	Agreed   bool              // a quorum has flushed the newest membership record
 }
 
-// Link is this node while it follows.
+// Link controls the node's follower role.
 type Link interface {
 	Follow(Step) (ok bool)
-	// StopFollowing returns when the link writes no more.
+	// StopFollowing ends the follower role. It returns after the link's last write.
 	StopFollowing()
 }
 
-// ZooKeeper is what the members share.
+// ZooKeeper writes the node's shared state.
 type ZooKeeper interface {
-	// Publish tells the others what this node is: Loop.Self, and d.Suspect.
+	// Publish updates this node's member znode from Loop.Self and d.Suspect.
 	Publish(d Decision)
-	// Write writes the cluster node of a step that was decided on the loop's view.
+	// Write stores s.Cluster in the cluster znode, on condition that the znode still has the
+	// version in the loop's view. A version conflict is reported as [ErrVersionConflict].
 	Write(s Step, then func(error))
 }
 
-// ErrOutdone is the outcome of a write that somebody else was faster than.
+// ErrVersionConflict means that another node changed the cluster znode first.
 var ErrOutdone = errors.New("election: the cluster node has changed")
 
 const (
-	// stepsMax bounds how many steps one turn takes; two or three are usual.
+	// maxSteps limits the steps in one call of Advance. Two or three are typical.
 	stepsMax = 100
-	// retryWrite is the pause after a write that failed. If somebody was faster it is
-	// a tenth, for the watch tells what they wrote.
+	// retryWrite is the delay after a failed ZooKeeper write. After a version conflict the delay is
+	// a tenth of this, because the watch soon delivers the new state.
 	retryWrite = 200 * time.Millisecond
-	// Times in which others get their turn, in election timeouts.
-	unfitTimeouts = 5 // a node that could not serve stands back in elections
-	aloneTimeouts = 3 // an elected node waits for members that are there to attach
+	// These durations are in election timeouts.
+	unfitTimeouts = 5 // how long a node that failed to lead stays ineligible
+	aloneTimeouts = 3 // how long a new leader waits for running members to connect
 )
 
-// Loop carries out what an Elector decides, in the order that the package comment
-// gives. It is used by one goroutine, which calls Turn after everything that it
-// told the loop.
+// Loop executes the decisions of an [Elector] in the order that the package comment specifies. It
+// is not safe for concurrent use. The owner must call [Loop.Advance] after every event that it
+// reports to the loop.
 type Loop struct {
 	Self Self
-	View View // the newest, or what this node wrote since
-	// Trouble is why this node had better not lead, "" if it may.
+	View View // newest ZooKeeper state, including this node's own successful writes
+	// UnhealthyReason explains why this node should not lead. It is "" if the node is healthy.
 	Trouble string
 
 	parts   Parts
@@ -108,22 +111,22 @@ type Loop struct {
 	timeout time.Duration
 	name    func() string
 
-	forced   record.Epoch // of the forced recovery that this process has applied
-	inSync   bool         // the log holds all that the followed leader had when the link came up
+	forced   record.Epoch // epoch of the last forced recovery that this process applied
+	inSync   bool         // the log has reached the end that the leader had when the link came up
 	donation donation
 	baseline baseline
-	clearAt  time.Time // no further ClearLoss before this, after one failed
+	clearAt  time.Time // earliest time to retry a failed ClearLoss
 
-	unlogged   bool      // the roster that this node leads by is not in its log yet
-	waits      bool      // for the disk
-	changed    bool      // by the last step, so that the next decision may differ
-	writing    bool      // a write to the cluster node is under way
-	retryAt    time.Time // no further write before this, after one failed
-	unfitUntil time.Time // Self.Unfit is cleared then
-	aloneUntil time.Time // a leader that too few attach to resigns then; zero = enough do
+	unlogged   bool      // the leader's current membership is not in its log yet
+	waits      bool      // a Disk callback is pending
+	changed    bool      // the last step changed state, so another decision is needed
+	writing    bool      // a write to the cluster znode is in flight
+	retryAt    time.Time // earliest time to retry a failed ZooKeeper write
+	unfitUntil time.Time // time at which Self.Ineligible is cleared
+	aloneUntil time.Time // time at which a leader without enough followers resigns; zero if it has enough
 }
 
-// NewLoop begins with what the disk says of this node.
+// NewLoop returns a loop for the node described by self. It reads the log state from the host.
 func NewLoop(cfg Config, parts Parts, self Self) *Loop {
 	cfg = cfg.withDefaults()
 	l := &Loop{Self: self, parts: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, name: cfg.Name}
@@ -131,13 +134,13 @@ func NewLoop(cfg Config, parts Parts, self Self) *Loop {
 	return l
 }
 
-// See takes a new picture of ZooKeeper.
+// SetView replaces the loop's view of ZooKeeper.
 func (l *Loop) See(v View) {
 	l.View = v
 	l.adopt()
 }
 
-// Replicas is the size of the cluster, as far as this node knows.
+// Replicas returns the cluster size as known to this node.
 func (l *Loop) Replicas() int {
 	size := l.Self.Replicas
 	if c := l.View.Cluster; l.Self.Outdates(c) {
@@ -148,13 +151,13 @@ func (l *Loop) Replicas() int {
 	return cmp.Or(l.Self.Size, size)
 }
 
-// Waits says that the loop waits for the disk: nothing may be told to it until
-// then.
+// WaitingForDisk reports whether a Disk callback is pending. The owner must not report events to
+// the loop during that time.
 func (l *Loop) Waits() bool { return l.waits }
 
-// Turn does what is to be done until there is nothing more, or the disk has to be
-// waited for, and says after how long to look again. It is false if there was
-// always more to do, which must not be.
+// Advance executes steps until none remains or the loop must wait for the disk. It returns the
+// delay until the next call is due. idle is false if the step limit was reached, which indicates a
+// bug.
 func (l *Loop) Turn() (wake time.Duration, idle bool) {
 	for range stepsMax {
 		if l.waits {
@@ -167,7 +170,7 @@ func (l *Loop) Turn() (wake time.Duration, idle bool) {
 		l.Self.Ready = l.Self.Followers.Ready
 		l.checkFitness(l.parts.Now())
 		if last, end := l.parts.Log(); last != l.Self.LastEpoch {
-			l.refresh() // a link has brought the records of another epoch
+			l.refresh() // replication has appended records of another epoch
 		} else {
 			l.Self.End = end
 		}
@@ -184,8 +187,8 @@ func (l *Loop) Turn() (wake time.Duration, idle bool) {
 	return l.timeout / 10, false
 }
 
-// pause is how long nothing has to be done: until the elector wants to look
-// again, a write may be tried again, or a time about fitness is over.
+// nextWake returns the delay until the earliest timer of the elector or the loop expires. It is at
+// most about one second.
 func (l *Loop) pause(now time.Time, wake time.Duration) time.Duration {
 	d := time.Second
 	if wake > 0 {
@@ -197,18 +200,17 @@ func (l *Loop) pause(now time.Time, wake time.Duration) time.Duration {
 		}
 	}
 	if l.Self.Donor {
-		d = min(d, l.timeout/20) // no event reports that its followers have caught up
+		d = min(d, l.timeout/20) // poll: no event signals that a donor's followers have caught up
 	}
 	return d + time.Millisecond
 }
 
-// do carries out one step.
 func (l *Loop) do(s Step) {
 	switch s.Kind {
 	case Seal:
 		c := l.View.Cluster
 		l.sealDisk(s.Epoch, func() { l.seal(s, c) })
-	case SealLate: // not there when the epoch was prepared, so no candidate in it
+	case SealLate: // the node missed the election, so it is not a candidate
 		l.sealDisk(s.Epoch, func() {
 			l.Self.Sealed = s.Epoch
 			l.useUp()
@@ -231,8 +233,8 @@ func (l *Loop) do(s Step) {
 	}
 }
 
-// sealDisk writes a seal to the disk. If a link has sealed more since the last
-// decision, it is for the next one to see that.
+// sealDisk seals the epoch on disk and then calls then. If the replication link has already sealed
+// a higher epoch, it records that epoch for the next decision instead.
 func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 	l.waits = true
 	l.parts.Seal(epoch, func(ok bool) {
@@ -247,15 +249,15 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 	})
 }
 
-// seal ends every role once the disk has sealed, and remembers the log's durable end. The
-// seal came first, so that a link which is being stopped tells its leader of
-// it; the end is read last, when nothing can move it. A node that stands back
-// takes no part unless it is a witness; nor does one whose link has just brought a later roster than c has.
+// standForElection runs after the seal is durable. It ends the node's role, flushes the log, and
+// records the log's end as the candidacy. The end is read only when no role can move it. The node
+// does not stand if it is ineligible and not a witness, or if its log has a newer membership than
+// c.
 func (l *Loop) seal(s Step, c Cluster) {
 	l.GiveUp(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
 	_, end := l.parts.Log()
 	l.waits = true
-	// However long the disk takes: the others elect without this node meanwhile.
+	// The flush has no timeout. The other nodes can elect a leader without this node.
 	l.parts.Flush(end, func(ok bool) {
 		l.waits, l.changed = false, ok
 		if !ok {
@@ -270,11 +272,12 @@ func (l *Loop) seal(s Step, c Cluster) {
 	})
 }
 
-// useUp makes this node no candidate any more: what it sealed and published for
-// an election counts once, also if it then could not begin to lead.
+// clearCandidacy withdraws the node's candidacy. A seal counts in only one election, even if the
+// node then fails to start leading.
 func (l *Loop) useUp() { l.Self.SealedHere, l.Self.SealedFor = 0, "" }
 
-// write begins a write to the cluster node, one at a time.
+// writeCluster starts a write to the cluster znode, unless a write is in flight or the retry delay
+// has not passed.
 func (l *Loop) write(s Step) {
 	if l.writing || l.parts.Now().Before(l.retryAt) {
 		return
@@ -297,7 +300,6 @@ func (l *Loop) write(s Step) {
 	})
 }
 
-// promote begins to lead.
 func (l *Loop) promote(epoch record.Epoch) {
 	l.unfollow()
 	if !l.belong() {
@@ -315,7 +317,7 @@ func (l *Loop) promote(epoch record.Epoch) {
 	l.refresh()
 }
 
-// follow replaces the link to a leader.
+// startFollowing ends the current role and connects to the leader named in s.
 func (l *Loop) follow(s Step) {
 	l.GiveUp("another node leads")
 	if l.belong() {
@@ -326,8 +328,7 @@ func (l *Loop) follow(s Step) {
 	}
 }
 
-// belong writes the cluster's id down before this node takes part for the first
-// time.
+// ensureClusterID stores the cluster ID on disk before the node first leads or follows.
 func (l *Loop) belong() bool {
 	if l.Self.ClusterID == "" {
 		if !l.parts.Belong(l.View.Cluster.ID) {
@@ -338,13 +339,13 @@ func (l *Loop) belong() bool {
 	return true
 }
 
-// GiveUp leaves every role.
+// LeaveRoles stops leading and following.
 func (l *Loop) GiveUp(why string) {
 	l.StepDown(why)
 	l.unfollow()
 }
 
-// StepDown ends a leadership, if there is one.
+// StepDown stops leading. It has no effect if the node is not the leader.
 func (l *Loop) StepDown(why string) {
 	if l.Self.Leading == 0 {
 		return
@@ -368,27 +369,26 @@ func (l *Loop) unfollow() {
 	l.refresh()
 }
 
-// LinkIsUp is told by the link: the leader has said where the log goes on.
+// LinkIsUp is called when the follower has agreed with the leader on the position from which
+// replication continues.
 func (l *Loop) LinkIsUp() {
 	l.Self.LinkUp, l.Self.LinkDead, l.Self.Sealed = true, 0, l.parts.SealedEpoch()
 }
 
-// LinkIsLost is told by the link, which tries again. Without a leader it matters
-// what this log has got meanwhile: if ZooKeeper was wiped too, the newest log says
-// who the voters are.
+// LinkIsLost is called when the connection to the leader breaks and the follower reconnects. It
+// rereads the log state, because the newest log determines the voters if ZooKeeper was wiped too.
 func (l *Loop) LinkIsLost() {
 	l.Self.LinkUp = false
 	l.refresh()
 }
 
-// LinkIsDead is told by the link: its leader cannot be reached, or its epoch is
-// over.
+// LinkIsDead is called when the leader is unreachable or its epoch has ended.
 func (l *Loop) LinkIsDead() {
 	l.Self.LinkUp, l.Self.LinkDead = false, l.Self.Following
 	l.refresh()
 }
 
-// Replace ends the link, and lets put exchange the log.
+// ReplaceLog stops following and then calls put, which replaces the log.
 func (l *Loop) Replace(put func() (ok bool)) {
 	l.unfollow()
 	if put() {
@@ -396,9 +396,9 @@ func (l *Loop) Replace(put func() (ok bool)) {
 	}
 }
 
-// Install is Replace by the log that the link has received. It is false if that
-// must not be, since more was sealed: the end of the old log may have been
-// published with it.
+// InstallSnapshot is like ReplaceLog, for a snapshot received in the given epoch. It returns false
+// without calling put if a higher epoch was sealed, because the end of the old log may have been
+// published with that seal.
 func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
 	l.Replace(func() bool {
 		may = l.parts.SealedEpoch() == epoch
@@ -411,7 +411,7 @@ func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
 	return may
 }
 
-// refresh copies what the elector needs to know about the log.
+// reloadLogState copies the log's end, identity and membership into Self.
 func (l *Loop) refresh() {
 	l.Self.LastEpoch, l.Self.End = l.parts.Log()
 	l.Self.Incarnation, l.Self.Loss = l.parts.Identity()
@@ -420,22 +420,21 @@ func (l *Loop) refresh() {
 	}
 }
 
-// Resign gives up leading, and says why.
+// Resign reports the reason, steps down, and makes the node temporarily ineligible.
 func (l *Loop) Resign(why string) {
 	l.parts.Resigns(why)
 	l.StandBack(why)
 	l.StepDown(why)
 }
 
-// StandBack keeps this node from being a candidate for a while.
+// SuspendCandidacy keeps this node from standing for election for five election timeouts.
 func (l *Loop) StandBack(why string) {
 	l.Self.Unfit, l.unfitUntil = why, l.parts.Now().Add(unfitTimeouts*l.timeout)
 }
 
-// checkFitness ends the time of standing back, unless there is a reason for it
-// still, and a leadership that cannot begin: members are there and do not attach,
-// as when this node alone has another token, or nobody reaches its replication
-// port.
+// updateEligibility lifts an expired suspension unless the node is still unhealthy. It also makes a
+// new leader resign if running members do not connect to it, for example because its token differs
+// or its replication port is unreachable.
 func (l *Loop) checkFitness(now time.Time) {
 	switch {
 	case l.Self.Unfit == "" || now.Before(l.unfitUntil):
@@ -455,9 +454,9 @@ func (l *Loop) checkFitness(now time.Time) {
 	}
 }
 
-// unreached says that this node leads an epoch whose first record is not
-// committed because too few voters are attached, while enough others are there
-// to do without it. Where they are not, standing back would help nobody.
+// isIsolatedLeader reports whether this leader cannot commit its first record because too few
+// voters are connected, although the other running voters form a quorum. Without such a quorum,
+// resigning would not help.
 func (l *Loop) unreached() bool {
 	if l.Self.Leading == 0 || !l.View.Connected {
 		return false

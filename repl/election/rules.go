@@ -15,7 +15,7 @@ func wait(format string, args ...any) Step {
 	return Step{Kind: Wait, Reason: fmt.Sprintf(format, args...)}
 }
 
-// call is a wait for what an operator has to do.
+// waitForOperator returns a Wait step whose reason asks an operator to intervene.
 func call(format string, args ...any) Step {
 	st := wait(format, args...)
 	st.Call = true
@@ -37,11 +37,11 @@ func first(order []Member) string {
 	return order[0].Node
 }
 
-// key names the state of the cluster node that a timer is about.
+// timerKey identifies a state of the cluster znode. A timer restarts when its key changes.
 func key(v View) string { return fmt.Sprintf("%d/%d", v.Version, v.Cluster.Epoch) }
 
-// held says whether the condition has been true for d, and otherwise makes
-// sure that Decide is called again when it will have been.
+// heldFor reports whether the named condition has held for d with the same key. If it has not,
+// heldFor schedules a wake-up for the remaining time.
 func (e *Elector) held(name, key string, d time.Duration) bool {
 	c, ok := e.since[name]
 	if !ok || c.key != key {
@@ -59,8 +59,8 @@ func (e *Elector) held(name, key string, d time.Duration) bool {
 	return false
 }
 
-// turn says whether this node should act: at once if it stands first in
-// order, one election timeout later for each that stands before it.
+// isMyTurn reports whether this node should act now. The first node in order acts immediately, and
+// each further node waits one more election timeout.
 func (e *Elector) turn(name, key string, order []Member, s Self) bool {
 	i := slices.IndexFunc(order, func(m Member) bool { return m.Node == s.Node && m.Incarnation == s.Incarnation })
 	if i < 0 {
@@ -69,8 +69,8 @@ func (e *Elector) turn(name, key string, order []Member, s Self) bool {
 	return e.held("turn "+name, key, time.Duration(i)*e.cfg.ElectionTimeout)
 }
 
-// gathered says whether enough members are there for a first step: all of
-// them, or a quorum after the grace.
+// awaitMembers reports whether enough members are running to create the cluster or start its first
+// election. It needs all members, or a quorum after JoinGrace.
 func (e *Elector) gathered(name string, members []Member, replicas int) (Step, bool) {
 	need := quorum.Size(replicas)
 	if len(members) < need {
@@ -82,7 +82,7 @@ func (e *Elector) gathered(name string, members []Member, replicas int) (Step, b
 	return Step{}, true
 }
 
-// disks counts the members of which a disk is registered.
+// countDisks returns the number of members that have a registered incarnation.
 func disks(members map[string]string) (n int) {
 	for _, inc := range members {
 		if inc != "" {
@@ -92,7 +92,7 @@ func disks(members map[string]string) (n int) {
 	return n
 }
 
-// highestSealed is the highest epoch that anyone is known to have sealed.
+// highestSealed returns the highest epoch that this node or any running node has sealed.
 func highestSealed(v View, s Self) record.Epoch {
 	top := s.Sealed
 	for _, m := range v.Members {
@@ -101,8 +101,8 @@ func highestSealed(v View, s Self) record.Epoch {
 	return top
 }
 
-// sealedFor returns the voters that sealed the epoch of c as it was begun
-// here, as candidates or as witnesses.
+// sealedFor returns the voters that have sealed the epoch and ballot of c, as candidates or as
+// witnesses.
 func sealedFor(voters []Member, c Cluster) []Member {
 	var out []Member
 	for _, m := range voters {
@@ -113,13 +113,14 @@ func sealedFor(voters []Member, c Cluster) []Member {
 	return out
 }
 
-// quorum says whether the voters are a quorum: of both configurations, while there are two.
+// hasQuorum reports whether the voters form a quorum. During joint consensus they must form a
+// quorum of both configurations.
 func (c Cluster) quorum(voters []Member) bool {
 	return quorumOf(c.configuration(), voters) && quorumOf(c.Old, voters)
 }
 
-// quorumOf says whether the voters include a quorum of the configuration; every
-// set does if there is none.
+// quorumOf reports whether the voters include a quorum of c. It returns true for the zero
+// Configuration.
 func quorumOf(c Configuration, voters []Member) bool {
 	n := 0
 	for _, m := range voters {
@@ -130,8 +131,8 @@ func quorumOf(c Configuration, voters []Member) bool {
 	return c.Replicas == 0 || n >= quorum.Size(c.Replicas)
 }
 
-// suspecting returns the voters that suspect the leader of epoch. This node
-// counts by what it knows, which may not be published yet.
+// suspectingVoters returns the voters that suspect the leader of epoch. It always includes this
+// node if it is a voter, because its own suspicion may not be published yet.
 func suspecting(voters []Member, s Self, epoch record.Epoch) []Member {
 	var out []Member
 	for _, m := range voters {
@@ -142,17 +143,16 @@ func suspecting(voters []Member, s Self, epoch record.Epoch) []Member {
 	return out
 }
 
-// awaited says that a hand-over's target lives and has not sealed yet. A
-// quorum without it would elect, as likely as not, the leader that hands over.
+// awaitsTransferTarget reports whether the target of a leadership transfer is running but has not
+// sealed yet. An election without the target might choose the old leader again.
 func awaited(voters, sealed []Member, prefer string) bool {
 	is := func(m Member) bool { return m.Node == prefer }
 	return prefer != "" && slices.ContainsFunc(voters, is) && !slices.ContainsFunc(sealed, is)
 }
 
-// newer finds a voter that has not sealed yet and says that its log is of a
-// later epoch than all that have. It is worth a moment: what it holds beyond
-// them is not committed by this configuration, but may be by the one that it
-// served alone in.
+// findNewerLog returns a voter that has not sealed yet and whose log has a later epoch than all
+// sealed logs. The election waits briefly for it, because it may have confirmed messages while it
+// ran as a standalone node.
 func newer(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 	var top record.Epoch
 	for _, m := range sealed {
@@ -166,10 +166,9 @@ func newer(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 	return Member{}, false
 }
 
-// best picks the leader among those that sealed: the newest log, then the
-// preferred node, then weight, then the order of arrival. It also says which
-// rule decided: the last one that had to be asked to tell the winner from the
-// others.
+// bestCandidate picks the leader among the sealed voters: the newest log wins, then the preferred
+// node, then the highest weight, then the earliest to join. It also returns the last rule that was
+// needed to separate the winner from the other candidates.
 func best(sealed []Member, prefer string) (Member, string) {
 	win, rule := sealed[0], "the only candidate"
 	for _, m := range sealed[1:] {
@@ -188,11 +187,10 @@ func best(sealed []Member, prefer string) (Member, string) {
 	return win, rule
 }
 
-// rules in the order in which they are asked.
+// rules names the criteria for comparing candidates, in order of precedence.
 var rules = []string{"newest epoch", "highest position", "preferred", "highest weight", "arrived first"}
 
-// rank orders rules for the report: the last one that had to be asked counts,
-// so a later rule ranks lower.
+// ruleRank returns a rule's precedence. A later tie-break has a lower rank.
 func rank(rule string) int { return len(rules) - slices.Index(rules, rule) }
 
 func beats(a, b Member, prefer string) (bool, string) {
@@ -209,12 +207,10 @@ func beats(a, b Member, prefer string) (bool, string) {
 	return a.Sequence < b.Sequence, rules[4]
 }
 
-// MayReplace says whether a leader may register a new disk for a node: only
-// while enough of the voters that it has are in sync, itself included and that
-// node not. A leader that was superseded while it was paused, before a
-// ZooKeeper that went back to its epoch, would otherwise gather a quorum from a
-// disk that has forgotten its seal. A disk that is registered already, as
-// one that came for the first time, was never another.
+// CanPromoteLearner reports whether a leader may register an incarnation for node. inSync counts
+// the voters that are in sync, including the leader and excluding node. A new incarnation requires
+// a quorum of them. Otherwise, after a ZooKeeper rollback, a stale leader could build a quorum with
+// a wiped disk that has lost its seal. An incarnation that is already registered is always allowed.
 func MayReplace(c Cluster, node, incarnation string, inSync int) bool {
 	return c.Members[node] == incarnation || inSync >= quorum.Size(c.Replicas)
 }

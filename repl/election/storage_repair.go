@@ -20,13 +20,13 @@ type Repairer interface {
 	Salvage() (ok bool)
 }
 
-// LinkIsInSync is called when the log holds everything that the leader had when
-// the link came up. That includes every committed record that this node has lost.
+// LinkIsInSync is called when the log reaches the end that the leader had when the link came up.
+// The log then holds every committed record that this node had lost.
 func (l *Loop) LinkIsInSync() { l.inSync = true }
 
-// repair performs the pending storage repair, if there is one, and reports
-// whether it did. It runs before every decision, so that a node never seals or
-// follows with a disk that is due for repair.
+// repairStorage performs the pending storage repair, if there is one, and reports whether it did.
+// It runs before every decision, so that a node never seals or follows with a disk that needs
+// repair.
 func (l *Loop) repair() bool {
 	s, c := &l.Self, l.View.Cluster
 	l.baseline.update(*s, l.parts.SealedEpoch())
@@ -108,9 +108,9 @@ func (l *Loop) clearLoss(done func()) {
 	})
 }
 
-// Damage gives up every role until the log is replaced by another node's log.
-// Meanwhile the node takes part in elections as a witness. after is a position
-// just after the start of the corruption, or 0 if that is unknown.
+// MarkCorrupt ends the node's role until its log is replaced by another node's log. Until then the
+// node takes part in elections as a witness. after is a position just after the start of the
+// corruption, or 0 if that is unknown.
 func (l *Loop) Damage(cause string, after record.Position) {
 	s := &l.Self
 	s.DamagedAt = max(s.DamagedAt, after)

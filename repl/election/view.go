@@ -10,55 +10,56 @@ import (
 	"baton/store/record"
 )
 
-// Phase of the cluster node.
+// Phase is the state of the current epoch's election.
 type Phase string
 
-// Phases. A cluster that was just formed is in PhaseElected with no leader.
+// The election phases. A newly created cluster is in PhaseElected and has no leader.
 const (
 	PhaseSealing Phase = "sealing" // members seal Epoch and publish their log ends
-	PhaseElected Phase = "elected" // Leader may lead Epoch
+	PhaseElected Phase = "elected" // the election is decided
 )
 
-// Cluster is what the one persistent, version-checked node holds.
+// Cluster is the content of the cluster znode, which is persistent and is written with a version
+// check.
 type Cluster struct {
 	ID       string
 	Replicas int
-	Members  map[string]string // node id -> registered incarnation
+	Members  map[string]string // registered incarnation by node ID; "" for a learner
 	Epoch    record.Epoch
 	Phase    Phase
-	Leader   string // node id; empty while sealing, or if there never was one
-	Prefer   string // node id that wins a tie, for a planned transfer
-	// Ballot is made up by whoever begins Epoch, so that two beginnings of it
-	// differ. The write that begins an epoch and the one that decides it are sent
-	// once, on the connection whose view they are from, or not at all: repeated
-	// after ZooKeeper went back, they would begin or decide it again.
+	Leader   string // node ID; "" during an election and before the first one
+	Prefer   string // target of a leadership transfer, which wins a tie
+	// Ballot is a unique ID that distinguishes two attempts to start the same epoch. The writes
+	// that start and decide an epoch are sent at most once, on the connection that supplied their
+	// view. A retry after a ZooKeeper rollback could start or decide the epoch again.
 	Ballot string
 
-	// With Replicas and Members, these are the cluster's Roster.
-	Old     Configuration
-	Changed uint64
-	Wanted  []string
+	// These fields, together with Replicas and Members, form the [Membership]. The JSON keys are
+	// part of the format of console recordings.
+	Old     Configuration `json:"Old"`
+	Changed uint64        `json:"Changed"`
+	Wanted  []string      `json:"Wanted"`
 
-	// Restored: the cluster node was written anew from a history, because
-	// ZooKeeper had forgotten it. It may not tell of everybody who registered.
+	// Restored is true if the cluster znode was recreated from a log after ZooKeeper lost it.
+	// Members may then lack earlier registrations.
 	Restored bool
 
 	// Forced is the most recent forced recovery.
 	Forced Forced
 }
 
-// Configuration is a set of voters and how many replicas there were to be.
+// Configuration is a set of voters and the cluster size.
 type Configuration = quorum.Configuration
 
-// Roster is who a cluster consists of.
+// Membership describes the members of a cluster, including any change in progress.
 type Roster = quorum.Roster
 
-// Roster of the cluster.
+// Membership returns the cluster's membership, with a copy of the Members map.
 func (c Cluster) Roster() Roster {
 	return Roster{Replicas: c.Replicas, Members: maps.Clone(c.Members), Old: c.Old, Changed: c.Changed, Wanted: c.Wanted}
 }
 
-// With returns the cluster with another roster.
+// WithMembership returns a copy of the cluster with its membership replaced.
 func (c Cluster) With(r Roster) Cluster {
 	c.Replicas, c.Members, c.Old, c.Changed, c.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
 	return c.clone()
@@ -68,10 +69,10 @@ func (c Cluster) configuration() Configuration {
 	return Configuration{Replicas: c.Replicas, Members: c.Members}
 }
 
-// disk is the incarnation of a node that counts, "" if none does.
+// votingIncarnation returns the node's registered incarnation, or "" if it has none.
 func (c Cluster) disk(node string) string { return cmp.Or(c.Members[node], c.Old.Members[node]) }
 
-// clone copies the cluster so that a changed one can be written.
+// clone returns a copy of the cluster whose Members map may be modified.
 func (c Cluster) clone() Cluster {
 	c.Members = maps.Clone(c.Members)
 	if c.Members == nil {
@@ -80,41 +81,40 @@ func (c Cluster) clone() Cluster {
 	return c
 }
 
-// Member is one live member node: what its process published last.
+// Member is the content of a member znode: the state that a running process last published.
 type Member struct {
 	Node        string
 	Incarnation string
-	Replicas    int          // it was started for; 0 = it does not say
-	Sequence    uint64       // of the member node: its place in the order of arrival
-	LastEpoch   record.Epoch // of the last record of its log
-	Position    int64        // durable end of its log since it sealed Sealed; -1 = it is no candidate
-	Sealed      record.Epoch // highest epoch it sealed
-	Ballot      string       // the beginning of it that Position is for, "" = none
-	Suspect     record.Epoch // the epoch whose leader it cannot reach, 0 = none
-	Weight      int          // breaks ties only
-	Address     string       // replication address while it leads, else ""
-	// Loss is set if a storage fault has hit the member's log. It holds a lower and
-	// an upper bound for where that log ended. A member with a Loss, a Ballot and
-	// no Position is a witness.
+	Replicas    int          // the node's --replicas; 0 if not published
+	Sequence    uint64       // sequence number of the znode, which gives the join order
+	LastEpoch   record.Epoch // epoch of the last log record
+	Position    int64        // durable log end after sealing; -1 if the node is not a candidate
+	Sealed      record.Epoch // highest sealed epoch
+	Ballot      string       // ballot for which Position is valid, or ""
+	Suspect     record.Epoch // epoch whose leader the node cannot reach, or 0
+	Weight      int          // election tie-break; the higher weight wins
+	Address     string       // replication address while the node leads, otherwise ""
+	// Loss is set after a storage fault. It holds a lower and an upper bound for the former end of
+	// the log. A member with a Loss, a Ballot and no Position is a witness.
 	Loss record.Loss
 }
 
-// View is ZooKeeper as a node sees it.
+// View is one node's snapshot of the state in ZooKeeper.
 type View struct {
-	Connected bool // false: the rest is the last that was seen
-	// Reads counts how often all of this was read anew, after a connection. While
-	// it stays, ZooKeeper cannot have gone back: that breaks every connection.
+	Connected bool // if false, the other fields hold the last known state
+	// Reads is incremented when the state is reread after a reconnect. ZooKeeper cannot have been
+	// rolled back while Reads is unchanged, because a rollback breaks every connection.
 	Reads   uint64
-	Exists  bool // the cluster node is there
+	Exists  bool // the cluster znode exists
 	Version int32
 	Cluster Cluster
 	Members []Member
-	// Progress is the evidence against rollbacks that was read on this connection.
+	// Progress holds the flushed positions read on this connection, to detect disk rollbacks.
 	Progress Progress
 }
 
-// member returns the newest member node of a node: two of them stand there
-// for a while when a process lost its session, and count once.
+// findMember returns the node's newest member znode. A node briefly has two after it loses its
+// session.
 func (v View) member(node string) (Member, bool) {
 	var found Member
 	ok := false
@@ -126,19 +126,17 @@ func (v View) member(node string) (Member, bool) {
 	return found, ok
 }
 
-// voters returns the live members that count in a quorum: registered node ids
-// with their registered incarnation, once each, in the order of arrival.
+// voters returns the running nodes whose incarnation is registered, in join order.
 func (v View) voters() []Member {
 	return slices.DeleteFunc(v.nodes(), func(m Member) bool { return m.Incarnation == "" || m.Incarnation != v.Cluster.disk(m.Node) })
 }
 
-// Present counts the voters that are there, except one node.
+// CountVoters returns the number of running voters other than except.
 func (v View) Present(except string) int {
 	return len(slices.DeleteFunc(v.voters(), func(m Member) bool { return m.Node == except }))
 }
 
-// nodes returns the newest member node of every live node id, in the order of
-// arrival.
+// nodes returns the newest member znode of each running node, in join order.
 func (v View) nodes() []Member {
 	var out []Member
 	for _, m := range v.Members {
@@ -150,12 +148,10 @@ func (v View) nodes() []Member {
 	return out
 }
 
-// Wrote takes the outcome of a write that succeeded. The view is what was
-// written until the watch brings the same, which saves a round trip; not if the
-// watch was faster, for it may have brought something newer, which it would not
-// bring again; nor after another connection, which may have found a ZooKeeper
-// that was wiped after the write. version and reads are those of the view that
-// the step was decided on.
+// ApplyWrite updates the view after a successful write, which saves waiting for the watch. version
+// and reads come from the view on which the step was decided. The view is left unchanged if the
+// watch has already delivered newer state, or after a reconnect, because ZooKeeper may have been
+// wiped since the write.
 func (v *View) Wrote(st Step, version int32, reads uint64) {
 	switch {
 	case v.Reads != reads:
@@ -166,34 +162,34 @@ func (v *View) Wrote(st Step, version int32, reads uint64) {
 	}
 }
 
-// Self is what a node knows about itself, durable or in this process.
+// Self is a node's own state, both durable and in memory.
 type Self struct {
 	Node        string
 	Incarnation string
-	ClusterID   string          // in its META, "" if it never joined one
-	Replicas    int             // configured; of no meaning once the members were changed
-	LastEpoch   record.Epoch    // of the last record of its log
-	End         record.Position // of its log
-	Loss        record.Loss     // in its META
-	LastCommit  record.LogEnd   // final commit position, if it stopped leading because of Damaged
-	Sealed      record.Epoch    // durable seal
-	SealedHere  record.Epoch    // sealed by this process, and neither led nor followed since
-	SealedFor   string          // the ballot of SealedHere
-	SealedEnd   record.Position // where the log ended then, on disk
-	Leading     record.Epoch    // 0 = not leading
-	Following   record.Epoch    // epoch of the leader it is told to follow, 0 = none
-	FollowingAt string          // address of that leader
-	LinkUp      bool            // the link to that leader works
-	LinkDead    record.Epoch    // epoch of the leader whose link is dead, 0 = none
-	Unfit       string          // why this node stands back for a while (taken port), "" if it does not
-	Damaged     string          // why its log has to be replaced before it may stand for an election, "" if it need not
-	DamagedAt   record.Position // just after the start of the corruption, 0 if that is unknown
-	Donor       bool            // it may lead despite Damaged, without serving clients; see donor.go
-	History     Roster          // in its newest epoch-start record, zero if there is none
+	ClusterID   string          // from the META file; "" if the node never joined a cluster
+	Replicas    int             // the node's --replicas; ignored after a membership change
+	LastEpoch   record.Epoch    // epoch of the last log record
+	End         record.Position // end position of the log
+	Loss        record.Loss     // possible data loss, from the META file
+	LastCommit  record.LogEnd   // final commit position, if the node stopped leading because of corruption
+	Sealed      record.Epoch    // highest durably sealed epoch
+	SealedHere  record.Epoch    // epoch for which this process is a candidate, or 0
+	SealedFor   string          // ballot of the epoch in SealedHere
+	SealedEnd   record.Position // durable log end at the time of that seal
+	Leading     record.Epoch    // epoch that the node leads, or 0
+	Following   record.Epoch    // epoch that the node follows, or 0
+	FollowingAt string          // replication address of the followed leader
+	LinkUp      bool            // the link to the leader is established
+	LinkDead    record.Epoch    // epoch whose leader is unreachable, or 0
+	Unfit       string          // why the node temporarily does not stand for election, or ""
+	Damaged     string          // why the log must be replaced before the node can be elected, or ""
+	DamagedAt   record.Position // position just after the start of the corruption; 0 if unknown
+	Donor       bool            // the node may lead despite Damaged, without clients; see donor.go
+	History     Roster          // membership in the newest epoch-start record; zero if there is none
 
-	// While leading: the roster of the epoch as this leader changed it, should ZooKeeper
-	// forget it, and how far the others are.
-	Size      int // 0 = Replicas
+	// The remaining fields are set only while the node leads. They hold the leader's copy of the
+	// membership, which survives a ZooKeeper wipe, and its replication state.
+	Size      int // cluster size; 0 means Replicas
 	Voters    map[string]string
 	Old       Configuration
 	Changed   uint64
@@ -202,7 +198,7 @@ type Self struct {
 	Followers Followers
 }
 
-// roster is the one that this node leads by.
+// leaderMembership returns the membership that this node uses as the leader.
 func (s Self) roster() Roster {
 	return Roster{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Old: s.Old, Changed: s.Changed, Wanted: s.Wanted}
 }
@@ -211,16 +207,16 @@ func (s *Self) countBy(r Roster) {
 	s.Size, s.Voters, s.Old, s.Changed, s.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
 }
 
-// Outdates says that the log of this node has a later roster than the cluster node: its
-// seal must not count in an election of those members.
+// HasNewerMembership reports whether the node's log has a newer membership than c. If it has, the
+// node must not vote in an election among the members of c.
 func (s Self) Outdates(c Cluster) bool {
 	return s.History.Changed > c.Changed || s.knowsLegacyGrowth(c)
 }
 
-// registered says that the cluster counts this node's disk as a voter.
+// isVoter reports whether this node's incarnation is registered in c.
 func (s Self) registered(c Cluster) bool { return c.disk(s.Node) == s.Incarnation }
 
-// unable is why this node must not lead, "" if it may.
+// ineligibleReason returns why this node must not lead, or "" if it may.
 func (s Self) unable() string {
 	if s.Damaged != "" && !s.Donor {
 		return s.Damaged
@@ -231,8 +227,8 @@ func (s Self) unable() string {
 	return s.Unfit
 }
 
-// Candidacy is what is published of the log's end: the position that counts in
-// the election begun by ballot, or -1. A witness has a ballot and no position.
+// Candidacy returns the log position and ballot to publish for the current election. The position
+// is -1 if the node is not a candidate. A witness has a ballot but no position.
 func (s Self) Candidacy() (position int64, ballot string) {
 	if s.SealedHere == 0 {
 		return -1, ""
@@ -243,43 +239,43 @@ func (s Self) Candidacy() (position int64, ballot string) {
 	return int64(s.SealedEnd), s.SealedFor
 }
 
-// leads says that ZooKeeper shows what this node believes: that it leads.
+// isLeaderOf reports whether this node leads and c confirms its leadership.
 func (s Self) leads(c Cluster) bool {
 	return s.Leading != 0 && c.Epoch == s.Leading && c.Phase == PhaseElected && c.Leader == s.Node
 }
 
-// Step is what a node must do next. The zero Step is: nothing.
+// Step is the next action of a node. The zero Step means waiting.
 type Step struct {
 	Kind    Kind
-	Epoch   record.Epoch // of Seal, SealLate, Promote, Follow
-	Leader  string       // of Follow
-	Address string       // of Follow
-	Ballot  string       // of Seal
-	Member  string       // of Enlist
-	Cluster Cluster      // to be written, of Form, Register, StartElection, Elect, Enlist, Change
+	Epoch   record.Epoch // set for Seal, SealLate, BecomeLeader and Follow
+	Leader  string       // set for Follow
+	Address string       // set for Follow
+	Ballot  string       // set for Seal
+	Member  string       // set for PromoteLearner
+	Cluster Cluster      // new content of the cluster znode, for steps that write it
 	Reason  string       // one sentence for logs and events
-	Call    bool         // of Wait: for what an operator has to do
+	Call    bool         // set for a Wait step that needs operator action
 }
 
-// Kind of a step.
+// Kind is the type of a [Step].
 type Kind int
 
-// Kinds of steps.
+// The kinds of steps.
 const (
-	Wait          Kind = iota // nothing to do; Reason says for what
-	Refuse                    // this node may not take part; Reason says why
-	Form                      // create the cluster node
-	Register                  // write this node into the cluster node
-	StartElection             // write the next epoch, phase sealing
+	Wait          Kind = iota // do nothing; Reason names the awaited event
+	Refuse                    // stay out of the cluster; Reason explains why
+	Form                      // create the cluster znode
+	Register                  // add this node to the cluster znode
+	StartElection             // write the next epoch in the sealing phase
 	Seal                      // stop leading and following, seal Epoch on disk, publish the log end
-	SealLate                  // seal Epoch on disk, too late to be a candidate in it
-	Elect                     // write the winner, phase elected
-	Promote                   // lead Epoch
+	SealLate                  // seal Epoch on disk without becoming a candidate
+	Elect                     // write the winner of the election
+	Promote                   // start leading Epoch
 	Follow                    // follow Leader at Address in Epoch
-	Unfollow                  // drop the link to a leader that leads no more
+	Unfollow                  // disconnect from a former leader
 	StepDown                  // stop leading
-	Enlist                    // write a caught-up disk into the cluster node; the leader's own idea, never decided
-	Change                    // write the next roster, or who is wanted
+	Enlist                    // register a caught-up disk; issued by the Loop, never by the Elector
+	Change                    // write the next membership or the target members
 )
 
 func (k Kind) String() string {
@@ -287,15 +283,15 @@ func (k Kind) String() string {
 		"follow", "unfollow", "step-down", "enlist", "change"}[k]
 }
 
-// Once says that the write of a step must be sent once, on the connection that
-// its view is from, or not at all: see Cluster.Ballot.
+// AtMostOnce reports whether the step's write must not be retried on another ZooKeeper connection.
+// See Cluster.Ballot.
 func (k Kind) Once() bool { return k == StartElection || k == Elect || k == Change }
 
-// Decision is the outcome of one look at the view.
+// Decision is the result of [Elector.Decide].
 type Decision struct {
 	Step
-	Suspect record.Epoch  // to be published: the epoch whose leader this node cannot reach
-	Wake    time.Duration // look again after this long even if nothing changed, 0 = no need
+	Suspect record.Epoch  // epoch to publish as suspected, or 0
+	Wake    time.Duration // delay after which Decide must be called again; 0 if no timer is pending
 }
 
 func compare(a, b uint64) int {

@@ -6,14 +6,14 @@ import (
 	"baton/store/record"
 )
 
-// end is the end of the node's log.
+// logEnd returns the end of the node's log.
 func (s Self) end() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, Position: s.End} }
 
-// witness reports that the log is known to lack data. A witness votes with the
-// end that its log had, and cannot be elected.
+// isWitness reports whether the log is known to lack data. A witness votes with the former end of
+// its log and cannot be elected.
 func (s Self) witness() bool { return s.Damaged != "" && !s.Donor || s.end().Before(s.Loss.Known) }
 
-// PublishedLoss is the value of Member.Loss for this node.
+// PublishedLoss returns the value of Member.Loss for this node.
 func (s Self) PublishedLoss() record.Loss {
 	if s.Damaged == "" || s.Donor {
 		return s.Loss
@@ -25,12 +25,12 @@ func (s Self) PublishedLoss() record.Loss {
 	return s.Loss.Merge(record.Loss{Known: end, Possible: end})
 }
 
-// end is the end of a candidate's log.
+// logEnd returns the end of a candidate's log.
 func (m Member) end() record.LogEnd {
 	return record.LogEnd{Epoch: m.LastEpoch, Position: record.Position(m.Position)}
 }
 
-// witness reports that the member has sealed as a witness.
+// isWitness reports whether the member has sealed as a witness.
 func (m Member) witness() bool { return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{} }
 
 // candidates returns the sealed voters that are not witnesses.
@@ -38,9 +38,9 @@ func candidates(sealed []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool { return m.Position < 0 })
 }
 
-// winner picks the best candidate among the sealed voters, and names the rule
-// that decided. ok is false unless that candidate provably holds every
-// committed record; see "Storage faults" in the package comment.
+// pickWinner returns the best candidate among the sealed voters and the rule that decided. ok is
+// false unless that candidate provably holds every committed record. See "Storage faults" in the
+// package comment.
 func (c Cluster) winner(sealed []Member) (win Member, rule string, ok bool) {
 	able := candidates(sealed)
 	if len(able) == 0 || !c.quorum(sealed) {
@@ -55,8 +55,8 @@ func (c Cluster) winner(sealed []Member) (win Member, rule string, ok bool) {
 	return win, rule, !knownLoss && len(c.absent(sealed)) == 0
 }
 
-// absent returns the sorted ids of the members that have a registered disk and
-// are not in the list.
+// absentVoters returns the sorted IDs of the members that have a registered disk and are not in
+// list.
 func (c Cluster) absent(list []Member) (ids []string) {
 	for id, disk := range c.Roster().Served() {
 		if disk != "" && !slices.ContainsFunc(list, func(m Member) bool { return m.Node == id }) {

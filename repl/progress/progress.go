@@ -1,14 +1,12 @@
-// Package progress is what a leader knows about one follower: how far it got,
-// how much may be in flight to it, and whether it is in sync. It is a state
-// machine fed with events and the time at which they happened; it has no
-// clock, goroutine or socket.
+// Package progress tracks a leader's view of one follower: its acknowledged positions, its flow
+// control window, and whether it is in sync. It is a state machine without a clock, goroutines or
+// I/O.
 //
-//	           Attached               Acked near the end
-//	probing ------------> catching up ------------------> in sync
-//	   ^                       ^                           |    ^
-//	   | Lost, from anywhere   | (Attached again)    behind|    |near the end
-//	                                                       v    |
-//	                                                      lagging
+//	Probing    -> CatchingUp   on the first ack of a session
+//	CatchingUp -> InSync       when the follower is close to the leader's end
+//	InSync     -> Lagging      when it falls too far behind
+//	Lagging    -> InSync       when it is close to the leader's end again
+//	any state  -> Probing      on Attached or Lost
 package progress
 
 import (
@@ -20,18 +18,18 @@ import (
 	"baton/store/record"
 )
 
-// ErrAck means that a follower acknowledged what cannot be.
+// ErrAck means that an ack is inconsistent with the data sent or with an earlier ack.
 var ErrAck = errors.New("progress: impossible ack")
 
-// State of a follower.
+// State is the replication state of a follower.
 type State uint8
 
-// States.
+// The replication states.
 const (
-	Probing    State = iota // no session, or its first ack is still to come
-	CatchingUp              // attached and behind
-	InSync                  // near the leader's end
-	Lagging                 // was in sync, fell too far behind
+	Probing    State = iota // disconnected, or waiting for the first ack
+	CatchingUp              // connected, but not yet in sync
+	InSync                  // close to the end of the leader's log
+	Lagging                 // was in sync, but has fallen too far behind
 )
 
 func (s State) String() string {
@@ -48,16 +46,16 @@ func (s State) String() string {
 	return fmt.Sprintf("state-%d", uint8(s))
 }
 
-// Config bounds a follower. Zero fields get the defaults named here.
+// Config holds the flow control and lag limits. Zero fields get their defaults.
 type Config struct {
-	Window      int           // bytes in flight at most, 8 MiB
-	InSyncBytes uint64        // lag at which a follower becomes in sync, 1 MiB
-	LagBytes    uint64        // lag at which it is lagging, 64 MiB
-	LagTime     time.Duration // age of what it lacks at which it is lagging, 2 s
-	Disk        bool          // match counts what is flushed, not what is received
+	Window      int           // maximum bytes in flight; default 8 MiB
+	InSyncBytes uint64        // lag at which a follower becomes in sync; default 1 MiB
+	LagBytes    uint64        // lag at which a follower becomes lagging; default 64 MiB
+	LagTime     time.Duration // delay at which a follower becomes lagging; default 2 s
+	Disk        bool          // Match returns the flushed position instead of the received position
 }
 
-// WithDefaults fills in the zero fields.
+// WithDefaults returns c with its zero fields set to their defaults.
 func (c Config) WithDefaults() Config {
 	if c.Window <= 0 {
 		c.Window = 8 << 20
@@ -76,28 +74,27 @@ type Follower struct {
 	state    State
 	attached bool
 
-	next     record.Position // end of what was sent
+	next     record.Position // end of the data sent
 	received record.Position
 	flushed  record.Position
 
-	from, to record.Position // of the catch-up that began with the session
-	began    time.Time       // when that was
+	from, to record.Position // range of the catch-up at the start of the session
+	began    time.Time       // start time of the session
 
-	// caughtUp is the last time at which the follower is known to have held
-	// all that the leader then had. It is found by setting a mark at the
-	// leader's end and waiting until the follower has passed it.
+	// caughtUp is the latest time at which the leader's log had an end that the follower has since
+	// reached. It is measured by setting mark to the leader's end and waiting until the follower
+	// passes it.
 	caughtUp time.Time
 	mark     record.Position
 	markAt   time.Time
 }
 
-// New returns a follower that was never seen. now begins its lag.
+// New returns the progress of a follower that has not connected yet. Its lag is measured from now.
 func New(cfg Config, now time.Time) Follower {
 	return Follower{cfg: cfg.WithDefaults(), caughtUp: now, markAt: now}
 }
 
-// Attached begins a session: the follower will be sent the log from next. What
-// earlier sessions acknowledged is forgotten; the first ack tells it anew.
+// Attached starts a session that replicates from next. It discards the acks of earlier sessions.
 func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.attached, f.state = true, Probing
 	f.next, f.received, f.flushed = next, 0, 0
@@ -105,12 +102,12 @@ func (f *Follower) Attached(next, leaderEnd record.Position, now time.Time) {
 	f.mark, f.markAt = leaderEnd, now
 }
 
-// Lost ends the session. What was acknowledged stays known, because it is
-// still in the follower's log.
+// Lost ends the session. The acknowledged positions are kept, because the data remains in the
+// follower's log.
 func (f *Follower) Lost() { f.attached, f.state = false, Probing }
 
-// Sent notes that the log up to `to` was sent. Going backwards is a broken
-// invariant.
+// Sent records that the log was sent up to the given position. It panics if the position decreases
+// or there is no session.
 func (f *Follower) Sent(to record.Position) {
 	if to < f.next || !f.attached {
 		panic(fmt.Sprintf("progress: sent up to %d after %d, attached %v", to, f.next, f.attached))
@@ -118,8 +115,8 @@ func (f *Follower) Sent(to record.Position) {
 	f.next = to
 }
 
-// Acked notes an ack. It reports whether anything moved; an ack beyond what
-// was sent, or behind an earlier one of the session, is ErrAck.
+// Acked records an ack and reports whether a position advanced. It returns [ErrAck] for an ack
+// beyond the data sent, or below an earlier ack of the session.
 func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.Time) (moved bool, err error) {
 	switch {
 	case !f.attached:
@@ -138,7 +135,7 @@ func (f *Follower) Acked(received, flushed, leaderEnd record.Position, now time.
 	return moved, nil
 }
 
-// Tick re-evaluates the state as the leader's end and the time move on.
+// Tick updates the state for the current time and the current end of the leader's log.
 func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	if f.Match() >= leaderEnd {
 		f.caughtUp = now
@@ -152,8 +149,8 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	near := lag <= f.cfg.InSyncBytes || lag <= f.cfg.LagBytes && age <= f.cfg.LagTime/2
 	switch f.state {
 	case CatchingUp, Lagging:
-		// A follower that was away is not in sync until it has caught up with
-		// something recent, or it would be lagging at the next tick.
+		// Require recent data too. Otherwise a follower that has just reconnected would become
+		// lagging at the next tick.
 		if near && age <= f.cfg.LagTime {
 			f.state = InSync
 		}
@@ -164,23 +161,23 @@ func (f *Follower) Tick(leaderEnd record.Position, now time.Time) {
 	}
 }
 
-// State of the follower as of the last event.
+// State returns the follower's state as of the last event.
 func (f *Follower) State() State { return f.state }
 
 // IsAttached reports whether there is a session.
 func (f *Follower) IsAttached() bool { return f.attached }
 
-// Received is the prefix that the follower has written.
+// Received returns the position up to which the follower has written the log.
 func (f *Follower) Received() record.Position { return f.received }
 
-// Flushed is the prefix that the follower has on stable storage.
+// Flushed returns the position up to which the follower's log is on stable storage.
 func (f *Follower) Flushed() record.Position { return f.flushed }
 
-// Next is where the leader sends from.
+// Next returns the position from which the leader sends next.
 func (f *Follower) Next() record.Position { return f.next }
 
-// Match is the prefix that counts for lag: flushed if the policy asks for a
-// flush, received otherwise.
+// Match returns the position from which lag is measured: Flushed if Config.Disk is set, otherwise
+// Received.
 func (f *Follower) Match() record.Position {
 	if f.cfg.Disk {
 		return f.flushed
@@ -188,15 +185,14 @@ func (f *Follower) Match() record.Position {
 	return f.received
 }
 
-// Room is how many bytes may be sent now. While anything may be sent a batch
-// larger than Room may be too, so that no batch is too large for the window.
+// FreeWindow returns the number of bytes that may be sent now. If it is positive, the caller may
+// send one larger batch, so that no batch is too large for the window.
 func (f *Follower) Room() int {
-	// Until the first ack there is nothing to subtract: the follower holds
-	// everything before from.
+	// Before the first ack, received is 0, but the follower has the log up to f.from.
 	return max(0, f.cfg.Window-int(f.next-max(f.received, f.from)))
 }
 
-// LagBytes is what the follower lacks.
+// LagBytes returns the number of bytes by which the follower trails leaderEnd.
 func (f *Follower) LagBytes(leaderEnd record.Position) uint64 {
 	if m := f.Match(); m < leaderEnd {
 		return uint64(leaderEnd - m)
@@ -204,8 +200,8 @@ func (f *Follower) LagBytes(leaderEnd record.Position) uint64 {
 	return 0
 }
 
-// LagTime is how old the oldest thing is that the follower may lack, 0 if it
-// lacks nothing.
+// LagTime returns the age of the oldest record that the follower may lack, or 0 if it has all
+// records.
 func (f *Follower) LagTime(leaderEnd record.Position, now time.Time) time.Duration {
 	if f.Match() >= leaderEnd {
 		return 0
@@ -220,8 +216,8 @@ type CatchUp struct {
 	ETA            time.Duration
 }
 
-// CatchUp returns the progress, false if the follower is not catching up. To
-// is where the leader's log ended when the session began, or later.
+// CatchUp returns the progress of the catch-up, or false if the follower is not catching up. To is
+// the current end of the leader's log.
 func (f *Follower) CatchUp(leaderEnd record.Position, now time.Time) (CatchUp, bool) {
 	if f.state != CatchingUp {
 		return CatchUp{}, false

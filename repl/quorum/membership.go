@@ -6,39 +6,39 @@ import (
 	"baton/store/record"
 )
 
-// Configuration is a set of voters and how many replicas there were to be.
+// Configuration is a set of voters and the cluster size.
 type Configuration struct {
 	Replicas int
-	Members  map[string]string // node id -> the incarnation that counts, "" = none
+	Members  map[string]string // voting incarnation by node ID; "" for a learner
 }
 
-// Roster is who a cluster consists of.
+// Membership describes the members of a cluster, including any change in progress.
 type Roster struct {
 	Replicas int
 	Members  map[string]string
-	// Old is what it consisted of before, while that has a say still: whatever needs a
-	// quorum needs one of both. Zero at all other times.
+	// Outgoing is the previous configuration during joint consensus, and zero otherwise. While it
+	// is set, commits and elections need a quorum of both configurations.
 	Old Configuration
-	// Changed orders the rosters of a cluster: a later one has a higher number. It is 0
-	// until an operator changes the members.
+	// Version increases with every membership change. It is 0 until the first change.
 	Changed uint64
-	// Wanted are the node ids that an operator has asked for, sorted. Those that are no
-	// members yet are served and not counted.
+	// Target lists the sorted node IDs that an operator has requested. Those that are not members
+	// yet replicate as learners.
 	Wanted []string
 }
 
-// RosterOf is the roster that a record tells of.
+// MembershipOf returns the membership stored in an epoch-start record.
 func RosterOf(e record.EpochStart) Roster {
 	return Roster{Replicas: e.Replicas, Members: e.Members, Changed: e.Changed, Old: Configuration{e.OldReplicas, e.OldMembers}}
 }
 
-// Record returns the epoch-start record that stores the roster.
+// Record returns the epoch-start record that stores the membership. Target is not stored.
 func (r Roster) Record(clusterID, leader string) record.EpochStart {
 	return record.EpochStart{ClusterID: clusterID, Leader: leader, Replicas: r.Replicas, Members: maps.Clone(r.Members),
 		Changed: r.Changed, OldReplicas: r.Old.Replicas, OldMembers: maps.Clone(r.Old.Members)}
 }
 
-// Served returns everybody whom a leader serves, with the incarnation that counts.
+// AllNodes returns every node that the leader replicates to, with its voting incarnation. The
+// incarnation of a learner is "".
 func (r Roster) Served() map[string]string {
 	all := map[string]string{}
 	for _, node := range r.Wanted {
@@ -49,8 +49,8 @@ func (r Roster) Served() map[string]string {
 	return all
 }
 
-// Commit is the function Commit for a leader of this roster: while there are two
-// configurations, what both have committed.
+// Commit is like the function [Commit], for this membership. During joint consensus it returns the
+// position that both configurations have committed.
 func (r Roster) Commit(p Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
 	if r.Old.Replicas == 0 {
 		return Commit(p, r.Replicas, self, acks, epochStart, current)
@@ -63,7 +63,7 @@ func (r Roster) Commit(p Policy, leader string, self Self, acks []Ack, epochStar
 			}
 		}
 		if c.Members[leader] == "" {
-			c.Replicas += 2 // one more is needed, since the leader is counted and is none of them
+			c.Replicas += 2 // require one more ack, because Commit counts the leader, which is not in c
 		}
 		return Commit(p, c.Replicas, self, own, epochStart, current)
 	}

@@ -6,25 +6,24 @@ import (
 	"strings"
 )
 
-// ErrPolicy means that a sync policy is empty or has a name that is not one
-// of the six.
+// ErrPolicy means that a sync policy is empty or contains an unknown name.
 var ErrPolicy = errors.New("quorum: bad sync policy")
 
 // Policy is a set of requirements; all of them must hold before a record is
 // committed. The zero value requires nothing and is not valid.
 type Policy uint8
 
-// The requirements, by ActiveMQ's names.
+// The sync policies, named as in ActiveMQ.
 const (
 	LocalMem   Policy = 1 << iota // written by the leader
 	LocalDisk                     // flushed by the leader
 	RemoteMem                     // written by replicas/2 followers
 	RemoteDisk                    // flushed by replicas/2 followers
-	QuorumMem                     // written by replicas/2+1 replicas, whichever
-	QuorumDisk                    // flushed by replicas/2+1 replicas, whichever
+	QuorumMem                     // written by any replicas/2+1 replicas
+	QuorumDisk                    // flushed by any replicas/2+1 replicas
 )
 
-// Default is the policy of a node that was told nothing.
+// Default is the sync policy used when none is configured.
 const Default = QuorumDisk
 
 var names = []struct {
@@ -36,8 +35,8 @@ var names = []struct {
 	{QuorumMem, "quorum_mem"}, {QuorumDisk, "quorum_disk"},
 }
 
-// Parse reads a comma list such as "local_disk,remote_mem". Spaces around a
-// name are ignored. Errors are ErrPolicy and say what is allowed.
+// Parse parses a comma-separated list such as "local_disk,remote_mem". Spaces around a name are
+// ignored. Errors wrap [ErrPolicy] and list the valid names.
 func Parse(s string) (Policy, error) {
 	var p Policy
 	for word := range strings.SplitSeq(s, ",") {
@@ -50,7 +49,7 @@ func Parse(s string) (Policy, error) {
 	return p, nil
 }
 
-// String is the comma list that Parse reads, in the fixed order.
+// String returns the policy in the format that [Parse] accepts, in a fixed order.
 func (p Policy) String() string {
 	var set []string
 	for _, n := range names {
@@ -61,7 +60,7 @@ func (p Policy) String() string {
 	return strings.Join(set, ",")
 }
 
-// Valid reports whether p requires something and nothing unknown.
+// Valid reports whether p is non-empty and contains only known requirements.
 func (p Policy) Valid() bool { return p != 0 && p < QuorumDisk<<1 }
 
 // Disk reports whether p requires a flush on any follower.
@@ -74,15 +73,15 @@ func (p Policy) Mem() bool { return p&(RemoteMem|QuorumMem) != 0 }
 // position.
 func (p Policy) OwnWrite() bool { return p&(LocalMem|QuorumMem) != 0 }
 
-// Fenced reports whether p names a quorum of all replicas. Only then does a
-// commit survive every failover.
+// RequiresQuorum reports whether p requires a majority of all replicas. Only then does a commit
+// survive every failover.
 func (p Policy) Fenced() bool { return p&(QuorumMem|QuorumDisk) != 0 }
 
 // Durable reports whether a commit also survives a power loss of all replicas.
 // Only then is it an error to truncate a committed record.
 func (p Policy) Durable() bool { return p&QuorumDisk != 0 }
 
-// Followers is how many followers p needs besides the leader.
+// Followers returns the number of followers that p needs in addition to the leader.
 func (p Policy) Followers(replicas int) int {
 	if p&^(LocalMem|LocalDisk) == 0 {
 		return 0

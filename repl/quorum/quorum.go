@@ -1,6 +1,5 @@
-// Package quorum is the commit rule: from what the leader and its voters hold
-// it computes the prefix of the log that counts as committed. It is the one
-// place where that is decided, and it is a pure function.
+// Package quorum implements the commit rule. It computes the commit position from the log positions
+// of the leader and its voters. All functions are pure.
 package quorum
 
 import (
@@ -9,29 +8,29 @@ import (
 	"baton/store/record"
 )
 
-// Self is what the leader's own log holds.
+// Self holds the leader's own log positions.
 type Self struct {
-	Written record.Position // handed to the operating system
-	Flush   record.Position // on stable storage
+	Written record.Position // end of the data written to the operating system
+	Flush   record.Position // end of the data on stable storage
 }
 
-// Ack is what one voter other than the leader has acknowledged in the epoch.
+// Ack holds the positions that one voting follower has acknowledged in the current epoch.
 type Ack struct {
 	Node     string
-	Received record.Position // handed to its operating system
-	Flushed  record.Position // on its stable storage
+	Received record.Position // end of the data written to the operating system
+	Flushed  record.Position // end of the data on stable storage
 }
 
-// Size is the number of replicas that make a quorum, the leader included. It
-// counts the configured replicas, never the connected ones.
+// Size returns the quorum size, including the leader. replicas is the configured cluster size, not
+// the number of connected nodes.
 func Size(replicas int) int { return replicas/2 + 1 }
 
-// Commit returns the commit position, which is current or higher.
+// Commit returns the new commit position, which is never below current and never advances beyond
+// self.Written.
 //
-// epochStart is the end of the leader's own epoch-start record: the position
-// moves only to or past it, so that records of earlier epochs become committed
-// with one of this epoch and never by counting alone. The leader commits no
-// byte that its own log has not written, whatever followers claim.
+// epochStart is the end of the leader's epoch-start record. The position advances only to
+// epochStart or beyond. As in Raft, records of earlier epochs are thus committed only together with
+// a record of the current epoch.
 func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current record.Position) record.Position {
 	if !p.Valid() {
 		return current
@@ -59,8 +58,8 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 	return max(current, to)
 }
 
-// held returns the position that at least n of the replicas hold: the n-th
-// highest. Too few replicas hold nothing; asking for none of them is all.
+// nthHighest returns the highest position that at least n replicas have reached. It returns 0 if
+// there are fewer than n positions, and all if n is 0. It sorts at in place.
 func held(n int, at []record.Position, all record.Position) record.Position {
 	if n == 0 {
 		return all

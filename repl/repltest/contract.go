@@ -13,8 +13,8 @@ import (
 	"baton/store/record/reuse"
 )
 
-// CheckLog checks what replication relies on in a log. open returns an empty
-// log; it is called once for each property, and may register cleanups.
+// CheckLog tests that an implementation meets the contract of repl.Log. open must return an empty
+// log. It is called by each subtest and may register cleanups.
 func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 	t.Run("append, then read whole batches", func(t *testing.T) {
 		l := open(t)
@@ -88,7 +88,7 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 			require.ErrorIs(t, err, record.ErrRefused)
 		}
 		require.Zero(t, l.Positions())
-		written(t, l, fill(t, l, 1, 1, 50)) // it works on
+		written(t, l, fill(t, l, 1, 1, 50)) // the log is still usable
 	})
 	t.Run("the signal comes for writes and flushes", func(t *testing.T) {
 		l := open(t)
@@ -108,7 +108,8 @@ func unreadable(t record.Type) *record.Batch {
 	return b
 }
 
-// awaitSignal looks at the positions only when there was a signal.
+// awaitSignal waits until reached returns true. It rechecks only after a signal, so a missing
+// signal fails the test.
 func awaitSignal(t *testing.T, l repl.Log, signal <-chan struct{}, reached func(record.Positions) bool) {
 	t.Helper()
 	timeout := time.After(10 * time.Second)
@@ -136,7 +137,7 @@ func fill(t *testing.T, l repl.Log, epoch record.Epoch, n, size int) (end record
 	return end
 }
 
-// written waits until the log has flushed up to end.
+// awaitFlushed waits until the log is flushed up to end.
 func written(t *testing.T, l repl.Log, end record.Position) {
 	t.Helper()
 	c, cancel := l.Subscribe(record.FlushChanged)

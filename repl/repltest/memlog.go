@@ -1,5 +1,5 @@
-// Package repltest has what tests of replication need: an in-memory twin of
-// the log whose writes and flushes a test can hold back, fail and cut.
+// Package repltest supports replication tests. It provides a contract test for repl.Log, and an
+// in-memory log whose writes and flushes a test can delay, fail or lose.
 package repltest
 
 import (
@@ -14,20 +14,20 @@ import (
 	"baton/store/record/reuse"
 )
 
-// Errors of the log.
+// Errors returned by [Log].
 var (
 	ErrGap     = errors.New("repltest: batch does not continue the log")
 	ErrTrimmed = errors.New("repltest: position is no longer retained")
 	ErrClosed  = errors.New("repltest: log failed")
 )
 
-// Log is an in-memory log. Writes and flushes happen at once unless held.
-// Safe for concurrent use.
+// Log is an in-memory repl.Log. It writes and flushes immediately unless HoldWrites or HoldFlush is
+// on. It is safe for concurrent use.
 type Log struct {
 	mu struct {
 		sync.Mutex
 		buf        []byte
-		ends       []record.Position // of every batch, ascending
+		ends       []record.Position // end position of each batch, ascending
 		start      record.Position
 		boundaries []record.EpochBoundary
 		epoch      record.Epoch
@@ -39,12 +39,12 @@ type Log struct {
 		full       bool
 		failed     error
 		subs       map[chan struct{}]record.PositionMask
-		told       record.Positions // to them
+		told       record.Positions // positions at the last notification
 		cuts       []Cut
 	}
 }
 
-// Cut is one truncation that was asked for.
+// Truncation records one call of TruncateTo.
 type Cut struct{ From, To record.Position }
 
 // NewLog returns an empty log.
@@ -203,7 +203,7 @@ func (l *Log) Err() error {
 	return l.mu.failed
 }
 
-// HoldWrites keeps what is appended in the buffer until released.
+// HoldWrites suspends writes while on is true. Appended batches stay buffered.
 func (l *Log) HoldWrites(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -211,7 +211,7 @@ func (l *Log) HoldWrites(on bool) {
 	l.persist()
 }
 
-// HoldFlush stops flushes, as a hung disk does, until released.
+// HoldFlush suspends flushes while on is true, like a hung disk.
 func (l *Log) HoldFlush(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -219,7 +219,7 @@ func (l *Log) HoldFlush(on bool) {
 	l.persist()
 }
 
-// SetFull makes the disk full, or gives it space again.
+// SetFull simulates a full disk while on is true.
 func (l *Log) SetFull(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -227,7 +227,7 @@ func (l *Log) SetFull(on bool) {
 	l.notify(everything)
 }
 
-// Fail ends the log: it takes nothing more and flushes nothing more.
+// Fail makes the log fail permanently. It accepts and flushes no further data.
 func (l *Log) Fail(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -235,8 +235,7 @@ func (l *Log) Fail(err error) {
 	l.notify(everything)
 }
 
-// Crash loses what was not flushed, as a power failure does. No role may be
-// using the log.
+// Crash discards unflushed data, like a power failure. No leader or follower may be using the log.
 func (l *Log) Crash() {
 	l.mu.Lock()
 	to := l.mu.flush
@@ -250,28 +249,28 @@ func (l *Log) Crash() {
 	l.mu.cuts = nil
 }
 
-// Trim forgets what is before a batch boundary, as retention does.
+// Trim discards the log before a batch boundary, like retention.
 func (l *Log) Trim(to record.Position) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.start = to
 }
 
-// Bytes is a copy of the whole log.
+// Bytes returns a copy of the whole log.
 func (l *Log) Bytes() []byte {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]byte(nil), l.mu.buf...)
 }
 
-// Cuts are the truncations so far.
+// Truncations returns the truncations since the last Crash.
 func (l *Log) Cuts() []Cut {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return append([]Cut(nil), l.mu.cuts...)
 }
 
-// Subscribers counts subscriptions that were not cancelled.
+// Subscribers returns the number of active subscriptions.
 func (l *Log) Subscribers() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -304,8 +303,8 @@ func (l *Log) persist() {
 
 const everything = ^record.PositionMask(0)
 
-// notify wakes those who listen for one of the marks, and nobody else: a role
-// that hears of too little is to be found out.
+// notify signals only the subscribers of the positions that moved, so that tests detect a missing
+// subscription.
 func (l *Log) notify(moved record.PositionMask) {
 	l.mu.told = l.positions()
 	for c, of := range l.mu.subs {

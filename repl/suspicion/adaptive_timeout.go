@@ -3,32 +3,31 @@ package suspicion
 import "time"
 
 const (
-	// margin is how many times later than the latest one a frame may be.
+	// margin is the factor by which the timeout exceeds the worst recent frame delay.
 	margin = 4
-	// memory is the time in which patience that nothing tries falls from the most to the
-	// least.
+	// decayTime is the time in which the timeout falls from Max to Min if no frame is late.
 	memory = time.Minute
 )
 
-// Patience is how long a leader may be silent: briefly where its frames are always on
-// time, longer where machine or network have been seen to hold them up. It is an accrual
-// failure detector (Hayashibara et al., 2004) that goes by the recent worst in place of a
-// distribution, for stalls are rare and come in company. It has one owner at a time.
+// AdaptiveTimeout is the time for which a leader may be silent before it is suspected. It is short
+// while frames arrive on time, and it grows after late frames. It is an accrual failure detector
+// (Hayashibara et al., 2004) that uses the worst recent delay instead of a distribution, because
+// stalls are rare and come in bursts. It is not safe for concurrent use.
 type Patience struct {
-	Least, Most time.Duration // 0 < Least <= Most
-	Heartbeat   time.Duration // the silence that is not late
+	Least, Most time.Duration // 0 < Min <= Max
+	Heartbeat   time.Duration // expected interval between frames
 
-	extra time.Duration // beyond Least, as of at; at most Most-Least
+	extra time.Duration // extension of Min at the time of the last late frame; at most Max-Min
 	at    time.Time
 }
 
-// Limit is the silence after which the leader is suspected now.
+// Limit returns the current timeout.
 func (p *Patience) Limit(now time.Time) time.Duration {
 	forgotten := float64(p.Most-p.Least) * min(max(now.Sub(p.at).Seconds()/memory.Seconds(), 0), 1)
 	return p.Least + max(p.extra-time.Duration(forgotten), 0)
 }
 
-// Heard notes a silence of a leader that was alive.
+// Observe records the time that passed before a frame arrived.
 func (p *Patience) Heard(silence time.Duration, now time.Time) {
 	if extra := min(margin*(silence-p.Heartbeat), p.Most-p.Least); extra > 0 && p.Least+extra > p.Limit(now) {
 		p.extra, p.at = extra, now

@@ -1,11 +1,10 @@
-// Package suspicion decides when a follower counts its leader as dead, and when
-// it tries again to reach it. It sees the outcome of every attempt in turn and
-// has no clock.
+// Package suspicion is a follower's failure detector. It decides when to suspect the leader and
+// when to reconnect, from the outcome of each connection attempt. It has no clock.
 //
-// A killed process closes its sockets. So: link lost, one redial at once, and if
-// that gives no sign of life, the leader is suspected. One that refuses lives;
-// one that says it does not lead any more is suspected. Silence covers stopped
-// processes and cut networks.
+// A killed process closes its sockets. After a link is lost, the follower therefore redials
+// immediately and suspects the leader if that attempt fails too. A leader that refuses the
+// connection is alive and is not suspected, unless it reports that it no longer leads. A timeout
+// detects paused processes and network partitions.
 package suspicion
 
 import (
@@ -13,49 +12,50 @@ import (
 	"time"
 )
 
-// Back-off between attempts, and the link duration after which it begins anew.
+// The reconnect backoff grows from backoffMin to backoffMax. It is reset by a link that lasts for
+// stableLink.
 const (
 	backoffMin = 50 * time.Millisecond
 	backoffMax = 2 * time.Second
 	linkLasted = time.Second
 )
 
-// Outcome of an attempt or of a link.
+// Outcome is the way in which a connection attempt or an established link ended.
 type Outcome uint8
 
-// Outcomes.
+// The possible outcomes.
 const (
-	Closed    Outcome = iota // it could not be made, or was closed
-	Silent                   // nothing was heard on it for too long
-	NotLeader                // the other side does not lead
-	Refused                  // the other side lives and talks, only not with us
+	Closed    Outcome = iota // the connection failed or was closed
+	Silent                   // the read timeout expired
+	NotLeader                // the peer is not the leader
+	Refused                  // the peer is alive but rejected this node
 )
 
-// Suspicion of one leader by one follower. It has one owner.
+// Suspicion is one follower's failure detector for one leader. It is not safe for concurrent use.
 type Suspicion struct {
 	deadAfter time.Duration
-	heard     time.Time // last sign of life
-	attached  bool      // there was a link in this epoch
-	failures  int       // attempts without a sign of life, a lost link included
-	declared  bool      // told for this loss
+	heard     time.Time // time of the last frame or refusal from the leader
+	attached  bool      // a link was established in this epoch
+	failures  int       // consecutive failed attempts, including a lost link
+	declared  bool      // the current outage was already reported
 	backoff   time.Duration
 }
 
-// New returns a suspicion of a leader that may be silent for deadAfter from now
-// on.
+// New returns a detector that suspects the leader after it has been silent for deadAfter, starting
+// at now.
 func New(deadAfter time.Duration, now time.Time) *Suspicion {
 	return &Suspicion{deadAfter: deadAfter, heard: now}
 }
 
-// LinkUp notes that a link came up.
+// LinkUp records that a link was established.
 func (s *Suspicion) LinkUp(now time.Time) {
 	s.attached, s.declared, s.failures, s.heard = true, false, 0, now
 	s.backoff = min(s.backoff, backoffMin)
 }
 
-// Ended judges how an attempt or link ended. up is how long the link lasted, 0
-// if there was none; heard is when the leader was last heard; text says what
-// happened. It returns why the leader is to be suspected now, "" if it is not.
+// Ended records the end of an attempt or a link. up is the duration of the link, or 0 if none was
+// established. heard is the time of the leader's last frame, and text describes the failure. Ended
+// returns the reason to suspect the leader, at most once for each outage, and otherwise "".
 func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now time.Time) (reason string) {
 	if up >= linkLasted {
 		s.backoff = 0
@@ -65,7 +65,7 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 	}
 	switch o {
 	case NotLeader:
-		s.backoff = min(s.backoff, backoffMin) // it may be about to lead
+		s.backoff = min(s.backoff, backoffMin) // retry soon: the peer may be about to lead
 		if s.attached {
 			reason = text
 		}
@@ -89,10 +89,9 @@ func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now t
 	return reason
 }
 
-// Wait returns how long to wait before the next attempt: not at all after the
-// first failure, then longer and longer; never past the moment at which silence
-// has lasted long enough to suspect the leader. jitter draws from [0, its
-// argument).
+// Wait returns the delay before the next attempt. It is zero after the first failure and then grows
+// exponentially, but it never postpones a suspicion. jitter(d) must return a random duration in [0,
+// d).
 func (s *Suspicion) Wait(now time.Time, jitter func(time.Duration) time.Duration) time.Duration {
 	d := s.backoff
 	s.backoff = min(max(2*s.backoff, backoffMin), backoffMax)

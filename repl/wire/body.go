@@ -15,10 +15,10 @@ const (
 	MACSize   = 32
 )
 
-// Hello begins a session.
+// Hello is the follower's first frame in a session.
 type Hello struct {
 	ClusterID, Node, Incarnation string
-	Leader                       string // node that the follower means to reach
+	Leader                       string // node ID of the expected leader
 	Nonce                        [NonceSize]byte
 }
 
@@ -34,22 +34,22 @@ type Proof struct{ MAC [MACSize]byte }
 // Welcome shows that the leader knows the token.
 type Welcome struct{ MAC [MACSize]byte }
 
-// Code says why a peer was refused.
+// Code is the reason for a refusal.
 type Code uint16
 
-// Codes. A number is never reused.
+// The refusal codes. A number is never reused.
 const (
-	CodeNotLeader Code = 1  // the node reached does not lead; Epoch is what it sealed
-	CodeFenced    Code = 2  // the sender has sealed Epoch, which is higher
-	CodeCluster   Code = 3  // another cluster id
-	CodeToken     Code = 4  // the proof does not fit the token
-	CodeVersion   Code = 5  // another protocol version
-	CodeStranger  Code = 6  // not a member of the cluster
+	CodeNotLeader Code = 1  // the node is not the leader; Epoch is its highest sealed epoch
+	CodeFenced    Code = 2  // the sender has sealed the higher epoch in Epoch
+	CodeCluster   Code = 3  // the cluster IDs differ
+	CodeToken     Code = 4  // the cluster tokens differ
+	CodeVersion   Code = 5  // the protocol versions differ
+	CodeStranger  Code = 6  // the node is not a cluster member
 	CodeWrongNode Code = 7  // the address belongs to another node
-	CodeSnapshot  Code = 8  // the leader no longer retains what the follower needs
-	CodeDiverged  Code = 9  // the follower's log cannot be explained
-	CodeProtocol  Code = 10 // the peer broke the protocol
-	CodeReceive   Code = 11 // the follower cannot take in the snapshot
+	CodeSnapshot  Code = 8  // the leader no longer retains the records that the follower needs
+	CodeDiverged  Code = 9  // the follower's log is inconsistent with the leader's history
+	CodeProtocol  Code = 10 // the peer violated the protocol
+	CodeReceive   Code = 11 // the follower cannot store the snapshot
 )
 
 var codeNames = [...]string{"", "not leader", "fenced", "other cluster", "wrong token", "protocol version",
@@ -62,25 +62,25 @@ func (c Code) String() string {
 	return fmt.Sprintf("code-%d", uint16(c))
 }
 
-// Refuse ends a connection with one sentence for people.
+// Refuse ends a connection. Text is a human-readable explanation.
 type Refuse struct {
 	Code  Code
 	Epoch record.Epoch
 	Text  string
 }
 
-// Attach tells the leader what the follower's log holds.
+// Attach describes the follower's log to the leader.
 type Attach struct {
 	Start, End record.Position
 	Boundaries []record.EpochBoundary
-	// Whole asks for a snapshot, whatever the log holds: it is damaged.
+	// ForceSnapshot requests a snapshot because the follower's log is corrupt.
 	Whole bool
 }
 
-// Position answers an Attach.
+// Position answers an Attach with the position from which replication continues.
 type Position struct {
-	Truncate  bool // cut the log at At first; otherwise At is the follower's end
-	AckWrites bool // acknowledge writes at once
+	Truncate  bool // truncate the log at At; if false, At is the follower's end
+	AckWrites bool // acknowledge each write immediately, not only each flush
 	At        record.Position
 	LeaderEnd record.Position
 	Commit    record.Position
@@ -92,19 +92,19 @@ type Append struct {
 	Batches []byte
 }
 
-// Ack says how far the follower's own log got.
+// Ack reports the follower's written, flushed and applied positions.
 type Ack struct{ Received, Flushed, Applied record.Position }
 
-// Heartbeat says that the leader lives, and where it is.
+// Heartbeat shows that the leader is alive, and carries its commit position and log end.
 type Heartbeat struct {
 	Commit, LeaderEnd record.Position
-	Time              int64 // comes back in the answer, means nothing to others
+	Time              int64 // opaque value that the follower echoes in HeartbeatAck
 }
 
 // HeartbeatAck answers a Heartbeat.
 type HeartbeatAck struct{ Time int64 }
 
-// Types of the bodies.
+// The Type methods implement [Body].
 func (Hello) Type() Type        { return TypeHello }
 func (Challenge) Type() Type    { return TypeChallenge }
 func (Proof) Type() Type        { return TypeProof }
@@ -233,8 +233,8 @@ func appendU64(b []byte, vs ...uint64) []byte {
 	return b
 }
 
-// appendStrings cuts a string that is too long, which only a sentence can be:
-// ids are checked where they are configured.
+// appendStrings appends length-prefixed strings, truncated to MaxString bytes. Only refusal texts
+// can be that long, because IDs are validated in the configuration.
 func appendStrings(b []byte, ss ...string) []byte {
 	for _, s := range ss {
 		s = s[:min(len(s), MaxString)]
@@ -244,7 +244,8 @@ func appendStrings(b []byte, ss ...string) []byte {
 	return b
 }
 
-// printable keeps a peer's sentence from playing tricks with a terminal.
+// replaceUnprintable replaces unprintable characters, so that a peer cannot inject terminal escape
+// sequences.
 func printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
@@ -281,7 +282,8 @@ func (d *decoder) uint(size int) uint64 {
 	return v
 }
 
-// position8 refuses what cannot be added to without overflow.
+// readPosition reads a position. It rejects values above 2^62, so that later additions cannot
+// overflow.
 func (d *decoder) position8() record.Position {
 	v := d.uint(8)
 	if v > 1<<62 && d.err == nil {

@@ -10,24 +10,25 @@ import (
 	"baton/store/record"
 )
 
-// Version of the protocol that this package speaks.
+// Version is the protocol version that this package implements.
 const Version = 1
 
-// Limits in bytes.
+// Size limits, in bytes unless noted.
 const (
 	HeaderSize   = 20
-	MaxHandshake = 8 << 10                          // a frame before both sides are proven
-	MaxFrame     = record.MaxBatchSize + (64 << 10) // a frame afterwards
+	MaxHandshake = 8 << 10                          // maximum frame size before authentication
+	MaxFrame     = record.MaxBatchSize + (64 << 10) // maximum frame size after authentication
 	MaxString    = 1 << 10
-	MaxEpochs    = 1 << 20 // boundaries in one Attach
+	MaxEpochs    = 1 << 20 // maximum number of epoch boundaries in an Attach
 )
 
-// growMax is what the reader allocates ahead of the bytes that have arrived.
+// allocStep is the reader's first allocation for a frame body. Larger bodies double the buffer as
+// data arrives.
 const growMax = 1 << 20
 
-// Errors of the codec. Test with errors.Is; a bad version is a *VersionError.
+// Decoding errors. An unsupported version is reported as a *VersionError.
 var (
-	// ErrCorrupt means that the bytes are not what the peer sent.
+	// ErrCorrupt means that a frame has an invalid header or checksum.
 	ErrCorrupt = errors.New("wire: corrupt frame")
 	// ErrTooLarge means that a length is above its limit.
 	ErrTooLarge = errors.New("wire: size exceeds the limit")
@@ -35,14 +36,14 @@ var (
 	ErrBody = errors.New("wire: malformed body")
 )
 
-// VersionError is a frame of a protocol version that this program lacks.
+// VersionError reports a frame with an unsupported protocol version.
 type VersionError struct{ Theirs uint8 }
 
 func (e *VersionError) Error() string {
 	return fmt.Sprintf("wire: the peer speaks replication protocol %d, this node speaks %d: upgrade the older of the two", e.Theirs, Version)
 }
 
-// Type of a frame.
+// Type is the type of a frame.
 type Type uint8
 
 // Frame types. A number is never reused.
@@ -76,8 +77,8 @@ func (t Type) String() string {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Frame is one decoded frame. The body of a Chunk is the caller's to
-// keep; any other body is valid until the next read.
+// Frame is one decoded frame. The caller owns the body of a Chunk. Any other body is valid only
+// until the next read.
 type Frame struct {
 	Type  Type
 	Epoch record.Epoch
@@ -99,8 +100,8 @@ func AppendFrame(dst []byte, epoch record.Epoch, body Body) []byte {
 	return dst
 }
 
-// AppendHead appends the frame of an Append without its batches, which must be
-// written right after it as they are. So the batches are not copied.
+// AppendHead appends an Append frame without its batches, which avoids copying them. The caller
+// must write the unchanged batches immediately after the result.
 func AppendHead(dst []byte, epoch record.Epoch, commit record.Position, batches []byte) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -109,8 +110,7 @@ func AppendHead(dst []byte, epoch record.Epoch, commit record.Position, batches 
 	return dst
 }
 
-// seal writes the header of the frame whose first bytes are f and whose last
-// are tail.
+// putHeader fills in the header at the start of f, for a frame that consists of f followed by tail.
 func seal(f []byte, t Type, epoch record.Epoch, tail []byte) {
 	if len(f)+len(tail) > MaxFrame {
 		panic(fmt.Sprintf("wire: %s frame of %d bytes, at most %d", t, len(f)+len(tail), MaxFrame))
@@ -138,11 +138,11 @@ type Reader struct {
 // NewReader reads from r, which should be buffered. The limit is MaxHandshake.
 func NewReader(r io.Reader) *Reader { return &Reader{r: r, limit: MaxHandshake} }
 
-// Proven raises the limit to MaxFrame.
+// SetAuthenticated raises the frame size limit to MaxFrame.
 func (r *Reader) Proven() { r.limit = MaxFrame }
 
-// Next reads one frame. io.EOF comes back as it is between frames; a frame cut
-// short is io.ErrUnexpectedEOF. After any error the stream is of no more use.
+// Next reads one frame. It returns io.EOF at a frame boundary and io.ErrUnexpectedEOF inside a
+// frame. The Reader is unusable after any error.
 func (r *Reader) Next() (Frame, error) {
 	h := r.head[:]
 	if _, err := io.ReadFull(r.r, h); err != nil {
@@ -179,8 +179,8 @@ func (r *Reader) Next() (Frame, error) {
 	return f, nil
 }
 
-// readBody reads n bytes into b, which it grows as they arrive: a length alone
-// costs a peer's victim no memory.
+// readBody reads n bytes into b. It grows b as data arrives, so that a peer cannot force a large
+// allocation just by announcing a length.
 func readBody(r io.Reader, b []byte, n int) ([]byte, error) {
 	for len(b) < n {
 		at := len(b)

@@ -6,30 +6,29 @@ import (
 	"baton/store/record"
 )
 
-// SumSize is the size of a SHA-256, in bytes.
+// SumSize is the size of a SHA-256 digest in bytes.
 const SumSize = 32
 
-// MaxManifest bounds the description of a snapshot, in bytes.
+// MaxManifest is the maximum size of a snapshot manifest in bytes.
 const MaxManifest = 128 << 10
 
-// Part says what of a snapshot a chunk is. What the numbers mean is for those
-// who make and install snapshots; they pass through.
+// Part identifies a section of a snapshot. The store defines the values, and this package does not
+// interpret them.
 type Part uint8
 
-// Snapshot answers an Attach when the leader no longer retains what the
-// follower needs, or when the follower asks for a whole log. The manifest says
-// what will come, to those who install it.
+// Snapshot answers an Attach if the leader no longer retains the records that the follower needs,
+// or if the follower requested a snapshot. Manifest describes the content and is opaque to this
+// package.
 type Snapshot struct {
 	LeaderEnd record.Position
 	Commit    record.Position
-	Start     record.Position // where the log of the snapshot begins
-	End       record.Position // and ends
+	Start     record.Position // start of the snapshot's log
+	End       record.Position // end of the snapshot's log
 	Manifest  []byte
 }
 
-// Want tells what of a snapshot the follower has: everything before At of the
-// part, and all earlier parts. The first one begins the transfer, the others
-// make room for more.
+// Want reports that the follower has all earlier parts of a snapshot, and Part up to At. The first
+// Want starts the transfer. Later ones free the flow control window.
 type Want struct {
 	Part Part
 	At   record.Position
@@ -43,7 +42,7 @@ type Chunk struct {
 	Data []byte
 }
 
-// Types of the bodies.
+// The Type methods implement [Body].
 func (Snapshot) Type() Type { return TypeSnapshot }
 func (Want) Type() Type     { return TypeWant }
 func (Chunk) Type() Type    { return TypeChunk }
@@ -63,8 +62,8 @@ func (c Chunk) head(b []byte) []byte {
 	return append(appendU64(append(b, byte(c.Part)), uint64(c.At)), c.Sum[:]...)
 }
 
-// AppendChunkHead appends the frame of a Chunk without its data, which must be
-// written right after it as they are. So the data are not copied.
+// AppendChunkHead appends a Chunk frame without its data, which avoids copying it. The caller must
+// write the unchanged data immediately after the result.
 func AppendChunkHead(dst []byte, epoch record.Epoch, c Chunk) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
@@ -81,7 +80,7 @@ func (d *decoder) snapshot() Snapshot {
 	if d.err == nil && s.End < s.Start {
 		d.err = fmt.Errorf("%w: a snapshot from %d to %d", ErrBody, s.Start, s.End)
 	}
-	s.Manifest = append([]byte(nil), d.b...) // the frame is reused
+	s.Manifest = append([]byte(nil), d.b...) // copy, because the frame buffer is reused
 	d.b = nil
 	return s
 }
@@ -93,4 +92,4 @@ func (d *decoder) chunk() Chunk {
 	return c
 }
 
-const attachWhole = 1 // flag of an Attach
+const attachWhole = 1 // bit in the flags of an Attach

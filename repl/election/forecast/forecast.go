@@ -1,11 +1,9 @@
-// Package forecast says who will lead a cluster, by holding the election before it
-// is held: each node gets the loop by which it elects (package election), with a
-// disk, links and a ZooKeeper that are figures in memory, and time that passes in
-// no time. There is no second copy of the rules. What is simplified is all around
-// them: a link works or does not, a follower that has one holds what its leader
-// holds, and nothing else happens meanwhile.
+// Package forecast predicts the next leader by simulating the election. Each node runs the real
+// election.Loop against an in-memory disk, network and ZooKeeper, in virtual time, so the election
+// rules are not duplicated. The environment is simplified: a link is either up or down, a connected
+// follower has the leader's whole log, and no further faults occur.
 //
-// It is pure, and gives the same for the same Situation.
+// The result is deterministic for a given [Situation].
 package forecast
 
 import (
@@ -17,58 +15,58 @@ import (
 	"baton/store/record"
 )
 
-// Node is one node as it is now.
+// Node is the current state of one node.
 type Node struct {
 	ID          string
-	Incarnation string // of its disk
-	Replicas    int    // it was started for
+	Incarnation string // identifies the node's disk
+	Replicas    int    // cluster size known to the node
 	Weight      int
-	Sequence    uint64 // of its member node in ZooKeeper; 0: it has none
+	Sequence    uint64 // sequence number of the member znode; 0 if there is none
 	LastEpoch   record.Epoch
-	End         record.Position // of its log, on disk
+	End         record.Position // durable end of the log
 	Sealed      record.Epoch
-	Loss        record.Loss // as it publishes it
-	Damaged     bool        // its log is corrupt
+	Loss        record.Loss // possible data loss that the node has published
+	Damaged     bool        // the log is corrupt
 
-	Leading   record.Epoch // that it believes to lead, 0 = none
-	Following record.Epoch // of a leader with whom its link works, 0 = none
+	Leading   record.Epoch // epoch that the node leads, or 0
+	Following record.Epoch // epoch of the leader to which the node is connected, or 0
 
-	Down    bool   // it takes part in nothing: stopped, paused, without power
-	Away    bool   // it does not reach ZooKeeper
-	Halted  bool   // it cannot apply its log, so it does not serve when it leads
-	Trouble string // why it had better not lead, "" if it may
+	Down    bool   // the process is stopped or paused
+	Away    bool   // the node cannot reach ZooKeeper
+	Halted  bool   // the node cannot apply its log, so it cannot serve clients
+	Trouble string // why the node should not lead; "" if it is healthy
 
-	late bool // its disk takes a while to seal
+	late bool // sealing is delayed by slowSealDelay
 }
 
-// Situation is a cluster at one moment.
+// Situation is the state of a cluster from which a forecast starts.
 type Situation struct {
-	ZooKeeper bool // it answers
-	Exists    bool // there is a cluster node, which holds Cluster
+	ZooKeeper bool // ZooKeeper is available
+	Exists    bool // the cluster znode exists and holds Cluster
 	Cluster   election.Cluster
 	Policy    quorum.Policy
 	Nodes     []Node
-	Cut       map[Way]bool // ways on which nothing arrives
-	// Busy: messages come in, so that any follower in sync may have the longest log
-	// at the moment that counts.
+	Cut       map[Way]bool // directions in which all traffic is dropped
+	// Busy is true if messages are being sent. Any follower that is in sync may then have the
+	// longest log when the election starts.
 	Busy bool
 }
 
-// Way is from one node to another.
+// Route is one direction of the network connection between two nodes.
 type Way struct{ From, To string }
 
-// Apart says that two nodes do not reach each other, at least not both ways.
+// Partitioned reports whether traffic between two nodes is cut in at least one direction.
 func (s Situation) Apart(a, b string) bool { return s.Cut[Way{a, b}] || s.Cut[Way{b, a}] }
 
-// Outcome is how it ends.
+// Outcome is the result of a simulation.
 type Outcome struct {
-	Leader string       // who serves in the end, "" = nobody
-	Epoch  record.Epoch // of that
-	Rule   string       // by which the last election was decided, "" if none was held
-	Call   string       // what an operator has to do, in the words of a node, "" if none asks
+	Leader string       // node that serves clients at the end, or ""
+	Epoch  record.Epoch // epoch of Leader
+	Rule   string       // rule that decided the last election; "" if there was no election
+	Call   string       // a node's request for operator action, or ""
 }
 
-// Without is the situation after nodes have gone down.
+// Without returns a copy of the situation in which the given nodes are down.
 func (s Situation) Without(ids ...string) Situation {
 	return s.change(func(n *Node) bool { return slices.Contains(ids, n.ID) }, func(n *Node) { n.Down = true })
 }
@@ -83,9 +81,9 @@ func (s Situation) change(which func(*Node) bool, do func(*Node)) Situation {
 	return s
 }
 
-// Candidates are the outcomes that are possible, each with another leader, the
-// likeliest first. There are several if the cluster is busy, and if more nodes are
-// there than a quorum, for those that seal first elect without the others.
+// Candidates returns one outcome for each possible leader, with the most likely first. There can be
+// several if the cluster is busy, or if more than a quorum is running, because the first quorum to
+// seal decides the election.
 func Candidates(s Situation) []Outcome {
 	out := []Outcome{Play(s)}
 	if out[0].Rule == "" || out[0].Leader == "" {
@@ -106,7 +104,8 @@ func Candidates(s Situation) []Outcome {
 	return out
 }
 
-// another adds an outcome if it has a new leader.
+// addIfNewLeader appends o unless it has no leader or its leader is already listed. It reports
+// whether it did.
 func another(out *[]Outcome, o Outcome) bool {
 	if o.Leader == "" || slices.ContainsFunc(*out, func(p Outcome) bool { return p.Leader == o.Leader }) {
 		return false
@@ -115,23 +114,21 @@ func another(out *[]Outcome, o Outcome) bool {
 	return true
 }
 
-// Remedy is one thing that somebody can do: bring a node back that is down, heal
-// the links of one, or, with Node "", bring ZooKeeper back.
+// Remedy is one operator action. It starts Node, or repairs its network if Heal is set. An empty
+// Node means starting ZooKeeper.
 type Remedy struct {
 	Node string
 	Heal bool
 }
 
-// remediesMax bounds how many things are tried at the same time, and waysMax how
-// many ways are looked for.
+// Limits of the search in RecoveryPlans.
 const (
 	remediesMax = 3
 	waysMax     = 12
 )
 
-// WaysOut are the fewest things to do after which somebody leads: each of them is
-// enough. There is none if somebody does already, or if more than three things
-// would be needed.
+// RecoveryPlans returns the smallest sets of remedies that each result in a leader. It returns nil
+// if a leader emerges without any remedy, or if more than three remedies would be needed.
 func WaysOut(s Situation) (ways [][]Remedy) {
 	if Play(s).Leader != "" {
 		return nil
@@ -167,7 +164,7 @@ func remedies(s Situation) (out []Remedy) {
 	return out
 }
 
-// after is the situation when something was done.
+// withRemedies returns the situation after the remedies are applied.
 func (s Situation) after(done []Remedy) Situation {
 	for _, r := range done {
 		if r.Node == "" {
@@ -178,7 +175,7 @@ func (s Situation) after(done []Remedy) Situation {
 		s = s.change(func(n *Node) bool { return n.ID == r.Node }, func(n *Node) {
 			if r.Heal {
 				n.Away = false
-			} else { // another process, which has led and followed nobody yet
+			} else { // a restarted process has no role yet
 				n.Down, n.Leading, n.Following, n.Sequence = false, 0, 0, 0
 			}
 		})
@@ -194,7 +191,7 @@ func (s Situation) after(done []Remedy) Situation {
 	return s
 }
 
-// choose calls f for each choice of size among all, until f has enough.
+// forEachSubset calls f for each subset of all with the given size, until f returns false.
 func choose(all []Remedy, size int, f func([]Remedy) bool) {
 	var set []Remedy
 	var from func(i int) bool
@@ -215,12 +212,11 @@ func choose(all []Remedy, size int, f func([]Remedy) bool) {
 	from(0)
 }
 
-// Times of the play. They are those of a node's defaults; who wins does not depend
-// on them.
+// Durations in the simulation. The timeouts match a node's defaults and do not affect the winner.
 const (
 	electionTimeout = time.Second
 	sessionTimeout  = 4 * time.Second
-	quietTime       = 6 * time.Second // without any news: that is how it stays
+	quietTime       = 6 * time.Second // the simulation ends after this long without a state change
 	playTime        = time.Minute
 	lateTime        = 100 * time.Millisecond
 )

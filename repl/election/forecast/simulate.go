@@ -15,38 +15,38 @@ import (
 	"baton/store/record"
 )
 
-// world is the surroundings of the loops.
+// world is the simulated environment of the election loops.
 type world struct {
 	Situation
 	now     time.Time
 	begun   time.Time
-	changed time.Time // when something happened last
+	changed time.Time // time of the last state change
 	version int32
-	members map[string]election.Member // by node
-	next    uint64                     // sequence
+	members map[string]election.Member // member znodes by node ID
+	next    uint64                     // next znode sequence number
 	ballots int
 	rule    string
-	nodes   []*node // in the order of arrival
+	nodes   []*node // in join order
 }
 
-// node is one node with its parts.
+// node is a simulated node. It implements election.Host.
 type node struct {
 	Node
 	w     *world
 	loop  *election.Loop
-	view  election.View // last seen, while it is away
+	view  election.View // last view, kept while the node is disconnected from ZooKeeper
 	said  election.Decision
 	leads *leadership
 	link  *link
-	gone  bool // its session is over
+	gone  bool // the ZooKeeper session has expired
 
-	sealed func() // ends the sealing of a disk that is late, at sealAt
+	sealed func() // completes a delayed seal at sealAt; nil if none is pending
 	sealAt time.Time
 }
 
 type leadership struct {
 	epoch  record.Epoch
-	start  record.Position // end of its first record
+	start  record.Position // end of the epoch-start record
 	voters map[string]string
 	commit record.Position
 }
@@ -55,11 +55,12 @@ type link struct {
 	to    string
 	epoch record.Epoch
 	up    bool
-	bad   time.Time // since when it does not work
-	dead  bool      // the loop knows
+	bad   time.Time // time at which the link broke; zero while it works
+	dead  bool      // the failure was reported to the loop
 }
 
-// Play lets the nodes elect until nothing happens any more.
+// Simulate runs the election loops until a newly elected leader serves or the cluster stops
+// changing.
 func Play(s Situation) Outcome {
 	w := newWorld(s)
 	for w.now.Before(w.begun.Add(playTime)) && w.now.Before(w.changed.Add(quietTime)) && !w.decided() {
@@ -107,7 +108,7 @@ func newWorld(s Situation) *world {
 	return w
 }
 
-// begin gives the loop what the node is now.
+// startLoop creates the node's election loop from its current state.
 func (n *node) begin() {
 	c := n.w.Cluster
 	self := election.Self{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.LastEpoch, Sealed: n.Sealed}
@@ -163,7 +164,7 @@ func (w *world) happens() { w.changed = w.now }
 
 func (n *node) connected() bool { return n.w.ZooKeeper && !n.Away && !n.Down }
 
-// expire ends the sessions of nodes that ZooKeeper does not hear.
+// expireSessions ends the ZooKeeper sessions of disconnected nodes after the session timeout.
 func (w *world) expire() {
 	if !w.ZooKeeper || w.now.Before(w.begun.Add(sessionTimeout)) {
 		return
@@ -179,7 +180,7 @@ func (w *world) expire() {
 
 func (w *world) see(n *node) election.View {
 	if !n.connected() {
-		if n.view.Reads == 0 { // what it saw before it was cut off
+		if n.view.Reads == 0 { // the node keeps the view from before it was disconnected
 			n.view = w.view()
 		}
 		n.view.Connected = false
@@ -199,18 +200,18 @@ func (w *world) view() election.View {
 	return v
 }
 
-// works says whether a node can follow another one.
+// canReach reports whether both nodes are up and connected to each other.
 func (w *world) works(from, to *node) bool {
 	return to != nil && !from.Down && !to.Down && !w.Apart(from.ID, to.ID)
 }
 
-// reach moves the link of a node, and what comes of it.
+// advanceRoles advances the node's replication link and its leader role.
 func (n *node) reach() {
 	if l := n.link; l != nil && !n.Down && n.sealed == nil {
 		leader := n.w.byID(l.to)
 		works := n.w.works(n, leader)
 		switch {
-		case works && leader.leads != nil && leader.leads.epoch == l.epoch && n.Sealed > l.epoch: // it hears of that
+		case works && leader.leads != nil && leader.leads.epoch == l.epoch && n.Sealed > l.epoch: // the follower's seal fences the leader
 			leader.loop.StepDown("a follower has sealed a later epoch")
 			n.w.happens()
 		case works && leader.leads != nil && leader.leads.epoch == l.epoch:
@@ -229,7 +230,7 @@ func (n *node) reach() {
 	}
 }
 
-// attached: what the leader has is on this disk too.
+// copyLogFrom gives this node the leader's log and reports the link as up.
 func (n *node) attached(leader *node) {
 	l := n.link
 	if n.LastEpoch != leader.LastEpoch || n.End != leader.End {
@@ -244,8 +245,8 @@ func (n *node) attached(leader *node) {
 	}
 }
 
-// lead does what a leader does by itself: it commits, has new disks counted, and
-// hands over if it cannot serve and another one can.
+// advanceLeader commits and promotes learners. A halted leader also transfers leadership to a
+// healthy follower.
 func (n *node) lead() {
 	n.commit()
 	if !n.loop.Self.Ready || !n.connected() {
@@ -262,7 +263,7 @@ func (n *node) lead() {
 	}
 }
 
-// followers are the nodes with a link to this one.
+// followers returns the nodes that are connected to this leader.
 func (n *node) followers() (out []*node) {
 	for _, f := range n.w.nodes {
 		if l := f.link; l != nil && l.up && l.bad.IsZero() && l.to == n.ID && n.leads != nil && l.epoch == n.leads.epoch && n.w.works(f, n) {
@@ -287,7 +288,7 @@ func (n *node) commit() {
 	}
 }
 
-// serves says that what producers send now is committed.
+// canCommit reports whether this node leads and could commit a new message now.
 func (n *node) serves() bool {
 	if n.Down || n.Halted || n.leads == nil || n.leads.commit < n.leads.start {
 		return false
@@ -303,7 +304,7 @@ func (n *node) serves() bool {
 	return quorum.Commit(n.w.Policy, n.Replicas, quorum.Self{Written: n.End, Flush: n.End}, acks, n.leads.start, 0) == n.End
 }
 
-// decided says that an election was held and its winner serves.
+// isDecided reports whether an election was held and its winner can commit.
 func (w *world) decided() bool {
 	if w.rule == "" || w.Cluster.Phase != election.PhaseElected {
 		return false
@@ -334,7 +335,7 @@ func (w *world) write(c election.Cluster) {
 	w.happens()
 }
 
-// Now implements election.Parts, as all that follows.
+// Now and the following exported methods implement election.Host.
 func (n *node) Now() time.Time { return n.w.now }
 
 func (n *node) Resigns(string) {}
@@ -353,7 +354,7 @@ func (n *node) Seal(e record.Epoch, then func(ok bool)) {
 	seal()
 }
 
-// seals says that the loop waits for the disk.
+// pollSeal completes a delayed seal when it is due. It reports whether the seal is still pending.
 func (n *node) seals() bool {
 	if n.sealed == nil {
 		return false
@@ -453,7 +454,7 @@ func (n *node) Publish(d election.Decision) {
 		return
 	}
 	m := n.member(d)
-	if d.Kind == election.Refuse { // it takes no part, and must not hide one with the same id that does
+	if d.Kind == election.Refuse { // a refused node must not hide a member with the same ID
 		if _, ok := n.w.members[n.ID]; ok {
 			delete(n.w.members, n.ID)
 			n.w.happens()
@@ -483,7 +484,7 @@ func (n *node) Write(s election.Step, then func(error)) {
 		_, n.w.rule, _ = strings.Cut(s.Reason, ": ")
 	}
 	if !exists {
-		n.w.version = -1 // the first one is 0
+		n.w.version = -1 // the write below creates version 0
 	}
 	n.w.write(s.Cluster)
 	then(nil)

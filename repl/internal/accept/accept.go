@@ -1,6 +1,5 @@
-// Package accept is what a follower takes from a leader, and what it does not:
-// by its epoch, by where it is in the log, by what is committed. It consists of
-// functions and knows neither connections nor disks.
+// Package accept validates a leader's frames on the follower, by epoch, log position and commit
+// position. All functions are pure.
 package accept
 
 import (
@@ -9,20 +8,20 @@ import (
 	"baton/store/record"
 )
 
-// Verdict on something that a leader says.
+// Verdict is the result of validating a frame from the leader.
 type Verdict uint8
 
-// Verdicts.
+// The possible verdicts.
 const (
-	Take     Verdict = iota // it is of the epoch that is followed
-	Over                    // the followed epoch is over
-	TooOld                  // who says it does not lead the epoch that is followed
-	Garbled                 // it cannot be: the link has to be made anew
-	NotBelow                // it would cut off what is committed
+	Take     Verdict = iota // the frame is valid
+	Over                    // a higher epoch has ended the followed epoch
+	TooOld                  // the sender's epoch is below the followed epoch
+	Garbled                 // the frame is invalid, and the follower must reconnect
+	NotBelow                // the frame would remove committed records
 )
 
-// Epoch judges words of epoch said to a node that follows another and has
-// sealed. by is the epoch that ended the followed one, of Over.
+// CheckEpoch validates a frame's epoch against the followed epoch and the highest sealed epoch. If
+// the verdict is Fenced, by is the epoch that ended the followed one.
 func Epoch(said, followed, sealed record.Epoch) (v Verdict, by record.Epoch) {
 	switch {
 	case sealed > followed:
@@ -35,16 +34,17 @@ func Epoch(said, followed, sealed record.Epoch) (v Verdict, by record.Epoch) {
 	return Take, 0
 }
 
-// Log is what is known of the follower's log.
+// Log describes the follower's log.
 type Log struct {
 	Start   record.Position
 	End     record.Position
-	Known   record.Position // known to be committed, at most End
-	Durable bool            // commits survive every failover and every power loss
+	Known   record.Position // known commit position; at most End
+	Durable bool            // the sync policy makes commits survive failover and power loss
 }
 
-// Position judges where the leader says that the log goes on. The log has to be
-// cut there if Take is the verdict and at is below its end.
+// CheckPosition validates the position from which the leader wants to replicate. If the verdict is
+// OK and at is below the log's end, the caller must truncate the log there. The string explains any
+// other verdict.
 func Position(at record.Position, truncate bool, l Log) (Verdict, string) {
 	switch {
 	case at > l.End || at < l.Start || !truncate && at != l.End:
@@ -55,8 +55,7 @@ func Position(at record.Position, truncate bool, l Log) (Verdict, string) {
 	return Take, ""
 }
 
-// Whole judges a log that is to take the place of the follower's own, and ends at
-// end.
+// CheckSnapshot validates a snapshot that ends at end and is to replace the follower's log.
 func Whole(end record.Position, l Log) (Verdict, string) {
 	if end < l.Known && l.Durable {
 		return NotBelow, fmt.Sprintf("this log replaced by one that ends at %d, but it is committed up to %d", end, l.Known)
@@ -64,13 +63,13 @@ func Whole(end record.Position, l Log) (Verdict, string) {
 	return Take, ""
 }
 
-// Superseded says that nothing of the follower's log is needed, since the leader's
-// begins above its end. What a leader has dropped was committed up to its start:
-// so there is a quorum without this follower that acknowledged all of it.
+// Superseded reports whether the follower may delete its log, because the leader's log starts after
+// its end. A leader discards only committed records, so a quorum without this follower has
+// acknowledged everything before start.
 func Superseded(start record.Position, l Log) bool { return l.End > l.Start && l.End < start }
 
-// Batch judges a batch for a log that ends at end with a batch of epoch last, in
-// the epoch that is followed.
+// CheckBatch validates that a batch at position at continues a log that ends at end in epoch last.
+// The batch's epoch must be between last and followed.
 func Batch(at record.Position, epoch record.Epoch, end record.Position, last, followed record.Epoch) (Verdict, string) {
 	switch {
 	case at != end:

@@ -1,11 +1,10 @@
-// Package diverge finds where the log of a follower parts from the log of its
-// leader, from their epoch boundaries alone.
+// Package diverge finds the position at which a follower's log diverges from the leader's log,
+// using only their epoch boundaries.
 //
-// An epoch has one leader, which appended its first batch behind a log of its
-// own, and followers accept only what continues theirs. So two logs that both
-// hold a batch of epoch e are equal up to and through e, as far as both reach.
-// The end of what they share is therefore, for the last epoch that both know,
-// the lower of the two ends of that epoch.
+// An epoch has one leader, which appends to its own log, and followers accept only batches that
+// continue their logs. Two logs that both contain a batch of epoch e are therefore identical
+// through e, up to the end of the shorter one. Their common prefix ends at the lower of the two
+// ends of their last common epoch.
 package diverge
 
 import (
@@ -14,26 +13,26 @@ import (
 	"baton/store/record"
 )
 
-// Log is one side: what is retained and where its epochs began, oldest first.
-// The oldest epochs may be missing, but none between two that are there.
+// Log describes the retained range of a log and its epoch boundaries, oldest first. The oldest
+// boundaries may be missing, but the list has no gaps.
 type Log struct {
 	Start      record.Position
 	End        record.Position
 	Boundaries []record.EpochBoundary
 }
 
-// Kind of a verdict.
+// Kind is the type of a [Verdict].
 type Kind uint8
 
-// Verdicts.
+// The possible verdicts.
 const (
 	Continue Kind = 1 // the follower's log is a prefix of the leader's
-	Truncate Kind = 2 // it is one up to Verdict.At
-	Snapshot Kind = 3 // the leader no longer retains what the follower needs
-	Refuse   Kind = 4 // the follower's log cannot be explained
+	Truncate Kind = 2 // the logs are identical up to Verdict.At
+	Snapshot Kind = 3 // the leader no longer retains the records that the follower needs
+	Refuse   Kind = 4 // the follower's log is inconsistent with the leader's history
 )
 
-// Verdict is the answer to a follower. Reason is one sentence, set for
+// Verdict specifies how replication to a follower starts. Reason is a sentence that is set for
 // Snapshot and Refuse.
 type Verdict struct {
 	Kind   Kind
@@ -41,8 +40,8 @@ type Verdict struct {
 	Reason string
 }
 
-// Decide compares the logs at the start of a session. epoch is the leader's
-// own; its epoch-start record is in its log already.
+// Decide compares the two logs at the start of a session. epoch is the leader's epoch, whose
+// epoch-start record must already be in the leader's log.
 func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	if r := check(follower, epoch); r != "" {
 		return Verdict{Kind: Refuse, Reason: r}
@@ -69,8 +68,8 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 	return Verdict{Kind: Truncate, At: at}
 }
 
-// common returns the end of the shared prefix and the last shared epoch, 0 if
-// there is none.
+// commonPrefix returns the end of the common prefix and the last common epoch, which is 0 if there
+// is none. refuse is set if the logs have different histories.
 func common(leader, follower Log) (at record.Position, last record.Epoch, refuse string) {
 	i, j := len(leader.Boundaries)-1, len(follower.Boundaries)-1
 	for i >= 0 && j >= 0 {
@@ -92,12 +91,12 @@ func common(leader, follower Log) (at record.Position, last record.Epoch, refuse
 	return 0, 0, ""
 }
 
-// complete reports whether the epoch of every retained byte is known.
+// hasAllBoundaries reports whether the epoch of every retained byte is known.
 func complete(l Log) bool {
 	return l.End == l.Start || len(l.Boundaries) > 0 && l.Boundaries[0].Start <= l.Start
 }
 
-// end of the epoch at boundary i.
+// epochEnd returns the end position of the epoch at boundary i.
 func end(l Log, i int) record.Position {
 	if i+1 < len(l.Boundaries) {
 		return l.Boundaries[i+1].Start
@@ -105,7 +104,8 @@ func end(l Log, i int) record.Position {
 	return l.End
 }
 
-// check looks at what the follower claims; "" means that it makes sense.
+// validateFollower returns why the follower's description of its log is invalid, or "" if it is
+// valid.
 func check(f Log, epoch record.Epoch) string {
 	if f.Start > f.End {
 		return fmt.Sprintf("the follower's log begins at %d, past its end at %d", f.Start, f.End)

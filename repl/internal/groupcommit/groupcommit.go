@@ -1,51 +1,52 @@
-// Package groupcommit decides which proposals of a leader wait a moment for others, to
-// share a write, a frame and a sync on each node. It has no clock and no goroutine.
+// Package groupcommit decides which proposals the leader delays, so that several share one write,
+// one frame and one fsync on each node. It has no clock and starts no goroutines.
 //
-// Producers that are answered together come back one by one. If the first is written at
-// once it takes a whole round for itself, which costs as much as one for all. So a group
-// waits until it has as many proposals as were outstanding lately. Where that is in vain,
-// since not all come back in step, it waits for half as many: one half is then replicated
-// while the other is answered. Where that is in vain too, nobody waits. PostgreSQL's
-// commit_delay and commit_siblings are the same idea, with fixed numbers.
+// Producers that are confirmed together send their next messages one by one. Writing the first
+// message immediately would spend a whole replication round on it. A group therefore waits until it
+// has as many proposals as were recently outstanding. If that wait keeps failing, the group waits
+// for half as many, so that one half replicates while the other half is confirmed. If that fails
+// too, proposals are not delayed. PostgreSQL's commit_delay and commit_siblings apply the same idea
+// with fixed numbers.
 package groupcommit
 
 import "time"
 
-// MaxDelay is how long after its first proposal a group expires.
+// MaxDelay is the longest time for which a group waits after its first proposal.
 const MaxDelay = 1500 * time.Microsecond
 
 const (
-	minSiblings = 8        // outstanding proposals; fewer never wait
-	maxBytes    = 32 << 10 // of a group that waits: more is worth a round
-	period      = 8        // groups; "lately" is this period and the last
+	minSiblings = 8        // with fewer outstanding proposals, none is delayed
+	maxBytes    = 32 << 10 // a group of this many bytes is written immediately
+	period      = 8        // number of groups in one measurement period
 	maxBackoff  = 1024
 )
 
-// Group is the proposals that wait. The zero Group is empty and expects nobody.
+// Group counts the proposals delayed for the next write. The zero value is ready to use.
 type Group struct {
 	count, bytes int
 
-	peak, lastPeak int // most outstanding proposals, in this period and the last
-	groups         int // of this period
+	peak, lastPeak int // maximum outstanding proposals in the current and the previous period
+	groups         int // groups completed in the current period
 
-	whole backoff // of waiting for all, in groups
-	half  backoff // of waiting at all, in proposals
+	whole backoff // suspends waiting for a full group; counted in groups
+	half  backoff // suspends all waiting; counted in proposals
 
-	halfFull time.Time     // when the group was
-	round    time.Duration // see Committed
+	halfFull time.Time     // time at which the group became half full
+	round    time.Duration // latest commit latency
 }
 
-// backoff has something tried ever more seldom that fails again and again.
+// backoff suspends a strategy for exponentially longer periods while it keeps failing.
 type backoff struct {
-	skip int // times that it is not tried
-	next int // skip after the next failure
+	skip int // remaining attempts to skip
+	next int // attempts to skip after the next failure
 }
 
 func (b *backoff) failed() { b.skip, b.next = b.next, min(2*b.next+minSiblings, maxBackoff) }
 
 func (b *backoff) worked() { b.next = b.next * 7 / 8 }
 
-// aim is how many proposals fill the group, and the backoff of waiting for so many.
+// targetSize returns the number of proposals that completes the group, and the backoff of the
+// strategy that chose this number.
 func (g *Group) aim() (int, *backoff) {
 	switch lately := max(g.peak, g.lastPeak); {
 	case lately < minSiblings:
@@ -57,11 +58,12 @@ func (g *Group) aim() (int, *backoff) {
 	}
 }
 
-// Len is how many proposals wait.
+// Len returns the number of delayed proposals.
 func (g *Group) Len() int { return g.count }
 
-// Add takes a proposal of size bytes; outstanding is how many are not committed, with this
-// one. If it is not to wait all are to be written, and the group is empty again.
+// Add adds a proposal of size bytes and reports whether the write should be delayed. outstanding is
+// the number of uncommitted proposals, including this one. If Add returns false, the group is empty
+// again and the caller must write all its proposals.
 func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	g.count++
 	g.bytes += size
@@ -71,13 +73,13 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 		g.halfFull = now
 	}
 	switch {
-	case size >= maxBytes: // somebody makes groups of their own, and what is left of those is small
+	case size >= maxBytes: // the sender already batches, so little is gained by delaying
 		g.half.skip = max(g.half.skip, minSiblings)
 	case g.half.skip > 0:
 		g.half.skip--
 	case g.count < full && g.bytes < maxBytes:
 		return true
-	case trial == &g.whole && now.Sub(g.halfFull) > g.round: // the first half would be answered by now
+	case trial == &g.whole && now.Sub(g.halfFull) > g.round: // the first half could have been committed during the wait
 		trial.failed()
 	case g.count > 1:
 		trial.worked()
@@ -87,12 +89,12 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	return false
 }
 
-// Committed tells how long the newest proposal that is committed has taken. The slowest
-// producer shall not hold up the others for longer than that.
+// Committed records the latency of the latest commit. Waiting longer than that for the second half
+// of a group counts as a failure.
 func (g *Group) Committed(took time.Duration) { g.round = took }
 
-// Expire empties a group that has waited for MaxDelay. No more proposals are expected
-// from then on than are outstanding now.
+// Expire empties a group that has waited for MaxDelay. It lowers the expected group size to
+// outstanding, the current number of uncommitted proposals.
 func (g *Group) Expire(outstanding int) {
 	_, trial := g.aim()
 	trial.failed()

@@ -1,12 +1,10 @@
-// Package pace decides when a catch-up may send, so that the producers of a
-// leader keep most of their rate beside it. It has no clock and no goroutine:
-// it is told the time and how far the leader has committed.
+// Package pace throttles a follower's catch-up, so that producers keep most of their throughput. It
+// has no clock and starts no goroutines. The caller supplies the time and the commit position.
 //
-// Nobody knows beforehand what a catch-up costs the others: that depends on
-// disks, processors and networks which they share. So it is measured, all the
-// time. A Pacer sends for a while, lets what is in flight arrive, rests for a
-// while, and compares how fast the leader committed in the two. From that
-// follows how much of the time may be spent sending.
+// The cost of a catch-up depends on the shared disks, CPUs and network, so it is measured
+// continuously. A [Pacer] sends for a while, waits for the data in flight to arrive, and then
+// rests. It compares the commit rates of the two phases and adjusts the share of time spent
+// sending.
 package pace
 
 import (
@@ -16,25 +14,25 @@ import (
 )
 
 const (
-	// keep is the part of the resting rate that is aimed at over a whole cycle.
-	// Some reserve is in it, for measures are rough.
+	// targetShare is the fraction of the undisturbed commit rate that producers should keep over a
+	// whole cycle. It includes a margin for measurement error.
 	keep = 0.85
 
 	sendFor  = 50 * time.Millisecond
-	restMin  = 15 * time.Millisecond  // enough to see a rate
-	restMax  = 500 * time.Millisecond // the catch-up goes on, however much it costs
-	drainMax = 250 * time.Millisecond // a follower that hangs does not stop the measuring
-	drainLap = 2 * time.Millisecond   // between two looks at what is in flight
-	weight   = 0.3                    // of a new measure
+	restMin  = 15 * time.Millisecond  // long enough to measure a rate
+	restMax  = 500 * time.Millisecond // guarantees that the catch-up makes progress
+	drainMax = 250 * time.Millisecond // keeps a hung follower from blocking the measurement
+	drainLap = 2 * time.Millisecond   // polling interval while data is in flight
+	weight   = 0.3                    // weight of a new sample in the moving average
 )
 
-// Pacer paces one catch-up. The zero Pacer begins by sending.
+// Pacer throttles one catch-up. The zero value is ready to use and starts in the sending phase.
 type Pacer struct {
 	phase phase
-	since time.Time       // when the phase began, a drain with its sending
-	from  record.Position // committed then
+	since time.Time       // start of the phase; draining counts as part of sending
+	from  record.Position // commit position at the start of the phase
 
-	resting, sending float64 // bytes committed per second
+	resting, sending float64 // commit rate in each phase, in bytes per second
 	rest             time.Duration
 }
 
@@ -47,8 +45,8 @@ const (
 	rests
 )
 
-// Next says whether the next chunk may be sent now, and otherwise after how
-// long to ask again. inFlight is what was sent and has not arrived.
+// Next reports whether the next chunk may be sent now. If not, it returns the delay until the next
+// call. inFlight is the number of bytes sent but not yet acknowledged.
 func (p *Pacer) Next(now time.Time, commit record.Position, inFlight int) (send bool, wait time.Duration) {
 	switch p.phase {
 	case fresh:
@@ -73,7 +71,7 @@ func (p *Pacer) Next(now time.Time, commit record.Position, inFlight int) (send 
 			return false, left
 		}
 		if commit == p.from {
-			p.resting, p.sending = 0, 0 // nobody is there to be slowed down
+			p.resting, p.sending = 0, 0 // no producer is active
 		} else {
 			p.resting = p.measure(p.resting, now, commit)
 		}
@@ -86,7 +84,7 @@ func (p *Pacer) begin(ph phase, now time.Time, commit record.Position) {
 	p.phase, p.since, p.from = ph, now, commit
 }
 
-// measure is the rate since the phase began, smoothed.
+// smoothedRate folds the commit rate of the current phase into the moving average was.
 func (p *Pacer) measure(was float64, now time.Time, commit record.Position) float64 {
 	took := now.Sub(p.since).Seconds()
 	if took <= 0 || commit < p.from {
@@ -99,8 +97,8 @@ func (p *Pacer) measure(was float64, now time.Time, commit record.Position) floa
 	return was + weight*(rate-was)
 }
 
-// restAfter is how long to rest after a phase of sending, so that the rate over
-// both is keep of the resting one.
+// restAfter returns how long to rest after sending for took, so that the commit rate over both
+// phases is targetShare of the resting rate.
 func (p *Pacer) restAfter(took time.Duration) time.Duration {
 	if p.resting == 0 {
 		return restMin
@@ -109,6 +107,6 @@ func (p *Pacer) restAfter(took time.Duration) time.Duration {
 	if loss <= 1-keep {
 		return restMin
 	}
-	share := (1 - keep) / loss // of the time
+	share := (1 - keep) / loss // fraction of the time that may be spent sending
 	return min(max(time.Duration(float64(took)*(1-share)/share), restMin), restMax)
 }

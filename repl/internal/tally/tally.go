@@ -1,11 +1,9 @@
-// Package tally is whose acks a leader counts, and when it asks for a disk to
-// be made a voter. It decides and stores nothing else: the leader feeds it with
-// what its sessions see.
+// Package tally decides which acks a leader counts and when a learner is ready for promotion. It
+// performs no I/O. The leader passes it the events of its sessions.
 //
-// An ack counts if it came from the newest session of its node, and that session
-// is of the incarnation which is the node's voter. One node counts once, however
-// often it connects. What a session acknowledged stays counted when it is lost,
-// because it stays in that log; the next session starts from nothing.
+// An ack counts if it comes from the node's newest session and that session has the node's voting
+// incarnation. A node counts once, however often it connects. The acks of a lost session still
+// count, because the data remains in the follower's log. A new session starts from zero.
 package tally
 
 import (
@@ -17,65 +15,62 @@ import (
 	"baton/store/record"
 )
 
-// LearnerInterval is how often a disk that has caught up is reported.
+// LearnerInterval is the interval at which a caught-up learner is reported.
 const LearnerInterval = time.Second
 
-// Peer is one member as its leader counts it, over all of its sessions. Not safe
-// for concurrent use.
+// Peer is the leader's state for one follower, across all its sessions. It is not safe for
+// concurrent use.
 type Peer struct {
 	Prog        progress.Follower
-	Incarnation string // of the newest session that was attached
+	Incarnation string // incarnation of the newest session
 
-	voter    string    // the incarnation that counts, "" = none
-	reported time.Time // LearnerCaughtUp was last true
-	// retired is set once a learner has been offered for registration: from
-	// then on the incarnation that was registered before no longer counts, so
-	// that the two never count both. If that incarnation is the one that comes
-	// back it is offered in the same way, so the member is not lost.
+	voter    string    // voting incarnation; "" for a learner
+	reported time.Time // time at which LearnerCaughtUp last returned true
+	// retired is set when a learner is reported for promotion. The previous incarnation then stops
+	// voting, so that two disks never count for one node. If the previous incarnation reconnects,
+	// it is promoted again like any learner.
 	retired bool
 }
 
-// New returns a member that was never seen and does not count.
+// New returns a peer that is not connected and does not vote.
 func New(cfg progress.Config, now time.Time) Peer {
 	return Peer{Prog: progress.New(cfg, now)}
 }
 
-// SetVoter says which incarnation counts from now on, "" = none.
+// SetVoter sets the voting incarnation. An empty string makes the peer a learner.
 func (p *Peer) SetVoter(incarnation string) { p.voter, p.retired = incarnation, false }
 
-// Counts reports whether what the member acknowledged counts.
+// IsVoter reports whether the peer's acks count towards a quorum.
 func (p *Peer) Counts() bool { return p.voter != "" && p.Incarnation == p.voter && !p.retired }
 
-// Attached begins a session whose log goes on at a position.
+// Attached starts a session that replicates from position at.
 func (p *Peer) Attached(incarnation string, at, leaderEnd record.Position, now time.Time) {
 	p.Incarnation = incarnation
 	p.Prog.Attached(at, leaderEnd, now)
 }
 
-// Replaced forgets what the member acknowledged, because its log is about to be
-// replaced as a whole.
+// ResetForSnapshot discards the peer's acks, because a snapshot is about to replace its log.
 func (p *Peer) Replaced(incarnation string, now time.Time) {
 	p.Attached(incarnation, 0, 0, now)
 	p.Prog.Lost()
 }
 
-// InSync reports whether there is a session and it is near the leader's end.
+// InSync reports whether the peer is connected and close to the end of the leader's log.
 func (p *Peer) InSync() bool { return p.Prog.IsAttached() && p.Prog.State() == progress.InSync }
 
-// Line is how far the leader itself is.
+// LeaderState is the part of the leader's state on which learner promotion depends.
 type Line struct {
 	Commit   record.Position
-	EpochEnd record.Position // end of its epoch-start record
-	Fenced   bool            // its policy names a quorum of all replicas
+	EpochEnd record.Position // end of the epoch-start record
+	Fenced   bool            // the sync policy requires a majority of all replicas
 }
 
-// LearnerCaughtUp reports that the member does not count, holds everything that
-// is committed on stable storage, and should be registered now. From then on the
-// incarnation that is registered does not count either. It is true again after
-// LearnerInterval as long as nothing has changed.
+// LearnerCaughtUp reports whether the peer is a learner that has flushed all committed records and
+// should be promoted now. After it returns true, the previously registered incarnation no longer
+// votes. It returns true again every LearnerInterval until the promotion.
 func (p *Peer) LearnerCaughtUp(l Line, now time.Time) bool {
-	// A policy that commits without followers is always ahead of their disks
-	// while producers are at work, and guarantees nothing that needs the wait.
+	// Under load, a policy without a quorum can keep the commit position ahead of the learner's
+	// disk forever. Such a policy gives no guarantee that requires waiting.
 	behind := p.Prog.Flushed() < l.Commit && l.Fenced
 	if p.Counts() || !p.InSync() || behind || l.Commit < l.EpochEnd || now.Sub(p.reported) < LearnerInterval {
 		return false
@@ -84,7 +79,7 @@ func (p *Peer) LearnerCaughtUp(l Line, now time.Time) bool {
 	return true
 }
 
-// Acks appends what the member has acknowledged, if it counts.
+// Acks appends the peer's acknowledged positions to the slice if the peer is a voter.
 func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
 	if !p.Counts() {
 		return to
@@ -92,7 +87,7 @@ func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
 	return append(to, quorum.Ack{Node: node, Received: p.Prog.Received(), Flushed: p.Prog.Flushed()})
 }
 
-// Rule is what the commit position of an epoch is computed by.
+// Rule holds the parameters from which an epoch's commit position is computed.
 type Rule struct {
 	Policy   quorum.Policy
 	Roster   quorum.Roster
@@ -100,8 +95,8 @@ type Rule struct {
 	EpochEnd record.Position // end of the epoch-start record
 }
 
-// Advance returns the commit position after was. That it falls, or passes what
-// the leader has written, is a broken invariant.
+// Advance returns the new commit position, given the previous position was. It panics if the
+// position would decrease or pass the end that the leader has written.
 func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) record.Position {
 	to := r.Roster.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
 	if to < was || to > self.Written && to != was {
@@ -110,8 +105,8 @@ func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) 
 	return to
 }
 
-// Agreed says that the log up to a position of this epoch is on the disks of a quorum,
-// whatever the policy is content with.
+// FlushedByQuorum reports whether a quorum has flushed the log up to a position in this epoch,
+// regardless of the sync policy.
 func (r Rule) Agreed(self quorum.Self, acks []quorum.Ack, upTo record.Position) bool {
 	return r.Roster.Commit(quorum.QuorumDisk, r.Leader, self, acks, r.EpochEnd, 0) >= upTo
 }

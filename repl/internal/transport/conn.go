@@ -1,7 +1,6 @@
-// Package transport is a replication connection: who is on the other end, and
-// frames with deadlines. It proves both sides to each other before anything
-// else, and never waits without a bound. What the frames mean is its caller's
-// business; so is who dials whom, and TLS around the net.Conn.
+// Package transport provides authenticated replication connections. Both sides prove that they know
+// the cluster token before any other frame is exchanged, and reads and writes have deadlines. The
+// caller dials or accepts the net.Conn, adds TLS, and interprets the frames.
 package transport
 
 import (
@@ -16,19 +15,19 @@ import (
 	"baton/store/record"
 )
 
-// Bounds of a connection.
+// Timeouts and buffer sizes of a connection.
 const (
-	WriteTimeout = 10 * time.Second // for the kernel to take writeStep bytes
+	WriteTimeout = 10 * time.Second // limit for writing writeStep bytes
 	writeStep    = 1 << 20
-	drainTimeout = 250 * time.Millisecond // for a refused peer to read why
+	drainTimeout = 250 * time.Millisecond // time for a refused peer to read the refusal
 	readBuffer   = 64 << 10
-	tlsRecord    = 16 << 10 // the most that TLS encrypts at a time
+	tlsRecord    = 16 << 10 // maximum plaintext size of a TLS record
 )
 
-// RefusedError is a session that one side refused.
+// RefusedError reports that one side refused the session.
 type RefusedError struct {
 	wire.Refuse
-	ByPeer bool // the other side refused; otherwise this one
+	ByPeer bool // true if the peer refused, false if this node did
 }
 
 func (e *RefusedError) Error() string {
@@ -38,10 +37,10 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("refused the peer (%s): %s", e.Code, e.Text)
 }
 
-// ErrSilent means that nothing was heard from the peer for the idle timeout.
+// ErrSilent means that the peer sent nothing within the idle timeout.
 var ErrSilent = errors.New("transport: nothing heard from the peer")
 
-// Conn carries frames. One goroutine may read while another writes.
+// Conn reads and writes frames. One goroutine may read while another writes.
 type Conn struct {
 	nc     net.Conn
 	frames *wire.Reader
@@ -54,11 +53,11 @@ type Conn struct {
 // frame over a slow link is not mistaken for silence.
 type idleReader struct {
 	nc       net.Conn
-	patience *suspicion.Patience // nil leaves the deadline alone
+	patience *suspicion.Patience // nil keeps the handshake deadline
 }
 
-// Read waits in two parts. If it was this process that stood still, or the machine that it
-// shares with its peer, the second gives the peer time to be heard.
+// Read waits for the last quarter of the timeout separately. If this process or its machine was
+// stalled, that second wait gives the peer time to send.
 func (r *idleReader) Read(b []byte) (int, error) {
 	if r.patience == nil {
 		return r.read(b)
@@ -91,7 +90,7 @@ func (r *idleReader) read(b []byte) (int, error) {
 	return n, err
 }
 
-// newConn wraps nc and bounds the whole handshake.
+// newConn wraps nc and sets one deadline for the whole handshake.
 func newConn(nc net.Conn, handshake time.Duration) (*Conn, *idleReader, error) {
 	if t, ok := nc.(*net.TCPConn); ok {
 		if err := t.SetNoDelay(true); err != nil {
@@ -133,8 +132,8 @@ func (c *Conn) SendChunk(epoch record.Epoch, chunk wire.Chunk) error {
 	return c.write(c.out, chunk.Data)
 }
 
-// write gives each step a deadline of its own, so that a large batch over a
-// slow link is not mistaken for a peer that does not read.
+// write sets a new deadline for every writeStep bytes, so that a large batch on a slow link is not
+// mistaken for a stalled peer.
 func (c *Conn) write(head, tail []byte) error {
 	for len(head)+len(tail) > 0 {
 		if err := c.nc.SetWriteDeadline(time.Now().Add(WriteTimeout)); err != nil {
@@ -149,8 +148,8 @@ func (c *Conn) write(head, tail []byte) error {
 	return nil
 }
 
-// writeBoth copies only for TLS, which makes a packet of each write: then the
-// head goes with the first that follows it.
+// writeVectored writes head and step without copying on plain TCP. TLS makes a record of each
+// write, so for TLS it copies head and the start of step into one record.
 func (c *Conn) writeBoth(head, step []byte) error {
 	if _, plain := c.nc.(*net.TCPConn); !plain {
 		with := min(len(step), max(0, tlsRecord-len(head)))
@@ -167,17 +166,17 @@ func (c *Conn) writeBoth(head, step []byte) error {
 	return err
 }
 
-// Refuse tells the peer why, waits shortly for it to read that, and closes. It
-// must be called by the goroutine that sends, with no reader at work.
+// Refuse sends r, waits briefly for the peer to read it, and closes the connection. It must be
+// called by the writing goroutine while no read is in progress.
 func (c *Conn) Refuse(epoch record.Epoch, r wire.Refuse) *RefusedError {
 	defer c.Close()
 	e := &RefusedError{Refuse: r}
 	c.nc.SetDeadline(time.Now().Add(drainTimeout))
 	if _, err := c.nc.Write(wire.AppendFrame(nil, epoch, r)); err != nil {
-		return e // the peer is gone: nobody is left to tell
+		return e // the peer has already disconnected
 	}
-	// Closing with unread bytes would reset the connection and could take
-	// the refusal with it.
+	// Drain the input first. Closing with unread bytes would reset the connection, and the peer
+	// could lose the refusal.
 	if h, ok := c.nc.(interface{ CloseWrite() error }); ok && h.CloseWrite() == nil {
 		buf := make([]byte, 32<<10)
 		for {
@@ -189,14 +188,14 @@ func (c *Conn) Refuse(epoch record.Epoch, r wire.Refuse) *RefusedError {
 	return e
 }
 
-// Close ends the connection; a blocked read or write returns.
+// Close closes the connection and unblocks pending reads and writes.
 func (c *Conn) Close() { c.nc.Close() }
 
-// Remote is the peer's address.
+// Remote returns the peer's address.
 func (c *Conn) Remote() string { return c.nc.RemoteAddr().String() }
 
-// HalfClose ends what this side sends and gives the peer time to read it:
-// until done is closed, but at most d. A reader may be at work meanwhile.
+// HalfClose closes the write side, and then waits until done is closed or d has passed, so that the
+// peer can read the last frames. It may run concurrently with a read.
 func (c *Conn) HalfClose(done <-chan struct{}, d time.Duration) {
 	h, ok := c.nc.(interface{ CloseWrite() error })
 	if !ok || h.CloseWrite() != nil {

@@ -15,21 +15,22 @@ import (
 	"baton/store/record"
 )
 
-// Identity is who a node says it is, and the token that proves it.
+// Identity holds a node's IDs and the token with which it authenticates.
 type Identity struct {
 	ClusterID   string
 	Node        string
 	Incarnation string
-	Token       []byte // shared by the cluster; empty on all nodes or on none
+	Token       []byte // shared cluster secret; either all nodes or none have one
 }
 
-// idMax bounds an id in bytes.
+// maxIDLength is the maximum length of an ID in bytes.
 const idMax = 255
 
 // ErrIdentity means that an identity is incomplete or too long.
 var ErrIdentity = errors.New("transport: bad identity")
 
-// Validate checks the ids. An empty cluster id matches only another empty one.
+// Validate checks that the node ID is set and that no ID is too long. The cluster ID may be empty,
+// and then matches only another empty ID.
 func (id Identity) Validate() error {
 	if id.Node == "" || len(id.Node) > idMax || len(id.ClusterID) > idMax || len(id.Incarnation) > idMax {
 		return fmt.Errorf("%w: node %q, cluster %q, incarnation %q: a node id is needed, none may exceed %d bytes",
@@ -38,29 +39,28 @@ func (id Identity) Validate() error {
 	return nil
 }
 
-// Peer is a node that has proved that it knows the token.
+// Peer identifies the authenticated node at the other end of a connection.
 type Peer struct {
 	Node        string
 	Incarnation string
-	Epoch       record.Epoch // what it has sealed, or leads
+	Epoch       record.Epoch // epoch that the peer has sealed or leads
 }
 
-// Options of both sides of a handshake.
+// Options configures either side of a handshake.
 type Options struct {
 	Identity  Identity
-	Epoch     record.Epoch  // goes into the header of what is sent
-	Handshake time.Duration // bound of the whole handshake
-	Idle      time.Duration // afterwards: longest silence of the peer
-	// Patience, if not nil, stands for Idle. Whoever reads the connection owns it.
+	Epoch     record.Epoch  // epoch in the headers of the handshake frames
+	Handshake time.Duration // timeout for the whole handshake
+	Idle      time.Duration // read timeout after the handshake
+	// AdaptiveTimeout, if not nil, replaces Idle. The goroutine that reads the connection owns it.
 	Patience *suspicion.Patience
-	// Vouch says why the connection itself, by its certificate, is not that of the
-	// node that its other end says it is. nil asks nothing; Connect does not call it.
+	// VerifyPeer, if not nil, checks that the connection's certificate belongs to the node that the
+	// peer claims to be. Only Accept calls it.
 	Vouch func(nc net.Conn, node string) error
 }
 
-// Accept runs the leader's side on a connection that was accepted. On success
-// the caller owns the Conn; on any error nc is closed. A *RefusedError has
-// been told to the peer, or came from it.
+// Accept performs the leader's side of the handshake. On success the caller owns the Conn. On error
+// nc is closed. A *RefusedError was either sent to the peer or received from it.
 func Accept(nc net.Conn, o Options) (*Conn, Peer, error) {
 	c, idle, err := newConn(nc, o.Handshake)
 	if err != nil {
@@ -115,8 +115,8 @@ func (c *Conn) accept(o Options) (Peer, error) {
 	return p, nil
 }
 
-// Connect runs the follower's side on a connection that was dialled. leader is
-// the node that is expected there. Errors and ownership are as for Accept.
+// Connect performs the follower's side of the handshake. leader is the node ID that the peer must
+// have. Errors and ownership are as for [Accept].
 func Connect(nc net.Conn, o Options, leader string) (*Conn, Peer, error) {
 	c, idle, err := newConn(nc, o.Handshake)
 	if err != nil {
@@ -164,7 +164,8 @@ func (c *Conn) connect(o Options, leader string) (Peer, error) {
 	return p, nil
 }
 
-// proven switches from the handshake's deadline to the idle timeout.
+// finishHandshake raises the frame size limit and replaces the handshake deadline with the idle
+// timeout.
 func (c *Conn) proven(r *idleReader, o Options) error {
 	c.frames.Proven()
 	if r.patience = o.Patience; r.patience == nil && o.Idle > 0 {
@@ -177,7 +178,8 @@ func (c *Conn) proven(r *idleReader, o Options) error {
 	return nil
 }
 
-// fail closes the connection; it first tells the peer what it can act on.
+// abortHandshake closes the connection. It first sends a refusal if this side rejected the peer or
+// its protocol version.
 func (c *Conn) fail(epoch record.Epoch, err error) error {
 	var r *RefusedError
 	var v *wire.VersionError
@@ -185,14 +187,15 @@ func (c *Conn) fail(epoch record.Epoch, err error) error {
 	case errors.As(err, &r) && !r.ByPeer:
 		return c.Refuse(epoch, r.Refuse)
 	case errors.As(err, &v):
-		// Both ends see the other's version in whatever frame they get.
+		// The peer sees this node's version in the header of the refusal.
 		return c.Refuse(epoch, wire.Refuse{Code: wire.CodeVersion, Text: v.Error()})
 	}
 	c.Close()
 	return err
 }
 
-// expect reads the one frame that may come now, or a refusal.
+// expectFrame reads a frame of type T and also returns a copy of its raw body. Any other frame
+// results in a *RefusedError.
 func expect[T wire.Body](c *Conn) (record.Epoch, T, []byte, error) {
 	var none T
 	f, err := c.frames.Next()
@@ -220,7 +223,7 @@ func refuseToken(theirs, ours string) *RefusedError {
 	return refuse(wire.CodeToken, "nodes %s and %s do not have the same cluster token: give both the same token file", theirs, ours)
 }
 
-// transcript is what both proofs cover.
+// transcript holds the handshake data that both MACs cover.
 type transcript struct {
 	helloEpoch     record.Epoch
 	hello          []byte
@@ -242,6 +245,6 @@ func (t transcript) mac(token []byte, side string) (out [wire.MACSize]byte) {
 }
 
 func nonce() (n [wire.NonceSize]byte) {
-	rand.Read(n[:]) // never fails: crypto/rand ends the program instead
+	rand.Read(n[:]) // crypto/rand.Read never returns an error
 	return n
 }

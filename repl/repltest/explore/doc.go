@@ -1,43 +1,36 @@
-// Package explore visits every state that the rules of election and
-// replication can reach within small bounds, breadth first, and checks each
-// for what must never be.
+// Package explore is a model checker for the election and replication rules. It visits every
+// reachable state within small bounds, breadth first, and checks the safety invariants in each.
 //
-// Package sim draws long runs of a detailed cluster; this package leaves no
-// run out, of a cluster reduced to what the safety argument speaks of: logs,
-// seals, what ZooKeeper holds and what each leader believes. Time has no
-// place in it: an election may begin at any moment, an ack may arrive at any
-// later moment or never, a leader may go on long after its epoch is over, an
-// elector may see any quorum of the seals. Who is elected, who may lead,
-// what is committed, which disk may be replaced and where logs part is asked of
-// the production rules. ZooKeeper may go back to a copy of itself, once; it is
-// not wiped here. The cluster may begin with
-// any of three nodes, and change to any others: more, fewer, or one in the place of another.
+// Package sim runs long random executions of a detailed cluster. This package covers all executions
+// of a reduced model, which has only logs, seals, ZooKeeper's data and each leader's state. The
+// model has no time. An election may start at any moment, an ack may be delayed forever, a stale
+// leader may continue indefinitely, and an elector may see any quorum of the seals.
 //
-// # What is left out, and why nothing is missed
+// Production code decides elections, commits, learner promotion and log divergence. ZooKeeper may
+// be rolled back once, but is never wiped. The cluster may start with any subset of three nodes and
+// change to any other subset.
 //
-// Runs that differ only in the order of steps which do not see one another are
-// one run here:
+// # State space reduction
 //
-//   - An election begins together with the first seal for it. Until then it
-//     only forbids.
-//   - A leader makes a proposal when somebody next looks at its log: when it is
-//     shipped, when the leader seals, when it crashes.
-//   - A leader flushes when that commits something. At a crash the log may end
-//     anywhere between what was flushed and its end.
-//   - Every commit position is moved at once. Acks are only added and never
-//     taken back, so a late ack, or a leader that counts late, commits nothing
-//     that was not to be held by more leaders already.
-//   - The elected leads at once. Until it does nobody notices; if it never does,
-//     the state is one in which it was not elected.
-//   - A crash and the restart are one step: a dead node does what a live one may
-//     refrain from. What it published stays to be seen.
+// Executions that differ only in the order of independent steps are merged:
 //
-// States that differ only in the names of nodes are one, and so are those that
-// differ in what can make no difference: acks below the commit position, what a
-// leader believes that can commit no more. An entry is its epoch and its place,
-// because an epoch has one leader and that one log.
+//   - An election starts together with its first seal. Before that seal it can only disable other
+//     steps.
+//   - A leader appends a proposal when its log is next observed: on replication, on a seal, or on a
+//     crash.
+//   - A leader flushes only if that commits an entry. After a crash, the log may end anywhere
+//     between its flushed position and its end.
+//   - Commit positions advance immediately. Acks are never withdrawn, so a late ack cannot commit
+//     an entry that an earlier ack would not have committed.
+//   - The winner of an election leads immediately. A winner that never leads is equivalent to no
+//     election result.
+//   - A crash and the restart are one step, because a stopped node behaves like a running node that
+//     takes no steps. Its published data stays visible.
 //
-// States are remembered by a 64-bit hash. Among four million of them the chance
-// that any two share one, so that a state is left out, is below one in a
-// million.
+// States are also merged if they differ only in the names of nodes, in acks below the commit
+// position, or in the state of a leader that can no longer commit. An entry is identified by its
+// epoch and index, because an epoch has only one leader.
+//
+// Visited states are stored as 64-bit hashes. Among four million states, the probability of a
+// collision that skips a state is below one in a million.
 package explore

@@ -5,59 +5,59 @@ import (
 	"slices"
 )
 
-// Plant is a fault planted into the rules, to show that it would be found.
+// Plant is a deliberate bug that the exploration must detect.
 type Plant int
 
-// Planted faults.
+// The planted bugs.
 const (
 	PlantNone           Plant = iota
-	PlantNoEpoch              // elections compare positions only
-	PlantWipedVotes           // a replaced disk counts as the one before
-	PlantRegistryNow          // a leader counts by the registry as it is now
-	PlantCommitOld            // records of earlier epochs are committed by counting
-	PlantNoRefusal            // frames below the seal are taken
+	PlantNoEpoch              // elections compare only positions and ignore epochs
+	PlantWipedVotes           // a replaced disk keeps the vote of its predecessor
+	PlantRegistryNow          // a leader uses the current voters in ZooKeeper instead of its epoch's voters
+	PlantCommitOld            // records of earlier epochs are committed without one of the current epoch
+	PlantNoRefusal            // followers accept frames from epochs below their sealed epoch
 	PlantAckEarly             // a follower acknowledges before it flushes
-	PlantMemoryPosition       // the published end is where the log ever was
-	PlantNoSeal               // a follower cuts and takes without a seal to its leader
-	PlantTwice                // seals of before ZooKeeper went back count
+	PlantMemoryPosition       // a node publishes the highest end that its log ever had
+	PlantNoSeal               // a follower replicates without sealing the leader's epoch
+	PlantTwice                // seals from before a ZooKeeper rollback count in an election
 	PlantNoOld                // elections ignore the outgoing members during joint consensus
-	PlantOldCommits           // while the members change, the old ones commit alone
-	PlantNewCommits           // or the new ones
-	PlantHasty                // the old members go before both quorums have the change
-	PlantTrusting             // ZooKeeper is believed although the log knows of later members
+	PlantOldCommits           // commits ignore the new members during joint consensus
+	PlantNewCommits           // commits ignore the outgoing members during joint consensus
+	PlantHasty                // joint consensus ends before both quorums have flushed it
+	PlantTrusting             // a node ignores a newer membership in its own log
 )
 
 // Config bounds the exploration.
 type Config struct {
-	Epochs  int8 // elections, at most 4
-	Records int8 // proposals
+	Epochs  int8 // maximum number of elections; at most 4
+	Records int8 // maximum number of proposals
 	Crashes int8
-	Wipes   int8 // disks replaced, at most 1 at a time can be survived
-	Backs   int8 // times that ZooKeeper goes back to a copy, at most 1
-	Changes int8 // of the members, which are any of the nodes at first; not with Wipes
-	States  int  // give up after so many, 0 = never
+	Wipes   int8 // maximum number of disk replacements
+	Backs   int8 // maximum number of ZooKeeper rollbacks; at most 1
+	Changes int8 // maximum number of membership changes; cannot be combined with Wipes
+	States  int  // stop after this many states; 0 means no limit
 	Plant   Plant
 }
 
-// Result of an exploration.
+// Result is the outcome of an exploration.
 type Result struct {
 	States    int
 	Depth     int
 	Complete  bool     // every state within the bounds was visited
-	Violation string   // "" if there is none
-	Trace     []string // the shortest way there
+	Violation string   // first violated invariant, or ""
+	Trace     []string // shortest sequence of steps that leads to the violation
 }
 
 type explorer struct {
 	cfg   Config
 	rules *rules
 	seen  table
-	from  []uint32 // by number of the state: the state before
-	by    []step   // and the step from there
+	from  []uint32 // predecessor of each state, by state number
+	by    []step   // step that led to each state, by state number
 }
 
-// Run explores. It needs about 18 bytes for each state and 300 for each of the
-// frontier.
+// Run explores all states within the bounds of cfg. It uses about 18 bytes for each visited state
+// and 300 bytes for each state in the frontier.
 func Run(cfg Config) (Result, error) {
 	if cfg.Epochs > epochs || int(cfg.Epochs+cfg.Records+2*cfg.Changes) > logMax {
 		return Result{}, fmt.Errorf("explore: %d epochs and %d records, at most %d and %d in all, of which a change takes two", cfg.Epochs, cfg.Records, epochs, logMax)
@@ -111,13 +111,13 @@ func (x *explorer) trace(number uint32) []string {
 	return list
 }
 
-// table is a set of hashes, 0 being none.
+// hashSet is an open-addressing set of non-zero hashes.
 type table struct {
 	slot []uint64
 	n    int
 }
 
-// add says whether h is new.
+// add inserts h and reports whether it was new.
 func (t *table) add(h uint64) bool {
 	if t.n*4 >= len(t.slot)*3 {
 		t.grow()

@@ -7,7 +7,7 @@ import (
 	"baton/store/record"
 )
 
-// set of nodes, a bit for each.
+// nodeSet is a set of nodes, with one bit for each node.
 type set int8
 
 func (s set) has(n int8) bool { return s>>n&1 == 1 }
@@ -32,10 +32,11 @@ func setOf(members map[string]string) (s set) {
 	return s
 }
 
-// roster is an election.Roster of first disks. It is zero unless Config.Changes asks for them.
+// membership is a compact election.Membership in which all nodes have their first disk. It is zero
+// unless Config.Changes is set.
 type roster struct {
 	now, old set
-	changed  int8 // the epoch times 16, and how many came before in it
+	changed  int8 // 16 times the epoch, plus the number of changes in that epoch
 }
 
 func rosterOf(c election.Cluster) roster {
@@ -56,7 +57,7 @@ func (r roster) renamed(order [nodes]int8) roster {
 	return t
 }
 
-// history is the newest roster in the log, and where its entry ends.
+// loggedMembership returns the newest membership in the log and the end of its entry.
 func (n *node) history() (roster, int8) {
 	for end := n.n; end > 0; end-- {
 		if r := n.says[end-1]; r.now != 0 {
@@ -66,13 +67,13 @@ func (n *node) history() (roster, int8) {
 	return roster{}, 0
 }
 
-// adopt makes a leader count by a roster, and put it into its log.
+// applyMembership makes a leader commit by r and appends r to its log.
 func (n *node) adopt(r roster) {
 	n.by, n.says[n.n] = r, r
 	n.add(n.lead)
 }
 
-// question is all that a node's decision about the members depends on.
+// membershipInput holds all inputs of a node's membership decision.
 type question struct {
 	n, epoch, sealed int8
 	shown, history   roster
@@ -80,15 +81,15 @@ type question struct {
 	wanted           set
 }
 
-// answer is what it writes to the cluster node, if anything.
+// membershipOutput is the step that a membership decision returns.
 type answer struct {
 	kind   election.Kind
 	epoch  int8
 	roster roster
 }
 
-// decide asks the elector of a leader, or of a node that sees an election. A leader takes
-// everybody to be in sync, for safety must not rest on that.
+// decideMembership runs the Elector for a leader, or for a node that sees an election. The leader
+// assumes that all nodes are in sync, because safety must not depend on that.
 func (r *rules) decide(q question) answer {
 	if a, ok := r.answers[q]; ok {
 		return a
@@ -113,7 +114,7 @@ func (r *rules) decide(q question) answer {
 	return r.answers[q]
 }
 
-// question is that of a node which does not lead.
+// inputFor returns the decision inputs of node n, assuming that it does not lead.
 func (x *explorer) question(s *state, n int8) question {
 	q := question{n: n, epoch: s.epoch, sealed: s.node[n].sealed, shown: s.roster}
 	if x.cfg.Plant != PlantTrusting {
@@ -122,15 +123,16 @@ func (x *explorer) question(s *state, n int8) question {
 	return q
 }
 
-// takesPart says whether a node would seal the next epoch of the members that ZooKeeper shows.
+// takesPart reports whether node n would seal the next epoch under the membership in ZooKeeper.
 func (x *explorer) takesPart(s *state, n int8) bool {
 	q := x.question(s, n)
 	q.epoch = q.sealed + 1
 	return x.rules.decide(q).kind == election.Seal
 }
 
-// changes: a leader begins a change to any other members, or ends one; at any later moment,
-// or never, it hears that this was written; and anybody tells ZooKeeper what it has forgotten.
+// membershipSteps generates the membership steps of node n. A leader may enter or leave joint
+// consensus, or learn that its write succeeded. Any other node may restore a membership that
+// ZooKeeper has lost.
 func (x *explorer) changes(s *state, n int8, out func(step, *state, string)) {
 	nd, q := &s.node[n], x.question(s, n)
 	write := func(k kind) {

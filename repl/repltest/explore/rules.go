@@ -10,7 +10,7 @@ import (
 	"baton/store/record"
 )
 
-// rules asks the production code, and remembers its answers.
+// rules calls the production code and caches its results.
 type rules struct {
 	plant   Plant
 	elected map[ballot]outcome
@@ -19,18 +19,18 @@ type rules struct {
 	rosters map[roster]election.Roster
 }
 
-// outcome of an election: who leads, -1 if nobody, and the number of the roster.
+// outcome is the result of an election: the leader's index, or -1, and the membership version.
 type outcome struct{ leader, changed int8 }
 
-// ballot is what an elector sees.
+// ballot is the state of an election as one elector sees it.
 type ballot struct {
 	member   [nodes]published
 	registry [nodes]int8
-	seen     int8 // bit set of members
+	seen     int8 // bit set of the visible members
 	epoch    int8
-	first    int8 // who arrived first
-	current  int8 // which beginning of the epoch it is
-	fresh    bool // the elector saw it
+	first    int8 // index of the node that joined first
+	current  int8 // ballot number of the current election
+	fresh    bool // the elector observed the start of the election
 	roster   roster
 }
 
@@ -60,7 +60,7 @@ func (b ballot) cluster() election.Cluster {
 	return c
 }
 
-// elect returns who is elected by one who sees b.
+// electLeader returns the result that the Elector computes for b.
 func (r *rules) elect(b ballot) outcome {
 	if w, ok := r.elected[b]; ok {
 		return w
@@ -101,7 +101,7 @@ func (r *rules) elect(b ballot) outcome {
 		before := v
 		before.Cluster.Epoch, before.Cluster.Ballot = e-1, "before"
 		if b.fresh {
-			el.Decide(at, before, self) // it sees the election begin
+			el.Decide(at, before, self) // let the elector observe the start of the election
 		}
 		d := el.Decide(at, v, self)
 		if d.Kind == election.Elect {
@@ -116,8 +116,8 @@ func (r *rules) elect(b ballot) outcome {
 	return win
 }
 
-// name tells the beginning of an epoch that somebody sealed from the one that
-// is shown.
+// ballotName maps a ballot number to a ballot string that distinguishes the current ballot from
+// earlier ones.
 func (r *rules) name(ballot, current int8) string {
 	if ballot == current || r.plant == PlantTwice {
 		return "now"
@@ -125,8 +125,8 @@ func (r *rules) name(ballot, current int8) string {
 	return "before"
 }
 
-// mayReplace asks whether a leader may register the new disk of f: how many of
-// its voters are in sync is what can be at most.
+// canPromoteLearner reports whether leader n may register the new disk of f. It assumes that every
+// voter which could be in sync is in sync.
 func (r *rules) mayReplace(s *state, n, f int8) bool {
 	nd := &s.node[n]
 	in := 1
@@ -141,7 +141,7 @@ func (r *rules) mayReplace(s *state, n, f int8) bool {
 	return election.MayReplace(ballot{registry: s.registry, epoch: s.epoch}.cluster(), id(int(f)), incarnation(s.node[f].disk), in)
 }
 
-// promotes asks whether a node leads when it sees that it was elected.
+// wouldLead reports whether node n starts leading when it sees that it won epoch e.
 func (r *rules) promotes(s *state, n int, e int8) bool {
 	nd := &s.node[n]
 	b := ballot{registry: s.registry, epoch: e, roster: s.roster}
@@ -159,7 +159,7 @@ func (r *rules) promotes(s *state, n int, e int8) bool {
 	return election.New(election.Config{}).Decide(time.Unix(1, 0), v, self).Kind == election.Promote
 }
 
-// part returns where the log of a follower goes on, -1 if it is refused.
+// commonPrefix returns the position from which the follower replicates, or -1 if it is refused.
 func (r *rules) part(leader, follower *node, e int8) int8 {
 	p := pair{leader.log, follower.log, leader.n, follower.n, e}
 	if at, ok := r.common[p]; ok {
@@ -184,8 +184,7 @@ func boundaries(n *node) diverge.Log {
 	return l
 }
 
-// commit returns the commit position of a leader whose log is flushed up to
-// flushed.
+// commitPosition returns the commit position of leader n if its log is flushed up to flushed.
 func (r *rules) commit(s *state, n, flushed int8) int8 {
 	nd := &s.node[n]
 	var buf [nodes]quorum.Ack

@@ -8,41 +8,41 @@ import (
 const (
 	nodes  = 3
 	logMax = 8
-	epochs = 4 // at most; Config.Epochs may be lower
+	epochs = 4 // upper limit for Config.Epochs
 )
 
-// node is one replica. An entry of the log is told by its epoch and its place,
-// because an epoch has one leader: so the log is a list of epochs.
+// node is one replica. Its log is a list of epochs, because an epoch and an index identify an
+// entry.
 type node struct {
 	log     [logMax]int8
-	says    [logMax]roster // of the entries that tell of one
-	n       int8           // entries
-	flushed int8           // of them
+	says    [logMax]roster // membership stored in each entry; zero for data entries
+	n       int8           // number of entries
+	flushed int8           // number of flushed entries
 	sealed  int8
-	disk    int8 // incarnation
-	high    int8 // where the log ever ended in this process, of PlantMemoryPosition alone
+	disk    int8 // incarnation of the disk
+	high    int8 // highest log end in this process; used only by PlantMemoryPosition
 
-	vote   bool // sealed by this process, and neither led nor followed since
-	ballot int8 // what for
-	lead   int8 // epoch led, 0 = none
+	vote   bool // the process has sealed and is still a candidate
+	ballot int8 // ballot of the candidacy
+	lead   int8 // epoch that the node leads, or 0
 	commit int8
-	by     roster      // while leading
-	voters [nodes]int8 // while leading: incarnations that count
-	known  [nodes]int8 // while leading: what each acknowledged
-	from   [nodes]int8 // and with which disk
+	by     roster      // leader's membership
+	voters [nodes]int8 // leader's voting incarnation for each node
+	known  [nodes]int8 // position that each node has acknowledged to this leader
+	from   [nodes]int8 // incarnation that sent each ack
 }
 
-// published is what the members see of a seal in ZooKeeper.
+// published is a node's seal as ZooKeeper shows it.
 type published struct {
-	sealed, ballot, last, end, disk int8 // sealed 0: nothing
+	sealed, ballot, last, end, disk int8 // sealed is 0 if nothing is published
 }
 
-// tree is what ZooKeeper holds.
+// tree is ZooKeeper's data.
 type tree struct {
 	member   [nodes]published
 	epoch    int8
 	sealing  bool
-	ballot   int8 // of epoch; counts beginnings
+	ballot   int8 // ballot number of the current epoch
 	registry [nodes]int8
 	roster   roster
 }
@@ -50,14 +50,14 @@ type tree struct {
 // absent is an incarnation that no disk has.
 const absent = -1
 
-// state is the whole cluster. It holds no pointer, so equal states have equal
+// state is the state of the whole cluster. It contains no pointers, so equal states have equal
 // bytes.
 type state struct {
 	node [nodes]node
 	tree
-	fresh   bool         // the election was begun since ZooKeeper went back
-	led     int8         // bit set of epochs
-	agreed  [logMax]int8 // committed, whoever knows
+	fresh   bool         // the election started after the last ZooKeeper rollback
+	led     int8         // bit set of the epochs that have had a leader
+	agreed  [logMax]int8 // entries that any leader has committed
 	length  int8
 	ballots int8
 	records int8
@@ -76,7 +76,7 @@ func (n *node) last() int8 {
 	return n.log[n.n-1]
 }
 
-// cut makes the log end at p.
+// truncateTo truncates the log to p entries.
 func (n *node) cut(p int8) {
 	for i := p; i < n.n; i++ {
 		n.log[i], n.says[i] = 0, roster{}
@@ -89,13 +89,13 @@ func (n *node) add(epoch int8) {
 	n.n++
 }
 
-// forget is what the end of a leadership or of a process does.
+// clearLeaderState resets the fields that are set only while the node leads.
 func (n *node) forget() {
 	n.lead, n.commit, n.by = 0, 0, roster{}
 	n.voters, n.known, n.from = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
 }
 
-// holds says that the log has everything that is agreed on.
+// hasCommitted reports whether node n's log contains all committed entries.
 func (s *state) holds(n int8) bool {
 	nd := &s.node[n]
 	if nd.n < s.length {
@@ -109,8 +109,8 @@ func (s *state) holds(n int8) bool {
 	return true
 }
 
-// tidy drops what can make no difference any more, so that states which differ
-// in it only are one.
+// normalizeState clears the fields that cannot affect later steps, so that equivalent states become
+// equal.
 func (x *explorer) tidy(s *state) {
 	for i := range s.node {
 		nd := &s.node[i]
@@ -134,17 +134,17 @@ func (x *explorer) tidy(s *state) {
 		s.saved, s.copied = false, tree{}
 		x.renumber(s)
 	}
-	if x.cfg.Backs == 0 { // epochs only rise
+	if x.cfg.Backs == 0 { // without rollbacks, an epoch cannot recur
 		s.led = 0
 	}
 }
 
-// renumber gives ballots the lowest numbers, when none can come back.
+// renumberBallots resets the ballot numbers to their minimum once no rollback can restore old ones.
 func (x *explorer) renumber(s *state) {
 	switch {
 	case !s.sealing:
 		s.ballot, s.ballots = 0, 0
-	case s.fresh: // only seals for this beginning are left
+	case s.fresh: // only seals for the current ballot remain
 		for i := range s.node {
 			if s.node[i].vote {
 				s.node[i].ballot = 1
@@ -157,13 +157,13 @@ func (x *explorer) renumber(s *state) {
 	}
 }
 
-// open says that the epoch is being prepared, as begun by ballot.
+// isElectionOpen reports whether an election for this epoch and ballot is in progress.
 func (t *tree) open(epoch, ballot int8) bool {
 	return t.sealing && t.epoch == epoch && t.ballot == ballot
 }
 
-// tidyLeader drops acks that can no longer move the commit position, and all
-// that a leader believes when nothing can.
+// normalizeLeader drops the acks that can no longer advance the commit position. It clears the
+// whole state of a stale leader that can no longer commit.
 func (x *explorer) tidyLeader(s *state, n int8) {
 	nd := &s.node[n]
 	if nd.lead < s.epoch && !s.saved && x.rules.commit(s, n, nd.n) <= nd.commit && !x.heard(s, n) {
@@ -179,7 +179,7 @@ func (x *explorer) tidyLeader(s *state, n int8) {
 	}
 }
 
-// heard says that an ack may still come that counts for n.
+// mayReceiveAck reports whether leader n can still receive an ack that counts.
 func (x *explorer) heard(s *state, n int8) bool {
 	if x.cfg.Plant != PlantNone || s.node[n].by.now == 1<<n {
 		return true
@@ -193,10 +193,10 @@ func (x *explorer) heard(s *state, n int8) bool {
 	return false
 }
 
-// orders are the ways to name three nodes.
+// permutations lists all orders of three nodes.
 var orders = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
 
-// renamed gives node i the place order[i].
+// permuteNodes returns a copy of the state in which node i has index order[i].
 func (s *state) renamed(order [nodes]int8) state {
 	t := *s
 	for i, to := range order {
@@ -220,7 +220,7 @@ func (s *state) renamed(order [nodes]int8) state {
 	return t
 }
 
-// hash is the same for states that differ only in who is who.
+// canonicalHash returns a non-zero hash that is equal for all permutations of the nodes.
 func (s *state) hash() uint64 {
 	low := ^uint64(0)
 	for _, o := range orders {
@@ -230,7 +230,7 @@ func (s *state) hash() uint64 {
 	return max(low, 1)
 }
 
-// plain mixes the bytes of the state, eight at a time.
+// rawHash hashes the bytes of the state, eight at a time.
 func (s *state) plain() uint64 {
 	const size = unsafe.Sizeof(*s)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(s)), size)

@@ -2,7 +2,7 @@ package explore
 
 import "fmt"
 
-// step is one thing that may happen: what, to whom, with what.
+// step is one state transition. The meaning of n, f and k depends on its kind.
 type step struct {
 	kind    kind
 	n, f, k int8
@@ -11,20 +11,20 @@ type step struct {
 type kind int8
 
 const (
-	begin     kind = iota // n begins the next epoch and seals it, its log ends at k
-	seal                  // n seals the epoch that was begun, its log ends at k
-	crash                 // n crashes and restarts, its log ends at k
-	wipe                  // n comes back with another disk
+	begin     kind = iota // n starts the next epoch and seals it with log end k
+	seal                  // n seals the current epoch with log end k
+	crash                 // n crashes and restarts with log end k
+	wipe                  // n restarts with a new disk
 	elect                 // f is elected for epoch k, and leads it
-	flush                 // of the leader n's own log, up to k
-	replicate             // from n to f, up to k
-	register              // n makes f's disk a voter
-	save                  // a copy of ZooKeeper is made
-	back                  // ZooKeeper goes back to it
-	change                // n writes that the members change from the set k to the set f
-	adopt                 // n hears of what it wrote
-	finish                // n writes that the members are the set f
-	remind                // n writes the roster of its log, and begins an epoch
+	flush                 // leader n flushes its log up to k
+	replicate             // leader n replicates to f up to k
+	register              // leader n promotes the disk of f to voter
+	save                  // ZooKeeper's data is backed up
+	back                  // ZooKeeper is rolled back to the backup
+	change                // n enters joint consensus from node set k to node set f
+	adopt                 // n learns that its membership write succeeded
+	finish                // n leaves joint consensus with node set f
+	remind                // n restores the membership from its log and starts an election
 )
 
 func (a step) String() string {
@@ -37,8 +37,8 @@ func (a step) String() string {
 	return fmt.Sprintf(f+"%.0[4]d", a.n, a.f, a.k, 0)
 }
 
-// next calls out with every step that may happen in s, the state after it, and
-// what is wrong with that, "" if nothing.
+// forEachSuccessor calls out for every possible step in s, with the resulting state and the
+// invariant that it violates, or "".
 func (x *explorer) next(s *state, out func(step, *state, string)) {
 	done := func(a step, t *state, bad string) {
 		if b := x.commits(t); bad == "" {
@@ -65,8 +65,8 @@ func (x *explorer) next(s *state, out func(step, *state, string)) {
 	}
 }
 
-// backs: a copy of ZooKeeper is made, and ZooKeeper goes back to it. What live
-// nodes publish anew need not be seen.
+// rollbackSteps generates the backup of ZooKeeper, or the rollback to it. Running nodes need not
+// republish their data afterwards.
 func (x *explorer) backs(s *state, out func(step, *state, string)) {
 	t := *s
 	if !s.saved {
@@ -79,8 +79,8 @@ func (x *explorer) backs(s *state, out func(step, *state, string)) {
 	out(step{kind: back}, &t, "")
 }
 
-// ends calls f with the ways in which the log of n may end when it is next
-// looked at: a leader may have taken more proposals that nobody else has.
+// forEachLogEnd calls f for each possible end of n's log. A leader may have appended further
+// proposals that no other node has seen.
 func (x *explorer) ends(s *state, n int8, f func(t *state, end int8)) {
 	nd := &s.node[n]
 	for more := int8(0); ; more++ {
@@ -96,7 +96,7 @@ func (x *explorer) ends(s *state, n int8, f func(t *state, end int8)) {
 	}
 }
 
-// seals: n seals the epoch that is being prepared, or begins the next.
+// sealSteps generates the steps in which n seals the current election or starts the next one.
 func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
 	sealed := func(kind kind) {
 		x.ends(s, n, func(t *state, end int8) {
@@ -112,7 +112,8 @@ func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
 				c.high = max(c.high, c.n)
 				m.end = c.high
 			}
-			// Who sees the node of a disk that is gone counts that one still.
+			// Keep the seal of a replaced but still registered disk, because an elector may still
+			// see it.
 			if old := t.member[n]; old.sealed != t.epoch || old.disk != t.registry[n] {
 				t.member[n] = m
 			}
@@ -130,15 +131,15 @@ func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
 	}
 }
 
-// fails: n crashes and restarts, or comes back with another disk. What it
-// published stays to be seen for a while.
+// failureSteps generates the steps in which n crashes and restarts, or restarts with a new disk.
+// Its published data stays visible.
 func (x *explorer) fails(s *state, n int8, out func(step, *state, string)) {
 	nd := &s.node[n]
 	if s.crashes < x.cfg.Crashes && (nd.lead > 0 || nd.vote || nd.flushed < nd.n) {
 		x.ends(s, n, func(full *state, end int8) {
 			for k := nd.flushed; k <= end; k++ {
 				if end > nd.n && k < end {
-					continue // a shorter log of it was made already
+					continue // this state is also generated with fewer proposals
 				}
 				t := *full
 				c := &t.node[n]
@@ -159,9 +160,8 @@ func (x *explorer) fails(s *state, n int8, out func(step, *state, string)) {
 	}
 }
 
-// elects: an elector may see any of the members. The elected begins to lead at
-// once: until it does nobody notices, and if it never does it might as well not
-// have been elected.
+// electionSteps generates an election result for each subset of the members that an elector may
+// see. The winner starts leading in the same step.
 func (x *explorer) elects(s *state, out func(step, *state, string)) {
 	var done [nodes]bool
 	for seen := int8(1); seen < 1<<nodes; seen++ {
@@ -201,11 +201,11 @@ func (x *explorer) elects(s *state, out func(step, *state, string)) {
 	}
 }
 
-// leads: what a leader does, also one whose epoch is over without its knowing.
+// leaderSteps generates the steps of leader n, which may be stale.
 func (x *explorer) leads(s *state, n int8, out func(step, *state, string)) {
 	nd := &s.node[n]
 	for k := nd.flushed + 1; k <= nd.n; k++ {
-		if x.rules.commit(s, n, k) > x.rules.commit(s, n, k-1) { // else it may as well be flushed later
+		if x.rules.commit(s, n, k) > x.rules.commit(s, n, k-1) { // a flush that commits nothing can be postponed
 			t := *s
 			t.node[n].flushed = k
 			out(step{flush, n, 0, k}, &t, "")
@@ -218,7 +218,7 @@ func (x *explorer) leads(s *state, n int8, out func(step, *state, string)) {
 	}
 }
 
-// serves: what passes between the leader n and the node f.
+// followerSteps generates the replication and promotion steps between leader n and node f.
 func (x *explorer) serves(s *state, n, f int8, out func(step, *state, string)) {
 	nd, fd := &s.node[n], &s.node[f]
 	e := nd.lead
@@ -233,7 +233,8 @@ func (x *explorer) serves(s *state, n, f int8, out func(step, *state, string)) {
 	}
 }
 
-// replicates: f attaches to n, is cut where the logs part, and takes entries.
+// replicationSteps generates the steps in which f connects to n, truncates its divergent tail, and
+// appends entries.
 func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string)) {
 	fd := &s.node[f]
 	e := s.node[n].lead
@@ -250,7 +251,7 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 	x.ends(s, n, func(full *state, end int8) {
 		from := at
 		if end > s.node[n].n {
-			from = end // what was proposed for this
+			from = end // new proposals are appended only to be replicated in this step
 		}
 		for k := from; k <= end; k++ {
 			t := *full
@@ -272,7 +273,7 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 				c.flushed = c.n
 			}
 			l := &t.node[n]
-			if l.from[f] != c.disk { // another disk is on the line
+			if l.from[f] != c.disk { // the follower has a new incarnation
 				l.from[f], l.known[f] = c.disk, 0
 			}
 			l.known[f] = max(l.known[f], k)
@@ -281,10 +282,9 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 	})
 }
 
-// commits moves every commit position as far as it may. An ack that is on its
-// way for a while, or a leader that is slow to count it, brings nothing that
-// this does not: acks are only ever added, and what is committed sooner has to
-// be held by more leaders.
+// advanceCommits advances every leader's commit position as far as possible, and returns the
+// violated invariant, or "". Delayed acks need no separate steps, because an earlier commit is the
+// stricter case.
 func (x *explorer) commits(s *state) (bad string) {
 	for n := range int8(nodes) {
 		nd := &s.node[n]

@@ -9,26 +9,26 @@ import (
 	"baton/store/record"
 )
 
-// checker holds what is true of the whole cluster, and objects.
+// checker tracks the global state of the cluster and reports violated invariants.
 type checker struct {
 	s       *Sim
-	log     []uint64                  // chains of the committed entries
-	ends    []record.Position         // of the same
-	in      []record.Epoch            // in which they were committed first
-	acked   int                       // proposals answered with success
-	content map[place]uint64          // chain of every entry that ever was, by epoch and end
-	leaders map[record.Epoch]*process // who led an epoch
-	commits map[record.Epoch]*process // who committed in an epoch
-	seals   map[string]record.Epoch   // by incarnation
+	log     []uint64                  // chain hashes of the committed entries
+	ends    []record.Position         // end position of each committed entry
+	in      []record.Epoch            // epoch in which each entry was first committed
+	acked   int                       // number of confirmed proposals
+	content map[place]uint64          // chain hash of every entry ever appended, by epoch and end position
+	leaders map[record.Epoch]*process // process that led each epoch
+	commits map[record.Epoch]*process // process that committed in each epoch
+	seals   map[string]record.Epoch   // highest sealed epoch by incarnation
 	epoch   record.Epoch
 	begun   int
-	changed uint64 // of the newest roster that ended a change
+	changed uint64 // version of the newest completed membership change
 	changes int
 
-	copies       map[uint64]int  // size of the committing quorum, by chain, of every entry that was ever committed
-	mayLose      map[uint64]bool // chains of the entries that may be lost undetectably
-	forced       forcedRecovery  // the newest
-	forcedEpochs []record.Epoch  // of all forced recoveries, ascending
+	copies       map[uint64]int  // size of the quorum that committed each entry, by chain hash
+	mayLose      map[uint64]bool // chain hashes of the entries that may be lost undetectably
+	forced       forcedRecovery  // most recent forced recovery
+	forcedEpochs []record.Epoch  // first epochs of all forced recoveries, ascending
 	history      record.Epoch    // first epoch after the newest forced recovery that has committed
 	undetectable int
 }
@@ -37,8 +37,8 @@ type checker struct {
 type forcedRecovery struct {
 	epoch record.Epoch
 	log   []entry // intact entries of the chosen offer
-	node  *node   // that made the offer
-	hits  int     // storage faults of that node until then
+	node  *node   // node that made the offer
+	hits  int     // number of storage faults on that node at the time of the offer
 }
 
 type place struct {
@@ -51,7 +51,7 @@ func newChecker(s *Sim) *checker {
 		commits: map[record.Epoch]*process{}, seals: map[string]record.Epoch{}, copies: map[uint64]int{}, mayLose: map[uint64]bool{}}
 }
 
-// violate notes the first broken invariant, which ends the run.
+// failf records the first violated invariant, which ends the run.
 func (s *Sim) violate(format string, args ...any) {
 	if s.violation == "" {
 		s.violation = fmt.Sprintf(format, args...)
@@ -59,7 +59,7 @@ func (s *Sim) violate(format string, args ...any) {
 	}
 }
 
-// appended: equal epoch and position mean equal content, and equal history.
+// onAppend checks that entries with equal epoch and position have equal content and history.
 func (c *checker) appended(n *node, e entry) {
 	at := place{e.epoch, e.end}
 	if old, ok := c.content[at]; ok && old != e.chain {
@@ -68,17 +68,17 @@ func (c *checker) appended(n *node, e entry) {
 	c.content[at] = e.chain
 }
 
-// strict says that the policy guarantees that nothing committed is lost.
+// isStrict reports whether the sync policy guarantees that no committed entry is lost.
 func (c *checker) strict() bool { return c.s.strict }
 
-// accepts: no frame of an epoch below the seal is taken.
+// onAccept checks that a follower accepts no frame from an epoch below its seal.
 func (c *checker) accepts(n *node, epoch record.Epoch) {
 	if epoch < n.disk.sealed {
 		c.s.violate("%s takes a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
 	}
 }
 
-// sealed: a disk never seals less than before.
+// onSeal checks that a disk's sealed epoch never decreases.
 func (c *checker) sealed(n *node, e record.Epoch) {
 	if old := c.seals[n.disk.incarnation]; e < old && c.s.cfg.Plant != PlantWipedVotes {
 		c.s.violate("%s sealed %d after %d", n.id, e, old)
@@ -86,15 +86,15 @@ func (c *checker) sealed(n *node, e record.Epoch) {
 	c.seals[n.disk.incarnation] = max(e, c.seals[n.disk.incarnation])
 }
 
-// started: what a disk sealed survives every crash.
+// onStart checks that a disk's seal has survived the restart.
 func (c *checker) started(n *node) {
 	if old := c.seals[n.disk.incarnation]; n.disk.sealed < old && c.s.cfg.Plant != PlantWipedVotes {
 		c.s.violate("%s comes back with %d sealed, it had sealed %d", n.id, n.disk.sealed, old)
 	}
 }
 
-// quarantined: only a rollback or a forced recovery takes a running node's log.
-// A corrupt batch header above the flush mark can look like a rollback by one batch.
+// onQuarantine checks that a running node quarantines its log only after a rollback or a forced
+// recovery. A corrupt batch header above the flush mark can look like a rollback by one batch.
 func (c *checker) quarantined(n *node, why string, newDisk bool) {
 	justified := n.disk.rolledBack != 0 || n.disk.headerLost || c.s.cfg.Plant == PlantWipedVotes
 	if !newDisk {
@@ -105,8 +105,8 @@ func (c *checker) quarantined(n *node, why string, newDisk bool) {
 	}
 }
 
-// published: a disk that was rolled back never joins under its old incarnation,
-// unless a forced recovery has invalidated the evidence.
+// onPublish checks that a rolled-back disk never joins under its old incarnation, unless a forced
+// recovery has invalidated the evidence.
 func (c *checker) published(n *node) {
 	if n.disk.rolledBack == 0 || c.s.cfg.Plant == PlantRollbackIgnored {
 		return
@@ -116,7 +116,7 @@ func (c *checker) published(n *node) {
 	}
 }
 
-// promoted: an epoch is led once, by one who holds all that is committed.
+// onLead checks that an epoch is led only once, and that its leader has all committed entries.
 func (c *checker) promoted(p *process, e record.Epoch) {
 	c.begun++
 	c.epoch = max(c.epoch, e)
@@ -145,12 +145,12 @@ func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 	return h
 }
 
-// forget drops the committed entries from index i on.
+// forgetFrom drops the committed entries from index i on.
 func (c *checker) forget(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
 
-// lost notes the entries that corruption has taken from a disk above known, the
-// bound that the node can prove. If a quorum of disks loses a committed entry in
-// this way, the loss looks exactly like torn writes, and the fault model allows it.
+// onCorruption records the entries that a disk has lost above known, the bound that the node can
+// prove. If a quorum of disks loses a committed entry in this way, the loss looks exactly like torn
+// writes, and the fault model allows it.
 func (c *checker) lost(d *disk, entries []entry, known record.LogEnd) {
 	for _, e := range entries {
 		if !known.Before(record.LogEnd{Epoch: e.epoch, Position: e.end}) {
@@ -169,7 +169,7 @@ func (c *checker) lost(d *disk, entries []entry, known record.LogEnd) {
 	}
 }
 
-// smallestQuorum returns the size of the roster's smaller quorum, at most limit.
+// smallestQuorum returns the size of the membership's smaller quorum, at most limit.
 func smallestQuorum(r election.Roster, limit int) int {
 	for _, replicas := range []int{r.Replicas, r.Old.Replicas} {
 		if replicas > 0 {
@@ -179,8 +179,8 @@ func smallestQuorum(r election.Roster, limit int) int {
 	return limit
 }
 
-// holds looks for what earlier epochs committed in the log of a leader. What
-// later ones did is no concern of one that was elected long ago and wakes up.
+// checkLeaderCompleteness checks that the leader of epoch e has all entries committed in earlier
+// epochs. It ignores later epochs, because the leader may be stale.
 func (c *checker) holds(p *process, format string, e record.Epoch) {
 	if c.historyOf(e) != c.history {
 		return // a forced recovery lies between this leader and the committed entries
@@ -201,7 +201,7 @@ func (c *checker) holds(p *process, format string, e record.Epoch) {
 	}
 }
 
-// committed: the committed prefix is the same everywhere and only grows.
+// onCommit checks that all leaders agree on the committed prefix and that it only grows.
 func (c *checker) committed(l *lead, to record.Position) {
 	p, e := l.p, l.epoch
 	if old := c.commits[e]; old != nil && old != p {
@@ -232,7 +232,7 @@ func (c *checker) committed(l *lead, to record.Position) {
 			c.log, c.ends, c.in = append(c.log, entry.chain), append(c.ends, entry.end), append(c.in, e)
 		}
 	}
-	// A leader of a later epoch may have been elected meanwhile.
+	// A leader of a later epoch may already exist. It must have these entries too.
 	for _, n := range c.s.nodes {
 		if q := n.proc; q != nil && q.role.lead != nil && !q.role.lead.ended && q.role.lead.epoch > e {
 			c.holds(q, "an old leader committed what the leader of epoch %d, %s, lacks: position %d", q.role.lead.epoch)
@@ -240,9 +240,9 @@ func (c *checker) committed(l *lead, to record.Position) {
 	}
 }
 
-// placed: what is committed is where the policy wants it to be, whatever was
-// acknowledged. Nobody can tell after disks were lost, or when a later epoch cut
-// what this one had counted.
+// checkReplication checks that a committed entry really is on as many disks as the sync policy
+// requires. It skips runs in which disks can lose data, and leaders whose entries a later epoch may
+// have truncated.
 func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Position) {
 	w := c.s.swarm
 	if w.wipe || w.power || w.blackout || c.s.cfg.Storage || c.epoch > e || c.s.cfg.Plant != PlantNone {
@@ -280,14 +280,15 @@ func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Pos
 	}
 }
 
-// applied: nothing is applied that is not committed.
+// onApply checks that only committed entries are applied.
 func (c *checker) applied(n *node, e entry) {
 	if c.strict() && c.copies[e.chain] == 0 {
 		c.s.violate("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
 	}
 }
 
-// cluster looks at every version of the cluster node.
+// onZooKeeperChange counts completed membership changes, and checks that no more disks are
+// registered than the cluster size allows.
 func (c *checker) cluster(t tree) {
 	if t.exists && t.cluster.Old.Replicas == 0 && t.cluster.Changed > c.changed {
 		c.changed = t.cluster.Changed
@@ -304,8 +305,8 @@ func (c *checker) cluster(t tree) {
 	}
 }
 
-// healthy says what is missing until the service is whole: a leader that
-// serves, and every member that can vote in sync with it. "" is nothing.
+// unhealthyReason returns "" if a leader serves and all members are in sync with it. Otherwise it
+// names the first problem.
 func (s *Sim) healthy() string {
 	var top *lead
 	for _, n := range s.nodes {

@@ -2,16 +2,15 @@ package sim
 
 import "time"
 
-// event is something that will happen. Events of one instant happen in the
-// order in which they were scheduled.
+// event is a scheduled action. Events with the same time run in scheduling order.
 type event struct {
 	at  time.Duration
 	seq uint64
 	do  func()
 }
 
-// events is a heap, the next one first. Package container/heap would allocate
-// for each of them, and they are most of what a run does.
+// events is a min-heap ordered by time. It avoids container/heap, which would allocate for each
+// event on the simulator's hottest path.
 type events []event
 
 func (q events) less(i, j int) bool {
@@ -52,21 +51,20 @@ func (q *events) pop() event {
 // epochZero is the wall clock at virtual time 0.
 var epochZero = time.Unix(1_000_000, 0)
 
-// at is what the clock of a node shows at a moment of virtual time. Clocks may
-// differ, and run at different speeds.
+// clockAt returns the node's wall clock at virtual time t. Each node has its own offset and speed.
 func (n *node) at(t time.Duration) time.Time {
 	return epochZero.Add(n.offset + time.Duration(float64(t)*n.speed))
 }
 
 func (n *node) clock() time.Time { return n.at(n.s.now) }
 
-// after schedules what happens outside of any process.
+// after schedules f to run after d, independently of any process.
 func (s *Sim) after(d time.Duration, f func()) {
 	s.seq++
 	s.queue.push(event{s.now + max(d, 0), s.seq, f})
 }
 
-// run executes events until the given time or until a checker objects.
+// runUntil executes events until the given time or the first violation.
 func (s *Sim) run(until time.Duration) {
 	for len(s.queue) > 0 && s.violation == "" && s.queue[0].at <= until {
 		e := s.queue.pop()
@@ -79,10 +77,10 @@ func (s *Sim) run(until time.Duration) {
 	}
 }
 
-// chance is true n times of m.
+// chance returns true with probability n/m.
 func (s *Sim) chance(n, m int) bool { return s.rng.IntN(m) < n }
 
-// around draws a time of the given mean, now and then a much longer one.
+// randomDelay returns a random duration around mean, and occasionally a much longer one.
 func (s *Sim) around(mean time.Duration) time.Duration {
 	d := time.Duration(s.rng.Float64() * 2 * float64(mean))
 	if s.chance(1, 32) {
@@ -91,5 +89,5 @@ func (s *Sim) around(mean time.Duration) time.Duration {
 	return d + 1
 }
 
-// upTo draws from [0, d).
+// upTo returns a random duration in [0, d).
 func (s *Sim) upTo(d time.Duration) time.Duration { return time.Duration(s.rng.Int64N(int64(d))) }

@@ -7,38 +7,38 @@ import (
 	"baton/store/record"
 )
 
-// Times of the simulated cluster. The ratios are those of the real defaults.
+// Timeouts of the simulated cluster, in the same ratios as the production defaults.
 const (
 	electionTimeout = time.Second
 	heartbeat       = 250 * time.Millisecond
 	sessionTimeout  = 4 * time.Second
 	proposalTimeout = 10 * time.Second
-	// liveBound is how long after the last fault a cluster may take until a
-	// leader serves and every voter is in sync. A node that could not serve
-	// stands back for a part of it.
+	// livenessTimeout is the time after the last fault within which a leader must serve and all
+	// voters must be in sync. It includes the time for which a node is ineligible after failing to
+	// lead.
 	liveBound = 90 * time.Second
 )
 
-// Plant is a fault planted into the surroundings of the rules: what the
-// replicated LevelDB store of ActiveMQ did, or what an implementer may forget.
+// Plant is a deliberate bug that the checkers must detect. The bugs are known faults of ActiveMQ's
+// replicated LevelDB store, and likely implementation mistakes.
 type Plant int
 
-// Planted faults.
+// The planted bugs.
 const (
 	PlantNone            Plant = iota
-	PlantNoEpoch               // elections compare positions only
-	PlantAckEarly              // a follower acknowledges a flush before it
+	PlantNoEpoch               // elections compare only positions and ignore epochs
+	PlantAckEarly              // a follower acknowledges a flush before it completes
 	PlantMemoryPosition        // a node publishes its received position instead of its durable position
-	PlantWipedVotes            // a replaced disk keeps its incarnation, so it counts as before
-	PlantRegistryNow           // a leader counts by the registry as it is now
-	PlantResume                // a restarted leader goes on leading its epoch
+	PlantWipedVotes            // a replaced disk keeps its incarnation and its vote
+	PlantRegistryNow           // a leader uses the current voters in ZooKeeper instead of its epoch's voters
+	PlantResume                // a restarted leader continues to lead its epoch
 	PlantNoRefusal             // followers accept frames from epochs below their sealed epoch
-	PlantCommitOld             // records of earlier epochs are committed by counting
-	PlantTwice                 // an election may be decided on seals of before ZooKeeper went back
-	PlantAckTwice              // an ack counts once more when its node comes back
-	PlantOneQuorum             // while the members change, any disks make a quorum of the new number
-	PlantHasty                 // the old members go before both quorums have the change
-	PlantTrusting              // ZooKeeper is believed although the log knows of later members
+	PlantCommitOld             // records of earlier epochs are committed without one of the current epoch
+	PlantTwice                 // seals from before a ZooKeeper rollback count in an election
+	PlantAckTwice              // an ack counts twice after the follower reconnects
+	PlantOneQuorum             // commits ignore the outgoing members during joint consensus
+	PlantHasty                 // joint consensus ends before both quorums have flushed it
+	PlantTrusting              // a node ignores a newer membership in its own log
 	PlantLossForgotten         // a node that starts with a damaged log votes with the remaining part
 	PlantRollbackIgnored       // the progress record is not read
 	plants
@@ -50,7 +50,7 @@ func (p Plant) String() string {
 		"one-quorum-for-both", "change-ends-early", "forgotten-change", "shortened-log-votes", "rollback-ignored"}[p]
 }
 
-// Plants lists the planted faults.
+// Plants returns all planted bugs.
 func Plants() []Plant {
 	var all []Plant
 	for p := PlantNone + 1; p < plants; p++ {
@@ -59,51 +59,52 @@ func Plants() []Plant {
 	return all
 }
 
-// Config of a run. Zero fields are drawn from the seed.
+// Config configures a run. Zero fields are chosen randomly from the seed.
 type Config struct {
 	Seed      uint64
 	Replicas  int
-	Changes   bool // an operator has nodes join and leave, again and again
-	Storage   bool // any number of disks have storage faults; false: in a quarter of the seeds
+	Changes   bool // an operator repeatedly adds and removes members
+	Storage   bool // force storage faults; if false, a quarter of the seeds have them
 	Blackouts bool // the only fault is a power loss of all nodes
 	Policy    quorum.Policy
-	Faulty    time.Duration // how long faults go on
+	Faulty    time.Duration // duration of the fault injection phase
 	Plant     Plant
-	Trace     func(line string) // one line per event; nil: none
+	Trace     func(line string) // receives one line for each event; may be nil
 }
 
-// Result of a run.
+// Result is the outcome of a run.
 type Result struct {
-	Config                      // as drawn
-	Violation     string        // what a checker found, "" if nothing
+	Config                      // the configuration with its random choices filled in
+	Violation     string        // first violated invariant, or ""
 	At            time.Duration // virtual time at the end
-	Events        int           // simulated events
-	Epoch         record.Epoch  // highest epoch led
-	Committed     int           // records
-	Acknowledged  int           // proposals answered with success
-	Elections     int           // leaderships begun
-	Changed       int           // changes of the members that came to their end
+	Events        int           // number of simulated events
+	Epoch         record.Epoch  // highest epoch that had a leader
+	Committed     int           // number of committed records
+	Acknowledged  int           // number of confirmed proposals
+	Elections     int           // number of leaderships started
+	Changed       int           // number of completed membership changes
 	FaultsApplied int
-	Forced        int    // forced recoveries
+	Forced        int    // number of forced recoveries
 	Undetectable  int    // losses of committed entries that the fault model allows
-	Stuck         string // why no leader was required at the end, "" if one was
+	Stuck         string // why the liveness check was waived, or ""
 }
 
-// swarm says which faults a run has. Few at a time go deeper than all at once.
+// swarm selects the faults of a run. A random subset of faults finds more bugs than all faults
+// together (Groce et al., "Swarm Testing", 2012).
 type swarm struct {
 	kill, power, pause, wipe, cut, oneway, breakLinks, zkCut, zkDown, zkWipe, zkRollback, expire,
 	duplicate, slowDisk, unfit, transfer, stranger, staleReads, trim, clocks, blackout bool
-	// Faults of runs with Config.Storage.
+	// These faults require Config.Storage.
 	damage, damageTails, loseSegment, loseMeta, rollBack, longOutage, forceEarly bool
 
 	every     time.Duration // mean time between faults
 	delay     time.Duration // mean one-way delay of the network
-	zkDelay   time.Duration // mean delay of a watch
-	flush     time.Duration // mean time of a flush
+	zkDelay   time.Duration // mean latency of ZooKeeper requests and watches
+	flush     time.Duration // mean duration of a flush
 	produce   time.Duration // mean time between proposals
 	progress  bool          // nodes keep the progress record
 	weights   bool
-	window    int           // bytes in flight to a follower
+	window    int           // maximum bytes in flight to a follower
 	heldTight time.Duration // mean duration of a fault
 }
 

@@ -14,14 +14,14 @@ type entry struct {
 	epoch   record.Epoch
 	at      record.Position
 	end     record.Position
-	id      uint64          // content
-	chain   uint64          // of this and all before it
-	commit  record.Position // the leader's, when it appended this
-	start   election.Roster // without members: it is no epoch-start record
-	cluster string          // id of the leader's cluster
+	id      uint64          // unique value that stands for the content
+	chain   uint64          // hash of this entry and all earlier entries
+	commit  record.Position // leader's commit position when it appended the entry
+	start   election.Roster // membership in an epoch-start record; zero for other entries
+	cluster string          // ID of the leader's cluster
 
-	damaged bool // its bytes on this disk are not what was written
-	torn    bool // a power loss interrupted its write
+	damaged bool // the entry is corrupt on this disk
+	torn    bool // a power loss interrupted the write of the entry
 }
 
 // chainOf folds an entry into the running hash.
@@ -34,26 +34,26 @@ func chainOf(prev uint64, e entry) uint64 {
 	return h
 }
 
-// disk is what survives a process: META and the log. What is not flushed
-// survives a killed process but not a machine without power.
+// disk is a node's persistent state: the META file and the log. Unflushed data survives a process
+// crash but not a power loss.
 type disk struct {
 	incarnation string
 	cluster     string
 	sealed      record.Epoch
-	sealing     record.Epoch // being written: may or may not survive a crash, 0 = nothing is
+	sealing     record.Epoch // epoch whose seal is being written and may not survive a crash, or 0
 	loss        record.Loss
 	log         []entry
-	flushed     int             // entries on stable storage
-	start       record.Position // what is before it is not retained; kept here for the checkers
+	flushed     int             // number of entries on stable storage
+	start       record.Position // start of the retained log; earlier entries are kept only for the checkers
 	mark        flushMark
 	progress    progressRecord
 	quarantined salvageable // the newest quarantined log
 
 	gap        *gap         // nil if no segment is missing
 	metaLost   bool         // META is missing or corrupt
-	rolledBack record.Epoch // epoch of the evidence that this is an older copy; 0 if it is none
+	rolledBack record.Epoch // epoch of the evidence that the disk was rolled back, or 0
 	headerLost bool         // loss.Possible may be short of the end of the last lost entry
-	unproven   []uint64     // chains of entries lost to corruption above loss.Known
+	unproven   []uint64     // chain hashes of the entries lost to corruption above loss.Known
 }
 
 // endOf returns the end of the first n entries.
@@ -85,7 +85,7 @@ func (d *disk) epoch() record.Epoch {
 	return d.log[len(d.log)-1].epoch
 }
 
-// count returns how many entries end at or before p.
+// entriesUpTo returns the number of entries that end at or before p.
 func (d *disk) count(p record.Position) int {
 	n, _ := slices.BinarySearchFunc(d.log, p, func(e entry, p record.Position) int {
 		if e.end <= p {
@@ -96,7 +96,7 @@ func (d *disk) count(p record.Position) int {
 	return n
 }
 
-// view is the log as it is compared with another.
+// divergeLog describes the log for diverge.Decide.
 func (d *disk) view() diverge.Log {
 	l := diverge.Log{Start: d.start, End: d.end()}
 	for _, e := range d.log[d.count(d.start):] {
@@ -107,8 +107,8 @@ func (d *disk) view() diverge.Log {
 	return l
 }
 
-// append puts an entry at the end. The chain is computed anew, so that a copy
-// of the wrong prefix is noticed.
+// appendEntry appends e. It recomputes the chain hash, so that an entry appended to the wrong
+// prefix is detected.
 func (d *disk) append(e entry) entry {
 	var prev uint64
 	if n := len(d.log); n > 0 {
@@ -119,7 +119,7 @@ func (d *disk) append(e entry) entry {
 	return e
 }
 
-// truncate cuts the log at p, durably.
+// truncateTo durably truncates the log at p.
 func (d *disk) truncate(p record.Position) {
 	n := d.count(p)
 	d.log = slices.Clip(d.log[:n])
@@ -127,19 +127,19 @@ func (d *disk) truncate(p record.Position) {
 	d.mark.reset(d.flushed)
 }
 
-// whole says that nothing that is retained is damaged.
+// isIntact reports whether no retained entry is corrupt.
 func (d *disk) whole() bool {
 	return !slices.ContainsFunc(d.log[d.count(d.start):], func(e entry) bool { return e.damaged })
 }
 
-// install puts another log in the place of this one.
+// replaceLog durably replaces the whole log.
 func (d *disk) install(log []entry, start record.Position) {
 	d.log, d.flushed, d.start = slices.Clone(log), len(log), start
 	d.mark.reset(len(log))
 }
 
-// flush makes everything durable after a while, again until all is. The
-// operating system goes on with it when the process is gone.
+// startFlush flushes the log after a delay, and repeats until all entries are durable. Like the
+// operating system, it continues after the process has died.
 func (n *node) flush() {
 	if n.flushing || n.disk.flushed == len(n.disk.log) {
 		return
@@ -151,7 +151,7 @@ func (n *node) flush() {
 			return
 		}
 		n.flushing = false
-		if n.cuts == cuts { // else it was of another log
+		if n.cuts == cuts { // ignore a flush that started before the log was truncated or replaced
 			n.disk.flushed = max(n.disk.flushed, to)
 			if n.proc != nil {
 				n.disk.mark.advance(n.disk.flushed, n.s.now)
@@ -162,7 +162,7 @@ func (n *node) flush() {
 	})
 }
 
-// flushTime is how long the disk takes now.
+// flushTime returns a random flush duration, which is longer while the disk is slow.
 func (n *node) flushTime() time.Duration {
 	if n.s.now < n.slowUntil {
 		return n.s.around(300 * time.Millisecond)

@@ -1,83 +1,88 @@
-// Package sim runs a whole cluster on one thread, from one seed, in virtual
-// time, and checks after every step that nothing committed is lost.
+// Package sim is a deterministic simulator of a whole cluster. It runs on one goroutine in virtual
+// time, injects faults chosen by a seed, and checks after every step that no committed entry is
+// lost.
 //
-// # What is production code and what is not
+// # Production code and simulated code
 //
-// Everything that decides is what ships, called from here as it is called there:
+// All decisions are made by production code, which is called as a real node calls it:
 //
-//   - election: the role loop as a whole. It decides, and it seals, stops,
-//     flushes, publishes, leads, follows, installs logs, registers disks, stands
-//     back, repairs its disk and writes to ZooKeeper in the order in which the node
-//     does. The operator uses its Diagnose and Force;
-//   - tally, quorum, progress: whose acks count, what is committed, who is in
-//     sync, how much is in flight, when a learner is offered for registration;
-//   - diverge, accept: where a follower goes on, which frames and batches it
-//     takes, what it must not cut or replace;
-//   - suspicion: when a leader counts as dead and when it is dialled again.
+//   - election: the whole role loop, including the order in which it seals, flushes, publishes,
+//     repairs the disk and writes to ZooKeeper. The simulated operator uses Diagnose and Force.
+//   - tally, quorum and progress: voting, the commit position, flow control and learner promotion.
+//   - diverge and accept: log comparison and the validation of frames.
+//   - suspicion: failure detection and reconnects.
 //
-// What the loop moves is written a second time, because the original waits, on
-// goroutines: role.go for the node's side of the loop, leader.go and follower.go
-// for the sessions of package repl, client.go for zkclient and its group,
-// recovery.go for store.Open, repair.go and progress.go for the node's files of the
-// same names, and operator.go for baton form. One
-// order that matters is kept by hand: forget acks, make a snapshot.
-// The original of those is tested in repl, node and node/nodetest, with real
-// goroutines, connections and processes.
+// Code that blocks or starts goroutines is reimplemented here:
 //
-// Disks, network, clocks, processes and ZooKeeper are simulated: logs with a
-// flushed and an unflushed part, META, connections with delays of their own and
-// cuts in one or both ways, clocks that differ and run at different speeds,
-// processes that are killed, paused and restarted, machines that lose power in
-// the middle of a write, disks that are replaced, logs
-// that are trimmed, sessions and watches, a ZooKeeper that is away, slow, wiped,
-// or back at an older copy of itself.
+//	role.go               the node's side of the role loop
+//	leader.go             repl.Leader and its sessions
+//	follower.go           repl.Follower
+//	zookeeper_client.go   zkclient and its group package
+//	recovery.go           store.Open
+//	repair.go             the node's log repair
+//	progress.go           the node's rollback detection
+//	operator.go           the forced recovery command
 //
-// Not simulated: bytes (package wire and the log have tests of their own), the
-// handshake and its tokens, parts of a snapshot, and more forgetting than anything
-// could notice: a new disk that has not seen the cluster yet while ZooKeeper
-// forgets it too; a ZooKeeper back at a copy that knows of fewer members, or
-// replicas, while disks are replaced or a stranger is there.
+// One ordering rule is duplicated by hand: the leader discards a follower's acks before it creates
+// a snapshot. The originals are tested in repl, node and node/nodetest, with real goroutines,
+// connections and processes.
+//
+// The simulated environment has these parts:
+//
+//   - Disks with a META file and a partly flushed log. They can be replaced, trimmed, or lose power
+//     during a write.
+//   - Connections with individual delays, and partitions in one or both directions.
+//   - Clocks with different offsets and speeds.
+//   - Processes that are killed, paused and restarted.
+//   - A ZooKeeper with sessions and watches. It can be unavailable, slow, wiped or rolled back.
+//
+// Encodings, the handshake and partial snapshots are not simulated. Two undetectable double faults
+// are also excluded. One is a ZooKeeper wipe before a new disk has seen the cluster. The other is a
+// ZooKeeper rollback to a copy with fewer members, while disks are replaced or a non-member is
+// running.
 //
 // # Storage faults
 //
-// Every power loss may leave a torn tail that looks like corruption, and a stale
-// flush mark. A run with Config.Storage adds these faults, on any number of nodes:
+// Every power loss may leave a torn tail that looks like corruption, and a stale flush mark. A run
+// with Config.Storage adds these faults, on any number of nodes:
 //
-//   - bit flips, found while the node runs or when it starts, including flips in
-//     acknowledged entries above a stale flush mark;
+//   - bit flips, found while the node runs or when it starts, including flips in acknowledged
+//     entries above a stale flush mark;
 //   - a lost segment, in the middle or at the end of the log;
 //   - the loss of META or of the whole disk;
 //   - a data directory that is replaced by an older copy.
 //
-// An operator forces a recovery when the cluster asks for one: always after the
-// faults have ended, and in some runs earlier. The checkers require:
+// An operator forces a recovery when the cluster asks for one: always after the faults have ended,
+// and in some runs earlier. The checkers require:
 //
-//   - A committed entry is lost only by a forced recovery. The one exception is an
-//     entry that a quorum of disks has lost above their flush marks, which looks
-//     exactly like torn writes. Result.Undetectable counts these losses.
+//   - A committed entry is lost only by a forced recovery. The one exception is an entry that a
+//     quorum of disks has lost above their flush marks, which looks exactly like torn writes.
+//     Result.Undetectable counts these losses.
 //   - After a forced recovery the leader holds the newest log that was offered.
-//   - A running node quarantines its log only after a rollback or a forced recovery.
-//     A corrupt batch header above the flush mark may also look like a rollback.
-//   - Every run ends with a leader and with intact logs. The cluster may ask for an
-//     operator only if no intact log reaches the positions of a quorum, and never
-//     after power losses alone.
+//   - A running node quarantines its log only after a rollback or a forced recovery. A corrupt
+//     batch header above the flush mark may also look like a rollback.
+//   - Every run ends with a leader and with intact logs. The cluster may ask for an operator only
+//     if no intact log reaches the positions of a quorum, and never after power losses alone.
 //
-// These combinations are left out, because no evidence of the fault remains: a
-// rollback that the progress record in ZooKeeper does not contradict; ZooKeeper
-// losing that record before the node has read it; ZooKeeper losing a forced
-// recovery before every node has applied it; ZooKeeper losing the registry while a
-// quorum of disks is replaced. Corruption on a single replica is left to the tests
-// of store.Repair. The progress record is never read from a lagging server.
+// These combinations are excluded, because they leave no evidence of the fault:
+//
+//   - a rollback that the progress record in ZooKeeper does not contradict;
+//   - ZooKeeper losing that record before the node has read it;
+//   - ZooKeeper losing a forced recovery before every node has applied it;
+//   - ZooKeeper losing the registered incarnations while a quorum of disks is replaced.
+//
+// Corruption on a single replica is left to the tests of store.Repair. The progress record is never
+// read from a lagging server.
 //
 // # Runs
 //
-// A run is a pure function of its Config: the same seed gives the same trace,
-// as long as this package draws the same. A seed decides on the number of
-// replicas, the sync policy, which faults there are and how often, how slow
-// everything is. What a policy does not guarantee is not required: under local_*
-// and remote_* a failover may lose records, under quorum_mem a power loss
-// of all nodes may lose records and no other power loss occurs.
+// A run is a pure function of its Config. The same seed gives the same trace, as long as this
+// package draws its random numbers in the same order. The seed determines the cluster size, the
+// sync policy, the faults and their frequency, and all delays.
 //
-// Planted faults (see Plant) turn a rule of the surroundings off, to show that
-// the checkers would notice.
+// The checkers require only the guarantees of the sync policy. Under local_* and remote_*, a
+// failover may lose records. Under quorum_mem, a power loss of all nodes may lose records, and no
+// other power loss is injected.
+//
+// A [Plant] disables one safety rule, to prove that the checkers detect the resulting fault.
 package sim

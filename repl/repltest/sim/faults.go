@@ -8,7 +8,7 @@ import (
 	"baton/repl/quorum"
 )
 
-// strike does one thing to the cluster, and comes back.
+// injectFault injects one random fault and schedules the next.
 func (s *Sim) strike() {
 	if s.quiet {
 		return
@@ -35,7 +35,7 @@ func (s *Sim) strike() {
 	if len(all) > 0 {
 		n := s.nodes[s.victim()]
 		if l := s.leader(); l != nil && s.chance(1, 3) {
-			n = l // the most interesting one
+			n = l // faults on the leader find the most bugs
 		}
 		s.faults++
 		all[s.rng.IntN(len(all))].do(n)
@@ -43,7 +43,7 @@ func (s *Sim) strike() {
 	s.after(s.around(w.every), s.strike)
 }
 
-// leader is a node that leads, the newest if several believe so.
+// newestLeader returns the leading node with the highest epoch, or nil.
 func (s *Sim) leader() *node {
 	var found *node
 	for _, n := range s.nodes {
@@ -95,7 +95,7 @@ func (s *Sim) resume(p *process) {
 		x.cut = false
 	} else {
 		p.held = append([]func(){p.zk.disconnected}, p.held...)
-		if s.chance(1, 2) { // it may do a lot before it hears of that
+		if s.chance(1, 2) { // the process may run for a while before it notices the disconnect
 			p.held = append(p.held[1:], p.zk.disconnected)
 		}
 	}
@@ -105,7 +105,7 @@ func (s *Sim) resume(p *process) {
 	}
 }
 
-// wipe replaces a disk by an empty one.
+// wipeDisk replaces the node's disk with an empty one.
 func (s *Sim) wipe(n *node) {
 	if !s.mayReplaceDisk(n) {
 		return
@@ -116,7 +116,7 @@ func (s *Sim) wipe(n *node) {
 	s.after(s.hold(), func() { n.start() })
 }
 
-// trim lets a node retain less: nothing that it has not applied or flushed.
+// trimLog discards a random prefix of the node's applied and flushed log.
 func (s *Sim) trim(n *node) {
 	d := n.disk
 	if n.proc == nil {
@@ -128,7 +128,7 @@ func (s *Sim) trim(n *node) {
 	}
 }
 
-// cut separates a group of nodes from the others.
+// partitionNetwork isolates a random group that includes n from the other nodes.
 func (s *Sim) cut(n *node) {
 	until := s.now + s.hold()
 	side := map[int]bool{n.i: true}
@@ -198,9 +198,8 @@ func (s *Sim) zkWipe(*node) {
 	s.zk.wipe()
 }
 
-// informed says that too few members for a quorum are unaware of the cluster's
-// history. If a new disk has not seen the cluster node yet, and ZooKeeper
-// forgets it too, nobody can tell it from one that never was in a cluster.
+// quorumKnowsCluster reports whether the members that have never sealed an epoch are fewer than a
+// quorum. After a ZooKeeper wipe, a quorum of such disks is indistinguishable from a new cluster.
 func (s *Sim) informed() bool {
 	if s.changing {
 		return s.aware()
@@ -219,7 +218,7 @@ func (s *Sim) zkRollback(*node) {
 		return
 	}
 	i := len(s.zk.past) - 1 - s.rng.IntN(min(len(s.zk.past), 1+s.rng.IntN(pastKept)))
-	if s.chance(1, 2) { // an open election is the most interesting one
+	if s.chance(1, 2) { // prefer a copy with an open election, which finds the most bugs
 		for j := i; j >= 0; j-- {
 			if s.zk.past[j].cluster.Phase == election.PhaseSealing {
 				i = j
@@ -235,8 +234,9 @@ func (s *Sim) zkRollback(*node) {
 	s.zk.rollback(s.zk.past[i])
 }
 
-// remembers says that a copy of ZooKeeper shows who is a member. It need not
-// as long as disks stay and there are no strangers: see the package comment.
+// isSafeRollback reports whether ZooKeeper may be rolled back to t. The copy must list all members,
+// unless the run has no disk replacements, non-members or membership changes. See the package
+// comment.
 func (s *Sim) remembers(t tree) bool {
 	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.replacesDisks() && !s.swarm.stranger && !s.cfg.Changes)
 }
@@ -266,7 +266,7 @@ func (s *Sim) transfer(n *node) {
 	}
 }
 
-// stranger starts a node too many.
+// startNonMember starts an extra node that is not a member.
 func (s *Sim) stranger(*node) {
 	n := s.nodes[len(s.nodes)-1]
 	if n.proc == nil && s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas {
@@ -274,7 +274,7 @@ func (s *Sim) stranger(*node) {
 	}
 }
 
-// victim draws the number of a node.
+// randomNodeIndex returns the index of a random node that can be a member.
 func (s *Sim) victim() int {
 	if s.cfg.Changes {
 		return s.rng.IntN(len(s.nodes))
@@ -282,10 +282,10 @@ func (s *Sim) victim() int {
 	return s.rng.IntN(s.cfg.Replicas)
 }
 
-// members are all but those outside.
+// memberNodes returns the nodes that are members or are joining.
 func (s *Sim) members() []*node { return slices.DeleteFunc(slices.Clone(s.nodes), (*node).outside) }
 
-// outside says that a node is no member, nor about to join.
+// isNonMember reports whether the node is neither a member nor joining.
 func (n *node) outside() bool {
 	if !n.s.cfg.Changes || !n.s.changing {
 		return n.i >= n.s.cfg.Replicas
@@ -294,7 +294,7 @@ func (n *node) outside() bool {
 	return !is
 }
 
-// calm ends all faults.
+// clearFaults ends all faults and restarts the stopped members.
 func (s *Sim) calm() {
 	s.zk.downUntil = 0
 	for i, n := range s.nodes {

@@ -11,7 +11,7 @@ import (
 	"baton/store/record"
 )
 
-// link follows one leader in one epoch, as a repl.Follower does.
+// link simulates a repl.Follower for one leader and epoch.
 type link struct {
 	r      *role
 	p      *process
@@ -21,8 +21,8 @@ type link struct {
 	ended  bool
 	conn   *conn
 	up     bool
-	commit record.Position // the leader's, as last told
-	whole  bool            // the own log is damaged: the leader's is asked for
+	commit record.Position // last commit position received from the leader
+	whole  bool            // request a snapshot because the local log is corrupt
 	try    int
 	syncAt record.Position // the leader's end when the link came up; 0 once the log has reached it
 
@@ -39,7 +39,7 @@ func newLink(r *role, st election.Step, gen int) *link {
 	return f
 }
 
-// post runs g in the role loop if this is still its link.
+// post runs g in the role loop, unless the link has been replaced.
 func (f *link) post(g func(*role)) {
 	f.r.post(func(r *role) {
 		if r.gen == f.gen {
@@ -48,7 +48,7 @@ func (f *link) post(g func(*role)) {
 	})
 }
 
-// stop ends the link. The leader is told of a higher seal.
+// stop closes the link, and notifies the leader if a higher epoch was sealed.
 func (f *link) stop() {
 	f.ended = true
 	f.try++
@@ -77,7 +77,7 @@ func (f *link) attempt() {
 	}, func() { f.lost(try, suspicion.Closed, "no connection") })
 }
 
-// watch ends a link on which nothing is heard.
+// watchSilence drops the connection if no message arrives within the election timeout.
 func (f *link) watch(try int, c *conn) {
 	left := c.heard + electionTimeout - f.p.n.s.now
 	f.p.after(max(left, time.Millisecond), func() {
@@ -92,7 +92,7 @@ func (f *link) watch(try int, c *conn) {
 	})
 }
 
-// lost judges how an attempt or a link ended and tries again.
+// onConnectionLost passes a failure to the failure detector and schedules a reconnect.
 func (f *link) lost(try int, how suspicion.Outcome, why string) {
 	if f.try != try || f.ended {
 		return
@@ -121,15 +121,15 @@ func (f *link) lost(try int, how suspicion.Outcome, why string) {
 	})
 }
 
-// over ends the link for good: the epoch is.
+// onFenced ends the link permanently, because a higher epoch exists.
 func (f *link) over(by record.Epoch) {
 	f.p.n.s.tracef("%s: epoch %d of %s is fenced by %d", f.p.n.id, f.epoch, f.leader, by)
 	f.stop()
 	f.post(func(r *role) { r.LinkIsDead() })
 }
 
-// judge is accept.Epoch for what the disk sealed. It says whether to go on;
-// older is what it means if the leader's epoch is an earlier one.
+// checkEpoch validates a message's epoch with accept.CheckEpoch and reports whether to process the
+// message. older is the outcome to report if that epoch is too low.
 func (f *link) judge(said record.Epoch, older suspicion.Outcome) bool {
 	sealed := f.p.n.disk.sealed
 	if f.p.n.s.cfg.Plant == PlantNoRefusal {
@@ -184,7 +184,7 @@ func (f *link) receive(m message) {
 	}
 }
 
-// welcome seals the leader's epoch before the log is shown.
+// handleWelcome seals the leader's epoch and then sends the state of the log.
 func (f *link) welcome() {
 	try, d := f.try, f.p.n.disk
 	attach := func() {
@@ -200,7 +200,7 @@ func (f *link) welcome() {
 		if f.ended || f.try != try {
 			return
 		}
-		if !ok { // overtaken by a higher one
+		if !ok { // a higher epoch was sealed concurrently
 			f.over(d.sealed)
 			return
 		}
@@ -208,7 +208,7 @@ func (f *link) welcome() {
 	})
 }
 
-// adopt brings the log to where the leader says that it goes on.
+// handlePosition truncates the log to the leader's position and marks the link as up.
 func (f *link) adopt(m message) {
 	d := f.p.n.disk
 	v, why := accept.Position(m.at, m.truncate, accept.Log{Start: d.start, End: d.end(), Known: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
@@ -233,8 +233,8 @@ func (f *link) adopt(m message) {
 	f.ack()
 }
 
-// install has the leader's log in place of the own one. The link ends, and whoever
-// follows installs it, after the time that it takes to be flushed.
+// handleSnapshot validates a snapshot. After a flush delay it ends the link and asks the role loop
+// to install the snapshot.
 func (f *link) install(m message) {
 	d := f.p.n.disk
 	v, why := accept.Whole(m.at, accept.Log{Known: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
@@ -256,7 +256,7 @@ func (f *link) tell(commit record.Position) {
 	f.p.commit(commit)
 }
 
-// append takes entries that continue the log, or none.
+// handleAppend appends the entries if all of them continue the log.
 func (f *link) append(m message) {
 	d := f.p.n.disk
 	at, epoch := d.end(), d.epoch()
@@ -289,7 +289,7 @@ func (f *link) checkSync() {
 	}
 }
 
-// ack tells what the log holds.
+// sendAck sends the written and flushed positions to the leader.
 func (f *link) ack() {
 	if !f.up || f.ended {
 		return
@@ -308,14 +308,15 @@ func (f *link) flushed() {
 	}
 }
 
-// append puts an entry into the log of the process.
+// appendEntry appends an entry to the node's log and reports it to the checker.
 func (p *process) append(e entry) {
 	e = p.n.disk.append(e)
 	p.highest = max(p.highest, e.end)
 	p.n.s.check.appended(p.n, e)
 }
 
-// suffix copies a few entries from a position on.
+// readEntries returns at most most intact entries from a position on, and their end. They fit in
+// room bytes, unless the first entry alone is larger.
 func (d *disk) suffix(from record.Position, room, most int) (list []entry, to record.Position) {
 	to = from
 	for _, e := range d.log[d.count(from):] {

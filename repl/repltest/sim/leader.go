@@ -16,8 +16,7 @@ import (
 	"baton/store/record"
 )
 
-// lead is one epoch led by a process, as repl.Leader and the node's
-// leadership are.
+// leadership simulates a repl.Leader and the node's leader role for one epoch.
 type lead struct {
 	p         *process
 	epoch     record.Epoch
@@ -25,22 +24,22 @@ type lead struct {
 	roster    election.Roster
 	rosterEnd record.Position
 	peers     map[string]*peer
-	order     []string // of peers
+	order     []string // peer IDs in deterministic order
 	commit    record.Position
 	acks      []quorum.Ack
 	waiting   []proposal
 	ended     bool
 	serving   bool
-	donor     bool   // it serves no clients and sends no snapshots
-	draining  bool   // its log is corrupt, and it is about to resign
-	handing   string // who leadership is handed to, "" if it is not
-	writing   bool   // the hand-over is being written
+	donor     bool   // the leader serves no clients and sends no snapshots
+	draining  bool   // the log is corrupt, and the leader is about to resign
+	handing   string // target of the pending leadership transfer, or ""
+	writing   bool   // the transfer is being written to ZooKeeper
 }
 
 type peer struct {
 	tally.Peer
 	session *conn
-	earlier quorum.Ack // of the session before, of PlantAckTwice alone
+	earlier quorum.Ack // ack of the previous session; used only by PlantAckTwice
 }
 
 type proposal struct {
@@ -53,7 +52,7 @@ func (l *lead) progress() progress.Config {
 	return progress.Config{Window: l.p.n.s.swarm.window, InSyncBytes: 100, LagBytes: 2000, LagTime: 2 * time.Second, Disk: l.p.n.s.cfg.Policy.Disk()}
 }
 
-// startLead appends the epoch-start record and begins to lead.
+// startLeadership appends the epoch-start record and starts leading.
 func startLead(p *process, e record.Epoch, roster election.Roster) (*lead, error) {
 	n := p.n
 	s := n.s
@@ -90,10 +89,10 @@ func (l *lead) addPeer(id string) *peer {
 	return pe
 }
 
-// logged is what the log keeps of a roster.
+// asLogged returns the part of a membership that an epoch-start record stores.
 func logged(r election.Roster) election.Roster { return quorum.RosterOf(r.Record("", "")) }
 
-// append puts one entry of this epoch into the own log.
+// appendEntry appends an entry of this epoch to the leader's log and returns its end.
 func (l *lead) append(start election.Roster) record.Position {
 	s := l.p.n.s
 	s.ids++
@@ -103,7 +102,7 @@ func (l *lead) append(start election.Roster) record.Position {
 	return end
 }
 
-// propose appends and ships; done hears whether it was committed in time.
+// propose appends and replicates an entry. done receives true if it is committed in time.
 func (l *lead) propose(done func(bool)) {
 	if l.ended || l.draining || l.handing != "" {
 		if done != nil {
@@ -117,7 +116,7 @@ func (l *lead) propose(done func(bool)) {
 	l.advance()
 }
 
-// stop ends leadership: nothing is committed after it.
+// stop ends leadership and fails the pending proposals.
 func (l *lead) stop() {
 	l.end()
 	for _, w := range l.waiting {
@@ -140,7 +139,7 @@ func (l *lead) end() {
 	}
 }
 
-// fenced ends leadership because a higher epoch exists.
+// onFenced ends leadership because a higher epoch exists.
 func (l *lead) fenced(by record.Epoch) {
 	if l.ended {
 		return
@@ -158,7 +157,7 @@ func (l *lead) post(f func(*role)) {
 	})
 }
 
-// setRoster commits by another roster, serves nobody else, and puts it into the log.
+// setMembership switches the commit rule to r, disconnects the nodes outside r, and logs r.
 func (l *lead) setRoster(r election.Roster) {
 	all := r.Served()
 	l.order = slices.DeleteFunc(l.order, func(id string) bool {
@@ -206,7 +205,8 @@ func (l *lead) followers() election.Followers {
 	return f
 }
 
-// tally gathers the acks that count, and says how to count them.
+// collectAcks stores the voters' acks in l.acks. It returns the commit rule and the leader's own
+// positions.
 func (l *lead) tally() (tally.Rule, quorum.Self) {
 	s, d := l.p.n.s, l.p.n.disk
 	l.acks = l.acks[:0]
@@ -228,7 +228,7 @@ func (l *lead) tally() (tally.Rule, quorum.Self) {
 	return rule, quorum.Self{Written: d.end(), Flush: d.flushEnd()}
 }
 
-// advance moves the commit position and answers proposals.
+// advanceCommit advances the commit position and completes the committed proposals.
 func (l *lead) advance() {
 	if l.ended {
 		return
@@ -255,7 +255,7 @@ func (l *lead) advance() {
 	l.handOver()
 }
 
-// open lets clients in.
+// startServing starts accepting proposals, or resigns if the client port is in use.
 func (l *lead) open() {
 	s := l.p.n.s
 	switch {
@@ -268,7 +268,8 @@ func (l *lead) open() {
 	}
 }
 
-// tick beats, watches silent followers, old proposals and learners.
+// onTick sends heartbeats, drops silent followers, expires proposals and reports caught-up
+// learners. It reschedules itself.
 func (l *lead) tick() {
 	if l.ended {
 		return
@@ -283,7 +284,7 @@ func (l *lead) tick() {
 				continue
 			}
 			beat := message{kind: kindBeat, epoch: l.epoch, leaderEnd: d.end()}
-			if pe.Prog.IsAttached() { // a log that is being replaced may part from this one below it
+			if pe.Prog.IsAttached() { // a log that awaits a snapshot may diverge before the commit position
 				beat.commit = l.commit
 			}
 			c.send(beat)
@@ -303,7 +304,7 @@ func (l *lead) tick() {
 	l.p.after(heartbeat, l.tick)
 }
 
-// observe reports a learner that has caught up.
+// updatePeer updates a follower's state and requests its promotion if it is a caught-up learner.
 func (l *lead) observe(id string, pe *peer) {
 	s := l.p.n.s
 	pe.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
@@ -314,7 +315,8 @@ func (l *lead) observe(id string, pe *peer) {
 	l.post(func(r *role) { r.Enlist(id, incarnation) })
 }
 
-// accept serves a connection to the process, whether it leads or not.
+// acceptConn handles an incoming replication connection, and refuses it if the process does not
+// lead.
 func (p *process) accept(c *conn) {
 	var node, incarnation string
 	p.after(2*time.Second, func() {
@@ -364,7 +366,7 @@ func (p *process) serves(c *conn) bool {
 	return false
 }
 
-// meet learns from a member that has sealed a higher epoch.
+// checkPeerEpoch fences the leader if a member's message has a higher epoch.
 func (l *lead) meet(m message) {
 	if l.peers[m.node] != nil && m.epoch > l.epoch {
 		l.fenced(m.epoch)
@@ -415,8 +417,7 @@ func (l *lead) serve(c *conn, node, incarnation string, m message) {
 	l.ship()
 }
 
-// give sends the whole log, after it has forgotten what the follower
-// acknowledged.
+// sendSnapshot discards the follower's acks and then sends the whole log.
 func (l *lead) give(pe *peer, c *conn, incarnation string) {
 	d := l.p.n.disk
 	pe.Replaced(incarnation, l.p.n.clock())
@@ -458,7 +459,7 @@ func (l *lead) receive(pe *peer, c *conn, m message) {
 	}
 }
 
-// ship sends what followers lack and have room for.
+// sendEntries sends each follower its missing entries, as far as its window allows.
 func (l *lead) ship() {
 	d := l.p.n.disk
 	for _, id := range l.order {
@@ -475,7 +476,7 @@ func (l *lead) ship() {
 	}
 }
 
-// unreadable ends a session whose next entry is not there any more, or damaged.
+// onUnreadableEntry ends a session whose next entry is trimmed or corrupt.
 func (l *lead) unreadable(pe *peer) {
 	c := pe.session
 	if pe.Prog.Next() >= l.p.n.disk.start {
@@ -486,7 +487,7 @@ func (l *lead) unreadable(pe *peer) {
 	c.close()
 }
 
-// transfer begins to hand leadership to a voter.
+// startTransfer starts a leadership transfer to a voter.
 func (l *lead) transfer(to string) {
 	pe := l.peers[to]
 	if l.ended || !l.serving || l.handing != "" || pe == nil || pe.session == nil || !l.counts(to, pe) {
@@ -502,7 +503,8 @@ func (l *lead) transfer(to string) {
 	l.handOver()
 }
 
-// handOver writes the hand-over when its target has everything.
+// tryFinishTransfer starts the election for a pending transfer once the target has flushed the
+// whole log.
 func (l *lead) handOver() {
 	if l.handing == "" || l.writing || l.ended || len(l.waiting) > 0 || l.commit < l.p.n.disk.end() {
 		return

@@ -6,12 +6,12 @@ import (
 	"baton/repl/quorum"
 )
 
-// machines is how many there are to choose members from.
+// machines is the number of nodes available in a run with membership changes.
 const machines = 6
 
-// change is an operator who wants other members, of any number up to five, again and
-// again, and asks whoever believes to lead. Who has left runs on with what it has. No node
-// is ever started for the size that the cluster has by then, unless by chance.
+// changeMembership simulates an operator who repeatedly asks the leader for a random set of up to
+// five members. Removed nodes keep running with their data. Running nodes keep their --replicas,
+// which may then differ from the cluster size.
 func (s *Sim) change() {
 	if s.quiet {
 		return
@@ -40,8 +40,8 @@ func (s *Sim) change() {
 	})
 }
 
-// founded says that the first members all know of each other: until then a node too
-// many could take a place that ZooKeeper has forgotten.
+// isBootstrapped reports whether all initial members have flushed the full membership. Before that,
+// an extra node could take a member's place after ZooKeeper loses it.
 func (s *Sim) founded() bool {
 	for _, n := range s.members() {
 		if n.proc == nil || len(n.proc.history().Members) < s.cfg.Replicas || n.disk.flushed < len(n.disk.log) {
@@ -51,8 +51,8 @@ func (s *Sim) founded() bool {
 	return s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas
 }
 
-// aware says that the machines which know of no members are too few to take themselves
-// for a new cluster.
+// emptyNodesLackQuorum reports whether the nodes with empty logs are too few to bootstrap a new
+// cluster.
 func (s *Sim) aware() bool {
 	empty := 0
 	for _, n := range s.nodes {
@@ -63,7 +63,7 @@ func (s *Sim) aware() bool {
 	return empty < quorum.Size(s.cfg.Replicas)
 }
 
-// spare is how many disks the cluster can do without.
+// faultTolerance returns the number of disks that the cluster can lose without losing a quorum.
 func (s *Sim) spare() int {
 	size := s.cfg.Replicas
 	if c := s.zk.tree.cluster; s.changing {

@@ -7,31 +7,31 @@ import (
 	"baton/store/record"
 )
 
-// kind of a message between a follower and its leader.
+// kind is the type of a replication message.
 type kind int
 
 const (
-	kindHello    kind = iota // follower: who it is, highest of sealed and followed epoch
-	kindWelcome              // leader: its epoch
-	kindAttach               // follower: its log
-	kindPosition             // leader: where to go on
-	kindAppend               // leader: entries
-	kindAck                  // follower
-	kindBeat                 // leader
-	kindRefuse               // either: ends the session
-	kindSnapshot             // leader: its whole log
+	kindHello    kind = iota // follower to leader: identity and highest epoch
+	kindWelcome              // leader to follower: the leader's epoch
+	kindAttach               // follower to leader: the state of the log
+	kindPosition             // leader to follower: the position from which to replicate
+	kindAppend               // leader to follower: log entries
+	kindAck                  // follower to leader: written and flushed positions
+	kindBeat                 // leader to follower: heartbeat
+	kindRefuse               // either direction: ends the session
+	kindSnapshot             // leader to follower: the whole log
 )
 
 type message struct {
 	kind        kind
-	epoch       record.Epoch // of the sender
+	epoch       record.Epoch // sender's epoch
 	node        string
 	incarnation string
 	cluster     string
 	log         diverge.Log
-	whole       bool            // of attach: the follower's log is damaged
-	start       record.Position // of snapshot
-	at          record.Position // of position
+	whole       bool            // for kindAttach: the follower's log is corrupt
+	start       record.Position // for kindSnapshot: start of the retained log
+	at          record.Position // start of replication for kindPosition; log end for kindSnapshot
 	truncate    bool
 	leaderEnd   record.Position
 	commit      record.Position
@@ -51,22 +51,22 @@ const (
 	refusedProtocol
 )
 
-// conn is one end of a connection. What one end sends arrives in order, after
-// the network's delay, as long as the way is not cut.
+// conn is one end of a connection. Messages arrive in order after a network delay, and are held
+// back during a partition.
 type conn struct {
 	s      *Sim
 	owner  *process
 	from   int // index of the owner's node
 	peer   *conn
-	last   time.Duration // when the last message that was sent arrives
-	line   []func()      // what is on the way
-	closed bool          // by this end, or seen to be closed by the other
+	last   time.Duration // arrival time of the last message sent
+	line   []func()      // deliveries in flight, oldest first
+	closed bool          // this end is closed, or has seen the peer close
 	heard  time.Duration
 	recv   func(message)
-	gone   func() // the other end closed; not called after close
+	gone   func() // called when the peer closes, unless this end closed first
 }
 
-// send puts m on the way. A message that meets a cut waits for it to heal.
+// send queues m for delivery. During a partition the message is delayed, not dropped.
 func (c *conn) send(m message) {
 	if c.closed {
 		return
@@ -82,7 +82,7 @@ func (c *conn) send(m message) {
 	})
 }
 
-// close ends the connection; the other end hears of it behind what was sent.
+// close closes the connection. The peer notices after it has received all earlier messages.
 func (c *conn) close() {
 	if c.closed {
 		return
@@ -91,7 +91,7 @@ func (c *conn) close() {
 	c.hangUp()
 }
 
-// hangUp tells the other end that the connection is over.
+// hangUp notifies the peer that the connection is closed.
 func (c *conn) hangUp() {
 	peer := c.peer
 	c.pass(func() {
@@ -104,7 +104,7 @@ func (c *conn) hangUp() {
 	})
 }
 
-// pass runs f at the other end, in order.
+// enqueueDelivery schedules f after the network delay and after all earlier deliveries.
 func (c *conn) pass(f func()) {
 	s := c.s
 	c.line = append(c.line, f)
@@ -113,7 +113,7 @@ func (c *conn) pass(f func()) {
 	s.after(at-s.now, c.arrive)
 }
 
-// arrive lets one message through, the one that was sent first.
+// deliverNext delivers the oldest message in flight, or postpones it during a partition.
 func (c *conn) arrive() {
 	s := c.s
 	if heals := s.cuts[c.from][c.peer.from]; heals > s.now {
@@ -127,8 +127,8 @@ func (c *conn) arrive() {
 	f()
 }
 
-// dial connects to whoever accepts at the node with the given id. One of up
-// and failed is called, once, unless the process ends before.
+// dial connects to the node with the given ID. It calls either up or failed once, unless the
+// process dies first.
 func (p *process) dial(to string, up func(*conn), failed func()) {
 	s, n := p.n.s, p.n
 	target := s.byID[to]
@@ -142,9 +142,9 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 		q := target.proc
 		switch {
 		case s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now || target.dark:
-			s.after(deadline-s.now, func() { p.do(failed) }) // no answer at all
+			s.after(deadline-s.now, func() { p.do(failed) }) // the connection attempt times out
 		case q == nil:
-			s.after(s.around(s.swarm.delay), func() { p.do(failed) }) // refused
+			s.after(s.around(s.swarm.delay), func() { p.do(failed) }) // the connection is refused
 		default:
 			a, b := &conn{s: s, owner: p, from: n.i, heard: s.now}, &conn{s: s, owner: q, from: target.i, heard: s.now}
 			a.peer, b.peer = b, a
@@ -165,7 +165,7 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 	})
 }
 
-// breakConns ends connections of a node as a reset does: both ends notice.
+// breakConns resets all connections of node i. Both ends notice.
 func (s *Sim) breakConns(i int) {
 	for _, c := range s.conns {
 		if c.from == i && !c.closed {
@@ -175,7 +175,8 @@ func (s *Sim) breakConns(i int) {
 	}
 }
 
-// hangUpAll closes what a process had open; the kernel does it for the dead.
+// hangUpAll closes the connections of a dead process. If silent is true, as after a power loss, the
+// peers are not notified.
 func (p *process) hangUpAll(silent bool) {
 	kept := p.n.s.conns[:0]
 	for _, c := range p.n.s.conns {

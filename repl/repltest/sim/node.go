@@ -8,7 +8,7 @@ import (
 	"baton/store/record"
 )
 
-// node is a machine: a disk, and the process that runs on it at the moment.
+// node is a simulated machine with a disk and at most one running process.
 type node struct {
 	s         *Sim
 	i         int
@@ -17,21 +17,21 @@ type node struct {
 	weight    int
 	disk      *disk
 	proc      *process
-	boot      int // times it lost power
-	cuts      int // times the log was cut
+	boot      int // incremented on power loss or disk replacement, to cancel pending I/O
+	cuts      int // incremented when the log is truncated or replaced, to cancel pending flushes
 	flushing  bool
-	dark      bool // without power: nobody answers for it
+	dark      bool // the machine has no power, so connection attempts time out
 	slowUntil time.Duration
-	noPort    time.Duration // it cannot open its port for clients until then
-	born      int           // incarnations it had
-	hits      int           // storage faults it had
-	backup    *disk         // an older copy of its data directory
+	noPort    time.Duration // time until which the client port is in use
+	born      int           // number of incarnations so far
+	hits      int           // number of storage faults so far
+	backup    *disk         // older copy of the data directory
 	zkCut     time.Duration
-	offset    time.Duration // of its clock
-	speed     float64       // of its clock
+	offset    time.Duration // offset of the node's clock
+	speed     float64       // speed of the node's clock relative to virtual time
 }
 
-// newDisk puts an empty disk in.
+// newDisk gives the node an empty disk with a new incarnation.
 func (n *node) newDisk() {
 	n.disk = &disk{incarnation: n.nextIncarnation()}
 	if n.s.cfg.Plant == PlantWipedVotes {
@@ -47,23 +47,23 @@ func (n *node) nextIncarnation() string {
 	return fmt.Sprintf("%s-disk%d", n.id, n.born)
 }
 
-// process is one run of the program on a node.
+// process is one execution of the broker on a node.
 type process struct {
 	n      *node
 	dead   bool
 	paused bool
-	held   []func() // what happened to it while it was paused
+	held   []func() // events deferred while the process is paused
 
 	role     *role
 	zk       *client
-	target   record.Position // known to be committed
-	seen     int             // entries that are applied
-	highest  record.Position // end of all that was ever received
-	logs     int             // times that its log was replaced
+	target   record.Position // known commit position
+	seen     int             // number of applied entries
+	highest  record.Position // highest position ever appended by this process
+	logs     int             // number of times that the log was replaced
 	progress election.Progress
 }
 
-// start runs the program. It recovers its disk and joins.
+// start starts a process, which recovers the disk and joins the cluster.
 func (n *node) start() {
 	if n.proc != nil {
 		return
@@ -81,7 +81,7 @@ func (n *node) start() {
 	for _, e := range d.log {
 		told = max(told, e.commit)
 	}
-	if n.s.cfg.Storage { // the index has a checkpoint, and the entries below it are not read
+	if n.s.cfg.Storage { // simulate an index checkpoint, below which entries are not read
 		p.seen = n.s.rng.IntN(d.count(told) + 1)
 	}
 	p.progress = d.progress.of(d.cluster)
@@ -92,7 +92,7 @@ func (n *node) start() {
 	p.role.turn()
 }
 
-// stop ends the process: killed, or with the whole machine.
+// stop kills the process. If power is true, the machine also loses power.
 func (n *node) stop(power bool) {
 	p := n.proc
 	if p == nil {
@@ -107,7 +107,8 @@ func (n *node) stop(power bool) {
 	}
 }
 
-// fails ends a process that cannot go on, as the node ends itself.
+// exitWithError simulates a fatal error of the process. That is a violation unless the run has had
+// an undetectable loss.
 func (p *process) fails(why string) {
 	p.n.s.tracef("%s ends itself: %s", p.n.id, why)
 	n, s := p.n, p.n.s
@@ -115,8 +116,8 @@ func (p *process) fails(why string) {
 		s.violate("%s ended itself: %s", n.id, why)
 		return
 	}
-	// The node holds an entry that the voters have lost. The operator follows the
-	// advice of the error, and starts it with an empty data directory.
+	// The node has an entry that the voters have lost. Like an operator who follows the error
+	// message, restart it with an empty data directory.
 	s.after(0, func() {
 		if n.proc == p {
 			n.stop(false)
@@ -126,7 +127,8 @@ func (p *process) fails(why string) {
 	})
 }
 
-// do runs f now, or when a paused process goes on, or never if it is dead.
+// dispatch runs f in the process. It defers f while the process is paused, and drops f if the
+// process is dead.
 func (p *process) do(f func()) {
 	switch {
 	case p.dead:
@@ -137,12 +139,12 @@ func (p *process) do(f func()) {
 	}
 }
 
-// after runs f in the process after d.
+// after runs f in the process after d has passed on the node's clock.
 func (p *process) after(d time.Duration, f func()) {
 	p.n.s.after(time.Duration(float64(d)/p.n.speed), func() { p.do(f) })
 }
 
-// wake runs f in the process that runs now, if one does.
+// notifyProcess runs f in the node's current process, if there is one.
 func (n *node) wake(f func(*process)) {
 	if p := n.proc; p != nil {
 		p.do(func() { f(p) })
@@ -162,10 +164,11 @@ func (p *process) unpause() {
 	}
 }
 
-// seal writes a seal to META. One write at a time, in the order asked for.
+// writeSeal writes a seal to META. It waits for any write in progress, and fails if a higher epoch
+// is sealed.
 func (p *process) seal(e record.Epoch, done func(ok bool)) {
 	d := p.n.disk
-	if d.sealing != 0 { // META has one writer
+	if d.sealing != 0 { // META allows one write at a time
 		p.after(time.Millisecond, func() { p.seal(e, done) })
 		return
 	}
@@ -190,7 +193,7 @@ func (p *process) seal(e record.Epoch, done func(ok bool)) {
 	})
 }
 
-// commit raises what is known to be committed, and applies what is there.
+// applyUpTo raises the known commit position and applies the committed entries in the log.
 func (p *process) commit(to record.Position) {
 	p.target = max(p.target, to)
 	d := p.n.disk
@@ -204,7 +207,7 @@ func (p *process) commit(to record.Position) {
 	}
 }
 
-// truncate cuts the log and, under weak policies, what was applied.
+// truncateTo truncates the log. Under policies without a quorum, this can undo applied entries.
 func (p *process) truncate(to record.Position) {
 	p.target = min(p.target, to)
 	p.n.disk.truncate(to)
@@ -212,7 +215,7 @@ func (p *process) truncate(to record.Position) {
 	p.seen = min(p.seen, len(p.n.disk.log))
 }
 
-// history is the newest epoch-start record.
+// loggedMembership returns the membership in the newest epoch-start record.
 func (p *process) history() election.Roster {
 	log := p.n.disk.log
 	for i := len(log) - 1; i >= 0; i-- {
@@ -223,7 +226,7 @@ func (p *process) history() election.Roster {
 	return election.Roster{}
 }
 
-// flushed tells whoever waits for the disk.
+// onFlush notifies the process's roles of a completed flush.
 func (p *process) flushed() {
 	r := p.role
 	if r.lead != nil {

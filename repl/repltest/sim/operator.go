@@ -12,12 +12,12 @@ import (
 	"baton/store/record"
 )
 
-// operatorPatience is how long an outage lasts before the operator forces a
-// recovery at the end of a run.
+// operatorDelay is how long an outage lasts before the operator forces a recovery at the end of a
+// run.
 const operatorPatience = 8 * time.Second
 
-// operatorView returns ZooKeeper as baton form sees it: without the member nodes of
-// processes that do not answer. ok is false while the command would wait for a node.
+// operatorView returns ZooKeeper as the recovery command sees it, without the member znodes of
+// replaced disks. ok is false while the command would wait for a node or for ZooKeeper.
 func (s *Sim) operatorView() (v election.View, ok bool) {
 	t := s.zk.tree
 	v = election.View{Connected: true, Exists: t.exists, Version: t.version, Cluster: t.cluster}
@@ -34,8 +34,8 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 	return v, s.now >= s.zk.downUntil
 }
 
-// forcible reports whether the cluster asks the operator for a forced recovery.
-// Without a cluster node, the nodes ask in their status.
+// needsForcedRecovery reports whether the cluster asks the operator for a forced recovery. Without
+// a cluster znode, the nodes ask in their status.
 func (s *Sim) forcible() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
@@ -56,7 +56,7 @@ func (s *Sim) forceEarly() {
 	s.after(s.around(time.Second), s.forceEarly)
 }
 
-// force runs baton form --discard-history.
+// forceRecovery simulates the operator's forced recovery command.
 func (s *Sim) force() {
 	v, _ := s.operatorView()
 	offers, logs, clusterID := map[string]election.Offer{}, map[string][]entry{}, s.name()
@@ -110,7 +110,7 @@ func (s *Sim) needlessOutage() string {
 	return ""
 }
 
-// quorumReached reports whether a quorum of the registered disks never went past end.
+// quorumReached reports whether a quorum of the registered disks has never had a log beyond end.
 func (s *Sim) quorumReached(members map[string]string, replicas int, end record.LogEnd) bool {
 	reached := 0
 	for _, n := range s.nodes {

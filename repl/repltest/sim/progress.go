@@ -12,14 +12,14 @@ import (
 // progress record. The leader writes the record with every heartbeat.
 const progressCopyInterval = 2 * time.Second
 
-// progressRecord is the evidence against rollbacks, in ZooKeeper or on a disk.
-// Its map is replaced and never changed.
+// progressRecord holds the flushed positions that reveal a disk rollback. It is stored in ZooKeeper
+// and on each disk. Its map is immutable.
 type progressRecord struct {
 	cluster string
 	members election.Progress
 }
 
-// of returns the entries if the record belongs to the cluster.
+// forCluster returns the entries if the record belongs to the cluster, and nil otherwise.
 func (r progressRecord) of(cluster string) election.Progress {
 	if r.cluster != cluster {
 		return nil
@@ -73,8 +73,8 @@ func (l *lead) recordProgress() {
 	}
 }
 
-// progressCheck makes the role loop read the record before it acts on a new
-// connection or on a new cluster node, as the node's type of the same name does.
+// progressCheck makes the role loop read the progress record before it acts on a new ZooKeeper
+// connection or a new cluster znode, as a real node does.
 type progressCheck struct {
 	reading  bool
 	done     bool

@@ -7,17 +7,17 @@ import (
 	"baton/store/record"
 )
 
-// markSyncInterval is how much of the flush mark a power loss can take back.
+// markSyncInterval is the interval at which the flush mark is made durable.
 const markSyncInterval = 200 * time.Millisecond
 
 // flushMark models the mark file of package wal. Its values count entries.
 type flushMark struct {
-	written int // survives a process crash
-	synced  int // survives a power loss
+	written int // value that survives a process crash
+	synced  int // value that survives a power loss
 	syncAt  time.Duration
 }
 
-// sync makes the mark durable if the periodic sync is due.
+// syncIfDue makes the mark durable if the periodic sync is due.
 func (m *flushMark) sync(now time.Duration) {
 	if now >= m.syncAt {
 		m.synced, m.syncAt = m.written, now+markSyncInterval
@@ -89,7 +89,7 @@ func (n *node) openStore() {
 	d.mark.reset(len(d.log))
 }
 
-// reach is wal.Tail.Reach for a log whose entries from valid on are invalid.
+// tailReach models wal.Tail.Reach for a log whose entries are invalid from index valid on.
 func (n *node) reach(valid int) record.LogEnd {
 	d := n.disk
 	if valid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
@@ -127,8 +127,8 @@ func (n *node) cutTail(valid int) bool {
 	return true
 }
 
-// quarantineAtStart moves a log aside that cannot be opened. The bounds are those
-// of wal.Damaged.Loss.
+// quarantineAtStart quarantines a log that cannot be opened. It computes the loss like
+// wal.Damaged.Loss.
 func (n *node) quarantineAtStart(valid int) {
 	d := n.disk
 	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.reach(valid)}
@@ -173,7 +173,8 @@ type salvageable struct {
 
 func (c salvageable) end() record.LogEnd { return (&disk{log: c.log}).endOf(len(c.log)) }
 
-// intactPrefix returns the zero value if no retained entry is usable.
+// intactPrefix returns the log up to its first invalid entry, or the zero value if no retained
+// entry is usable.
 func (d *disk) intactPrefix() salvageable {
 	first := d.count(d.start)
 	i := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })

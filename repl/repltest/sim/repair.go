@@ -58,8 +58,8 @@ func (p *process) logReplaced(commit record.Position) {
 	p.seen, p.target = 0, min(p.target, commit)
 }
 
-// damaged reports that the process has read a corrupt entry. A leader first lets
-// its followers catch up, as the node does.
+// onCorruptEntry handles a read of a corrupt entry. Like a real node, a leader first lets its
+// followers catch up.
 func (p *process) damaged() {
 	logs, d := p.logs, p.n.disk
 	var after record.Position
@@ -83,7 +83,7 @@ func (p *process) damaged() {
 	})
 }
 
-// drain calls done when the followers have flushed the whole log, or at the deadline.
+// awaitFollowers calls done when the followers have flushed the whole log, or at the deadline.
 func (l *lead) drain(followers []string, deadline time.Duration, done func()) {
 	behind := func(id string) bool { pe := l.peers[id]; return pe != nil && pe.Prog.Flushed() < l.p.n.disk.end() }
 	if l.ended || l.p.n.s.now >= deadline || !slices.ContainsFunc(followers, behind) {
@@ -93,15 +93,15 @@ func (l *lead) drain(followers []string, deadline time.Duration, done func()) {
 	l.p.after(20*time.Millisecond, func() { l.drain(followers, deadline, done) })
 }
 
-// scrub reads the whole log of a running node.
+// scrubLog checks the whole log of a running node for corruption.
 func (n *node) scrub() {
 	if p := n.proc; p != nil && p.role.Self.Damaged == "" && !n.disk.whole() {
 		p.damaged()
 	}
 }
 
-// offer returns the newest log that the node can contribute to a forced recovery,
-// and the entries of that log which are really intact.
+// recoveryOffer returns the newest log that the node can contribute to a forced recovery, and the
+// entries of that log that are really intact.
 func (n *node) offer() (election.Offer, []entry) {
 	d := n.disk
 	best := d.intactPrefix()

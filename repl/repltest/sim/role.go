@@ -9,24 +9,23 @@ import (
 	"baton/store/record"
 )
 
-// role is the role loop of a process, the one that the node runs, with the parts
-// that it moves.
+// role runs the production election loop for a simulated process, and implements election.Host.
 type role struct {
 	*election.Loop
 	p    *process
-	want election.Member // to be published
+	want election.Member // member data to publish
 	last election.Decision
 
-	snapshot election.View // the newest view of the client
+	snapshot election.View // newest view from the ZooKeeper client
 	progress progressCheck
-	joined   bool // it has published a member node
+	joined   bool // the process has published a member znode
 
 	lead *lead
 	link *link
-	gen  int // counts links, so that the last words of an old one are known
+	gen  int // link generation, used to ignore events from replaced links
 
-	mail    []func(*role) // what came while the loop was at work or waited for the disk
-	flush   func()        // called when the disk has flushed
+	mail    []func(*role) // events queued while the loop is running or waiting for the disk
+	flush   func()        // called after the next flush
 	timer   int
 	turning bool
 }
@@ -56,7 +55,7 @@ func (r *role) see(v election.View) {
 	r.See(r.checkedView())
 }
 
-// turn takes what has come and lets the loop act, until there is nothing more.
+// runLoop processes the queued events and advances the loop until it is idle.
 func (r *role) turn() {
 	s := r.p.n.s
 	if r.turning || r.p.dead || r.p.paused || s.violation != "" {
@@ -82,7 +81,7 @@ func (r *role) turn() {
 	}
 }
 
-// sleep looks again after a while.
+// scheduleWake runs the loop again after wake, and cancels the previous timer.
 func (r *role) sleep(wake time.Duration) {
 	r.timer++
 	timer := r.timer
@@ -93,7 +92,7 @@ func (r *role) sleep(wake time.Duration) {
 	})
 }
 
-// Now implements election.Parts, as all that follows.
+// Now and the following exported methods implement election.Host.
 func (r *role) Now() time.Time { return r.p.n.clock() }
 
 func (r *role) Resigns(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
@@ -101,7 +100,7 @@ func (r *role) Resigns(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id,
 func (r *role) Seal(e record.Epoch, then func(ok bool)) {
 	r.p.seal(e, func(ok bool) {
 		took := time.Duration(0)
-		if ok && r.last.Kind == election.Seal { // stopping takes a moment in which links and leader go on
+		if ok && r.last.Kind == election.Seal { // the old role keeps running briefly after the seal
 			took = r.p.n.s.upTo(2 * time.Millisecond)
 		}
 		r.p.after(took, func() {
@@ -202,7 +201,7 @@ func (r *role) cutLink() {
 	if r.link != nil {
 		r.link.stop()
 		r.link = nil
-		r.p.target = r.Commit() // after a forced recovery, other entries may follow this log
+		r.p.target = r.Commit() // after a forced recovery, different entries may follow this log
 		r.gen++
 	}
 }
@@ -251,7 +250,7 @@ func (r *role) Write(st election.Step, then func(error)) {
 	})
 }
 
-// install replaces the log by the one that the link has received.
+// installSnapshot replaces the log with the snapshot in m.
 func (r *role) install(epoch record.Epoch, m message) {
 	p, d := r.p, r.p.n.disk
 	r.Install(epoch, func() bool {

@@ -10,24 +10,24 @@ import (
 	"baton/store/record"
 )
 
-// Scene is a cluster to which happens what a test says, and nothing else. It shows
-// its nodes as they are, and is as deterministic as a run.
+// Scene is a deterministic simulated cluster without random faults. A test scripts its events with
+// [Scene.Do] and inspects its nodes.
 type Scene struct{ s *Sim }
 
-// Actor is a node of a scene, as its own process and ZooKeeper know it.
+// Actor is the state of one node in a [Scene].
 type Actor struct {
 	ID        string
-	Up        bool // a process runs, maybe a paused one
+	Up        bool // a process exists, although it may be paused
 	Paused    bool
 	Self      election.Self
-	Decision  election.Decision // the last
-	Connected bool              // to ZooKeeper
-	End       record.Position   // of its log
-	InSync    []string          // followers, of a leader
+	Decision  election.Decision // most recent decision
+	Connected bool              // connected to ZooKeeper
+	End       record.Position   // end position of the log
+	InSync    []string          // followers that are in sync, if the node leads
 }
 
-// NewScene begins with a whole cluster: cfg.Replicas nodes, by the
-// names n1, n2 and so on.
+// NewScene returns a healthy cluster of cfg.Replicas nodes named n1, n2 and so on. One more node
+// exists but is not started.
 func NewScene(cfg Config) *Scene {
 	ms := time.Millisecond
 	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 1)), byID: map[string]*node{}, counted: map[string]string{},
@@ -53,11 +53,18 @@ func NewScene(cfg Config) *Scene {
 // forever is longer than any scene.
 const forever = 1000 * time.Hour
 
-// Do has one thing happen, in words: kill, start, pause, continue, wipe, cut (from
-// all nodes and ZooKeeper), heal, cut-zookeeper, or heavy N1; cut N1 N2 and deaf N1
-// N2 (nothing gets from the second to the first) disturb one link;
-// zookeeper-down, zookeeper-up and busy need no
-// node.
+// Do executes one command. It panics on an unknown command. A and B are node IDs.
+//
+//	kill A, start A       stop or start the process
+//	pause A, continue A   suspend or resume the process
+//	wipe A                restart with an empty disk
+//	heavy A               raise the election weight
+//	cut A, heal A         isolate from all nodes and ZooKeeper, or reconnect
+//	cut-zookeeper A       isolate from ZooKeeper only
+//	cut A B               partition two nodes
+//	deaf A B              drop the traffic from B to A
+//	zookeeper-down, zookeeper-up
+//	busy                  start producing messages
 func (c *Scene) Do(what string) {
 	s := c.s
 	s.tracef("SCENE %s", what)
@@ -109,7 +116,7 @@ func (c *Scene) Do(what string) {
 	}
 }
 
-// cut separates a node from another one, or from all.
+// partitionUntil partitions n from m, or from all nodes if m is nil.
 func (c *Scene) cut(n, m *node, until time.Duration) {
 	for _, o := range c.s.nodes {
 		if o != n && (m == nil || o == m) {
@@ -118,7 +125,7 @@ func (c *Scene) cut(n, m *node, until time.Duration) {
 	}
 }
 
-// Run lets time pass. It panics if a checker objects.
+// Run advances virtual time by d. It panics if an invariant is violated.
 func (c *Scene) Run(d time.Duration) {
 	c.s.run(c.s.now + d)
 	if c.s.violation != "" {
@@ -126,7 +133,7 @@ func (c *Scene) Run(d time.Duration) {
 	}
 }
 
-// ZooKeeper is what it holds, and whether it answers.
+// ZooKeeper returns the current state and availability of ZooKeeper.
 func (c *Scene) ZooKeeper() election.View {
 	t := c.s.zk.tree
 	v := election.View{Connected: c.s.now >= c.s.zk.downUntil, Exists: t.exists, Version: t.version, Cluster: t.cluster}
@@ -136,7 +143,7 @@ func (c *Scene) ZooKeeper() election.View {
 	return v
 }
 
-// Cuts are the ways on which nothing passes, "zookeeper" being one end of some.
+// Cuts returns the partitioned (from, to) pairs. to is "zookeeper" for a ZooKeeper partition.
 func (c *Scene) Cuts() (out [][2]string) {
 	s := c.s
 	for i, from := range s.nodes {
@@ -152,7 +159,7 @@ func (c *Scene) Cuts() (out [][2]string) {
 	return out
 }
 
-// Actors are the nodes that ever ran, in their order.
+// Actors returns the nodes that are running or have joined the cluster before, in node order.
 func (c *Scene) Actors() (out []Actor) {
 	for _, n := range c.s.nodes {
 		a := Actor{ID: n.id, End: n.disk.end()}
@@ -171,8 +178,8 @@ func (c *Scene) Actors() (out []Actor) {
 	return out
 }
 
-// Serves asks all that serve to commit something, and says who could within a
-// second, and in which epoch; "" if nobody could.
+// Serves proposes an entry to every serving leader and runs for one second. It returns the newest
+// leader that committed the entry and its epoch, or "" if none did.
 func (c *Scene) Serves() (leader string, epoch record.Epoch) {
 	for _, n := range c.s.nodes {
 		p := n.proc

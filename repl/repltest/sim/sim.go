@@ -8,7 +8,7 @@ import (
 	"baton/repl/quorum"
 )
 
-// Sim is one run.
+// Sim holds the state of one run.
 type Sim struct {
 	cfg    Config
 	swarm  swarm
@@ -21,25 +21,25 @@ type Sim struct {
 	nodes  []*node
 	byID   map[string]*node
 	conns  []*conn
-	cuts   [][]time.Duration // from, to: when the way heals
+	cuts   [][]time.Duration // time at which the partition ends, by source and destination index
 	zk     *zookeeper
 	check  *checker
 	strict bool
 	ids    uint64
 	faults int
 
-	storageFaults int // faults of disks, other than a power loss
+	storageFaults int // number of disk faults other than power losses
 
-	forgot  time.Duration     // when ZooKeeper last lost something, 0 = never
-	counted map[string]string // newest incarnation of each node that was registered
+	forgot  time.Duration     // time of the last ZooKeeper wipe or rollback, or 0
+	counted map[string]string // most recently registered incarnation by node ID
 
-	changing  bool // the operator has begun to change the members
-	quiet     bool // faults are over
+	changing  bool // the operator has started to change the membership
+	quiet     bool // fault injection has ended
 	violation string
 }
 
-// Run runs a cluster from a seed until a checker objects or the cluster is
-// whole again after its faults.
+// Run simulates a cluster until an invariant is violated, or until the cluster has recovered after
+// the fault injection phase.
 func Run(cfg Config) Result {
 	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x9e3779b97f4a7c15)), byID: map[string]*node{}, counted: map[string]string{}}
 	s.draw()
@@ -57,7 +57,7 @@ func Run(cfg Config) Result {
 		Forced: len(s.check.forcedEpochs), Undetectable: s.check.undetectable, Stuck: stuck}
 }
 
-// draw fills in what the configuration leaves open.
+// randomizeConfig chooses the unset configuration fields and the faults from the seed.
 func (s *Sim) draw() {
 	pick := func(list ...int) int { return list[s.rng.IntN(len(list))] }
 	replicas, faulty := pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7), time.Duration(pick(8, 15, 15, 30))*time.Second
@@ -92,13 +92,13 @@ func (s *Sim) draw() {
 			*f = s.chance(1, 2)
 		}
 	}
-	w.stranger = w.stranger && !w.zkWipe // nobody could tell it from a member
+	w.stranger = w.stranger && !w.zkWipe // after a wipe, a non-member is indistinguishable from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
 	w.stranger = w.stranger && !s.cfg.Changes
 	if !s.cfg.Policy.Fenced() {
 		w.wipe = w.wipe && s.chance(1, 2)
 	} else if s.commitsInMemory() {
-		w.power, w.wipe = false, false // memory of a quorum survives processes only
+		w.power, w.wipe = false, false // quorum_mem survives only process crashes
 	}
 	if s.cfg.Blackouts {
 		s.cfg.Storage = false
@@ -113,9 +113,8 @@ func (s *Sim) draw() {
 	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, w)
 }
 
-// hunt is a swarm in which planted faults show soon: leaders change often,
-// leave tails behind, and ZooKeeper does its duty. The progress record is off,
-// because it would compensate for some planted faults.
+// swarmForPlant returns a swarm that exposes the planted bug quickly, with frequent leader changes
+// and uncommitted tails. It disables the progress record, which would mask some planted bugs.
 func (s *Sim) hunt(w swarm) swarm {
 	s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty = 3, quorum.QuorumDisk, 30*time.Second
 	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
@@ -123,29 +122,29 @@ func (s *Sim) hunt(w swarm) swarm {
 		zkDelay: min(w.zkDelay, 20*time.Millisecond), flush: w.flush, produce: 30 * time.Millisecond, heldTight: time.Second, weights: w.weights}
 	switch s.cfg.Plant {
 	case PlantAckTwice:
-		s.cfg.Replicas = 5 // of three, one other is a quorum already
+		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum
 	case PlantOneQuorum, PlantHasty, PlantTrusting:
 		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Plant == PlantTrusting
 	case PlantLossForgotten:
 		s.cfg.Storage, h.wipe, h.damageTails, h.loseSegment = true, false, true, true
 	case PlantRollbackIgnored:
 		s.cfg.Storage, h.wipe, h.rollBack, h.kill, h.progress = true, false, true, true, true
-	case PlantTwice: // members that do not hear of outcomes
+	case PlantTwice: // make members miss election results
 		h.zkRollback, h.zkCut, h.pause, h.zkDelay = true, true, true, 50*time.Millisecond
-	case PlantCommitOld: // leaders with long tails, which take several rounds to ship
+	case PlantCommitOld: // create long tails that take several rounds to replicate
 		h.kill, h.wipe, h.power, h.heldTight, h.delay, h.produce = true, false, false, 500*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
 		h.every, h.breakLinks, h.oneway, h.window = 200*time.Millisecond, true, true, 80
 	}
 	return h
 }
 
-// name makes up one that was never used.
+// newID returns an ID that is unique in this run.
 func (s *Sim) name() string {
 	s.ids++
 	return fmt.Sprintf("name-%d", s.ids)
 }
 
-// build makes the machines and starts them, not all at the same moment.
+// createNodes creates the machines and starts the initial members at staggered times.
 func (s *Sim) build() {
 	count := s.cfg.Replicas
 	if s.swarm.stranger {
@@ -173,7 +172,7 @@ func (s *Sim) build() {
 	}
 }
 
-// produce proposes to every node that serves clients, a zombie included.
+// produceLoad periodically sends a proposal to every serving leader, including stale ones.
 func (s *Sim) produce() {
 	for _, n := range s.nodes {
 		if p := n.proc; p != nil && !p.paused && p.role.lead != nil && p.role.lead.serving {
@@ -187,8 +186,8 @@ func (s *Sim) produce() {
 	s.after(s.around(s.swarm.produce), s.produce)
 }
 
-// heal ends all faults and waits for a whole cluster. It returns why none
-// can be demanded, "" if it came about.
+// awaitRecovery ends all faults and checks that the cluster becomes healthy. It returns a reason if
+// the check had to be waived, and "" otherwise.
 func (s *Sim) heal() string {
 	if s.violation != "" {
 		return ""
@@ -220,7 +219,7 @@ func (s *Sim) heal() string {
 			acked = s.check.acked + 1
 		}
 		if acked > 0 && s.check.acked > acked {
-			return "" // and producers hear of success again
+			return "" // proposals are confirmed again
 		}
 		if s.now-began > liveBound {
 			if why := s.foreignDisk(); why != "" {

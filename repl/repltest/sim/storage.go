@@ -11,21 +11,20 @@ type gap struct {
 	last bool // no later segment exists
 }
 
-// hit notes a storage fault on the node's disk.
+// recordStorageFault traces and counts a storage fault on the node's disk.
 func (s *Sim) hit(n *node, format string, args ...any) {
 	s.tracef("FAULT "+n.id+": "+format, args...)
 	s.storageFaults++
 	n.hits++
 }
 
-// mayCorrupt reports whether the log of the node may be corrupted now. A single
-// replica has no peer to be repaired from. Corruption of a disk that was rolled
-// back could hide the evidence.
+// mayCorrupt reports whether the node's log may be corrupted now. A single replica has no peer to
+// repair it. Corrupting a rolled-back disk could hide the evidence of the rollback.
 func (s *Sim) mayCorrupt(n *node) bool {
 	return s.cfg.Replicas > 1 && n.replicas > 1 && n.disk.rolledBack == 0 && n.disk.gap == nil
 }
 
-// damage flips a bit in a flushed entry. The node notices when it reads the entry.
+// corruptEntry flips a bit in a flushed entry. The node notices when it reads the entry.
 func (s *Sim) damage(n *node) { s.flipBit(n, n.disk.flushed) }
 
 // flipBit corrupts one of the last few flushed entries.
@@ -50,8 +49,8 @@ func (s *Sim) damageTails(first *node) {
 	}
 }
 
-// interrupt crashes the node for a while. It loses power only if the sync policy
-// promises to survive that, or promises nothing.
+// crashBriefly crashes the node and restarts it later. It may cut the power, unless the sync policy
+// is one whose guarantee ends with a power loss.
 func (s *Sim) interrupt(n *node) {
 	n.stop(s.chance(2, 3) && !s.commitsInMemory())
 	s.after(s.hold(), n.start)
@@ -73,7 +72,7 @@ func (s *Sim) commitsInMemory() bool {
 	return s.cfg.Policy.Fenced() && !s.cfg.Policy.Durable()
 }
 
-// blackout cuts the power of all nodes, under any sync policy.
+// powerOffAll cuts the power of all nodes, under any sync policy.
 func (s *Sim) blackout(*node) {
 	s.tracef("FAULT all nodes lose power")
 	s.strict = s.strict && !s.commitsInMemory()
@@ -144,9 +143,9 @@ func (d *disk) clone() *disk {
 	return &c
 }
 
-// mayReplaceDisk reports whether the node may lose its incarnation now. Any number
-// of disks may in a run with storage faults, unless ZooKeeper can lose the
-// registry too. Otherwise a quorum of registered disks must remain.
+// mayReplaceDisk reports whether the node may lose its incarnation now. In a run with storage
+// faults and a reliable ZooKeeper, any number of disks may. Otherwise a quorum of registered disks
+// must remain.
 func (s *Sim) mayReplaceDisk(n *node) bool {
 	t := s.zk.tree
 	if s.cfg.Changes && !s.changing || !t.exists || t.cluster.Epoch == 0 {
@@ -169,15 +168,15 @@ func (s *Sim) mayReplaceDisk(n *node) bool {
 	return lost <= s.spare()
 }
 
-// zkMayForget reports whether ZooKeeper may lose data now. It must keep the only
-// evidence of a rollback, and a forced recovery that some node has yet to apply.
+// zkMayForget reports whether ZooKeeper may lose data now. It must not lose the only evidence of a
+// disk rollback, or a forced recovery that some node has not applied yet.
 func (s *Sim) zkMayForget() bool {
 	return !slices.ContainsFunc(s.nodes, func(n *node) bool {
 		return n.disk.rolledBack != 0 || n.disk.cluster != "" && n.disk.endOf(n.disk.flushed).Epoch < s.check.forced.epoch
 	})
 }
 
-// newIncarnation makes the disk a new one, which has acknowledged nothing.
+// newIncarnation gives the disk a new incarnation and clears its recorded loss.
 func (n *node) newIncarnation() {
 	d := n.disk
 	d.incarnation, d.rolledBack = n.nextIncarnation(), 0

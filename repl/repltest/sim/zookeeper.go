@@ -8,42 +8,42 @@ import (
 	"baton/repl/election"
 )
 
-// tree is what ZooKeeper holds. A tree is never changed once it is published:
-// old ones are what slow servers and watches still show.
+// tree is one version of ZooKeeper's data. It is immutable once published, because lagging servers
+// and delayed watches still return old versions.
 type tree struct {
 	zxid    int64
 	exists  bool
 	version int32
 	cluster election.Cluster
-	members map[uint64]znode // by sequence
-	order   []uint64         // of members
-	next    uint64           // next sequence
+	members map[uint64]znode // member znodes by sequence number
+	order   []uint64         // sorted sequence numbers of the member znodes
+	next    uint64           // next sequence number
 	at      time.Duration
 
 	progress progressRecord
 }
 
-// znode is a member node.
+// znode is an ephemeral member znode.
 type znode struct {
 	session int64
 	data    election.Member
-	zxid    int64 // of its last change
+	zxid    int64 // zxid of the last change
 }
 
-// zookeeper is the service: one history of trees, and sessions.
+// zookeeper simulates the ZooKeeper service, with its data history and its sessions.
 type zookeeper struct {
 	s         *Sim
 	tree      tree
-	past      []tree // newest last
+	past      []tree // earlier versions, newest last
 	downUntil time.Duration
 	sessions  map[int64]*session
 	lastID    int64
-	life      int // times that it forgot something: all connections broke then
+	life      int // incremented by each wipe or rollback, which breaks all connections
 }
 
 type session struct {
 	id     int64
-	client *client // nil when its process is gone
+	client *client // nil after the process has died
 	cutAt  time.Duration
 	cut    bool
 }
@@ -54,7 +54,7 @@ func newZooKeeper(s *Sim) *zookeeper {
 	return &zookeeper{s: s, tree: tree{members: map[uint64]znode{}}, sessions: map[int64]*session{}}
 }
 
-// change publishes a changed tree and tells whoever watches.
+// updateTree publishes a new version of the tree and triggers all watches.
 func (z *zookeeper) change(f func(t *tree)) {
 	if z.past = append(z.past, z.tree); len(z.past) > pastKept {
 		z.past = slices.Delete(z.past, 0, len(z.past)-pastKept)
@@ -74,7 +74,7 @@ func (z *zookeeper) change(f func(t *tree)) {
 	}
 }
 
-// set writes the cluster node if it has this version.
+// setCluster writes the cluster znode if it has the given version, and reports whether it did.
 func (z *zookeeper) set(c election.Cluster, version int32) bool {
 	if !z.tree.exists || z.tree.version != version {
 		return false
@@ -83,7 +83,7 @@ func (z *zookeeper) set(c election.Cluster, version int32) bool {
 	return true
 }
 
-// create writes the cluster node if there is none.
+// createCluster creates the cluster znode if it does not exist, and reports whether it did.
 func (z *zookeeper) create(c election.Cluster) bool {
 	if z.tree.exists {
 		return false
@@ -92,7 +92,7 @@ func (z *zookeeper) create(c election.Cluster) bool {
 	return true
 }
 
-// join creates a member node.
+// createMember creates a member znode and returns its sequence number.
 func (z *zookeeper) join(id int64, m election.Member) uint64 {
 	q := z.tree.next
 	z.change(func(t *tree) {
@@ -103,7 +103,7 @@ func (z *zookeeper) join(id int64, m election.Member) uint64 {
 	return q
 }
 
-// write replaces the data of a member node; false if it is gone.
+// setMember replaces the data of a member znode. It returns false if the session has no such znode.
 func (z *zookeeper) write(q uint64, id int64, m election.Member) bool {
 	if w, ok := z.tree.members[q]; !ok || w.session != id {
 		return false
@@ -122,7 +122,6 @@ func (z *zookeeper) remove(q uint64) {
 	}
 }
 
-// open begins a session.
 func (z *zookeeper) open(c *client) *session {
 	z.lastID++
 	x := &session{id: z.lastID, client: c}
@@ -130,8 +129,7 @@ func (z *zookeeper) open(c *client) *session {
 	return x
 }
 
-// lost notes that the service does not hear from a session any more, and ends
-// the session if that goes on for too long.
+// startSessionTimeout marks a session as disconnected, and expires it unless it reconnects in time.
 func (z *zookeeper) lost(x *session) {
 	if x.cut {
 		return
@@ -143,7 +141,7 @@ func (z *zookeeper) lost(x *session) {
 		if !x.cut || x.cutAt != at || z.sessions[x.id] != x {
 			return
 		}
-		if z.s.now < z.downUntil { // nobody expires anything while there is no quorum
+		if z.s.now < z.downUntil { // sessions do not expire while ZooKeeper is down
 			z.s.after(z.downUntil+sessionTimeout-z.s.now, look)
 			return
 		}
@@ -152,7 +150,7 @@ func (z *zookeeper) lost(x *session) {
 	z.s.after(sessionTimeout, look)
 }
 
-// expire ends a session and its nodes.
+// expireSession ends a session and removes its znodes.
 func (z *zookeeper) expire(x *session) {
 	if z.sessions[x.id] != x {
 		return
@@ -165,7 +163,7 @@ func (z *zookeeper) expire(x *session) {
 	z.sweep()
 }
 
-// sweep removes nodes whose session is over.
+// removeOrphans removes the znodes whose session has ended.
 func (z *zookeeper) sweep() {
 	for _, q := range slices.Sorted(maps.Keys(z.tree.members)) {
 		if z.sessions[z.tree.members[q].session] == nil {
@@ -174,7 +172,7 @@ func (z *zookeeper) sweep() {
 	}
 }
 
-// wipe replaces the service by an empty one. Sessions are unknown to it.
+// wipeData deletes all znodes and sessions.
 func (z *zookeeper) wipe() {
 	z.past = nil
 	z.life++
@@ -183,8 +181,8 @@ func (z *zookeeper) wipe() {
 	z.dropAll()
 }
 
-// rollback replaces the service by an older copy of itself. The sessions of
-// the copy are taken for alive until they time out.
+// rollBackTo restores an older version of the tree. The sessions of that version stay alive until
+// they time out.
 func (z *zookeeper) rollback(to tree) {
 	z.s.tracef("ZooKeeper: back to epoch %d (%s, leader %q), version %d, %d members, of %s", to.cluster.Epoch, to.cluster.Phase,
 		to.cluster.Leader, to.version, len(to.members), to.at)
@@ -208,7 +206,7 @@ func (z *zookeeper) rollback(to tree) {
 	z.dropAll()
 }
 
-// dropAll makes every client find out that its session is unknown.
+// dropAll notifies every client that its session is lost.
 func (z *zookeeper) dropAll() {
 	for _, n := range z.s.nodes {
 		if n.proc != nil {

@@ -9,25 +9,25 @@ import (
 	"baton/repl/election"
 )
 
-// client is the ZooKeeper client of a process: its view, which lags, and the
-// keeper of its member node.
+// client simulates a process's ZooKeeper client. It maintains a delayed view of the tree and the
+// process's member znode.
 type client struct {
 	p       *process
 	z       *zookeeper
 	session *session
-	up      bool // connected
-	tries   int  // counts connections, so that late replies are known
-	life    int  // of the service that the connection is with
+	up      bool // the client is connected
+	tries   int  // connection counter, used to ignore replies from earlier connections
+	life    int  // value of zookeeper.life when the connection was made
 
 	view    election.View
-	zxid    int64 // of view.Cluster
+	zxid    int64 // zxid at which view.Cluster was read
 	members map[uint64]znode
-	gone    map[uint64]int64 // removed nodes: zxid of the removal
+	gone    map[uint64]int64 // zxid of the removal, by sequence number of a removed znode
 
-	own     uint64 // sequence of the member node
+	own     uint64 // sequence number of the client's own member znode
 	joined  bool
 	written election.Member
-	busy    bool // a request of the keeper is under way
+	busy    bool // a write of the member znode is in flight
 }
 
 func newClient(p *process) *client {
@@ -37,7 +37,7 @@ func newClient(p *process) *client {
 	return c
 }
 
-// reachable says whether requests get through now.
+// isReachable reports whether the client can currently reach ZooKeeper.
 func (c *client) reachable() bool {
 	s := c.p.n.s
 	return s.now >= c.z.downUntil && s.now >= c.p.n.zkCut
@@ -45,7 +45,7 @@ func (c *client) reachable() bool {
 
 func (c *client) delay() time.Duration { return c.p.n.s.around(c.p.n.s.swarm.zkDelay) }
 
-// connect tries until there is a connection, then reads everything.
+// connect retries until it has a connection, and then reads the whole tree.
 func (c *client) connect() {
 	s := c.p.n.s
 	c.tries++
@@ -74,7 +74,7 @@ func (c *client) connect() {
 		c.life = c.z.life
 		t := c.z.tree
 		if n := len(c.z.past); s.swarm.staleReads && n > 0 && s.chance(1, 3) {
-			t = c.z.past[n-1-s.rng.IntN(min(n, 8))] // of a server that lags behind
+			t = c.z.past[n-1-s.rng.IntN(min(n, 8))] // simulate a lagging server
 		}
 		c.p.after(c.delay(), func() {
 			if c.tries != try {
@@ -82,14 +82,14 @@ func (c *client) connect() {
 			}
 			c.up = true
 			c.read(t)
-			c.watch() // what changed since
+			c.watch() // pick up the changes since that read
 			c.keep()
 			c.tell()
 		})
 	})
 }
 
-// disconnected notes a lost connection; the client goes on trying.
+// onDisconnect reports a lost connection and starts to reconnect.
 func (c *client) disconnected() {
 	c.up, c.busy = false, false
 	c.view.Connected = false
@@ -97,7 +97,7 @@ func (c *client) disconnected() {
 	c.tell()
 }
 
-// cutOff is called when the way to ZooKeeper or ZooKeeper itself goes away.
+// cutOff is called when ZooKeeper goes down or becomes unreachable.
 func (c *client) cutOff() {
 	if c.session != nil {
 		c.z.lost(c.session)
@@ -109,12 +109,12 @@ func (c *client) cutOff() {
 		case !c.reachable() || c.z.sessions[c.session.id] != c.session:
 			c.disconnected()
 		default:
-			c.session.cut = false // heartbeats pass again
+			c.session.cut = false // the partition healed before the client noticed
 		}
 	})
 }
 
-// dropped is called when the service does not know the session any more.
+// onSessionLost is called when ZooKeeper no longer knows the client's session.
 func (c *client) dropped() {
 	try := c.tries
 	c.p.after(c.p.n.s.around(50*time.Millisecond), func() {
@@ -124,7 +124,7 @@ func (c *client) dropped() {
 	})
 }
 
-// abandon leaves the session of a process that has ended to its timeout.
+// abandonSession lets the session of a dead process time out.
 func (c *client) abandon() {
 	if c.session != nil {
 		c.session.client = nil
@@ -132,10 +132,10 @@ func (c *client) abandon() {
 	}
 }
 
-// watch brings the tree as it is now, each node after a delay of its own.
+// deliverWatches delivers the current tree to the client, with a separate delay for each znode.
 func (c *client) watch() {
 	if c.life != c.z.life {
-		return // it will find out that this connection is broken
+		return // the connection is broken, and the client will notice
 	}
 	t, try := c.z.tree, c.tries
 	bring := func(f func() bool) {
@@ -143,7 +143,7 @@ func (c *client) watch() {
 			switch {
 			case c.tries != try || !c.up:
 			case !c.reachable():
-				c.disconnected() // the next connection reads everything
+				c.disconnected() // the reconnect rereads the whole tree
 			case f():
 				c.tell()
 			}
@@ -212,7 +212,7 @@ func (c *client) readGone(q uint64, zxid int64) bool {
 	return true
 }
 
-// tell gives the role loop the view.
+// postView passes the current view to the role loop.
 func (c *client) tell() {
 	v := c.view
 	v.Members = make([]election.Member, 0, len(c.members))
@@ -226,10 +226,10 @@ func (c *client) tell() {
 		return 1
 	})
 	c.p.role.post(func(r *role) { r.see(v) })
-	c.keep() // the own node may have been removed
+	c.keep() // the client's own znode may have been removed
 }
 
-// keep brings the member node to what the role loop wants to be said.
+// syncMember creates or updates the member znode with the data that the role loop has published.
 func (c *client) keep() {
 	want := c.p.role.want
 	if !c.up || c.busy || want.Node == "" || c.joined && want == c.written {
@@ -238,11 +238,11 @@ func (c *client) keep() {
 	s := c.p.n.s
 	c.busy = true
 	try, id, life := c.tries, c.session.id, c.life
-	s.after(c.delay(), func() { // on its way even if the process is paused
+	s.after(c.delay(), func() { // the request stays in flight even if the process is paused
 		if c.p.dead && s.chance(1, 2) {
 			return
 		}
-		if !c.reachable() || c.z.sessions[id] == nil || c.z.life != life || c.tries != try { // or of an earlier connection
+		if !c.reachable() || c.z.sessions[id] == nil || c.z.life != life || c.tries != try { // the request's connection or session is lost
 			c.p.after(c.delay(), func() {
 				if c.tries == try {
 					c.disconnected()
@@ -275,8 +275,8 @@ func (c *client) keep() {
 	})
 }
 
-// adopt finds nodes of its own session, which were created by a request whose
-// reply was lost. It keeps the first of them, as the group's keeper does.
+// adoptOwnZnode looks for znodes that this session created in a request whose reply was lost. Like
+// package group, it keeps the first and removes the others.
 func (c *client) adopt(id int64, want election.Member) bool {
 	own := uint64(0)
 	found := false
@@ -296,8 +296,8 @@ func (c *client) adopt(id int64, want election.Member) bool {
 	return found
 }
 
-// again creates the node a second time, as when a reply was lost and the
-// first request was executed late. The keeper removes it when it sees it.
+// duplicateMember creates a second member znode, as happens when a retried request is also executed
+// late. The client removes the duplicate afterwards.
 func (c *client) again(id int64, m election.Member) {
 	s := c.p.n.s
 	s.after(c.delay(), func() {
@@ -309,7 +309,7 @@ func (c *client) again(id int64, m election.Member) {
 		var remove func()
 		remove = func() {
 			switch {
-			case c.z.tree.members[q].session != id: // ZooKeeper was wiped meanwhile
+			case c.z.tree.members[q].session != id: // ZooKeeper was wiped in the meantime
 			case c.reachable():
 				c.z.remove(q)
 			default:
@@ -320,7 +320,7 @@ func (c *client) again(id int64, m election.Member) {
 	})
 }
 
-// tidy removes nodes of the same disk from earlier sessions.
+// removeStaleZnodes removes the znodes that this disk created in earlier sessions.
 func (c *client) tidy(own uint64) {
 	c.p.after(c.delay(), func() {
 		if !c.reachable() {
@@ -335,10 +335,10 @@ func (c *client) tidy(own uint64) {
 	})
 }
 
-// writeCluster writes the cluster node, or creates it if version is below 0.
-// A request whose reply is lost is repeated until its outcome is known or its
-// time is up; if on is not 0 it is sent once, on the connection with those
-// reads, or not at all. done is told what is known: that it was written, or not.
+// writeCluster writes the cluster znode, or creates it if version is negative. It retries until the
+// outcome is known or the session timeout has passed. If on is not 0, it sends the request at most
+// once, on the connection whose View.Reads equals on. done receives true only if the write is known
+// to have succeeded.
 func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done func(ok bool)) {
 	s := c.p.n.s
 	if s.cfg.Plant == PlantTwice {
@@ -373,7 +373,7 @@ func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done
 			return
 		}
 		life := c.life
-		s.after(c.delay(), func() { // under way even if the process is gone
+		s.after(c.delay(), func() { // the request stays in flight even if the process dies
 			if !c.reachable() || c.z.life != life {
 				lost = lost || s.chance(1, 2)
 				c.p.do(again)
@@ -386,7 +386,7 @@ func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done
 				ok = c.z.set(w, version)
 			}
 			if !ok && lost && c.z.tree.exists && sameCluster(c.z.tree.cluster, w) {
-				ok = true // it was this client's own write whose reply was lost
+				ok = true // an earlier attempt succeeded, but its reply was lost
 			}
 			if s.swarm.zkCut && s.chance(1, 8) { // the reply is lost
 				lost = true
