@@ -50,7 +50,7 @@ func TestFollowerThatComesBackCatchesUp(t *testing.T) {
 	sameLogs(t, a, b, c)
 	require.Equal(t, before+1, a.journal.count("catch up n3"))
 	eventually(t, func() bool { return a.leader.Status().Quorum.Have == 3 }, "in sync again")
-	require.Empty(t, c.log.Cuts())
+	require.Empty(t, c.log.Truncations())
 }
 
 func TestDivergentTailIsCut(t *testing.T) {
@@ -74,9 +74,9 @@ func TestDivergentTailIsCut(t *testing.T) {
 	a.follow(b, 2)
 	sameLogs(t, b, a, c)
 	a.journal.wait(t, fmt.Sprintf("truncated %d %d 1", tail, common))
-	require.Len(t, a.log.Cuts(), 1)
-	require.Empty(t, c.log.Cuts())
-	require.Empty(t, b.log.Cuts())
+	require.Len(t, a.log.Truncations(), 1)
+	require.Empty(t, c.log.Truncations())
+	require.Empty(t, b.log.Truncations())
 }
 
 func TestZombieLeaderCommitsNothing(t *testing.T) {
@@ -348,7 +348,7 @@ func TestCommittedRecordsAreNeverCut(t *testing.T) {
 		<-b.follower.Done()
 		require.ErrorIs(t, b.follower.Status().Err, repl.ErrBelowCommit)
 		require.Equal(t, end, b.log.Positions().Append)
-		require.Empty(t, b.log.Cuts())
+		require.Empty(t, b.log.Truncations())
 	})
 	t.Run("under quorum_mem a power loss may have taken them", func(t *testing.T) {
 		b := scene(t, func(c *repl.FollowerConfig) { c.Policy = quorum.QuorumMem })

@@ -97,7 +97,7 @@ func (c FollowerConfig) withDefaults() FollowerConfig {
 	if c.Applied == nil {
 		c.Applied = func() record.Position { return 0 }
 	}
-	c.Logger = loggerOr(c.Logger).With("leader", c.Leader, keyEpoch, c.Epoch)
+	c.Logger = loggerOrDiscard(c.Logger).With("leader", c.Leader, keyEpoch, c.Epoch)
 	return c
 }
 
@@ -132,7 +132,7 @@ type Follower struct {
 		status   FollowerLink
 		heard    time.Time // time of the last frame from the leader
 		commit   record.Position
-		incoming *transfer // snapshot being received, or nil
+		incoming *snapshotTransfer // snapshot being received, or nil
 
 		// These fields measure the lag as in package progress. mark was the leader's end at markAt.
 		caughtUp time.Time
@@ -206,7 +206,7 @@ func (f *Follower) Status() FollowerLink {
 }
 
 // localCommit returns the commit position, limited to the end of the local log.
-func (f *Follower) known() record.Position {
+func (f *Follower) localCommit() record.Position {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return min(f.mu.commit, f.cfg.Log.Positions().Append)
@@ -227,7 +227,7 @@ func (f *Follower) setCommit(c record.Position) {
 
 // recordContact records a frame from the leader and updates the lag. leaderEnd is 0 if the frame
 // does not carry it. own is the end of the local log.
-func (f *Follower) heard(leaderEnd, own record.Position) {
+func (f *Follower) recordContact(leaderEnd, own record.Position) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -253,26 +253,26 @@ func (f *Follower) setLink(up bool, err error) {
 }
 
 // terminalError ends the follower instead of causing a reconnect.
-type over struct {
+type terminalError struct {
 	err    error
 	fenced record.Epoch // higher epoch that ended the followed epoch, or 0
 
 	received *SnapshotEvent // set if a snapshot was received completely
-	noRoom   *SnapshotEvent // set if a snapshot does not fit and the local log is obsolete
+	noSpace  *SnapshotEvent // set if a snapshot does not fit and the local log is obsolete
 }
 
-func (o *over) Error() string { return o.err.Error() }
-func (o *over) Unwrap() error { return o.err }
+func (o *terminalError) Error() string { return o.err.Error() }
+func (o *terminalError) Unwrap() error { return o.err }
 
 func fencedBy(e record.Epoch, format string, args ...any) error {
-	return &over{err: fmt.Errorf("%w: %s", ErrFenced, fmt.Sprintf(format, args...)), fenced: e}
+	return &terminalError{err: fmt.Errorf("%w: %s", ErrFenced, fmt.Sprintf(format, args...)), fenced: e}
 }
 
-func logOver(what string, err error) error {
-	return &over{err: fmt.Errorf("%s: %w: %w", what, ErrLog, err)}
+func logFailure(what string, err error) error {
+	return &terminalError{err: fmt.Errorf("%s: %w: %w", what, ErrLog, err)}
 }
 
 // newRefusal returns the error for a refusal by this node.
-func refuse(code wire.Code, e record.Epoch, format string, args ...any) *transport.RefusedError {
+func newRefusal(code wire.Code, e record.Epoch, format string, args ...any) *transport.RefusedError {
 	return &transport.RefusedError{Refuse: wire.Refuse{Code: code, Epoch: e, Text: fmt.Sprintf(format, args...)}}
 }

@@ -11,18 +11,18 @@ import (
 // while an append is blocked. If this node ends the link, runAck sends the final refusal.
 func (l *link) runAck(done chan<- struct{}) {
 	defer close(done)
-	if err := l.ack(); err != nil {
+	if err := l.sendAcks(); err != nil {
 		l.fail(err)
 		l.conn.Close() // unblock the reader
 		return
 	}
-	l.part()
+	l.closeWithRefusal()
 }
 
 // sendAcks returns nil when this node ends the link or the reader has stopped.
-func (l *link) ack() error {
+func (l *link) sendAcks() error {
 	f := l.f
-	logC, cancel := f.cfg.Log.Subscribe(l.ackMoves())
+	logC, cancel := f.cfg.Log.Subscribe(l.ackTriggers())
 	defer cancel()
 	beat := time.NewTicker(f.cfg.HeartbeatInterval)
 	defer beat.Stop()
@@ -41,7 +41,7 @@ func (l *link) ack() error {
 		p := f.cfg.Log.Positions()
 		if check {
 			if err := f.cfg.Log.Err(); err != nil {
-				return logOver("write or flush log", err)
+				return logFailure("write or flush log", err)
 			}
 		}
 		if due || p.Flush > sent.Flush || l.ackWrites && p.Written > sent.Written {
@@ -54,7 +54,7 @@ func (l *link) ack() error {
 			armed = true
 			late.Reset(ackDelay)
 		}
-		if err := l.pong(); err != nil {
+		if err := l.answerHeartbeat(); err != nil {
 			return err
 		}
 		check, due = false, false
@@ -74,16 +74,16 @@ func (l *link) ack() error {
 	}
 }
 
-// ackMoves returns the log events that trigger an ack: flushes, and writes if the leader's sync
+// ackTriggers returns the log events that trigger an ack: flushes, and writes if the leader's sync
 // policy counts them.
-func (l *link) ackMoves() record.PositionMask {
+func (l *link) ackTriggers() record.PositionMask {
 	if l.ackWrites {
 		return record.WrittenChanged | record.FlushChanged
 	}
 	return record.FlushChanged
 }
 
-func (l *link) pong() error {
+func (l *link) answerHeartbeat() error {
 	l.mu.Lock()
 	pinged, echo := l.mu.pinged, l.mu.echo
 	l.mu.pinged = false
@@ -95,7 +95,7 @@ func (l *link) pong() error {
 }
 
 // closeWithRefusal sends the pending refusal, if there is one, and closes the connection.
-func (l *link) part() {
+func (l *link) closeWithRefusal() {
 	defer l.conn.Close()
 	epoch := l.f.cfg.Epoch
 	if sealed := l.f.cfg.Sealed(); sealed > epoch {
@@ -112,6 +112,6 @@ func (l *link) part() {
 	}
 	// The reader discards frames until the leader closes the connection.
 	if l.conn.Send(epoch, *parting) == nil {
-		l.conn.HalfClose(l.stop, partingTime)
+		l.conn.HalfClose(l.stop, closeTimeout)
 	}
 }

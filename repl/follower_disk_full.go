@@ -9,7 +9,7 @@ import (
 )
 
 // diskFullRetry is the interval at which a follower retries an append on a full disk.
-const fullRetry = 100 * time.Millisecond
+const diskFullRetry = 100 * time.Millisecond
 
 // appendRaw appends batches, and retries while the disk is full. The link stays up and keeps
 // sending acks, and the leader commits without this node.
@@ -24,16 +24,16 @@ func (l *link) appendRaw(b []byte) (record.Position, error) {
 			return end, nil
 		}
 		if record.IsDecodeError(err) && f.cfg.Log.Err() == nil {
-			return 0, l.invalid(l.end, err)
+			return 0, l.invalidBatch(l.end, err)
 		}
 		if !errors.Is(err, ErrFull) {
-			return 0, logOver(fmt.Sprintf("append at %d", l.end), err)
+			return 0, logFailure(fmt.Sprintf("append at %d", l.end), err)
 		}
 		if !told {
 			f.cfg.Logger.Warn("disk full: this node falls behind until there is space", keyPosition, l.end, keyError, err)
 		}
 		select {
-		case <-time.After(fullRetry):
+		case <-time.After(diskFullRetry):
 		case <-f.ctx.Done():
 			return 0, ErrStopped
 		}

@@ -16,11 +16,11 @@ import (
 func (f *Follower) runLink() {
 	defer close(f.done)
 	defer f.cancel()
-	s := &judge{Suspicion: suspicion.New(f.cfg.DeadAfter, time.Now())}
+	s := &failureDetector{Suspicion: suspicion.New(f.cfg.DeadAfter, time.Now())}
 	for f.ctx.Err() == nil {
-		up, err := f.attempt(s)
+		up, err := f.followOnce(s)
 		if f.ctx.Err() != nil {
-			f.finish(ErrStopped)
+			f.markEnded(ErrStopped)
 			return
 		}
 		f.setLink(false, err)
@@ -30,28 +30,28 @@ func (f *Follower) runLink() {
 				cb(err)
 			}
 		}
-		var o *over
+		var o *terminalError
 		if errors.As(err, &o) {
-			f.end(o)
+			f.reportEnd(o)
 			return
 		}
-		f.judge(s, err, up)
+		f.reportFailure(s, err, up)
 		select {
 		case <-time.After(s.Wait(time.Now(), func(d time.Duration) time.Duration { return rand.N(d) })):
 		case <-f.ctx.Done():
 		}
 	}
-	f.finish(ErrStopped)
+	f.markEnded(ErrStopped)
 }
 
 // failureDetector combines the leader's failure detector with the last reported refusal.
-type judge struct {
+type failureDetector struct {
 	*suspicion.Suspicion
 	refusal wire.Refuse
 }
 
 // classifyOutcome maps a connection error to an outcome for the failure detector.
-func outcome(err error) suspicion.Outcome {
+func classifyOutcome(err error) suspicion.Outcome {
 	var r *transport.RefusedError
 	switch {
 	case errors.As(err, &r) && r.Code == wire.CodeNotLeader:
@@ -65,7 +65,7 @@ func outcome(err error) suspicion.Outcome {
 }
 
 // reportFailure notifies the listener of a new refusal or of a suspected leader.
-func (f *Follower) judge(s *judge, err error, up time.Duration) {
+func (f *Follower) reportFailure(s *failureDetector, err error, up time.Duration) {
 	var r *transport.RefusedError
 	if errors.As(err, &r) && (r.Code != s.refusal.Code || r.Text != s.refusal.Text) {
 		s.refusal = r.Refuse
@@ -78,10 +78,10 @@ func (f *Follower) judge(s *judge, err error, up time.Duration) {
 	heard := f.mu.heard
 	f.mu.Unlock()
 	text := err.Error()
-	if r != nil && outcome(err) == suspicion.NotLeader {
+	if r != nil && classifyOutcome(err) == suspicion.NotLeader {
 		text = r.Text
 	}
-	if reason := s.Ended(outcome(err), text, up, heard, time.Now()); reason != "" {
+	if reason := s.Ended(classifyOutcome(err), text, up, heard, time.Now()); reason != "" {
 		f.cfg.Logger.Warn("leader suspected", "reason", reason)
 		if cb := f.cfg.Listener.LeaderDead; cb != nil {
 			cb(reason)
@@ -90,8 +90,8 @@ func (f *Follower) judge(s *judge, err error, up time.Duration) {
 }
 
 // reportEnd marks the follower as ended and calls the listener for the cause.
-func (f *Follower) end(o *over) {
-	f.finish(o.err)
+func (f *Follower) reportEnd(o *terminalError) {
+	f.markEnded(o.err)
 	if o.fenced != 0 {
 		f.cfg.Logger.Info("the followed epoch is over", "by", o.fenced)
 		if cb := f.cfg.Listener.Fenced; cb != nil {
@@ -106,10 +106,10 @@ func (f *Follower) end(o *over) {
 		}
 		return
 	}
-	if o.noRoom != nil {
+	if o.noSpace != nil {
 		f.cfg.Logger.Warn("no room for a snapshot beside a log of which nothing is needed", keyError, o.err)
 		if cb := f.cfg.Listener.NoRoom; cb != nil {
-			cb(*o.noRoom)
+			cb(*o.noSpace)
 		}
 		return
 	}
@@ -119,7 +119,7 @@ func (f *Follower) end(o *over) {
 	}
 }
 
-func (f *Follower) finish(err error) {
+func (f *Follower) markEnded(err error) {
 	f.setLink(false, err)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -128,7 +128,7 @@ func (f *Follower) finish(err error) {
 
 // followOnce connects to the leader and replicates until the link is lost. It returns the duration
 // of the link, or 0 if none was established.
-func (f *Follower) attempt(s *judge) (up time.Duration, err error) {
+func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) {
 	sealed := f.cfg.Sealed()
 	ctx, cancel := context.WithTimeout(f.ctx, f.cfg.DeadAfter)
 	nc, err := f.cfg.Dial(ctx, f.cfg.Address)
@@ -138,7 +138,7 @@ func (f *Follower) attempt(s *judge) (up time.Duration, err error) {
 	}
 	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
 	conn, peer, err := transport.Connect(nc, transport.Options{Identity: f.cfg.Identity,
-		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter, Patience: f.cfg.Patience}, f.cfg.Leader)
+		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter, AdaptiveTimeout: f.cfg.Patience}, f.cfg.Leader)
 	if err != nil {
 		stopHandshake()
 		return 0, err

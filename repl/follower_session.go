@@ -19,7 +19,7 @@ const (
 	ackDelay = 5 * time.Millisecond
 	ackBytes = 256 << 10
 	// closeTimeout limits the time for sending the final frames of a link.
-	partingTime = 100 * time.Millisecond
+	closeTimeout = 100 * time.Millisecond
 )
 
 // link is one connection from a follower to its leader. The runLink goroutine reads from it. Once
@@ -31,12 +31,12 @@ type link struct {
 	wake chan struct{} // signals the writer that a frame is due
 
 	// These fields are owned by the reading goroutine.
-	end       record.Position // end of the local log
-	epoch     record.Epoch    // epoch of the last batch in the local log
-	target    record.Position // the leader's end when the link came up
-	ackWrites bool
-	synced    bool
-	unsaid    int // bytes appended since runAck was last signalled
+	end          record.Position // end of the local log
+	epoch        record.Epoch    // epoch of the last batch in the local log
+	target       record.Position // the leader's end when the link came up
+	ackWrites    bool
+	synced       bool
+	unackedBytes int // bytes appended since runAck was last signalled
 
 	mu struct {
 		sync.Mutex
@@ -53,15 +53,15 @@ func (l *link) attach(peer transport.Peer) error {
 	f := l.f
 	e := f.cfg.Epoch
 	sealed := f.cfg.Sealed()
-	switch v, by := accept.Epoch(peer.Epoch, e, sealed); {
-	case v == accept.Over && by == sealed:
+	switch v, by := accept.CheckEpoch(peer.Epoch, e, sealed); {
+	case v == accept.Fenced && by == sealed:
 		// Notify the leader, in case the seal is newer than the Hello frame.
 		l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 		return fencedBy(sealed, "this node has sealed epoch %d, above %d", sealed, e)
-	case v == accept.Over:
+	case v == accept.Fenced:
 		return fencedBy(by, "node %s is at epoch %d, above %d", peer.Node, by, e)
-	case v == accept.TooOld:
-		return refuse(wire.CodeNotLeader, peer.Epoch, "node %s is at epoch %d and does not lead epoch %d", peer.Node, peer.Epoch, e)
+	case v == accept.StaleEpoch:
+		return newRefusal(wire.CodeNotLeader, peer.Epoch, "node %s is at epoch %d and does not lead epoch %d", peer.Node, peer.Epoch, e)
 	}
 	if sealed < e {
 		if err := f.cfg.Seal(e); err != nil {
@@ -71,11 +71,11 @@ func (l *link) attach(peer transport.Peer) error {
 				l.conn.Refuse(sealed, l.fencedRefusal(sealed))
 				return fencedBy(sealed, "this node has sealed epoch %d, above %d", sealed, e)
 			}
-			return logOver(fmt.Sprintf("seal epoch %d", e), err)
+			return logFailure(fmt.Sprintf("seal epoch %d", e), err)
 		}
 	}
 	p := f.cfg.Log.Positions()
-	if err := l.conn.Send(e, wire.Attach{Start: p.Start, End: p.Append, Boundaries: f.cfg.Log.EpochBoundaries(), Whole: f.cfg.Whole}); err != nil {
+	if err := l.conn.Send(e, wire.Attach{Start: p.Start, End: p.Append, Boundaries: f.cfg.Log.EpochBoundaries(), ForceSnapshot: f.cfg.Whole}); err != nil {
 		return fmt.Errorf("send attach: %w", err)
 	}
 	epoch, body, err := l.conn.Next()
@@ -87,27 +87,27 @@ func (l *link) attach(peer transport.Peer) error {
 		return l.refusedBy(b, epoch)
 	case wire.Position:
 		if epoch != e {
-			return refuse(wire.CodeProtocol, epoch, "node %s answered in epoch %d, not %d", peer.Node, epoch, e)
+			return newRefusal(wire.CodeProtocol, epoch, "node %s answered in epoch %d, not %d", peer.Node, epoch, e)
 		}
-		return l.adopt(b, p)
+		return l.alignLog(b, p)
 	case wire.Snapshot:
 		if epoch != e {
-			return refuse(wire.CodeProtocol, epoch, "node %s answered in epoch %d, not %d", peer.Node, epoch, e)
+			return newRefusal(wire.CodeProtocol, epoch, "node %s answered in epoch %d, not %d", peer.Node, epoch, e)
 		}
-		return l.receive(b)
+		return l.receiveSnapshot(b)
 	}
-	return refuse(wire.CodeProtocol, epoch, "a %s frame came where a position frame belongs", body.Type())
+	return newRefusal(wire.CodeProtocol, epoch, "a %s frame came where a position frame belongs", body.Type())
 }
 
 // alignLog truncates the log to the leader's position if necessary, and marks the link as up.
-func (l *link) adopt(a wire.Position, p record.Positions) error {
+func (l *link) alignLog(a wire.Position, p record.Positions) error {
 	f := l.f
-	v, why := accept.Position(a.At, a.Truncate, accept.Log{Start: p.Start, End: p.Append, Known: f.known(), Durable: f.cfg.Policy.Durable()})
+	v, why := accept.CheckPosition(a.At, a.Truncate, accept.Log{Start: p.Start, End: p.Append, Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()})
 	switch v {
-	case accept.Garbled:
-		return refuse(wire.CodeProtocol, f.cfg.Epoch, "%s", why)
-	case accept.NotBelow:
-		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
+	case accept.ProtocolError:
+		return newRefusal(wire.CodeProtocol, f.cfg.Epoch, "%s", why)
+	case accept.BelowCommit:
+		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 	if a.At < p.Append {
@@ -121,7 +121,7 @@ func (l *link) adopt(a wire.Position, p record.Positions) error {
 			return fmt.Errorf("truncate log from %d to %d: %w", p.Append, a.At, err) // not terminal: space may be free at the next attempt
 		}
 		if err != nil {
-			return logOver(fmt.Sprintf("truncate log from %d to %d", p.Append, a.At), err)
+			return logFailure(fmt.Sprintf("truncate log from %d to %d", p.Append, a.At), err)
 		}
 		if cb := f.cfg.Listener.Truncated; cb != nil {
 			cb(p.Append, a.At, p.Epoch)
@@ -133,7 +133,7 @@ func (l *link) adopt(a wire.Position, p record.Positions) error {
 	}
 	l.end, l.epoch, l.target, l.ackWrites = p.Append, p.Epoch, a.LeaderEnd, a.AckWrites
 	f.setLink(true, nil)
-	f.heard(a.LeaderEnd, l.end)
+	f.recordContact(a.LeaderEnd, l.end)
 	f.cfg.Logger.Debug("following", keyPosition, a.At, "leader_end", a.LeaderEnd)
 	if cb := f.cfg.Listener.LinkUp; cb != nil {
 		cb()
@@ -150,12 +150,12 @@ func (l *link) run() error {
 	// Close the connection after a timeout, so that a stalled leader cannot block Stop.
 	defer context.AfterFunc(l.f.ctx, func() {
 		select {
-		case <-time.After(partingTime):
+		case <-time.After(closeTimeout):
 			l.conn.Close()
 		case <-acked:
 		}
 	})()
-	err := l.read()
+	err := l.readFrames()
 	close(l.stop)
 	<-acked
 	l.conn.Close()
@@ -167,7 +167,7 @@ func (l *link) run() error {
 
 // readFrames handles the leader's frames until the connection ends. After a local failure it
 // discards them, which keeps the connection open while the leader reads the refusal.
-func (l *link) read() error {
+func (l *link) readFrames() error {
 	for {
 		epoch, body, err := l.conn.Next()
 		if err != nil {
@@ -176,7 +176,7 @@ func (l *link) read() error {
 		if l.failure() != nil {
 			continue
 		}
-		if err := l.handle(epoch, body); err != nil {
+		if err := l.handleFrame(epoch, body); err != nil {
 			l.fail(err)
 		}
 	}
@@ -184,18 +184,18 @@ func (l *link) read() error {
 
 // checkFrame returns an error if the frame has the wrong epoch or is a refusal, or if the follower
 // is stopping.
-func (l *link) check(epoch record.Epoch, body wire.Body) error {
+func (l *link) checkFrame(epoch record.Epoch, body wire.Body) error {
 	e := l.f.cfg.Epoch
-	v, by := accept.Epoch(epoch, e, l.f.cfg.Sealed())
+	v, by := accept.CheckEpoch(epoch, e, l.f.cfg.Sealed())
 	switch {
-	case v == accept.Over && by != epoch:
+	case v == accept.Fenced && by != epoch:
 		return fencedBy(by, "this node has sealed epoch %d", by)
 	case l.f.ctx.Err() != nil:
 		return ErrStopped
-	case v == accept.Over:
+	case v == accept.Fenced:
 		return fencedBy(epoch, "the leader's node is at epoch %d", epoch)
-	case v == accept.TooOld:
-		return refuse(wire.CodeProtocol, epoch, "a %s frame of epoch %d came in epoch %d", body.Type(), epoch, e)
+	case v == accept.StaleEpoch:
+		return newRefusal(wire.CodeProtocol, epoch, "a %s frame of epoch %d came in epoch %d", body.Type(), epoch, e)
 	}
 	if r, refused := body.(wire.Refuse); refused {
 		return l.refusedBy(r, epoch)
@@ -211,27 +211,27 @@ func (l *link) refusedBy(r wire.Refuse, epoch record.Epoch) error {
 	return &transport.RefusedError{Refuse: r, ByPeer: true}
 }
 
-func (l *link) handle(epoch record.Epoch, body wire.Body) error {
+func (l *link) handleFrame(epoch record.Epoch, body wire.Body) error {
 	f := l.f
-	if err := l.check(epoch, body); err != nil {
+	if err := l.checkFrame(epoch, body); err != nil {
 		return err
 	}
 	switch b := body.(type) {
 	case wire.Append:
-		if err := l.append(b.Batches); err != nil {
+		if err := l.appendBatches(b.Batches); err != nil {
 			return err
 		}
-		f.heard(l.end, l.end)
+		f.recordContact(l.end, l.end)
 		f.setCommit(b.Commit)
 	case wire.Heartbeat:
-		f.heard(b.LeaderEnd, l.end)
+		f.recordContact(b.LeaderEnd, l.end)
 		f.setCommit(b.Commit)
 		l.mu.Lock()
 		l.mu.echo, l.mu.pinged = b.Time, true
 		l.mu.Unlock()
-		poke(l.wake)
+		trySignal(l.wake)
 	default:
-		return refuse(wire.CodeProtocol, epoch, "unexpected %s frame", body.Type())
+		return newRefusal(wire.CodeProtocol, epoch, "unexpected %s frame", body.Type())
 	}
 	l.checkSync()
 	return nil
@@ -239,7 +239,7 @@ func (l *link) handle(epoch record.Epoch, body wire.Body) error {
 
 // appendBatches appends the batches in b if all are valid and continue the log. Otherwise it
 // appends nothing.
-func (l *link) append(b []byte) error {
+func (l *link) appendBatches(b []byte) error {
 	at, epoch := l.end, l.epoch
 	for rest := b; ; {
 		h, err := record.ParseHeader(rest) // AppendRaw verifies the checksums
@@ -247,10 +247,10 @@ func (l *link) append(b []byte) error {
 			err = record.ErrShort
 		}
 		if err != nil {
-			return l.invalid(at, err)
+			return l.invalidBatch(at, err)
 		}
-		if v, why := accept.Batch(h.Position, h.Epoch, at, epoch, l.f.cfg.Epoch); v != accept.Take {
-			return refuse(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
+		if v, why := accept.CheckBatch(h.Position, h.Epoch, at, epoch, l.f.cfg.Epoch); v != accept.OK {
+			return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "%s", why)
 		}
 		at, epoch = h.End(), h.Epoch
 		if rest = rest[h.Length:]; len(rest) == 0 {
@@ -265,15 +265,15 @@ func (l *link) append(b []byte) error {
 		panic(fmt.Sprintf("repl: log ends at %d after batches up to %d were appended", end, at))
 	}
 	l.end, l.epoch = at, epoch
-	if l.unsaid += len(b); l.unsaid >= ackBytes {
-		l.unsaid = 0
-		poke(l.wake)
+	if l.unackedBytes += len(b); l.unackedBytes >= ackBytes {
+		l.unackedBytes = 0
+		trySignal(l.wake)
 	}
 	return nil
 }
 
-func (l *link) invalid(at record.Position, err error) error {
-	return refuse(wire.CodeProtocol, l.f.cfg.Epoch, "the batch for position %d is not valid: %v", at, err)
+func (l *link) invalidBatch(at record.Position, err error) error {
+	return newRefusal(wire.CodeProtocol, l.f.cfg.Epoch, "the batch for position %d is not valid: %v", at, err)
 }
 
 func (l *link) checkSync() {
@@ -292,7 +292,7 @@ func (l *link) checkSync() {
 // fail ends the link with err. runAck then sends the matching refusal, if there is one.
 func (l *link) fail(err error) {
 	var r *transport.RefusedError
-	var o *over
+	var o *terminalError
 	var parting *wire.Refuse
 	switch {
 	case errors.As(err, &o) && o.fenced != 0:
@@ -306,7 +306,7 @@ func (l *link) fail(err error) {
 		l.mu.err, l.mu.parting = err, parting
 	}
 	l.mu.Unlock()
-	poke(l.wake)
+	trySignal(l.wake)
 }
 
 func (l *link) failure() error {

@@ -13,7 +13,7 @@ import (
 
 // snapshotReceiver is the follower's state while it receives a snapshot. The link's reader owns the
 // snapshot field, and only runWant writes to the connection.
-type incoming struct {
+type snapshotReceiver struct {
 	f        *Follower
 	l        *link
 	snapshot IncomingSnapshot
@@ -30,57 +30,57 @@ type incoming struct {
 // receiveSnapshot receives a snapshot and sends no acks meanwhile. It always returns an error.
 // After a complete snapshot that is a *terminalError, because the owner must install the snapshot
 // before following again.
-func (l *link) receive(b wire.Snapshot) error {
+func (l *link) receiveSnapshot(b wire.Snapshot) error {
 	f := l.f
 	e := f.cfg.Epoch
 	if f.cfg.Snapshots == nil {
-		return refuse(wire.CodeSnapshot, e, "node %s needs the whole log of node %s and cannot take it in", f.cfg.Identity.Node, f.cfg.Leader)
+		return newRefusal(wire.CodeSnapshot, e, "node %s needs the whole log of node %s and cannot take it in", f.cfg.Identity.Node, f.cfg.Leader)
 	}
-	if v, why := accept.Whole(b.End, accept.Log{Known: f.known(), Durable: f.cfg.Policy.Durable()}); v != accept.Take {
-		return &over{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
+	if v, why := accept.CheckSnapshot(b.End, accept.Log{Commit: f.localCommit(), Durable: f.cfg.Policy.Durable()}); v != accept.OK {
+		return &terminalError{err: fmt.Errorf("%w: leader %s of epoch %d wants %s under %s",
 			ErrBelowCommit, f.cfg.Leader, f.cfg.Epoch, why, f.cfg.Policy)}
 	}
 	alive := l.keepAlive()
 	snapshot, err := f.cfg.Snapshots.Receive(b.Manifest)
 	alive()
 	event := SnapshotEvent{Node: f.cfg.Leader, Start: b.Start, End: b.End}
-	if l.noRoom(b.Start, err) {
-		return &over{err: err, noRoom: &event}
+	if l.logBlocksSnapshot(b.Start, err) {
+		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
-		r := refuse(wire.CodeReceive, e, "node %s cannot take in the snapshot: %v", f.cfg.Identity.Node, err)
+		r := newRefusal(wire.CodeReceive, e, "node %s cannot take in the snapshot: %v", f.cfg.Identity.Node, err)
 		l.conn.Refuse(e, r.Refuse)
 		return r
 	}
 	defer snapshot.Close()
-	t := &incoming{f: f, l: l, snapshot: snapshot, stop: make(chan struct{}), wake: make(chan struct{}, 1)}
+	t := &snapshotReceiver{f: f, l: l, snapshot: snapshot, stop: make(chan struct{}), wake: make(chan struct{}, 1)}
 	t.mu.want, event.Resumed, _ = snapshot.Want()
 	event.Resumed = max(event.Resumed, b.Start)
-	f.setSnapshot(&transfer{event, event.Resumed})
+	f.setSnapshot(&snapshotTransfer{event, event.Resumed})
 	defer f.setSnapshot(nil)
-	f.heard(b.LeaderEnd, 0)
+	f.recordContact(b.LeaderEnd, 0)
 	f.cfg.Logger.Info("receiving a snapshot", "start", b.Start, "end", b.End, keyPosition, event.Resumed)
 	if cb := f.cfg.Listener.SnapshotStarted; cb != nil {
 		cb(event)
 	}
 	wanted := make(chan struct{})
 	go t.runWant(wanted)
-	err = t.read()
+	err = t.readChunks()
 	close(t.stop)
 	<-wanted
 	l.conn.Close()
-	if l.noRoom(b.Start, err) {
-		return &over{err: err, noRoom: &event}
+	if l.logBlocksSnapshot(b.Start, err) {
+		return &terminalError{err: err, noSpace: &event}
 	}
 	if err != nil {
 		return err
 	}
-	return &over{err: fmt.Errorf("%w: the snapshot of the %s is complete", ErrSnapshot, event), received: &event}
+	return &terminalError{err: fmt.Errorf("%w: the snapshot of the %s is complete", ErrSnapshot, event), received: &event}
 }
 
 // logBlocksSnapshot reports whether err means a full disk, and the snapshot beginning at start
 // makes the local log obsolete.
-func (l *link) noRoom(start record.Position, err error) bool {
+func (l *link) logBlocksSnapshot(start record.Position, err error) bool {
 	p := l.f.cfg.Log.Positions()
 	return errors.Is(err, ErrFull) && accept.Superseded(start, accept.Log{Start: p.Start, End: p.Append})
 }
@@ -113,7 +113,7 @@ func (l *link) keepAlive() (end func()) {
 
 // readChunks handles the leader's frames until the snapshot is complete, and then makes the
 // snapshot durable.
-func (t *incoming) read() error {
+func (t *snapshotReceiver) readChunks() error {
 	for {
 		if _, _, complete := t.snapshot.Want(); complete {
 			break
@@ -122,12 +122,12 @@ func (t *incoming) read() error {
 		if err != nil {
 			return err
 		}
-		if err := t.handle(epoch, body); err != nil {
+		if err := t.handleFrame(epoch, body); err != nil {
 			return err
 		}
 	}
 	if err := t.snapshot.Finish(t.f.ctx); err != nil {
-		return t.failed(fmt.Sprintf("node %s cannot keep the snapshot", t.f.cfg.Identity.Node), err)
+		return t.refuseSnapshot(fmt.Sprintf("node %s cannot keep the snapshot", t.f.cfg.Identity.Node), err)
 	}
 	if sealed := t.f.cfg.Sealed(); sealed > t.f.cfg.Epoch {
 		return fencedBy(sealed, "this node has sealed epoch %d", sealed)
@@ -136,49 +136,49 @@ func (t *incoming) read() error {
 }
 
 // refuseSnapshot wraps an error from the snapshot sink in a refusal.
-func (t *incoming) failed(what string, err error) error {
-	return fmt.Errorf("%w (%w)", refuse(wire.CodeReceive, t.f.cfg.Epoch, "%s: %v", what, err), err)
+func (t *snapshotReceiver) refuseSnapshot(what string, err error) error {
+	return fmt.Errorf("%w (%w)", newRefusal(wire.CodeReceive, t.f.cfg.Epoch, "%s: %v", what, err), err)
 }
 
-func (t *incoming) handle(epoch record.Epoch, body wire.Body) error {
+func (t *snapshotReceiver) handleFrame(epoch record.Epoch, body wire.Body) error {
 	f := t.f
-	if err := t.l.check(epoch, body); err != nil {
+	if err := t.l.checkFrame(epoch, body); err != nil {
 		return err
 	}
 	switch b := body.(type) {
 	case wire.Chunk:
 		if err := t.snapshot.Write(b); err != nil {
-			return t.failed(fmt.Sprintf("node %s cannot take in the snapshot at %d", f.cfg.Identity.Node, b.At), err)
+			return t.refuseSnapshot(fmt.Sprintf("node %s cannot take in the snapshot at %d", f.cfg.Identity.Node, b.At), err)
 		}
 		want, at, _ := t.snapshot.Want()
 		t.mu.Lock()
 		t.mu.want = want
 		t.mu.Unlock()
 		f.snapshotAt(at)
-		f.heard(0, 0)
-		poke(t.wake)
+		f.recordContact(0, 0)
+		trySignal(t.wake)
 	case wire.Heartbeat:
 		// Ignore the heartbeat's commit position. The current local log may diverge from the
 		// leader's log before that position.
-		f.heard(b.LeaderEnd, 0)
+		f.recordContact(b.LeaderEnd, 0)
 		t.mu.Lock()
 		t.mu.echo, t.mu.pinged = b.Time, true
 		t.mu.Unlock()
-		poke(t.wake)
+		trySignal(t.wake)
 	default:
-		return refuse(wire.CodeProtocol, epoch, "unexpected %s frame", body.Type())
+		return newRefusal(wire.CodeProtocol, epoch, "unexpected %s frame", body.Type())
 	}
 	return nil
 }
 
 // runWant reports the snapshot's progress to the leader. It sends a frame at least every
 // HeartbeatInterval, even while a disk write is blocked.
-func (t *incoming) runWant(done chan<- struct{}) {
+func (t *snapshotReceiver) runWant(done chan<- struct{}) {
 	defer close(done)
 	beat := time.NewTicker(t.f.cfg.HeartbeatInterval)
 	defer beat.Stop()
 	for {
-		if err := t.say(); err != nil {
+		if err := t.sendWant(); err != nil {
 			t.l.conn.Close() // unblock the reader
 			return
 		}
@@ -186,7 +186,7 @@ func (t *incoming) runWant(done chan<- struct{}) {
 		case <-t.wake:
 		case <-beat.C:
 		case <-t.stop:
-			t.say() // report the final position
+			t.sendWant() // report the final position
 			return
 		case <-t.f.ctx.Done():
 			t.l.conn.Close()
@@ -195,7 +195,7 @@ func (t *incoming) runWant(done chan<- struct{}) {
 	}
 }
 
-func (t *incoming) say() error {
+func (t *snapshotReceiver) sendWant() error {
 	t.mu.Lock()
 	want, echo, pinged := t.mu.want, t.mu.echo, t.mu.pinged
 	t.mu.pinged = false
@@ -208,7 +208,7 @@ func (t *incoming) say() error {
 	return t.l.conn.Send(t.f.cfg.Epoch, want)
 }
 
-func (f *Follower) setSnapshot(t *transfer) {
+func (f *Follower) setSnapshot(t *snapshotTransfer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.incoming = t

@@ -97,7 +97,7 @@ func (c LeaderConfig) withDefaults() LeaderConfig {
 	}
 	c.Progress = c.Progress.WithDefaults()
 	c.Progress.Disk = c.Policy.Disk()
-	c.Logger = loggerOr(c.Logger)
+	c.Logger = loggerOrDiscard(c.Logger)
 	return c
 }
 
@@ -140,9 +140,9 @@ type Leader struct {
 
 	// completion is held while the commit position advances and proposal callbacks run. Lock order:
 	// completion, appendMu, mu.
-	answering struct {
+	completion struct {
 		sync.Mutex
-		fin []finished // buffer reused between calls
+		fin []proposalResult // buffer reused between calls
 	}
 
 	// appendMu is held across Log.Append and the push onto the queue, so that the queue is in log
@@ -156,7 +156,7 @@ type Leader struct {
 		peers        map[string]*peer
 		acks         []quorum.Ack // buffer reused by voterAcks
 		self         quorum.Self  // leader's log positions at the last commit update
-		waiting      queue
+		waiting      proposalQueue
 		group        groupcommit.Group // newest proposals, delayed for group commit
 		groupDue     *time.Timer       // uncorks the log; nil while the log is not corked
 		outstanding  int               // bytes of admitted proposals that have not completed
@@ -179,7 +179,7 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	if p := cfg.Log.Positions(); p.Epoch >= cfg.Epoch {
 		return nil, fmt.Errorf("%w: cannot lead epoch %d, the log is at epoch %d already", ErrConfig, cfg.Epoch, p.Epoch)
 	}
-	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, cfg.batchOf(cfg.Roster))
+	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, cfg.membershipBatch(cfg.Roster))
 	if err != nil {
 		return nil, fmt.Errorf("append epoch-start record: %w: %w", ErrLog, err)
 	}
@@ -222,7 +222,7 @@ func (l *Leader) Stop(err error) {
 	if err == nil {
 		err = ErrStopped
 	}
-	l.end(err)
+	l.endWith(err)
 	l.appendMu.Lock() // wait for a Propose that is inside Log.Append
 	l.appendMu.Unlock()
 	l.wg.Wait()
@@ -230,10 +230,10 @@ func (l *Leader) Stop(err error) {
 
 // End ends leadership like Stop, but does not wait for pending disk I/O. Proposers and followers
 // are notified immediately. The caller must still call Stop.
-func (l *Leader) End(err error) { l.end(err) }
+func (l *Leader) End(err error) { l.endWith(err) }
 
 // endWith ends leadership with err. It returns false if leadership had already ended.
-func (l *Leader) end(err error) bool {
+func (l *Leader) endWith(err error) bool {
 	l.mu.Lock()
 	first := l.mu.ended == nil
 	if first {
@@ -249,23 +249,23 @@ func (l *Leader) end(err error) bool {
 	return first
 }
 
-func (l *Leader) fenced(by record.Epoch) {
+func (l *Leader) onFenced(by record.Epoch) {
 	l.mu.Lock()
 	l.mu.fencedBy = max(l.mu.fencedBy, by)
 	l.mu.Unlock()
-	if l.end(fmt.Errorf("%w: epoch %d met epoch %d", ErrFenced, l.cfg.Epoch, by)) && l.cfg.Listener.Fenced != nil {
+	if l.endWith(fmt.Errorf("%w: epoch %d met epoch %d", ErrFenced, l.cfg.Epoch, by)) && l.cfg.Listener.Fenced != nil {
 		l.cfg.Listener.Fenced(by)
 	}
 }
 
 func (l *Leader) logFailed(err error) {
-	if l.end(err) && l.cfg.Listener.LogFailed != nil {
+	if l.endWith(err) && l.cfg.Listener.LogFailed != nil {
 		l.cfg.Listener.LogFailed(err)
 	}
 }
 
 // notLeaderRefusal returns the refusal for followers that connect after leadership has ended.
-func (l *Leader) notLeading() wire.Refuse {
+func (l *Leader) notLeaderRefusal() wire.Refuse {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := max(l.cfg.Epoch, l.mu.fencedBy)

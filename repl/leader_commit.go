@@ -21,18 +21,18 @@ type quorumState struct {
 }
 
 // quorumGrace is how long a new leader waits for its followers before it reports a missing quorum.
-const formingTime = time.Second
+const quorumGrace = time.Second
 
 // proposalResult is a proposal together with its outcome.
-type finished struct {
-	waiter
+type proposalResult struct {
+	pendingProposal
 	err error
 }
 
 // runCommit updates the commit position after local log events and on a timer. Acks are processed
 // by the session goroutines that read them.
 func (l *Leader) runCommit() {
-	logC, cancel := l.cfg.Log.Subscribe(l.commitMoves())
+	logC, cancel := l.cfg.Log.Subscribe(l.commitTriggers())
 	defer cancel()
 	tick := time.NewTicker(l.cfg.HeartbeatInterval)
 	defer tick.Stop()
@@ -40,22 +40,22 @@ func (l *Leader) runCommit() {
 		ticked := false
 		select {
 		case <-l.ctx.Done():
-			l.drain()
+			l.failPending()
 			return
 		case <-l.kick:
 		case <-logC:
 		case <-tick.C:
 			ticked = true
 		}
-		l.answer(ticked)
+		l.completeProposals(ticked)
 	}
 }
 
 // completeProposals advances the commit position and runs the callbacks of finished proposals.
 // Calls are serialized, so the callbacks run in log order.
-func (l *Leader) answer(ticked bool) {
-	l.answering.Lock()
-	defer l.answering.Unlock()
+func (l *Leader) completeProposals(ticked bool) {
+	l.completion.Lock()
+	defer l.completion.Unlock()
 	// Read the positions before the error, so that nothing is committed from positions read after a
 	// log failure.
 	p := l.cfg.Log.Positions()
@@ -64,7 +64,7 @@ func (l *Leader) answer(ticked bool) {
 		return
 	}
 	was := l.Commit()
-	fin := l.advance(p, ticked, l.answering.fin[:0])
+	fin := l.advanceCommit(p, ticked, l.completion.fin[:0])
 	// Run the proposal callbacks last, because Go schedules the most recently woken goroutine
 	// first.
 	if c := l.Commit(); c != was && l.cfg.Listener.Commit != nil {
@@ -72,13 +72,13 @@ func (l *Leader) answer(ticked bool) {
 	}
 	for i, f := range fin {
 		f.done(f.err)
-		fin[i] = finished{}
+		fin[i] = proposalResult{}
 	}
-	l.answering.fin = fin
+	l.completion.fin = fin
 }
 
-// commitMoves returns the local log events that can advance the commit position.
-func (l *Leader) commitMoves() record.PositionMask {
+// commitTriggers returns the local log events that can advance the commit position.
+func (l *Leader) commitTriggers() record.PositionMask {
 	if l.cfg.Policy.OwnWrite() {
 		return record.WrittenChanged | record.FlushChanged
 	}
@@ -87,7 +87,7 @@ func (l *Leader) commitMoves() record.PositionMask {
 
 // advanceCommit updates the commit position and appends the finished proposals to fin. It calls
 // listeners only after releasing mu.
-func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []finished {
+func (l *Leader) advanceCommit(p record.Positions, ticked bool, fin []proposalResult) []proposalResult {
 	now := l.cfg.Now()
 	l.mu.Lock()
 	if l.mu.ended != nil {
@@ -96,34 +96,34 @@ func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []fini
 	}
 	l.mu.self = quorum.Self{Written: p.Written, Flush: p.Flush}
 	was := l.Commit()
-	commit := l.reached(was)
+	commit := l.computeCommit(was)
 	l.commit.Store(uint64(commit))
 	for w := l.mu.waiting.first(); w != nil && w.end <= commit; w = l.mu.waiting.first() {
-		fin = append(fin, finished{waiter: l.mu.waiting.pop()})
+		fin = append(fin, proposalResult{pendingProposal: l.mu.waiting.pop()})
 		took := now.Sub(fin[len(fin)-1].at)
 		l.mu.latency.add(took)
 		l.mu.group.Committed(took)
 	}
-	events := l.observe(p.Append, now)
+	events := l.updateQuorum(p.Append, now)
 	if ticked {
-		fin = l.expire(now, fin)
+		fin = l.expireProposals(now, fin)
 	}
 	freed := 0
 	for _, f := range fin {
 		freed += f.size
 	}
 	if freed > 0 {
-		l.release(freed)
+		l.releaseBytes(freed)
 	}
 	l.mu.Unlock()
 	if commit != was {
-		l.announce()
+		l.notifySessions()
 		if was < l.epochEnd {
 			close(l.ready)
 		}
 	}
 	if commit != was || freed > 0 {
-		poke(l.changed)
+		trySignal(l.changed)
 	}
 	for _, e := range events {
 		e()
@@ -133,13 +133,13 @@ func (l *Leader) advance(p record.Positions, ticked bool, fin []finished) []fini
 
 // computeCommit returns the new commit position, given the previous position was. The caller must
 // hold mu.
-func (l *Leader) reached(was record.Position) record.Position {
-	return l.rule().Advance(l.mu.self, l.acks(), was)
+func (l *Leader) computeCommit(was record.Position) record.Position {
+	return l.commitRule().Advance(l.mu.self, l.voterAcks(), was)
 }
 
 // voterAcks returns the acks of the voters. The slice is valid until the next call. The caller must
 // hold mu.
-func (l *Leader) acks() []quorum.Ack {
+func (l *Leader) voterAcks() []quorum.Ack {
 	l.mu.acks = l.mu.acks[:0]
 	for node, pe := range l.mu.peers {
 		l.mu.acks = pe.Acks(node, l.mu.acks)
@@ -148,24 +148,24 @@ func (l *Leader) acks() []quorum.Ack {
 }
 
 // notifySessions wakes the sessions so that they send the new commit position.
-func (l *Leader) announce() {
+func (l *Leader) notifySessions() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, pe := range l.mu.peers {
-		if s := pe.session; s != nil && !s.telling.Load() {
-			poke(s.kick)
+		if s := pe.session; s != nil && !s.commitTimerSet.Load() {
+			trySignal(s.kick)
 		}
 	}
 }
 
 // expireProposals moves the proposals that exceeded QuorumTimeout to fin. The caller must hold mu.
-func (l *Leader) expire(now time.Time, fin []finished) []finished {
+func (l *Leader) expireProposals(now time.Time, fin []proposalResult) []proposalResult {
 	for w := l.mu.waiting.first(); w != nil && now.Sub(w.at) >= l.cfg.QuorumTimeout; w = l.mu.waiting.first() {
 		missing := "nobody is missing, the disks are too slow"
 		if len(l.mu.quorum.missing) > 0 {
 			missing = "missing " + strings.Join(l.mu.quorum.missing, ", ")
 		}
-		fin = append(fin, finished{l.mu.waiting.pop(), fmt.Errorf("%w: %w: not committed within %s under %s, %s",
+		fin = append(fin, proposalResult{l.mu.waiting.pop(), fmt.Errorf("%w: %w: not committed within %s under %s, %s",
 			ErrNoQuorum, ErrInDoubt, l.cfg.QuorumTimeout, l.cfg.Policy, missing)})
 	}
 	return fin
@@ -173,15 +173,15 @@ func (l *Leader) expire(now time.Time, fin []finished) []finished {
 
 // updateQuorum updates the state of each follower and of the quorum. The caller must hold mu, and
 // must run the returned callbacks after releasing it.
-func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
+func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func()) {
 	q := &l.mu.quorum
 	q.have, q.missing = 1, q.missing[:0:0]
 	for node, pe := range l.mu.peers {
-		events = append(events, l.follow(node, pe, end, now)...)
+		events = append(events, l.updatePeer(node, pe, end, now)...)
 		if _, is := l.mu.roster.Members[node]; !is && slices.Contains(l.mu.roster.Wanted, node) {
 			continue // a joining learner does not count as missing
 		}
-		if pe.Counts() && pe.InSync() {
+		if pe.IsVoter() && pe.InSync() {
 			q.have++
 		} else {
 			q.missing = append(q.missing, node)
@@ -196,10 +196,10 @@ func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
 	case ok:
 		if q.lost {
 			l.cfg.Logger.Info("quorum is back", keyEpoch, l.cfg.Epoch)
-			events = append(events, call(l.cfg.Listener.QuorumBack))
+			events = append(events, orNoop(l.cfg.Listener.QuorumBack))
 		}
 		q.lost, q.everFull = false, true
-	case !q.lost && (q.everFull || now.Sub(l.started) >= formingTime):
+	case !q.lost && (q.everFull || now.Sub(l.started) >= quorumGrace):
 		q.lost = true
 		missing := slices.Clone(q.missing)
 		l.cfg.Logger.Warn("quorum lost", keyEpoch, l.cfg.Epoch, "missing", missing)
@@ -213,12 +213,12 @@ func (l *Leader) observe(end record.Position, now time.Time) (events []func()) {
 }
 
 // failPending fails all pending proposals after leadership has ended.
-func (l *Leader) drain() {
-	l.answering.Lock()
-	defer l.answering.Unlock()
+func (l *Leader) failPending() {
+	l.completion.Lock()
+	defer l.completion.Unlock()
 	l.mu.Lock()
 	err := fmt.Errorf("%w: %w", l.mu.ended, ErrInDoubt)
-	var fin []waiter
+	var fin []pendingProposal
 	for l.mu.waiting.first() != nil {
 		w := l.mu.waiting.pop()
 		l.mu.outstanding -= w.size
@@ -228,10 +228,10 @@ func (l *Leader) drain() {
 	for _, w := range fin {
 		w.done(err)
 	}
-	poke(l.changed)
+	trySignal(l.changed)
 }
 
-func call(f func()) func() {
+func orNoop(f func()) func() {
 	if f == nil {
 		return func() {}
 	}

@@ -14,7 +14,7 @@ func (l *Leader) SetVoter(node, incarnation string) {
 	l.mu.Lock()
 	l.addPeer(node).SetVoter(incarnation)
 	l.mu.Unlock()
-	poke(l.kick)
+	trySignal(l.kick)
 }
 
 // SetMembership switches the commit rule to a new membership and disconnects the nodes outside it.
@@ -38,12 +38,12 @@ func (l *Leader) SetRoster(changed map[string]string, r quorum.Roster) error {
 		}
 	}
 	l.mu.Unlock()
-	poke(l.kick)
+	trySignal(l.kick)
 	for _, s := range dismissed {
 		s.conn.Close()
 	}
-	w := waiter{at: l.cfg.Now(), done: func(error) {}}
-	if err := l.appendBatch(l.cfg.batchOf(r), &w); err != nil {
+	w := pendingProposal{at: l.cfg.Now(), done: func(error) {}}
+	if err := l.appendBatch(l.cfg.membershipBatch(r), &w); err != nil {
 		if errors.Is(err, ErrLog) {
 			l.logFailed(err)
 		}
@@ -56,7 +56,7 @@ func (l *Leader) SetRoster(changed map[string]string, r quorum.Roster) error {
 }
 
 // membershipBatch returns a batch with the epoch-start record for a membership.
-func (c LeaderConfig) batchOf(r quorum.Roster) *record.Batch {
+func (c LeaderConfig) membershipBatch(r quorum.Roster) *record.Batch {
 	b := record.NewBatch(256)
 	b.Add(record.TypeEpochStart, r.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)
 	return b

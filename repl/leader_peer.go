@@ -12,7 +12,7 @@ import (
 type peer struct {
 	tally.Peer
 	prog     *progress.Follower // points to Peer.Prog
-	outgoing *outgoing          // snapshot being sent, or nil
+	outgoing *snapshotSender    // snapshot being sent, or nil
 	session  *session           // newest session; nil while disconnected
 	remote   string
 	applied  record.Position
@@ -35,13 +35,13 @@ func (l *Leader) addPeer(node string) *peer {
 }
 
 // commitRule returns the current commit rule. The caller must hold mu.
-func (l *Leader) rule() tally.Rule {
-	return tally.Rule{Policy: l.cfg.Policy, Roster: l.mu.roster, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
+func (l *Leader) commitRule() tally.Rule {
+	return tally.Rule{Policy: l.cfg.Policy, Membership: l.mu.roster, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
 }
 
 // updatePeer updates a follower's state and checks whether a learner has caught up. The caller must
 // hold mu, and must run the returned callbacks after releasing it.
-func (l *Leader) follow(node string, pe *peer, end record.Position, now time.Time) (events []func()) {
+func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time.Time) (events []func()) {
 	pe.prog.Tick(end, now)
 	if s := pe.prog.State(); s != pe.state {
 		pe.state = s
@@ -52,7 +52,7 @@ func (l *Leader) follow(node string, pe *peer, end record.Position, now time.Tim
 			}
 		}
 	}
-	if !pe.LearnerCaughtUp(tally.Line{Commit: l.Commit(), EpochEnd: l.epochEnd, Fenced: l.cfg.Policy.Fenced()}, now) {
+	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.Commit(), EpochEnd: l.epochEnd, RequiresQuorum: l.cfg.Policy.Fenced()}, now) {
 		return events
 	}
 	incarnation := pe.Incarnation

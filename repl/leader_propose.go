@@ -10,7 +10,7 @@ import (
 )
 
 // pendingProposal is a proposal that is appended but not yet committed.
-type waiter struct {
+type pendingProposal struct {
 	end  record.Position
 	size int
 	at   time.Time
@@ -19,25 +19,25 @@ type waiter struct {
 
 // proposalQueue holds pending proposals in log order, which is also the order of their deadlines.
 // LeaderConfig.OutstandingBytes limits its size.
-type queue struct {
-	items []waiter
+type proposalQueue struct {
+	items []pendingProposal
 	head  int
 }
 
-func (q *queue) push(w waiter) { q.items = append(q.items, w) }
+func (q *proposalQueue) push(w pendingProposal) { q.items = append(q.items, w) }
 
-func (q *queue) len() int { return len(q.items) - q.head }
+func (q *proposalQueue) len() int { return len(q.items) - q.head }
 
-func (q *queue) first() *waiter {
+func (q *proposalQueue) first() *pendingProposal {
 	if q.head == len(q.items) {
 		return nil
 	}
 	return &q.items[q.head]
 }
 
-func (q *queue) pop() waiter {
+func (q *proposalQueue) pop() pendingProposal {
 	w := q.items[q.head]
-	q.items[q.head] = waiter{}
+	q.items[q.head] = pendingProposal{}
 	q.head++
 	if q.head == len(q.items) {
 		q.items, q.head = q.items[:0], 0
@@ -66,17 +66,17 @@ func (q *queue) pop() waiter {
 func (l *Leader) Propose(b *record.Batch, done func(error)) {
 	size := b.Len()
 	at := l.cfg.Now()
-	if err := l.admit(size); err != nil {
+	if err := l.reserveBytes(size); err != nil {
 		done(err)
 		return
 	}
-	w := waiter{size: size, at: at, done: done}
+	w := pendingProposal{size: size, at: at, done: done}
 	err := l.appendBatch(b, &w)
 	if err == nil {
 		return
 	}
 	l.mu.Lock()
-	l.release(size)
+	l.releaseBytes(size)
 	l.mu.Unlock()
 	if errors.Is(err, ErrLog) {
 		l.logFailed(err)
@@ -85,7 +85,7 @@ func (l *Leader) Propose(b *record.Batch, done func(error)) {
 }
 
 // appendBatch appends b and queues w. On an error w is not queued.
-func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
+func (l *Leader) appendBatch(b *record.Batch, w *pendingProposal) error {
 	l.appendMu.Lock()
 	defer l.appendMu.Unlock()
 	if err := l.joinGroup(w.size, w.at); err != nil {
@@ -109,7 +109,7 @@ func (l *Leader) appendBatch(b *record.Batch, w *waiter) error {
 		l.uncork()
 	}
 	if end <= l.Commit() {
-		poke(l.kick) // the batch was committed before it was queued
+		trySignal(l.kick) // the batch was committed before it was queued
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func (l *Leader) uncork() {
 
 // reserveBytes waits until size bytes fit within OutstandingBytes and no transfer is in progress,
 // and then reserves them.
-func (l *Leader) admit(size int) error {
+func (l *Leader) reserveBytes(size int) error {
 	var timeout <-chan time.Time
 	for {
 		l.mu.Lock()
@@ -183,7 +183,7 @@ func (l *Leader) admit(size int) error {
 }
 
 // releaseBytes releases a reservation made by reserveBytes. The caller must hold mu.
-func (l *Leader) release(size int) {
+func (l *Leader) releaseBytes(size int) {
 	l.mu.outstanding -= size
 	l.wakeAdmission()
 }

@@ -23,7 +23,7 @@ func (s *session) runSend() error {
 	late.Stop()
 	defer late.Stop()
 	var due record.Position // commit position to send when the late timer fires
-	if err := s.heartbeat(); err != nil {
+	if err := s.sendHeartbeat(); err != nil {
 		return err
 	}
 	for {
@@ -31,23 +31,23 @@ func (s *session) runSend() error {
 		if err != nil {
 			return err
 		}
-		if commit := s.l.Commit(); !more && commit > s.sentCommit && !s.telling.Load() {
+		if commit := s.l.Commit(); !more && commit > s.sentCommit && !s.commitTimerSet.Load() {
 			due = commit
-			s.telling.Store(true)
+			s.commitTimerSet.Store(true)
 			late.Reset(commitDelay)
 		}
 		select {
 		case <-s.stop:
 			return nil
-		case <-atOnce(more):
+		case <-readyIf(more):
 		case <-logC:
 		case <-s.kick:
 		case <-beat.C:
-			err = s.beat()
+			err = s.onHeartbeatTick()
 		case <-late.C:
-			s.telling.Store(false)  // must be cleared before the commit position is read again
-			if s.sentCommit < due { // no Append has carried the commit position
-				err = s.heartbeat()
+			s.commitTimerSet.Store(false) // must be cleared before the commit position is read again
+			if s.sentCommit < due {       // no Append has carried the commit position
+				err = s.sendHeartbeat()
 			}
 		}
 		if err != nil {
@@ -58,7 +58,7 @@ func (s *session) runSend() error {
 
 // readyIf returns a closed channel if more is true, and nil otherwise. It lets a select poll its
 // other cases without blocking.
-func atOnce(more bool) <-chan struct{} {
+func readyIf(more bool) <-chan struct{} {
 	if more {
 		return closed
 	}
@@ -73,35 +73,35 @@ var closed = func() <-chan struct{} {
 
 // maxStalledHeartbeats is the number of heartbeats for which a follower may stall at a position
 // that the leader no longer retains.
-const stuckBeats = 20
+const maxStalledHeartbeats = 20
 
 // checkStalled returns an error if the follower has stalled, for example on a full disk, at a
 // position that is no longer retained. The follower then reconnects and receives a snapshot.
-func (s *session) superseded() error {
+func (s *session) checkStalled() error {
 	start := s.l.cfg.Log.Positions().Start
 	s.l.mu.Lock()
 	match := s.pe.prog.Match()
 	s.l.mu.Unlock()
-	if match >= start || match != s.stuckAt {
-		s.stuckAt, s.stuck = match, 0
+	if match >= start || match != s.stalledAt {
+		s.stalledAt, s.stalledBeats = match, 0
 		return nil
 	}
-	if s.stuck++; s.stuck < stuckBeats {
+	if s.stalledBeats++; s.stalledBeats < maxStalledHeartbeats {
 		return nil
 	}
 	return fmt.Errorf("it takes nothing, and the log from %d is no longer retained", match)
 }
 
 // onHeartbeatTick runs once every HeartbeatInterval.
-func (s *session) beat() error {
-	if err := s.superseded(); err != nil {
+func (s *session) onHeartbeatTick() error {
+	if err := s.checkStalled(); err != nil {
 		return err
 	}
-	return s.heartbeat()
+	return s.sendHeartbeat()
 }
 
 // sendHeartbeat sends the commit position and the end of the log.
-func (s *session) heartbeat() error {
+func (s *session) sendHeartbeat() error {
 	l := s.l
 	commit := l.Commit()
 	err := s.conn.Send(l.cfg.Epoch, wire.Heartbeat{Commit: commit, LeaderEnd: l.cfg.Log.Positions().Append,
@@ -119,7 +119,7 @@ func (s *session) sendAppend() (more bool, err error) {
 	l := s.l
 	written := l.cfg.Log.Positions().Written
 	l.mu.Lock()
-	next, room, state := s.pe.prog.Next(), s.pe.prog.Room(), s.pe.prog.State()
+	next, room, state := s.pe.prog.Next(), s.pe.prog.FreeWindow(), s.pe.prog.State()
 	busy := l.mu.outstanding > 0
 	manySmall := l.mu.waiting.len() > 2 && l.mu.outstanding < smallBytes
 	s.blocked = room == 0
@@ -129,12 +129,12 @@ func (s *session) sendAppend() (more bool, err error) {
 	if room == 0 || next >= written || !current {
 		return false, nil
 	}
-	if state == progress.CatchingUp && busy && !s.paced(flight) {
+	if state == progress.CatchingUp && busy && !s.mayContinueCatchUp(flight) {
 		return true, nil
 	}
 	read := l.cfg.Log.ReadInto
 	if written-next > chunkSize { // the next batch may be large and slow to read
-		read = s.readAlive
+		read = s.readWithHeartbeats
 	}
 	defer s.buf.Reset()
 	b, err := read(&s.buf, next, min(room, chunkSize))
@@ -147,7 +147,7 @@ func (s *session) sendAppend() (more bool, err error) {
 	if len(b) == 0 {
 		return false, nil
 	}
-	if !s.sending(next + record.Position(len(b))) {
+	if !s.markSent(next + record.Position(len(b))) {
 		return false, nil
 	}
 	commit := l.Commit()
@@ -156,14 +156,14 @@ func (s *session) sendAppend() (more bool, err error) {
 	}
 	s.sentCommit = commit
 	if next+record.Position(len(b)) >= written {
-		s.gather(manySmall)
+		s.delayForBatching(manySmall)
 	}
 	return true, nil
 }
 
 // updateSurplus records whether the follower's ack arrived after the quorum was already complete.
 // commit is the commit position before the ack.
-func (s *session) rank(a wire.Ack, commit record.Position) {
+func (s *session) updateSurplus(a wire.Ack, commit record.Position) {
 	counts := a.Flushed
 	if s.l.cfg.Policy.Mem() {
 		counts = a.Received
@@ -174,13 +174,13 @@ func (s *session) rank(a wire.Ack, commit record.Position) {
 	s.counted = counts
 	surplus := counts <= commit && s.l.cfg.Policy.Fenced() // without a quorum policy, a failover would lose delayed batches
 	if s.surplus.Swap(surplus) && !surplus {
-		poke(s.needed)
+		trySignal(s.needed)
 	}
 }
 
 // delayForBatching pauses sending to a follower that the quorum does not need, so that it receives
 // several batches with one read and one fsync.
-func (s *session) gather(longer bool) {
+func (s *session) delayForBatching(longer bool) {
 	select {
 	case <-s.needed: // discard a stale signal
 	default:
@@ -188,9 +188,9 @@ func (s *session) gather(longer bool) {
 	if !s.surplus.Load() {
 		return
 	}
-	wait := gatherFor
+	wait := batchDelay
 	if longer {
-		wait = gatherLonger
+		wait = longBatchDelay
 	}
 	select {
 	case <-time.After(wait):
@@ -201,21 +201,21 @@ func (s *session) gather(longer bool) {
 
 // maxSlowRead is how long the leader keeps sending heartbeats during one log read. After that, the
 // follower may suspect a leader whose disk has stalled.
-const readPatience = 10 * time.Second
+const maxSlowRead = 10 * time.Second
 
 // readWithHeartbeats is like Log.ReadInto, but sends heartbeats while it reads. Otherwise a slow
 // read of a large batch would make the follower time out, reconnect, and wait for the same batch
 // again.
-func (s *session) readAlive(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
+func (s *session) readWithHeartbeats(buf *reuse.Buffer, from record.Position, most int) ([]byte, error) {
 	every := s.l.cfg.HeartbeatInterval
 	var mu sync.Mutex // keeps timer heartbeats from overlapping later writes by runSend
-	left := int(readPatience / every)
+	left := int(maxSlowRead / every)
 	mu.Lock()
 	var beat *time.Timer
 	beat = time.AfterFunc(every, func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if left--; left >= 0 && s.heartbeat() == nil { // the next write reports any error again
+		if left--; left >= 0 && s.sendHeartbeat() == nil { // the next write reports any error again
 			beat.Reset(every)
 		}
 	})
@@ -230,7 +230,7 @@ func (s *session) readAlive(buf *reuse.Buffer, from record.Position, most int) (
 
 // markSent records the end of the data before it is sent, because the ack may arrive immediately.
 // It returns false if a newer session has replaced this one.
-func (s *session) sending(to record.Position) bool {
+func (s *session) markSent(to record.Position) bool {
 	s.l.mu.Lock()
 	defer s.l.mu.Unlock()
 	if s.pe.session != s {
@@ -245,13 +245,13 @@ func (s *session) sending(to record.Position) bool {
 
 // mayContinueCatchUp reports whether the pacer allows the next chunk. If it does not, the call
 // sleeps briefly before it returns.
-func (s *session) paced(inFlight int) bool {
+func (s *session) mayContinueCatchUp(inFlight int) bool {
 	send, wait := s.pace.Next(s.l.cfg.Now(), s.l.Commit(), inFlight)
 	if send {
 		return true
 	}
 	select {
-	case <-time.After(min(wait, pauseMax)):
+	case <-time.After(min(wait, maxPaceSleep)):
 	case <-s.stop:
 	}
 	return false

@@ -26,13 +26,13 @@ const (
 	commitDelay = 5 * time.Millisecond
 	// batchDelay is the minimum interval between Appends to a follower that the quorum does not
 	// need. If a faster follower stalls, one commit can be late by this much.
-	gatherFor = 2 * time.Millisecond
+	batchDelay = 2 * time.Millisecond
 	// longBatchDelay replaces batchDelay while several proposals with less than smallBytes in total
 	// are outstanding. The number of fsyncs then limits throughput.
-	gatherLonger = 6 * time.Millisecond
-	smallBytes   = 32 << 10
+	longBatchDelay = 6 * time.Millisecond
+	smallBytes     = 32 << 10
 	// maxPaceSleep limits one sleep of a throttled catch-up, so that heartbeats continue.
-	pauseMax = 50 * time.Millisecond
+	maxPaceSleep = 50 * time.Millisecond
 )
 
 // errReplaced ends a session whose follower has opened a newer one.
@@ -49,8 +49,8 @@ type session struct {
 	stop chan struct{} // closed when the reader has stopped
 	done chan struct{} // closed when serveFollower has returned
 
-	blocked bool        // the flow control window was full; guarded by Leader.mu
-	telling atomic.Bool // runSend has set a timer to send the commit position
+	blocked        bool        // the flow control window was full; guarded by Leader.mu
+	commitTimerSet atomic.Bool // runSend has set a timer to send the commit position
 
 	counted record.Position // last acknowledged position that the policy counts; owned by the reader
 	surplus atomic.Bool     // the quorum was complete before the last ack arrived
@@ -60,38 +60,38 @@ type session struct {
 	rttEnd record.Position
 	rttAt  time.Time
 
-	sentCommit record.Position // last commit position sent; owned by runSend
-	stuckAt    record.Position // follower's position at the last heartbeat; owned by runSend
-	stuck      int             // heartbeats for which the follower has not advanced; owned by runSend
-	buf        reuse.Buffer    // log read buffer; owned by runSend
-	pace       pace.Pacer      // throttles a catch-up or a snapshot; owned by the sending goroutine
+	sentCommit   record.Position // last commit position sent; owned by runSend
+	stalledAt    record.Position // follower's position at the last heartbeat; owned by runSend
+	stalledBeats int             // heartbeats for which the follower has not advanced; owned by runSend
+	buf          reuse.Buffer    // log read buffer; owned by runSend
+	pace         pace.Pacer      // throttles a catch-up or a snapshot; owned by the sending goroutine
 
-	outgoing *outgoing // set before runSendSnapshot starts; nil if the session sends no snapshot
+	outgoing *snapshotSender // set before runSendSnapshot starts; nil if the session sends no snapshot
 }
 
 // serveFollower runs a session until the connection closes or leadership ends. It returns a
 // *transport.RefusedError if the leader refused the follower, and nil otherwise.
-func (l *Leader) serve(conn *transport.Conn, p transport.Peer, a wire.Attach) error {
+func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.Attach) error {
 	s := &session{l: l, node: p.Node, conn: conn, kick: make(chan struct{}, 1), needed: make(chan struct{}, 1),
 		stop: make(chan struct{}), done: make(chan struct{})}
 	defer close(s.done)
 	defer conn.Close()
 	log := l.cfg.Logger.With(keyPeer, p.Node, keyEpoch, l.cfg.Epoch, keyAddress, conn.Remote())
-	l.meet(p)
-	refusal, old := l.claim(s, p)
+	l.checkPeerEpoch(p)
+	refusal, old := l.registerSession(s, p)
 	if refusal != nil {
 		err := conn.Refuse(l.cfg.Epoch, *refusal)
 		log.Warn("follower refused", keyError, err)
 		return err
 	}
 	defer l.wg.Done()
-	defer l.unclaim(s)
+	defer l.unregisterSession(s)
 	defer context.AfterFunc(l.ctx, conn.Close)()
 	if old != nil {
 		old.conn.Close()
 		<-old.done
 	}
-	answer, whole, refusal := l.decide(a)
+	answer, whole, refusal := l.answerAttach(a)
 	if whole != "" {
 		l.serveSnapshot(s, p, whole, log)
 		return nil
@@ -108,7 +108,7 @@ func (l *Leader) serve(conn *transport.Conn, p transport.Peer, a wire.Attach) er
 	log.Debug("follower attached", keyPosition, answer.At, "truncate", answer.Truncate, "incarnation", p.Incarnation)
 	err := s.run(answer)
 	log.Debug("follower lost", keyError, err)
-	l.lost(s)
+	l.detach(s)
 	if f := l.cfg.Listener.FollowerLost; f != nil {
 		f(p.Node, err)
 	}
@@ -117,18 +117,18 @@ func (l *Leader) serve(conn *transport.Conn, p transport.Peer, a wire.Attach) er
 
 // checkPeerEpoch fences the leader if a member's handshake shows a higher epoch. The member may
 // disconnect without sending another frame.
-func (l *Leader) meet(p transport.Peer) {
+func (l *Leader) checkPeerEpoch(p transport.Peer) {
 	l.mu.Lock()
 	known := l.mu.peers[p.Node] != nil
 	l.mu.Unlock()
 	if known && p.Epoch > l.cfg.Epoch {
-		l.fenced(p.Epoch)
+		l.onFenced(p.Epoch)
 	}
 }
 
 // registerSession makes s the node's current session, or returns a refusal. The caller must close
 // the returned previous session and wait for it.
-func (l *Leader) claim(s *session, p transport.Peer) (refusal *wire.Refuse, old *session) {
+func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Refuse, old *session) {
 	l.mu.Lock()
 	pe := l.mu.peers[p.Node]
 	known, ended := pe != nil, l.mu.ended != nil
@@ -143,27 +143,27 @@ func (l *Leader) claim(s *session, p transport.Peer) (refusal *wire.Refuse, old 
 			"node %s is not a member of cluster %q: register it first, or check its node id and ZooKeeper path", p.Node, l.cfg.Identity.ClusterID)}, nil
 	}
 	if ended {
-		r := l.notLeading()
+		r := l.notLeaderRefusal()
 		return &r, nil
 	}
 	return nil, old
 }
 
-func (l *Leader) unclaim(s *session) {
+func (l *Leader) unregisterSession(s *session) {
 	l.mu.Lock()
 	if s.pe.session == s {
 		s.pe.session = nil
 		s.pe.prog.Lost()
 	}
 	l.mu.Unlock()
-	poke(l.kick)
+	trySignal(l.kick)
 }
 
 // serveSnapshot runs a session that sends a snapshot, and reports its end to the listener.
 func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *slog.Logger) {
 	err := s.serveSnapshot(p, why, log)
 	log.Info("snapshot session ended", keyError, err)
-	l.lost(s)
+	l.detach(s)
 	if f := l.cfg.Listener.SnapshotFinished; f != nil && s.outgoing != nil {
 		l.mu.Lock()
 		event := s.outgoing.SnapshotEvent
@@ -174,9 +174,9 @@ func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *sl
 
 // answerAttach returns one of three results: the position from which to replicate, the reason why
 // the follower needs a snapshot, or a refusal.
-func (l *Leader) decide(a wire.Attach) (answer wire.Position, whole string, refusal *wire.Refuse) {
+func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, whole string, refusal *wire.Refuse) {
 	p := l.cfg.Log.Positions()
-	if a.Whole && l.cfg.Snapshots != nil {
+	if a.ForceSnapshot && l.cfg.Snapshots != nil {
 		return answer, "the follower's log is damaged", nil
 	}
 	v := diverge.Decide(diverge.Log{Start: p.Start, End: p.Append, Boundaries: l.cfg.Log.EpochBoundaries()},
@@ -209,7 +209,7 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 	pe.remote, pe.applied = s.conn.Remote(), 0
 	pe.Attached(p.Incarnation, answer.At, answer.LeaderEnd, l.cfg.Now())
 	pe.state = progress.Probing
-	voter := pe.Counts()
+	voter := pe.IsVoter()
 	l.mu.Unlock()
 	if f := l.cfg.Listener.FollowerAttached; f != nil {
 		f(FollowerAttached{Node: p.Node, Incarnation: p.Incarnation, Remote: s.conn.Remote(),
@@ -222,9 +222,9 @@ func (l *Leader) attach(s *session, p transport.Peer, answer wire.Position) erro
 }
 
 // detach unregisters an ended session and wakes a pending leadership transfer.
-func (l *Leader) lost(s *session) {
-	l.unclaim(s)
-	poke(l.changed)
+func (l *Leader) detach(s *session) {
+	l.unregisterSession(s)
+	trySignal(l.changed)
 }
 
 // run sends the start position, starts the sender, and reads frames until the session ends.
@@ -234,7 +234,7 @@ func (s *session) run(answer wire.Position) error {
 	}
 	sent := make(chan error, 1)
 	go func() { sent <- s.runSend() }()
-	err := s.receive()
+	err := s.readFrames()
 	close(s.stop)
 	s.conn.Close()
 	if sendErr := <-sent; sendErr != nil && errors.Is(sendErr, ErrLog) {
@@ -245,14 +245,14 @@ func (s *session) run(answer wire.Position) error {
 }
 
 // readFrames handles the follower's frames until the connection ends.
-func (s *session) receive() error {
+func (s *session) readFrames() error {
 	for {
 		epoch, body, err := s.conn.Next()
 		if err != nil {
 			return err
 		}
 		if epoch > s.l.cfg.Epoch {
-			s.l.fenced(epoch)
+			s.l.onFenced(epoch)
 			return fmt.Errorf("%w: follower has sealed epoch %d", ErrFenced, epoch)
 		}
 		if r, ok := body.(wire.Refuse); ok {
@@ -263,10 +263,10 @@ func (s *session) receive() error {
 		}
 		switch b := body.(type) {
 		case wire.Ack:
-			err = s.acked(b)
+			err = s.handleAck(b)
 		case wire.HeartbeatAck: // only resets the read timeout
 		case wire.Want:
-			err = s.wanted(b)
+			err = s.handleWant(b)
 		default:
 			err = fmt.Errorf("unexpected %s frame", body.Type())
 		}
@@ -278,7 +278,7 @@ func (s *session) receive() error {
 
 // handleAck records an ack and advances the commit position if possible. It fails if a newer
 // session has replaced this one.
-func (s *session) acked(a wire.Ack) error {
+func (s *session) handleAck(a wire.Ack) error {
 	l := s.l
 	now, end := l.cfg.Now(), l.cfg.Log.Positions().Append
 	l.mu.Lock()
@@ -303,18 +303,18 @@ func (s *session) acked(a wire.Ack) error {
 	// Only one ack for each batch advances the commit position. If l.mu.self is stale, runCommit is
 	// about to run and will count this ack.
 	was := l.Commit()
-	commits := moved && l.reached(was) > was
+	commits := moved && l.computeCommit(was) > was
 	changed := s.pe.prog.State() != before
 	l.mu.Unlock()
 	if wake {
-		poke(s.kick)
+		trySignal(s.kick)
 	}
-	s.rank(a, was)
+	s.updateSurplus(a, was)
 	if commits || changed {
-		l.answer(false)
+		l.completeProposals(false)
 	}
 	if moved {
-		poke(l.changed)
+		trySignal(l.changed)
 	}
 	return nil
 }

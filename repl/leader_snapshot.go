@@ -14,12 +14,12 @@ import (
 
 // snapshotSender is the state of a session that sends a snapshot. All fields except snapshot are
 // guarded by Leader.mu.
-type outgoing struct {
+type snapshotSender struct {
 	snapshot OutgoingSnapshot
 	started  bool      // the follower has sent its first Want
 	next     wire.Want // start of the next chunk to send
-	flight   flight
-	transfer
+	flight   inFlightChunks
+	snapshotTransfer
 	began time.Time
 	from  record.Position // position at which this transfer started or resumed
 }
@@ -28,7 +28,7 @@ type outgoing struct {
 // nil if the follower received all of it.
 func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) error {
 	l := s.l
-	if err := l.forget(s, p); err != nil {
+	if err := l.discardAcks(s, p); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(l.ctx)
@@ -40,8 +40,8 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 	}
 	defer snapshot.Release()
 	start, end, manifest := snapshot.Describe()
-	g := &outgoing{snapshot: snapshot, began: l.cfg.Now(), from: start,
-		transfer: transfer{SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why}, start}}
+	g := &snapshotSender{snapshot: snapshot, began: l.cfg.Now(), from: start,
+		snapshotTransfer: snapshotTransfer{SnapshotEvent{Node: p.Node, Start: start, End: end, Resumed: start, Reason: why}, start}}
 	l.mu.Lock()
 	s.outgoing, s.pe.outgoing = g, g
 	l.mu.Unlock()
@@ -53,7 +53,7 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 	log.Info("sending a snapshot", "reason", why, "start", start, "end", end)
 	sent := make(chan error, 1)
 	go s.runSendSnapshot(sent)
-	err = s.receive()
+	err = s.readFrames()
 	close(s.stop)
 	s.conn.Close()
 	if sendErr := <-sent; sendErr != nil {
@@ -71,7 +71,7 @@ func (s *session) serveSnapshot(p transport.Peer, why string, log *slog.Logger) 
 // discardAcks discards the follower's earlier acks, because its log is about to be replaced. It
 // must run before the snapshot is created. The snapshot then contains every record that those acks
 // helped to commit.
-func (l *Leader) forget(s *session, p transport.Peer) error {
+func (l *Leader) discardAcks(s *session, p transport.Peer) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.ended != nil {
@@ -82,7 +82,7 @@ func (l *Leader) forget(s *session, p transport.Peer) error {
 	}
 	pe := s.pe
 	pe.remote, pe.applied = s.conn.Remote(), 0
-	pe.Replaced(p.Incarnation, l.cfg.Now())
+	pe.ResetForSnapshot(p.Incarnation, l.cfg.Now())
 	pe.state = progress.Probing
 	return nil
 }
@@ -96,7 +96,7 @@ func (l *Leader) endSnapshot(s *session) {
 }
 
 // handleWant records the follower's snapshot progress and frees the flow control window.
-func (s *session) wanted(w wire.Want) error {
+func (s *session) handleWant(w wire.Want) error {
 	g := s.outgoing
 	if g == nil {
 		return fmt.Errorf("unexpected %s frame", w.Type())
@@ -110,11 +110,11 @@ func (s *session) wanted(w wire.Want) error {
 		}
 		begun = &g.SnapshotEvent
 	}
-	if before(g.next, w) {
+	if wantLess(g.next, w) {
 		s.l.mu.Unlock()
 		return fmt.Errorf("the follower wants part %d from %d, sent is part %d up to %d", w.Part, w.At, g.next.Part, g.next.At)
 	}
-	g.flight.landed(w)
+	g.flight.acknowledge(w)
 	if w.At > g.at && w.At <= g.End {
 		g.at = w.At
 	}
@@ -122,7 +122,7 @@ func (s *session) wanted(w wire.Want) error {
 	if f := s.l.cfg.Listener.SnapshotStarted; f != nil && begun != nil {
 		f(*begun)
 	}
-	poke(s.kick)
+	trySignal(s.kick)
 	return nil
 }
 
@@ -146,9 +146,9 @@ func (s *session) sendSnapshot() error {
 		select {
 		case <-s.stop:
 			return nil
-		case <-atOnce(more):
+		case <-readyIf(more):
 		case <-beat.C:
-			err = s.heartbeat()
+			err = s.sendHeartbeat()
 		case <-s.kick:
 		}
 		if err != nil {
@@ -170,7 +170,7 @@ func (s *session) sendChunk() (more bool, err error) {
 	if idle {
 		return false, nil
 	}
-	if busy && !s.paced(inFlight) {
+	if busy && !s.mayContinueCatchUp(inFlight) {
 		return true, nil
 	}
 	chunk, after, err := g.snapshot.Next(next, min(room, chunkSize))
@@ -182,7 +182,7 @@ func (s *session) sendChunk() (more bool, err error) {
 	}
 	l.mu.Lock()
 	g.next = after
-	g.flight.sent(after, len(chunk.Data))
+	g.flight.addChunk(after, len(chunk.Data))
 	l.mu.Unlock()
 	if err := s.conn.SendChunk(l.cfg.Epoch, chunk); err != nil {
 		return false, fmt.Errorf("send snapshot at %d: %w", next.At, err)
@@ -191,7 +191,7 @@ func (s *session) sendChunk() (more bool, err error) {
 }
 
 // catchUp returns the snapshot's progress as a progress.CatchUp.
-func (g *outgoing) catchUp(now time.Time) *progress.CatchUp {
+func (g *snapshotSender) catchUp(now time.Time) *progress.CatchUp {
 	c := &progress.CatchUp{From: g.from, To: g.End, Done: max(g.at, g.from)}
 	if took := now.Sub(g.began).Seconds(); took > 0 {
 		c.Rate = float64(c.Done-c.From) / took

@@ -57,14 +57,14 @@ func (l *Leader) Status() LeaderStatus {
 			Have: q.have, OK: q.ok, Missing: slices.Clone(q.missing)},
 		Outstanding: l.mu.outstanding, Transferring: l.mu.transferring}
 	s.Ready = s.Commit >= l.epochEnd
-	s.Agreed = l.rule().Agreed(l.mu.self, l.acks(), l.mu.rosterEnd)
+	s.Agreed = l.commitRule().FlushedByQuorum(l.mu.self, l.voterAcks(), l.mu.rosterEnd)
 	if !q.ok {
 		s.Quorum.LostSince = q.since
 	}
 	s.CommitP50, s.CommitP99 = l.mu.latency.percentiles()
 	for node, pe := range l.mu.peers {
 		f := FollowerStatus{Node: node, Incarnation: pe.Incarnation, State: pe.prog.State(),
-			Voter: pe.Counts(), Connected: pe.session != nil && pe.prog.IsAttached(),
+			Voter: pe.IsVoter(), Connected: pe.session != nil && pe.prog.IsAttached(),
 			Received: pe.prog.Received(), Flushed: pe.prog.Flushed(), Applied: pe.applied, Next: pe.prog.Next(),
 			LagBytes: pe.prog.LagBytes(end), Lag: pe.prog.LagTime(end, now), RTT: pe.rtt}
 		if f.Connected {

@@ -20,13 +20,13 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 	if err := l.awaitInSync(ctx, look.C, node); err != nil {
 		return "", err
 	}
-	if err := l.closeGate(node); err != nil {
+	if err := l.blockProposals(node); err != nil {
 		return "", err
 	}
 	patience := time.NewTimer(l.cfg.HandOverTimeout)
 	defer patience.Stop()
 	for {
-		to, lack, err := l.successor(node)
+		to, lack, err := l.findSuccessor(node)
 		if err != nil {
 			l.Resume()
 			return "", err
@@ -55,7 +55,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 // target does not stall producers.
 func (l *Leader) awaitInSync(ctx context.Context, look <-chan time.Time, node string) error {
 	for {
-		lack, err := l.lacking(node)
+		lack, err := l.describeTargetLag(node)
 		if err != nil || lack == "" {
 			return err
 		}
@@ -71,17 +71,17 @@ func (l *Leader) awaitInSync(ctx context.Context, look <-chan time.Time, node st
 }
 
 // describeTargetLag explains why no transfer target is in sync, or returns "" if one is.
-func (l *Leader) lacking(node string) (lack string, err error) {
+func (l *Leader) describeTargetLag(node string) (lack string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.eligible(node); err != nil {
+	if err := l.checkTransferTarget(node); err != nil {
 		return "", err
 	}
 	lack = "no voter is in sync"
 	for n, pe := range l.mu.peers {
 		switch {
-		case node != "" && n != node || !pe.Counts():
+		case node != "" && n != node || !pe.IsVoter():
 		case pe.InSync():
 			return "", nil
 		case n == node:
@@ -99,10 +99,10 @@ func (l *Leader) Resume() {
 	l.wakeAdmission()
 }
 
-func (l *Leader) closeGate(node string) error {
+func (l *Leader) blockProposals(node string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.eligible(node); err != nil {
+	if err := l.checkTransferTarget(node); err != nil {
 		return err
 	}
 	l.mu.transferring = true
@@ -111,7 +111,7 @@ func (l *Leader) closeGate(node string) error {
 
 // checkTransferTarget returns an error if leadership cannot be transferred to node. The caller must
 // hold mu.
-func (l *Leader) eligible(node string) error {
+func (l *Leader) checkTransferTarget(node string) error {
 	pe := l.mu.peers[node]
 	switch {
 	case l.mu.ended != nil:
@@ -120,7 +120,7 @@ func (l *Leader) eligible(node string) error {
 		return fmt.Errorf("%w already", ErrTransferring)
 	case node != "" && pe == nil:
 		return fmt.Errorf("%w: %s is not another member of the cluster", ErrNotCandidate, node)
-	case node != "" && (pe.session == nil || !pe.Counts()):
+	case node != "" && (pe.session == nil || !pe.IsVoter()):
 		return fmt.Errorf("%w: %s is not connected as a voter", ErrNotCandidate, node)
 	case node == "" && !l.hasVoter():
 		return fmt.Errorf("%w: no other member is connected as a voter", ErrNotCandidate)
@@ -131,7 +131,7 @@ func (l *Leader) eligible(node string) error {
 // hasVoter reports whether a voting follower is connected. The caller must hold mu.
 func (l *Leader) hasVoter() bool {
 	for _, pe := range l.mu.peers {
-		if pe.session != nil && pe.Counts() {
+		if pe.session != nil && pe.IsVoter() {
 			return true
 		}
 	}
@@ -140,7 +140,7 @@ func (l *Leader) hasVoter() bool {
 
 // findSuccessor returns a node that can take over now. If there is none, to is "" and lack explains
 // why.
-func (l *Leader) successor(node string) (to, lack string, err error) {
+func (l *Leader) findSuccessor(node string) (to, lack string, err error) {
 	end := l.cfg.Log.Positions().Append
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -156,7 +156,7 @@ func (l *Leader) successor(node string) (to, lack string, err error) {
 	}
 	var best record.Position
 	for n, pe := range l.mu.peers {
-		if node != "" && n != node || !pe.Counts() || pe.session == nil {
+		if node != "" && n != node || !pe.IsVoter() || pe.session == nil {
 			continue
 		}
 		best = max(best, pe.prog.Flushed())

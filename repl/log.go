@@ -84,7 +84,7 @@ const (
 	keyAddress  = "address"
 )
 
-func loggerOr(l *slog.Logger) *slog.Logger {
+func loggerOrDiscard(l *slog.Logger) *slog.Logger {
 	if l == nil {
 		return slog.New(slog.DiscardHandler)
 	}
@@ -92,7 +92,7 @@ func loggerOr(l *slog.Logger) *slog.Logger {
 }
 
 // trySignal sends on c without blocking. Pending signals are coalesced.
-func poke(c chan struct{}) {
+func trySignal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

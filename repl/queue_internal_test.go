@@ -8,11 +8,11 @@ import (
 )
 
 func TestQueueKeepsItsOrderWhenItCompacts(t *testing.T) {
-	var q queue
+	var q proposalQueue
 	pushed, popped := 0, 0
 	for range 5000 {
 		for range 3 {
-			q.push(waiter{size: pushed})
+			q.push(pendingProposal{size: pushed})
 			pushed++
 		}
 		for range 2 {

@@ -15,7 +15,7 @@ import (
 )
 
 // maxHandshakes limits the number of concurrent unauthenticated connections.
-const handshakesMax = 64
+const maxHandshakes = 64
 
 // ServerConfig configures a Server.
 type ServerConfig struct {
@@ -43,7 +43,7 @@ func (c ServerConfig) withDefaults() ServerConfig {
 	if c.Sealed == nil {
 		c.Sealed = func() record.Epoch { return 0 }
 	}
-	c.Logger = loggerOr(c.Logger)
+	c.Logger = loggerOrDiscard(c.Logger)
 	return c
 }
 
@@ -85,7 +85,7 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg.withDefaults(), slots: make(chan struct{}, handshakesMax)}
+	s := &Server{cfg: cfg.withDefaults(), slots: make(chan struct{}, maxHandshakes)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[net.Conn]struct{}{}
 	s.wg.Go(s.runAccept)
@@ -128,7 +128,7 @@ func (s *Server) runAccept() {
 		switch {
 		case err == nil:
 			pause = 0
-			s.start(nc)
+			s.startConn(nc)
 			continue
 		case s.ctx.Err() != nil || errors.Is(err, net.ErrClosed):
 			return
@@ -146,7 +146,7 @@ func (s *Server) runAccept() {
 
 // startConn serves the connection on a new goroutine, or closes it if too many handshakes are in
 // progress.
-func (s *Server) start(nc net.Conn) {
+func (s *Server) startConn(nc net.Conn) {
 	select {
 	case s.slots <- struct{}{}:
 	default:
@@ -177,10 +177,10 @@ func (s *Server) runConn(nc net.Conn) {
 	<-s.slots
 	if err != nil {
 		s.cfg.Logger.Warn("replication connection not accepted", keyAddress, remote, keyPeer, peer.Node, keyError, err)
-		s.refused(peer.Node, remote, err)
+		s.reportRefusal(peer.Node, remote, err)
 		return
 	}
-	l := s.leader()
+	l := s.currentLeader()
 	if l == nil {
 		e := s.cfg.Sealed()
 		r := conn.Refuse(e, wire.Refuse{Code: wire.CodeNotLeader, Epoch: e,
@@ -188,11 +188,11 @@ func (s *Server) runConn(nc net.Conn) {
 		s.cfg.Logger.Info("follower refused", keyAddress, remote, keyPeer, peer.Node, keyError, r)
 		return
 	}
-	s.refused(peer.Node, remote, l.serve(conn, peer, attach))
+	s.reportRefusal(peer.Node, remote, l.serveFollower(conn, peer, attach))
 }
 
 // reportRefusal calls the Refused callback if err is a refusal.
-func (s *Server) refused(node string, remote net.Addr, err error) {
+func (s *Server) reportRefusal(node string, remote net.Addr, err error) {
 	var r *transport.RefusedError
 	if s.cfg.Refused == nil || !errors.As(err, &r) || r.Code == wire.CodeNotLeader {
 		return
@@ -202,16 +202,16 @@ func (s *Server) refused(node string, remote net.Addr, err error) {
 
 func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.Attach, error) {
 	epoch := s.cfg.Sealed()
-	if l := s.leader(); l != nil {
+	if l := s.currentLeader(); l != nil {
 		epoch = l.cfg.Epoch
 	}
 	conn, peer, err := transport.Accept(nc, transport.Options{Identity: s.cfg.Identity(), Epoch: epoch,
-		Handshake: s.cfg.HandshakeTimeout, Idle: s.cfg.DeadAfter, Vouch: s.cfg.Vouch})
+		Handshake: s.cfg.HandshakeTimeout, Idle: s.cfg.DeadAfter, VerifyPeer: s.cfg.Vouch})
 	if err != nil {
 		return nil, peer, wire.Attach{}, err
 	}
-	if l := s.leader(); l != nil {
-		l.meet(peer)
+	if l := s.currentLeader(); l != nil {
+		l.checkPeerEpoch(peer)
 	}
 	_, body, err := conn.Next()
 	if err != nil {
@@ -227,7 +227,7 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.A
 		Text: fmt.Sprintf("a %s frame came where an attach frame belongs", body.Type())})
 }
 
-func (s *Server) leader() *Leader {
+func (s *Server) currentLeader() *Leader {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.leader

@@ -63,7 +63,7 @@ func (e SnapshotEvent) String() string {
 }
 
 // snapshotTransfer tracks the progress of a snapshot.
-type transfer struct {
+type snapshotTransfer struct {
 	SnapshotEvent
 	at record.Position
 }
@@ -75,25 +75,25 @@ type sentChunk struct {
 }
 
 // inFlightChunks tracks the unacknowledged chunks of a snapshot.
-type flight struct {
+type inFlightChunks struct {
 	chunks []sentChunk
 	bytes  int
 }
 
-func (f *flight) sent(end wire.Want, size int) {
+func (f *inFlightChunks) addChunk(end wire.Want, size int) {
 	f.chunks = append(f.chunks, sentChunk{end, size})
 	f.bytes += size
 }
 
 // acknowledge removes the chunks that end at or before w.
-func (f *flight) landed(w wire.Want) {
-	for len(f.chunks) > 0 && !before(w, f.chunks[0].end) {
+func (f *inFlightChunks) acknowledge(w wire.Want) {
+	for len(f.chunks) > 0 && !wantLess(w, f.chunks[0].end) {
 		f.bytes -= f.chunks[0].size
 		f.chunks = f.chunks[1:]
 	}
 }
 
 // wantLess reports whether a is an earlier offset in a snapshot than b.
-func before(a, b wire.Want) bool {
+func wantLess(a, b wire.Want) bool {
 	return a.Part < b.Part || a.Part == b.Part && a.At < b.At
 }

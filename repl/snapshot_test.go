@@ -22,20 +22,20 @@ import (
 // source sends a log from where it was trimmed; part 1 is what lies below.
 type source struct{ log *repltest.Log }
 
-type outgoing struct {
+type snapshotSender struct {
 	start record.Position
 	data  []byte
 }
 
 func (g source) Snapshot(context.Context) (repl.OutgoingSnapshot, error) {
-	return &outgoing{g.log.Positions().Start, g.log.Bytes()}, nil
+	return &snapshotSender{g.log.Positions().Start, g.log.Bytes()}, nil
 }
 
-func (g *outgoing) Describe() (start, end record.Position, manifest []byte) {
+func (g *snapshotSender) Describe() (start, end record.Position, manifest []byte) {
 	return g.start, record.Position(len(g.data)), fmt.Appendf(nil, "%d %d", g.start, len(g.data))
 }
 
-func (g *outgoing) Next(w wire.Want, limit int) (c wire.Chunk, next wire.Want, err error) {
+func (g *snapshotSender) Next(w wire.Want, limit int) (c wire.Chunk, next wire.Want, err error) {
 	end := len(g.data)
 	if w.Part == 1 {
 		end = int(g.start)
@@ -53,7 +53,7 @@ func (g *outgoing) Next(w wire.Want, limit int) (c wire.Chunk, next wire.Want, e
 	return c, next, nil
 }
 
-func (g *outgoing) Release() {}
+func (g *snapshotSender) Release() {}
 
 // sink takes a log in; it is the Taken as well, and is kept between links.
 type sink struct {

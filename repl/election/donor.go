@@ -32,21 +32,21 @@ func (l *Loop) offerTail() bool {
 	}
 	voters := l.View.voters()
 	sealed := sealedFor(voters, c)
-	win, _, ok := c.winner(sealed)
-	if ok || win.Node == "" || len(sealed) < len(voters) || win.end().Position < s.DamagedAt || win.end() == l.donation.tried {
+	win, _, ok := c.pickWinner(sealed)
+	if ok || win.Node == "" || len(sealed) < len(voters) || win.logEnd().Position < s.DamagedAt || win.logEnd() == l.donation.tried {
 		return false
 	}
-	if !slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == s.Node }) || !win.end().Before(s.end()) {
+	if !slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == s.Node }) || !win.logEnd().Before(s.logEnd()) {
 		return false
 	}
-	s.Donor, s.Unfit, l.donation = true, "", donation{tried: win.end()}
+	s.Donor, s.Unfit, l.donation = true, "", donation{tried: win.logEnd()}
 	return true
 }
 
 // endDonation makes a donor resign when its followers have its whole log, or
 // have stopped making progress. It reports whether it did.
 func (l *Loop) endDonation() bool {
-	s, d, now := &l.Self, &l.donation, l.parts.Now()
+	s, d, now := &l.Self, &l.donation, l.host.Now()
 	if !s.Donor || s.Leading == 0 {
 		return false
 	}

@@ -40,18 +40,18 @@ func (c Config) withDefaults() Config {
 // Elector decides the next step of one node. It keeps the timers and past observations that
 // decisions depend on. It is not safe for concurrent use.
 type Elector struct {
-	cfg     Config
-	now     time.Time
-	since   map[string]condition
-	wake    time.Duration
-	suspect record.Epoch
-	decided decision
-	changed bool // a completed or pending membership change was observed
+	cfg                 Config
+	now                 time.Time
+	since               map[string]condition
+	wake                time.Duration
+	suspect             record.Epoch
+	decided             decision
+	sawMembershipChange bool // a completed or pending membership change was observed
 
-	read    bool   // at least one view was observed
-	reads   uint64 // View.Reads of the current ZooKeeper connection
-	found   string // ballot in the first view on the current connection
-	watched string // ballot whose start was observed on the current connection, or ""
+	hasView        bool   // at least one view was observed
+	reads          uint64 // View.Reads of the current ZooKeeper connection
+	initialBallot  string // ballot in the first view on the current connection
+	observedBallot string // ballot whose start was observed on the current connection, or ""
 }
 
 // decision is the newest election result that this process has observed. It prevents a second
@@ -76,7 +76,7 @@ func New(cfg Config) *Elector {
 // state changes, and after Decision.Wake.
 func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 	e.now, e.wake, e.suspect = now, 0, 0
-	step := e.step(v, s)
+	step := e.nextStep(v, s)
 	for name, c := range e.since { // reset the timers of conditions that this decision did not check
 		if !c.touched {
 			delete(e.since, name)
@@ -88,19 +88,19 @@ func (e *Elector) Decide(now time.Time, v View, s Self) Decision {
 	return Decision{Step: step, Suspect: e.suspect, Wake: e.wake}
 }
 
-func (e *Elector) step(v View, s Self) Step {
+func (e *Elector) nextStep(v View, s Self) Step {
 	if !v.Connected {
 		if v.Exists && s.Leading == 0 && s.LinkDead == v.Cluster.Epoch {
 			e.suspect = s.LinkDead
 		}
 		return wait("ZooKeeper does not answer")
 	}
-	e.watch(v)
-	e.changed = e.changed || v.Cluster.Changed > 0 || len(v.Cluster.Wanted) > 0
+	e.observeBallot(v)
+	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.Changed > 0 || len(v.Cluster.Wanted) > 0
 	if !v.Exists {
-		return e.form(v, s)
+		return e.stepBootstrap(v, s)
 	}
-	if st, ok := e.enrol(v, s); !ok {
+	if st, ok := e.checkMembership(v, s); !ok {
 		return st
 	}
 	if c := v.Cluster; c.Phase == PhaseElected && c.Leader != "" && c.Epoch > e.decided.epoch {
@@ -108,28 +108,28 @@ func (e *Elector) step(v View, s Self) Step {
 	}
 	switch {
 	case s.Leading != 0:
-		return e.leading(v, s)
+		return e.stepLeader(v, s)
 	case v.Cluster.Phase == PhaseSealing:
-		return e.sealing(v, s)
+		return e.stepSealing(v, s)
 	default:
-		return e.elected(v, s)
+		return e.stepElected(v, s)
 	}
 }
 
 // observeBallot records whether an election started during the current ZooKeeper connection. Only
 // such an election may be decided. Any other could be a decided election that a ZooKeeper rollback
 // has reopened.
-func (e *Elector) watch(v View) {
-	if v.Reads != e.reads || !e.read {
-		e.read, e.reads, e.found, e.watched = true, v.Reads, v.Cluster.Ballot, ""
-	} else if v.Cluster.Ballot != e.found {
-		e.watched = v.Cluster.Ballot
+func (e *Elector) observeBallot(v View) {
+	if v.Reads != e.reads || !e.hasView {
+		e.hasView, e.reads, e.initialBallot, e.observedBallot = true, v.Reads, v.Cluster.Ballot, ""
+	} else if v.Cluster.Ballot != e.initialBallot {
+		e.observedBallot = v.Cluster.Ballot
 	}
 }
 
 // checkMembership reports whether this node may take part in the cluster. If it may not, the step
 // refuses the node, registers it or restores a lost membership.
-func (e *Elector) enrol(v View, s Self) (Step, bool) {
+func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 	c := v.Cluster
 	if s.ClusterID != "" && s.ClusterID != c.ID {
 		return refuse("the data of %s belongs to cluster %s, but ZooKeeper shows cluster %s: use another --zk-path or another --data-dir",
@@ -141,8 +141,8 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 	case s.Leading != 0 && (max(s.Changed, c.Changed) > 0 || s.Size > c.Replicas):
 		return Step{}, true
 	case s.Outdates(c):
-		return e.remind(v, s), false
-	case !known && (c.wants(s.Node) || leaves):
+		return e.restoreMembership(v, s), false
+	case !known && (c.isTarget(s.Node) || leaves):
 		return Step{}, true
 	case c.Changed == 0 && s.Replicas < c.Replicas:
 		// If ZooKeeper were wiped, this node would form a smaller cluster of its own.
@@ -160,14 +160,14 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 		}
 	} else if len(c.Members) >= c.Replicas {
 		return refuse("%s is a stranger: the cluster has its %d members (%s); let it in with baton member add %[1]s, or baton member replace MEMBER --with %[1]s",
-			s.Node, c.Replicas, names(c.Members)), false
+			s.Node, c.Replicas, joinIDs(c.Members)), false
 	} else if s.Replicas > c.Replicas {
 		return refuse("%s was started with --replicas %d, but the cluster size is %d; restart it with --replicas %[3]d, "+
 			"or start the missing members and run: baton member add %[1]s", s.Node, s.Replicas, c.Replicas), false
 	}
 	w := c.clone()
 	w.Members[s.Node] = s.Incarnation
-	if c.Restored && disks(c.Members) >= quorum.Size(c.Replicas) {
+	if c.Restored && countDisks(c.Members) >= quorum.Size(c.Replicas) {
 		// ZooKeeper may have lost an earlier registration, so this could be a wiped disk. Register
 		// the node as a learner, which the leader promotes after it catches up.
 		w.Members[s.Node] = ""
@@ -176,20 +176,20 @@ func (e *Elector) enrol(v View, s Self) (Step, bool) {
 }
 
 // stepLeader returns a leader's next step. Only a higher epoch makes the leader step down.
-func (e *Elector) leading(v View, s Self) Step {
+func (e *Elector) stepLeader(v View, s Self) Step {
 	c := v.Cluster
-	mine := s.leads(c) && c.Replicas == s.roster().Replicas && c.Changed == s.Changed
+	mine := s.isLeaderOf(c) && c.Replicas == s.leaderMembership().Replicas && c.Changed == s.Changed
 	switch {
-	case mine && c.changes():
-		return e.endChange(c, s)
+	case mine && c.isJoint():
+		return e.leaveJoint(c, s)
 	case mine && len(c.Wanted) > 0 && s.Ready:
-		return beginChange(c, s)
+		return enterJoint(c, s)
 	case mine:
 		return wait("leading")
 	case c.Epoch > s.Leading:
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper shows epoch %d", c.Epoch)}
 	}
-	w := c.With(s.roster())
+	w := c.With(s.leaderMembership())
 	w.Epoch, w.Phase, w.Leader, w.Prefer = s.Leading, PhaseElected, s.Node, ""
 	return Step{Kind: Elect, Cluster: w,
 		Reason: fmt.Sprintf("ZooKeeper went back to epoch %d, %s still leads epoch %d", c.Epoch, s.Node, s.Leading)}
@@ -197,12 +197,12 @@ func (e *Elector) leading(v View, s Self) Step {
 
 // recreateAsLeader lets a leader recreate the cluster znode after ZooKeeper was wiped. It waits for
 // a quorum of its voters, because one of them would reveal a newer epoch.
-func formLeading(v View, s Self) Step {
+func recreateAsLeader(v View, s Self) Step {
 	if top := highestSealed(v, s); top > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
 	}
-	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.With(s.roster())
-	if v.Cluster = c; !c.quorum(v.voters()) {
+	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.With(s.leaderMembership())
+	if v.Cluster = c; !c.hasQuorum(v.voters()) {
 		return wait("to write the cluster node again: %d of %d voters needed are there", len(v.voters()), quorum.Size(max(c.Replicas, c.Old.Replicas)))
 	}
 	return Step{Kind: Form, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: c}
@@ -210,16 +210,16 @@ func formLeading(v View, s Self) Step {
 
 // sizeComesFromLog reports whether the node ignores --replicas when it recreates the cluster znode.
 // That is the case after a membership change, and for a learner that was about to join.
-func (s Self) bound() bool {
+func (s Self) sizeComesFromLog() bool {
 	h := s.History
 	return h.Changed > 0 || h.Old.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
 }
 
 // stepBootstrap returns the next step when the cluster znode does not exist, because the cluster is
 // new or ZooKeeper was wiped.
-func (e *Elector) form(v View, s Self) Step {
+func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if s.Leading != 0 {
-		return formLeading(v, s)
+		return recreateAsLeader(v, s)
 	}
 	if s.LinkUp {
 		return wait("for the leader to write the cluster node again")
@@ -227,7 +227,7 @@ func (e *Elector) form(v View, s Self) Step {
 	nodes := v.nodes()
 	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != 0 && m.Replicas != s.Replicas })
 	size := s.Replicas
-	if s.bound() {
+	if s.sizeComesFromLog() {
 		alike, size = nodes, s.History.Replicas
 	}
 	if len(alike) < s.Replicas && !slices.ContainsFunc(nodes, func(m Member) bool { return m.LastEpoch > 0 }) && s.LastEpoch == 0 {
@@ -235,11 +235,11 @@ func (e *Elector) form(v View, s Self) Step {
 			return st
 		}
 	}
-	if st, ok := e.gathered("form", alike, size); !ok {
+	if st, ok := e.awaitMembers("form", alike, size); !ok {
 		return st
 	}
 	for _, m := range nodes {
-		if m.Address != "" && !e.held("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
+		if m.Address != "" && !e.heldFor("leader elsewhere", m.Node, 2*e.cfg.ElectionTimeout) {
 			return wait("for %s, which leads, to write the cluster node again", m.Node)
 		}
 	}
@@ -258,30 +258,30 @@ func (e *Elector) form(v View, s Self) Step {
 	switch {
 	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
 		// The cluster had data. Forming it again would serve empty queues.
-		return call("the cluster had data, but no running node has an intact log; continue with: %s", forceCommand)
+		return waitForOperator("the cluster had data, but no running node has an intact log; continue with: %s", forceCommand)
 	case top > 0 && len(s.History.Members) == 0 && s.LastEpoch < top:
 		return wait("for a member that knows the voters of epoch %d", top)
-	case (top > 0 || e.changed) && len(s.History.Members) == 0:
+	case (top > 0 || e.sawMembershipChange) && len(s.History.Members) == 0:
 		return wait("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
 	}
-	if !e.turn("form", fmt.Sprint(top), order, s) {
+	if !e.isMyTurn("form", fmt.Sprint(top), order, s) {
 		return wait("for %s to form the cluster", order[0].Node)
 	}
 	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.History.Members), Epoch: sealed, Phase: PhaseElected,
 		Restored: sealed > 0 || top > 0}
 	oversized := 0 < s.History.Replicas && s.History.Replicas < s.Replicas
-	if id := legacyJoiner(order, s); oversized && !s.bound() && id != "" {
+	if id := legacyJoiner(order, s); oversized && !s.sizeComesFromLog() && id != "" {
 		return wait("for %s to form the cluster", id)
 	}
-	if s.bound() || oversized {
+	if s.sizeComesFromLog() || oversized {
 		return Step{Kind: Form, Cluster: c.With(s.History), Reason: s.Node + " forms the cluster"}
 	}
 	if s.Replicas < s.History.Replicas {
-		c.Epoch += aloneLeap
+		c.Epoch += standaloneEpochGap
 	}
 	// If the log has no membership, or that of a larger cluster, the first nodes to register become
 	// the members. With --replicas 1, this node is the only member.
-	if len(c.Members) == 0 || disks(c.Members) > c.Replicas || c.Replicas == 1 {
+	if len(c.Members) == 0 || countDisks(c.Members) > c.Replicas || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
 	return Step{Kind: Form, Cluster: c, Reason: s.Node + " forms the cluster"}
@@ -300,91 +300,91 @@ func (e *Elector) awaitBootstrap(running, replicas int, sealed bool) (Step, bool
 	case running < quorum.Size(replicas):
 		return st, false
 	case sealed:
-		return call("%s, or continue without them with: %s", st.Reason, forceCommand), false
+		return waitForOperator("%s, or continue without them with: %s", st.Reason, forceCommand), false
 	}
-	return st, e.held("bootstrap", "", bootstrapGrace)
+	return st, e.heldFor("bootstrap", "", bootstrapGrace)
 }
 
 // standaloneEpochGap is added to the epoch when nodes continue without the other members. The other
 // members may start epochs too, and one epoch number must never identify two histories.
-const aloneLeap = 1000
+const standaloneEpochGap = 1000
 
 // stepSealing returns the next step while an election is in progress.
-func (e *Elector) sealing(v View, s Self) Step {
+func (e *Elector) stepSealing(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch {
-		return e.start(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
 	}
 	if e.decided.epoch >= c.Epoch {
-		return e.start(v, s, voters, fmt.Sprintf("epoch %d was decided already (%s), ZooKeeper went back", e.decided.epoch, e.decided.leader))
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was decided already (%s), ZooKeeper went back", e.decided.epoch, e.decided.leader))
 	}
 	if s.Sealed < c.Epoch {
 		return Step{Kind: Seal, Epoch: c.Epoch, Ballot: c.Ballot}
 	}
 	if s.SealedHere == c.Epoch && s.SealedFor != c.Ballot {
-		return e.start(v, s, voters, fmt.Sprintf("epoch %d was begun before, ZooKeeper went back", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was begun before, ZooKeeper went back", c.Epoch))
 	}
 	sealed := sealedFor(voters, c)
 	need := quorum.Size(c.Replicas)
-	win, rule, ok := c.winner(sealed)
-	if !ok && c.quorum(sealed) && len(sealed) == len(voters) {
-		return call("%s", Diagnose(v).Reason) // a new epoch would have the same result
+	win, rule, ok := c.pickWinner(sealed)
+	if !ok && c.hasQuorum(sealed) && len(sealed) == len(voters) {
+		return waitForOperator("%s", Diagnose(v).Reason) // a new epoch would have the same result
 	}
 	if ok {
-		if awaited(voters, sealed, c.Prefer) && !e.held("prefer", key(v), e.cfg.ElectionTimeout) {
+		if awaitsTransferTarget(voters, sealed, c.Prefer) && !e.heldFor("prefer", timerKey(v), e.cfg.ElectionTimeout) {
 			return wait("for %s, to which leadership is handed over", c.Prefer)
 		}
-		if m, ok := newer(voters, sealed, c.Epoch); ok && !e.held("newer", key(v), e.cfg.ElectionTimeout) {
+		if m, ok := findNewerLog(voters, sealed, c.Epoch); ok && !e.heldFor("newer", timerKey(v), e.cfg.ElectionTimeout) {
 			return wait("for %s, whose log is of epoch %d", m.Node, m.LastEpoch)
 		}
-		if e.watched == "" || e.watched != c.Ballot {
-			if !e.held("unwatched", key(v), e.cfg.ElectionTimeout) {
+		if e.observedBallot == "" || e.observedBallot != c.Ballot {
+			if !e.heldFor("unwatched", timerKey(v), e.cfg.ElectionTimeout) {
 				return wait("for a member that saw epoch %d begin to elect", c.Epoch)
 			}
-			return e.start(v, s, voters, fmt.Sprintf("epoch %d is left by those who saw it begin", c.Epoch))
+			return e.startElection(v, s, voters, fmt.Sprintf("epoch %d is left by those who saw it begin", c.Epoch))
 		}
-		if !e.turn("elect", key(v), sealed, s) {
+		if !e.isMyTurn("elect", timerKey(v), sealed, s) {
 			return wait("for %s to elect", sealed[0].Node)
 		}
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
-		if c.changes() {
-			w.Changed = c.nextChanged() // supersedes any membership that an interim leader left in a log
+		if c.isJoint() {
+			w.Changed = c.nextMembershipVersion() // supersedes any membership that an interim leader left in a log
 		}
 		return Step{Kind: Elect, Cluster: w, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
-	if quorumOf(c.configuration(), sealed) && !c.quorum(sealed) && !e.held("sealing", key(v), 2*e.cfg.ElectionTimeout) {
-		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Old.Replicas, names(c.Old.Members))
+	if quorumOf(c.configuration(), sealed) && !c.hasQuorum(sealed) && !e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) {
+		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Old.Replicas, joinIDs(c.Old.Members))
 	}
 	able := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
-		if m.Sealed < c.Epoch || m.Position >= 0 || m.witness() {
+		if m.Sealed < c.Epoch || m.Position >= 0 || m.isWitness() {
 			able++
 		}
 	}
 	// Delay the retry even if this election cannot succeed. An ineligible node would still be
 	// ineligible in an election that starts immediately.
-	stuck := able < need && e.held("unable", key(v), e.cfg.ElectionTimeout/4) || e.held("sealing", key(v), 2*e.cfg.ElectionTimeout)
+	stuck := able < need && e.heldFor("unable", timerKey(v), e.cfg.ElectionTimeout/4) || e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout)
 	if stuck && len(voters) >= need {
-		return e.start(v, s, voters, fmt.Sprintf("epoch %d found no quorum of seals", c.Epoch))
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d found no quorum of seals", c.Epoch))
 	}
-	if c.quorum(sealed) {
-		return wait("for more seals in epoch %d: %s", c.Epoch, lostData(sealed))
+	if c.hasQuorum(sealed) {
+		return wait("for more seals in epoch %d: %s", c.Epoch, describeDataLoss(sealed))
 	}
-	return wait("epoch %d has %d of %d seals needed%s", c.Epoch, len(sealed), need, advice(v))
+	return wait("epoch %d has %d of %d seals needed%s", c.Epoch, len(sealed), need, recoveryAdvice(v))
 }
 
 // stepElected returns the next step when the epoch has a leader, or the cluster was just created.
-func (e *Elector) elected(v View, s Self) Step {
+func (e *Elector) stepElected(v View, s Self) Step {
 	c := v.Cluster
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch && !s.LinkUp {
-		if s.Sealed > c.Epoch && !s.registered(c) {
+		if s.Sealed > c.Epoch && !s.isVoter(c) {
 			// A learner cannot follow below its seal, and voters with a link start no election.
 			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
 		}
-		return e.start(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))
 	}
 	if s.Sealed < c.Epoch && !s.LinkUp {
 		// A node that missed the election still seals the epoch. If ZooKeeper is wiped later, only
@@ -392,39 +392,39 @@ func (e *Elector) elected(v View, s Self) Step {
 		return Step{Kind: SealLate, Epoch: c.Epoch}
 	}
 	if c.Leader == "" {
-		if st, ok := e.gathered("first", voters, c.Replicas); !ok {
-			st.Reason += advice(v)
+		if st, ok := e.awaitMembers("first", voters, c.Replicas); !ok {
+			st.Reason += recoveryAdvice(v)
 			return st
 		}
-		return e.start(v, s, voters, "a quorum of members is there")
+		return e.startElection(v, s, voters, "a quorum of members is there")
 	}
-	if e.redecided(c) {
-		return e.start(v, s, voters, fmt.Sprintf("epoch %d was decided for %s, ZooKeeper went back", e.decided.epoch, e.decided.leader))
+	if e.contradictsDecision(c) {
+		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was decided for %s, ZooKeeper went back", e.decided.epoch, e.decided.leader))
 	}
-	if c.Leader == s.Node && s.SealedHere == c.Epoch && s.SealedFor == c.Ballot && s.unable() == "" && s.registered(c) {
+	if c.Leader == s.Node && s.SealedHere == c.Epoch && s.SealedFor == c.Ballot && s.ineligibleReason() == "" && s.isVoter(c) {
 		return Step{Kind: Promote, Epoch: c.Epoch, Reason: "elected"}
 	}
-	why := e.suspicion(v, s)
+	why := e.suspicionReason(v, s)
 	if why != "" {
 		e.suspect = c.Epoch
-		suspects := suspecting(voters, s, c.Epoch)
+		suspects := suspectingVoters(voters, s, c.Epoch)
 		if need := quorum.Size(c.Replicas); len(suspects) >= need {
-			return e.start(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)", len(suspects), c.Replicas, c.Leader, why))
+			return e.startElection(v, s, suspects, fmt.Sprintf("%d of %d members cannot reach %s (%s)", len(suspects), c.Replicas, c.Leader, why))
 		}
 	}
-	return e.follow(v, s, why)
+	return e.stepFollower(v, s, why)
 }
 
 // contradictsDecision reports whether c shows an older epoch than this process has observed, or
 // another leader for the same epoch. Such an epoch must not be led or followed.
-func (e *Elector) redecided(c Cluster) bool {
+func (e *Elector) contradictsDecision(c Cluster) bool {
 	return c.Epoch < e.decided.epoch || c.Epoch == e.decided.epoch && c.Leader != e.decided.leader
 }
 
 // stepFollower returns the step that follows the current leader, once its address is known.
-func (e *Elector) follow(v View, s Self, why string) Step {
+func (e *Elector) stepFollower(v View, s Self, why string) Step {
 	c := v.Cluster
-	m, ok := v.member(c.Leader)
+	m, ok := v.findMember(c.Leader)
 	if ok && m.Address != "" && c.Leader != s.Node && s.Sealed <= c.Epoch &&
 		(s.Following != c.Epoch || s.FollowingAt != m.Address) {
 		return Step{Kind: Follow, Epoch: c.Epoch, Leader: c.Leader, Address: m.Address}
@@ -433,7 +433,7 @@ func (e *Elector) follow(v View, s Self, why string) Step {
 	case s.Following != 0 && s.Following < c.Epoch:
 		return Step{Kind: Unfollow, Reason: fmt.Sprintf("epoch %d has ended", s.Following)}
 	case why != "":
-		return wait("cannot reach %s (%s), but no quorum of members says so%s", c.Leader, why, advice(v))
+		return wait("cannot reach %s (%s), but no quorum of members says so%s", c.Leader, why, recoveryAdvice(v))
 	case s.Following == c.Epoch:
 		return wait("following %s", c.Leader)
 	}
@@ -441,10 +441,10 @@ func (e *Elector) follow(v View, s Self, why string) Step {
 }
 
 // suspicionReason returns why this node considers the leader failed, or "" if it does not.
-func (e *Elector) suspicion(v View, s Self) string {
+func (e *Elector) suspicionReason(v View, s Self) string {
 	c := v.Cluster
 	if c.Leader == s.Node {
-		if why := s.unable(); why != "" {
+		if why := s.ineligibleReason(); why != "" {
 			return why
 		}
 		return s.Node + " was restarted and never leads an epoch twice"
@@ -452,7 +452,7 @@ func (e *Elector) suspicion(v View, s Self) string {
 	if s.Following == c.Epoch && s.LinkUp {
 		return ""
 	}
-	m, ok := v.member(c.Leader)
+	m, ok := v.findMember(c.Leader)
 	switch {
 	case s.LinkDead == c.Epoch:
 		return "the replication link is dead"
@@ -460,17 +460,17 @@ func (e *Elector) suspicion(v View, s Self) string {
 		return c.Leader + " is gone from ZooKeeper"
 	case m.Suspect == c.Epoch:
 		return c.Leader + " says that it cannot lead"
-	case m.Address == "" && e.held("address", key(v), e.cfg.ElectionTimeout):
+	case m.Address == "" && e.heldFor("address", timerKey(v), e.cfg.ElectionTimeout):
 		return c.Leader + " did not begin in time"
 	}
 	return ""
 }
 
 // startElection starts the next epoch when it is this node's turn among the nodes in order.
-func (e *Elector) start(v View, s Self, order []Member, why string) Step {
+func (e *Elector) startElection(v View, s Self, order []Member, why string) Step {
 	top := max(highestSealed(v, s), v.Cluster.Epoch, e.decided.epoch)
-	if !e.turn("start", key(v), order, s) {
-		return wait("for %s to begin epoch %d: %s", first(order), top+1, why)
+	if !e.isMyTurn("start", timerKey(v), order, s) {
+		return wait("for %s to begin epoch %d: %s", firstNodeID(order), top+1, why)
 	}
 	return Step{Kind: StartElection, Cluster: Next(v.Cluster, top, "", e.cfg.Name()), Reason: why}
 }

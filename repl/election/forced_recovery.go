@@ -39,16 +39,16 @@ func Diagnose(v View) Outage {
 	if !v.Exists {
 		return diagnoseWiped(v)
 	}
-	absent := c.absent(v.nodes())
+	absent := c.absentVoters(v.nodes())
 	var cause string
 	switch sealed := sealedFor(voters, c); {
 	case !c.quorumOfIDs(v.nodes()):
 		return Outage{Reason: v.tooFewNodes()}
-	case !c.quorum(voters):
-		cause = v.newDisks()
+	case !c.hasQuorum(voters):
+		cause = v.describeNewDisks()
 	case c.Phase == PhaseSealing && len(sealed) == len(voters):
-		if _, _, ok := c.winner(sealed); !ok {
-			cause = strings.TrimSuffix(lostData(sealed)+"; "+v.newDisks(), "; ")
+		if _, _, ok := c.pickWinner(sealed); !ok {
+			cause = strings.TrimSuffix(describeDataLoss(sealed)+"; "+v.describeNewDisks(), "; ")
 		}
 	}
 	if cause == "" {
@@ -78,7 +78,7 @@ func diagnoseWiped(v View) Outage {
 }
 
 // recoveryAdvice returns the suffix that a waiting node adds to its reason when data was lost.
-func advice(v View) string {
+func recoveryAdvice(v View) string {
 	if o := Diagnose(v); o.Forcible {
 		return "; " + o.Reason
 	}
@@ -88,7 +88,7 @@ func advice(v View) string {
 // quorumOfIDs reports whether the nodes would be a quorum if their disks counted.
 func (c Cluster) quorumOfIDs(nodes []Member) bool {
 	for _, conf := range []Configuration{c.configuration(), c.Old} {
-		if conf.Replicas > 0 && len(among(conf, nodes)) < quorum.Size(conf.Replicas) {
+		if conf.Replicas > 0 && len(filterMembers(conf, nodes)) < quorum.Size(conf.Replicas) {
 			return false
 		}
 	}
@@ -96,25 +96,25 @@ func (c Cluster) quorumOfIDs(nodes []Member) bool {
 }
 
 // filterMembers returns the nodes whose IDs are members of the configuration.
-func among(conf Configuration, nodes []Member) []Member {
+func filterMembers(conf Configuration, nodes []Member) []Member {
 	return slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { _, is := conf.Members[m.Node]; return !is })
 }
 
 func (v View) tooFewNodes() string {
 	conf := v.Cluster.configuration()
-	if len(among(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
+	if len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
 		conf = v.Cluster.Old
 	}
-	down := slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.member(id); return runs })
+	down := slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.findMember(id); return runs })
 	return fmt.Sprintf("no quorum: %d of %d members are running, %d required; start or reconnect %s, with an empty data directory if the disk is lost",
-		len(among(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas), cmp.Or(strings.Join(down, " or "), "the other nodes"))
+		len(filterMembers(conf, v.nodes())), conf.Replicas, quorum.Size(conf.Replicas), cmp.Or(strings.Join(down, " or "), "the other nodes"))
 }
 
 // describeNewDisks names the running members whose disks do not vote, or returns "".
-func (v View) newDisks() string {
+func (v View) describeNewDisks() string {
 	var ids []string
 	for _, m := range v.nodes() {
-		if disk, is := v.Cluster.Roster().Served()[m.Node]; is && disk != m.Incarnation && !(disk == "" && v.Cluster.wants(m.Node)) {
+		if disk, is := v.Cluster.Roster().Served()[m.Node]; is && disk != m.Incarnation && !(disk == "" && v.Cluster.isTarget(m.Node)) {
 			ids = append(ids, m.Node)
 		}
 	}
@@ -126,12 +126,12 @@ func (v View) newDisks() string {
 }
 
 // describeDataLoss explains why the sealed voters cannot elect a leader.
-func lostData(sealed []Member) string {
+func describeDataLoss(sealed []Member) string {
 	var have record.LogEnd
 	text := "no running voter has an intact log"
 	if able := candidates(sealed); len(able) > 0 {
-		win, _ := best(able, "")
-		have, text = win.end(), fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.end())
+		win, _ := bestCandidate(able, "")
+		have, text = win.logEnd(), fmt.Sprintf("the newest usable log (%s) ends at %v", win.Node, win.logEnd())
 	}
 	var lost []string
 	for _, m := range sealed {
@@ -173,7 +173,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 			c.Members[m.Node], c.Replicas = "", max(c.Replicas, m.Replicas, len(nodes))
 		}
 		if top > 0 {
-			top += aloneLeap // an absent member may have sealed a higher epoch
+			top += standaloneEpochGap // an absent member may have sealed a higher epoch
 		}
 	}
 	if len(nodes) == 0 || !c.quorumOfIDs(nodes) {
@@ -181,7 +181,7 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	}
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
 	conf, wanted := c.forcedConfiguration(nodes, offers)
-	nodes = among(conf, nodes)
+	nodes = filterMembers(conf, nodes)
 	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed, Wanted: wanted}), top, "", ballot)
 	for id := range conf.Members {
 		w.Members[id] = ""
@@ -190,10 +190,10 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 		w.Members[m.Node] = m.Incarnation
 	}
 	if w.Restored = v.Exists || top > 0; w.Changed > 0 || wanted != nil || !v.Exists && top > 0 {
-		w.Changed = w.nextChanged() // supersedes the memberships in the logs
+		w.Changed = w.nextMembershipVersion() // supersedes the memberships in the logs
 	}
 	offer := offers[nodes[0].Node]
-	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.leads(offer.End.Epoch) {
+	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.hasRunningLeader(offer.End.Epoch) {
 		w.Forced.End.Position = record.UnknownPosition // the running leader's log may still grow
 	}
 	return w, nodes[0].Node, nil
@@ -220,7 +220,7 @@ func Restore(v View, m Member, end record.LogEnd, ballot string) (c Cluster, ok 
 // is the membership change that remains to be completed, nil if there is none.
 func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (conf Configuration, wanted []string) {
 	conf = c.configuration()
-	newest := offers[among(conf, nodes)[0].Node]
+	newest := offers[filterMembers(conf, nodes)[0].Node]
 	for _, m := range nodes {
 		_, leaves := c.Old.Members[m.Node]
 		switch {
@@ -228,7 +228,7 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 			return conf, nil
 		case leaves:
 			return c.Old, nil
-		case c.wants(m.Node): // a learner that was about to join
+		case c.isTarget(m.Node): // a learner that was about to join
 			conf = Configuration{Replicas: c.Replicas + 1, Members: maps.Clone(c.Members)}
 			conf.Members[m.Node] = ""
 			return conf, c.Wanted
@@ -238,7 +238,7 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 }
 
 // hasRunningLeader reports whether a running member leads the epoch.
-func (v View) leads(epoch record.Epoch) bool {
+func (v View) hasRunningLeader(epoch record.Epoch) bool {
 	return slices.ContainsFunc(v.nodes(), func(m Member) bool { return m.Address != "" && m.Sealed == epoch })
 }
 

@@ -20,25 +20,25 @@ var ErrNotNow = errors.New("election: the members cannot be changed at this mome
 // leader completes the change. The error wraps [ErrChangeUnavailable] if a retry may succeed.
 func (l *Loop) Change(join, leave []string, then func(wanted []string, err error)) {
 	c := l.View.Cluster.clone()
-	if !l.View.Connected || !l.Self.leads(c) || !l.Self.Ready || c.changes() {
+	if !l.View.Connected || !l.Self.isLeaderOf(c) || !l.Self.Ready || c.isJoint() {
 		then(nil, ErrNotNow)
 		return
 	}
-	wanted, err := c.after(join, leave)
+	wanted, err := c.membersAfter(join, leave)
 	if err != nil {
 		then(nil, err)
 		return
 	}
 	if !slices.Equal(wanted, slices.Sorted(maps.Keys(c.Members))) {
 		c.Wanted = wanted
-	} else if slices.ContainsFunc(leave, c.wants) || slices.ContainsFunc(join, func(id string) bool { return !c.wants(id) }) {
+	} else if slices.ContainsFunc(leave, c.isTarget) || slices.ContainsFunc(join, func(id string) bool { return !c.isTarget(id) }) {
 		c.Wanted = nil // the opposite request cancels the pending change
 	}
 	if slices.Equal(c.Wanted, l.View.Cluster.Wanted) {
 		then(wanted, nil)
 		return
 	}
-	l.parts.Write(Step{Kind: Change, Cluster: c, Reason: "the members are to be " + strings.Join(wanted, ", ")}, func(err error) {
+	l.host.Write(Step{Kind: Change, Cluster: c, Reason: "the members are to be " + strings.Join(wanted, ", ")}, func(err error) {
 		if err != nil {
 			err = fmt.Errorf("%w (%w)", ErrNotNow, err)
 		}
@@ -47,7 +47,7 @@ func (l *Loop) Change(join, leave []string, then func(wanted []string, err error
 }
 
 // membersAfter validates a membership change and returns the sorted IDs of the resulting members.
-func (c Cluster) after(join, leave []string) ([]string, error) {
+func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 	all := slices.AppendSeq(slices.Clone(join), maps.Keys(c.Members))
 	slices.Sort(all)
 	all = slices.DeleteFunc(slices.Compact(all), func(id string) bool { return slices.Contains(leave, id) })
@@ -59,36 +59,36 @@ func (c Cluster) after(join, leave []string) ([]string, error) {
 			return nil, fmt.Errorf("%s cannot take its own place: start it with an empty data directory, and it catches up by itself", id)
 		case done:
 		case joins && is:
-			return nil, fmt.Errorf("%s is a member already: name a node that is none of %s", id, names(c.Members))
+			return nil, fmt.Errorf("%s is a member already: name a node that is none of %s", id, joinIDs(c.Members))
 		case leaves && !is:
-			return nil, fmt.Errorf("%s is no member of the cluster: those are %s", id, names(c.Members))
+			return nil, fmt.Errorf("%s is no member of the cluster: those are %s", id, joinIDs(c.Members))
 		}
 	}
 	switch {
 	case len(all) == 0 || len(all) > ReplicasMax:
 		return nil, fmt.Errorf("that would leave %d members: a cluster has 1 to %d", len(all), ReplicasMax)
 	case len(c.Members) < c.Replicas:
-		return nil, fmt.Errorf("the cluster has seen %d of its %d members (%s): start the rest first, which join by themselves", len(c.Members), c.Replicas, names(c.Members))
+		return nil, fmt.Errorf("the cluster has seen %d of its %d members (%s): start the rest first, which join by themselves", len(c.Members), c.Replicas, joinIDs(c.Members))
 	}
 	return all, nil
 }
 
-func (c Cluster) wants(node string) bool { return slices.Contains(c.Wanted, node) }
+func (c Cluster) isTarget(node string) bool { return slices.Contains(c.Wanted, node) }
 
 // isJoint reports whether the cluster is in joint consensus.
-func (c Cluster) changes() bool { return c.Old.Replicas > 0 }
+func (c Cluster) isJoint() bool { return c.Old.Replicas > 0 }
 
 // nextMembershipVersion returns the version for a membership written in the epoch of c. The epoch
 // forms the high bits, so the result also exceeds versions of earlier leaders that ZooKeeper has
 // lost.
-func (c Cluster) nextChanged() uint64 { return max(c.Changed+1, uint64(c.Epoch)<<20) }
+func (c Cluster) nextMembershipVersion() uint64 { return max(c.Changed+1, uint64(c.Epoch)<<20) }
 
 // enterJoint starts joint consensus: commits and elections need a quorum of both the old and the
 // new members. It first waits for the learners to catch up. That avoids stalling producers and is
 // not needed for safety.
-func beginChange(c Cluster, s Self) Step {
+func enterJoint(c Cluster, s Self) Step {
 	w := c.clone()
-	w.Replicas, w.Members, w.Old, w.Changed = len(c.Wanted), map[string]string{}, c.configuration(), c.nextChanged()
+	w.Replicas, w.Members, w.Old, w.Changed = len(c.Wanted), map[string]string{}, c.configuration(), c.nextMembershipVersion()
 	ready := []Member{{Node: s.Node, Incarnation: s.Incarnation}}
 	for _, node := range s.Followers.InSync {
 		ready = append(ready, Member{Node: node, Incarnation: s.Voters[node]})
@@ -103,23 +103,23 @@ func beginChange(c Cluster, s Self) Step {
 		}
 		w.Members[node] = disk
 	}
-	if !w.quorum(ready) {
-		return wait("leading; the members change when a quorum of %s and one of %s are in sync", names(c.Members), names(w.Members))
+	if !w.hasQuorum(ready) {
+		return wait("leading; the members change when a quorum of %s and one of %s are in sync", joinIDs(c.Members), joinIDs(w.Members))
 	}
-	return Step{Kind: Change, Cluster: w, Reason: fmt.Sprintf("the members change from %s to %s", names(c.Members), names(w.Members))}
+	return Step{Kind: Change, Cluster: w, Reason: fmt.Sprintf("the members change from %s to %s", joinIDs(c.Members), joinIDs(w.Members))}
 }
 
 // leaveJoint ends joint consensus once a quorum of both the old and the new members has flushed the
 // joint membership. If the leader itself is removed, the same write starts an election.
-func (e *Elector) endChange(c Cluster, s Self) Step {
+func (e *Elector) leaveJoint(c Cluster, s Self) Step {
 	if !s.Followers.Agreed {
 		e.wake = e.cfg.ElectionTimeout / 100
-		return wait("leading; for a quorum of %s and one of %s", names(c.Old.Members), names(c.Members))
+		return wait("leading; for a quorum of %s and one of %s", joinIDs(c.Old.Members), joinIDs(c.Members))
 	}
 	w := c.clone()
-	w.Old, w.Wanted, w.Changed = Configuration{}, nil, c.nextChanged()
-	why := "the members are " + names(w.Members)
-	if !s.registered(w) {
+	w.Old, w.Wanted, w.Changed = Configuration{}, nil, c.nextMembershipVersion()
+	why := "the members are " + joinIDs(w.Members)
+	if !s.isVoter(w) {
 		return Step{Kind: StartElection, Cluster: Next(w, w.Epoch, "", e.cfg.Name()), Reason: why}
 	}
 	return Step{Kind: Change, Cluster: w, Reason: why}
@@ -127,11 +127,11 @@ func (e *Elector) endChange(c Cluster, s Self) Step {
 
 // restoreMembership handles a log whose membership is newer than ZooKeeper's. It writes the newer
 // membership back and starts an election, so that the outdated members cannot elect a leader.
-func (e *Elector) remind(v View, s Self) Step {
+func (e *Elector) restoreMembership(v View, s Self) Step {
 	if s.LinkUp {
 		return wait("for the leader to write the cluster node again")
 	}
 	top := max(highestSealed(v, s), e.decided.epoch)
 	return Step{Kind: StartElection, Cluster: Next(v.Cluster.With(s.History), top, "", e.cfg.Name()),
-		Reason: "ZooKeeper has forgotten that the members are " + names(s.History.Members)}
+		Reason: "ZooKeeper has forgotten that the members are " + joinIDs(s.History.Members)}
 }

@@ -10,18 +10,18 @@ import (
 // not possible now, the call has no effect and the leader reports the learner again.
 func (l *Loop) Enlist(node, incarnation string) {
 	epoch, c := l.Self.Leading, l.View.Cluster.clone()
-	if _, is := c.Members[node]; !is || !l.Self.leads(c) || c.changes() || c.Changed != l.Self.Changed {
+	if _, is := c.Members[node]; !is || !l.Self.isLeaderOf(c) || c.isJoint() || c.Changed != l.Self.Changed {
 		return
 	}
-	others := slices.DeleteFunc(l.parts.Followers().InSync, func(id string) bool { return id == node })
+	others := slices.DeleteFunc(l.host.Followers().InSync, func(id string) bool { return id == node })
 	if !MayReplace(c, node, incarnation, 1+len(others)) {
 		return
 	}
 	c.Members[node] = incarnation
-	l.parts.Write(Step{Kind: Enlist, Member: node, Cluster: c, Reason: node + " is caught up and counts as a voter"}, func(err error) {
+	l.host.Write(Step{Kind: Enlist, Member: node, Cluster: c, Reason: node + " is caught up and counts as a voter"}, func(err error) {
 		if err == nil && l.Self.Leading == epoch && l.Self.Changed == c.Changed {
 			l.Self.Voters[node] = incarnation
-			l.count(map[string]string{node: incarnation})
+			l.applyMembership(map[string]string{node: incarnation})
 		}
 	})
 }
@@ -30,14 +30,14 @@ func (l *Loop) Enlist(node, incarnation string) {
 // includes nodes that registered for the first time after the election. Such a node ID never had
 // another disk, so it can safely vote at once. Without its vote, a leader that loses a voter before
 // its first commit could never commit.
-func (l *Loop) adopt() {
+func (l *Loop) syncMembership() {
 	c, s := l.View.Cluster, &l.Self
-	if !s.leads(c) || c.Changed < s.Changed {
+	if !s.isLeaderOf(c) || c.Changed < s.Changed {
 		return
 	}
-	before, differs := s.roster().Served(), !slices.Equal(c.Wanted, s.Wanted)
+	before, differs := s.leaderMembership().Served(), !slices.Equal(c.Wanted, s.Wanted)
 	if s.Wanted = c.Wanted; c.Changed > s.Changed {
-		s.countBy(c.Roster())
+		s.setLeaderMembership(c.Roster())
 		differs = true
 	}
 	for node, incarnation := range c.Members {
@@ -46,14 +46,14 @@ func (l *Loop) adopt() {
 		}
 	}
 	if differs || l.unlogged {
-		changed := s.roster().Served()
+		changed := s.leaderMembership().Served()
 		maps.DeleteFunc(changed, func(node, now string) bool { was, known := before[node]; return known && was == now })
-		l.count(changed)
+		l.applyMembership(changed)
 	}
 }
 
 // applyMembership passes the current membership to the leader. changed holds the nodes whose voting
 // incarnation has changed.
-func (l *Loop) count(changed map[string]string) {
-	l.unlogged = !l.parts.Count(changed, l.Self.roster())
+func (l *Loop) applyMembership(changed map[string]string) {
+	l.unlogged = !l.host.Count(changed, l.Self.leaderMembership())
 }

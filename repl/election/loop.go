@@ -88,13 +88,13 @@ var ErrOutdone = errors.New("election: the cluster node has changed")
 
 const (
 	// maxSteps limits the steps in one call of Advance. Two or three are typical.
-	stepsMax = 100
+	maxSteps = 100
 	// retryWrite is the delay after a failed ZooKeeper write. After a version conflict the delay is
 	// a tenth of this, because the watch soon delivers the new state.
 	retryWrite = 200 * time.Millisecond
 	// These durations are in election timeouts.
-	unfitTimeouts = 5 // how long a node that failed to lead stays ineligible
-	aloneTimeouts = 3 // how long a new leader waits for running members to connect
+	ineligibleTimeouts = 5 // how long a node that failed to lead stays ineligible
+	isolationTimeouts  = 3 // how long a new leader waits for running members to connect
 )
 
 // Loop executes the decisions of an [Elector] in the order that the package comment specifies. It
@@ -106,10 +106,10 @@ type Loop struct {
 	// UnhealthyReason explains why this node should not lead. It is "" if the node is healthy.
 	Trouble string
 
-	parts   Parts
+	host    Parts
 	elector *Elector
 	timeout time.Duration
-	name    func() string
+	newID   func() string
 
 	forced   record.Epoch // epoch of the last forced recovery that this process applied
 	inSync   bool         // the log has reached the end that the leader had when the link came up
@@ -117,27 +117,27 @@ type Loop struct {
 	baseline baseline
 	clearAt  time.Time // earliest time to retry a failed ClearLoss
 
-	unlogged   bool      // the leader's current membership is not in its log yet
-	waits      bool      // a Disk callback is pending
-	changed    bool      // the last step changed state, so another decision is needed
-	writing    bool      // a write to the cluster znode is in flight
-	retryAt    time.Time // earliest time to retry a failed ZooKeeper write
-	unfitUntil time.Time // time at which Self.Ineligible is cleared
-	aloneUntil time.Time // time at which a leader without enough followers resigns; zero if it has enough
+	unlogged        bool      // the leader's current membership is not in its log yet
+	waitingForDisk  bool      // a Disk callback is pending
+	changed         bool      // the last step changed state, so another decision is needed
+	writing         bool      // a write to the cluster znode is in flight
+	retryAt         time.Time // earliest time to retry a failed ZooKeeper write
+	ineligibleUntil time.Time // time at which Self.Ineligible is cleared
+	isolatedUntil   time.Time // time at which a leader without enough followers resigns; zero if it has enough
 }
 
 // NewLoop returns a loop for the node described by self. It reads the log state from the host.
 func NewLoop(cfg Config, parts Parts, self Self) *Loop {
 	cfg = cfg.withDefaults()
-	l := &Loop{Self: self, parts: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, name: cfg.Name}
-	l.refresh()
+	l := &Loop{Self: self, host: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, newID: cfg.Name}
+	l.reloadLogState()
 	return l
 }
 
 // SetView replaces the loop's view of ZooKeeper.
 func (l *Loop) See(v View) {
 	l.View = v
-	l.adopt()
+	l.syncMembership()
 }
 
 // Replicas returns the cluster size as known to this node.
@@ -145,7 +145,7 @@ func (l *Loop) Replicas() int {
 	size := l.Self.Replicas
 	if c := l.View.Cluster; l.Self.Outdates(c) {
 		size = l.Self.History.Replicas
-	} else if c.Changed > 0 || c.wants(l.Self.Node) || l.Self.registered(c) {
+	} else if c.Changed > 0 || c.isTarget(l.Self.Node) || l.Self.isVoter(c) {
 		size = c.Replicas
 	}
 	return cmp.Or(l.Self.Size, size)
@@ -153,35 +153,35 @@ func (l *Loop) Replicas() int {
 
 // WaitingForDisk reports whether a Disk callback is pending. The owner must not report events to
 // the loop during that time.
-func (l *Loop) Waits() bool { return l.waits }
+func (l *Loop) Waits() bool { return l.waitingForDisk }
 
 // Advance executes steps until none remains or the loop must wait for the disk. It returns the
 // delay until the next call is due. idle is false if the step limit was reached, which indicates a
 // bug.
 func (l *Loop) Turn() (wake time.Duration, idle bool) {
-	for range stepsMax {
-		if l.waits {
+	for range maxSteps {
+		if l.waitingForDisk {
 			return time.Second, true
 		}
-		l.adopt()
+		l.syncMembership()
 		if l.Self.Followers = (Followers{}); l.Self.Leading != 0 {
-			l.Self.Followers = l.parts.Followers()
+			l.Self.Followers = l.host.Followers()
 		}
 		l.Self.Ready = l.Self.Followers.Ready
-		l.checkFitness(l.parts.Now())
-		if last, end := l.parts.Log(); last != l.Self.LastEpoch {
-			l.refresh() // replication has appended records of another epoch
+		l.updateEligibility(l.host.Now())
+		if last, end := l.host.Log(); last != l.Self.LastEpoch {
+			l.reloadLogState() // replication has appended records of another epoch
 		} else {
 			l.Self.End = end
 		}
 		var d Decision
-		if l.changed = false; !l.repair() {
-			d = l.elector.Decide(l.parts.Now(), l.View, l.Self)
-			l.parts.Publish(d)
-			l.do(d.Step)
+		if l.changed = false; !l.repairStorage() {
+			d = l.elector.Decide(l.host.Now(), l.View, l.Self)
+			l.host.Publish(d)
+			l.executeStep(d.Step)
 		}
-		if !l.changed && !l.waits {
-			return l.pause(l.parts.Now(), d.Wake), true
+		if !l.changed && !l.waitingForDisk {
+			return l.nextWake(l.host.Now(), d.Wake), true
 		}
 	}
 	return l.timeout / 10, false
@@ -189,12 +189,12 @@ func (l *Loop) Turn() (wake time.Duration, idle bool) {
 
 // nextWake returns the delay until the earliest timer of the elector or the loop expires. It is at
 // most about one second.
-func (l *Loop) pause(now time.Time, wake time.Duration) time.Duration {
+func (l *Loop) nextWake(now time.Time, wake time.Duration) time.Duration {
 	d := time.Second
 	if wake > 0 {
 		d = min(d, wake)
 	}
-	for _, at := range []time.Time{l.retryAt, l.unfitUntil, l.aloneUntil} {
+	for _, at := range []time.Time{l.retryAt, l.ineligibleUntil, l.isolatedUntil} {
 		if left := at.Sub(now); left > 0 {
 			d = min(d, left)
 		}
@@ -205,22 +205,22 @@ func (l *Loop) pause(now time.Time, wake time.Duration) time.Duration {
 	return d + time.Millisecond
 }
 
-func (l *Loop) do(s Step) {
+func (l *Loop) executeStep(s Step) {
 	switch s.Kind {
 	case Seal:
 		c := l.View.Cluster
-		l.sealDisk(s.Epoch, func() { l.seal(s, c) })
+		l.sealDisk(s.Epoch, func() { l.standForElection(s, c) })
 	case SealLate: // the node missed the election, so it is not a candidate
 		l.sealDisk(s.Epoch, func() {
 			l.Self.Sealed = s.Epoch
-			l.useUp()
+			l.clearCandidacy()
 		})
 	case Promote:
-		l.promote(s.Epoch)
+		l.startLeading(s.Epoch)
 	case Follow:
-		l.follow(s)
+		l.startFollowing(s)
 	case Unfollow:
-		l.unfollow()
+		l.stopFollowing()
 		l.changed = true
 	case StepDown:
 		l.StepDown(s.Reason)
@@ -229,17 +229,17 @@ func (l *Loop) do(s Step) {
 		l.changed = l.Self.Leading != 0 || l.Self.Following != 0
 		l.GiveUp(s.Reason)
 	case Form, Register, StartElection, Elect, Change:
-		l.write(s)
+		l.writeCluster(s)
 	}
 }
 
 // sealDisk seals the epoch on disk and then calls then. If the replication link has already sealed
 // a higher epoch, it records that epoch for the next decision instead.
 func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
-	l.waits = true
-	l.parts.Seal(epoch, func(ok bool) {
-		l.waits = false
-		if sealed := l.parts.SealedEpoch(); !ok && sealed > epoch {
+	l.waitingForDisk = true
+	l.host.Seal(epoch, func(ok bool) {
+		l.waitingForDisk = false
+		if sealed := l.host.SealedEpoch(); !ok && sealed > epoch {
 			l.Self.Sealed, l.changed = sealed, true
 		}
 		if ok {
@@ -253,20 +253,20 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 // records the log's end as the candidacy. The end is read only when no role can move it. The node
 // does not stand if it is ineligible and not a witness, or if its log has a newer membership than
 // c.
-func (l *Loop) seal(s Step, c Cluster) {
+func (l *Loop) standForElection(s Step, c Cluster) {
 	l.GiveUp(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
-	_, end := l.parts.Log()
-	l.waits = true
+	_, end := l.host.Log()
+	l.waitingForDisk = true
 	// The flush has no timeout. The other nodes can elect a leader without this node.
-	l.parts.Flush(end, func(ok bool) {
-		l.waits, l.changed = false, ok
+	l.host.Flush(end, func(ok bool) {
+		l.waitingForDisk, l.changed = false, ok
 		if !ok {
 			return
 		}
-		l.useUp()
+		l.clearCandidacy()
 		l.Self.Sealed, l.Self.LinkDead = s.Epoch, 0
-		l.refresh()
-		if (l.Self.Unfit == "" || l.Self.witness()) && !l.Self.Outdates(c) {
+		l.reloadLogState()
+		if (l.Self.Unfit == "" || l.Self.isWitness()) && !l.Self.Outdates(c) {
 			l.Self.SealedHere, l.Self.SealedFor, l.Self.SealedEnd = s.Epoch, s.Ballot, end
 		}
 	})
@@ -274,64 +274,64 @@ func (l *Loop) seal(s Step, c Cluster) {
 
 // clearCandidacy withdraws the node's candidacy. A seal counts in only one election, even if the
 // node then fails to start leading.
-func (l *Loop) useUp() { l.Self.SealedHere, l.Self.SealedFor = 0, "" }
+func (l *Loop) clearCandidacy() { l.Self.SealedHere, l.Self.SealedFor = 0, "" }
 
 // writeCluster starts a write to the cluster znode, unless a write is in flight or the retry delay
 // has not passed.
-func (l *Loop) write(s Step) {
-	if l.writing || l.parts.Now().Before(l.retryAt) {
+func (l *Loop) writeCluster(s Step) {
+	if l.writing || l.host.Now().Before(l.retryAt) {
 		return
 	}
 	l.writing = true
 	if s.Kind == Form && s.Cluster.ID == "" {
-		s.Cluster.ID = l.name()
+		s.Cluster.ID = l.newID()
 	}
 	version, reads := l.View.Version, l.View.Reads
-	l.parts.Write(s, func(err error) {
+	l.host.Write(s, func(err error) {
 		l.writing = false
 		switch {
 		case errors.Is(err, ErrOutdone):
-			l.retryAt = l.parts.Now().Add(retryWrite / 10)
+			l.retryAt = l.host.Now().Add(retryWrite / 10)
 		case err != nil:
-			l.retryAt = l.parts.Now().Add(retryWrite)
+			l.retryAt = l.host.Now().Add(retryWrite)
 		default:
 			l.View.Wrote(s, version, reads)
 		}
 	})
 }
 
-func (l *Loop) promote(epoch record.Epoch) {
-	l.unfollow()
-	if !l.belong() {
+func (l *Loop) startLeading(epoch record.Epoch) {
+	l.stopFollowing()
+	if !l.ensureClusterID() {
 		return
 	}
 	l.changed = true
-	err := l.parts.Lead(epoch, l.View.Cluster.Roster())
-	l.useUp()
+	err := l.host.Lead(epoch, l.View.Cluster.Roster())
+	l.clearCandidacy()
 	if err != nil {
 		l.Resign(fmt.Sprintf("%s cannot lead: %v", l.Self.Node, err))
 		return
 	}
 	l.Self.Leading, l.unlogged = epoch, false
-	l.Self.countBy(l.View.Cluster.Roster())
-	l.refresh()
+	l.Self.setLeaderMembership(l.View.Cluster.Roster())
+	l.reloadLogState()
 }
 
 // startFollowing ends the current role and connects to the leader named in s.
-func (l *Loop) follow(s Step) {
+func (l *Loop) startFollowing(s Step) {
 	l.GiveUp("another node leads")
-	if l.belong() {
-		l.useUp()
+	if l.ensureClusterID() {
+		l.clearCandidacy()
 		l.Self.Donor = false
 		l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.Self.LinkDead = s.Epoch, s.Address, false, 0
-		l.changed = l.parts.Follow(s)
+		l.changed = l.host.Follow(s)
 	}
 }
 
 // ensureClusterID stores the cluster ID on disk before the node first leads or follows.
-func (l *Loop) belong() bool {
+func (l *Loop) ensureClusterID() bool {
 	if l.Self.ClusterID == "" {
-		if !l.parts.Belong(l.View.Cluster.ID) {
+		if !l.host.Belong(l.View.Cluster.ID) {
 			return false
 		}
 		l.Self.ClusterID = l.View.Cluster.ID
@@ -342,7 +342,7 @@ func (l *Loop) belong() bool {
 // LeaveRoles stops leading and following.
 func (l *Loop) GiveUp(why string) {
 	l.StepDown(why)
-	l.unfollow()
+	l.stopFollowing()
 }
 
 // StepDown stops leading. It has no effect if the node is not the leader.
@@ -350,49 +350,49 @@ func (l *Loop) StepDown(why string) {
 	if l.Self.Leading == 0 {
 		return
 	}
-	if l.unreached() {
+	if l.isIsolatedLeader() {
 		l.StandBack(fmt.Sprintf("%s was elected for epoch %d and the others could not attach to it", l.Self.Node, l.Self.Leading))
 	}
-	l.parts.StopLeading(why)
+	l.host.StopLeading(why)
 	l.Self.Leading, l.Self.Donor = 0, false
-	l.Self.countBy(Roster{})
-	l.refresh()
+	l.Self.setLeaderMembership(Roster{})
+	l.reloadLogState()
 }
 
-func (l *Loop) unfollow() {
+func (l *Loop) stopFollowing() {
 	if l.Self.Following == 0 {
 		return
 	}
-	l.parts.StopFollowing()
+	l.host.StopFollowing()
 	l.Self.Following, l.Self.FollowingAt, l.Self.LinkUp, l.inSync = 0, "", false, false
-	l.Self.Sealed = l.parts.SealedEpoch() // the link may have sealed its leader's epoch
-	l.refresh()
+	l.Self.Sealed = l.host.SealedEpoch() // the link may have sealed its leader's epoch
+	l.reloadLogState()
 }
 
 // LinkIsUp is called when the follower has agreed with the leader on the position from which
 // replication continues.
 func (l *Loop) LinkIsUp() {
-	l.Self.LinkUp, l.Self.LinkDead, l.Self.Sealed = true, 0, l.parts.SealedEpoch()
+	l.Self.LinkUp, l.Self.LinkDead, l.Self.Sealed = true, 0, l.host.SealedEpoch()
 }
 
 // LinkIsLost is called when the connection to the leader breaks and the follower reconnects. It
 // rereads the log state, because the newest log determines the voters if ZooKeeper was wiped too.
 func (l *Loop) LinkIsLost() {
 	l.Self.LinkUp = false
-	l.refresh()
+	l.reloadLogState()
 }
 
 // LinkIsDead is called when the leader is unreachable or its epoch has ended.
 func (l *Loop) LinkIsDead() {
 	l.Self.LinkUp, l.Self.LinkDead = false, l.Self.Following
-	l.refresh()
+	l.reloadLogState()
 }
 
 // ReplaceLog stops following and then calls put, which replaces the log.
 func (l *Loop) Replace(put func() (ok bool)) {
-	l.unfollow()
+	l.stopFollowing()
 	if put() {
-		l.refresh()
+		l.reloadLogState()
 	}
 }
 
@@ -401,7 +401,7 @@ func (l *Loop) Replace(put func() (ok bool)) {
 // published with that seal.
 func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
 	l.Replace(func() bool {
-		may = l.parts.SealedEpoch() == epoch
+		may = l.host.SealedEpoch() == epoch
 		if !may || !put() {
 			return false
 		}
@@ -412,44 +412,44 @@ func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
 }
 
 // reloadLogState copies the log's end, identity and membership into Self.
-func (l *Loop) refresh() {
-	l.Self.LastEpoch, l.Self.End = l.parts.Log()
-	l.Self.Incarnation, l.Self.Loss = l.parts.Identity()
-	if h, ok := l.parts.History(); ok {
+func (l *Loop) reloadLogState() {
+	l.Self.LastEpoch, l.Self.End = l.host.Log()
+	l.Self.Incarnation, l.Self.Loss = l.host.Identity()
+	if h, ok := l.host.History(); ok {
 		l.Self.History = h
 	}
 }
 
 // Resign reports the reason, steps down, and makes the node temporarily ineligible.
 func (l *Loop) Resign(why string) {
-	l.parts.Resigns(why)
+	l.host.Resigns(why)
 	l.StandBack(why)
 	l.StepDown(why)
 }
 
 // SuspendCandidacy keeps this node from standing for election for five election timeouts.
 func (l *Loop) StandBack(why string) {
-	l.Self.Unfit, l.unfitUntil = why, l.parts.Now().Add(unfitTimeouts*l.timeout)
+	l.Self.Unfit, l.ineligibleUntil = why, l.host.Now().Add(ineligibleTimeouts*l.timeout)
 }
 
 // updateEligibility lifts an expired suspension unless the node is still unhealthy. It also makes a
 // new leader resign if running members do not connect to it, for example because its token differs
 // or its replication port is unreachable.
-func (l *Loop) checkFitness(now time.Time) {
+func (l *Loop) updateEligibility(now time.Time) {
 	switch {
-	case l.Self.Unfit == "" || now.Before(l.unfitUntil):
+	case l.Self.Unfit == "" || now.Before(l.ineligibleUntil):
 	case l.Trouble != "" && l.Self.Leading == 0:
 		l.StandBack(l.Trouble)
 	default:
-		l.Self.Unfit, l.unfitUntil = "", time.Time{}
+		l.Self.Unfit, l.ineligibleUntil = "", time.Time{}
 	}
 	switch {
-	case !l.unreached():
-		l.aloneUntil = time.Time{}
-	case l.aloneUntil.IsZero():
-		l.aloneUntil = now.Add(aloneTimeouts * l.timeout)
-	case now.After(l.aloneUntil):
-		l.aloneUntil = time.Time{}
+	case !l.isIsolatedLeader():
+		l.isolatedUntil = time.Time{}
+	case l.isolatedUntil.IsZero():
+		l.isolatedUntil = now.Add(isolationTimeouts * l.timeout)
+	case now.After(l.isolatedUntil):
+		l.isolatedUntil = time.Time{}
 		l.Resign(fmt.Sprintf("%s cannot lead: the other members are there and do not attach to it", l.Self.Node))
 	}
 }
@@ -457,10 +457,10 @@ func (l *Loop) checkFitness(now time.Time) {
 // isIsolatedLeader reports whether this leader cannot commit its first record because too few
 // voters are connected, although the other running voters form a quorum. Without such a quorum,
 // resigning would not help.
-func (l *Loop) unreached() bool {
+func (l *Loop) isIsolatedLeader() bool {
 	if l.Self.Leading == 0 || !l.View.Connected {
 		return false
 	}
-	f, need := l.parts.Followers(), quorum.Size(l.Replicas())
+	f, need := l.host.Followers(), quorum.Size(l.Replicas())
 	return !f.Ready && 1+f.Attached < need && l.View.Present(l.Self.Node) >= need
 }

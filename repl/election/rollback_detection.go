@@ -38,8 +38,8 @@ type baseline struct {
 }
 
 func (b *baseline) update(s Self, sealed record.Epoch) {
-	if !b.set || b.end != s.end() {
-		*b = baseline{true, s.end(), sealed}
+	if !b.set || b.end != s.logEnd() {
+		*b = baseline{true, s.logEnd(), sealed}
 	}
 }
 
@@ -52,12 +52,12 @@ func (b *baseline) update(s Self, sealed record.Epoch) {
 // recovery, which invalidates the evidence of earlier epochs.
 func rollbackEvidence(v View, s Self, sealed, base record.Epoch) string {
 	if f := v.Progress[s.Node]; f.Incarnation == s.Incarnation && f.End.Epoch >= v.Cluster.Forced.Epoch {
-		if base <= f.End.Epoch && s.end().Max(s.Loss.Possible).Before(f.End) {
-			return fmt.Sprintf("%s had flushed %v, but its log ends at %v", s.Node, f.End, s.end())
+		if base <= f.End.Epoch && s.logEnd().Max(s.Loss.Possible).Before(f.End) {
+			return fmt.Sprintf("%s had flushed %v, but its log ends at %v", s.Node, f.End, s.logEnd())
 		}
 	}
 	seen := sealed
-	if c := v.Cluster; c.Leader == s.Node && s.registered(c) {
+	if c := v.Cluster; c.Leader == s.Node && s.isVoter(c) {
 		seen = max(seen, c.Epoch)
 	}
 	for _, m := range v.Members {

@@ -16,7 +16,7 @@ func wait(format string, args ...any) Step {
 }
 
 // waitForOperator returns a Wait step whose reason asks an operator to intervene.
-func call(format string, args ...any) Step {
+func waitForOperator(format string, args ...any) Step {
 	st := wait(format, args...)
 	st.Call = true
 	return st
@@ -26,11 +26,11 @@ func refuse(format string, args ...any) Step {
 	return Step{Kind: Refuse, Reason: fmt.Sprintf(format, args...)}
 }
 
-func names(members map[string]string) string {
+func joinIDs(members map[string]string) string {
 	return strings.Join(slices.Sorted(maps.Keys(members)), ", ")
 }
 
-func first(order []Member) string {
+func firstNodeID(order []Member) string {
 	if len(order) == 0 {
 		return "a member"
 	}
@@ -38,11 +38,11 @@ func first(order []Member) string {
 }
 
 // timerKey identifies a state of the cluster znode. A timer restarts when its key changes.
-func key(v View) string { return fmt.Sprintf("%d/%d", v.Version, v.Cluster.Epoch) }
+func timerKey(v View) string { return fmt.Sprintf("%d/%d", v.Version, v.Cluster.Epoch) }
 
 // heldFor reports whether the named condition has held for d with the same key. If it has not,
 // heldFor schedules a wake-up for the remaining time.
-func (e *Elector) held(name, key string, d time.Duration) bool {
+func (e *Elector) heldFor(name, key string, d time.Duration) bool {
 	c, ok := e.since[name]
 	if !ok || c.key != key {
 		c = condition{key: key, at: e.now}
@@ -61,29 +61,29 @@ func (e *Elector) held(name, key string, d time.Duration) bool {
 
 // isMyTurn reports whether this node should act now. The first node in order acts immediately, and
 // each further node waits one more election timeout.
-func (e *Elector) turn(name, key string, order []Member, s Self) bool {
+func (e *Elector) isMyTurn(name, key string, order []Member, s Self) bool {
 	i := slices.IndexFunc(order, func(m Member) bool { return m.Node == s.Node && m.Incarnation == s.Incarnation })
 	if i < 0 {
 		return false
 	}
-	return e.held("turn "+name, key, time.Duration(i)*e.cfg.ElectionTimeout)
+	return e.heldFor("turn "+name, key, time.Duration(i)*e.cfg.ElectionTimeout)
 }
 
 // awaitMembers reports whether enough members are running to create the cluster or start its first
 // election. It needs all members, or a quorum after JoinGrace.
-func (e *Elector) gathered(name string, members []Member, replicas int) (Step, bool) {
+func (e *Elector) awaitMembers(name string, members []Member, replicas int) (Step, bool) {
 	need := quorum.Size(replicas)
 	if len(members) < need {
 		return wait("%d of %d members are there, %d are needed: start the others", len(members), replicas, need), false
 	}
-	if len(members) < replicas && !e.held("gather "+name, fmt.Sprint(len(members)), e.cfg.JoinGrace) {
+	if len(members) < replicas && !e.heldFor("gather "+name, fmt.Sprint(len(members)), e.cfg.JoinGrace) {
 		return wait("%d of %d members are there, a moment for the others", len(members), replicas), false
 	}
 	return Step{}, true
 }
 
 // countDisks returns the number of members that have a registered incarnation.
-func disks(members map[string]string) (n int) {
+func countDisks(members map[string]string) (n int) {
 	for _, inc := range members {
 		if inc != "" {
 			n++
@@ -106,7 +106,7 @@ func highestSealed(v View, s Self) record.Epoch {
 func sealedFor(voters []Member, c Cluster) []Member {
 	var out []Member
 	for _, m := range voters {
-		if m.Sealed == c.Epoch && m.Ballot == c.Ballot && (m.Position >= 0 || m.witness()) {
+		if m.Sealed == c.Epoch && m.Ballot == c.Ballot && (m.Position >= 0 || m.isWitness()) {
 			out = append(out, m)
 		}
 	}
@@ -115,7 +115,7 @@ func sealedFor(voters []Member, c Cluster) []Member {
 
 // hasQuorum reports whether the voters form a quorum. During joint consensus they must form a
 // quorum of both configurations.
-func (c Cluster) quorum(voters []Member) bool {
+func (c Cluster) hasQuorum(voters []Member) bool {
 	return quorumOf(c.configuration(), voters) && quorumOf(c.Old, voters)
 }
 
@@ -133,7 +133,7 @@ func quorumOf(c Configuration, voters []Member) bool {
 
 // suspectingVoters returns the voters that suspect the leader of epoch. It always includes this
 // node if it is a voter, because its own suspicion may not be published yet.
-func suspecting(voters []Member, s Self, epoch record.Epoch) []Member {
+func suspectingVoters(voters []Member, s Self, epoch record.Epoch) []Member {
 	var out []Member
 	for _, m := range voters {
 		if m.Suspect == epoch || m.Node == s.Node && m.Incarnation == s.Incarnation {
@@ -145,7 +145,7 @@ func suspecting(voters []Member, s Self, epoch record.Epoch) []Member {
 
 // awaitsTransferTarget reports whether the target of a leadership transfer is running but has not
 // sealed yet. An election without the target might choose the old leader again.
-func awaited(voters, sealed []Member, prefer string) bool {
+func awaitsTransferTarget(voters, sealed []Member, prefer string) bool {
 	is := func(m Member) bool { return m.Node == prefer }
 	return prefer != "" && slices.ContainsFunc(voters, is) && !slices.ContainsFunc(sealed, is)
 }
@@ -153,7 +153,7 @@ func awaited(voters, sealed []Member, prefer string) bool {
 // findNewerLog returns a voter that has not sealed yet and whose log has a later epoch than all
 // sealed logs. The election waits briefly for it, because it may have confirmed messages while it
 // ran as a standalone node.
-func newer(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
+func findNewerLog(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 	var top record.Epoch
 	for _, m := range sealed {
 		top = max(top, m.LastEpoch)
@@ -169,10 +169,10 @@ func newer(voters, sealed []Member, epoch record.Epoch) (Member, bool) {
 // bestCandidate picks the leader among the sealed voters: the newest log wins, then the preferred
 // node, then the highest weight, then the earliest to join. It also returns the last rule that was
 // needed to separate the winner from the other candidates.
-func best(sealed []Member, prefer string) (Member, string) {
+func bestCandidate(sealed []Member, prefer string) (Member, string) {
 	win, rule := sealed[0], "the only candidate"
 	for _, m := range sealed[1:] {
-		if better, _ := beats(m, win, prefer); better {
+		if better, _ := compareCandidates(m, win, prefer); better {
 			win = m
 		}
 	}
@@ -180,7 +180,7 @@ func best(sealed []Member, prefer string) (Member, string) {
 		if m.Node == win.Node {
 			continue
 		}
-		if _, why := beats(win, m, prefer); rank(why) < rank(rule) {
+		if _, why := compareCandidates(win, m, prefer); ruleRank(why) < ruleRank(rule) {
 			rule = why
 		}
 	}
@@ -191,9 +191,9 @@ func best(sealed []Member, prefer string) (Member, string) {
 var rules = []string{"newest epoch", "highest position", "preferred", "highest weight", "arrived first"}
 
 // ruleRank returns a rule's precedence. A later tie-break has a lower rank.
-func rank(rule string) int { return len(rules) - slices.Index(rules, rule) }
+func ruleRank(rule string) int { return len(rules) - slices.Index(rules, rule) }
 
-func beats(a, b Member, prefer string) (bool, string) {
+func compareCandidates(a, b Member, prefer string) (bool, string) {
 	switch {
 	case a.LastEpoch != b.LastEpoch:
 		return a.LastEpoch > b.LastEpoch, rules[0]

@@ -27,17 +27,17 @@ func (l *Loop) LinkIsInSync() { l.inSync = true }
 // repairStorage performs the pending storage repair, if there is one, and reports whether it did.
 // It runs before every decision, so that a node never seals or follows with a disk that needs
 // repair.
-func (l *Loop) repair() bool {
+func (l *Loop) repairStorage() bool {
 	s, c := &l.Self, l.View.Cluster
-	l.baseline.update(*s, l.parts.SealedEpoch())
+	l.baseline.update(*s, l.host.SealedEpoch())
 	if l.offerTail() || l.endDonation() {
 		l.changed = true
 		return true
 	}
 	if l.View.Connected && (s.ClusterID == "" || !l.View.Exists || s.ClusterID == c.ID) {
-		sealed := l.parts.SealedEpoch()
+		sealed := l.host.SealedEpoch()
 		if why := rollbackEvidence(l.View, *s, sealed, l.baseline.sealed); why != "" {
-			l.changed = l.quarantine("the data directory was rolled back: "+why, true)
+			l.changed = l.quarantineLog("the data directory was rolled back: "+why, true)
 			return true
 		}
 		if sealed < c.Forced.Epoch && l.forced != c.Forced.Epoch {
@@ -45,7 +45,7 @@ func (l *Loop) repair() bool {
 			return true
 		}
 	}
-	if s.Loss != (record.Loss{}) && s.Damaged == "" && (l.inSync || s.Ready) && !l.parts.Now().Before(l.clearAt) {
+	if s.Loss != (record.Loss{}) && s.Damaged == "" && (l.inSync || s.Ready) && !l.host.Now().Before(l.clearAt) {
 		l.clearLoss(func() {})
 		return true
 	}
@@ -63,16 +63,16 @@ func (l *Loop) applyForced(f Forced) {
 	// A log that ends in an earlier epoch may hold commits of a discarded history.
 	prefix := s.LastEpoch == f.End.Epoch && s.End <= f.End.Position
 	replace := s.Damaged != "" || !chosen && !prefix || chosen && f.Salvage
-	if replace && s.End > 0 && !l.quarantine(why, false) {
+	if replace && s.End > 0 && !l.quarantineLog(why, false) {
 		return
 	}
 	if chosen && replace {
-		if !l.parts.Salvage() {
+		if !l.host.Salvage() {
 			return
 		}
-		l.refresh()
+		l.reloadLogState()
 	}
-	if chosen && s.end().Before(f.End) {
+	if chosen && s.logEnd().Before(f.End) {
 		// The operator has accepted no loss below f.End. If a fault has shortened
 		// the log since, the recorded loss keeps it from being elected.
 		l.forced, l.changed = f.Epoch, true
@@ -81,30 +81,30 @@ func (l *Loop) applyForced(f Forced) {
 	l.clearLoss(func() { l.forced = f.Epoch })
 }
 
-func (l *Loop) quarantine(why string, newDisk bool) bool {
+func (l *Loop) quarantineLog(why string, newDisk bool) bool {
 	l.GiveUp(why)
-	l.useUp()
-	if !l.parts.Quarantine(why, newDisk) {
+	l.clearCandidacy()
+	if !l.host.Quarantine(why, newDisk) {
 		return false
 	}
 	l.clearDamage()
 	l.Self.History = Roster{}
-	l.refresh()
+	l.reloadLogState()
 	return true
 }
 
 // clearLoss resets the recorded loss and then calls done. After a failure, such
 // as a full disk, the loop tries again later.
 func (l *Loop) clearLoss(done func()) {
-	l.waits = true
-	l.parts.ClearLoss(func(ok bool) {
-		l.waits, l.changed = false, true
+	l.waitingForDisk = true
+	l.host.ClearLoss(func(ok bool) {
+		l.waitingForDisk, l.changed = false, true
 		if ok {
 			done()
 		} else {
-			l.changed, l.clearAt = false, l.parts.Now().Add(l.timeout)
+			l.changed, l.clearAt = false, l.host.Now().Add(l.timeout)
 		}
-		l.refresh()
+		l.reloadLogState()
 	})
 }
 
@@ -135,11 +135,11 @@ func (l *Loop) resignDamaged() {
 	if epoch := s.Leading; epoch != 0 {
 		ready := s.Ready
 		if l.Resign(damagedLog); ready {
-			s.LastCommit = record.LogEnd{Epoch: epoch, Position: l.parts.Commit()}
+			s.LastCommit = record.LogEnd{Epoch: epoch, Position: l.host.Commit()}
 		}
 	}
 	l.StandBack(damagedLog)
-	l.unfollow()
+	l.stopFollowing()
 }
 
 // clearDamage makes the node eligible again after its log was replaced.

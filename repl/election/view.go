@@ -70,7 +70,9 @@ func (c Cluster) configuration() Configuration {
 }
 
 // votingIncarnation returns the node's registered incarnation, or "" if it has none.
-func (c Cluster) disk(node string) string { return cmp.Or(c.Members[node], c.Old.Members[node]) }
+func (c Cluster) votingIncarnation(node string) string {
+	return cmp.Or(c.Members[node], c.Old.Members[node])
+}
 
 // clone returns a copy of the cluster whose Members map may be modified.
 func (c Cluster) clone() Cluster {
@@ -115,7 +117,7 @@ type View struct {
 
 // findMember returns the node's newest member znode. A node briefly has two after it loses its
 // session.
-func (v View) member(node string) (Member, bool) {
+func (v View) findMember(node string) (Member, bool) {
 	var found Member
 	ok := false
 	for _, m := range v.Members {
@@ -128,7 +130,9 @@ func (v View) member(node string) (Member, bool) {
 
 // voters returns the running nodes whose incarnation is registered, in join order.
 func (v View) voters() []Member {
-	return slices.DeleteFunc(v.nodes(), func(m Member) bool { return m.Incarnation == "" || m.Incarnation != v.Cluster.disk(m.Node) })
+	return slices.DeleteFunc(v.nodes(), func(m Member) bool {
+		return m.Incarnation == "" || m.Incarnation != v.Cluster.votingIncarnation(m.Node)
+	})
 }
 
 // CountVoters returns the number of running voters other than except.
@@ -140,7 +144,7 @@ func (v View) Present(except string) int {
 func (v View) nodes() []Member {
 	var out []Member
 	for _, m := range v.Members {
-		if n, _ := v.member(m.Node); n.Sequence == m.Sequence {
+		if n, _ := v.findMember(m.Node); n.Sequence == m.Sequence {
 			out = append(out, m)
 		}
 	}
@@ -199,11 +203,11 @@ type Self struct {
 }
 
 // leaderMembership returns the membership that this node uses as the leader.
-func (s Self) roster() Roster {
+func (s Self) leaderMembership() Roster {
 	return Roster{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Old: s.Old, Changed: s.Changed, Wanted: s.Wanted}
 }
 
-func (s *Self) countBy(r Roster) {
+func (s *Self) setLeaderMembership(r Roster) {
 	s.Size, s.Voters, s.Old, s.Changed, s.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
 }
 
@@ -214,14 +218,14 @@ func (s Self) Outdates(c Cluster) bool {
 }
 
 // isVoter reports whether this node's incarnation is registered in c.
-func (s Self) registered(c Cluster) bool { return c.disk(s.Node) == s.Incarnation }
+func (s Self) isVoter(c Cluster) bool { return c.votingIncarnation(s.Node) == s.Incarnation }
 
 // ineligibleReason returns why this node must not lead, or "" if it may.
-func (s Self) unable() string {
+func (s Self) ineligibleReason() string {
 	if s.Damaged != "" && !s.Donor {
 		return s.Damaged
 	}
-	if s.witness() {
+	if s.isWitness() {
 		return "its log has lost data"
 	}
 	return s.Unfit
@@ -233,14 +237,14 @@ func (s Self) Candidacy() (position int64, ballot string) {
 	if s.SealedHere == 0 {
 		return -1, ""
 	}
-	if s.witness() {
+	if s.isWitness() {
 		return -1, s.SealedFor
 	}
 	return int64(s.SealedEnd), s.SealedFor
 }
 
 // isLeaderOf reports whether this node leads and c confirms its leadership.
-func (s Self) leads(c Cluster) bool {
+func (s Self) isLeaderOf(c Cluster) bool {
 	return s.Leading != 0 && c.Epoch == s.Leading && c.Phase == PhaseElected && c.Leader == s.Node
 }
 

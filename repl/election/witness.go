@@ -7,18 +7,18 @@ import (
 )
 
 // logEnd returns the end of the node's log.
-func (s Self) end() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, Position: s.End} }
+func (s Self) logEnd() record.LogEnd { return record.LogEnd{Epoch: s.LastEpoch, Position: s.End} }
 
 // isWitness reports whether the log is known to lack data. A witness votes with the former end of
 // its log and cannot be elected.
-func (s Self) witness() bool { return s.Damaged != "" && !s.Donor || s.end().Before(s.Loss.Known) }
+func (s Self) isWitness() bool { return s.Damaged != "" && !s.Donor || s.logEnd().Before(s.Loss.Known) }
 
 // PublishedLoss returns the value of Member.Loss for this node.
 func (s Self) PublishedLoss() record.Loss {
 	if s.Damaged == "" || s.Donor {
 		return s.Loss
 	}
-	end := s.end()
+	end := s.logEnd()
 	if s.LastCommit.Epoch != 0 && s.LastCommit.Epoch == end.Epoch {
 		end = s.LastCommit
 	}
@@ -26,12 +26,12 @@ func (s Self) PublishedLoss() record.Loss {
 }
 
 // logEnd returns the end of a candidate's log.
-func (m Member) end() record.LogEnd {
+func (m Member) logEnd() record.LogEnd {
 	return record.LogEnd{Epoch: m.LastEpoch, Position: record.Position(m.Position)}
 }
 
 // isWitness reports whether the member has sealed as a witness.
-func (m Member) witness() bool { return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{} }
+func (m Member) isWitness() bool { return m.Position < 0 && m.Ballot != "" && m.Loss != record.Loss{} }
 
 // candidates returns the sealed voters that are not witnesses.
 func candidates(sealed []Member) []Member {
@@ -41,23 +41,23 @@ func candidates(sealed []Member) []Member {
 // pickWinner returns the best candidate among the sealed voters and the rule that decided. ok is
 // false unless that candidate provably holds every committed record. See "Storage faults" in the
 // package comment.
-func (c Cluster) winner(sealed []Member) (win Member, rule string, ok bool) {
+func (c Cluster) pickWinner(sealed []Member) (win Member, rule string, ok bool) {
 	able := candidates(sealed)
-	if len(able) == 0 || !c.quorum(sealed) {
+	if len(able) == 0 || !c.hasQuorum(sealed) {
 		return win, "", false
 	}
-	win, rule = best(able, c.Prefer)
-	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool { return win.end().Before(m.Loss.Possible) })
-	if c.quorum(covered) {
+	win, rule = bestCandidate(able, c.Prefer)
+	covered := slices.DeleteFunc(slices.Clone(sealed), func(m Member) bool { return win.logEnd().Before(m.Loss.Possible) })
+	if c.hasQuorum(covered) {
 		return win, rule, true
 	}
-	knownLoss := slices.ContainsFunc(sealed, func(m Member) bool { return win.end().Before(m.Loss.Known) })
-	return win, rule, !knownLoss && len(c.absent(sealed)) == 0
+	knownLoss := slices.ContainsFunc(sealed, func(m Member) bool { return win.logEnd().Before(m.Loss.Known) })
+	return win, rule, !knownLoss && len(c.absentVoters(sealed)) == 0
 }
 
 // absentVoters returns the sorted IDs of the members that have a registered disk and are not in
 // list.
-func (c Cluster) absent(list []Member) (ids []string) {
+func (c Cluster) absentVoters(list []Member) (ids []string) {
 	for id, disk := range c.Roster().Served() {
 		if disk != "" && !slices.ContainsFunc(list, func(m Member) bool { return m.Node == id }) {
 			ids = append(ids, id)

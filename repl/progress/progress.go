@@ -187,7 +187,7 @@ func (f *Follower) Match() record.Position {
 
 // FreeWindow returns the number of bytes that may be sent now. If it is positive, the caller may
 // send one larger batch, so that no batch is too large for the window.
-func (f *Follower) Room() int {
+func (f *Follower) FreeWindow() int {
 	// Before the first ack, received is 0, but the follower has the log up to f.from.
 	return max(0, f.cfg.Window-int(f.next-max(f.received, f.from)))
 }

@@ -163,15 +163,15 @@ func TestSessions(t *testing.T) {
 
 func TestWindow(t *testing.T) {
 	f := follower(1000, 2000)
-	require.Equal(t, 100, f.Room(), "what the follower had before does not count")
+	require.Equal(t, 100, f.FreeWindow(), "what the follower had before does not count")
 	f.Sent(1060)
-	require.Equal(t, 40, f.Room())
+	require.Equal(t, 40, f.FreeWindow())
 	f.Sent(1500) // one batch may be larger than the window
-	require.Zero(t, f.Room())
+	require.Zero(t, f.FreeWindow())
 	ack(t, &f, 1450, 0, 2000, 1)
-	require.Equal(t, 50, f.Room(), "received frees the window, flushed or not")
+	require.Equal(t, 50, f.FreeWindow(), "received frees the window, flushed or not")
 	ack(t, &f, 1500, 0, 2000, 2)
-	require.Equal(t, 100, f.Room())
+	require.Equal(t, 100, f.FreeWindow())
 }
 
 func TestDefaults(t *testing.T) {

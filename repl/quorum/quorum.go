@@ -41,16 +41,16 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 	}
 	var buf [8]record.Position
 	if p&RemoteMem != 0 {
-		to = min(to, held(replicas/2, appendReceived(buf[:0], acks), self.Written))
+		to = min(to, nthHighest(replicas/2, appendReceived(buf[:0], acks), self.Written))
 	}
 	if p&RemoteDisk != 0 {
-		to = min(to, held(replicas/2, appendFlushed(buf[:0], acks), self.Written))
+		to = min(to, nthHighest(replicas/2, appendFlushed(buf[:0], acks), self.Written))
 	}
 	if p&QuorumMem != 0 {
-		to = min(to, held(Size(replicas), appendReceived(append(buf[:0], self.Written), acks), self.Written))
+		to = min(to, nthHighest(Size(replicas), appendReceived(append(buf[:0], self.Written), acks), self.Written))
 	}
 	if p&QuorumDisk != 0 {
-		to = min(to, held(Size(replicas), appendFlushed(append(buf[:0], self.Flush), acks), self.Written))
+		to = min(to, nthHighest(Size(replicas), appendFlushed(append(buf[:0], self.Flush), acks), self.Written))
 	}
 	if to < epochStart {
 		return current
@@ -60,7 +60,7 @@ func Commit(p Policy, replicas int, self Self, acks []Ack, epochStart, current r
 
 // nthHighest returns the highest position that at least n replicas have reached. It returns 0 if
 // there are fewer than n positions, and all if n is 0. It sorts at in place.
-func held(n int, at []record.Position, all record.Position) record.Position {
+func nthHighest(n int, at []record.Position, all record.Position) record.Position {
 	if n == 0 {
 		return all
 	}

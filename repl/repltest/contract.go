@@ -18,35 +18,35 @@ import (
 func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 	t.Run("append, then read whole batches", func(t *testing.T) {
 		l := open(t)
-		end := fill(t, l, 1, 10, 100)
-		written(t, l, end)
-		all := read(t, l, 0, 1<<20)
+		end := appendBatches(t, l, 1, 10, 100)
+		awaitFlushed(t, l, end)
+		all := mustRead(t, l, 0, 1<<20)
 		require.Len(t, all, int(end))
 		first, err := record.Verify(all)
 		require.NoError(t, err)
 		require.Zero(t, first.Position)
-		require.Len(t, read(t, l, 0, 1), int(first.Length), "at least one batch, however small the limit")
-		require.Len(t, read(t, l, 0, int(first.Length)*2+1), int(first.Length)*2, "never part of a batch")
-		require.Empty(t, read(t, l, end, 1<<20), "nothing at the end")
+		require.Len(t, mustRead(t, l, 0, 1), int(first.Length), "at least one batch, however small the limit")
+		require.Len(t, mustRead(t, l, 0, int(first.Length)*2+1), int(first.Length)*2, "never part of a batch")
+		require.Empty(t, mustRead(t, l, end, 1<<20), "nothing at the end")
 	})
 	t.Run("a copy takes the same bytes", func(t *testing.T) {
 		a, b := open(t), open(t)
-		fill(t, a, 1, 3, 50)
-		end := fill(t, a, 4, 3, 50)
-		written(t, a, end)
-		got, err := b.AppendRaw(read(t, a, 0, 1<<20))
+		appendBatches(t, a, 1, 3, 50)
+		end := appendBatches(t, a, 4, 3, 50)
+		awaitFlushed(t, a, end)
+		got, err := b.AppendRaw(mustRead(t, a, 0, 1<<20))
 		require.NoError(t, err)
 		require.Equal(t, end, got)
-		written(t, b, end)
-		require.True(t, bytes.Equal(read(t, a, 0, 1<<20), read(t, b, 0, 1<<20)))
+		awaitFlushed(t, b, end)
+		require.True(t, bytes.Equal(mustRead(t, a, 0, 1<<20), mustRead(t, b, 0, 1<<20)))
 		require.Equal(t, a.EpochBoundaries(), b.EpochBoundaries())
 		require.EqualValues(t, 4, b.Positions().Epoch)
 	})
 	t.Run("what does not continue the log is refused", func(t *testing.T) {
 		a, b := open(t), open(t)
-		end := fill(t, a, 1, 2, 50)
-		written(t, a, end)
-		all := read(t, a, 0, 1<<20)
+		end := appendBatches(t, a, 1, 2, 50)
+		awaitFlushed(t, a, end)
+		all := mustRead(t, a, 0, 1<<20)
 		first, err := record.Verify(all)
 		require.NoError(t, err)
 		_, err = b.AppendRaw(bytes.Clone(all[first.Length:]))
@@ -55,8 +55,8 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 	})
 	t.Run("of batches with one that is not valid nothing is appended", func(t *testing.T) {
 		a, b := open(t), open(t)
-		written(t, a, fill(t, a, 1, 2, 50))
-		all := bytes.Clone(read(t, a, 0, 1<<20))
+		awaitFlushed(t, a, appendBatches(t, a, 1, 2, 50))
+		all := bytes.Clone(mustRead(t, a, 0, 1<<20))
 		for name, bad := range map[string][]byte{"damaged": append(bytes.Clone(all[:len(all)-1]), ^all[len(all)-1]), "cut short": all[:len(all)-1]} {
 			_, err := b.AppendRaw(bad)
 			require.True(t, record.IsDecodeError(err), "%s: %v", name, err)
@@ -65,30 +65,30 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 	})
 	t.Run("epoch boundaries and truncation", func(t *testing.T) {
 		l := open(t)
-		one := fill(t, l, 1, 2, 50)
-		two := fill(t, l, 3, 2, 50)
+		one := appendBatches(t, l, 1, 2, 50)
+		two := appendBatches(t, l, 3, 2, 50)
 		want := []record.EpochBoundary{{Epoch: 1, Start: 0}, {Epoch: 3, Start: one}}
 		require.Equal(t, want, l.EpochBoundaries())
-		written(t, l, two)
+		awaitFlushed(t, l, two)
 		require.NoError(t, l.TruncateTo(one))
 		p := l.Positions()
 		require.Equal(t, record.Positions{Append: one, Written: one, Flush: one, Epoch: 1}, p)
 		require.Equal(t, want[:1], l.EpochBoundaries())
-		end := fill(t, l, 5, 1, 50)
+		end := appendBatches(t, l, 5, 1, 50)
 		require.Equal(t, []record.EpochBoundary{want[0], {Epoch: 5, Start: one}}, l.EpochBoundaries())
-		written(t, l, end)
+		awaitFlushed(t, l, end)
 		require.NoError(t, l.TruncateTo(0))
 		require.Equal(t, record.Positions{}, l.Positions())
 		require.Empty(t, l.EpochBoundaries())
 	})
 	t.Run("what could not be applied is refused", func(t *testing.T) {
 		l := open(t)
-		for _, b := range []*record.Batch{{}, unreadable(record.TypeAck), unreadable(99)} {
+		for _, b := range []*record.Batch{{}, invalidBatch(record.TypeAck), invalidBatch(99)} {
 			_, err := l.Append(1, 0, b)
 			require.ErrorIs(t, err, record.ErrRefused)
 		}
 		require.Zero(t, l.Positions())
-		written(t, l, fill(t, l, 1, 1, 50)) // the log is still usable
+		awaitFlushed(t, l, appendBatches(t, l, 1, 1, 50)) // the log is still usable
 	})
 	t.Run("the signal comes for writes and flushes", func(t *testing.T) {
 		l := open(t)
@@ -96,13 +96,13 @@ func CheckLog(t *testing.T, open func(t *testing.T) repl.Log) {
 		defer cancelWrote()
 		flushed, cancelFlushed := l.Subscribe(record.FlushChanged)
 		defer cancelFlushed()
-		end := fill(t, l, 1, 1, 50)
+		end := appendBatches(t, l, 1, 1, 50)
 		awaitSignal(t, l, wrote, func(p record.Positions) bool { return p.Written >= end })
 		awaitSignal(t, l, flushed, func(p record.Positions) bool { return p.Flush >= end })
 	})
 }
 
-func unreadable(t record.Type) *record.Batch {
+func invalidBatch(t record.Type) *record.Batch {
 	b := &record.Batch{}
 	b.Add(t, func(body []byte) []byte { return append(body, 0xff) })
 	return b
@@ -122,7 +122,7 @@ func awaitSignal(t *testing.T, l repl.Log, signal <-chan struct{}, reached func(
 	}
 }
 
-func fill(t *testing.T, l repl.Log, epoch record.Epoch, n, size int) (end record.Position) {
+func appendBatches(t *testing.T, l repl.Log, epoch record.Epoch, n, size int) (end record.Position) {
 	t.Helper()
 	for i := range n {
 		b := record.NewBatch(size + 64)
@@ -138,7 +138,7 @@ func fill(t *testing.T, l repl.Log, epoch record.Epoch, n, size int) (end record
 }
 
 // awaitFlushed waits until the log is flushed up to end.
-func written(t *testing.T, l repl.Log, end record.Position) {
+func awaitFlushed(t *testing.T, l repl.Log, end record.Position) {
 	t.Helper()
 	c, cancel := l.Subscribe(record.FlushChanged)
 	defer cancel()
@@ -147,7 +147,7 @@ func written(t *testing.T, l repl.Log, end record.Position) {
 	require.True(t, p.Start <= p.Flush && p.Flush <= p.Written && p.Written <= p.Append, "%+v", p)
 }
 
-func read(t *testing.T, l repl.Log, from record.Position, max int) []byte {
+func mustRead(t *testing.T, l repl.Log, from record.Position, max int) []byte {
 	t.Helper()
 	b, err := l.ReadInto(new(reuse.Buffer), from, max)
 	require.NoError(t, err)

@@ -40,12 +40,12 @@ type Log struct {
 		failed     error
 		subs       map[chan struct{}]record.PositionMask
 		told       record.Positions // positions at the last notification
-		cuts       []Cut
+		cuts       []Truncation
 	}
 }
 
 // Truncation records one call of TruncateTo.
-type Cut struct{ From, To record.Position }
+type Truncation struct{ From, To record.Position }
 
 // NewLog returns an empty log.
 func NewLog() *Log {
@@ -72,8 +72,8 @@ func (l *Log) Append(epoch record.Epoch, commit record.Position, b *record.Batch
 		return 0, fmt.Errorf("%w: epoch %d after %d", ErrGap, epoch, l.mu.epoch)
 	}
 	raw := b.Seal(epoch, l.end(), commit, time.Unix(1700000000, 0), crc)
-	l.accept(epoch, raw)
-	l.persist()
+	l.appendBatch(epoch, raw)
+	l.writeAndFlush()
 	return l.end(), nil
 }
 
@@ -99,13 +99,13 @@ func (l *Log) AppendRaw(b []byte) (record.Position, error) {
 		if h.Position != l.end() || h.Epoch < l.mu.epoch {
 			return 0, fmt.Errorf("%w: batch of epoch %d at %d, log ends at %d in epoch %d", ErrGap, h.Epoch, h.Position, l.end(), l.mu.epoch)
 		}
-		l.accept(h.Epoch, append([]byte(nil), b[:h.Length]...))
+		l.appendBatch(h.Epoch, append([]byte(nil), b[:h.Length]...))
 		b = b[h.Length:]
 	}
 	if l.mu.failed != nil {
 		return 0, l.mu.failed
 	}
-	l.persist()
+	l.writeAndFlush()
 	return l.end(), nil
 }
 
@@ -114,7 +114,7 @@ func (l *Log) Cork(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.corked = on
-	l.persist()
+	l.writeAndFlush()
 }
 
 // ReadInto implements repl.Log.
@@ -142,10 +142,10 @@ func (l *Log) ReadInto(buf *reuse.Buffer, from record.Position, max int) ([]byte
 func (l *Log) Positions() record.Positions {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.positions()
+	return l.positionsLocked()
 }
 
-func (l *Log) positions() record.Positions {
+func (l *Log) positionsLocked() record.Positions {
 	return record.Positions{Start: l.mu.start, Append: l.end(), Written: l.mu.written, Flush: l.mu.flush, Epoch: l.mu.epoch}
 }
 
@@ -163,7 +163,7 @@ func (l *Log) TruncateTo(to record.Position) error {
 	if l.mu.failed != nil {
 		return l.mu.failed
 	}
-	l.mu.cuts = append(l.mu.cuts, Cut{l.end(), to})
+	l.mu.cuts = append(l.mu.cuts, Truncation{l.end(), to})
 	for n := len(l.mu.ends); n > 0 && l.mu.ends[n-1] > to; n-- {
 		l.mu.ends = l.mu.ends[:n-1]
 	}
@@ -208,7 +208,7 @@ func (l *Log) HoldWrites(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.holdWrite = on
-	l.persist()
+	l.writeAndFlush()
 }
 
 // HoldFlush suspends flushes while on is true, like a hung disk.
@@ -216,7 +216,7 @@ func (l *Log) HoldFlush(on bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.mu.holdFlush = on
-	l.persist()
+	l.writeAndFlush()
 }
 
 // SetFull simulates a full disk while on is true.
@@ -264,10 +264,10 @@ func (l *Log) Bytes() []byte {
 }
 
 // Truncations returns the truncations since the last Crash.
-func (l *Log) Cuts() []Cut {
+func (l *Log) Truncations() []Truncation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return append([]Cut(nil), l.mu.cuts...)
+	return append([]Truncation(nil), l.mu.cuts...)
 }
 
 // Subscribers returns the number of active subscriptions.
@@ -279,7 +279,7 @@ func (l *Log) Subscribers() int {
 
 func (l *Log) end() record.Position { return record.Position(len(l.mu.buf)) }
 
-func (l *Log) accept(epoch record.Epoch, raw []byte) {
+func (l *Log) appendBatch(epoch record.Epoch, raw []byte) {
 	if epoch > l.mu.epoch {
 		l.mu.epoch = epoch
 		l.mu.boundaries = append(l.mu.boundaries, record.EpochBoundary{Epoch: epoch, Start: l.end()})
@@ -288,7 +288,7 @@ func (l *Log) accept(epoch record.Epoch, raw []byte) {
 	l.mu.ends = append(l.mu.ends, l.end())
 }
 
-func (l *Log) persist() {
+func (l *Log) writeAndFlush() {
 	if l.mu.failed != nil {
 		return
 	}
@@ -298,7 +298,7 @@ func (l *Log) persist() {
 	if !l.mu.holdFlush {
 		l.mu.flush = l.mu.written
 	}
-	l.notify(l.positions().ChangedSince(l.mu.told))
+	l.notify(l.positionsLocked().ChangedSince(l.mu.told))
 }
 
 const everything = ^record.PositionMask(0)
@@ -306,7 +306,7 @@ const everything = ^record.PositionMask(0)
 // notify signals only the subscribers of the positions that moved, so that tests detect a missing
 // subscription.
 func (l *Log) notify(moved record.PositionMask) {
-	l.mu.told = l.positions()
+	l.mu.told = l.positionsLocked()
 	for c, of := range l.mu.subs {
 		if moved != everything && moved&of == 0 {
 			continue

@@ -6,7 +6,7 @@ const (
 	// margin is the factor by which the timeout exceeds the worst recent frame delay.
 	margin = 4
 	// decayTime is the time in which the timeout falls from Max to Min if no frame is late.
-	memory = time.Minute
+	decayTime = time.Minute
 )
 
 // AdaptiveTimeout is the time for which a leader may be silent before it is suspected. It is short
@@ -23,12 +23,12 @@ type Patience struct {
 
 // Limit returns the current timeout.
 func (p *Patience) Limit(now time.Time) time.Duration {
-	forgotten := float64(p.Most-p.Least) * min(max(now.Sub(p.at).Seconds()/memory.Seconds(), 0), 1)
+	forgotten := float64(p.Most-p.Least) * min(max(now.Sub(p.at).Seconds()/decayTime.Seconds(), 0), 1)
 	return p.Least + max(p.extra-time.Duration(forgotten), 0)
 }
 
 // Observe records the time that passed before a frame arrived.
-func (p *Patience) Heard(silence time.Duration, now time.Time) {
+func (p *Patience) Observe(silence time.Duration, now time.Time) {
 	if extra := min(margin*(silence-p.Heartbeat), p.Most-p.Least); extra > 0 && p.Least+extra > p.Limit(now) {
 		p.extra, p.at = extra, now
 	}

@@ -25,7 +25,7 @@ func TestPatience(t *testing.T) {
 		{"never less than the least", time.Hour, ms, 400 * ms},
 	} {
 		now = now.Add(step.after)
-		p.Heard(step.silence, now)
+		p.Observe(step.silence, now)
 		require.Equal(t, step.want, p.Limit(now), step.name)
 	}
 }

@@ -17,7 +17,7 @@ import (
 const (
 	backoffMin = 50 * time.Millisecond
 	backoffMax = 2 * time.Second
-	linkLasted = time.Second
+	stableLink = time.Second
 )
 
 // Outcome is the way in which a connection attempt or an established link ended.
@@ -57,7 +57,7 @@ func (s *Suspicion) LinkUp(now time.Time) {
 // established. heard is the time of the leader's last frame, and text describes the failure. Ended
 // returns the reason to suspect the leader, at most once for each outage, and otherwise "".
 func (s *Suspicion) Ended(o Outcome, text string, up time.Duration, heard, now time.Time) (reason string) {
-	if up >= linkLasted {
+	if up >= stableLink {
 		s.backoff = 0
 	}
 	if heard.After(s.heard) {

@@ -74,7 +74,7 @@ type Attach struct {
 	Start, End record.Position
 	Boundaries []record.EpochBoundary
 	// ForceSnapshot requests a snapshot because the follower's log is corrupt.
-	Whole bool
+	ForceSnapshot bool
 }
 
 // Position answers an Attach with the position from which replication continues.
@@ -141,8 +141,8 @@ func (a Attach) appendTo(b []byte) []byte {
 	for _, e := range a.Boundaries {
 		b = appendU64(b, uint64(e.Epoch), uint64(e.Start))
 	}
-	if a.Whole {
-		return append(b, attachWhole)
+	if a.ForceSnapshot {
+		return append(b, flagForceSnapshot)
 	}
 	return append(b, 0)
 }
@@ -181,39 +181,39 @@ func (f Frame) Parse() (Body, error) {
 	var body Body
 	switch f.Type {
 	case TypeHello:
-		h := Hello{ClusterID: d.str(), Node: d.str(), Incarnation: d.str(), Leader: d.str()}
-		copy(h.Nonce[:], d.next(NonceSize))
+		h := Hello{ClusterID: d.readString(), Node: d.readString(), Incarnation: d.readString(), Leader: d.readString()}
+		copy(h.Nonce[:], d.readBytes(NonceSize))
 		body = h
 	case TypeChallenge:
-		c := Challenge{ClusterID: d.str(), Node: d.str()}
-		copy(c.Nonce[:], d.next(NonceSize))
+		c := Challenge{ClusterID: d.readString(), Node: d.readString()}
+		copy(c.Nonce[:], d.readBytes(NonceSize))
 		body = c
 	case TypeProof:
-		body = Proof{MAC: d.mac()}
+		body = Proof{MAC: d.readMAC()}
 	case TypeWelcome:
-		body = Welcome{MAC: d.mac()}
+		body = Welcome{MAC: d.readMAC()}
 	case TypeRefuse:
-		body = Refuse{Code: Code(d.uint(2)), Epoch: record.Epoch(d.uint(8)), Text: printable(d.str())}
+		body = Refuse{Code: Code(d.readUint(2)), Epoch: record.Epoch(d.readUint(8)), Text: replaceUnprintable(d.readString())}
 	case TypeAttach:
-		body = d.attach()
+		body = d.readAttach()
 	case TypePosition:
-		body = d.position()
+		body = d.readPositionBody()
 	case TypeAppend:
-		a := Append{Commit: d.position8()}
+		a := Append{Commit: d.readPosition()}
 		a.Batches, d.b = d.b, nil
 		body = a
 	case TypeAck:
-		body = Ack{Received: d.position8(), Flushed: d.position8(), Applied: d.position8()}
+		body = Ack{Received: d.readPosition(), Flushed: d.readPosition(), Applied: d.readPosition()}
 	case TypeHeartbeat:
-		body = Heartbeat{Commit: d.position8(), LeaderEnd: d.position8(), Time: int64(d.uint(8))}
+		body = Heartbeat{Commit: d.readPosition(), LeaderEnd: d.readPosition(), Time: int64(d.readUint(8))}
 	case TypeHeartbeatAck:
-		body = HeartbeatAck{Time: int64(d.uint(8))}
+		body = HeartbeatAck{Time: int64(d.readUint(8))}
 	case TypeSnapshot:
-		body = d.snapshot()
+		body = d.readSnapshot()
 	case TypeWant:
-		body = Want{Part: Part(d.uint(1)), At: d.position8()}
+		body = Want{Part: Part(d.readUint(1)), At: d.readPosition()}
 	case TypeChunk:
-		body = d.chunk()
+		body = d.readChunk()
 	default:
 		return nil, fmt.Errorf("%w: unknown frame %s", ErrBody, f.Type)
 	}
@@ -246,7 +246,7 @@ func appendStrings(b []byte, ss ...string) []byte {
 
 // replaceUnprintable replaces unprintable characters, so that a peer cannot inject terminal escape
 // sequences.
-func printable(s string) string {
+func replaceUnprintable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsPrint(r) {
 			return r
@@ -261,7 +261,7 @@ type decoder struct {
 	err error
 }
 
-func (d *decoder) next(n int) []byte {
+func (d *decoder) readBytes(n int) []byte {
 	if d.err != nil {
 		return nil
 	}
@@ -274,9 +274,9 @@ func (d *decoder) next(n int) []byte {
 	return b
 }
 
-func (d *decoder) uint(size int) uint64 {
+func (d *decoder) readUint(size int) uint64 {
 	var v uint64
-	for i, c := range d.next(size) {
+	for i, c := range d.readBytes(size) {
 		v |= uint64(c) << (8 * i)
 	}
 	return v
@@ -284,30 +284,30 @@ func (d *decoder) uint(size int) uint64 {
 
 // readPosition reads a position. It rejects values above 2^62, so that later additions cannot
 // overflow.
-func (d *decoder) position8() record.Position {
-	v := d.uint(8)
+func (d *decoder) readPosition() record.Position {
+	v := d.readUint(8)
 	if v > 1<<62 && d.err == nil {
 		d.err = fmt.Errorf("%w: position %d", ErrTooLarge, v)
 	}
 	return record.Position(v)
 }
 
-func (d *decoder) str() string {
-	n := int(d.uint(2))
+func (d *decoder) readString() string {
+	n := int(d.readUint(2))
 	if n > MaxString && d.err == nil {
 		d.err = fmt.Errorf("%w: string of %d bytes, at most %d", ErrTooLarge, n, MaxString)
 	}
-	return string(d.next(n))
+	return string(d.readBytes(n))
 }
 
-func (d *decoder) mac() (m [MACSize]byte) {
-	copy(m[:], d.next(MACSize))
+func (d *decoder) readMAC() (m [MACSize]byte) {
+	copy(m[:], d.readBytes(MACSize))
 	return m
 }
 
-func (d *decoder) attach() Attach {
-	a := Attach{Start: d.position8(), End: d.position8()}
-	n := int(d.uint(4))
+func (d *decoder) readAttach() Attach {
+	a := Attach{Start: d.readPosition(), End: d.readPosition()}
+	n := int(d.readUint(4))
 	if n > MaxEpochs && d.err == nil {
 		d.err = fmt.Errorf("%w: %d epochs, at most %d", ErrTooLarge, n, MaxEpochs)
 	}
@@ -318,21 +318,21 @@ func (d *decoder) attach() Attach {
 		return a
 	}
 	for range n {
-		a.Boundaries = append(a.Boundaries, record.EpochBoundary{Epoch: record.Epoch(d.uint(8)), Start: d.position8()})
+		a.Boundaries = append(a.Boundaries, record.EpochBoundary{Epoch: record.Epoch(d.readUint(8)), Start: d.readPosition()})
 	}
-	flags := d.uint(1)
-	if flags&^attachWhole != 0 && d.err == nil {
+	flags := d.readUint(1)
+	if flags&^flagForceSnapshot != 0 && d.err == nil {
 		d.err = fmt.Errorf("%w: attach flags %#x", ErrBody, flags)
 	}
-	a.Whole = flags&attachWhole != 0
+	a.ForceSnapshot = flags&flagForceSnapshot != 0
 	return a
 }
 
-func (d *decoder) position() Position {
-	verdict, flags := d.uint(1), d.uint(1)
+func (d *decoder) readPositionBody() Position {
+	verdict, flags := d.readUint(1), d.readUint(1)
 	if d.err == nil && (verdict < 1 || verdict > 2 || flags&^flagAckWrites != 0) {
 		d.err = fmt.Errorf("%w: verdict %d, flags %#x", ErrBody, verdict, flags)
 	}
 	return Position{Truncate: verdict == 2, AckWrites: flags&flagAckWrites != 0,
-		At: d.position8(), LeaderEnd: d.position8(), Commit: d.position8()}
+		At: d.readPosition(), LeaderEnd: d.readPosition(), Commit: d.readPosition()}
 }

@@ -24,7 +24,7 @@ const (
 
 // allocStep is the reader's first allocation for a frame body. Larger bodies double the buffer as
 // data arrives.
-const growMax = 1 << 20
+const allocStep = 1 << 20
 
 // Decoding errors. An unsupported version is reported as a *VersionError.
 var (
@@ -96,7 +96,7 @@ func AppendFrame(dst []byte, epoch record.Epoch, body Body) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
 	dst = body.appendTo(dst)
-	seal(dst[at:], body.Type(), epoch, nil)
+	putHeader(dst[at:], body.Type(), epoch, nil)
 	return dst
 }
 
@@ -106,12 +106,12 @@ func AppendHead(dst []byte, epoch record.Epoch, commit record.Position, batches 
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(commit))
-	seal(dst[at:], TypeAppend, epoch, batches)
+	putHeader(dst[at:], TypeAppend, epoch, batches)
 	return dst
 }
 
 // putHeader fills in the header at the start of f, for a frame that consists of f followed by tail.
-func seal(f []byte, t Type, epoch record.Epoch, tail []byte) {
+func putHeader(f []byte, t Type, epoch record.Epoch, tail []byte) {
 	if len(f)+len(tail) > MaxFrame {
 		panic(fmt.Sprintf("wire: %s frame of %d bytes, at most %d", t, len(f)+len(tail), MaxFrame))
 	}
@@ -139,7 +139,7 @@ type Reader struct {
 func NewReader(r io.Reader) *Reader { return &Reader{r: r, limit: MaxHandshake} }
 
 // SetAuthenticated raises the frame size limit to MaxFrame.
-func (r *Reader) Proven() { r.limit = MaxFrame }
+func (r *Reader) SetAuthenticated() { r.limit = MaxFrame }
 
 // Next reads one frame. It returns io.EOF at a frame boundary and io.ErrUnexpectedEOF inside a
 // frame. The Reader is unusable after any error.
@@ -169,7 +169,7 @@ func (r *Reader) Next() (Frame, error) {
 	if err != nil {
 		return Frame{}, err
 	}
-	if !keep && cap(body) <= 2*growMax {
+	if !keep && cap(body) <= 2*allocStep {
 		r.buf = body
 	}
 	if want, got := binary.LittleEndian.Uint32(h[16:]), checksum(h, body); want != got {
@@ -184,7 +184,7 @@ func (r *Reader) Next() (Frame, error) {
 func readBody(r io.Reader, b []byte, n int) ([]byte, error) {
 	for len(b) < n {
 		at := len(b)
-		to := min(n, at+max(growMax, at))
+		to := min(n, at+max(allocStep, at))
 		if to <= cap(b) {
 			b = b[:to]
 		} else {

@@ -55,10 +55,10 @@ func (s Snapshot) appendTo(b []byte) []byte {
 func (w Want) appendTo(b []byte) []byte { return appendU64(append(b, byte(w.Part)), uint64(w.At)) }
 
 func (c Chunk) appendTo(b []byte) []byte {
-	return append(c.head(b), c.Data...)
+	return append(c.appendHead(b), c.Data...)
 }
 
-func (c Chunk) head(b []byte) []byte {
+func (c Chunk) appendHead(b []byte) []byte {
 	return append(appendU64(append(b, byte(c.Part)), uint64(c.At)), c.Sum[:]...)
 }
 
@@ -67,13 +67,13 @@ func (c Chunk) head(b []byte) []byte {
 func AppendChunkHead(dst []byte, epoch record.Epoch, c Chunk) []byte {
 	at := len(dst)
 	dst = append(dst, make([]byte, HeaderSize)...)
-	dst = c.head(dst)
-	seal(dst[at:], TypeChunk, epoch, c.Data)
+	dst = c.appendHead(dst)
+	putHeader(dst[at:], TypeChunk, epoch, c.Data)
 	return dst
 }
 
-func (d *decoder) snapshot() Snapshot {
-	s := Snapshot{LeaderEnd: d.position8(), Commit: d.position8(), Start: d.position8(), End: d.position8()}
+func (d *decoder) readSnapshot() Snapshot {
+	s := Snapshot{LeaderEnd: d.readPosition(), Commit: d.readPosition(), Start: d.readPosition(), End: d.readPosition()}
 	if len(d.b) > MaxManifest && d.err == nil {
 		d.err = fmt.Errorf("%w: manifest of %d bytes, at most %d", ErrTooLarge, len(d.b), MaxManifest)
 	}
@@ -85,11 +85,11 @@ func (d *decoder) snapshot() Snapshot {
 	return s
 }
 
-func (d *decoder) chunk() Chunk {
-	c := Chunk{Part: Part(d.uint(1)), At: d.position8()}
-	copy(c.Sum[:], d.next(SumSize))
+func (d *decoder) readChunk() Chunk {
+	c := Chunk{Part: Part(d.readUint(1)), At: d.readPosition()}
+	copy(c.Sum[:], d.readBytes(SumSize))
 	c.Data, d.b = d.b, nil
 	return c
 }
 
-const attachWhole = 1 // bit in the flags of an Attach
+const flagForceSnapshot = 1 // bit in the flags of an Attach

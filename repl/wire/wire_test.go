@@ -31,8 +31,8 @@ func bodies() []wire.Body {
 		wire.Ack{Received: 3, Flushed: 2, Applied: 1},
 		wire.Heartbeat{Commit: 1, LeaderEnd: 2, Time: -3},
 		wire.HeartbeatAck{Time: 1 << 60},
-		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}}, Whole: true},
-		wire.Attach{Whole: true},
+		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}}, ForceSnapshot: true},
+		wire.Attach{ForceSnapshot: true},
 		wire.Snapshot{LeaderEnd: 9, Commit: 8, Start: 3, End: 7, Manifest: []byte("what comes")},
 		wire.Want{Part: 2, At: 1 << 40},
 		wire.Chunk{Part: 1, At: 5, Sum: [32]byte{6}, Data: []byte("a piece")},
@@ -153,12 +153,12 @@ func TestLengthIsCheckedBeforeMemoryIsSpent(t *testing.T) {
 	require.ErrorIs(t, err, wire.ErrTooLarge)
 
 	r = wire.NewReader(head(wire.MaxHandshake + 1))
-	r.Proven()
+	r.SetAuthenticated()
 	_, err = r.Next()
 	require.EqualError(t, err, "body was read")
 
 	r = wire.NewReader(head(wire.MaxFrame + 1))
-	r.Proven()
+	r.SetAuthenticated()
 	_, err = r.Next()
 	require.ErrorIs(t, err, wire.ErrTooLarge)
 
@@ -166,7 +166,7 @@ func TestLengthIsCheckedBeforeMemoryIsSpent(t *testing.T) {
 	runtime.ReadMemStats(&before)
 	for range 10 {
 		r := wire.NewReader(head(wire.MaxFrame))
-		r.Proven()
+		r.SetAuthenticated()
 		_, err := r.Next()
 		require.EqualError(t, err, "body was read")
 	}
@@ -178,7 +178,7 @@ func TestLargeFrameGrowsInSteps(t *testing.T) {
 	big := bytes.Repeat([]byte("0123456789abcdef"), 5<<16) // 5 MiB
 	s := wire.AppendFrame(nil, 1, wire.Append{Commit: 1, Batches: big})
 	r := wire.NewReader(bytes.NewReader(s))
-	r.Proven()
+	r.SetAuthenticated()
 	f, err := r.Next()
 	require.NoError(t, err)
 	require.True(t, bytes.Equal(big, f.Body[8:]))

@@ -36,7 +36,7 @@ type Node struct {
 	Halted  bool   // the node cannot apply its log, so it cannot serve clients
 	Trouble string // why the node should not lead; "" if it is healthy
 
-	late bool // sealing is delayed by slowSealDelay
+	slowSeal bool // sealing is delayed by slowSealDelay
 }
 
 // Situation is the state of a cluster from which a forecast starts.
@@ -68,10 +68,10 @@ type Outcome struct {
 
 // Without returns a copy of the situation in which the given nodes are down.
 func (s Situation) Without(ids ...string) Situation {
-	return s.change(func(n *Node) bool { return slices.Contains(ids, n.ID) }, func(n *Node) { n.Down = true })
+	return s.updateNodes(func(n *Node) bool { return slices.Contains(ids, n.ID) }, func(n *Node) { n.Down = true })
 }
 
-func (s Situation) change(which func(*Node) bool, do func(*Node)) Situation {
+func (s Situation) updateNodes(which func(*Node) bool, do func(*Node)) Situation {
 	s.Nodes = slices.Clone(s.Nodes)
 	for i := range s.Nodes {
 		if which(&s.Nodes[i]) {
@@ -91,14 +91,14 @@ func Candidates(s Situation) []Outcome {
 	}
 	for late := s; ; {
 		last := out[len(out)-1].Leader
-		late = late.change(func(n *Node) bool { return n.ID == last }, func(n *Node) { n.late = true })
-		if !another(&out, Play(late)) {
+		late = late.updateNodes(func(n *Node) bool { return n.ID == last }, func(n *Node) { n.slowSeal = true })
+		if !addIfNewLeader(&out, Play(late)) {
 			break
 		}
 	}
 	for _, n := range s.Nodes {
 		if s.Busy && !n.Down && n.Following != 0 {
-			another(&out, Play(s.change(func(m *Node) bool { return m.ID == n.ID }, func(m *Node) { m.End++ })))
+			addIfNewLeader(&out, Play(s.updateNodes(func(m *Node) bool { return m.ID == n.ID }, func(m *Node) { m.End++ })))
 		}
 	}
 	return out
@@ -106,7 +106,7 @@ func Candidates(s Situation) []Outcome {
 
 // addIfNewLeader appends o unless it has no leader or its leader is already listed. It reports
 // whether it did.
-func another(out *[]Outcome, o Outcome) bool {
+func addIfNewLeader(out *[]Outcome, o Outcome) bool {
 	if o.Leader == "" || slices.ContainsFunc(*out, func(p Outcome) bool { return p.Leader == o.Leader }) {
 		return false
 	}
@@ -123,8 +123,8 @@ type Remedy struct {
 
 // Limits of the search in RecoveryPlans.
 const (
-	remediesMax = 3
-	waysMax     = 12
+	maxRemedies = 3
+	maxPlans    = 12
 )
 
 // RecoveryPlans returns the smallest sets of remedies that each result in a leader. It returns nil
@@ -133,19 +133,19 @@ func WaysOut(s Situation) (ways [][]Remedy) {
 	if Play(s).Leader != "" {
 		return nil
 	}
-	all := remedies(s)
-	for size := 1; size <= min(remediesMax, len(all)) && len(ways) == 0; size++ {
-		choose(all, size, func(set []Remedy) bool {
-			if Play(s.after(set)).Leader != "" {
+	all := possibleRemedies(s)
+	for size := 1; size <= min(maxRemedies, len(all)) && len(ways) == 0; size++ {
+		forEachSubset(all, size, func(set []Remedy) bool {
+			if Play(s.withRemedies(set)).Leader != "" {
 				ways = append(ways, slices.Clone(set))
 			}
-			return len(ways) < waysMax
+			return len(ways) < maxPlans
 		})
 	}
 	return ways
 }
 
-func remedies(s Situation) (out []Remedy) {
+func possibleRemedies(s Situation) (out []Remedy) {
 	if !s.ZooKeeper {
 		out = append(out, Remedy{})
 	}
@@ -165,14 +165,14 @@ func remedies(s Situation) (out []Remedy) {
 }
 
 // withRemedies returns the situation after the remedies are applied.
-func (s Situation) after(done []Remedy) Situation {
+func (s Situation) withRemedies(done []Remedy) Situation {
 	for _, r := range done {
 		if r.Node == "" {
 			s.ZooKeeper = true
-			s = s.change(func(*Node) bool { return true }, func(n *Node) { n.Away = false })
+			s = s.updateNodes(func(*Node) bool { return true }, func(n *Node) { n.Away = false })
 			continue
 		}
-		s = s.change(func(n *Node) bool { return n.ID == r.Node }, func(n *Node) {
+		s = s.updateNodes(func(n *Node) bool { return n.ID == r.Node }, func(n *Node) {
 			if r.Heal {
 				n.Away = false
 			} else { // a restarted process has no role yet
@@ -192,7 +192,7 @@ func (s Situation) after(done []Remedy) Situation {
 }
 
 // forEachSubset calls f for each subset of all with the given size, until f returns false.
-func choose(all []Remedy, size int, f func([]Remedy) bool) {
+func forEachSubset(all []Remedy, size int, f func([]Remedy) bool) {
 	var set []Remedy
 	var from func(i int) bool
 	from = func(i int) bool {
@@ -214,9 +214,9 @@ func choose(all []Remedy, size int, f func([]Remedy) bool) {
 
 // Durations in the simulation. The timeouts match a node's defaults and do not affect the winner.
 const (
-	electionTimeout = time.Second
-	sessionTimeout  = 4 * time.Second
-	quietTime       = 6 * time.Second // the simulation ends after this long without a state change
-	playTime        = time.Minute
-	lateTime        = 100 * time.Millisecond
+	electionTimeout  = time.Second
+	sessionTimeout   = 4 * time.Second
+	quietTime        = 6 * time.Second // the simulation ends after this long without a state change
+	maxSimulatedTime = time.Minute
+	slowSealDelay    = 100 * time.Millisecond
 )

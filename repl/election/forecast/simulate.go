@@ -32,13 +32,13 @@ type world struct {
 // node is a simulated node. It implements election.Host.
 type node struct {
 	Node
-	w     *world
-	loop  *election.Loop
-	view  election.View // last view, kept while the node is disconnected from ZooKeeper
-	said  election.Decision
-	leads *leadership
-	link  *link
-	gone  bool // the ZooKeeper session has expired
+	w            *world
+	loop         *election.Loop
+	view         election.View // last view, kept while the node is disconnected from ZooKeeper
+	lastDecision election.Decision
+	leads        *leadership
+	link         *link
+	gone         bool // the ZooKeeper session has expired
 
 	sealed func() // completes a delayed seal at sealAt; nil if none is pending
 	sealAt time.Time
@@ -63,21 +63,21 @@ type link struct {
 // changing.
 func Play(s Situation) Outcome {
 	w := newWorld(s)
-	for w.now.Before(w.begun.Add(playTime)) && w.now.Before(w.changed.Add(quietTime)) && !w.decided() {
-		w.expire()
+	for w.now.Before(w.begun.Add(maxSimulatedTime)) && w.now.Before(w.changed.Add(quietTime)) && !w.isDecided() {
+		w.expireSessions()
 		for _, n := range w.nodes {
-			n.reach()
+			n.advanceRoles()
 		}
 		wake := time.Second
 		for _, n := range w.nodes {
 			if n.Down {
 				continue
 			}
-			if n.seals() {
+			if n.pollSeal() {
 				wake = min(wake, n.sealAt.Sub(w.now))
 				continue
 			}
-			n.loop.See(w.see(n))
+			n.loop.See(w.viewFor(n))
 			d, _ := n.loop.Turn()
 			wake = min(wake, d)
 		}
@@ -103,13 +103,13 @@ func newWorld(s Situation) *world {
 		return cmp.Compare(a.Sequence, b.Sequence)
 	})
 	for _, n := range w.nodes {
-		n.begin()
+		n.startLoop()
 	}
 	return w
 }
 
 // startLoop creates the node's election loop from its current state.
-func (n *node) begin() {
+func (n *node) startLoop() {
 	c := n.w.Cluster
 	self := election.Self{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.LastEpoch, Sealed: n.Sealed}
 	if n.LastEpoch > 0 || c.Members[n.ID] == n.Incarnation {
@@ -120,7 +120,7 @@ func (n *node) begin() {
 		self.Leading, self.Voters, self.Changed = n.Leading, voters, c.Changed
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
-	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.w.ballot}, n, self)
+	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.w.newBallot}, n, self)
 	if l := n.w.leaderOf(n.Following); l != nil && n.Following != 0 {
 		n.link = &link{to: l.ID, epoch: n.Following, up: true}
 		n.loop.Self.Following, n.loop.Self.FollowingAt, n.loop.Self.LinkUp = n.Following, l.ID, true
@@ -133,7 +133,7 @@ func (n *node) begin() {
 		n.loop.StandBack(n.Trouble)
 	}
 	if n.Sequence != 0 {
-		m := n.member(election.Decision{})
+		m := n.memberData(election.Decision{})
 		m.Sequence = n.Sequence
 		n.w.members[n.ID] = m
 	}
@@ -155,31 +155,31 @@ func (w *world) byID(id string) *node {
 	return w.nodes[i]
 }
 
-func (w *world) ballot() string {
+func (w *world) newBallot() string {
 	w.ballots++
 	return "forecast-" + strconv.Itoa(w.ballots)
 }
 
-func (w *world) happens() { w.changed = w.now }
+func (w *world) markChanged() { w.changed = w.now }
 
-func (n *node) connected() bool { return n.w.ZooKeeper && !n.Away && !n.Down }
+func (n *node) reachesZooKeeper() bool { return n.w.ZooKeeper && !n.Away && !n.Down }
 
 // expireSessions ends the ZooKeeper sessions of disconnected nodes after the session timeout.
-func (w *world) expire() {
+func (w *world) expireSessions() {
 	if !w.ZooKeeper || w.now.Before(w.begun.Add(sessionTimeout)) {
 		return
 	}
 	for _, n := range w.nodes {
-		if !n.connected() && !n.gone {
+		if !n.reachesZooKeeper() && !n.gone {
 			n.gone = true
 			delete(w.members, n.ID)
-			w.happens()
+			w.markChanged()
 		}
 	}
 }
 
-func (w *world) see(n *node) election.View {
-	if !n.connected() {
+func (w *world) viewFor(n *node) election.View {
+	if !n.reachesZooKeeper() {
 		if n.view.Reads == 0 { // the node keeps the view from before it was disconnected
 			n.view = w.view()
 		}
@@ -201,55 +201,55 @@ func (w *world) view() election.View {
 }
 
 // canReach reports whether both nodes are up and connected to each other.
-func (w *world) works(from, to *node) bool {
+func (w *world) canReach(from, to *node) bool {
 	return to != nil && !from.Down && !to.Down && !w.Apart(from.ID, to.ID)
 }
 
 // advanceRoles advances the node's replication link and its leader role.
-func (n *node) reach() {
+func (n *node) advanceRoles() {
 	if l := n.link; l != nil && !n.Down && n.sealed == nil {
 		leader := n.w.byID(l.to)
-		works := n.w.works(n, leader)
+		works := n.w.canReach(n, leader)
 		switch {
 		case works && leader.leads != nil && leader.leads.epoch == l.epoch && n.Sealed > l.epoch: // the follower's seal fences the leader
 			leader.loop.StepDown("a follower has sealed a later epoch")
-			n.w.happens()
+			n.w.markChanged()
 		case works && leader.leads != nil && leader.leads.epoch == l.epoch:
-			n.attached(leader)
+			n.copyLogFrom(leader)
 		case l.bad.IsZero():
 			l.bad = n.w.now
-			n.w.happens()
+			n.w.markChanged()
 		case !l.dead && !n.w.now.Before(l.bad.Add(electionTimeout)):
 			l.dead = true
 			n.loop.LinkIsDead()
-			n.w.happens()
+			n.w.markChanged()
 		}
 	}
 	if n.leads != nil && !n.Down {
-		n.lead()
+		n.advanceLeader()
 	}
 }
 
 // copyLogFrom gives this node the leader's log and reports the link as up.
-func (n *node) attached(leader *node) {
+func (n *node) copyLogFrom(leader *node) {
 	l := n.link
 	if n.LastEpoch != leader.LastEpoch || n.End != leader.End {
 		n.LastEpoch, n.End = leader.LastEpoch, leader.End
-		n.w.happens()
+		n.w.markChanged()
 	}
 	l.bad, l.dead = time.Time{}, false
 	if !l.up {
 		l.up, n.Sealed = true, max(n.Sealed, l.epoch)
 		n.loop.LinkIsUp()
-		n.w.happens()
+		n.w.markChanged()
 	}
 }
 
 // advanceLeader commits and promotes learners. A halted leader also transfers leadership to a
 // healthy follower.
-func (n *node) lead() {
-	n.commit()
-	if !n.loop.Self.Ready || !n.connected() {
+func (n *node) advanceLeader() {
+	n.advanceCommit()
+	if !n.loop.Self.Ready || !n.reachesZooKeeper() {
 		return
 	}
 	for _, f := range n.followers() {
@@ -257,7 +257,7 @@ func (n *node) lead() {
 			n.loop.Enlist(f.ID, f.Incarnation)
 		}
 		if n.Halted && !f.Halted && n.leads != nil && n.leads.voters[f.ID] == f.Incarnation && n.loop.View.Cluster.Epoch == n.leads.epoch && n.w.Cluster.Phase == election.PhaseElected {
-			n.w.write(election.Next(n.w.Cluster, n.leads.epoch, f.ID, n.w.ballot()))
+			n.w.writeCluster(election.Next(n.w.Cluster, n.leads.epoch, f.ID, n.w.newBallot()))
 			return
 		}
 	}
@@ -266,30 +266,30 @@ func (n *node) lead() {
 // followers returns the nodes that are connected to this leader.
 func (n *node) followers() (out []*node) {
 	for _, f := range n.w.nodes {
-		if l := f.link; l != nil && l.up && l.bad.IsZero() && l.to == n.ID && n.leads != nil && l.epoch == n.leads.epoch && n.w.works(f, n) {
+		if l := f.link; l != nil && l.up && l.bad.IsZero() && l.to == n.ID && n.leads != nil && l.epoch == n.leads.epoch && n.w.canReach(f, n) {
 			out = append(out, f)
 		}
 	}
 	return out
 }
 
-func (n *node) commit() {
+func (n *node) advanceCommit() {
 	var acks []quorum.Ack
 	for _, f := range n.followers() {
 		if n.leads.voters[f.ID] == f.Incarnation {
 			acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
 		}
 	}
-	rule := tally.Rule{Policy: n.w.Policy, Roster: quorum.Roster{Replicas: n.Replicas}, EpochEnd: n.leads.start}
+	rule := tally.Rule{Policy: n.w.Policy, Membership: quorum.Roster{Replicas: n.Replicas}, EpochEnd: n.leads.start}
 	was := n.leads.commit
 	n.leads.commit = rule.Advance(quorum.Self{Written: n.End, Flush: n.End}, acks, was)
 	if n.leads.commit != was {
-		n.w.happens()
+		n.w.markChanged()
 	}
 }
 
 // canCommit reports whether this node leads and could commit a new message now.
-func (n *node) serves() bool {
+func (n *node) canCommit() bool {
 	if n.Down || n.Halted || n.leads == nil || n.leads.commit < n.leads.start {
 		return false
 	}
@@ -305,12 +305,12 @@ func (n *node) serves() bool {
 }
 
 // isDecided reports whether an election was held and its winner can commit.
-func (w *world) decided() bool {
+func (w *world) isDecided() bool {
 	if w.rule == "" || w.Cluster.Phase != election.PhaseElected {
 		return false
 	}
 	n := w.byID(w.Cluster.Leader)
-	return n != nil && n.leads != nil && n.leads.epoch == w.Cluster.Epoch && n.serves()
+	return n != nil && n.leads != nil && n.leads.epoch == w.Cluster.Epoch && n.canCommit()
 }
 
 func (w *world) outcome() Outcome {
@@ -319,20 +319,20 @@ func (w *world) outcome() Outcome {
 		if n.Down {
 			continue
 		}
-		if n.said.Call || n.said.Kind == election.Refuse {
-			o.Call = n.said.Reason
+		if n.lastDecision.Call || n.lastDecision.Kind == election.Refuse {
+			o.Call = n.lastDecision.Reason
 		}
-		if n.serves() && n.leads.epoch > o.Epoch {
+		if n.canCommit() && n.leads.epoch > o.Epoch {
 			o.Leader, o.Epoch = n.ID, n.leads.epoch
 		}
 	}
 	return o
 }
 
-func (w *world) write(c election.Cluster) {
+func (w *world) writeCluster(c election.Cluster) {
 	w.Cluster, w.Exists = c, true
 	w.version++
-	w.happens()
+	w.markChanged()
 }
 
 // Now and the following exported methods implement election.Host.
@@ -344,18 +344,18 @@ func (n *node) Seal(e record.Epoch, then func(ok bool)) {
 	seal := func() {
 		ok := e >= n.Sealed
 		n.Sealed = max(n.Sealed, e)
-		n.w.happens()
+		n.w.markChanged()
 		then(ok)
 	}
-	if n.late {
-		n.sealed, n.sealAt = seal, n.w.now.Add(lateTime)
+	if n.slowSeal {
+		n.sealed, n.sealAt = seal, n.w.now.Add(slowSealDelay)
 		return
 	}
 	seal()
 }
 
 // pollSeal completes a delayed seal when it is due. It reports whether the seal is still pending.
-func (n *node) seals() bool {
+func (n *node) pollSeal() bool {
 	if n.sealed == nil {
 		return false
 	}
@@ -404,17 +404,17 @@ func (n *node) Lead(e record.Epoch, r election.Roster) error {
 	commit := n.End
 	n.LastEpoch, n.End = e, n.End+1
 	n.leads = &leadership{epoch: e, start: n.End, voters: r.Served(), commit: commit}
-	n.w.happens()
+	n.w.markChanged()
 	return nil
 }
 
 func (n *node) StopLeading(string) {
 	n.leads = nil
-	n.w.happens()
+	n.w.markChanged()
 }
 
 func (n *node) Followers() election.Followers {
-	n.commit()
+	n.advanceCommit()
 	f := election.Followers{Ready: n.leads.commit >= n.leads.start}
 	for _, m := range n.followers() {
 		if n.leads.voters[m.ID] == m.Incarnation {
@@ -432,13 +432,13 @@ func (n *node) Count(changed map[string]string, _ election.Roster) bool {
 
 func (n *node) Follow(s election.Step) bool {
 	n.link = &link{to: s.Leader, epoch: s.Epoch}
-	n.w.happens()
+	n.w.markChanged()
 	return true
 }
 
 func (n *node) StopFollowing() { n.link = nil }
 
-func (n *node) member(d election.Decision) election.Member {
+func (n *node) memberData(d election.Decision) election.Member {
 	m := election.Member{Node: n.ID, Incarnation: n.Incarnation, Replicas: n.Replicas, LastEpoch: n.loop.Self.LastEpoch,
 		Sealed: n.loop.Self.Sealed, Suspect: d.Suspect, Weight: n.Weight, Loss: n.loop.Self.PublishedLoss()}
 	m.Position, m.Ballot = n.loop.Self.Candidacy()
@@ -449,15 +449,15 @@ func (n *node) member(d election.Decision) election.Member {
 }
 
 func (n *node) Publish(d election.Decision) {
-	n.said = d
-	if !n.connected() {
+	n.lastDecision = d
+	if !n.reachesZooKeeper() {
 		return
 	}
-	m := n.member(d)
+	m := n.memberData(d)
 	if d.Kind == election.Refuse { // a refused node must not hide a member with the same ID
 		if _, ok := n.w.members[n.ID]; ok {
 			delete(n.w.members, n.ID)
-			n.w.happens()
+			n.w.markChanged()
 		}
 		return
 	}
@@ -471,12 +471,12 @@ func (n *node) Publish(d election.Decision) {
 		n.w.next++
 	}
 	n.w.members[n.ID] = m
-	n.w.happens()
+	n.w.markChanged()
 }
 
 func (n *node) Write(s election.Step, then func(error)) {
 	exists := s.Kind != election.Form
-	if !n.connected() || n.w.Exists != exists || exists && n.w.version != n.loop.View.Version {
+	if !n.reachesZooKeeper() || n.w.Exists != exists || exists && n.w.version != n.loop.View.Version {
 		then(election.ErrOutdone)
 		return
 	}
@@ -486,6 +486,6 @@ func (n *node) Write(s election.Step, then func(error)) {
 	if !exists {
 		n.w.version = -1 // the write below creates version 0
 	}
-	n.w.write(s.Cluster)
+	n.w.writeCluster(s.Cluster)
 	then(nil)
 }

@@ -13,54 +13,54 @@ type Verdict uint8
 
 // The possible verdicts.
 const (
-	Take     Verdict = iota // the frame is valid
-	Over                    // a higher epoch has ended the followed epoch
-	TooOld                  // the sender's epoch is below the followed epoch
-	Garbled                 // the frame is invalid, and the follower must reconnect
-	NotBelow                // the frame would remove committed records
+	OK            Verdict = iota // the frame is valid
+	Fenced                       // a higher epoch has ended the followed epoch
+	StaleEpoch                   // the sender's epoch is below the followed epoch
+	ProtocolError                // the frame is invalid, and the follower must reconnect
+	BelowCommit                  // the frame would remove committed records
 )
 
 // CheckEpoch validates a frame's epoch against the followed epoch and the highest sealed epoch. If
 // the verdict is Fenced, by is the epoch that ended the followed one.
-func Epoch(said, followed, sealed record.Epoch) (v Verdict, by record.Epoch) {
+func CheckEpoch(said, followed, sealed record.Epoch) (v Verdict, by record.Epoch) {
 	switch {
 	case sealed > followed:
-		return Over, sealed
+		return Fenced, sealed
 	case said > followed:
-		return Over, said
+		return Fenced, said
 	case said < followed:
-		return TooOld, 0
+		return StaleEpoch, 0
 	}
-	return Take, 0
+	return OK, 0
 }
 
 // Log describes the follower's log.
 type Log struct {
 	Start   record.Position
 	End     record.Position
-	Known   record.Position // known commit position; at most End
+	Commit  record.Position // known commit position; at most End
 	Durable bool            // the sync policy makes commits survive failover and power loss
 }
 
 // CheckPosition validates the position from which the leader wants to replicate. If the verdict is
 // OK and at is below the log's end, the caller must truncate the log there. The string explains any
 // other verdict.
-func Position(at record.Position, truncate bool, l Log) (Verdict, string) {
+func CheckPosition(at record.Position, truncate bool, l Log) (Verdict, string) {
 	switch {
 	case at > l.End || at < l.Start || !truncate && at != l.End:
-		return Garbled, fmt.Sprintf("the leader answered %d, truncate %v, for a log from %d to %d", at, truncate, l.Start, l.End)
-	case at < l.Known && l.Durable:
-		return NotBelow, fmt.Sprintf("this log, which ends at %d, cut at %d, but it is committed up to %d", l.End, at, l.Known)
+		return ProtocolError, fmt.Sprintf("the leader answered %d, truncate %v, for a log from %d to %d", at, truncate, l.Start, l.End)
+	case at < l.Commit && l.Durable:
+		return BelowCommit, fmt.Sprintf("this log, which ends at %d, cut at %d, but it is committed up to %d", l.End, at, l.Commit)
 	}
-	return Take, ""
+	return OK, ""
 }
 
 // CheckSnapshot validates a snapshot that ends at end and is to replace the follower's log.
-func Whole(end record.Position, l Log) (Verdict, string) {
-	if end < l.Known && l.Durable {
-		return NotBelow, fmt.Sprintf("this log replaced by one that ends at %d, but it is committed up to %d", end, l.Known)
+func CheckSnapshot(end record.Position, l Log) (Verdict, string) {
+	if end < l.Commit && l.Durable {
+		return BelowCommit, fmt.Sprintf("this log replaced by one that ends at %d, but it is committed up to %d", end, l.Commit)
 	}
-	return Take, ""
+	return OK, ""
 }
 
 // Superseded reports whether the follower may delete its log, because the leader's log starts after
@@ -70,12 +70,12 @@ func Superseded(start record.Position, l Log) bool { return l.End > l.Start && l
 
 // CheckBatch validates that a batch at position at continues a log that ends at end in epoch last.
 // The batch's epoch must be between last and followed.
-func Batch(at record.Position, epoch record.Epoch, end record.Position, last, followed record.Epoch) (Verdict, string) {
+func CheckBatch(at record.Position, epoch record.Epoch, end record.Position, last, followed record.Epoch) (Verdict, string) {
 	switch {
 	case at != end:
-		return Garbled, fmt.Sprintf("the batch for position %d came, the log ends at %d: it has to continue the log", at, end)
+		return ProtocolError, fmt.Sprintf("the batch for position %d came, the log ends at %d: it has to continue the log", at, end)
 	case epoch < last || epoch > followed:
-		return Garbled, fmt.Sprintf("a batch of epoch %d came after one of epoch %d, in epoch %d", epoch, last, followed)
+		return ProtocolError, fmt.Sprintf("a batch of epoch %d came after one of epoch %d, in epoch %d", epoch, last, followed)
 	}
-	return Take, ""
+	return OK, ""
 }

@@ -43,15 +43,15 @@ type Verdict struct {
 // Decide compares the two logs at the start of a session. epoch is the leader's epoch, whose
 // epoch-start record must already be in the leader's log.
 func Decide(leader, follower Log, epoch record.Epoch) Verdict {
-	if r := check(follower, epoch); r != "" {
+	if r := validateFollower(follower, epoch); r != "" {
 		return Verdict{Kind: Refuse, Reason: r}
 	}
-	at, last, r := common(leader, follower)
+	at, last, r := commonPrefix(leader, follower)
 	if r != "" {
 		return Verdict{Kind: Refuse, Reason: r}
 	}
 	switch {
-	case last == 0 && follower.End > 0 && !(complete(leader) && complete(follower)):
+	case last == 0 && follower.End > 0 && !(hasAllBoundaries(leader) && hasAllBoundaries(follower)):
 		return Verdict{Kind: Snapshot, Reason: "the logs have no epoch in common that both still know of: a snapshot is needed"}
 	case last == epoch && follower.End > at:
 		return Verdict{Kind: Refuse, Reason: fmt.Sprintf(
@@ -70,7 +70,7 @@ func Decide(leader, follower Log, epoch record.Epoch) Verdict {
 
 // commonPrefix returns the end of the common prefix and the last common epoch, which is 0 if there
 // is none. refuse is set if the logs have different histories.
-func common(leader, follower Log) (at record.Position, last record.Epoch, refuse string) {
+func commonPrefix(leader, follower Log) (at record.Position, last record.Epoch, refuse string) {
 	i, j := len(leader.Boundaries)-1, len(follower.Boundaries)-1
 	for i >= 0 && j >= 0 {
 		l, f := leader.Boundaries[i], follower.Boundaries[j]
@@ -85,19 +85,19 @@ func common(leader, follower Log) (at record.Position, last record.Epoch, refuse
 				return 0, 0, fmt.Sprintf("epoch %d begins at %d in the leader's log and at %d in the follower's: "+
 					"these are different histories", l.Epoch, l.Start, f.Start)
 			}
-			return min(end(leader, i), end(follower, j)), l.Epoch, ""
+			return min(epochEnd(leader, i), epochEnd(follower, j)), l.Epoch, ""
 		}
 	}
 	return 0, 0, ""
 }
 
 // hasAllBoundaries reports whether the epoch of every retained byte is known.
-func complete(l Log) bool {
+func hasAllBoundaries(l Log) bool {
 	return l.End == l.Start || len(l.Boundaries) > 0 && l.Boundaries[0].Start <= l.Start
 }
 
 // epochEnd returns the end position of the epoch at boundary i.
-func end(l Log, i int) record.Position {
+func epochEnd(l Log, i int) record.Position {
 	if i+1 < len(l.Boundaries) {
 		return l.Boundaries[i+1].Start
 	}
@@ -106,7 +106,7 @@ func end(l Log, i int) record.Position {
 
 // validateFollower returns why the follower's description of its log is invalid, or "" if it is
 // valid.
-func check(f Log, epoch record.Epoch) string {
+func validateFollower(f Log, epoch record.Epoch) string {
 	if f.Start > f.End {
 		return fmt.Sprintf("the follower's log begins at %d, past its end at %d", f.Start, f.End)
 	}

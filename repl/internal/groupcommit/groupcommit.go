@@ -28,11 +28,11 @@ type Group struct {
 	peak, lastPeak int // maximum outstanding proposals in the current and the previous period
 	groups         int // groups completed in the current period
 
-	whole backoff // suspends waiting for a full group; counted in groups
-	half  backoff // suspends all waiting; counted in proposals
+	full backoff // suspends waiting for a full group; counted in groups
+	half backoff // suspends all waiting; counted in proposals
 
-	halfFull time.Time     // time at which the group became half full
-	round    time.Duration // latest commit latency
+	halfFull    time.Time     // time at which the group became half full
+	lastLatency time.Duration // latest commit latency
 }
 
 // backoff suspends a strategy for exponentially longer periods while it keeps failing.
@@ -41,20 +41,20 @@ type backoff struct {
 	next int // attempts to skip after the next failure
 }
 
-func (b *backoff) failed() { b.skip, b.next = b.next, min(2*b.next+minSiblings, maxBackoff) }
+func (b *backoff) recordFailure() { b.skip, b.next = b.next, min(2*b.next+minSiblings, maxBackoff) }
 
-func (b *backoff) worked() { b.next = b.next * 7 / 8 }
+func (b *backoff) recordSuccess() { b.next = b.next * 7 / 8 }
 
 // targetSize returns the number of proposals that completes the group, and the backoff of the
 // strategy that chose this number.
-func (g *Group) aim() (int, *backoff) {
+func (g *Group) targetSize() (int, *backoff) {
 	switch lately := max(g.peak, g.lastPeak); {
 	case lately < minSiblings:
 		return 1, &g.half
-	case g.whole.skip > 0:
+	case g.full.skip > 0:
 		return lately / 2, &g.half
 	default:
-		return lately, &g.whole
+		return lately, &g.full
 	}
 }
 
@@ -68,7 +68,7 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 	g.count++
 	g.bytes += size
 	g.peak = max(g.peak, outstanding)
-	full, trial := g.aim()
+	full, trial := g.targetSize()
 	if g.count <= full/2 {
 		g.halfFull = now
 	}
@@ -79,11 +79,11 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 		g.half.skip--
 	case g.count < full && g.bytes < maxBytes:
 		return true
-	case trial == &g.whole && now.Sub(g.halfFull) > g.round: // the first half could have been committed during the wait
-		trial.failed()
+	case trial == &g.full && now.Sub(g.halfFull) > g.lastLatency: // the first half could have been committed during the wait
+		trial.recordFailure()
 	case g.count > 1:
-		trial.worked()
-		g.whole.skip = max(g.whole.skip-1, 0)
+		trial.recordSuccess()
+		g.full.skip = max(g.full.skip-1, 0)
 	}
 	g.reset()
 	return false
@@ -91,13 +91,13 @@ func (g *Group) Add(size, outstanding int, now time.Time) (wait bool) {
 
 // Committed records the latency of the latest commit. Waiting longer than that for the second half
 // of a group counts as a failure.
-func (g *Group) Committed(took time.Duration) { g.round = took }
+func (g *Group) Committed(took time.Duration) { g.lastLatency = took }
 
 // Expire empties a group that has waited for MaxDelay. It lowers the expected group size to
 // outstanding, the current number of uncommitted proposals.
 func (g *Group) Expire(outstanding int) {
-	_, trial := g.aim()
-	trial.failed()
+	_, trial := g.targetSize()
+	trial.recordFailure()
 	g.peak, g.lastPeak = outstanding, 0
 	g.reset()
 }

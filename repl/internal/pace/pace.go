@@ -16,14 +16,14 @@ import (
 const (
 	// targetShare is the fraction of the undisturbed commit rate that producers should keep over a
 	// whole cycle. It includes a margin for measurement error.
-	keep = 0.85
+	targetShare = 0.85
 
-	sendFor  = 50 * time.Millisecond
-	restMin  = 15 * time.Millisecond  // long enough to measure a rate
-	restMax  = 500 * time.Millisecond // guarantees that the catch-up makes progress
-	drainMax = 250 * time.Millisecond // keeps a hung follower from blocking the measurement
-	drainLap = 2 * time.Millisecond   // polling interval while data is in flight
-	weight   = 0.3                    // weight of a new sample in the moving average
+	sendFor   = 50 * time.Millisecond
+	restMin   = 15 * time.Millisecond  // long enough to measure a rate
+	restMax   = 500 * time.Millisecond // guarantees that the catch-up makes progress
+	drainMax  = 250 * time.Millisecond // keeps a hung follower from blocking the measurement
+	drainPoll = 2 * time.Millisecond   // polling interval while data is in flight
+	weight    = 0.3                    // weight of a new sample in the moving average
 )
 
 // Pacer throttles one catch-up. The zero value is ready to use and starts in the sending phase.
@@ -39,53 +39,53 @@ type Pacer struct {
 type phase uint8
 
 const (
-	fresh phase = iota
-	sends
-	drains
-	rests
+	phaseInitial phase = iota
+	phaseSending
+	phaseDraining
+	phaseResting
 )
 
 // Next reports whether the next chunk may be sent now. If not, it returns the delay until the next
 // call. inFlight is the number of bytes sent but not yet acknowledged.
 func (p *Pacer) Next(now time.Time, commit record.Position, inFlight int) (send bool, wait time.Duration) {
 	switch p.phase {
-	case fresh:
-		p.begin(sends, now, commit)
-	case sends:
+	case phaseInitial:
+		p.enterPhase(phaseSending, now, commit)
+	case phaseSending:
 		if now.Sub(p.since) < sendFor {
 			return true, 0
 		}
-		p.phase = drains
+		p.phase = phaseDraining
 		return p.Next(now, commit, inFlight)
-	case drains:
+	case phaseDraining:
 		if inFlight > 0 && now.Sub(p.since) < sendFor+drainMax {
-			return false, drainLap
+			return false, drainPoll
 		}
 		took := now.Sub(p.since)
-		p.sending = p.measure(p.sending, now, commit)
+		p.sending = p.smoothedRate(p.sending, now, commit)
 		p.rest = p.restAfter(took)
-		p.begin(rests, now, commit)
+		p.enterPhase(phaseResting, now, commit)
 		return false, p.rest
-	case rests:
+	case phaseResting:
 		if left := p.rest - now.Sub(p.since); left > 0 {
 			return false, left
 		}
 		if commit == p.from {
 			p.resting, p.sending = 0, 0 // no producer is active
 		} else {
-			p.resting = p.measure(p.resting, now, commit)
+			p.resting = p.smoothedRate(p.resting, now, commit)
 		}
-		p.begin(sends, now, commit)
+		p.enterPhase(phaseSending, now, commit)
 	}
 	return true, 0
 }
 
-func (p *Pacer) begin(ph phase, now time.Time, commit record.Position) {
+func (p *Pacer) enterPhase(ph phase, now time.Time, commit record.Position) {
 	p.phase, p.since, p.from = ph, now, commit
 }
 
 // smoothedRate folds the commit rate of the current phase into the moving average was.
-func (p *Pacer) measure(was float64, now time.Time, commit record.Position) float64 {
+func (p *Pacer) smoothedRate(was float64, now time.Time, commit record.Position) float64 {
 	took := now.Sub(p.since).Seconds()
 	if took <= 0 || commit < p.from {
 		return was
@@ -104,9 +104,9 @@ func (p *Pacer) restAfter(took time.Duration) time.Duration {
 		return restMin
 	}
 	loss := 1 - p.sending/p.resting
-	if loss <= 1-keep {
+	if loss <= 1-targetShare {
 		return restMin
 	}
-	share := (1 - keep) / loss // fraction of the time that may be spent sending
+	share := (1 - targetShare) / loss // fraction of the time that may be spent sending
 	return min(max(time.Duration(float64(took)*(1-share)/share), restMin), restMax)
 }

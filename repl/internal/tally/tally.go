@@ -41,7 +41,7 @@ func New(cfg progress.Config, now time.Time) Peer {
 func (p *Peer) SetVoter(incarnation string) { p.voter, p.retired = incarnation, false }
 
 // IsVoter reports whether the peer's acks count towards a quorum.
-func (p *Peer) Counts() bool { return p.voter != "" && p.Incarnation == p.voter && !p.retired }
+func (p *Peer) IsVoter() bool { return p.voter != "" && p.Incarnation == p.voter && !p.retired }
 
 // Attached starts a session that replicates from position at.
 func (p *Peer) Attached(incarnation string, at, leaderEnd record.Position, now time.Time) {
@@ -50,7 +50,7 @@ func (p *Peer) Attached(incarnation string, at, leaderEnd record.Position, now t
 }
 
 // ResetForSnapshot discards the peer's acks, because a snapshot is about to replace its log.
-func (p *Peer) Replaced(incarnation string, now time.Time) {
+func (p *Peer) ResetForSnapshot(incarnation string, now time.Time) {
 	p.Attached(incarnation, 0, 0, now)
 	p.Prog.Lost()
 }
@@ -59,20 +59,20 @@ func (p *Peer) Replaced(incarnation string, now time.Time) {
 func (p *Peer) InSync() bool { return p.Prog.IsAttached() && p.Prog.State() == progress.InSync }
 
 // LeaderState is the part of the leader's state on which learner promotion depends.
-type Line struct {
-	Commit   record.Position
-	EpochEnd record.Position // end of the epoch-start record
-	Fenced   bool            // the sync policy requires a majority of all replicas
+type LeaderState struct {
+	Commit         record.Position
+	EpochEnd       record.Position // end of the epoch-start record
+	RequiresQuorum bool            // the sync policy requires a majority of all replicas
 }
 
 // LearnerCaughtUp reports whether the peer is a learner that has flushed all committed records and
 // should be promoted now. After it returns true, the previously registered incarnation no longer
 // votes. It returns true again every LearnerInterval until the promotion.
-func (p *Peer) LearnerCaughtUp(l Line, now time.Time) bool {
+func (p *Peer) LearnerCaughtUp(l LeaderState, now time.Time) bool {
 	// Under load, a policy without a quorum can keep the commit position ahead of the learner's
 	// disk forever. Such a policy gives no guarantee that requires waiting.
-	behind := p.Prog.Flushed() < l.Commit && l.Fenced
-	if p.Counts() || !p.InSync() || behind || l.Commit < l.EpochEnd || now.Sub(p.reported) < LearnerInterval {
+	behind := p.Prog.Flushed() < l.Commit && l.RequiresQuorum
+	if p.IsVoter() || !p.InSync() || behind || l.Commit < l.EpochEnd || now.Sub(p.reported) < LearnerInterval {
 		return false
 	}
 	p.reported, p.retired = now, true
@@ -81,7 +81,7 @@ func (p *Peer) LearnerCaughtUp(l Line, now time.Time) bool {
 
 // Acks appends the peer's acknowledged positions to the slice if the peer is a voter.
 func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
-	if !p.Counts() {
+	if !p.IsVoter() {
 		return to
 	}
 	return append(to, quorum.Ack{Node: node, Received: p.Prog.Received(), Flushed: p.Prog.Flushed()})
@@ -89,16 +89,16 @@ func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
 
 // Rule holds the parameters from which an epoch's commit position is computed.
 type Rule struct {
-	Policy   quorum.Policy
-	Roster   quorum.Roster
-	Leader   string
-	EpochEnd record.Position // end of the epoch-start record
+	Policy     quorum.Policy
+	Membership quorum.Roster
+	Leader     string
+	EpochEnd   record.Position // end of the epoch-start record
 }
 
 // Advance returns the new commit position, given the previous position was. It panics if the
 // position would decrease or pass the end that the leader has written.
 func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) record.Position {
-	to := r.Roster.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
+	to := r.Membership.Commit(r.Policy, r.Leader, self, acks, r.EpochEnd, was)
 	if to < was || to > self.Written && to != was {
 		panic(fmt.Sprintf("tally: commit position %d after %d, the log is written up to %d", to, was, self.Written))
 	}
@@ -107,6 +107,6 @@ func (r Rule) Advance(self quorum.Self, acks []quorum.Ack, was record.Position) 
 
 // FlushedByQuorum reports whether a quorum has flushed the log up to a position in this epoch,
 // regardless of the sync policy.
-func (r Rule) Agreed(self quorum.Self, acks []quorum.Ack, upTo record.Position) bool {
-	return r.Roster.Commit(quorum.QuorumDisk, r.Leader, self, acks, r.EpochEnd, 0) >= upTo
+func (r Rule) FlushedByQuorum(self quorum.Self, acks []quorum.Ack, upTo record.Position) bool {
+	return r.Membership.Commit(quorum.QuorumDisk, r.Leader, self, acks, r.EpochEnd, 0) >= upTo
 }

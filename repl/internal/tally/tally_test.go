@@ -31,39 +31,39 @@ func member(t *testing.T, voter, incarnation string) *tally.Peer {
 }
 
 func TestCounts(t *testing.T) {
-	require.True(t, member(t, "d1", "d1").Counts())
-	require.False(t, member(t, "d1", "d2").Counts(), "another disk")
-	require.False(t, member(t, "", "").Counts(), "no disk is registered")
+	require.True(t, member(t, "d1", "d1").IsVoter())
+	require.False(t, member(t, "d1", "d2").IsVoter(), "another disk")
+	require.False(t, member(t, "", "").IsVoter(), "no disk is registered")
 	p := member(t, "d1", "d1")
 	p.Prog.Lost()
 	require.Len(t, p.Acks("n2", nil), 1, "what a lost session acknowledged stays in that log")
 	p.Attached("d1", 0, 100, t0)
 	require.Equal(t, []quorum.Ack{{Node: "n2"}}, p.Acks("n2", nil), "a new session starts from nothing, and counts once")
 	p = member(t, "d1", "d1")
-	p.Replaced("d1", t0)
+	p.ResetForSnapshot("d1", t0)
 	require.Equal(t, []quorum.Ack{{Node: "n2"}}, p.Acks("n2", nil))
 	require.False(t, p.InSync())
 }
 
 func TestLearnerTakesTheOldDisksPlace(t *testing.T) {
-	line := tally.Line{Commit: 100, EpochEnd: 50, Fenced: true}
+	line := tally.LeaderState{Commit: 100, EpochEnd: 50, RequiresQuorum: true}
 	p := member(t, "d1", "d2")
-	require.False(t, p.LearnerCaughtUp(tally.Line{Commit: 40, EpochEnd: 50, Fenced: true}, t0), "what is committed is not known yet")
-	require.False(t, p.LearnerCaughtUp(tally.Line{Commit: 101, EpochEnd: 50, Fenced: true}, t0), "behind")
+	require.False(t, p.LearnerCaughtUp(tally.LeaderState{Commit: 40, EpochEnd: 50, RequiresQuorum: true}, t0), "what is committed is not known yet")
+	require.False(t, p.LearnerCaughtUp(tally.LeaderState{Commit: 101, EpochEnd: 50, RequiresQuorum: true}, t0), "behind")
 	require.True(t, p.LearnerCaughtUp(line, t0))
 	require.False(t, p.LearnerCaughtUp(line, t0.Add(tally.LearnerInterval-1)), "told a moment ago")
 	require.True(t, p.LearnerCaughtUp(line, t0.Add(tally.LearnerInterval)))
 	p.Attached("d1", 0, 100, t0)
 	attached(t, p)
-	require.False(t, p.Counts(), "the new disk may have been registered meanwhile")
+	require.False(t, p.IsVoter(), "the new disk may have been registered meanwhile")
 	require.True(t, p.LearnerCaughtUp(line, t0.Add(3*tally.LearnerInterval)), "the old one is offered as well")
 	p.SetVoter("d1")
-	require.True(t, p.Counts())
+	require.True(t, p.IsVoter())
 	require.False(t, p.LearnerCaughtUp(line, t0.Add(9*tally.LearnerInterval)))
 }
 
 func TestAdvance(t *testing.T) {
-	r := tally.Rule{Policy: quorum.QuorumDisk, Roster: quorum.Roster{Replicas: 3}, EpochEnd: 50}
+	r := tally.Rule{Policy: quorum.QuorumDisk, Membership: quorum.Roster{Replicas: 3}, EpochEnd: 50}
 	acks := member(t, "d1", "d1").Acks("n2", nil)
 	require.EqualValues(t, 80, r.Advance(quorum.Self{Written: 90, Flush: 80}, acks, 10))
 	require.EqualValues(t, 10, r.Advance(quorum.Self{Written: 90, Flush: 80}, nil, 10))

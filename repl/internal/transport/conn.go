@@ -52,24 +52,24 @@ type Conn struct {
 // idleReader gives each read of the socket its own deadline, so that a long
 // frame over a slow link is not mistaken for silence.
 type idleReader struct {
-	nc       net.Conn
-	patience *suspicion.Patience // nil keeps the handshake deadline
+	nc      net.Conn
+	timeout *suspicion.Patience // nil keeps the handshake deadline
 }
 
 // Read waits for the last quarter of the timeout separately. If this process or its machine was
 // stalled, that second wait gives the peer time to send.
 func (r *idleReader) Read(b []byte) (int, error) {
-	if r.patience == nil {
+	if r.timeout == nil {
 		return r.read(b)
 	}
 	began := time.Now()
-	limit := r.patience.Limit(began)
+	limit := r.timeout.Limit(began)
 	n, err := r.readUntil(b, began.Add(limit-limit/4))
 	if n == 0 && errors.Is(err, ErrSilent) {
 		n, err = r.readUntil(b, time.Now().Add(limit/4))
 	}
 	if now := time.Now(); n > 0 {
-		r.patience.Heard(now.Sub(began), now)
+		r.timeout.Observe(now.Sub(began), now)
 	}
 	return n, err
 }
@@ -140,7 +140,7 @@ func (c *Conn) write(head, tail []byte) error {
 			return err
 		}
 		step := tail[:min(len(tail), writeStep)]
-		if err := c.writeBoth(head, step); err != nil {
+		if err := c.writeVectored(head, step); err != nil {
 			return err
 		}
 		head, tail = nil, tail[len(step):]
@@ -150,7 +150,7 @@ func (c *Conn) write(head, tail []byte) error {
 
 // writeVectored writes head and step without copying on plain TCP. TLS makes a record of each
 // write, so for TLS it copies head and the start of step into one record.
-func (c *Conn) writeBoth(head, step []byte) error {
+func (c *Conn) writeVectored(head, step []byte) error {
 	if _, plain := c.nc.(*net.TCPConn); !plain {
 		with := min(len(step), max(0, tlsRecord-len(head)))
 		c.joined = append(append(c.joined[:0], head...), step[:with]...)

@@ -24,7 +24,7 @@ type Identity struct {
 }
 
 // maxIDLength is the maximum length of an ID in bytes.
-const idMax = 255
+const maxIDLength = 255
 
 // ErrIdentity means that an identity is incomplete or too long.
 var ErrIdentity = errors.New("transport: bad identity")
@@ -32,9 +32,9 @@ var ErrIdentity = errors.New("transport: bad identity")
 // Validate checks that the node ID is set and that no ID is too long. The cluster ID may be empty,
 // and then matches only another empty ID.
 func (id Identity) Validate() error {
-	if id.Node == "" || len(id.Node) > idMax || len(id.ClusterID) > idMax || len(id.Incarnation) > idMax {
+	if id.Node == "" || len(id.Node) > maxIDLength || len(id.ClusterID) > maxIDLength || len(id.Incarnation) > maxIDLength {
 		return fmt.Errorf("%w: node %q, cluster %q, incarnation %q: a node id is needed, none may exceed %d bytes",
-			ErrIdentity, id.Node, id.ClusterID, id.Incarnation, idMax)
+			ErrIdentity, id.Node, id.ClusterID, id.Incarnation, maxIDLength)
 	}
 	return nil
 }
@@ -53,10 +53,10 @@ type Options struct {
 	Handshake time.Duration // timeout for the whole handshake
 	Idle      time.Duration // read timeout after the handshake
 	// AdaptiveTimeout, if not nil, replaces Idle. The goroutine that reads the connection owns it.
-	Patience *suspicion.Patience
+	AdaptiveTimeout *suspicion.Patience
 	// VerifyPeer, if not nil, checks that the connection's certificate belongs to the node that the
 	// peer claims to be. Only Accept calls it.
-	Vouch func(nc net.Conn, node string) error
+	VerifyPeer func(nc net.Conn, node string) error
 }
 
 // Accept performs the leader's side of the handshake. On success the caller owns the Conn. On error
@@ -67,42 +67,42 @@ func Accept(nc net.Conn, o Options) (*Conn, Peer, error) {
 		nc.Close()
 		return nil, Peer{}, err
 	}
-	p, err := c.accept(o)
+	p, err := c.acceptHandshake(o)
 	if err != nil {
-		return nil, p, c.fail(o.Epoch, err)
+		return nil, p, c.abortHandshake(o.Epoch, err)
 	}
-	return c, p, c.proven(idle, o)
+	return c, p, c.finishHandshake(idle, o)
 }
 
-func (c *Conn) accept(o Options) (Peer, error) {
-	helloEpoch, hello, helloBody, err := expect[wire.Hello](c)
+func (c *Conn) acceptHandshake(o Options) (Peer, error) {
+	helloEpoch, hello, helloBody, err := expectFrame[wire.Hello](c)
 	if err != nil {
 		return Peer{}, err
 	}
 	p := Peer{Node: hello.Node, Incarnation: hello.Incarnation, Epoch: helloEpoch}
 	if hello.ClusterID != o.Identity.ClusterID {
-		return p, refuse(wire.CodeCluster, "node %s belongs to cluster %q, node %s to %q: they cannot replicate",
+		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, node %s to %q: they cannot replicate",
 			hello.Node, hello.ClusterID, o.Identity.Node, o.Identity.ClusterID)
 	}
 	if hello.Leader != o.Identity.Node {
-		return p, refuse(wire.CodeWrongNode, "node %s looks for node %s but this address is node %s's: check the published addresses",
+		return p, newRefusal(wire.CodeWrongNode, "node %s looks for node %s but this address is node %s's: check the published addresses",
 			hello.Node, hello.Leader, o.Identity.Node)
 	}
 	if hello.Node == o.Identity.Node {
-		return p, refuse(wire.CodeStranger, "node id %s is in use by both ends: give each node an id of its own", hello.Node)
+		return p, newRefusal(wire.CodeStranger, "node id %s is in use by both ends: give each node an id of its own", hello.Node)
 	}
-	if o.Vouch != nil {
-		if err := o.Vouch(c.nc, hello.Node); err != nil {
-			return p, refuse(wire.CodeStranger, "%s", err)
+	if o.VerifyPeer != nil {
+		if err := o.VerifyPeer(c.nc, hello.Node); err != nil {
+			return p, newRefusal(wire.CodeStranger, "%s", err)
 		}
 	}
-	ch := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: nonce()}
+	ch := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: newNonce()}
 	frame := wire.AppendFrame(nil, o.Epoch, ch)
 	if _, err := c.nc.Write(frame); err != nil {
 		return p, fmt.Errorf("send challenge: %w", err)
 	}
 	t := transcript{helloEpoch, helloBody, o.Epoch, frame[wire.HeaderSize:]}
-	_, proof, _, err := expect[wire.Proof](c)
+	_, proof, _, err := expectFrame[wire.Proof](c)
 	if err != nil {
 		return p, err
 	}
@@ -123,38 +123,38 @@ func Connect(nc net.Conn, o Options, leader string) (*Conn, Peer, error) {
 		nc.Close()
 		return nil, Peer{}, err
 	}
-	p, err := c.connect(o, leader)
+	p, err := c.connectHandshake(o, leader)
 	if err != nil {
-		return nil, p, c.fail(o.Epoch, err)
+		return nil, p, c.abortHandshake(o.Epoch, err)
 	}
-	return c, p, c.proven(idle, o)
+	return c, p, c.finishHandshake(idle, o)
 }
 
-func (c *Conn) connect(o Options, leader string) (Peer, error) {
+func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 	id := o.Identity
 	hello := wire.AppendFrame(nil, o.Epoch, wire.Hello{ClusterID: id.ClusterID, Node: id.Node,
-		Incarnation: id.Incarnation, Leader: leader, Nonce: nonce()})
+		Incarnation: id.Incarnation, Leader: leader, Nonce: newNonce()})
 	if _, err := c.nc.Write(hello); err != nil {
 		return Peer{}, fmt.Errorf("send hello: %w", err)
 	}
-	epoch, ch, chBody, err := expect[wire.Challenge](c)
+	epoch, ch, chBody, err := expectFrame[wire.Challenge](c)
 	if err != nil {
 		return Peer{}, err
 	}
 	p := Peer{Node: ch.Node, Epoch: epoch}
 	if ch.ClusterID != id.ClusterID {
-		return p, refuse(wire.CodeCluster, "node %s belongs to cluster %q, node %s to %q: they cannot replicate",
+		return p, newRefusal(wire.CodeCluster, "node %s belongs to cluster %q, node %s to %q: they cannot replicate",
 			ch.Node, ch.ClusterID, id.Node, id.ClusterID)
 	}
 	if ch.Node != leader {
-		return p, refuse(wire.CodeWrongNode, "node %s looks for node %s but reached node %s: check the published addresses",
+		return p, newRefusal(wire.CodeWrongNode, "node %s looks for node %s but reached node %s: check the published addresses",
 			id.Node, leader, ch.Node)
 	}
 	t := transcript{o.Epoch, hello[wire.HeaderSize:], epoch, chBody}
 	if err := c.Send(o.Epoch, wire.Proof{MAC: t.mac(id.Token, "follower")}); err != nil {
 		return p, fmt.Errorf("send proof: %w", err)
 	}
-	_, welcome, _, err := expect[wire.Welcome](c)
+	_, welcome, _, err := expectFrame[wire.Welcome](c)
 	if err != nil {
 		return p, err
 	}
@@ -166,10 +166,10 @@ func (c *Conn) connect(o Options, leader string) (Peer, error) {
 
 // finishHandshake raises the frame size limit and replaces the handshake deadline with the idle
 // timeout.
-func (c *Conn) proven(r *idleReader, o Options) error {
-	c.frames.Proven()
-	if r.patience = o.Patience; r.patience == nil && o.Idle > 0 {
-		r.patience = &suspicion.Patience{Least: o.Idle, Most: o.Idle}
+func (c *Conn) finishHandshake(r *idleReader, o Options) error {
+	c.frames.SetAuthenticated()
+	if r.timeout = o.AdaptiveTimeout; r.timeout == nil && o.Idle > 0 {
+		r.timeout = &suspicion.Patience{Least: o.Idle, Most: o.Idle}
 	}
 	if err := c.nc.SetDeadline(time.Time{}); err != nil {
 		c.Close()
@@ -180,7 +180,7 @@ func (c *Conn) proven(r *idleReader, o Options) error {
 
 // abortHandshake closes the connection. It first sends a refusal if this side rejected the peer or
 // its protocol version.
-func (c *Conn) fail(epoch record.Epoch, err error) error {
+func (c *Conn) abortHandshake(epoch record.Epoch, err error) error {
 	var r *RefusedError
 	var v *wire.VersionError
 	switch {
@@ -196,7 +196,7 @@ func (c *Conn) fail(epoch record.Epoch, err error) error {
 
 // expectFrame reads a frame of type T and also returns a copy of its raw body. Any other frame
 // results in a *RefusedError.
-func expect[T wire.Body](c *Conn) (record.Epoch, T, []byte, error) {
+func expectFrame[T wire.Body](c *Conn) (record.Epoch, T, []byte, error) {
 	var none T
 	f, err := c.frames.Next()
 	if err != nil {
@@ -212,15 +212,15 @@ func expect[T wire.Body](c *Conn) (record.Epoch, T, []byte, error) {
 	case wire.Refuse:
 		return 0, none, nil, &RefusedError{Refuse: b, ByPeer: true}
 	}
-	return 0, none, nil, refuse(wire.CodeProtocol, "a %s frame came where a %s frame belongs", f.Type, none.Type())
+	return 0, none, nil, newRefusal(wire.CodeProtocol, "a %s frame came where a %s frame belongs", f.Type, none.Type())
 }
 
-func refuse(code wire.Code, format string, args ...any) *RefusedError {
+func newRefusal(code wire.Code, format string, args ...any) *RefusedError {
 	return &RefusedError{Refuse: wire.Refuse{Code: code, Text: fmt.Sprintf(format, args...)}}
 }
 
 func refuseToken(theirs, ours string) *RefusedError {
-	return refuse(wire.CodeToken, "nodes %s and %s do not have the same cluster token: give both the same token file", theirs, ours)
+	return newRefusal(wire.CodeToken, "nodes %s and %s do not have the same cluster token: give both the same token file", theirs, ours)
 }
 
 // transcript holds the handshake data that both MACs cover.
@@ -244,7 +244,7 @@ func (t transcript) mac(token []byte, side string) (out [wire.MACSize]byte) {
 	return out
 }
 
-func nonce() (n [wire.NonceSize]byte) {
+func newNonce() (n [wire.NonceSize]byte) {
 	rand.Read(n[:]) // crypto/rand.Read never returns an error
 	return n
 }

@@ -387,7 +387,7 @@ func TestALateFrameBuysPatience(t *testing.T) {
 			defer a.Close()
 			defer b.Close()
 			o := options(identity("n2", ""), 1)
-			o.Patience = &suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
+			o.AdaptiveTimeout = &suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
 			f, l := shake(socketLike{a}, socketLike{b}, o, options(identity("n1", ""), 1))
 			require.NoError(t, f.err)
 			time.AfterFunc(silence, func() { _ = l.conn.Send(1, wire.Heartbeat{}) })

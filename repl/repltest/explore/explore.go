@@ -10,33 +10,33 @@ type Plant int
 
 // The planted bugs.
 const (
-	PlantNone           Plant = iota
-	PlantNoEpoch              // elections compare only positions and ignore epochs
-	PlantWipedVotes           // a replaced disk keeps the vote of its predecessor
-	PlantRegistryNow          // a leader uses the current voters in ZooKeeper instead of its epoch's voters
-	PlantCommitOld            // records of earlier epochs are committed without one of the current epoch
-	PlantNoRefusal            // followers accept frames from epochs below their sealed epoch
-	PlantAckEarly             // a follower acknowledges before it flushes
-	PlantMemoryPosition       // a node publishes the highest end that its log ever had
-	PlantNoSeal               // a follower replicates without sealing the leader's epoch
-	PlantTwice                // seals from before a ZooKeeper rollback count in an election
-	PlantNoOld                // elections ignore the outgoing members during joint consensus
-	PlantOldCommits           // commits ignore the new members during joint consensus
-	PlantNewCommits           // commits ignore the outgoing members during joint consensus
-	PlantHasty                // joint consensus ends before both quorums have flushed it
-	PlantTrusting             // a node ignores a newer membership in its own log
+	PlantNone                   Plant = iota
+	PlantNoEpoch                      // elections compare only positions and ignore epochs
+	PlantWipedVotes                   // a replaced disk keeps the vote of its predecessor
+	PlantCurrentVoters                // a leader uses the current voters in ZooKeeper instead of its epoch's voters
+	PlantCommitOld                    // records of earlier epochs are committed without one of the current epoch
+	PlantNoRefusal                    // followers accept frames from epochs below their sealed epoch
+	PlantAckEarly                     // a follower acknowledges before it flushes
+	PlantMemoryPosition               // a node publishes the highest end that its log ever had
+	PlantNoSeal                       // a follower replicates without sealing the leader's epoch
+	PlantStaleSeals                   // seals from before a ZooKeeper rollback count in an election
+	PlantIgnoreOutgoing               // elections ignore the outgoing members during joint consensus
+	PlantOldCommits                   // commits ignore the new members during joint consensus
+	PlantNewCommits                   // commits ignore the outgoing members during joint consensus
+	PlantEarlyLeaveJoint              // joint consensus ends before both quorums have flushed it
+	PlantIgnoreLoggedMembership       // a node ignores a newer membership in its own log
 )
 
 // Config bounds the exploration.
 type Config struct {
-	Epochs  int8 // maximum number of elections; at most 4
-	Records int8 // maximum number of proposals
-	Crashes int8
-	Wipes   int8 // maximum number of disk replacements
-	Backs   int8 // maximum number of ZooKeeper rollbacks; at most 1
-	Changes int8 // maximum number of membership changes; cannot be combined with Wipes
-	States  int  // stop after this many states; 0 means no limit
-	Plant   Plant
+	Epochs    int8 // maximum number of elections; at most 4
+	Records   int8 // maximum number of proposals
+	Crashes   int8
+	Wipes     int8 // maximum number of disk replacements
+	Rollbacks int8 // maximum number of ZooKeeper rollbacks; at most 1
+	Changes   int8 // maximum number of membership changes; cannot be combined with Wipes
+	States    int  // stop after this many states; 0 means no limit
+	Plant     Plant
 }
 
 // Result is the outcome of an exploration.
@@ -51,7 +51,7 @@ type Result struct {
 type explorer struct {
 	cfg   Config
 	rules *rules
-	seen  table
+	seen  hashSet
 	from  []uint32 // predecessor of each state, by state number
 	by    []step   // step that led to each state, by state number
 }
@@ -67,11 +67,11 @@ func Run(cfg Config) (Result, error) {
 	if cfg.Changes > 0 {
 		level, numbers = make([]state, nodes), make([]uint32, nodes)
 		for i := range level {
-			level[i].roster.now = 2<<i - 1
+			level[i].membership.now = 2<<i - 1
 		}
 	}
 	for i := range level {
-		x.seen.add(level[i].hash())
+		x.seen.add(level[i].canonicalHash())
 	}
 	x.from, x.by = append(x.from, 0), append(x.by, step{})
 	var res Result
@@ -79,15 +79,15 @@ func Run(cfg Config) (Result, error) {
 		var after []state
 		var afterNumbers []uint32
 		for i := range level {
-			x.next(&level[i], func(a step, t *state, bad string) {
-				if res.Violation != "" || !x.seen.add(t.hash()) {
+			x.forEachSuccessor(&level[i], func(a step, t *state, bad string) {
+				if res.Violation != "" || !x.seen.add(t.canonicalHash()) {
 					return
 				}
 				x.from, x.by = append(x.from, numbers[i]), append(x.by, a)
 				number := uint32(len(x.from) - 1)
 				after, afterNumbers = append(after, *t), append(afterNumbers, number)
 				if bad != "" {
-					res.Violation, res.Trace = bad, x.trace(number)
+					res.Violation, res.Trace = bad, x.traceTo(number)
 				}
 			})
 			if res.Violation != "" || cfg.States > 0 && len(x.from) >= cfg.States {
@@ -102,7 +102,7 @@ func Run(cfg Config) (Result, error) {
 	return res, nil
 }
 
-func (x *explorer) trace(number uint32) []string {
+func (x *explorer) traceTo(number uint32) []string {
 	var list []string
 	for ; number != 0; number = x.from[number] {
 		list = append(list, x.by[number].String())
@@ -112,13 +112,13 @@ func (x *explorer) trace(number uint32) []string {
 }
 
 // hashSet is an open-addressing set of non-zero hashes.
-type table struct {
+type hashSet struct {
 	slot []uint64
 	n    int
 }
 
 // add inserts h and reports whether it was new.
-func (t *table) add(h uint64) bool {
+func (t *hashSet) add(h uint64) bool {
 	if t.n*4 >= len(t.slot)*3 {
 		t.grow()
 	}
@@ -134,7 +134,7 @@ func (t *table) add(h uint64) bool {
 	return true
 }
 
-func (t *table) grow() {
+func (t *hashSet) grow() {
 	old := t.slot
 	t.slot = make([]uint64, max(1<<16, 2*len(old)))
 	t.n = 0

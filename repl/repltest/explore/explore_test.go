@@ -26,13 +26,13 @@ func TestExplore(t *testing.T) {
 	}
 	for _, b := range bounds {
 		var cfg explore.Config
-		_, err := fmt.Sscanf(b, "%d,%d,%d,%d,%d,%d", &cfg.Epochs, &cfg.Records, &cfg.Crashes, &cfg.Wipes, &cfg.Backs, &cfg.States)
+		_, err := fmt.Sscanf(b, "%d,%d,%d,%d,%d,%d", &cfg.Epochs, &cfg.Records, &cfg.Crashes, &cfg.Wipes, &cfg.Rollbacks, &cfg.States)
 		require.NoError(t, err, b)
 		began := time.Now()
 		r, err := explore.Run(cfg)
 		require.NoError(t, err)
 		t.Logf("%d epochs, %d records, %d crashes, %d wipes, ZooKeeper back %d times: %d states, %d steps deep, complete: %v, %s", cfg.Epochs,
-			cfg.Records, cfg.Crashes, cfg.Wipes, cfg.Backs, r.States, r.Depth, r.Complete, time.Since(began).Round(time.Millisecond))
+			cfg.Records, cfg.Crashes, cfg.Wipes, cfg.Rollbacks, r.States, r.Depth, r.Complete, time.Since(began).Round(time.Millisecond))
 		require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
 	}
 }
@@ -58,11 +58,11 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 	for name, c := range map[string]explore.Config{
 		"no epoch in the election":       {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantNoEpoch},
 		"a wiped disk votes":             {Epochs: 3, Records: 1, Crashes: 2, Wipes: 1, Plant: explore.PlantWipedVotes},
-		"counted by the registry of now": {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Plant: explore.PlantRegistryNow},
+		"counted by the registry of now": {Epochs: 3, Records: 1, Crashes: 1, Wipes: 1, Plant: explore.PlantCurrentVoters},
 		"committed by counting":          {Epochs: 4, Plant: explore.PlantCommitOld},
 		"lower epochs are not refused":   {Epochs: 2, Records: 1, Plant: explore.PlantNoRefusal},
 		"acknowledged before the flush":  {Epochs: 3, Records: 1, Crashes: 1, Plant: explore.PlantAckEarly},
-		"decided twice":                  {Epochs: 2, Records: 1, Crashes: 1, Backs: 1, Plant: explore.PlantTwice},
+		"decided twice":                  {Epochs: 2, Records: 1, Crashes: 1, Rollbacks: 1, Plant: explore.PlantStaleSeals},
 		"a position from memory":         {Epochs: 4, Records: 2, Plant: explore.PlantMemoryPosition},
 	} {
 		t.Run(name, func(t *testing.T) {

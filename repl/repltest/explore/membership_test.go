@@ -24,7 +24,7 @@ func TestChanges(t *testing.T) {
 	}
 	for _, b := range bounds {
 		var cfg explore.Config
-		_, err := fmt.Sscanf(b, "%d,%d,%d,%d,%d", &cfg.Changes, &cfg.Epochs, &cfg.Records, &cfg.Crashes, &cfg.Backs)
+		_, err := fmt.Sscanf(b, "%d,%d,%d,%d,%d", &cfg.Changes, &cfg.Epochs, &cfg.Records, &cfg.Crashes, &cfg.Rollbacks)
 		require.NoError(t, err, b)
 		r, err := explore.Run(cfg)
 		require.NoError(t, err)
@@ -36,11 +36,11 @@ func TestChanges(t *testing.T) {
 
 func TestFaultsOfChangesAreFound(t *testing.T) {
 	for name, c := range map[string]explore.Config{
-		"the old members have no say in elections": {Plant: explore.PlantNoOld},
+		"the old members have no say in elections": {Plant: explore.PlantIgnoreOutgoing},
 		"the new members have no say in commits":   {Plant: explore.PlantOldCommits},
-		"the old members have no say in commits":   {Plant: explore.PlantNewCommits, Backs: 1},
-		"a change ends before it is agreed":        {Plant: explore.PlantHasty},
-		"ZooKeeper is believed against the log":    {Plant: explore.PlantTrusting, Backs: 1},
+		"the old members have no say in commits":   {Plant: explore.PlantNewCommits, Rollbacks: 1},
+		"a change ends before it is agreed":        {Plant: explore.PlantEarlyLeaveJoint},
+		"ZooKeeper is believed against the log":    {Plant: explore.PlantIgnoreLoggedMembership, Rollbacks: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c.Changes, c.Epochs = 1, 2

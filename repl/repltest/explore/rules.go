@@ -12,11 +12,11 @@ import (
 
 // rules calls the production code and caches its results.
 type rules struct {
-	plant   Plant
-	elected map[ballot]outcome
-	common  map[pair]int8
-	answers map[question]answer
-	rosters map[roster]election.Roster
+	plant       Plant
+	elected     map[ballot]outcome
+	common      map[pair]int8
+	answers     map[membershipInput]membershipOutput
+	memberships map[membership]election.Roster
 }
 
 // outcome is the result of an election: the leader's index, or -1, and the membership version.
@@ -24,14 +24,14 @@ type outcome struct{ leader, changed int8 }
 
 // ballot is the state of an election as one elector sees it.
 type ballot struct {
-	member   [nodes]published
-	registry [nodes]int8
-	seen     int8 // bit set of the visible members
-	epoch    int8
-	first    int8 // index of the node that joined first
-	current  int8 // ballot number of the current election
-	fresh    bool // the elector observed the start of the election
-	roster   roster
+	member     [nodes]published
+	registry   [nodes]int8
+	seen       int8 // bit set of the visible members
+	epoch      int8
+	first      int8 // index of the node that joined first
+	current    int8 // ballot number of the current election
+	fresh      bool // the elector observed the start of the election
+	membership membership
 }
 
 type pair struct {
@@ -41,32 +41,32 @@ type pair struct {
 }
 
 func newRules(p Plant) *rules {
-	return &rules{plant: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[question]answer{}, rosters: map[roster]election.Roster{}}
+	return &rules{plant: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[membershipInput]membershipOutput{}, memberships: map[membership]election.Roster{}}
 }
 
-func id(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
+func nodeID(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
 
-func incarnation(d int8) string { return "disk" + strconv.Itoa(int(d)) }
+func incarnationName(d int8) string { return "disk" + strconv.Itoa(int(d)) }
 
 func (b ballot) cluster() election.Cluster {
 	c := election.Cluster{ID: "c", Replicas: nodes, Members: map[string]string{}, Epoch: record.Epoch(b.epoch),
 		Phase: election.PhaseSealing, Ballot: "now"}
-	if b.roster.now != 0 {
-		return c.With(b.roster.whole())
+	if b.membership.now != 0 {
+		return c.With(b.membership.toElection())
 	}
 	for i, d := range b.registry {
-		c.Members[id(i)] = incarnation(d)
+		c.Members[nodeID(i)] = incarnationName(d)
 	}
 	return c
 }
 
 // electLeader returns the result that the Elector computes for b.
-func (r *rules) elect(b ballot) outcome {
+func (r *rules) electLeader(b ballot) outcome {
 	if w, ok := r.elected[b]; ok {
 		return w
 	}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
-	if r.plant == PlantNoOld {
+	if r.plant == PlantIgnoreOutgoing {
 		v.Cluster.Old = election.Configuration{}
 	}
 	first, low := -1, uint64(1<<63)
@@ -86,8 +86,8 @@ func (r *rules) elect(b ballot) outcome {
 		if r.plant == PlantNoEpoch {
 			last = 1
 		}
-		v.Members = append(v.Members, election.Member{Node: id(i), Incarnation: incarnation(d), Sequence: seq,
-			LastEpoch: last, Position: int64(m.end), Sealed: record.Epoch(m.sealed), Ballot: r.name(m.ballot, b.current)})
+		v.Members = append(v.Members, election.Member{Node: nodeID(i), Incarnation: incarnationName(d), Sequence: seq,
+			LastEpoch: last, Position: int64(m.end), Sealed: record.Epoch(m.sealed), Ballot: r.ballotName(m.ballot, b.current)})
 		if d == b.registry[i] && m.sealed == b.epoch && b.epoch > 0 && seq < low {
 			first, low = i, seq
 		}
@@ -96,7 +96,7 @@ func (r *rules) elect(b ballot) outcome {
 	if first >= 0 {
 		e := record.Epoch(b.epoch)
 		el, at := election.New(election.Config{}), time.Unix(1, 0)
-		self := election.Self{Node: id(first), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: incarnation(b.registry[first]),
+		self := election.Self{Node: nodeID(first), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: incarnationName(b.registry[first]),
 			Sealed: e, SealedHere: e, SealedFor: "now"}
 		before := v
 		before.Cluster.Epoch, before.Cluster.Ballot = e-1, "before"
@@ -106,8 +106,8 @@ func (r *rules) elect(b ballot) outcome {
 		d := el.Decide(at, v, self)
 		if d.Kind == election.Elect {
 			for i := range b.member {
-				if d.Cluster.Leader == id(i) {
-					win = outcome{int8(i), rosterOf(d.Cluster).changed}
+				if d.Cluster.Leader == nodeID(i) {
+					win = outcome{int8(i), membershipOf(d.Cluster).version}
 				}
 			}
 		}
@@ -118,8 +118,8 @@ func (r *rules) elect(b ballot) outcome {
 
 // ballotName maps a ballot number to a ballot string that distinguishes the current ballot from
 // earlier ones.
-func (r *rules) name(ballot, current int8) string {
-	if ballot == current || r.plant == PlantTwice {
+func (r *rules) ballotName(ballot, current int8) string {
+	if ballot == current || r.plant == PlantStaleSeals {
 		return "now"
 	}
 	return "before"
@@ -127,45 +127,45 @@ func (r *rules) name(ballot, current int8) string {
 
 // canPromoteLearner reports whether leader n may register the new disk of f. It assumes that every
 // voter which could be in sync is in sync.
-func (r *rules) mayReplace(s *state, n, f int8) bool {
+func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
 	nd := &s.node[n]
 	in := 1
 	for i := range int8(nodes) {
-		if d := &s.node[i]; i != n && i != f && d.disk == nd.voters[i] && nd.from[i] == d.disk && d.sealed <= nd.lead {
+		if d := &s.node[i]; i != n && i != f && d.disk == nd.voters[i] && nd.ackedBy[i] == d.disk && d.sealed <= nd.lead {
 			in++
 		}
 	}
-	if r.plant == PlantRegistryNow {
+	if r.plant == PlantCurrentVoters {
 		in = nodes
 	}
-	return election.MayReplace(ballot{registry: s.registry, epoch: s.epoch}.cluster(), id(int(f)), incarnation(s.node[f].disk), in)
+	return election.MayReplace(ballot{registry: s.registry, epoch: s.epoch}.cluster(), nodeID(int(f)), incarnationName(s.node[f].disk), in)
 }
 
 // wouldLead reports whether node n starts leading when it sees that it won epoch e.
-func (r *rules) promotes(s *state, n int, e int8) bool {
+func (r *rules) wouldLead(s *state, n int, e int8) bool {
 	nd := &s.node[n]
-	b := ballot{registry: s.registry, epoch: e, roster: s.roster}
+	b := ballot{registry: s.registry, epoch: e, membership: s.membership}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
-	v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, id(n)
-	inc := incarnation(nd.disk)
+	v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, nodeID(n)
+	inc := incarnationName(nd.disk)
 	if r.plant == PlantWipedVotes {
-		inc = incarnation(s.registry[n])
+		inc = incarnationName(s.registry[n])
 	}
-	self := election.Self{Node: id(n), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: inc, Sealed: record.Epoch(nd.sealed),
-		LastEpoch: record.Epoch(nd.last())}
+	self := election.Self{Node: nodeID(n), ClusterID: "c", Replicas: v.Cluster.Replicas, Incarnation: inc, Sealed: record.Epoch(nd.sealed),
+		LastEpoch: record.Epoch(nd.lastEpoch())}
 	if nd.vote {
-		self.SealedHere, self.SealedFor = self.Sealed, r.name(nd.ballot, s.ballot)
+		self.SealedHere, self.SealedFor = self.Sealed, r.ballotName(nd.ballot, s.ballot)
 	}
 	return election.New(election.Config{}).Decide(time.Unix(1, 0), v, self).Kind == election.Promote
 }
 
 // commonPrefix returns the position from which the follower replicates, or -1 if it is refused.
-func (r *rules) part(leader, follower *node, e int8) int8 {
+func (r *rules) commonPrefix(leader, follower *node, e int8) int8 {
 	p := pair{leader.log, follower.log, leader.n, follower.n, e}
 	if at, ok := r.common[p]; ok {
 		return at
 	}
-	v := diverge.Decide(boundaries(leader), boundaries(follower), record.Epoch(e))
+	v := diverge.Decide(divergeLog(leader), divergeLog(follower), record.Epoch(e))
 	at := int8(v.At)
 	if v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot {
 		at = -1
@@ -174,7 +174,7 @@ func (r *rules) part(leader, follower *node, e int8) int8 {
 	return at
 }
 
-func boundaries(n *node) diverge.Log {
+func divergeLog(n *node) diverge.Log {
 	l := diverge.Log{End: record.Position(n.n)}
 	for i := range n.n {
 		if i == 0 || n.log[i] != n.log[i-1] {
@@ -185,23 +185,23 @@ func boundaries(n *node) diverge.Log {
 }
 
 // commitPosition returns the commit position of leader n if its log is flushed up to flushed.
-func (r *rules) commit(s *state, n, flushed int8) int8 {
+func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 	nd := &s.node[n]
 	var buf [nodes]quorum.Ack
 	acks := buf[:0]
-	voters, by := nd.voters, nd.by
+	voters, by := nd.voters, nd.membership
 	if by.old != 0 && r.plant == PlantOldCommits {
 		by.now = by.old
 	} else if by.old != 0 && r.plant == PlantNewCommits {
 		by.old = by.now
 	}
-	if r.plant == PlantRegistryNow {
+	if r.plant == PlantCurrentVoters {
 		voters = s.registry
 	}
 	for f := range int8(nodes) {
-		if f != n && (by.now == 0 || (by.now | by.old).has(f)) && (nd.from[f] == voters[f] || r.plant == PlantWipedVotes) {
-			p := record.Position(nd.known[f])
-			acks = append(acks, quorum.Ack{Node: id(int(f)), Received: p, Flushed: p})
+		if f != n && (by.now == 0 || (by.now | by.old).has(f)) && (nd.ackedBy[f] == voters[f] || r.plant == PlantWipedVotes) {
+			p := record.Position(nd.acked[f])
+			acks = append(acks, quorum.Ack{Node: nodeID(int(f)), Received: p, Flushed: p})
 		}
 	}
 	start := record.Position(0)
@@ -213,11 +213,11 @@ func (r *rules) commit(s *state, n, flushed int8) int8 {
 	}
 	members := election.Roster{Replicas: nodes}
 	if by.now != 0 {
-		if members = r.rosters[by]; members.Replicas == 0 {
-			members = by.whole()
-			r.rosters[by] = members
+		if members = r.memberships[by]; members.Replicas == 0 {
+			members = by.toElection()
+			r.memberships[by] = members
 		}
 	}
-	return int8(members.Commit(quorum.QuorumDisk, id(int(n)), quorum.Self{Written: record.Position(nd.n), Flush: record.Position(flushed)},
+	return int8(members.Commit(quorum.QuorumDisk, nodeID(int(n)), quorum.Self{Written: record.Position(nd.n), Flush: record.Position(flushed)},
 		acks, start, record.Position(nd.commit)))
 }

@@ -14,22 +14,22 @@ const (
 // node is one replica. Its log is a list of epochs, because an epoch and an index identify an
 // entry.
 type node struct {
-	log     [logMax]int8
-	says    [logMax]roster // membership stored in each entry; zero for data entries
-	n       int8           // number of entries
-	flushed int8           // number of flushed entries
-	sealed  int8
-	disk    int8 // incarnation of the disk
-	high    int8 // highest log end in this process; used only by PlantMemoryPosition
+	log         [logMax]int8
+	memberships [logMax]membership // membership stored in each entry; zero for data entries
+	n           int8               // number of entries
+	flushed     int8               // number of flushed entries
+	sealed      int8
+	disk        int8 // incarnation of the disk
+	high        int8 // highest log end in this process; used only by PlantMemoryPosition
 
-	vote   bool // the process has sealed and is still a candidate
-	ballot int8 // ballot of the candidacy
-	lead   int8 // epoch that the node leads, or 0
-	commit int8
-	by     roster      // leader's membership
-	voters [nodes]int8 // leader's voting incarnation for each node
-	known  [nodes]int8 // position that each node has acknowledged to this leader
-	from   [nodes]int8 // incarnation that sent each ack
+	vote       bool // the process has sealed and is still a candidate
+	ballot     int8 // ballot of the candidacy
+	lead       int8 // epoch that the node leads, or 0
+	commit     int8
+	membership membership  // leader's membership
+	voters     [nodes]int8 // leader's voting incarnation for each node
+	acked      [nodes]int8 // position that each node has acknowledged to this leader
+	ackedBy    [nodes]int8 // incarnation that sent each ack
 }
 
 // published is a node's seal as ZooKeeper shows it.
@@ -39,12 +39,12 @@ type published struct {
 
 // tree is ZooKeeper's data.
 type tree struct {
-	member   [nodes]published
-	epoch    int8
-	sealing  bool
-	ballot   int8 // ballot number of the current epoch
-	registry [nodes]int8
-	roster   roster
+	member     [nodes]published
+	epoch      int8
+	sealing    bool
+	ballot     int8 // ballot number of the current epoch
+	registry   [nodes]int8
+	membership membership
 }
 
 // absent is an incarnation that no disk has.
@@ -55,21 +55,21 @@ const absent = -1
 type state struct {
 	node [nodes]node
 	tree
-	fresh   bool         // the election started after the last ZooKeeper rollback
-	led     int8         // bit set of the epochs that have had a leader
-	agreed  [logMax]int8 // entries that any leader has committed
-	length  int8
-	ballots int8
-	records int8
-	crashes int8
-	wipes   int8
-	backs   int8
-	changes int8
-	saved   bool
-	copied  tree
+	fresh     bool         // the election started after the last ZooKeeper rollback
+	led       int8         // bit set of the epochs that have had a leader
+	committed [logMax]int8 // entries that any leader has committed
+	length    int8
+	ballots   int8
+	records   int8
+	crashes   int8
+	wipes     int8
+	rollbacks int8
+	changes   int8
+	saved     bool
+	copied    tree
 }
 
-func (n *node) last() int8 {
+func (n *node) lastEpoch() int8 {
 	if n.n == 0 {
 		return 0
 	}
@@ -77,32 +77,32 @@ func (n *node) last() int8 {
 }
 
 // truncateTo truncates the log to p entries.
-func (n *node) cut(p int8) {
+func (n *node) truncateTo(p int8) {
 	for i := p; i < n.n; i++ {
-		n.log[i], n.says[i] = 0, roster{}
+		n.log[i], n.memberships[i] = 0, membership{}
 	}
 	n.n, n.flushed = p, min(n.flushed, p)
 }
 
-func (n *node) add(epoch int8) {
+func (n *node) appendEntry(epoch int8) {
 	n.log[n.n] = epoch
 	n.n++
 }
 
 // clearLeaderState resets the fields that are set only while the node leads.
-func (n *node) forget() {
-	n.lead, n.commit, n.by = 0, 0, roster{}
-	n.voters, n.known, n.from = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
+func (n *node) clearLeaderState() {
+	n.lead, n.commit, n.membership = 0, 0, membership{}
+	n.voters, n.acked, n.ackedBy = [nodes]int8{}, [nodes]int8{}, [nodes]int8{}
 }
 
 // hasCommitted reports whether node n's log contains all committed entries.
-func (s *state) holds(n int8) bool {
+func (s *state) hasCommitted(n int8) bool {
 	nd := &s.node[n]
 	if nd.n < s.length {
 		return false
 	}
 	for i := range s.length {
-		if nd.log[i] != s.agreed[i] {
+		if nd.log[i] != s.committed[i] {
 			return false
 		}
 	}
@@ -111,10 +111,10 @@ func (s *state) holds(n int8) bool {
 
 // normalizeState clears the fields that cannot affect later steps, so that equivalent states become
 // equal.
-func (x *explorer) tidy(s *state) {
+func (x *explorer) normalizeState(s *state) {
 	for i := range s.node {
 		nd := &s.node[i]
-		if !s.open(nd.sealed, nd.ballot) && !(s.saved && s.copied.open(nd.sealed, nd.ballot)) && !(x.cfg.Plant == PlantTwice && nd.vote) {
+		if !s.isElectionOpen(nd.sealed, nd.ballot) && !(s.saved && s.copied.isElectionOpen(nd.sealed, nd.ballot)) && !(x.cfg.Plant == PlantStaleSeals && nd.vote) {
 			nd.vote = false
 		}
 		if !nd.vote {
@@ -124,23 +124,23 @@ func (x *explorer) tidy(s *state) {
 			s.member[i] = published{}
 		}
 		if nd.lead > 0 {
-			x.tidyLeader(s, int8(i))
+			x.normalizeLeader(s, int8(i))
 		}
 	}
 	if !s.sealing {
 		s.fresh = false
 	}
-	if s.backs == x.cfg.Backs {
+	if s.rollbacks == x.cfg.Rollbacks {
 		s.saved, s.copied = false, tree{}
-		x.renumber(s)
+		x.renumberBallots(s)
 	}
-	if x.cfg.Backs == 0 { // without rollbacks, an epoch cannot recur
+	if x.cfg.Rollbacks == 0 { // without rollbacks, an epoch cannot recur
 		s.led = 0
 	}
 }
 
 // renumberBallots resets the ballot numbers to their minimum once no rollback can restore old ones.
-func (x *explorer) renumber(s *state) {
+func (x *explorer) renumberBallots(s *state) {
 	switch {
 	case !s.sealing:
 		s.ballot, s.ballots = 0, 0
@@ -158,30 +158,30 @@ func (x *explorer) renumber(s *state) {
 }
 
 // isElectionOpen reports whether an election for this epoch and ballot is in progress.
-func (t *tree) open(epoch, ballot int8) bool {
+func (t *tree) isElectionOpen(epoch, ballot int8) bool {
 	return t.sealing && t.epoch == epoch && t.ballot == ballot
 }
 
 // normalizeLeader drops the acks that can no longer advance the commit position. It clears the
 // whole state of a stale leader that can no longer commit.
-func (x *explorer) tidyLeader(s *state, n int8) {
+func (x *explorer) normalizeLeader(s *state, n int8) {
 	nd := &s.node[n]
-	if nd.lead < s.epoch && !s.saved && x.rules.commit(s, n, nd.n) <= nd.commit && !x.heard(s, n) {
+	if nd.lead < s.epoch && !s.saved && x.rules.commitPosition(s, n, nd.n) <= nd.commit && !x.mayReceiveAck(s, n) {
 		lead := nd.lead
-		nd.forget()
+		nd.clearLeaderState()
 		nd.lead, nd.voters = lead, [nodes]int8{absent, absent, absent}
 		return
 	}
 	for f := range int8(nodes) {
-		if nd.known[f] < nd.commit || nd.known[f] == nd.commit && nd.from[f] == nd.voters[f] {
-			nd.known[f], nd.from[f] = 0, 0
+		if nd.acked[f] < nd.commit || nd.acked[f] == nd.commit && nd.ackedBy[f] == nd.voters[f] {
+			nd.acked[f], nd.ackedBy[f] = 0, 0
 		}
 	}
 }
 
 // mayReceiveAck reports whether leader n can still receive an ack that counts.
-func (x *explorer) heard(s *state, n int8) bool {
-	if x.cfg.Plant != PlantNone || s.node[n].by.now == 1<<n {
+func (x *explorer) mayReceiveAck(s *state, n int8) bool {
+	if x.cfg.Plant != PlantNone || s.node[n].membership.now == 1<<n {
 		return true
 	}
 	nd := &s.node[n]
@@ -194,44 +194,44 @@ func (x *explorer) heard(s *state, n int8) bool {
 }
 
 // permutations lists all orders of three nodes.
-var orders = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
+var permutations = [...][nodes]int8{{0, 1, 2}, {0, 2, 1}, {1, 0, 2}, {1, 2, 0}, {2, 0, 1}, {2, 1, 0}}
 
 // permuteNodes returns a copy of the state in which node i has index order[i].
-func (s *state) renamed(order [nodes]int8) state {
+func (s *state) permuteNodes(order [nodes]int8) state {
 	t := *s
 	for i, to := range order {
 		t.node[to], t.member[to], t.registry[to] = s.node[i], s.member[i], s.registry[i]
 		t.copied.member[to], t.copied.registry[to] = s.copied.member[i], s.copied.registry[i]
 		for j, at := range order {
-			t.node[to].voters[at], t.node[to].known[at], t.node[to].from[at] = s.node[i].voters[j], s.node[i].known[j], s.node[i].from[j]
+			t.node[to].voters[at], t.node[to].acked[at], t.node[to].ackedBy[at] = s.node[i].voters[j], s.node[i].acked[j], s.node[i].ackedBy[j]
 		}
 	}
-	if s.roster.now == 0 {
+	if s.membership.now == 0 {
 		return t
 	}
-	t.roster, t.copied.roster = s.roster.renamed(order), s.copied.roster.renamed(order)
+	t.membership, t.copied.membership = s.membership.permuteNodes(order), s.copied.membership.permuteNodes(order)
 	for i := range t.node {
 		nd := &t.node[i]
-		nd.by = nd.by.renamed(order)
+		nd.membership = nd.membership.permuteNodes(order)
 		for k := range nd.n {
-			nd.says[k] = nd.says[k].renamed(order)
+			nd.memberships[k] = nd.memberships[k].permuteNodes(order)
 		}
 	}
 	return t
 }
 
 // canonicalHash returns a non-zero hash that is equal for all permutations of the nodes.
-func (s *state) hash() uint64 {
+func (s *state) canonicalHash() uint64 {
 	low := ^uint64(0)
-	for _, o := range orders {
-		t := s.renamed(o)
-		low = min(low, t.plain())
+	for _, o := range permutations {
+		t := s.permuteNodes(o)
+		low = min(low, t.rawHash())
 	}
 	return max(low, 1)
 }
 
 // rawHash hashes the bytes of the state, eight at a time.
-func (s *state) plain() uint64 {
+func (s *state) rawHash() uint64 {
 	const size = unsafe.Sizeof(*s)
 	b := unsafe.Slice((*byte)(unsafe.Pointer(s)), size)
 	h := uint64(14695981039346656037)

@@ -11,20 +11,20 @@ type step struct {
 type kind int8
 
 const (
-	begin     kind = iota // n starts the next epoch and seals it with log end k
-	seal                  // n seals the current epoch with log end k
-	crash                 // n crashes and restarts with log end k
-	wipe                  // n restarts with a new disk
-	elect                 // f is elected for epoch k, and leads it
-	flush                 // leader n flushes its log up to k
-	replicate             // leader n replicates to f up to k
-	register              // leader n promotes the disk of f to voter
-	save                  // ZooKeeper's data is backed up
-	back                  // ZooKeeper is rolled back to the backup
-	change                // n enters joint consensus from node set k to node set f
-	adopt                 // n learns that its membership write succeeded
-	finish                // n leaves joint consensus with node set f
-	remind                // n restores the membership from its log and starts an election
+	stepStartElection     kind = iota // n starts the next epoch and seals it with log end k
+	stepSeal                          // n seals the current epoch with log end k
+	stepCrash                         // n crashes and restarts with log end k
+	stepWipe                          // n restarts with a new disk
+	stepElect                         // f is elected for epoch k, and leads it
+	stepFlush                         // leader n flushes its log up to k
+	stepReplicate                     // leader n replicates to f up to k
+	stepPromoteLearner                // leader n promotes the disk of f to voter
+	stepBackup                        // ZooKeeper's data is backed up
+	stepRollback                      // ZooKeeper is rolled back to the backup
+	stepEnterJoint                    // n enters joint consensus from node set k to node set f
+	stepApplyMembership               // n learns that its membership write succeeded
+	stepLeaveJoint                    // n leaves joint consensus with node set f
+	stepRestoreMembership             // n restores the membership from its log and starts an election
 )
 
 func (a step) String() string {
@@ -39,49 +39,49 @@ func (a step) String() string {
 
 // forEachSuccessor calls out for every possible step in s, with the resulting state and the
 // invariant that it violates, or "".
-func (x *explorer) next(s *state, out func(step, *state, string)) {
+func (x *explorer) forEachSuccessor(s *state, out func(step, *state, string)) {
 	done := func(a step, t *state, bad string) {
-		if b := x.commits(t); bad == "" {
+		if b := x.advanceCommits(t); bad == "" {
 			bad = b
 		}
-		x.tidy(t)
+		x.normalizeState(t)
 		out(a, t, bad)
 	}
 	for n := range int8(nodes) {
-		x.seals(s, n, done)
-		x.fails(s, n, done)
+		x.sealSteps(s, n, done)
+		x.failureSteps(s, n, done)
 		if x.cfg.Changes > 0 {
-			x.changes(s, n, done)
+			x.membershipSteps(s, n, done)
 		}
 		if s.node[n].lead > 0 {
-			x.leads(s, n, done)
+			x.leaderSteps(s, n, done)
 		}
 	}
 	if s.sealing {
-		x.elects(s, done)
+		x.electionSteps(s, done)
 	}
-	if s.backs < x.cfg.Backs {
-		x.backs(s, done)
+	if s.rollbacks < x.cfg.Rollbacks {
+		x.rollbackSteps(s, done)
 	}
 }
 
 // rollbackSteps generates the backup of ZooKeeper, or the rollback to it. Running nodes need not
 // republish their data afterwards.
-func (x *explorer) backs(s *state, out func(step, *state, string)) {
+func (x *explorer) rollbackSteps(s *state, out func(step, *state, string)) {
 	t := *s
 	if !s.saved {
 		t.saved, t.copied = true, s.tree
-		out(step{kind: save}, &t, "")
+		out(step{kind: stepBackup}, &t, "")
 		return
 	}
-	t.tree, t.fresh = s.copied, x.cfg.Plant == PlantTwice
-	t.backs++
-	out(step{kind: back}, &t, "")
+	t.tree, t.fresh = s.copied, x.cfg.Plant == PlantStaleSeals
+	t.rollbacks++
+	out(step{kind: stepRollback}, &t, "")
 }
 
 // forEachLogEnd calls f for each possible end of n's log. A leader may have appended further
 // proposals that no other node has seen.
-func (x *explorer) ends(s *state, n int8, f func(t *state, end int8)) {
+func (x *explorer) forEachLogEnd(s *state, n int8, f func(t *state, end int8)) {
 	nd := &s.node[n]
 	for more := int8(0); ; more++ {
 		if more > 0 && (nd.lead == 0 || s.records+more > x.cfg.Records || nd.n+more > logMax) {
@@ -90,24 +90,24 @@ func (x *explorer) ends(s *state, n int8, f func(t *state, end int8)) {
 		t := *s
 		t.records += more
 		for range more {
-			t.node[n].add(nd.lead)
+			t.node[n].appendEntry(nd.lead)
 		}
 		f(&t, nd.n+more)
 	}
 }
 
 // sealSteps generates the steps in which n seals the current election or starts the next one.
-func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
+func (x *explorer) sealSteps(s *state, n int8, out func(step, *state, string)) {
 	sealed := func(kind kind) {
-		x.ends(s, n, func(t *state, end int8) {
-			if kind == begin {
+		x.forEachLogEnd(s, n, func(t *state, end int8) {
+			if kind == stepStartElection {
 				t.ballots++
 				t.epoch, t.sealing, t.member, t.ballot, t.fresh = max(t.epoch, t.node[n].sealed)+1, true, [nodes]published{}, t.ballots, true
 			}
 			c := &t.node[n]
 			c.sealed, c.vote, c.ballot, c.flushed = t.epoch, true, t.ballot, c.n
-			c.forget()
-			m := published{t.epoch, t.ballot, c.last(), c.n, c.disk}
+			c.clearLeaderState()
+			m := published{t.epoch, t.ballot, c.lastEpoch(), c.n, c.disk}
 			if x.cfg.Plant == PlantMemoryPosition {
 				c.high = max(c.high, c.n)
 				m.end = c.high
@@ -124,19 +124,19 @@ func (x *explorer) seals(s *state, n int8, out func(step, *state, string)) {
 		return
 	}
 	if max(s.epoch, s.node[n].sealed) < x.cfg.Epochs {
-		sealed(begin)
+		sealed(stepStartElection)
 	}
 	if s.sealing && s.node[n].sealed < s.epoch {
-		sealed(seal)
+		sealed(stepSeal)
 	}
 }
 
 // failureSteps generates the steps in which n crashes and restarts, or restarts with a new disk.
 // Its published data stays visible.
-func (x *explorer) fails(s *state, n int8, out func(step, *state, string)) {
+func (x *explorer) failureSteps(s *state, n int8, out func(step, *state, string)) {
 	nd := &s.node[n]
 	if s.crashes < x.cfg.Crashes && (nd.lead > 0 || nd.vote || nd.flushed < nd.n) {
-		x.ends(s, n, func(full *state, end int8) {
+		x.forEachLogEnd(s, n, func(full *state, end int8) {
 			for k := nd.flushed; k <= end; k++ {
 				if end > nd.n && k < end {
 					continue // this state is also generated with fewer proposals
@@ -144,11 +144,11 @@ func (x *explorer) fails(s *state, n int8, out func(step, *state, string)) {
 				t := *full
 				c := &t.node[n]
 				c.vote, c.high = false, 0
-				c.forget()
-				c.cut(k)
+				c.clearLeaderState()
+				c.truncateTo(k)
 				c.flushed = k
 				t.crashes++
-				out(step{crash, n, 0, k}, &t, "")
+				out(step{stepCrash, n, 0, k}, &t, "")
 			}
 		})
 	}
@@ -156,89 +156,89 @@ func (x *explorer) fails(s *state, n int8, out func(step, *state, string)) {
 		t := *s
 		t.node[n] = node{disk: nd.disk + 1}
 		t.wipes++
-		out(step{kind: wipe, n: n}, &t, "")
+		out(step{kind: stepWipe, n: n}, &t, "")
 	}
 }
 
 // electionSteps generates an election result for each subset of the members that an elector may
 // see. The winner starts leading in the same step.
-func (x *explorer) elects(s *state, out func(step, *state, string)) {
+func (x *explorer) electionSteps(s *state, out func(step, *state, string)) {
 	var done [nodes]bool
 	for seen := int8(1); seen < 1<<nodes; seen++ {
 		for first := range int8(nodes) {
-			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, roster: s.roster}
+			b := ballot{registry: s.registry, seen: seen, epoch: s.epoch, first: first, current: s.ballot, fresh: s.fresh, membership: s.membership}
 			for i, m := range s.member {
 				if seen>>i&1 == 1 {
 					b.member[i] = m
 				}
 			}
-			won := x.rules.elect(b)
+			won := x.rules.electLeader(b)
 			w := won.leader
 			if w < 0 || done[w] {
 				continue
 			}
 			done[w] = true
 			nd := &s.node[w]
-			if nd.sealed != s.epoch || nd.last() >= s.epoch || nd.n >= logMax || !x.rules.promotes(s, int(w), s.epoch) {
+			if nd.sealed != s.epoch || nd.lastEpoch() >= s.epoch || nd.n >= logMax || !x.rules.wouldLead(s, int(w), s.epoch) {
 				continue
 			}
 			t := *s
-			t.sealing, t.roster.changed = false, won.changed
+			t.sealing, t.membership.version = false, won.changed
 			c := &t.node[w]
 			c.lead, c.vote = s.epoch, false
-			c.adopt(t.roster)
+			c.applyMembership(t.membership)
 			c.voters = s.registry
 			bad := ""
 			if s.led>>s.epoch&1 == 1 {
 				bad = fmt.Sprintf("epoch %d is led again, by node %d", s.epoch, w)
 			}
 			t.led |= 1 << s.epoch
-			if !s.holds(w) {
+			if !s.hasCommitted(w) {
 				bad = fmt.Sprintf("node %d leads epoch %d without a committed record", w, s.epoch)
 			}
-			out(step{elect, 0, w, s.epoch}, &t, bad)
+			out(step{stepElect, 0, w, s.epoch}, &t, bad)
 		}
 	}
 }
 
 // leaderSteps generates the steps of leader n, which may be stale.
-func (x *explorer) leads(s *state, n int8, out func(step, *state, string)) {
+func (x *explorer) leaderSteps(s *state, n int8, out func(step, *state, string)) {
 	nd := &s.node[n]
 	for k := nd.flushed + 1; k <= nd.n; k++ {
-		if x.rules.commit(s, n, k) > x.rules.commit(s, n, k-1) { // a flush that commits nothing can be postponed
+		if x.rules.commitPosition(s, n, k) > x.rules.commitPosition(s, n, k-1) { // a flush that commits nothing can be postponed
 			t := *s
 			t.node[n].flushed = k
-			out(step{flush, n, 0, k}, &t, "")
+			out(step{stepFlush, n, 0, k}, &t, "")
 		}
 	}
 	for f := range int8(nodes) {
 		if f != n {
-			x.serves(s, n, f, out)
+			x.followerSteps(s, n, f, out)
 		}
 	}
 }
 
 // followerSteps generates the replication and promotion steps between leader n and node f.
-func (x *explorer) serves(s *state, n, f int8, out func(step, *state, string)) {
+func (x *explorer) followerSteps(s *state, n, f int8, out func(step, *state, string)) {
 	nd, fd := &s.node[n], &s.node[f]
 	e := nd.lead
 	if (fd.sealed <= e || x.cfg.Plant == PlantNoRefusal) && fd.lead != e {
-		x.replicates(s, n, f, out)
+		x.replicationSteps(s, n, f, out)
 	}
-	if s.registry[f] != fd.disk && nd.from[f] == fd.disk && !s.sealing && s.epoch == e &&
-		nd.commit > 0 && nd.log[nd.commit-1] == e && nd.known[f] >= nd.commit && x.rules.mayReplace(s, n, f) {
+	if s.registry[f] != fd.disk && nd.ackedBy[f] == fd.disk && !s.sealing && s.epoch == e &&
+		nd.commit > 0 && nd.log[nd.commit-1] == e && nd.acked[f] >= nd.commit && x.rules.canPromoteLearner(s, n, f) {
 		t := *s
 		t.registry[f], t.node[n].voters[f] = fd.disk, fd.disk
-		out(step{kind: register, n: n, f: f}, &t, "")
+		out(step{kind: stepPromoteLearner, n: n, f: f}, &t, "")
 	}
 }
 
 // replicationSteps generates the steps in which f connects to n, truncates its divergent tail, and
 // appends entries.
-func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string)) {
+func (x *explorer) replicationSteps(s *state, n, f int8, out func(step, *state, string)) {
 	fd := &s.node[f]
 	e := s.node[n].lead
-	at := x.rules.part(&s.node[n], fd, e)
+	at := x.rules.commonPrefix(&s.node[n], fd, e)
 	if at < 0 {
 		return
 	}
@@ -248,7 +248,7 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 			bad = fmt.Sprintf("the logs of %d and %d count as equal up to %d and differ at %d", n, f, at, i)
 		}
 	}
-	x.ends(s, n, func(full *state, end int8) {
+	x.forEachLogEnd(s, n, func(full *state, end int8) {
 		from := at
 		if end > s.node[n].n {
 			from = end // new proposals are appended only to be replicated in this step
@@ -260,11 +260,11 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 				c.sealed = max(c.sealed, e)
 			}
 			c.vote = false
-			c.forget()
-			c.cut(at)
+			c.clearLeaderState()
+			c.truncateTo(at)
 			for i := at; i < k; i++ {
-				c.says[i] = t.node[n].says[i]
-				c.add(t.node[n].log[i])
+				c.memberships[i] = t.node[n].memberships[i]
+				c.appendEntry(t.node[n].log[i])
 			}
 			if x.cfg.Plant == PlantMemoryPosition {
 				c.high = max(c.high, k)
@@ -273,11 +273,11 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 				c.flushed = c.n
 			}
 			l := &t.node[n]
-			if l.from[f] != c.disk { // the follower has a new incarnation
-				l.from[f], l.known[f] = c.disk, 0
+			if l.ackedBy[f] != c.disk { // the follower has a new incarnation
+				l.ackedBy[f], l.acked[f] = c.disk, 0
 			}
-			l.known[f] = max(l.known[f], k)
-			out(step{replicate, n, f, k}, &t, bad)
+			l.acked[f] = max(l.acked[f], k)
+			out(step{stepReplicate, n, f, k}, &t, bad)
 		}
 	})
 }
@@ -285,27 +285,27 @@ func (x *explorer) replicates(s *state, n, f int8, out func(step, *state, string
 // advanceCommits advances every leader's commit position as far as possible, and returns the
 // violated invariant, or "". Delayed acks need no separate steps, because an earlier commit is the
 // stricter case.
-func (x *explorer) commits(s *state) (bad string) {
+func (x *explorer) advanceCommits(s *state) (bad string) {
 	for n := range int8(nodes) {
 		nd := &s.node[n]
 		if nd.lead == 0 {
 			continue
 		}
-		to := x.rules.commit(s, n, nd.flushed)
+		to := x.rules.commitPosition(s, n, nd.flushed)
 		if to <= nd.commit {
 			continue
 		}
 		nd.commit = to
 		for i := range to {
 			switch {
-			case i < s.length && s.agreed[i] != nd.log[i]:
+			case i < s.length && s.committed[i] != nd.log[i]:
 				bad = fmt.Sprintf("node %d commits in epoch %d another record %d than was committed", n, nd.lead, i)
 			case i >= s.length:
-				s.agreed[i], s.length = nd.log[i], i+1
+				s.committed[i], s.length = nd.log[i], i+1
 			}
 		}
 		for m := range int8(nodes) {
-			if l := &s.node[m]; l.lead > nd.lead && !s.holds(m) {
+			if l := &s.node[m]; l.lead > nd.lead && !s.hasCommitted(m) {
 				bad = fmt.Sprintf("node %d commits up to %d in epoch %d, node %d leads epoch %d without it", n, to, nd.lead, m, l.lead)
 			}
 		}

@@ -16,7 +16,7 @@ type checker struct {
 	ends    []record.Position         // end position of each committed entry
 	in      []record.Epoch            // epoch in which each entry was first committed
 	acked   int                       // number of confirmed proposals
-	content map[place]uint64          // chain hash of every entry ever appended, by epoch and end position
+	content map[entryKey]uint64       // chain hash of every entry ever appended, by epoch and end position
 	leaders map[record.Epoch]*process // process that led each epoch
 	commits map[record.Epoch]*process // process that committed in each epoch
 	seals   map[string]record.Epoch   // highest sealed epoch by incarnation
@@ -41,18 +41,18 @@ type forcedRecovery struct {
 	hits  int     // number of storage faults on that node at the time of the offer
 }
 
-type place struct {
+type entryKey struct {
 	epoch record.Epoch
 	end   record.Position
 }
 
 func newChecker(s *Sim) *checker {
-	return &checker{s: s, content: map[place]uint64{}, leaders: map[record.Epoch]*process{},
+	return &checker{s: s, content: map[entryKey]uint64{}, leaders: map[record.Epoch]*process{},
 		commits: map[record.Epoch]*process{}, seals: map[string]record.Epoch{}, copies: map[uint64]int{}, mayLose: map[uint64]bool{}}
 }
 
 // failf records the first violated invariant, which ends the run.
-func (s *Sim) violate(format string, args ...any) {
+func (s *Sim) failf(format string, args ...any) {
 	if s.violation == "" {
 		s.violation = fmt.Sprintf(format, args...)
 		s.tracef("VIOLATION: %s", s.violation)
@@ -60,78 +60,78 @@ func (s *Sim) violate(format string, args ...any) {
 }
 
 // onAppend checks that entries with equal epoch and position have equal content and history.
-func (c *checker) appended(n *node, e entry) {
-	at := place{e.epoch, e.end}
+func (c *checker) onAppend(n *node, e entry) {
+	at := entryKey{e.epoch, e.end}
 	if old, ok := c.content[at]; ok && old != e.chain {
-		c.s.violate("%s: (%d, %d) has another content than elsewhere", n.id, e.epoch, e.end)
+		c.s.failf("%s: (%d, %d) has another content than elsewhere", n.id, e.epoch, e.end)
 	}
 	c.content[at] = e.chain
 }
 
 // isStrict reports whether the sync policy guarantees that no committed entry is lost.
-func (c *checker) strict() bool { return c.s.strict }
+func (c *checker) isStrict() bool { return c.s.strict }
 
 // onAccept checks that a follower accepts no frame from an epoch below its seal.
-func (c *checker) accepts(n *node, epoch record.Epoch) {
+func (c *checker) onAccept(n *node, epoch record.Epoch) {
 	if epoch < n.disk.sealed {
-		c.s.violate("%s takes a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
+		c.s.failf("%s takes a frame of epoch %d after it sealed %d", n.id, epoch, n.disk.sealed)
 	}
 }
 
 // onSeal checks that a disk's sealed epoch never decreases.
-func (c *checker) sealed(n *node, e record.Epoch) {
+func (c *checker) onSeal(n *node, e record.Epoch) {
 	if old := c.seals[n.disk.incarnation]; e < old && c.s.cfg.Plant != PlantWipedVotes {
-		c.s.violate("%s sealed %d after %d", n.id, e, old)
+		c.s.failf("%s sealed %d after %d", n.id, e, old)
 	}
 	c.seals[n.disk.incarnation] = max(e, c.seals[n.disk.incarnation])
 }
 
 // onStart checks that a disk's seal has survived the restart.
-func (c *checker) started(n *node) {
+func (c *checker) onStart(n *node) {
 	if old := c.seals[n.disk.incarnation]; n.disk.sealed < old && c.s.cfg.Plant != PlantWipedVotes {
-		c.s.violate("%s comes back with %d sealed, it had sealed %d", n.id, n.disk.sealed, old)
+		c.s.failf("%s comes back with %d sealed, it had sealed %d", n.id, n.disk.sealed, old)
 	}
 }
 
 // onQuarantine checks that a running node quarantines its log only after a rollback or a forced
 // recovery. A corrupt batch header above the flush mark can look like a rollback by one batch.
-func (c *checker) quarantined(n *node, why string, newDisk bool) {
+func (c *checker) onQuarantine(n *node, why string, newDisk bool) {
 	justified := n.disk.rolledBack != 0 || n.disk.headerLost || c.s.cfg.Plant == PlantWipedVotes
 	if !newDisk {
 		justified = n.disk.sealed < c.forced.epoch
 	}
 	if !justified {
-		c.s.violate("%s quarantines its log without cause: %s", n.id, why)
+		c.s.failf("%s quarantines its log without cause: %s", n.id, why)
 	}
 }
 
 // onPublish checks that a rolled-back disk never joins under its old incarnation, unless a forced
 // recovery has invalidated the evidence.
-func (c *checker) published(n *node) {
+func (c *checker) onPublish(n *node) {
 	if n.disk.rolledBack == 0 || c.s.cfg.Plant == PlantRollbackIgnored {
 		return
 	}
 	if n.disk.rolledBack >= c.forced.epoch {
-		c.s.violate("%s joins with a data directory that was rolled back", n.id)
+		c.s.failf("%s joins with a data directory that was rolled back", n.id)
 	}
 }
 
 // onLead checks that an epoch is led only once, and that its leader has all committed entries.
-func (c *checker) promoted(p *process, e record.Epoch) {
+func (c *checker) onLead(p *process, e record.Epoch) {
 	c.begun++
 	c.epoch = max(c.epoch, e)
 	if old := c.leaders[e]; old != nil {
-		c.s.violate("epoch %d is led by %s and again by %s", e, old.n.id, p.n.id)
+		c.s.failf("epoch %d is led by %s and again by %s", e, old.n.id, p.n.id)
 	}
 	c.leaders[e] = p
-	if f := c.forced; e >= f.epoch && c.history < f.epoch && f.hits == f.node.hits && len(f.log) > 0 {
+	if f := c.forced; e >= f.epoch && c.history < f.epoch && f.hits == f.node.storageFaults && len(f.log) > 0 {
 		last, log := len(f.log)-1, p.n.disk.log
 		if last >= len(log) || log[last].chain != f.log[last].chain {
-			c.s.violate("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
+			c.s.failf("the leader of epoch %d, %s, lacks position %d of the log that the operator chose", e, p.n.id, f.log[last].end)
 		}
 	}
-	if c.strict() {
-		c.holds(p, "the leader of epoch %d, %s, lacks committed position %d", e)
+	if c.isStrict() {
+		c.checkLeaderCompleteness(p, "the leader of epoch %d, %s, lacks committed position %d", e)
 	}
 }
 
@@ -146,12 +146,12 @@ func (c *checker) historyOf(e record.Epoch) (h record.Epoch) {
 }
 
 // forgetFrom drops the committed entries from index i on.
-func (c *checker) forget(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
+func (c *checker) forgetFrom(i int) { c.log, c.ends, c.in = c.log[:i], c.ends[:i], c.in[:i] }
 
 // onCorruption records the entries that a disk has lost above known, the bound that the node can
 // prove. If a quorum of disks loses a committed entry in this way, the loss looks exactly like torn
 // writes, and the fault model allows it.
-func (c *checker) lost(d *disk, entries []entry, known record.LogEnd) {
+func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 	for _, e := range entries {
 		if !known.Before(record.LogEnd{Epoch: e.epoch, Position: e.end}) {
 			continue
@@ -181,7 +181,7 @@ func smallestQuorum(r election.Roster, limit int) int {
 
 // checkLeaderCompleteness checks that the leader of epoch e has all entries committed in earlier
 // epochs. It ignores later epochs, because the leader may be stale.
-func (c *checker) holds(p *process, format string, e record.Epoch) {
+func (c *checker) checkLeaderCompleteness(p *process, format string, e record.Epoch) {
 	if c.historyOf(e) != c.history {
 		return // a forced recovery lies between this leader and the committed entries
 	}
@@ -193,31 +193,31 @@ func (c *checker) holds(p *process, format string, e record.Epoch) {
 		if c.mayLose[c.log[i]] {
 			c.s.tracef("position %d is lost undetectably", c.ends[i])
 			c.undetectable++
-			c.forget(i)
+			c.forgetFrom(i)
 		} else {
-			c.s.violate(format, e, p.n.id, c.ends[i])
+			c.s.failf(format, e, p.n.id, c.ends[i])
 		}
 		return
 	}
 }
 
 // onCommit checks that all leaders agree on the committed prefix and that it only grows.
-func (c *checker) committed(l *lead, to record.Position) {
+func (c *checker) onCommit(l *leadership, to record.Position) {
 	p, e := l.p, l.epoch
 	if old := c.commits[e]; old != nil && old != p {
-		c.s.violate("%s and %s both commit in epoch %d", old.n.id, p.n.id, e)
+		c.s.failf("%s and %s both commit in epoch %d", old.n.id, p.n.id, e)
 	}
 	c.commits[e] = p
-	c.placed(p, e, max(l.roster.Replicas, l.roster.Old.Replicas), to)
+	c.checkReplication(p, e, max(l.membership.Replicas, l.membership.Old.Replicas), to)
 	if h := c.historyOf(e); h > c.history {
 		c.history = h
-		c.forget(0) // the history continues from the chosen log
+		c.forgetFrom(0) // the history continues from the chosen log
 	}
 	log := p.n.disk.log
-	for i := p.n.disk.count(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
-		c.copies[log[i].chain] = smallestQuorum(l.roster, l.roster.Replicas)
+	for i := p.n.disk.entriesUpTo(to) - 1; i >= 0 && c.copies[log[i].chain] == 0; i-- {
+		c.copies[log[i].chain] = smallestQuorum(l.membership, l.membership.Replicas)
 	}
-	if !c.strict() || e < c.history {
+	if !c.isStrict() || e < c.history {
 		return
 	}
 	for i, entry := range log {
@@ -226,7 +226,7 @@ func (c *checker) committed(l *lead, to record.Position) {
 		}
 		switch {
 		case i < len(c.log) && c.log[i] != entry.chain:
-			c.s.violate("%s commits (%d, %d), but something else was committed there", p.n.id, entry.epoch, entry.end)
+			c.s.failf("%s commits (%d, %d), but something else was committed there", p.n.id, entry.epoch, entry.end)
 			return
 		case i >= len(c.log):
 			c.log, c.ends, c.in = append(c.log, entry.chain), append(c.ends, entry.end), append(c.in, e)
@@ -235,7 +235,7 @@ func (c *checker) committed(l *lead, to record.Position) {
 	// A leader of a later epoch may already exist. It must have these entries too.
 	for _, n := range c.s.nodes {
 		if q := n.proc; q != nil && q.role.lead != nil && !q.role.lead.ended && q.role.lead.epoch > e {
-			c.holds(q, "an old leader committed what the leader of epoch %d, %s, lacks: position %d", q.role.lead.epoch)
+			c.checkLeaderCompleteness(q, "an old leader committed what the leader of epoch %d, %s, lacks: position %d", q.role.lead.epoch)
 		}
 	}
 }
@@ -243,16 +243,16 @@ func (c *checker) committed(l *lead, to record.Position) {
 // checkReplication checks that a committed entry really is on as many disks as the sync policy
 // requires. It skips runs in which disks can lose data, and leaders whose entries a later epoch may
 // have truncated.
-func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Position) {
+func (c *checker) checkReplication(p *process, e record.Epoch, replicas int, to record.Position) {
 	w := c.s.swarm
 	if w.wipe || w.power || w.blackout || c.s.cfg.Storage || c.epoch > e || c.s.cfg.Plant != PlantNone {
 		return
 	}
-	last := p.n.disk.log[p.n.disk.count(to)-1]
+	last := p.n.disk.log[p.n.disk.entriesUpTo(to)-1]
 	written, flushed := 0, 0
 	for _, n := range c.s.nodes {
 		d := n.disk
-		i := d.count(last.end) - 1
+		i := d.entriesUpTo(last.end) - 1
 		if n == p.n || i < 0 || d.log[i].chain != last.chain {
 			continue
 		}
@@ -275,21 +275,21 @@ func (c *checker) placed(p *process, e record.Epoch, replicas int, to record.Pos
 		{quorum.QuorumMem, 1 + written, quorum.Size(replicas)}, {quorum.QuorumDisk, own + flushed, quorum.Size(replicas)},
 	} {
 		if policy&rule.bit != 0 && rule.have < rule.need {
-			c.s.violate("%s commits %d under %s: %d replicas have it as %s wants, %d are needed", p.n.id, to, policy, rule.have, rule.bit, rule.need)
+			c.s.failf("%s commits %d under %s: %d replicas have it as %s wants, %d are needed", p.n.id, to, policy, rule.have, rule.bit, rule.need)
 		}
 	}
 }
 
 // onApply checks that only committed entries are applied.
-func (c *checker) applied(n *node, e entry) {
-	if c.strict() && c.copies[e.chain] == 0 {
-		c.s.violate("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
+func (c *checker) onApply(n *node, e entry) {
+	if c.isStrict() && c.copies[e.chain] == 0 {
+		c.s.failf("%s applies (%d, %d), which is not committed", n.id, e.epoch, e.end)
 	}
 }
 
 // onZooKeeperChange counts completed membership changes, and checks that no more disks are
 // registered than the cluster size allows.
-func (c *checker) cluster(t tree) {
+func (c *checker) onZooKeeperChange(t tree) {
 	if t.exists && t.cluster.Old.Replicas == 0 && t.cluster.Changed > c.changed {
 		c.changed = t.cluster.Changed
 		c.changes++
@@ -301,14 +301,14 @@ func (c *checker) cluster(t tree) {
 		}
 	}
 	if t.exists && disks > t.cluster.Replicas {
-		c.s.violate("%d disks of %d are registered", disks, t.cluster.Replicas)
+		c.s.failf("%d disks of %d are registered", disks, t.cluster.Replicas)
 	}
 }
 
 // unhealthyReason returns "" if a leader serves and all members are in sync with it. Otherwise it
 // names the first problem.
-func (s *Sim) healthy() string {
-	var top *lead
+func (s *Sim) unhealthyReason() string {
+	var top *leadership
 	for _, n := range s.nodes {
 		if p := n.proc; p != nil && p.role.lead != nil && p.role.lead.serving && (top == nil || p.role.lead.epoch > top.epoch) {
 			top = p.role.lead
@@ -323,18 +323,18 @@ func (s *Sim) healthy() string {
 	if c := s.zk.tree.cluster; len(c.Wanted) > 0 || c.Old.Replicas > 0 {
 		return "the members have not changed"
 	}
-	for _, n := range s.members() {
-		if !n.disk.whole() || n.disk.loss != (record.Loss{}) || n.proc != nil && n.proc.role.Self.Damaged != "" {
+	for _, n := range s.memberNodes() {
+		if !n.disk.isIntact() || n.disk.loss != (record.Loss{}) || n.proc != nil && n.proc.role.Self.Damaged != "" {
 			return n.id + " has a damaged log"
 		}
 	}
 	for _, id := range top.order {
 		pe := top.peers[id]
 		n := s.byID[id]
-		if n == nil || n.outside() {
+		if n == nil || n.isNonMember() {
 			continue
 		}
-		if pe.session == nil || pe.Prog.Flushed() < top.epochEnd || !top.counts(id, pe) {
+		if pe.session == nil || pe.Prog.Flushed() < top.epochEnd || !top.isVoter(id, pe) {
 			return fmt.Sprintf("%s is not in sync with %s", id, top.p.n.id)
 		}
 	}

@@ -52,11 +52,11 @@ func (q *events) pop() event {
 var epochZero = time.Unix(1_000_000, 0)
 
 // clockAt returns the node's wall clock at virtual time t. Each node has its own offset and speed.
-func (n *node) at(t time.Duration) time.Time {
+func (n *node) clockAt(t time.Duration) time.Time {
 	return epochZero.Add(n.offset + time.Duration(float64(t)*n.speed))
 }
 
-func (n *node) clock() time.Time { return n.at(n.s.now) }
+func (n *node) clock() time.Time { return n.clockAt(n.s.now) }
 
 // after schedules f to run after d, independently of any process.
 func (s *Sim) after(d time.Duration, f func()) {
@@ -65,7 +65,7 @@ func (s *Sim) after(d time.Duration, f func()) {
 }
 
 // runUntil executes events until the given time or the first violation.
-func (s *Sim) run(until time.Duration) {
+func (s *Sim) runUntil(until time.Duration) {
 	for len(s.queue) > 0 && s.violation == "" && s.queue[0].at <= until {
 		e := s.queue.pop()
 		s.now = e.at
@@ -81,7 +81,7 @@ func (s *Sim) run(until time.Duration) {
 func (s *Sim) chance(n, m int) bool { return s.rng.IntN(m) < n }
 
 // randomDelay returns a random duration around mean, and occasionally a much longer one.
-func (s *Sim) around(mean time.Duration) time.Duration {
+func (s *Sim) randomDelay(mean time.Duration) time.Duration {
 	d := time.Duration(s.rng.Float64() * 2 * float64(mean))
 	if s.chance(1, 32) {
 		d *= 8

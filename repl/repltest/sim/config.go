@@ -16,7 +16,7 @@ const (
 	// livenessTimeout is the time after the last fault within which a leader must serve and all
 	// voters must be in sync. It includes the time for which a node is ineligible after failing to
 	// lead.
-	liveBound = 90 * time.Second
+	livenessTimeout = 90 * time.Second
 )
 
 // Plant is a deliberate bug that the checkers must detect. The bugs are known faults of ActiveMQ's
@@ -25,22 +25,22 @@ type Plant int
 
 // The planted bugs.
 const (
-	PlantNone            Plant = iota
-	PlantNoEpoch               // elections compare only positions and ignore epochs
-	PlantAckEarly              // a follower acknowledges a flush before it completes
-	PlantMemoryPosition        // a node publishes its received position instead of its durable position
-	PlantWipedVotes            // a replaced disk keeps its incarnation and its vote
-	PlantRegistryNow           // a leader uses the current voters in ZooKeeper instead of its epoch's voters
-	PlantResume                // a restarted leader continues to lead its epoch
-	PlantNoRefusal             // followers accept frames from epochs below their sealed epoch
-	PlantCommitOld             // records of earlier epochs are committed without one of the current epoch
-	PlantTwice                 // seals from before a ZooKeeper rollback count in an election
-	PlantAckTwice              // an ack counts twice after the follower reconnects
-	PlantOneQuorum             // commits ignore the outgoing members during joint consensus
-	PlantHasty                 // joint consensus ends before both quorums have flushed it
-	PlantTrusting              // a node ignores a newer membership in its own log
-	PlantLossForgotten         // a node that starts with a damaged log votes with the remaining part
-	PlantRollbackIgnored       // the progress record is not read
+	PlantNone                   Plant = iota
+	PlantNoEpoch                      // elections compare only positions and ignore epochs
+	PlantAckEarly                     // a follower acknowledges a flush before it completes
+	PlantMemoryPosition               // a node publishes its received position instead of its durable position
+	PlantWipedVotes                   // a replaced disk keeps its incarnation and its vote
+	PlantCurrentVoters                // a leader uses the current voters in ZooKeeper instead of its epoch's voters
+	PlantResume                       // a restarted leader continues to lead its epoch
+	PlantNoRefusal                    // followers accept frames from epochs below their sealed epoch
+	PlantCommitOld                    // records of earlier epochs are committed without one of the current epoch
+	PlantStaleSeals                   // seals from before a ZooKeeper rollback count in an election
+	PlantAckTwice                     // an ack counts twice after the follower reconnects
+	PlantOneQuorum                    // commits ignore the outgoing members during joint consensus
+	PlantEarlyLeaveJoint              // joint consensus ends before both quorums have flushed it
+	PlantIgnoreLoggedMembership       // a node ignores a newer membership in its own log
+	PlantLossForgotten                // a node that starts with a damaged log votes with the remaining part
+	PlantRollbackIgnored              // the progress record is not read
 	plants
 )
 
@@ -93,19 +93,19 @@ type Result struct {
 // together (Groce et al., "Swarm Testing", 2012).
 type swarm struct {
 	kill, power, pause, wipe, cut, oneway, breakLinks, zkCut, zkDown, zkWipe, zkRollback, expire,
-	duplicate, slowDisk, unfit, transfer, stranger, staleReads, trim, clocks, blackout bool
+	duplicate, slowDisk, portInUse, transfer, nonMember, staleReads, trim, clocks, blackout bool
 	// These faults require Config.Storage.
 	damage, damageTails, loseSegment, loseMeta, rollBack, longOutage, forceEarly bool
 
-	every     time.Duration // mean time between faults
-	delay     time.Duration // mean one-way delay of the network
-	zkDelay   time.Duration // mean latency of ZooKeeper requests and watches
-	flush     time.Duration // mean duration of a flush
-	produce   time.Duration // mean time between proposals
-	progress  bool          // nodes keep the progress record
-	weights   bool
-	window    int           // maximum bytes in flight to a follower
-	heldTight time.Duration // mean duration of a fault
+	every         time.Duration // mean time between faults
+	delay         time.Duration // mean one-way delay of the network
+	zkDelay       time.Duration // mean latency of ZooKeeper requests and watches
+	flush         time.Duration // mean duration of a flush
+	produce       time.Duration // mean time between proposals
+	progress      bool          // nodes keep the progress record
+	weights       bool
+	window        int           // maximum bytes in flight to a follower
+	faultDuration time.Duration // mean duration of a fault
 }
 
 // replacesDisks reports whether a node can get a new incarnation.

@@ -78,7 +78,7 @@ func (d *disk) flushEnd() record.Position {
 	return d.log[d.flushed-1].end
 }
 
-func (d *disk) epoch() record.Epoch {
+func (d *disk) lastEpoch() record.Epoch {
 	if len(d.log) == 0 {
 		return 0
 	}
@@ -86,7 +86,7 @@ func (d *disk) epoch() record.Epoch {
 }
 
 // entriesUpTo returns the number of entries that end at or before p.
-func (d *disk) count(p record.Position) int {
+func (d *disk) entriesUpTo(p record.Position) int {
 	n, _ := slices.BinarySearchFunc(d.log, p, func(e entry, p record.Position) int {
 		if e.end <= p {
 			return -1
@@ -97,9 +97,9 @@ func (d *disk) count(p record.Position) int {
 }
 
 // divergeLog describes the log for diverge.Decide.
-func (d *disk) view() diverge.Log {
+func (d *disk) divergeLog() diverge.Log {
 	l := diverge.Log{Start: d.start, End: d.end()}
-	for _, e := range d.log[d.count(d.start):] {
+	for _, e := range d.log[d.entriesUpTo(d.start):] {
 		if n := len(l.Boundaries); n == 0 || l.Boundaries[n-1].Epoch != e.epoch {
 			l.Boundaries = append(l.Boundaries, record.EpochBoundary{Epoch: e.epoch, Start: e.at})
 		}
@@ -109,7 +109,7 @@ func (d *disk) view() diverge.Log {
 
 // appendEntry appends e. It recomputes the chain hash, so that an entry appended to the wrong
 // prefix is detected.
-func (d *disk) append(e entry) entry {
+func (d *disk) appendEntry(e entry) entry {
 	var prev uint64
 	if n := len(d.log); n > 0 {
 		prev = d.log[n-1].chain
@@ -120,27 +120,27 @@ func (d *disk) append(e entry) entry {
 }
 
 // truncateTo durably truncates the log at p.
-func (d *disk) truncate(p record.Position) {
-	n := d.count(p)
+func (d *disk) truncateTo(p record.Position) {
+	n := d.entriesUpTo(p)
 	d.log = slices.Clip(d.log[:n])
 	d.flushed = min(d.flushed, n)
 	d.mark.reset(d.flushed)
 }
 
 // isIntact reports whether no retained entry is corrupt.
-func (d *disk) whole() bool {
-	return !slices.ContainsFunc(d.log[d.count(d.start):], func(e entry) bool { return e.damaged })
+func (d *disk) isIntact() bool {
+	return !slices.ContainsFunc(d.log[d.entriesUpTo(d.start):], func(e entry) bool { return e.damaged })
 }
 
 // replaceLog durably replaces the whole log.
-func (d *disk) install(log []entry, start record.Position) {
+func (d *disk) replaceLog(log []entry, start record.Position) {
 	d.log, d.flushed, d.start = slices.Clone(log), len(log), start
 	d.mark.reset(len(log))
 }
 
 // startFlush flushes the log after a delay, and repeats until all entries are durable. Like the
 // operating system, it continues after the process has died.
-func (n *node) flush() {
+func (n *node) startFlush() {
 	if n.flushing || n.disk.flushed == len(n.disk.log) {
 		return
 	}
@@ -157,15 +157,15 @@ func (n *node) flush() {
 				n.disk.mark.advance(n.disk.flushed, n.s.now)
 			}
 		}
-		n.flush()
-		n.wake(func(p *process) { p.flushed() })
+		n.startFlush()
+		n.notifyProcess(func(p *process) { p.onFlush() })
 	})
 }
 
 // flushTime returns a random flush duration, which is longer while the disk is slow.
 func (n *node) flushTime() time.Duration {
 	if n.s.now < n.slowUntil {
-		return n.s.around(300 * time.Millisecond)
+		return n.s.randomDelay(300 * time.Millisecond)
 	}
-	return n.s.around(n.s.swarm.flush)
+	return n.s.randomDelay(n.s.swarm.flush)
 }

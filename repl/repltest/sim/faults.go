@@ -9,8 +9,8 @@ import (
 )
 
 // injectFault injects one random fault and schedules the next.
-func (s *Sim) strike() {
-	if s.quiet {
+func (s *Sim) injectFault() {
+	if s.faultsEnded {
 		return
 	}
 	w := s.swarm
@@ -18,13 +18,13 @@ func (s *Sim) strike() {
 		on bool
 		do func(*node)
 	}{
-		{w.kill, func(n *node) { s.crash(n, false) }}, {w.power, func(n *node) { s.crash(n, true) }},
-		{w.pause, s.pause}, {w.wipe, s.wipe}, {w.cut, s.cut}, {w.oneway, s.oneway}, {w.breakLinks, s.breakLinks},
-		{w.zkCut, s.zkCut}, {w.zkDown, s.zkDown}, {w.zkWipe, s.zkWipe}, {w.zkRollback, s.zkRollback}, {w.expire, s.expire},
-		{w.slowDisk, s.slowDisk}, {w.unfit, s.unfit}, {w.transfer, s.transfer}, {w.stranger, s.stranger},
-		{w.damage, s.damage}, {w.trim, s.trim}, {w.damage, func(n *node) { n.scrub() }}, {w.damageTails, s.damageTails},
+		{w.kill, func(n *node) { s.crashNode(n, false) }}, {w.power, func(n *node) { s.crashNode(n, true) }},
+		{w.pause, s.pauseProcess}, {w.wipe, s.wipeDisk}, {w.cut, s.partitionNetwork}, {w.oneway, s.partitionOneWay}, {w.breakLinks, s.breakLinks},
+		{w.zkCut, s.zkCut}, {w.zkDown, s.zkDown}, {w.zkWipe, s.zkWipe}, {w.zkRollback, s.zkRollback}, {w.expire, s.expireSession},
+		{w.slowDisk, s.slowDisk}, {w.portInUse, s.occupyClientPort}, {w.transfer, s.transferLeadership}, {w.nonMember, s.startNonMember},
+		{w.damage, s.corruptEntry}, {w.trim, s.trimLog}, {w.damage, func(n *node) { n.scrubLog() }}, {w.damageTails, s.damageTails},
 		{w.loseSegment, s.loseSegment}, {w.loseMeta, s.loseMeta}, {w.rollBack, s.rollBack}, {w.rollBack, s.rollBack},
-		{w.blackout, s.blackout}, {w.longOutage, s.longOutage},
+		{w.blackout, s.powerOffAll}, {w.longOutage, s.longOutage},
 	}
 	all = slices.DeleteFunc(all, func(f struct {
 		on bool
@@ -33,18 +33,18 @@ func (s *Sim) strike() {
 		return !f.on
 	})
 	if len(all) > 0 {
-		n := s.nodes[s.victim()]
-		if l := s.leader(); l != nil && s.chance(1, 3) {
+		n := s.nodes[s.randomNodeIndex()]
+		if l := s.newestLeader(); l != nil && s.chance(1, 3) {
 			n = l // faults on the leader find the most bugs
 		}
 		s.faults++
 		all[s.rng.IntN(len(all))].do(n)
 	}
-	s.after(s.around(w.every), s.strike)
+	s.after(s.randomDelay(w.every), s.injectFault)
 }
 
 // newestLeader returns the leading node with the highest epoch, or nil.
-func (s *Sim) leader() *node {
+func (s *Sim) newestLeader() *node {
 	var found *node
 	for _, n := range s.nodes {
 		if p := n.proc; p != nil && p.role.lead != nil && (found == nil || p.role.lead.epoch > found.proc.role.lead.epoch) {
@@ -54,38 +54,38 @@ func (s *Sim) leader() *node {
 	return found
 }
 
-func (s *Sim) hold() time.Duration { return s.around(s.swarm.heldTight) }
+func (s *Sim) faultDuration() time.Duration { return s.randomDelay(s.swarm.faultDuration) }
 
-func (s *Sim) crash(n *node, power bool) {
+func (s *Sim) crashNode(n *node, power bool) {
 	if n.proc == nil {
 		return
 	}
 	s.tracef("FAULT %s is killed, power lost: %v", n.id, power)
 	n.stop(power)
-	s.after(s.hold(), func() { n.start() })
+	s.after(s.faultDuration(), func() { n.start() })
 	if power && s.chance(1, 8) {
-		s.blackout(n)
+		s.powerOffAll(n)
 	}
 }
 
-func (s *Sim) pause(n *node) {
+func (s *Sim) pauseProcess(n *node) {
 	p := n.proc
 	if p == nil || p.paused {
 		return
 	}
-	d := s.hold()
+	d := s.faultDuration()
 	if s.chance(1, 4) {
 		d += sessionTimeout
 	}
 	s.tracef("FAULT %s is paused for %s", n.id, d)
 	p.pause()
 	if p.zk.session != nil {
-		s.zk.lost(p.zk.session)
+		s.zk.startSessionTimeout(p.zk.session)
 	}
-	s.after(d, func() { s.resume(p) })
+	s.after(d, func() { s.resumeProcess(p) })
 }
 
-func (s *Sim) resume(p *process) {
+func (s *Sim) resumeProcess(p *process) {
 	if !p.paused || p.dead {
 		return
 	}
@@ -94,9 +94,9 @@ func (s *Sim) resume(p *process) {
 	if x != nil && s.zk.sessions[x.id] == x {
 		x.cut = false
 	} else {
-		p.held = append([]func(){p.zk.disconnected}, p.held...)
+		p.held = append([]func(){p.zk.onDisconnect}, p.held...)
 		if s.chance(1, 2) { // the process may run for a while before it notices the disconnect
-			p.held = append(p.held[1:], p.zk.disconnected)
+			p.held = append(p.held[1:], p.zk.onDisconnect)
 		}
 	}
 	p.unpause()
@@ -106,31 +106,31 @@ func (s *Sim) resume(p *process) {
 }
 
 // wipeDisk replaces the node's disk with an empty one.
-func (s *Sim) wipe(n *node) {
+func (s *Sim) wipeDisk(n *node) {
 	if !s.mayReplaceDisk(n) {
 		return
 	}
-	s.hit(n, "the disk is replaced")
+	s.recordStorageFault(n, "the disk is replaced")
 	n.stop(true)
 	n.newDisk()
-	s.after(s.hold(), func() { n.start() })
+	s.after(s.faultDuration(), func() { n.start() })
 }
 
 // trimLog discards a random prefix of the node's applied and flushed log.
-func (s *Sim) trim(n *node) {
+func (s *Sim) trimLog(n *node) {
 	d := n.disk
 	if n.proc == nil {
 		return
 	}
-	if most := min(n.proc.seen, d.flushed); most > 0 {
+	if most := min(n.proc.applied, d.flushed); most > 0 {
 		d.start = max(d.start, d.log[s.rng.IntN(most)].at)
 		s.tracef("%s retains its log from %d on", n.id, d.start)
 	}
 }
 
 // partitionNetwork isolates a random group that includes n from the other nodes.
-func (s *Sim) cut(n *node) {
-	until := s.now + s.hold()
+func (s *Sim) partitionNetwork(n *node) {
+	until := s.now + s.faultDuration()
 	side := map[int]bool{n.i: true}
 	for i := range s.nodes {
 		if s.chance(1, 3) {
@@ -147,12 +147,12 @@ func (s *Sim) cut(n *node) {
 	}
 }
 
-func (s *Sim) oneway(n *node) {
-	j := s.victim()
+func (s *Sim) partitionOneWay(n *node) {
+	j := s.randomNodeIndex()
 	if j == n.i {
 		return
 	}
-	d := s.hold()
+	d := s.faultDuration()
 	from, to := n.i, j
 	if s.chance(1, 2) {
 		from, to = to, from
@@ -167,7 +167,7 @@ func (s *Sim) breakLinks(n *node) {
 }
 
 func (s *Sim) zkCut(n *node) {
-	d := s.hold()
+	d := s.faultDuration()
 	if s.chance(1, 3) {
 		d += sessionTimeout
 	}
@@ -179,7 +179,7 @@ func (s *Sim) zkCut(n *node) {
 }
 
 func (s *Sim) zkDown(*node) {
-	d := s.hold()
+	d := s.faultDuration()
 	s.tracef("FAULT ZooKeeper is down for %s", d)
 	s.zk.downUntil = max(s.zk.downUntil, s.now+d)
 	for _, n := range s.nodes {
@@ -190,22 +190,22 @@ func (s *Sim) zkDown(*node) {
 }
 
 func (s *Sim) zkWipe(*node) {
-	if !s.chance(1, 2) || !s.zk.tree.exists || !s.informed() || !s.zkMayForget() {
+	if !s.chance(1, 2) || !s.zk.tree.exists || !s.quorumKnowsCluster() || !s.zkMayForget() {
 		return
 	}
 	s.tracef("FAULT ZooKeeper is wiped")
-	s.forgot = s.now
-	s.zk.wipe()
+	s.zkDataLostAt = s.now
+	s.zk.wipeData()
 }
 
 // quorumKnowsCluster reports whether the members that have never sealed an epoch are fewer than a
 // quorum. After a ZooKeeper wipe, a quorum of such disks is indistinguishable from a new cluster.
-func (s *Sim) informed() bool {
+func (s *Sim) quorumKnowsCluster() bool {
 	if s.changing {
-		return s.aware()
+		return s.emptyNodesLackQuorum()
 	}
 	unaware := 0
-	for _, n := range s.members() {
+	for _, n := range s.memberNodes() {
 		if n.disk.sealed == 0 || n.disk.metaLost {
 			unaware++
 		}
@@ -226,48 +226,48 @@ func (s *Sim) zkRollback(*node) {
 			}
 		}
 	}
-	if !s.remembers(s.zk.past[i]) || !s.zkMayForget() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
+	if !s.isSafeRollback(s.zk.past[i]) || !s.zkMayForget() || s.zk.past[i].cluster.Epoch < s.check.forced.epoch {
 		return
 	}
 	s.tracef("FAULT ZooKeeper goes back")
-	s.forgot = s.now
-	s.zk.rollback(s.zk.past[i])
+	s.zkDataLostAt = s.now
+	s.zk.rollBackTo(s.zk.past[i])
 }
 
 // isSafeRollback reports whether ZooKeeper may be rolled back to t. The copy must list all members,
 // unless the run has no disk replacements, non-members or membership changes. See the package
 // comment.
-func (s *Sim) remembers(t tree) bool {
-	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.replacesDisks() && !s.swarm.stranger && !s.cfg.Changes)
+func (s *Sim) isSafeRollback(t tree) bool {
+	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.replacesDisks() && !s.swarm.nonMember && !s.cfg.Changes)
 }
 
-func (s *Sim) expire(n *node) {
+func (s *Sim) expireSession(n *node) {
 	if p := n.proc; p != nil && p.zk.session != nil {
 		s.tracef("FAULT the session of %s expires", n.id)
-		s.zk.expire(p.zk.session)
-		p.zk.dropped()
+		s.zk.expireSession(p.zk.session)
+		p.zk.onSessionLost()
 	}
 }
 
 func (s *Sim) slowDisk(n *node) {
-	d := s.hold()
+	d := s.faultDuration()
 	s.tracef("FAULT the disk of %s is slow for %s", n.id, d)
 	n.slowUntil = max(n.slowUntil, s.now+d)
 }
 
-func (s *Sim) unfit(n *node) {
-	n.noPort = s.now + s.hold()
-	s.tracef("FAULT the port of %s is taken for %s", n.id, n.noPort-s.now)
+func (s *Sim) occupyClientPort(n *node) {
+	n.portInUseUntil = s.now + s.faultDuration()
+	s.tracef("FAULT the port of %s is taken for %s", n.id, n.portInUseUntil-s.now)
 }
 
-func (s *Sim) transfer(n *node) {
-	if l := s.leader(); l != nil && n != l && !l.proc.paused {
-		l.proc.role.lead.transfer(n.id)
+func (s *Sim) transferLeadership(n *node) {
+	if l := s.newestLeader(); l != nil && n != l && !l.proc.paused {
+		l.proc.role.lead.startTransfer(n.id)
 	}
 }
 
 // startNonMember starts an extra node that is not a member.
-func (s *Sim) stranger(*node) {
+func (s *Sim) startNonMember(*node) {
 	n := s.nodes[len(s.nodes)-1]
 	if n.proc == nil && s.zk.tree.exists && len(s.zk.tree.cluster.Members) == s.cfg.Replicas {
 		n.start()
@@ -275,7 +275,7 @@ func (s *Sim) stranger(*node) {
 }
 
 // randomNodeIndex returns the index of a random node that can be a member.
-func (s *Sim) victim() int {
+func (s *Sim) randomNodeIndex() int {
 	if s.cfg.Changes {
 		return s.rng.IntN(len(s.nodes))
 	}
@@ -283,10 +283,12 @@ func (s *Sim) victim() int {
 }
 
 // memberNodes returns the nodes that are members or are joining.
-func (s *Sim) members() []*node { return slices.DeleteFunc(slices.Clone(s.nodes), (*node).outside) }
+func (s *Sim) memberNodes() []*node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), (*node).isNonMember)
+}
 
 // isNonMember reports whether the node is neither a member nor joining.
-func (n *node) outside() bool {
+func (n *node) isNonMember() bool {
 	if !n.s.cfg.Changes || !n.s.changing {
 		return n.i >= n.s.cfg.Replicas
 	}
@@ -295,16 +297,16 @@ func (n *node) outside() bool {
 }
 
 // clearFaults ends all faults and restarts the stopped members.
-func (s *Sim) calm() {
+func (s *Sim) clearFaults() {
 	s.zk.downUntil = 0
 	for i, n := range s.nodes {
 		for j := range s.nodes {
 			s.cuts[i][j] = 0
 		}
-		n.slowUntil, n.noPort, n.zkCut = 0, 0, 0
+		n.slowUntil, n.portInUseUntil, n.zkCut = 0, 0, 0
 		if n.proc != nil {
-			s.resume(n.proc)
-		} else if !n.outside() || s.changing {
+			s.resumeProcess(n.proc)
+		} else if !n.isNonMember() || s.changing {
 			n.start()
 		}
 	}

@@ -13,18 +13,18 @@ import (
 
 // link simulates a repl.Follower for one leader and epoch.
 type link struct {
-	r      *role
-	p      *process
-	gen    int
-	leader string
-	epoch  record.Epoch
-	ended  bool
-	conn   *conn
-	up     bool
-	commit record.Position // last commit position received from the leader
-	whole  bool            // request a snapshot because the local log is corrupt
-	try    int
-	syncAt record.Position // the leader's end when the link came up; 0 once the log has reached it
+	r             *role
+	p             *process
+	gen           int
+	leader        string
+	epoch         record.Epoch
+	ended         bool
+	conn          *conn
+	up            bool
+	commit        record.Position // last commit position received from the leader
+	forceSnapshot bool            // request a snapshot because the local log is corrupt
+	try           int
+	syncAt        record.Position // the leader's end when the link came up; 0 once the log has reached it
 
 	suspicion *suspicion.Suspicion
 	heard     time.Duration
@@ -33,9 +33,9 @@ type link struct {
 
 func newLink(r *role, st election.Step, gen int) *link {
 	p := r.p
-	f := &link{r: r, p: p, gen: gen, whole: r.Self.Damaged != "", leader: st.Leader, epoch: st.Epoch, suspicion: suspicion.New(electionTimeout, p.n.clock()),
+	f := &link{r: r, p: p, gen: gen, forceSnapshot: r.Self.Damaged != "", leader: st.Leader, epoch: st.Epoch, suspicion: suspicion.New(electionTimeout, p.n.clock()),
 		heard: p.n.s.now, commit: min(p.target, p.n.disk.end())}
-	f.attempt()
+	f.dialLeader()
 	return f
 }
 
@@ -60,7 +60,7 @@ func (f *link) stop() {
 	}
 }
 
-func (f *link) attempt() {
+func (f *link) dialLeader() {
 	f.try++
 	try, p := f.try, f.p
 	p.dial(f.leader, func(c *conn) {
@@ -69,31 +69,31 @@ func (f *link) attempt() {
 			return
 		}
 		f.conn, f.up = c, false
-		c.recv = f.receive
-		c.gone = func() { f.lost(try, suspicion.Closed, "closed") }
+		c.recv = f.handleMessage
+		c.gone = func() { f.onConnectionLost(try, suspicion.Closed, "closed") }
 		d := p.n.disk
 		c.send(message{kind: kindHello, epoch: max(d.sealed, f.epoch), node: p.n.id, incarnation: d.incarnation, cluster: d.cluster})
-		f.watch(try, c)
-	}, func() { f.lost(try, suspicion.Closed, "no connection") })
+		f.watchSilence(try, c)
+	}, func() { f.onConnectionLost(try, suspicion.Closed, "no connection") })
 }
 
 // watchSilence drops the connection if no message arrives within the election timeout.
-func (f *link) watch(try int, c *conn) {
+func (f *link) watchSilence(try int, c *conn) {
 	left := c.heard + electionTimeout - f.p.n.s.now
 	f.p.after(max(left, time.Millisecond), func() {
 		if f.try != try || f.ended {
 			return
 		}
 		if f.p.n.s.now-c.heard >= electionTimeout {
-			f.lost(try, suspicion.Silent, "silent")
+			f.onConnectionLost(try, suspicion.Silent, "silent")
 			return
 		}
-		f.watch(try, c)
+		f.watchSilence(try, c)
 	})
 }
 
 // onConnectionLost passes a failure to the failure detector and schedules a reconnect.
-func (f *link) lost(try int, how suspicion.Outcome, why string) {
+func (f *link) onConnectionLost(try int, how suspicion.Outcome, why string) {
 	if f.try != try || f.ended {
 		return
 	}
@@ -110,19 +110,19 @@ func (f *link) lost(try int, how suspicion.Outcome, why string) {
 		f.conn = nil
 	}
 	f.up = false
-	if f.suspicion.Ended(how, why, up, f.p.n.at(f.heard), f.p.n.clock()) != "" {
+	if f.suspicion.Ended(how, why, up, f.p.n.clockAt(f.heard), f.p.n.clock()) != "" {
 		f.post(func(r *role) { r.LinkIsDead() })
 	}
 	next := f.try
 	f.p.after(max(1, f.suspicion.Wait(f.p.n.clock(), s.upTo)), func() {
 		if f.try == next && !f.ended {
-			f.attempt()
+			f.dialLeader()
 		}
 	})
 }
 
 // onFenced ends the link permanently, because a higher epoch exists.
-func (f *link) over(by record.Epoch) {
+func (f *link) onFenced(by record.Epoch) {
 	f.p.n.s.tracef("%s: epoch %d of %s is fenced by %d", f.p.n.id, f.epoch, f.leader, by)
 	f.stop()
 	f.post(func(r *role) { r.LinkIsDead() })
@@ -130,35 +130,35 @@ func (f *link) over(by record.Epoch) {
 
 // checkEpoch validates a message's epoch with accept.CheckEpoch and reports whether to process the
 // message. older is the outcome to report if that epoch is too low.
-func (f *link) judge(said record.Epoch, older suspicion.Outcome) bool {
+func (f *link) checkEpoch(said record.Epoch, older suspicion.Outcome) bool {
 	sealed := f.p.n.disk.sealed
 	if f.p.n.s.cfg.Plant == PlantNoRefusal {
 		sealed = 0
 	}
-	switch v, by := accept.Epoch(said, f.epoch, sealed); v {
-	case accept.Over:
-		f.over(by)
-	case accept.TooOld:
-		f.lost(f.try, older, "of an earlier epoch")
+	switch v, by := accept.CheckEpoch(said, f.epoch, sealed); v {
+	case accept.Fenced:
+		f.onFenced(by)
+	case accept.StaleEpoch:
+		f.onConnectionLost(f.try, older, "of an earlier epoch")
 	default:
 		return true
 	}
 	return false
 }
 
-func (f *link) receive(m message) {
-	if f.ended || !f.judge(f.epoch, suspicion.Refused) {
+func (f *link) handleMessage(m message) {
+	if f.ended || !f.checkEpoch(f.epoch, suspicion.Refused) {
 		return
 	}
 	if m.kind == kindRefuse {
 		switch {
 		case m.epoch > f.epoch:
-			f.over(m.epoch)
+			f.onFenced(m.epoch)
 		case m.refusal == refusedNotLeader:
-			f.lost(f.try, suspicion.NotLeader, "not the leader")
+			f.onConnectionLost(f.try, suspicion.NotLeader, "not the leader")
 		default:
 			f.p.n.s.tracef("%s: refused by %s: %d", f.p.n.id, f.leader, m.refusal)
-			f.lost(f.try, suspicion.Refused, "refused")
+			f.onConnectionLost(f.try, suspicion.Refused, "refused")
 		}
 		return
 	}
@@ -166,42 +166,42 @@ func (f *link) receive(m message) {
 	if m.kind == kindWelcome {
 		older = suspicion.NotLeader
 	}
-	if !f.judge(m.epoch, older) {
+	if !f.checkEpoch(m.epoch, older) {
 		return
 	}
 	switch m.kind {
 	case kindWelcome:
-		f.welcome()
+		f.handleWelcome()
 	case kindPosition:
-		f.adopt(m)
+		f.handlePosition(m)
 	case kindAppend:
-		f.append(m)
+		f.handleAppend(m)
 	case kindSnapshot:
-		f.install(m)
-	case kindBeat:
-		f.tell(m.commit)
-		f.ack()
+		f.handleSnapshot(m)
+	case kindHeartbeat:
+		f.setCommit(m.commit)
+		f.sendAck()
 	}
 }
 
 // handleWelcome seals the leader's epoch and then sends the state of the log.
-func (f *link) welcome() {
+func (f *link) handleWelcome() {
 	try, d := f.try, f.p.n.disk
 	attach := func() {
 		if f.try == try && !f.ended && f.conn != nil {
-			f.conn.send(message{kind: kindAttach, epoch: f.epoch, node: f.p.n.id, incarnation: d.incarnation, log: d.view(), whole: f.whole})
+			f.conn.send(message{kind: kindAttach, epoch: f.epoch, node: f.p.n.id, incarnation: d.incarnation, log: d.divergeLog(), forceSnapshot: f.forceSnapshot})
 		}
 	}
 	if d.sealed >= f.epoch {
 		attach()
 		return
 	}
-	f.p.seal(f.epoch, func(ok bool) {
+	f.p.writeSeal(f.epoch, func(ok bool) {
 		if f.ended || f.try != try {
 			return
 		}
 		if !ok { // a higher epoch was sealed concurrently
-			f.over(d.sealed)
+			f.onFenced(d.sealed)
 			return
 		}
 		attach()
@@ -209,75 +209,75 @@ func (f *link) welcome() {
 }
 
 // handlePosition truncates the log to the leader's position and marks the link as up.
-func (f *link) adopt(m message) {
+func (f *link) handlePosition(m message) {
 	d := f.p.n.disk
-	v, why := accept.Position(m.at, m.truncate, accept.Log{Start: d.start, End: d.end(), Known: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
+	v, why := accept.CheckPosition(m.at, m.truncate, accept.Log{Start: d.start, End: d.end(), Commit: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
 	switch v {
-	case accept.Garbled:
-		f.lost(f.try, suspicion.Refused, why)
+	case accept.ProtocolError:
+		f.onConnectionLost(f.try, suspicion.Refused, why)
 		return
-	case accept.NotBelow:
-		f.p.fails(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
+	case accept.BelowCommit:
+		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
 	}
 	if m.at < d.end() {
 		f.p.n.s.tracef("%s: cuts its log from %d to %d for %s of epoch %d", f.p.n.id, d.end(), m.at, f.leader, f.epoch)
-		f.p.truncate(m.at)
+		f.p.truncateTo(m.at)
 	}
 	f.up, f.began, f.heard = true, f.p.n.s.now, f.p.n.s.now
 	f.suspicion.LinkUp(f.p.n.clock())
 	f.post(func(r *role) { r.LinkIsUp() })
 	f.syncAt = m.leaderEnd
 	f.checkSync()
-	f.tell(m.commit)
-	f.ack()
+	f.setCommit(m.commit)
+	f.sendAck()
 }
 
 // handleSnapshot validates a snapshot. After a flush delay it ends the link and asks the role loop
 // to install the snapshot.
-func (f *link) install(m message) {
+func (f *link) handleSnapshot(m message) {
 	d := f.p.n.disk
-	v, why := accept.Whole(m.at, accept.Log{Known: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
-	if v != accept.Take {
-		f.p.fails(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
+	v, why := accept.CheckSnapshot(m.at, accept.Log{Commit: min(f.commit, d.end()), Durable: f.p.n.s.cfg.Policy.Durable()})
+	if v != accept.OK {
+		f.p.exitWithError(fmt.Sprintf("leader %s of epoch %d: %s", f.leader, f.epoch, why))
 		return
 	}
 	try := f.try
 	f.p.after(f.p.n.flushTime(), func() {
 		if f.try == try && !f.ended {
 			f.stop()
-			f.post(func(r *role) { r.install(f.epoch, m) })
+			f.post(func(r *role) { r.installSnapshot(f.epoch, m) })
 		}
 	})
 }
 
-func (f *link) tell(commit record.Position) {
+func (f *link) setCommit(commit record.Position) {
 	f.commit = max(f.commit, commit)
-	f.p.commit(commit)
+	f.p.applyUpTo(commit)
 }
 
 // handleAppend appends the entries if all of them continue the log.
-func (f *link) append(m message) {
+func (f *link) handleAppend(m message) {
 	d := f.p.n.disk
-	at, epoch := d.end(), d.epoch()
+	at, epoch := d.end(), d.lastEpoch()
 	for _, e := range m.entries {
-		if v, why := accept.Batch(e.at, e.epoch, at, epoch, f.epoch); v != accept.Take {
-			f.lost(f.try, suspicion.Refused, why)
+		if v, why := accept.CheckBatch(e.at, e.epoch, at, epoch, f.epoch); v != accept.OK {
+			f.onConnectionLost(f.try, suspicion.Refused, why)
 			return
 		}
 		at, epoch = e.end, e.epoch
 	}
-	f.p.n.s.check.accepts(f.p.n, f.epoch)
-	was := d.epoch()
+	f.p.n.s.check.onAccept(f.p.n, f.epoch)
+	was := d.lastEpoch()
 	for _, e := range m.entries {
-		f.p.append(e)
+		f.p.appendEntry(e)
 	}
-	if d.epoch() != was {
+	if d.lastEpoch() != was {
 		f.post(func(*role) {})
 	}
-	f.tell(m.commit)
-	f.p.n.flush()
-	f.ack()
+	f.setCommit(m.commit)
+	f.p.n.startFlush()
+	f.sendAck()
 	f.checkSync()
 }
 
@@ -290,7 +290,7 @@ func (f *link) checkSync() {
 }
 
 // sendAck sends the written and flushed positions to the leader.
-func (f *link) ack() {
+func (f *link) sendAck() {
 	if !f.up || f.ended {
 		return
 	}
@@ -302,24 +302,24 @@ func (f *link) ack() {
 	f.conn.send(m)
 }
 
-func (f *link) flushed() {
-	if f.up && f.judge(f.epoch, suspicion.Refused) {
-		f.ack()
+func (f *link) onFlush() {
+	if f.up && f.checkEpoch(f.epoch, suspicion.Refused) {
+		f.sendAck()
 	}
 }
 
 // appendEntry appends an entry to the node's log and reports it to the checker.
-func (p *process) append(e entry) {
-	e = p.n.disk.append(e)
+func (p *process) appendEntry(e entry) {
+	e = p.n.disk.appendEntry(e)
 	p.highest = max(p.highest, e.end)
-	p.n.s.check.appended(p.n, e)
+	p.n.s.check.onAppend(p.n, e)
 }
 
 // readEntries returns at most most intact entries from a position on, and their end. They fit in
 // room bytes, unless the first entry alone is larger.
-func (d *disk) suffix(from record.Position, room, most int) (list []entry, to record.Position) {
+func (d *disk) readEntries(from record.Position, room, most int) (list []entry, to record.Position) {
 	to = from
-	for _, e := range d.log[d.count(from):] {
+	for _, e := range d.log[d.entriesUpTo(from):] {
 		if len(list) == most || len(list) > 0 && int(e.end-from) > room {
 			break
 		}

@@ -17,23 +17,23 @@ import (
 )
 
 // leadership simulates a repl.Leader and the node's leader role for one epoch.
-type lead struct {
-	p         *process
-	epoch     record.Epoch
-	epochEnd  record.Position
-	roster    election.Roster
-	rosterEnd record.Position
-	peers     map[string]*peer
-	order     []string // peer IDs in deterministic order
-	commit    record.Position
-	acks      []quorum.Ack
-	waiting   []proposal
-	ended     bool
-	serving   bool
-	donor     bool   // the leader serves no clients and sends no snapshots
-	draining  bool   // the log is corrupt, and the leader is about to resign
-	handing   string // target of the pending leadership transfer, or ""
-	writing   bool   // the transfer is being written to ZooKeeper
+type leadership struct {
+	p             *process
+	epoch         record.Epoch
+	epochEnd      record.Position
+	membership    election.Roster
+	membershipEnd record.Position
+	peers         map[string]*peer
+	order         []string // peer IDs in deterministic order
+	commit        record.Position
+	acks          []quorum.Ack
+	waiting       []proposal
+	ended         bool
+	serving       bool
+	donor         bool   // the leader serves no clients and sends no snapshots
+	draining      bool   // the log is corrupt, and the leader is about to resign
+	transferTo    string // target of the pending leadership transfer, or ""
+	writing       bool   // the transfer is being written to ZooKeeper
 }
 
 type peer struct {
@@ -48,39 +48,39 @@ type proposal struct {
 	done func(bool)
 }
 
-func (l *lead) progress() progress.Config {
+func (l *leadership) progressConfig() progress.Config {
 	return progress.Config{Window: l.p.n.s.swarm.window, InSyncBytes: 100, LagBytes: 2000, LagTime: 2 * time.Second, Disk: l.p.n.s.cfg.Policy.Disk()}
 }
 
 // startLeadership appends the epoch-start record and starts leading.
-func startLead(p *process, e record.Epoch, roster election.Roster) (*lead, error) {
+func startLeadership(p *process, e record.Epoch, roster election.Roster) (*leadership, error) {
 	n := p.n
 	s := n.s
-	if n.disk.epoch() >= e && s.cfg.Plant != PlantResume {
-		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", e, n.disk.epoch())
+	if n.disk.lastEpoch() >= e && s.cfg.Plant != PlantResume {
+		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", e, n.disk.lastEpoch())
 	}
 	voters := roster.Served()
 	if _, self := voters[n.id]; !self {
 		return nil, errors.New("not among the voters")
 	}
-	l := &lead{p: p, epoch: e, peers: map[string]*peer{},
+	l := &leadership{p: p, epoch: e, peers: map[string]*peer{},
 		commit: min(p.target, n.disk.end())}
-	s.check.promoted(p, e)
-	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.epoch(), n.disk.end(), voters)
-	l.epochEnd = l.append(logged(roster))
-	l.roster, l.rosterEnd = roster, l.epochEnd
+	s.check.onLead(p, e)
+	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.lastEpoch(), n.disk.end(), voters)
+	l.epochEnd = l.appendEntry(asLogged(roster))
+	l.membership, l.membershipEnd = roster, l.epochEnd
 	for _, id := range slices.Sorted(maps.Keys(voters)) {
 		l.addPeer(id).SetVoter(voters[id])
 	}
-	l.tick()
-	n.flush()
+	l.onTick()
+	n.startFlush()
 	return l, nil
 }
 
-func (l *lead) addPeer(id string) *peer {
+func (l *leadership) addPeer(id string) *peer {
 	pe := l.peers[id]
 	if pe == nil {
-		pe = &peer{Peer: tally.New(l.progress(), l.p.n.clock())}
+		pe = &peer{Peer: tally.New(l.progressConfig(), l.p.n.clock())}
 		if id != l.p.n.id {
 			l.peers[id] = pe
 			l.order = append(l.order, id)
@@ -90,35 +90,35 @@ func (l *lead) addPeer(id string) *peer {
 }
 
 // asLogged returns the part of a membership that an epoch-start record stores.
-func logged(r election.Roster) election.Roster { return quorum.RosterOf(r.Record("", "")) }
+func asLogged(r election.Roster) election.Roster { return quorum.RosterOf(r.Record("", "")) }
 
 // appendEntry appends an entry of this epoch to the leader's log and returns its end.
-func (l *lead) append(start election.Roster) record.Position {
+func (l *leadership) appendEntry(start election.Roster) record.Position {
 	s := l.p.n.s
 	s.ids++
 	at := l.p.n.disk.end()
 	end := at + record.Position(10+s.rng.IntN(30))
-	l.p.append(entry{epoch: l.epoch, at: at, end: end, id: s.ids, commit: l.commit, start: start, cluster: l.p.n.disk.cluster})
+	l.p.appendEntry(entry{epoch: l.epoch, at: at, end: end, id: s.ids, commit: l.commit, start: start, cluster: l.p.n.disk.cluster})
 	return end
 }
 
 // propose appends and replicates an entry. done receives true if it is committed in time.
-func (l *lead) propose(done func(bool)) {
-	if l.ended || l.draining || l.handing != "" {
+func (l *leadership) propose(done func(bool)) {
+	if l.ended || l.draining || l.transferTo != "" {
 		if done != nil {
 			done(false)
 		}
 		return
 	}
-	l.waiting = append(l.waiting, proposal{l.append(election.Roster{}), l.p.n.s.now, done})
-	l.p.n.flush()
-	l.ship()
-	l.advance()
+	l.waiting = append(l.waiting, proposal{l.appendEntry(election.Roster{}), l.p.n.s.now, done})
+	l.p.n.startFlush()
+	l.sendEntries()
+	l.advanceCommit()
 }
 
 // stop ends leadership and fails the pending proposals.
-func (l *lead) stop() {
-	l.end()
+func (l *leadership) stop() {
+	l.closeSessions()
 	for _, w := range l.waiting {
 		if w.done != nil {
 			w.done(false)
@@ -127,7 +127,7 @@ func (l *lead) stop() {
 	l.waiting = nil
 }
 
-func (l *lead) end() {
+func (l *leadership) closeSessions() {
 	if l.ended {
 		return
 	}
@@ -140,16 +140,16 @@ func (l *lead) end() {
 }
 
 // onFenced ends leadership because a higher epoch exists.
-func (l *lead) fenced(by record.Epoch) {
+func (l *leadership) onFenced(by record.Epoch) {
 	if l.ended {
 		return
 	}
 	l.p.n.s.tracef("%s: epoch %d is fenced by %d", l.p.n.id, l.epoch, by)
-	l.end()
+	l.closeSessions()
 	l.post(func(r *role) { r.StepDown(fmt.Sprintf("a follower sealed epoch %d", by)) })
 }
 
-func (l *lead) post(f func(*role)) {
+func (l *leadership) post(f func(*role)) {
 	l.p.role.post(func(r *role) {
 		if r.lead == l {
 			f(r)
@@ -158,7 +158,7 @@ func (l *lead) post(f func(*role)) {
 }
 
 // setMembership switches the commit rule to r, disconnects the nodes outside r, and logs r.
-func (l *lead) setRoster(r election.Roster) {
+func (l *leadership) setMembership(r election.Roster) {
 	all := r.Served()
 	l.order = slices.DeleteFunc(l.order, func(id string) bool {
 		if _, is := all[id]; is {
@@ -170,27 +170,27 @@ func (l *lead) setRoster(r election.Roster) {
 		delete(l.peers, id)
 		return true
 	})
-	if l.roster, l.rosterEnd = r, math.MaxInt64; !l.ended {
-		l.rosterEnd = l.append(logged(r))
-		l.p.n.flush()
-		l.ship()
-		l.advance()
+	if l.membership, l.membershipEnd = r, math.MaxInt64; !l.ended {
+		l.membershipEnd = l.appendEntry(asLogged(r))
+		l.p.n.startFlush()
+		l.sendEntries()
+		l.advanceCommit()
 	}
 }
 
-func (l *lead) counts(id string, pe *peer) bool {
-	if s := l.p.n.s; s.cfg.Plant == PlantRegistryNow {
+func (l *leadership) isVoter(id string, pe *peer) bool {
+	if s := l.p.n.s; s.cfg.Plant == PlantCurrentVoters {
 		return pe.Incarnation == s.zk.tree.cluster.Members[id]
 	}
-	return pe.Counts()
+	return pe.IsVoter()
 }
 
-func (l *lead) followers() election.Followers {
+func (l *leadership) followers() election.Followers {
 	f := election.Followers{Ready: l.commit >= l.epochEnd, Learners: map[string]string{}}
-	rule, self := l.tally()
-	f.Agreed = rule.Agreed(self, l.acks, l.rosterEnd) || l.p.n.s.cfg.Plant == PlantHasty
+	rule, self := l.collectAcks()
+	f.Agreed = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Plant == PlantEarlyLeaveJoint
 	for _, id := range l.order {
-		if pe := l.peers[id]; l.counts(id, pe) && pe.session != nil {
+		if pe := l.peers[id]; l.isVoter(id, pe) && pe.session != nil {
 			f.Attached++
 			if f.Flushed += pe.Prog.Flushed(); pe.Prog.Flushed() >= l.p.n.disk.end() {
 				f.Complete++
@@ -207,42 +207,42 @@ func (l *lead) followers() election.Followers {
 
 // collectAcks stores the voters' acks in l.acks. It returns the commit rule and the leader's own
 // positions.
-func (l *lead) tally() (tally.Rule, quorum.Self) {
+func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
 	s, d := l.p.n.s, l.p.n.disk
 	l.acks = l.acks[:0]
 	for _, id := range l.order {
-		if pe := l.peers[id]; l.counts(id, pe) {
+		if pe := l.peers[id]; l.isVoter(id, pe) {
 			l.acks = append(l.acks, quorum.Ack{Node: id, Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()})
 			if s.cfg.Plant == PlantAckTwice {
 				l.acks = append(l.acks, pe.earlier)
 			}
 		}
 	}
-	rule := tally.Rule{Policy: s.cfg.Policy, Roster: l.roster, Leader: l.p.n.id, EpochEnd: l.epochEnd}
+	rule := tally.Rule{Policy: s.cfg.Policy, Membership: l.membership, Leader: l.p.n.id, EpochEnd: l.epochEnd}
 	if s.cfg.Plant == PlantCommitOld {
 		rule.EpochEnd = 0
 	}
 	if s.cfg.Plant == PlantOneQuorum {
-		rule.Roster.Old = election.Configuration{}
+		rule.Membership.Old = election.Configuration{}
 	}
 	return rule, quorum.Self{Written: d.end(), Flush: d.flushEnd()}
 }
 
 // advanceCommit advances the commit position and completes the committed proposals.
-func (l *lead) advance() {
+func (l *leadership) advanceCommit() {
 	if l.ended {
 		return
 	}
 	s := l.p.n.s
-	rule, self := l.tally()
+	rule, self := l.collectAcks()
 	to := rule.Advance(self, l.acks, l.commit)
 	if to == l.commit {
 		return
 	}
 	first := l.commit < l.epochEnd && to >= l.epochEnd
 	l.commit = to
-	s.check.committed(l, to)
-	l.p.commit(to)
+	s.check.onCommit(l, to)
+	l.p.applyUpTo(to)
 	for len(l.waiting) > 0 && l.waiting[0].end <= to {
 		if f := l.waiting[0].done; f != nil {
 			f(true)
@@ -250,17 +250,17 @@ func (l *lead) advance() {
 		l.waiting = l.waiting[1:]
 	}
 	if first {
-		l.p.after(s.upTo(5*time.Millisecond), l.open)
+		l.p.after(s.upTo(5*time.Millisecond), l.startServing)
 	}
-	l.handOver()
+	l.tryFinishTransfer()
 }
 
 // startServing starts accepting proposals, or resigns if the client port is in use.
-func (l *lead) open() {
+func (l *leadership) startServing() {
 	s := l.p.n.s
 	switch {
 	case l.ended, l.donor:
-	case s.now < l.p.n.noPort:
+	case s.now < l.p.n.portInUseUntil:
 		l.post(func(r *role) { r.Resign("cannot serve clients: the port is taken") })
 	default:
 		l.serving = true
@@ -270,7 +270,7 @@ func (l *lead) open() {
 
 // onTick sends heartbeats, drops silent followers, expires proposals and reports caught-up
 // learners. It reschedules itself.
-func (l *lead) tick() {
+func (l *leadership) onTick() {
 	if l.ended {
 		return
 	}
@@ -279,17 +279,17 @@ func (l *lead) tick() {
 		pe := l.peers[id]
 		if c := pe.session; c != nil {
 			if s.now-c.heard >= electionTimeout {
-				l.unclaim(pe, c)
+				l.unregisterSession(pe, c)
 				c.close()
 				continue
 			}
-			beat := message{kind: kindBeat, epoch: l.epoch, leaderEnd: d.end()}
+			beat := message{kind: kindHeartbeat, epoch: l.epoch, leaderEnd: d.end()}
 			if pe.Prog.IsAttached() { // a log that awaits a snapshot may diverge before the commit position
 				beat.commit = l.commit
 			}
 			c.send(beat)
 		}
-		l.observe(id, pe)
+		l.updatePeer(id, pe)
 	}
 	for len(l.waiting) > 0 && s.now-l.waiting[0].at > proposalTimeout {
 		if f := l.waiting[0].done; f != nil {
@@ -297,18 +297,18 @@ func (l *lead) tick() {
 		}
 		l.waiting = l.waiting[1:]
 	}
-	l.ship()
-	l.advance()
-	l.handOver()
+	l.sendEntries()
+	l.advanceCommit()
+	l.tryFinishTransfer()
 	l.recordProgress()
-	l.p.after(heartbeat, l.tick)
+	l.p.after(heartbeat, l.onTick)
 }
 
 // updatePeer updates a follower's state and requests its promotion if it is a caught-up learner.
-func (l *lead) observe(id string, pe *peer) {
+func (l *leadership) updatePeer(id string, pe *peer) {
 	s := l.p.n.s
 	pe.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
-	if !pe.LearnerCaughtUp(tally.Line{Commit: l.commit, EpochEnd: l.epochEnd, Fenced: s.cfg.Policy.Fenced()}, l.p.n.clock()) {
+	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.commit, EpochEnd: l.epochEnd, RequiresQuorum: s.cfg.Policy.Fenced()}, l.p.n.clock()) {
 		return
 	}
 	incarnation := pe.Incarnation
@@ -317,10 +317,10 @@ func (l *lead) observe(id string, pe *peer) {
 
 // acceptConn handles an incoming replication connection, and refuses it if the process does not
 // lead.
-func (p *process) accept(c *conn) {
+func (p *process) acceptConn(c *conn) {
 	var node, incarnation string
 	p.after(2*time.Second, func() {
-		if !c.closed && c.heard+2*time.Second <= p.n.s.now && !p.serves(c) {
+		if !c.closed && c.heard+2*time.Second <= p.n.s.now && !p.hasSession(c) {
 			c.close()
 		}
 	})
@@ -334,12 +334,12 @@ func (p *process) accept(c *conn) {
 		case kindHello:
 			node, incarnation = m.node, m.incarnation
 			if m.cluster != d.cluster {
-				c.send(message{kind: kindRefuse, epoch: epoch, refusal: refusedStranger})
+				c.send(message{kind: kindRefuse, epoch: epoch, refusal: refusedNotMember})
 				c.close()
 				return
 			}
 			if l != nil {
-				l.meet(m)
+				l.checkPeerEpoch(m)
 			}
 			c.send(message{kind: kindWelcome, epoch: epoch})
 		case kindAttach:
@@ -348,14 +348,14 @@ func (p *process) accept(c *conn) {
 				c.close()
 				return
 			}
-			l.serve(c, node, incarnation, m)
+			l.serveFollower(c, node, incarnation, m)
 		default:
 			c.close()
 		}
 	}
 }
 
-func (p *process) serves(c *conn) bool {
+func (p *process) hasSession(c *conn) bool {
 	if l := p.role.lead; l != nil {
 		for _, pe := range l.peers {
 			if pe.session == c {
@@ -367,23 +367,23 @@ func (p *process) serves(c *conn) bool {
 }
 
 // checkPeerEpoch fences the leader if a member's message has a higher epoch.
-func (l *lead) meet(m message) {
+func (l *leadership) checkPeerEpoch(m message) {
 	if l.peers[m.node] != nil && m.epoch > l.epoch {
-		l.fenced(m.epoch)
+		l.onFenced(m.epoch)
 	}
 }
 
-func (l *lead) serve(c *conn, node, incarnation string, m message) {
+func (l *leadership) serveFollower(c *conn, node, incarnation string, m message) {
 	s, d := l.p.n.s, l.p.n.disk
 	m.node = node
-	l.meet(m)
+	l.checkPeerEpoch(m)
 	pe := l.peers[node]
 	refuse := refusal(0)
 	switch {
 	case l.ended:
 		refuse = refusedNotLeader
 	case pe == nil:
-		refuse = refusedStranger
+		refuse = refusedNotMember
 	}
 	var v diverge.Verdict
 	whole := false
@@ -393,8 +393,8 @@ func (l *lead) serve(c *conn, node, incarnation string, m message) {
 		}
 		pe.session = c
 		pe.Prog.Lost()
-		v = diverge.Decide(d.view(), m.log, l.epoch)
-		if whole = (m.whole || v.Kind == diverge.Snapshot) && !l.donor; !whole && (v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot) {
+		v = diverge.Decide(d.divergeLog(), m.log, l.epoch)
+		if whole = (m.forceSnapshot || v.Kind == diverge.Snapshot) && !l.donor; !whole && (v.Kind == diverge.Refuse || v.Kind == diverge.Snapshot) {
 			s.tracef("%s: refuses the log of %s: %s", l.p.n.id, node, v.Reason)
 			refuse = refusedDiverged
 			pe.session = nil
@@ -406,70 +406,70 @@ func (l *lead) serve(c *conn, node, incarnation string, m message) {
 		return
 	}
 	if whole {
-		l.give(pe, c, incarnation)
+		l.sendSnapshot(pe, c, incarnation)
 		return
 	}
 	pe.earlier = quorum.Ack{Received: pe.Prog.Received(), Flushed: pe.Prog.Flushed()}
 	pe.Attached(incarnation, v.At, d.end(), l.p.n.clock())
-	c.recv = func(m message) { l.receive(pe, c, m) }
-	c.gone = func() { l.unclaim(pe, c) }
+	c.recv = func(m message) { l.handleMessage(pe, c, m) }
+	c.gone = func() { l.unregisterSession(pe, c) }
 	c.send(message{kind: kindPosition, epoch: l.epoch, truncate: v.Kind == diverge.Truncate, at: v.At, leaderEnd: d.end(), commit: l.commit})
-	l.ship()
+	l.sendEntries()
 }
 
 // sendSnapshot discards the follower's acks and then sends the whole log.
-func (l *lead) give(pe *peer, c *conn, incarnation string) {
+func (l *leadership) sendSnapshot(pe *peer, c *conn, incarnation string) {
 	d := l.p.n.disk
-	pe.Replaced(incarnation, l.p.n.clock())
-	if !d.whole() {
+	pe.ResetForSnapshot(incarnation, l.p.n.clock())
+	if !d.isIntact() {
 		c.close()
-		l.unclaim(pe, c)
-		l.p.damaged()
+		l.unregisterSession(pe, c)
+		l.p.onCorruptEntry()
 		return
 	}
-	c.recv = func(m message) { l.receive(pe, c, m) }
-	c.gone = func() { l.unclaim(pe, c) }
+	c.recv = func(m message) { l.handleMessage(pe, c, m) }
+	c.gone = func() { l.unregisterSession(pe, c) }
 	c.send(message{kind: kindSnapshot, epoch: l.epoch, entries: slices.Clone(d.log), start: d.start, at: d.end(), commit: l.commit})
 }
 
-func (l *lead) unclaim(pe *peer, c *conn) {
+func (l *leadership) unregisterSession(pe *peer, c *conn) {
 	if pe.session == c {
 		pe.session = nil
 		pe.Prog.Lost()
 	}
 }
 
-func (l *lead) receive(pe *peer, c *conn, m message) {
+func (l *leadership) handleMessage(pe *peer, c *conn, m message) {
 	if l.ended || pe.session != c {
 		return
 	}
 	switch {
 	case m.epoch > l.epoch:
-		l.fenced(m.epoch)
+		l.onFenced(m.epoch)
 	case m.kind == kindAck && m.epoch == l.epoch:
 		if _, err := pe.Prog.Acked(m.received, m.flush, l.p.n.disk.end(), l.p.n.clock()); err != nil {
-			l.p.n.s.violate("%s: ack of %s: %v", l.p.n.id, m.node, err)
+			l.p.n.s.failf("%s: ack of %s: %v", l.p.n.id, m.node, err)
 			return
 		}
-		l.ship()
-		l.advance()
+		l.sendEntries()
+		l.advanceCommit()
 	default:
-		l.unclaim(pe, c)
+		l.unregisterSession(pe, c)
 		c.close()
 	}
 }
 
 // sendEntries sends each follower its missing entries, as far as its window allows.
-func (l *lead) ship() {
+func (l *leadership) sendEntries() {
 	d := l.p.n.disk
 	for _, id := range l.order {
 		pe := l.peers[id]
-		for pe.session != nil && pe.Prog.IsAttached() && !l.ended && pe.Prog.Room() > 0 && pe.Prog.Next() < d.end() {
-			if i := d.count(pe.Prog.Next()); pe.Prog.Next() < d.start || d.log[i].damaged {
-				l.unreadable(pe)
+		for pe.session != nil && pe.Prog.IsAttached() && !l.ended && pe.Prog.FreeWindow() > 0 && pe.Prog.Next() < d.end() {
+			if i := d.entriesUpTo(pe.Prog.Next()); pe.Prog.Next() < d.start || d.log[i].damaged {
+				l.onUnreadableEntry(pe)
 				break
 			}
-			list, to := d.suffix(pe.Prog.Next(), pe.Prog.Room(), 1+l.p.n.s.rng.IntN(4))
+			list, to := d.readEntries(pe.Prog.Next(), pe.Prog.FreeWindow(), 1+l.p.n.s.rng.IntN(4))
 			pe.Prog.Sent(to)
 			pe.session.send(message{kind: kindAppend, epoch: l.epoch, commit: l.commit, entries: list})
 		}
@@ -477,53 +477,53 @@ func (l *lead) ship() {
 }
 
 // onUnreadableEntry ends a session whose next entry is trimmed or corrupt.
-func (l *lead) unreadable(pe *peer) {
+func (l *leadership) onUnreadableEntry(pe *peer) {
 	c := pe.session
 	if pe.Prog.Next() >= l.p.n.disk.start {
-		l.p.damaged()
+		l.p.onCorruptEntry()
 		l.post(func(r *role) { r.LeaderFailed() })
 	}
-	l.unclaim(pe, c)
+	l.unregisterSession(pe, c)
 	c.close()
 }
 
 // startTransfer starts a leadership transfer to a voter.
-func (l *lead) transfer(to string) {
+func (l *leadership) startTransfer(to string) {
 	pe := l.peers[to]
-	if l.ended || !l.serving || l.handing != "" || pe == nil || pe.session == nil || !l.counts(to, pe) {
+	if l.ended || !l.serving || l.transferTo != "" || pe == nil || pe.session == nil || !l.isVoter(to, pe) {
 		return
 	}
 	l.p.n.s.tracef("%s: hands over to %s", l.p.n.id, to)
-	l.handing = to
+	l.transferTo = to
 	l.p.after(5*time.Second, func() {
 		if !l.writing {
-			l.handing = ""
+			l.transferTo = ""
 		}
 	})
-	l.handOver()
+	l.tryFinishTransfer()
 }
 
 // tryFinishTransfer starts the election for a pending transfer once the target has flushed the
 // whole log.
-func (l *lead) handOver() {
-	if l.handing == "" || l.writing || l.ended || len(l.waiting) > 0 || l.commit < l.p.n.disk.end() {
+func (l *leadership) tryFinishTransfer() {
+	if l.transferTo == "" || l.writing || l.ended || len(l.waiting) > 0 || l.commit < l.p.n.disk.end() {
 		return
 	}
-	pe := l.peers[l.handing]
-	if pe == nil || pe.session == nil || !l.counts(l.handing, pe) || pe.Prog.Flushed() < l.p.n.disk.end() {
+	pe := l.peers[l.transferTo]
+	if pe == nil || pe.session == nil || !l.isVoter(l.transferTo, pe) || pe.Prog.Flushed() < l.p.n.disk.end() {
 		return
 	}
 	l.writing = true
 	v := l.p.zk.view
 	c := v.Cluster
 	if !v.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != l.p.n.id {
-		l.handing, l.writing = "", false
+		l.transferTo, l.writing = "", false
 		return
 	}
-	l.p.zk.writeCluster(election.Next(c, c.Epoch, l.handing, l.p.n.s.name()), v.Version, v.Reads, func(ok bool) {
+	l.p.zk.writeCluster(election.Next(c, c.Epoch, l.transferTo, l.p.n.s.newID()), v.Version, v.Reads, func(ok bool) {
 		l.writing = false
 		if !ok {
-			l.handing = ""
+			l.transferTo = ""
 		}
 	})
 }

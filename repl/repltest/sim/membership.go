@@ -12,13 +12,13 @@ const machines = 6
 // changeMembership simulates an operator who repeatedly asks the leader for a random set of up to
 // five members. Removed nodes keep running with their data. Running nodes keep their --replicas,
 // which may then differ from the cluster size.
-func (s *Sim) change() {
-	if s.quiet {
+func (s *Sim) changeMembership() {
+	if s.faultsEnded {
 		return
 	}
-	s.after(s.around(time.Second), s.change)
-	l := s.leader()
-	if l == nil || !s.changing && !s.founded() {
+	s.after(s.randomDelay(time.Second), s.changeMembership)
+	l := s.newestLeader()
+	if l == nil || !s.changing && !s.isBootstrapped() {
 		return
 	}
 	s.changing = true
@@ -42,9 +42,9 @@ func (s *Sim) change() {
 
 // isBootstrapped reports whether all initial members have flushed the full membership. Before that,
 // an extra node could take a member's place after ZooKeeper loses it.
-func (s *Sim) founded() bool {
-	for _, n := range s.members() {
-		if n.proc == nil || len(n.proc.history().Members) < s.cfg.Replicas || n.disk.flushed < len(n.disk.log) {
+func (s *Sim) isBootstrapped() bool {
+	for _, n := range s.memberNodes() {
+		if n.proc == nil || len(n.proc.loggedMembership().Members) < s.cfg.Replicas || n.disk.flushed < len(n.disk.log) {
 			return false
 		}
 	}
@@ -53,7 +53,7 @@ func (s *Sim) founded() bool {
 
 // emptyNodesLackQuorum reports whether the nodes with empty logs are too few to bootstrap a new
 // cluster.
-func (s *Sim) aware() bool {
+func (s *Sim) emptyNodesLackQuorum() bool {
 	empty := 0
 	for _, n := range s.nodes {
 		if n.disk.flushed == 0 {
@@ -64,7 +64,7 @@ func (s *Sim) aware() bool {
 }
 
 // faultTolerance returns the number of disks that the cluster can lose without losing a quorum.
-func (s *Sim) spare() int {
+func (s *Sim) faultTolerance() int {
 	size := s.cfg.Replicas
 	if c := s.zk.tree.cluster; s.changing {
 		size = c.Replicas

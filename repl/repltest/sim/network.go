@@ -11,34 +11,34 @@ import (
 type kind int
 
 const (
-	kindHello    kind = iota // follower to leader: identity and highest epoch
-	kindWelcome              // leader to follower: the leader's epoch
-	kindAttach               // follower to leader: the state of the log
-	kindPosition             // leader to follower: the position from which to replicate
-	kindAppend               // leader to follower: log entries
-	kindAck                  // follower to leader: written and flushed positions
-	kindBeat                 // leader to follower: heartbeat
-	kindRefuse               // either direction: ends the session
-	kindSnapshot             // leader to follower: the whole log
+	kindHello     kind = iota // follower to leader: identity and highest epoch
+	kindWelcome               // leader to follower: the leader's epoch
+	kindAttach                // follower to leader: the state of the log
+	kindPosition              // leader to follower: the position from which to replicate
+	kindAppend                // leader to follower: log entries
+	kindAck                   // follower to leader: written and flushed positions
+	kindHeartbeat             // leader to follower: heartbeat
+	kindRefuse                // either direction: ends the session
+	kindSnapshot              // leader to follower: the whole log
 )
 
 type message struct {
-	kind        kind
-	epoch       record.Epoch // sender's epoch
-	node        string
-	incarnation string
-	cluster     string
-	log         diverge.Log
-	whole       bool            // for kindAttach: the follower's log is corrupt
-	start       record.Position // for kindSnapshot: start of the retained log
-	at          record.Position // start of replication for kindPosition; log end for kindSnapshot
-	truncate    bool
-	leaderEnd   record.Position
-	commit      record.Position
-	entries     []entry
-	received    record.Position
-	flush       record.Position
-	refusal     refusal
+	kind          kind
+	epoch         record.Epoch // sender's epoch
+	node          string
+	incarnation   string
+	cluster       string
+	log           diverge.Log
+	forceSnapshot bool            // for kindAttach: the follower's log is corrupt
+	start         record.Position // for kindSnapshot: start of the retained log
+	at            record.Position // start of replication for kindPosition; log end for kindSnapshot
+	truncate      bool
+	leaderEnd     record.Position
+	commit        record.Position
+	entries       []entry
+	received      record.Position
+	flush         record.Position
+	refusal       refusal
 }
 
 type refusal int
@@ -46,7 +46,7 @@ type refusal int
 const (
 	refusedNotLeader refusal = iota + 1
 	refusedFenced
-	refusedStranger
+	refusedNotMember
 	refusedDiverged
 	refusedProtocol
 )
@@ -54,16 +54,16 @@ const (
 // conn is one end of a connection. Messages arrive in order after a network delay, and are held
 // back during a partition.
 type conn struct {
-	s      *Sim
-	owner  *process
-	from   int // index of the owner's node
-	peer   *conn
-	last   time.Duration // arrival time of the last message sent
-	line   []func()      // deliveries in flight, oldest first
-	closed bool          // this end is closed, or has seen the peer close
-	heard  time.Duration
-	recv   func(message)
-	gone   func() // called when the peer closes, unless this end closed first
+	s        *Sim
+	owner    *process
+	from     int // index of the owner's node
+	peer     *conn
+	last     time.Duration // arrival time of the last message sent
+	inFlight []func()      // deliveries in flight, oldest first
+	closed   bool          // this end is closed, or has seen the peer close
+	heard    time.Duration
+	recv     func(message)
+	gone     func() // called when the peer closes, unless this end closed first
 }
 
 // send queues m for delivery. During a partition the message is delayed, not dropped.
@@ -72,8 +72,8 @@ func (c *conn) send(m message) {
 		return
 	}
 	peer := c.peer
-	c.pass(func() {
-		peer.owner.do(func() {
+	c.enqueueDelivery(func() {
+		peer.owner.dispatch(func() {
 			if !peer.closed {
 				peer.heard = c.s.now
 				peer.recv(m)
@@ -94,8 +94,8 @@ func (c *conn) close() {
 // hangUp notifies the peer that the connection is closed.
 func (c *conn) hangUp() {
 	peer := c.peer
-	c.pass(func() {
-		peer.owner.do(func() {
+	c.enqueueDelivery(func() {
+		peer.owner.dispatch(func() {
 			if !peer.closed {
 				peer.closed = true
 				peer.gone()
@@ -105,25 +105,25 @@ func (c *conn) hangUp() {
 }
 
 // enqueueDelivery schedules f after the network delay and after all earlier deliveries.
-func (c *conn) pass(f func()) {
+func (c *conn) enqueueDelivery(f func()) {
 	s := c.s
-	c.line = append(c.line, f)
-	at := max(s.now+s.around(s.swarm.delay), c.last)
+	c.inFlight = append(c.inFlight, f)
+	at := max(s.now+s.randomDelay(s.swarm.delay), c.last)
 	c.last = at
-	s.after(at-s.now, c.arrive)
+	s.after(at-s.now, c.deliverNext)
 }
 
 // deliverNext delivers the oldest message in flight, or postpones it during a partition.
-func (c *conn) arrive() {
+func (c *conn) deliverNext() {
 	s := c.s
 	if heals := s.cuts[c.from][c.peer.from]; heals > s.now {
-		at := max(heals+s.around(s.swarm.delay), c.last)
+		at := max(heals+s.randomDelay(s.swarm.delay), c.last)
 		c.last = at
-		s.after(at-s.now, c.arrive)
+		s.after(at-s.now, c.deliverNext)
 		return
 	}
-	f := c.line[0]
-	c.line = c.line[1:]
+	f := c.inFlight[0]
+	c.inFlight = c.inFlight[1:]
 	f()
 }
 
@@ -134,25 +134,25 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 	target := s.byID[to]
 	deadline := s.now + electionTimeout
 	if target == nil {
-		p.after(s.around(s.swarm.delay), failed)
+		p.after(s.randomDelay(s.swarm.delay), failed)
 		return
 	}
-	d := s.around(s.swarm.delay)
+	d := s.randomDelay(s.swarm.delay)
 	s.after(d, func() {
 		q := target.proc
 		switch {
-		case s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now || target.dark:
-			s.after(deadline-s.now, func() { p.do(failed) }) // the connection attempt times out
+		case s.cuts[n.i][target.i] > s.now || s.cuts[target.i][n.i] > s.now || target.poweredOff:
+			s.after(deadline-s.now, func() { p.dispatch(failed) }) // the connection attempt times out
 		case q == nil:
-			s.after(s.around(s.swarm.delay), func() { p.do(failed) }) // the connection is refused
+			s.after(s.randomDelay(s.swarm.delay), func() { p.dispatch(failed) }) // the connection is refused
 		default:
 			a, b := &conn{s: s, owner: p, from: n.i, heard: s.now}, &conn{s: s, owner: q, from: target.i, heard: s.now}
 			a.peer, b.peer = b, a
 			a.recv, a.gone = func(message) {}, func() {}
 			b.recv, b.gone = a.recv, a.gone
 			s.conns = append(s.conns, a, b)
-			s.after(s.around(s.swarm.delay), func() {
-				p.do(func() {
+			s.after(s.randomDelay(s.swarm.delay), func() {
+				p.dispatch(func() {
 					if !a.closed {
 						up(a)
 					} else {
@@ -160,7 +160,7 @@ func (p *process) dial(to string, up func(*conn), failed func()) {
 					}
 				})
 			})
-			q.accept(b)
+			q.acceptConn(b)
 		}
 	})
 }

@@ -10,25 +10,25 @@ import (
 
 // node is a simulated machine with a disk and at most one running process.
 type node struct {
-	s         *Sim
-	i         int
-	id        string
-	replicas  int
-	weight    int
-	disk      *disk
-	proc      *process
-	boot      int // incremented on power loss or disk replacement, to cancel pending I/O
-	cuts      int // incremented when the log is truncated or replaced, to cancel pending flushes
-	flushing  bool
-	dark      bool // the machine has no power, so connection attempts time out
-	slowUntil time.Duration
-	noPort    time.Duration // time until which the client port is in use
-	born      int           // number of incarnations so far
-	hits      int           // number of storage faults so far
-	backup    *disk         // older copy of the data directory
-	zkCut     time.Duration
-	offset    time.Duration // offset of the node's clock
-	speed     float64       // speed of the node's clock relative to virtual time
+	s              *Sim
+	i              int
+	id             string
+	replicas       int
+	weight         int
+	disk           *disk
+	proc           *process
+	boot           int // incremented on power loss or disk replacement, to cancel pending I/O
+	cuts           int // incremented when the log is truncated or replaced, to cancel pending flushes
+	flushing       bool
+	poweredOff     bool // the machine has no power, so connection attempts time out
+	slowUntil      time.Duration
+	portInUseUntil time.Duration // time until which the client port is in use
+	incarnations   int           // number of incarnations so far
+	storageFaults  int           // number of storage faults so far
+	backup         *disk         // older copy of the data directory
+	zkCut          time.Duration
+	offset         time.Duration // offset of the node's clock
+	speed          float64       // speed of the node's clock relative to virtual time
 }
 
 // newDisk gives the node an empty disk with a new incarnation.
@@ -43,8 +43,8 @@ func (n *node) newDisk() {
 }
 
 func (n *node) nextIncarnation() string {
-	n.born++
-	return fmt.Sprintf("%s-disk%d", n.id, n.born)
+	n.incarnations++
+	return fmt.Sprintf("%s-disk%d", n.id, n.incarnations)
 }
 
 // process is one execution of the broker on a node.
@@ -57,7 +57,7 @@ type process struct {
 	role     *role
 	zk       *client
 	target   record.Position // known commit position
-	seen     int             // number of applied entries
+	applied  int             // number of applied entries
 	highest  record.Position // highest position ever appended by this process
 	logs     int             // number of times that the log was replaced
 	progress election.Progress
@@ -68,28 +68,28 @@ func (n *node) start() {
 	if n.proc != nil {
 		return
 	}
-	n.dark = false
+	n.poweredOff = false
 	p := &process{n: n}
 	n.proc = p
 	d := n.disk
 	n.openStore()
-	n.s.check.started(n)
+	n.s.check.onStart(n)
 	n.cuts++
 	n.flushing = false
-	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.epoch(), d.end(), d.incarnation)
+	n.s.tracef("%s starts: sealed %d, log (%d, %d), %s", n.id, d.sealed, d.lastEpoch(), d.end(), d.incarnation)
 	var told record.Position
 	for _, e := range d.log {
 		told = max(told, e.commit)
 	}
 	if n.s.cfg.Storage { // simulate an index checkpoint, below which entries are not read
-		p.seen = n.s.rng.IntN(d.count(told) + 1)
+		p.applied = n.s.rng.IntN(d.entriesUpTo(told) + 1)
 	}
-	p.progress = d.progress.of(d.cluster)
-	p.commit(min(told, d.end()))
+	p.progress = d.progress.forCluster(d.cluster)
+	p.applyUpTo(min(told, d.end()))
 	p.copyProgress()
 	p.role = newRole(p)
 	p.zk = newClient(p)
-	p.role.turn()
+	p.role.runLoop()
 }
 
 // stop kills the process. If power is true, the machine also loses power.
@@ -100,20 +100,20 @@ func (n *node) stop(power bool) {
 	}
 	p.dead, n.proc = true, nil
 	p.hangUpAll(power)
-	p.zk.abandon()
+	p.zk.abandonSession()
 	if power {
-		n.dark = true
+		n.poweredOff = true
 		n.losePower()
 	}
 }
 
 // exitWithError simulates a fatal error of the process. That is a violation unless the run has had
 // an undetectable loss.
-func (p *process) fails(why string) {
+func (p *process) exitWithError(why string) {
 	p.n.s.tracef("%s ends itself: %s", p.n.id, why)
 	n, s := p.n, p.n.s
 	if s.check.undetectable == 0 {
-		s.violate("%s ended itself: %s", n.id, why)
+		s.failf("%s ended itself: %s", n.id, why)
 		return
 	}
 	// The node has an entry that the voters have lost. Like an operator who follows the error
@@ -129,7 +129,7 @@ func (p *process) fails(why string) {
 
 // dispatch runs f in the process. It defers f while the process is paused, and drops f if the
 // process is dead.
-func (p *process) do(f func()) {
+func (p *process) dispatch(f func()) {
 	switch {
 	case p.dead:
 	case p.paused:
@@ -141,13 +141,13 @@ func (p *process) do(f func()) {
 
 // after runs f in the process after d has passed on the node's clock.
 func (p *process) after(d time.Duration, f func()) {
-	p.n.s.after(time.Duration(float64(d)/p.n.speed), func() { p.do(f) })
+	p.n.s.after(time.Duration(float64(d)/p.n.speed), func() { p.dispatch(f) })
 }
 
 // notifyProcess runs f in the node's current process, if there is one.
-func (n *node) wake(f func(*process)) {
+func (n *node) notifyProcess(f func(*process)) {
 	if p := n.proc; p != nil {
-		p.do(func() { f(p) })
+		p.dispatch(func() { f(p) })
 	}
 }
 
@@ -166,10 +166,10 @@ func (p *process) unpause() {
 
 // writeSeal writes a seal to META. It waits for any write in progress, and fails if a higher epoch
 // is sealed.
-func (p *process) seal(e record.Epoch, done func(ok bool)) {
+func (p *process) writeSeal(e record.Epoch, done func(ok bool)) {
 	d := p.n.disk
 	if d.sealing != 0 { // META allows one write at a time
-		p.after(time.Millisecond, func() { p.seal(e, done) })
+		p.after(time.Millisecond, func() { p.writeSeal(e, done) })
 		return
 	}
 	if e < d.sealed {
@@ -187,36 +187,36 @@ func (p *process) seal(e record.Epoch, done func(ok bool)) {
 			return
 		}
 		d.sealing = 0
-		p.n.s.check.sealed(p.n, e)
+		p.n.s.check.onSeal(p.n, e)
 		d.sealed = e
 		done(true)
 	})
 }
 
 // applyUpTo raises the known commit position and applies the committed entries in the log.
-func (p *process) commit(to record.Position) {
+func (p *process) applyUpTo(to record.Position) {
 	p.target = max(p.target, to)
 	d := p.n.disk
-	for p.seen < len(d.log) && d.log[p.seen].end <= p.target {
-		if e := d.log[p.seen]; e.damaged && e.at >= d.start {
-			p.damaged()
+	for p.applied < len(d.log) && d.log[p.applied].end <= p.target {
+		if e := d.log[p.applied]; e.damaged && e.at >= d.start {
+			p.onCorruptEntry()
 			return
 		}
-		p.n.s.check.applied(p.n, d.log[p.seen])
-		p.seen++
+		p.n.s.check.onApply(p.n, d.log[p.applied])
+		p.applied++
 	}
 }
 
 // truncateTo truncates the log. Under policies without a quorum, this can undo applied entries.
-func (p *process) truncate(to record.Position) {
+func (p *process) truncateTo(to record.Position) {
 	p.target = min(p.target, to)
-	p.n.disk.truncate(to)
+	p.n.disk.truncateTo(to)
 	p.n.cuts++
-	p.seen = min(p.seen, len(p.n.disk.log))
+	p.applied = min(p.applied, len(p.n.disk.log))
 }
 
 // loggedMembership returns the membership in the newest epoch-start record.
-func (p *process) history() election.Roster {
+func (p *process) loggedMembership() election.Roster {
 	log := p.n.disk.log
 	for i := len(log) - 1; i >= 0; i-- {
 		if log[i].start.Members != nil {
@@ -227,13 +227,13 @@ func (p *process) history() election.Roster {
 }
 
 // onFlush notifies the process's roles of a completed flush.
-func (p *process) flushed() {
+func (p *process) onFlush() {
 	r := p.role
 	if r.lead != nil {
-		r.lead.advance()
+		r.lead.advanceCommit()
 	}
 	if r.link != nil {
-		r.link.flushed()
+		r.link.onFlush()
 	}
-	r.flushed()
+	r.onFlush()
 }

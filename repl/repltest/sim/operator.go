@@ -14,7 +14,7 @@ import (
 
 // operatorDelay is how long an outage lasts before the operator forces a recovery at the end of a
 // run.
-const operatorPatience = 8 * time.Second
+const operatorDelay = 8 * time.Second
 
 // operatorView returns ZooKeeper as the recovery command sees it, without the member znodes of
 // replaced disks. ok is false while the command would wait for a node or for ZooKeeper.
@@ -36,7 +36,7 @@ func (s *Sim) operatorView() (v election.View, ok bool) {
 
 // needsForcedRecovery reports whether the cluster asks the operator for a forced recovery. Without
 // a cluster znode, the nodes ask in their status.
-func (s *Sim) forcible() bool {
+func (s *Sim) needsForcedRecovery() bool {
 	v, ok := s.operatorView()
 	if !v.Exists {
 		asks := func(n *node) bool { return n.proc != nil && strings.Contains(n.proc.role.last.Reason, "baton form") }
@@ -47,40 +47,40 @@ func (s *Sim) forcible() bool {
 
 // forceEarly forces a recovery while faults are still active.
 func (s *Sim) forceEarly() {
-	if s.quiet {
+	if s.faultsEnded {
 		return
 	}
-	if s.zk.tree.exists && s.forcible() {
-		s.force()
+	if s.zk.tree.exists && s.needsForcedRecovery() {
+		s.forceRecovery()
 	}
-	s.after(s.around(time.Second), s.forceEarly)
+	s.after(s.randomDelay(time.Second), s.forceEarly)
 }
 
 // forceRecovery simulates the operator's forced recovery command.
-func (s *Sim) force() {
+func (s *Sim) forceRecovery() {
 	v, _ := s.operatorView()
-	offers, logs, clusterID := map[string]election.Offer{}, map[string][]entry{}, s.name()
+	offers, logs, clusterID := map[string]election.Offer{}, map[string][]entry{}, s.newID()
 	for _, m := range v.Members {
 		if n := s.byID[m.Node]; n.proc.role.last.Kind != election.Refuse {
-			if offers[n.id], logs[n.id] = n.offer(); n.disk.cluster != "" {
+			if offers[n.id], logs[n.id] = n.recoveryOffer(); n.disk.cluster != "" {
 				clusterID = n.disk.cluster
 			}
 		}
 	}
-	c, chosen, err := election.Force(v, offers, clusterID, s.name())
+	c, chosen, err := election.Force(v, offers, clusterID, s.newID())
 	if err != nil {
-		s.violate("the outage is forcible, but Force fails: %v", err)
+		s.failf("the outage is forcible, but Force fails: %v", err)
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(offers)) {
 		if _, member := v.Cluster.Roster().Served()[id]; (member || !v.Exists) && offers[chosen].End.Before(offers[id].End) {
-			s.violate("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
+			s.failf("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
 		}
 	}
 	n, life := s.byID[chosen], s.zk.life
-	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.hits}
-	s.after(s.around(s.swarm.zkDelay), func() {
-		if life == s.zk.life && (v.Exists && s.zk.set(c, v.Version) || !v.Exists && s.zk.create(c)) {
+	plan := forcedRecovery{epoch: c.Epoch, log: logs[chosen], node: n, hits: n.storageFaults}
+	s.after(s.randomDelay(s.swarm.zkDelay), func() {
+		if life == s.zk.life && (v.Exists && s.zk.setCluster(c, v.Version) || !v.Exists && s.zk.createCluster(c)) {
 			s.tracef("OPERATOR forces epoch %d from %s, %+v, members %v: %s", c.Epoch, chosen, c.Forced, c.Members, election.Diagnose(v).Reason)
 			s.check.forced, s.check.forcedEpochs = plan, append(s.check.forcedEpochs, c.Epoch)
 		}

@@ -17,11 +17,11 @@ const seedsPlanted = 400
 // exhaustive search of package explore.
 func TestPlantedFaultsAreFound(t *testing.T) {
 	found := map[sim.Plant]uint64{sim.PlantNoEpoch: 5, sim.PlantAckEarly: 359, sim.PlantMemoryPosition: 69, sim.PlantWipedVotes: 34,
-		sim.PlantResume: 7, sim.PlantNoRefusal: 7, sim.PlantCommitOld: 778, sim.PlantTwice: 325, sim.PlantAckTwice: 6,
-		sim.PlantOneQuorum: 2, sim.PlantHasty: 3, sim.PlantTrusting: 4,
+		sim.PlantResume: 7, sim.PlantNoRefusal: 7, sim.PlantCommitOld: 778, sim.PlantStaleSeals: 325, sim.PlantAckTwice: 6,
+		sim.PlantOneQuorum: 2, sim.PlantEarlyLeaveJoint: 3, sim.PlantIgnoreLoggedMembership: 4,
 		sim.PlantLossForgotten: 1, sim.PlantRollbackIgnored: 2}
 	for _, p := range sim.Plants() {
-		if p == sim.PlantRegistryNow {
+		if p == sim.PlantCurrentVoters {
 			continue
 		}
 		t.Run(p.String(), func(t *testing.T) {

@@ -20,7 +20,7 @@ type progressRecord struct {
 }
 
 // forCluster returns the entries if the record belongs to the cluster, and nil otherwise.
-func (r progressRecord) of(cluster string) election.Progress {
+func (r progressRecord) forCluster(cluster string) election.Progress {
 	if r.cluster != cluster {
 		return nil
 	}
@@ -32,12 +32,12 @@ func (r progressRecord) of(cluster string) election.Progress {
 func (p *process) syncProgress(done func(ok bool)) {
 	c, z := p.zk, p.n.s.zk
 	p.after(c.delay(), func() {
-		if !c.up || !c.reachable() || c.life != z.life {
+		if !c.up || !c.isReachable() || c.life != z.life {
 			done(false)
 			return
 		}
 		id := p.n.disk.cluster
-		p.progress = p.progress.Merge(z.tree.progress.of(id))
+		p.progress = p.progress.Merge(z.tree.progress.forCluster(id))
 		if id != "" && (!c.view.Exists || c.view.Cluster.ID == id) {
 			z.tree.progress = progressRecord{id, p.progress} // the record has no watches
 		}
@@ -57,14 +57,14 @@ func (p *process) copyProgress() {
 }
 
 // recordProgress writes the flushed ends that the leader knows.
-func (l *lead) recordProgress() {
+func (l *leadership) recordProgress() {
 	p, d := l.p, l.p.n.disk
 	if !p.n.s.swarm.progress {
 		return
 	}
 	seen := election.Progress{p.n.id: {Incarnation: d.incarnation, End: d.endOf(d.flushed)}}
 	for id, pe := range l.peers {
-		end := record.LogEnd{Epoch: d.endOf(d.count(pe.Prog.Flushed())).Epoch, Position: pe.Prog.Flushed()}
+		end := record.LogEnd{Epoch: d.endOf(d.entriesUpTo(pe.Prog.Flushed())).Epoch, Position: pe.Prog.Flushed()}
 		seen[id] = election.Flushed{Incarnation: pe.Incarnation, End: end}
 	}
 	if merged := p.progress.Merge(seen); !maps.Equal(merged, p.progress) {

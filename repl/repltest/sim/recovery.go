@@ -18,14 +18,14 @@ type flushMark struct {
 }
 
 // syncIfDue makes the mark durable if the periodic sync is due.
-func (m *flushMark) sync(now time.Duration) {
+func (m *flushMark) syncIfDue(now time.Duration) {
 	if now >= m.syncAt {
 		m.synced, m.syncAt = m.written, now+markSyncInterval
 	}
 }
 
 func (m *flushMark) advance(entries int, now time.Duration) {
-	m.sync(now)
+	m.syncIfDue(now)
 	m.written = entries
 }
 
@@ -40,7 +40,7 @@ func (n *node) losePower() {
 	if keep > d.flushed && s.chance(1, 2) {
 		d.log[d.flushed+s.rng.IntN(keep-d.flushed)].torn = true
 	}
-	d.mark.sync(s.now)
+	d.mark.syncIfDue(s.now)
 	d.mark.reset(d.mark.synced + s.rng.IntN(d.mark.written-d.mark.synced+1))
 	if s.chance(1, 16) { // the mark file itself is torn
 		d.mark.reset(0)
@@ -62,8 +62,8 @@ func (n *node) openStore() {
 	if d.sealing = 0; d.metaLost {
 		d.sealed, d.cluster, d.loss = 0, "", record.Loss{}
 	}
-	base := min(d.count(d.start), d.mark.written) // first entry of the last segment
-	if !d.whole() {
+	base := min(d.entriesUpTo(d.start), d.mark.written) // first entry of the last segment
+	if !d.isIntact() {
 		base += s.rng.IntN(d.mark.written - base + 1)
 	}
 	valid := len(d.log)
@@ -79,7 +79,7 @@ func (n *node) openStore() {
 		if n.newIncarnation(); refused {
 			d.loss = loss
 		} else if len(d.log) > 0 {
-			d.sealed, d.cluster = d.epoch(), d.log[len(d.log)-1].cluster
+			d.sealed, d.cluster = d.lastEpoch(), d.log[len(d.log)-1].cluster
 		}
 	}
 	if s.cfg.Plant == PlantLossForgotten {
@@ -90,7 +90,7 @@ func (n *node) openStore() {
 }
 
 // tailReach models wal.Tail.Reach for a log whose entries are invalid from index valid on.
-func (n *node) reach(valid int) record.LogEnd {
+func (n *node) tailReach(valid int) record.LogEnd {
 	d := n.disk
 	if valid == len(d.log)-1 && n.s.chance(1, 4) { // the batch header is corrupt
 		d.headerLost = true
@@ -111,7 +111,7 @@ func (n *node) cutTail(valid int) bool {
 	corrupt := !d.log[valid].torn
 	complete := corrupt || s.chance(1, 2) // a torn batch may have no zeroed sector
 	if complete || commit > from.Position {
-		loss, committed := record.Loss{Possible: n.reach(valid)}, s.cfg.Policy.Durable() && commit > from.Position
+		loss, committed := record.Loss{Possible: n.tailReach(valid)}, s.cfg.Policy.Durable() && commit > from.Position
 		if committed {
 			loss.Known = record.LogEnd{Epoch: from.Epoch, Position: commit}
 		}
@@ -119,11 +119,11 @@ func (n *node) cutTail(valid int) bool {
 			return false
 		}
 		if corrupt {
-			s.check.lost(d, d.log[valid:], d.loss.Known)
+			s.check.onCorruption(d, d.log[valid:], d.loss.Known)
 		}
 	}
 	s.tracef("%s cuts its tail at %v, corrupt: %v, loss %+v", n.id, from, corrupt, d.loss)
-	d.truncate(from.Position)
+	d.truncateTo(from.Position)
 	return true
 }
 
@@ -131,7 +131,7 @@ func (n *node) cutTail(valid int) bool {
 // wal.Damaged.Loss.
 func (n *node) quarantineAtStart(valid int) {
 	d := n.disk
-	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.reach(valid)}
+	loss := record.Loss{Known: d.endOf(max(valid, d.mark.written)), Possible: n.tailReach(valid)}
 	if g := d.gap; g != nil && g.last {
 		loss.Known = d.endOf(max(g.from, d.mark.written))
 		loss.Possible = record.LogEnd{Epoch: record.UnknownEpoch, Position: record.UnknownPosition}
@@ -143,8 +143,8 @@ func (n *node) quarantineAtStart(valid int) {
 		loss.Possible.Position = max(loss.Possible.Position, loss.Known.Position)
 	}
 	d.addLoss(loss)
-	if d.gap != nil || !d.whole() {
-		n.s.check.lost(d, d.log, d.loss.Known)
+	if d.gap != nil || !d.isIntact() {
+		n.s.check.onCorruption(d, d.log, d.loss.Known)
 	}
 	if d.gap != nil {
 		d.log = d.log[:d.gap.from]
@@ -176,7 +176,7 @@ func (c salvageable) end() record.LogEnd { return (&disk{log: c.log}).endOf(len(
 // intactPrefix returns the log up to its first invalid entry, or the zero value if no retained
 // entry is usable.
 func (d *disk) intactPrefix() salvageable {
-	first := d.count(d.start)
+	first := d.entriesUpTo(d.start)
 	i := slices.IndexFunc(d.log[first:], func(e entry) bool { return e.damaged || e.torn })
 	if i < 0 {
 		i = len(d.log) - first
@@ -194,5 +194,5 @@ func (d *disk) moveLogAside() {
 		d.quarantined = c
 	}
 	d.gap = nil
-	d.install(nil, 0)
+	d.replaceLog(nil, 0)
 }

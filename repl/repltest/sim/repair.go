@@ -20,7 +20,7 @@ func (r *role) ClearLoss(then func(ok bool)) {
 			n.s.tracef("%s: clears its loss at %v", n.id, n.disk.endOf(len(n.disk.log)))
 			n.disk.clearLoss()
 			then(true)
-			r.turn()
+			r.runLoop()
 		})
 	})
 }
@@ -28,7 +28,7 @@ func (r *role) ClearLoss(then func(ok bool)) {
 func (r *role) Quarantine(why string, newDisk bool) bool {
 	n, d := r.p.n, r.p.n.disk
 	n.s.tracef("%s: quarantines its log: %s", n.id, why)
-	n.s.check.quarantined(n, why, newDisk)
+	n.s.check.onQuarantine(n, why, newDisk)
 	end := d.endOf(len(d.log))
 	if d.addLoss(record.Loss{Known: end, Possible: end}); newDisk {
 		n.newIncarnation()
@@ -41,11 +41,11 @@ func (r *role) Quarantine(why string, newDisk bool) bool {
 func (r *role) Salvage() bool {
 	n, d := r.p.n, r.p.n.disk
 	if len(d.log) > 0 {
-		r.p.fails("salvage: the current log is not empty")
+		r.p.exitWithError("salvage: the current log is not empty")
 		return false
 	}
 	n.s.tracef("%s: salvages its log up to %v", n.id, d.quarantined.end())
-	d.install(d.quarantined.log, d.quarantined.start)
+	d.replaceLog(d.quarantined.log, d.quarantined.start)
 	r.p.logReplaced(0)
 	return true
 }
@@ -55,12 +55,12 @@ func (r *role) Salvage() bool {
 func (p *process) logReplaced(commit record.Position) {
 	p.n.cuts++
 	p.logs++
-	p.seen, p.target = 0, min(p.target, commit)
+	p.applied, p.target = 0, min(p.target, commit)
 }
 
 // onCorruptEntry handles a read of a corrupt entry. Like a real node, a leader first lets its
 // followers catch up.
-func (p *process) damaged() {
+func (p *process) onCorruptEntry() {
 	logs, d := p.logs, p.n.disk
 	var after record.Position
 	if i := slices.IndexFunc(d.log, func(e entry) bool { return e.damaged && e.at >= d.start }); i >= 0 {
@@ -78,31 +78,31 @@ func (p *process) damaged() {
 			mark()
 		} else if !l.draining {
 			l.draining = true
-			l.drain(l.followers().InSync, p.n.s.now+electionTimeout, mark)
+			l.awaitFollowers(l.followers().InSync, p.n.s.now+electionTimeout, mark)
 		}
 	})
 }
 
 // awaitFollowers calls done when the followers have flushed the whole log, or at the deadline.
-func (l *lead) drain(followers []string, deadline time.Duration, done func()) {
+func (l *leadership) awaitFollowers(followers []string, deadline time.Duration, done func()) {
 	behind := func(id string) bool { pe := l.peers[id]; return pe != nil && pe.Prog.Flushed() < l.p.n.disk.end() }
 	if l.ended || l.p.n.s.now >= deadline || !slices.ContainsFunc(followers, behind) {
 		done()
 		return
 	}
-	l.p.after(20*time.Millisecond, func() { l.drain(followers, deadline, done) })
+	l.p.after(20*time.Millisecond, func() { l.awaitFollowers(followers, deadline, done) })
 }
 
 // scrubLog checks the whole log of a running node for corruption.
-func (n *node) scrub() {
-	if p := n.proc; p != nil && p.role.Self.Damaged == "" && !n.disk.whole() {
-		p.damaged()
+func (n *node) scrubLog() {
+	if p := n.proc; p != nil && p.role.Self.Damaged == "" && !n.disk.isIntact() {
+		p.onCorruptEntry()
 	}
 }
 
 // recoveryOffer returns the newest log that the node can contribute to a forced recovery, and the
 // entries of that log that are really intact.
-func (n *node) offer() (election.Offer, []entry) {
+func (n *node) recoveryOffer() (election.Offer, []entry) {
 	d := n.disk
 	best := d.intactPrefix()
 	o := election.Offer{End: d.endOf(len(d.log))}

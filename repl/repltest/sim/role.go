@@ -20,7 +20,7 @@ type role struct {
 	progress progressCheck
 	joined   bool // the process has published a member znode
 
-	lead *lead
+	lead *leadership
 	link *link
 	gen  int // link generation, used to ignore events from replaced links
 
@@ -33,7 +33,7 @@ type role struct {
 func newRole(p *process) *role {
 	n, d := p.n, p.n.disk
 	r := &role{p: p}
-	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.s.name}, r,
+	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.s.newID}, r,
 		election.Self{Node: n.id, Incarnation: d.incarnation, ClusterID: d.cluster, Replicas: n.replicas, Sealed: d.sealed})
 	if n.s.cfg.Plant == PlantResume {
 		r.Self.SealedHere, r.Self.SealedEnd = d.sealed, d.end()
@@ -44,10 +44,10 @@ func newRole(p *process) *role {
 // post runs f in the role loop.
 func (r *role) post(f func(*role)) {
 	r.mail = append(r.mail, f)
-	r.turn()
+	r.runLoop()
 }
 
-func (r *role) see(v election.View) {
+func (r *role) onView(v election.View) {
 	if r.p.n.s.cfg.Plant == PlantResume && r.Self.SealedFor == "" {
 		r.Self.SealedFor = v.Cluster.Ballot
 	}
@@ -56,7 +56,7 @@ func (r *role) see(v election.View) {
 }
 
 // runLoop processes the queued events and advances the loop until it is idle.
-func (r *role) turn() {
+func (r *role) runLoop() {
 	s := r.p.n.s
 	if r.turning || r.p.dead || r.p.paused || s.violation != "" {
 		return
@@ -71,23 +71,23 @@ func (r *role) turn() {
 		}
 		wake, idle := r.Turn()
 		if !idle {
-			s.violate("%s: the role loop does not come to rest: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
+			s.failf("%s: the role loop does not come to rest: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
 			return
 		}
 		if len(r.mail) == 0 {
-			r.sleep(wake)
+			r.scheduleWake(wake)
 			return
 		}
 	}
 }
 
 // scheduleWake runs the loop again after wake, and cancels the previous timer.
-func (r *role) sleep(wake time.Duration) {
+func (r *role) scheduleWake(wake time.Duration) {
 	r.timer++
 	timer := r.timer
 	r.p.after(wake, func() {
 		if r.timer == timer {
-			r.turn()
+			r.runLoop()
 		}
 	})
 }
@@ -98,14 +98,14 @@ func (r *role) Now() time.Time { return r.p.n.clock() }
 func (r *role) Resigns(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
 
 func (r *role) Seal(e record.Epoch, then func(ok bool)) {
-	r.p.seal(e, func(ok bool) {
+	r.p.writeSeal(e, func(ok bool) {
 		took := time.Duration(0)
 		if ok && r.last.Kind == election.Seal { // the old role keeps running briefly after the seal
 			took = r.p.n.s.upTo(2 * time.Millisecond)
 		}
 		r.p.after(took, func() {
 			then(ok)
-			r.turn()
+			r.runLoop()
 		})
 	})
 }
@@ -124,7 +124,7 @@ func (r *role) Flush(end record.Position, then func(ok bool)) {
 
 // awaitFlush calls done when the log is on disk up to end.
 func (r *role) awaitFlush(end record.Position, done func()) {
-	r.p.n.flush()
+	r.p.n.startFlush()
 	r.flush = func() {
 		if r.p.n.disk.flushEnd() >= end {
 			r.flush = nil
@@ -134,20 +134,20 @@ func (r *role) awaitFlush(end record.Position, done func()) {
 	r.flush()
 }
 
-func (r *role) flushed() {
+func (r *role) onFlush() {
 	if r.flush != nil {
 		r.flush()
-		r.turn()
+		r.runLoop()
 	}
 }
 
 func (r *role) Log() (record.Epoch, record.Position) {
-	return r.p.n.disk.epoch(), r.p.n.disk.end()
+	return r.p.n.disk.lastEpoch(), r.p.n.disk.end()
 }
 
 func (r *role) History() (election.Roster, bool) {
-	h := r.p.history()
-	if r.p.n.s.cfg.Plant == PlantTrusting {
+	h := r.p.loggedMembership()
+	if r.p.n.s.cfg.Plant == PlantIgnoreLoggedMembership {
 		h.Changed = 0
 	}
 	return h, h.Members != nil
@@ -159,8 +159,8 @@ func (r *role) Belong(cluster string) bool {
 }
 
 func (r *role) Lead(e record.Epoch, roster election.Roster) (err error) {
-	r.cutLink()
-	if r.lead, err = startLead(r.p, e, roster); err == nil {
+	r.closeLink()
+	if r.lead, err = startLeadership(r.p, e, roster); err == nil {
 		r.lead.donor = r.Self.Donor
 	}
 	return err
@@ -180,12 +180,12 @@ func (r *role) Count(changed map[string]string, roster election.Roster) bool {
 		r.p.n.s.tracef("%s: counts %s %s", r.p.n.id, id, changed[id])
 		r.lead.addPeer(id).SetVoter(changed[id])
 	}
-	r.lead.setRoster(roster)
+	r.lead.setMembership(roster)
 	return true
 }
 
 func (r *role) Follow(st election.Step) bool {
-	r.cutLink()
+	r.closeLink()
 	r.gen++
 	r.link = newLink(r, st, r.gen)
 	return true
@@ -193,11 +193,11 @@ func (r *role) Follow(st election.Step) bool {
 
 func (r *role) StopFollowing() {
 	if r.p.n.s.cfg.Plant != PlantNoRefusal || r.last.Kind != election.Seal {
-		r.cutLink()
+		r.closeLink()
 	}
 }
 
-func (r *role) cutLink() {
+func (r *role) closeLink() {
 	if r.link != nil {
 		r.link.stop()
 		r.link = nil
@@ -215,7 +215,7 @@ func (r *role) Publish(d election.Decision) {
 	if r.joined = r.joined || r.View.Connected || !n.s.swarm.progress; !r.joined {
 		return
 	}
-	n.s.check.published(n)
+	n.s.check.onPublish(n)
 	m := election.Member{Node: n.id, Incarnation: r.Self.Incarnation, LastEpoch: r.Self.LastEpoch,
 		Sealed: r.Self.Sealed, Suspect: d.Suspect, Weight: n.weight, Replicas: r.Self.Replicas, Loss: r.Self.PublishedLoss()}
 	m.Position, m.Ballot = r.Self.Candidacy()
@@ -226,7 +226,7 @@ func (r *role) Publish(d election.Decision) {
 		m.LastEpoch = min(m.LastEpoch, 1)
 	}
 	r.want = m
-	r.p.zk.keep()
+	r.p.zk.syncMember()
 }
 
 func (r *role) Write(st election.Step, then func(error)) {
@@ -251,16 +251,16 @@ func (r *role) Write(st election.Step, then func(error)) {
 }
 
 // installSnapshot replaces the log with the snapshot in m.
-func (r *role) install(epoch record.Epoch, m message) {
+func (r *role) installSnapshot(epoch record.Epoch, m message) {
 	p, d := r.p, r.p.n.disk
 	r.Install(epoch, func() bool {
 		p.n.s.tracef("%s: installs the log of its leader, (%d to %d)", p.n.id, m.start, m.at)
-		d.install(m.entries, m.start)
+		d.replaceLog(m.entries, m.start)
 		for _, e := range d.log {
-			p.n.s.check.appended(p.n, e)
+			p.n.s.check.onAppend(p.n, e)
 		}
 		p.logReplaced(d.end())
-		p.commit(m.commit)
+		p.applyUpTo(m.commit)
 		return true
 	})
 }

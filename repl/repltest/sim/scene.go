@@ -77,9 +77,9 @@ func (c *Scene) Do(what string) {
 		n.start()
 	case "pause":
 		n.proc.pause()
-		s.zk.lost(n.proc.zk.session)
+		s.zk.startSessionTimeout(n.proc.zk.session)
 	case "continue":
-		s.resume(n.proc)
+		s.resumeProcess(n.proc)
 	case "wipe":
 		n.stop(true)
 		n.newDisk()
@@ -90,7 +90,7 @@ func (c *Scene) Do(what string) {
 		n.zkCut = forever
 		n.proc.zk.cutOff()
 	case "cut":
-		c.cut(n, m, forever)
+		c.partitionUntil(n, m, forever)
 		if m == nil {
 			n.zkCut = forever
 			n.proc.zk.cutOff()
@@ -98,7 +98,7 @@ func (c *Scene) Do(what string) {
 	case "deaf":
 		s.cuts[m.i][n.i] = forever
 	case "heal":
-		c.cut(n, nil, 0)
+		c.partitionUntil(n, nil, 0)
 		n.zkCut = 0
 	case "zookeeper-down":
 		s.zk.downUntil = forever
@@ -110,14 +110,14 @@ func (c *Scene) Do(what string) {
 	case "zookeeper-up":
 		s.zk.downUntil = s.now
 	case "busy":
-		s.after(0, s.produce)
+		s.after(0, s.produceLoad)
 	default:
 		panic("sim: a scene knows no " + what)
 	}
 }
 
 // partitionUntil partitions n from m, or from all nodes if m is nil.
-func (c *Scene) cut(n, m *node, until time.Duration) {
+func (c *Scene) partitionUntil(n, m *node, until time.Duration) {
 	for _, o := range c.s.nodes {
 		if o != n && (m == nil || o == m) {
 			c.s.cuts[n.i][o.i], c.s.cuts[o.i][n.i] = until, until
@@ -127,7 +127,7 @@ func (c *Scene) cut(n, m *node, until time.Duration) {
 
 // Run advances virtual time by d. It panics if an invariant is violated.
 func (c *Scene) Run(d time.Duration) {
-	c.s.run(c.s.now + d)
+	c.s.runUntil(c.s.now + d)
 	if c.s.violation != "" {
 		panic("sim: " + c.s.violation)
 	}
@@ -171,7 +171,7 @@ func (c *Scene) Actors() (out []Actor) {
 		} else if n.disk.sealed == 0 {
 			continue
 		} else {
-			a.Self = election.Self{Node: n.id, Incarnation: n.disk.incarnation, Replicas: n.replicas, LastEpoch: n.disk.epoch(), Sealed: n.disk.sealed}
+			a.Self = election.Self{Node: n.id, Incarnation: n.disk.incarnation, Replicas: n.replicas, LastEpoch: n.disk.lastEpoch(), Sealed: n.disk.sealed}
 		}
 		out = append(out, a)
 	}

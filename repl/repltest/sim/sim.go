@@ -30,35 +30,35 @@ type Sim struct {
 
 	storageFaults int // number of disk faults other than power losses
 
-	forgot  time.Duration     // time of the last ZooKeeper wipe or rollback, or 0
-	counted map[string]string // most recently registered incarnation by node ID
+	zkDataLostAt time.Duration     // time of the last ZooKeeper wipe or rollback, or 0
+	counted      map[string]string // most recently registered incarnation by node ID
 
-	changing  bool // the operator has started to change the membership
-	quiet     bool // fault injection has ended
-	violation string
+	changing    bool // the operator has started to change the membership
+	faultsEnded bool // fault injection has ended
+	violation   string
 }
 
 // Run simulates a cluster until an invariant is violated, or until the cluster has recovered after
 // the fault injection phase.
 func Run(cfg Config) Result {
 	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x9e3779b97f4a7c15)), byID: map[string]*node{}, counted: map[string]string{}}
-	s.draw()
+	s.randomizeConfig()
 	s.zk, s.check = newZooKeeper(s), newChecker(s)
-	s.build()
-	s.after(s.swarm.produce, s.produce)
-	s.after(s.around(s.swarm.every), s.strike)
+	s.createNodes()
+	s.after(s.swarm.produce, s.produceLoad)
+	s.after(s.randomDelay(s.swarm.every), s.injectFault)
 	if s.swarm.forceEarly {
 		s.after(time.Second, s.forceEarly)
 	}
-	s.run(s.cfg.Faulty)
-	stuck := s.heal()
+	s.runUntil(s.cfg.Faulty)
+	stuck := s.awaitRecovery()
 	return Result{Config: s.cfg, Violation: s.violation, At: s.now, Events: s.events, Epoch: s.check.epoch, Committed: len(s.check.log),
 		Acknowledged: s.check.acked, Elections: s.check.begun, Changed: s.check.changes, FaultsApplied: s.faults,
 		Forced: len(s.check.forcedEpochs), Undetectable: s.check.undetectable, Stuck: stuck}
 }
 
 // randomizeConfig chooses the unset configuration fields and the faults from the seed.
-func (s *Sim) draw() {
+func (s *Sim) randomizeConfig() {
 	pick := func(list ...int) int { return list[s.rng.IntN(len(list))] }
 	replicas, faulty := pick(1, 3, 3, 3, 3, 3, 3, 5, 5, 7), time.Duration(pick(8, 15, 15, 30))*time.Second
 	policy := quorum.Default
@@ -79,11 +79,11 @@ func (s *Sim) draw() {
 	w := swarm{window: pick(400, 400, 2000),
 		every: time.Duration(pick(200, 500, 1000, 2000)) * ms, delay: time.Duration(pick(1, 1, 5, 50)) * ms,
 		zkDelay: time.Duration(pick(2, 2, 20, 150)) * ms, flush: time.Duration(pick(1, 5, 50)) * ms,
-		produce: time.Duration(pick(30, 100, 300)) * ms, heldTight: time.Duration(pick(300, 1000, 3000)) * ms,
+		produce: time.Duration(pick(30, 100, 300)) * ms, faultDuration: time.Duration(pick(300, 1000, 3000)) * ms,
 		weights: s.chance(1, 4), progress: true,
 	}
 	for _, f := range []*bool{&w.kill, &w.power, &w.pause, &w.wipe, &w.cut, &w.oneway, &w.breakLinks, &w.zkCut, &w.zkDown, &w.zkWipe,
-		&w.zkRollback, &w.expire, &w.duplicate, &w.slowDisk, &w.unfit, &w.transfer, &w.stranger, &w.staleReads, &w.trim, &w.clocks} {
+		&w.zkRollback, &w.expire, &w.duplicate, &w.slowDisk, &w.portInUse, &w.transfer, &w.nonMember, &w.staleReads, &w.trim, &w.clocks} {
 		*f = s.chance(2, 5)
 	}
 	w.blackout = s.chance(1, 8)
@@ -92,9 +92,9 @@ func (s *Sim) draw() {
 			*f = s.chance(1, 2)
 		}
 	}
-	w.stranger = w.stranger && !w.zkWipe // after a wipe, a non-member is indistinguishable from a member
+	w.nonMember = w.nonMember && !w.zkWipe // after a wipe, a non-member is indistinguishable from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
-	w.stranger = w.stranger && !s.cfg.Changes
+	w.nonMember = w.nonMember && !s.cfg.Changes
 	if !s.cfg.Policy.Fenced() {
 		w.wipe = w.wipe && s.chance(1, 2)
 	} else if s.commitsInMemory() {
@@ -103,10 +103,10 @@ func (s *Sim) draw() {
 	if s.cfg.Blackouts {
 		s.cfg.Storage = false
 		w = swarm{blackout: true, progress: true, window: 2000, every: 3 * time.Second, delay: w.delay, zkDelay: w.zkDelay, flush: w.flush,
-			produce: 10 * ms, heldTight: w.heldTight}
+			produce: 10 * ms, faultDuration: w.faultDuration}
 	}
 	if s.cfg.Plant != PlantNone {
-		w = s.hunt(w)
+		w = s.swarmForPlant(w)
 	}
 	s.strict = s.cfg.Policy.Fenced()
 	s.swarm = w
@@ -115,44 +115,44 @@ func (s *Sim) draw() {
 
 // swarmForPlant returns a swarm that exposes the planted bug quickly, with frequent leader changes
 // and uncommitted tails. It disables the progress record, which would mask some planted bugs.
-func (s *Sim) hunt(w swarm) swarm {
+func (s *Sim) swarmForPlant(w swarm) swarm {
 	s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty = 3, quorum.QuorumDisk, 30*time.Second
 	h := swarm{window: w.window, kill: w.kill, power: w.power, pause: w.pause, wipe: w.wipe, cut: true, oneway: w.oneway, breakLinks: w.breakLinks,
 		transfer: w.transfer, slowDisk: w.slowDisk, zkCut: w.zkCut, every: min(w.every, 500*time.Millisecond), delay: w.delay,
-		zkDelay: min(w.zkDelay, 20*time.Millisecond), flush: w.flush, produce: 30 * time.Millisecond, heldTight: time.Second, weights: w.weights}
+		zkDelay: min(w.zkDelay, 20*time.Millisecond), flush: w.flush, produce: 30 * time.Millisecond, faultDuration: time.Second, weights: w.weights}
 	switch s.cfg.Plant {
 	case PlantAckTwice:
 		s.cfg.Replicas = 5 // with three replicas, one ack already completes the quorum
-	case PlantOneQuorum, PlantHasty, PlantTrusting:
-		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Plant == PlantTrusting
+	case PlantOneQuorum, PlantEarlyLeaveJoint, PlantIgnoreLoggedMembership:
+		s.cfg.Changes, h.wipe, h.kill, h.zkCut, h.zkRollback = true, false, true, true, s.cfg.Plant == PlantIgnoreLoggedMembership
 	case PlantLossForgotten:
 		s.cfg.Storage, h.wipe, h.damageTails, h.loseSegment = true, false, true, true
 	case PlantRollbackIgnored:
 		s.cfg.Storage, h.wipe, h.rollBack, h.kill, h.progress = true, false, true, true, true
-	case PlantTwice: // make members miss election results
+	case PlantStaleSeals: // make members miss election results
 		h.zkRollback, h.zkCut, h.pause, h.zkDelay = true, true, true, 50*time.Millisecond
 	case PlantCommitOld: // create long tails that take several rounds to replicate
-		h.kill, h.wipe, h.power, h.heldTight, h.delay, h.produce = true, false, false, 500*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
+		h.kill, h.wipe, h.power, h.faultDuration, h.delay, h.produce = true, false, false, 500*time.Millisecond, 20*time.Millisecond, 20*time.Millisecond
 		h.every, h.breakLinks, h.oneway, h.window = 200*time.Millisecond, true, true, 80
 	}
 	return h
 }
 
 // newID returns an ID that is unique in this run.
-func (s *Sim) name() string {
+func (s *Sim) newID() string {
 	s.ids++
 	return fmt.Sprintf("name-%d", s.ids)
 }
 
 // createNodes creates the machines and starts the initial members at staggered times.
-func (s *Sim) build() {
+func (s *Sim) createNodes() {
 	count := s.cfg.Replicas
-	if s.swarm.stranger {
+	if s.swarm.nonMember {
 		count++
 	}
 	if s.cfg.Changes {
 		count = max(count, machines)
-		s.after(time.Second, s.change)
+		s.after(time.Second, s.changeMembership)
 	}
 	s.cuts = make([][]time.Duration, count)
 	for i := range s.cuts {
@@ -167,13 +167,13 @@ func (s *Sim) build() {
 		s.nodes, s.byID[n.id] = append(s.nodes, n), n
 		n.newDisk()
 		if i < s.cfg.Replicas {
-			s.after(s.around(100*time.Millisecond), n.start)
+			s.after(s.randomDelay(100*time.Millisecond), n.start)
 		}
 	}
 }
 
 // produceLoad periodically sends a proposal to every serving leader, including stale ones.
-func (s *Sim) produce() {
+func (s *Sim) produceLoad() {
 	for _, n := range s.nodes {
 		if p := n.proc; p != nil && !p.paused && p.role.lead != nil && p.role.lead.serving {
 			p.role.lead.propose(func(ok bool) {
@@ -183,36 +183,36 @@ func (s *Sim) produce() {
 			})
 		}
 	}
-	s.after(s.around(s.swarm.produce), s.produce)
+	s.after(s.randomDelay(s.swarm.produce), s.produceLoad)
 }
 
 // awaitRecovery ends all faults and checks that the cluster becomes healthy. It returns a reason if
 // the check had to be waived, and "" otherwise.
-func (s *Sim) heal() string {
+func (s *Sim) awaitRecovery() string {
 	if s.violation != "" {
 		return ""
 	}
 	s.tracef("faults are over")
-	s.quiet = true
-	s.calm()
+	s.faultsEnded = true
+	s.clearFaults()
 	began, acked, forces, outageFrom := s.now, 0, 0, s.now
 	for s.violation == "" {
-		s.run(s.now + 100*time.Millisecond)
+		s.runUntil(s.now + 100*time.Millisecond)
 		if s.cfg.Storage && s.chance(1, 5) {
-			s.nodes[s.rng.IntN(len(s.nodes))].scrub()
+			s.nodes[s.rng.IntN(len(s.nodes))].scrubLog()
 		}
-		if !s.forcible() {
+		if !s.needsForcedRecovery() {
 			outageFrom = s.now
-		} else if s.now-outageFrom > operatorPatience && s.foreignDisk() == "" {
+		} else if s.now-outageFrom > operatorDelay && s.foreignDisk() == "" {
 			if why := s.needlessOutage(); why != "" {
-				s.violate("the cluster waits for an operator, although %s", why)
+				s.failf("the cluster waits for an operator, although %s", why)
 			} else if forces++; forces > len(s.nodes) { // latent corruption can spoil one attempt per node
-				s.violate("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
+				s.failf("the cluster still waits for an operator after %d forced recoveries", len(s.nodes))
 			}
-			s.force()
+			s.forceRecovery()
 			began, outageFrom = s.now, s.now
 		}
-		missing := s.healthy()
+		missing := s.unhealthyReason()
 		if missing != "" {
 			acked = 0
 		} else if acked == 0 {
@@ -221,14 +221,14 @@ func (s *Sim) heal() string {
 		if acked > 0 && s.check.acked > acked {
 			return "" // proposals are confirmed again
 		}
-		if s.now-began > liveBound {
+		if s.now-began > livenessTimeout {
 			if why := s.foreignDisk(); why != "" {
 				return why
 			}
 			if missing == "" {
 				missing = "producers hear nothing"
 			}
-			s.violate("not whole %s after the last fault, and no forced recovery is offered: %s", liveBound, missing)
+			s.failf("not whole %s after the last fault, and no forced recovery is offered: %s", livenessTimeout, missing)
 		}
 	}
 	return ""

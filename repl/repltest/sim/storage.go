@@ -12,10 +12,10 @@ type gap struct {
 }
 
 // recordStorageFault traces and counts a storage fault on the node's disk.
-func (s *Sim) hit(n *node, format string, args ...any) {
+func (s *Sim) recordStorageFault(n *node, format string, args ...any) {
 	s.tracef("FAULT "+n.id+": "+format, args...)
 	s.storageFaults++
-	n.hits++
+	n.storageFaults++
 }
 
 // mayCorrupt reports whether the node's log may be corrupted now. A single replica has no peer to
@@ -25,16 +25,16 @@ func (s *Sim) mayCorrupt(n *node) bool {
 }
 
 // corruptEntry flips a bit in a flushed entry. The node notices when it reads the entry.
-func (s *Sim) damage(n *node) { s.flipBit(n, n.disk.flushed) }
+func (s *Sim) corruptEntry(n *node) { s.flipBit(n, n.disk.flushed) }
 
 // flipBit corrupts one of the last few flushed entries.
 func (s *Sim) flipBit(n *node, last int) {
 	d := n.disk
-	if last = min(last, d.flushed-d.count(d.start)); last <= 0 || !s.mayCorrupt(n) {
+	if last = min(last, d.flushed-d.entriesUpTo(d.start)); last <= 0 || !s.mayCorrupt(n) {
 		return
 	}
 	e := &d.log[d.flushed-1-s.rng.IntN(last)]
-	s.hit(n, "a bit of the entry at %d flips", e.at)
+	s.recordStorageFault(n, "a bit of the entry at %d flips", e.at)
 	e.damaged = true
 }
 
@@ -43,7 +43,7 @@ func (s *Sim) flipBit(n *node, last int) {
 func (s *Sim) damageTails(first *node) {
 	for _, n := range s.nodes {
 		if n.proc != nil && (n == first || s.chance(1, 3)) {
-			s.interrupt(n)
+			s.crashBriefly(n)
 			s.flipBit(n, 4)
 		}
 	}
@@ -51,15 +51,15 @@ func (s *Sim) damageTails(first *node) {
 
 // crashBriefly crashes the node and restarts it later. It may cut the power, unless the sync policy
 // is one whose guarantee ends with a power loss.
-func (s *Sim) interrupt(n *node) {
+func (s *Sim) crashBriefly(n *node) {
 	n.stop(s.chance(2, 3) && !s.commitsInMemory())
-	s.after(s.hold(), n.start)
+	s.after(s.faultDuration(), n.start)
 }
 
 // longOutage keeps one node down while the others go through several elections,
 // repairs or forced recoveries.
 func (s *Sim) longOutage(n *node) {
-	if n.proc == nil || slices.ContainsFunc(s.members(), func(m *node) bool { return m.proc == nil }) {
+	if n.proc == nil || slices.ContainsFunc(s.memberNodes(), func(m *node) bool { return m.proc == nil }) {
 		return
 	}
 	s.tracef("FAULT %s is killed and stays down", n.id)
@@ -73,13 +73,13 @@ func (s *Sim) commitsInMemory() bool {
 }
 
 // powerOffAll cuts the power of all nodes, under any sync policy.
-func (s *Sim) blackout(*node) {
+func (s *Sim) powerOffAll(*node) {
 	s.tracef("FAULT all nodes lose power")
 	s.strict = s.strict && !s.commitsInMemory()
 	for _, n := range s.nodes {
 		if n.proc != nil {
 			n.stop(true)
-			s.after(s.hold(), n.start)
+			s.after(s.faultDuration(), n.start)
 		}
 	}
 }
@@ -87,13 +87,13 @@ func (s *Sim) blackout(*node) {
 // loseSegment deletes a segment file other than the first.
 func (s *Sim) loseSegment(n *node) {
 	d := n.disk
-	first := d.count(d.start) + 1
+	first := d.entriesUpTo(d.start) + 1
 	if n.proc == nil || d.flushed <= first || !s.mayCorrupt(n) {
 		return
 	}
 	d.gap = &gap{from: first + s.rng.IntN(d.flushed-first), last: s.chance(2, 3)}
-	s.interrupt(n)
-	s.hit(n, "the segment at %d is lost, last: %v", d.log[d.gap.from].at, d.gap.last)
+	s.crashBriefly(n)
+	s.recordStorageFault(n, "the segment at %d is lost, last: %v", d.log[d.gap.from].at, d.gap.last)
 }
 
 // loseMeta deletes META and keeps the log.
@@ -101,8 +101,8 @@ func (s *Sim) loseMeta(n *node) {
 	if n.proc == nil || !s.mayReplaceDisk(n) {
 		return
 	}
-	s.interrupt(n)
-	s.hit(n, "META is lost")
+	s.crashBriefly(n)
+	s.recordStorageFault(n, "META is lost")
 	n.disk.metaLost = true
 }
 
@@ -116,24 +116,24 @@ func (s *Sim) rollBack(n *node) {
 	}
 	old := n.backup
 	if old == nil || old.incarnation != d.incarnation || s.chance(1, 8) {
-		if d.whole() {
+		if d.isIntact() {
 			s.tracef("%s: its data directory is copied", n.id)
 			n.backup = d.clone()
 		}
 		return
 	}
-	f := t.progress.of(old.cluster)[n.id]
+	f := t.progress.forCluster(old.cluster)[n.id]
 	contradicts := f.Incarnation == old.incarnation && f.End.Epoch >= max(old.sealed, t.cluster.Forced.Epoch) &&
 		old.endOf(len(old.log)).Max(old.loss.Possible).Before(f.End)
 	if !contradicts || !s.mayReplaceDisk(n) {
 		return
 	}
-	s.hit(n, "the data directory is rolled back to %v", old.endOf(len(old.log)))
+	s.recordStorageFault(n, "the data directory is rolled back to %v", old.endOf(len(old.log)))
 	n.stop(true)
 	n.disk, n.backup = old, nil
 	old.rolledBack = f.End.Epoch
 	s.check.seals[old.incarnation] = old.sealed
-	s.after(s.hold(), n.start)
+	s.after(s.faultDuration(), n.start)
 }
 
 // clone returns a crash-consistent copy of the data directory.
@@ -155,17 +155,17 @@ func (s *Sim) mayReplaceDisk(n *node) bool {
 	if s.cfg.Storage && !forgets {
 		return true
 	}
-	if s.forgot != 0 && s.now-s.forgot < 15*time.Second || forgets && s.cfg.Changes {
+	if s.zkDataLostAt != 0 && s.now-s.zkDataLostAt < 15*time.Second || forgets && s.cfg.Changes {
 		return false
 	}
 	lost := 1
-	for _, m := range s.members() {
+	for _, m := range s.memberNodes() {
 		d := m.disk
 		if m != n && (d.metaLost || d.rolledBack != 0 || t.cluster.Members[m.id] != d.incarnation || s.counted[m.id] != d.incarnation && s.counted[m.id] != "") {
 			lost++
 		}
 	}
-	return lost <= s.spare()
+	return lost <= s.faultTolerance()
 }
 
 // zkMayForget reports whether ZooKeeper may lose data now. It must not lose the only evidence of a

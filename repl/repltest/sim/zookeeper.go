@@ -55,7 +55,7 @@ func newZooKeeper(s *Sim) *zookeeper {
 }
 
 // updateTree publishes a new version of the tree and triggers all watches.
-func (z *zookeeper) change(f func(t *tree)) {
+func (z *zookeeper) updateTree(f func(t *tree)) {
 	if z.past = append(z.past, z.tree); len(z.past) > pastKept {
 		z.past = slices.Delete(z.past, 0, len(z.past)-pastKept)
 	}
@@ -66,36 +66,36 @@ func (z *zookeeper) change(f func(t *tree)) {
 	f(&t)
 	t.order = slices.Sorted(maps.Keys(t.members))
 	z.tree = t
-	z.s.check.cluster(t)
+	z.s.check.onZooKeeperChange(t)
 	for _, n := range z.s.nodes {
 		if p := n.proc; p != nil {
-			p.zk.watch()
+			p.zk.deliverWatches()
 		}
 	}
 }
 
 // setCluster writes the cluster znode if it has the given version, and reports whether it did.
-func (z *zookeeper) set(c election.Cluster, version int32) bool {
+func (z *zookeeper) setCluster(c election.Cluster, version int32) bool {
 	if !z.tree.exists || z.tree.version != version {
 		return false
 	}
-	z.change(func(t *tree) { t.cluster, t.version = c, version+1 })
+	z.updateTree(func(t *tree) { t.cluster, t.version = c, version+1 })
 	return true
 }
 
 // createCluster creates the cluster znode if it does not exist, and reports whether it did.
-func (z *zookeeper) create(c election.Cluster) bool {
+func (z *zookeeper) createCluster(c election.Cluster) bool {
 	if z.tree.exists {
 		return false
 	}
-	z.change(func(t *tree) { t.cluster, t.version, t.exists = c, 0, true })
+	z.updateTree(func(t *tree) { t.cluster, t.version, t.exists = c, 0, true })
 	return true
 }
 
 // createMember creates a member znode and returns its sequence number.
-func (z *zookeeper) join(id int64, m election.Member) uint64 {
+func (z *zookeeper) createMember(id int64, m election.Member) uint64 {
 	q := z.tree.next
-	z.change(func(t *tree) {
+	z.updateTree(func(t *tree) {
 		m.Sequence = q
 		t.members[q] = znode{id, m, t.zxid}
 		t.next++
@@ -104,25 +104,25 @@ func (z *zookeeper) join(id int64, m election.Member) uint64 {
 }
 
 // setMember replaces the data of a member znode. It returns false if the session has no such znode.
-func (z *zookeeper) write(q uint64, id int64, m election.Member) bool {
+func (z *zookeeper) setMember(q uint64, id int64, m election.Member) bool {
 	if w, ok := z.tree.members[q]; !ok || w.session != id {
 		return false
 	}
-	z.change(func(t *tree) {
+	z.updateTree(func(t *tree) {
 		m.Sequence = q
 		t.members[q] = znode{id, m, t.zxid}
 	})
 	return true
 }
 
-func (z *zookeeper) remove(q uint64) {
+func (z *zookeeper) removeMember(q uint64) {
 	if m, ok := z.tree.members[q]; ok {
 		z.s.tracef("ZooKeeper: member %d of %s in session %d is removed", q, m.data.Node, m.session)
-		z.change(func(t *tree) { delete(t.members, q) })
+		z.updateTree(func(t *tree) { delete(t.members, q) })
 	}
 }
 
-func (z *zookeeper) open(c *client) *session {
+func (z *zookeeper) openSession(c *client) *session {
 	z.lastID++
 	x := &session{id: z.lastID, client: c}
 	z.sessions[x.id] = x
@@ -130,7 +130,7 @@ func (z *zookeeper) open(c *client) *session {
 }
 
 // startSessionTimeout marks a session as disconnected, and expires it unless it reconnects in time.
-func (z *zookeeper) lost(x *session) {
+func (z *zookeeper) startSessionTimeout(x *session) {
 	if x.cut {
 		return
 	}
@@ -145,35 +145,35 @@ func (z *zookeeper) lost(x *session) {
 			z.s.after(z.downUntil+sessionTimeout-z.s.now, look)
 			return
 		}
-		z.expire(x)
+		z.expireSession(x)
 	}
 	z.s.after(sessionTimeout, look)
 }
 
 // expireSession ends a session and removes its znodes.
-func (z *zookeeper) expire(x *session) {
+func (z *zookeeper) expireSession(x *session) {
 	if z.sessions[x.id] != x {
 		return
 	}
 	delete(z.sessions, x.id)
 	z.s.tracef("ZooKeeper: session %d expires", x.id)
 	if c := x.client; c != nil && !c.p.dead && c.session == x {
-		c.dropped()
+		c.onSessionLost()
 	}
-	z.sweep()
+	z.removeOrphans()
 }
 
 // removeOrphans removes the znodes whose session has ended.
-func (z *zookeeper) sweep() {
+func (z *zookeeper) removeOrphans() {
 	for _, q := range slices.Sorted(maps.Keys(z.tree.members)) {
 		if z.sessions[z.tree.members[q].session] == nil {
-			z.remove(q)
+			z.removeMember(q)
 		}
 	}
 }
 
 // wipeData deletes all znodes and sessions.
-func (z *zookeeper) wipe() {
+func (z *zookeeper) wipeData() {
 	z.past = nil
 	z.life++
 	z.sessions = map[int64]*session{}
@@ -183,7 +183,7 @@ func (z *zookeeper) wipe() {
 
 // rollBackTo restores an older version of the tree. The sessions of that version stay alive until
 // they time out.
-func (z *zookeeper) rollback(to tree) {
+func (z *zookeeper) rollBackTo(to tree) {
 	z.s.tracef("ZooKeeper: back to epoch %d (%s, leader %q), version %d, %d members, of %s", to.cluster.Epoch, to.cluster.Phase,
 		to.cluster.Leader, to.version, len(to.members), to.at)
 	old := z.tree
@@ -200,7 +200,7 @@ func (z *zookeeper) rollback(to tree) {
 		if z.sessions[m.session] == nil {
 			x := &session{id: m.session}
 			z.sessions[x.id] = x
-			z.lost(x)
+			z.startSessionTimeout(x)
 		}
 	}
 	z.dropAll()
@@ -210,7 +210,7 @@ func (z *zookeeper) rollback(to tree) {
 func (z *zookeeper) dropAll() {
 	for _, n := range z.s.nodes {
 		if n.proc != nil {
-			n.proc.zk.dropped()
+			n.proc.zk.onSessionLost()
 		}
 	}
 }

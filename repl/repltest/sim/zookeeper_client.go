@@ -38,12 +38,12 @@ func newClient(p *process) *client {
 }
 
 // isReachable reports whether the client can currently reach ZooKeeper.
-func (c *client) reachable() bool {
+func (c *client) isReachable() bool {
 	s := c.p.n.s
 	return s.now >= c.z.downUntil && s.now >= c.p.n.zkCut
 }
 
-func (c *client) delay() time.Duration { return c.p.n.s.around(c.p.n.s.swarm.zkDelay) }
+func (c *client) delay() time.Duration { return c.p.n.s.randomDelay(c.p.n.s.swarm.zkDelay) }
 
 // connect retries until it has a connection, and then reads the whole tree.
 func (c *client) connect() {
@@ -54,8 +54,8 @@ func (c *client) connect() {
 		switch {
 		case c.tries != try:
 			return
-		case !c.reachable():
-			c.p.after(50*time.Millisecond+s.around(50*time.Millisecond), func() {
+		case !c.isReachable():
+			c.p.after(50*time.Millisecond+s.randomDelay(50*time.Millisecond), func() {
 				if c.tries == try {
 					c.connect()
 				}
@@ -66,7 +66,7 @@ func (c *client) connect() {
 			if c.session != nil {
 				s.tracef("%s: session %d is over", c.p.n.id, c.session.id)
 			}
-			c.session = c.z.open(c)
+			c.session = c.z.openSession(c)
 			c.joined, c.written = false, election.Member{}
 			c.zxid, c.members, c.gone = -1, map[uint64]znode{}, map[uint64]int64{}
 		}
@@ -81,33 +81,33 @@ func (c *client) connect() {
 				return
 			}
 			c.up = true
-			c.read(t)
-			c.watch() // pick up the changes since that read
-			c.keep()
-			c.tell()
+			c.readTree(t)
+			c.deliverWatches() // pick up the changes since that read
+			c.syncMember()
+			c.postView()
 		})
 	})
 }
 
 // onDisconnect reports a lost connection and starts to reconnect.
-func (c *client) disconnected() {
+func (c *client) onDisconnect() {
 	c.up, c.busy = false, false
 	c.view.Connected = false
 	c.connect()
-	c.tell()
+	c.postView()
 }
 
 // cutOff is called when ZooKeeper goes down or becomes unreachable.
 func (c *client) cutOff() {
 	if c.session != nil {
-		c.z.lost(c.session)
+		c.z.startSessionTimeout(c.session)
 	}
 	try := c.tries
-	c.p.after(c.p.n.s.around(200*time.Millisecond), func() {
+	c.p.after(c.p.n.s.randomDelay(200*time.Millisecond), func() {
 		switch {
 		case c.tries != try || !c.up:
-		case !c.reachable() || c.z.sessions[c.session.id] != c.session:
-			c.disconnected()
+		case !c.isReachable() || c.z.sessions[c.session.id] != c.session:
+			c.onDisconnect()
 		default:
 			c.session.cut = false // the partition healed before the client noticed
 		}
@@ -115,25 +115,25 @@ func (c *client) cutOff() {
 }
 
 // onSessionLost is called when ZooKeeper no longer knows the client's session.
-func (c *client) dropped() {
+func (c *client) onSessionLost() {
 	try := c.tries
-	c.p.after(c.p.n.s.around(50*time.Millisecond), func() {
+	c.p.after(c.p.n.s.randomDelay(50*time.Millisecond), func() {
 		if c.tries == try {
-			c.disconnected()
+			c.onDisconnect()
 		}
 	})
 }
 
 // abandonSession lets the session of a dead process time out.
-func (c *client) abandon() {
+func (c *client) abandonSession() {
 	if c.session != nil {
 		c.session.client = nil
-		c.z.lost(c.session)
+		c.z.startSessionTimeout(c.session)
 	}
 }
 
 // deliverWatches delivers the current tree to the client, with a separate delay for each znode.
-func (c *client) watch() {
+func (c *client) deliverWatches() {
 	if c.life != c.z.life {
 		return // the connection is broken, and the client will notice
 	}
@@ -142,10 +142,10 @@ func (c *client) watch() {
 		c.p.after(c.delay(), func() {
 			switch {
 			case c.tries != try || !c.up:
-			case !c.reachable():
-				c.disconnected() // the reconnect rereads the whole tree
+			case !c.isReachable():
+				c.onDisconnect() // the reconnect rereads the whole tree
 			case f():
-				c.tell()
+				c.postView()
 			}
 		})
 	}
@@ -165,9 +165,9 @@ func (c *client) watch() {
 	}
 }
 
-func (c *client) read(t tree) {
+func (c *client) readTree(t tree) {
 	c.view.Connected = true
-	if c.p.n.s.cfg.Plant != PlantTwice || c.view.Reads == 0 {
+	if c.p.n.s.cfg.Plant != PlantStaleSeals || c.view.Reads == 0 {
 		c.view.Reads++
 	}
 	c.readCluster(t)
@@ -213,7 +213,7 @@ func (c *client) readGone(q uint64, zxid int64) bool {
 }
 
 // postView passes the current view to the role loop.
-func (c *client) tell() {
+func (c *client) postView() {
 	v := c.view
 	v.Members = make([]election.Member, 0, len(c.members))
 	for _, m := range c.members {
@@ -225,12 +225,12 @@ func (c *client) tell() {
 		}
 		return 1
 	})
-	c.p.role.post(func(r *role) { r.see(v) })
-	c.keep() // the client's own znode may have been removed
+	c.p.role.post(func(r *role) { r.onView(v) })
+	c.syncMember() // the client's own znode may have been removed
 }
 
 // syncMember creates or updates the member znode with the data that the role loop has published.
-func (c *client) keep() {
+func (c *client) syncMember() {
 	want := c.p.role.want
 	if !c.up || c.busy || want.Node == "" || c.joined && want == c.written {
 		return
@@ -242,26 +242,26 @@ func (c *client) keep() {
 		if c.p.dead && s.chance(1, 2) {
 			return
 		}
-		if !c.reachable() || c.z.sessions[id] == nil || c.z.life != life || c.tries != try { // the request's connection or session is lost
+		if !c.isReachable() || c.z.sessions[id] == nil || c.z.life != life || c.tries != try { // the request's connection or session is lost
 			c.p.after(c.delay(), func() {
 				if c.tries == try {
-					c.disconnected()
+					c.onDisconnect()
 				}
 			})
 			return
 		}
 		done := func() {}
 		switch {
-		case !c.joined && c.adopt(id, want):
+		case !c.joined && c.adoptOwnZnode(id, want):
 			done = func() { c.joined = true }
 		case !c.joined:
-			q := c.z.join(id, want)
+			q := c.z.createMember(id, want)
 			s.tracef("%s: joins as %d", c.p.n.id, q)
 			if s.swarm.duplicate && s.chance(1, 2) {
-				c.again(id, want)
+				c.duplicateMember(id, want)
 			}
-			done = func() { c.own, c.joined = q, true; c.tidy(q) }
-		case !c.z.write(c.own, id, want):
+			done = func() { c.own, c.joined = q, true; c.removeStaleZnodes(q) }
+		case !c.z.setMember(c.own, id, want):
 			done = func() { c.joined = false }
 		}
 		c.p.after(c.delay(), func() {
@@ -270,66 +270,66 @@ func (c *client) keep() {
 			}
 			c.busy, c.written = false, want
 			done()
-			c.keep()
+			c.syncMember()
 		})
 	})
 }
 
 // adoptOwnZnode looks for znodes that this session created in a request whose reply was lost. Like
 // package group, it keeps the first and removes the others.
-func (c *client) adopt(id int64, want election.Member) bool {
+func (c *client) adoptOwnZnode(id int64, want election.Member) bool {
 	own := uint64(0)
 	found := false
 	for _, q := range slices.Sorted(maps.Keys(c.z.tree.members)) {
 		switch m := c.z.tree.members[q]; {
 		case m.session != id || m.data.Node != want.Node:
 		case found:
-			c.z.remove(q)
+			c.z.removeMember(q)
 		default:
 			own, found = q, true
 		}
 	}
 	if found {
 		c.own = own
-		c.z.write(own, id, want)
+		c.z.setMember(own, id, want)
 	}
 	return found
 }
 
 // duplicateMember creates a second member znode, as happens when a retried request is also executed
 // late. The client removes the duplicate afterwards.
-func (c *client) again(id int64, m election.Member) {
+func (c *client) duplicateMember(id int64, m election.Member) {
 	s := c.p.n.s
 	s.after(c.delay(), func() {
 		if c.z.sessions[id] == nil {
 			return
 		}
-		q := c.z.join(id, m)
+		q := c.z.createMember(id, m)
 		s.tracef("%s: a second node, %d", c.p.n.id, q)
 		var remove func()
 		remove = func() {
 			switch {
 			case c.z.tree.members[q].session != id: // ZooKeeper was wiped in the meantime
-			case c.reachable():
-				c.z.remove(q)
+			case c.isReachable():
+				c.z.removeMember(q)
 			default:
 				c.p.after(sessionTimeout, remove)
 			}
 		}
-		c.p.after(s.around(100*time.Millisecond), remove)
+		c.p.after(s.randomDelay(100*time.Millisecond), remove)
 	})
 }
 
 // removeStaleZnodes removes the znodes that this disk created in earlier sessions.
-func (c *client) tidy(own uint64) {
+func (c *client) removeStaleZnodes(own uint64) {
 	c.p.after(c.delay(), func() {
-		if !c.reachable() {
+		if !c.isReachable() {
 			return
 		}
 		for _, q := range slices.Sorted(maps.Keys(c.z.tree.members)) {
 			m := c.z.tree.members[q]
 			if m.data.Node == c.p.n.id && m.data.Incarnation == c.p.n.disk.incarnation && m.session != c.session.id {
-				c.z.remove(q)
+				c.z.removeMember(q)
 			}
 		}
 	})
@@ -341,7 +341,7 @@ func (c *client) tidy(own uint64) {
 // to have succeeded.
 func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done func(ok bool)) {
 	s := c.p.n.s
-	if s.cfg.Plant == PlantTwice {
+	if s.cfg.Plant == PlantStaleSeals {
 		w.Ballot = fmt.Sprint(w.Epoch)
 	}
 	deadline := s.now + sessionTimeout
@@ -366,31 +366,31 @@ func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done
 				finish(false)
 				return
 			}
-			c.p.after(20*time.Millisecond+s.around(30*time.Millisecond), attempt)
+			c.p.after(20*time.Millisecond+s.randomDelay(30*time.Millisecond), attempt)
 		}
-		if !c.up || !c.reachable() || on != 0 && c.view.Reads != on {
+		if !c.up || !c.isReachable() || on != 0 && c.view.Reads != on {
 			again()
 			return
 		}
 		life := c.life
 		s.after(c.delay(), func() { // the request stays in flight even if the process dies
-			if !c.reachable() || c.z.life != life {
+			if !c.isReachable() || c.z.life != life {
 				lost = lost || s.chance(1, 2)
-				c.p.do(again)
+				c.p.dispatch(again)
 				return
 			}
 			ok := false
 			if version < 0 {
-				ok = c.z.create(w)
+				ok = c.z.createCluster(w)
 			} else {
-				ok = c.z.set(w, version)
+				ok = c.z.setCluster(w, version)
 			}
 			if !ok && lost && c.z.tree.exists && sameCluster(c.z.tree.cluster, w) {
 				ok = true // an earlier attempt succeeded, but its reply was lost
 			}
 			if s.swarm.zkCut && s.chance(1, 8) { // the reply is lost
 				lost = true
-				c.p.do(again)
+				c.p.dispatch(again)
 				return
 			}
 			c.p.after(c.delay(), func() { finish(ok) })
