@@ -14,7 +14,7 @@ import (
 func BenchmarkPropose(b *testing.B) {
 	for _, window := range []int{1, 64, 1024} {
 		b.Run("outstanding="+strconv.Itoa(window), func(b *testing.B) {
-			a, _, _ := trio(b)
+			a, _, _ := startThreeNodes(b)
 			<-a.leader.Ready()
 			body := strings.Repeat("x", 1024)
 			slots := make(chan struct{}, window)

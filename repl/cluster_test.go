@@ -23,9 +23,8 @@ import (
 // deadline bounds every wait: the machine may be busy.
 const deadline = time.Minute
 
-// silence is after how long a peer is taken for dead in tests that are about
-// something else: no busy machine stalls for so long, and who waits for it
-// meets the deadline first.
+// silence is the failure detection timeout in tests that do not test failure detection. It exceeds
+// deadline, so a busy machine cannot trigger it.
 const silence = 2 * deadline
 
 // journal records callbacks by name.
@@ -93,11 +92,11 @@ type node struct {
 
 func newNode(t testing.TB, name string) *node {
 	t.Helper()
-	return newNodeThat(t, name, 0)
+	return newNodeWithTimeout(t, name, 0)
 }
 
-// newNodeThat takes followers for dead after so long a silence.
-func newNodeThat(t testing.TB, name string, deadAfter time.Duration) *node {
+// newNodeWithTimeout returns a node that drops followers after deadAfter of silence.
+func newNodeWithTimeout(t testing.TB, name string, deadAfter time.Duration) *node {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -210,8 +209,8 @@ func (n *node) follow(l *node, epoch record.Epoch, change ...func(*repl.Follower
 	require.NoError(n.t, err)
 }
 
-// trio is a leader of epoch 1 with two followers in sync, as all of them see it.
-func trio(t testing.TB, change ...func(*repl.LeaderConfig)) (a, b, c *node) {
+// startThreeNodes returns a leader of epoch 1 and two followers that are in sync.
+func startThreeNodes(t testing.TB, change ...func(*repl.LeaderConfig)) (a, b, c *node) {
 	t.Helper()
 	a, b, c = newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 	a.lead(1, []*node{b, c}, change...)
@@ -229,7 +228,7 @@ func message(body string) *record.Batch {
 	return b
 }
 
-// propose appends one message and returns where its outcome will come.
+// propose appends one message and returns the channel that receives its result.
 func (n *node) propose(body string) <-chan error {
 	c := make(chan error, 2)
 	n.leader.Propose(message(body), func(err error) { c <- err })
@@ -252,9 +251,8 @@ func result(t testing.TB, c <-chan error) error {
 	}
 }
 
-// pending checks that an outcome has not come although the leader has had
-// reason to look: it waits until `ready` holds, then looks once.
-func pending(t testing.TB, c <-chan error, ready func() bool) {
+// requirePending waits until ready returns true, and then checks that c has no result yet.
+func requirePending(t testing.TB, c <-chan error, ready func() bool) {
 	t.Helper()
 	eventually(t, ready, "ready")
 	select {

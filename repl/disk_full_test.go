@@ -9,11 +9,10 @@ import (
 	"baton/store/record"
 )
 
-// TestFullDiskOfTheLeader: messages are refused, acks get through, and the
-// leadership survives.
-func TestFullDiskOfTheLeader(t *testing.T) {
+// On a full disk, the leader refuses messages, still accepts acks, and keeps leading.
+func TestLeaderSurvivesFullDisk(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := trio(t)
+	a, b, c := startThreeNodes(t)
 	a.mustCommit("x")
 	a.log.SetFull(true)
 	err := result(t, a.propose("y"))
@@ -31,11 +30,10 @@ func TestFullDiskOfTheLeader(t *testing.T) {
 	require.Zero(t, a.journal.count("log failed"))
 }
 
-// TestFullDiskOfAFollower: it keeps its link and falls behind, the others go
-// on, and it catches up when it can.
-func TestFullDiskOfAFollower(t *testing.T) {
+// A follower with a full disk keeps its link, does not block commits, and catches up later.
+func TestFollowerCatchesUpAfterFullDisk(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := trio(t)
+	a, b, c := startThreeNodes(t)
 	a.mustCommit("x")
 	b.log.SetFull(true)
 	end := b.log.Positions().Append

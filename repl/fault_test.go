@@ -33,9 +33,9 @@ func (n *node) kill() {
 	}
 }
 
-func TestFollowerThatComesBackCatchesUp(t *testing.T) {
+func TestFollowerCatchesUpAfterReconnect(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := trio(t)
+	a, b, c := startThreeNodes(t)
 	<-a.leader.Ready()
 	c.follower.Stop()
 	body := strings.Repeat("x", 100<<10)
@@ -53,9 +53,9 @@ func TestFollowerThatComesBackCatchesUp(t *testing.T) {
 	require.Empty(t, c.log.Truncations())
 }
 
-func TestDivergentTailIsCut(t *testing.T) {
+func TestFollowerTruncatesDivergentTail(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := trio(t)
+	a, b, c := startThreeNodes(t)
 	a.mustCommit("committed")
 	sameLogs(t, a, b, c)
 	common := a.log.Positions().Append
@@ -79,10 +79,10 @@ func TestDivergentTailIsCut(t *testing.T) {
 	require.Empty(t, b.log.Truncations())
 }
 
-func TestZombieLeaderCommitsNothing(t *testing.T) {
+func TestStaleLeaderCommitsNothing(t *testing.T) {
 	checkGoroutines(t)
 	t.Run("a follower seals a higher epoch while it is connected", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
 		c.log.HoldFlush(true)
@@ -100,7 +100,7 @@ func TestZombieLeaderCommitsNothing(t *testing.T) {
 		c.journal.wait(t, "fenced 2") // the old leader tells it why it no longer leads
 	})
 	t.Run("both followers sealed and left; the leader wakes up", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		for _, n := range []*node{b, c} {
 			require.NoError(t, n.Seal(2))
@@ -113,7 +113,7 @@ func TestZombieLeaderCommitsNothing(t *testing.T) {
 		require.ErrorIs(t, err, repl.ErrFenced)
 	})
 	t.Run("a follower of the new epoch reaches the old leader", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		b.follower.Stop()
 		c.follower.Stop()
 		a.journal.wait(t, "lost n3")
@@ -135,7 +135,7 @@ func TestZombieLeaderCommitsNothing(t *testing.T) {
 		require.EqualValues(t, 5, b.Sealed())
 	})
 	t.Run("an unauthenticated hello fences nobody", func(t *testing.T) {
-		a, _, _ := trio(t)
+		a, _, _ := startThreeNodes(t)
 		evil := newNode(t, "n2")
 		evil.id.Token = []byte("guess")
 		evil.follow(a, 99)
@@ -145,7 +145,7 @@ func TestZombieLeaderCommitsNothing(t *testing.T) {
 	})
 }
 
-func TestFollowerOfAnOlderEpochIsOver(t *testing.T) {
+func TestFollowerOfOlderEpochIsFenced(t *testing.T) {
 	checkGoroutines(t)
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.lead(7, []*node{b})
@@ -162,7 +162,7 @@ func TestFollowerOfAnOlderEpochIsOver(t *testing.T) {
 // The role loop may seal a higher epoch between the moment at which a link
 // looks and the one at which it seals its own: the epoch is over then, and
 // the node has nothing to fail for.
-func TestSealOvertakesTheLinksOwn(t *testing.T) {
+func TestConcurrentHigherSealFencesFollower(t *testing.T) {
 	checkGoroutines(t)
 	a, b := newNode(t, "n1"), newNode(t, "n2")
 	a.lead(2, []*node{b})
@@ -190,7 +190,7 @@ func TestSecondSessionCountsOnce(t *testing.T) {
 	twin.journal.wait(t, "in sync")
 	out := a.propose("x")
 	end := a.log.Positions().Append
-	pending(t, out, func() bool {
+	requirePending(t, out, func() bool {
 		f := a.leader.Status().Followers[0]
 		return f.Node == "n2" && f.Flushed == end
 	})
@@ -208,7 +208,7 @@ func TestLearner(t *testing.T) {
 	a.journal.wait(t, "attached n2 voter=false")
 	out := a.propose("x")
 	end := a.log.Positions().Append
-	pending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
+	requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
 	require.Zero(t, a.journal.count("learner"), "nothing is committed that it could have caught up with")
 	require.False(t, a.leader.Status().Quorum.OK)
 
@@ -219,7 +219,7 @@ func TestLearner(t *testing.T) {
 	a.journal.wait(t, "lost n3")
 	out = a.propose("y")
 	end = a.log.Positions().Append
-	pending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
+	requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
 	a.leader.SetVoter("n2", "replaced-disk")
 	require.NoError(t, result(t, out))
 	require.True(t, a.leader.Status().Followers[0].Voter)
@@ -231,7 +231,7 @@ func TestLearner(t *testing.T) {
 		old.journal.wait(t, "in sync")
 		out := a.propose("z")
 		end := a.log.Positions().Append
-		pending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
+		requirePending(t, out, func() bool { return a.leader.Status().Followers[0].Flushed == end })
 		old.follower.Stop()
 		c.follow(a, 1)
 		require.NoError(t, result(t, out))
@@ -249,7 +249,7 @@ func TestLearner(t *testing.T) {
 		old.journal.wait(t, "in sync")
 		out := x.propose("z")
 		end := x.log.Positions().Append
-		pending(t, out, func() bool {
+		requirePending(t, out, func() bool {
 			f := x.leader.Status().Followers[0]
 			return f.Incarnation == "n2-a" && f.Flushed == end && f.Applied == end
 		})
@@ -269,7 +269,7 @@ func TestLearner(t *testing.T) {
 
 func TestRefusals(t *testing.T) {
 	checkGoroutines(t)
-	a, _, _ := trio(t)
+	a, _, _ := startThreeNodes(t)
 	for name, c := range map[string]struct {
 		change  func(*node)
 		refused string
@@ -331,7 +331,7 @@ func fill(t *testing.T, n *node, epoch record.Epoch, messages int) {
 	}
 }
 
-func TestCommittedRecordsAreNeverCut(t *testing.T) {
+func TestFollowerRefusesToTruncateCommittedRecords(t *testing.T) {
 	checkGoroutines(t)
 	scene := func(t *testing.T, change func(*repl.FollowerConfig)) *node {
 		a, b := newNode(t, "n1"), newNode(t, "n2")
@@ -366,7 +366,7 @@ func TestFollowerLogFailure(t *testing.T) {
 	checkGoroutines(t)
 	for name, hold := range map[string]bool{"on append": false, "without one": true} {
 		t.Run(name, func(t *testing.T) {
-			a, b, _ := trio(t)
+			a, b, _ := startThreeNodes(t)
 			a.mustCommit("x")
 			if hold {
 				b.log.HoldFlush(true)
@@ -392,10 +392,10 @@ func TestFollowerLogFailure(t *testing.T) {
 	})
 }
 
-func TestLeaderDead(t *testing.T) {
+func TestFollowerSuspectsDeadLeader(t *testing.T) {
 	checkGoroutines(t)
 	t.Run("without any silence, if its process is killed", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		a.kill()
 		b.journal.wait(t, "leader dead") // silence would take longer than this waits
@@ -445,7 +445,7 @@ func TestLeaderDead(t *testing.T) {
 		require.Zero(t, b.journal.count("link"))
 	})
 	t.Run("again after it came back", func(t *testing.T) {
-		a, b, _ := trio(t)
+		a, b, _ := startThreeNodes(t)
 		addr := a.server.Addr().String()
 		require.NoError(t, a.server.Close())
 		b.journal.wait(t, "leader dead")
@@ -460,19 +460,19 @@ func TestLeaderDead(t *testing.T) {
 		eventually(t, func() bool { return b.journal.count("leader dead") == 2 }, "suspected again")
 	})
 	t.Run("one that stepped down says so", func(t *testing.T) {
-		a, b, _ := trio(t)
+		a, b, _ := startThreeNodes(t)
 		a.server.SetLeader(nil)
 		a.leader.Stop(nil)
 		b.journal.wait(t, "leader dead: node n1 does not lead")
 	})
 }
 
-// TestHungFollowerHoldsUpNobody has one follower that takes nothing in: the
-// other makes the quorum, and what is in flight stays within the window.
-func TestHungFollowerHoldsUpNobody(t *testing.T) {
+// One follower stops reading. The other completes the quorum, and the data in flight stays within
+// the window.
+func TestHungFollowerDoesNotBlockCommits(t *testing.T) {
 	checkGoroutines(t)
 	const window = 64 << 10
-	a, b, c := trio(t, func(cfg *repl.LeaderConfig) { cfg.Progress.Window = window })
+	a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) { cfg.Progress.Window = window })
 	<-a.leader.Ready()
 	c.log.HoldWrites(true)
 	body := strings.Repeat("x", 8<<10)
@@ -487,10 +487,9 @@ func TestHungFollowerHoldsUpNobody(t *testing.T) {
 	sameLogs(t, a, b, c)
 }
 
-// TestHungDiskOfAFollowerLeavesTheWindowOpen has a follower catch up whose disk
-// flushes nothing, with no heartbeats: what it has written must open the
-// leader's window all the same.
-func TestHungDiskOfAFollowerLeavesTheWindowOpen(t *testing.T) {
+// A follower catches up while its flushes hang and heartbeats are off. Its write acks must still
+// open the leader's window.
+func TestWriteAcksOpenWindowWhileFlushHangs(t *testing.T) {
 	checkGoroutines(t)
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 	a.server.Close()
@@ -514,7 +513,7 @@ func TestHungDiskOfAFollowerLeavesTheWindowOpen(t *testing.T) {
 	c.log.HoldFlush(false)
 }
 
-func TestServerClosesWithHandshakesUnderWay(t *testing.T) {
+func TestServerClosesDuringHandshakes(t *testing.T) {
 	checkGoroutines(t)
 	a := newNode(t, "n1")
 	for range 100 { // more than may be in their handshake at once

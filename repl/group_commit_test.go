@@ -6,9 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// However many proposals wait for others, none does so for ever: not if nobody comes, and
-// not when the log goes to its next role.
-func TestNoGroupIsLeftWaiting(t *testing.T) {
+// Delayed proposals are always written eventually, even if no further proposal arrives or the
+// leader stops.
+func TestGroupCommitAlwaysWritesDelayedProposals(t *testing.T) {
 	for n := 8; n <= 12; n++ {
 		for _, stops := range []bool{false, true} {
 			a := newNode(t, "a")

@@ -15,10 +15,9 @@ import (
 	"baton/store/record"
 )
 
-// TestNothingCommittedIsLost elects, crashes, cuts off and revives leaders from
-// a seed, with proposals under way all the time. What a leader reported as
-// committed must be in the log of every later leader, and what one leader
-// reported must be there in the order of the reports. BATON_SEED repeats a run as far as goroutines allow.
+// TestNothingCommittedIsLost randomly elects, crashes, partitions and restarts leaders under load.
+// Every confirmed proposal must be in the log of every later leader, in the order of confirmation.
+// BATON_SEED repeats a run as far as goroutine scheduling allows.
 func TestNothingCommittedIsLost(t *testing.T) {
 	checkGoroutines(t)
 	h := newHistory(t)
@@ -45,7 +44,7 @@ type history struct {
 	committed []report
 }
 
-// report is one proposal that a leader said was committed.
+// report is a proposal that a leader confirmed.
 type report struct {
 	id     string
 	leader record.Epoch
@@ -66,10 +65,8 @@ func newHistory(t *testing.T) *history {
 	return h
 }
 
-// elect seals a quorum for the epoch, in the order in which a node does it:
-// seal, end every role, then publish the flushed end. The one outside goes
-// on with what it does: a follower without a leader, or a leader that knows
-// nothing of all this.
+// elect makes a quorum seal the epoch in the production order: seal, stop the role, publish the
+// flushed end. The remaining node keeps its role, even if it is a stale leader.
 func (h *history) elect(epoch record.Epoch) {
 	h.epoch = epoch
 	order := h.r.Perm(3)
@@ -167,7 +164,7 @@ func (h *history) propose(l *node) {
 	})
 }
 
-// reports counts what leaders said was committed.
+// reports returns the number of confirmed proposals.
 func (h *history) reports() int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -205,7 +202,7 @@ func (h *history) inLog(n *node) {
 	}
 }
 
-// heal ends all trouble, elects once more and compares the logs.
+// heal ends all faults, holds one more election and compares the logs.
 func (h *history) heal() {
 	for _, n := range h.nodes {
 		n.log.HoldWrites(false)

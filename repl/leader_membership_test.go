@@ -26,9 +26,9 @@ func (l *exhaustedLog) Append(e record.Epoch, commit record.Position, b *record.
 	return l.Log.Append(e, commit, b)
 }
 
-func TestSetRosterIsNotAgreedUntilItsRecordIsAppended(t *testing.T) {
+func TestSetMembershipIsNotCommittedUntilItsRecordIsAppended(t *testing.T) {
 	log := &exhaustedLog{}
-	a, b, c := trio(t, func(c *repl.LeaderConfig) { log.Log, c.Log = c.Log.(*repltest.Log), log })
+	a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.Log, c.Log = c.Log.(*repltest.Log), log })
 	agreed := func() bool { return a.leader.Status().Agreed }
 	eventually(t, agreed, "the initial roster is agreed")
 	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}

@@ -21,7 +21,7 @@ import (
 
 func TestThreeNodesReplicate(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := trio(t)
+	a, b, c := startThreeNodes(t)
 	<-a.leader.Ready()
 	for range 100 {
 		a.mustCommit("hello")
@@ -56,7 +56,7 @@ func TestOneReplicaCommitsAlone(t *testing.T) {
 }
 
 func TestEpochStartRecordNamesTheVoters(t *testing.T) {
-	a, _, _ := trio(t)
+	a, _, _ := startThreeNodes(t)
 	raw := a.log.Bytes()
 	_, err := record.Verify(raw)
 	require.NoError(t, err)
@@ -69,8 +69,8 @@ func TestEpochStartRecordNamesTheVoters(t *testing.T) {
 	}
 }
 
-func TestAnEpochIsLedOnce(t *testing.T) {
-	a, _, _ := trio(t)
+func TestStartLeaderRejectsUsedEpoch(t *testing.T) {
+	a, _, _ := startThreeNodes(t)
 	a.leader.Stop(nil)
 	_, err := repl.StartLeader(repl.LeaderConfig{Identity: a.id, Epoch: 1, Log: a.log,
 		Roster: quorum.Roster{Replicas: 1, Members: map[string]string{"n1": "n1-a"}}})
@@ -106,7 +106,7 @@ func TestCommitUnderEveryPolicy(t *testing.T) {
 		t.Run(fmt.Sprintf("%s leader=%v %v %v", c.policy, c.leader, c.b, c.c), func(t *testing.T) {
 			p, err := quorum.Parse(c.policy)
 			require.NoError(t, err)
-			a, b, d := trio(t, func(cfg *repl.LeaderConfig) { cfg.Policy = p })
+			a, b, d := startThreeNodes(t, func(cfg *repl.LeaderConfig) { cfg.Policy = p })
 			a.mustCommit("before")
 			sameLogs(t, a, b, d)
 			a.log.HoldFlush(c.leader)
@@ -122,7 +122,7 @@ func TestCommitUnderEveryPolicy(t *testing.T) {
 			// Everything that can arrive has arrived, and what is held back
 			// is what is missing: releasing it commits.
 			end := a.log.Positions().Append
-			pending(t, out, func() bool { return allAcked(a, end, b, d) })
+			requirePending(t, out, func() bool { return allAcked(a, end, b, d) })
 			require.Less(t, a.leader.Commit(), end)
 			for _, n := range []*node{a, b, d} {
 				n.log.HoldFlush(false)
@@ -146,8 +146,8 @@ func allAcked(a *node, end record.Position, followers ...*node) bool {
 	return true
 }
 
-func TestProposalsArePipelinedAndAnsweredInOrder(t *testing.T) {
-	a, b, c := trio(t)
+func TestProposalsArePipelinedAndCompleteInOrder(t *testing.T) {
+	a, b, c := startThreeNodes(t)
 	a.mustCommit("before")
 	b.log.HoldFlush(true)
 	c.log.HoldFlush(true)
@@ -180,7 +180,7 @@ func TestProposalsArePipelinedAndAnsweredInOrder(t *testing.T) {
 
 func TestNoQuorum(t *testing.T) {
 	checkGoroutines(t)
-	a, b, c := trio(t, func(cfg *repl.LeaderConfig) { cfg.QuorumTimeout = 2 * time.Second })
+	a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) { cfg.QuorumTimeout = 2 * time.Second })
 	<-a.leader.Ready()
 	eventually(t, func() bool { return a.leader.Status().Quorum.Have == 3 }, "all in sync")
 	b.follower.Stop()
@@ -205,7 +205,7 @@ func TestNoQuorum(t *testing.T) {
 	require.Equal(t, a.log.Positions().Append, a.leader.Commit(), "what was in doubt is committed along")
 }
 
-func TestALeaderThatNeverHadQuorumSaysSo(t *testing.T) {
+func TestNewLeaderReportsMissingQuorum(t *testing.T) {
 	a := newNode(t, "n1")
 	a.lead(1, []*node{newNode(t, "n2"), newNode(t, "n3")})
 	a.journal.wait(t, "quorum lost [n2 n3]")
@@ -230,10 +230,10 @@ func TestAdmissionIsBounded(t *testing.T) {
 	require.ErrorIs(t, result(t, a.propose(string(make([]byte, 5000)))), repl.ErrNoQuorum, "one alone may be larger than the bound")
 }
 
-// TestStopAnswersEverythingOnce lets proposals race with the end.
-func TestStopAnswersEverythingOnce(t *testing.T) {
+// TestStopCompletesEachProposalOnce lets proposals race with the end.
+func TestStopCompletesEachProposalOnce(t *testing.T) {
 	checkGoroutines(t)
-	a, b, _ := trio(t)
+	a, b, _ := startThreeNodes(t)
 	<-a.leader.Ready()
 	b.follower.Stop()
 	var wg, answers sync.WaitGroup
@@ -302,7 +302,7 @@ func (g *gatedLog) Append(e record.Epoch, c record.Position, b *record.Batch) (r
 	return g.Log.Append(e, c, b)
 }
 
-func TestStopWaitsForAnAppendThatIsUnderWay(t *testing.T) {
+func TestStopWaitsForPendingAppend(t *testing.T) {
 	a := newNode(t, "n1")
 	g := &gatedLog{Log: a.log, gate: make(chan chan struct{}, 1)}
 	a.lead(1, nil, func(c *repl.LeaderConfig) { c.Log = g })
@@ -334,7 +334,7 @@ func TestStopWaitsForAnAppendThatIsUnderWay(t *testing.T) {
 func TestLogFailureEndsLeadership(t *testing.T) {
 	checkGoroutines(t)
 	t.Run("seen by a proposal", func(t *testing.T) {
-		a, _, _ := trio(t)
+		a, _, _ := startThreeNodes(t)
 		a.log.HoldFlush(true)
 		a.log.Fail(errors.New("no space left on device"))
 		err := result(t, a.propose("x"))
@@ -344,7 +344,7 @@ func TestLogFailureEndsLeadership(t *testing.T) {
 		<-a.leader.Done()
 	})
 	t.Run("seen without one", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
 		c.log.HoldFlush(true)
@@ -361,7 +361,7 @@ func TestLogFailureEndsLeadership(t *testing.T) {
 func TestTransfer(t *testing.T) {
 	checkGoroutines(t)
 	t.Run("waits for the log to arrive", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
 		out := a.propose("y")
@@ -394,7 +394,7 @@ func TestTransfer(t *testing.T) {
 		sameLogs(t, a, b, c)
 	})
 	t.Run("chooses one that has everything", func(t *testing.T) {
-		a, b, _ := trio(t)
+		a, b, _ := startThreeNodes(t)
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
 		to, err := a.leader.Transfer(context.Background(), "")
@@ -402,7 +402,7 @@ func TestTransfer(t *testing.T) {
 		require.Equal(t, "n3", to)
 	})
 	t.Run("gives up with its context and serves on", func(t *testing.T) {
-		a, b, _ := trio(t)
+		a, b, _ := startThreeNodes(t)
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
@@ -413,7 +413,7 @@ func TestTransfer(t *testing.T) {
 		a.mustCommit("y")
 	})
 	t.Run("a node that is behind does not hold up producers", func(t *testing.T) {
-		a, b, _ := trio(t, func(c *repl.LeaderConfig) {
+		a, b, _ := startThreeNodes(t, func(c *repl.LeaderConfig) {
 			c.Progress = progress.Config{InSyncBytes: 1, LagBytes: 1, LagTime: 50 * time.Millisecond}
 		})
 		b.log.HoldFlush(true)
@@ -432,7 +432,7 @@ func TestTransfer(t *testing.T) {
 		require.NoError(t, result(t, got))
 	})
 	t.Run("a node that stops to answer holds them up for a bounded time", func(t *testing.T) {
-		a, b, _ := trio(t, func(c *repl.LeaderConfig) { c.HandOverTimeout = 50 * time.Millisecond })
+		a, b, _ := startThreeNodes(t, func(c *repl.LeaderConfig) { c.HandOverTimeout = 50 * time.Millisecond })
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
 		_, err := a.leader.Transfer(context.Background(), "n2")
@@ -441,7 +441,7 @@ func TestTransfer(t *testing.T) {
 		a.mustCommit("y")
 	})
 	t.Run("refuses who cannot take over", func(t *testing.T) {
-		a, b, _ := trio(t)
+		a, b, _ := startThreeNodes(t)
 		for _, who := range []string{"n9", "n1"} {
 			_, err := a.leader.Transfer(context.Background(), who)
 			require.ErrorIs(t, err, repl.ErrNotCandidate, who)
@@ -453,7 +453,7 @@ func TestTransfer(t *testing.T) {
 		a.mustCommit("still serving")
 	})
 	t.Run("refuses at once when there is nobody", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		b.follower.Stop()
 		c.follower.Stop()
 		a.journal.wait(t, "lost n2")
@@ -462,7 +462,7 @@ func TestTransfer(t *testing.T) {
 		require.ErrorIs(t, err, repl.ErrNotCandidate)
 	})
 	t.Run("ends with leadership", func(t *testing.T) {
-		a, b, c := trio(t)
+		a, b, c := startThreeNodes(t)
 		a.mustCommit("x")
 		b.log.HoldFlush(true)
 		c.log.HoldFlush(true)
@@ -514,8 +514,8 @@ func (c *countingLog) AppendRaw(b []byte) (record.Position, error) {
 	return c.Log.AppendRaw(b)
 }
 
-func TestWhoIsLateIsSentToLessOften(t *testing.T) {
-	a, b, c := trio(t)
+func TestSlowFollowerReceivesLargerBatches(t *testing.T) {
+	a, b, c := startThreeNodes(t)
 	late := &countingLog{Log: c.log}
 	c.follow(a, 1, func(cfg *repl.FollowerConfig) { cfg.Log = late })
 	a.mustCommit("attached")

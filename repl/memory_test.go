@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// memoryNetwork is a network within this process with one listener, for tests on the
-// clock of a synctest bubble, which stands while somebody waits for a real socket.
+// memoryNetwork is an in-process network with one listener. Tests in a synctest bubble need it,
+// because the bubble's clock stops during a wait on a real socket.
 type memoryNetwork struct {
 	dialled chan net.Conn
 	closed  chan struct{}
@@ -44,8 +44,7 @@ func (m *memoryNetwork) dial(context.Context, string) (net.Conn, error) {
 	}
 }
 
-// buffered is an end of a pipe whose writer does not wait for the reader, as that of a
-// socket.
+// buffered is one end of a pipe whose writes do not wait for the reader, like a socket.
 type buffered struct {
 	net.Conn
 	written chan []byte

@@ -77,7 +77,7 @@ func TestBadPeers(t *testing.T) {
 		t.Run("follower sends "+name, func(t *testing.T) {
 			a := newNode(t, "n1")
 			if c.body == nil {
-				a = newNodeThat(t, "n1", shortSilence)
+				a = newNodeWithTimeout(t, "n1", shortSilence)
 			}
 			a.lead(1, []*node{newNode(t, "n2")})
 			nc, err := net.Dial("tcp", a.server.Addr().String())
@@ -99,7 +99,7 @@ func TestBadPeers(t *testing.T) {
 	}
 }
 
-// slowLog reads when it is told to.
+// slowLog blocks reads until the test releases them.
 type slowLog struct {
 	repl.Log
 	read chan struct{}
@@ -110,9 +110,9 @@ func (l slowLog) ReadInto(buf *reuse.Buffer, from record.Position, most int) ([]
 	return l.Log.ReadInto(buf, from, most)
 }
 
-// A large batch may take long to read from the leader's disk. A follower that heard
-// nothing meanwhile would break the link, and wait for the same batch again.
-func TestLeaderIsHeardWhileItReadsALargeBatch(t *testing.T) {
+// The leader sends heartbeats during a slow read. Otherwise the follower would reconnect and wait
+// for the same batch again.
+func TestLeaderSendsHeartbeatsDuringSlowRead(t *testing.T) {
 	a := newNode(t, "n1")
 	slow := slowLog{a.log, make(chan struct{})}
 	a.lead(1, []*node{newNode(t, "n2")}, func(c *repl.LeaderConfig) { c.Log = slow })
@@ -144,7 +144,7 @@ func TestLeaderIsHeardWhileItReadsALargeBatch(t *testing.T) {
 	}
 }
 
-// fakeLeader answers the handshake and then does what a test says.
+// fakeLeader completes the handshake and then lets the test send frames.
 type fakeLeader struct {
 	t      *testing.T
 	id     repl.Identity
@@ -167,7 +167,7 @@ func newFakeLeader(t *testing.T, follower *node, epoch record.Epoch) *fakeLeader
 		at: func(c *repl.FollowerConfig) { c.Address = ln.Addr().String() }}
 }
 
-// accept serves one session up to the answer, and reads on until it ends.
+// accept serves one session up to the Position frame, and then reads until the session ends.
 func (f *fakeLeader) accept(answer wire.Position) *transport.Conn {
 	f.t.Helper()
 	nc, err := f.ln.Accept()

@@ -55,7 +55,7 @@ func (g *snapshotSender) Next(w wire.Want, limit int) (c wire.Chunk, next wire.W
 
 func (g *snapshotSender) Release() {}
 
-// sink takes a log in; it is the Taken as well, and is kept between links.
+// sink implements SnapshotSink and IncomingSnapshot. It keeps its data between links.
 type sink struct {
 	mu         sync.Mutex
 	start, end int
@@ -123,7 +123,7 @@ func receives(tk *sink, change ...func(*repl.FollowerConfig)) func(*repl.Followe
 
 func whole(c *repl.FollowerConfig) { c.Whole = true }
 
-// events adds the callbacks of snapshots to the journal.
+// snapshotEvents records the snapshot callbacks in the journal.
 func (n *node) snapshotEvents(c *repl.FollowerConfig) {
 	c.Listener.SnapshotStarted = func(e repl.SnapshotEvent) { n.journal.add("snapshot started from %d at %d", e.Start, e.Resumed) }
 	c.Listener.SnapshotReceived = func(e repl.SnapshotEvent) { n.journal.add("snapshot received up to %d", e.End) }
@@ -137,7 +137,7 @@ func sends(n *node) func(*repl.LeaderConfig) {
 	}
 }
 
-// install makes what was received the node's log.
+// install replaces the node's log with the received snapshot.
 func (n *node) install(tk *sink) {
 	n.t.Helper()
 	n.follower.Stop()
@@ -148,8 +148,8 @@ func (n *node) install(tk *sink) {
 	n.log.Trim(record.Position(tk.start))
 }
 
-// trimmed is a leader with one follower in sync that retains only the second
-// half of what it committed, and a node that lacks everything.
+// trimmed returns a leader that retains only the second half of its log, a follower in sync, and an
+// empty node.
 func trimmed(t testing.TB) (a, b, c *node) {
 	t.Helper()
 	a, b, c = newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
@@ -188,8 +188,8 @@ func TestSnapshot(t *testing.T) {
 	a.mustCommit("it counts")
 }
 
-// A receiver that goes on with what it has may have gigabytes to read first.
-func TestSnapshotWaitsForAReceiverThatReads(t *testing.T) {
+// A follower that resumes a large snapshot first rereads it, and must not time out meanwhile.
+func TestSnapshotSurvivesSlowResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const deadAfter = time.Second
 		network := newMemoryNetwork()
@@ -213,10 +213,9 @@ func TestSnapshotIsRefusedWithoutAReceiver(t *testing.T) {
 	c.journal.wait(t, "refused snapshot needed")
 }
 
-// TestAcksAreForgotten: what a follower acknowledged before its log is replaced
-// must not count afterwards.
-func TestAcksAreForgotten(t *testing.T) {
-	a, b, c := trio(t, func(cfg *repl.LeaderConfig) {})
+// A follower's earlier acks must not count after a snapshot has started to replace its log.
+func TestSnapshotDiscardsEarlierAcks(t *testing.T) {
+	a, b, c := startThreeNodes(t, func(cfg *repl.LeaderConfig) {})
 	a.leader.Stop(nil)
 	b.follower.Stop()
 	c.follower.Stop()
@@ -237,7 +236,7 @@ func TestAcksAreForgotten(t *testing.T) {
 	a.journal.wait(t, "sending n3 from 0: the follower's log is damaged")
 	a.log.HoldFlush(false)
 	ticks := a.leader.Status()
-	pending(t, out, func() bool {
+	requirePending(t, out, func() bool {
 		s := a.leader.Status()
 		return s.Commit == ticks.Commit && a.log.Positions().Flush >= end && flushedAt(a, "n3") == 0
 	})
@@ -258,7 +257,7 @@ func flushedAt(a *node, id string) record.Position {
 	return 0
 }
 
-func TestSnapshotGoesOnAfterACut(t *testing.T) {
+func TestSnapshotResumesAfterDisconnect(t *testing.T) {
 	a, _, c := trimmed(t)
 	fail := true
 	tk := &sink{write: func(n int) error {
@@ -278,7 +277,7 @@ func TestSnapshotGoesOnAfterACut(t *testing.T) {
 	require.Equal(t, a.log.Bytes(), tk.data)
 }
 
-func TestSnapshotIsVisibleAndHoldsNobodyUp(t *testing.T) {
+func TestSnapshotShowsInStatusAndDoesNotBlockCommits(t *testing.T) {
 	a, _, c := trimmed(t)
 	whole := len(a.log.Bytes())
 	half := whole / 2

@@ -9,9 +9,9 @@ import (
 	"baton/repl/quorum"
 )
 
-// TestWhatAReceiptWaitsFor holds disks and operating systems of three replicas
-// and says which of them each sync policy needs before a proposal is committed.
-func TestWhatAReceiptWaitsFor(t *testing.T) {
+// TestCommitRequirementsOfEachPolicy blocks the writes and flushes of three replicas, and checks
+// which of them each sync policy needs for a commit.
+func TestCommitRequirementsOfEachPolicy(t *testing.T) {
 	checkGoroutines(t)
 	type held int
 	const (
@@ -53,7 +53,7 @@ func TestWhatAReceiptWaitsFor(t *testing.T) {
 		t.Run(policy, func(t *testing.T) {
 			p, err := quorum.Parse(policy)
 			require.NoError(t, err)
-			a, b, f := trio(t, func(c *repl.LeaderConfig) { c.Policy = p })
+			a, b, f := startThreeNodes(t, func(c *repl.LeaderConfig) { c.Policy = p })
 			nodes := []*node{a, b, f}
 			hold := func(r replicas) {
 				for i, h := range []held{r.leader, r.b, r.c} {
@@ -85,7 +85,7 @@ func TestWhatAReceiptWaitsFor(t *testing.T) {
 					p := n.log.Positions()
 					return (h == write || p.Written == end && received) && (h != free || p.Flush == end && flushed)
 				}
-				pending(t, out, func() bool {
+				requirePending(t, out, func() bool {
 					s := a.leader.Status().Followers
 					return at(r.leader, a, true, true) &&
 						at(r.b, b, r.leader == write || s[0].Received == end, r.leader == write || s[0].Flushed == end) &&

@@ -12,8 +12,8 @@ import (
 
 var t0 = time.Unix(1000, 0)
 
-// three builds a view of three registered members that follow n1 in epoch 5.
-func three(change ...func(*election.View)) election.View {
+// threeMemberView returns a view of three registered members that follow n1 in epoch 5.
+func threeMemberView(change ...func(*election.View)) election.View {
 	v := election.View{Connected: true, Exists: true, Version: 7, Cluster: election.Cluster{
 		ID: "c", Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"},
 		Epoch: 5, Phase: election.PhaseElected, Leader: "n1"}}
@@ -43,14 +43,14 @@ func self(node string, change ...func(*election.Self)) election.Self {
 	return s
 }
 
-// watching has been connected to ZooKeeper since before the election began.
-func watching(cfg ...election.Config) *election.Elector {
+// connectedElector returns an elector that connected to ZooKeeper before the election started.
+func connectedElector(cfg ...election.Config) *election.Elector {
 	e := election.New(append(cfg, election.Config{})[0])
 	e.Decide(t0, election.View{Connected: true}, election.Self{Node: "n2", Incarnation: "i2", Replicas: 3})
 	return e
 }
 
-func dead(s *election.Self) { s.LinkUp, s.LinkDead = false, 5 }
+func withDeadLink(s *election.Self) { s.LinkUp, s.LinkDead = false, 5 }
 
 func sealing(sealed ...string) func(*election.View) {
 	return func(v *election.View) {
@@ -74,82 +74,82 @@ func TestDecide(t *testing.T) {
 		suspect record.Epoch
 		check   func(*testing.T, election.Decision)
 	}{
-		{name: "a healthy follower waits", view: three(), self: self("n2"), kind: election.Wait},
-		{name: "a healthy leader waits", view: three(), self: self("n1"), kind: election.Wait},
-		{name: "ZooKeeper away changes nothing for a leader", view: three(func(v *election.View) { v.Connected = false }), self: self("n1"), kind: election.Wait},
-		{name: "one suspicion is no quorum", view: three(), self: self("n2", dead), kind: election.Wait, suspect: 5},
+		{name: "a healthy follower waits", view: threeMemberView(), self: self("n2"), kind: election.Wait},
+		{name: "a healthy leader waits", view: threeMemberView(), self: self("n1"), kind: election.Wait},
+		{name: "ZooKeeper away changes nothing for a leader", view: threeMemberView(func(v *election.View) { v.Connected = false }), self: self("n1"), kind: election.Wait},
+		{name: "one suspicion is no quorum", view: threeMemberView(), self: self("n2", withDeadLink), kind: election.Wait, suspect: 5},
 		{name: "two suspicions begin the next epoch, the first in line acts",
-			view: three(func(v *election.View) { v.Members[2].Suspect = 5 }), self: self("n2", dead), kind: election.StartElection, suspect: 5,
+			view: threeMemberView(func(v *election.View) { v.Members[2].Suspect = 5 }), self: self("n2", withDeadLink), kind: election.StartElection, suspect: 5,
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, record.Epoch(6), d.Cluster.Epoch)
 				require.Equal(t, election.PhaseSealing, d.Cluster.Phase)
 				require.Empty(t, d.Cluster.Leader)
 			}},
 		{name: "the second in line waits its turn",
-			view: three(func(v *election.View) { v.Members[1].Suspect = 5 }), self: self("n3", dead), kind: election.Wait, suspect: 5,
+			view: threeMemberView(func(v *election.View) { v.Members[1].Suspect = 5 }), self: self("n3", withDeadLink), kind: election.Wait, suspect: 5,
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
 		{name: "an expired session of the leader is no suspicion while the link works",
-			view: three(func(v *election.View) { v.Members = v.Members[1:] }), self: self("n2"), kind: election.Wait},
+			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }), self: self("n2"), kind: election.Wait},
 		{name: "a leader that was gone before it was met is suspected",
-			view: three(func(v *election.View) { v.Members = v.Members[1:] }), kind: election.Wait, suspect: 5,
+			view: threeMemberView(func(v *election.View) { v.Members = v.Members[1:] }), kind: election.Wait, suspect: 5,
 			self: self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false })},
 		{name: "a restarted leader suspects itself",
-			view: three(), self: self("n1", func(s *election.Self) { s.Leading = 0 }), kind: election.Wait, suspect: 5},
-		{name: "a leader steps down for a higher epoch", view: three(sealing()), self: self("n1"), kind: election.StepDown},
-		{name: "a follower seals although its link works", view: three(sealing()), self: self("n2"), kind: election.Seal},
-		{name: "one seal is not enough", view: three(sealing("n2")), kind: election.Wait,
+			view: threeMemberView(), self: self("n1", func(s *election.Self) { s.Leading = 0 }), kind: election.Wait, suspect: 5},
+		{name: "a leader steps down for a higher epoch", view: threeMemberView(sealing()), self: self("n1"), kind: election.StepDown},
+		{name: "a follower seals although its link works", view: threeMemberView(sealing()), self: self("n2"), kind: election.Seal},
+		{name: "one seal is not enough", view: threeMemberView(sealing("n2")), kind: election.Wait,
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
 		{name: "two seals elect the newest log",
-			view: three(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Position = 101 }), kind: election.Elect,
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Position = 101 }), kind: election.Elect,
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, "n3", d.Cluster.Leader)
 				require.Contains(t, d.Reason, "highest position")
 			}},
 		{name: "a newer epoch beats a longer log",
-			view: three(sealing("n2", "n3"), func(v *election.View) { v.Members[1].Position = 9999; v.Members[1].LastEpoch = 4 }), kind: election.Elect,
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[1].Position = 9999; v.Members[1].LastEpoch = 4 }), kind: election.Elect,
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) }},
 		{name: "a wiped disk does not count",
-			view: three(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Incarnation = "new" }), kind: election.Wait,
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Incarnation = "new" }), kind: election.Wait,
 			self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
 		{name: "two member nodes of one process count once",
-			view: three(sealing("n2"), func(v *election.View) {
+			view: threeMemberView(sealing("n2"), func(v *election.View) {
 				m := v.Members[1]
 				m.Sequence = 40
 				v.Members = append(v.Members, m)
 			}), kind: election.Wait, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })},
 		{name: "a transfer's target wins a tie", kind: election.Elect,
-			view:  three(sealing("n1", "n2", "n3"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
+			view:  threeMemberView(sealing("n1", "n2", "n3"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
 			self:  self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n3", d.Cluster.Leader) }},
 		{name: "a transfer waits for its target to seal", kind: election.Wait,
-			view:  three(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
+			view:  threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3" }),
 			self:  self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
 		{name: "a transfer does not wait for a target that is gone", kind: election.Elect,
-			view: three(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3"; v.Members = v.Members[:2] }),
+			view: threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Prefer = "n3"; v.Members = v.Members[:2] }),
 			self: self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })},
 		{name: "a live voter with a later epoch is waited for", kind: election.Wait,
-			view:  three(sealing("n2", "n3"), func(v *election.View) { v.Members[0].LastEpoch = 7 }),
+			view:  threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[0].LastEpoch = 7 }),
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
 		{name: "the elected promotes", kind: election.Promote, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
-			view: three(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
 		{name: "the elected that was restarted does not", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
-			view: three(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
 		{name: "the loser waits for the address", kind: election.Wait, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
-			view: three(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
 		{name: "and follows it", kind: election.Follow, self: self("n3", func(s *election.Self) { s.Sealed, s.SealedHere, s.LinkUp, s.Following = 6, 6, false, 0 }),
-			view: three(sealing("n2", "n3"), func(v *election.View) {
+			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 				v.Cluster.Phase, v.Cluster.Leader, v.Members[1].Address = election.PhaseElected, "n2", "n2:1"
 			}),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "n2:1", d.Address) }},
-		{name: "a stranger is refused", view: three(), self: self("n4"), kind: election.Refuse},
-		{name: "another cluster's data is refused", view: three(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
-		{name: "fewer replicas than the cluster has are refused", view: three(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
+		{name: "a stranger is refused", view: threeMemberView(), self: self("n4"), kind: election.Refuse},
+		{name: "another cluster's data is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
+		{name: "fewer replicas than the cluster has are refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
 		{name: "a wiped ZooKeeper: the leader forms the cluster again in its own epoch",
-			view: three(func(v *election.View) { v.Exists = false; v.Cluster = election.Cluster{} }), kind: election.Form,
+			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Cluster = election.Cluster{} }), kind: election.Form,
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2"} }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, record.Epoch(5), d.Cluster.Epoch)
@@ -157,15 +157,15 @@ func TestDecide(t *testing.T) {
 				require.Len(t, d.Cluster.Members, 2)
 			}},
 		{name: "a wiped ZooKeeper: a leader waits for a quorum of its voters, a new disk is none", kind: election.Wait,
-			view: three(func(v *election.View) { v.Exists = false; v.Members = v.Members[:2]; v.Members[1].Incarnation = "new" }),
+			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members = v.Members[:2]; v.Members[1].Incarnation = "new" }),
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
 		{name: "a wiped ZooKeeper: a leader that was succeeded steps down", kind: election.StepDown,
-			view: three(func(v *election.View) { v.Exists = false; v.Members[2].Sealed = 6 }),
+			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Members[2].Sealed = 6 }),
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
 		{name: "a wiped ZooKeeper: a follower with a working link waits",
-			view: three(func(v *election.View) { v.Exists = false }), self: self("n2"), kind: election.Wait},
-		{name: "a wiped ZooKeeper: who knows the voters forms the cluster with them", kind: election.Form, view: forgotten(),
-			self: self("n2", idle, func(s *election.Self) {
+			view: threeMemberView(func(v *election.View) { v.Exists = false }), self: self("n2"), kind: election.Wait},
+		{name: "a wiped ZooKeeper: who knows the voters forms the cluster with them", kind: election.Form, view: wipedView(),
+			self: self("n2", withoutLeader, func(s *election.Self) {
 				s.History = election.Roster{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
 			}),
 			check: func(t *testing.T, d election.Decision) {
@@ -173,38 +173,38 @@ func TestDecide(t *testing.T) {
 				require.Equal(t, record.Epoch(5), d.Cluster.Epoch)
 			}},
 		{name: "a wiped ZooKeeper: who holds the newest epoch but cannot tell its voters does not form", kind: election.Wait,
-			view: forgotten(), self: self("n2", idle)},
+			view: wipedView(), self: self("n2", withoutLeader)},
 		{name: "a wiped ZooKeeper: without any history all members are waited for", kind: election.Wait,
-			view: forgotten(func(v *election.View) {
+			view: wipedView(func(v *election.View) {
 				v.Members = v.Members[:2]
 				v.Members[0].LastEpoch, v.Members[1].LastEpoch = 0, 0
 			}),
-			self:  self("n2", idle, func(s *election.Self) { s.LastEpoch = 0 }),
+			self:  self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
 			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "2 of 3 nodes are running") }},
 		{name: "without any history, but all are there", kind: election.Form,
-			view: forgotten(func(v *election.View) {
+			view: wipedView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].LastEpoch = 0
 				}
-			}), self: self("n2", idle, func(s *election.Self) { s.LastEpoch = 0 }),
+			}), self: self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, map[string]string{"n2": "i2"}, d.Cluster.Members)
 			}},
 		{name: "a disk that comes to a cluster with a history counts when its leader says so", kind: election.Register,
-			view: three(func(v *election.View) { delete(v.Cluster.Members, "n3"); v.Cluster.Restored = true }), self: self("n3"),
+			view: threeMemberView(func(v *election.View) { delete(v.Cluster.Members, "n3"); v.Cluster.Restored = true }), self: self("n3"),
 			check: func(t *testing.T, d election.Decision) {
 				inc, ok := d.Cluster.Members["n3"]
 				require.True(t, ok)
 				require.Empty(t, inc)
 			}},
 		{name: "a disk without which there is no quorum counts at once", kind: election.Register,
-			view: three(func(v *election.View) { delete(v.Cluster.Members, "n3"); delete(v.Cluster.Members, "n2") }), self: self("n3"),
+			view: threeMemberView(func(v *election.View) { delete(v.Cluster.Members, "n3"); delete(v.Cluster.Members, "n2") }), self: self("n3"),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, "i3", d.Cluster.Members["n3"]) }},
 		{name: "ZooKeeper rolled back: the leader asserts its epoch", kind: election.Elect, self: self("n1"),
-			view:  three(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 3, "n2" }),
+			view:  threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 3, "n2" }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, record.Epoch(5), d.Cluster.Epoch) }},
 		{name: "all disks are new: it says what to do", kind: election.Wait,
-			view: three(func(v *election.View) {
+			view: threeMemberView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].Incarnation, v.Members[i].Address = "new", ""
 				}
@@ -213,7 +213,7 @@ func TestDecide(t *testing.T) {
 	}
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
-			d := watching().Decide(t0, c.view, c.self)
+			d := connectedElector().Decide(t0, c.view, c.self)
 			require.Equal(t, c.kind.String(), d.Kind.String(), d.Reason)
 			require.Equal(t, c.suspect, d.Suspect, d.Reason)
 			if c.check != nil {
@@ -226,76 +226,74 @@ func TestDecide(t *testing.T) {
 // Two new members are a quorum of three, but must not elect without the outgoing member.
 func TestJointElectionNeedsBothQuorums(t *testing.T) {
 	old := election.Configuration{Replicas: 1, Members: map[string]string{"n1": "i1"}}
-	grown := three(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Old = old })
+	grown := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Old = old })
 	n2 := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
-	require.Equal(t, election.Wait, watching().Decide(t0, grown, n2).Kind, "without the one that holds the data")
-	grown = three(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Old = old })
-	d := watching().Decide(t0, grown, self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }))
+	require.Equal(t, election.Wait, connectedElector().Decide(t0, grown, n2).Kind, "without the one that holds the data")
+	grown = threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Old = old })
+	d := connectedElector().Decide(t0, grown, self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }))
 	require.Equal(t, election.Elect, d.Kind)
 }
 
-// forgotten is a ZooKeeper without a cluster node, before which n2 stands first.
-func forgotten(change ...func(*election.View)) election.View {
-	return three(append([]func(*election.View){func(v *election.View) {
+// wipedView returns a view without a cluster znode, in which n2 joined first.
+func wipedView(change ...func(*election.View)) election.View {
+	return threeMemberView(append([]func(*election.View){func(v *election.View) {
 		v.Exists, v.Cluster = false, election.Cluster{}
 		v.Members[0].Address = ""
 		v.Members[0].Sequence, v.Members[1].Sequence = 11, 10
 	}}, change...)...)
 }
 
-// idle has no leader.
-func idle(s *election.Self) { s.Following, s.FollowingAt, s.LinkUp = 0, "", false }
+// withoutLeader makes the node follow no leader.
+func withoutLeader(s *election.Self) { s.Following, s.FollowingAt, s.LinkUp = 0, "", false }
 
-// Without any history even a grace that has passed is not enough.
-func TestFormWithoutHistoryWaitsForAll(t *testing.T) {
+func TestBootstrapWithoutDataWaitsForAllNodes(t *testing.T) {
 	e := election.New(election.Config{})
-	v := forgotten(func(v *election.View) {
+	v := wipedView(func(v *election.View) {
 		v.Members = v.Members[:2]
 		v.Members[0].LastEpoch, v.Members[1].LastEpoch = 0, 0
 	})
 	for at := time.Duration(0); at < 10*time.Second; at += 100 * time.Millisecond {
-		d := e.Decide(t0.Add(at), v, self("n2", idle, func(s *election.Self) { s.LastEpoch = 0 }))
+		d := e.Decide(t0.Add(at), v, self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }))
 		require.Equal(t, election.Wait, d.Kind, d.Reason)
 	}
 }
 
-// An election that was decided is not decided again: the seals that it
-// counted were used.
-func TestZooKeeperForgetsAnOutcome(t *testing.T) {
+// An election is never decided twice, because its seals have been used.
+func TestEpochIsNotDecidedTwiceAfterRollback(t *testing.T) {
 	seen := func(node string, change ...func(*election.Self)) (*election.Elector, election.Self) {
 		e := election.New(election.Config{})
-		s := self(node, append([]func(*election.Self){func(s *election.Self) { s.Sealed, s.SealedHere, s.Leading = 6, 6, 0 }, idle}, change...)...)
-		e.Decide(t0, three(sealing("n2", "n3"), func(v *election.View) {
+		s := self(node, append([]func(*election.Self){func(s *election.Self) { s.Sealed, s.SealedHere, s.Leading = 6, 6, 0 }, withoutLeader}, change...)...)
+		e.Decide(t0, threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 			v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n3"
 		}), s)
 		return e, s
 	}
 	t.Run("the election is open again", func(t *testing.T) {
 		e, s := seen("n1")
-		d := e.Decide(t0, three(sealing("n2", "n3")), s)
+		d := e.Decide(t0, threeMemberView(sealing("n2", "n3")), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 		require.Equal(t, record.Epoch(7), d.Cluster.Epoch)
 	})
 	t.Run("another one was elected for the same epoch", func(t *testing.T) {
 		e, s := seen("n1")
-		d := e.Decide(t0, three(sealing("n2", "n3"), func(v *election.View) {
+		d := e.Decide(t0, threeMemberView(sealing("n2", "n3"), func(v *election.View) {
 			v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2"
 		}), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 	})
 	t.Run("an older leader is shown", func(t *testing.T) {
 		e, s := seen("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 5, 0 })
-		d := e.Decide(t0, three(func(v *election.View) { v.Members[0].Sequence = 30 }), s)
+		d := e.Decide(t0, threeMemberView(func(v *election.View) { v.Members[0].Sequence = 30 }), s)
 		require.Equal(t, election.StartElection, d.Kind, d.Reason)
 		require.Equal(t, record.Epoch(7), d.Cluster.Epoch)
 	})
 }
 
-// An election that is found open, and not seen to begin, may have been decided:
-// ZooKeeper may have gone back. What was sealed for it then counts no more.
-func TestElectionThatWasNotSeenToBegin(t *testing.T) {
-	open := three(sealing("n2", "n3"))
-	s := self("n2", idle, func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
+// An open election whose start was not observed may already have been decided before a ZooKeeper
+// rollback. Its seals do not count.
+func TestUnobservedElectionIsNotDecided(t *testing.T) {
+	open := threeMemberView(sealing("n2", "n3"))
+	s := self("n2", withoutLeader, func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	t.Run("is not decided, but followed by another", func(t *testing.T) {
 		e := election.New(election.Config{})
 		d := e.Decide(t0, open, s)
@@ -310,20 +308,20 @@ func TestElectionThatWasNotSeenToBegin(t *testing.T) {
 		require.NotEqual(t, "b6", d.Cluster.Ballot)
 	})
 	t.Run("is not decided after another connection", func(t *testing.T) {
-		e := watching()
+		e := connectedElector()
 		again := open
 		again.Reads++
 		require.Equal(t, election.Wait, e.Decide(t0, again, s).Kind)
-		require.Equal(t, election.Elect, watching().Decide(t0, open, s).Kind)
+		require.Equal(t, election.Elect, connectedElector().Decide(t0, open, s).Kind)
 	})
 	t.Run("a seal for another beginning of the same epoch does not count", func(t *testing.T) {
-		v := three(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Ballot = "older" })
-		require.Equal(t, election.Wait, watching().Decide(t0, v, s).Kind)
+		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[2].Ballot = "older" })
+		require.Equal(t, election.Wait, connectedElector().Decide(t0, v, s).Kind)
 	})
 	t.Run("who sealed the epoch for another beginning asks for the next", func(t *testing.T) {
 		other := s
 		other.SealedFor = "older"
-		e := watching()
+		e := connectedElector()
 		d := e.Decide(t0, open, other)
 		for at := time.Second; d.Kind == election.Wait && at < 5*time.Second; at += time.Second {
 			d = e.Decide(t0.Add(at), open, other)
@@ -332,27 +330,27 @@ func TestElectionThatWasNotSeenToBegin(t *testing.T) {
 		require.Contains(t, d.Reason, "was begun before")
 	})
 	t.Run("nor does it lead", func(t *testing.T) {
-		v := three(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })
-		require.Equal(t, election.Promote, watching().Decide(t0, v, s).Kind)
+		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })
+		require.Equal(t, election.Promote, connectedElector().Decide(t0, v, s).Kind)
 		other := s
 		other.SealedFor = "older"
-		require.Equal(t, election.Wait, watching().Decide(t0, v, other).Kind)
+		require.Equal(t, election.Wait, connectedElector().Decide(t0, v, other).Kind)
 	})
 }
 
-// A disk that comes late seals what it sees: should ZooKeeper forget, it is
-// told from one that never was in a cluster. Seed 1977836693752750.
-func TestLateDiskSeals(t *testing.T) {
-	fresh := self("n3", idle, func(s *election.Self) { s.Incarnation, s.LastEpoch, s.Sealed = "new", 0, 0 })
-	d := election.New(election.Config{}).Decide(t0, three(), fresh)
+// A node that missed the election still seals the epoch, which distinguishes it from a new node
+// after a ZooKeeper wipe. Found by seed 1977836693752750.
+func TestLateNodeSealsCurrentEpoch(t *testing.T) {
+	fresh := self("n3", withoutLeader, func(s *election.Self) { s.Incarnation, s.LastEpoch, s.Sealed = "new", 0, 0 })
+	d := election.New(election.Config{}).Decide(t0, threeMemberView(), fresh)
 	require.Equal(t, election.SealLate, d.Kind)
 	require.Equal(t, record.Epoch(5), d.Epoch)
 	fresh.Sealed = 5
-	require.Equal(t, election.Follow, election.New(election.Config{}).Decide(t0, three(), fresh).Kind)
+	require.Equal(t, election.Follow, election.New(election.Config{}).Decide(t0, threeMemberView(), fresh).Kind)
 }
 
-func TestMayReplace(t *testing.T) {
-	c := three().Cluster
+func TestCanPromoteLearner(t *testing.T) {
+	c := threeMemberView().Cluster
 	require.True(t, election.MayReplace(c, "n3", "new", 2), "a quorum of the others holds everything")
 	require.False(t, election.MayReplace(c, "n3", "new", 1), "alone with a disk that has forgotten its seals")
 	require.True(t, election.MayReplace(c, "n3", "i3", 1), "it came by itself, for the first time")
@@ -383,33 +381,33 @@ func TestFirstStart(t *testing.T) {
 	require.Equal(t, record.Epoch(1), d.Cluster.Epoch)
 }
 
-func TestNextInLineActsAfterATimeout(t *testing.T) {
+func TestNextNodeActsAfterElectionTimeout(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := three(func(v *election.View) { v.Members[1].Suspect = 5 })
-	require.Equal(t, election.Wait, e.Decide(t0, v, self("n3", dead)).Kind)
-	require.Equal(t, election.StartElection, e.Decide(t0.Add(time.Second), v, self("n3", dead)).Kind)
+	v := threeMemberView(func(v *election.View) { v.Members[1].Suspect = 5 })
+	require.Equal(t, election.Wait, e.Decide(t0, v, self("n3", withDeadLink)).Kind)
+	require.Equal(t, election.StartElection, e.Decide(t0.Add(time.Second), v, self("n3", withDeadLink)).Kind)
 }
 
-func TestElectedThatPublishesNoAddressIsSuspected(t *testing.T) {
+func TestLeaderWithoutAddressIsSuspected(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := three(func(v *election.View) { v.Members[0].Address = "" })
+	v := threeMemberView(func(v *election.View) { v.Members[0].Address = "" })
 	s := self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false })
 	require.Zero(t, e.Decide(t0, v, s).Suspect)
 	require.Equal(t, record.Epoch(5), e.Decide(t0.Add(time.Second), v, s).Suspect)
 }
 
-func TestHopelessSealingIsPaced(t *testing.T) {
+func TestElectionWithoutCandidatesIsRateLimited(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := three(sealing("n2"), func(v *election.View) { v.Members = v.Members[1:]; v.Members[1].Sealed = 6 })
+	v := threeMemberView(sealing("n2"), func(v *election.View) { v.Members = v.Members[1:]; v.Members[1].Sealed = 6 })
 	s := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "not one election after the other")
 	require.Equal(t, election.Wait, e.Decide(t0.Add(240*time.Millisecond), v, s).Kind)
 	require.Equal(t, election.StartElection, e.Decide(t0.Add(250*time.Millisecond), v, s).Kind)
 }
 
-func TestStuckSealingIsFollowedByTheNextEpoch(t *testing.T) {
+func TestStuckElectionStartsNextEpoch(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := three(sealing("n2"))
+	v := threeMemberView(sealing("n2"))
 	s := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind)
 	for at := time.Second; at <= 5*time.Second; at += time.Second {
@@ -421,11 +419,10 @@ func TestStuckSealingIsFollowedByTheNextEpoch(t *testing.T) {
 	t.Fatal("no further election was begun")
 }
 
-// A quorum that sealed and takes no part does so in the next epoch too: the
-// epochs must not race.
-func TestLostSealingIsNotTriedAgainAtOnce(t *testing.T) {
+// Ineligible nodes stay ineligible in the next epoch, so retries must be delayed.
+func TestFailedElectionIsRetriedAfterDelay(t *testing.T) {
 	e := election.New(election.Config{ElectionTimeout: time.Second})
-	v := three(sealing("n1", "n2"), func(v *election.View) { v.Members[0].Position, v.Members[1].Position = -1, -1 })
+	v := threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Members[0].Position, v.Members[1].Position = -1, -1 })
 	s := self("n1", func(s *election.Self) { s.Leading, s.Sealed = 0, 6 })
 	d := e.Decide(t0, v, s)
 	require.Equal(t, election.Wait, d.Kind)
@@ -433,7 +430,7 @@ func TestLostSealingIsNotTriedAgainAtOnce(t *testing.T) {
 	require.Equal(t, election.StartElection, e.Decide(t0.Add(d.Wake), v, s).Kind)
 }
 
-func TestHistoryOfALargerClusterIsNotTakenOver(t *testing.T) {
+func TestStandaloneNodeIgnoresLargerMembership(t *testing.T) {
 	v := election.View{Connected: true, Members: []election.Member{{Node: "n3", Incarnation: "i3", LastEpoch: 5, Position: -1}}}
 	s := election.Self{Node: "n3", Incarnation: "i3", ClusterID: "c", Replicas: 1, LastEpoch: 5, Sealed: 5,
 		History: election.Roster{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
@@ -443,10 +440,10 @@ func TestHistoryOfALargerClusterIsNotTakenOver(t *testing.T) {
 	require.Equal(t, "c", d.Cluster.ID)
 }
 
-func TestRuleIsTheOneThatTheWinnerNeeded(t *testing.T) {
-	v := three(sealing("n1", "n2", "n3"), func(v *election.View) { v.Members[2].Weight = 9 })
+func TestElectionReportsDecidingRule(t *testing.T) {
+	v := threeMemberView(sealing("n1", "n2", "n3"), func(v *election.View) { v.Members[2].Weight = 9 })
 	s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
-	d := watching().Decide(t0, v, s)
+	d := connectedElector().Decide(t0, v, s)
 	require.Equal(t, election.Elect, d.Kind)
 	require.Equal(t, "n3 leads epoch 6: highest weight", d.Reason)
 }

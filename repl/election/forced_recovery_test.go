@@ -22,15 +22,15 @@ func TestDiagnose(t *testing.T) {
 		says     string
 		forcible bool
 	}{
-		{"healthy", three(), "", false},
-		{"one new disk", three(newDisk(2)), "", false},
-		{"one node down", three(withoutFirst), "", false},
-		{"two nodes down", three(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
-		{"two new disks beside the leader", three(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
-		{"two new disks and no cluster node", three(newDisk(1), newDisk(2), func(v *election.View) {
+		{"healthy", threeMemberView(), "", false},
+		{"one new disk", threeMemberView(newDisk(2)), "", false},
+		{"one node down", threeMemberView(withoutFirst), "", false},
+		{"two nodes down", threeMemberView(withoutFirst, withoutFirst), "1 of 3 members are running, 2 required; start or reconnect n1 or n2", false},
+		{"two new disks beside the leader", threeMemberView(newDisk(1), newDisk(2)), "n2 and n3 cannot vote", true},
+		{"two new disks and no cluster node", threeMemberView(newDisk(1), newDisk(2), func(v *election.View) {
 			v.Exists, v.Members[0].Replicas, v.Members[1].LastEpoch, v.Members[2].LastEpoch = false, 3, 0, 0
 		}), "continue from the log of n1", true},
-		{"one node down and one new disk", three(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
+		{"one node down and one new disk", threeMemberView(newDisk(2), withoutFirst), "start n1, which may have the data, or", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			o := election.Diagnose(c.view)
@@ -43,14 +43,14 @@ func TestDiagnose(t *testing.T) {
 
 func TestForceRegistersOneQuorumAroundTheNewestLog(t *testing.T) {
 	offers := map[string]election.Offer{"n1": {End: end5(50)}, "n3": {End: end5(90), Salvage: true}}
-	c, chosen, err := election.Force(three(newDisk(0), newDisk(1)), offers, "", "b")
+	c, chosen, err := election.Force(threeMemberView(newDisk(0), newDisk(1)), offers, "", "b")
 	require.NoError(t, err)
 	require.Equal(t, "n3", chosen)
 	require.Equal(t, map[string]string{"n1": "newn1", "n2": "", "n3": "i3"}, c.Members)
 	require.Equal(t, election.Forced{Epoch: 6, Incarnation: "i3", End: end5(90), Salvage: true}, c.Forced)
 	require.Equal(t, election.PhaseSealing, c.Phase)
 
-	_, _, err = election.Force(three(withoutFirst, withoutFirst), offers, "", "b")
+	_, _, err = election.Force(threeMemberView(withoutFirst, withoutFirst), offers, "", "b")
 	require.ErrorIs(t, err, election.ErrTooFewNodes)
 }
 
@@ -62,7 +62,7 @@ func TestForceBeginsAboveTheEpochOfEveryLog(t *testing.T) {
 }
 
 func TestForceDuringMembershipChangeKeepsTheNewestLog(t *testing.T) {
-	v := three(func(v *election.View) {
+	v := threeMemberView(func(v *election.View) {
 		v.Cluster.Old = election.Configuration{Replicas: 3, Members: v.Cluster.Members}
 		v.Cluster.Members, v.Cluster.Changed = map[string]string{"n2": "i2", "n3": "i3", "n4": "i4"}, 7
 	})
@@ -88,7 +88,7 @@ func TestNodesApplyForcedRecoveryBeforeSealing(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			c.forced.Epoch = 6
-			p := begin(three(sealing(), func(v *election.View) { v.Cluster.Forced = c.forced }),
+			p := startLoop(threeMemberView(sealing(), func(v *election.View) { v.Cluster.Forced = c.forced }),
 				self("n2", func(s *election.Self) { s.Following, s.LinkUp, s.Loss = 0, false, record.Loss{Possible: end5(300)} }))
 			p.loop.Turn()
 			require.Equal(t, c.want, p.drain())

@@ -9,18 +9,18 @@ import (
 	"baton/repl/election"
 )
 
-func serving(change ...func(*election.View)) *parts {
-	p := begin(three(change...), self("n1", voters))
+func servingLeader(change ...func(*election.View)) *fakeHost {
+	p := startLoop(threeMemberView(change...), self("n1", voters))
 	p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
 	p.loop.Turn()
 	p.drain()
 	return p
 }
 
-func wanted(v *election.View) { v.Cluster.Wanted = []string{"n1", "n2", "n4"} }
+func withTarget(v *election.View) { v.Cluster.Wanted = []string{"n1", "n2", "n4"} }
 
-func TestAChangeKeepsItsOrder(t *testing.T) {
-	p := serving(wanted)
+func TestJointConsensusStepOrder(t *testing.T) {
+	p := servingLeader(withTarget)
 	turn := func() []string { p.loop.Turn(); return p.drain() }
 	require.Empty(t, turn(), "n4 has not caught up")
 	p.followers.Learners, p.followers.InSync = map[string]string{"n4": "i4"}, nil
@@ -36,12 +36,12 @@ func TestAChangeKeepsItsOrder(t *testing.T) {
 	require.Equal(t, []string{"count map[] of map[n1:i1 n2:i2 n4:i4]"}, turn())
 
 	after := p.step.Cluster
-	p.loop.See(three(wanted))
+	p.loop.See(threeMemberView(withTarget))
 	require.Equal(t, []string{"write elect"}, turn(), "an older view brings nobody back")
 	require.Equal(t, after, p.step.Cluster)
 }
 
-func TestWhatOperatorsAskFor(t *testing.T) {
+func TestChangeMembershipValidatesRequests(t *testing.T) {
 	for _, c := range []struct{ name, join, leave, written, refused string }{
 		{name: "the same again", join: "n4", leave: "n3", written: "nothing"},
 		{name: "something else", join: "n5 n6 n5", written: "n1 n2 n3 n5 n6"},
@@ -53,7 +53,7 @@ func TestWhatOperatorsAskFor(t *testing.T) {
 		{name: "all to go", leave: "n1 n2 n3", refused: "would leave 0 members"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p, written := serving(wanted), "nothing"
+			p, written := servingLeader(withTarget), "nothing"
 			err := election.ErrNotNow
 			p.loop.Change(strings.Fields(c.join), strings.Fields(c.leave), func(_ []string, e error) { err = e })
 			if c.refused != "" {
@@ -71,9 +71,9 @@ func TestWhatOperatorsAskFor(t *testing.T) {
 	}
 }
 
-// The link brings a change while the disk seals an epoch of the members of before.
-func TestNoCandidateAmongForgottenMembers(t *testing.T) {
-	p := begin(three(sealing()), self("n2"))
+// The link delivers a newer membership while the node seals an epoch of the old members.
+func TestNoCandidacyUnderOutdatedMembership(t *testing.T) {
+	p := startLoop(threeMemberView(sealing()), self("n2"))
 	p.loop.Turn()
 	p.sealed, p.history = 6, election.Roster{Replicas: 1, Members: map[string]string{"n1": "i1"}, Changed: 1}
 	p.later(true)

@@ -70,8 +70,8 @@ func TestHigherReplicasDoesNotChangeMembership(t *testing.T) {
 
 func TestUnfinishedLegacyGrowthIsCompleted(t *testing.T) {
 	outgoing := election.Configuration{Replicas: 1, Members: onlyN1}
-	v := three(func(v *election.View) { v.Cluster.Old = outgoing })
-	p := begin(v, self("n1", func(s *election.Self) { s.Voters, s.Old = allThree, outgoing }))
+	v := threeMemberView(func(v *election.View) { v.Cluster.Old = outgoing })
+	p := startLoop(v, self("n1", func(s *election.Self) { s.Voters, s.Old = allThree, outgoing }))
 	p.followers.Ready = true
 	p.loop.Turn()
 	require.Empty(t, p.drain(), "both quorums must store the joint membership first")

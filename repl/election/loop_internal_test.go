@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLoopLooksAgainInTime(t *testing.T) {
+func TestNextWakeHonorsTimers(t *testing.T) {
 	now := time.Unix(1000, 0)
 	soon := now.Add(20 * time.Millisecond)
 	for name, c := range map[string]struct {

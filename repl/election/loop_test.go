@@ -12,8 +12,8 @@ import (
 	"baton/store/record"
 )
 
-// parts notes what a loop does. What may take long waits in later.
-type parts struct {
+// fakeHost records the calls of a loop. Slow operations complete when the test calls later.
+type fakeHost struct {
 	history     election.Roster
 	now         time.Time
 	did         []string
@@ -29,81 +29,82 @@ type parts struct {
 	loop        *election.Loop
 }
 
-func begin(v election.View, s election.Self) *parts {
-	p := &parts{now: t0, sealed: s.Sealed, end: 100, disk: s.Incarnation, loss: s.Loss}
+func startLoop(v election.View, s election.Self) *fakeHost {
+	p := &fakeHost{now: t0, sealed: s.Sealed, end: 100, disk: s.Incarnation, loss: s.Loss}
 	p.loop = election.NewLoop(election.Config{}, p, s)
 	p.loop.See(v)
 	return p
 }
 
-func (p *parts) note(format string, args ...any) { p.did = append(p.did, fmt.Sprintf(format, args...)) }
+func (p *fakeHost) note(format string, args ...any) {
+	p.did = append(p.did, fmt.Sprintf(format, args...))
+}
 
-// drain returns what was done since it was last called.
-func (p *parts) drain() []string {
+// drain returns the calls recorded since the last drain.
+func (p *fakeHost) drain() []string {
 	did := p.did
 	p.did = nil
 	return did
 }
 
-func (p *parts) Now() time.Time     { return p.now }
-func (p *parts) Resigns(why string) { p.note("resign: %s", why) }
-func (p *parts) Seal(e record.Epoch, then func(bool)) {
+func (p *fakeHost) Now() time.Time     { return p.now }
+func (p *fakeHost) Resigns(why string) { p.note("resign: %s", why) }
+func (p *fakeHost) Seal(e record.Epoch, then func(bool)) {
 	p.note("seal %d", e)
 	p.later = then
 }
-func (p *parts) SealedEpoch() record.Epoch { return p.sealed }
-func (p *parts) Flush(end record.Position, then func(bool)) {
+func (p *fakeHost) SealedEpoch() record.Epoch { return p.sealed }
+func (p *fakeHost) Flush(end record.Position, then func(bool)) {
 	p.note("flush up to %d", end)
 	p.later = then
 }
-func (p *parts) Log() (record.Epoch, record.Position) { return 5, p.end }
-func (p *parts) History() (election.Roster, bool)     { return p.history, p.history.Replicas > 0 }
-func (p *parts) Belong(string) bool                   { return true }
-func (p *parts) Identity() (string, record.Loss)      { return p.disk, p.loss }
-func (p *parts) Commit() record.Position              { return p.commit }
-func (p *parts) Salvage() bool {
+func (p *fakeHost) Log() (record.Epoch, record.Position) { return 5, p.end }
+func (p *fakeHost) History() (election.Roster, bool)     { return p.history, p.history.Replicas > 0 }
+func (p *fakeHost) Belong(string) bool                   { return true }
+func (p *fakeHost) Identity() (string, record.Loss)      { return p.disk, p.loss }
+func (p *fakeHost) Commit() record.Position              { return p.commit }
+func (p *fakeHost) Salvage() bool {
 	p.note("salvage")
 	p.end = p.loop.View.Cluster.Forced.End.Position
 	return true
 }
-func (p *parts) ClearLoss(then func(bool)) {
+func (p *fakeHost) ClearLoss(then func(bool)) {
 	p.note("clear loss")
 	p.loss = record.Loss{}
 	then(true)
 }
-func (p *parts) Quarantine(_ string, newDisk bool) bool {
+func (p *fakeHost) Quarantine(_ string, newDisk bool) bool {
 	p.note("quarantine, new disk: %v", newDisk)
 	if p.end = 0; newDisk {
 		p.disk = "new"
 	}
 	return true
 }
-func (p *parts) Lead(e record.Epoch, _ election.Roster) error {
+func (p *fakeHost) Lead(e record.Epoch, _ election.Roster) error {
 	p.note("lead %d", e)
 	return p.noPort
 }
-func (p *parts) StopLeading(string)            { p.note("stop leading") }
-func (p *parts) Followers() election.Followers { return p.followers }
-func (p *parts) Count(changed map[string]string, r election.Roster) bool {
+func (p *fakeHost) StopLeading(string)            { p.note("stop leading") }
+func (p *fakeHost) Followers() election.Followers { return p.followers }
+func (p *fakeHost) Count(changed map[string]string, r election.Roster) bool {
 	p.note("count %v of %v", changed, r.Served())
 	return true
 }
-func (p *parts) Follow(s election.Step) bool { p.note("follow %s", s.Leader); return true }
-func (p *parts) StopFollowing()              { p.note("stop following"); p.end += 20 }
-func (p *parts) Write(s election.Step, then func(error)) {
+func (p *fakeHost) Follow(s election.Step) bool { p.note("follow %s", s.Leader); return true }
+func (p *fakeHost) StopFollowing()              { p.note("stop following"); p.end += 20 }
+func (p *fakeHost) Write(s election.Step, then func(error)) {
 	p.note("write %s", s.Kind)
 	p.wrote, p.step = then, s
 }
-func (p *parts) Publish(election.Decision) {
+func (p *fakeHost) Publish(election.Decision) {
 	if at, ballot := p.loop.Self.Candidacy(); at >= 0 {
 		p.note("publish %d for %s", at, ballot)
 	}
 }
 
-// The end that is published is that of a log to which nothing comes any more,
-// and nothing else is done before it is on disk.
-func TestSealingKeepsItsOrder(t *testing.T) {
-	p := begin(three(sealing()), self("n2"))
+// The log's end is published only after the roles have stopped and the log is flushed.
+func TestSealStepOrder(t *testing.T) {
+	p := startLoop(threeMemberView(sealing()), self("n2"))
 	p.loop.Turn()
 	require.Equal(t, []string{"seal 6"}, p.drain())
 	p.loop.Turn()
@@ -121,9 +122,9 @@ func TestSealingKeepsItsOrder(t *testing.T) {
 	require.False(t, p.loop.Waits())
 }
 
-// A link seals its leader's epoch while the loop decides on an older one.
-func TestSealThatALinkHasOvertaken(t *testing.T) {
-	p := begin(three(sealing()), self("n2"))
+// The link seals its leader's epoch while the loop is about to seal an older one.
+func TestSealHandlesConcurrentHigherSeal(t *testing.T) {
+	p := startLoop(threeMemberView(sealing()), self("n2"))
 	p.loop.Turn()
 	p.sealed = 7
 	p.later(false)
@@ -135,21 +136,20 @@ func voters(s *election.Self) {
 	s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}
 }
 
-// A disk counts when ZooKeeper says so, and only in the epoch that it was to
-// count in.
-func TestEnlist(t *testing.T) {
+// A learner votes only after ZooKeeper has stored its promotion, and only in the same epoch.
+func TestPromoteLearner(t *testing.T) {
 	for name, c := range map[string]struct {
-		before func(*parts)
+		before func(*fakeHost)
 		err    error
 		want   []string
 	}{
 		"written":                {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
 		"somebody was faster":    {err: election.ErrOutdone, want: []string{"write enlist"}},
-		"it leads no more":       {before: func(p *parts) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
-		"no quorum would remain": {before: func(p *parts) { p.followers.InSync = []string{"n3"} }, want: nil},
+		"it leads no more":       {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
+		"no quorum would remain": {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := begin(three(), self("n1", voters))
+			p := startLoop(threeMemberView(), self("n1", voters))
 			p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
 			if c.want == nil {
 				c.before(p)
@@ -166,9 +166,9 @@ func TestEnlist(t *testing.T) {
 	}
 }
 
-// Members that are there and do not attach get another leader.
+// A leader resigns if running members do not connect to it.
 func TestLeaderWithoutFollowersResigns(t *testing.T) {
-	p := begin(three(), self("n1", voters))
+	p := startLoop(threeMemberView(), self("n1", voters))
 	p.loop.Turn()
 	require.Empty(t, p.drain())
 	p.now = t0.Add(3*time.Second + time.Millisecond)
@@ -182,7 +182,7 @@ func TestLeaderWithoutFollowersResigns(t *testing.T) {
 	require.Empty(t, p.loop.Self.Unfit, "others had their turn")
 }
 
-func TestPresentVotersCountOnce(t *testing.T) {
+func TestCountVotersIgnoresDuplicateZnodes(t *testing.T) {
 	v := election.View{Cluster: election.Cluster{Members: map[string]string{"n1": "a", "n2": "b", "n3": "c"}},
 		Members: []election.Member{{Node: "n1", Incarnation: "a"}, {Node: "n2", Incarnation: "b"}, {Node: "n2", Incarnation: "b", Sequence: 1},
 			{Node: "n3", Incarnation: "wiped"}, {Node: "n4", Incarnation: "d"}}}
@@ -191,9 +191,9 @@ func TestPresentVotersCountOnce(t *testing.T) {
 	require.Equal(t, 1, v.Present("n2"))
 }
 
-// seal lets a follower seal epoch 6 and publish its end.
-func seal(s election.Self) *parts {
-	p := begin(three(sealing()), s)
+// sealedFollower returns a follower that has sealed epoch 6 and published its log end.
+func sealedFollower(s election.Self) *fakeHost {
+	p := startLoop(threeMemberView(sealing()), s)
 	p.loop.Turn()
 	p.sealed = 6
 	p.later(true)
@@ -210,20 +210,20 @@ func elected(leader string) func(*election.View) {
 	}
 }
 
-// A seal is used up by following and by leading.
-func TestSealIsUsedUp(t *testing.T) {
+// Following or leading ends the candidacy.
+func TestCandidacyEndsWithNextRole(t *testing.T) {
 	for name, c := range map[string]struct {
 		view   election.View
 		noPort error
 		did    string
 	}{
-		"following":       {view: three(elected("n3")), did: "follow n3"},
-		"leading":         {view: three(elected("n2")), did: "lead 6"},
-		"failing to lead": {view: three(elected("n2")), noPort: errors.New("the port is taken"), did: "resign: n2 cannot lead: the port is taken"},
-		"a later seal":    {view: three(elected("n3"), func(v *election.View) { v.Cluster.Epoch = 7 }), did: "seal 7"},
+		"following":       {view: threeMemberView(elected("n3")), did: "follow n3"},
+		"leading":         {view: threeMemberView(elected("n2")), did: "lead 6"},
+		"failing to lead": {view: threeMemberView(elected("n2")), noPort: errors.New("the port is taken"), did: "resign: n2 cannot lead: the port is taken"},
+		"a later seal":    {view: threeMemberView(elected("n3"), func(v *election.View) { v.Cluster.Epoch = 7 }), did: "seal 7"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := seal(self("n2"))
+			p := sealedFollower(self("n2"))
 			require.Contains(t, p.drain(), "publish 120 for b6")
 			p.noPort = c.noPort
 			p.loop.See(c.view)
@@ -239,15 +239,15 @@ func TestSealIsUsedUp(t *testing.T) {
 	}
 }
 
-// A node with a damaged log seals like any other, but must not be elected on
-// it, however long it takes until the log is replaced. Nor is one that stands back.
-func TestUnfitNodeIsNoCandidate(t *testing.T) {
+// A node with a corrupt log seals, but is not a candidate until its log is replaced. An ineligible
+// node is not a candidate either.
+func TestIneligibleNodeIsNotCandidate(t *testing.T) {
 	for name, why := range map[string]func(*election.Self){
 		"damaged":       func(s *election.Self) { s.Damaged = "its log is damaged" },
 		"standing back": func(s *election.Self) { s.Unfit = "the port is taken" },
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := begin(three(sealing()), self("n2"))
+			p := startLoop(threeMemberView(sealing()), self("n2"))
 			p.loop.StandBack("")
 			why(&p.loop.Self)
 			p.loop.Turn()
@@ -259,19 +259,19 @@ func TestUnfitNodeIsNoCandidate(t *testing.T) {
 			require.EqualValues(t, -1, at)
 		})
 	}
-	p := seal(self("n2")) // it was a candidate before the damage was found
+	p := sealedFollower(self("n2")) // it was a candidate before the damage was found
 	p.loop.Damage("bytes", 0)
-	p.loop.See(three(elected("n2")))
+	p.loop.See(threeMemberView(elected("n2")))
 	p.drain()
 	p.loop.Turn()
 	require.NotContains(t, p.drain(), "lead 6")
 	require.Zero(t, p.loop.Self.Leading)
 }
 
-// A log that was received takes the place of the own one unless more was sealed
-// meanwhile: the end of the old log may have been published.
-func TestInstall(t *testing.T) {
-	p := begin(three(), self("n2"))
+// A snapshot is not installed after a higher epoch was sealed, because the end of the old log may
+// have been published.
+func TestInstallSnapshot(t *testing.T) {
+	p := startLoop(threeMemberView(), self("n2"))
 	p.loop.Damage("bytes", 0)
 	p.sealed = 6
 	require.False(t, p.loop.Install(5, func() bool { t.Error("installed"); return true }))
@@ -280,30 +280,28 @@ func TestInstall(t *testing.T) {
 	require.Empty(t, p.loop.Self.Damaged+p.loop.Self.Unfit, "a candidate like any other")
 }
 
-// Of three, two were there for the election and one of these lost its disk
-// before anything was committed: the third counts as soon as it registered.
-// Seed 1977836693753145.
-func TestNewcomersCount(t *testing.T) {
+// Two of three nodes held the election, and one of them lost its disk before the first commit. The
+// third node must vote as soon as it registers. Found by seed 1977836693753145.
+func TestFirstRegistrationVotesImmediately(t *testing.T) {
 	for name, c := range map[string]struct {
 		view  election.View
 		known map[string]string
 		want  []string
 	}{
-		"new":                             {view: three(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
-		"known, and brought up first":     {view: three(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
-		"registered in another epoch":     {view: three(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
-		"another leads what this one led": {view: three(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
+		"new":                             {view: threeMemberView(), known: map[string]string{"n1": "i1", "n3": "i3"}, want: []string{"count map[n2:i2] of map[n1:i1 n2:i2 n3:i3]"}},
+		"known, and brought up first":     {view: threeMemberView(), known: map[string]string{"n1": "i1", "n2": "", "n3": "i3"}},
+		"registered in another epoch":     {view: threeMemberView(func(v *election.View) { v.Cluster.Epoch = 6 }), known: map[string]string{"n1": "i1"}},
+		"another leads what this one led": {view: threeMemberView(func(v *election.View) { v.Cluster.Leader = "n2" }), known: map[string]string{"n1": "i1"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			require.Equal(t, c.want, begin(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).drain())
+			require.Equal(t, c.want, startLoop(c.view, self("n1", func(s *election.Self) { s.Voters = c.known })).drain())
 		})
 	}
 }
 
-// What was written is the view until the watch brings it, unless the watch was
-// faster or another connection came between.
-func TestOwnWriteIsSeenAtOnce(t *testing.T) {
-	v := three()
+// A successful write updates the view, unless the watch was faster or the client reconnected.
+func TestSuccessfulWriteUpdatesView(t *testing.T) {
+	v := threeMemberView()
 	v.Reads = 3
 	next := election.Step{Kind: election.StartElection, Cluster: election.Next(v.Cluster, 5, "", "b")}
 	w := v

@@ -23,20 +23,20 @@ func TestRollbackDetection(t *testing.T) {
 		loss       record.Position
 		rolledBack bool
 	}{
-		{"the record matches", three(flushed("i2", 5, 100)), 0, false},
-		{"more was flushed in the same epoch", three(flushed("i2", 5, 101)), 0, true},
-		{"a later epoch was flushed", three(flushed("i2", 6, 50)), 0, true},
-		{"a divergent tail was cut since", three(flushed("i2", 4, 200)), 0, false},
-		{"the record is of a previous disk", three(flushed("old", 6, 200)), 0, false},
-		{"the recorded loss covers the record", three(flushed("i2", 5, 200)), 200, false},
-		{"the record is beyond the recorded loss", three(flushed("i2", 5, 201)), 200, true},
-		{"a member node has sealed more", three(func(v *election.View) { v.Members[1].Sealed = 6 }), 0, true},
-		{"it leads a later epoch", three(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }), 0, true},
-		{"a forced recovery came later", three(flushed("i2", 5, 200), func(v *election.View) { v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100) }), 0, false},
-		{"another cluster uses the path", three(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }), 0, false},
+		{"the record matches", threeMemberView(flushed("i2", 5, 100)), 0, false},
+		{"more was flushed in the same epoch", threeMemberView(flushed("i2", 5, 101)), 0, true},
+		{"a later epoch was flushed", threeMemberView(flushed("i2", 6, 50)), 0, true},
+		{"a divergent tail was cut since", threeMemberView(flushed("i2", 4, 200)), 0, false},
+		{"the record is of a previous disk", threeMemberView(flushed("old", 6, 200)), 0, false},
+		{"the recorded loss covers the record", threeMemberView(flushed("i2", 5, 200)), 200, false},
+		{"the record is beyond the recorded loss", threeMemberView(flushed("i2", 5, 201)), 200, true},
+		{"a member node has sealed more", threeMemberView(func(v *election.View) { v.Members[1].Sealed = 6 }), 0, true},
+		{"it leads a later epoch", threeMemberView(func(v *election.View) { v.Cluster.Epoch, v.Cluster.Leader = 6, "n2" }), 0, true},
+		{"a forced recovery came later", threeMemberView(flushed("i2", 5, 200), func(v *election.View) { v.Cluster.Forced.Epoch, v.Cluster.Forced.End = 6, end5(100) }), 0, false},
+		{"another cluster uses the path", threeMemberView(flushed("i2", 6, 50), func(v *election.View) { v.Cluster.ID = "other" }), 0, false},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p := begin(c.view, self("n2", func(s *election.Self) {
+			p := startLoop(c.view, self("n2", func(s *election.Self) {
 				if s.Following, s.LinkUp = 0, false; c.loss > 0 {
 					s.Loss.Possible = end5(c.loss)
 				}
@@ -52,10 +52,10 @@ func TestRollbackDetection(t *testing.T) {
 }
 
 func TestEvidenceThatArrivesAfterASealStillCounts(t *testing.T) {
-	p := begin(three(), self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }))
+	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }))
 	p.loop.Turn()
 	p.sealed, p.loop.Self.Sealed = 6, 6
-	p.loop.See(three(func(v *election.View) { v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}} }))
+	p.loop.See(threeMemberView(func(v *election.View) { v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}} }))
 	p.loop.Turn()
 	require.Contains(t, p.drain(), "quarantine, new disk: true")
 }

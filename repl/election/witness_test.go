@@ -19,7 +19,7 @@ type voter struct {
 }
 
 func sealedBy(voters [3]voter) election.View {
-	v := three(sealing("n1", "n2", "n3"))
+	v := threeMemberView(sealing("n1", "n2", "n3"))
 	members := v.Members
 	v.Members = nil
 	for i, m := range members {
@@ -54,7 +54,7 @@ func TestElectionWithLostData(t *testing.T) {
 		{"a suspect tail beside a known loss", [3]voter{{100, 0, 150}, {-1, 150, 150}, {position: 100}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			v, e := sealedBy(c.voters), watching()
+			v, e := sealedBy(c.voters), connectedElector()
 			s := self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 })
 			d := e.Decide(t0, v, s)
 			require.Equal(t, c.leader, d.Cluster.Leader, d.Reason)
@@ -69,21 +69,21 @@ func TestElectionWithLostData(t *testing.T) {
 	}
 }
 
-func TestDamagedLeaderVouchesOnlyForItsCommits(t *testing.T) {
-	p := begin(three(), self("n1", func(s *election.Self) { s.Voters = three().Cluster.Members }))
+func TestCorruptLeaderPublishesCommitAsLoss(t *testing.T) {
+	p := startLoop(threeMemberView(), self("n1", func(s *election.Self) { s.Voters = threeMemberView().Cluster.Members }))
 	p.followers.Ready, p.commit = true, 80
 	p.loop.Turn()
 	p.loop.Damage("checksum", 0)
 	require.Equal(t, record.Loss{Known: end5(80), Possible: end5(80)}, p.loop.Self.PublishedLoss())
 
-	p = begin(three(), self("n2"))
+	p = startLoop(threeMemberView(), self("n2"))
 	p.commit = 80
 	p.loop.Damage("checksum", 0)
 	require.Equal(t, end5(p.end), p.loop.Self.PublishedLoss().Known, "a follower does not know the final commit position")
 }
 
 func TestLossIsClearedOnlyAfterCatchingUp(t *testing.T) {
-	p := begin(three(), self("n2", func(s *election.Self) { s.Loss = record.Loss{Known: end5(500), Possible: end5(500)} }))
+	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Loss = record.Loss{Known: end5(500), Possible: end5(500)} }))
 	p.loop.Turn()
 	require.Empty(t, p.drain())
 	p.loop.LinkIsInSync()

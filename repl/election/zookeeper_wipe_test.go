@@ -12,7 +12,7 @@ import (
 
 // ZooKeeper was wiped, n1 has lost its log to corruption, and n2 and n3 are empty.
 func TestEmptyNodesFormNoClusterBesideDamagedNode(t *testing.T) {
-	v := three(func(v *election.View) { v.Exists, v.Cluster = false, election.Cluster{} })
+	v := threeMemberView(func(v *election.View) { v.Exists, v.Cluster = false, election.Cluster{} })
 	for i := range v.Members {
 		v.Members[i].LastEpoch, v.Members[i].Sealed, v.Members[i].Address = 0, 0, ""
 	}
@@ -26,7 +26,7 @@ func TestEmptyNodesFormNoClusterBesideDamagedNode(t *testing.T) {
 
 // The learner n3 sealed epoch 9 before ZooKeeper was wiped. It cannot follow epoch 5.
 func TestLearnerWithHigherSealStartsElection(t *testing.T) {
-	v := three(func(v *election.View) { v.Cluster.Members["n3"], v.Members[2].Sealed = "", 9 })
+	v := threeMemberView(func(v *election.View) { v.Cluster.Members["n3"], v.Members[2].Sealed = "", 9 })
 	s := self("n3", func(s *election.Self) { s.Sealed, s.Following, s.LinkUp = 9, 0, false })
 	e := election.New(election.Config{})
 	require.Equal(t, election.Wait, e.Decide(t0, v, s).Kind, "the voters go first")

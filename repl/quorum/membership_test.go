@@ -12,7 +12,7 @@ import (
 
 // Each letter is a node, and "a" is the leader. A joint configuration commits when a
 // majority of both the old and the new members has flushed.
-func TestRosterCommitInJointConfigurations(t *testing.T) {
+func TestMembershipCommitInJointConsensus(t *testing.T) {
 	const end record.Position = 100
 	members := func(nodes string) map[string]string {
 		m := map[string]string{}

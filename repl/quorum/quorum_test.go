@@ -48,7 +48,7 @@ func TestEveryPolicyRoundTrips(t *testing.T) {
 	require.False(t, (all + 1).Valid())
 }
 
-// holds says in the words of the policy whether position pos is satisfied.
+// holds reports whether position pos satisfies the policy, by its definition.
 func holds(p quorum.Policy, replicas int, self quorum.Self, acks []quorum.Ack, pos record.Position) bool {
 	var received, flushed int
 	for _, a := range acks {

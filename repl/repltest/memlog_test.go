@@ -12,7 +12,7 @@ import (
 	"baton/store/record/reuse"
 )
 
-func TestLogKeepsTheContract(t *testing.T) {
+func TestLogMeetsContract(t *testing.T) {
 	repltest.CheckLog(t, func(*testing.T) repl.Log { return repltest.NewLog() })
 }
 
@@ -22,7 +22,7 @@ func message() *record.Batch {
 	return b
 }
 
-func TestLogHoldsWhatATestHolds(t *testing.T) {
+func TestLogHoldsWritesAndFlushes(t *testing.T) {
 	l := repltest.NewLog()
 	_, err := l.Append(1, 0, message())
 	require.NoError(t, err)

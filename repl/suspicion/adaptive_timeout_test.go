@@ -9,7 +9,7 @@ import (
 	"baton/repl/suspicion"
 )
 
-func TestPatience(t *testing.T) {
+func TestAdaptiveTimeout(t *testing.T) {
 	const ms = time.Millisecond
 	p := suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
 	now := time.Unix(1, 0)

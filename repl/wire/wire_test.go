@@ -78,7 +78,7 @@ func TestAppendChunkHeadIsTheSameFrame(t *testing.T) {
 	require.Equal(t, wire.AppendFrame(nil, 3, c), append(wire.AppendChunkHead(nil, 3, c), c.Data...))
 }
 
-func TestBodyOfChunkIsTheCallersToKeep(t *testing.T) {
+func TestChunkBodyIsNotReused(t *testing.T) {
 	s := wire.AppendFrame(nil, 1, wire.Chunk{Data: []byte("first")})
 	s = wire.AppendFrame(s, 1, wire.Chunk{Data: []byte("other")})
 	r := wire.NewReader(bytes.NewReader(s))
@@ -89,7 +89,7 @@ func TestBodyOfChunkIsTheCallersToKeep(t *testing.T) {
 	require.Equal(t, "first", string(f.Body[len(f.Body)-5:]))
 }
 
-func TestCutAnywhere(t *testing.T) {
+func TestTruncatedFrameIsDetected(t *testing.T) {
 	whole := wire.AppendFrame(nil, 3, wire.Ack{Received: 3})
 	for n := 1; n < len(whole); n++ {
 		_, err := wire.NewReader(bytes.NewReader(whole[:n])).Next()
@@ -97,7 +97,7 @@ func TestCutAnywhere(t *testing.T) {
 	}
 }
 
-func TestEveryFlippedBitIsNoticed(t *testing.T) {
+func TestEveryBitFlipIsDetected(t *testing.T) {
 	whole := wire.AppendFrame(nil, 3, wire.Ack{Received: 3})
 	for bit := range len(whole) * 8 {
 		b := bytes.Clone(whole)
@@ -142,7 +142,7 @@ func (e *endless) Read(b []byte) (int, error) {
 	return 0, errors.New("body was read")
 }
 
-func TestLengthIsCheckedBeforeMemoryIsSpent(t *testing.T) {
+func TestLengthIsCheckedBeforeAllocation(t *testing.T) {
 	head := func(size uint32) *endless {
 		b := wire.AppendFrame(nil, 3, wire.Append{})[:wire.HeaderSize]
 		binary.LittleEndian.PutUint32(b, size)
@@ -204,7 +204,7 @@ func TestBadBodies(t *testing.T) {
 	require.ErrorIs(t, err, wire.ErrTooLarge, "a position that would overflow")
 }
 
-func TestSentencesArePrintableAndBounded(t *testing.T) {
+func TestRefusalTextIsPrintableAndBounded(t *testing.T) {
 	s := wire.AppendFrame(nil, 0, wire.Refuse{Code: 99, Text: "a\x1b[2Jb\n" + strings.Repeat("x", 5000)})
 	f, err := wire.NewReader(bytes.NewReader(s)).Next()
 	require.NoError(t, err)

@@ -10,9 +10,9 @@ import (
 	"baton/repl/quorum"
 )
 
-// three is a whole cluster that n1 leads in epoch 4. Package data has the table of
-// situations; here is what a simulated cluster does not have.
-func three(change func(n []forecast.Node)) forecast.Situation {
+// healthyCluster returns three nodes that n1 leads in epoch 4. Package tui/data tests the
+// situations that the simulator can produce, and this file tests the others.
+func healthyCluster(change func(n []forecast.Node)) forecast.Situation {
 	s := forecast.Situation{ZooKeeper: true, Exists: true, Policy: quorum.Default, Cluster: election.Cluster{ID: "c", Replicas: 3, Epoch: 4, Phase: election.PhaseElected,
 		Leader: "n1", Members: map[string]string{"n1": "d1", "n2": "d2", "n3": "d3"}}}
 	for i, id := range []string{"n1", "n2", "n3"} {
@@ -25,21 +25,20 @@ func three(change func(n []forecast.Node)) forecast.Situation {
 	return s
 }
 
-// TestHalted: a node that cannot apply its log may be elected, and hands over to one
-// that can. If none can, nobody serves.
-func TestHalted(t *testing.T) {
-	s := three(func(n []forecast.Node) { n[1].Halted = true })
+// A node that cannot apply its log may be elected, and then transfers leadership. If all nodes are
+// halted, none serves.
+func TestHaltedLeaderTransfersLeadership(t *testing.T) {
+	s := healthyCluster(func(n []forecast.Node) { n[1].Halted = true })
 	require.Equal(t, "n3", forecast.Play(s.Without("n1")).Leader)
-	s = three(func(n []forecast.Node) { n[0].Halted = true })
+	s = healthyCluster(func(n []forecast.Node) { n[0].Halted = true })
 	require.NotEqual(t, "n1", forecast.Play(s).Leader, "it hands over")
-	s = three(func(n []forecast.Node) { n[1].Halted, n[2].Halted = true, true })
+	s = healthyCluster(func(n []forecast.Node) { n[1].Halted, n[2].Halted = true, true })
 	require.Empty(t, forecast.Play(s.Without("n1")).Leader)
 	require.Equal(t, [][]forecast.Remedy{{{Node: "n1"}}}, forecast.WaysOut(s.Without("n1")))
 }
 
-// TestTwoLeaders: two nodes believe to lead, and the one of the later epoch does.
-func TestTwoLeaders(t *testing.T) {
-	s := three(func(n []forecast.Node) {
+func TestLeaderOfNewerEpochWins(t *testing.T) {
+	s := healthyCluster(func(n []forecast.Node) {
 		n[0].Away, n[0].Leading, n[0].LastEpoch, n[0].End = true, 3, 3, 500
 		n[1].Leading, n[1].Following = 4, 0
 	})
@@ -51,17 +50,15 @@ func TestTwoLeaders(t *testing.T) {
 	require.Equal(t, [][]forecast.Remedy{{{Node: "n1", Heal: true}}, {{Node: "n2"}}}, forecast.WaysOut(s.Without("n2")))
 }
 
-// TestWeak: a policy that waits for no follower lets a leader serve alone.
-func TestWeak(t *testing.T) {
-	s := three(nil).Without("n2", "n3")
+func TestLocalPolicyServesWithoutFollowers(t *testing.T) {
+	s := healthyCluster(nil).Without("n2", "n3")
 	require.Empty(t, forecast.Play(s).Leader)
 	s.Policy = quorum.LocalDisk
 	require.Equal(t, "n1", forecast.Play(s).Leader)
 }
 
-// TestSame: the same situation ends in the same way.
-func TestSame(t *testing.T) {
-	s := three(nil)
+func TestForecastIsDeterministic(t *testing.T) {
+	s := healthyCluster(nil)
 	s.Busy = true
 	for range 20 {
 		require.Equal(t, forecast.Candidates(s.Without("n1")), forecast.Candidates(s.Without("n1")))

@@ -9,7 +9,7 @@ import (
 	"baton/store/record"
 )
 
-func TestEpoch(t *testing.T) {
+func TestCheckEpoch(t *testing.T) {
 	for _, c := range []struct {
 		name                   string
 		said, followed, sealed record.Epoch
@@ -32,7 +32,7 @@ func TestEpoch(t *testing.T) {
 	}
 }
 
-func TestPosition(t *testing.T) {
+func TestCheckPosition(t *testing.T) {
 	l := accept.Log{Start: 10, End: 100, Commit: 60, Durable: true}
 	for _, c := range []struct {
 		name     string
@@ -58,7 +58,7 @@ func TestPosition(t *testing.T) {
 	require.Equal(t, accept.OK, v, "a policy that does not survive failovers may lose what it committed")
 }
 
-func TestBatch(t *testing.T) {
+func TestCheckBatch(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		at      record.Position

@@ -13,8 +13,8 @@ import (
 	"baton/store/record"
 )
 
-// bs lists epochs and where they begin.
-func bs(pairs ...uint64) (b []record.EpochBoundary) {
+// epochStarts builds epoch boundaries from (epoch, start) pairs.
+func epochStarts(pairs ...uint64) (b []record.EpochBoundary) {
 	for i := 0; i < len(pairs); i += 2 {
 		b = append(b, record.EpochBoundary{Epoch: record.Epoch(pairs[i]), Start: record.Position(pairs[i+1])})
 	}
@@ -22,8 +22,8 @@ func bs(pairs ...uint64) (b []record.EpochBoundary) {
 }
 
 func TestDecide(t *testing.T) {
-	leader := diverge.Log{End: 500, Boundaries: bs(1, 0, 3, 200, 5, 400)}
-	trimmed := diverge.Log{Start: 250, End: 500, Boundaries: bs(3, 250, 5, 400)}
+	leader := diverge.Log{End: 500, Boundaries: epochStarts(1, 0, 3, 200, 5, 400)}
+	trimmed := diverge.Log{Start: 250, End: 500, Boundaries: epochStarts(3, 250, 5, 400)}
 	for name, c := range map[string]struct {
 		leader, follower diverge.Log
 		kind             diverge.Kind
@@ -31,33 +31,33 @@ func TestDecide(t *testing.T) {
 		reason           string
 	}{
 		"empty follower starts at 0":         {leader, diverge.Log{}, diverge.Continue, 0, ""},
-		"prefix within the first epoch":      {leader, diverge.Log{End: 100, Boundaries: bs(1, 0)}, diverge.Continue, 100, ""},
-		"ends where an epoch ends":           {leader, diverge.Log{End: 200, Boundaries: bs(1, 0)}, diverge.Continue, 200, ""},
-		"all but the new epoch":              {leader, diverge.Log{End: 400, Boundaries: bs(1, 0, 3, 200)}, diverge.Continue, 400, ""},
-		"has part of the current epoch":      {leader, diverge.Log{End: 450, Boundaries: bs(1, 0, 3, 200, 5, 400)}, diverge.Continue, 450, ""},
-		"equal":                              {leader, diverge.Log{End: 500, Boundaries: bs(1, 0, 3, 200, 5, 400)}, diverge.Continue, 500, ""},
-		"longer in an old epoch":             {leader, diverge.Log{End: 900, Boundaries: bs(1, 0)}, diverge.Truncate, 200, ""},
-		"longer and old, equal end":          {leader, diverge.Log{End: 500, Boundaries: bs(1, 0)}, diverge.Truncate, 200, ""},
-		"epoch the leader lacks":             {leader, diverge.Log{End: 300, Boundaries: bs(1, 0, 2, 150)}, diverge.Truncate, 150, ""},
-		"epoch the leader lacks, past it":    {leader, diverge.Log{End: 900, Boundaries: bs(1, 0, 3, 200, 4, 350)}, diverge.Truncate, 350, ""},
-		"no epoch in common":                 {leader, diverge.Log{End: 300, Boundaries: bs(2, 0)}, diverge.Truncate, 0, ""},
-		"epochs of the leader forgotten":     {diverge.Log{End: 500, Boundaries: bs(3, 200, 5, 400)}, diverge.Log{End: 100, Boundaries: bs(1, 0)}, diverge.Snapshot, 0, "no epoch in common"},
-		"epochs of the follower forgotten":   {diverge.Log{End: 500, Boundaries: bs(1, 0, 5, 400)}, diverge.Log{End: 300, Boundaries: bs(2, 250)}, diverge.Snapshot, 0, "no epoch in common"},
-		"empty, epochs forgotten":            {diverge.Log{End: 500, Boundaries: bs(3, 200, 5, 400)}, diverge.Log{}, diverge.Continue, 0, ""},
+		"prefix within the first epoch":      {leader, diverge.Log{End: 100, Boundaries: epochStarts(1, 0)}, diverge.Continue, 100, ""},
+		"ends where an epoch ends":           {leader, diverge.Log{End: 200, Boundaries: epochStarts(1, 0)}, diverge.Continue, 200, ""},
+		"all but the new epoch":              {leader, diverge.Log{End: 400, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Continue, 400, ""},
+		"has part of the current epoch":      {leader, diverge.Log{End: 450, Boundaries: epochStarts(1, 0, 3, 200, 5, 400)}, diverge.Continue, 450, ""},
+		"equal":                              {leader, diverge.Log{End: 500, Boundaries: epochStarts(1, 0, 3, 200, 5, 400)}, diverge.Continue, 500, ""},
+		"longer in an old epoch":             {leader, diverge.Log{End: 900, Boundaries: epochStarts(1, 0)}, diverge.Truncate, 200, ""},
+		"longer and old, equal end":          {leader, diverge.Log{End: 500, Boundaries: epochStarts(1, 0)}, diverge.Truncate, 200, ""},
+		"epoch the leader lacks":             {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 2, 150)}, diverge.Truncate, 150, ""},
+		"epoch the leader lacks, past it":    {leader, diverge.Log{End: 900, Boundaries: epochStarts(1, 0, 3, 200, 4, 350)}, diverge.Truncate, 350, ""},
+		"no epoch in common":                 {leader, diverge.Log{End: 300, Boundaries: epochStarts(2, 0)}, diverge.Truncate, 0, ""},
+		"epochs of the leader forgotten":     {diverge.Log{End: 500, Boundaries: epochStarts(3, 200, 5, 400)}, diverge.Log{End: 100, Boundaries: epochStarts(1, 0)}, diverge.Snapshot, 0, "no epoch in common"},
+		"epochs of the follower forgotten":   {diverge.Log{End: 500, Boundaries: epochStarts(1, 0, 5, 400)}, diverge.Log{End: 300, Boundaries: epochStarts(2, 250)}, diverge.Snapshot, 0, "no epoch in common"},
+		"empty, epochs forgotten":            {diverge.Log{End: 500, Boundaries: epochStarts(3, 200, 5, 400)}, diverge.Log{}, diverge.Continue, 0, ""},
 		"empty, but the leader trimmed":      {trimmed, diverge.Log{}, diverge.Snapshot, 0, "snapshot"},
-		"behind what the leader retains":     {trimmed, diverge.Log{End: 220, Boundaries: bs(1, 0, 3, 200)}, diverge.Snapshot, 220, "snapshot"},
-		"parted before what it retains":      {leader, diverge.Log{Start: 300, End: 500, Boundaries: bs(2, 300)}, diverge.Snapshot, 0, "snapshot"},
-		"leader trimmed, follower fits":      {trimmed, diverge.Log{End: 300, Boundaries: bs(1, 0, 3, 200)}, diverge.Continue, 300, ""},
-		"follower trimmed, fits":             {leader, diverge.Log{Start: 260, End: 300, Boundaries: bs(3, 260)}, diverge.Continue, 300, ""},
-		"more of the epoch than its leader":  {leader, diverge.Log{End: 510, Boundaries: bs(1, 0, 3, 200, 5, 400)}, diverge.Refuse, 0, "only up to 500"},
-		"a later epoch":                      {leader, diverge.Log{End: 300, Boundaries: bs(1, 0, 6, 200)}, diverge.Refuse, 0, "above"},
-		"an epoch that began elsewhere":      {leader, diverge.Log{End: 300, Boundaries: bs(1, 0, 3, 210)}, diverge.Refuse, 0, "different histories"},
+		"behind what the leader retains":     {trimmed, diverge.Log{End: 220, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Snapshot, 220, "snapshot"},
+		"parted before what it retains":      {leader, diverge.Log{Start: 300, End: 500, Boundaries: epochStarts(2, 300)}, diverge.Snapshot, 0, "snapshot"},
+		"leader trimmed, follower fits":      {trimmed, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Continue, 300, ""},
+		"follower trimmed, fits":             {leader, diverge.Log{Start: 260, End: 300, Boundaries: epochStarts(3, 260)}, diverge.Continue, 300, ""},
+		"more of the epoch than its leader":  {leader, diverge.Log{End: 510, Boundaries: epochStarts(1, 0, 3, 200, 5, 400)}, diverge.Refuse, 0, "only up to 500"},
+		"a later epoch":                      {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 6, 200)}, diverge.Refuse, 0, "above"},
+		"an epoch that began elsewhere":      {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 210)}, diverge.Refuse, 0, "different histories"},
 		"bytes without an epoch":             {leader, diverge.Log{End: 300}, diverge.Refuse, 0, "no epoch"},
-		"epochs out of order":                {leader, diverge.Log{End: 300, Boundaries: bs(3, 0, 1, 200)}, diverge.Refuse, 0, "out of order"},
-		"two epochs at one place":            {leader, diverge.Log{End: 300, Boundaries: bs(1, 0, 3, 0)}, diverge.Refuse, 0, "out of order"},
-		"an epoch past the end":              {leader, diverge.Log{End: 100, Boundaries: bs(1, 0, 3, 200)}, diverge.Refuse, 0, "out of order"},
+		"epochs out of order":                {leader, diverge.Log{End: 300, Boundaries: epochStarts(3, 0, 1, 200)}, diverge.Refuse, 0, "out of order"},
+		"two epochs at one place":            {leader, diverge.Log{End: 300, Boundaries: epochStarts(1, 0, 3, 0)}, diverge.Refuse, 0, "out of order"},
+		"an epoch past the end":              {leader, diverge.Log{End: 100, Boundaries: epochStarts(1, 0, 3, 200)}, diverge.Refuse, 0, "out of order"},
 		"starts past the end":                {leader, diverge.Log{Start: 200, End: 100}, diverge.Refuse, 0, "past its end"},
-		"epoch 0":                            {leader, diverge.Log{End: 100, Boundaries: bs(0, 0)}, diverge.Refuse, 0, "out of order"},
+		"epoch 0":                            {leader, diverge.Log{End: 100, Boundaries: epochStarts(0, 0)}, diverge.Refuse, 0, "out of order"},
 		"nothing retained, position unknown": {leader, diverge.Log{Start: 300, End: 300}, diverge.Snapshot, 0, "snapshot"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestDecide(t *testing.T) {
 	}
 }
 
-// entry of a modelled log: which leader's write it was. Position = index.
+// entry is one write of a leader in a modelled log. Its index is its position.
 type entry struct {
 	epoch record.Epoch
 	n     int
@@ -87,8 +87,8 @@ func boundaries(log []entry) diverge.Log {
 	return l
 }
 
-// TestDecideOnRandomHistories lets elections leave logs as they may and checks
-// that the answer is exactly the common prefix.
+// TestDecideOnRandomHistories generates logs by random elections, and checks that Decide returns
+// exactly their common prefix.
 func TestDecideOnRandomHistories(t *testing.T) {
 	seed := seedOf(t)
 	r := rand.New(rand.NewPCG(seed, 0))

@@ -11,8 +11,8 @@ import (
 
 var now = time.Unix(0, 0)
 
-// burst adds n proposals while none is committed, and says which wait (.) and which end a
-// group (|).
+// burst adds n proposals without committing any. It returns "." for each delayed proposal and "|"
+// for each proposal that completes a group.
 func burst(g *groupcommit.Group, n, size int) (picture string) {
 	for i := range n {
 		if g.Add(size, i+1, now) {
@@ -24,15 +24,15 @@ func burst(g *groupcommit.Group, n, size int) (picture string) {
 	return picture
 }
 
-// accustomed is an empty group that has seen so many proposals outstanding.
-func accustomed(outstanding int) *groupcommit.Group {
+// warmedUp returns an empty group that has seen the given number of outstanding proposals.
+func warmedUp(outstanding int) *groupcommit.Group {
 	g := new(groupcommit.Group)
 	for g.Add(100, outstanding, now) {
 	}
 	return g
 }
 
-func TestWhoWaits(t *testing.T) {
+func TestAddDelaysUntilGroupIsFull(t *testing.T) {
 	for name, c := range map[string]struct {
 		size int
 		want string
@@ -43,7 +43,7 @@ func TestWhoWaits(t *testing.T) {
 		"bytes fill a group too":        {10 << 10, "...|...|...|...|"},
 		"large proposals go on at once": {64 << 10, "||||||||||"},
 	} {
-		g := accustomed(len(c.want))
+		g := warmedUp(len(c.want))
 		for range 20 {
 			require.Equal(t, c.want, burst(g, len(c.want), c.size), name)
 			require.Zero(t, g.Len(), name)
@@ -51,8 +51,8 @@ func TestWhoWaits(t *testing.T) {
 	}
 }
 
-func TestTheLastProducerWaitsOnce(t *testing.T) {
-	g := accustomed(1000)
+func TestRemainingProducerIsDelayedOnce(t *testing.T) {
+	g := warmedUp(1000)
 	require.True(t, g.Add(100, 1, now))
 	g.Expire(1)
 	for range 100 {
@@ -60,9 +60,9 @@ func TestTheLastProducerWaitsOnce(t *testing.T) {
 	}
 }
 
-// Producers that all wait for the slowest leave a group unfilled unless their number
-// happens to fit.
-func TestWaitingInVainBecomesRare(t *testing.T) {
+// Producers that all wait for the slowest one leave a group unfilled, unless their number matches
+// the group size.
+func TestFailedWaitsBackOff(t *testing.T) {
 	for n := 1; n <= 64; n++ {
 		g, expired := new(groupcommit.Group), 0
 		for range 1000 {
@@ -75,14 +75,14 @@ func TestWaitingInVainBecomesRare(t *testing.T) {
 	}
 }
 
-func TestNobodyWaitsBesideLargeProposals(t *testing.T) {
-	g := accustomed(16)
+func TestLargeProposalsDisableDelay(t *testing.T) {
+	g := warmedUp(16)
 	require.False(t, g.Add(64<<10, 16, now))
 	require.Equal(t, "||||||||........", burst(g, 16, 100))
 }
 
-func TestWhoAreNotInStepMakeTwoGroups(t *testing.T) {
-	g := accustomed(16)
+func TestStaggeredProducersFormTwoGroups(t *testing.T) {
+	g := warmedUp(16)
 	for range 2 {
 		burst(g, 12, 100)
 		g.Expire(16)
@@ -93,9 +93,9 @@ func TestWhoAreNotInStepMakeTwoGroups(t *testing.T) {
 	require.Equal(t, "...............|", burst(g, 16, 100), "then it is tried again")
 }
 
-func TestTheSlowestDoesNotSetThePace(t *testing.T) {
+func TestSlowProducerDoesNotDelayOthers(t *testing.T) {
 	for late, want := range map[time.Duration]string{200 * time.Microsecond: "........", time.Millisecond: ".......|"} {
-		g := accustomed(16)
+		g := warmedUp(16)
 		g.Committed(300 * time.Microsecond)
 		for range 2 {
 			burst(g, 15, 100)

@@ -87,7 +87,7 @@ func TestProducersKeepMostOfTheirRate(t *testing.T) {
 	}
 }
 
-func TestFollowsWhatProducersDo(t *testing.T) {
+func TestPacerAdaptsToProducerLoad(t *testing.T) {
 	w := &world{alone: 5e6, beside: 5e6, drain: 10 * time.Millisecond, now: time.Unix(0, 0), rng: rand.New(rand.NewPCG(1, 1))}
 	var p pace.Pacer
 	w.run(&p, 5*time.Second)
@@ -102,7 +102,7 @@ func TestFollowsWhatProducersDo(t *testing.T) {
 }
 
 // A follower that hangs must not end the cycle.
-func TestAFollowerThatHangsIsGivenUp(t *testing.T) {
+func TestDrainTimesOutOnHungFollower(t *testing.T) {
 	var p pace.Pacer
 	now, sends := time.Unix(0, 0), 0
 	for range 10000 {
@@ -116,7 +116,7 @@ func TestAFollowerThatHangsIsGivenUp(t *testing.T) {
 	require.Greater(t, sends, 10)
 }
 
-func TestBeginsAtOnce(t *testing.T) {
+func TestPacerStartsBySending(t *testing.T) {
 	var p pace.Pacer
 	send, _ := p.Next(time.Unix(0, 0), 7, 0)
 	require.True(t, send)

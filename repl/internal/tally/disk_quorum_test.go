@@ -10,7 +10,7 @@ import (
 	"baton/store/record"
 )
 
-func TestAgreedRequiresAQuorumOfDisksUnderEveryPolicy(t *testing.T) {
+func TestFlushedByQuorumRequiresDisksUnderEveryPolicy(t *testing.T) {
 	const before, end record.Position = 10, 20
 	for _, policy := range []quorum.Policy{quorum.LocalMem, quorum.LocalDisk, quorum.RemoteMem, quorum.RemoteDisk, quorum.QuorumMem, quorum.QuorumDisk} {
 		for name, x := range map[string]struct {

@@ -30,7 +30,7 @@ func member(t *testing.T, voter, incarnation string) *tally.Peer {
 	return &p
 }
 
-func TestCounts(t *testing.T) {
+func TestIsVoter(t *testing.T) {
 	require.True(t, member(t, "d1", "d1").IsVoter())
 	require.False(t, member(t, "d1", "d2").IsVoter(), "another disk")
 	require.False(t, member(t, "", "").IsVoter(), "no disk is registered")
@@ -45,7 +45,7 @@ func TestCounts(t *testing.T) {
 	require.False(t, p.InSync())
 }
 
-func TestLearnerTakesTheOldDisksPlace(t *testing.T) {
+func TestLearnerReplacesPreviousIncarnation(t *testing.T) {
 	line := tally.LeaderState{Commit: 100, EpochEnd: 50, RequiresQuorum: true}
 	p := member(t, "d1", "d2")
 	require.False(t, p.LearnerCaughtUp(tally.LeaderState{Commit: 40, EpochEnd: 50, RequiresQuorum: true}, t0), "what is committed is not known yet")

@@ -42,8 +42,8 @@ type outcome struct {
 	err  error
 }
 
-// shake runs both sides at once.
-func shake(client, server net.Conn, f, l transport.Options) (follower, leader outcome) {
+// runHandshake runs both sides of the handshake concurrently.
+func runHandshake(client, server net.Conn, f, l transport.Options) (follower, leader outcome) {
 	var wg sync.WaitGroup
 	wg.Add(1)
 	go func() {
@@ -55,7 +55,7 @@ func shake(client, server net.Conn, f, l transport.Options) (follower, leader ou
 	return follower, leader
 }
 
-// options bound what a test waits for: the machine may be busy.
+// options returns options with timeouts that are long enough for a busy machine.
 func options(id transport.Identity, epoch record.Epoch) transport.Options {
 	return transport.Options{Identity: id, Epoch: epoch, Handshake: time.Minute, Idle: time.Minute}
 }
@@ -64,7 +64,7 @@ func TestHandshake(t *testing.T) {
 	for name, token := range map[string]string{"token": "secret", "no token on both sides": ""} {
 		t.Run(name, func(t *testing.T) {
 			client, server := tcp(t)
-			f, l := shake(client, server, options(identity("n2", token), 4), options(identity("n1", token), 5))
+			f, l := runHandshake(client, server, options(identity("n2", token), 4), options(identity("n1", token), 5))
 			require.NoError(t, f.err)
 			require.NoError(t, l.err)
 			require.Equal(t, transport.Peer{Node: "n2", Incarnation: "n2-a", Epoch: 4}, l.peer)
@@ -82,7 +82,7 @@ func TestHandshake(t *testing.T) {
 	}
 }
 
-func TestMismatchesAreToldToBothSides(t *testing.T) {
+func TestMismatchIsReportedToBothSides(t *testing.T) {
 	for name, c := range map[string]struct {
 		f, l transport.Identity
 		code wire.Code
@@ -96,7 +96,7 @@ func TestMismatchesAreToldToBothSides(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, server := tcp(t)
-			f, l := shake(client, server, options(c.f, 1), options(c.l, 1))
+			f, l := runHandshake(client, server, options(c.f, 1), options(c.l, 1))
 			var theirs, ours *transport.RefusedError
 			require.ErrorAs(t, f.err, &theirs)
 			require.ErrorAs(t, l.err, &ours)
@@ -147,7 +147,7 @@ func same(_ bool, _ int, frame []byte) []byte { return frame }
 
 func TestTokenIsNeverSent(t *testing.T) {
 	client, server, frames := proxy(t, same)
-	f, l := shake(client, server, options(identity("n2", "open sesame"), 1), options(identity("n1", "open sesame"), 1))
+	f, l := runHandshake(client, server, options(identity("n2", "open sesame"), 1), options(identity("n1", "open sesame"), 1))
 	require.NoError(t, f.err)
 	require.NoError(t, l.err)
 	require.Len(t, frames(), 4)
@@ -156,9 +156,9 @@ func TestTokenIsNeverSent(t *testing.T) {
 	}
 }
 
-func TestRecordedHandshakeIsRefused(t *testing.T) {
+func TestReplayedHandshakeIsRefused(t *testing.T) {
 	client, server, frames := proxy(t, same)
-	f, l := shake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
+	f, l := runHandshake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
 	require.NoError(t, f.err)
 	require.NoError(t, l.err)
 	hello, proof := frames()[0], frames()[2]
@@ -176,9 +176,9 @@ func TestRecordedHandshakeIsRefused(t *testing.T) {
 	require.Equal(t, wire.CodeToken, r.Code)
 }
 
-// TestNothingInTheHandshakeCanBeChanged rewrites each frame with a valid
+// TestHandshakeDetectsTampering rewrites each frame with a valid
 // checksum; what the proofs cover must be noticed.
-func TestNothingInTheHandshakeCanBeChanged(t *testing.T) {
+func TestHandshakeDetectsTampering(t *testing.T) {
 	rewrite := func(frame []byte, epoch record.Epoch, change func(wire.Body) wire.Body) []byte {
 		f, err := wire.NewReader(bytes.NewReader(frame)).Next()
 		require.NoError(t, err)
@@ -221,7 +221,7 @@ func TestNothingInTheHandshakeCanBeChanged(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			client, server, _ := proxy(t, change)
-			f, l := shake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
+			f, l := runHandshake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
 			require.Error(t, f.err)
 			var r *transport.RefusedError
 			require.ErrorAs(t, l.err, &r)
@@ -235,7 +235,7 @@ func TestNothingInTheHandshakeCanBeChanged(t *testing.T) {
 			}
 			return b
 		})
-		f, l := shake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
+		f, l := runHandshake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
 		var r *transport.RefusedError
 		require.ErrorAs(t, f.err, &r)
 		require.Equal(t, wire.CodeToken, r.Code)
@@ -255,7 +255,7 @@ func TestNothingInTheHandshakeCanBeChanged(t *testing.T) {
 			}
 			return b
 		})
-		f, _ := shake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
+		f, _ := runHandshake(client, server, options(identity("n2", "s"), 1), options(identity("n1", "s"), 1))
 		require.Error(t, f.err)
 	})
 }
@@ -339,7 +339,7 @@ func TestHandshakeIsBounded(t *testing.T) {
 	})
 }
 
-// socketLike is an end of a pipe at which nobody has to read a write of nothing.
+// socketLike is one end of a pipe on which an empty write does not block.
 type socketLike struct{ net.Conn }
 
 func (c socketLike) Write(b []byte) (int, error) {
@@ -349,7 +349,7 @@ func (c socketLike) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func TestSilenceAfterwards(t *testing.T) {
+func TestIdleTimeoutAfterHandshake(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := net.Pipe()
 		client, server := socketLike{a}, socketLike{b}
@@ -357,7 +357,7 @@ func TestSilenceAfterwards(t *testing.T) {
 		defer server.Close()
 		o := options(identity("n1", ""), 1)
 		o.Idle = 100 * time.Millisecond
-		f, l := shake(client, server, options(identity("n2", ""), 1), o)
+		f, l := runHandshake(client, server, options(identity("n2", ""), 1), o)
 		require.NoError(t, f.err)
 		require.NoError(t, l.err)
 		// A frame that takes longer than Idle but keeps coming is not silence.
@@ -379,7 +379,7 @@ func TestSilenceAfterwards(t *testing.T) {
 	})
 }
 
-func TestALateFrameBuysPatience(t *testing.T) {
+func TestLateFrameExtendsTimeout(t *testing.T) {
 	const ms = time.Millisecond
 	for silence, want := range map[time.Duration]time.Duration{100 * ms: 400 * ms, 200 * ms: 800 * ms, 350 * ms: 1000 * ms} {
 		synctest.Test(t, func(t *testing.T) {
@@ -388,7 +388,7 @@ func TestALateFrameBuysPatience(t *testing.T) {
 			defer b.Close()
 			o := options(identity("n2", ""), 1)
 			o.AdaptiveTimeout = &suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
-			f, l := shake(socketLike{a}, socketLike{b}, o, options(identity("n1", ""), 1))
+			f, l := runHandshake(socketLike{a}, socketLike{b}, o, options(identity("n1", ""), 1))
 			require.NoError(t, f.err)
 			time.AfterFunc(silence, func() { _ = l.conn.Send(1, wire.Heartbeat{}) })
 			_, _, err := f.conn.Next()

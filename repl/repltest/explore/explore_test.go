@@ -13,9 +13,8 @@ import (
 	"baton/repl/repltest/explore"
 )
 
-// TestExplore visits all states within small bounds; with BATON_EXPLORE those
-// within other ones, given as epochs,records,crashes,wipes,backs,states, where
-// states is when to give up, 0 = never.
+// TestExplore visits all states within small bounds. BATON_EXPLORE sets other bounds as
+// epochs,records,crashes,wipes,rollbacks,states. A state limit of 0 means no limit.
 func TestExplore(t *testing.T) {
 	bounds := []string{"2,3,2,1,0,0", "2,2,1,0,1,0"}
 	if !longtest.Wanted() {
@@ -37,11 +36,10 @@ func TestExplore(t *testing.T) {
 	}
 }
 
-// TestSealToTheLeaderIsNotWhatKeepsRecords: a follower that attaches without
-// sealing its leader's epoch loses nothing, because from its first batch of
-// that epoch on its log says the same, and no leader of an earlier epoch may cut
-// that. The seal is kept, so that one rule refuses every frame.
-func TestSealToTheLeaderIsNotWhatKeepsRecords(t *testing.T) {
+// A follower that connects without sealing the leader's epoch loses no records. Its first batch of
+// that epoch already prevents earlier leaders from truncating the log. The seal is kept so that a
+// single rule rejects all stale frames.
+func TestSafetyHoldsWithoutSealOnAttach(t *testing.T) {
 	cfg := explore.Config{Epochs: 2, Records: 2, Crashes: 2, Wipes: 1, Plant: explore.PlantNoSeal}
 	if !longtest.Wanted() {
 		cfg.Records, cfg.Crashes = 1, 1
@@ -52,7 +50,7 @@ func TestSealToTheLeaderIsNotWhatKeepsRecords(t *testing.T) {
 	require.Empty(t, r.Violation, strings.Join(r.Trace, "\n"))
 }
 
-// TestPlantedFaultsAreFound shows that a rule that is left out is missed.
+// TestPlantedFaultsAreFound checks that the exploration detects each disabled rule.
 func TestPlantedFaultsAreFound(t *testing.T) {
 	longtest.Skip(t, "takes long under the race detector, and has one thread")
 	for name, c := range map[string]explore.Config{

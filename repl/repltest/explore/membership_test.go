@@ -12,9 +12,9 @@ import (
 	"baton/repl/repltest/explore"
 )
 
-// TestChanges visits all states of clusters of one, two and three nodes that get any other
-// members; with BATON_EXPLORE_CHANGES within other bounds: changes,epochs,records,crashes,backs.
-func TestChanges(t *testing.T) {
+// TestMembershipChanges visits all states of clusters of one to three nodes that change their
+// members. BATON_EXPLORE_CHANGES sets other bounds as changes,epochs,records,crashes,rollbacks.
+func TestMembershipChanges(t *testing.T) {
 	bounds := []string{"1,2,0,1,0"}
 	if longtest.Wanted() {
 		bounds = append(bounds, "1,2,0,0,1", "2,2,0,0,0")
@@ -34,7 +34,7 @@ func TestChanges(t *testing.T) {
 	}
 }
 
-func TestFaultsOfChangesAreFound(t *testing.T) {
+func TestPlantedMembershipFaultsAreFound(t *testing.T) {
 	for name, c := range map[string]explore.Config{
 		"the old members have no say in elections": {Plant: explore.PlantIgnoreOutgoing},
 		"the new members have no say in commits":   {Plant: explore.PlantOldCommits},

@@ -7,8 +7,8 @@ import (
 	"baton/repl/repltest/sim"
 )
 
-// TestChanges has clusters grow, shrink and replace members while faults go on.
-func TestChanges(t *testing.T) {
+// TestMembershipChanges adds, removes and replaces members during faults.
+func TestMembershipChanges(t *testing.T) {
 	var sum total
 	for n := *fromFlag; n < *fromFlag+*countFlag && sum.bad < 20; n += uint64(longtest.Stride(4)) {
 		sum.add(t, sim.Run(sim.Config{Seed: n, Changes: true, Storage: *storageFlag}))

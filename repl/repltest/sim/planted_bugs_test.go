@@ -7,14 +7,11 @@ import (
 	"baton/repl/repltest/sim"
 )
 
-// seedsPlanted bounds the search for a planted fault from the seed on that
-// found it when this was written.
+// seedsPlanted limits the search for a planted bug, starting at the seed that last found it.
 const seedsPlanted = 400
 
-// TestPlantedFaultsAreFound shows that the checkers would notice: each planted
-// fault is found, and the seed that finds it is told. Counting by the registry
-// of the moment takes 18 steps in just one order: that fault is left to the
-// exhaustive search of package explore.
+// TestPlantedFaultsAreFound checks that the checkers detect each planted bug, and logs the seed.
+// PlantCurrentVoters needs 18 steps in one exact order, so only package explore tests it.
 func TestPlantedFaultsAreFound(t *testing.T) {
 	found := map[sim.Plant]uint64{sim.PlantNoEpoch: 5, sim.PlantAckEarly: 359, sim.PlantMemoryPosition: 69, sim.PlantWipedVotes: 34,
 		sim.PlantResume: 7, sim.PlantNoRefusal: 7, sim.PlantCommitOld: 778, sim.PlantStaleSeals: 325, sim.PlantAckTwice: 6,
@@ -28,7 +25,7 @@ func TestPlantedFaultsAreFound(t *testing.T) {
 			for n := found[p]; n < found[p]+seedsPlanted; n++ {
 				r := sim.Run(sim.Config{Seed: n, Plant: p})
 				if r.Violation != "" && !strings.HasPrefix(r.Violation, "not whole") {
-					t.Logf("seed %d: %s\n  %s", n, r.Violation, again(r))
+					t.Logf("seed %d: %s\n  %s", n, r.Violation, reproduceCommand(r))
 					return
 				}
 			}

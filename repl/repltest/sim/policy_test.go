@@ -28,8 +28,8 @@ func TestBlackoutNeedsNoOperator(t *testing.T) {
 	require.Zero(t, sum.forced+sum.undetectable+sum.stuck)
 }
 
-// TestEveryPolicyAndSize leaves neither to what seeds happen to draw. What a
-// policy wants is looked for on the disks at each commit.
+// TestEveryPolicyAndSize runs every combination of sync policy and cluster size. The checker
+// verifies each commit against the disks.
 func TestEveryPolicyAndSize(t *testing.T) {
 	for _, name := range policies {
 		policy, err := quorum.Parse(name)

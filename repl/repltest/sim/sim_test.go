@@ -41,8 +41,8 @@ func seed(t *testing.T) uint64 {
 	return *seedFlag
 }
 
-// again is the command that reproduces a run.
-func again(r sim.Result) string {
+// reproduceCommand returns the command that reproduces a run.
+func reproduceCommand(r sim.Result) string {
 	text := fmt.Sprintf("go test ./repl/repltest/sim -run 'TestSim$' -v -seed %d -plant %d", r.Seed, int(r.Plant))
 	if r.Changes {
 		text += " -changes"
@@ -56,8 +56,8 @@ func again(r sim.Result) string {
 	return text
 }
 
-// TestSim runs some seeds, always the same ones, then, if BATON_SIM_SECONDS
-// is set, fresh ones for that long.
+// TestSim runs a fixed range of seeds. If BATON_SIM_SECONDS is set, it then runs random seeds for
+// that long.
 func TestSim(t *testing.T) {
 	if n := seed(t); n != 0 {
 		cfg := sim.Config{Seed: n, Changes: *changesFlag, Storage: *storageFlag, Plant: sim.Plant(*plantFlag), Trace: func(line string) { fmt.Println(line) }}
@@ -79,12 +79,12 @@ func TestSim(t *testing.T) {
 	if v := os.Getenv("BATON_SIM_SECONDS"); v != "" {
 		seconds, err := strconv.Atoi(v)
 		require.NoError(t, err)
-		fresh(t, time.Duration(seconds)*time.Second)
+		runRandomSeeds(t, time.Duration(seconds)*time.Second)
 	}
 }
 
-// fresh runs random seeds, a fifth of them with membership changes.
-func fresh(t *testing.T, d time.Duration) {
+// runRandomSeeds runs random seeds, a fifth of them with membership changes.
+func runRandomSeeds(t *testing.T, d time.Duration) {
 	from := rand.Uint64() >> 12
 	var sum total
 	began := time.Now()
@@ -113,7 +113,7 @@ func (s *total) add(t *testing.T, r sim.Result) {
 	}
 	if r.Violation != "" {
 		s.bad++
-		t.Errorf("seed %d (%d replicas, %s): %s\n  %s", r.Seed, r.Replicas, r.Policy, r.Violation, again(r))
+		t.Errorf("seed %d (%d replicas, %s): %s\n  %s", r.Seed, r.Replicas, r.Policy, r.Violation, reproduceCommand(r))
 	}
 }
 

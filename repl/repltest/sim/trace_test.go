@@ -8,7 +8,6 @@ import (
 	"baton/repl/repltest/sim"
 )
 
-// TestSameSeedSameTrace: what a seed found can be looked at.
 func TestSameSeedSameTrace(t *testing.T) {
 	trace := func(seed uint64) (lines []string) {
 		sim.Run(sim.Config{Seed: seed, Trace: func(line string) { lines = append(lines, line) }})
