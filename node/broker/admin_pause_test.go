@@ -12,8 +12,7 @@ import (
 	"baton/node/broker/selector"
 )
 
-// A queue that is paused stays so for the next leader, and until it is resumed or
-// deleted; one that is made anew is another queue.
+// A pause survives a failover and lasts until the queue is resumed or deleted.
 func TestPauseQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
@@ -78,7 +77,7 @@ func TestBrowseSearches(t *testing.T) {
 	require.ErrorIs(t, err, selector.ErrInvalid)
 }
 
-// A search ends a page after so many messages, though it has found nothing.
+// A search ends its page after a bounded number of messages, even without a match.
 func TestBrowseSearchIsBounded(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	c := attach(t, b)

@@ -13,7 +13,7 @@ import (
 	"baton/store/record"
 )
 
-func TestSnapshotSaysWhatHappened(t *testing.T) {
+func TestSnapshotReportsCounters(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) {
 		p.Redelivery = policy.Redelivery{Max: 1, Nack: policy.NackRedeliver}
 	}))
@@ -49,7 +49,7 @@ func TestSnapshotSaysWhatHappened(t *testing.T) {
 	require.Empty(t, row(b, "q").Waiting)
 }
 
-func TestLabel(t *testing.T) {
+func TestQueueLabel(t *testing.T) {
 	require.Equal(t, "a b/ä", adminapi.Queue{Name: "a b/ä"}.Label())
 	require.Equal(t, "a\uFFFD\uFFFD", adminapi.Queue{Name: "a\n\u202e"}.Label())
 }

@@ -82,7 +82,7 @@ func TestBrowse(t *testing.T) {
 	require.ErrorIs(t, err, broker.ErrNoQueue, "a level is no queue")
 }
 
-func TestBrowseShowsPartsOfBodies(t *testing.T) {
+func TestBrowseTruncatesBodies(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	put(t, b, "q", 4, "abc", "aä€", "\xff\xfe\xfd\xfc", "")
 	for _, c := range []struct {
@@ -106,7 +106,7 @@ func TestBrowseShowsPartsOfBodies(t *testing.T) {
 }
 
 // A page is bounded in bytes, too.
-func TestBrowseBigMessages(t *testing.T) {
+func TestBrowsePageIsBoundedInBytes(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	for range 3 {
 		put(t, b, "q", 4, strings.Repeat("x", 3<<20))
@@ -117,8 +117,8 @@ func TestBrowseBigMessages(t *testing.T) {
 	require.Equal(t, "4-2", page.Next)
 }
 
-// What a consumer has stays; what comes while the purge runs stays too; all
-// else goes, also what is far behind the window.
+// A purge keeps unacknowledged messages and messages that arrive meanwhile. It removes all others,
+// including those beyond the window.
 func TestPurge(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.Window = 16 })
@@ -151,7 +151,7 @@ func TestPurge(t *testing.T) {
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 }
 
-// What a purge could not remove is delivered again, in order, wherever it was.
+// Messages that a purge could not remove are delivered in their original order.
 func TestPurgeOnAFullDisk(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.Window = 4 })
@@ -332,9 +332,8 @@ func TestRemoveDurable(t *testing.T) {
 	require.ErrorIs(t, b.Admin().RemoveDurable(context.Background(), "c", "used"), broker.ErrInUse)
 }
 
-// The length of a body that its producer gave is shown, though the log does not
-// repeat it.
-func TestBrowseShowsTheLengthOfTheBody(t *testing.T) {
+// Browse fills in the content-length header, whose value is not stored.
+func TestBrowseShowsContentLength(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	defer b.Close()
 	p := attach(t, b)
@@ -346,8 +345,7 @@ func TestBrowseShowsTheLengthOfTheBody(t *testing.T) {
 	require.Equal(t, []adminapi.Header{{Name: "content-length", Value: "5"}}, page.Messages[0].Headers)
 }
 
-// The schedule is listed in its order, part by part, and what is removed from it
-// is not sent.
+// Scheduled messages are listed in due order, in pages. Removed ones are not sent.
 func TestSchedulesAreListedAndRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -355,9 +353,9 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 		c := attach(t, b)
 		now := time.Now().UnixMilli()
 		c.publishFor(t, "q", "expires", time.Minute, false) // has a deadline, and is not scheduled
-		c.sendLater(t, "r", "3", schedule.Plan{Delay: 300_000})
-		c.sendLater(t, "q", "1", schedule.Plan{Delay: 100_000, Period: 1000, Repeat: 2})
-		c.sendLater(t, "q", "2", schedule.Plan{Delay: 200_000})
+		c.scheduleMessage(t, "r", "3", schedule.Plan{Delay: 300_000})
+		c.scheduleMessage(t, "q", "1", schedule.Plan{Delay: 100_000, Period: 1000, Repeat: 2})
+		c.scheduleMessage(t, "q", "2", schedule.Plan{Delay: 200_000})
 		both, err := destination.Append(nil, "/queue/q,/topic/t")
 		require.NoError(t, err)
 		require.NoError(t, c.sess.Schedule(both, record.Message{Body: []byte{0xff}}, schedule.Plan{Cron: "0 0 1 1 *"}, "", ""))
@@ -414,13 +412,13 @@ func TestSchedulesAreListedAndRemoved(t *testing.T) {
 	})
 }
 
-// A queue to which something is scheduled would be there again soon.
-func TestDeleteQueueOfASchedule(t *testing.T) {
+// A queue cannot be deleted while a scheduled message would recreate it.
+func TestDeleteQueueRejectsScheduledTarget(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	c := attach(t, b)
 	c.publish(t, "q", 1, 1)
-	c.sendLater(t, "q", "x", schedule.Plan{Delay: 300_000})
+	c.scheduleMessage(t, "q", "x", schedule.Plan{Delay: 300_000})
 	_, err := b.Admin().Purge(t.Context(), "q", nil)
 	require.NoError(t, err)
 	require.ErrorIs(t, b.Admin().DeleteQueue(t.Context(), "q"), broker.ErrInUse)
@@ -429,11 +427,11 @@ func TestDeleteQueueOfASchedule(t *testing.T) {
 	require.NoError(t, b.Admin().DeleteQueue(t.Context(), "q"))
 }
 
-// The schedule is no queue that operators can empty: what is being sent would go on.
-func TestScheduleIsNoQueue(t *testing.T) {
+// Operators cannot purge the internal schedule queue, because that would race with deliveries.
+func TestScheduleQueueCannotBePurged(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
-	attach(t, b).sendLater(t, "q", "x", schedule.Plan{Delay: 300_000})
+	attach(t, b).scheduleMessage(t, "q", "x", schedule.Plan{Delay: 300_000})
 	_, err := b.Admin().Purge(t.Context(), destination.Schedule, nil)
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 	_, err = b.Admin().Browse(destination.Schedule, adminapi.Browse{Limit: 1})

@@ -15,10 +15,9 @@ import (
 	"baton/store/record"
 )
 
-// Who is refused does not wait, whatever the reason was: nothing of him is left
-// with the queue, though others wait there, or he himself does with something
-// else.
-func TestRefusedProducersAreForgotten(t *testing.T) {
+// A rejected producer is removed from the queue's waiters, regardless of the reason and of other
+// blocked sends.
+func TestRejectedProducersStopWaiting(t *testing.T) {
 	large := strings.Repeat("x", 5000)
 	for name, refuse := range map[string]func(*testing.T, *consumer){
 		"all wait for too much": func(t *testing.T, p *consumer) { p.send(t, "q", large) },
@@ -62,9 +61,8 @@ func TestRefusedProducersAreForgotten(t *testing.T) {
 	}
 }
 
-// One connection waits for several queues: each message goes when its own has
-// room, also one that came while the others were waited for.
-func TestWaitingForSeveralQueues(t *testing.T) {
+// A connection can wait for several queues. Each message proceeds when its own queue has room.
+func TestBlockedSendsResumePerQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: time.Hour}))
@@ -87,9 +85,8 @@ func TestWaitingForSeveralQueues(t *testing.T) {
 	})
 }
 
-// A queue is there from its first message on: names of what was refused, or
-// rolled back, cost nothing.
-func TestNamesOfRefusedMessagesAreForgotten(t *testing.T) {
+// Rejected or rolled-back sends do not create queues.
+func TestRejectedSendCreatesNoQueue(t *testing.T) {
 	for name, limits := range map[string]policy.Limits{"with limits": {Messages: 5}, "without": {}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

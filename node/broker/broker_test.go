@@ -19,8 +19,8 @@ import (
 	"baton/store/record"
 )
 
-// patience bounds every wait: the machine may be busy.
-const patience = time.Minute
+// waitTimeout bounds every wait. It is long because the machine may be busy.
+const waitTimeout = time.Minute
 
 // consumer is a broker.Client that keeps what it is given.
 type consumer struct {
@@ -91,10 +91,10 @@ func (c *consumer) count() int {
 	return len(c.got)
 }
 
-// next waits for n deliveries and forgets them.
+// next waits for n deliveries and removes them from the list.
 func (c *consumer) next(t testing.TB, n int) []broker.Delivery {
 	t.Helper()
-	for late := time.After(patience); c.count() < n; {
+	for late := time.After(waitTimeout); c.count() < n; {
 		select {
 		case <-c.more:
 		case <-late:
@@ -131,11 +131,11 @@ func (c *consumer) publish(t testing.TB, queue string, from, to int) {
 
 func eventually(t testing.TB, what string, f func() bool) {
 	t.Helper()
-	require.Eventually(t, f, patience, time.Millisecond, what)
+	require.Eventually(t, f, waitTimeout, time.Millisecond, what)
 }
 
-// A queue deeper than its window is delivered in order, whether its messages
-// were there before the leadership or come while it is read.
+// A queue deeper than its window is delivered in order, including messages from an earlier leader
+// and messages that arrive meanwhile.
 func TestDeepQueue(t *testing.T) {
 	log := brokertest.NewLog()
 	small := func(c *broker.Config) { c.Window, c.CacheQueue = 10, 500 }
@@ -158,8 +158,8 @@ func TestDeepQueue(t *testing.T) {
 }
 
 // The broker's memory does not grow with the depth of a queue.
-func TestDepthCostsNoMemory(t *testing.T) {
-	log := &counted{}
+func TestQueueDepthUsesNoMemory(t *testing.T) {
+	log := &emptyStore{}
 	b, err := broker.New(broker.Config{Proposer: log, Index: log, Messages: log, IDPrefix: "x-"})
 	require.NoError(t, err)
 	defer b.Close()
@@ -174,21 +174,21 @@ func TestDepthCostsNoMemory(t *testing.T) {
 	require.Less(t, int64(after.HeapAlloc)-int64(before.HeapAlloc), int64(1<<20))
 }
 
-// counted is an index and a log without content.
-type counted struct{}
+// emptyStore is an index and a log without content.
+type emptyStore struct{}
 
-func (*counted) Propose(*record.Batch, func(broker.Outcome))               {}
-func (*counted) Queues() []broker.QueueInfo                                { return nil }
-func (*counted) Queue(string) (broker.QueueInfo, bool)                     { return broker.QueueInfo{}, false }
-func (*counted) Scan(string, record.Sequence, int) ([]broker.Entry, error) { return nil, nil }
-func (*counted) DueBefore(int64, broker.Due, int) ([]broker.Due, error)    { return nil, nil }
-func (*counted) Subscriptions() []broker.Durable                           { return nil }
-func (*counted) Paused() []string                                          { return nil }
-func (*counted) Enqueued(record.Position) (record.Enqueue, error) {
+func (*emptyStore) Propose(*record.Batch, func(broker.Outcome))               {}
+func (*emptyStore) Queues() []broker.QueueInfo                                { return nil }
+func (*emptyStore) Queue(string) (broker.QueueInfo, bool)                     { return broker.QueueInfo{}, false }
+func (*emptyStore) Scan(string, record.Sequence, int) ([]broker.Entry, error) { return nil, nil }
+func (*emptyStore) DueBefore(int64, broker.Due, int) ([]broker.Due, error)    { return nil, nil }
+func (*emptyStore) Subscriptions() []broker.Durable                           { return nil }
+func (*emptyStore) Paused() []string                                          { return nil }
+func (*emptyStore) Enqueued(record.Position) (record.Enqueue, error) {
 	return record.Enqueue{}, errors.New("no content")
 }
 
-func (*counted) ReadAhead([]record.Position) []record.Enqueue { return nil }
+func (*emptyStore) ReadAhead([]record.Position) []record.Enqueue { return nil }
 
 func TestCacheBudget(t *testing.T) {
 	log := brokertest.NewLog()
@@ -240,7 +240,7 @@ func TestStalledConsumerIsResumed(t *testing.T) {
 	require.Equal(t, "5", string(c.next(t, 4)[3].Message.Body))
 }
 
-// An old message that nobody settles does not make the list of the others grow.
+// One old unacknowledged message does not make the delivery list grow.
 func TestUnsettledListStaysShort(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
@@ -260,7 +260,7 @@ func TestUnsettledListStaysShort(t *testing.T) {
 	require.Zero(t, sub.UnsettledSlots())
 }
 
-func TestFailureOfIndexOrLog(t *testing.T) {
+func TestReadErrorStopsDelivery(t *testing.T) {
 	broken := errors.New("disk is gone")
 	for name, errs := range map[string][2]error{"log": {broken, nil}, "index": {nil, broken}} {
 		t.Run(name, func(t *testing.T) {
@@ -325,8 +325,8 @@ func TestSnapshot(t *testing.T) {
 	require.Equal(t, "1", string(e.next(t, 1)[0].Message.Body))
 }
 
-// Acks of mode auto are gathered while one batch awaits its commit, and are
-// proposed again when there was no quorum.
+// Automatic acks are batched while a proposal is uncommitted, and are retried after a quorum
+// timeout.
 func TestAutoAcks(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
@@ -373,16 +373,15 @@ func TestConfig(t *testing.T) {
 	_, err := broker.New(broker.Config{})
 	require.Error(t, err)
 	for _, prefix := range []string{"ID:x", "a b", "a\n"} {
-		_, err = broker.New(broker.Config{Proposer: &counted{}, Index: &counted{}, Messages: &counted{}, IDPrefix: prefix})
+		_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: &emptyStore{}, Messages: &emptyStore{}, IDPrefix: prefix})
 		require.Error(t, err, prefix)
 	}
-	_, err = broker.New(broker.Config{Proposer: &counted{}, Index: &counted{}, Messages: &counted{}, IDPrefix: "x", Window: -1})
+	_, err = broker.New(broker.Config{Proposer: &emptyStore{}, Index: &emptyStore{}, Messages: &emptyStore{}, IDPrefix: "x", Window: -1})
 	require.Error(t, err)
 }
 
-// Nobody is at work for a queue whose messages all wait for the busy consumer of
-// their group, though others could take some.
-func TestGroupOfBusyConsumerCostsNothing(t *testing.T) {
+// The dispatcher is idle while all messages wait for the busy consumer of their group.
+func TestDispatcherIdlesWhileGroupIsBusy(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	c := attach(t, b)
 	first := c.subscribe(t, "q", broker.Individual, 1)

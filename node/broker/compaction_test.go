@@ -11,9 +11,9 @@ import (
 	"baton/store/record"
 )
 
-// Messages get another place in the log while the queue holds them in every
-// way, whether or not the broker has heard of it before it reads them.
-func TestMovedMessages(t *testing.T) {
+// Messages in every state stay readable after compaction, whether or not the broker was notified
+// before the read.
+func TestCompactedMessagesAreDelivered(t *testing.T) {
 	for _, tell := range []bool{true, false} {
 		t.Run(fmt.Sprintf("told=%v", tell), func(t *testing.T) {
 			log := brokertest.NewLog()

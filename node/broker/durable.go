@@ -31,7 +31,8 @@ func (ds *durables) newDurable(d Durable) *durable {
 	}
 	if d.Selector != "" {
 		var err error
-		if x.selector, err = selector.Parse(d.Selector); err != nil { // unexpected, because it was validated before it was stored
+		// Unexpected, because it was validated before it was stored.
+		if x.selector, err = selector.Parse(d.Selector); err != nil {
 			ds.b.cfg.Logger.Error("the selector of a durable subscription cannot be read; it gets everything",
 				"client", d.ClientID, "subscription", d.Name, "error", err)
 		}

@@ -7,13 +7,13 @@ import (
 	"baton/store/record"
 )
 
-// GroupBucket is what a queue remembers a group by.
+// GroupBucket returns the hash bucket of a message group.
 func GroupBucket(id string) int32 {
 	bucket, _ := queue.Group(&record.Message{Headers: []record.HeaderField{{Name: "JMSXGroupID", Value: id}}})
 	return bucket
 }
 
-// Dispatching says whether somebody is at work for a queue.
+// Dispatching reports whether a queue's dispatch goroutine is running.
 func Dispatching(b *Broker, name string) bool {
 	d := b.queues.find(name)
 	d.mu.Lock()
@@ -21,8 +21,7 @@ func Dispatching(b *Broker, name string) bool {
 	return d.running
 }
 
-// UnsettledSlots is the length of the list of deliveries, settled ones among
-// them included.
+// UnsettledSlots returns the length of the delivery list, including settled slots.
 func (c *Subscription) UnsettledSlots() int {
 	p := c.from.(*queueConsumer)
 	p.d.mu.Lock()

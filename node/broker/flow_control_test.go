@@ -47,9 +47,8 @@ func row(b *broker.Broker, name string) (found adminapi.Queue) {
 	return found
 }
 
-// A full queue makes its producers wait; they go on, in order, when there is
-// room, and other queues do not notice.
-func TestFullQueueMakesProducersWait(t *testing.T) {
+// A full queue blocks its producers, which resume in order. Other queues are not affected.
+func TestFullQueueBlocksProducers(t *testing.T) {
 	for name, limits := range map[string]policy.Limits{
 		"messages": {Messages: 5, Wait: time.Minute}, "bytes": {Bytes: 300, Wait: time.Minute},
 	} {
@@ -92,9 +91,8 @@ func TestFullQueueMakesProducersWait(t *testing.T) {
 	}
 }
 
-// A client that sends to a full queue and consumes from it gets its acks
-// through: they are what makes room.
-func TestAcksBehindASendThatWaits(t *testing.T) {
+// Acks are processed while the same connection has a blocked send, because they free the room.
+func TestAcksOvertakeBlockedSend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 3, Wait: time.Minute}))
@@ -116,7 +114,7 @@ func TestAcksBehindASendThatWaits(t *testing.T) {
 	})
 }
 
-func TestNoRoomInTime(t *testing.T) {
+func TestSendToFullQueueTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: 10 * time.Second}))
@@ -138,8 +136,8 @@ func TestNoRoomInTime(t *testing.T) {
 	})
 }
 
-// What is larger than the limit goes into an empty queue, or nowhere ever.
-func TestLargerThanTheQueue(t *testing.T) {
+// An empty queue accepts a message that is larger than its limit.
+func TestEmptyQueueAcceptsOversizedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Bytes: 100, Wait: time.Second}))
@@ -152,8 +150,8 @@ func TestLargerThanTheQueue(t *testing.T) {
 	})
 }
 
-// A transaction that finds no room waits as a whole, its acks with it; refused,
-// it is rolled back.
+// A transaction without room blocks as a whole, including its acks. It is rolled back if it times
+// out.
 func TestTransactionWaitsForRoom(t *testing.T) {
 	for _, room := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
@@ -191,9 +189,8 @@ func TestTransactionWaitsForRoom(t *testing.T) {
 	}
 }
 
-// What goes elsewhere does not wait for a full queue; what goes to the same
-// place does, though there were room for it alone.
-func TestFullQueueHoldsBackOnlyItself(t *testing.T) {
+// Sends to other destinations overtake a blocked send. Sends to the same destination do not.
+func TestFullQueueDoesNotBlockOtherQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 2, Wait: time.Minute}))
@@ -257,9 +254,8 @@ func TestFullQueueHoldsBackOnlyItself(t *testing.T) {
 	})
 }
 
-// A client that has messages to acknowledge is read on, whatever it sends: the
-// acknowledgement behind all that may be what makes room.
-func TestAcksBehindAFloodToAFullQueue(t *testing.T) {
+// A connection with unacknowledged messages keeps being read, because its acks may free room.
+func TestAcksProceedWhenBlockedBufferIsFull(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, func(c *broker.Config) {
@@ -289,10 +285,9 @@ func TestAcksBehindAFloodToAFullQueue(t *testing.T) {
 	})
 }
 
-// A client that is lost while its messages wait for room has sent them: they
-// are stored when there is room in time, and its consumers do not stand in the
-// way. Only the end of the leadership ends that, for then they are in doubt.
-func TestLeavingWhileWaiting(t *testing.T) {
+// Blocked sends of a disconnected client are stored if room appears in time. Only the end of the
+// leadership cancels them.
+func TestBlockedSendsSurviveDisconnect(t *testing.T) {
 	for _, leads := range []bool{true, false} {
 		synctest.Test(t, func(t *testing.T) {
 			log := brokertest.NewLog()
@@ -333,7 +328,7 @@ func TestLeavingWhileWaiting(t *testing.T) {
 }
 
 // Many clients that send to a full queue cost bounded memory, too.
-func TestWaitingOfAllIsBounded(t *testing.T) {
+func TestBlockedSendsAreBoundedPerBroker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, func(c *broker.Config) {
@@ -361,7 +356,7 @@ func TestWaitingOfAllIsBounded(t *testing.T) {
 }
 
 // A client that sends ahead into a full queue costs bounded memory.
-func TestWaitingIsBounded(t *testing.T) {
+func TestBlockedSendsAreBoundedPerSession(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, func(c *broker.Config) {
@@ -388,7 +383,7 @@ func TestWaitingIsBounded(t *testing.T) {
 	})
 }
 
-// All sessions together have a bounded number of bytes under way; acks pass.
+// The uncommitted bytes of all sessions are bounded, but acks still proceed.
 func TestProposalsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -445,8 +440,8 @@ func TestFullStore(t *testing.T) {
 	})
 }
 
-// What was gathered and not proposed yet goes before what waits for room.
-func TestWhatWaitsDoesNotOvertake(t *testing.T) {
+// Operations that were not yet flushed are proposed before a blocked send.
+func TestBlockedSendFollowsUnflushedSends(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, limited(policy.Limits{Messages: 1, Wait: time.Minute}))
 	p, c := attach(t, b), attach(t, b)
@@ -464,9 +459,8 @@ func TestWhatWaitsDoesNotOvertake(t *testing.T) {
 	}
 }
 
-// A consumer that does not settle, and one that does not read, keep what they
-// have asked for and hold nobody else up.
-func TestSlowConsumersHoldNobodyUp(t *testing.T) {
+// A consumer that does not ack, or does not read, does not delay other consumers.
+func TestSlowConsumersDoNotBlockOthers(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	lazy, deaf, busy := attach(t, b), attach(t, b), attach(t, b)

@@ -19,10 +19,10 @@ import (
 	"baton/store/record"
 )
 
-// memoryBytes is what queues in memory may have together in these tests.
+// memoryBytes is the budget for all in-memory queues in these tests.
 const memoryBytes = 100_000
 
-func (c *consumer) tell(t testing.TB, to string, size int) {
+func (c *consumer) sendSized(t testing.TB, to string, size int) {
 	t.Helper()
 	d, err := destination.Append(nil, to)
 	require.NoError(t, err)
@@ -30,15 +30,14 @@ func (c *consumer) tell(t testing.TB, to string, size int) {
 	require.NoError(t, c.sess.Flush())
 }
 
-func (c *consumer) hear(t testing.TB, from string, prefetch int) *broker.Subscription {
+func (c *consumer) subscribeTo(t testing.TB, from string, prefetch int) *broker.Subscription {
 	t.Helper()
 	d, err := destination.Append(nil, from)
 	require.NoError(t, err)
 	return c.listen(t, broker.SubscribeOptions{From: d, Mode: broker.Individual, Prefetch: prefetch, Pending: -1})
 }
 
-// One message fits, however large it is, how many subscribe, and what others
-// hoard who do not take theirs.
+// One message of any size fits, regardless of the number of subscribers and their backlogs.
 func TestOneLargeMessageFitsInMemory(t *testing.T) {
 	for _, from := range []string{"/topic/t", "/topic/>", "/temp-topic/t", "/temp-queue/t"} {
 		for _, size := range []int{memoryBytes * 2 / 5, memoryBytes * 9 / 10, memoryBytes * 2} {
@@ -46,9 +45,9 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 				b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
 				for i := range 10 {
 					hoarder, name := attach(t, b), fmt.Sprint("/topic/of.", i)
-					hoarder.hear(t, name, 1)
+					hoarder.subscribeTo(t, name, 1)
 					for range 200 {
-						hoarder.tell(t, name, 1000)
+						hoarder.sendSized(t, name, 1000)
 					}
 				}
 				require.Less(t, b.Stats().MemoryBytes, int64(memoryBytes*3/4))
@@ -63,10 +62,10 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 					subs = subs[:1]
 				}
 				for i := range subs {
-					subs[i] = c.hear(t, from, 1)
+					subs[i] = c.subscribeTo(t, from, 1)
 				}
 				for range 3 {
-					c.tell(t, to, size)
+					c.sendSized(t, to, size)
 					for range subs {
 						d := c.next(t, 1)[0]
 						require.Len(t, d.Message.Body, size)
@@ -80,14 +79,14 @@ func TestOneLargeMessageFitsInMemory(t *testing.T) {
 	}
 }
 
-// Who reads a little later than messages come gets all of them, while there is
-// memory; who reads nothing gets the newest, and what all have is bounded.
+// A slightly slow subscriber gets all messages while memory lasts. A stalled one keeps the newest.
+// Total memory is bounded.
 func TestSubscribersShareTheMemory(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.MemoryBytes = memoryBytes })
 	p, late := attach(t, b), attach(t, b)
-	sub := late.hear(t, "/topic/a", 1)
+	sub := late.subscribeTo(t, "/topic/a", 1)
 	for range 4 {
-		p.tell(t, "/topic/a", 5000)
+		p.sendSized(t, "/topic/a", 5000)
 	}
 	for range 4 {
 		d := late.next(t, 1)[0]
@@ -98,23 +97,22 @@ func TestSubscribersShareTheMemory(t *testing.T) {
 	require.Zero(t, b.Stats().MemoryBytes)
 	for i := range 100 {
 		name := fmt.Sprint("/topic/", i)
-		attach(t, b).hear(t, name, 1)
+		attach(t, b).subscribeTo(t, name, 1)
 		for range 100 {
-			p.tell(t, name, 100)
+			p.sendSized(t, name, 100)
 		}
 	}
 	require.Less(t, b.Stats().MemoryBytes, int64(memoryBytes+1000), "all of it and one message")
 }
 
-// Messages that a temporary queue has no room for are refused, small ones too:
-// none that was let in is dropped.
+// A full temporary queue rejects new messages and never drops accepted ones.
 func TestTemporaryQueueDropsNothing(t *testing.T) {
 	b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.SlowSubscriber.Messages = 10 }))
 	c := attach(t, b)
 	for range 100 {
-		c.tell(t, "/temp-queue/t", 1)
+		c.sendSized(t, "/temp-queue/t", 1)
 	}
-	sub := c.hear(t, "/temp-queue/t", 1)
+	sub := c.subscribeTo(t, "/temp-queue/t", 1)
 	for range 100 {
 		require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 		require.NoError(t, c.sess.Flush())
@@ -122,15 +120,15 @@ func TestTemporaryQueueDropsNothing(t *testing.T) {
 	require.Zero(t, b.Stats().Dropped)
 }
 
-// What is dropped is in the log, counted to the last message, in few lines.
-func TestLossesAreLogged(t *testing.T) {
+// Every dropped message is counted in the log output, in few lines.
+func TestDroppedMessagesAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var said bytes.Buffer
 		b := brokertest.NewLog().Broker(t, with(func(p *policy.Policy) { p.SlowSubscriber.Messages = 5 }), func(c *broker.Config) {
 			c.Logger = slog.New(slog.NewTextHandler(&said, nil))
 		})
 		c := attach(t, b)
-		c.hear(t, "/topic/t", 1)
+		c.subscribeTo(t, "/topic/t", 1)
 		count := func() (lines int, all uint64) {
 			for _, m := range regexp.MustCompile(`dropped" count=(\d+) last_of=/topic/t `).FindAllStringSubmatch(said.String(), -1) {
 				n, err := strconv.ParseUint(m[1], 10, 64)
@@ -140,13 +138,13 @@ func TestLossesAreLogged(t *testing.T) {
 			return lines, all
 		}
 		for range 7 {
-			c.tell(t, "/topic/t", 1)
+			c.sendSized(t, "/topic/t", 1)
 		}
 		synctest.Wait()
 		lines, all := count()
 		require.Equal(t, []uint64{1, 1}, []uint64{uint64(lines), all}, said.String())
 		for range 60 {
-			c.tell(t, "/topic/t", 1)
+			c.sendSized(t, "/topic/t", 1)
 			<-time.After(time.Second)
 		}
 		b.Close()

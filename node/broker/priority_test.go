@@ -20,8 +20,7 @@ func (c *consumer) publishAs(t testing.TB, queue string, priority uint8, body st
 	require.NoError(t, c.sess.Flush())
 }
 
-// The highest priority goes first, and within one the order is the log's,
-// whether the messages are in memory, in the index alone, or came back.
+// Messages are delivered by priority and then in log order, whether cached, unread or requeued.
 func TestPriorities(t *testing.T) {
 	log := brokertest.NewLog()
 	small := func(c *broker.Config) { c.Window, c.CacheQueue = 8, 300 }
@@ -88,7 +87,7 @@ func TestPriorityOvertakes(t *testing.T) {
 }
 
 // Acks of one session and of one transaction may be of several levels.
-func TestAcksOfSeveralLanes(t *testing.T) {
+func TestAcksSpanPriorityLevels(t *testing.T) {
 	for _, tx := range []string{"", "t"} {
 		for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual, broker.Auto} {
 			if tx != "" && mode == broker.Auto {

@@ -22,9 +22,9 @@ func bodies(list []broker.Delivery) (out []string) {
 	return out
 }
 
-// A consumer without a prefetch gets what it asks for, and is told if there is nothing;
-// one queue and several are no different.
-func TestAsk(t *testing.T) {
+// A pull consumer gets one message per request, or an end marker. This holds for one queue and for
+// several.
+func TestPull(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
 		"one queue":  queueNamed("a.1"),
 		"a pattern":  {{Kind: destination.Queue, Name: "a.*", Pattern: true}},
@@ -92,7 +92,7 @@ func TestSetPrefetch(t *testing.T) {
 	}
 }
 
-// What a consumer gives back that nobody saw does not count as redelivered.
+// Messages that the application never saw do not count as redelivered.
 func TestUnsubscribeAt(t *testing.T) {
 	for what, from := range map[string][]destination.Destination{
 		"one queue": queueNamed("a"), "a pattern": {{Kind: destination.Queue, Name: "*", Pattern: true}},

@@ -18,8 +18,7 @@ import (
 	"baton/store/record"
 )
 
-// accepted counts the messages that producers heard success for, and fails for
-// any other answer than that there is no room.
+// accepted counts the confirmed sends. It fails on any error other than ErrFull.
 func accepted(t *testing.T, producers ...*consumer) (n int) {
 	t.Helper()
 	for _, p := range producers {
@@ -34,10 +33,9 @@ func accepted(t *testing.T, producers ...*consumer) (n int) {
 	return n
 }
 
-// What is committed and not in the index yet counts: many producers at once
-// never get more into a queue than its limit allows, whether they wait for room
-// or are refused, alone, in transactions, or to several queues at once.
-func TestLimitIsExactBehindTheIndex(t *testing.T) {
+// Committed but unindexed messages count toward the limit. Concurrent producers never exceed it,
+// with or without transactions and composite destinations.
+func TestQueueLimitIsExactWhileIndexLags(t *testing.T) {
 	const limit = 10
 	one := func(t *testing.T, p *consumer, i int) { p.send(t, "q", fmt.Sprint(i)) }
 	for name, send := range map[string]func(*testing.T, *consumer, int){
@@ -93,9 +91,8 @@ func TestLimitIsExactBehindTheIndex(t *testing.T) {
 	}
 }
 
-// Nor do they get less than the limit in, whatever the moment: of those that
-// are refused at once every one is refused rightly.
-func TestLimitIsReached(t *testing.T) {
+// A send is rejected only if the queue has reached its limit.
+func TestQueueLimitCanBeReached(t *testing.T) {
 	const producers, each, limit = 16, 50, 600
 	log := brokertest.NewLog()
 	b := log.Broker(t, limited(policy.Limits{Messages: limit}))
@@ -121,9 +118,8 @@ func TestLimitIsReached(t *testing.T) {
 	require.Equal(t, limit, accepted(t, all...))
 }
 
-// Of messages in doubt, suppressed, refused by the log, or from before a
-// change of leader, nothing stays counted that is not in the queue.
-func TestLimitForgetsWhatIsNotInTheQueue(t *testing.T) {
+// No reservation outlives an in-doubt send, a duplicate, a refused batch or a failover.
+func TestQueueLimitReleasesUnstoredMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		full := limited(policy.Limits{Messages: 3})
@@ -163,9 +159,9 @@ func TestLimitForgetsWhatIsNotInTheQueue(t *testing.T) {
 	})
 }
 
-// What the broker itself puts into a queue goes into a full one too, and counts
-// from the moment at which it is on its way.
-func TestLimitCountsWhatTheBrokerSends(t *testing.T) {
+// Messages that the broker enqueues may enter a full queue, and count from the time they are
+// proposed.
+func TestQueueLimitCountsBrokerSends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, limited(policy.Limits{Messages: 2}))

@@ -15,9 +15,8 @@ import (
 	"baton/node/broker/brokertest"
 )
 
-// Clients that come and go, settle, refuse and forget, on a log that commits
-// late and sometimes not in time: everything sent is consumed in the end, and
-// without an ack in doubt nothing acknowledged is ever delivered again.
+// Clients connect, ack, nack and disconnect at random while commits are slow or time out. Every
+// message is consumed. An acknowledged message is redelivered only if its ack was in doubt.
 func TestRandomClients(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
@@ -90,7 +89,7 @@ func (r *randomRun) done() bool {
 
 // runConsumer is one consumer after another until the queue is used up.
 func (r *randomRun) runConsumer(rng *rand.Rand) {
-	deadline := time.Now().Add(patience * 3)
+	deadline := time.Now().Add(waitTimeout * 3)
 	for !r.done() {
 		if time.Now().After(deadline) {
 			r.t.Error("the queue is not used up")

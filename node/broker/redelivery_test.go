@@ -27,8 +27,8 @@ func header(m *record.Message, name string) string {
 	return ""
 }
 
-// A message that is refused comes again after its delay, each time later, and
-// is in the dead-letter queue in the end. What is behind it does not wait.
+// A nacked message is redelivered with increasing delays and is finally dead-lettered. Later
+// messages do not wait.
 func TestRedeliveryWithBackOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -73,8 +73,8 @@ func TestRedeliveryWithBackOff(t *testing.T) {
 	})
 }
 
-// Counts are in the log: the next leader goes on where the last one was.
-func TestCountsSurviveTheLeadership(t *testing.T) {
+// Redelivery counts are stored, so the next leader continues from them.
+func TestRedeliveryCountsSurviveFailover(t *testing.T) {
 	log := brokertest.NewLog()
 	two := func(c *broker.Config) {
 		with(func(p *policy.Policy) { p.Redelivery.Delay, p.Redelivery.Max = 0, 5 })(c)
@@ -101,9 +101,9 @@ func TestCountsSurviveTheLeadership(t *testing.T) {
 	}
 }
 
-// A message that breaks its consumer is dead after a while; those that the
-// consumer had beside it are not to blame.
-func TestMessageThatBreaksItsConsumer(t *testing.T) {
+// A message that repeatedly crashes its consumer is dead-lettered. The other prefetched messages
+// are not.
+func TestPoisonMessageIsDeadLettered(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Max = 2 }))
 	attach(t, b).publish(t, "q", 1, 50)
@@ -160,7 +160,7 @@ func TestNackAsActiveMQ(t *testing.T) {
 	require.Equal(t, 1, again.Redeliveries)
 }
 
-func TestOwnDeadLetterQueueOrNone(t *testing.T) {
+func TestDeadLetterQueuePolicy(t *testing.T) {
 	for name, want := range map[string]int{"mine": 1, "": 0} {
 		log := brokertest.NewLog()
 		b := log.Broker(t, with(func(p *policy.Policy) {
@@ -175,9 +175,8 @@ func TestOwnDeadLetterQueueOrNone(t *testing.T) {
 	}
 }
 
-// Acks go first when the disk is full; dead messages and counts wait until
-// there is room, and are not lost.
-func TestDeadMessagesOutwaitAFullDisk(t *testing.T) {
+// Acks proceed on a full disk. Dead letters and redelivery counts wait for space and are not lost.
+func TestDeadLettersWaitForDiskSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = 1, 0 }))
@@ -205,9 +204,8 @@ func TestDeadMessagesOutwaitAFullDisk(t *testing.T) {
 	})
 }
 
-// An outcome in doubt is not proposed once more: it would be in the dead-letter
-// queue twice.
-func TestDeadMessageInDoubtIsThereOnce(t *testing.T) {
+// An in-doubt dead letter is not proposed again, because it would be stored twice.
+func TestInDoubtDeadLetterIsStoredOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, with(func(p *policy.Policy) { p.Redelivery.Max = 0 }))
@@ -228,7 +226,7 @@ func TestDeadMessageInDoubtIsThereOnce(t *testing.T) {
 	})
 }
 
-// A message that an operator removes is found wherever it is.
+// An operator can remove a message that awaits a delayed redelivery.
 func TestRemovalOfDelayedMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()

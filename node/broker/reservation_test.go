@@ -46,7 +46,7 @@ func runReservationTest(t *testing.T, name string, scenario func(*reservationTes
 			r := &reservationTest{T: t, log: brokertest.NewLog()}
 			r.b = r.log.Broker(t, reservationConfig)
 			r.producer, r.subscriber = attach(t, r.b), attach(t, r.b)
-			r.inMemory = []*broker.Subscription{r.subscriber.hear(t, "/topic/t", 1), r.subscriber.hear(t, "/temp-queue/x", 1)}
+			r.inMemory = []*broker.Subscription{r.subscriber.subscribeTo(t, "/topic/t", 1), r.subscriber.subscribeTo(t, "/temp-queue/x", 1)}
 			temp, err := r.subscriber.sess.Temporary(destinations(t, "/temp-queue/x")[0])
 			require.NoError(t, err)
 			r.to = temp.String() + ",/topic/t,/queue/q"
@@ -110,6 +110,13 @@ func (r *reservationTest) decide(commit bool) {
 	require.NoError(r, r.producer.sess.Decide("tx", commit, "decide"))
 }
 
+// requireBlockedWithoutRoom requires that a send is blocked and holds no room in persistent queues.
+func (r *reservationTest) requireBlockedWithoutRoom() {
+	synctest.Wait()
+	require.Positive(r, r.b.Stats().WaitingBytes)
+	require.Empty(r, broker.Reservations(r.b))
+}
+
 // requireRefused waits for all timeouts and requires that an operation failed with err.
 func (r *reservationTest) requireRefused(receipt string, err error) {
 	<-time.After(time.Hour)
@@ -148,11 +155,13 @@ func TestFailedSendReleasesReservations(t *testing.T) {
 		"second queue is full": func(r *reservationTest) {
 			r.fill("/queue/full")
 			require.NoError(r, r.send(r.to+",/queue/full", "", 1))
+			r.requireBlockedWithoutRoom()
 			r.requireRefused("send", broker.ErrFull)
 		},
 		"backlog is full": func(r *reservationTest) {
 			r.fill("/topic/t")
 			require.NoError(r, r.send(r.to, "", 1))
+			r.requireBlockedWithoutRoom()
 			r.requireRefused("send", broker.ErrFull)
 		},
 		"too many blocked bytes": func(r *reservationTest) {

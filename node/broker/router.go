@@ -244,7 +244,8 @@ func (r *router) withOrigin(t *target, headers []record.HeaderField) []record.He
 	if t.topic != "" {
 		r.fields = append(r.fields, record.HeaderField{Name: headerDestination, Value: t.topic})
 	}
-	if t.original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 { // a shoveled message keeps its own header
+	// A shoveled message keeps its own header.
+	if t.original != "" && headerIndex(headers, HeaderOriginalDestination) < 0 {
 		r.fields = append(r.fields, record.HeaderField{Name: HeaderOriginalDestination, Value: t.original})
 	}
 	r.fields = append(r.fields, headers...)

@@ -91,7 +91,8 @@ func (sc *scheduler) run() {
 		}
 		for _, t := range [...]int64{sc.deadlines.takeEarliest(), sc.postponed.resumeReady()} {
 			if t != 0 && t <= after.Deadline {
-				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}} // rewind the scan to the new deadline
+				// Rewind the scan to the new deadline.
+				after = Due{QueueID: math.MaxUint64, Entry: Entry{Deadline: t - 1}}
 			}
 		}
 		wait, leading := sc.processAllDue(&after)

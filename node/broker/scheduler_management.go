@@ -80,7 +80,8 @@ func parseTimeRange(header func(string) (string, bool)) (p adminapi.ScheduleFilt
 		to   *int64
 	}{
 		{schedulerFrom, &p.From}, {schedulerUntil, &p.Until},
-		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until}, // the names of the Java constants are also accepted
+		// The names of the Java constants are also accepted.
+		{"AMQ_SCHEDULER_" + schedulerFrom, &p.From}, {"AMQ_SCHEDULER_" + schedulerUntil, &p.Until},
 	} {
 		if text, ok := header(x.name); ok {
 			if *x.to, err = strconv.ParseInt(strings.TrimSpace(text), 10, 64); err != nil || *x.to < 1 {

@@ -21,14 +21,12 @@ import (
 	"baton/store/record"
 )
 
-// Whatever the log does, and whatever becomes of clocks and leaders, a schedule
-// sends each of its messages once, and what expires leaves its queue once.
+// Each scheduled message is sent once and each expired message is removed once, despite log faults,
+// clock changes and failovers.
 //
-// The log refuses some batches, commits others late or after it said that they
-// are in doubt, and applies them later still. Leaders change in the midst of
-// that, and clocks are set forth and back. Messages with earlier deadlines come
-// while others are under way, and some are removed just when they are due: they
-// were sent before, or never are.
+// The log refuses some batches, and commits and applies others late. Messages with earlier
+// deadlines arrive during deliveries. Some are removed just as they become due, and must then have
+// been sent already or never be sent.
 func TestRandomDeadlines(t *testing.T) {
 	seed, runs := uint64(time.Now().UnixNano()), 10
 	if v := os.Getenv("BATON_SEED"); v != "" {
@@ -174,7 +172,7 @@ func (r *dueRun) remove() {
 	j.times, j.removed = r.sent(x.Text), true
 }
 
-// errDoubt is that of a job of which nobody knows whether it was removed.
+// errDoubt marks a job whose removal is in doubt.
 var errDoubt = errors.New("removed, or not")
 
 // sent is how often a job was sent up to now.
@@ -228,8 +226,7 @@ func (r *dueRun) check() {
 	}
 }
 
-// slowLog is a leader's log in which each step takes its time: a batch is
-// refused, or appended; told to be in doubt after a while; committed; applied.
+// slowLog is a leader's log that appends, times out, commits and applies batches in separate steps.
 type slowLog struct {
 	run  *dueRun
 	more chan struct{} // one token: there is something to do
@@ -356,8 +353,7 @@ func (l *slowLog) apply(most int) {
 
 func (l *slowLog) catchUp() { l.apply(1 << 30) }
 
-// end ends a leadership. What was committed is there for the next one, and
-// perhaps some of what was not.
+// end ends a leadership term. Committed batches survive, and some uncommitted ones may.
 func (l *slowLog) end() {
 	l.mu.Lock()
 	l.over = true

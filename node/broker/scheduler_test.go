@@ -28,8 +28,7 @@ func (c *consumer) publishFor(t testing.TB, queue, body string, life time.Durati
 	require.NoError(t, c.sess.Flush())
 }
 
-// Messages expire where nobody reads them: in memory, in the index alone, and
-// while they wait for a redelivery; not while a consumer has them.
+// Cached, unread and deferred messages expire without a consumer. Messages in flight do not expire.
 func TestExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -74,9 +73,8 @@ func TestExpiry(t *testing.T) {
 	})
 }
 
-// A message whose time is up when it comes, or before the leadership began, is
-// not delivered.
-func TestExpiredBefore(t *testing.T) {
+// A message that is already expired on arrival, or before a failover, is not delivered.
+func TestAlreadyExpiredMessageIsNotDelivered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		first := log.Broker(t)
@@ -122,23 +120,22 @@ func TestExpiryPolicy(t *testing.T) {
 	})
 }
 
-func (c *consumer) sendLater(t testing.TB, queue, body string, p schedule.Plan) {
+func (c *consumer) scheduleMessage(t testing.TB, queue, body string, p schedule.Plan) {
 	t.Helper()
 	require.NoError(t, c.sess.Schedule(queueNamed(queue), record.Message{Priority: 4, Timestamp: time.Now().UnixMilli(), Body: []byte(body)}, p, "", ""))
 	require.NoError(t, c.sess.Flush())
 }
 
-// A schedule sends at its times, under one leadership after the other, each
-// time once.
+// Each occurrence of a scheduled message is sent once, across failovers.
 func TestSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
 		c := attach(t, b)
 		began := time.Now()
-		c.sendLater(t, "q", "once", schedule.Plan{Delay: 5000})
-		c.sendLater(t, "q", "thrice", schedule.Plan{Delay: 10000, Period: 20000, Repeat: 2})
-		c.sendLater(t, "q", "cron", schedule.Plan{Cron: "* * * * *"})
+		c.scheduleMessage(t, "q", "once", schedule.Plan{Delay: 5000})
+		c.scheduleMessage(t, "q", "thrice", schedule.Plan{Delay: 10000, Period: 20000, Repeat: 2})
+		c.scheduleMessage(t, "q", "cron", schedule.Plan{Cron: "* * * * *"})
 		require.Zero(t, log.Depth("q"))
 		type sent struct {
 			body string
@@ -176,16 +173,16 @@ func TestSchedule(t *testing.T) {
 	})
 }
 
-// What was due while nobody led is sent at once, and once.
-func TestScheduleOfALongNight(t *testing.T) {
+// A message that became due during an outage is sent once, immediately.
+func TestScheduleFiresOnceAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
 		c := attach(t, b)
 		for i := range 600 {
-			c.sendLater(t, "q", strconv.Itoa(i), schedule.Plan{Delay: 1000 + int64(i)})
+			c.scheduleMessage(t, "q", strconv.Itoa(i), schedule.Plan{Delay: 1000 + int64(i)})
 		}
-		c.sendLater(t, "r", "x", schedule.Plan{Period: 1000, Repeat: schedule.Forever})
+		c.scheduleMessage(t, "r", "x", schedule.Plan{Period: 1000, Repeat: schedule.Forever})
 		b.Close()
 		<-time.After(time.Hour)
 		b = log.Broker(t)
@@ -203,19 +200,19 @@ func TestScheduleOfALongNight(t *testing.T) {
 	})
 }
 
-// Firing that is in doubt is not done once more, and one that was refused is.
+// An in-doubt delivery is not repeated. A refused delivery is retried.
 func TestScheduleFiresOnceInDoubt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
 		c := attach(t, b)
-		c.sendLater(t, "q", "doubtful", schedule.Plan{Delay: 1000})
+		c.scheduleMessage(t, "q", "doubtful", schedule.Plan{Delay: 1000})
 		log.Hold()
 		<-time.After(2 * time.Second)
 		require.Equal(t, 1, log.Waiting())
 		log.CommitLate(broker.ErrNoQuorum)
 		log.Release()
-		c.sendLater(t, "q", "refused", schedule.Plan{Delay: 1000})
+		c.scheduleMessage(t, "q", "refused", schedule.Plan{Delay: 1000})
 		log.FailProposals(broker.ErrDiskFull)
 		<-time.After(10 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
@@ -228,7 +225,7 @@ func TestScheduleFiresOnceInDoubt(t *testing.T) {
 	})
 }
 
-// What lives for a time lives that long from when it is sent.
+// The time to live of a scheduled message starts at its delivery.
 func TestScheduleWithExpiry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -265,7 +262,7 @@ func TestScheduleInATransaction(t *testing.T) {
 	})
 }
 
-// A schedule goes wherever a message can go that stays.
+// Messages can be scheduled for any non-temporary destination.
 func TestScheduleToTopicsAndComposites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
@@ -296,15 +293,15 @@ func TestScheduleToTopicsAndComposites(t *testing.T) {
 	})
 }
 
-// A message that is due earlier than what was just sent makes the broker look
-// again, while the index still has what was sent.
+// An earlier deadline causes a rescan, which must not resend a message whose removal is not yet
+// applied.
 func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, told := range []error{nil, broker.ErrNoQuorum} {
 			log := brokertest.NewLog()
 			b := log.Broker(t)
 			c := attach(t, b)
-			c.sendLater(t, "q", "often", schedule.Plan{Delay: 1000, Period: 1000, Repeat: 2})
+			c.scheduleMessage(t, "q", "often", schedule.Plan{Delay: 1000, Period: 1000, Repeat: 2})
 			log.DelayApply(told)
 			<-time.After(time.Second)
 			synctest.Wait()
@@ -321,9 +318,8 @@ func TestScheduleFiresOnceWhileAnotherIsApplied(t *testing.T) {
 	})
 }
 
-// A clock that was set back makes nothing late, but for what was timed by the
-// old one.
-func TestScheduleOfAClockThatWasSetBack(t *testing.T) {
+// Setting the clock back delays only the messages that were scheduled before the change.
+func TestScheduleAfterClockIsSetBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var back atomic.Int64
 		log := brokertest.NewLog()
@@ -331,11 +327,11 @@ func TestScheduleOfAClockThatWasSetBack(t *testing.T) {
 			c.Now = func() time.Time { return time.Now().Add(-time.Duration(back.Load())) }
 		})
 		c := attach(t, b)
-		c.sendLater(t, "q", "before", schedule.Plan{Delay: 1000})
+		c.scheduleMessage(t, "q", "before", schedule.Plan{Delay: 1000})
 		<-time.After(2 * time.Second)
 		back.Store(int64(time.Hour))
 		<-time.After(2 * time.Minute)
-		c.sendLater(t, "q", "after", schedule.Plan{Delay: 300_000})
+		c.scheduleMessage(t, "q", "after", schedule.Plan{Delay: 300_000})
 		<-time.After(299 * time.Second)
 		require.Equal(t, 1, log.Depth("q"))
 		<-time.After(2 * time.Second)
@@ -344,8 +340,7 @@ func TestScheduleOfAClockThatWasSetBack(t *testing.T) {
 	})
 }
 
-// lateIndex returns what is due once more after that has gone, as one that was
-// read just before.
+// lateIndex simulates a stale read by returning due messages again after their removal.
 type lateIndex struct {
 	broker.Index
 	last  []broker.Due
@@ -366,8 +361,8 @@ func (x *lateIndex) DueBefore(t int64, after broker.Due, limit int) ([]broker.Du
 	return found, err
 }
 
-// A message expires once, however old the answer of the index is.
-func TestExpiresOnceByALateIndex(t *testing.T) {
+// A message expires once, even if the index returns stale results.
+func TestExpiryHappensOnceWithStaleIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		late := &lateIndex{Index: log}
@@ -382,9 +377,8 @@ func TestExpiresOnceByALateIndex(t *testing.T) {
 	})
 }
 
-// Messages that are due as they come expire also in queues that are new, and
-// that nobody reads. To make such a queue takes long here: its policy is behind
-// many others.
+// Already expired messages also expire in new queues without consumers. A long policy table makes
+// queue creation slow.
 func TestExpiryInNewQueues(t *testing.T) {
 	log := brokertest.NewLog()
 	c := attach(t, log.Broker(t, func(c *broker.Config) { c.Policies = make(policy.Table, 100_000) }))

@@ -18,17 +18,16 @@ import (
 	"baton/store/record"
 )
 
-// unfailing makes a broker fail its test if it gives up its leadership.
-func unfailing(t *testing.T) func(*broker.Config) {
+// failOnFailure makes the test fail if the broker calls Config.OnFailure.
+func failOnFailure(t *testing.T) func(*broker.Config) {
 	return func(c *broker.Config) { c.OnFailure = func(err error) { t.Errorf("the leadership ended: %v", err) } }
 }
 
-// Java's "never" is the largest number there is, and stays it when time is
-// added.
+// Java's maximum expiry does not overflow when the delivery time is added.
 func TestScheduledMessageThatNeverExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
-		b := log.Broker(t, unfailing(t))
+		b := log.Broker(t, failOnFailure(t))
 		c := attach(t, b)
 		c.subscribe(t, "q", broker.Auto, 100)
 		for _, deadline := range []int64{math.MaxInt64, math.MaxInt64 - 1} {
@@ -48,16 +47,16 @@ func TestScheduledMessageThatNeverExpires(t *testing.T) {
 	})
 }
 
-// tell puts records into the log as another leader, or an older program, did.
-func tell(t *testing.T, log *brokertest.Log, typ record.Type, encode func([]byte) []byte) {
+// appendRecord writes a record directly to the log, as another leader or version would.
+func appendRecord(t *testing.T, log *brokertest.Log, typ record.Type, encode func([]byte) []byte) {
 	b := record.NewBatch(1024)
 	b.Add(typ, encode)
 	log.Propose(b, func(o broker.Outcome) { require.NoError(t, o.Err()) })
 }
 
-// What can no longer be sent when it is due is in the dead-letter queue and
-// says why. Nothing else waits for it, and the leadership goes on.
-func TestScheduledMessageThatCannotBeSent(t *testing.T) {
+// An undeliverable scheduled message is dead-lettered with its cause. Other messages and the
+// leadership are not affected.
+func TestUndeliverableScheduledMessageIsDeadLettered(t *testing.T) {
 	large := make([]byte, 4<<20)
 	plan := func(p schedule.Plan) []record.HeaderField {
 		return []record.HeaderField{{Name: "\x03plan", Value: p.Encode()}, {Name: "mine", Value: "yes"}}
@@ -74,23 +73,23 @@ func TestScheduledMessageThatCannotBeSent(t *testing.T) {
 		"durable subscriptions came": {to: "/topic/t", body: large, cause: "30 copies", dead: 3, stays: 1,
 			before: func(t *testing.T, log *brokertest.Log) {
 				for i := range 30 {
-					tell(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
+					appendRecord(t, log, record.TypeSubscribe, record.Subscribe{ClientID: "c", Name: fmt.Sprint(i), Destination: "t"}.AppendTo)
 				}
 			}},
 		"it has no plan": {cause: "no plan", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
-			tell(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{ID: "x", Deadline: 1, Priority: 4}}.AppendTo)
+			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: record.Message{ID: "x", Deadline: 1, Priority: 4}}.AppendTo)
 		}},
 		"its plan cannot be read": {cause: "decode plan", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: []record.HeaderField{{Name: "\x03plan", Value: "{"}}}
-			tell(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
+			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},
 		"its destination cannot be read": {cause: "invalid destination", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/nowhere"})}
-			tell(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
+			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},
 		"it does not fit twice": {cause: "too large", dead: 1, before: func(t *testing.T, log *brokertest.Log) {
 			m := record.Message{ID: "x", Deadline: 1, Priority: 4, Headers: plan(schedule.Plan{To: "/queue/q", Period: 1000, Repeat: 3}), Body: make([]byte, 70<<20)}
-			tell(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
+			appendRecord(t, log, record.TypeEnqueue, record.Enqueue{Queue: destination.Schedule, Message: m}.AppendTo)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -104,12 +103,12 @@ func TestScheduledMessageThatCannotBeSent(t *testing.T) {
 					m := record.Message{Priority: 4, Body: x.body}
 					require.NoError(t, c.sess.Schedule(to, m, schedule.Plan{Period: 5000, Repeat: schedule.Forever}, "", ""))
 				}
-				c.sendLater(t, "other", "good", schedule.Plan{Delay: 5000})
+				c.scheduleMessage(t, "other", "good", schedule.Plan{Delay: 5000})
 				b.Close()
 				if x.before != nil {
 					x.before(t, log)
 				}
-				b = log.Broker(t, unfailing(t), func(c *broker.Config) {
+				b = log.Broker(t, failOnFailure(t), func(c *broker.Config) {
 					p := policy.Default()
 					p.Limits.MessageSize = 1000
 					c.Policies = policy.Table{{Match: destination.Destination{Kind: destination.Queue, Name: "small"}, Policy: p}}
@@ -133,8 +132,8 @@ func TestScheduledMessageThatCannotBeSent(t *testing.T) {
 	}
 }
 
-// What could not be sent if it were due now is refused when it comes.
-func TestScheduleRefusesWhatItCouldNotSend(t *testing.T) {
+// A scheduled message that could not be delivered now is rejected when it is sent.
+func TestScheduleRejectsUndeliverableMessage(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, with(func(p *policy.Policy) { p.Limits.MessageSize = 60 << 20 }))
 	c := attach(t, b)
@@ -152,8 +151,7 @@ func TestScheduleRefusesWhatItCouldNotSend(t *testing.T) {
 	require.NoError(t, later("/queue/a", 45<<20, often))
 }
 
-// A transaction counts what it has in the log, of small messages mostly names:
-// what is larger than it may be is refused while it is sent.
+// A transaction is charged its encoded size, and is rejected as soon as that exceeds the limit.
 func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 	const most = 1 << 20
 	for name, m := range map[string]record.Message{
@@ -190,11 +188,10 @@ func TestTransactionOfSmallMessagesIsBounded(t *testing.T) {
 	}
 }
 
-// The largest message that is accepted can go wherever the broker may have to
-// put it: its headers and its size leave room for what comes along.
-func TestLargestMessageGoesEverywhere(t *testing.T) {
+// The largest accepted message leaves room for the headers that the broker adds later.
+func TestLargestMessageFitsAllDestinations(t *testing.T) {
 	log := brokertest.NewLog()
-	b := log.Broker(t, unfailing(t))
+	b := log.Broker(t, failOnFailure(t))
 	c := attach(t, b)
 	m := record.Message{ID: "x", Priority: 4, Deadline: 1, DedupID: strings.Repeat("d", 256), Body: make([]byte, broker.BodyMax)}
 	for i := range broker.HeadersMax {

@@ -19,11 +19,9 @@ import (
 	"baton/store/record"
 )
 
-// Consumers of every kind come and go, on queues by name and by pattern, with
-// selectors, priorities and exclusive ones among them, while the log commits
-// late. Everything is consumed in the end, no selector is given what it does
-// not want, and a group is never with two consumers at once.
-func TestRandomKindsOfConsumers(t *testing.T) {
+// Consumers with wildcards, selectors, priorities and exclusivity come and go while commits are
+// slow. Every message is consumed, selectors are respected, and a group never has two consumers.
+func TestRandomConsumerOptions(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 64)
@@ -33,7 +31,7 @@ func TestRandomKindsOfConsumers(t *testing.T) {
 	t.Logf("BATON_SEED=%d", seed)
 	for _, faulty := range []bool{false, true} {
 		t.Run("faulty "+strconv.FormatBool(faulty), func(t *testing.T) {
-			r := &kindsRun{t: t, log: brokertest.NewLog(), holder: map[string]*consumer{}, held: map[string]int{}}
+			r := &consumerRun{t: t, log: brokertest.NewLog(), holder: map[string]*consumer{}, held: map[string]int{}}
 			r.b = r.log.Broker(t, func(c *broker.Config) {
 				c.Window, c.CacheQueue, c.AckWindow = 16, 2000, 8
 				c.Policies = brokertest.Policies(func(p *policy.Policy) { p.Redelivery.Max, p.Redelivery.Delay = -1, 0 })
@@ -43,7 +41,7 @@ func TestRandomKindsOfConsumers(t *testing.T) {
 	}
 }
 
-type kindsRun struct {
+type consumerRun struct {
 	t   *testing.T
 	log *brokertest.Log
 	b   *broker.Broker
@@ -72,7 +70,7 @@ var endingGroup = func() string {
 
 var kindsQueues = []string{"a.1", "a.2", "b"}
 
-func (r *kindsRun) run(seed uint64, faulty bool) {
+func (r *consumerRun) run(seed uint64, faulty bool) {
 	r.log.Hold()
 	stop := make(chan struct{})
 	var committer, clients sync.WaitGroup
@@ -102,21 +100,21 @@ func (r *kindsRun) run(seed uint64, faulty bool) {
 	require.Zero(r.t, r.depth())
 }
 
-func (r *kindsRun) depth() (total int) {
+func (r *consumerRun) depth() (total int) {
 	for _, q := range r.log.Queues() {
 		total += int(q.Depth)
 	}
 	return total
 }
 
-func (r *kindsRun) sent() (total int) {
+func (r *consumerRun) sent() (total int) {
 	for _, q := range r.log.Queues() {
 		total += int(q.Enqueued)
 	}
 	return total
 }
 
-func (r *kindsRun) produce(rng *rand.Rand) {
+func (r *consumerRun) produce(rng *rand.Rand) {
 	p := attach(r.t, r.b)
 	for i := range kindsMessages {
 		q := kindsQueues[rng.IntN(len(kindsQueues))]
@@ -138,8 +136,8 @@ func (r *kindsRun) produce(rng *rand.Rand) {
 }
 
 // consume is one consumer after another until the queues are used up.
-func (r *kindsRun) consume(rng *rand.Rand, faulty bool) {
-	deadline := time.Now().Add(patience * 3)
+func (r *consumerRun) consume(rng *rand.Rand, faulty bool) {
+	deadline := time.Now().Add(waitTimeout * 3)
 	for r.sent() < kindsMessages || r.depth() > 0 {
 		if time.Now().After(deadline) {
 			r.t.Errorf("%d messages are left", r.depth())
@@ -182,7 +180,7 @@ func (r *kindsRun) consume(rng *rand.Rand, faulty bool) {
 }
 
 // received takes what a consumer was given since.
-func (r *kindsRun) received(c *consumer, modulus int, mine []broker.Delivery, faulty bool) []broker.Delivery {
+func (r *consumerRun) received(c *consumer, modulus int, mine []broker.Delivery, faulty bool) []broker.Delivery {
 	c.mu.Lock()
 	got := c.got
 	c.got = nil
@@ -216,7 +214,7 @@ func groupOf(d broker.Delivery) string {
 	return ""
 }
 
-func (r *kindsRun) settled(d broker.Delivery, faulty bool) {
+func (r *consumerRun) settled(d broker.Delivery, faulty bool) {
 	if g := groupOf(d); g != "" && !faulty {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -226,7 +224,7 @@ func (r *kindsRun) settled(d broker.Delivery, faulty bool) {
 	}
 }
 
-func (r *kindsRun) step(rng *rand.Rand, c *consumer, sub *broker.Subscription, modulus int, mine []broker.Delivery, faulty bool) []broker.Delivery {
+func (r *consumerRun) step(rng *rand.Rand, c *consumer, sub *broker.Subscription, modulus int, mine []broker.Delivery, faulty bool) []broker.Delivery {
 	mine = r.received(c, modulus, mine, faulty)
 	for len(mine) > 0 && rng.IntN(10) > 0 {
 		i := rng.IntN(len(mine))

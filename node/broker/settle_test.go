@@ -19,10 +19,9 @@ import (
 	"baton/node/broker/policy"
 )
 
-// A consumer acknowledges and refuses in any order, at once and in transactions
-// that overlap, commit, roll back and are forgotten. What it is told is what the
-// model says, and who comes after it gets the rest, each queue in order.
-func TestSettlingInAnyOrder(t *testing.T) {
+// A consumer acks and nacks in random order, directly and in overlapping transactions. The results
+// match a model, and the next consumer gets the remaining messages in order.
+func TestAcksAndNacksInRandomOrder(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 64)
@@ -195,8 +194,7 @@ func (s *settler) leave(b *broker.Broker) {
 	}
 }
 
-// The order in which a transaction acknowledges does not matter, and what it has
-// acknowledged may be named again.
+// A transaction may acknowledge messages in any order, and more than once.
 func TestAcksInATransactionInAnyOrder(t *testing.T) {
 	for _, mode := range []broker.Mode{broker.Cumulative, broker.Individual} {
 		for _, commit := range []bool{true, false} {

@@ -80,7 +80,7 @@ func TestBlockPolicyDeliversEveryMessage(t *testing.T) {
 				log := brokertest.NewLog()
 				b := log.Broker(t, slowPolicy(policy.Block, 5))
 				c := attach(t, b) // the connection both produces and subscribes
-				c.hear(t, x.from, 1)
+				c.subscribeTo(t, x.from, 1)
 				for _, body := range sequence(50) {
 					c.post(t, x.to, body, "")
 				}
@@ -111,7 +111,7 @@ func TestLikeActiveMQDropsNothing(t *testing.T) {
 		const memory, n = 16 << 20, 20000
 		b := brokertest.NewLog().Broker(t, func(c *broker.Config) { c.Policies, c.MemoryBytes = policy.Table{}.WithFallback(like), memory })
 		p, c := attach(t, b), attach(t, b)
-		c.hear(t, "/topic/t", 10)
+		c.subscribeTo(t, "/topic/t", 10)
 		to := destinations(t, "/topic/t")
 		go func() {
 			for _, body := range sequence(n) {
@@ -133,8 +133,8 @@ func TestBlockedProducerResumesWhenSubscriberLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 2))
 		p, slow, fast := attach(t, b), attach(t, b), attach(t, b)
-		slow.hear(t, "/topic/t", 1)
-		fast.hear(t, "/topic/t", 100)
+		slow.subscribeTo(t, "/topic/t", 1)
+		fast.subscribeTo(t, "/topic/t", 100)
 		for _, body := range sequence(20) {
 			p.post(t, "/topic/t", body, "")
 		}
@@ -151,11 +151,11 @@ func TestBlockedSendTimesOut(t *testing.T) {
 			p.SlowSubscriber = policy.SlowSubscriber{Action: policy.Block, Messages: 1, Timeout: time.Minute}
 		}))
 		p, c := attach(t, b), attach(t, b)
-		c.hear(t, "/topic/t", 1)
+		c.subscribeTo(t, "/topic/t", 1)
 		for _, body := range sequence(3) {
 			p.post(t, "/topic/t", body, "")
 		}
-		p.tell(t, "/topic/t", 1) // without a receipt
+		p.sendSized(t, "/topic/t", 1) // without a receipt
 		<-time.After(time.Minute - time.Millisecond)
 		require.Len(t, p.outcomes(), 2)
 		<-time.After(2 * time.Millisecond)
@@ -172,8 +172,8 @@ func TestQueueConsumerIsBlockedNotRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 1), func(c *broker.Config) { c.InFlight = 4 })
 		p, c := attach(t, b), attach(t, b)
-		p.hear(t, "/queue/in", 1)
-		c.hear(t, "/topic/t", 1)
+		p.subscribeTo(t, "/queue/in", 1)
+		c.subscribeTo(t, "/topic/t", 1)
 		go func() {
 			for _, body := range sequence(20) {
 				p.post(t, "/topic/t", body, "")
@@ -190,7 +190,7 @@ func TestBlockedTransactionIsNotStarved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 3))
 		large, small, c := attach(t, b), attach(t, b), attach(t, b)
-		c.hear(t, "/topic/t", 1)
+		c.subscribeTo(t, "/topic/t", 1)
 		small.post(t, "/topic/t", "a", "")
 		small.post(t, "/topic/t", "b", "")
 		require.NoError(t, large.sess.Begin("tx", ""))
@@ -210,7 +210,7 @@ func TestPrepareReservesBacklog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Block, 1))
 		p, c := attach(t, b), attach(t, b)
-		c.hear(t, "/topic/t", 1)
+		c.subscribeTo(t, "/topic/t", 1)
 		prepare := func(id string) error {
 			require.NoError(t, p.sess.Begin(id, ""))
 			p.post(t, "/topic/t", id, id)
@@ -233,12 +233,12 @@ func TestScheduledMessagesWaitForSlowSubscriber(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t, slowPolicy(policy.Block, 2))
 		p, c := attach(t, b), attach(t, b)
-		c.hear(t, "/topic/t", 1)
+		c.subscribeTo(t, "/topic/t", 1)
 		for i, body := range sequence(30) {
 			m := record.Message{Priority: 4, Body: []byte(body)}
 			require.NoError(t, p.sess.Schedule(destinations(t, "/topic/t"), m, schedule.Plan{Delay: int64(1000 + i/4)}, "", ""))
 		}
-		p.sendLater(t, "q", "unrelated", schedule.Plan{Delay: 5000})
+		p.scheduleMessage(t, "q", "unrelated", schedule.Plan{Delay: 5000})
 		<-time.After(time.Minute)
 		require.Equal(t, 27, log.Depth(destination.Schedule))
 		require.Equal(t, 1, log.Depth("q"), "other scheduled messages are sent on time")
@@ -256,7 +256,7 @@ func TestWildcardSubscriberFollowsEachTopicsPolicy(t *testing.T) {
 			c.Policies = policy.Table{{Match: destinations(t, "/topic/keep")[0], Policy: keep}}.WithFallback(drop)
 		})
 		p, c := attach(t, b), attach(t, b)
-		c.hear(t, "/topic/>", 1)
+		c.subscribeTo(t, "/topic/>", 1)
 		for _, body := range sequence(10) {
 			p.post(t, "/topic/keep", body, "")
 		}
@@ -285,8 +285,8 @@ func TestDisconnectPolicyLeavesNoGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := brokertest.NewLog().Broker(t, slowPolicy(policy.Disconnect, 3))
 		p, slow, fast := attach(t, b), attach(t, b), attach(t, b)
-		slow.hear(t, "/topic/t", 2)
-		fast.hear(t, "/topic/t", 100)
+		slow.subscribeTo(t, "/topic/t", 2)
+		fast.subscribeTo(t, "/topic/t", 100)
 		for i, body := range sequence(10) {
 			p.post(t, "/topic/t", body, "")
 			synctest.Wait()
@@ -307,9 +307,9 @@ func TestTopicMemoryIsBoundedUnderEveryPolicy(t *testing.T) {
 			p := attach(t, b)
 			for i := range 100 {
 				name := fmt.Sprint("/topic/", i)
-				attach(t, b).hear(t, name, 5)
+				attach(t, b).subscribeTo(t, name, 5)
 				for range 15 {
-					p.tell(t, name, 2000)
+					p.sendSized(t, name, 2000)
 				}
 			}
 			require.Less(t, b.Stats().MemoryBytes, int64(memoryBytes+3000), action)
@@ -322,10 +322,10 @@ func TestTopicMemoryIsBoundedUnderEveryPolicy(t *testing.T) {
 func TestTopicMemoryIsFreedOnce(t *testing.T) {
 	b := brokertest.NewLog().Broker(t)
 	c := attach(t, b)
-	sub := c.hear(t, "/topic/t", 1)
+	sub := c.subscribeTo(t, "/topic/t", 1)
 	other := attach(t, b)
-	other.hear(t, "/topic/t", 1)
-	c.tell(t, "/topic/t", 100)
+	other.subscribeTo(t, "/topic/t", 1)
+	c.sendSized(t, "/topic/t", 100)
 	used := b.Stats().MemoryBytes
 	require.NoError(t, c.sess.Ack(sub, broker.Ref{Tag: c.next(t, 1)[0].Tag}, "", ""))
 	c.sess.Unsubscribe(sub)
@@ -347,7 +347,7 @@ func TestBlockPolicyUnderRandomLoad(t *testing.T) {
 		subscribers, topics := map[string]*consumer{}, []string{"/topic/a", "/topic/b", "/topic/>"}
 		for _, from := range topics {
 			subscribers[from] = attach(t, b)
-			subscribers[from].hear(t, from, 1+rng.IntN(3))
+			subscribers[from].subscribeTo(t, from, 1+rng.IntN(3))
 		}
 		want, got := map[string][]string{}, map[string][]string{}
 		record := func(into map[string][]string, from, body string) {
@@ -398,7 +398,7 @@ func TestTopicSendSurvivesARefusedBatch(t *testing.T) {
 		log := brokertest.NewLog()
 		b := log.Broker(t)
 		p, c := attach(t, b), attach(t, b)
-		c.hear(t, "/topic/t", 10)
+		c.subscribeTo(t, "/topic/t", 10)
 		log.Hold()
 		for _, to := range []string{"/topic/t", "/topic/t,/queue/q"} {
 			require.NoError(t, p.sess.Send(destinations(t, to), record.Message{Priority: 4, Body: []byte(to)}, "", to))

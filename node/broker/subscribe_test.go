@@ -29,9 +29,8 @@ func pattern(name string) []destination.Destination {
 	return []destination.Destination{{Kind: destination.Queue, Pattern: true, Name: name}}
 }
 
-// One consumer of a pattern that stands for very many queues gets what comes to
-// any of them, and to new ones, within its prefetch.
-func TestPatternOfManyQueues(t *testing.T) {
+// A wildcard consumer receives from many queues, including new ones, within its prefetch.
+func TestWildcardConsumerOfManyQueues(t *testing.T) {
 	const queues = 20_000
 	log := brokertest.NewLog()
 	b := log.Broker(t)
@@ -58,8 +57,8 @@ func TestPatternOfManyQueues(t *testing.T) {
 	require.Equal(t, "/queue/many.new", c.next(t, 1)[0].Destination)
 }
 
-// What is read for a consumer of many queues goes by its prefetch, not by their number.
-func TestPatternReadsLittleAhead(t *testing.T) {
+// Read-ahead for a wildcard consumer depends on its prefetch, not on the number of queues.
+func TestWildcardConsumerLimitsReadAhead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := brokertest.NewLog()
 		first := log.Broker(t)
@@ -101,8 +100,8 @@ func TestConsumersAreBounded(t *testing.T) {
 	c.listen(t, broker.SubscribeOptions{From: topic, Durable: "b", Prefetch: 1})
 }
 
-// A selector that wants one of the last messages of a deep queue finds it with
-// one look at each, and keeps nothing of them.
+// A selector finds a message at the end of a deep queue. It reads each message once and caches
+// none.
 func TestSelectorOnDeepQueue(t *testing.T) {
 	const depth = 20_000
 	log := brokertest.NewLog()
@@ -135,9 +134,8 @@ func TestSelectorOnDeepQueue(t *testing.T) {
 	}
 }
 
-// What a selector wants and what comes back to it may be large: it is taken in
-// several goes, and none of it is lost.
-func TestSelectorWantsLargeMessages(t *testing.T) {
+// Large matching and requeued messages are delivered in several scans, and none is lost.
+func TestSelectorMatchesLargeMessages(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t, func(c *broker.Config) { c.Window, c.CacheQueue = 8, 10_000 })
 	p := attach(t, b)

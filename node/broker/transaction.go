@@ -119,7 +119,8 @@ func (o *openTransactions) beginTransaction(name string, shared bool) error {
 	t := newTransaction(o.s.b)
 	t.branch = branch{o.s.login, name}
 	if shared {
-		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun { // another session has just opened this branch
+		// Another session has just opened this branch.
+		if _, begun := o.s.b.xa.branches.LoadOrStore(t.branch, o); begun {
 			return nil
 		}
 	}

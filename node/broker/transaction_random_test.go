@@ -21,10 +21,9 @@ import (
 
 const transferMessages = 1500
 
-// Workers move messages of all priorities from a small queue to another one, in
-// transactions that commit, roll back, are forgotten or prepared, refuse some, and break;
-// commits are late, in doubt or lost, and leaders change. In the end each message
-// is once in the other queue or once among the dead.
+// Workers move messages between queues in local and XA transactions, with rollbacks, nacks, slow
+// commits and failovers. Each message ends up exactly once in the target queue or the dead-letter
+// queue.
 func TestRandomTransfers(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
@@ -34,7 +33,7 @@ func TestRandomTransfers(t *testing.T) {
 	}
 	t.Logf("BATON_SEED=%d", seed)
 	r := &transfers{t: t, log: brokertest.NewLog(), rng: rand.New(rand.NewPCG(seed, 99)), stored: map[int]bool{}}
-	late := time.Now().Add(3 * patience)
+	late := time.Now().Add(3 * waitTimeout)
 	for epoch := uint64(1); !r.finished(); epoch++ {
 		require.True(t, time.Now().Before(late), "no end")
 		r.lead(seed, epoch)
@@ -84,9 +83,8 @@ func (r *transfers) depth(name string) (n int) {
 
 func (r *transfers) finished() bool { return r.sent == transferMessages && r.depth("in") == 0 }
 
-// lead is one leadership, which ends after a while or when all is done. On a
-// slow machine the while is longer: each leadership sends some messages, as
-// its end takes some that are not confirmed.
+// lead runs one leadership term. It lasts longer on a slow machine, so that each term makes
+// progress.
 func (r *transfers) lead(seed, epoch uint64) {
 	b := r.log.Broker(r.t, func(c *broker.Config) {
 		c.Window, c.CacheQueue, c.AckWindow, c.TransactionTimeout = 16, 3000, 8, 20*time.Millisecond

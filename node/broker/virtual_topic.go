@@ -14,7 +14,8 @@ import (
 // client first consumes from or sends to the queue. It returns the errors of ensureSubscription.
 func (ds *durables) joinVirtual(s *Session, d destination.Destination) error {
 	topic := destination.VirtualTopic(d.Name)
-	if d.Kind != destination.Queue || topic == "" || strings.HasSuffix(strings.TrimSuffix(d.Name, topic), ".*.") { // a wildcard does not name a consumer group
+	// A wildcard does not name a consumer group.
+	if d.Kind != destination.Queue || topic == "" || strings.HasSuffix(strings.TrimSuffix(d.Name, topic), ".*.") {
 		return nil
 	}
 	_, err := ds.ensureSubscription(s, record.Subscribe{Name: d.Name, Destination: topic})

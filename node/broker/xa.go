@@ -321,7 +321,8 @@ func (xa *xaTable) addDecision(ctx context.Context, p *proposal, x *preparedTx, 
 		}
 		switch r := r.(type) {
 		case record.Enqueue:
-			if name, _ := destination.SplitLevel(r.Queue); x.recovered && destination.Consumable(name) { // only a recovered transaction lacks a reservation
+			// Only a recovered transaction lacks a reservation.
+			if name, _ := destination.SplitLevel(r.Queue); x.recovered && destination.Consumable(name) {
 				xa.b.forceReserve(p, name, &r.Message)
 			}
 			p.addRecord(record.TypeEnqueue, r.AppendTo, 0)

@@ -39,8 +39,7 @@ func contents(t *testing.T, b *broker.Broker, log *brokertest.Log, queue string,
 	return list
 }
 
-// What was prepared waits for its end, whoever leads then and whether its client is
-// there or not.
+// A prepared transaction survives its client and a failover until it is decided.
 func TestPreparedTransactions(t *testing.T) {
 	for _, x := range []struct{ gone, deposed, commit bool }{
 		{false, false, true}, {true, false, true}, {true, true, true}, {false, false, false}, {true, false, false}, {true, true, false},
@@ -90,7 +89,7 @@ func TestPreparedTransactions(t *testing.T) {
 	}
 }
 
-func TestPrepareAgain(t *testing.T) {
+func TestPrepareIsIdempotent(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	c := attach(t, b)
@@ -130,8 +129,8 @@ func TestPrepareAgain(t *testing.T) {
 	require.Zero(t, b.Stats().TransactionBytes)
 }
 
-// A login sees and ends what it has prepared itself.
-func TestPreparedByOthers(t *testing.T) {
+// A login can list and decide only the transactions that it prepared.
+func TestPreparedTransactionBelongsToLogin(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	c := attach(t, b)
@@ -147,8 +146,8 @@ func TestPreparedByOthers(t *testing.T) {
 	}
 }
 
-// Whatever is in the log, the next leader serves, and an operator can end it.
-func TestPreparedThatCannotBeRead(t *testing.T) {
+// A new leader serves despite malformed prepared transactions, and an operator can roll them back.
+func TestRecoveryOfMalformedPreparedTransaction(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	attach(t, b).publish(t, "in", 1, 1)
@@ -167,7 +166,7 @@ func TestPreparedThatCannotBeRead(t *testing.T) {
 	require.NoError(t, b.Admin().DecidePrepared(t.Context(), "empty", true))
 }
 
-func TestPreparedHaveALimit(t *testing.T) {
+func TestPreparedTransactionLimit(t *testing.T) {
 	c := attach(t, brokertest.NewLog().Broker(t))
 	prepare := func(id string) error {
 		require.NoError(t, c.sess.Join(id, ""))

@@ -118,7 +118,7 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-func TestNamesOfTheLog(t *testing.T) {
+func TestInternalQueueNames(t *testing.T) {
 	for p := range uint8(10) {
 		name := destination.Level("a.b", p)
 		require.Equal(t, p != 4, destination.Internal(name))
@@ -161,8 +161,7 @@ func TestVirtualTopics(t *testing.T) {
 	}
 }
 
-// A pattern stands for another one exactly if it stands for every name that the
-// other one does.
+// A pattern matches another pattern if and only if it matches all of that pattern's names.
 func TestMatchesPatterns(t *testing.T) {
 	var paths func(depth int, levels ...string) []string
 	paths = func(depth int, levels ...string) (all []string) {

@@ -15,8 +15,7 @@ import (
 	"baton/node/broker/destination"
 )
 
-// Two trees, one of names and one of patterns, say the same as Matches for
-// every pair, while values come and go.
+// A tree of names and a tree of patterns agree with Matches while values are added and removed.
 func TestTreesAgreeWithMatches(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {

@@ -17,10 +17,9 @@ import (
 	"baton/store/record"
 )
 
-// model is what a queue is to its users: messages in an order, of which each is
-// with one consumer at most.
+// model is the reference for a queue: ordered messages, each with at most one consumer.
 type model struct {
-	w       *world
+	w       *harness
 	rng     *rand.Rand
 	with    map[string]*client // who has a message
 	acked   map[string]bool
@@ -38,7 +37,7 @@ type hold struct {
 	ids  map[string]bool // of those that it still has: an ack outside of it covers them, too
 }
 
-// delivered holds a delivery against the model.
+// delivered checks a delivery against the model.
 func (m *model) delivered(d queue.Delivery) {
 	id := d.Content.ID
 	require.Nil(m.w.t, m.with[id], "%s is with two consumers", id)
@@ -121,8 +120,8 @@ func (m *model) remove(i int, why queue.Reason) {
 	m.w.q.Remove(c.Consumer, why, queue.All, m.w.now)
 }
 
-// isHeld says whether a message is acknowledged and not yet gone, or held by a
-// transaction: its consumer's end does not bring it back.
+// isHeld reports whether a message is acking or held by a transaction, so that removing its
+// consumer does not requeue it.
 func (m *model) isHeld(id string) bool {
 	return slices.ContainsFunc(m.holds, func(h hold) bool { return h.ids[id] }) || slices.ContainsFunc(m.acking, func(list []*queue.Message) bool {
 		return slices.ContainsFunc(list, func(x *queue.Message) bool { return x.ID == id })
@@ -172,7 +171,7 @@ func (m *model) settle(c *client) {
 	}
 }
 
-// back notes that a message may be given to others.
+// back records that a message was requeued.
 func (m *model) back(x *queue.Message) {
 	delete(m.with, x.ID)
 	if m.w.policy.Redelivery.Delay > 0 {
@@ -225,10 +224,9 @@ func (m *model) endTransaction() {
 	}
 }
 
-// Random histories: whatever happens between two steps of the queue, no message
-// is with two consumers, none comes after its ack, the order is kept, and in the
-// end everything is consumed.
-func TestAgainstModel(t *testing.T) {
+// In random histories, no message has two consumers or is delivered after its ack. Order is
+// preserved, and all messages are eventually consumed.
+func TestQueueMatchesModel(t *testing.T) {
 	seed := uint64(time.Now().UnixNano())
 	if v := os.Getenv("BATON_SEED"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 64)
@@ -242,7 +240,7 @@ func TestAgainstModel(t *testing.T) {
 	for run := range runs {
 		name := fmt.Sprintf("BATON_SEED=%d", seed+uint64(run))
 		m := &model{rng: rand.New(rand.NewPCG(seed+uint64(run), 0)), with: map[string]*client{}, acked: map[string]bool{}, later: map[string]bool{}, strict: run%2 == 0}
-		m.w = newWorld(t, func(c *queue.Config) { c.Window = 1 + m.rng.IntN(20) })
+		m.w = newHarness(t, func(c *queue.Config) { c.Window = 1 + m.rng.IntN(20) })
 		m.w.policy.Redelivery.Max = -1
 		m.w.policy.Redelivery.Delay = time.Duration(m.rng.IntN(2)) * time.Second
 		m.w.delivered = m.delivered

@@ -102,7 +102,8 @@ func (q *Queue) Enqueued(priority uint8, e Entry, content *record.Message) {
 	if content == nil || e.Sequence != l.next || l.removed != nil || len(l.waiting) >= q.cfg.Window && l.inOrder() >= q.cfg.Window {
 		return // a later scan reads the message from the index
 	}
-	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4) // idle queues may use only a quarter of the cache
+	// Idle queues may use only a quarter of the cache.
+	soon := q.hasRoom(e.Size) && (len(q.consumers) > 0 || q.cfg.Cache.used.Load() < q.cfg.Cache.Max/4)
 	if !soon && len(l.waiting) > 0 {
 		return // an idle queue keeps only its oldest entry, for Summary
 	}

@@ -14,30 +14,30 @@ import (
 
 func tag(n uint64) queue.Ref { return queue.Ref{Tag: n} }
 
-// Each case is a short history and who has got what at its end.
-func TestWhoGetsWhat(t *testing.T) {
+// Each case is a short history with the expected deliveries per consumer.
+func TestConsumerAssignment(t *testing.T) {
 	for _, x := range []struct {
 		name string
-		run  func(w *world) []*client
+		run  func(w *harness) []*client
 		want [][]string // messages by consumer
 	}{
-		{"in turn", func(w *world) []*client {
+		{"in turn", func(w *harness) []*client {
 			a, b := w.consumer(10), w.consumer(10)
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{{"4-1", "4-3"}, {"4-2", "4-4"}}},
-		{"up to the prefetch", func(w *world) []*client {
+		{"up to the prefetch", func(w *harness) []*client {
 			w.fill(4, 5)
 			return []*client{w.consumer(2)}
 		}, [][]string{{"4-1", "4-2"}}},
-		{"a higher priority first, also behind the window", func(w *world) []*client {
+		{"a higher priority first, also behind the window", func(w *harness) []*client {
 			w.fill(4, 20)
 			w.fill(7, 20)
 			w.fill(9, 1)
 			return []*client{w.consumer(22)}
 		}, [][]string{{"9-1", "7-1", "7-2", "7-3", "7-4", "7-5", "7-6", "7-7", "7-8", "7-9", "7-10", "7-11", "7-12", "7-13", "7-14", "7-15",
 			"7-16", "7-17", "7-18", "7-19", "7-20", "4-1"}}},
-		{"nobody while the queue is paused, and then all in order", func(w *world) []*client {
+		{"nobody while the queue is paused, and then all in order", func(w *harness) []*client {
 			a := w.consumer(10)
 			w.fill(4, 1)
 			w.run(nil)
@@ -53,47 +53,47 @@ func TestWhoGetsWhat(t *testing.T) {
 			require.True(w.t, w.q.Ready())
 			return []*client{a, b}
 		}, [][]string{{"4-1", "4-3"}, {"4-2", "4-4"}}},
-		{"the exclusive consumer alone", func(w *world) []*client {
+		{"the exclusive consumer alone", func(w *harness) []*client {
 			a := w.consumer(10)
 			b := w.consumer(2, func(o *queue.Options) { o.Exclusive = true })
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{nil, {"4-1", "4-2"}}},
-		{"the consumer of a higher priority while it can", func(w *world) []*client {
+		{"the consumer of a higher priority while it can", func(w *harness) []*client {
 			a := w.consumer(10)
 			b := w.consumer(2, func(o *queue.Options) { o.Priority = 5 })
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{{"4-3", "4-4"}, {"4-1", "4-2"}}},
-		{"in turn, whatever becomes of those of a higher priority", func(w *world) []*client {
+		{"in turn, whatever becomes of those of a higher priority", func(w *harness) []*client {
 			a, b, c := w.consumer(10), w.consumer(10), w.consumer(1, func(o *queue.Options) { o.Priority = 5 })
 			w.fill(4, 5)
 			return []*client{a, b, c}
 		}, [][]string{{"4-2", "4-4"}, {"4-3", "4-5"}, {"4-1"}}},
-		{"a group stays with its consumer, others pass it", func(w *world) []*client {
+		{"a group stays with its consumer, others pass it", func(w *harness) []*client {
 			a, b := w.consumer(1), w.consumer(10)
 			w.enqueue(4, grouped("g"))
 			w.enqueue(4, grouped("g"))
 			w.fill(4, 2)
 			return []*client{a, b}
 		}, [][]string{{"4-1"}, {"4-3", "4-4"}}},
-		{"a group that ended goes to anybody", func(w *world) []*client {
+		{"a group that ended goes to anybody", func(w *harness) []*client {
 			a, b := w.consumer(1), w.consumer(10)
 			w.enqueue(4, grouped("g", record.HeaderField{Name: "JMSXGroupSeq", Value: "-1"}))
 			w.enqueue(4, grouped("g"))
 			return []*client{a, b}
 		}, [][]string{{"4-1"}, {"4-2"}}},
-		{"a selector reaches behind the window", func(w *world) []*client {
+		{"a selector reaches behind the window", func(w *harness) []*client {
 			w.fill(4, 300)
 			return []*client{w.selecting(10, func(m *record.Message) bool { return m.ID == "4-2" || m.ID == "4-290" })}
 		}, [][]string{{"4-2", "4-290"}}},
-		{"who has no room is passed over", func(w *world) []*client {
+		{"who has no room is passed over", func(w *harness) []*client {
 			a, b := w.consumer(10), w.consumer(10)
 			a.room = 1
 			w.fill(4, 4)
 			return []*client{a, b}
 		}, [][]string{{"4-1"}, {"4-2", "4-3", "4-4"}}},
-		{"what is refused comes after a delay", func(w *world) []*client {
+		{"what is refused comes after a delay", func(w *harness) []*client {
 			a := w.consumer(2)
 			w.fill(4, 3)
 			w.run(nil)
@@ -105,7 +105,7 @@ func TestWhoGetsWhat(t *testing.T) {
 			require.NoError(w.t, w.settle(a, 2))
 			return []*client{a}
 		}, [][]string{{"4-1", "4-2", "4-3", "4-1"}}},
-		{"what a consumer leaves comes before the others, in order", func(w *world) []*client {
+		{"what a consumer leaves comes before the others, in order", func(w *harness) []*client {
 			a := w.consumer(3)
 			w.fill(4, 5)
 			w.run(nil)
@@ -114,7 +114,7 @@ func TestWhoGetsWhat(t *testing.T) {
 		}, [][]string{{"4-1", "4-2", "4-3", "4-4"}}},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newHarness(t)
 			clients := x.run(w)
 			w.run(nil)
 			for i, c := range clients {
@@ -124,55 +124,55 @@ func TestWhoGetsWhat(t *testing.T) {
 	}
 }
 
-func (w *world) fill(priority uint8, n int) {
+func (w *harness) fill(priority uint8, n int) {
 	for range n {
 		w.enqueue(priority, record.Message{})
 	}
 }
 
 // settle acknowledges one delivery and commits that.
-func (w *world) settle(c *client, n uint64) error {
+func (w *harness) settle(c *client, n uint64) error {
 	list, err := w.q.Settle(c.Consumer, tag(n), queue.Settlement{}, w.now)
 	w.commit(list)
 	return err
 }
 
-func (w *world) settleAs(c *client, n uint64, how queue.Settlement) error {
+func (w *harness) settleAs(c *client, n uint64, how queue.Settlement) error {
 	_, err := w.q.Settle(c.Consumer, tag(n), how, w.now)
 	return err
 }
 
-func (w *world) refuse(c *client, n uint64) error {
+func (w *harness) refuse(c *client, n uint64) error {
 	return w.settleAs(c, n, queue.Settlement{Requeue: true})
 }
 
-// Each case is a message that dies, and the cause that people will read.
-func TestWhatDies(t *testing.T) {
-	expired := func(w *world) { w.now = w.now.Add(time.Hour) }
+// Each case dead-letters a message and checks the cause.
+func TestDeadLetterCauses(t *testing.T) {
+	expired := func(w *harness) { w.now = w.now.Add(time.Hour) }
 	for _, x := range []struct {
 		name  string
-		run   func(w *world, c *client)
+		run   func(w *harness, c *client)
 		cause string
 	}{
-		{"expired while it waits", func(w *world, c *client) { expired(w) }, "the message expired"},
-		{"expired with a consumer that leaves", func(w *world, c *client) {
+		{"expired while it waits", func(w *harness, c *client) { expired(w) }, "the message expired"},
+		{"expired with a consumer that leaves", func(w *harness, c *client) {
 			w.run(nil)
 			expired(w)
 			w.q.Remove(c.Consumer, queue.Left, queue.All, w.now)
 		}, "the message expired"},
-		{"expired while it is deferred", func(w *world, c *client) {
+		{"expired while it is deferred", func(w *harness, c *client) {
 			w.run(nil)
 			require.NoError(w.t, w.refuse(c, 1))
 			expired(w)
 			w.q.Tick(w.now)
 		}, "the message expired"},
-		{"expired, found by its deadline", func(w *world, c *client) {
+		{"expired, found by its deadline", func(w *harness, c *client) {
 			expired(w)
 			x, is := w.q.Expire(4, w.entry(w.last), w.now.UnixMilli())
 			require.True(w.t, is)
 			w.q.ReturnDead([]queue.Dead{x}) // its removal was refused for now
 		}, "the message expired"},
-		{"came back too often", func(w *world, c *client) {
+		{"came back too often", func(w *harness, c *client) {
 			for n := range uint64(7) {
 				w.run(nil)
 				require.NoError(w.t, w.refuse(c, n+1))
@@ -180,18 +180,18 @@ func TestWhatDies(t *testing.T) {
 				w.q.Tick(w.now)
 			}
 		}, "the message came back 7 times; it is delivered again at most 6 times"},
-		{"refused for good by the policy", func(w *world, c *client) {
+		{"refused for good by the policy", func(w *harness, c *client) {
 			w.policy.Redelivery.Nack = policy.NackDeadLetter
 			w.run(nil)
 			require.NoError(w.t, w.refuse(c, 1))
 		}, "a consumer refused the message"},
-		{"rejected with a cause", func(w *world, c *client) {
+		{"rejected with a cause", func(w *harness, c *client) {
 			w.run(nil)
 			require.NoError(w.t, w.settleAs(c, 1, queue.Settlement{Requeue: true, Reject: "poison"}))
 		}, "poison"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newHarness(t)
 			c := w.consumer(1)
 			w.enqueue(4, record.Message{Deadline: w.now.Add(time.Hour).UnixMilli()})
 			x.run(w, c)
@@ -211,9 +211,9 @@ func TestWhatDies(t *testing.T) {
 	}
 }
 
-// A lost connection is a reason against its first message alone.
+// A lost connection counts as a failed delivery only for its first message.
 func TestLostConnectionCountsOnce(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.fill(4, 3)
 	c := w.consumer(3)
 	w.run(nil)
@@ -229,10 +229,10 @@ func TestLostConnectionCountsOnce(t *testing.T) {
 	}
 }
 
-// A transaction holds what it settles: rolled back, the consumer has it again
-// with its old tags; one whose consumer left gives it to others.
+// A rollback restores messages to their consumer with the same tags, or requeues them if the
+// consumer has left.
 func TestTransactions(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.fill(4, 4)
 	c := w.consumer(4, func(o *queue.Options) { o.Cumulative = true })
 	w.run(nil)
@@ -277,8 +277,8 @@ func TestTransactions(t *testing.T) {
 
 func TestQueueInMemory(t *testing.T) {
 	all := &queue.Budget{Max: 200}
-	make := func() *world {
-		return newWorld(t, func(c *queue.Config) { c.Memory = &queue.Memory{Budget: all} })
+	make := func() *harness {
+		return newHarness(t, func(c *queue.Config) { c.Memory = &queue.Memory{Budget: all} })
 	}
 	w := make()
 	put := func(id string, size int) []string {
@@ -312,10 +312,9 @@ func TestQueueInMemory(t *testing.T) {
 	require.False(t, reserve(1))
 }
 
-// What an operator could not take away after all goes also to a consumer with a
-// selector that has passed its place meanwhile.
+// A message that is returned after Withdraw reaches a selector consumer that has already passed it.
 func TestReturnedMessageIsSeenBySelectors(t *testing.T) {
-	w := newWorld(t)
+	w := newHarness(t)
 	w.fill(4, 20)
 	m, _ := w.q.Withdraw(4, w.entry(key{4, 15}))
 	c := w.selecting(10, func(m *record.Message) bool { return m.ID == "4-15" })
@@ -328,22 +327,22 @@ func TestReturnedMessageIsSeenBySelectors(t *testing.T) {
 	require.Len(t, w.run(nil), 19, "and to nobody else")
 }
 
-func TestWhyMessagesWait(t *testing.T) {
+func TestSummaryExplainsBlockedDelivery(t *testing.T) {
 	none := func(*record.Message) bool { return false }
 	exclusive := func(o *queue.Options) { o.Exclusive = true }
 	for _, c := range []struct {
 		name, want string
-		do         func(w *world)
+		do         func(w *harness)
 	}{
-		{"no consumer", "no consumer", func(w *world) {}},
-		{"it is full", "no consumer can take more", func(w *world) { w.consumer(1) }},
-		{"the exclusive one is full", "the exclusive consumer cannot take more", func(w *world) { w.consumer(1, exclusive); w.consumer(9) }},
-		{"nobody wants them", "selectors do not match", func(w *world) { w.selecting(9, none) }},
-		{"one wants none, the other is full", "selectors do not match", func(w *world) { w.selecting(9, none); w.consumer(1) }},
-		{"the consumer of the group is full", "have their groups", func(w *world) { w.consumer(1); w.run(nil); w.consumer(9) }},
+		{"no consumer", "no consumer", func(w *harness) {}},
+		{"it is full", "no consumer can take more", func(w *harness) { w.consumer(1) }},
+		{"the exclusive one is full", "the exclusive consumer cannot take more", func(w *harness) { w.consumer(1, exclusive); w.consumer(9) }},
+		{"nobody wants them", "selectors do not match", func(w *harness) { w.selecting(9, none) }},
+		{"one wants none, the other is full", "selectors do not match", func(w *harness) { w.selecting(9, none); w.consumer(1) }},
+		{"the consumer of the group is full", "have their groups", func(w *harness) { w.consumer(1); w.run(nil); w.consumer(9) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newHarness(t)
 			for range 5 {
 				w.enqueue(4, grouped("g"))
 			}
@@ -354,10 +353,9 @@ func TestWhyMessagesWait(t *testing.T) {
 	}
 }
 
-// The index has a message before the queue is told of it. Who takes it away by
-// what the index said takes it away from everybody, until it is given back.
-func TestWithdrawnBeforeItIsToldOf(t *testing.T) {
-	w := newWorld(t)
+// A message can be withdrawn before Enqueued reports it, and stays withheld until Return.
+func TestWithdrawBeforeEnqueued(t *testing.T) {
+	w := newHarness(t)
 	w.consumer(9)
 	w.fill(4, 3)
 	require.Len(t, w.run(nil), 3)
@@ -374,8 +372,8 @@ func TestWithdrawnBeforeItIsToldOf(t *testing.T) {
 	require.Equal(t, []string{"early"}, ids(w.run(nil)))
 }
 
-func TestReadsAheadAsFarAsItDelivers(t *testing.T) {
-	w := newWorld(t, func(c *queue.Config) { c.Window, c.CacheMax = 64, 0 })
+func TestReadAheadFollowsDeliveryRate(t *testing.T) {
+	w := newHarness(t, func(c *queue.Config) { c.Window, c.CacheMax = 64, 0 })
 	for range 400 {
 		w.enqueue(4, record.Message{})
 	}

@@ -136,7 +136,8 @@ func (q *Queue) Prepare(tx uint64, list []*Message) (kept []*Message, lost int) 
 // Load and before adding consumers.
 func (q *Queue) LoadPrepared(tx uint64, priority uint8, e Entry) *Message {
 	m := newMessage(q.ensureLevel(priority, e.Sequence+1), e)
-	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q} // placeholder for the original consumer
+	// Placeholder for the original consumer.
+	m.state, m.tx, m.delivered, m.consumer = prepared, tx, true, &Consumer{q: q}
 	m.level.addTracked(m)
 	return m
 }

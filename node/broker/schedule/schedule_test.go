@@ -41,7 +41,7 @@ func TestCron(t *testing.T) {
 	}
 }
 
-func TestCronMistakes(t *testing.T) {
+func TestInvalidCronIsRejected(t *testing.T) {
 	for text, want := range map[string]string{
 		"":                               "has 0 fields",
 		"* * * *":                        "has 4 fields",
@@ -70,7 +70,7 @@ func TestCronMistakes(t *testing.T) {
 	require.ErrorContains(t, err, "never comes true")
 }
 
-// Whatever a zone does to its clocks, the next time is later and fits.
+// The next time is later and matches, across all offset changes of a zone.
 func TestCronInZones(t *testing.T) {
 	for _, zone := range []string{"UTC", "Europe/Berlin", "America/New_York", "Australia/Lord_Howe", "Africa/Cairo", "America/Sao_Paulo", "Asia/Beirut"} {
 		loc, err := time.LoadLocation(zone)
@@ -162,8 +162,8 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-// What was due while nobody led is sent once, not once for each time missed.
-func TestMissedTimesAreNotMadeUpFor(t *testing.T) {
+// A plan that was due during an outage fires once, not once per missed occurrence.
+func TestMissedOccurrencesAreSkipped(t *testing.T) {
 	p := schedule.Plan{Period: 1000, Repeat: schedule.Forever}
 	due := at(t, "2026-01-01 00:00:00")
 	n := p.Fire(due, due.Add(time.Hour))
@@ -176,7 +176,7 @@ func TestMissedTimesAreNotMadeUpFor(t *testing.T) {
 	require.Equal(t, due.Add(time.Hour+time.Minute), n.Plans[0].Due)
 }
 
-func TestPlanMistakes(t *testing.T) {
+func TestInvalidPlanIsRejected(t *testing.T) {
 	for _, p := range []schedule.Plan{
 		{Delay: -1}, {Period: -1}, {Delay: 1 << 62}, {Period: 1 << 62}, {Repeat: -2, Period: 1}, {Repeat: 1 << 40, Period: 1}, {Repeat: 1}, {Cron: "x"},
 	} {

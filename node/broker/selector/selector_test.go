@@ -78,7 +78,7 @@ func TestMatches(t *testing.T) {
 	}
 }
 
-func TestRefused(t *testing.T) {
+func TestInvalidSelectorIsRejected(t *testing.T) {
 	for text, why := range map[string]string{
 		"":                         "at character 1: expected an identifier",
 		"   ":                      "at character 4: expected an identifier",
@@ -156,7 +156,7 @@ func FuzzParse(f *testing.F) {
 			require.ErrorIs(t, err, selector.ErrInvalid)
 			return
 		}
-		all := any1(value)
+		all := uniformMessage(value)
 		got := sel.Matches(all)
 		require.Equal(t, got, sel.Matches(all))
 		// At most one of a condition and its opposite is true.
@@ -169,10 +169,10 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// any1 is a message whose every property has the same value.
-type any1 string
+// uniformMessage is a message whose every property has the same value.
+type uniformMessage string
 
-func (v any1) Property(string) selector.Value { return selector.String(string(v)) }
+func (v uniformMessage) Property(string) selector.Value { return selector.String(string(v)) }
 
 // FuzzLike compares LIKE with the plain recursive definition.
 func FuzzLike(f *testing.F) {
@@ -186,7 +186,7 @@ func FuzzLike(f *testing.F) {
 		if err != nil {
 			return
 		}
-		require.Equal(t, matches([]rune(pattern), []rune(s)), sel.Matches(any1(s)), "%q %q", pattern, s)
+		require.Equal(t, matches([]rune(pattern), []rune(s)), sel.Matches(uniformMessage(s)), "%q %q", pattern, s)
 	})
 }
 

@@ -14,8 +14,8 @@ import (
 	"baton/store/record"
 )
 
-// world is what is around a queue: the index, the consumers' credit and a clock.
-type world struct {
+// harness simulates a queue's environment: the index, consumer credit and a clock.
+type harness struct {
 	t    testing.TB
 	q    *queue.Queue
 	now  time.Time
@@ -35,8 +35,8 @@ type key struct {
 	seq      record.Sequence
 }
 
-func newWorld(t testing.TB, change ...func(*queue.Config)) *world {
-	w := &world{t: t, now: time.Unix(1000, 0), live: map[key]*record.Message{}, policy: policy.Default()}
+func newHarness(t testing.TB, change ...func(*queue.Config)) *harness {
+	w := &harness{t: t, now: time.Unix(1000, 0), live: map[key]*record.Message{}, policy: policy.Default()}
 	c := queue.Config{Policy: &w.policy, Window: 8, Cache: &queue.Budget{Max: 1 << 20}, CacheMax: 100}
 	for _, f := range change {
 		f(&c)
@@ -45,8 +45,8 @@ func newWorld(t testing.TB, change ...func(*queue.Config)) *world {
 	return w
 }
 
-// enqueue puts a message into the index and tells the queue. Its size is 10.
-func (w *world) enqueue(priority uint8, m record.Message) key {
+// enqueue adds a message of size 10 to the index and reports it to the queue.
+func (w *harness) enqueue(priority uint8, m record.Message) key {
 	w.next[priority]++
 	k := key{priority, w.next[priority]}
 	m.Priority = priority
@@ -59,12 +59,12 @@ func (w *world) enqueue(priority uint8, m record.Message) key {
 	return k
 }
 
-func (w *world) entry(k key) queue.Entry {
+func (w *harness) entry(k key) queue.Entry {
 	m := w.live[k]
 	return queue.Entry{Sequence: k.seq, Position: record.Position(k.seq), Size: 10, Timestamp: m.Timestamp, Deadline: m.Deadline, Redeliveries: m.Redeliveries}
 }
 
-func (w *world) scan(s queue.Scan) []queue.Entry {
+func (w *harness) scan(s queue.Scan) []queue.Entry {
 	w.scans = append(w.scans, s.Limit)
 	var found []queue.Entry
 	for k := range w.live {
@@ -77,16 +77,16 @@ func (w *world) scan(s queue.Scan) []queue.Entry {
 }
 
 // commit makes acked messages leave the index.
-func (w *world) commit(list []*queue.Message) {
+func (w *harness) commit(list []*queue.Message) {
 	for _, m := range list {
 		delete(w.live, key{m.Priority, m.Sequence})
 		w.q.Acked(m.Priority, []record.Sequence{m.Sequence})
 	}
 }
 
-// run does what the queue wants done until it wants nothing. between is called
-// where another goroutine may come between question and answer.
-func (w *world) run(between func()) (out []queue.Delivery) {
+// run performs the queue's work until it is idle. It calls between wherever another goroutine could
+// intervene.
+func (w *harness) run(between func()) (out []queue.Delivery) {
 	if between == nil {
 		between = func() {}
 	}
@@ -100,7 +100,7 @@ func (w *world) run(between func()) (out []queue.Delivery) {
 		require.Less(w.t, w.asked, 1_000_000, "the queue never comes to an end")
 		switch {
 		case len(work.Deliveries) > 0:
-			out = w.hand(work.Deliveries, out)
+			out = w.deliverAll(work.Deliveries, out)
 		case len(work.Reads) > 0:
 			for _, r := range work.Reads {
 				between()
@@ -118,12 +118,12 @@ func (w *world) run(between func()) (out []queue.Delivery) {
 			w.look(work.SelectorScan, between)
 			more := queue.Work{}
 			w.q.Claim(work.SelectorScan, w.now.UnixMilli(), &more)
-			out = w.hand(more.Deliveries, out)
+			out = w.deliverAll(more.Deliveries, out)
 		}
 	}
 }
 
-func (w *world) hand(list, out []queue.Delivery) []queue.Delivery {
+func (w *harness) deliverAll(list, out []queue.Delivery) []queue.Delivery {
 	for _, d := range list {
 		require.NotNil(w.t, d.Content)
 		c := d.Consumer.Data.(*client)
@@ -135,7 +135,7 @@ func (w *world) hand(list, out []queue.Delivery) []queue.Delivery {
 	return append(out, list...)
 }
 
-func (w *world) look(k *queue.SelectorScan, between func()) {
+func (w *harness) look(k *queue.SelectorScan, between func()) {
 	if k.Scan.Limit > 0 {
 		found := w.scan(k.Scan)
 		between()
@@ -170,8 +170,8 @@ func (c *client) Reserve(_ *queue.Consumer, size int) bool {
 
 func (c *client) Settled(*queue.Consumer, int) {}
 
-// consumer adds one that has begun.
-func (w *world) consumer(prefetch int, change ...func(*queue.Options)) *client {
+// consumer adds a started consumer.
+func (w *harness) consumer(prefetch int, change ...func(*queue.Options)) *client {
 	c := &client{room: 1 << 30}
 	o := queue.Options{Credit: c, Prefetch: prefetch, AckWindow: 1 << 20}
 	for _, f := range change {
@@ -183,7 +183,7 @@ func (w *world) consumer(prefetch int, change ...func(*queue.Options)) *client {
 	return c
 }
 
-func (w *world) selecting(prefetch int, wants func(*record.Message) bool) *client {
+func (w *harness) selecting(prefetch int, wants func(*record.Message) bool) *client {
 	c := w.consumer(prefetch, func(o *queue.Options) { o.Selective = true })
 	c.wants = wants
 	return c
