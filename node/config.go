@@ -191,7 +191,7 @@ func (c Config) Validate() error {
 	if !strings.HasPrefix(c.ZKPath, "/") || c.ZKPath == "/" || strings.HasSuffix(c.ZKPath, "/") || strings.Contains(c.ZKPath, "//") {
 		bad("--zk-path is %q: it begins with / and does not end with one, as in /baton", c.ZKPath)
 	}
-	if c.Replicas < 1 || c.Replicas > election.ReplicasMax {
+	if c.Replicas < 1 || c.Replicas > election.MaxReplicas {
 		bad("--replicas is %d: it is the configured size of the cluster, 1 to 99, usually 3", c.Replicas)
 	}
 	if _, err := policy.Like(c.Like); err != nil {

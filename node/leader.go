@@ -50,7 +50,7 @@ type leadership struct {
 
 // Lead implements [election.Leader]. Followers can connect once the role loop publishes the
 // replication address. Clients can connect once the epoch's first record is committed.
-func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
+func (r *role) Lead(epoch record.Epoch, roster election.Membership) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
 	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, resumed: make(chan struct{}, 1), viaTransfer: r.transferEpoch == epoch}
@@ -59,12 +59,12 @@ func (r *role) Lead(epoch record.Epoch, roster election.Roster) error {
 		source = nil // a snapshot would read the corrupt part of the log
 	}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
-		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Roster: roster, Policy: n.policy,
+		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Membership: roster, Policy: n.policy,
 		Commit:            n.knownCommit(),
 		Snapshots:         source,
 		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
 		QuorumTimeout:     n.cfg.QuorumTimeout,
-		HandOverTimeout:   n.cfg.ElectionTimeout,
+		TransferTimeout:   n.cfg.ElectionTimeout,
 		Listener:          l.leaderListener(),
 		Logger:            n.cfg.Logger,
 	})
@@ -296,7 +296,7 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 				"from", fmt.Sprint(from), "to", fmt.Sprint(to))
 		},
 		LearnerCaughtUp: func(node, incarnation string) {
-			l.postToLoop(func(r *role) { r.Enlist(node, incarnation) })
+			l.postToLoop(func(r *role) { r.PromoteLearner(node, incarnation) })
 		},
 		Fenced: func(higher record.Epoch) {
 			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("epoch %d is fenced by epoch %d", l.epoch, higher))
@@ -305,7 +305,7 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 		QuorumLost: func(missing []string) {
 			n.events.Add(adminapi.KindNoQuorum, epoch, fmt.Sprintf("no quorum: %v missing; producers wait", missing))
 		},
-		QuorumBack: func() { n.events.Add(adminapi.KindQuorumBack, epoch, "the quorum is back") },
+		QuorumRestored: func() { n.events.Add(adminapi.KindQuorumBack, epoch, "the quorum is back") },
 		SnapshotStarted: func(e repl.SnapshotEvent) {
 			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("sends the %s to %s, at %d: %s", e, e.Node, e.Resumed, e.Reason),
 				"follower", e.Node, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End))
@@ -324,9 +324,9 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 	}
 }
 
-// Count implements [election.Leader].
-func (r *role) Count(changed map[string]string, roster election.Roster) bool {
-	return r.leadership.leader.SetRoster(changed, roster) == nil
+// SetMembership implements [election.Leader].
+func (r *role) SetMembership(changed map[string]string, roster election.Membership) bool {
+	return r.leadership.leader.SetMembership(changed, roster) == nil
 }
 
 // Followers implements [election.Leader].
@@ -334,7 +334,7 @@ func (r *role) Followers() election.Followers { return r.leadership.followerSumm
 
 func (l *leadership) followerSummary() election.Followers {
 	st := l.leader.Status()
-	f := election.Followers{Ready: st.Ready, Agreed: st.Agreed, Learners: map[string]string{}}
+	f := election.Followers{Ready: st.Ready, MembershipCommitted: st.MembershipCommitted, Learners: map[string]string{}}
 	end := l.n.store.Log().Positions().Append
 	for _, peer := range st.Followers {
 		if !peer.Voter && peer.Connected && peer.State == progress.InSync {

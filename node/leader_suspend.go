@@ -16,7 +16,7 @@ func (l *leadership) abortLeadership(why string) {
 	l.leader.End(errSteppedDown)
 	l.n.events.Add(adminapi.KindResigned, uint64(l.epoch), why)
 	l.postToLoop(func(r *role) {
-		r.StandBack(why)
+		r.SuspendCandidacy(why)
 		r.StepDown(why)
 	})
 }

@@ -52,7 +52,7 @@ func (l *leadership) writeTransfer(ctx context.Context, chosen string) error {
 	if !view.Connected || c.Epoch != l.epoch || c.Phase != election.PhaseElected || c.Leader != n.cfg.ID {
 		return errors.New("ZooKeeper does not show this leadership at the moment")
 	}
-	return n.group.WriteClusterNow(ctx, ClusterData(election.Next(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
+	return n.group.WriteClusterNow(ctx, ClusterData(election.NextElection(c, c.Epoch, chosen, rand.Text())), view.Version, view.Reads)
 }
 
 // awaitSuccessor waits until the leader of a later epoch has published its address.
@@ -67,7 +67,7 @@ func (l *leadership) awaitSuccessor(ctx context.Context) error {
 				return nil
 			}
 		}
-		if v.Connected && v.Present("") < quorum.Size(n.clusterSize()) {
+		if v.Connected && v.CountVoters("") < quorum.Size(n.clusterSize()) {
 			return errors.New("too few members are left to elect anybody")
 		}
 		select {

@@ -109,7 +109,7 @@ func (r *role) markDamaged(err error) {
 	if c, ok := errors.AsType[*wal.CorruptionError](err); ok {
 		after = c.Position + 1
 	}
-	r.Damage(err.Error(), after)
+	r.MarkCorrupt(err.Error(), after)
 }
 
 // drainToFollowers stops proposals and waits until every in-sync follower has flushed the whole

@@ -34,7 +34,7 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	}
 	l, _ := n.state.currentLeadership()
 	if l == nil {
-		return nil, fmt.Errorf("%w (%w)", election.ErrNotNow, ErrNotLeader)
+		return nil, fmt.Errorf("%w (%w)", election.ErrChangeUnavailable, ErrNotLeader)
 	}
 	v := n.group.Snapshot()
 	for _, m := range v.Members {
@@ -44,14 +44,16 @@ func (n *Node) ChangeMembers(ctx context.Context, join, leave []string) ([]strin
 	}
 	var wanted []string
 	done := make(chan error, 1)
-	l.postToLoop(func(r *role) { r.Change(join, leave, func(w []string, err error) { wanted = w; done <- err }) })
+	l.postToLoop(func(r *role) {
+		r.ChangeMembership(join, leave, func(w []string, err error) { wanted = w; done <- err })
+	})
 	select {
 	case err := <-done:
 		return wanted, err
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	case <-l.ctx.Done():
-		return nil, election.ErrNotNow
+		return nil, election.ErrChangeUnavailable
 	}
 }
 
@@ -70,12 +72,12 @@ func (r *role) checkClusterSize() {
 	if !r.View.Connected {
 		return
 	}
-	current := r.View.Cluster.Roster()
+	current := r.View.Cluster.Membership()
 	if !r.View.Exists {
-		current = r.Self.History
+		current = r.Self.LoggedMembership
 	}
 	_, isMember := current.Members[r.Self.Node]
-	if !isMember || r.last.Kind == election.Refuse || r.Self.Replicas <= max(current.Replicas, len(current.Wanted)) {
+	if !isMember || r.last.Kind == election.Refuse || r.Self.Replicas <= max(current.Replicas, len(current.Target)) {
 		r.sizeMismatch = nil
 		return
 	}
@@ -92,13 +94,13 @@ func (r *role) checkClusterSize() {
 	if r.sizeMismatch == nil || r.sizeMismatch.Advice != advice {
 		r.n.cfg.Logger.Warn("--replicas does not change the cluster size", "advice", advice)
 	}
-	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Changed == 0}
+	r.sizeMismatch = &adminapi.SizeMismatch{Advice: advice, Degraded: current.Version == 0}
 }
 
-// History implements [election.Disk]. It returns the membership in the log's newest epoch-start
+// LoggedMembership implements [election.Disk]. It returns the membership in the log's newest epoch-start
 // record, even if that record is not known to be committed. Otherwise the node could forget a
 // change that it has acknowledged, if ZooKeeper loses its data.
-func (r *role) History() (election.Roster, bool) {
+func (r *role) LoggedMembership() (election.Membership, bool) {
 	for {
 		applied, _ := r.n.store.Applied()
 		newest, _, _ := r.n.store.LastEpochStart() // reflects at least the position read above
@@ -109,7 +111,7 @@ func (r *role) History() (election.Roster, bool) {
 			newest = r.tail.start
 		}
 		// A log that was restored from a backup starts with the records of another cluster.
-		return quorum.RosterOf(newest), newest.Replicas > 0 && newest.ClusterID == r.n.store.Meta().ClusterID
+		return quorum.MembershipOf(newest), newest.Replicas > 0 && newest.ClusterID == r.n.store.Meta().ClusterID
 	}
 }
 

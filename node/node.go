@@ -156,7 +156,7 @@ func (n *Node) openComponents() error {
 	if err := n.openStore(cfg.Replicas > 1 || len(progress.read().Members) > 1); err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())
 	}
-	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(portRepl, replLn), Vouch: n.certs.verifyPeer, Identity: n.replIdentity,
+	n.server, err = repl.NewServer(repl.ServerConfig{Listener: n.certs.wrapListener(portRepl, replLn), VerifyPeer: n.certs.verifyPeer, Identity: n.replIdentity,
 		Sealed: n.sealedEpoch, DeadAfter: cfg.ElectionTimeout, Refused: n.reportRefusedPeer, Logger: cfg.Logger})
 	if err != nil {
 		return errors.Join(err, replLn.Close(), adminLn.Close())

@@ -14,7 +14,7 @@ import (
 	"baton/zkclient/group"
 )
 
-// role is the state of the role loop. It implements [election.Parts], through which the election
+// role is the state of the role loop. It implements [election.Host], through which the election
 // loop controls the disk, replication and ZooKeeper. Only the loop's goroutine may use it.
 type role struct {
 	*election.Loop
@@ -24,8 +24,8 @@ type role struct {
 	snap          group.Snapshot // latest ZooKeeper state
 	leadership    *leadership
 	follower      *repl.Follower
-	leaderTimeout suspicion.Patience // adaptive timeout; kept across leader changes
-	followGen     uint64             // incremented for each link, to detect stale callbacks
+	leaderTimeout suspicion.AdaptiveTimeout // adaptive timeout; kept across leader changes
+	followGen     uint64                    // incremented for each link, to detect stale callbacks
 
 	transferEpoch  record.Epoch // newest epoch whose election prefers this node
 	electedEid     string       // znode ID of the winner that this node wrote, for ActiveMQ's tools
@@ -45,15 +45,15 @@ type role struct {
 func (n *Node) runRole(ctx context.Context) {
 	r := &role{n: n, ctx: ctx}
 	meta := n.store.Meta()
-	r.leaderTimeout = suspicion.Patience{Least: n.cfg.minElectionTimeout, Most: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
-	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, Name: rand.Text}, r,
+	r.leaderTimeout = suspicion.AdaptiveTimeout{Min: n.cfg.minElectionTimeout, Max: n.cfg.ElectionTimeout, Heartbeat: n.cfg.ElectionTimeout / 10}
+	r.Loop = election.NewLoop(election.Config{ElectionTimeout: n.cfg.ElectionTimeout, NewID: rand.Text}, r,
 		election.Self{Node: n.cfg.ID, Incarnation: meta.Incarnation, ClusterID: meta.ClusterID, Replicas: n.cfg.Replicas, Sealed: meta.Sealed})
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			r.GiveUp("the node stops")
+			r.LeaveRoles("the node stops")
 			return
 		case snap := <-n.group.Updates():
 			r.observeZooKeeper(snap)
@@ -99,10 +99,10 @@ func (r *role) runTurn() time.Duration {
 		r.n.state.setStatus(r.waitingStatus(why))
 		return claimInterval / 10
 	}
-	r.Trouble = r.n.health.unhealthyReason()
+	r.UnhealthyReason = r.n.health.unhealthyReason()
 	r.transferToRestored()
 	r.adoptCluster()
-	wake, idle := r.Turn()
+	wake, idle := r.Advance()
 	r.n.size.Store(int32(r.Replicas()))
 	r.checkClusterSize()
 	if !idle {
@@ -122,16 +122,16 @@ func (r *role) reportDecision(d election.Decision) {
 		r.n.events.Add(adminapi.KindSuspected, uint64(d.Suspect),
 			fmt.Sprintf("%s suspects the leader of epoch %d: %s", r.Self.Node, d.Suspect, d.Reason))
 	}
-	if d.Kind == election.Refuse && r.last.Kind != election.Refuse || d.Call && d.Reason != r.last.Reason {
+	if d.Kind == election.Refuse && r.last.Kind != election.Refuse || d.NeedsOperator && d.Reason != r.last.Reason {
 		r.n.events.Add(adminapi.KindRefused, uint64(r.View.Cluster.Epoch), d.Reason)
 	}
 	r.last = d
 }
 
-// Now implements [election.Parts]. So do the other exported methods of role.
+// Now implements [election.Host]. So do the other exported methods of role.
 func (r *role) Now() time.Time { return time.Now() }
 
-func (r *role) Resigns(why string) {
+func (r *role) ReportResignation(why string) {
 	r.n.events.Add(adminapi.KindResigned, uint64(r.Self.Sealed), why)
 }
 
@@ -163,7 +163,7 @@ func (r *role) Log() (last record.Epoch, end record.Position) {
 	return p.Epoch, p.Append
 }
 
-func (r *role) Belong(clusterID string) bool {
+func (r *role) SetClusterID(clusterID string) bool {
 	err := r.n.store.SetIdentity(clusterID, r.n.cfg.ID)
 	if err != nil {
 		r.n.fail(err)

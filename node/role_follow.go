@@ -24,9 +24,9 @@ func (r *role) Follow(s election.Step) bool {
 		Identity: r.n.replIdentity(), Leader: s.Leader, Address: address, Epoch: s.Epoch,
 		Log: r.n.replLog(), Policy: r.n.policy, Commit: r.n.knownCommit(),
 		Applied:   func() record.Position { p, _ := r.n.store.Applied(); return p },
-		Snapshots: r.n.snapshots, Whole: r.Self.Damaged != "",
+		Snapshots: r.n.snapshots, ForceSnapshot: r.Self.Damaged != "",
 		Seal: r.n.store.Seal, Sealed: r.n.sealedEpoch,
-		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, Patience: &r.leaderTimeout,
+		DeadAfter: r.n.cfg.ElectionTimeout, HeartbeatInterval: r.n.cfg.ElectionTimeout / 10, AdaptiveTimeout: &r.leaderTimeout,
 		Dial:     r.n.certs.dialLeader(s.Leader, secure),
 		Listener: r.followerListener(s),
 		Logger:   r.n.cfg.Logger,
@@ -101,8 +101,8 @@ func (r *role) followerListener(s election.Step) repl.FollowerListener {
 			n.events.Add(adminapi.KindSnapshotStarted, epoch, fmt.Sprintf("receives the %s of %s, at %d", e, s.Leader, e.Resumed),
 				"leader", s.Leader, "start", fmt.Sprint(e.Start), "end", fmt.Sprint(e.End), "at", fmt.Sprint(e.Resumed))
 		},
-		SnapshotReceived: func(e repl.SnapshotEvent) { post(func(r *role) { r.installSnapshot(s, e) }) },
-		NoRoom:           func(e repl.SnapshotEvent) { post(func(r *role) { r.clearLogForSnapshot(s, e) }) },
+		SnapshotReceived:   func(e repl.SnapshotEvent) { post(func(r *role) { r.installSnapshot(s, e) }) },
+		NoSpaceForSnapshot: func(e repl.SnapshotEvent) { post(func(r *role) { r.clearLogForSnapshot(s, e) }) },
 		Fenced: func(higher record.Epoch) {
 			n.events.Add(adminapi.KindFenced, uint64(higher), fmt.Sprintf("%s of epoch %d is fenced by epoch %d", s.Leader, s.Epoch, higher))
 			post(func(r *role) { r.LinkIsDead() })

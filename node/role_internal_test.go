@@ -17,7 +17,7 @@ import (
 
 func TestClusterDataRoundTrip(t *testing.T) {
 	c := election.Cluster{ID: "id", Replicas: 3, Members: map[string]string{"n1": "a", "n2": "b"}, Epoch: 7, Phase: election.PhaseSealing, Prefer: "n2", Ballot: "b",
-		Old: election.Configuration{Replicas: 1, Members: map[string]string{"n1": "a"}}, Restored: true}
+		Outgoing: election.Configuration{Replicas: 1, Members: map[string]string{"n1": "a"}}, Restored: true}
 	d := ClusterData(c)
 	require.Equal(t, c, ViewOf(group.Snapshot{Connected: true, Cluster: &d}).Cluster)
 }

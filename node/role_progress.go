@@ -35,12 +35,12 @@ func (r *role) passViewToLoop() {
 		key.newest = max(key.newest, m.Sequence)
 	}
 	if v.Progress = c.evidence; !v.Connected || c.done && c.key == key {
-		r.See(v)
+		r.SetView(v)
 		return
 	}
 	if v.Reads != r.View.Reads {
 		v.Connected = false
-		r.See(v)
+		r.SetView(v)
 	}
 	if c.reading {
 		return

@@ -23,16 +23,16 @@ func ViewOf(s group.Snapshot) election.View {
 	if s.Cluster != nil {
 		v.Cluster = election.Cluster{ID: s.Cluster.ClusterID, Replicas: s.Cluster.Replicas, Members: map[string]string{},
 			Epoch: record.Epoch(s.Cluster.Epoch), Phase: election.Phase(s.Cluster.Phase), Leader: s.Cluster.Leader, Prefer: s.Cluster.Prefer, Ballot: s.Cluster.Ballot, Restored: s.Cluster.Restored,
-			Changed: s.Cluster.MembershipVersion, Wanted: s.Cluster.Target}
+			MembershipVersion: s.Cluster.MembershipVersion, Target: s.Cluster.Target}
 		f := s.Cluster.Forced
 		v.Cluster.Forced = election.Forced{Epoch: record.Epoch(f.Epoch), Incarnation: f.Incarnation, End: logEndOf(f.End), Salvage: f.Salvage}
 		for node, m := range s.Cluster.Members {
 			v.Cluster.Members[node] = m.Incarnation
 		}
 		if o := s.Cluster.Outgoing; o != nil {
-			v.Cluster.Old = election.Configuration{Replicas: o.Replicas, Members: map[string]string{}}
+			v.Cluster.Outgoing = election.Configuration{Replicas: o.Replicas, Members: map[string]string{}}
 			for node, m := range o.Members {
-				v.Cluster.Old.Members[node] = m.Incarnation
+				v.Cluster.Outgoing.Members[node] = m.Incarnation
 			}
 		}
 	}
@@ -66,14 +66,14 @@ func logEndData(e record.LogEnd) group.LogEnd {
 func ClusterData(c election.Cluster) group.ClusterData {
 	d := group.ClusterData{ClusterID: c.ID, Replicas: c.Replicas, Members: map[string]group.Registration{},
 		Epoch: uint64(c.Epoch), Phase: string(c.Phase), Leader: c.Leader, Prefer: c.Prefer, Ballot: c.Ballot, Restored: c.Restored,
-		MembershipVersion: c.Changed, Target: c.Wanted,
+		MembershipVersion: c.MembershipVersion, Target: c.Target,
 		Forced: group.Forced{Epoch: uint64(c.Forced.Epoch), Incarnation: c.Forced.Incarnation, End: logEndData(c.Forced.End), Salvage: c.Forced.Salvage}}
 	for node, inc := range c.Members {
 		d.Members[node] = group.Registration{Incarnation: inc}
 	}
-	if c.Old.Replicas > 0 {
-		d.Outgoing = &group.Configuration{Replicas: c.Old.Replicas, Members: map[string]group.Registration{}}
-		for node, inc := range c.Old.Members {
+	if c.Outgoing.Replicas > 0 {
+		d.Outgoing = &group.Configuration{Replicas: c.Outgoing.Replicas, Members: map[string]group.Registration{}}
+		for node, inc := range c.Outgoing.Members {
 			d.Outgoing.Members[node] = group.Registration{Incarnation: inc}
 		}
 	}
@@ -97,7 +97,7 @@ func (r *role) Publish(decision election.Decision) {
 		d.Weight = math.MinInt32
 	}
 	if d.Trouble == "" {
-		d.Trouble = r.Self.Unfit
+		d.Trouble = r.Self.Ineligible
 	}
 	d.Position, d.Ballot = r.Self.Candidacy()
 	loss := r.Self.PublishedLoss()

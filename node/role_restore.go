@@ -17,7 +17,7 @@ import (
 // restoredEnd returns the value of MemberData.Restored. That is the end of this node's log if the
 // log is a restored backup that no other node has joined, and zero otherwise.
 func (r *role) restoredEnd() group.LogEnd {
-	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.History.Replicas != 1 {
+	if r.last.Kind != election.Refuse || !r.n.store.Meta().Restored() || r.Self.LoggedMembership.Replicas != 1 {
 		return group.LogEnd{}
 	}
 	return logEndData(record.LogEnd{Epoch: r.Self.LastEpoch, Position: r.Self.End})

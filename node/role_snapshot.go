@@ -14,7 +14,7 @@ import (
 // role loop then reconnects to the leader.
 func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
-	if !r.Install(s.Epoch, func() bool {
+	if !r.InstallSnapshot(s.Epoch, func() bool {
 		began := time.Now()
 		if err := n.applier.ReplaceLog(e.End, n.store.Install); err != nil {
 			n.fail(fmt.Errorf("install the log of %s: %w", s.Leader, err))
@@ -35,7 +35,7 @@ func (r *role) installSnapshot(s election.Step, e repl.SnapshotEvent) {
 // snapshot. The snapshot starts after the end of the local log, so that log is obsolete.
 func (r *role) clearLogForSnapshot(s election.Step, e repl.SnapshotEvent) {
 	n := r.n
-	r.Replace(func() bool {
+	r.ReplaceLog(func() bool {
 		end := n.store.Log().Positions().Append
 		n.store.Abandon()
 		if err := n.applier.ReplaceLog(0, n.store.Clear); err != nil {

@@ -15,7 +15,7 @@ import (
 func (r *role) Write(s election.Step, then func(error)) {
 	n, ctx, version, reads := r.n, r.ctx, r.View.Version, r.View.Reads
 	switch {
-	case s.Kind == election.Enlist:
+	case s.Kind == election.PromoteLearner:
 		ctx = r.leadership.ctx
 	case s.Kind == election.Elect && r.Self.Leading == 0:
 		n.events.Add(adminapi.KindQuorumSealed, uint64(s.Cluster.Epoch), fmt.Sprintf("a quorum has sealed epoch %d", s.Cluster.Epoch))
@@ -25,9 +25,9 @@ func (r *role) Write(s election.Step, then func(error)) {
 		defer cancel()
 		var err error
 		switch {
-		case s.Kind == election.Form:
+		case s.Kind == election.CreateCluster:
 			err = n.group.CreateCluster(timed, ClusterData(s.Cluster))
-		case s.Kind.Once():
+		case s.Kind.AtMostOnce():
 			err = n.group.WriteClusterNow(timed, ClusterData(s.Cluster), version, reads)
 		default:
 			err = n.group.WriteCluster(timed, ClusterData(s.Cluster), version)
@@ -35,7 +35,7 @@ func (r *role) Write(s election.Step, then func(error)) {
 		n.mail.post(func(r *role) {
 			switch {
 			case errors.Is(err, zkclient.ErrVersion) || errors.Is(err, zkclient.ErrNodeExists):
-				err = election.ErrOutdone
+				err = election.ErrVersionConflict
 			case err != nil && ctx.Err() == nil:
 				n.cfg.Logger.Warn("write to ZooKeeper failed", "step", s.Kind.String(), "err", err)
 			}
@@ -50,13 +50,13 @@ func (r *role) Write(s election.Step, then func(error)) {
 func (r *role) reportWrite(s election.Step) {
 	epoch, add := uint64(s.Cluster.Epoch), r.n.events.Add
 	switch s.Kind {
-	case election.Form:
+	case election.CreateCluster:
 		add(adminapi.KindFormed, epoch, s.Reason, "cluster", s.Cluster.ID)
 	case election.Register:
 		add(adminapi.KindRegistered, epoch, s.Reason, "member", r.Self.Node, "incarnation", r.Self.Incarnation)
-	case election.Enlist:
+	case election.PromoteLearner:
 		add(adminapi.KindRegistered, epoch, s.Reason, "member", s.Member, "incarnation", s.Cluster.Members[s.Member])
-	case election.Change:
+	case election.ChangeMembership:
 		add(adminapi.KindRegistered, epoch, s.Reason)
 	case election.StartElection:
 		add(adminapi.KindSealing, epoch, fmt.Sprintf("began the election of epoch %d: %s", epoch, s.Reason))

@@ -109,7 +109,7 @@ func (c *certificates) portConfig(name string) *certs.Port {
 		hint = []byte("ERROR\nmessage:this port speaks TLS: connect with stomp+ssl://\n\n\x00")
 	case portRepl:
 		ask = certs.RequireNodeCert
-		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeStranger,
+		hint = wire.AppendFrame(nil, 0, wire.Refuse{Code: wire.CodeNotMember,
 			Text: fmt.Sprintf("node %s speaks TLS for replication, and this node does not: start it with --tls", c.cfg.ID)})
 	case portAdmin:
 		hint = []byte("HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\nConnection: close\r\n\r\n" + adminapi.TLSRequiredMessage + "\n")

@@ -154,7 +154,7 @@ func (n *node) lead(epoch record.Epoch, voters []*node, change ...func(*repl.Lea
 	require.NoError(n.t, n.Seal(epoch))
 	j := n.journal
 	cfg := repl.LeaderConfig{Identity: n.id, Epoch: epoch, Log: n.log, Policy: quorum.QuorumDisk,
-		Roster: quorum.Roster{Replicas: 3, Members: map[string]string{n.id.Node: n.id.Incarnation}}, HeartbeatInterval: 20 * time.Millisecond,
+		Membership: quorum.Membership{Replicas: 3, Members: map[string]string{n.id.Node: n.id.Incarnation}}, HeartbeatInterval: 20 * time.Millisecond,
 		Listener: repl.LeaderListener{
 			FollowerAttached: func(a repl.FollowerAttached) {
 				j.add("attached %s voter=%v truncated=%v from=%d", a.Node, a.Voter, a.Truncated, a.From)
@@ -165,11 +165,11 @@ func (n *node) lead(epoch record.Epoch, voters []*node, change ...func(*repl.Lea
 			LearnerCaughtUp: func(node, inc string) { j.add("learner %s %s", node, inc) },
 			Fenced:          func(e record.Epoch) { j.add("fenced %d", e) },
 			QuorumLost:      func(m []string) { j.add("quorum lost %v", m) },
-			QuorumBack:      func() { j.add("quorum back") },
+			QuorumRestored:  func() { j.add("quorum back") },
 			LogFailed:       func(err error) { j.add("log failed: %v", err) },
 		}}
 	for _, v := range voters {
-		cfg.Roster.Members[v.id.Node] = v.id.Incarnation
+		cfg.Membership.Members[v.id.Node] = v.id.Incarnation
 	}
 	for _, c := range change {
 		c(&cfg)

@@ -182,7 +182,7 @@ func TestSecondSessionCountsOnce(t *testing.T) {
 	checkGoroutines(t)
 	a, b, twin := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n2")
 	c := newNode(t, "n3")
-	a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) { cfg.Roster.Replicas = 5 })
+	a.lead(1, []*node{b, c, newNode(t, "n4"), newNode(t, "n5")}, func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas = 5 })
 	b.follow(a, 1)
 	b.journal.wait(t, "in sync")
 	twin.follow(a, 1)
@@ -203,7 +203,7 @@ func TestLearner(t *testing.T) {
 	checkGoroutines(t)
 	a, b, c := newNode(t, "n1"), newNode(t, "n2"), newNode(t, "n3")
 	b.id.Incarnation = "replaced-disk"
-	a.lead(1, []*node{c}, func(cfg *repl.LeaderConfig) { cfg.Roster.Members["n2"] = "n2-a" })
+	a.lead(1, []*node{c}, func(cfg *repl.LeaderConfig) { cfg.Membership.Members["n2"] = "n2-a" })
 	b.follow(a, 1)
 	a.journal.wait(t, "attached n2 voter=false")
 	out := a.propose("x")

@@ -41,7 +41,7 @@ type FollowerListener struct {
 	// NoSpaceForSnapshot is called when the follower has ended because a snapshot does not fit on
 	// the disk and the local log is obsolete. The owner must delete the log, take a new incarnation
 	// and start a new follower.
-	NoRoom func(SnapshotEvent)
+	NoSpaceForSnapshot func(SnapshotEvent)
 	// Fenced is called when the follower has ended because this node or the leader's node has
 	// sealed a higher epoch.
 	Fenced func(epoch record.Epoch)
@@ -64,8 +64,8 @@ type FollowerConfig struct {
 	Commit   record.Position // known commit position of the local log
 	// Snapshots stores snapshots from the leader. If it is nil, snapshots are refused.
 	// ForceSnapshot requests a snapshot because Log is corrupt.
-	Snapshots SnapshotSink
-	Whole     bool
+	Snapshots     SnapshotSink
+	ForceSnapshot bool
 	// Applied returns the applied position, which acks carry for the leader's status. It may be
 	// nil.
 	Applied func() record.Position
@@ -77,10 +77,10 @@ type FollowerConfig struct {
 	HeartbeatInterval time.Duration // default 100 ms
 	// AdaptiveTimeout, if not nil, replaces DeadAfter while the link is up. The follower owns it
 	// until Stop returns.
-	Patience *suspicion.Patience
-	Dial     func(ctx context.Context, address string) (net.Conn, error)
-	Listener FollowerListener
-	Logger   *slog.Logger
+	AdaptiveTimeout *suspicion.AdaptiveTimeout
+	Dial            func(ctx context.Context, address string) (net.Conn, error)
+	Listener        FollowerListener
+	Logger          *slog.Logger
 }
 
 func (c FollowerConfig) withDefaults() FollowerConfig {

@@ -108,7 +108,7 @@ func (f *Follower) reportEnd(o *terminalError) {
 	}
 	if o.noSpace != nil {
 		f.cfg.Logger.Warn("no room for a snapshot beside a log of which nothing is needed", keyError, o.err)
-		if cb := f.cfg.Listener.NoRoom; cb != nil {
+		if cb := f.cfg.Listener.NoSpaceForSnapshot; cb != nil {
 			cb(*o.noSpace)
 		}
 		return
@@ -138,7 +138,7 @@ func (f *Follower) followOnce(s *failureDetector) (up time.Duration, err error) 
 	}
 	stopHandshake := context.AfterFunc(f.ctx, func() { nc.Close() })
 	conn, peer, err := transport.Connect(nc, transport.Options{Identity: f.cfg.Identity,
-		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter, AdaptiveTimeout: f.cfg.Patience}, f.cfg.Leader)
+		Epoch: max(sealed, f.cfg.Epoch), Handshake: f.cfg.DeadAfter, Idle: f.cfg.DeadAfter, AdaptiveTimeout: f.cfg.AdaptiveTimeout}, f.cfg.Leader)
 	if err != nil {
 		stopHandshake()
 		return 0, err

@@ -75,7 +75,7 @@ func (l *link) attach(peer transport.Peer) error {
 		}
 	}
 	p := f.cfg.Log.Positions()
-	if err := l.conn.Send(e, wire.Attach{Start: p.Start, End: p.Append, Boundaries: f.cfg.Log.EpochBoundaries(), ForceSnapshot: f.cfg.Whole}); err != nil {
+	if err := l.conn.Send(e, wire.Attach{Start: p.Start, End: p.Append, Boundaries: f.cfg.Log.EpochBoundaries(), ForceSnapshot: f.cfg.ForceSnapshot}); err != nil {
 		return fmt.Errorf("send attach: %w", err)
 	}
 	epoch, body, err := l.conn.Next()

@@ -40,8 +40,8 @@ type LeaderListener struct {
 	// fail with ErrFenced.
 	Fenced func(epoch record.Epoch)
 	// QuorumLost is called when too few voters are in sync. missing lists the others.
-	QuorumLost func(missing []string)
-	QuorumBack func()
+	QuorumLost     func(missing []string)
+	QuorumRestored func()
 	// LogFailed is called when the leader has ended because its own log failed.
 	LogFailed func(err error)
 }
@@ -62,8 +62,8 @@ type LeaderConfig struct {
 	Commit   record.Position // commit position known before this epoch
 	// Membership holds the members, including this node, with their voting incarnations. A member
 	// with an empty incarnation is a learner.
-	Roster quorum.Roster
-	Policy quorum.Policy // default quorum_disk
+	Membership quorum.Membership
+	Policy     quorum.Policy // default quorum_disk
 	// Snapshots creates snapshots for followers that need records which are no longer retained. If
 	// it is nil, such followers are refused.
 	Snapshots         SnapshotSource
@@ -71,7 +71,7 @@ type LeaderConfig struct {
 	HeartbeatInterval time.Duration   // default 100 ms
 	QuorumTimeout     time.Duration   // time limit for committing a proposal; default 10 s
 	// TransferTimeout limits how long Transfer blocks proposals. The default is 1 s.
-	HandOverTimeout  time.Duration
+	TransferTimeout  time.Duration
 	OutstandingBytes int // limit for uncommitted proposals; default 64 MiB
 	Listener         LeaderListener
 	Logger           *slog.Logger
@@ -86,8 +86,8 @@ func (c LeaderConfig) withDefaults() LeaderConfig {
 	if c.QuorumTimeout <= 0 {
 		c.QuorumTimeout = 10 * time.Second
 	}
-	if c.HandOverTimeout <= 0 {
-		c.HandOverTimeout = time.Second
+	if c.TransferTimeout <= 0 {
+		c.TransferTimeout = time.Second
 	}
 	if c.OutstandingBytes <= 0 {
 		c.OutstandingBytes = 64 << 20
@@ -106,18 +106,18 @@ func (c LeaderConfig) Validate() error {
 	if err := c.Identity.Validate(); err != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	_, self := c.Roster.Served()[c.Identity.Node]
+	_, self := c.Membership.AllNodes()[c.Identity.Node]
 	switch {
 	case c.Log == nil:
 		return fmt.Errorf("%w: leader needs a log", ErrConfig)
 	case c.Epoch == 0:
 		return fmt.Errorf("%w: leader needs an epoch above 0", ErrConfig)
-	case c.Roster.Replicas < 1:
-		return fmt.Errorf("%w: %d replicas", ErrConfig, c.Roster.Replicas)
+	case c.Membership.Replicas < 1:
+		return fmt.Errorf("%w: %d replicas", ErrConfig, c.Membership.Replicas)
 	case !self:
 		return fmt.Errorf("%w: node %s is not among the voters", ErrConfig, c.Identity.Node)
-	case len(c.Roster.Members) > c.Roster.Replicas:
-		return fmt.Errorf("%w: %d voters for %d replicas", ErrConfig, len(c.Roster.Members), c.Roster.Replicas)
+	case len(c.Membership.Members) > c.Membership.Replicas:
+		return fmt.Errorf("%w: %d voters for %d replicas", ErrConfig, len(c.Membership.Members), c.Membership.Replicas)
 	case c.Policy != 0 && !c.Policy.Valid():
 		return fmt.Errorf("%w: sync policy %#x", ErrConfig, uint8(c.Policy))
 	}
@@ -150,21 +150,21 @@ type Leader struct {
 	appendMu sync.Mutex
 	mu       struct {
 		sync.Mutex
-		ended        error // why leadership ended; nil while it lasts
-		roster       quorum.Roster
-		rosterEnd    record.Position // end of the log record that stores the membership
-		peers        map[string]*peer
-		acks         []quorum.Ack // buffer reused by voterAcks
-		self         quorum.Self  // leader's log positions at the last commit update
-		waiting      proposalQueue
-		group        groupcommit.Group // newest proposals, delayed for group commit
-		groupDue     *time.Timer       // uncorks the log; nil while the log is not corked
-		outstanding  int               // bytes of admitted proposals that have not completed
-		room         chan struct{}     // closed to wake proposals blocked in admission; nil if there are none
-		transferring bool
-		fencedBy     record.Epoch
-		quorum       quorumState
-		latency      latencies
+		ended         error // why leadership ended; nil while it lasts
+		membership    quorum.Membership
+		membershipEnd record.Position // end of the log record that stores the membership
+		peers         map[string]*peer
+		acks          []quorum.Ack // buffer reused by voterAcks
+		self          quorum.Self  // leader's log positions at the last commit update
+		waiting       proposalQueue
+		group         groupcommit.Group // newest proposals, delayed for group commit
+		groupDue      *time.Timer       // uncorks the log; nil while the log is not corked
+		outstanding   int               // bytes of admitted proposals that have not completed
+		room          chan struct{}     // closed to wake proposals blocked in admission; nil if there are none
+		transferring  bool
+		fencedBy      record.Epoch
+		quorum        quorumState
+		latency       latencies
 	}
 }
 
@@ -179,7 +179,7 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 	if p := cfg.Log.Positions(); p.Epoch >= cfg.Epoch {
 		return nil, fmt.Errorf("%w: cannot lead epoch %d, the log is at epoch %d already", ErrConfig, cfg.Epoch, p.Epoch)
 	}
-	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, cfg.membershipBatch(cfg.Roster))
+	end, err := cfg.Log.Append(cfg.Epoch, cfg.Commit, cfg.membershipBatch(cfg.Membership))
 	if err != nil {
 		return nil, fmt.Errorf("append epoch-start record: %w: %w", ErrLog, err)
 	}
@@ -187,10 +187,10 @@ func StartLeader(cfg LeaderConfig) (*Leader, error) {
 		kick: make(chan struct{}, 1), ready: make(chan struct{}), changed: make(chan struct{}, 1)}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.commit.Store(uint64(cfg.Commit))
-	l.mu.roster, l.mu.rosterEnd = cfg.Roster, end
+	l.mu.membership, l.mu.membershipEnd = cfg.Membership, end
 	l.mu.peers = map[string]*peer{}
 	l.mu.quorum.since = l.started
-	for node, incarnation := range cfg.Roster.Served() {
+	for node, incarnation := range cfg.Membership.AllNodes() {
 		l.addPeer(node).SetVoter(incarnation)
 	}
 	l.wg.Go(l.runCommit)

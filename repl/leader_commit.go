@@ -178,7 +178,7 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 	q.have, q.missing = 1, q.missing[:0:0]
 	for node, pe := range l.mu.peers {
 		events = append(events, l.updatePeer(node, pe, end, now)...)
-		if _, is := l.mu.roster.Members[node]; !is && slices.Contains(l.mu.roster.Wanted, node) {
+		if _, is := l.mu.membership.Members[node]; !is && slices.Contains(l.mu.membership.Target, node) {
 			continue // a joining learner does not count as missing
 		}
 		if pe.IsVoter() && pe.InSync() {
@@ -188,7 +188,7 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 		}
 	}
 	slices.Sort(q.missing)
-	ok := q.have-1 >= l.cfg.Policy.Followers(l.mu.roster.Replicas)
+	ok := q.have-1 >= l.cfg.Policy.Followers(l.mu.membership.Replicas)
 	if ok != q.ok {
 		q.ok, q.since = ok, now
 	}
@@ -196,7 +196,7 @@ func (l *Leader) updateQuorum(end record.Position, now time.Time) (events []func
 	case ok:
 		if q.lost {
 			l.cfg.Logger.Info("quorum is back", keyEpoch, l.cfg.Epoch)
-			events = append(events, orNoop(l.cfg.Listener.QuorumBack))
+			events = append(events, orNoop(l.cfg.Listener.QuorumRestored))
 		}
 		q.lost, q.everFull = false, true
 	case !q.lost && (q.everFull || now.Sub(l.started) >= quorumGrace):

@@ -21,10 +21,10 @@ func (l *Leader) SetVoter(node, incarnation string) {
 // changed holds the nodes whose voting incarnation has changed. It then appends the membership to
 // the log, bypassing the OutstandingBytes limit. After an error the caller must retry. Calls must
 // not overlap.
-func (l *Leader) SetRoster(changed map[string]string, r quorum.Roster) error {
-	served := r.Served()
+func (l *Leader) SetMembership(changed map[string]string, r quorum.Membership) error {
+	served := r.AllNodes()
 	l.mu.Lock()
-	l.mu.roster, l.mu.rosterEnd = r, math.MaxInt64
+	l.mu.membership, l.mu.membershipEnd = r, math.MaxInt64
 	for node, incarnation := range changed {
 		l.addPeer(node).SetVoter(incarnation)
 	}
@@ -51,12 +51,12 @@ func (l *Leader) SetRoster(changed map[string]string, r quorum.Roster) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.rosterEnd = w.end
+	l.mu.membershipEnd = w.end
 	return nil
 }
 
 // membershipBatch returns a batch with the epoch-start record for a membership.
-func (c LeaderConfig) membershipBatch(r quorum.Roster) *record.Batch {
+func (c LeaderConfig) membershipBatch(r quorum.Membership) *record.Batch {
 	b := record.NewBatch(256)
 	b.Add(record.TypeEpochStart, r.Record(c.Identity.ClusterID, c.Identity.Node).AppendTo)
 	return b

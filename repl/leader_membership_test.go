@@ -29,17 +29,17 @@ func (l *exhaustedLog) Append(e record.Epoch, commit record.Position, b *record.
 func TestSetMembershipIsNotCommittedUntilItsRecordIsAppended(t *testing.T) {
 	log := &exhaustedLog{}
 	a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.Log, c.Log = c.Log.(*repltest.Log), log })
-	agreed := func() bool { return a.leader.Status().Agreed }
+	agreed := func() bool { return a.leader.Status().MembershipCommitted }
 	eventually(t, agreed, "the initial roster is agreed")
 	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}
-	joint := quorum.Roster{Replicas: 1, Members: map[string]string{"n1": a.id.Incarnation}, Changed: 1,
-		Old: quorum.Configuration{Replicas: 3, Members: old}}
+	joint := quorum.Membership{Replicas: 1, Members: map[string]string{"n1": a.id.Incarnation}, Version: 1,
+		Outgoing: quorum.Configuration{Replicas: 3, Members: old}}
 
 	log.full.Store(true)
-	require.ErrorIs(t, a.leader.SetRoster(nil, joint), repl.ErrFull)
+	require.ErrorIs(t, a.leader.SetMembership(nil, joint), repl.ErrFull)
 	require.False(t, agreed(), "no log contains the new roster")
 
 	log.full.Store(false)
-	require.NoError(t, a.leader.SetRoster(nil, joint))
+	require.NoError(t, a.leader.SetMembership(nil, joint))
 	eventually(t, agreed, "the new roster is agreed")
 }

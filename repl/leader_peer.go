@@ -36,7 +36,7 @@ func (l *Leader) addPeer(node string) *peer {
 
 // commitRule returns the current commit rule. The caller must hold mu.
 func (l *Leader) commitRule() tally.Rule {
-	return tally.Rule{Policy: l.cfg.Policy, Membership: l.mu.roster, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
+	return tally.Rule{Policy: l.cfg.Policy, Membership: l.mu.membership, Leader: l.cfg.Identity.Node, EpochEnd: l.epochEnd}
 }
 
 // updatePeer updates a follower's state and checks whether a learner has caught up. The caller must
@@ -52,7 +52,7 @@ func (l *Leader) updatePeer(node string, pe *peer, end record.Position, now time
 			}
 		}
 	}
-	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.Commit(), EpochEnd: l.epochEnd, RequiresQuorum: l.cfg.Policy.Fenced()}, now) {
+	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.Commit(), EpochEnd: l.epochEnd, RequiresQuorum: l.cfg.Policy.RequiresQuorum()}, now) {
 		return events
 	}
 	incarnation := pe.Incarnation

@@ -172,7 +172,7 @@ func (s *session) updateSurplus(a wire.Ack, commit record.Position) {
 		return
 	}
 	s.counted = counts
-	surplus := counts <= commit && s.l.cfg.Policy.Fenced() // without a quorum policy, a failover would lose delayed batches
+	surplus := counts <= commit && s.l.cfg.Policy.RequiresQuorum() // without a quorum policy, a failover would lose delayed batches
 	if s.surplus.Swap(surplus) && !surplus {
 		trySignal(s.needed)
 	}

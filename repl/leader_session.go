@@ -139,7 +139,7 @@ func (l *Leader) registerSession(s *session, p transport.Peer) (refusal *wire.Re
 	}
 	l.mu.Unlock()
 	if !known {
-		return &wire.Refuse{Code: wire.CodeStranger, Epoch: l.cfg.Epoch, Text: fmt.Sprintf(
+		return &wire.Refuse{Code: wire.CodeNotMember, Epoch: l.cfg.Epoch, Text: fmt.Sprintf(
 			"node %s is not a member of cluster %q: register it first, or check its node id and ZooKeeper path", p.Node, l.cfg.Identity.ClusterID)}, nil
 	}
 	if ended {

@@ -11,16 +11,16 @@ import (
 
 // LeaderStatus is a point-in-time copy of a leader's state.
 type LeaderStatus struct {
-	Epoch        record.Epoch
-	Ready        bool // the epoch-start record is committed
-	Agreed       bool // a quorum has flushed the newest membership record
-	Commit       record.Position
-	Quorum       QuorumStatus
-	Followers    []FollowerStatus // sorted by node ID
-	Outstanding  int              // bytes proposed and not yet committed
-	CommitP50    time.Duration    // median of the recent commit latencies
-	CommitP99    time.Duration
-	Transferring bool
+	Epoch               record.Epoch
+	Ready               bool // the epoch-start record is committed
+	MembershipCommitted bool // a quorum has flushed the newest membership record
+	Commit              record.Position
+	Quorum              QuorumStatus
+	Followers           []FollowerStatus // sorted by node ID
+	Outstanding         int              // bytes proposed and not yet committed
+	CommitP50           time.Duration    // median of the recent commit latencies
+	CommitP99           time.Duration
+	Transferring        bool
 }
 
 // QuorumStatus reports how many replicas are in sync.
@@ -53,11 +53,11 @@ func (l *Leader) Status() LeaderStatus {
 	defer l.mu.Unlock()
 	q := l.mu.quorum
 	s := LeaderStatus{Epoch: l.cfg.Epoch, Commit: l.Commit(),
-		Quorum: QuorumStatus{Replicas: l.mu.roster.Replicas, Size: quorum.Size(l.mu.roster.Replicas),
+		Quorum: QuorumStatus{Replicas: l.mu.membership.Replicas, Size: quorum.Size(l.mu.membership.Replicas),
 			Have: q.have, OK: q.ok, Missing: slices.Clone(q.missing)},
 		Outstanding: l.mu.outstanding, Transferring: l.mu.transferring}
 	s.Ready = s.Commit >= l.epochEnd
-	s.Agreed = l.commitRule().FlushedByQuorum(l.mu.self, l.voterAcks(), l.mu.rosterEnd)
+	s.MembershipCommitted = l.commitRule().FlushedByQuorum(l.mu.self, l.voterAcks(), l.mu.membershipEnd)
 	if !q.ok {
 		s.Quorum.LostSince = q.since
 	}

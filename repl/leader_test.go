@@ -49,7 +49,7 @@ func TestThreeNodesReplicate(t *testing.T) {
 func TestOneReplicaCommitsAlone(t *testing.T) {
 	checkGoroutines(t)
 	a := newNode(t, "n1")
-	a.lead(1, nil, func(c *repl.LeaderConfig) { c.Roster.Replicas = 1 })
+	a.lead(1, nil, func(c *repl.LeaderConfig) { c.Membership.Replicas = 1 })
 	<-a.leader.Ready()
 	a.mustCommit("alone")
 	require.Empty(t, a.journal.all())
@@ -73,7 +73,7 @@ func TestStartLeaderRejectsUsedEpoch(t *testing.T) {
 	a, _, _ := startThreeNodes(t)
 	a.leader.Stop(nil)
 	_, err := repl.StartLeader(repl.LeaderConfig{Identity: a.id, Epoch: 1, Log: a.log,
-		Roster: quorum.Roster{Replicas: 1, Members: map[string]string{"n1": "n1-a"}}})
+		Membership: quorum.Membership{Replicas: 1, Members: map[string]string{"n1": "n1-a"}}})
 	require.ErrorIs(t, err, repl.ErrConfig)
 }
 
@@ -432,7 +432,7 @@ func TestTransfer(t *testing.T) {
 		require.NoError(t, result(t, got))
 	})
 	t.Run("a node that stops to answer holds them up for a bounded time", func(t *testing.T) {
-		a, b, _ := startThreeNodes(t, func(c *repl.LeaderConfig) { c.HandOverTimeout = 50 * time.Millisecond })
+		a, b, _ := startThreeNodes(t, func(c *repl.LeaderConfig) { c.TransferTimeout = 50 * time.Millisecond })
 		b.log.HoldFlush(true)
 		a.mustCommit("x")
 		_, err := a.leader.Transfer(context.Background(), "n2")
@@ -484,15 +484,15 @@ func TestTransfer(t *testing.T) {
 func TestLeaderConfig(t *testing.T) {
 	good := func() repl.LeaderConfig {
 		return repl.LeaderConfig{Identity: repl.Identity{Node: "n1"}, Epoch: 1, Log: newNode(t, "x").log,
-			Roster: quorum.Roster{Replicas: 1, Members: map[string]string{"n1": ""}}}
+			Membership: quorum.Membership{Replicas: 1, Members: map[string]string{"n1": ""}}}
 	}
 	require.NoError(t, good().Validate())
 	for name, spoil := range map[string]func(*repl.LeaderConfig){
 		"no log":            func(c *repl.LeaderConfig) { c.Log = nil },
 		"no epoch":          func(c *repl.LeaderConfig) { c.Epoch = 0 },
-		"no replicas":       func(c *repl.LeaderConfig) { c.Roster.Replicas = 0 },
-		"not a voter":       func(c *repl.LeaderConfig) { c.Roster.Members = nil },
-		"too many voters":   func(c *repl.LeaderConfig) { c.Roster.Members["n2"] = "" },
+		"no replicas":       func(c *repl.LeaderConfig) { c.Membership.Replicas = 0 },
+		"not a voter":       func(c *repl.LeaderConfig) { c.Membership.Members = nil },
+		"too many voters":   func(c *repl.LeaderConfig) { c.Membership.Members["n2"] = "" },
 		"bad policy":        func(c *repl.LeaderConfig) { c.Policy = 200 },
 		"no node id":        func(c *repl.LeaderConfig) { c.Identity.Node = "" },
 		"overlong identity": func(c *repl.LeaderConfig) { c.Identity.ClusterID = string(make([]byte, 300)) },

@@ -23,7 +23,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 	if err := l.blockProposals(node); err != nil {
 		return "", err
 	}
-	patience := time.NewTimer(l.cfg.HandOverTimeout)
+	patience := time.NewTimer(l.cfg.TransferTimeout)
 	defer patience.Stop()
 	for {
 		to, lack, err := l.findSuccessor(node)
@@ -46,7 +46,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 			return "", fmt.Errorf("transfer leadership: %w: %s", context.Cause(ctx), lack)
 		case <-patience.C:
 			l.Resume()
-			return "", fmt.Errorf("%w: not ready within %s, for which producers had to wait: %s", ErrNotCandidate, l.cfg.HandOverTimeout, lack)
+			return "", fmt.Errorf("%w: not ready within %s, for which producers had to wait: %s", ErrNotCandidate, l.cfg.TransferTimeout, lack)
 		}
 	}
 }

@@ -29,8 +29,8 @@ type ServerConfig struct {
 	Refused func(Refusal)
 	// VerifyPeer, if not nil, checks that the connection's TLS certificate belongs to the node that
 	// the peer claims to be.
-	Vouch  func(nc net.Conn, node string) error
-	Logger *slog.Logger
+	VerifyPeer func(nc net.Conn, node string) error
+	Logger     *slog.Logger
 }
 
 func (c ServerConfig) withDefaults() ServerConfig {
@@ -206,7 +206,7 @@ func (s *Server) handshake(nc net.Conn) (*transport.Conn, transport.Peer, wire.A
 		epoch = l.cfg.Epoch
 	}
 	conn, peer, err := transport.Accept(nc, transport.Options{Identity: s.cfg.Identity(), Epoch: epoch,
-		Handshake: s.cfg.HandshakeTimeout, Idle: s.cfg.DeadAfter, VerifyPeer: s.cfg.Vouch})
+		Handshake: s.cfg.HandshakeTimeout, Idle: s.cfg.DeadAfter, VerifyPeer: s.cfg.VerifyPeer})
 	if err != nil {
 		return nil, peer, wire.Attach{}, err
 	}

@@ -121,7 +121,7 @@ func receives(tk *sink, change ...func(*repl.FollowerConfig)) func(*repl.Followe
 	}
 }
 
-func whole(c *repl.FollowerConfig) { c.Whole = true }
+func whole(c *repl.FollowerConfig) { c.ForceSnapshot = true }
 
 // snapshotEvents records the snapshot callbacks in the journal.
 func (n *node) snapshotEvents(c *repl.FollowerConfig) {
@@ -194,7 +194,7 @@ func TestSnapshotSurvivesSlowResume(t *testing.T) {
 		const deadAfter = time.Second
 		network := newMemoryNetwork()
 		a, c := newNodeAt(t, "n1", network, deadAfter), newNodeAt(t, "n3", newMemoryNetwork(), deadAfter)
-		a.lead(1, nil, sends(a), func(cfg *repl.LeaderConfig) { cfg.Roster.Replicas = 1 })
+		a.lead(1, nil, sends(a), func(cfg *repl.LeaderConfig) { cfg.Membership.Replicas = 1 })
 		a.mustCommit("trimmed")
 		a.log.Trim(a.log.Positions().Append)
 		a.mustCommit("retained")

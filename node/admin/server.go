@@ -247,7 +247,7 @@ func (s *Server) handleTransfer(w http.ResponseWriter, r *http.Request) {
 func (s *Server) handleChangeMembers(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	switch wanted, err := s.cfg.Node.ChangeMembers(r.Context(), q["join"], q["leave"]); {
-	case errors.Is(err, election.ErrNotNow):
+	case errors.Is(err, election.ErrChangeUnavailable):
 		writeError(w, http.StatusServiceUnavailable, adminapi.CodeRetryLater, err.Error())
 	case err != nil:
 		writeError(w, http.StatusConflict, "change_refused", err.Error())

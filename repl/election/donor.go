@@ -39,7 +39,7 @@ func (l *Loop) offerTail() bool {
 	if !slices.ContainsFunc(sealed, func(m Member) bool { return m.Node == s.Node }) || !win.logEnd().Before(s.logEnd()) {
 		return false
 	}
-	s.Donor, s.Unfit, l.donation = true, "", donation{tried: win.logEnd()}
+	s.Donor, s.Ineligible, l.donation = true, "", donation{tried: win.logEnd()}
 	return true
 }
 
@@ -53,7 +53,7 @@ func (l *Loop) endDonation() bool {
 	if d.deadline.IsZero() || s.Followers.Flushed > d.flushed {
 		d.flushed, d.deadline = s.Followers.Flushed, now.Add(donorTimeouts*l.timeout)
 	}
-	if done := s.Ready && s.Followers.Complete >= l.View.Present(s.Node); !done && now.Before(d.deadline) {
+	if done := s.Ready && s.Followers.Complete >= l.View.CountVoters(s.Node); !done && now.Before(d.deadline) {
 		return false
 	}
 	l.resignDamaged()

@@ -21,7 +21,7 @@ type Config struct {
 	JoinGrace time.Duration
 	// NewID returns a globally unique ID for a cluster or a ballot. The default returns random
 	// text.
-	Name func() string
+	NewID func() string
 }
 
 func (c Config) withDefaults() Config {
@@ -31,8 +31,8 @@ func (c Config) withDefaults() Config {
 	if c.JoinGrace <= 0 {
 		c.JoinGrace = 200 * time.Millisecond
 	}
-	if c.Name == nil {
-		c.Name = rand.Text
+	if c.NewID == nil {
+		c.NewID = rand.Text
 	}
 	return c
 }
@@ -96,7 +96,7 @@ func (e *Elector) nextStep(v View, s Self) Step {
 		return wait("ZooKeeper does not answer")
 	}
 	e.observeBallot(v)
-	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.Changed > 0 || len(v.Cluster.Wanted) > 0
+	e.sawMembershipChange = e.sawMembershipChange || v.Cluster.MembershipVersion > 0 || len(v.Cluster.Target) > 0
 	if !v.Exists {
 		return e.stepBootstrap(v, s)
 	}
@@ -136,15 +136,15 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 			s.Node, s.ClusterID, c.ID), false
 	}
 	inc, known := c.Members[s.Node]
-	_, leaves := c.Old.Members[s.Node]
+	_, leaves := c.Outgoing.Members[s.Node]
 	switch {
-	case s.Leading != 0 && (max(s.Changed, c.Changed) > 0 || s.Size > c.Replicas):
+	case s.Leading != 0 && (max(s.MembershipVersion, c.MembershipVersion) > 0 || s.Size > c.Replicas):
 		return Step{}, true
-	case s.Outdates(c):
+	case s.HasNewerMembership(c):
 		return e.restoreMembership(v, s), false
 	case !known && (c.isTarget(s.Node) || leaves):
 		return Step{}, true
-	case c.Changed == 0 && s.Replicas < c.Replicas:
+	case c.MembershipVersion == 0 && s.Replicas < c.Replicas:
 		// If ZooKeeper were wiped, this node would form a smaller cluster of its own.
 		return refuse("%s is configured for %d replicas, the cluster for %d: start it with --replicas %d",
 			s.Node, s.Replicas, c.Replicas, c.Replicas), false
@@ -178,18 +178,18 @@ func (e *Elector) checkMembership(v View, s Self) (Step, bool) {
 // stepLeader returns a leader's next step. Only a higher epoch makes the leader step down.
 func (e *Elector) stepLeader(v View, s Self) Step {
 	c := v.Cluster
-	mine := s.isLeaderOf(c) && c.Replicas == s.leaderMembership().Replicas && c.Changed == s.Changed
+	mine := s.isLeaderOf(c) && c.Replicas == s.leaderMembership().Replicas && c.MembershipVersion == s.MembershipVersion
 	switch {
 	case mine && c.isJoint():
 		return e.leaveJoint(c, s)
-	case mine && len(c.Wanted) > 0 && s.Ready:
+	case mine && len(c.Target) > 0 && s.Ready:
 		return enterJoint(c, s)
 	case mine:
 		return wait("leading")
 	case c.Epoch > s.Leading:
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("ZooKeeper shows epoch %d", c.Epoch)}
 	}
-	w := c.With(s.leaderMembership())
+	w := c.WithMembership(s.leaderMembership())
 	w.Epoch, w.Phase, w.Leader, w.Prefer = s.Leading, PhaseElected, s.Node, ""
 	return Step{Kind: Elect, Cluster: w,
 		Reason: fmt.Sprintf("ZooKeeper went back to epoch %d, %s still leads epoch %d", c.Epoch, s.Node, s.Leading)}
@@ -201,18 +201,18 @@ func recreateAsLeader(v View, s Self) Step {
 	if top := highestSealed(v, s); top > s.Leading {
 		return Step{Kind: StepDown, Reason: fmt.Sprintf("epoch %d was sealed", top)}
 	}
-	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.With(s.leaderMembership())
+	c := Cluster{ID: s.ClusterID, Epoch: s.Leading, Phase: PhaseElected, Leader: s.Node, Restored: true}.WithMembership(s.leaderMembership())
 	if v.Cluster = c; !c.hasQuorum(v.voters()) {
-		return wait("to write the cluster node again: %d of %d voters needed are there", len(v.voters()), quorum.Size(max(c.Replicas, c.Old.Replicas)))
+		return wait("to write the cluster node again: %d of %d voters needed are there", len(v.voters()), quorum.Size(max(c.Replicas, c.Outgoing.Replicas)))
 	}
-	return Step{Kind: Form, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: c}
+	return Step{Kind: CreateCluster, Reason: "ZooKeeper was wiped, the leader writes the cluster node again", Cluster: c}
 }
 
 // sizeComesFromLog reports whether the node ignores --replicas when it recreates the cluster znode.
 // That is the case after a membership change, and for a learner that was about to join.
 func (s Self) sizeComesFromLog() bool {
-	h := s.History
-	return h.Changed > 0 || h.Old.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
+	h := s.LoggedMembership
+	return h.Version > 0 || h.Outgoing.Replicas > 0 || len(h.Members) > 0 && h.Members[s.Node] != s.Incarnation && (s.Replicas != h.Replicas || s.Replicas == 1)
 }
 
 // stepBootstrap returns the next step when the cluster znode does not exist, because the cluster is
@@ -228,7 +228,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	alike := slices.DeleteFunc(slices.Clone(nodes), func(m Member) bool { return m.Replicas != 0 && m.Replicas != s.Replicas })
 	size := s.Replicas
 	if s.sizeComesFromLog() {
-		alike, size = nodes, s.History.Replicas
+		alike, size = nodes, s.LoggedMembership.Replicas
 	}
 	if len(alike) < s.Replicas && !slices.ContainsFunc(nodes, func(m Member) bool { return m.LastEpoch > 0 }) && s.LastEpoch == 0 {
 		if st, ok := e.awaitBootstrap(len(alike), s.Replicas, highestSealed(v, s) > 0); !ok {
@@ -259,24 +259,24 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	case top == 0 && (len(v.Progress) > 0 || slices.ContainsFunc(nodes, func(m Member) bool { return m.Loss != record.Loss{} })):
 		// The cluster had data. Forming it again would serve empty queues.
 		return waitForOperator("the cluster had data, but no running node has an intact log; continue with: %s", forceCommand)
-	case top > 0 && len(s.History.Members) == 0 && s.LastEpoch < top:
+	case top > 0 && len(s.LoggedMembership.Members) == 0 && s.LastEpoch < top:
 		return wait("for a member that knows the voters of epoch %d", top)
-	case (top > 0 || e.sawMembershipChange) && len(s.History.Members) == 0:
+	case (top > 0 || e.sawMembershipChange) && len(s.LoggedMembership.Members) == 0:
 		return wait("no running node has the member list; start a node that has data, or continue without it with: %s", forceCommand)
 	}
 	if !e.isMyTurn("form", fmt.Sprint(top), order, s) {
 		return wait("for %s to form the cluster", order[0].Node)
 	}
-	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.History.Members), Epoch: sealed, Phase: PhaseElected,
+	c := Cluster{ID: s.ClusterID, Replicas: s.Replicas, Members: maps.Clone(s.LoggedMembership.Members), Epoch: sealed, Phase: PhaseElected,
 		Restored: sealed > 0 || top > 0}
-	oversized := 0 < s.History.Replicas && s.History.Replicas < s.Replicas
+	oversized := 0 < s.LoggedMembership.Replicas && s.LoggedMembership.Replicas < s.Replicas
 	if id := legacyJoiner(order, s); oversized && !s.sizeComesFromLog() && id != "" {
 		return wait("for %s to form the cluster", id)
 	}
 	if s.sizeComesFromLog() || oversized {
-		return Step{Kind: Form, Cluster: c.With(s.History), Reason: s.Node + " forms the cluster"}
+		return Step{Kind: CreateCluster, Cluster: c.WithMembership(s.LoggedMembership), Reason: s.Node + " forms the cluster"}
 	}
-	if s.Replicas < s.History.Replicas {
+	if s.Replicas < s.LoggedMembership.Replicas {
 		c.Epoch += standaloneEpochGap
 	}
 	// If the log has no membership, or that of a larger cluster, the first nodes to register become
@@ -284,7 +284,7 @@ func (e *Elector) stepBootstrap(v View, s Self) Step {
 	if len(c.Members) == 0 || countDisks(c.Members) > c.Replicas || c.Replicas == 1 {
 		c.Members = map[string]string{s.Node: s.Incarnation}
 	}
-	return Step{Kind: Form, Cluster: c, Reason: s.Node + " forms the cluster"}
+	return Step{Kind: CreateCluster, Cluster: c, Reason: s.Node + " forms the cluster"}
 }
 
 // bootstrapGrace is how long a quorum of empty nodes waits for the other nodes,
@@ -350,12 +350,12 @@ func (e *Elector) stepSealing(v View, s Self) Step {
 		w := c.clone()
 		w.Phase, w.Leader, w.Prefer = PhaseElected, win.Node, ""
 		if c.isJoint() {
-			w.Changed = c.nextMembershipVersion() // supersedes any membership that an interim leader left in a log
+			w.MembershipVersion = c.nextMembershipVersion() // supersedes any membership that an interim leader left in a log
 		}
 		return Step{Kind: Elect, Cluster: w, Reason: fmt.Sprintf("%s leads epoch %d: %s", win.Node, c.Epoch, rule)}
 	}
 	if quorumOf(c.configuration(), sealed) && !c.hasQuorum(sealed) && !e.heldFor("sealing", timerKey(v), 2*e.cfg.ElectionTimeout) {
-		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Old.Replicas, joinIDs(c.Old.Members))
+		return wait("for a quorum of the %d replicas that the data was written with (%s)", c.Outgoing.Replicas, joinIDs(c.Outgoing.Members))
 	}
 	able := 0 // voters that have sealed or can still seal
 	for _, m := range voters {
@@ -402,7 +402,7 @@ func (e *Elector) stepElected(v View, s Self) Step {
 		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was decided for %s, ZooKeeper went back", e.decided.epoch, e.decided.leader))
 	}
 	if c.Leader == s.Node && s.SealedHere == c.Epoch && s.SealedFor == c.Ballot && s.ineligibleReason() == "" && s.isVoter(c) {
-		return Step{Kind: Promote, Epoch: c.Epoch, Reason: "elected"}
+		return Step{Kind: BecomeLeader, Epoch: c.Epoch, Reason: "elected"}
 	}
 	why := e.suspicionReason(v, s)
 	if why != "" {
@@ -472,12 +472,12 @@ func (e *Elector) startElection(v View, s Self, order []Member, why string) Step
 	if !e.isMyTurn("start", timerKey(v), order, s) {
 		return wait("for %s to begin epoch %d: %s", firstNodeID(order), top+1, why)
 	}
-	return Step{Kind: StartElection, Cluster: Next(v.Cluster, top, "", e.cfg.Name()), Reason: why}
+	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster, top, "", e.cfg.NewID()), Reason: why}
 }
 
 // NextElection returns the cluster znode that starts an election for the epoch after top. prefer is
 // the target of a leadership transfer, which wins a tie, or "". ballot must be unique.
-func Next(c Cluster, top record.Epoch, prefer, ballot string) Cluster {
+func NextElection(c Cluster, top record.Epoch, prefer, ballot string) Cluster {
 	w := c.clone()
 	w.Ballot = ballot
 	w.Epoch, w.Phase, w.Leader, w.Prefer = max(top, c.Epoch)+1, PhaseSealing, "", prefer

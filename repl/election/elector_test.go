@@ -134,7 +134,7 @@ func TestDecide(t *testing.T) {
 			view:  threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Members[0].LastEpoch = 7 }),
 			self:  self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			check: func(t *testing.T, d election.Decision) { require.Equal(t, time.Second, d.Wake) }},
-		{name: "the elected promotes", kind: election.Promote, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
+		{name: "the elected promotes", kind: election.BecomeLeader, self: self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
 		{name: "the elected that was restarted does not", kind: election.Wait, suspect: 6, self: self("n2", func(s *election.Self) { s.Sealed, s.Following = 6, 0; s.LinkUp = false }),
 			view: threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })},
@@ -149,7 +149,7 @@ func TestDecide(t *testing.T) {
 		{name: "another cluster's data is refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.ClusterID = "x" }), kind: election.Refuse},
 		{name: "fewer replicas than the cluster has are refused", view: threeMemberView(), self: self("n2", func(s *election.Self) { s.Replicas = 1 }), kind: election.Refuse},
 		{name: "a wiped ZooKeeper: the leader forms the cluster again in its own epoch",
-			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Cluster = election.Cluster{} }), kind: election.Form,
+			view: threeMemberView(func(v *election.View) { v.Exists = false; v.Cluster = election.Cluster{} }), kind: election.CreateCluster,
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2"} }),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, record.Epoch(5), d.Cluster.Epoch)
@@ -164,9 +164,9 @@ func TestDecide(t *testing.T) {
 			self: self("n1", func(s *election.Self) { s.Voters = map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"} })},
 		{name: "a wiped ZooKeeper: a follower with a working link waits",
 			view: threeMemberView(func(v *election.View) { v.Exists = false }), self: self("n2"), kind: election.Wait},
-		{name: "a wiped ZooKeeper: who knows the voters forms the cluster with them", kind: election.Form, view: wipedView(),
+		{name: "a wiped ZooKeeper: who knows the voters forms the cluster with them", kind: election.CreateCluster, view: wipedView(),
 			self: self("n2", withoutLeader, func(s *election.Self) {
-				s.History = election.Roster{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
+				s.LoggedMembership = election.Membership{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}}
 			}),
 			check: func(t *testing.T, d election.Decision) {
 				require.Equal(t, map[string]string{"n1": "i1", "n2": "i2", "n3": "old"}, d.Cluster.Members)
@@ -181,7 +181,7 @@ func TestDecide(t *testing.T) {
 			}),
 			self:  self("n2", withoutLeader, func(s *election.Self) { s.LastEpoch = 0 }),
 			check: func(t *testing.T, d election.Decision) { require.Contains(t, d.Reason, "2 of 3 nodes are running") }},
-		{name: "without any history, but all are there", kind: election.Form,
+		{name: "without any history, but all are there", kind: election.CreateCluster,
 			view: wipedView(func(v *election.View) {
 				for i := range v.Members {
 					v.Members[i].LastEpoch = 0
@@ -226,10 +226,10 @@ func TestDecide(t *testing.T) {
 // Two new members are a quorum of three, but must not elect without the outgoing member.
 func TestJointElectionNeedsBothQuorums(t *testing.T) {
 	old := election.Configuration{Replicas: 1, Members: map[string]string{"n1": "i1"}}
-	grown := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Old = old })
+	grown := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Outgoing = old })
 	n2 := self("n2", func(s *election.Self) { s.Sealed, s.SealedHere = 6, 6 })
 	require.Equal(t, election.Wait, connectedElector().Decide(t0, grown, n2).Kind, "without the one that holds the data")
-	grown = threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Old = old })
+	grown = threeMemberView(sealing("n1", "n2"), func(v *election.View) { v.Cluster.Outgoing = old })
 	d := connectedElector().Decide(t0, grown, self("n1", func(s *election.Self) { s.Leading, s.Sealed, s.SealedHere = 0, 6, 6 }))
 	require.Equal(t, election.Elect, d.Kind)
 }
@@ -331,7 +331,7 @@ func TestUnobservedElectionIsNotDecided(t *testing.T) {
 	})
 	t.Run("nor does it lead", func(t *testing.T) {
 		v := threeMemberView(sealing("n2", "n3"), func(v *election.View) { v.Cluster.Phase, v.Cluster.Leader = election.PhaseElected, "n2" })
-		require.Equal(t, election.Promote, connectedElector().Decide(t0, v, s).Kind)
+		require.Equal(t, election.BecomeLeader, connectedElector().Decide(t0, v, s).Kind)
 		other := s
 		other.SealedFor = "older"
 		require.Equal(t, election.Wait, connectedElector().Decide(t0, v, other).Kind)
@@ -351,9 +351,9 @@ func TestLateNodeSealsCurrentEpoch(t *testing.T) {
 
 func TestCanPromoteLearner(t *testing.T) {
 	c := threeMemberView().Cluster
-	require.True(t, election.MayReplace(c, "n3", "new", 2), "a quorum of the others holds everything")
-	require.False(t, election.MayReplace(c, "n3", "new", 1), "alone with a disk that has forgotten its seals")
-	require.True(t, election.MayReplace(c, "n3", "i3", 1), "it came by itself, for the first time")
+	require.True(t, election.CanPromoteLearner(c, "n3", "new", 2), "a quorum of the others holds everything")
+	require.False(t, election.CanPromoteLearner(c, "n3", "new", 1), "alone with a disk that has forgotten its seals")
+	require.True(t, election.CanPromoteLearner(c, "n3", "i3", 1), "it came by itself, for the first time")
 }
 
 func TestFirstStart(t *testing.T) {
@@ -367,7 +367,7 @@ func TestFirstStart(t *testing.T) {
 	require.Equal(t, 5*time.Second, d.Wake, "the third node may hold a restored backup")
 	d = e.Decide(t0.Add(5*time.Second), v, s)
 	d = e.Decide(t0.Add(5*time.Second+d.Wake), v, s)
-	require.Equal(t, election.Form, d.Kind)
+	require.Equal(t, election.CreateCluster, d.Kind)
 
 	v.Exists, v.Cluster = true, d.Cluster
 	v.Cluster.ID = "fresh"
@@ -433,9 +433,9 @@ func TestFailedElectionIsRetriedAfterDelay(t *testing.T) {
 func TestStandaloneNodeIgnoresLargerMembership(t *testing.T) {
 	v := election.View{Connected: true, Members: []election.Member{{Node: "n3", Incarnation: "i3", LastEpoch: 5, Position: -1}}}
 	s := election.Self{Node: "n3", Incarnation: "i3", ClusterID: "c", Replicas: 1, LastEpoch: 5, Sealed: 5,
-		History: election.Roster{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
+		LoggedMembership: election.Membership{Replicas: 3, Members: map[string]string{"n1": "i1", "n2": "i2", "n3": "i3"}}}
 	d := election.New(election.Config{}).Decide(t0, v, s)
-	require.Equal(t, election.Form, d.Kind)
+	require.Equal(t, election.CreateCluster, d.Kind)
 	require.Equal(t, map[string]string{"n3": "i3"}, d.Cluster.Members)
 	require.Equal(t, "c", d.Cluster.ID)
 }

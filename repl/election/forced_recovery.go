@@ -87,7 +87,7 @@ func recoveryAdvice(v View) string {
 
 // quorumOfIDs reports whether the nodes would be a quorum if their disks counted.
 func (c Cluster) quorumOfIDs(nodes []Member) bool {
-	for _, conf := range []Configuration{c.configuration(), c.Old} {
+	for _, conf := range []Configuration{c.configuration(), c.Outgoing} {
 		if conf.Replicas > 0 && len(filterMembers(conf, nodes)) < quorum.Size(conf.Replicas) {
 			return false
 		}
@@ -103,7 +103,7 @@ func filterMembers(conf Configuration, nodes []Member) []Member {
 func (v View) tooFewNodes() string {
 	conf := v.Cluster.configuration()
 	if len(filterMembers(conf, v.nodes())) >= quorum.Size(conf.Replicas) {
-		conf = v.Cluster.Old
+		conf = v.Cluster.Outgoing
 	}
 	down := slices.DeleteFunc(slices.Sorted(maps.Keys(conf.Members)), func(id string) bool { _, runs := v.findMember(id); return runs })
 	return fmt.Sprintf("no quorum: %d of %d members are running, %d required; start or reconnect %s, with an empty data directory if the disk is lost",
@@ -114,7 +114,7 @@ func (v View) tooFewNodes() string {
 func (v View) describeNewDisks() string {
 	var ids []string
 	for _, m := range v.nodes() {
-		if disk, is := v.Cluster.Roster().Served()[m.Node]; is && disk != m.Incarnation && !(disk == "" && v.Cluster.isTarget(m.Node)) {
+		if disk, is := v.Cluster.Membership().AllNodes()[m.Node]; is && disk != m.Incarnation && !(disk == "" && v.Cluster.isTarget(m.Node)) {
 			ids = append(ids, m.Node)
 		}
 	}
@@ -182,15 +182,15 @@ func Force(v View, offers map[string]Offer, clusterID, ballot string) (c Cluster
 	slices.SortStableFunc(nodes, func(a, b Member) int { return compareOffers(offers[b.Node], offers[a.Node]) })
 	conf, wanted := c.forcedConfiguration(nodes, offers)
 	nodes = filterMembers(conf, nodes)
-	w := Next(c.With(Roster{Replicas: conf.Replicas, Changed: c.Changed, Wanted: wanted}), top, "", ballot)
+	w := NextElection(c.WithMembership(Membership{Replicas: conf.Replicas, Version: c.MembershipVersion, Target: wanted}), top, "", ballot)
 	for id := range conf.Members {
 		w.Members[id] = ""
 	}
 	for _, m := range nodes[:quorum.Size(conf.Replicas)] {
 		w.Members[m.Node] = m.Incarnation
 	}
-	if w.Restored = v.Exists || top > 0; w.Changed > 0 || wanted != nil || !v.Exists && top > 0 {
-		w.Changed = w.nextMembershipVersion() // supersedes the memberships in the logs
+	if w.Restored = v.Exists || top > 0; w.MembershipVersion > 0 || wanted != nil || !v.Exists && top > 0 {
+		w.MembershipVersion = w.nextMembershipVersion() // supersedes the memberships in the logs
 	}
 	offer := offers[nodes[0].Node]
 	if w.Forced = (Forced{w.Epoch, nodes[0].Incarnation, offer.End, offer.Salvage}); v.hasRunningLeader(offer.End.Epoch) {
@@ -222,16 +222,16 @@ func (c Cluster) forcedConfiguration(nodes []Member, offers map[string]Offer) (c
 	conf = c.configuration()
 	newest := offers[filterMembers(conf, nodes)[0].Node]
 	for _, m := range nodes {
-		_, leaves := c.Old.Members[m.Node]
+		_, leaves := c.Outgoing.Members[m.Node]
 		switch {
 		case compareOffers(offers[m.Node], newest) <= 0:
 			return conf, nil
 		case leaves:
-			return c.Old, nil
+			return c.Outgoing, nil
 		case c.isTarget(m.Node): // a learner that was about to join
 			conf = Configuration{Replicas: c.Replicas + 1, Members: maps.Clone(c.Members)}
 			conf.Members[m.Node] = ""
-			return conf, c.Wanted
+			return conf, c.Target
 		}
 	}
 	return conf, nil

@@ -19,6 +19,6 @@ func TestForceKeepsNewestLogOfLearner(t *testing.T) {
 	require.Equal(t, "n4", chosen)
 	require.Equal(t, map[string]string{"n1": "", "n2": "i2", "n3": "i3", "n4": "i4"}, c.Members)
 	require.Equal(t, 4, c.Replicas)
-	require.NotZero(t, c.Changed, "nodes that were started for three replicas must accept four")
-	require.Equal(t, v.Cluster.Wanted, c.Wanted)
+	require.NotZero(t, c.MembershipVersion, "nodes that were started for three replicas must accept four")
+	require.Equal(t, v.Cluster.Target, c.Target)
 }

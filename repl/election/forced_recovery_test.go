@@ -63,14 +63,14 @@ func TestForceBeginsAboveTheEpochOfEveryLog(t *testing.T) {
 
 func TestForceDuringMembershipChangeKeepsTheNewestLog(t *testing.T) {
 	v := threeMemberView(func(v *election.View) {
-		v.Cluster.Old = election.Configuration{Replicas: 3, Members: v.Cluster.Members}
-		v.Cluster.Members, v.Cluster.Changed = map[string]string{"n2": "i2", "n3": "i3", "n4": "i4"}, 7
+		v.Cluster.Outgoing = election.Configuration{Replicas: 3, Members: v.Cluster.Members}
+		v.Cluster.Members, v.Cluster.MembershipVersion = map[string]string{"n2": "i2", "n3": "i3", "n4": "i4"}, 7
 	})
 	c, chosen, err := election.Force(v, map[string]election.Offer{"n1": {End: end5(90)}}, "", "b")
 	require.NoError(t, err)
 	require.Equal(t, "n1", chosen)
-	require.Zero(t, c.Old)
-	require.Greater(t, c.Changed, uint64(7))
+	require.Zero(t, c.Outgoing)
+	require.Greater(t, c.MembershipVersion, uint64(7))
 }
 
 // The node n2 has a log that ends at position 100 of epoch 5.
@@ -90,7 +90,7 @@ func TestNodesApplyForcedRecoveryBeforeSealing(t *testing.T) {
 			c.forced.Epoch = 6
 			p := startLoop(threeMemberView(sealing(), func(v *election.View) { v.Cluster.Forced = c.forced }),
 				self("n2", func(s *election.Self) { s.Following, s.LinkUp, s.Loss = 0, false, record.Loss{Possible: end5(300)} }))
-			p.loop.Turn()
+			p.loop.Advance()
 			require.Equal(t, c.want, p.drain())
 		})
 	}

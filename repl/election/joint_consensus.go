@@ -9,19 +9,19 @@ import (
 )
 
 // MaxReplicas is the maximum number of members in a cluster.
-const ReplicasMax = 99
+const MaxReplicas = 99
 
 // ErrChangeUnavailable means that the membership cannot be changed right now. The caller may retry.
-var ErrNotNow = errors.New("election: the members cannot be changed at this moment: try again")
+var ErrChangeUnavailable = errors.New("election: the members cannot be changed at this moment: try again")
 
 // ChangeMembership requests that the nodes in join be added and the members in leave be removed. It
 // replaces an earlier request that has not entered joint consensus yet, and it is idempotent. then
 // receives the sorted target members once the request is stored in ZooKeeper. From then on, any
 // leader completes the change. The error wraps [ErrChangeUnavailable] if a retry may succeed.
-func (l *Loop) Change(join, leave []string, then func(wanted []string, err error)) {
+func (l *Loop) ChangeMembership(join, leave []string, then func(wanted []string, err error)) {
 	c := l.View.Cluster.clone()
 	if !l.View.Connected || !l.Self.isLeaderOf(c) || !l.Self.Ready || c.isJoint() {
-		then(nil, ErrNotNow)
+		then(nil, ErrChangeUnavailable)
 		return
 	}
 	wanted, err := c.membersAfter(join, leave)
@@ -30,17 +30,17 @@ func (l *Loop) Change(join, leave []string, then func(wanted []string, err error
 		return
 	}
 	if !slices.Equal(wanted, slices.Sorted(maps.Keys(c.Members))) {
-		c.Wanted = wanted
+		c.Target = wanted
 	} else if slices.ContainsFunc(leave, c.isTarget) || slices.ContainsFunc(join, func(id string) bool { return !c.isTarget(id) }) {
-		c.Wanted = nil // the opposite request cancels the pending change
+		c.Target = nil // the opposite request cancels the pending change
 	}
-	if slices.Equal(c.Wanted, l.View.Cluster.Wanted) {
+	if slices.Equal(c.Target, l.View.Cluster.Target) {
 		then(wanted, nil)
 		return
 	}
-	l.host.Write(Step{Kind: Change, Cluster: c, Reason: "the members are to be " + strings.Join(wanted, ", ")}, func(err error) {
+	l.host.Write(Step{Kind: ChangeMembership, Cluster: c, Reason: "the members are to be " + strings.Join(wanted, ", ")}, func(err error) {
 		if err != nil {
-			err = fmt.Errorf("%w (%w)", ErrNotNow, err)
+			err = fmt.Errorf("%w (%w)", ErrChangeUnavailable, err)
 		}
 		then(wanted, err)
 	})
@@ -65,35 +65,37 @@ func (c Cluster) membersAfter(join, leave []string) ([]string, error) {
 		}
 	}
 	switch {
-	case len(all) == 0 || len(all) > ReplicasMax:
-		return nil, fmt.Errorf("that would leave %d members: a cluster has 1 to %d", len(all), ReplicasMax)
+	case len(all) == 0 || len(all) > MaxReplicas:
+		return nil, fmt.Errorf("that would leave %d members: a cluster has 1 to %d", len(all), MaxReplicas)
 	case len(c.Members) < c.Replicas:
 		return nil, fmt.Errorf("the cluster has seen %d of its %d members (%s): start the rest first, which join by themselves", len(c.Members), c.Replicas, joinIDs(c.Members))
 	}
 	return all, nil
 }
 
-func (c Cluster) isTarget(node string) bool { return slices.Contains(c.Wanted, node) }
+func (c Cluster) isTarget(node string) bool { return slices.Contains(c.Target, node) }
 
 // isJoint reports whether the cluster is in joint consensus.
-func (c Cluster) isJoint() bool { return c.Old.Replicas > 0 }
+func (c Cluster) isJoint() bool { return c.Outgoing.Replicas > 0 }
 
 // nextMembershipVersion returns the version for a membership written in the epoch of c. The epoch
 // forms the high bits, so the result also exceeds versions of earlier leaders that ZooKeeper has
 // lost.
-func (c Cluster) nextMembershipVersion() uint64 { return max(c.Changed+1, uint64(c.Epoch)<<20) }
+func (c Cluster) nextMembershipVersion() uint64 {
+	return max(c.MembershipVersion+1, uint64(c.Epoch)<<20)
+}
 
 // enterJoint starts joint consensus: commits and elections need a quorum of both the old and the
 // new members. It first waits for the learners to catch up. That avoids stalling producers and is
 // not needed for safety.
 func enterJoint(c Cluster, s Self) Step {
 	w := c.clone()
-	w.Replicas, w.Members, w.Old, w.Changed = len(c.Wanted), map[string]string{}, c.configuration(), c.nextMembershipVersion()
+	w.Replicas, w.Members, w.Outgoing, w.MembershipVersion = len(c.Target), map[string]string{}, c.configuration(), c.nextMembershipVersion()
 	ready := []Member{{Node: s.Node, Incarnation: s.Incarnation}}
 	for _, node := range s.Followers.InSync {
 		ready = append(ready, Member{Node: node, Incarnation: s.Voters[node]})
 	}
-	for _, node := range c.Wanted {
+	for _, node := range c.Target {
 		disk, is := c.Members[node]
 		if !is {
 			if disk, is = s.Followers.Learners[node]; !is {
@@ -106,23 +108,23 @@ func enterJoint(c Cluster, s Self) Step {
 	if !w.hasQuorum(ready) {
 		return wait("leading; the members change when a quorum of %s and one of %s are in sync", joinIDs(c.Members), joinIDs(w.Members))
 	}
-	return Step{Kind: Change, Cluster: w, Reason: fmt.Sprintf("the members change from %s to %s", joinIDs(c.Members), joinIDs(w.Members))}
+	return Step{Kind: ChangeMembership, Cluster: w, Reason: fmt.Sprintf("the members change from %s to %s", joinIDs(c.Members), joinIDs(w.Members))}
 }
 
 // leaveJoint ends joint consensus once a quorum of both the old and the new members has flushed the
 // joint membership. If the leader itself is removed, the same write starts an election.
 func (e *Elector) leaveJoint(c Cluster, s Self) Step {
-	if !s.Followers.Agreed {
+	if !s.Followers.MembershipCommitted {
 		e.wake = e.cfg.ElectionTimeout / 100
-		return wait("leading; for a quorum of %s and one of %s", joinIDs(c.Old.Members), joinIDs(c.Members))
+		return wait("leading; for a quorum of %s and one of %s", joinIDs(c.Outgoing.Members), joinIDs(c.Members))
 	}
 	w := c.clone()
-	w.Old, w.Wanted, w.Changed = Configuration{}, nil, c.nextMembershipVersion()
+	w.Outgoing, w.Target, w.MembershipVersion = Configuration{}, nil, c.nextMembershipVersion()
 	why := "the members are " + joinIDs(w.Members)
 	if !s.isVoter(w) {
-		return Step{Kind: StartElection, Cluster: Next(w, w.Epoch, "", e.cfg.Name()), Reason: why}
+		return Step{Kind: StartElection, Cluster: NextElection(w, w.Epoch, "", e.cfg.NewID()), Reason: why}
 	}
-	return Step{Kind: Change, Cluster: w, Reason: why}
+	return Step{Kind: ChangeMembership, Cluster: w, Reason: why}
 }
 
 // restoreMembership handles a log whose membership is newer than ZooKeeper's. It writes the newer
@@ -132,6 +134,6 @@ func (e *Elector) restoreMembership(v View, s Self) Step {
 		return wait("for the leader to write the cluster node again")
 	}
 	top := max(highestSealed(v, s), e.decided.epoch)
-	return Step{Kind: StartElection, Cluster: Next(v.Cluster.With(s.History), top, "", e.cfg.Name()),
-		Reason: "ZooKeeper has forgotten that the members are " + joinIDs(s.History.Members)}
+	return Step{Kind: StartElection, Cluster: NextElection(v.Cluster.WithMembership(s.LoggedMembership), top, "", e.cfg.NewID()),
+		Reason: "ZooKeeper has forgotten that the members are " + joinIDs(s.LoggedMembership.Members)}
 }

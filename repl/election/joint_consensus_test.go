@@ -12,16 +12,16 @@ import (
 func servingLeader(change ...func(*election.View)) *fakeHost {
 	p := startLoop(threeMemberView(change...), self("n1", voters))
 	p.followers = election.Followers{Ready: true, Attached: 2, InSync: []string{"n2", "n3"}}
-	p.loop.Turn()
+	p.loop.Advance()
 	p.drain()
 	return p
 }
 
-func withTarget(v *election.View) { v.Cluster.Wanted = []string{"n1", "n2", "n4"} }
+func withTarget(v *election.View) { v.Cluster.Target = []string{"n1", "n2", "n4"} }
 
 func TestJointConsensusStepOrder(t *testing.T) {
 	p := servingLeader(withTarget)
-	turn := func() []string { p.loop.Turn(); return p.drain() }
+	turn := func() []string { p.loop.Advance(); return p.drain() }
 	require.Empty(t, turn(), "n4 has not caught up")
 	p.followers.Learners, p.followers.InSync = map[string]string{"n4": "i4"}, nil
 	require.Empty(t, turn(), "the old members lack their quorum")
@@ -29,14 +29,14 @@ func TestJointConsensusStepOrder(t *testing.T) {
 	require.Equal(t, []string{"write change"}, turn())
 	p.wrote(nil)
 	require.Equal(t, []string{"count map[n4:i4] of map[n1:i1 n2:i2 n3:i3 n4:i4]"}, turn())
-	p.followers.Agreed = true
+	p.followers.MembershipCommitted = true
 	require.Equal(t, []string{"write change"}, turn())
 	require.Empty(t, turn(), "both count until the outcome is known")
 	p.wrote(nil)
 	require.Equal(t, []string{"count map[] of map[n1:i1 n2:i2 n4:i4]"}, turn())
 
 	after := p.step.Cluster
-	p.loop.See(threeMemberView(withTarget))
+	p.loop.SetView(threeMemberView(withTarget))
 	require.Equal(t, []string{"write elect"}, turn(), "an older view brings nobody back")
 	require.Equal(t, after, p.step.Cluster)
 }
@@ -54,15 +54,15 @@ func TestChangeMembershipValidatesRequests(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			p, written := servingLeader(withTarget), "nothing"
-			err := election.ErrNotNow
-			p.loop.Change(strings.Fields(c.join), strings.Fields(c.leave), func(_ []string, e error) { err = e })
+			err := election.ErrChangeUnavailable
+			p.loop.ChangeMembership(strings.Fields(c.join), strings.Fields(c.leave), func(_ []string, e error) { err = e })
 			if c.refused != "" {
 				require.ErrorContains(t, err, c.refused)
 				require.Empty(t, p.drain())
 				return
 			}
 			if len(p.drain()) > 0 {
-				written = strings.Join(p.step.Cluster.Wanted, " ")
+				written = strings.Join(p.step.Cluster.Target, " ")
 				p.wrote(nil)
 			}
 			require.NoError(t, err)
@@ -74,12 +74,12 @@ func TestChangeMembershipValidatesRequests(t *testing.T) {
 // The link delivers a newer membership while the node seals an epoch of the old members.
 func TestNoCandidacyUnderOutdatedMembership(t *testing.T) {
 	p := startLoop(threeMemberView(sealing()), self("n2"))
-	p.loop.Turn()
-	p.sealed, p.history = 6, election.Roster{Replicas: 1, Members: map[string]string{"n1": "i1"}, Changed: 1}
+	p.loop.Advance()
+	p.sealed, p.history = 6, election.Membership{Replicas: 1, Members: map[string]string{"n1": "i1"}, Version: 1}
 	p.later(true)
 	p.later(true)
 	p.drain()
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Equal(t, []string{"write start-election"}, p.drain())
-	require.Equal(t, p.history, p.step.Cluster.Roster())
+	require.Equal(t, p.history, p.step.Cluster.Membership())
 }

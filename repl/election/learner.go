@@ -8,18 +8,18 @@ import (
 // PromoteLearner makes the caught-up disk of a member a voter. It first updates ZooKeeper, which
 // fails if a newer epoch has started, then the commit rule, and then the log. If the promotion is
 // not possible now, the call has no effect and the leader reports the learner again.
-func (l *Loop) Enlist(node, incarnation string) {
+func (l *Loop) PromoteLearner(node, incarnation string) {
 	epoch, c := l.Self.Leading, l.View.Cluster.clone()
-	if _, is := c.Members[node]; !is || !l.Self.isLeaderOf(c) || c.isJoint() || c.Changed != l.Self.Changed {
+	if _, is := c.Members[node]; !is || !l.Self.isLeaderOf(c) || c.isJoint() || c.MembershipVersion != l.Self.MembershipVersion {
 		return
 	}
 	others := slices.DeleteFunc(l.host.Followers().InSync, func(id string) bool { return id == node })
-	if !MayReplace(c, node, incarnation, 1+len(others)) {
+	if !CanPromoteLearner(c, node, incarnation, 1+len(others)) {
 		return
 	}
 	c.Members[node] = incarnation
-	l.host.Write(Step{Kind: Enlist, Member: node, Cluster: c, Reason: node + " is caught up and counts as a voter"}, func(err error) {
-		if err == nil && l.Self.Leading == epoch && l.Self.Changed == c.Changed {
+	l.host.Write(Step{Kind: PromoteLearner, Member: node, Cluster: c, Reason: node + " is caught up and counts as a voter"}, func(err error) {
+		if err == nil && l.Self.Leading == epoch && l.Self.MembershipVersion == c.MembershipVersion {
 			l.Self.Voters[node] = incarnation
 			l.applyMembership(map[string]string{node: incarnation})
 		}
@@ -32,12 +32,12 @@ func (l *Loop) Enlist(node, incarnation string) {
 // its first commit could never commit.
 func (l *Loop) syncMembership() {
 	c, s := l.View.Cluster, &l.Self
-	if !s.isLeaderOf(c) || c.Changed < s.Changed {
+	if !s.isLeaderOf(c) || c.MembershipVersion < s.MembershipVersion {
 		return
 	}
-	before, differs := s.leaderMembership().Served(), !slices.Equal(c.Wanted, s.Wanted)
-	if s.Wanted = c.Wanted; c.Changed > s.Changed {
-		s.setLeaderMembership(c.Roster())
+	before, differs := s.leaderMembership().AllNodes(), !slices.Equal(c.Target, s.Target)
+	if s.Target = c.Target; c.MembershipVersion > s.MembershipVersion {
+		s.setLeaderMembership(c.Membership())
 		differs = true
 	}
 	for node, incarnation := range c.Members {
@@ -46,7 +46,7 @@ func (l *Loop) syncMembership() {
 		}
 	}
 	if differs || l.unlogged {
-		changed := s.leaderMembership().Served()
+		changed := s.leaderMembership().AllNodes()
 		maps.DeleteFunc(changed, func(node, now string) bool { was, known := before[node]; return known && was == now })
 		l.applyMembership(changed)
 	}
@@ -55,5 +55,5 @@ func (l *Loop) syncMembership() {
 // applyMembership passes the current membership to the leader. changed holds the nodes whose voting
 // incarnation has changed.
 func (l *Loop) applyMembership(changed map[string]string) {
-	l.unlogged = !l.host.Count(changed, l.Self.leaderMembership())
+	l.unlogged = !l.host.SetMembership(changed, l.Self.leaderMembership())
 }

@@ -10,14 +10,14 @@ package election
 // beyond c, which must then be from an older copy of ZooKeeper.
 func (s Self) knowsLegacyGrowth(c Cluster) bool {
 	_, isMember := c.Members[s.Node]
-	return isMember && c.Changed == 0 && min(s.History.Replicas, s.Replicas) > c.Replicas
+	return isMember && c.MembershipVersion == 0 && min(s.LoggedMembership.Replicas, s.Replicas) > c.Replicas
 }
 
 // legacyJoiner returns the ID of a node in newest that may have joined during a growth that this
 // node's log has missed, or "". That node must recreate the cluster znode instead of this node.
 func legacyJoiner(newest []Member, s Self) string {
 	for _, m := range newest {
-		if _, isMember := s.History.Members[m.Node]; !isMember && m.Replicas == s.Replicas {
+		if _, isMember := s.LoggedMembership.Members[m.Node]; !isMember && m.Replicas == s.Replicas {
 			return m.Node
 		}
 	}

@@ -31,7 +31,7 @@ func singleMemberView(running ...string) election.View {
 // restartedN1 is n1 after a restart with --replicas 3. Its log names the given members.
 func restartedN1(members map[string]string) election.Self {
 	return election.Self{Node: "n1", Incarnation: "i1", ClusterID: "c", Replicas: 3, LastEpoch: 5, Sealed: 5,
-		History: election.Roster{Replicas: len(members), Members: members}}
+		LoggedMembership: election.Membership{Replicas: len(members), Members: members}}
 }
 
 // decideAfterGrace returns the decision after all grace periods have passed.
@@ -45,12 +45,12 @@ func decideAfterGrace(v election.View, s election.Self) (d election.Decision) {
 
 func TestHigherReplicasDoesNotChangeMembership(t *testing.T) {
 	v := singleMemberView("n1", "n2", "n3")
-	want := election.Roster{Replicas: 1, Members: onlyN1}
+	want := election.Membership{Replicas: 1, Members: onlyN1}
 	n2 := election.Self{Node: "n2", Incarnation: "i2", Replicas: 3}
 
 	d := decideAfterGrace(v, restartedN1(onlyN1))
 	require.Equal(t, election.StartElection, d.Kind)
-	require.Equal(t, want, d.Cluster.Roster())
+	require.Equal(t, want, d.Cluster.Membership())
 
 	d = decideAfterGrace(v, n2)
 	require.Equal(t, election.Refuse, d.Kind)
@@ -63,24 +63,24 @@ func TestHigherReplicasDoesNotChangeMembership(t *testing.T) {
 
 	v.Exists, v.Cluster = false, election.Cluster{}
 	d = decideAfterGrace(v, restartedN1(onlyN1))
-	require.Equal(t, election.Form, d.Kind)
-	require.Equal(t, want, d.Cluster.Roster())
+	require.Equal(t, election.CreateCluster, d.Kind)
+	require.Equal(t, want, d.Cluster.Membership())
 	require.Equal(t, election.Wait, decideAfterGrace(v, n2).Kind)
 }
 
 func TestUnfinishedLegacyGrowthIsCompleted(t *testing.T) {
 	outgoing := election.Configuration{Replicas: 1, Members: onlyN1}
-	v := threeMemberView(func(v *election.View) { v.Cluster.Old = outgoing })
-	p := startLoop(v, self("n1", func(s *election.Self) { s.Voters, s.Old = allThree, outgoing }))
+	v := threeMemberView(func(v *election.View) { v.Cluster.Outgoing = outgoing })
+	p := startLoop(v, self("n1", func(s *election.Self) { s.Voters, s.Outgoing = allThree, outgoing }))
 	p.followers.Ready = true
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Empty(t, p.drain(), "both quorums must store the joint membership first")
-	p.followers.Agreed = true
-	p.loop.Turn()
+	p.followers.MembershipCommitted = true
+	p.loop.Advance()
 	require.Equal(t, []string{"write change"}, p.drain())
-	require.Zero(t, p.step.Cluster.Old)
+	require.Zero(t, p.step.Cluster.Outgoing)
 	require.Equal(t, allThree, p.step.Cluster.Members)
-	require.NotZero(t, p.step.Cluster.Changed)
+	require.NotZero(t, p.step.Cluster.MembershipVersion)
 }
 
 func TestLegacyGrowthSurvivesZooKeeperLoss(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 // Host is the node that a [Loop] controls. Only the loop calls its methods. A callback named then
 // must be called exactly once on the loop's goroutine, either before the method returns or later.
-type Parts interface {
+type Host interface {
 	Disk
 	Repairer
 	Leader
@@ -21,7 +21,7 @@ type Parts interface {
 
 	Now() time.Time
 	// ReportResignation reports why this node stops leading or cannot start to lead.
-	Resigns(why string)
+	ReportResignation(why string)
 }
 
 // Disk stores the node's seal and log. The loop takes no other step while a Disk callback is
@@ -37,15 +37,15 @@ type Disk interface {
 	Log() (last record.Epoch, end record.Position)
 	// LoggedMembership returns the membership in the newest epoch-start record, even if that record
 	// is not applied yet. It returns false if the log has no such record.
-	History() (Roster, bool)
+	LoggedMembership() (Membership, bool)
 	// SetClusterID durably records the cluster to which this disk belongs.
-	Belong(clusterID string) (ok bool)
+	SetClusterID(clusterID string) (ok bool)
 }
 
 // Leader controls the node's leader role.
 type Leader interface {
 	// Lead starts leading the epoch, and appends the membership as the epoch's first record.
-	Lead(epoch record.Epoch, r Roster) error
+	Lead(epoch record.Epoch, r Membership) error
 	// StopLeading ends the leader role. It returns after the role's last write.
 	StopLeading(why string)
 	Followers() Followers
@@ -53,18 +53,18 @@ type Leader interface {
 	// changed holds the nodes whose voting incarnation has changed. It then appends the membership
 	// to the log, which allows recovery after a ZooKeeper wipe. It returns false if the append
 	// failed. It does not wait for a quorum.
-	Count(changed map[string]string, r Roster) (logged bool)
+	SetMembership(changed map[string]string, r Membership) (logged bool)
 }
 
 // Followers summarizes a leader's replication state.
 type Followers struct {
-	Ready    bool              // the first record of the epoch is committed
-	Attached int               // number of connected voters, excluding the leader
-	InSync   []string          // IDs of the voters that are in sync
-	Learners map[string]string // incarnations of the learners that are in sync, by node ID
-	Complete int               // number of voters that have flushed the whole log
-	Flushed  record.Position   // sum of the voters' flushed positions
-	Agreed   bool              // a quorum has flushed the newest membership record
+	Ready               bool              // the first record of the epoch is committed
+	Attached            int               // number of connected voters, excluding the leader
+	InSync              []string          // IDs of the voters that are in sync
+	Learners            map[string]string // incarnations of the learners that are in sync, by node ID
+	Complete            int               // number of voters that have flushed the whole log
+	Flushed             record.Position   // sum of the voters' flushed positions
+	MembershipCommitted bool              // a quorum has flushed the newest membership record
 }
 
 // Link controls the node's follower role.
@@ -84,7 +84,7 @@ type ZooKeeper interface {
 }
 
 // ErrVersionConflict means that another node changed the cluster znode first.
-var ErrOutdone = errors.New("election: the cluster node has changed")
+var ErrVersionConflict = errors.New("election: the cluster node has changed")
 
 const (
 	// maxSteps limits the steps in one call of Advance. Two or three are typical.
@@ -104,9 +104,9 @@ type Loop struct {
 	Self Self
 	View View // newest ZooKeeper state, including this node's own successful writes
 	// UnhealthyReason explains why this node should not lead. It is "" if the node is healthy.
-	Trouble string
+	UnhealthyReason string
 
-	host    Parts
+	host    Host
 	elector *Elector
 	timeout time.Duration
 	newID   func() string
@@ -127,15 +127,15 @@ type Loop struct {
 }
 
 // NewLoop returns a loop for the node described by self. It reads the log state from the host.
-func NewLoop(cfg Config, parts Parts, self Self) *Loop {
+func NewLoop(cfg Config, parts Host, self Self) *Loop {
 	cfg = cfg.withDefaults()
-	l := &Loop{Self: self, host: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, newID: cfg.Name}
+	l := &Loop{Self: self, host: parts, elector: New(cfg), timeout: cfg.ElectionTimeout, newID: cfg.NewID}
 	l.reloadLogState()
 	return l
 }
 
 // SetView replaces the loop's view of ZooKeeper.
-func (l *Loop) See(v View) {
+func (l *Loop) SetView(v View) {
 	l.View = v
 	l.syncMembership()
 }
@@ -143,9 +143,9 @@ func (l *Loop) See(v View) {
 // Replicas returns the cluster size as known to this node.
 func (l *Loop) Replicas() int {
 	size := l.Self.Replicas
-	if c := l.View.Cluster; l.Self.Outdates(c) {
-		size = l.Self.History.Replicas
-	} else if c.Changed > 0 || c.isTarget(l.Self.Node) || l.Self.isVoter(c) {
+	if c := l.View.Cluster; l.Self.HasNewerMembership(c) {
+		size = l.Self.LoggedMembership.Replicas
+	} else if c.MembershipVersion > 0 || c.isTarget(l.Self.Node) || l.Self.isVoter(c) {
 		size = c.Replicas
 	}
 	return cmp.Or(l.Self.Size, size)
@@ -153,12 +153,12 @@ func (l *Loop) Replicas() int {
 
 // WaitingForDisk reports whether a Disk callback is pending. The owner must not report events to
 // the loop during that time.
-func (l *Loop) Waits() bool { return l.waitingForDisk }
+func (l *Loop) WaitingForDisk() bool { return l.waitingForDisk }
 
 // Advance executes steps until none remains or the loop must wait for the disk. It returns the
 // delay until the next call is due. idle is false if the step limit was reached, which indicates a
 // bug.
-func (l *Loop) Turn() (wake time.Duration, idle bool) {
+func (l *Loop) Advance() (wake time.Duration, idle bool) {
 	for range maxSteps {
 		if l.waitingForDisk {
 			return time.Second, true
@@ -215,7 +215,7 @@ func (l *Loop) executeStep(s Step) {
 			l.Self.Sealed = s.Epoch
 			l.clearCandidacy()
 		})
-	case Promote:
+	case BecomeLeader:
 		l.startLeading(s.Epoch)
 	case Follow:
 		l.startFollowing(s)
@@ -227,8 +227,8 @@ func (l *Loop) executeStep(s Step) {
 		l.changed = true
 	case Refuse:
 		l.changed = l.Self.Leading != 0 || l.Self.Following != 0
-		l.GiveUp(s.Reason)
-	case Form, Register, StartElection, Elect, Change:
+		l.LeaveRoles(s.Reason)
+	case CreateCluster, Register, StartElection, Elect, ChangeMembership:
 		l.writeCluster(s)
 	}
 }
@@ -254,7 +254,7 @@ func (l *Loop) sealDisk(epoch record.Epoch, then func()) {
 // does not stand if it is ineligible and not a witness, or if its log has a newer membership than
 // c.
 func (l *Loop) standForElection(s Step, c Cluster) {
-	l.GiveUp(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
+	l.LeaveRoles(fmt.Sprintf("epoch %d is being prepared", s.Epoch))
 	_, end := l.host.Log()
 	l.waitingForDisk = true
 	// The flush has no timeout. The other nodes can elect a leader without this node.
@@ -266,7 +266,7 @@ func (l *Loop) standForElection(s Step, c Cluster) {
 		l.clearCandidacy()
 		l.Self.Sealed, l.Self.LinkDead = s.Epoch, 0
 		l.reloadLogState()
-		if (l.Self.Unfit == "" || l.Self.isWitness()) && !l.Self.Outdates(c) {
+		if (l.Self.Ineligible == "" || l.Self.isWitness()) && !l.Self.HasNewerMembership(c) {
 			l.Self.SealedHere, l.Self.SealedFor, l.Self.SealedEnd = s.Epoch, s.Ballot, end
 		}
 	})
@@ -283,19 +283,19 @@ func (l *Loop) writeCluster(s Step) {
 		return
 	}
 	l.writing = true
-	if s.Kind == Form && s.Cluster.ID == "" {
+	if s.Kind == CreateCluster && s.Cluster.ID == "" {
 		s.Cluster.ID = l.newID()
 	}
 	version, reads := l.View.Version, l.View.Reads
 	l.host.Write(s, func(err error) {
 		l.writing = false
 		switch {
-		case errors.Is(err, ErrOutdone):
+		case errors.Is(err, ErrVersionConflict):
 			l.retryAt = l.host.Now().Add(retryWrite / 10)
 		case err != nil:
 			l.retryAt = l.host.Now().Add(retryWrite)
 		default:
-			l.View.Wrote(s, version, reads)
+			l.View.ApplyWrite(s, version, reads)
 		}
 	})
 }
@@ -306,20 +306,20 @@ func (l *Loop) startLeading(epoch record.Epoch) {
 		return
 	}
 	l.changed = true
-	err := l.host.Lead(epoch, l.View.Cluster.Roster())
+	err := l.host.Lead(epoch, l.View.Cluster.Membership())
 	l.clearCandidacy()
 	if err != nil {
 		l.Resign(fmt.Sprintf("%s cannot lead: %v", l.Self.Node, err))
 		return
 	}
 	l.Self.Leading, l.unlogged = epoch, false
-	l.Self.setLeaderMembership(l.View.Cluster.Roster())
+	l.Self.setLeaderMembership(l.View.Cluster.Membership())
 	l.reloadLogState()
 }
 
 // startFollowing ends the current role and connects to the leader named in s.
 func (l *Loop) startFollowing(s Step) {
-	l.GiveUp("another node leads")
+	l.LeaveRoles("another node leads")
 	if l.ensureClusterID() {
 		l.clearCandidacy()
 		l.Self.Donor = false
@@ -331,7 +331,7 @@ func (l *Loop) startFollowing(s Step) {
 // ensureClusterID stores the cluster ID on disk before the node first leads or follows.
 func (l *Loop) ensureClusterID() bool {
 	if l.Self.ClusterID == "" {
-		if !l.host.Belong(l.View.Cluster.ID) {
+		if !l.host.SetClusterID(l.View.Cluster.ID) {
 			return false
 		}
 		l.Self.ClusterID = l.View.Cluster.ID
@@ -340,7 +340,7 @@ func (l *Loop) ensureClusterID() bool {
 }
 
 // LeaveRoles stops leading and following.
-func (l *Loop) GiveUp(why string) {
+func (l *Loop) LeaveRoles(why string) {
 	l.StepDown(why)
 	l.stopFollowing()
 }
@@ -351,11 +351,11 @@ func (l *Loop) StepDown(why string) {
 		return
 	}
 	if l.isIsolatedLeader() {
-		l.StandBack(fmt.Sprintf("%s was elected for epoch %d and the others could not attach to it", l.Self.Node, l.Self.Leading))
+		l.SuspendCandidacy(fmt.Sprintf("%s was elected for epoch %d and the others could not attach to it", l.Self.Node, l.Self.Leading))
 	}
 	l.host.StopLeading(why)
 	l.Self.Leading, l.Self.Donor = 0, false
-	l.Self.setLeaderMembership(Roster{})
+	l.Self.setLeaderMembership(Membership{})
 	l.reloadLogState()
 }
 
@@ -389,7 +389,7 @@ func (l *Loop) LinkIsDead() {
 }
 
 // ReplaceLog stops following and then calls put, which replaces the log.
-func (l *Loop) Replace(put func() (ok bool)) {
+func (l *Loop) ReplaceLog(put func() (ok bool)) {
 	l.stopFollowing()
 	if put() {
 		l.reloadLogState()
@@ -399,8 +399,8 @@ func (l *Loop) Replace(put func() (ok bool)) {
 // InstallSnapshot is like ReplaceLog, for a snapshot received in the given epoch. It returns false
 // without calling put if a higher epoch was sealed, because the end of the old log may have been
 // published with that seal.
-func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
-	l.Replace(func() bool {
+func (l *Loop) InstallSnapshot(epoch record.Epoch, put func() (ok bool)) (may bool) {
+	l.ReplaceLog(func() bool {
 		may = l.host.SealedEpoch() == epoch
 		if !may || !put() {
 			return false
@@ -415,21 +415,21 @@ func (l *Loop) Install(epoch record.Epoch, put func() (ok bool)) (may bool) {
 func (l *Loop) reloadLogState() {
 	l.Self.LastEpoch, l.Self.End = l.host.Log()
 	l.Self.Incarnation, l.Self.Loss = l.host.Identity()
-	if h, ok := l.host.History(); ok {
-		l.Self.History = h
+	if h, ok := l.host.LoggedMembership(); ok {
+		l.Self.LoggedMembership = h
 	}
 }
 
 // Resign reports the reason, steps down, and makes the node temporarily ineligible.
 func (l *Loop) Resign(why string) {
-	l.host.Resigns(why)
-	l.StandBack(why)
+	l.host.ReportResignation(why)
+	l.SuspendCandidacy(why)
 	l.StepDown(why)
 }
 
 // SuspendCandidacy keeps this node from standing for election for five election timeouts.
-func (l *Loop) StandBack(why string) {
-	l.Self.Unfit, l.ineligibleUntil = why, l.host.Now().Add(ineligibleTimeouts*l.timeout)
+func (l *Loop) SuspendCandidacy(why string) {
+	l.Self.Ineligible, l.ineligibleUntil = why, l.host.Now().Add(ineligibleTimeouts*l.timeout)
 }
 
 // updateEligibility lifts an expired suspension unless the node is still unhealthy. It also makes a
@@ -437,11 +437,11 @@ func (l *Loop) StandBack(why string) {
 // or its replication port is unreachable.
 func (l *Loop) updateEligibility(now time.Time) {
 	switch {
-	case l.Self.Unfit == "" || now.Before(l.ineligibleUntil):
-	case l.Trouble != "" && l.Self.Leading == 0:
-		l.StandBack(l.Trouble)
+	case l.Self.Ineligible == "" || now.Before(l.ineligibleUntil):
+	case l.UnhealthyReason != "" && l.Self.Leading == 0:
+		l.SuspendCandidacy(l.UnhealthyReason)
 	default:
-		l.Self.Unfit, l.ineligibleUntil = "", time.Time{}
+		l.Self.Ineligible, l.ineligibleUntil = "", time.Time{}
 	}
 	switch {
 	case !l.isIsolatedLeader():
@@ -462,5 +462,5 @@ func (l *Loop) isIsolatedLeader() bool {
 		return false
 	}
 	f, need := l.host.Followers(), quorum.Size(l.Replicas())
-	return !f.Ready && 1+f.Attached < need && l.View.Present(l.Self.Node) >= need
+	return !f.Ready && 1+f.Attached < need && l.View.CountVoters(l.Self.Node) >= need
 }

@@ -14,7 +14,7 @@ import (
 
 // fakeHost records the calls of a loop. Slow operations complete when the test calls later.
 type fakeHost struct {
-	history     election.Roster
+	history     election.Membership
 	now         time.Time
 	did         []string
 	later       func(ok bool)
@@ -32,7 +32,7 @@ type fakeHost struct {
 func startLoop(v election.View, s election.Self) *fakeHost {
 	p := &fakeHost{now: t0, sealed: s.Sealed, end: 100, disk: s.Incarnation, loss: s.Loss}
 	p.loop = election.NewLoop(election.Config{}, p, s)
-	p.loop.See(v)
+	p.loop.SetView(v)
 	return p
 }
 
@@ -47,8 +47,8 @@ func (p *fakeHost) drain() []string {
 	return did
 }
 
-func (p *fakeHost) Now() time.Time     { return p.now }
-func (p *fakeHost) Resigns(why string) { p.note("resign: %s", why) }
+func (p *fakeHost) Now() time.Time               { return p.now }
+func (p *fakeHost) ReportResignation(why string) { p.note("resign: %s", why) }
 func (p *fakeHost) Seal(e record.Epoch, then func(bool)) {
 	p.note("seal %d", e)
 	p.later = then
@@ -59,10 +59,12 @@ func (p *fakeHost) Flush(end record.Position, then func(bool)) {
 	p.later = then
 }
 func (p *fakeHost) Log() (record.Epoch, record.Position) { return 5, p.end }
-func (p *fakeHost) History() (election.Roster, bool)     { return p.history, p.history.Replicas > 0 }
-func (p *fakeHost) Belong(string) bool                   { return true }
-func (p *fakeHost) Identity() (string, record.Loss)      { return p.disk, p.loss }
-func (p *fakeHost) Commit() record.Position              { return p.commit }
+func (p *fakeHost) LoggedMembership() (election.Membership, bool) {
+	return p.history, p.history.Replicas > 0
+}
+func (p *fakeHost) SetClusterID(string) bool        { return true }
+func (p *fakeHost) Identity() (string, record.Loss) { return p.disk, p.loss }
+func (p *fakeHost) Commit() record.Position         { return p.commit }
 func (p *fakeHost) Salvage() bool {
 	p.note("salvage")
 	p.end = p.loop.View.Cluster.Forced.End.Position
@@ -80,14 +82,14 @@ func (p *fakeHost) Quarantine(_ string, newDisk bool) bool {
 	}
 	return true
 }
-func (p *fakeHost) Lead(e record.Epoch, _ election.Roster) error {
+func (p *fakeHost) Lead(e record.Epoch, _ election.Membership) error {
 	p.note("lead %d", e)
 	return p.noPort
 }
 func (p *fakeHost) StopLeading(string)            { p.note("stop leading") }
 func (p *fakeHost) Followers() election.Followers { return p.followers }
-func (p *fakeHost) Count(changed map[string]string, r election.Roster) bool {
-	p.note("count %v of %v", changed, r.Served())
+func (p *fakeHost) SetMembership(changed map[string]string, r election.Membership) bool {
+	p.note("count %v of %v", changed, r.AllNodes())
 	return true
 }
 func (p *fakeHost) Follow(s election.Step) bool { p.note("follow %s", s.Leader); return true }
@@ -105,27 +107,27 @@ func (p *fakeHost) Publish(election.Decision) {
 // The log's end is published only after the roles have stopped and the log is flushed.
 func TestSealStepOrder(t *testing.T) {
 	p := startLoop(threeMemberView(sealing()), self("n2"))
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Equal(t, []string{"seal 6"}, p.drain())
-	p.loop.Turn()
-	require.True(t, p.loop.Waits())
+	p.loop.Advance()
+	require.True(t, p.loop.WaitingForDisk())
 	require.Empty(t, p.drain())
 	p.sealed = 6
 	p.later(true)
 	require.Equal(t, []string{"stop following", "flush up to 120"}, p.drain(), "what came while the link was being stopped counts")
-	p.loop.Turn()
-	require.True(t, p.loop.Waits())
+	p.loop.Advance()
+	require.True(t, p.loop.WaitingForDisk())
 	require.Empty(t, p.drain())
 	p.later(true)
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Equal(t, []string{"publish 120 for b6"}, p.drain())
-	require.False(t, p.loop.Waits())
+	require.False(t, p.loop.WaitingForDisk())
 }
 
 // The link seals its leader's epoch while the loop is about to seal an older one.
 func TestSealHandlesConcurrentHigherSeal(t *testing.T) {
 	p := startLoop(threeMemberView(sealing()), self("n2"))
-	p.loop.Turn()
+	p.loop.Advance()
 	p.sealed = 7
 	p.later(false)
 	require.EqualValues(t, 7, p.loop.Self.Sealed, "the next decision sees it")
@@ -144,7 +146,7 @@ func TestPromoteLearner(t *testing.T) {
 		want   []string
 	}{
 		"written":                {want: []string{"write enlist", "count map[n3:new] of map[n1:i1 n2:i2 n3:new]"}},
-		"somebody was faster":    {err: election.ErrOutdone, want: []string{"write enlist"}},
+		"somebody was faster":    {err: election.ErrVersionConflict, want: []string{"write enlist"}},
 		"it leads no more":       {before: func(p *fakeHost) { p.loop.StepDown("") }, want: []string{"write enlist", "stop leading"}},
 		"no quorum would remain": {before: func(p *fakeHost) { p.followers.InSync = []string{"n3"} }, want: nil},
 	} {
@@ -154,7 +156,7 @@ func TestPromoteLearner(t *testing.T) {
 			if c.want == nil {
 				c.before(p)
 			}
-			p.loop.Enlist("n3", "new")
+			p.loop.PromoteLearner("n3", "new")
 			if c.want != nil {
 				if c.before != nil {
 					c.before(p)
@@ -169,36 +171,36 @@ func TestPromoteLearner(t *testing.T) {
 // A leader resigns if running members do not connect to it.
 func TestLeaderWithoutFollowersResigns(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n1", voters))
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Empty(t, p.drain())
 	p.now = t0.Add(3*time.Second + time.Millisecond)
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Len(t, p.did, 2)
 	require.Contains(t, p.did[0], "do not attach")
 	require.Equal(t, "stop leading", p.did[1])
-	require.NotEmpty(t, p.loop.Self.Unfit)
+	require.NotEmpty(t, p.loop.Self.Ineligible)
 	p.now = p.now.Add(5 * time.Second)
-	p.loop.Turn()
-	require.Empty(t, p.loop.Self.Unfit, "others had their turn")
+	p.loop.Advance()
+	require.Empty(t, p.loop.Self.Ineligible, "others had their turn")
 }
 
 func TestCountVotersIgnoresDuplicateZnodes(t *testing.T) {
 	v := election.View{Cluster: election.Cluster{Members: map[string]string{"n1": "a", "n2": "b", "n3": "c"}},
 		Members: []election.Member{{Node: "n1", Incarnation: "a"}, {Node: "n2", Incarnation: "b"}, {Node: "n2", Incarnation: "b", Sequence: 1},
 			{Node: "n3", Incarnation: "wiped"}, {Node: "n4", Incarnation: "d"}}}
-	require.Equal(t, 2, v.Present(""))
-	require.Equal(t, 1, v.Present("n1"))
-	require.Equal(t, 1, v.Present("n2"))
+	require.Equal(t, 2, v.CountVoters(""))
+	require.Equal(t, 1, v.CountVoters("n1"))
+	require.Equal(t, 1, v.CountVoters("n2"))
 }
 
 // sealedFollower returns a follower that has sealed epoch 6 and published its log end.
 func sealedFollower(s election.Self) *fakeHost {
 	p := startLoop(threeMemberView(sealing()), s)
-	p.loop.Turn()
+	p.loop.Advance()
 	p.sealed = 6
 	p.later(true)
 	p.later(true)
-	p.loop.Turn()
+	p.loop.Advance()
 	return p
 }
 
@@ -226,10 +228,10 @@ func TestCandidacyEndsWithNextRole(t *testing.T) {
 			p := sealedFollower(self("n2"))
 			require.Contains(t, p.drain(), "publish 120 for b6")
 			p.noPort = c.noPort
-			p.loop.See(c.view)
-			p.loop.Turn()
+			p.loop.SetView(c.view)
+			p.loop.Advance()
 			require.Contains(t, p.drain(), c.did)
-			if p.loop.Waits() {
+			if p.loop.WaitingForDisk() {
 				p.later(true)
 			}
 			at, ballot := p.loop.Self.Candidacy()
@@ -244,13 +246,13 @@ func TestCandidacyEndsWithNextRole(t *testing.T) {
 func TestIneligibleNodeIsNotCandidate(t *testing.T) {
 	for name, why := range map[string]func(*election.Self){
 		"damaged":       func(s *election.Self) { s.Damaged = "its log is damaged" },
-		"standing back": func(s *election.Self) { s.Unfit = "the port is taken" },
+		"standing back": func(s *election.Self) { s.Ineligible = "the port is taken" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			p := startLoop(threeMemberView(sealing()), self("n2"))
-			p.loop.StandBack("")
+			p.loop.SuspendCandidacy("")
 			why(&p.loop.Self)
-			p.loop.Turn()
+			p.loop.Advance()
 			p.sealed = 6
 			p.later(true)
 			p.later(true)
@@ -260,10 +262,10 @@ func TestIneligibleNodeIsNotCandidate(t *testing.T) {
 		})
 	}
 	p := sealedFollower(self("n2")) // it was a candidate before the damage was found
-	p.loop.Damage("bytes", 0)
-	p.loop.See(threeMemberView(elected("n2")))
+	p.loop.MarkCorrupt("bytes", 0)
+	p.loop.SetView(threeMemberView(elected("n2")))
 	p.drain()
-	p.loop.Turn()
+	p.loop.Advance()
 	require.NotContains(t, p.drain(), "lead 6")
 	require.Zero(t, p.loop.Self.Leading)
 }
@@ -272,12 +274,12 @@ func TestIneligibleNodeIsNotCandidate(t *testing.T) {
 // have been published.
 func TestInstallSnapshot(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n2"))
-	p.loop.Damage("bytes", 0)
+	p.loop.MarkCorrupt("bytes", 0)
 	p.sealed = 6
-	require.False(t, p.loop.Install(5, func() bool { t.Error("installed"); return true }))
+	require.False(t, p.loop.InstallSnapshot(5, func() bool { t.Error("installed"); return true }))
 	require.NotEmpty(t, p.loop.Self.Damaged)
-	require.True(t, p.loop.Install(6, func() bool { return true }))
-	require.Empty(t, p.loop.Self.Damaged+p.loop.Self.Unfit, "a candidate like any other")
+	require.True(t, p.loop.InstallSnapshot(6, func() bool { return true }))
+	require.Empty(t, p.loop.Self.Damaged+p.loop.Self.Ineligible, "a candidate like any other")
 }
 
 // Two of three nodes held the election, and one of them lost its disk before the first commit. The
@@ -303,21 +305,21 @@ func TestFirstRegistrationVotesImmediately(t *testing.T) {
 func TestSuccessfulWriteUpdatesView(t *testing.T) {
 	v := threeMemberView()
 	v.Reads = 3
-	next := election.Step{Kind: election.StartElection, Cluster: election.Next(v.Cluster, 5, "", "b")}
+	next := election.Step{Kind: election.StartElection, Cluster: election.NextElection(v.Cluster, 5, "", "b")}
 	w := v
-	w.Wrote(next, 7, 3)
+	w.ApplyWrite(next, 7, 3)
 	require.EqualValues(t, 8, w.Version)
 	require.EqualValues(t, 6, w.Cluster.Epoch)
 	w = v
-	w.Wrote(next, 7, 2)
+	w.ApplyWrite(next, 7, 2)
 	require.Equal(t, v, w, "of another connection")
 	w.Version = 9
-	w.Wrote(next, 7, 3)
+	w.ApplyWrite(next, 7, 3)
 	require.EqualValues(t, 9, w.Version, "the watch was faster")
 	var empty election.View
-	empty.Wrote(election.Step{Kind: election.Form, Cluster: v.Cluster}, -1, 0)
+	empty.ApplyWrite(election.Step{Kind: election.CreateCluster, Cluster: v.Cluster}, -1, 0)
 	require.True(t, empty.Exists)
 	require.Zero(t, empty.Version)
-	require.True(t, election.StartElection.Once() && election.Elect.Once())
-	require.False(t, election.Register.Once() || election.Form.Once())
+	require.True(t, election.StartElection.AtMostOnce() && election.Elect.AtMostOnce())
+	require.False(t, election.Register.AtMostOnce() || election.CreateCluster.AtMostOnce())
 }

@@ -41,7 +41,7 @@ func TestRollbackDetection(t *testing.T) {
 					s.Loss.Possible = end5(c.loss)
 				}
 			}))
-			p.loop.Turn()
+			p.loop.Advance()
 			did := p.drain()
 			require.Equal(t, c.rolledBack, slices.Contains(did, "quarantine, new disk: true"), did)
 			if c.rolledBack {
@@ -53,10 +53,10 @@ func TestRollbackDetection(t *testing.T) {
 
 func TestEvidenceThatArrivesAfterASealStillCounts(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Following, s.LinkUp = 0, false }))
-	p.loop.Turn()
+	p.loop.Advance()
 	p.sealed, p.loop.Self.Sealed = 6, 6
-	p.loop.See(threeMemberView(func(v *election.View) { v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}} }))
-	p.loop.Turn()
+	p.loop.SetView(threeMemberView(func(v *election.View) { v.Progress = election.Progress{"n2": {Incarnation: "i2", End: end5(900)}} }))
+	p.loop.Advance()
 	require.Contains(t, p.drain(), "quarantine, new disk: true")
 }
 

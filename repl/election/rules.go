@@ -18,7 +18,7 @@ func wait(format string, args ...any) Step {
 // waitForOperator returns a Wait step whose reason asks an operator to intervene.
 func waitForOperator(format string, args ...any) Step {
 	st := wait(format, args...)
-	st.Call = true
+	st.NeedsOperator = true
 	return st
 }
 
@@ -116,7 +116,7 @@ func sealedFor(voters []Member, c Cluster) []Member {
 // hasQuorum reports whether the voters form a quorum. During joint consensus they must form a
 // quorum of both configurations.
 func (c Cluster) hasQuorum(voters []Member) bool {
-	return quorumOf(c.configuration(), voters) && quorumOf(c.Old, voters)
+	return quorumOf(c.configuration(), voters) && quorumOf(c.Outgoing, voters)
 }
 
 // quorumOf reports whether the voters include a quorum of c. It returns true for the zero
@@ -211,6 +211,6 @@ func compareCandidates(a, b Member, prefer string) (bool, string) {
 // the voters that are in sync, including the leader and excluding node. A new incarnation requires
 // a quorum of them. Otherwise, after a ZooKeeper rollback, a stale leader could build a quorum with
 // a wiped disk that has lost its seal. An incarnation that is already registered is always allowed.
-func MayReplace(c Cluster, node, incarnation string, inSync int) bool {
+func CanPromoteLearner(c Cluster, node, incarnation string, inSync int) bool {
 	return c.Members[node] == incarnation || inSync >= quorum.Size(c.Replicas)
 }

@@ -57,7 +57,7 @@ func (l *Loop) repairStorage() bool {
 // of the chosen one.
 func (l *Loop) applyForced(f Forced) {
 	const why = "forced recovery"
-	l.GiveUp(why)
+	l.LeaveRoles(why)
 	s := &l.Self
 	chosen := f.Incarnation == s.Incarnation
 	// A log that ends in an earlier epoch may hold commits of a discarded history.
@@ -82,13 +82,13 @@ func (l *Loop) applyForced(f Forced) {
 }
 
 func (l *Loop) quarantineLog(why string, newDisk bool) bool {
-	l.GiveUp(why)
+	l.LeaveRoles(why)
 	l.clearCandidacy()
 	if !l.host.Quarantine(why, newDisk) {
 		return false
 	}
 	l.clearDamage()
-	l.Self.History = Roster{}
+	l.Self.LoggedMembership = Membership{}
 	l.reloadLogState()
 	return true
 }
@@ -111,7 +111,7 @@ func (l *Loop) clearLoss(done func()) {
 // MarkCorrupt ends the node's role until its log is replaced by another node's log. Until then the
 // node takes part in elections as a witness. after is a position just after the start of the
 // corruption, or 0 if that is unknown.
-func (l *Loop) Damage(cause string, after record.Position) {
+func (l *Loop) MarkCorrupt(cause string, after record.Position) {
 	s := &l.Self
 	s.DamagedAt = max(s.DamagedAt, after)
 	if s.Damaged == "" {
@@ -138,13 +138,13 @@ func (l *Loop) resignDamaged() {
 			s.LastCommit = record.LogEnd{Epoch: epoch, Position: l.host.Commit()}
 		}
 	}
-	l.StandBack(damagedLog)
+	l.SuspendCandidacy(damagedLog)
 	l.stopFollowing()
 }
 
 // clearDamage makes the node eligible again after its log was replaced.
 func (l *Loop) clearDamage() {
 	if s := &l.Self; s.Damaged != "" {
-		s.Damaged, s.DamagedAt, s.Donor, s.Unfit, s.LastCommit = "", 0, false, "", record.LogEnd{}
+		s.Damaged, s.DamagedAt, s.Donor, s.Ineligible, s.LastCommit = "", 0, false, "", record.LogEnd{}
 	}
 }

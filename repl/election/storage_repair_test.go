@@ -13,7 +13,7 @@ import (
 func beginForced(f election.Forced, loss record.Loss) *fakeHost {
 	p := startLoop(threeMemberView(sealing(), func(v *election.View) { v.Cluster.Epoch, v.Cluster.Forced = f.Epoch, f }),
 		self("n2", func(s *election.Self) { s.Following, s.LinkUp, s.Loss = 0, false, loss }))
-	p.loop.Turn()
+	p.loop.Advance()
 	return p
 }
 

@@ -36,9 +36,9 @@ type Cluster struct {
 
 	// These fields, together with Replicas and Members, form the [Membership]. The JSON keys are
 	// part of the format of console recordings.
-	Old     Configuration `json:"Old"`
-	Changed uint64        `json:"Changed"`
-	Wanted  []string      `json:"Wanted"`
+	Outgoing          Configuration `json:"Old"`
+	MembershipVersion uint64        `json:"Changed"`
+	Target            []string      `json:"Wanted"`
 
 	// Restored is true if the cluster znode was recreated from a log after ZooKeeper lost it.
 	// Members may then lack earlier registrations.
@@ -52,16 +52,16 @@ type Cluster struct {
 type Configuration = quorum.Configuration
 
 // Membership describes the members of a cluster, including any change in progress.
-type Roster = quorum.Roster
+type Membership = quorum.Membership
 
 // Membership returns the cluster's membership, with a copy of the Members map.
-func (c Cluster) Roster() Roster {
-	return Roster{Replicas: c.Replicas, Members: maps.Clone(c.Members), Old: c.Old, Changed: c.Changed, Wanted: c.Wanted}
+func (c Cluster) Membership() Membership {
+	return Membership{Replicas: c.Replicas, Members: maps.Clone(c.Members), Outgoing: c.Outgoing, Version: c.MembershipVersion, Target: c.Target}
 }
 
 // WithMembership returns a copy of the cluster with its membership replaced.
-func (c Cluster) With(r Roster) Cluster {
-	c.Replicas, c.Members, c.Old, c.Changed, c.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
+func (c Cluster) WithMembership(r Membership) Cluster {
+	c.Replicas, c.Members, c.Outgoing, c.MembershipVersion, c.Target = r.Replicas, r.Members, r.Outgoing, r.Version, r.Target
 	return c.clone()
 }
 
@@ -71,7 +71,7 @@ func (c Cluster) configuration() Configuration {
 
 // votingIncarnation returns the node's registered incarnation, or "" if it has none.
 func (c Cluster) votingIncarnation(node string) string {
-	return cmp.Or(c.Members[node], c.Old.Members[node])
+	return cmp.Or(c.Members[node], c.Outgoing.Members[node])
 }
 
 // clone returns a copy of the cluster whose Members map may be modified.
@@ -136,7 +136,7 @@ func (v View) voters() []Member {
 }
 
 // CountVoters returns the number of running voters other than except.
-func (v View) Present(except string) int {
+func (v View) CountVoters(except string) int {
 	return len(slices.DeleteFunc(v.voters(), func(m Member) bool { return m.Node == except }))
 }
 
@@ -156,65 +156,65 @@ func (v View) nodes() []Member {
 // and reads come from the view on which the step was decided. The view is left unchanged if the
 // watch has already delivered newer state, or after a reconnect, because ZooKeeper may have been
 // wiped since the write.
-func (v *View) Wrote(st Step, version int32, reads uint64) {
+func (v *View) ApplyWrite(st Step, version int32, reads uint64) {
 	switch {
 	case v.Reads != reads:
-	case st.Kind == Form && !v.Exists:
+	case st.Kind == CreateCluster && !v.Exists:
 		v.Version, v.Exists, v.Cluster = 0, true, st.Cluster
-	case st.Kind != Form && v.Exists && v.Version == version:
+	case st.Kind != CreateCluster && v.Exists && v.Version == version:
 		v.Version, v.Cluster = version+1, st.Cluster
 	}
 }
 
 // Self is a node's own state, both durable and in memory.
 type Self struct {
-	Node        string
-	Incarnation string
-	ClusterID   string          // from the META file; "" if the node never joined a cluster
-	Replicas    int             // the node's --replicas; ignored after a membership change
-	LastEpoch   record.Epoch    // epoch of the last log record
-	End         record.Position // end position of the log
-	Loss        record.Loss     // possible data loss, from the META file
-	LastCommit  record.LogEnd   // final commit position, if the node stopped leading because of corruption
-	Sealed      record.Epoch    // highest durably sealed epoch
-	SealedHere  record.Epoch    // epoch for which this process is a candidate, or 0
-	SealedFor   string          // ballot of the epoch in SealedHere
-	SealedEnd   record.Position // durable log end at the time of that seal
-	Leading     record.Epoch    // epoch that the node leads, or 0
-	Following   record.Epoch    // epoch that the node follows, or 0
-	FollowingAt string          // replication address of the followed leader
-	LinkUp      bool            // the link to the leader is established
-	LinkDead    record.Epoch    // epoch whose leader is unreachable, or 0
-	Unfit       string          // why the node temporarily does not stand for election, or ""
-	Damaged     string          // why the log must be replaced before the node can be elected, or ""
-	DamagedAt   record.Position // position just after the start of the corruption; 0 if unknown
-	Donor       bool            // the node may lead despite Damaged, without clients; see donor.go
-	History     Roster          // membership in the newest epoch-start record; zero if there is none
+	Node             string
+	Incarnation      string
+	ClusterID        string          // from the META file; "" if the node never joined a cluster
+	Replicas         int             // the node's --replicas; ignored after a membership change
+	LastEpoch        record.Epoch    // epoch of the last log record
+	End              record.Position // end position of the log
+	Loss             record.Loss     // possible data loss, from the META file
+	LastCommit       record.LogEnd   // final commit position, if the node stopped leading because of corruption
+	Sealed           record.Epoch    // highest durably sealed epoch
+	SealedHere       record.Epoch    // epoch for which this process is a candidate, or 0
+	SealedFor        string          // ballot of the epoch in SealedHere
+	SealedEnd        record.Position // durable log end at the time of that seal
+	Leading          record.Epoch    // epoch that the node leads, or 0
+	Following        record.Epoch    // epoch that the node follows, or 0
+	FollowingAt      string          // replication address of the followed leader
+	LinkUp           bool            // the link to the leader is established
+	LinkDead         record.Epoch    // epoch whose leader is unreachable, or 0
+	Ineligible       string          // why the node temporarily does not stand for election, or ""
+	Damaged          string          // why the log must be replaced before the node can be elected, or ""
+	DamagedAt        record.Position // position just after the start of the corruption; 0 if unknown
+	Donor            bool            // the node may lead despite Damaged, without clients; see donor.go
+	LoggedMembership Membership      // membership in the newest epoch-start record; zero if there is none
 
 	// The remaining fields are set only while the node leads. They hold the leader's copy of the
 	// membership, which survives a ZooKeeper wipe, and its replication state.
-	Size      int // cluster size; 0 means Replicas
-	Voters    map[string]string
-	Old       Configuration
-	Changed   uint64
-	Wanted    []string
-	Ready     bool // the first record of the epoch is committed
-	Followers Followers
+	Size              int // cluster size; 0 means Replicas
+	Voters            map[string]string
+	Outgoing          Configuration
+	MembershipVersion uint64
+	Target            []string
+	Ready             bool // the first record of the epoch is committed
+	Followers         Followers
 }
 
 // leaderMembership returns the membership that this node uses as the leader.
-func (s Self) leaderMembership() Roster {
-	return Roster{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Old: s.Old, Changed: s.Changed, Wanted: s.Wanted}
+func (s Self) leaderMembership() Membership {
+	return Membership{Replicas: cmp.Or(s.Size, s.Replicas), Members: maps.Clone(s.Voters), Outgoing: s.Outgoing, Version: s.MembershipVersion, Target: s.Target}
 }
 
-func (s *Self) setLeaderMembership(r Roster) {
-	s.Size, s.Voters, s.Old, s.Changed, s.Wanted = r.Replicas, r.Members, r.Old, r.Changed, r.Wanted
+func (s *Self) setLeaderMembership(r Membership) {
+	s.Size, s.Voters, s.Outgoing, s.MembershipVersion, s.Target = r.Replicas, r.Members, r.Outgoing, r.Version, r.Target
 }
 
 // HasNewerMembership reports whether the node's log has a newer membership than c. If it has, the
 // node must not vote in an election among the members of c.
-func (s Self) Outdates(c Cluster) bool {
-	return s.History.Changed > c.Changed || s.knowsLegacyGrowth(c)
+func (s Self) HasNewerMembership(c Cluster) bool {
+	return s.LoggedMembership.Version > c.MembershipVersion || s.knowsLegacyGrowth(c)
 }
 
 // isVoter reports whether this node's incarnation is registered in c.
@@ -228,7 +228,7 @@ func (s Self) ineligibleReason() string {
 	if s.isWitness() {
 		return "its log has lost data"
 	}
-	return s.Unfit
+	return s.Ineligible
 }
 
 // Candidacy returns the log position and ballot to publish for the current election. The position
@@ -250,15 +250,15 @@ func (s Self) isLeaderOf(c Cluster) bool {
 
 // Step is the next action of a node. The zero Step means waiting.
 type Step struct {
-	Kind    Kind
-	Epoch   record.Epoch // set for Seal, SealLate, BecomeLeader and Follow
-	Leader  string       // set for Follow
-	Address string       // set for Follow
-	Ballot  string       // set for Seal
-	Member  string       // set for PromoteLearner
-	Cluster Cluster      // new content of the cluster znode, for steps that write it
-	Reason  string       // one sentence for logs and events
-	Call    bool         // set for a Wait step that needs operator action
+	Kind          Kind
+	Epoch         record.Epoch // set for Seal, SealLate, BecomeLeader and Follow
+	Leader        string       // set for Follow
+	Address       string       // set for Follow
+	Ballot        string       // set for Seal
+	Member        string       // set for PromoteLearner
+	Cluster       Cluster      // new content of the cluster znode, for steps that write it
+	Reason        string       // one sentence for logs and events
+	NeedsOperator bool         // set for a Wait step that needs operator action
 }
 
 // Kind is the type of a [Step].
@@ -266,20 +266,20 @@ type Kind int
 
 // The kinds of steps.
 const (
-	Wait          Kind = iota // do nothing; Reason names the awaited event
-	Refuse                    // stay out of the cluster; Reason explains why
-	Form                      // create the cluster znode
-	Register                  // add this node to the cluster znode
-	StartElection             // write the next epoch in the sealing phase
-	Seal                      // stop leading and following, seal Epoch on disk, publish the log end
-	SealLate                  // seal Epoch on disk without becoming a candidate
-	Elect                     // write the winner of the election
-	Promote                   // start leading Epoch
-	Follow                    // follow Leader at Address in Epoch
-	Unfollow                  // disconnect from a former leader
-	StepDown                  // stop leading
-	Enlist                    // register a caught-up disk; issued by the Loop, never by the Elector
-	Change                    // write the next membership or the target members
+	Wait             Kind = iota // do nothing; Reason names the awaited event
+	Refuse                       // stay out of the cluster; Reason explains why
+	CreateCluster                // create the cluster znode
+	Register                     // add this node to the cluster znode
+	StartElection                // write the next epoch in the sealing phase
+	Seal                         // stop leading and following, seal Epoch on disk, publish the log end
+	SealLate                     // seal Epoch on disk without becoming a candidate
+	Elect                        // write the winner of the election
+	BecomeLeader                 // start leading Epoch
+	Follow                       // follow Leader at Address in Epoch
+	Unfollow                     // disconnect from a former leader
+	StepDown                     // stop leading
+	PromoteLearner               // register a caught-up disk; issued by the Loop, never by the Elector
+	ChangeMembership             // write the next membership or the target members
 )
 
 func (k Kind) String() string {
@@ -289,7 +289,7 @@ func (k Kind) String() string {
 
 // AtMostOnce reports whether the step's write must not be retried on another ZooKeeper connection.
 // See Cluster.Ballot.
-func (k Kind) Once() bool { return k == StartElection || k == Elect || k == Change }
+func (k Kind) AtMostOnce() bool { return k == StartElection || k == Elect || k == ChangeMembership }
 
 // Decision is the result of [Elector.Decide].
 type Decision struct {

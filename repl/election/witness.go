@@ -58,7 +58,7 @@ func (c Cluster) pickWinner(sealed []Member) (win Member, rule string, ok bool) 
 // absentVoters returns the sorted IDs of the members that have a registered disk and are not in
 // list.
 func (c Cluster) absentVoters(list []Member) (ids []string) {
-	for id, disk := range c.Roster().Served() {
+	for id, disk := range c.Membership().AllNodes() {
 		if disk != "" && !slices.ContainsFunc(list, func(m Member) bool { return m.Node == id }) {
 			ids = append(ids, id)
 		}

@@ -72,22 +72,22 @@ func TestElectionWithLostData(t *testing.T) {
 func TestCorruptLeaderPublishesCommitAsLoss(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n1", func(s *election.Self) { s.Voters = threeMemberView().Cluster.Members }))
 	p.followers.Ready, p.commit = true, 80
-	p.loop.Turn()
-	p.loop.Damage("checksum", 0)
+	p.loop.Advance()
+	p.loop.MarkCorrupt("checksum", 0)
 	require.Equal(t, record.Loss{Known: end5(80), Possible: end5(80)}, p.loop.Self.PublishedLoss())
 
 	p = startLoop(threeMemberView(), self("n2"))
 	p.commit = 80
-	p.loop.Damage("checksum", 0)
+	p.loop.MarkCorrupt("checksum", 0)
 	require.Equal(t, end5(p.end), p.loop.Self.PublishedLoss().Known, "a follower does not know the final commit position")
 }
 
 func TestLossIsClearedOnlyAfterCatchingUp(t *testing.T) {
 	p := startLoop(threeMemberView(), self("n2", func(s *election.Self) { s.Loss = record.Loss{Known: end5(500), Possible: end5(500)} }))
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Empty(t, p.drain())
 	p.loop.LinkIsInSync()
-	p.loop.Turn()
+	p.loop.Advance()
 	require.Equal(t, []string{"clear loss"}, p.drain())
 	require.Zero(t, p.loop.Self.PublishedLoss())
 }

@@ -20,7 +20,7 @@ func TestEmptyNodesFormNoClusterBesideDamagedNode(t *testing.T) {
 	v.Members[0].Sealed, v.Members[0].Sequence, v.Members[0].Loss = 5, 20, record.Loss{Possible: lost}
 	d := election.New(election.Config{}).Decide(t0, v, election.Self{Node: "n2", Incarnation: "i2", Replicas: 3})
 	require.Equal(t, election.Wait, d.Kind)
-	require.True(t, d.Call)
+	require.True(t, d.NeedsOperator)
 	require.Contains(t, d.Reason, "baton form")
 }
 

@@ -13,46 +13,46 @@ type Configuration struct {
 }
 
 // Membership describes the members of a cluster, including any change in progress.
-type Roster struct {
+type Membership struct {
 	Replicas int
 	Members  map[string]string
 	// Outgoing is the previous configuration during joint consensus, and zero otherwise. While it
 	// is set, commits and elections need a quorum of both configurations.
-	Old Configuration
+	Outgoing Configuration
 	// Version increases with every membership change. It is 0 until the first change.
-	Changed uint64
+	Version uint64
 	// Target lists the sorted node IDs that an operator has requested. Those that are not members
 	// yet replicate as learners.
-	Wanted []string
+	Target []string
 }
 
 // MembershipOf returns the membership stored in an epoch-start record.
-func RosterOf(e record.EpochStart) Roster {
-	return Roster{Replicas: e.Replicas, Members: e.Members, Changed: e.Changed, Old: Configuration{e.OldReplicas, e.OldMembers}}
+func MembershipOf(e record.EpochStart) Membership {
+	return Membership{Replicas: e.Replicas, Members: e.Members, Version: e.Changed, Outgoing: Configuration{e.OldReplicas, e.OldMembers}}
 }
 
 // Record returns the epoch-start record that stores the membership. Target is not stored.
-func (r Roster) Record(clusterID, leader string) record.EpochStart {
+func (r Membership) Record(clusterID, leader string) record.EpochStart {
 	return record.EpochStart{ClusterID: clusterID, Leader: leader, Replicas: r.Replicas, Members: maps.Clone(r.Members),
-		Changed: r.Changed, OldReplicas: r.Old.Replicas, OldMembers: maps.Clone(r.Old.Members)}
+		Changed: r.Version, OldReplicas: r.Outgoing.Replicas, OldMembers: maps.Clone(r.Outgoing.Members)}
 }
 
 // AllNodes returns every node that the leader replicates to, with its voting incarnation. The
 // incarnation of a learner is "".
-func (r Roster) Served() map[string]string {
+func (r Membership) AllNodes() map[string]string {
 	all := map[string]string{}
-	for _, node := range r.Wanted {
+	for _, node := range r.Target {
 		all[node] = ""
 	}
-	maps.Copy(all, r.Old.Members)
+	maps.Copy(all, r.Outgoing.Members)
 	maps.Copy(all, r.Members)
 	return all
 }
 
 // Commit is like the function [Commit], for this membership. During joint consensus it returns the
 // position that both configurations have committed.
-func (r Roster) Commit(p Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
-	if r.Old.Replicas == 0 {
+func (r Membership) Commit(p Policy, leader string, self Self, acks []Ack, epochStart, current record.Position) record.Position {
+	if r.Outgoing.Replicas == 0 {
 		return Commit(p, r.Replicas, self, acks, epochStart, current)
 	}
 	by := func(c Configuration) record.Position {
@@ -67,5 +67,5 @@ func (r Roster) Commit(p Policy, leader string, self Self, acks []Ack, epochStar
 		}
 		return Commit(p, c.Replicas, self, own, epochStart, current)
 	}
-	return min(by(r.Old), by(Configuration{r.Replicas, r.Members}))
+	return min(by(r.Outgoing), by(Configuration{r.Replicas, r.Members}))
 }

@@ -75,7 +75,7 @@ func (p Policy) OwnWrite() bool { return p&(LocalMem|QuorumMem) != 0 }
 
 // RequiresQuorum reports whether p requires a majority of all replicas. Only then does a commit
 // survive every failover.
-func (p Policy) Fenced() bool { return p&(QuorumMem|QuorumDisk) != 0 }
+func (p Policy) RequiresQuorum() bool { return p&(QuorumMem|QuorumDisk) != 0 }
 
 // Durable reports whether a commit also survives a power loss of all replicas.
 // Only then is it an error to truncate a committed record.

@@ -13,23 +13,23 @@ const (
 // while frames arrive on time, and it grows after late frames. It is an accrual failure detector
 // (Hayashibara et al., 2004) that uses the worst recent delay instead of a distribution, because
 // stalls are rare and come in bursts. It is not safe for concurrent use.
-type Patience struct {
-	Least, Most time.Duration // 0 < Min <= Max
-	Heartbeat   time.Duration // expected interval between frames
+type AdaptiveTimeout struct {
+	Min, Max  time.Duration // 0 < Min <= Max
+	Heartbeat time.Duration // expected interval between frames
 
 	extra time.Duration // extension of Min at the time of the last late frame; at most Max-Min
 	at    time.Time
 }
 
 // Limit returns the current timeout.
-func (p *Patience) Limit(now time.Time) time.Duration {
-	forgotten := float64(p.Most-p.Least) * min(max(now.Sub(p.at).Seconds()/decayTime.Seconds(), 0), 1)
-	return p.Least + max(p.extra-time.Duration(forgotten), 0)
+func (p *AdaptiveTimeout) Limit(now time.Time) time.Duration {
+	forgotten := float64(p.Max-p.Min) * min(max(now.Sub(p.at).Seconds()/decayTime.Seconds(), 0), 1)
+	return p.Min + max(p.extra-time.Duration(forgotten), 0)
 }
 
 // Observe records the time that passed before a frame arrived.
-func (p *Patience) Observe(silence time.Duration, now time.Time) {
-	if extra := min(margin*(silence-p.Heartbeat), p.Most-p.Least); extra > 0 && p.Least+extra > p.Limit(now) {
+func (p *AdaptiveTimeout) Observe(silence time.Duration, now time.Time) {
+	if extra := min(margin*(silence-p.Heartbeat), p.Max-p.Min); extra > 0 && p.Min+extra > p.Limit(now) {
 		p.extra, p.at = extra, now
 	}
 }

@@ -11,7 +11,7 @@ import (
 
 func TestAdaptiveTimeout(t *testing.T) {
 	const ms = time.Millisecond
-	p := suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
+	p := suspicion.AdaptiveTimeout{Min: 400 * ms, Max: 1000 * ms, Heartbeat: 100 * ms}
 	now := time.Unix(1, 0)
 	for _, step := range []struct {
 		name                 string

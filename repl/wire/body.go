@@ -44,7 +44,7 @@ const (
 	CodeCluster   Code = 3  // the cluster IDs differ
 	CodeToken     Code = 4  // the cluster tokens differ
 	CodeVersion   Code = 5  // the protocol versions differ
-	CodeStranger  Code = 6  // the node is not a cluster member
+	CodeNotMember Code = 6  // the node is not a cluster member
 	CodeWrongNode Code = 7  // the address belongs to another node
 	CodeSnapshot  Code = 8  // the leader no longer retains the records that the follower needs
 	CodeDiverged  Code = 9  // the follower's log is inconsistent with the leader's history

@@ -22,7 +22,7 @@ func bodies() []wire.Body {
 		wire.Challenge{ClusterID: "c", Node: "n2", Nonce: [32]byte{3}},
 		wire.Proof{MAC: [32]byte{4}},
 		wire.Welcome{MAC: [32]byte{5}},
-		wire.Refuse{Code: wire.CodeStranger, Epoch: 7, Text: "no such member"},
+		wire.Refuse{Code: wire.CodeNotMember, Epoch: 7, Text: "no such member"},
 		wire.Attach{Start: 1, End: 99, Boundaries: []record.EpochBoundary{{Epoch: 1, Start: 1}, {Epoch: 4, Start: 50}}},
 		wire.Attach{},
 		wire.Position{Truncate: true, AckWrites: true, At: 10, LeaderEnd: 20, Commit: 5},

@@ -84,7 +84,7 @@ func (f *Forecast) end(s *Snapshot, sit forecast.Situation, action, target strin
 		if l := s.LeaderNode(); l != nil && l.ID != target && l.State.Leads() {
 			f.Who = l.ID + " leads and cannot commit: "
 		}
-		f.Who += cmp.Or(s.absent(sit, target), out[0].Call, few(sit))
+		f.Who += cmp.Or(s.absent(sit, target), out[0].OperatorAction, few(sit))
 		return
 	}
 	for _, o := range out {
@@ -148,7 +148,7 @@ func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 	}
 	alone := map[string]bool{} // nodes that reach no other one
 	for _, n := range sit.Nodes {
-		alone[n.ID] = len(sit.Nodes) > 2 && !slices.ContainsFunc(sit.Nodes, func(m forecast.Node) bool { return m.ID != n.ID && !sit.Apart(n.ID, m.ID) })
+		alone[n.ID] = len(sit.Nodes) > 2 && !slices.ContainsFunc(sit.Nodes, func(m forecast.Node) bool { return m.ID != n.ID && !sit.Partitioned(n.ID, m.ID) })
 	}
 	for i, n := range sit.Nodes {
 		inc, voter := sit.Cluster.Members[n.ID]
@@ -158,7 +158,7 @@ func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 			out = append(out, n.ID+" "+s.silence(n.ID))
 		case alone[n.ID]:
 			out = append(out, n.ID+" is cut off")
-		case n.Away && sit.ZooKeeper:
+		case n.ZooKeeperUnreachable && sit.ZooKeeper:
 			out = append(out, n.ID+" is cut off from ZooKeeper")
 		case inc != n.Incarnation:
 			out = append(out, "the disk of "+n.ID+" is new and has no vote yet")
@@ -166,7 +166,7 @@ func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 			out = append(out, n.ID+" cannot apply its log")
 		default:
 			for _, m := range sit.Nodes[i+1:] {
-				if m.ID != target && !m.Down && !alone[m.ID] && sit.Apart(n.ID, m.ID) {
+				if m.ID != target && !m.Down && !alone[m.ID] && sit.Partitioned(n.ID, m.ID) {
 					out = append(out, n.ID+" and "+m.ID+" do not reach each other")
 				}
 			}

@@ -37,7 +37,7 @@ func (p *plays) end(sit forecast.Situation) played {
 	}
 	r := played{out: forecast.Candidates(sit)}
 	if r.out[0].Leader == "" {
-		r.ways = forecast.WaysOut(sit)
+		r.ways = forecast.RecoveryPlans(sit)
 	}
 	if p != nil {
 		p.mu.Lock()

@@ -19,7 +19,7 @@ func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys
 // situation is the cluster as the rules of elections see it.
 func (s *Snapshot) situation() forecast.Situation {
 	v := s.view()
-	sit := forecast.Situation{ZooKeeper: s.ZooKeeperUp(), Exists: v.Exists, Cluster: v.Cluster, Cut: map[forecast.Way]bool{}}
+	sit := forecast.Situation{ZooKeeper: s.ZooKeeperUp(), Exists: v.Exists, Cluster: v.Cluster, Cut: map[forecast.Route]bool{}}
 	var err error
 	if sit.Policy, err = quorum.Parse(s.syncPolicy()); err != nil {
 		sit.Policy = quorum.Default
@@ -32,12 +32,12 @@ func (s *Snapshot) situation() forecast.Situation {
 	level(sit.Nodes)
 	for _, l := range s.Links {
 		if l.Kind == LinkReplication && l.Cut {
-			sit.Cut[forecast.Way{From: l.From, To: l.To}] = true
+			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
 		}
 	}
 	for _, m := range v.Members { // it suspects a leader whom the others hear: the link between them is cut
 		if leader != nil && m.Suspect == v.Cluster.Epoch && m.Suspect != 0 && leader.State == StateLeader && m.Node != leader.ID {
-			sit.Cut[forecast.Way{From: m.Node, To: leader.ID}] = true
+			sit.Cut[forecast.Route{From: m.Node, To: leader.ID}] = true
 		}
 	}
 	return sit
@@ -72,7 +72,7 @@ func level(nodes []forecast.Node) {
 func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.Node {
 	st := &n.Status
 	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas), LastEpoch: record.Epoch(st.Epoch),
-		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.takesPart(), Away: s.away(n), Halted: st.Halt != nil}
+		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.takesPart(), ZooKeeperUnreachable: s.away(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
 		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper counts from 0, which means none here
 			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
@@ -80,7 +80,7 @@ func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.No
 	}
 	f.Damaged = st.Storage != nil && st.Storage.Corruption != "" && f.Replicas > 1
 	if n.Member != nil {
-		f.Trouble = n.Member.Trouble
+		f.UnhealthyReason = n.Member.Trouble
 	}
 	if n.SeenAt.IsZero() || st.Incarnation == "" {
 		f.Incarnation = v.Cluster.Members[n.ID]
@@ -147,9 +147,9 @@ func (s *Snapshot) after(action, target string) forecast.Situation {
 	case action == ActionCutZooKeeper, action == ActionCut:
 		for i := range sit.Nodes {
 			n := &sit.Nodes[i]
-			n.Away = n.Away || n.ID == target
+			n.ZooKeeperUnreachable = n.ZooKeeperUnreachable || n.ID == target
 			if n.ID != target && action == ActionCut {
-				sit.Cut[forecast.Way{From: target, To: n.ID}] = true
+				sit.Cut[forecast.Route{From: target, To: n.ID}] = true
 			}
 		}
 	case effect.TakesDown(), effect == fault.EffectTransfer:

@@ -239,7 +239,7 @@ func (r *recovery) diskState(s adminapi.Status) string {
 	switch {
 	case logEnd(s.Storage.End).Before(logEnd(s.Storage.LostEnd)):
 		return "incomplete"
-	case r.view.Exists && r.view.Cluster.Roster().Served()[s.Node] != s.Incarnation,
+	case r.view.Exists && r.view.Cluster.Membership().AllNodes()[s.Node] != s.Incarnation,
 		!r.view.Exists && cmp.Or(r.progress[s.Node].Incarnation, s.Incarnation) != s.Incarnation:
 		return "new disk"
 	}

@@ -31,10 +31,10 @@ type Node struct {
 	Leading   record.Epoch // epoch that the node leads, or 0
 	Following record.Epoch // epoch of the leader to which the node is connected, or 0
 
-	Down    bool   // the process is stopped or paused
-	Away    bool   // the node cannot reach ZooKeeper
-	Halted  bool   // the node cannot apply its log, so it cannot serve clients
-	Trouble string // why the node should not lead; "" if it is healthy
+	Down                 bool   // the process is stopped or paused
+	ZooKeeperUnreachable bool   // the node cannot reach ZooKeeper
+	Halted               bool   // the node cannot apply its log, so it cannot serve clients
+	UnhealthyReason      string // why the node should not lead; "" if it is healthy
 
 	slowSeal bool // sealing is delayed by slowSealDelay
 }
@@ -46,24 +46,24 @@ type Situation struct {
 	Cluster   election.Cluster
 	Policy    quorum.Policy
 	Nodes     []Node
-	Cut       map[Way]bool // directions in which all traffic is dropped
+	Cut       map[Route]bool // directions in which all traffic is dropped
 	// Busy is true if messages are being sent. Any follower that is in sync may then have the
 	// longest log when the election starts.
 	Busy bool
 }
 
 // Route is one direction of the network connection between two nodes.
-type Way struct{ From, To string }
+type Route struct{ From, To string }
 
 // Partitioned reports whether traffic between two nodes is cut in at least one direction.
-func (s Situation) Apart(a, b string) bool { return s.Cut[Way{a, b}] || s.Cut[Way{b, a}] }
+func (s Situation) Partitioned(a, b string) bool { return s.Cut[Route{a, b}] || s.Cut[Route{b, a}] }
 
 // Outcome is the result of a simulation.
 type Outcome struct {
-	Leader string       // node that serves clients at the end, or ""
-	Epoch  record.Epoch // epoch of Leader
-	Rule   string       // rule that decided the last election; "" if there was no election
-	Call   string       // a node's request for operator action, or ""
+	Leader         string       // node that serves clients at the end, or ""
+	Epoch          record.Epoch // epoch of Leader
+	Rule           string       // rule that decided the last election; "" if there was no election
+	OperatorAction string       // a node's request for operator action, or ""
 }
 
 // Without returns a copy of the situation in which the given nodes are down.
@@ -85,20 +85,20 @@ func (s Situation) updateNodes(which func(*Node) bool, do func(*Node)) Situation
 // several if the cluster is busy, or if more than a quorum is running, because the first quorum to
 // seal decides the election.
 func Candidates(s Situation) []Outcome {
-	out := []Outcome{Play(s)}
+	out := []Outcome{Simulate(s)}
 	if out[0].Rule == "" || out[0].Leader == "" {
 		return out
 	}
 	for late := s; ; {
 		last := out[len(out)-1].Leader
 		late = late.updateNodes(func(n *Node) bool { return n.ID == last }, func(n *Node) { n.slowSeal = true })
-		if !addIfNewLeader(&out, Play(late)) {
+		if !addIfNewLeader(&out, Simulate(late)) {
 			break
 		}
 	}
 	for _, n := range s.Nodes {
 		if s.Busy && !n.Down && n.Following != 0 {
-			addIfNewLeader(&out, Play(s.updateNodes(func(m *Node) bool { return m.ID == n.ID }, func(m *Node) { m.End++ })))
+			addIfNewLeader(&out, Simulate(s.updateNodes(func(m *Node) bool { return m.ID == n.ID }, func(m *Node) { m.End++ })))
 		}
 	}
 	return out
@@ -129,14 +129,14 @@ const (
 
 // RecoveryPlans returns the smallest sets of remedies that each result in a leader. It returns nil
 // if a leader emerges without any remedy, or if more than three remedies would be needed.
-func WaysOut(s Situation) (ways [][]Remedy) {
-	if Play(s).Leader != "" {
+func RecoveryPlans(s Situation) (ways [][]Remedy) {
+	if Simulate(s).Leader != "" {
 		return nil
 	}
 	all := possibleRemedies(s)
 	for size := 1; size <= min(maxRemedies, len(all)) && len(ways) == 0; size++ {
 		forEachSubset(all, size, func(set []Remedy) bool {
-			if Play(s.withRemedies(set)).Leader != "" {
+			if Simulate(s.withRemedies(set)).Leader != "" {
 				ways = append(ways, slices.Clone(set))
 			}
 			return len(ways) < maxPlans
@@ -150,7 +150,7 @@ func possibleRemedies(s Situation) (out []Remedy) {
 		out = append(out, Remedy{})
 	}
 	for _, n := range s.Nodes {
-		cut := n.Away && s.ZooKeeper
+		cut := n.ZooKeeperUnreachable && s.ZooKeeper
 		for w, is := range s.Cut {
 			cut = cut || is && (w.From == n.ID || w.To == n.ID)
 		}
@@ -169,12 +169,12 @@ func (s Situation) withRemedies(done []Remedy) Situation {
 	for _, r := range done {
 		if r.Node == "" {
 			s.ZooKeeper = true
-			s = s.updateNodes(func(*Node) bool { return true }, func(n *Node) { n.Away = false })
+			s = s.updateNodes(func(*Node) bool { return true }, func(n *Node) { n.ZooKeeperUnreachable = false })
 			continue
 		}
 		s = s.updateNodes(func(n *Node) bool { return n.ID == r.Node }, func(n *Node) {
 			if r.Heal {
-				n.Away = false
+				n.ZooKeeperUnreachable = false
 			} else { // a restarted process has no role yet
 				n.Down, n.Leading, n.Following, n.Sequence = false, 0, 0, 0
 			}
@@ -182,7 +182,7 @@ func (s Situation) withRemedies(done []Remedy) Situation {
 		if !r.Heal {
 			continue
 		}
-		left := map[Way]bool{}
+		left := map[Route]bool{}
 		for w, is := range s.Cut {
 			left[w] = is && w.From != r.Node && w.To != r.Node
 		}

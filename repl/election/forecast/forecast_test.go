@@ -29,32 +29,32 @@ func healthyCluster(change func(n []forecast.Node)) forecast.Situation {
 // halted, none serves.
 func TestHaltedLeaderTransfersLeadership(t *testing.T) {
 	s := healthyCluster(func(n []forecast.Node) { n[1].Halted = true })
-	require.Equal(t, "n3", forecast.Play(s.Without("n1")).Leader)
+	require.Equal(t, "n3", forecast.Simulate(s.Without("n1")).Leader)
 	s = healthyCluster(func(n []forecast.Node) { n[0].Halted = true })
-	require.NotEqual(t, "n1", forecast.Play(s).Leader, "it hands over")
+	require.NotEqual(t, "n1", forecast.Simulate(s).Leader, "it hands over")
 	s = healthyCluster(func(n []forecast.Node) { n[1].Halted, n[2].Halted = true, true })
-	require.Empty(t, forecast.Play(s.Without("n1")).Leader)
-	require.Equal(t, [][]forecast.Remedy{{{Node: "n1"}}}, forecast.WaysOut(s.Without("n1")))
+	require.Empty(t, forecast.Simulate(s.Without("n1")).Leader)
+	require.Equal(t, [][]forecast.Remedy{{{Node: "n1"}}}, forecast.RecoveryPlans(s.Without("n1")))
 }
 
 func TestLeaderOfNewerEpochWins(t *testing.T) {
 	s := healthyCluster(func(n []forecast.Node) {
-		n[0].Away, n[0].Leading, n[0].LastEpoch, n[0].End = true, 3, 3, 500
+		n[0].ZooKeeperUnreachable, n[0].Leading, n[0].LastEpoch, n[0].End = true, 3, 3, 500
 		n[1].Leading, n[1].Following = 4, 0
 	})
 	s.Cluster.Leader = "n2"
-	s.Cut = map[forecast.Way]bool{{From: "n1", To: "n2"}: true, {From: "n1", To: "n3"}: true}
-	o := forecast.Play(s)
+	s.Cut = map[forecast.Route]bool{{From: "n1", To: "n2"}: true, {From: "n1", To: "n3"}: true}
+	o := forecast.Simulate(s)
 	require.Equal(t, []any{"n2", 4}, []any{o.Leader, int(o.Epoch)})
-	require.Empty(t, forecast.Play(s.Without("n2")).Leader)
-	require.Equal(t, [][]forecast.Remedy{{{Node: "n1", Heal: true}}, {{Node: "n2"}}}, forecast.WaysOut(s.Without("n2")))
+	require.Empty(t, forecast.Simulate(s.Without("n2")).Leader)
+	require.Equal(t, [][]forecast.Remedy{{{Node: "n1", Heal: true}}, {{Node: "n2"}}}, forecast.RecoveryPlans(s.Without("n2")))
 }
 
 func TestLocalPolicyServesWithoutFollowers(t *testing.T) {
 	s := healthyCluster(nil).Without("n2", "n3")
-	require.Empty(t, forecast.Play(s).Leader)
+	require.Empty(t, forecast.Simulate(s).Leader)
 	s.Policy = quorum.LocalDisk
-	require.Equal(t, "n1", forecast.Play(s).Leader)
+	require.Equal(t, "n1", forecast.Simulate(s).Leader)
 }
 
 func TestForecastIsDeterministic(t *testing.T) {

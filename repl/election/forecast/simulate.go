@@ -61,7 +61,7 @@ type link struct {
 
 // Simulate runs the election loops until a newly elected leader serves or the cluster stops
 // changing.
-func Play(s Situation) Outcome {
+func Simulate(s Situation) Outcome {
 	w := newWorld(s)
 	for w.now.Before(w.begun.Add(maxSimulatedTime)) && w.now.Before(w.changed.Add(quietTime)) && !w.isDecided() {
 		w.expireSessions()
@@ -77,8 +77,8 @@ func Play(s Situation) Outcome {
 				wake = min(wake, n.sealAt.Sub(w.now))
 				continue
 			}
-			n.loop.See(w.viewFor(n))
-			d, _ := n.loop.Turn()
+			n.loop.SetView(w.viewFor(n))
+			d, _ := n.loop.Advance()
 			wake = min(wake, d)
 		}
 		if w.changed.Equal(w.now) {
@@ -117,10 +117,10 @@ func (n *node) startLoop() {
 	}
 	if n.Leading != 0 {
 		voters := maps.Clone(c.Members)
-		self.Leading, self.Voters, self.Changed = n.Leading, voters, c.Changed
+		self.Leading, self.Voters, self.MembershipVersion = n.Leading, voters, c.MembershipVersion
 		n.leads = &leadership{epoch: n.Leading, start: n.End, voters: maps.Clone(voters), commit: n.End}
 	}
-	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.w.newBallot}, n, self)
+	n.loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.w.newBallot}, n, self)
 	if l := n.w.leaderOf(n.Following); l != nil && n.Following != 0 {
 		n.link = &link{to: l.ID, epoch: n.Following, up: true}
 		n.loop.Self.Following, n.loop.Self.FollowingAt, n.loop.Self.LinkUp = n.Following, l.ID, true
@@ -128,9 +128,9 @@ func (n *node) startLoop() {
 	if n.Damaged {
 		n.loop.Self.Damaged = "its log is damaged"
 	}
-	if n.Trouble != "" {
-		n.loop.Trouble = n.Trouble
-		n.loop.StandBack(n.Trouble)
+	if n.UnhealthyReason != "" {
+		n.loop.UnhealthyReason = n.UnhealthyReason
+		n.loop.SuspendCandidacy(n.UnhealthyReason)
 	}
 	if n.Sequence != 0 {
 		m := n.memberData(election.Decision{})
@@ -162,7 +162,7 @@ func (w *world) newBallot() string {
 
 func (w *world) markChanged() { w.changed = w.now }
 
-func (n *node) reachesZooKeeper() bool { return n.w.ZooKeeper && !n.Away && !n.Down }
+func (n *node) reachesZooKeeper() bool { return n.w.ZooKeeper && !n.ZooKeeperUnreachable && !n.Down }
 
 // expireSessions ends the ZooKeeper sessions of disconnected nodes after the session timeout.
 func (w *world) expireSessions() {
@@ -202,7 +202,7 @@ func (w *world) view() election.View {
 
 // canReach reports whether both nodes are up and connected to each other.
 func (w *world) canReach(from, to *node) bool {
-	return to != nil && !from.Down && !to.Down && !w.Apart(from.ID, to.ID)
+	return to != nil && !from.Down && !to.Down && !w.Partitioned(from.ID, to.ID)
 }
 
 // advanceRoles advances the node's replication link and its leader role.
@@ -254,10 +254,10 @@ func (n *node) advanceLeader() {
 	}
 	for _, f := range n.followers() {
 		if n.leads.voters[f.ID] != f.Incarnation && f.Incarnation != "" && n.w.Cluster.Members[f.ID] != f.Incarnation {
-			n.loop.Enlist(f.ID, f.Incarnation)
+			n.loop.PromoteLearner(f.ID, f.Incarnation)
 		}
 		if n.Halted && !f.Halted && n.leads != nil && n.leads.voters[f.ID] == f.Incarnation && n.loop.View.Cluster.Epoch == n.leads.epoch && n.w.Cluster.Phase == election.PhaseElected {
-			n.w.writeCluster(election.Next(n.w.Cluster, n.leads.epoch, f.ID, n.w.newBallot()))
+			n.w.writeCluster(election.NextElection(n.w.Cluster, n.leads.epoch, f.ID, n.w.newBallot()))
 			return
 		}
 	}
@@ -280,7 +280,7 @@ func (n *node) advanceCommit() {
 			acks = append(acks, quorum.Ack{Received: f.End, Flushed: f.End})
 		}
 	}
-	rule := tally.Rule{Policy: n.w.Policy, Membership: quorum.Roster{Replicas: n.Replicas}, EpochEnd: n.leads.start}
+	rule := tally.Rule{Policy: n.w.Policy, Membership: quorum.Membership{Replicas: n.Replicas}, EpochEnd: n.leads.start}
 	was := n.leads.commit
 	n.leads.commit = rule.Advance(quorum.Self{Written: n.End, Flush: n.End}, acks, was)
 	if n.leads.commit != was {
@@ -319,8 +319,8 @@ func (w *world) outcome() Outcome {
 		if n.Down {
 			continue
 		}
-		if n.lastDecision.Call || n.lastDecision.Kind == election.Refuse {
-			o.Call = n.lastDecision.Reason
+		if n.lastDecision.NeedsOperator || n.lastDecision.Kind == election.Refuse {
+			o.OperatorAction = n.lastDecision.Reason
 		}
 		if n.canCommit() && n.leads.epoch > o.Epoch {
 			o.Leader, o.Epoch = n.ID, n.leads.epoch
@@ -338,7 +338,7 @@ func (w *world) writeCluster(c election.Cluster) {
 // Now and the following exported methods implement election.Host.
 func (n *node) Now() time.Time { return n.w.now }
 
-func (n *node) Resigns(string) {}
+func (n *node) ReportResignation(string) {}
 
 func (n *node) Seal(e record.Epoch, then func(ok bool)) {
 	seal := func() {
@@ -374,9 +374,9 @@ func (n *node) Flush(_ record.Position, then func(ok bool)) { then(true) }
 
 func (n *node) Log() (record.Epoch, record.Position) { return n.LastEpoch, n.End }
 
-func (n *node) History() (election.Roster, bool) {
+func (n *node) LoggedMembership() (election.Membership, bool) {
 	c := n.w.Cluster
-	return quorum.RosterOf(c.Roster().Record(c.ID, c.Leader)), n.LastEpoch > 0 && len(c.Members) > 0
+	return quorum.MembershipOf(c.Membership().Record(c.ID, c.Leader)), n.LastEpoch > 0 && len(c.Members) > 0
 }
 
 func (n *node) Identity() (string, record.Loss) { return n.Incarnation, n.Loss }
@@ -395,15 +395,15 @@ func (n *node) Quarantine(_ string, newDisk bool) bool {
 	return true
 }
 
-func (n *node) Belong(string) bool { return true }
+func (n *node) SetClusterID(string) bool { return true }
 
-func (n *node) Lead(e record.Epoch, r election.Roster) error {
+func (n *node) Lead(e record.Epoch, r election.Membership) error {
 	if n.LastEpoch >= e {
 		return errors.New("its log is of that epoch already")
 	}
 	commit := n.End
 	n.LastEpoch, n.End = e, n.End+1
-	n.leads = &leadership{epoch: e, start: n.End, voters: r.Served(), commit: commit}
+	n.leads = &leadership{epoch: e, start: n.End, voters: r.AllNodes(), commit: commit}
 	n.w.markChanged()
 	return nil
 }
@@ -425,7 +425,7 @@ func (n *node) Followers() election.Followers {
 	return f
 }
 
-func (n *node) Count(changed map[string]string, _ election.Roster) bool {
+func (n *node) SetMembership(changed map[string]string, _ election.Membership) bool {
 	maps.Copy(n.leads.voters, changed)
 	return true
 }
@@ -475,9 +475,9 @@ func (n *node) Publish(d election.Decision) {
 }
 
 func (n *node) Write(s election.Step, then func(error)) {
-	exists := s.Kind != election.Form
+	exists := s.Kind != election.CreateCluster
 	if !n.reachesZooKeeper() || n.w.Exists != exists || exists && n.w.version != n.loop.View.Version {
-		then(election.ErrOutdone)
+		then(election.ErrVersionConflict)
 		return
 	}
 	if s.Kind == election.Elect {

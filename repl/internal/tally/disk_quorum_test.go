@@ -23,7 +23,7 @@ func TestFlushedByQuorumRequiresDisksUnderEveryPolicy(t *testing.T) {
 			"leader and one follower": {end, end, before, true},
 			"both followers":          {before, end, end, true},
 		} {
-			rule := tally.Rule{Policy: policy, Membership: quorum.Roster{Replicas: 3}, Leader: "n1", EpochEnd: before}
+			rule := tally.Rule{Policy: policy, Membership: quorum.Membership{Replicas: 3}, Leader: "n1", EpochEnd: before}
 			acks := []quorum.Ack{{Node: "n2", Received: end, Flushed: x.n2}, {Node: "n3", Received: end, Flushed: x.n3}}
 			require.Equal(t, x.want, rule.FlushedByQuorum(quorum.Self{Written: end, Flush: x.leader}, acks, end), "%s: %s", policy, name)
 		}

@@ -90,7 +90,7 @@ func (p *Peer) Acks(node string, to []quorum.Ack) []quorum.Ack {
 // Rule holds the parameters from which an epoch's commit position is computed.
 type Rule struct {
 	Policy     quorum.Policy
-	Membership quorum.Roster
+	Membership quorum.Membership
 	Leader     string
 	EpochEnd   record.Position // end of the epoch-start record
 }

@@ -63,7 +63,7 @@ func TestLearnerReplacesPreviousIncarnation(t *testing.T) {
 }
 
 func TestAdvance(t *testing.T) {
-	r := tally.Rule{Policy: quorum.QuorumDisk, Membership: quorum.Roster{Replicas: 3}, EpochEnd: 50}
+	r := tally.Rule{Policy: quorum.QuorumDisk, Membership: quorum.Membership{Replicas: 3}, EpochEnd: 50}
 	acks := member(t, "d1", "d1").Acks("n2", nil)
 	require.EqualValues(t, 80, r.Advance(quorum.Self{Written: 90, Flush: 80}, acks, 10))
 	require.EqualValues(t, 10, r.Advance(quorum.Self{Written: 90, Flush: 80}, nil, 10))

@@ -53,7 +53,7 @@ type Conn struct {
 // frame over a slow link is not mistaken for silence.
 type idleReader struct {
 	nc      net.Conn
-	timeout *suspicion.Patience // nil keeps the handshake deadline
+	timeout *suspicion.AdaptiveTimeout // nil keeps the handshake deadline
 }
 
 // Read waits for the last quarter of the timeout separately. If this process or its machine was

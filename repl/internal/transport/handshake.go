@@ -53,7 +53,7 @@ type Options struct {
 	Handshake time.Duration // timeout for the whole handshake
 	Idle      time.Duration // read timeout after the handshake
 	// AdaptiveTimeout, if not nil, replaces Idle. The goroutine that reads the connection owns it.
-	AdaptiveTimeout *suspicion.Patience
+	AdaptiveTimeout *suspicion.AdaptiveTimeout
 	// VerifyPeer, if not nil, checks that the connection's certificate belongs to the node that the
 	// peer claims to be. Only Accept calls it.
 	VerifyPeer func(nc net.Conn, node string) error
@@ -89,11 +89,11 @@ func (c *Conn) acceptHandshake(o Options) (Peer, error) {
 			hello.Node, hello.Leader, o.Identity.Node)
 	}
 	if hello.Node == o.Identity.Node {
-		return p, newRefusal(wire.CodeStranger, "node id %s is in use by both ends: give each node an id of its own", hello.Node)
+		return p, newRefusal(wire.CodeNotMember, "node id %s is in use by both ends: give each node an id of its own", hello.Node)
 	}
 	if o.VerifyPeer != nil {
 		if err := o.VerifyPeer(c.nc, hello.Node); err != nil {
-			return p, newRefusal(wire.CodeStranger, "%s", err)
+			return p, newRefusal(wire.CodeNotMember, "%s", err)
 		}
 	}
 	ch := wire.Challenge{ClusterID: o.Identity.ClusterID, Node: o.Identity.Node, Nonce: newNonce()}
@@ -169,7 +169,7 @@ func (c *Conn) connectHandshake(o Options, leader string) (Peer, error) {
 func (c *Conn) finishHandshake(r *idleReader, o Options) error {
 	c.frames.SetAuthenticated()
 	if r.timeout = o.AdaptiveTimeout; r.timeout == nil && o.Idle > 0 {
-		r.timeout = &suspicion.Patience{Least: o.Idle, Most: o.Idle}
+		r.timeout = &suspicion.AdaptiveTimeout{Min: o.Idle, Max: o.Idle}
 	}
 	if err := c.nc.SetDeadline(time.Time{}); err != nil {
 		c.Close()

@@ -91,7 +91,7 @@ func TestMismatchIsReportedToBothSides(t *testing.T) {
 		"follower has none":  {identity("n2", ""), identity("n1", "b"), wire.CodeToken},
 		"leader has none":    {identity("n2", "a"), identity("n1", ""), wire.CodeToken},
 		"wrong node":         {identity("n2", "a"), identity("n3", "a"), wire.CodeWrongNode},
-		"talking to itself":  {identity("n1", "a"), identity("n1", "a"), wire.CodeStranger},
+		"talking to itself":  {identity("n1", "a"), identity("n1", "a"), wire.CodeNotMember},
 		"cluster, and token": {transport.Identity{ClusterID: "c2", Node: "n2"}, identity("n1", "b"), wire.CodeCluster},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -387,7 +387,7 @@ func TestLateFrameExtendsTimeout(t *testing.T) {
 			defer a.Close()
 			defer b.Close()
 			o := options(identity("n2", ""), 1)
-			o.AdaptiveTimeout = &suspicion.Patience{Least: 400 * ms, Most: 1000 * ms, Heartbeat: 100 * ms}
+			o.AdaptiveTimeout = &suspicion.AdaptiveTimeout{Min: 400 * ms, Max: 1000 * ms, Heartbeat: 100 * ms}
 			f, l := runHandshake(socketLike{a}, socketLike{b}, o, options(identity("n1", ""), 1))
 			require.NoError(t, f.err)
 			time.AfterFunc(silence, func() { _ = l.conn.Send(1, wire.Heartbeat{}) })

@@ -40,12 +40,12 @@ type membership struct {
 }
 
 func membershipOf(c election.Cluster) membership {
-	return membership{setOf(c.Members), setOf(c.Old.Members), int8(c.Changed>>20<<4 | c.Changed&15)}
+	return membership{setOf(c.Members), setOf(c.Outgoing.Members), int8(c.MembershipVersion>>20<<4 | c.MembershipVersion&15)}
 }
 
-func (r membership) toElection() election.Roster {
+func (r membership) toElection() election.Membership {
 	c := r.now.configuration()
-	return election.Roster{Replicas: c.Replicas, Members: c.Members, Old: r.old.configuration(), Changed: uint64(r.version>>4)<<20 | uint64(r.version&15)}
+	return election.Membership{Replicas: c.Replicas, Members: c.Members, Outgoing: r.old.configuration(), Version: uint64(r.version>>4)<<20 | uint64(r.version&15)}
 }
 
 func (r membership) permuteNodes(order [nodes]int8) membership {
@@ -94,15 +94,15 @@ func (r *rules) decideMembership(q membershipInput) membershipOutput {
 	if a, ok := r.answers[q]; ok {
 		return a
 	}
-	c := election.Cluster{ID: "c", Epoch: record.Epoch(q.epoch), Phase: election.PhaseSealing}.With(q.shown.toElection())
-	self := election.Self{Node: nodeID(int(q.n)), Incarnation: incarnationName(0), Replicas: c.Replicas, Sealed: record.Epoch(q.sealed), History: q.history.toElection()}
+	c := election.Cluster{ID: "c", Epoch: record.Epoch(q.epoch), Phase: election.PhaseSealing}.WithMembership(q.shown.toElection())
+	self := election.Self{Node: nodeID(int(q.n)), Incarnation: incarnationName(0), Replicas: c.Replicas, Sealed: record.Epoch(q.sealed), LoggedMembership: q.history.toElection()}
 	if q.leads {
 		c.Phase, c.Leader = election.PhaseElected, self.Node
-		self.Leading, self.Ready, self.Voters, self.Old, self.Changed = c.Epoch, true, c.Members, c.Old, c.Changed
-		self.Followers = election.Followers{Agreed: q.agreed, Learners: q.wanted.configuration().Members}
+		self.Leading, self.Ready, self.Voters, self.Outgoing, self.MembershipVersion = c.Epoch, true, c.Members, c.Outgoing, c.MembershipVersion
+		self.Followers = election.Followers{MembershipCommitted: q.agreed, Learners: q.wanted.configuration().Members}
 		for n := range int8(nodes) {
 			if q.wanted.has(n) {
-				c.Wanted = append(c.Wanted, nodeID(int(n)))
+				c.Target = append(c.Target, nodeID(int(n)))
 			}
 			if n != q.n && q.shown.now.has(n) {
 				self.Followers.InSync = append(self.Followers.InSync, nodeID(int(n)))
@@ -137,7 +137,7 @@ func (x *explorer) membershipSteps(s *state, n int8, out func(step, *state, stri
 	nd, q := &s.node[n], x.inputFor(s, n)
 	write := func(k kind) {
 		a, t := x.rules.decideMembership(q), *s
-		if a.kind != election.Change && a.kind != election.StartElection || a.epoch > x.cfg.Epochs {
+		if a.kind != election.ChangeMembership && a.kind != election.StartElection || a.epoch > x.cfg.Epochs {
 			return
 		}
 		if t.membership = a.membership; a.kind == election.StartElection {

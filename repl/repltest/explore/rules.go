@@ -16,7 +16,7 @@ type rules struct {
 	elected     map[ballot]outcome
 	common      map[pair]int8
 	answers     map[membershipInput]membershipOutput
-	memberships map[membership]election.Roster
+	memberships map[membership]election.Membership
 }
 
 // outcome is the result of an election: the leader's index, or -1, and the membership version.
@@ -41,7 +41,7 @@ type pair struct {
 }
 
 func newRules(p Plant) *rules {
-	return &rules{plant: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[membershipInput]membershipOutput{}, memberships: map[membership]election.Roster{}}
+	return &rules{plant: p, elected: map[ballot]outcome{}, common: map[pair]int8{}, answers: map[membershipInput]membershipOutput{}, memberships: map[membership]election.Membership{}}
 }
 
 func nodeID(n int) string { return [nodes]string{"n1", "n2", "n3"}[n] }
@@ -52,7 +52,7 @@ func (b ballot) cluster() election.Cluster {
 	c := election.Cluster{ID: "c", Replicas: nodes, Members: map[string]string{}, Epoch: record.Epoch(b.epoch),
 		Phase: election.PhaseSealing, Ballot: "now"}
 	if b.membership.now != 0 {
-		return c.With(b.membership.toElection())
+		return c.WithMembership(b.membership.toElection())
 	}
 	for i, d := range b.registry {
 		c.Members[nodeID(i)] = incarnationName(d)
@@ -67,7 +67,7 @@ func (r *rules) electLeader(b ballot) outcome {
 	}
 	v := election.View{Connected: true, Exists: true, Cluster: b.cluster()}
 	if r.plant == PlantIgnoreOutgoing {
-		v.Cluster.Old = election.Configuration{}
+		v.Cluster.Outgoing = election.Configuration{}
 	}
 	first, low := -1, uint64(1<<63)
 	for i, m := range b.member {
@@ -138,7 +138,7 @@ func (r *rules) canPromoteLearner(s *state, n, f int8) bool {
 	if r.plant == PlantCurrentVoters {
 		in = nodes
 	}
-	return election.MayReplace(ballot{registry: s.registry, epoch: s.epoch}.cluster(), nodeID(int(f)), incarnationName(s.node[f].disk), in)
+	return election.CanPromoteLearner(ballot{registry: s.registry, epoch: s.epoch}.cluster(), nodeID(int(f)), incarnationName(s.node[f].disk), in)
 }
 
 // wouldLead reports whether node n starts leading when it sees that it won epoch e.
@@ -156,7 +156,7 @@ func (r *rules) wouldLead(s *state, n int, e int8) bool {
 	if nd.vote {
 		self.SealedHere, self.SealedFor = self.Sealed, r.ballotName(nd.ballot, s.ballot)
 	}
-	return election.New(election.Config{}).Decide(time.Unix(1, 0), v, self).Kind == election.Promote
+	return election.New(election.Config{}).Decide(time.Unix(1, 0), v, self).Kind == election.BecomeLeader
 }
 
 // commonPrefix returns the position from which the follower replicates, or -1 if it is refused.
@@ -211,7 +211,7 @@ func (r *rules) commitPosition(s *state, n, flushed int8) int8 {
 			break
 		}
 	}
-	members := election.Roster{Replicas: nodes}
+	members := election.Membership{Replicas: nodes}
 	if by.now != 0 {
 		if members = r.memberships[by]; members.Replicas == 0 {
 			members = by.toElection()

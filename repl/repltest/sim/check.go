@@ -163,15 +163,15 @@ func (c *checker) onCorruption(d *disk, entries []entry, known record.LogEnd) {
 				disks++
 			}
 		}
-		if copies, ok := c.copies[e.chain]; ok && disks >= smallestQuorum(c.s.zk.tree.cluster.Roster(), copies) {
+		if copies, ok := c.copies[e.chain]; ok && disks >= smallestQuorum(c.s.zk.tree.cluster.Membership(), copies) {
 			c.mayLose[e.chain] = true
 		}
 	}
 }
 
 // smallestQuorum returns the size of the membership's smaller quorum, at most limit.
-func smallestQuorum(r election.Roster, limit int) int {
-	for _, replicas := range []int{r.Replicas, r.Old.Replicas} {
+func smallestQuorum(r election.Membership, limit int) int {
+	for _, replicas := range []int{r.Replicas, r.Outgoing.Replicas} {
 		if replicas > 0 {
 			limit = min(limit, quorum.Size(replicas))
 		}
@@ -208,7 +208,7 @@ func (c *checker) onCommit(l *leadership, to record.Position) {
 		c.s.failf("%s and %s both commit in epoch %d", old.n.id, p.n.id, e)
 	}
 	c.commits[e] = p
-	c.checkReplication(p, e, max(l.membership.Replicas, l.membership.Old.Replicas), to)
+	c.checkReplication(p, e, max(l.membership.Replicas, l.membership.Outgoing.Replicas), to)
 	if h := c.historyOf(e); h > c.history {
 		c.history = h
 		c.forgetFrom(0) // the history continues from the chosen log
@@ -290,8 +290,8 @@ func (c *checker) onApply(n *node, e entry) {
 // onZooKeeperChange counts completed membership changes, and checks that no more disks are
 // registered than the cluster size allows.
 func (c *checker) onZooKeeperChange(t tree) {
-	if t.exists && t.cluster.Old.Replicas == 0 && t.cluster.Changed > c.changed {
-		c.changed = t.cluster.Changed
+	if t.exists && t.cluster.Outgoing.Replicas == 0 && t.cluster.MembershipVersion > c.changed {
+		c.changed = t.cluster.MembershipVersion
 		c.changes++
 	}
 	disks := 0
@@ -320,7 +320,7 @@ func (s *Sim) unhealthyReason() string {
 	if !s.zk.tree.exists || s.zk.tree.cluster.Epoch != top.epoch || s.zk.tree.cluster.Phase != election.PhaseElected {
 		return "ZooKeeper does not show the leader"
 	}
-	if c := s.zk.tree.cluster; len(c.Wanted) > 0 || c.Old.Replicas > 0 {
+	if c := s.zk.tree.cluster; len(c.Target) > 0 || c.Outgoing.Replicas > 0 {
 		return "the members have not changed"
 	}
 	for _, n := range s.memberNodes() {

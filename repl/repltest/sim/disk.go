@@ -14,11 +14,11 @@ type entry struct {
 	epoch   record.Epoch
 	at      record.Position
 	end     record.Position
-	id      uint64          // unique value that stands for the content
-	chain   uint64          // hash of this entry and all earlier entries
-	commit  record.Position // leader's commit position when it appended the entry
-	start   election.Roster // membership in an epoch-start record; zero for other entries
-	cluster string          // ID of the leader's cluster
+	id      uint64              // unique value that stands for the content
+	chain   uint64              // hash of this entry and all earlier entries
+	commit  record.Position     // leader's commit position when it appended the entry
+	start   election.Membership // membership in an epoch-start record; zero for other entries
+	cluster string              // ID of the leader's cluster
 
 	damaged bool // the entry is corrupt on this disk
 	torn    bool // a power loss interrupted the write of the entry

@@ -238,7 +238,7 @@ func (s *Sim) zkRollback(*node) {
 // unless the run has no disk replacements, non-members or membership changes. See the package
 // comment.
 func (s *Sim) isSafeRollback(t tree) bool {
-	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.Changed > 0 || !s.swarm.replacesDisks() && !s.swarm.nonMember && !s.cfg.Changes)
+	return t.exists && (len(t.cluster.Members) == s.cfg.Replicas || t.cluster.MembershipVersion > 0 || !s.swarm.replacesDisks() && !s.swarm.nonMember && !s.cfg.Changes)
 }
 
 func (s *Sim) expireSession(n *node) {
@@ -292,7 +292,7 @@ func (n *node) isNonMember() bool {
 	if !n.s.cfg.Changes || !n.s.changing {
 		return n.i >= n.s.cfg.Replicas
 	}
-	_, is := n.s.zk.tree.cluster.Roster().Served()[n.id]
+	_, is := n.s.zk.tree.cluster.Membership().AllNodes()[n.id]
 	return !is
 }
 

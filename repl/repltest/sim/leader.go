@@ -21,7 +21,7 @@ type leadership struct {
 	p             *process
 	epoch         record.Epoch
 	epochEnd      record.Position
-	membership    election.Roster
+	membership    election.Membership
 	membershipEnd record.Position
 	peers         map[string]*peer
 	order         []string // peer IDs in deterministic order
@@ -53,13 +53,13 @@ func (l *leadership) progressConfig() progress.Config {
 }
 
 // startLeadership appends the epoch-start record and starts leading.
-func startLeadership(p *process, e record.Epoch, roster election.Roster) (*leadership, error) {
+func startLeadership(p *process, e record.Epoch, membership election.Membership) (*leadership, error) {
 	n := p.n
 	s := n.s
 	if n.disk.lastEpoch() >= e && s.cfg.Plant != PlantResume {
 		return nil, fmt.Errorf("epoch %d: the log is at epoch %d already", e, n.disk.lastEpoch())
 	}
-	voters := roster.Served()
+	voters := membership.AllNodes()
 	if _, self := voters[n.id]; !self {
 		return nil, errors.New("not among the voters")
 	}
@@ -67,8 +67,8 @@ func startLeadership(p *process, e record.Epoch, roster election.Roster) (*leade
 		commit: min(p.target, n.disk.end())}
 	s.check.onLead(p, e)
 	s.tracef("%s: leads epoch %d from (%d, %d), voters %v", n.id, e, n.disk.lastEpoch(), n.disk.end(), voters)
-	l.epochEnd = l.appendEntry(asLogged(roster))
-	l.membership, l.membershipEnd = roster, l.epochEnd
+	l.epochEnd = l.appendEntry(asLogged(membership))
+	l.membership, l.membershipEnd = membership, l.epochEnd
 	for _, id := range slices.Sorted(maps.Keys(voters)) {
 		l.addPeer(id).SetVoter(voters[id])
 	}
@@ -90,10 +90,12 @@ func (l *leadership) addPeer(id string) *peer {
 }
 
 // asLogged returns the part of a membership that an epoch-start record stores.
-func asLogged(r election.Roster) election.Roster { return quorum.RosterOf(r.Record("", "")) }
+func asLogged(r election.Membership) election.Membership {
+	return quorum.MembershipOf(r.Record("", ""))
+}
 
 // appendEntry appends an entry of this epoch to the leader's log and returns its end.
-func (l *leadership) appendEntry(start election.Roster) record.Position {
+func (l *leadership) appendEntry(start election.Membership) record.Position {
 	s := l.p.n.s
 	s.ids++
 	at := l.p.n.disk.end()
@@ -110,7 +112,7 @@ func (l *leadership) propose(done func(bool)) {
 		}
 		return
 	}
-	l.waiting = append(l.waiting, proposal{l.appendEntry(election.Roster{}), l.p.n.s.now, done})
+	l.waiting = append(l.waiting, proposal{l.appendEntry(election.Membership{}), l.p.n.s.now, done})
 	l.p.n.startFlush()
 	l.sendEntries()
 	l.advanceCommit()
@@ -158,8 +160,8 @@ func (l *leadership) post(f func(*role)) {
 }
 
 // setMembership switches the commit rule to r, disconnects the nodes outside r, and logs r.
-func (l *leadership) setMembership(r election.Roster) {
-	all := r.Served()
+func (l *leadership) setMembership(r election.Membership) {
+	all := r.AllNodes()
 	l.order = slices.DeleteFunc(l.order, func(id string) bool {
 		if _, is := all[id]; is {
 			return false
@@ -188,7 +190,7 @@ func (l *leadership) isVoter(id string, pe *peer) bool {
 func (l *leadership) followers() election.Followers {
 	f := election.Followers{Ready: l.commit >= l.epochEnd, Learners: map[string]string{}}
 	rule, self := l.collectAcks()
-	f.Agreed = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Plant == PlantEarlyLeaveJoint
+	f.MembershipCommitted = rule.FlushedByQuorum(self, l.acks, l.membershipEnd) || l.p.n.s.cfg.Plant == PlantEarlyLeaveJoint
 	for _, id := range l.order {
 		if pe := l.peers[id]; l.isVoter(id, pe) && pe.session != nil {
 			f.Attached++
@@ -223,7 +225,7 @@ func (l *leadership) collectAcks() (tally.Rule, quorum.Self) {
 		rule.EpochEnd = 0
 	}
 	if s.cfg.Plant == PlantOneQuorum {
-		rule.Membership.Old = election.Configuration{}
+		rule.Membership.Outgoing = election.Configuration{}
 	}
 	return rule, quorum.Self{Written: d.end(), Flush: d.flushEnd()}
 }
@@ -308,11 +310,11 @@ func (l *leadership) onTick() {
 func (l *leadership) updatePeer(id string, pe *peer) {
 	s := l.p.n.s
 	pe.Prog.Tick(l.p.n.disk.end(), l.p.n.clock())
-	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.commit, EpochEnd: l.epochEnd, RequiresQuorum: s.cfg.Policy.Fenced()}, l.p.n.clock()) {
+	if !pe.LearnerCaughtUp(tally.LeaderState{Commit: l.commit, EpochEnd: l.epochEnd, RequiresQuorum: s.cfg.Policy.RequiresQuorum()}, l.p.n.clock()) {
 		return
 	}
 	incarnation := pe.Incarnation
-	l.post(func(r *role) { r.Enlist(id, incarnation) })
+	l.post(func(r *role) { r.PromoteLearner(id, incarnation) })
 }
 
 // acceptConn handles an incoming replication connection, and refuses it if the process does not
@@ -520,7 +522,7 @@ func (l *leadership) tryFinishTransfer() {
 		l.transferTo, l.writing = "", false
 		return
 	}
-	l.p.zk.writeCluster(election.Next(c, c.Epoch, l.transferTo, l.p.n.s.newID()), v.Version, v.Reads, func(ok bool) {
+	l.p.zk.writeCluster(election.NextElection(c, c.Epoch, l.transferTo, l.p.n.s.newID()), v.Version, v.Reads, func(ok bool) {
 		l.writing = false
 		if !ok {
 			l.transferTo = ""

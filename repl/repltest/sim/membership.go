@@ -36,7 +36,7 @@ func (s *Sim) changeMembership() {
 		}
 	}
 	l.proc.role.post(func(r *role) {
-		r.Change(join, leave, func(_ []string, err error) { s.tracef("%v are to join, %v to leave: %v", join, leave, err) })
+		r.ChangeMembership(join, leave, func(_ []string, err error) { s.tracef("%v are to join, %v to leave: %v", join, leave, err) })
 	})
 }
 
@@ -68,7 +68,7 @@ func (s *Sim) faultTolerance() int {
 	size := s.cfg.Replicas
 	if c := s.zk.tree.cluster; s.changing {
 		size = c.Replicas
-		for _, other := range []int{c.Old.Replicas, len(c.Wanted)} {
+		for _, other := range []int{c.Outgoing.Replicas, len(c.Target)} {
 			if other > 0 {
 				size = min(size, other)
 			}

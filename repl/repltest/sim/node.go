@@ -216,14 +216,14 @@ func (p *process) truncateTo(to record.Position) {
 }
 
 // loggedMembership returns the membership in the newest epoch-start record.
-func (p *process) loggedMembership() election.Roster {
+func (p *process) loggedMembership() election.Membership {
 	log := p.n.disk.log
 	for i := len(log) - 1; i >= 0; i-- {
 		if log[i].start.Members != nil {
 			return log[i].start
 		}
 	}
-	return election.Roster{}
+	return election.Membership{}
 }
 
 // onFlush notifies the process's roles of a completed flush.

@@ -73,7 +73,7 @@ func (s *Sim) forceRecovery() {
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(offers)) {
-		if _, member := v.Cluster.Roster().Served()[id]; (member || !v.Exists) && offers[chosen].End.Before(offers[id].End) {
+		if _, member := v.Cluster.Membership().AllNodes()[id]; (member || !v.Exists) && offers[chosen].End.Before(offers[id].End) {
 			s.failf("Force chooses %s at %v, although %s offers %v", chosen, offers[chosen].End, id, offers[id].End)
 		}
 	}
@@ -100,10 +100,10 @@ func (s *Sim) needlessOutage() string {
 	for _, intact := range s.nodes {
 		d := intact.disk
 		end := d.endOf(len(d.log))
-		if intact.proc == nil || t.cluster.Roster().Served()[intact.id] != d.incarnation || intact.proc.role.Self.Damaged != "" || end.Before(d.loss.Known) {
+		if intact.proc == nil || t.cluster.Membership().AllNodes()[intact.id] != d.incarnation || intact.proc.role.Self.Damaged != "" || end.Before(d.loss.Known) {
 			continue
 		}
-		if s.quorumReached(t.cluster.Members, t.cluster.Replicas, end) && s.quorumReached(t.cluster.Old.Members, t.cluster.Old.Replicas, end) {
+		if s.quorumReached(t.cluster.Members, t.cluster.Replicas, end) && s.quorumReached(t.cluster.Outgoing.Members, t.cluster.Outgoing.Replicas, end) {
 			return fmt.Sprintf("the log of %s is intact and reaches the positions of a quorum", intact.id)
 		}
 	}

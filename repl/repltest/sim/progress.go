@@ -106,7 +106,7 @@ func (r *role) checkedView() election.View {
 		r.p.after(pause, func() {
 			r.post(func(r *role) {
 				r.progress = next
-				r.See(r.checkedView())
+				r.SetView(r.checkedView())
 			})
 		})
 	})

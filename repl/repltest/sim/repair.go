@@ -69,7 +69,7 @@ func (p *process) onCorruptEntry() {
 	mark := func() {
 		p.role.post(func(r *role) {
 			if p.logs == logs {
-				r.Damage("an entry is corrupt", after)
+				r.MarkCorrupt("an entry is corrupt", after)
 			}
 		})
 	}

@@ -33,7 +33,7 @@ type role struct {
 func newRole(p *process) *role {
 	n, d := p.n, p.n.disk
 	r := &role{p: p}
-	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, Name: n.s.newID}, r,
+	r.Loop = election.NewLoop(election.Config{ElectionTimeout: electionTimeout, NewID: n.s.newID}, r,
 		election.Self{Node: n.id, Incarnation: d.incarnation, ClusterID: d.cluster, Replicas: n.replicas, Sealed: d.sealed})
 	if n.s.cfg.Plant == PlantResume {
 		r.Self.SealedHere, r.Self.SealedEnd = d.sealed, d.end()
@@ -52,7 +52,7 @@ func (r *role) onView(v election.View) {
 		r.Self.SealedFor = v.Cluster.Ballot
 	}
 	r.snapshot = v
-	r.See(r.checkedView())
+	r.SetView(r.checkedView())
 }
 
 // runLoop processes the queued events and advances the loop until it is idle.
@@ -63,13 +63,13 @@ func (r *role) runLoop() {
 	}
 	r.turning = true
 	defer func() { r.turning = false }()
-	for !r.Waits() {
+	for !r.WaitingForDisk() {
 		for len(r.mail) > 0 {
 			f := r.mail[0]
 			r.mail = r.mail[1:]
 			f(r)
 		}
-		wake, idle := r.Turn()
+		wake, idle := r.Advance()
 		if !idle {
 			s.failf("%s: the role loop does not come to rest: %s, %s", r.p.n.id, r.last.Kind, r.last.Reason)
 			return
@@ -95,7 +95,7 @@ func (r *role) scheduleWake(wake time.Duration) {
 // Now and the following exported methods implement election.Host.
 func (r *role) Now() time.Time { return r.p.n.clock() }
 
-func (r *role) Resigns(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
+func (r *role) ReportResignation(why string) { r.p.n.s.tracef("%s: resigns: %s", r.p.n.id, why) }
 
 func (r *role) Seal(e record.Epoch, then func(ok bool)) {
 	r.p.writeSeal(e, func(ok bool) {
@@ -145,22 +145,22 @@ func (r *role) Log() (record.Epoch, record.Position) {
 	return r.p.n.disk.lastEpoch(), r.p.n.disk.end()
 }
 
-func (r *role) History() (election.Roster, bool) {
+func (r *role) LoggedMembership() (election.Membership, bool) {
 	h := r.p.loggedMembership()
 	if r.p.n.s.cfg.Plant == PlantIgnoreLoggedMembership {
-		h.Changed = 0
+		h.Version = 0
 	}
 	return h, h.Members != nil
 }
 
-func (r *role) Belong(cluster string) bool {
+func (r *role) SetClusterID(cluster string) bool {
 	r.p.n.disk.cluster = cluster
 	return true
 }
 
-func (r *role) Lead(e record.Epoch, roster election.Roster) (err error) {
+func (r *role) Lead(e record.Epoch, membership election.Membership) (err error) {
 	r.closeLink()
-	if r.lead, err = startLeadership(r.p, e, roster); err == nil {
+	if r.lead, err = startLeadership(r.p, e, membership); err == nil {
 		r.lead.donor = r.Self.Donor
 	}
 	return err
@@ -175,12 +175,12 @@ func (r *role) StopLeading(why string) {
 
 func (r *role) Followers() election.Followers { return r.lead.followers() }
 
-func (r *role) Count(changed map[string]string, roster election.Roster) bool {
+func (r *role) SetMembership(changed map[string]string, membership election.Membership) bool {
 	for _, id := range slices.Sorted(maps.Keys(changed)) {
 		r.p.n.s.tracef("%s: counts %s %s", r.p.n.id, id, changed[id])
 		r.lead.addPeer(id).SetVoter(changed[id])
 	}
-	r.lead.setMembership(roster)
+	r.lead.setMembership(membership)
 	return true
 }
 
@@ -231,16 +231,16 @@ func (r *role) Publish(d election.Decision) {
 
 func (r *role) Write(st election.Step, then func(error)) {
 	version, on := r.View.Version, uint64(0)
-	if st.Kind == election.Form {
+	if st.Kind == election.CreateCluster {
 		version = -1
 	}
-	if st.Kind.Once() {
+	if st.Kind.AtMostOnce() {
 		on = r.View.Reads
 	}
 	r.p.zk.writeCluster(st.Cluster, version, on, func(ok bool) {
 		r.post(func(r *role) {
 			if !ok {
-				then(election.ErrOutdone)
+				then(election.ErrVersionConflict)
 				return
 			}
 			w := st.Cluster
@@ -253,7 +253,7 @@ func (r *role) Write(st election.Step, then func(error)) {
 // installSnapshot replaces the log with the snapshot in m.
 func (r *role) installSnapshot(epoch record.Epoch, m message) {
 	p, d := r.p, r.p.n.disk
-	r.Install(epoch, func() bool {
+	r.InstallSnapshot(epoch, func() bool {
 		p.n.s.tracef("%s: installs the log of its leader, (%d to %d)", p.n.id, m.start, m.at)
 		d.replaceLog(m.entries, m.start)
 		for _, e := range d.log {

@@ -31,7 +31,7 @@ type Actor struct {
 func NewScene(cfg Config) *Scene {
 	ms := time.Millisecond
 	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 1)), byID: map[string]*node{}, counted: map[string]string{},
-		swarm: swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}, strict: cfg.Policy.Fenced()}
+		swarm: swarm{window: 2000, delay: ms / 10, zkDelay: ms / 2, flush: ms, produce: 20 * ms}, strict: cfg.Policy.RequiresQuorum()}
 	s.tracef("a scene of %d replicas, %s", cfg.Replicas, cfg.Policy)
 	s.zk, s.check = newZooKeeper(s), newChecker(s)
 	count := cfg.Replicas + 1

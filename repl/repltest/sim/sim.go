@@ -95,7 +95,7 @@ func (s *Sim) randomizeConfig() {
 	w.nonMember = w.nonMember && !w.zkWipe // after a wipe, a non-member is indistinguishable from a member
 	w.zkRollback = w.zkRollback && s.chance(1, 2)
 	w.nonMember = w.nonMember && !s.cfg.Changes
-	if !s.cfg.Policy.Fenced() {
+	if !s.cfg.Policy.RequiresQuorum() {
 		w.wipe = w.wipe && s.chance(1, 2)
 	} else if s.commitsInMemory() {
 		w.power, w.wipe = false, false // quorum_mem survives only process crashes
@@ -108,7 +108,7 @@ func (s *Sim) randomizeConfig() {
 	if s.cfg.Plant != PlantNone {
 		w = s.swarmForPlant(w)
 	}
-	s.strict = s.cfg.Policy.Fenced()
+	s.strict = s.cfg.Policy.RequiresQuorum()
 	s.swarm = w
 	s.tracef("seed %d: %d replicas, %s, faults for %s: %+v", s.cfg.Seed, s.cfg.Replicas, s.cfg.Policy, s.cfg.Faulty, w)
 }

@@ -69,7 +69,7 @@ func (s *Sim) longOutage(n *node) {
 
 // commitsInMemory reports whether the policy's guarantee ends with a power loss.
 func (s *Sim) commitsInMemory() bool {
-	return s.cfg.Policy.Fenced() && !s.cfg.Policy.Durable()
+	return s.cfg.Policy.RequiresQuorum() && !s.cfg.Policy.Durable()
 }
 
 // powerOffAll cuts the power of all nodes, under any sync policy.

@@ -401,5 +401,5 @@ func (c *client) writeCluster(w election.Cluster, version int32, on uint64, done
 
 func sameCluster(a, b election.Cluster) bool {
 	return a.ID == b.ID && a.Epoch == b.Epoch && a.Phase == b.Phase && a.Leader == b.Leader && a.Prefer == b.Prefer && a.Ballot == b.Ballot &&
-		a.Replicas == b.Replicas && a.Changed == b.Changed && maps.Equal(a.Members, b.Members)
+		a.Replicas == b.Replicas && a.MembershipVersion == b.MembershipVersion && maps.Equal(a.Members, b.Members)
 }
