@@ -152,15 +152,10 @@ func (a *Admin) Publish(ctx context.Context, queue string, m record.Message) (st
 	return m.ID, a.b.proposeAndWait(ctx, p).Err()
 }
 
-// Purge removes the messages that are in a queue when it starts, except those delivered to
-// consumers. progress, if not nil, is called after each full batch. An error does not undo earlier
-// batches. Errors: ErrNoQueue, ErrClosed, and errors from the Proposer and ctx.
-func (a *Admin) Purge(ctx context.Context, name string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
-	return a.Remove(ctx, name, nil, progress)
-}
-
-// Remove is like Purge, but removes only the messages in refs. A nil refs selects all messages. It
-// may also return ErrRef.
+// Remove removes the messages in refs from a queue, except those delivered to consumers. A nil refs
+// purges all messages that are in the queue when Remove starts. progress, if not nil, is called
+// after each full batch. An error does not undo earlier batches. Errors: ErrNoQueue, ErrRef,
+// ErrClosed, and errors from the Proposer and ctx.
 func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	picked, err := parseRefs(refs)
 	if err != nil {
@@ -176,7 +171,7 @@ func (a *Admin) Remove(ctx context.Context, name string, refs []string, progress
 // queue. A nil refs selects all messages that are in the queue when Move starts.
 //
 // Each message moves atomically and ignores the target's limits. It keeps its ID, original
-// destination, failure cause and redelivered flag. Move returns the errors of Purge, ErrRef or
+// destination, failure cause and redelivered flag. Move returns the errors of Remove or
 // ErrDestination.
 func (a *Admin) Move(ctx context.Context, name, to string, refs []string, progress func(adminapi.Progress)) (adminapi.Progress, error) {
 	if to != "" {

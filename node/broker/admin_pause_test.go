@@ -43,7 +43,7 @@ func TestPauseQueue(t *testing.T) {
 
 	put(t, b, "gone", 4, "1")
 	require.NoError(t, b.Admin().PauseQueue(ctx, "gone", true))
-	_, err := b.Admin().Purge(ctx, "gone", nil)
+	_, err := b.Admin().Remove(ctx, "gone", nil, nil)
 	require.NoError(t, err)
 	require.NoError(t, b.Admin().DeleteQueue(ctx, "gone"))
 	put(t, b, "gone", 4, "2")

@@ -130,7 +130,7 @@ func TestPurge(t *testing.T) {
 	}
 	got := c.next(t, 3)
 	var told []adminapi.Progress
-	p, err := b.Admin().Purge(context.Background(), "q", func(p adminapi.Progress) {
+	p, err := b.Admin().Remove(context.Background(), "q", nil, func(p adminapi.Progress) {
 		if len(told) == 0 {
 			put(t, b, "q", 4, "new")
 		}
@@ -147,7 +147,7 @@ func TestPurge(t *testing.T) {
 	}
 	require.NoError(t, c.sess.Flush())
 	require.Equal(t, "new", string(c.next(t, 1)[0].Message.Body), "what came later is delivered, nothing else is")
-	_, err = b.Admin().Purge(context.Background(), "none", nil)
+	_, err = b.Admin().Remove(context.Background(), "none", nil, nil)
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 }
 
@@ -161,7 +161,7 @@ func TestPurgeOnAFullDisk(t *testing.T) {
 		want = append(want, strconv.Itoa(i))
 	}
 	log.FailProposals(broker.ErrDiskFull)
-	p, err := b.Admin().Purge(context.Background(), "q", nil)
+	p, err := b.Admin().Remove(context.Background(), "q", nil, nil)
 	require.ErrorIs(t, err, broker.ErrDiskFull)
 	require.Zero(t, p.Done)
 	require.False(t, p.Finished)
@@ -271,7 +271,7 @@ func TestDeleteQueue(t *testing.T) {
 	put(t, b, "q", 4, "1")
 	put(t, b, "q", 8, "2")
 	require.ErrorIs(t, b.Admin().DeleteQueue(ctx, "q"), broker.ErrInUse)
-	_, err := b.Admin().Purge(ctx, "q", nil)
+	_, err := b.Admin().Remove(ctx, "q", nil, nil)
 	require.NoError(t, err)
 	c := attach(t, b)
 	sub := c.subscribe(t, "q", broker.Individual, 1)
@@ -419,7 +419,7 @@ func TestDeleteQueueRejectsScheduledTarget(t *testing.T) {
 	c := attach(t, b)
 	c.publish(t, "q", 1, 1)
 	c.scheduleMessage(t, "q", "x", schedule.Plan{Delay: 300_000})
-	_, err := b.Admin().Purge(t.Context(), "q", nil)
+	_, err := b.Admin().Remove(t.Context(), "q", nil, nil)
 	require.NoError(t, err)
 	require.ErrorIs(t, b.Admin().DeleteQueue(t.Context(), "q"), broker.ErrInUse)
 	_, err = b.Admin().RemoveSchedules(t.Context(), adminapi.ScheduleFilter{Queue: "q"})
@@ -432,7 +432,7 @@ func TestScheduleQueueCannotBePurged(t *testing.T) {
 	log := brokertest.NewLog()
 	b := log.Broker(t)
 	attach(t, b).scheduleMessage(t, "q", "x", schedule.Plan{Delay: 300_000})
-	_, err := b.Admin().Purge(t.Context(), destination.Schedule, nil)
+	_, err := b.Admin().Remove(t.Context(), destination.Schedule, nil, nil)
 	require.ErrorIs(t, err, broker.ErrNoQueue)
 	_, err = b.Admin().Browse(destination.Schedule, adminapi.Browse{Limit: 1})
 	require.ErrorIs(t, err, broker.ErrNoQueue)

@@ -192,7 +192,7 @@ func (x *randomRun) operate(b *broker.Broker) {
 		m.Deadline, m.Headers = max(x.number(), 0), []record.HeaderField{{Name: x.text(record.MaxStringSize), Value: x.text(record.MaxStringSize)}}
 		b.Admin().Publish(ctx, queue, m)
 	case 1:
-		b.Admin().Purge(ctx, queue, nil)
+		b.Admin().Remove(ctx, queue, nil, nil)
 	case 2:
 		b.Admin().Move(ctx, queue, pickOne(x.rng, "", "a", "c"), nil, nil)
 	case 3:
