@@ -50,7 +50,7 @@ type leadership struct {
 
 // Lead implements [election.Leader]. Followers can connect once the role loop publishes the
 // replication address. Clients can connect once the epoch's first record is committed.
-func (r *role) Lead(epoch record.Epoch, roster election.Membership) error {
+func (r *role) Lead(epoch record.Epoch, membership election.Membership) error {
 	n := r.n
 	ctx, cancel := context.WithCancel(r.ctx)
 	l := &leadership{n: n, epoch: epoch, ctx: ctx, cancel: cancel, resumed: make(chan struct{}, 1), viaTransfer: r.transferEpoch == epoch}
@@ -59,7 +59,7 @@ func (r *role) Lead(epoch record.Epoch, roster election.Membership) error {
 		source = nil // a snapshot would read the corrupt part of the log
 	}
 	leader, err := repl.StartLeader(repl.LeaderConfig{
-		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Membership: roster, Policy: n.policy,
+		Identity: n.replIdentity(), Epoch: epoch, Log: n.replLog(), Membership: membership, Policy: n.policy,
 		Commit:            n.knownCommit(),
 		Snapshots:         source,
 		HeartbeatInterval: n.cfg.ElectionTimeout / 10,
@@ -325,8 +325,8 @@ func (l *leadership) leaderListener() repl.LeaderListener {
 }
 
 // SetMembership implements [election.Leader].
-func (r *role) SetMembership(changed map[string]string, roster election.Membership) bool {
-	return r.leadership.leader.SetMembership(changed, roster) == nil
+func (r *role) SetMembership(changed map[string]string, membership election.Membership) bool {
+	return r.leadership.leader.SetMembership(changed, membership) == nil
 }
 
 // Followers implements [election.Leader].

@@ -102,16 +102,16 @@ func (l *link) closeWithRefusal() {
 		l.fail(fencedBy(sealed, "this node has sealed epoch %d", sealed))
 	}
 	l.mu.Lock()
-	parting := l.mu.parting
+	refusal := l.mu.refusal
 	l.mu.Unlock()
-	if parting == nil {
+	if refusal == nil {
 		return
 	}
-	if parting.Code == wire.CodeFenced {
-		epoch = parting.Epoch
+	if refusal.Code == wire.CodeFenced {
+		epoch = refusal.Epoch
 	}
 	// The reader discards frames until the leader closes the connection.
-	if l.conn.Send(epoch, *parting) == nil {
+	if l.conn.Send(epoch, *refusal) == nil {
 		l.conn.HalfClose(l.stop, closeTimeout)
 	}
 }

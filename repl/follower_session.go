@@ -41,7 +41,7 @@ type link struct {
 	mu struct {
 		sync.Mutex
 		err     error        // why the link is closing; once set, the reader discards frames
-		parting *wire.Refuse // refusal to send to the leader before closing, or nil
+		refusal *wire.Refuse // refusal to send to the leader before closing, or nil
 		echo    int64        // Time field of the heartbeat to answer
 		pinged  bool
 	}
@@ -293,17 +293,17 @@ func (l *link) checkSync() {
 func (l *link) fail(err error) {
 	var r *transport.RefusedError
 	var o *terminalError
-	var parting *wire.Refuse
+	var refusal *wire.Refuse
 	switch {
 	case errors.As(err, &o) && o.fenced != 0:
 		p := l.fencedRefusal(o.fenced)
-		parting = &p
+		refusal = &p
 	case errors.As(err, &r) && !r.ByPeer:
-		parting = &r.Refuse
+		refusal = &r.Refuse
 	}
 	l.mu.Lock()
 	if l.mu.err == nil {
-		l.mu.err, l.mu.parting = err, parting
+		l.mu.err, l.mu.refusal = err, refusal
 	}
 	l.mu.Unlock()
 	trySignal(l.wake)

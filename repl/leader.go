@@ -160,7 +160,7 @@ type Leader struct {
 		group         groupcommit.Group // newest proposals, delayed for group commit
 		groupDue      *time.Timer       // uncorks the log; nil while the log is not corked
 		outstanding   int               // bytes of admitted proposals that have not completed
-		room          chan struct{}     // closed to wake proposals blocked in admission; nil if there are none
+		admission     chan struct{}     // closed to wake proposals blocked in admission; nil if there are none
 		transferring  bool
 		fencedBy      record.Epoch
 		quorum        quorumState

@@ -30,16 +30,16 @@ func TestSetMembershipIsNotCommittedUntilItsRecordIsAppended(t *testing.T) {
 	log := &exhaustedLog{}
 	a, b, c := startThreeNodes(t, func(c *repl.LeaderConfig) { log.Log, c.Log = c.Log.(*repltest.Log), log })
 	agreed := func() bool { return a.leader.Status().MembershipCommitted }
-	eventually(t, agreed, "the initial roster is agreed")
+	eventually(t, agreed, "the initial membership is agreed")
 	old := map[string]string{"n1": a.id.Incarnation, "n2": b.id.Incarnation, "n3": c.id.Incarnation}
 	joint := quorum.Membership{Replicas: 1, Members: map[string]string{"n1": a.id.Incarnation}, Version: 1,
 		Outgoing: quorum.Configuration{Replicas: 3, Members: old}}
 
 	log.full.Store(true)
 	require.ErrorIs(t, a.leader.SetMembership(nil, joint), repl.ErrFull)
-	require.False(t, agreed(), "no log contains the new roster")
+	require.False(t, agreed(), "no log contains the new membership")
 
 	log.full.Store(false)
 	require.NoError(t, a.leader.SetMembership(nil, joint))
-	eventually(t, agreed, "the new roster is agreed")
+	eventually(t, agreed, "the new membership is agreed")
 }

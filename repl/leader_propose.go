@@ -158,10 +158,10 @@ func (l *Leader) reserveBytes(size int) error {
 			l.mu.Unlock()
 			return nil
 		}
-		if l.mu.room == nil {
-			l.mu.room = make(chan struct{})
+		if l.mu.admission == nil {
+			l.mu.admission = make(chan struct{})
 		}
-		room := l.mu.room
+		room := l.mu.admission
 		l.mu.Unlock()
 		if ended != nil {
 			return ended
@@ -190,8 +190,8 @@ func (l *Leader) releaseBytes(size int) {
 
 // wakeAdmission wakes the proposals that are blocked in reserveBytes. The caller must hold mu.
 func (l *Leader) wakeAdmission() {
-	if l.mu.room != nil {
-		close(l.mu.room)
-		l.mu.room = nil
+	if l.mu.admission != nil {
+		close(l.mu.admission)
+		l.mu.admission = nil
 	}
 }

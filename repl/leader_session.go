@@ -91,9 +91,9 @@ func (l *Leader) serveFollower(conn *transport.Conn, p transport.Peer, a wire.At
 		old.conn.Close()
 		<-old.done
 	}
-	answer, whole, refusal := l.answerAttach(a)
-	if whole != "" {
-		l.serveSnapshot(s, p, whole, log)
+	answer, snapshotReason, refusal := l.answerAttach(a)
+	if snapshotReason != "" {
+		l.serveSnapshot(s, p, snapshotReason, log)
 		return nil
 	}
 	if refusal != nil {
@@ -174,7 +174,7 @@ func (l *Leader) serveSnapshot(s *session, p transport.Peer, why string, log *sl
 
 // answerAttach returns one of three results: the position from which to replicate, the reason why
 // the follower needs a snapshot, or a refusal.
-func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, whole string, refusal *wire.Refuse) {
+func (l *Leader) answerAttach(a wire.Attach) (answer wire.Position, snapshotReason string, refusal *wire.Refuse) {
 	p := l.cfg.Log.Positions()
 	if a.ForceSnapshot && l.cfg.Snapshots != nil {
 		return answer, "the follower's log is damaged", nil

@@ -23,8 +23,8 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 	if err := l.blockProposals(node); err != nil {
 		return "", err
 	}
-	patience := time.NewTimer(l.cfg.TransferTimeout)
-	defer patience.Stop()
+	deadline := time.NewTimer(l.cfg.TransferTimeout)
+	defer deadline.Stop()
 	for {
 		to, lack, err := l.findSuccessor(node)
 		if err != nil {
@@ -44,7 +44,7 @@ func (l *Leader) Transfer(ctx context.Context, node string) (string, error) {
 		case <-ctx.Done():
 			l.Resume()
 			return "", fmt.Errorf("transfer leadership: %w: %s", context.Cause(ctx), lack)
-		case <-patience.C:
+		case <-deadline.C:
 			l.Resume()
 			return "", fmt.Errorf("%w: not ready within %s, for which producers had to wait: %s", ErrNotCandidate, l.cfg.TransferTimeout, lack)
 		}

@@ -17,7 +17,7 @@ type Config struct {
 	// delay between the turns of nodes that could write the same step. The default is 1 s.
 	ElectionTimeout time.Duration
 	// JoinGrace is how long a quorum waits for the remaining members before it
-	// recreates the cluster node or starts the first election. Default 200 ms.
+	// recreates the cluster znode or starts the first election. Default 200 ms.
 	JoinGrace time.Duration
 	// NewID returns a globally unique ID for a cluster or a ballot. The default returns random
 	// text.
@@ -381,7 +381,7 @@ func (e *Elector) stepElected(v View, s Self) Step {
 	voters := v.voters()
 	if top := highestSealed(v, s); top > c.Epoch && !s.LinkUp {
 		if s.Sealed > c.Epoch && !s.isVoter(c) {
-			// A learner cannot follow below its seal, and voters with a link start no election.
+			// This learner cannot follow an epoch below its seal, so it starts an election itself.
 			voters = append(voters, Member{Node: s.Node, Incarnation: s.Incarnation})
 		}
 		return e.startElection(v, s, voters, fmt.Sprintf("epoch %d was sealed already, ZooKeeper went back", top))

@@ -148,7 +148,7 @@ func (v View) nodes() []Member {
 			out = append(out, m)
 		}
 	}
-	slices.SortFunc(out, func(a, b Member) int { return compare(a.Sequence, b.Sequence) })
+	slices.SortFunc(out, func(a, b Member) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	return out
 }
 
@@ -296,14 +296,4 @@ type Decision struct {
 	Step
 	Suspect record.Epoch  // epoch to publish as suspected, or 0
 	Wake    time.Duration // delay after which Decide must be called again; 0 if no timer is pending
-}
-
-func compare(a, b uint64) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }

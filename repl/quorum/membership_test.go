@@ -32,7 +32,7 @@ func TestMembershipCommitInJointConsensus(t *testing.T) {
 		{"leader is removed, to two nodes", "abc", "bc"},
 		{"leader is new", "bcd", "abc"},
 	} {
-		roster := quorum.Membership{Replicas: len(x.next), Members: members(x.next), Outgoing: quorum.Configuration{Replicas: len(x.old), Members: members(x.old)}}
+		membership := quorum.Membership{Replicas: len(x.next), Members: members(x.next), Outgoing: quorum.Configuration{Replicas: len(x.old), Members: members(x.old)}}
 		for subset := range 1 << 4 {
 			flushed := "a"
 			var acks []quorum.Ack
@@ -50,7 +50,7 @@ func TestMembershipCommitInJointConsensus(t *testing.T) {
 				return 2*n > len(nodes)
 			}
 			for _, policy := range []quorum.Policy{quorum.QuorumDisk, quorum.QuorumMem, quorum.RemoteDisk, quorum.RemoteMem} {
-				committed := roster.Commit(policy, "a", quorum.Self{Written: end, Flush: end}, acks, 1, 0) == end
+				committed := membership.Commit(policy, "a", quorum.Self{Written: end, Flush: end}, acks, 1, 0) == end
 				require.Equal(t, majority(x.old) && majority(x.next), committed, "%s, %s, flushed by %s", x.name, policy, flushed)
 			}
 		}
