@@ -8,12 +8,12 @@ import (
 	"baton/tui/data"
 )
 
-// Hub lets many viewers watch one source. It is a source itself: whoever runs
-// it feeds all viewers.
+// Hub distributes the snapshots of one [Source] to many consoles. It is itself a Source, and
+// viewers receive snapshots only while its Run method runs.
 type Hub struct {
 	Source
-	// Served tells how others look on, for whoever runs the hub; may be nil. It is
-	// set before Run.
+	// Served, if not nil, returns the SSH server details that are added to the snapshots for the
+	// hub's own console. It must be set before Run.
 	Served func() *data.Served
 	mu     struct {
 		sync.Mutex
@@ -22,14 +22,14 @@ type Hub struct {
 	}
 }
 
-// NewHub returns a hub of a source, which is run through the hub from then on.
+// NewHub returns a hub for src. The caller must run the hub instead of src.
 func NewHub(src Source) *Hub {
 	h := &Hub{Source: src}
 	h.mu.viewers = map[*Viewer]struct{}{}
 	return h
 }
 
-// Run implements Source.
+// Run implements [Source].
 func (h *Hub) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	return h.Source.Run(ctx, func(s *data.Snapshot) {
 		h.mu.Lock()
@@ -46,39 +46,40 @@ func (h *Hub) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	})
 }
 
-// Last is the newest snapshot, nil before the first.
+// Last returns the newest snapshot, or nil if there is none yet.
 func (h *Hub) Last() *data.Snapshot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.mu.last
 }
 
-// Console returns a source for one of several consoles that may act.
+// Console returns a source that receives the hub's snapshots and may perform actions.
 func (h *Hub) Console() Source { return actor{h.Source, h.Viewer()} }
 
-// actor acts as the hub's source does and is fed by the hub.
+// writableViewer receives snapshots from the hub and passes actions to the hub's source.
 type actor struct {
 	Source
 	fed *Viewer
 }
 
-// Run implements Source.
+// Run implements [Source].
 func (c actor) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	return c.fed.Run(ctx, publish)
 }
 
-// Viewer is a source of somebody who may look and nothing else.
+// Viewer is a read-only [Source] that receives the snapshots of a [Hub].
 type Viewer struct {
-	// Sees, if not nil, says what the viewer may see of a lesson. It is set before Run.
+	// FilterLesson, if not nil, returns the part of a lesson that this viewer may see. It must be
+	// set before Run.
 	Sees func(*data.Lesson) *data.Lesson
 	hub  *Hub
 	box  mailbox[*data.Snapshot]
 }
 
-// Viewer returns a new one. It holds nothing until it runs.
+// Viewer returns a new viewer. The viewer is subscribed only while its Run method runs.
 func (h *Hub) Viewer() *Viewer { return &Viewer{hub: h, box: newMailbox[*data.Snapshot]()} }
 
-// Run implements Source.
+// Run implements [Source].
 func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	h := v.hub
 	h.mu.Lock()
@@ -106,11 +107,11 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	}
 }
 
-// ErrViewer is why a viewer can do nothing.
+// ErrViewer is returned for every action of a [Viewer].
 var ErrViewer = errors.New("tui: this screen is for looking only")
 
-// Can implements Source.
+// Can implements [Source]. It always reports false.
 func (v *Viewer) Can(string) (bool, string) { return false, "this screen is for looking only" }
 
-// Do implements Source.
+// Do implements [Source]. It always returns [ErrViewer].
 func (v *Viewer) Do(context.Context, string, string) error { return ErrViewer }

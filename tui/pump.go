@@ -4,8 +4,8 @@ import (
 	"os"
 )
 
-// mailbox holds one thing, and the newest wins: putting it there never blocks.
-// Only one goroutine does so at a time.
+// mailbox is a channel that holds only the newest value. Its put method never blocks, and must not
+// be called concurrently.
 type mailbox[T any] chan T
 
 func newMailbox[T any]() mailbox[T] { return make(mailbox[T], 1) }
@@ -18,22 +18,21 @@ func (b mailbox[T]) put(v T) {
 	b <- v
 }
 
-// syncOut wraps each frame in synchronised-update marks, so that terminals that
-// know them never show half a frame. It keeps Fd, by which bubbletea tells a
-// terminal; the number is asked for once, because bubbletea leaves a goroutine
-// behind that may ask for it when the file is closed already.
+// syncWriter wraps each frame in synchronized output sequences (DEC mode 2026), so that supporting
+// terminals never show a partial frame. It caches the file descriptor, because a Bubble Tea
+// goroutine may call Fd after the file is closed.
 type syncOut struct {
 	*os.File
 	fd uintptr
 }
 
-// Fd is the file descriptor of the terminal.
+// Fd returns the file descriptor, which Bubble Tea uses to detect a terminal.
 func (o syncOut) Fd() uintptr { return o.fd }
 
-// markLeast is the length below which a write is no frame.
+// minFrameBytes is the size below which a write is treated as a control sequence, not as a frame.
 const markLeast = 64
 
-// Write implements io.Writer.
+// Write implements [io.Writer].
 func (o syncOut) Write(b []byte) (int, error) {
 	if len(b) < markLeast {
 		return o.File.Write(b)

@@ -9,9 +9,9 @@ import (
 	tea "github.com/charmbracelet/bubbletea"
 )
 
-// RunRemote shows the console on a terminal at the other end of a connection
-// until its user leaves, ctx ends or the connection does. sizes are its widths
-// and heights, and end with ctx. cfg.In and cfg.Out are not used.
+// RunRemote shows the console on a remote terminal until the user quits, ctx is done or the
+// connection closes. The sizes sequence yields the terminal's width and height, and must end when
+// ctx is done. The fields cfg.In and cfg.Out are ignored.
 func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, sizes iter.Seq2[int, int]) error {
 	if err := cfg.Validate(); err != nil {
 		return err

@@ -23,7 +23,7 @@ import (
 	"baton/tui/style"
 )
 
-// Errors of Run.
+// Errors returned by [Run].
 var (
 	ErrNoTerminal = errors.New("tui: no terminal; use `baton status` or `baton demo --headless`")
 	ErrConfig     = errors.New("tui: bad configuration")
@@ -31,15 +31,14 @@ var (
 	ErrCrashed    = errors.New("tui: internal error")
 )
 
-// SignalError says that a signal ended the console.
+// SignalError reports that a signal terminated the console.
 type SignalError struct{ Signal syscall.Signal }
 
-// Error implements error.
+// Error implements the error interface.
 func (e *SignalError) Error() string { return "tui: ended by " + e.Signal.String() }
 
-// ExitCode maps what Run returned to the exit status of the process: 0 for
-// none, 2 without a terminal, 129, 130 or 143 after SIGHUP, SIGINT or SIGTERM,
-// else 1.
+// ExitCode returns the process exit status for an error from [Run]. It is 0 for nil, 2 for
+// [ErrNoTerminal], 128 plus the signal number for a [SignalError], and 1 otherwise.
 func ExitCode(err error) int {
 	var sig *SignalError
 	switch {
@@ -53,8 +52,8 @@ func ExitCode(err error) int {
 	return 1
 }
 
-// CheckTerminal returns ErrNoTerminal unless both files are a terminal, so that
-// a caller can say so before it starts anything.
+// CheckTerminal returns [ErrNoTerminal] unless both files are terminals. Callers use it to fail
+// before they start a cluster.
 func CheckTerminal(in, out *os.File) error {
 	if !term.IsTerminal(in.Fd()) || !term.IsTerminal(out.Fd()) {
 		return ErrNoTerminal
@@ -62,30 +61,30 @@ func CheckTerminal(in, out *os.File) error {
 	return nil
 }
 
-// Config of the console.
+// Config configures the console. Only Source is required.
 type Config struct {
 	Source   Source
-	Product  string // default "baton"
+	Product  string // name in the header; defaults to "baton"
 	Cluster  string
-	Launched bool     // the nodes are ours and stop with the console: quit asks
-	Stays    bool     // the nodes are ours and go on without the console: quit does not ask
-	CLI      data.CLI // how another terminal acts on the cluster
+	Launched bool     // the console started the nodes, so quitting asks for confirmation
+	Stays    bool     // launched nodes outlive the console, so quitting needs no confirmation
+	CLI      data.CLI // used to display the shell command equivalent to an action
 	ReadOnly bool     // refuse every action that changes the cluster
-	// ReadOnlyWhy is said instead of the usual reason.
+	// ReadOnlyReason replaces the default message for refused actions.
 	ReadOnlyWhy string
-	Player      *record.Player // of the recording that Source shows, nil if it shows a cluster
-	Queues      page.Queues    // reads and changes messages, nil if nobody can
-	Lesson      page.Teacher   // leads the lesson under way, nil if there is none
-	ExportDir   string         // where reports and pictures are saved, "" is nowhere
-	Remote      bool           // somebody else's terminal: no shell, no files
+	Player      *record.Player // controls the recording that Source plays; nil for a live cluster
+	Queues      page.Queues    // nil disables the queue, client and schedule actions
+	Lesson      page.Teacher   // nil if this console cannot run lessons
+	ExportDir   string         // directory for reports and screenshots; empty disables saving
+	Remote      bool           // the terminal is remote, so the console cannot be suspended
 	Theme       style.Theme
 	NoMouse     bool
-	In, Out     *os.File  // default stdin and stdout; both must be a terminal, and two files
-	Clipboard   io.Writer // takes the sequences that fill the terminal's clipboard; default Out
+	In, Out     *os.File  // two distinct terminal files; default to stdin and stdout
+	Clipboard   io.Writer // receives OSC 52 clipboard sequences; defaults to Out
 
-	ShowResult time.Duration // how long a finished failover stays in the middle row, default 8 s
-	// Grace bounds how long Run waits for the terminal and the source when it
-	// has to end; default 2 s.
+	ShowResult time.Duration // how long the overview shows a finished failover; defaults to 8s
+	// Grace limits how long Run waits for the terminal and for the source during shutdown. It
+	// defaults to 2s.
 	Grace  time.Duration
 	Logger *slog.Logger
 }
@@ -111,7 +110,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
 	if c.Source == nil {
 		return fmt.Errorf("%w: no source", ErrConfig)
@@ -119,7 +118,7 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// console is one run.
+// console runs one Bubble Tea program and the goroutines that feed it.
 type console struct {
 	cfg     Config
 	program *tea.Program
@@ -127,17 +126,17 @@ type console struct {
 
 	mu struct {
 		sync.Mutex
-		err error // first failure of a goroutine
+		err error // first error of a background goroutine
 	}
-	failed chan struct{} // one signal when err is set
+	failed chan struct{} // receives one value when err is set
 }
 
-// Run shows the console until the user leaves, ctx ends or SIGINT, SIGTERM or
-// SIGHUP arrives, and gives the terminal back as it was. It returns nil when
-// the user left, ErrNoTerminal before touching anything when there is none,
-// and a *SignalError after a signal. It does not wait for a terminal that takes
-// no output: after Config.Grace it returns ErrStalled, so that the caller can
-// stop what it launched.
+// Run shows the console until the user quits, ctx is done, or the process receives SIGINT, SIGTERM
+// or SIGHUP. It then restores the terminal.
+//
+// Run returns nil if the user quit, [ErrNoTerminal] if there is no terminal, and a [*SignalError]
+// after a signal. If the terminal stops accepting output, Run returns [ErrStalled] after
+// Config.Grace, so that the caller can still stop its cluster.
 func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
@@ -169,13 +168,14 @@ func Run(ctx context.Context, cfg Config) error {
 	err := c.wait(ctx, signals, c.start(ctx))
 	cancel()
 	if errors.Is(err, ErrStalled) && saved != nil {
-		_ = term.Restore(cfg.In.Fd(), saved) // the modes at least; the screen takes nothing
+		_ = term.Restore(cfg.In.Fd(), saved) // restoring the terminal modes needs no output
 	}
 	c.join()
 	return err
 }
 
-// start shows the console, and says when and why it ended.
+// startProgram starts the source and the Bubble Tea program. The returned channel receives the
+// program's result.
 func (c *console) start(ctx context.Context) <-chan error {
 	newest := newMailbox[snapshotMsg]()
 	c.spawn(func() {
@@ -184,7 +184,7 @@ func (c *console) start(ctx context.Context) <-chan error {
 			case <-ctx.Done():
 				return
 			case s := <-newest:
-				c.program.Send(s) // blocks while a slow terminal is drawn on
+				c.program.Send(s) // blocks while the program draws on a slow terminal
 			}
 		}
 	})
@@ -195,14 +195,15 @@ func (c *console) start(ctx context.Context) <-chan error {
 		}
 	})
 	ended := make(chan error, 1)
-	go func() { // the program; ended is its end
+	go func() {
 		_, err := c.program.Run()
 		ended <- err
 	}()
 	return ended
 }
 
-// wait returns when the program has ended, for whatever reason.
+// waitForExit waits until the program exits. It asks the program to quit after a signal, a
+// cancellation or a background error.
 func (c *console) wait(ctx context.Context, signals <-chan os.Signal, ended <-chan error) error {
 	var cause error
 	select {
@@ -215,7 +216,7 @@ func (c *console) wait(ctx context.Context, signals <-chan os.Signal, ended <-ch
 	case <-c.failed:
 		cause = c.reason(nil)
 	}
-	go c.program.Quit() // blocks while the program is not reading messages
+	go c.program.Quit() // Quit blocks while the program is not reading messages
 	select {
 	case <-ended:
 		return cause
@@ -227,7 +228,8 @@ func (c *console) wait(ctx context.Context, signals <-chan os.Signal, ended <-ch
 	}
 }
 
-// reason tells the user's leaving from a failure of our own.
+// exitError converts the program's result into the error for Run. A background error takes
+// precedence.
 func (c *console) reason(err error) error {
 	c.mu.Lock()
 	own := c.mu.err
@@ -243,8 +245,8 @@ func (c *console) reason(err error) error {
 	return nil
 }
 
-// spawn starts a goroutine whose panic ends the program in order: otherwise
-// the terminal would stay in raw mode on the alternate screen.
+// startGoroutine runs f in a goroutine. A panic in f shuts the program down cleanly, so that the
+// terminal does not stay in raw mode.
 func (c *console) spawn(f func()) {
 	c.wg.Go(func() {
 		defer func() {
@@ -264,12 +266,12 @@ func (c *console) fail(err error) {
 		c.mu.err = err
 	}
 	c.mu.Unlock()
-	if first { // wait ends the program as after a signal: killing it would race with its reader
+	if first { // waitForExit quits the program; killing it would race with its input reader
 		c.failed <- struct{}{}
 	}
 }
 
-// join waits for the goroutines, but not for ever.
+// waitForGoroutines waits for the background goroutines, for at most Config.Grace.
 func (c *console) join() {
 	done := make(chan struct{})
 	go func() { c.wg.Wait(); close(done) }()

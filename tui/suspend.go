@@ -11,28 +11,26 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// suspension lets a shell stop the console and bring it back, by key or by a
-// signal from elsewhere. It is run as a command of the program, so the terminal
-// is given back before it and taken again after it.
+// suspension implements job control, triggered by ctrl+z or SIGTSTP. It runs as a
+// [tea.ExecCommand], so Bubble Tea releases the terminal before the stop and restores it
+// afterwards.
 type suspension struct {
-	wanted atomic.Bool // from the wish until the process is continued
+	wanted atomic.Bool // true from the suspend request until SIGCONT
 }
 
 // suspendMsg asks the model to run the suspension.
 type suspendMsg struct{}
 
-// want notes that the process is to be stopped. It reports false if that is
-// under way, or if nobody could continue it: a process group that leads its
-// session has no shell above it, and the kernel does not suspend it either.
+// requestStop records that the process should stop. It reports false if a stop is already pending,
+// or if the process group leads its session and therefore has no shell that could resume it.
 func (s *suspension) want() bool {
 	session, err := unix.Getsid(0)
 	return err == nil && session != unix.Getpgrp() && s.wanted.CompareAndSwap(false, true)
 }
 
-// Run stops the process group and returns when it is continued; at once if that
-// has happened already. The group is what ctrl+z stops where the terminal handles
-// it: a script that started the console has to stop with it. Launched nodes are
-// groups of their own and go on.
+// Run stops the process group and returns after SIGCONT. It returns immediately if no stop is
+// pending. Like ctrl+z in a shell, it also stops a script that started the console. Launched nodes
+// have their own process groups and keep running.
 func (s *suspension) Run() error {
 	continued := make(chan os.Signal, 1)
 	signal.Notify(continued, unix.SIGCONT)
@@ -40,7 +38,7 @@ func (s *suspension) Run() error {
 	if !s.wanted.Load() {
 		return nil
 	}
-	// Not SIGTSTP: who has caught it once does not get its default back from Go.
+	// Use SIGSTOP, because Go does not restore the default action of SIGTSTP after signal.Notify.
 	if err := unix.Kill(0, unix.SIGSTOP); err != nil {
 		return err
 	}
@@ -48,18 +46,18 @@ func (s *suspension) Run() error {
 	return nil
 }
 
-// SetStdin is there for the program, like the next two.
+// SetStdin implements [tea.ExecCommand] and does nothing.
 func (*suspension) SetStdin(io.Reader) {}
 
-// SetStdout ignores what the program offers.
+// SetStdout implements [tea.ExecCommand] and does nothing.
 func (*suspension) SetStdout(io.Writer) {}
 
-// SetStderr ignores what the program offers.
+// SetStderr implements [tea.ExecCommand] and does nothing.
 func (*suspension) SetStderr(io.Writer) {}
 
-// runSignals turns SIGTSTP and SIGCONT into messages until ctx ends. What
-// continues a process that SIGSTOP had stopped finds a terminal that the shell
-// has set up for itself, so that has to be taken again too.
+// runSignals converts SIGTSTP and SIGCONT into messages until ctx is done. A SIGCONT after an
+// external SIGSTOP also sends a message, because the shell has reset the terminal modes and the
+// console must restore them.
 func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, send func(tea.Msg)) {
 	for {
 		select {

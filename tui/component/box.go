@@ -6,17 +6,17 @@ import (
 	"baton/tui/style"
 )
 
-// Box is a frame with a title in its top edge and a note in its bottom edge.
+// Box is a border with a title in its top edge and a footer in its bottom edge.
 type Box struct {
-	Title  string // may be painted
-	Right  string // at the right end of the top edge
-	Footer string // at the right end of the bottom edge
-	Focus  bool   // double frame and a marker beside the title
-	Pad    bool   // a blank cell inside both edges
+	Title  string // may contain color sequences
+	Right  string // text at the right end of the top edge
+	Footer string // text at the right end of the bottom edge
+	Focus  bool   // draw a double border and a focus marker
+	Pad    bool   // leave one blank column inside each side of the border
 	Alarm  style.Role
 }
 
-// Inner is the width that a box leaves to its lines.
+// Inner returns the width available for content in a box that is w cells wide.
 func (b Box) Inner(w int) int {
 	if b.Pad {
 		return w - 4
@@ -24,9 +24,8 @@ func (b Box) Inner(w int) int {
 	return w - 2
 }
 
-// Render frames lines into exactly h rows of w cells; lines beyond that are
-// dropped, missing ones are blank. Below 4x2 there is no room for a frame and
-// nothing is drawn.
+// Render draws the box around lines, in exactly h rows of w cells. It drops surplus lines and pads
+// missing ones. It returns nil if the size is below 4x2.
 func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	if w < 4 || h < 2 {
 		return nil
@@ -91,8 +90,8 @@ func (b Box) bottom(t style.Theme, e style.Border, role style.Role, inner int) s
 
 func repeat(s string, n int) string { return strings.Repeat(s, max(0, n)) }
 
-// Beside joins blocks of lines side by side. Each block keeps the width given
-// for it; a shorter block is filled with blanks.
+// Beside joins blocks of lines side by side. Block i is padded to widths[i], and shorter blocks are
+// padded with blank lines.
 func Beside(widths []int, blocks ...[]string) []string {
 	rows := 0
 	for _, b := range blocks {
@@ -111,7 +110,7 @@ func Beside(widths []int, blocks ...[]string) []string {
 	return out
 }
 
-// Split divides w cells among n columns as evenly as it goes.
+// Split divides w cells among n columns as evenly as possible.
 func Split(w, n int) []int {
 	if n <= 0 {
 		return nil

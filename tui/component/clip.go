@@ -9,11 +9,9 @@ import (
 	"baton/tui/style"
 )
 
-// Clip makes a frame of at most h lines of at most w cells. It is the last
-// step of every view: a frame that is too tall loses its first line on the
-// terminal, one that is too wide breaks every border. It also drops every
-// control byte and every escape sequence that is not a colour, so that nothing
-// from outside can reach the terminal as a command.
+// Clip limits lines to h rows of w cells, because an oversized frame would scroll or wrap in the
+// terminal. It also removes control characters and all escape sequences except colors, so that
+// untrusted text cannot send commands to the terminal.
 func Clip(lines []string, w, h int) []string {
 	if w <= 0 || h <= 0 {
 		return nil
@@ -34,15 +32,15 @@ func Clip(lines []string, w, h int) []string {
 
 const reset = "\x1b[0m"
 
-// onlyColour keeps printable text and SGR sequences, but for those that end a
-// look which the next one begins again.
+// keepTextAndColors removes everything from s except printable text and SGR (color) sequences. It
+// also drops a reset that is followed by the same style again.
 func onlyColour(s string) string {
 	if !strings.ContainsFunc(s, needsCare) {
 		return s
 	}
 	var b strings.Builder
 	b.Grow(len(s))
-	look, begun := "", 0 // the last one, and how many stand on each other
+	look, begun := "", 0 // the last style, and the number of styles since the last reset
 	for i := 0; i < len(s); {
 		if n := sgrLength(s[i:]); n > 0 {
 			switch ends := s[i:i+n] == reset; {
@@ -53,7 +51,7 @@ func onlyColour(s string) string {
 				n += len(look)
 			default:
 				begun = 0
-				b.WriteString("\x1b[m") // a byte less than with its zero
+				b.WriteString("\x1b[m") // one byte shorter than ESC[0m
 			}
 			i += n
 			continue
@@ -71,7 +69,7 @@ func needsCare(r rune) bool {
 	return r < 0x20 || r >= 0x7f && r < 0xa0 || r == utf8.RuneError || unsafeFormat(r)
 }
 
-// sgrLength is the length of the SGR sequence at the start of s, else 0.
+// sgrLength returns the length of the SGR sequence at the start of s, or 0 if there is none.
 func sgrLength(s string) int {
 	if len(s) < 3 || s[0] != 0x1b || s[1] != '[' {
 		return 0
@@ -87,9 +85,8 @@ func sgrLength(s string) int {
 	return 0
 }
 
-// Overlay draws box over base with its top left corner at (x, y). Lines and
-// cells that fall outside base are dropped; what is left and right of the box
-// keeps its colours, and a wide character that the edge cuts becomes a space.
+// Overlay draws box over base with its top left corner at (x, y). Rows outside base are dropped.
+// The text beside the box keeps its colors. A wide character that is half covered becomes a space.
 func Overlay(base, box []string, x, y, w int) []string {
 	out := append([]string(nil), base...)
 	for i, line := range box {
@@ -103,7 +100,7 @@ func Overlay(base, box []string, x, y, w int) []string {
 		if used < w {
 			under := out[row]
 			right = ansi.TruncateLeft(under, used, "")
-			if Width(under)-used < Width(right) { // the edge cut a wide character
+			if Width(under)-used < Width(right) { // the box covers half of a wide character
 				right = ansi.TruncateLeft(under, used+1, "")
 			}
 			if want := Width(under) - used; want > Width(right) {
@@ -115,16 +112,15 @@ func Overlay(base, box []string, x, y, w int) []string {
 	return out
 }
 
-// Fill fills s to w cells and never cuts.
+// Fill pads s with spaces to w cells. Unlike [Pad], it never truncates.
 func Fill(s string, w int) string { return s + spaces(w-Width(s)) }
 
-// ambiguous are the characters that some terminals draw two cells wide, with
-// stand-ins that are safe everywhere.
+// ambiguous maps characters that some terminals draw two cells wide to ASCII substitutes.
 var ambiguous = strings.NewReplacer("–", "-", "…", "~", "·", ".", "→", ">", "←", "<", "↑", "^", "↓", "v", "▼", "v",
 	"▏", "|", "▕", "|", "█", "#", "▓", "=", "▒", ".", "●", "*", "○", "o")
 
-// ToASCII replaces what is left of the ambiguous characters after a theme's
-// own ASCII glyphs were used. Names from outside keep their letters.
+// ToASCII replaces ambiguous-width symbols with ASCII substitutes. It keeps other non-ASCII
+// characters, such as letters in queue names.
 func ToASCII(s string) string { return ambiguous.Replace(s) }
 
 // Finish turns lines into terminal output for the theme. It clips them to w by h cells, removes all

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Grouped writes a number with its thousands apart: 1 048 210.
+// Grouped formats n with spaces as thousands separators, such as "1 048 210".
 func Grouped(n uint64) string {
 	s := strconv.FormatUint(n, 10)
 	out := make([]byte, 0, len(s)+len(s)/3)
@@ -20,7 +20,7 @@ func Grouped(n uint64) string {
 	return string(out)
 }
 
-// GroupedText is Grouped for digits; other text stays as it is.
+// GroupedText is like [Grouped] for a decimal string. It returns any other text unchanged.
 func GroupedText(s string) string {
 	if n, err := strconv.ParseUint(s, 10, 64); err == nil {
 		return Grouped(n)
@@ -28,7 +28,8 @@ func GroupedText(s string) string {
 	return s
 }
 
-// Short writes a count in at most five cells: 940, 1.2k, 18k, 3.4M.
+// Short formats a count in at most five cells, such as "940", "1.2k" or "3.4M". Negative and
+// non-finite values become a dash.
 func Short(v float64) string {
 	if math.IsNaN(v) || math.IsInf(v, 0) || v < 0 {
 		return "–"
@@ -49,10 +50,10 @@ func Short(v float64) string {
 	return "huge"
 }
 
-// Bytes writes a size in at most eight cells: 0 B, 6.2 KiB, 18 MiB.
+// Bytes formats a byte count in at most eight cells, such as "0 B" or "6.2 KiB".
 func Bytes(v float64) string { return bytesIn(v, " ", "iB") }
 
-// BytesShort writes a size in at most five cells: 61M.
+// BytesShort formats a byte count in at most five cells, such as "61M".
 func BytesShort(v float64) string { return bytesIn(v, "", "") }
 
 func bytesIn(v float64, gap, suffix string) string {
@@ -74,8 +75,8 @@ func bytesIn(v float64, gap, suffix string) string {
 	return "huge"
 }
 
-// When writes a time to come in at most twelve cells, as short as it is clear now:
-// 15:04:05, Jan 02 15:04, 2027-01-02.
+// When formats t in at most twelve cells, omitting the parts that it shares with now. The result
+// looks like "15:04:05", "Jan 02 15:04" or "2027-01-02".
 func When(now, t time.Time) string {
 	switch {
 	case t.Year() != now.Year():
@@ -86,8 +87,8 @@ func When(now, t time.Time) string {
 	return t.Format("15:04:05")
 }
 
-// Span writes a duration with two or three digits that matter: 1.4 ms, 96 ms,
-// 2.14 s, 3m07, 2h14.
+// Span formats a duration with two or three significant digits, such as "1.4 ms", "2.14 s" or
+// "3m07". A negative duration becomes a dash.
 func Span(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -108,7 +109,8 @@ func Span(d time.Duration) string {
 	return fmt.Sprintf("%dd", int(d.Hours())/24)
 }
 
-// Seconds writes a lag or an estimate given in seconds: 0.0s, 6.2s, 3m07.
+// Seconds formats a number of seconds, such as "6.2s" or "3m07". Negative and unknown values become
+// a dash.
 func Seconds(s float64) string {
 	switch {
 	case math.IsNaN(s) || s < 0 || s > 1e9:

@@ -7,21 +7,20 @@ import (
 	"baton/tui/style"
 )
 
-// Spark draws the newest values in w cells, scaled to the highest one shown.
-// NaN is a gap: nothing was known then. Older values than fit are merged by
-// their maximum, so a short spike is never lost.
+// Spark draws values as a sparkline of w cells, scaled to the highest value. NaN values are drawn
+// as gaps. If there are more values than cells, each cell shows the maximum of its values.
 func Spark(t style.Theme, values []float64, w int) string {
 	return spark(t, values, w, 1, 0)
 }
 
-// SparkLow is Spark with room above: for figures that hardly move, which would
-// otherwise fill the row.
+// SparkLow is like [Spark] with 50% headroom, so that a nearly constant series does not fill the
+// row.
 func SparkLow(t style.Theme, values []float64, w int) string {
 	return spark(t, values, w, 1.5, 0)
 }
 
-// Depth is SparkLow for the messages of a queue, with a floor to its scale: one that
-// passes through is no tower.
+// Depth is like [SparkLow] for queue depths. The scale reaches at least 20, so that a single
+// message does not look like a spike.
 func Depth(t style.Theme, values []float64, w int) string {
 	return spark(t, values, w, 1.5, 20)
 }
@@ -51,8 +50,8 @@ func sparkCell(t style.Theme, v, top float64) string {
 	return steps[min(max(i, 0), len(steps)-1)]
 }
 
-// Chart draws the newest values as h rows of w cells, highest row first. Its height
-// stands for the highest value, or for floor if that is more.
+// Chart draws values as a bar chart of h rows and w cells, top row first. The scale reaches the
+// highest value or floor, whichever is greater.
 func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 	if w <= 0 || h <= 0 {
 		return nil
@@ -60,7 +59,7 @@ func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 	cells := Resample(values, w)
 	top := math.Max(highest(cells), floor)
 	if h > 1 {
-		top *= float64(8*h) / float64(8*h-3) // a gap to what is above
+		top *= float64(8*h) / float64(8*h-3) // leave a gap above the highest bar
 	}
 	steps := t.Glyphs.Spark
 	out := make([]string, h)
@@ -86,15 +85,15 @@ func chartCell(steps []string, v, top float64, floor, h int) string {
 	level -= floor * len(steps)
 	switch {
 	case level <= 0 && floor == 0:
-		return steps[0] // the base line is always there
+		return steps[0] // the baseline is always drawn
 	case level <= 0:
 		return " "
 	}
 	return steps[min(level, len(steps))-1]
 }
 
-// Resample spreads values over w cells, newest to the right. Fewer values than
-// cells leave the left blank (NaN).
+// Resample returns exactly w values, with the newest on the right. It pads short input with NaN on
+// the left, and merges long input by taking maximums.
 func Resample(values []float64, w int) []float64 {
 	out := make([]float64, w)
 	if len(values) <= w {
@@ -129,7 +128,7 @@ func highest(values []float64) float64 {
 	return m
 }
 
-// Bar draws a share of w cells between end marks; share is clipped to 0..1.
+// Bar draws a progress bar of w cells, including its end marks. The share is clamped to [0, 1].
 func Bar(t style.Theme, role style.Role, share float64, w int) string {
 	inner := w - 2
 	if inner <= 0 {
@@ -150,8 +149,8 @@ func Bar(t style.Theme, role style.Role, share float64, w int) string {
 		spaces(inner-Width(body)) + t.Paint(style.Dim, t.Glyphs.BarRight)
 }
 
-// Trend compares the newest values with those before: it returns +1 for rising,
-// -1 for falling and 0 for level, with a tenth of the range as dead band.
+// Trend compares the two halves of the last 24 values. It returns 1 if their mean rises, -1 if it
+// falls, and 0 if it changes by at most 10% or there are fewer than 8 values.
 func Trend(values []float64) int {
 	n := min(len(values), 24)
 	recent := values[len(values)-n:]

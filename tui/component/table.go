@@ -2,25 +2,26 @@ package component
 
 import "baton/tui/style"
 
-// Column of a table. Exactly one column may have Width 0: it takes the rest.
+// Column describes a table column. At most one column may have Width 0, which makes it take the
+// remaining width.
 type Column struct {
 	Title string
 	Width int
-	Right bool // align right, for numbers
+	Right bool // align the cells to the right
 }
 
-// Table draws rows under a heading. It keeps no state: cursor and offset come
-// from the page, which owns them.
+// Table draws rows below a header. It is stateless, so the caller supplies the cursor and the
+// scroll offset.
 type Table struct {
 	Columns []Column
-	Rows    [][]string // cells may be painted
-	Cursor  int        // row that is marked, -1 for none
-	Offset  int        // first row shown
+	Rows    [][]string // cells may contain color sequences
+	Cursor  int        // index of the selected row, or -1
+	Offset  int        // index of the first visible row
 	Focus   bool
-	Dim     bool // the figures are old
+	Dim     bool // dim the rows because the data is stale
 }
 
-// Render draws the heading and at most h-1 rows in w cells.
+// Render draws the header and at most h-1 rows in w cells.
 func (t Table) Render(th style.Theme, w, h int) []string {
 	if w <= 0 || h <= 0 {
 		return nil
@@ -70,7 +71,8 @@ func (t Table) line(cells []string, widths []int) string {
 	return out
 }
 
-// ColumnAt is the column at x of a table that is w cells wide, -1 if there is none.
+// ColumnAt returns the index of the column at cell x in a table that is w cells wide, or -1 if
+// there is none.
 func (t Table) ColumnAt(w, x int) int {
 	from := 2
 	for i, n := range t.Widths(w) {
@@ -84,8 +86,8 @@ func (t Table) ColumnAt(w, x int) int {
 	return -1
 }
 
-// Widths gives the elastic column what the others leave; columns from the right
-// are dropped, their width is 0, while it would get less than eight cells.
+// Widths returns the column widths for a table that is w cells wide. While the flexible column
+// would get fewer than eight cells, it hides columns from the right by giving them width 0.
 func (t Table) Widths(w int) []int {
 	out := make([]int, len(t.Columns))
 	elastic := -1
@@ -115,7 +117,8 @@ func (t Table) Widths(w int) []int {
 	}
 }
 
-// Scroll returns the offset that keeps cursor among rows visible lines.
+// Scroll returns the scroll offset closest to offset that keeps the cursor visible, in a list of
+// total lines of which rows are visible.
 func Scroll(offset, cursor, rows, total int) int {
 	if rows <= 0 {
 		return 0

@@ -1,6 +1,6 @@
-// Package component holds the pieces that every screen is made of: boxes,
-// tables, bars, sparklines, overlays and the arithmetic of cell widths. They
-// are pure functions from data to lines; none knows bubbletea.
+// Package component provides the drawing primitives of the console: boxes, tables, bars,
+// sparklines, overlays and text layout. All are pure functions from data to lines, and all widths
+// are in terminal cells.
 package component
 
 import (
@@ -13,7 +13,7 @@ import (
 	"baton/tui/style"
 )
 
-// Width is the number of terminal cells that s fills, escapes not counted.
+// Width returns the number of terminal cells that s occupies, ignoring escape sequences.
 func Width(s string) int {
 	if n, ok := simpleWidth(s); ok {
 		return n
@@ -21,12 +21,12 @@ func Width(s string) int {
 	return ansi.StringWidth(s)
 }
 
-// narrow are the other signs that screens draw: each fills one cell.
+// narrowSymbols lists the non-ASCII symbols of the console that are one cell wide.
 const narrow = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼▲"
 
-// simpleWidth measures what nearly all of a screen is made of, letters, lines,
-// blocks and colours, without looking for grapheme clusters: that is most of
-// the time that a frame takes. ok is false for any other text.
+// simpleWidth is the fast path of [Width] for ASCII, box drawing characters, narrowSymbols and
+// color sequences. It avoids grapheme segmentation, which would dominate the drawing time. It
+// returns false for any other text.
 func simpleWidth(s string) (n int, ok bool) {
 	for i := 0; i < len(s); {
 		if c := s[i]; c < utf8.RuneSelf {
@@ -44,7 +44,7 @@ func simpleWidth(s string) (n int, ok bool) {
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(s[i:])
-		if (r < '─' || r > '▟') && !strings.ContainsRune(narrow, r) { // box drawing and block elements
+		if (r < '─' || r > '▟') && !strings.ContainsRune(narrow, r) { // the range covers box drawing and block elements
 			return 0, false
 		}
 		n++
@@ -53,7 +53,7 @@ func simpleWidth(s string) (n int, ok bool) {
 	return n, true
 }
 
-// Cut shortens s to at most w cells and marks the cut with tail.
+// Cut truncates s to at most w cells and marks the truncation with tail.
 func Cut(s string, w int, tail string) string {
 	switch {
 	case w <= 0:
@@ -66,22 +66,22 @@ func Cut(s string, w int, tail string) string {
 	return ansi.Truncate(s, w, tail)
 }
 
-// CutMiddle shortens plain text to at most w cells and keeps both ends, more of
-// the last one: names that begin alike differ there.
+// CutMiddle shortens plain text to at most w cells by replacing its middle with tail. It keeps more
+// of the end, because long names often share a prefix.
 func CutMiddle(s string, w int, tail string) string {
 	width := Width(s)
 	room := w - Width(tail)
 	if width <= w || room < 3 {
 		return Cut(s, w, tail)
 	}
-	if len(s) == width { // one byte a cell
+	if len(s) == width { // fast path for one byte per cell
 		return s[:room/3] + tail + s[width-(room-room/3):]
 	}
 	head := ansi.Truncate(s, room/3, "")
 	return head + tail + ansi.TruncateLeft(s, width-(room-Width(head)), "")
 }
 
-// CutAround is CutMiddle that keeps the place where text holds part.
+// CutAround is like [CutMiddle], but keeps the first case-insensitive occurrence of part visible.
 func CutAround(s string, w int, part, tail string) string {
 	short := CutMiddle(s, w, tail)
 	from, _ := indexFold(short, part)
@@ -94,7 +94,7 @@ func CutAround(s string, w int, part, tail string) string {
 	return Cut(tail+rest, w, tail)
 }
 
-// Mark paints where plain text holds part, in whatever case.
+// Mark highlights every case-insensitive occurrence of part in the plain text s.
 func Mark(t style.Theme, s, part string) string {
 	out := ""
 	for part != "" {
@@ -108,7 +108,8 @@ func Mark(t style.Theme, s, part string) string {
 	return out + s
 }
 
-// indexFold finds part in s in whatever case; from is -1 if it is not there.
+// indexFold returns the byte range of the first case-insensitive occurrence of part in s, or -1, -1
+// if there is none.
 func indexFold(s, part string) (from, to int) {
 	for from = range s {
 		to = from
@@ -127,26 +128,26 @@ func indexFold(s, part string) (from, to int) {
 	return -1, -1
 }
 
-// Pad cuts or fills s to exactly w cells, text to the left.
+// Pad truncates or pads s to exactly w cells, aligned to the left.
 func Pad(s string, w int) string {
 	s = Cut(s, w, "…")
 	return s + spaces(w-Width(s))
 }
 
-// PadLeft cuts or fills s to exactly w cells, text to the right.
+// PadLeft truncates or pads s to exactly w cells, aligned to the right.
 func PadLeft(s string, w int) string {
 	s = Cut(s, w, "…")
 	return spaces(w-Width(s)) + s
 }
 
-// Center fills s to w cells, text in the middle.
+// Center truncates or pads s to exactly w cells, centered.
 func Center(s string, w int) string {
 	s = Cut(s, w, "…")
 	return Pad(spaces((w-Width(s))/2)+s, w)
 }
 
-// Spread puts left and right at the two ends of w cells. The right side wins
-// when both do not fit: figures stand there.
+// Spread aligns left and right with the two ends of a line of w cells. If both do not fit, it
+// truncates left first.
 func Spread(left, right string, w int) string {
 	right = Cut(right, w, "…")
 	room := w - Width(right)
@@ -157,8 +158,8 @@ func Spread(left, right string, w int) string {
 	return left + spaces(w-Width(left)-Width(right)) + right
 }
 
-// Fit returns the first candidate that is at most w cells wide, else the last,
-// cut.
+// Fit returns the first candidate that is at most w cells wide. If none is, it truncates the last
+// candidate.
 func Fit(w int, candidates ...string) string {
 	for _, c := range candidates {
 		if Width(c) <= w {
@@ -171,7 +172,7 @@ func Fit(w int, candidates ...string) string {
 	return Cut(candidates[len(candidates)-1], w, "…")
 }
 
-// FitSpread is Spread with the first pair that fits without cutting.
+// FitSpread calls [Spread] with the first pair that fits without truncation, or with the last pair.
 func FitSpread(w int, pairs ...[2]string) string {
 	for _, p := range pairs {
 		if Width(p[0])+1+Width(p[1]) <= w {
@@ -187,9 +188,8 @@ func FitSpread(w int, pairs ...[2]string) string {
 
 func spaces(n int) string { return repeat(" ", n) }
 
-// Clean makes text from outside safe to draw: escape sequences, control
-// characters, line breaks and the invisible characters that reorder text are
-// removed, tabs become spaces.
+// Clean makes untrusted text safe to display. It removes escape sequences, control characters and
+// invisible formatting characters, and replaces tabs and line breaks with spaces.
 func Clean(s string) string {
 	plain := true
 	for i := 0; i < len(s) && plain; i++ {
@@ -210,7 +210,7 @@ func Clean(s string) string {
 	}, s)
 }
 
-// unsafeFormat tells the format characters that move or hide text.
+// unsafeFormat reports whether r is a Unicode formatting character that can reorder or hide text.
 func unsafeFormat(r rune) bool {
 	switch {
 	case r >= 0x200b && r <= 0x200f, r >= 0x2028 && r <= 0x202e, r >= 0x2060 && r <= 0x206f:

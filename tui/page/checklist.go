@@ -6,8 +6,7 @@ import (
 	"baton/tui/style"
 )
 
-// CheckLines draws a checklist: what is done, what everybody waits for, and
-// what comes after.
+// CheckLines draws a checklist in w cells, with a symbol for the state of each item.
 func CheckLines(t style.Theme, checks []data.Check, w int) []string {
 	var out []string
 	for _, c := range checks {

@@ -8,19 +8,17 @@ import (
 	"baton/tui/style"
 )
 
-// LagFloor is the lag in bytes that fills a chart at the least: what is far below
-// comes and goes with every message.
+// LagFloor is the minimum scale of a lag chart, in bytes. Smaller lags are normal under load.
 const LagFloor = 64 << 10
 
-// Thresholds of a lag. What is on its way for longer than a moment is told in
-// amber, and what will take a while to catch up in red.
+// Thresholds at which a lag is shown as a warning or as an error.
 const (
 	lagWarnSeconds = 1
 	lagBadSeconds  = 10
 	lagBadBytes    = 64 << 20
 )
 
-// LagRole colours a lag, the same on each screen.
+// LagRole returns the color role for the node's replication lag.
 func LagRole(n *data.Node) style.Role {
 	switch {
 	case math.IsNaN(n.LagBytes):
@@ -33,7 +31,8 @@ func LagRole(n *data.Node) style.Role {
 	return style.Follow
 }
 
-// LagTrend says whether a lag grows, as soon as it is one.
+// LagTrend returns an arrow that shows whether the lag is rising or falling. A lag below the
+// warning threshold is always shown as flat.
 func LagTrend(t style.Theme, n *data.Node, recent []float64) string {
 	if role := LagRole(n); role == style.Warn || role == style.Bad {
 		switch component.Trend(recent) {

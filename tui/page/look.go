@@ -5,7 +5,7 @@ import (
 	"baton/tui/style"
 )
 
-// StateLook returns the glyph and the role of a node's state.
+// StateStyle returns the symbol and color role for a node state.
 func StateLook(t style.Theme, s data.State) (glyph string, role style.Role) {
 	g := t.Glyphs
 	switch s {
@@ -31,7 +31,7 @@ func StateLook(t style.Theme, s data.State) (glyph string, role style.Role) {
 	return g.Unknown, style.Warn
 }
 
-// HealthLook returns the glyph and the role of the cluster's condition.
+// HealthStyle returns the symbol and color role for the cluster's health.
 func HealthLook(t style.Theme, h data.Health) (glyph string, role style.Role) {
 	g := t.Glyphs
 	switch h {

@@ -10,13 +10,13 @@ import (
 	"baton/tui/data"
 )
 
-// servers are a ZooKeeper ensemble of one.
+// standaloneServer returns a single healthy ZooKeeper server.
 func servers() []data.Server {
 	return []data.Server{{Address: "127.0.0.1:61610", At: at.Add(-time.Second), Mode: "standalone", Version: "3.8.0", Connections: 4, NodeCount: 9,
 		Zxid: "0x2f", LatencyMS: 0.2, Took: 600 * time.Microsecond}}
 }
 
-// links are those of three nodes, none disturbed.
+// healthyLinks returns the network links of n nodes, without faults.
 func links(n int) []data.Link {
 	var out []data.Link
 	for from := 1; from <= n; from++ {
@@ -31,7 +31,8 @@ func links(n int) []data.Link {
 	return out
 }
 
-// ballot adds what members promised for an epoch, and by which rule it was decided.
+// addElection adds a seal event for each of the nodes, and the event that elects the leader by the
+// given rule.
 func ballot(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule string, nodes ...string) {
 	for i, n := range nodes {
 		s.EventsAll++
@@ -44,7 +45,7 @@ func ballot(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule stri
 		Text: fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule), Fields: map[string]string{"leader": leader, "rule": fmt.Sprintf("%s leads epoch %d: %s", leader, epoch, rule)}})
 }
 
-// logs are lines of all processes.
+// addLogs appends the log lines and assigns their sequence numbers.
 func logs(s *data.Snapshot, lines ...data.LogLine) {
 	for _, l := range lines {
 		s.LogsAll++
@@ -57,8 +58,7 @@ func logLine(ago time.Duration, source, level, text string) data.LogLine {
 	return data.LogLine{At: at.Add(-ago), Source: source, Level: level, Text: text}
 }
 
-// Story is two finished failovers with all that nodes told of them: what the
-// election, log and failover screens are about.
+// Story returns a cluster after two failovers, with the election events and logs of the second.
 func Story() *data.Snapshot {
 	s := FailedOver()
 	s.Events, s.EventsAll = nil, 0
@@ -87,7 +87,7 @@ func Story() *data.Snapshot {
 	return s
 }
 
-// Lesson is a lesson at the step that asks for a prediction.
+// Lesson returns a healthy cluster with a lesson that is waiting for the user's prediction.
 func Lesson() *data.Snapshot {
 	s := Healthy()
 	s.Lesson = &data.Lesson{Name: "failover", Title: "A leader is killed", Step: 1, Steps: []data.LessonStep{
@@ -109,7 +109,7 @@ func Lesson() *data.Snapshot {
 	return s
 }
 
-// Taught is the same lesson when the cluster has shown what was asked.
+// Taught returns the lesson of [Lesson] after the checks of its current step have passed.
 func Taught() *data.Snapshot {
 	s := Story()
 	asked := Lesson()
@@ -123,7 +123,7 @@ func Taught() *data.Snapshot {
 	return s
 }
 
-// Disturbed has slow and cut links.
+// Disturbed returns a cluster with a delayed, a cut and a throttled link.
 func Disturbed() *data.Snapshot {
 	s := CatchingUp()
 	s.Links = links(3)
@@ -131,14 +131,14 @@ func Disturbed() *data.Snapshot {
 	return s
 }
 
-// Replayed is a recording that is held.
+// Replayed returns a frame of a paused recording.
 func Replayed() *data.Snapshot {
 	s := Story()
 	s.Player = &data.Player{File: "run.baton", At: 12 * time.Second, Length: 95 * time.Second, Frame: 48, Frames: 380, Speed: 1}
 	return s
 }
 
-// Foreign is the tree of an ActiveMQ store whose second member serves.
+// Foreign returns the ZooKeeper tree of an ActiveMQ store whose second member is the master.
 func Foreign() *data.Snapshot {
 	s := &data.Snapshot{At: at, Seq: 1, Cluster: "/activemq/leveldb-stores", Tree: data.Tree{At: at, Path: "/activemq/leveldb-stores", Server: "127.0.0.1:2181", SessionMS: 2000, Foreign: true}}
 	for i, addr := range []string{"", "tcp://10.0.0.2:61619", ""} {

@@ -13,7 +13,7 @@ import (
 
 const ms = time.Millisecond
 
-// CatchingUp has n3 receive what it missed.
+// CatchingUp returns a cluster in which n3 is catching up after a restart.
 func CatchingUp() *data.Snapshot {
 	s := Healthy()
 	s.Chains.Replicas = 2
@@ -45,7 +45,7 @@ func CatchingUp() *data.Snapshot {
 	return s
 }
 
-// killed takes n1 away, ago before now.
+// killLeader marks n1 as killed, ago before the snapshot.
 func killed(s *data.Snapshot, ago time.Duration) {
 	n := &s.Nodes[0]
 	n.Fresh, n.SeenAt, n.Error, n.Refused = data.Stale, at.Add(-ago), "connection refused", true
@@ -55,7 +55,8 @@ func killed(s *data.Snapshot, ago time.Duration) {
 	n.Lag = nil
 }
 
-// Failover is 71 ms after a kill: elected, not yet promoted.
+// Failover returns a cluster 71 ms after its leader was killed. The new leader is elected but not
+// yet promoted.
 func Failover() *data.Snapshot {
 	s := Healthy()
 	killed(s, 71*ms)
@@ -77,7 +78,7 @@ func Failover() *data.Snapshot {
 	return s
 }
 
-// FailedOver is two seconds after the same failover ended.
+// FailedOver returns a cluster two seconds after its leader was killed, with the failover complete.
 func FailedOver() *data.Snapshot {
 	s := Healthy()
 	killed(s, 2*time.Second)
@@ -101,7 +102,7 @@ func FailedOver() *data.Snapshot {
 	return s
 }
 
-// NoQuorum has the leader alone.
+// NoQuorum returns a cluster whose two followers were killed.
 func NoQuorum() *data.Snapshot {
 	s := Healthy()
 	for i := 1; i < 3; i++ {
@@ -122,7 +123,7 @@ func NoQuorum() *data.Snapshot {
 	return s
 }
 
-// ZooKeeperDown has a cluster that serves and cannot fail over.
+// ZooKeeperDown returns a cluster that serves clients while ZooKeeper is down.
 func ZooKeeperDown() *data.Snapshot {
 	s := Healthy()
 	s.Tree.At, s.Tree.Error = at.Add(-6500*ms), "dial tcp 127.0.0.1:61610: connect: connection refused"
@@ -134,7 +135,7 @@ func ZooKeeperDown() *data.Snapshot {
 	return s
 }
 
-// Paused has n3 stopped by SIGSTOP.
+// Paused returns a cluster in which n3 was stopped with SIGSTOP.
 func Paused() *data.Snapshot {
 	s := Healthy()
 	n := &s.Nodes[2]
@@ -148,7 +149,7 @@ func Paused() *data.Snapshot {
 	return s
 }
 
-// StaleLeader has a leader on somebody else's cluster that stopped answering.
+// StaleLeader returns an attached cluster whose leader has stopped responding.
 func StaleLeader() *data.Snapshot {
 	s := Attached()
 	n := &s.Nodes[0]
@@ -159,14 +160,15 @@ func StaleLeader() *data.Snapshot {
 	return s
 }
 
-// Attached is a cluster of somebody else: no processes, no load generator.
+// Attached returns a cluster that the console did not launch. It has no process data and no load
+// generator.
 func Attached() *data.Snapshot {
 	s := Healthy()
 	s.Launched, s.Processes, s.Ledger, s.Cluster = false, nil, data.Ledger{}, "prod-eu"
 	return s
 }
 
-// Starting is a launched cluster in its first moments.
+// Starting returns a launched cluster whose nodes have not responded yet.
 func Starting() *data.Snapshot {
 	s := &data.Snapshot{At: at, Cluster: "demo", Launched: true}
 	for i := 1; i <= 3; i++ {
@@ -176,10 +178,10 @@ func Starting() *data.Snapshot {
 	return s
 }
 
-// Empty is what is known before anything is.
+// Empty returns a snapshot without any nodes.
 func Empty() *data.Snapshot { return &data.Snapshot{At: at, Cluster: "demo"} }
 
-// Five has more nodes than cards fit side by side on 80 columns.
+// Five returns a cluster of five nodes, whose cards do not fit into 80 columns.
 func Five() *data.Snapshot {
 	s := Healthy()
 	s.Tree = tree(7, "elected", "n1", 5)
@@ -194,8 +196,8 @@ func Five() *data.Snapshot {
 	return s
 }
 
-// Hostile is full of text that tries to leave its place, as if it had not been
-// cleaned on its way in.
+// Hostile returns a snapshot whose strings contain escape sequences and control characters, as if
+// they had not been sanitized.
 func Hostile() *data.Snapshot {
 	s := Healthy()
 	evil := "\x1b[2J\x1b[31mA\x1b]0;owned\x07\u202eB\r\n\x00\u200fC\u009b31m日本" + strings.Repeat("長", 200)
@@ -218,7 +220,7 @@ func Hostile() *data.Snapshot {
 	return s
 }
 
-// Ensemble is a healthy cluster on three ZooKeeper servers, of which one is down.
+// Ensemble returns a healthy cluster with three ZooKeeper servers, one of which is down.
 func Ensemble() *data.Snapshot {
 	s := Healthy()
 	s.Processes = s.Processes[:3]

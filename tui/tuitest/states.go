@@ -1,6 +1,5 @@
-// Package tuitest has a cluster that is not there: scripted states for golden
-// frames and a Source that lives through a failover, for looking at the console
-// without one. Its figures are invented; nothing outside tests may show them.
+// Package tuitest provides scripted cluster snapshots for tests of the console. All values are made
+// up.
 package tuitest
 
 import (
@@ -13,19 +12,19 @@ import (
 	"baton/tui/data"
 )
 
-// at is the clock of all scripted states.
+// at is the time of all scripted snapshots.
 var at = time.Date(2026, 5, 14, 12, 41, 7, 0, time.UTC)
 
-// At is the moment that the scripted states show.
+// At returns the time of the scripted snapshots.
 func At() time.Time { return at }
 
-// State is one scripted condition of a cluster.
+// State is a named scripted snapshot.
 type State struct {
 	Name string
 	Snap *data.Snapshot
 }
 
-// States returns every scripted state, made anew.
+// States returns a new copy of every scripted snapshot, with derived fields filled in.
 func States() []State {
 	var out []State
 	for _, s := range []struct {
@@ -46,7 +45,7 @@ func States() []State {
 
 const position = 1_048_210
 
-// Healthy is three nodes in sync, n1 leading.
+// Healthy returns three nodes that are in sync, with n1 as the leader.
 func Healthy() *data.Snapshot {
 	s := &data.Snapshot{
 		At: at, Seq: 1, Cluster: "demo", Launched: true,
@@ -74,7 +73,7 @@ func Healthy() *data.Snapshot {
 
 func id(i int) string { return fmt.Sprintf("n%d", i) }
 
-// node is a follower of n1, in sync.
+// newFollower returns node number i as an in-sync follower of n1.
 func node(i, replicas int) data.Node {
 	base := 61610 + 10*(i-1)
 	return data.Node{
@@ -93,7 +92,7 @@ func node(i, replicas int) data.Node {
 	}
 }
 
-// lead makes a node the leader of an epoch and tells it of the others.
+// makeLeader makes the node with the given index the leader of the epoch, and lists its followers.
 func lead(s *data.Snapshot, which int, epoch uint64) {
 	l := &s.Nodes[which]
 	l.Status.Role, l.Status.State, l.Status.Leader, l.Status.Epoch, l.Status.Link = adminapi.RoleLeader, adminapi.StateServing, l.ID, epoch, nil
@@ -116,7 +115,7 @@ func lead(s *data.Snapshot, which int, epoch uint64) {
 	s.QueuesOf = l.ID
 }
 
-// follower is the leader's word on one follower.
+// followerStatus returns the leader's status record for a follower, or nil if there is none.
 func follower(s *data.Snapshot, leader int, node string) *adminapi.Follower {
 	fs := s.Nodes[leader].Status.Followers
 	for i := range fs {
@@ -153,7 +152,7 @@ func queues() []data.QueueRow {
 	}
 }
 
-// events appends lines of the form "-19s node kind text".
+// addEvents appends events given in the form "-19s node kind text".
 func events(s *data.Snapshot, lines ...string) {
 	for _, l := range lines {
 		var ago, node, kind string
@@ -185,7 +184,8 @@ func wave(n int, mean, swing float64) []float64 {
 	return out
 }
 
-// run is a failover from n1 to n2 whose fault was ago before now.
+// newFailover returns a failover from n1 to n2 that began ago before the snapshot. The phases are
+// offsets from the fault.
 func run(id int, ago time.Duration, cause string, phases ...time.Duration) failover.Run {
 	r := failover.Run{ID: id, Cause: cause, Fault: at.Add(-ago), LeaderBefore: "n1", EpochBefore: 7}
 	for i, to := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {

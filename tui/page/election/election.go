@@ -21,11 +21,11 @@ var explanation = dialog.Explanation{Title: "election",
 	Text:  "Who leads, and by which rule it was chosen among the members. Only a node that the others have sealed their epoch for can lead, and the newest log goes first.",
 	Terms: []string{"epoch", "sealed", "quorum", "suspected", "position", "session"}}
 
-// Page is the screen with its cursor.
+// Page is the model of the screen.
 type Page struct {
 	ctx    *page.Context
 	cursor page.Cursor
-	raw    bool // the member's JSON instead of the decision
+	raw    bool // show the selected member's znode instead of the election result
 }
 
 // Init implements [tea.Model].

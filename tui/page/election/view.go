@@ -16,7 +16,7 @@ import (
 	"baton/tui/style"
 )
 
-// row is a member node, or a registered node that has none.
+// row is a line of the member table. Its member is nil if the node has no ZooKeeper session.
 type row struct {
 	node   string
 	member *data.Member
@@ -100,12 +100,12 @@ func (v view) members(all []row, w, h int) []string {
 	for _, r := range all {
 		tb.Rows = append(tb.Rows, v.memberRow(r))
 	}
-	if tr.Foreign { // there are no epochs
+	if tr.Foreign { // ActiveMQ has no epochs, so drop those columns
 		tb.Columns = append([]component.Column{{Title: "MEMBER", Width: 12}}, tb.Columns[1], tb.Columns[2], tb.Columns[6], tb.Columns[7], tb.Columns[8])
 		for i, r := range tb.Rows {
 			tb.Rows[i] = append(append([]string{}, r[:3]...), r[6:]...)
 		}
-	} else if w >= 120 { // what is left stands at the end, and not inside
+	} else if w >= 120 { // put the spare width into an empty last column
 		tb.Columns[1].Width = 32
 		tb.Columns = append(tb.Columns, component.Column{})
 	}
@@ -130,7 +130,7 @@ func (v view) memberRow(r row) []string {
 			text += " " + d
 		}
 		switch {
-		case r.member == nil && n.State != data.StateReplaced: // it goes on without ZooKeeper
+		case r.member == nil && n.State != data.StateReplaced: // the node is running without a ZooKeeper session
 			text, role = n.State.Word()+" no session", style.Warn
 		case n.ID == v.s.Tree.Leader:
 			text += " " + v.t.Glyphs.Vote + " elected"
@@ -146,7 +146,7 @@ func (v view) memberRow(r row) []string {
 	}
 	m := r.member
 	position := v.end(r.node)
-	if m.Position >= 0 { // as published for the election
+	if m.Position >= 0 { // prefer the position published for the election
 		position = component.Grouped(uint64(m.Position))
 	}
 	suspect := ""
@@ -156,7 +156,8 @@ func (v view) memberRow(r row) []string {
 	return []string{m.Node, word, position, number(m.Epoch), number(m.Sealed), suspect, m.Eid, m.Session, strconv.Itoa(m.Weight)}
 }
 
-// end is where the log of a node ends on its disk, as it said last.
+// formatLogEnd returns the last reported end of the node's log. A trailing question mark means that
+// it is stale.
 func (v view) end(id string) string {
 	n := v.s.NodeByID(id)
 	switch {
@@ -165,11 +166,11 @@ func (v view) end(id string) string {
 	case n.Fresh != data.Fresh:
 		return component.Grouped(n.Status.Positions.Flush) + "?"
 	}
-	return component.Grouped(n.Status.Positions.Append) // which is on disk before it seals
+	return component.Grouped(n.Status.Positions.Append) // a node flushes up to this position before it seals
 }
 
-// foreign is what a member of an ActiveMQ store is: its master publishes an
-// address, and the lowest number elects.
+// activeMQRole returns the role of a member of an ActiveMQ store. The master publishes an address,
+// and the member with the lowest sequence number is the elector.
 func (v view) foreign(m *data.Member) string {
 	word := v.t.Paint(style.Follow, v.t.Glyphs.Follower+" slave")
 	if m.Address != "" {
@@ -191,7 +192,8 @@ func number(n uint64) string {
 	return strconv.FormatUint(n, 10)
 }
 
-// why is the checklist: why this leader, or what everybody waits for.
+// renderChecklist draws the pane that explains why the leader was elected, or why there is no
+// leader.
 func (v view) why(w, h int) []string {
 	title, role := "why is there no leader?", style.Bad
 	if v.s.Tree.Foreign {
@@ -201,7 +203,7 @@ func (v view) why(w, h int) []string {
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateHalted) {
 		title = "why does " + l.ID + " not serve?"
 	}
-	lines := v.next(w - 3) // it is what people come for, so it comes first
+	lines := v.next(w - 3) // the prediction of the next leader comes first
 	if len(lines) > 0 && h > 10 {
 		lines = append(lines, "")
 	}
@@ -209,7 +211,7 @@ func (v view) why(w, h int) []string {
 	return component.Box{Title: v.title(title), Alarm: role}.Render(v.t, lines, w, h)
 }
 
-// next says who would lead if the leader died now, or who will.
+// forecastLines returns the prediction of the next leader, wrapped to w cells.
 func (v view) next(w int) (out []string) {
 	text, bad := v.s.Next()
 	role := style.Accent
@@ -222,7 +224,7 @@ func (v view) next(w int) (out []string) {
 	return out
 }
 
-// side is the decision of the last election, or the selected member as ZooKeeper holds it.
+// renderDecision draws the result of the last election, or the selected member's znode in raw mode.
 func (v view) side(all []row, w, h int) []string {
 	if v.raw {
 		return v.json(all, w, h)
@@ -252,7 +254,7 @@ func (v view) side(all []row, w, h int) []string {
 		return box.Render(v.t, lines, w, h)
 	}
 	tb := component.Table{Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "EPOCH", Width: 5, Right: true}, {Title: "LOG ENDS AT", Width: 13, Right: true}, {Title: ""}}, Cursor: -1}
-	if w < 44 { // the mark says it all
+	if w < 44 { // a narrow pane shows only the winner's symbol
 		tb.Columns[0].Width, tb.Columns[3].Width = 0, 1
 	}
 	for _, b := range ballots {
@@ -327,7 +329,7 @@ func (v view) epochs(w, h int) []string {
 	return component.Box{Title: v.title("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step in time")}.Render(v.t, lines, w, h)
 }
 
-// events are those of ZooKeeper and elections.
+// renderEvents draws the ZooKeeper, election and console events.
 func (v view) events(w, h int) []string {
 	if h < 3 {
 		return nil
@@ -345,7 +347,7 @@ func (v view) servers(w, h int) []string {
 	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 12}, {Title: "CONN", Width: 4, Right: true}, {Title: "NODES", Width: 5, Right: true},
 		{Title: "ANSWER", Width: 7, Right: true}}, Cursor: -1}
 	host, title := "", v.title("zookeeper servers")
-	if w < 60 { // their names would be cut where they differ
+	if w < 60 { // omit the shared host, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
 	}
 	if host != "" {
@@ -374,8 +376,8 @@ func (v view) servers(w, h int) []string {
 	return component.Box{Title: title}.Render(v.t, lines, w, h)
 }
 
-// sharedHost is the host of all servers, "" if they have several, or one server
-// alone.
+// sharedHost returns the host that all servers share. It returns "" for different hosts, an IPv6
+// address or fewer than two servers.
 func sharedHost(servers []data.Server) string {
 	shared := ""
 	for i, z := range servers {

@@ -26,12 +26,11 @@ var Explanation = dialog.Explanation{Title: "failovers",
 	Text:  "The last change of leader, phase by phase, from the fault until producers hear success again. A shows it again in ten seconds.",
 	Terms: []string{"suspected", "sealed", "elected", "promoted", "receipted", "in doubt"}}
 
-// Page is the screen; back counts runs from the newest, scroll the lines of
-// reasons above the first that is shown.
+// Page is the model of the failover report screen.
 type Page struct {
 	ctx    *page.Context
-	back   int
-	scroll int
+	back   int // position of the displayed failover, counted from the newest
+	scroll int // first visible line of the phase explanations
 }
 
 // Init implements [tea.Model].
@@ -76,15 +75,15 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	p.back = max(0, min(p.back, n-1))
 }
 
-// whyMax bounds scrolling.
+// maxScroll limits scrolling in the pane of phase explanations, in lines.
 const whyMax = 40
 
-// runs are the failovers without false alarms, oldest first.
+// realFailovers returns the failovers without false alarms, oldest first.
 func runs(s *data.Snapshot) []failover.Run {
 	return slices.DeleteFunc(slices.Clone(s.Failovers), func(r failover.Run) bool { return r.FalseAlarm() })
 }
 
-// Selected is the failover that the page shows.
+// selectedFailover returns the displayed failover, or false if there is none.
 func (p *Page) Selected(s *data.Snapshot) (failover.Run, bool) {
 	all := runs(s)
 	if len(all) == 0 {

@@ -48,21 +48,21 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	reasons := v.reasons(f.W)
 	why := rest
-	if rest > 16 { // what the reasons do not need is for the timeline
+	if rest > 16 { // give the remaining rows to the timeline
 		why = min(13, len(reasons)+2)
 	}
 	out = append(out, v.why(reasons, f.W, why)...)
 	return append(out, v.timeline(f.W, rest-why)...)
 }
 
-// Chart draws one failover in phases, for other screens.
+// Chart draws the phases of a failover for use on another screen.
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
 	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(runs(f.Snap)), aside: true}.phases(w, h)
 }
 
 type view struct {
 	page.Frame
-	aside bool // on another screen, where something else has the focus
+	aside bool // drawn on another screen, so it does not have the focus
 	t     style.Theme
 	s     *data.Snapshot
 	r     failover.Run
@@ -74,7 +74,7 @@ type view struct {
 
 var phaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
 
-// phases is the waterfall: each phase a bar that begins where the last ended.
+// renderPhases draws the pane with the waterfall chart and the outcome of the failover.
 func (v view) phases(w, h int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n)) + "  " + v.r.Cause + v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
 	right := v.t.Paint(style.Warn, v.rep.Outcome)
@@ -92,15 +92,14 @@ func (v view) phases(w, h int) []string {
 		redundant = fmt.Sprintf("a follower in sync again after %.0f ms ", *v.rep.RedundantMS)
 	}
 	below := ""
-	if component.Width(title)+component.Width(right)+11 > w { // the frame has no room for it
+	if component.Width(title)+component.Width(right)+11 > w { // the outcome does not fit into the top border
 		below, right = " "+right, ""
 	}
 	lines = append(lines, below, component.FitSpread(w-2, [2]string{who, v.t.Paint(style.Dim, redundant)}, [2]string{who, ""}))
 	return component.Box{Title: title, Right: right, Focus: !v.aside}.Render(v.t, lines, w, h)
 }
 
-// waterfall has a line for each phase: a bar from where the last one ended, over
-// the time that nobody was served, or until now.
+// waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
 func (v view) waterfall(w int) []string {
 	const name, took, since = 16, 12, 11
 	bar := max(4, w-name-took-since-2)
@@ -135,7 +134,7 @@ func (v view) waterfall(w int) []string {
 
 func spanOf(ms float64) string { return component.Span(time.Duration(ms * float64(time.Millisecond))) }
 
-// span is what the bars are drawn to, in milliseconds.
+// chartMillis returns the duration that the waterfall chart covers, in milliseconds.
 func (v view) span() float64 {
 	if v.rep.TotalMS != nil {
 		return max(1, *v.rep.TotalMS)
@@ -143,7 +142,7 @@ func (v view) span() float64 {
 	return max(1, float64(v.s.At.Sub(v.r.Fault).Milliseconds()))
 }
 
-// unreached says why a phase has no time.
+// missingPhaseText returns the text for a phase that has no recorded time.
 func (v view) unreached(phase int) string {
 	switch {
 	case !v.r.Served() && phase > v.r.Running():
@@ -156,8 +155,7 @@ func (v view) unreached(phase int) string {
 	return "not seen"
 }
 
-// newest says that the failover that is shown is the last: what the cluster waits
-// for now is what it waits for.
+// isNewest reports whether the displayed failover is the most recent one.
 func (v view) newest() bool {
 	r := v.s.LastFailover()
 	return r != nil && r.ID == v.r.ID
@@ -216,14 +214,14 @@ func (v view) compared(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "compared") + v.t.Paint(style.Dim, "  best / median / worst"), Pad: true}.Render(v.t, lines, w, h)
 }
 
-// reasons says of each phase why it took so long.
+// reasonLines returns an explanation of each phase's duration.
 func (v view) reasons(w int) []string {
 	var lines []string
 	explain := func(i int, text string) {
 		lines = append(lines, component.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
 	}
 	running, waits := -1, ""
-	if v.newest() && v.r.Running() >= 0 { // what everybody waits for comes first
+	if v.newest() && v.r.Running() >= 0 { // list the phase in progress first
 		running, waits = v.r.Running(), v.s.WaitsFor()
 	}
 	if waits != "" {

@@ -11,7 +11,8 @@ import (
 	"baton/tui/style"
 )
 
-// book is the table of contents. Without a course it names what a demo has.
+// catalogOf returns the table of contents. Without a course, it lists the built-in lessons as
+// unavailable.
 func book(l *data.Lesson) []lesson.CatalogEntry {
 	if l != nil && len(l.Book) > 0 {
 		return l.Book
@@ -23,8 +24,7 @@ func book(l *data.Lesson) []lesson.CatalogEntry {
 	return out
 }
 
-// next is the lesson to take after this one: the first that was not passed and
-// can be taken here.
+// nextLesson returns the first available lesson after the current one that has not been passed.
 func next(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	from := 0
 	for i, e := range l.Book {
@@ -40,7 +40,8 @@ func next(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	return lesson.CatalogEntry{}, false
 }
 
-// at is the row under the cursor.
+// selectedRow returns the index of the selected lesson. It defaults to the first available lesson
+// that has not been passed.
 func (p *Page) at(all []lesson.CatalogEntry) int {
 	if p.moved {
 		return min(p.row.At, len(all)-1)
@@ -48,7 +49,7 @@ func (p *Page) at(all []lesson.CatalogEntry) int {
 	return max(0, slices.IndexFunc(all, func(e lesson.CatalogEntry) bool { return !e.Passed && e.Why == "" }))
 }
 
-// rows is how many lessons are shown at a time: what is said of one goes below.
+// visibleRows returns how many of n lessons fit above the description of the selected lesson.
 func (p *Page) rows(f page.Frame, n int) int {
 	about := 4
 	if f.Snap.Served != nil {
@@ -57,7 +58,7 @@ func (p *Page) rows(f page.Frame, n int) int {
 	return max(1, min(n, f.H-2-about))
 }
 
-// contents lists all lessons with ticks, and tells of the one under the cursor.
+// renderContents draws the table of contents and the description of the selected lesson.
 func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
 	t, all := f.Theme, book(l)
 	at, passed, title := p.at(all), 0, 0
@@ -70,7 +71,7 @@ func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
 	show := p.rows(f, len(all))
 	from := component.Scroll(0, at, show, len(all))
 	var lines []string
-	whole := f.W >= title+60 // the text of the one under the cursor is there to be read
+	whole := f.W >= title+60 // true if the selected row shows its whole description
 	for i := from; i < min(len(all), from+show); i++ {
 		e := all[i]
 		mark, role := t.Paint(style.Dim, t.Glyphs.Pending), style.Text
@@ -114,15 +115,15 @@ func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
 	return box.Render(t, lines, f.W, min(f.H, len(lines)+2))
 }
 
-// looking is who looks on, in a box.
+// renderAudience draws the audience pane.
 func (v view) looking(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "audience"), Pad: true}.Render(v.t, v.audience(w-4), w, h)
 }
 
-// scoresMax is how many of the audience are named.
+// maxScores is the number of viewers shown on the scoreboard.
 const scoresMax = 5
 
-// audience says how others join, how many look on, and how they do.
+// audienceLines returns the SSH command for joining, the number of viewers and the scoreboard.
 func (v view) audience(w int) []string {
 	var out []string
 	if a := v.s.Served; a != nil {

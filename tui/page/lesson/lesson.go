@@ -33,13 +33,13 @@ const (
 	startTimeout  = time.Minute
 )
 
-// Page is the screen: the lesson under way, or the table of contents.
+// Page is the model of the lesson screen.
 type Page struct {
 	ctx   *page.Context
 	hint  bool
-	list  bool // the contents, though a lesson is under way
+	list  bool // show the table of contents even during a lesson
 	row   page.Cursor
-	moved bool // the row was chosen; until then it is the lesson to take next
+	moved bool // the user has moved the cursor in the table of contents
 }
 
 // doneMsg is the result of a step's action or of starting a lesson.
@@ -142,8 +142,9 @@ func (p *Page) advanceLesson() tea.Cmd {
 	return p.ctx.Async(actionTimeout, func(ctx context.Context) tea.Msg { return doneMsg{err: teacher.Act(ctx)} })
 }
 
-// Chosen is the lesson that enter starts: the one under the cursor, or the next
-// one when the lesson is over; "" while one is under way.
+// lessonToStart returns the name of the lesson that the enter key starts. It is the selected lesson
+// in the table of contents, a failed lesson, or the successor of a finished one. It returns ""
+// during a lesson.
 func (p *Page) Chosen(s *data.Snapshot) string {
 	l := s.Lesson
 	switch {

@@ -8,7 +8,7 @@ import (
 	"baton/tui/style"
 )
 
-// step is the step under way, or the end of the lesson.
+// renderStep draws the pane with the current step or the end of the lesson.
 func (v view) step(w, h int) []string {
 	n := len(v.l.Steps)
 	box := component.Box{Title: v.t.Paint(style.Strong, v.l.Title), Focus: true, Pad: true, Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n)),
@@ -16,21 +16,21 @@ func (v view) step(w, h int) []string {
 	return box.Render(v.t, v.text(box.Inner(w), h), w, h)
 }
 
-// paper is text that is written down line by line, none wider than w.
+// textBuilder collects lines that are wrapped to w cells.
 type paper struct {
 	view
 	w     int
 	lines []string
 }
 
-// para adds a text, broken where it has to be.
+// addParagraph appends wrapped text.
 func (p *paper) para(role style.Role, text string) {
 	for _, l := range component.Wrap(text, p.w) {
 		p.lines = append(p.lines, p.t.Paint(role, l))
 	}
 }
 
-// item adds a text behind a mark; its further lines begin below its first.
+// addItem appends wrapped text with a leading mark and a hanging indent.
 func (p *paper) item(mark string, role style.Role, text string) {
 	in := component.Width(mark) + 1
 	for i, l := range component.Wrap(text, p.w-in) {
@@ -43,8 +43,8 @@ func (p *paper) item(mark string, role style.Role, text string) {
 
 func (p *paper) gap() { p.lines = append(p.lines, "") }
 
-// text is what the step, or the end, has to say. h bounds what is only said where
-// there is room.
+// stepLines returns the text of the current step or of the end of the lesson. It omits optional
+// parts that do not fit into h rows.
 func (v view) text(w, h int) []string {
 	p := &paper{view: v, w: w}
 	if v.l.Failed != "" {
@@ -62,7 +62,7 @@ func (v view) text(w, h int) []string {
 	s := v.l.Steps[v.l.Step]
 	p.para(style.Accent, s.Title)
 	p.gap()
-	if !s.Ready || s.Ask == "" { // it was read before the prediction
+	if !s.Ready || s.Ask == "" { // hide the introduction once the answer is shown
 		p.para(style.Text, s.Story)
 		p.gap()
 	}
@@ -100,7 +100,7 @@ func (p *paper) prompt(what string) {
 	p.item(p.t.Paint(style.Focus, p.t.Glyphs.Cursor)+" "+p.t.Paint(style.Strong, "enter"), style.Text, what)
 }
 
-// over is the end of a lesson, and what to take next.
+// addSummary appends the end of a lesson, with the next lesson and the explanations of all steps.
 func (p *paper) over(h int) {
 	p.item(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "The lesson is done: the cluster showed all of it.")
 	p.gap()
@@ -117,7 +117,7 @@ func (p *paper) over(h int) {
 	}
 }
 
-// ask is the question, with what the learner and the audience said.
+// addQuestion appends the question and its choices, with the answers of the user and the audience.
 func (p *paper) ask(s data.LessonStep) {
 	if s.Ask == "" {
 		return
@@ -161,7 +161,7 @@ func (p *paper) ask(s data.LessonStep) {
 	p.gap()
 }
 
-// result is what the cluster showed, beside what was predicted.
+// addResult appends the correct answer and its explanation.
 func (p *paper) result(s data.LessonStep) {
 	p.gap()
 	switch {

@@ -50,10 +50,10 @@ func (p *Page) render(f page.Frame) []string {
 	return component.Beside([]int{left, right}, v.step(left, f.H), side)
 }
 
-// chartRows is the height of a failover in phases.
+// chartRows is the height of the failover chart.
 const chartRows = 9
 
-// run is the failover that belongs to the lesson: the last one since it began.
+// lessonFailover returns the newest failover, and reports whether it began during the lesson.
 func (v view) run() (failover.Run, bool) {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := v.s.Failovers[i]; !r.FalseAlarm() {
@@ -71,7 +71,7 @@ type view struct {
 	l *data.Lesson
 }
 
-// nodes is one line of what each node is.
+// renderNodes draws the state of every node on one line.
 func (v view) nodes(w, h int) []string {
 	if h < 3 {
 		return nil
@@ -87,7 +87,7 @@ func (v view) nodes(w, h int) []string {
 				text += " -" + component.BytesShort(n.LagBytes)
 			}
 		}
-		if n.State == data.StateReplaced { // two leaders look alike without colour
+		if n.State == data.StateReplaced { // distinguish a stale leader even without color
 			text += " " + n.Detail()
 		}
 		line += "  " + v.t.Paint(role, g) + " " + n.ID + " " + v.t.Paint(role, text)

@@ -11,7 +11,7 @@ import (
 	"baton/tui/style"
 )
 
-// about is a node in detail: what its card has no room for.
+// renderNodeDetails draws the pane with the full status of a node.
 func about(f page.Frame, n *data.Node) []string {
 	t, st := f.Theme, n.Status
 	g, role := page.StateLook(t, n.State)
@@ -25,7 +25,7 @@ func about(f page.Frame, n *data.Node) []string {
 		}
 	}
 	for _, fact := range facts(f, n) {
-		parts := component.Wrap(fact[1], w-12) // its own blanks are gone: parts are joined by commas
+		parts := component.Wrap(fact[1], w-12)
 		for i, l := range parts {
 			name := ""
 			if i == 0 {
@@ -37,7 +37,7 @@ func about(f page.Frame, n *data.Node) []string {
 	return box.Render(t, lines, f.W, min(len(lines)+2, f.H/2))
 }
 
-// facts are pairs of a name and what is known.
+// nodeFields returns the label and value of each line in the node details.
 func facts(f page.Frame, n *data.Node) [][2]string {
 	st := n.Status
 	if n.SeenAt.IsZero() {

@@ -12,7 +12,7 @@ import (
 	"baton/tui/data"
 )
 
-// line is one row: what a process wrote, what a node told, or a ruler.
+// line is a log line, an event, or a separator that marks the end of a failover.
 type line struct {
 	at     time.Time
 	seq    uint64
@@ -22,7 +22,7 @@ type line struct {
 	ruler  bool
 }
 
-// merged are the lines of the last snapshot.
+// lineCache holds the merged lines, and identifies the snapshot that they were built from.
 type merged struct {
 	first        *data.LogLine
 	logs, events uint64
@@ -30,7 +30,8 @@ type merged struct {
 	lines        []line
 }
 
-// all merges output, events and rulers, once for each snapshot that brings some.
+// allLines returns the log lines, events and separators sorted by time. It reuses the result until
+// one of them changes.
 func (p *Page) all(s *data.Snapshot) []line {
 	now := merged{logs: s.LogsAll, events: s.EventsAll}
 	if len(s.Logs) > 0 {
@@ -55,7 +56,7 @@ func merge(s *data.Snapshot) []line {
 	}
 	for i, e := range s.Events {
 		if len(s.Logs) > 0 && e.Kind != data.KindConsole {
-			continue // the nodes log what they tell
+			continue // the nodes' logs already contain their events
 		}
 		text := e.Text
 		if twin := e.Fields[data.FieldCommand]; twin != "" {
@@ -82,7 +83,7 @@ func levelOf(kind string) string {
 	return data.LevelInfo
 }
 
-// passes says whether a line is shown.
+// passesFilters reports whether l passes the source, level and text filters.
 func (p *Page) passes(l line) bool {
 	if l.ruler {
 		return p.filter == ""
@@ -100,7 +101,8 @@ func (p *Page) matches(l line) bool {
 	return p.filter != "" && !l.ruler && strings.Contains(strings.ToLower(l.source+" "+l.text), strings.ToLower(p.filter))
 }
 
-// shown are the lines that pass, up to where the screen is held.
+// visibleLines returns the lines that pass the filters, up to the paused position, and the number
+// of lines filtered out.
 func (p *Page) shown(s *data.Snapshot) (lines []line, hidden int) {
 	for _, l := range p.all(s) {
 		if p.held && (l.at.After(p.at) || l.at.Equal(p.at) && l.seq > p.seq) {
@@ -115,7 +117,7 @@ func (p *Page) shown(s *data.Snapshot) (lines []line, hidden int) {
 	return lines, hidden
 }
 
-// passing are the lines that pass, also those after the place where the screen is held.
+// filteredLines returns all lines that pass the filters, including those after the paused position.
 func (p *Page) passing(s *data.Snapshot) []line {
 	var out []line
 	for _, l := range p.all(s) {

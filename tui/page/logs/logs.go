@@ -24,21 +24,21 @@ var explanation = dialog.Explanation{Title: "logs",
 	Text:  "What all processes write, merged by time; a line across marks the end of a failover. / finds a text, and n shows each place among the lines around it.",
 	Terms: []string{"suspected", "sealed", "promoted"}}
 
-// Page is the screen with its selection of lines and place in them.
+// Page is the model of the log screen.
 type Page struct {
 	ctx    *page.Context
-	least  int // index into levels
-	only   string
+	least  int    // index into levels of the lowest level shown
+	only   string // selected log source; empty shows all
 	filter string
 	wrap   bool
-	about  bool // the details of the node that was chosen
-	among  bool // what the filter matches is shown among all other lines
+	about  bool // show the details of the selected node
+	among  bool // show matches among the other lines instead of filtering
 	merged merged
 
-	held    bool      // does not follow
-	at      time.Time // of the last line shown while held
-	seq     uint64    // and its sequence
-	heldAll uint64    // lines there were when it was held
+	held    bool      // the view does not follow new lines
+	at      time.Time // time of the last visible line while paused
+	seq     uint64    // sequence number of the last visible line while paused
+	heldAll uint64    // total number of lines at the start of the pause
 }
 
 // Init implements [tea.Model].
@@ -111,14 +111,14 @@ func (p *Page) toggleDetails() tea.Cmd {
 
 var levels = []string{data.LevelDebug, data.LevelInfo, data.LevelWarn, data.LevelError}
 
-// Find implements page.Finder: the next place that the filter matches is shown
-// among the lines around it; after the last comes the first.
+// findMatch pauses at the next (step 1) or previous (step -1) line that matches the filter,
+// wrapping around at the ends. It reports whether any line matches.
 func (p *Page) findMatch(step int, f page.Frame) bool {
 	p.among = true
 	lines, _ := p.shown(f.Snap)
 	all := p.passing(f.Snap)
 	at, n := len(lines)-1, len(all)
-	if !p.held { // it follows: begin with the newest
+	if !p.held { // while following, start at the newest line
 		at, step = n, -1
 	}
 	for range n {
@@ -131,7 +131,8 @@ func (p *Page) findMatch(step int, f page.Frame) bool {
 	return false
 }
 
-// Command implements page.Page: moving up holds the screen, the end follows again.
+// moveCursor scrolls the log or selects a source. Scrolling up pauses the view, and scrolling to
+// the end follows new lines again.
 func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
 	step := 0
 	switch move {
@@ -169,7 +170,7 @@ func (p *Page) scroll(step int, f page.Frame) {
 	}
 	at = max(min(at+step, len(passing)-1), min(len(passing)-1, f.H-3))
 	if len(passing) == 0 || at >= len(passing)-1 && step > 0 {
-		return // at the end: it follows
+		return // reaching the end resumes following
 	}
 	p.hold(passing[max(0, at)], f.Snap, was)
 }
@@ -181,7 +182,8 @@ func (p *Page) hold(l line, s *data.Snapshot, was bool) {
 	}
 }
 
-// sources are all that can be chosen, "" for all of them.
+// listSources returns the sorted names of all log sources. The first is "", which selects all
+// sources.
 func (p *Page) sources(s *data.Snapshot) []string {
 	out := []string{""}
 	for _, l := range p.all(s) {
@@ -199,8 +201,7 @@ func (p *Page) source(s *data.Snapshot, step int) {
 	p.only = choices[page.Cycle(i, step, len(choices))]
 }
 
-// Copy implements page.Copier: the last line shown, which is where a held screen
-// stands.
+// selectedLine returns the last visible line as plain text.
 func (p *Page) selectedLine() (description, text string) {
 	lines, _ := p.shown(p.ctx.Snap)
 	if len(lines) == 0 {

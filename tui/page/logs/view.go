@@ -20,7 +20,7 @@ func (p *Page) render(f page.Frame) []string {
 		f.H -= len(head)
 	}
 	lines, hidden := p.shown(f.Snap)
-	if p.among && p.held { // what was found stands in the middle
+	if p.among && p.held { // center the match vertically
 		rest := p.passing(f.Snap)[len(lines):]
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}
@@ -43,7 +43,7 @@ func (p *Page) render(f page.Frame) []string {
 	return append(head, box.Render(t, p.body(f, lines, f.W-2, f.H-2), f.W, f.H)...)
 }
 
-// body fills h rows from the end of the lines.
+// renderLines draws the newest lines that fit into h rows.
 func (p *Page) body(f page.Frame, lines []line, w, h int) []string {
 	if len(lines) == 0 {
 		return []string{f.Theme.Paint(style.Dim, " nothing passes: v changes the level, tab the source, esc clears the filter")}
@@ -96,7 +96,7 @@ func (p *Page) rows(f page.Frame, l line, names, w int) []string {
 	return out
 }
 
-// paint makes what belongs to a message paler than the message.
+// paintMessage highlights filter matches and dims the attributes that follow the log message.
 func (p *Page) paint(t style.Theme, text string) string {
 	msg, rest, _ := strings.Cut(text, "  ")
 	out := component.Mark(t, msg, p.filter)
@@ -106,7 +106,8 @@ func (p *Page) paint(t style.Theme, text string) string {
 	return out + t.PaintAll(style.Dim, "  "+component.Mark(t, rest, p.filter))
 }
 
-// sourceRoles tell the nodes apart; none of them means a state.
+// sourceRoles are the colors that distinguish nodes. They exclude the colors for warnings and
+// errors.
 var sourceRoles = []style.Role{style.Follow, style.Accent, style.Focus}
 
 func (p *Page) sourceText(f page.Frame, source string, w int) string {

@@ -13,7 +13,7 @@ import (
 	"baton/tui/style"
 )
 
-// card is one node in a frame.
+// renderCard draws the card of the node with index i.
 func (v view) card(i, w, h int) []string {
 	n := &v.s.Nodes[i]
 	box := component.Box{Title: v.title(n.ID), Pad: v.tall, Focus: v.focused(paneNode) && v.node == i}
@@ -38,7 +38,7 @@ func (v view) card(i, w, h int) []string {
 	return box.Render(v.t, lines, w, h)
 }
 
-// heading is the glyph and word of the state, with what belongs to it.
+// stateLine returns the first line of a card, with the node's state on the left.
 func (v view) heading(n *data.Node, right string, w int) string {
 	g, role := page.StateLook(v.t, n.State)
 	left := v.t.Paint(role, g) + " " + v.t.Paint(style.Strong, v.t.Paint(role, n.State.Word()))
@@ -62,7 +62,7 @@ func (v view) heading(n *data.Node, right string, w int) string {
 	return component.FitSpread(w, [2]string{left, v.t.Paint(style.Dim, right)}, [2]string{left, ""})
 }
 
-// oldMark says how old the figures of a card are, when they are.
+// staleMark returns the age of the node's status if it is stale, and "" otherwise.
 func (v view) oldMark(n *data.Node) string {
 	if n.Fresh != data.Stale || n.State == data.StateDown || n.State == data.StatePaused {
 		return ""
@@ -118,7 +118,7 @@ func (v view) tallCard(n *data.Node, w int) []string {
 	return append(lines, v.loadLine(n, w))
 }
 
-// silentCard is a node that says nothing now: what is known is told as past.
+// unreachableCard returns the card of a node that does not respond, with its last known state.
 func (v view) silentCard(n *data.Node, w int) []string {
 	st, p := n.Status, n.Process
 	old := func(s string) string { return v.t.Paint(style.Dim, s) }
@@ -156,7 +156,8 @@ func (v view) silentCard(n *data.Node, w int) []string {
 	return lines
 }
 
-// placeLine is the position with the rate of a leader or the lag of a follower.
+// positionLine returns the log position, with the message rate of a leader or the lag of a
+// follower.
 func (v view) placeLine(n *data.Node, w int) string {
 	right := ""
 	switch {
@@ -175,7 +176,8 @@ func (v view) placeLine(n *data.Node, w int) string {
 	return component.FitSpread(w, [2]string{"position " + pos, right}, [2]string{"pos " + pos, right}, [2]string{pos, right})
 }
 
-// position is the end of the node's log; a question mark says that it is old.
+// formatPosition returns the end of the node's log. A trailing question mark means that it is
+// stale.
 func (v view) position(n *data.Node) string {
 	if n.SeenAt.IsZero() {
 		return "–"
@@ -187,8 +189,7 @@ func (v view) position(n *data.Node) string {
 	return pos
 }
 
-// syncBar shows how much of the leader's log a follower has: the range of a
-// catch-up, else all.
+// syncBar draws a follower's catch-up progress, or else the share of the leader's log that it has.
 func (v view) syncBar(n *data.Node, w int) string {
 	if f := n.Follower; f != nil && f.CatchUp != nil && f.CatchUp.To > f.CatchUp.From {
 		c := f.CatchUp
@@ -228,7 +229,7 @@ func (v view) linkLine(n *data.Node, w int) string {
 	return component.Spread("link "+v.t.Glyphs.Left+" "+l.Leader+" "+v.t.Paint(style.Good, "ok"), rtt, w)
 }
 
-// whyLines are the node's own sentence, wrapped, or what it waits for.
+// reasonLines is like reasonLine, but wraps the node's status reason to at most room lines.
 func (v view) whyLines(n *data.Node, w, room int) (out []string) {
 	if n.Status.Reason == "" {
 		return []string{v.whyLine(n, w)}
@@ -239,7 +240,7 @@ func (v view) whyLines(n *data.Node, w, room int) (out []string) {
 	return out
 }
 
-// wrapped breaks a text into lines, of which the last is cut if there is no room.
+// wrapLimited wraps text to at most room lines and truncates the last one.
 func (v view) wrapped(text string, w, room int) []string {
 	lines := component.Wrap(text, w)
 	if len(lines) > room {
@@ -248,7 +249,7 @@ func (v view) wrapped(text string, w, room int) []string {
 	return lines
 }
 
-// whyLine is the node's own sentence, or what it waits for.
+// reasonLine returns the node's status reason, or a description derived from its state.
 func (v view) whyLine(n *data.Node, w int) string {
 	st := n.Status
 	switch {
@@ -291,7 +292,7 @@ func (v view) spark(values []float64, w int, role style.Role) string {
 	return v.t.Paint(role, component.SparkLow(v.t, lastOf(values, sparkSpan), max(0, w)))
 }
 
-// sparkSpan is a minute at 4 Hz.
+// sparkSpan is the number of samples in a sparkline: one minute at 4 Hz.
 const sparkSpan = 240
 
 func lastOf(values []float64, n int) []float64 {

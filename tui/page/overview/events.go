@@ -12,7 +12,7 @@ import (
 	"baton/tui/style"
 )
 
-// eventsPane is the timeline, newest at the bottom.
+// eventsPane draws the event timeline, with the newest event at the bottom.
 func (v view) eventsPane(w, h int) []string {
 	title := v.title("events")
 	back := min(v.back, max(0, len(v.s.Events)-1))
@@ -26,10 +26,10 @@ func (v view) eventsPane(w, h int) []string {
 	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
 }
 
-// caution is what stays true after its event has scrolled away, "" if there is nothing.
+// activeWarnings returns the warnings that currently apply to the cluster, or "" if there are none.
 func (v view) caution() string {
 	var list []string
-	if v.s.Health == data.HealthDegraded && !v.tall { // else it stands beside the members
+	if v.s.Health == data.HealthDegraded && !v.tall { // the tall layout shows this in the ZooKeeper pane
 		list = append(list, v.s.Trouble)
 	}
 	for i := range v.s.Nodes {
@@ -59,7 +59,7 @@ func (v view) eventLines(w, h, back int) []string {
 	return lines
 }
 
-// event is one event in at most h lines.
+// renderEvent draws one event in at most h lines.
 func (v view) event(e adminapi.Event, names, w, h int) []string {
 	group, _, _ := strings.Cut(e.Kind, ".")
 	role := eventRole(e.Kind)
@@ -93,7 +93,7 @@ func eventRole(kind string) style.Role {
 	return style.Follow
 }
 
-// lastFailoverText sums up the newest finished failover.
+// lastFailoverText returns the number and duration of the newest finished failover.
 func (v view) lastFailoverText() string {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := &v.s.Failovers[i]; r.Served() {
@@ -103,5 +103,4 @@ func (v view) lastFailoverText() string {
 	return ""
 }
 
-// total is how long nobody was served.
 func total(r *failover.Run) duration { return r.Outage() }

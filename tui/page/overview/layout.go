@@ -6,26 +6,26 @@ import (
 	"baton/tui/page"
 )
 
-// Break points, of the whole terminal less status bar and key line.
+// Layout breakpoints, in cells of the screen's body.
 const (
-	fullWidth  = 132 // from here the failover pane stands beside the queues
+	fullWidth  = 132 // minimum width for the failover pane beside the queues
 	fullHeight = 34
 	leastWidth = 80
 	leastRows  = 22
-	cardWidth  = 24 // a card needs this much, else nodes become a table
+	cardWidth  = 24 // minimum width of a node card; narrower nodes become a table
 )
 
-// layout says where each pane goes; all in cells of the page's own part.
+// layout holds the sizes of the panes, in cells.
 type layout struct {
 	w, h int
-	wide bool // failover pane beside the queues
-	tall bool // cards and middle row with more lines
-	one  bool // too small: one pane at a time
+	wide bool // show the failover pane beside the queues
+	tall bool // use the taller form of the cards and the middle row
+	one  bool // show one pane at a time because the terminal is small
 
-	cards, middle, ledger, queues, events int // heights, frames included
+	cards, middle, ledger, queues, events int // pane heights, including borders
 	cardCols                              []int
 	treeWidth, queueWidth                 int
-	queueRows, eventRows                  int // lines inside
+	queueRows, eventRows                  int // visible rows inside these panes
 }
 
 func layoutOf(f page.Frame) layout {
@@ -36,7 +36,7 @@ func layoutOf(f page.Frame) layout {
 	nodes := max(1, len(f.Snap.Nodes))
 	l.cardCols = component.Split(f.W, nodes)
 	if f.W/nodes < cardWidth {
-		l.cardCols = nil // as a table
+		l.cardCols = nil // show the nodes as a table
 	}
 	if l.one {
 		l.queueRows, l.eventRows = max(0, f.H-4), max(0, f.H-3)
@@ -67,11 +67,11 @@ func (l *layout) heights(s *data.Snapshot, nodes int) {
 		l.ledger = 1
 	}
 	rest := l.h - l.cards - l.middle - l.ledger
-	if !l.tall && rest > 13 { // a middle size: room for every member of the tree
+	if !l.tall && rest > 13 { // use spare rows to list every ZooKeeper member
 		grow := min(rest-13, max(0, nodes+3-l.middle), 4)
 		l.middle, rest = l.middle+grow, rest-grow
 	}
-	// Events get what the queues do not fill, but each has its least.
+	// The events pane gets the rows that the queues do not need. Both panes have a minimum height.
 	want := len(s.Queues) + 3
 	l.queues = max(4, min(want, rest*6/10))
 	if l.wide && l.tall {
@@ -81,11 +81,11 @@ func (l *layout) heights(s *data.Snapshot, nodes int) {
 	l.events = rest - l.queues
 }
 
-// rect is a pane on the screen.
+// rect is the position and size of a pane.
 type rect struct{ kind, node, x, y, w, h int }
 
-// rects are the panes as they are drawn: while a failover is shown, it stands
-// where the tree and the lag are.
+// paneRects returns the visible panes in tab order. During a failover, the stopwatch replaces the
+// ZooKeeper and lag panes.
 func (l layout) rects(f page.Frame) []rect {
 	var out []rect
 	x := 0

@@ -5,7 +5,7 @@ import (
 	"baton/tui/style"
 )
 
-// ledgerLine is the load generator's account, on one line.
+// ledgerLine returns the load generator's message counts on one line.
 func (v view) ledgerLine(w int) string {
 	l := v.s.Ledger
 	t := v.t

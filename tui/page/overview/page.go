@@ -15,7 +15,7 @@ import (
 	"baton/tui/page/queuelist"
 )
 
-// Kinds of panes that can have the focus.
+// The panes that can have the focus.
 const (
 	paneNode = iota
 	paneTree
@@ -47,14 +47,14 @@ var explanations = []dialog.Explanation{
 		Terms: []string{"suspected", "sealed", "elected", "promoted"}},
 }
 
-// Page is the overview with its cursor and its list of queues.
+// Page is the model of the overview.
 type Page struct {
 	ctx    *page.Context
 	queues queuelist.List
-	kind   int // focused pane
-	node   int // index of the focused card
-	back   int // events scrolled back from the newest
-	// settled: a card was chosen, by the user or because its node led.
+	kind   int // kind of the focused pane
+	node   int // index of the focused node card
+	back   int // number of events scrolled back from the newest
+	// focusSet is true once the user or the first leader has determined the focused card.
 	settled bool
 	outlook
 }
@@ -112,7 +112,7 @@ func (p *Page) State() page.State {
 	return s
 }
 
-// panes are those on the screen, in the order of tab: a card per node and the others.
+// listPanes returns the panes in tab order, starting with one card per node.
 func (p *Page) panes(f page.Frame) []rect {
 	if l := layoutOf(f); !l.one {
 		return l.rects(f)
@@ -138,7 +138,7 @@ func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
 			p.moveEvents(move, f)
 			return
 		}
-		p.kind = paneQueues // on the other panes up and down have nothing else to do
+		p.kind = paneQueues // panes without rows pass vertical movement to the queue list
 		p.queues.Move(move, f.Snap, max(1, layoutOf(f).queueRows))
 	}
 }
@@ -185,7 +185,7 @@ func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	p.back = max(0, min(p.back, len(f.Snap.Events)-1))
 }
 
-// click focuses what lies there, and says whether that can be opened.
+// focusAt focuses the pane at (x, y). It reports whether the click hit an item that can be opened.
 func (p *Page) click(x, y int, f page.Frame) bool {
 	l := layoutOf(f)
 	if l.one {

@@ -30,7 +30,7 @@ func (p *Page) render(f page.Frame) []string {
 	return append(out, v.eventsPane(l.w, l.events)...)
 }
 
-// view is one drawing of the page.
+// view holds the input for drawing one frame.
 type view struct {
 	*Page
 	page.Frame
@@ -58,7 +58,7 @@ func (v view) cardsRow() []string {
 	return component.Beside(v.cardCols, blocks...)
 }
 
-// middleRow is the tree and the lag, or the stopwatch of a failover.
+// middleRow draws the ZooKeeper and lag panes, or the stopwatch during a failover.
 func (v view) middleRow() []string {
 	if r := shownRun(v.Frame); r != nil {
 		return v.stopwatch(r, v.w, v.middle)
@@ -67,12 +67,11 @@ func (v view) middleRow() []string {
 	return component.Beside([]int{v.treeWidth, lag}, v.treePane(v.treeWidth, v.middle), v.lagPane(lag, v.middle))
 }
 
-// title paints a pane's name.
 func (v view) title(name string) string { return v.t.Paint(style.Strong, name) }
 
 func (v view) focused(kind int) bool { return v.kind == kind }
 
-// nodesTable shows the nodes as rows when there are too many for cards.
+// nodesTable draws the nodes as table rows, for clusters that have too many nodes for cards.
 func (v view) nodesTable(w, h int) []string {
 	tb := component.Table{
 		Columns: []component.Column{{Title: "NODE", Width: 10}, {Title: "STATE"}, {Title: "POSITION", Width: 15, Right: true},

@@ -7,8 +7,8 @@ import (
 	"baton/tui/style"
 )
 
-// small is the screen when the terminal has no room for all panes: the nodes
-// shrink to one line, and one pane at a time has the rest.
+// renderSmall draws the layout for small terminals, with all nodes on one line and the focused pane
+// below.
 func (p *Page) small(f page.Frame, l layout) []string {
 	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
 	out := []string{v.nodesLine(f.W)}
@@ -51,7 +51,7 @@ func (p *Page) small(f page.Frame, l layout) []string {
 	return out
 }
 
-// nodesLine is every node as a glyph, a name and its lag.
+// nodesLine returns the state symbol, name and lag of every node on one line.
 func (v view) nodesLine(w int) string {
 	long, short := "", ""
 	for i := range v.s.Nodes {

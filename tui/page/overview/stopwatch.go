@@ -15,8 +15,8 @@ import (
 
 type duration = time.Duration
 
-// shownRun is the failover that takes the middle row: the one under way, or
-// for a while the one that just ended.
+// displayedFailover returns the failover in progress, or one that ended within f.ShowResult. It
+// returns nil if there is neither.
 func shownRun(f page.Frame) *failover.Run {
 	if r := f.Snap.FailoverNow(); r != nil {
 		return r
@@ -27,15 +27,15 @@ func shownRun(f page.Frame) *failover.Run {
 	return nil
 }
 
-// step is a phase with its own duration.
+// phase is one phase of a failover.
 type step struct {
 	name    string
-	at      duration // since the fault, -1 if not reached
+	at      duration // end of the phase relative to the fault, or -1 if not reached
 	took    duration
 	running bool
 }
 
-// steps splits a run into its phases.
+// phasesOf returns the phases of a failover with their durations at time now.
 func steps(r *failover.Run, now time.Time) []step {
 	var out []step
 	before := duration(0)
@@ -56,8 +56,7 @@ func steps(r *failover.Run, now time.Time) []step {
 	return out
 }
 
-// phaseRoles gives neighbouring phases different looks; the fills differ too,
-// for screens without colour.
+// phaseRoles are the colors of the failover phases, in order.
 var phaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
 
 func (v view) phaseFill(i int) string {
@@ -67,7 +66,7 @@ func (v view) phaseFill(i int) string {
 	return []string{"█", "▓", "█", "▓", "█"}[i%5]
 }
 
-// fillOf marks the phase that runs by a fill of its own.
+// fillOf returns the fill character for phase i. The phase in progress has a distinct fill.
 func (v view) fillOf(s step, i int) string {
 	switch {
 	case !s.running:
@@ -78,7 +77,7 @@ func (v view) fillOf(s step, i int) string {
 	return "▒"
 }
 
-// axis writes the time under which the bars stand.
+// timeAxis returns the time scale above the phase bars.
 func (v view) axis(st []step, left, cells int) string {
 	var sum duration
 	for _, s := range st {
@@ -95,7 +94,7 @@ func (v view) axis(st []step, left, cells int) string {
 	return v.t.Paint(style.Dim, line+component.Span(sum))
 }
 
-// stopwatch draws a failover phase by phase.
+// renderStopwatch draws the phases of a failover with their durations.
 func (v view) stopwatch(r *failover.Run, w, h int) []string {
 	st := steps(r, v.Now)
 	elapsed := v.Now.Sub(r.Fault)
@@ -117,7 +116,7 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 		for len(lines) < h-4 {
 			lines = append(lines, "")
 		}
-		median := "" // the verdict has it if there are no messages to judge
+		median := "" // without a load generator, outcomeLine shows the median
 		if v.s.Ledger.OK {
 			median = v.medianText()
 		}
@@ -133,7 +132,7 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 	return box.Render(v.t, append(lines, v.verdict(r, inner)), w, h)
 }
 
-// phaseRows is the small form: headings, one bar, times.
+// phaseRows draws the compact stopwatch, with phase names, one bar and durations.
 func (v view) phaseRows(st []step, w int) []string {
 	heads, times := "", ""
 	for i, col := range component.Split(w, len(st)) {
@@ -152,7 +151,7 @@ func (v view) phaseRows(st []step, w int) []string {
 	return []string{heads, v.phaseBar(st, w), times}
 }
 
-// phaseBar is one bar of all phases, in proportion.
+// phaseBar draws all phases as one bar, in proportion to their durations.
 func (v view) phaseBar(st []step, w int) string {
 	inner := w - 2
 	if inner < 1 {
@@ -166,8 +165,8 @@ func (v view) phaseBar(st []step, w int) string {
 	return v.t.Paint(style.Dim, v.t.Glyphs.BarLeft) + component.Fill(b.String(), inner) + v.t.Paint(style.Dim, v.t.Glyphs.BarRight)
 }
 
-// proportions shares cells among the phases by their time; a phase that took
-// any time gets at least one.
+// distributeCells divides cells among the phases in proportion to their durations. A phase with a
+// nonzero duration gets at least one cell.
 func proportions(st []step, cells int) []int {
 	var sum duration
 	for _, s := range st {
@@ -184,11 +183,11 @@ func proportions(st []step, cells int) []int {
 		}
 		used += out[i]
 	}
-	out[slices.Index(out, slices.Max(out))] += cells - used // what rounding left or took
+	out[slices.Index(out, slices.Max(out))] += cells - used // the longest phase absorbs the rounding error
 	return out
 }
 
-// waterfall is the large form: one line per phase with what happened in it.
+// waterfallRows draws the tall stopwatch, with one bar and one description per phase.
 func (v view) waterfall(r *failover.Run, st []step, w int) []string {
 	const name, took, said = 17, 11, 44
 	bar := w - name - took - said
@@ -211,7 +210,8 @@ func (v view) waterfall(r *failover.Run, st []step, w int) []string {
 	return lines
 }
 
-// saying is what a phase was, or, if it was not reached, what it waits for.
+// describePhase returns the outcome of a completed phase, or the condition that ends the phase in
+// progress.
 func (v view) saying(r *failover.Run, s step, phase int) string {
 	switch {
 	case s.at >= 0:
@@ -239,7 +239,7 @@ func (v view) phaseSaying(r *failover.Run, i int) string {
 	}[i]
 }
 
-// verdict is who handed to whom and what became of the messages.
+// outcomeLine returns the old and new leader, the epochs and the number of lost messages.
 func (v view) verdict(r *failover.Run, w int) string {
 	from, to := r.LeaderBefore, r.LeaderAfter
 	from = cmp.Or(from, "?")
@@ -265,7 +265,8 @@ func (v view) verdict(r *failover.Run, w int) string {
 	return component.FitSpread(w, [2]string{left + "   " + doubt, lost}, [2]string{left, lost}, [2]string{who, lost})
 }
 
-// medianText compares with the other runs.
+// medianText returns the median duration of all finished failovers, or "" if there are fewer than
+// two.
 func (v view) medianText() string {
 	all := v.totals()
 	if len(all) < 2 {
@@ -285,7 +286,7 @@ func (v view) totals() []duration {
 	return all
 }
 
-// failoverPane is the newest run beside the queues, on wide screens.
+// failoverPane draws the newest failover beside the queues, in the wide layout.
 func (v view) failoverPane(w, h int) []string {
 	box := component.Box{Title: v.title("failovers"), Pad: v.tall, Focus: v.focused(paneFailovers) && shownRun(v.Frame) == nil}
 	inner := box.Inner(w)
@@ -295,7 +296,7 @@ func (v view) failoverPane(w, h int) []string {
 			v.t.Paint(style.Dim, component.Fit(inner, "the stopwatch starts by itself when a leader is lost", "starts when a leader is lost"))}, w, h)
 	}
 	lines := []string{v.runLine(r, inner)}
-	if shownRun(v.Frame) != nil { // its phases stand above: here are those before it
+	if shownRun(v.Frame) != nil { // the stopwatch shows the newest failover, so list the earlier ones
 		for i := len(v.s.Failovers) - 1; i >= 0 && len(lines) < h-2; i-- {
 			if earlier := &v.s.Failovers[i]; earlier.ID != r.ID {
 				lines = append(lines, v.runLine(earlier, inner))
@@ -323,7 +324,7 @@ func (v view) failoverPane(w, h int) []string {
 	return box.Render(v.t, lines, w, h)
 }
 
-// runLine is a failover in one line: its cause, and what came of it.
+// failoverLine returns the number, cause and outcome of a failover on one line.
 func (v view) runLine(r *failover.Run, w int) string {
 	sum := v.t.Paint(style.Dim, "not finished")
 	switch now := v.s.FailoverNow(); {

@@ -12,7 +12,7 @@ import (
 	"baton/tui/style"
 )
 
-// treePane is ZooKeeper's election tree.
+// treePane draws the election state stored in ZooKeeper.
 func (v view) treePane(w, h int) []string {
 	up := v.s.ZooKeeperUp()
 	mark := v.t.Paint(style.Good, v.t.Glyphs.Leader+" up")
@@ -68,8 +68,8 @@ func (v view) treeLines(w, h int) []string {
 	return lines
 }
 
-// outlook is what the rules say about the next leader. It is played through once
-// a second, and whenever something has changed.
+// forecastCache caches the prediction of the next leader. It is recomputed once a second, and when
+// the leader, health or quorum changes.
 type outlook struct {
 	at     time.Time
 	leader string
@@ -96,7 +96,7 @@ func (v view) rules() []string {
 	return o.lines
 }
 
-// clusterLine is the persistent node: epoch, phase, leader.
+// clusterLine returns the epoch, election phase and leader from the cluster's persistent znode.
 func (v view) clusterLine(w int) string {
 	t := v.s.Tree
 	if t.At.IsZero() {
@@ -121,7 +121,7 @@ func (v view) clusterLine(w int) string {
 	return component.FitSpread(w, [2]string{"cluster  " + epoch + " " + phase + " " + who, old}, [2]string{epoch + " " + phase + " " + who, old}, [2]string{epoch + " " + phase, old})
 }
 
-// memberLine is one ephemeral node with what it has published.
+// memberLine returns the data that a member has published in its ephemeral znode.
 func (v view) memberLine(m *data.Member, w int) string {
 	t := v.s.Tree
 	name := component.Pad(m.Node, min(12, max(2, v.longestNode())))
@@ -159,7 +159,7 @@ func (v view) longestNode() int {
 	return n
 }
 
-// lagPane is how far each follower is behind, and how long a commit takes.
+// lagPane draws the replication lag of each follower and the commit latency.
 func (v view) lagPane(w, h int) []string {
 	box := component.Box{Title: v.title("replication lag") + v.t.Paint(style.Dim, " 60s"), Focus: v.focused(paneLag), Pad: v.tall}
 	inner := box.Inner(w)
@@ -191,7 +191,7 @@ func (v view) lagPane(w, h int) []string {
 	return box.Render(v.t, append(lines, tail...), w, h)
 }
 
-// lagRows draws one follower: name, chart, bytes, seconds and the trend.
+// lagRows draws the lag of one follower as a chart, in bytes, in seconds and as a trend.
 func (v view) lagRows(n *data.Node, w, rows int) []string {
 	name := component.Pad(n.ID, max(2, min(10, v.longestNode())))
 	recent := lastOf(n.Lag, sparkSpan)
@@ -231,7 +231,7 @@ func maxOf(values []float64) float64 {
 	return top
 }
 
-// noLag says why there is no figure.
+// noLagReason returns the reason why the node's lag is unknown.
 func (v view) noLag(n *data.Node) string {
 	switch n.State {
 	case data.StateDown:

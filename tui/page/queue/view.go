@@ -16,9 +16,9 @@ import (
 	"baton/tui/style"
 )
 
-// Forms in which a body is shown.
+// Display formats of a message body.
 const (
-	formAuto = iota // JSON if it is, else text, else hexadecimal
+	formAuto = iota // indented JSON if valid, otherwise text, or hexadecimal if binary
 	formText
 	formHex
 	forms
@@ -54,7 +54,7 @@ type view struct {
 	s *data.Snapshot
 }
 
-// figures are what the leader counts.
+// renderStats draws the statistics of the open queue.
 func (v view) figures(w, h int) []string {
 	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
 	if v.s.QueuesStale {
@@ -75,7 +75,7 @@ func (v view) figures(w, h int) []string {
 	return box.Render(v.t, []string{v.t.Paint(style.Dim, "the leader tells of no queue of that name")}, w, h)
 }
 
-// paused says that nobody gets anything, and what ends it.
+// pausedText returns a notice if deliveries from the queue are paused.
 func (v view) paused(q *data.QueueRow) string {
 	if !q.Paused {
 		return ""
@@ -83,7 +83,8 @@ func (v view) paused(q *data.QueueRow) string {
 	return v.t.Paint(style.Warn, "   "+v.t.Glyphs.Paused+" paused") + v.t.Paint(style.Dim, "  Z lets deliveries go on")
 }
 
-// scheduled says that more will come by itself.
+// scheduledText returns the number of scheduled messages for the queue and the time of the next
+// one.
 func (v view) scheduled() string {
 	n := len(v.schedules.Schedules)
 	if n == 0 {
@@ -143,7 +144,7 @@ func (v view) messages(w, h int) []string {
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
-// preview is the beginning of a body on one line.
+// previewBody returns the message body on one line, or a placeholder for a binary body.
 func preview(m *adminapi.Message) string {
 	if m.Text == "" && len(m.Body) > 0 {
 		return fmt.Sprintf("<binary, %d bytes>", m.BodySize)
@@ -185,8 +186,8 @@ func (v view) message(w, h int) []string {
 	return box.Render(v.t, lines[min(v.scroll, over):], w, h)
 }
 
-// where says how far the message's record has come: in which logs, and whether
-// it is committed.
+// replicationLines shows the message's log position, whether it is committed, and which nodes have
+// it on disk.
 func (v view) where(m adminapi.Message) []string {
 	out := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
 	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
@@ -212,8 +213,8 @@ func (v view) where(m adminapi.Message) []string {
 	return []string{at, out}
 }
 
-// bodyOf is a body, and the form it is shown in: the one that was chosen, or the
-// one that suits it.
+// formatBody returns the body to display and its format. It resolves formatAuto to text or
+// hexadecimal, and indents JSON.
 func bodyOf(m adminapi.Message, form int) ([]byte, int) {
 	raw := m.Body
 	if m.Text != "" {
@@ -232,7 +233,7 @@ func bodyOf(m adminapi.Message, form int) ([]byte, int) {
 	return raw, form
 }
 
-// body writes a body in the form that was chosen.
+// bodyLines returns the message body in the selected format, wrapped to w cells.
 func (v view) body(m adminapi.Message, w int) []string {
 	raw, form := bodyOf(m, v.form)
 	var out []string

@@ -1,7 +1,6 @@
-// Package queuelist is the table of queues that several screens show: ordered by
-// any column in both directions, filtered, with a cursor that stays on its queue
-// when the rows move. It looks at every queue once per snapshot, and draws only
-// the rows that are seen.
+// Package queuelist implements the table of queues that several screens share. It supports sorting
+// and filtering, and keeps the cursor on the same queue when rows move. It sorts once per snapshot
+// and draws only the visible rows.
 package queuelist
 
 import (
@@ -22,38 +21,38 @@ var Explanation = dialog.Explanation{Title: "queues",
 	Text:  "All queues as the leader counts them. Click on a heading to order by it, and open a queue to see its messages without taking them.",
 	Terms: []string{"depth", "pending", "oldest", "consumers"}}
 
-// List is the table's state. Make it with New.
+// List holds the state of the table. Create it with [New].
 type List struct {
-	order  int  // column that orders the rows
-	turned bool // against the column's own direction
+	order  int  // index of the sort column
+	turned bool // sort opposite to the column's default direction
 	filter string
 	cursor page.Cursor
-	queue  string // under the cursor
+	queue  string // name of the selected queue
 
-	rows struct { // of the last snapshot
+	rows struct { // cached result of filtering and sorting
 		of      *data.QueueRow
 		all     int
 		order   int
 		turned  bool
 		filter  string
 		shown   []row
-		longest int // name, in bytes
+		longest int // length of the longest queue name in bytes
 	}
 }
 
-// row is a queue by its place in the snapshot.
+// row is the sort key of a queue and its index in Snapshot.Queues.
 type row struct {
 	key float64
 	at  int32
 }
 
-// New returns a list with the deepest queue first.
+// New returns a list sorted by depth, deepest queue first.
 func New() List { return List{order: byDepth} }
 
-// Filter is the text that the shown queues have in their names.
+// Filter returns the text that queue names must contain, ignoring case.
 func (l *List) Filter() string { return l.filter }
 
-// Order is the order in words.
+// Order describes the sort order, such as "depth, most first".
 func (l *List) Order() string {
 	c := columns[l.order]
 	return c.word + ", " + c.ends[boolInt(l.turned)] + " first"
@@ -66,7 +65,7 @@ func boolInt(b bool) int {
 	return 0
 }
 
-// Selected is the queue under the cursor, "" if there is none.
+// Selected returns the name of the queue under the cursor, or "" if the list is empty.
 func (l *List) Selected(s *data.Snapshot) string {
 	l.look(s)
 	if len(l.rows.shown) == 0 {
@@ -75,7 +74,7 @@ func (l *List) Selected(s *data.Snapshot) string {
 	return l.queueAt(s, l.place(s))
 }
 
-// Move moves the cursor; seen is how many rows the screen has.
+// Move moves the cursor. The argument seen is the number of visible rows.
 func (l *List) Move(move page.MoveMsg, s *data.Snapshot, seen int) {
 	l.look(s)
 	l.cursor.At = l.place(s)
@@ -121,7 +120,7 @@ func (l *List) queueAt(s *data.Snapshot, at int) string {
 	return s.Queues[l.rows.shown[at].at].Name
 }
 
-// place finds the row that the cursor was put on, wherever it is now.
+// cursorRow returns the current row of the selected queue.
 func (l *List) place(s *data.Snapshot) int {
 	at := max(0, min(l.cursor.At, len(l.rows.shown)-1))
 	if l.queue == "" {
@@ -134,7 +133,7 @@ func (l *List) place(s *data.Snapshot) int {
 	return at
 }
 
-// look filters the queues of a snapshot and orders them, once.
+// refreshRows filters and sorts the queues of s, unless the cached rows are still valid.
 func (l *List) look(s *data.Snapshot) {
 	r := &l.rows
 	var of *data.QueueRow
@@ -144,7 +143,7 @@ func (l *List) look(s *data.Snapshot) {
 	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.turned == l.turned && r.filter == l.filter {
 		return
 	}
-	var before []row // the order of the last snapshot, which is nearly that of this one
+	var before []row // starting from the previous order makes sorting faster
 	if r.all == len(s.Queues) && r.order == l.order && r.turned == l.turned && r.filter == "" && l.filter == "" {
 		before = r.shown
 	}
@@ -160,7 +159,7 @@ func (l *List) look(s *data.Snapshot) {
 			continue
 		}
 		r.longest = max(r.longest, len(q.Name))
-		x := row{key: float64(i), at: int32(i)} // they come by name, and a snapshot holds far fewer
+		x := row{key: float64(i), at: int32(i)} // Snapshot.Queues is sorted by name, so the index is the name's key
 		if key != nil {
 			x.key = -key(q)
 		}

@@ -13,15 +13,15 @@ import (
 	"baton/tui/style"
 )
 
-// column is one by which the rows can be ordered.
+// column is a sortable column of the table.
 type column struct {
 	title string
 	word  string
-	ends  [2]string // what comes first in its own direction, and turned
+	ends  [2]string // words for the default and the reversed order
 	width int
-	key   func(*data.QueueRow) float64 // the highest comes first; nil: by name
+	key   func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
 	text  func(*data.QueueRow) string
-	still bool // worth something when no leader answers
+	still bool // show the last known value while the data is stale
 }
 
 const (
@@ -42,7 +42,7 @@ var columns = []column{
 	{title: "BYTES", word: "bytes", ends: most, width: 8, still: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
 }
 
-// byWorth are the columns in the order in which they get room; trend is one, too.
+// columnPriority lists the columns in the order in which they get space.
 var byWorth = []int{byDepth, 2, 3, 4, trend, 6, 5, 7}
 
 const (
@@ -65,8 +65,8 @@ func oldest(q *data.QueueRow) string {
 	return component.Span(time.Duration(q.OldestMS) * time.Millisecond)
 }
 
-// fitting are the columns beside the name that fit w cells, in their order: the
-// one that orders the rows, and as many others as leave long names some room.
+// visibleColumns returns the columns that fit beside the queue name in w cells, in display order.
+// The sort column has the highest priority.
 func (l *List) fitting(w int) []int {
 	room := w - 2 - max(nameLeast, min(l.rows.longest, w*2/5))
 	var out []int
@@ -82,13 +82,13 @@ func (l *List) fitting(w int) []int {
 		out = append(out, c)
 	}
 	slices.Sort(out)
-	if len(out) > 0 && out[0] == trend { // it stands at the end
+	if len(out) > 0 && out[0] == trend { // the trend column is displayed last
 		out = append(out[1:], trend)
 	}
 	return out
 }
 
-// table is the heading of the list in w cells.
+// newTable returns a table without rows for w cells, and the indexes of its columns after the name.
 func (l *List) table(t style.Theme, w int) (component.Table, []int) {
 	shown := l.fitting(w)
 	head := func(c int) string {
@@ -112,14 +112,14 @@ func (l *List) table(t style.Theme, w int) (component.Table, []int) {
 	return tb, shown
 }
 
-// Look is how a list is drawn.
+// Options controls how a list is drawn.
 type Look struct {
 	Title string
 	Focus bool
-	Pad   bool // a blank cell inside both edges
+	Pad   bool // leave one blank column inside each side of the border
 }
 
-// Render draws the list with its frame.
+// Render draws the list in a box of w by h cells.
 func (l *List) Render(f page.Frame, w, h int, look Look) []string {
 	t, s := f.Theme, f.Snap
 	l.look(s)
@@ -172,7 +172,8 @@ func (l *List) title(f page.Frame, title string, shown int) string {
 	return out
 }
 
-// foot says why messages of the chosen queue wait, and which keys there are.
+// footerText returns the key hints, preceded by the reason why the selected queue is blocked or not
+// draining.
 func (l *List) foot(f page.Frame, q *data.QueueRow, focus bool, w int) string {
 	t, keys := f.Theme, ""
 	if f.Hints.Filter != "" {
@@ -198,8 +199,9 @@ func (l *List) none(s *data.Snapshot) string {
 	return "no queues; a producer makes one by sending to it"
 }
 
-// Click chooses the queue at a place of the list as Render draws it, or orders by
-// the column whose heading is there. It says whether a queue is there.
+// Click handles a click at (x, y) in a list drawn by [List.Render] with the same arguments. A click
+// on a row selects its queue, and a click on a header sorts by that column. Click reports whether a
+// row was hit.
 func (l *List) Click(x, y int, f page.Frame, w, h int, look Look) bool {
 	l.look(f.Snap)
 	box := component.Box{Pad: look.Pad}

@@ -19,11 +19,11 @@ var explanation = dialog.Explanation{Title: "replication",
 	Text:  "How far each node has come with the one log that all of them keep. A receipt is sent when a quorum has the message on disk.",
 	Terms: []string{"position", "flushed", "commit", "applied", "lag", "catching up"}}
 
-// Page is the screen with its cursor.
+// Page is the model of the screen.
 type Page struct {
 	ctx    *page.Context
 	cursor page.Cursor
-	own    bool // each chart has a scale of its own
+	own    bool // scale each follower's chart separately
 }
 
 // Init implements [tea.Model].

@@ -42,7 +42,7 @@ func (v view) positions(w, h int) []string {
 		Cursor: min(v.cursor.At, len(v.s.Nodes)-1), Focus: true,
 	}
 	narrow := func(cells []string) []string { return append(append(cells[:4:4], cells[6]), cells[8:]...) }
-	if w < 100 { // the lag in bytes and time matters more than two of the positions
+	if w < 100 { // drop the commit, applied and message columns to keep the lag visible
 		tb.Columns = append(append(tb.Columns[:4:4], tb.Columns[6]), tb.Columns[8:]...)
 	}
 	for i := range v.s.Nodes {
@@ -71,7 +71,7 @@ func (v view) nodeRow(n *data.Node) []string {
 	}
 	pos := n.Status.Positions
 	received, flushed := pos.Append, pos.Flush
-	if n.Follower != nil && n.Follower.Connected { // the leader's word is what commits
+	if n.Follower != nil && n.Follower.Connected { // prefer the leader's view, which determines commits
 		received, flushed = n.Follower.Received, n.Follower.Flushed
 	}
 	mark := ""
@@ -93,7 +93,7 @@ func (v view) nodeRow(n *data.Node) []string {
 	return cells
 }
 
-// chainText says whether the replicas hold the same.
+// consistencyText returns the result of comparing the replicas' logs.
 func (v view) chainText() string {
 	switch c := v.s.Chains; {
 	case c.Differ:
@@ -105,7 +105,7 @@ func (v view) chainText() string {
 	}
 }
 
-// charts draws each follower's lag over the last two minutes, and its catch-up.
+// renderLagCharts draws each follower's lag over the last two minutes, and its catch-up progress.
 func (v view) charts(w, h int) []string {
 	var followers []*data.Node
 	for i := range v.s.Nodes {
@@ -133,7 +133,7 @@ func (v view) charts(w, h int) []string {
 	return component.Box{Title: title, Footer: foot}.Render(v.t, lines, w, h)
 }
 
-// chart is one follower's lag, to a scale that reaches shared at the least.
+// renderLagChart draws one follower's lag. The scale reaches at least shared bytes.
 func (v view) chart(n *data.Node, w, h int, shared float64) []string {
 	if h <= 0 {
 		return nil
@@ -166,7 +166,8 @@ func (v view) chart(n *data.Node, w, h int, shared float64) []string {
 	return append(out, "       "+v.progress(n, max(0, w-8)))
 }
 
-// progress is a catch-up's bar with rate and time to go.
+// catchUpLine returns a progress bar with rate and remaining time, or the link status if the
+// follower is not catching up.
 func (v view) progress(n *data.Node, w int) string {
 	f := n.Follower
 	if f == nil || f.CatchUp == nil {
