@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"baton/node/admin/adminapi"
-	"baton/node/admin/failover"
 	"baton/tui/component"
 	"baton/tui/data"
 	"baton/tui/style"
@@ -97,10 +96,8 @@ func eventRole(kind string) style.Role {
 func (v view) lastFailoverText() string {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := &v.s.Failovers[i]; r.Served() {
-			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" ") + v.t.Paint(style.Strong, component.Span(total(r)))
+			return v.t.Paint(style.Dim, "last failover #"+strconv.Itoa(r.ID)+" ") + v.t.Paint(style.Strong, component.Span(r.Outage()))
 		}
 	}
 	return ""
 }
-
-func total(r *failover.Run) duration { return r.Outage() }

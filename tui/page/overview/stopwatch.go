@@ -13,8 +13,6 @@ import (
 	"baton/tui/style"
 )
 
-type duration = time.Duration
-
 // displayedFailover returns the failover in progress, or one that ended within f.ShowResult. It
 // returns nil if there is neither.
 func shownRun(f page.Frame) *failover.Run {
@@ -30,15 +28,15 @@ func shownRun(f page.Frame) *failover.Run {
 // phase is one phase of a failover.
 type step struct {
 	name    string
-	at      duration // end of the phase relative to the fault, or -1 if not reached
-	took    duration
+	at      time.Duration // end of the phase relative to the fault, or -1 if not reached
+	took    time.Duration
 	running bool
 }
 
 // phasesOf returns the phases of a failover with their durations at time now.
 func steps(r *failover.Run, now time.Time) []step {
 	var out []step
-	before := duration(0)
+	before := time.Duration(0)
 	for i, p := range r.Phases() {
 		s := step{name: p.Name, at: p.At, took: p.At - before}
 		switch {
@@ -79,13 +77,13 @@ func (v view) fillOf(s step, i int) string {
 
 // timeAxis returns the time scale above the phase bars.
 func (v view) axis(st []step, left, cells int) string {
-	var sum duration
+	var sum time.Duration
 	for _, s := range st {
 		sum += s.took
 	}
 	line := component.Fill("", left)
 	for i := range 4 {
-		label := component.Span(sum * duration(i) / 4)
+		label := component.Span(sum * time.Duration(i) / 4)
 		if i == 0 {
 			label = "0"
 		}
@@ -100,7 +98,7 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 	elapsed := v.Now.Sub(r.Fault)
 	role, state := style.Bad, "running"
 	if v.s.FailoverNow() == nil {
-		elapsed, role, state = total(r), style.Good, "done in"
+		elapsed, role, state = r.Outage(), style.Good, "done in"
 	}
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + "  " + r.Cause +
 		v.t.Paint(style.Dim, " at "+r.Fault.Format("15:04:05.000"))
@@ -168,7 +166,7 @@ func (v view) phaseBar(st []step, w int) string {
 // distributeCells divides cells among the phases in proportion to their durations. A phase with a
 // nonzero duration gets at least one cell.
 func proportions(st []step, cells int) []int {
-	var sum duration
+	var sum time.Duration
 	for _, s := range st {
 		sum += s.took
 	}
@@ -275,11 +273,11 @@ func (v view) medianText() string {
 	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d: %s", len(all), component.Span(all[len(all)/2])))
 }
 
-func (v view) totals() []duration {
-	var all []duration
+func (v view) totals() []time.Duration {
+	var all []time.Duration
 	for i := range v.s.Failovers {
 		if r := &v.s.Failovers[i]; r.Served() {
-			all = append(all, total(r))
+			all = append(all, r.Outage())
 		}
 	}
 	slices.Sort(all)
@@ -305,7 +303,7 @@ func (v view) failoverPane(w, h int) []string {
 		return box.Render(v.t, lines, w, h)
 	}
 	st := steps(r, v.Now)
-	longest := duration(1)
+	longest := time.Duration(1)
 	for _, s := range st {
 		longest = max(longest, s.took)
 	}
@@ -331,7 +329,7 @@ func (v view) runLine(r *failover.Run, w int) string {
 	case now != nil && now.ID == r.ID:
 		sum = v.t.Paint(style.Warn, "running")
 	case r.Served():
-		sum = v.t.Paint(style.Good, component.Span(total(r)))
+		sum = v.t.Paint(style.Good, component.Span(r.Outage()))
 	case r.FalseAlarm():
 		sum = v.t.Paint(style.Dim, "false alarm")
 	}

@@ -1,22 +1,6 @@
 package tui
 
-import (
-	"os"
-)
-
-// mailbox is a channel that holds only the newest value. Its put method never blocks, and must not
-// be called concurrently.
-type mailbox[T any] chan T
-
-func newMailbox[T any]() mailbox[T] { return make(mailbox[T], 1) }
-
-func (b mailbox[T]) put(v T) {
-	select {
-	case <-b:
-	default:
-	}
-	b <- v
-}
+import "os"
 
 // syncWriter wraps each frame in synchronized output sequences (DEC mode 2026), so that supporting
 // terminals never show a partial frame. It caches the file descriptor, because a Bubble Tea

@@ -1,0 +1,115 @@
+package overview
+
+import (
+	"fmt"
+	"math"
+	"time"
+
+	"baton/tui/component"
+	"baton/tui/data"
+	"baton/tui/page"
+	"baton/tui/style"
+)
+
+// lagPane draws the replication lag of each follower and the commit latency.
+func (v view) lagPane(w, h int) []string {
+	box := component.Box{Title: v.title("replication lag") + v.t.Paint(style.Dim, " 60s"), Focus: v.focused(paneLag), Pad: v.tall}
+	inner := box.Inner(w)
+	var followers []*data.Node
+	for i := range v.s.Nodes {
+		if n := &v.s.Nodes[i]; n.ID != v.s.Leader {
+			followers = append(followers, n)
+		}
+	}
+	tail := v.commitLines(inner, h-2 > len(followers)+1)
+	room := max(0, h-2-len(tail))
+	each := 1
+	if n := len(followers); n > 0 {
+		each = max(1, min(4, room/n))
+	}
+	var lines []string
+	for _, n := range followers {
+		if len(lines)+each > room {
+			break
+		}
+		lines = append(lines, v.lagRows(n, inner, each)...)
+	}
+	if len(followers) == 0 {
+		lines = append(lines, v.t.Paint(style.Dim, "no followers"))
+	}
+	for len(lines) < room {
+		lines = append(lines, "")
+	}
+	return box.Render(v.t, append(lines, tail...), w, h)
+}
+
+// lagRows draws the lag of one follower as a chart, in bytes, in seconds and as a trend.
+func (v view) lagRows(n *data.Node, w, rows int) []string {
+	name := component.Pad(n.ID, max(2, min(10, v.longestNode())))
+	recent := lastOf(n.Lag, sparkSpan)
+	arrow := page.LagTrend(v.t, n, recent)
+	figures := component.PadLeft(component.Bytes(n.LagBytes), 8) + component.PadLeft(component.Seconds(n.LagSeconds), 6) + " " + arrow
+	role := page.LagRole(n)
+	if math.IsNaN(n.LagBytes) {
+		figures = v.t.Paint(style.Warn, component.PadLeft(v.noLag(n), 16))
+	}
+	chart := w - component.Width(name) - component.Width(figures) - 2
+	if chart < 4 {
+		return []string{component.Spread(name, figures, w)}
+	}
+	lines := component.Chart(v.t, recent, chart, rows, page.LagFloor)
+	out := make([]string, rows)
+	top := maxOf(recent)
+	for i := range lines {
+		left, right := component.Pad("", component.Width(name)), ""
+		if i == 0 && rows > 1 && top > 0 {
+			right = v.t.Paint(style.Dim, "max "+component.Bytes(top))
+		}
+		if i == rows-1 {
+			left, right = name, figures
+		}
+		out[i] = left + " " + v.t.Paint(role, lines[i]) + " " + right
+	}
+	return out
+}
+
+func maxOf(values []float64) float64 {
+	top := 0.0
+	for _, x := range values {
+		if x > top { // false for NaN
+			top = x
+		}
+	}
+	return top
+}
+
+// noLagReason returns the reason why the node's lag is unknown.
+func (v view) noLag(n *data.Node) string {
+	switch n.State {
+	case data.StateDown:
+		return "down"
+	case data.StatePaused:
+		return "paused"
+	case data.StateUnknown:
+		return "no answer"
+	}
+	return "not attached"
+}
+
+func (v view) commitLines(w int, both bool) []string {
+	l := v.s.LeaderNode()
+	if l == nil || l.Fresh != data.Fresh {
+		return []string{v.t.Paint(style.Warn, "nothing commits: no leader answers")}
+	}
+	c := l.Status.Counters
+	left := fmt.Sprintf("commit p50 %.1f ms  p99 %.1f ms", c.CommitP50, c.CommitP99)
+	if q := l.Status.Quorum; l.State == data.StateNoQuorum || !q.OK {
+		left = v.t.Paint(style.Bad, "producers wait: no quorum for "+component.Span(time.Duration(c.NoQuorumMS)*time.Millisecond))
+	}
+	lines := []string{component.FitSpread(w, [2]string{left, l.Status.Sync}, [2]string{left, ""})}
+	if both {
+		in := rate(l.InRate)
+		lines = append(lines, component.Spread("in  "+v.spark(v.s.InRate, w-5-component.Width(in), style.Good), in, w))
+	}
+	return lines
+}
