@@ -23,9 +23,9 @@ import (
 
 var longName = strings.Repeat("ap-southeast-2.billing.", 8) + "tenant-0000"
 
-// many is the healthy cluster with 5,000 queues, whose names have 200 characters
-// and whose figures move.
-func many(n int) *data.Snapshot {
+// manyQueues returns snapshot n of a healthy cluster with 5,000 queues, whose names have 200
+// characters.
+func manyQueues(n int) *data.Snapshot {
 	s := tuitest.Healthy()
 	s.Queues = make([]data.QueueRow, 0, 5000)
 	s.At = s.At.Add(time.Duration(n) * 250 * time.Millisecond)
@@ -41,36 +41,36 @@ func many(n int) *data.Snapshot {
 // BenchmarkFrame draws one frame of each screen after a new snapshot, with
 // 5,000 queues.
 func BenchmarkFrame(b *testing.B) {
-	snaps := []*data.Snapshot{many(0), many(1), many(2), many(3)}
+	snaps := []*data.Snapshot{manyQueues(0), manyQueues(1), manyQueues(2), manyQueues(3)}
 	for _, size := range [][2]int{{80, 24}, {140, 40}} {
 		for _, s := range screens {
 			b.Run(fmt.Sprintf("%s-%dx%d", s.Name, size[0], size[1]), func(b *testing.B) {
 				m := startModelWith(screens, Config{Launched: true, Theme: style.New(style.Colour, false, false)}, snaps[0], size[0], size[1])
 				m.ctx.Show(s.Name)
-				n, before := 0, used()
+				n, before := 0, cpuTime()
 				for ; b.Loop(); n++ {
 					m.Update(snapshotMsg{snaps[n%len(snaps)], time.Time{}})
 					_ = m.View()
 				}
-				b.ReportMetric(float64((used()-before).Microseconds())/float64(n), "cpu-µs/op") // whatever else runs
+				b.ReportMetric(float64((cpuTime()-before).Microseconds())/float64(n), "cpu-µs/op") // unaffected by other processes
 			})
 		}
 	}
 }
 
-// moving publishes four snapshots a second.
-type moving struct{ fakeSource }
+// changingSource publishes four snapshots a second.
+type changingSource struct{ fakeSource }
 
-func (*moving) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+func (*changingSource) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
-	var made []*data.Snapshot // before, so that it is not counted
+	var made []*data.Snapshot // built in advance, outside the measurement
 	for n := range 8 {
-		made = append(made, many(n))
+		made = append(made, manyQueues(n))
 	}
 	for n := 0; ; n++ {
 		turn := 2 * (len(made) - 1)
-		s := *made[min(n%turn, turn-n%turn)] // to and fro: no figure jumps
+		s := *made[min(n%turn, turn-n%turn)] // cycle back and forth so that no value jumps
 		s.At = made[0].At.Add(time.Duration(n) * 250 * time.Millisecond)
 		publish(&s)
 		select {
@@ -81,9 +81,8 @@ func (*moving) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	}
 }
 
-// BenchmarkConsoleSecond is one second of a console that nobody touches, at
-// 140x40 with 5,000 queues: bytes to the terminal, and processor time of
-// the program in percent of one core.
+// BenchmarkConsoleSecond measures one second of an idle console at 140x40 with 5,000 queues. It
+// reports the bytes written to the terminal and the CPU time in percent of one core.
 func BenchmarkConsoleSecond(b *testing.B) {
 	control, tty, err := pty.Open()
 	require.NoError(b, err)
@@ -93,35 +92,35 @@ func BenchmarkConsoleSecond(b *testing.B) {
 	defer func() { control.Close(); tty.Close(); screenFile.Close() }()
 	var written atomic.Int64
 	go func() { // ends when the pty is closed
-		_, _ = io.Copy(counting{&written}, control)
+		_, _ = io.Copy(byteCounter{&written}, control)
 	}()
 	ctx, cancel := context.WithCancel(b.Context())
 	ended := make(chan error, 1)
 	go func() {
-		ended <- Run(ctx, Config{Source: &moving{}, In: tty, Out: screenFile, Launched: true, Theme: style.New(style.Colour, false, false)})
+		ended <- Run(ctx, Config{Source: &changingSource{}, In: tty, Out: screenFile, Launched: true, Theme: style.New(style.Colour, false, false)})
 	}()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	<-tick.C // it has begun
-	bytes, cpu := written.Load(), used()
+	<-tick.C // wait for the console to start
+	bytes, cpu := written.Load(), cpuTime()
 	seconds := 0
 	for b.Loop() {
 		<-tick.C
 		seconds++
 	}
-	spent := used() - cpu
+	spent := cpuTime() - cpu
 	b.ReportMetric(float64(written.Load()-bytes)/float64(seconds), "bytes/s")
 	b.ReportMetric(100*spent.Seconds()/float64(seconds), "cpu%")
 	cancel()
 	<-ended
 }
 
-type counting struct{ n *atomic.Int64 }
+type byteCounter struct{ n *atomic.Int64 }
 
-func (c counting) Write(b []byte) (int, error) { c.n.Add(int64(len(b))); return len(b), nil }
+func (c byteCounter) Write(b []byte) (int, error) { c.n.Add(int64(len(b))); return len(b), nil }
 
-// used is the processor time of this process so far.
-func used() time.Duration {
+// cpuTime returns the CPU time that this process has used.
+func cpuTime() time.Duration {
 	var r syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &r)
 	return time.Duration(r.Utime.Nano() + r.Stime.Nano())

@@ -16,7 +16,7 @@ import (
 	"baton/tui/tuitest"
 )
 
-// clipboard is what a terminal makes of the sequences that fill it.
+// clipboard records and decodes OSC 52 sequences.
 type clipboard struct {
 	got bytes.Buffer
 	err error
@@ -40,7 +40,7 @@ func (c *clipboard) text(t *testing.T) string {
 	return string(b)
 }
 
-func TestCopy(t *testing.T) {
+func TestCopySelectionToClipboard(t *testing.T) {
 	s := tuitest.Story()
 	s.Derive()
 	clip := &clipboard{}

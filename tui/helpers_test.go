@@ -15,8 +15,8 @@ import (
 	"baton/tui/style"
 )
 
-// patience limits every wait, and is long because the machine may be busy.
-const patience = time.Minute
+// waitLimit limits every wait, and is long because the machine may be busy.
+const waitLimit = time.Minute
 
 // pinnedScreens returns the seven screens that the README describes. Most tests use this list instead
 // of the registry, so that a new screen changes neither their key presses nor the pictures.

@@ -54,17 +54,17 @@ func (h *Hub) Last() *data.Snapshot {
 }
 
 // Console returns a source that receives the hub's snapshots and may perform actions.
-func (h *Hub) Console() Source { return actor{h.Source, h.Viewer()} }
+func (h *Hub) Console() Source { return writableViewer{h.Source, h.Viewer()} }
 
 // writableViewer receives snapshots from the hub and passes actions to the hub's source.
-type actor struct {
+type writableViewer struct {
 	Source
-	fed *Viewer
+	viewer *Viewer
 }
 
 // Run implements [Source].
-func (c actor) Run(ctx context.Context, publish func(*data.Snapshot)) error {
-	return c.fed.Run(ctx, publish)
+func (c writableViewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+	return c.viewer.Run(ctx, publish)
 }
 
 // Viewer is a read-only [Source] that receives the snapshots of a [Hub].

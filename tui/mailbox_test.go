@@ -6,8 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestMailbox: while nobody takes anything, putting neither blocks nor piles up.
-func TestMailbox(t *testing.T) {
+func TestMailboxKeepsNewestValue(t *testing.T) {
 	b := newMailbox[int]()
 	for i := range 1000 {
 		b.put(i)

@@ -15,14 +15,14 @@ import (
 	"baton/tui/tuitest"
 )
 
-func TestKeys(t *testing.T) {
+func TestKeyBindings(t *testing.T) {
 	cases := []struct {
 		name, state string
 		readOnly    bool
 		attached    bool
 		no          string
 		keys        []string
-		did         []string // what the source was asked to do
+		did         []string // expected actions on the source
 		quit        bool
 		see, not    string
 	}{
@@ -105,7 +105,7 @@ func TestKeys(t *testing.T) {
 	}
 }
 
-func TestFailedActionStaysUntilAKey(t *testing.T) {
+func TestActionErrorStaysUntilKeyPress(t *testing.T) {
 	m := startModel(Config{Source: &fakeSource{err: errors.New("no such process\x1b[2J")}, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
 	for _, k := range []string{"x", "right", "k", "y"} {
 		deliver(t, m, pagetest.Key(k))
@@ -115,8 +115,8 @@ func TestFailedActionStaysUntilAKey(t *testing.T) {
 	require.NotContains(t, m.View(), "no such process")
 }
 
-// TestConfirmAsksTheClusterAgain: between question and answer the leader moved.
-func TestConfirmAsksTheClusterAgain(t *testing.T) {
+// The target dies while the confirmation dialog is open.
+func TestConfirmRechecksPreconditions(t *testing.T) {
 	src := &fakeSource{}
 	m := startModel(Config{Source: src, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "x", "k")
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
@@ -125,14 +125,14 @@ func TestConfirmAsksTheClusterAgain(t *testing.T) {
 	require.Contains(t, m.View(), "not done: n1 is down")
 }
 
-func TestFreezeHoldsTheScreen(t *testing.T) {
+func TestFreezeKeepsDisplayedSnapshot(t *testing.T) {
 	m := startModel(Config{Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24, " ")
 	held := m.View()
 	m.Update(snapshotMsg{tuitest.MustState("failed-over"), time.Time{}})
 	require.Contains(t, m.View(), "FROZEN +6")
 	require.Contains(t, m.View(), "HEALTHY")
 	require.Equal(t, strings.Split(held, "\n")[1:], strings.Split(m.View(), "\n")[1:])
-	press(m, "x") // acting looks at the live cluster
+	press(m, "x") // the action menu uses the live snapshot
 	require.Contains(t, m.View(), "n1 DOWN")
 	press(m, "esc", " ")
 	require.NotContains(t, m.View(), "FROZEN")
@@ -155,7 +155,7 @@ func TestStopwatchTicksBetweenSnapshots(t *testing.T) {
 	require.Nil(t, cmd, "no tick when nothing runs")
 }
 
-func TestResultLeavesTheMiddleRow(t *testing.T) {
+func TestFinishedFailoverLeavesOverview(t *testing.T) {
 	snap := tuitest.FailedOver()
 	snap.Derive()
 	m := startModel(Config{Launched: true, Theme: plain()}, snap, 80, 24)
@@ -169,8 +169,8 @@ func TestResultLeavesTheMiddleRow(t *testing.T) {
 	require.Contains(t, m.View(), "replication lag")
 }
 
-// TestBundledKeys: keys that arrive in one read come as one message.
-func TestBundledKeys(t *testing.T) {
+// Bubble Tea delivers keys that arrive in one read as one message.
+func TestMultipleKeysInOneMessage(t *testing.T) {
 	src := &fakeSource{}
 	m := startModel(Config{Source: src, Launched: true, Theme: plain()}, tuitest.MustState("healthy"), 80, 24)
 	bundle := func(s string, paste bool) {
@@ -218,7 +218,7 @@ func TestCursorStaysOnItsQueue(t *testing.T) {
 	m := startModel(Config{Theme: plain()}, tuitest.MustState("healthy"), 80, 24, "down")
 	require.Contains(t, m.View(), "▸ orders")
 	moved := tuitest.Healthy()
-	moved.Queues[4].Depth = 5_000_000 // payments passes everything
+	moved.Queues[4].Depth = 5_000_000 // payments becomes the deepest queue
 	moved.Derive()
 	m.Update(snapshotMsg{moved, time.Time{}})
 	require.Contains(t, m.View(), "▸ orders")
@@ -231,7 +231,7 @@ func TestCursorStaysOnItsQueue(t *testing.T) {
 	require.Contains(t, m.View(), "▸ orders", "the cursor survives a moment without rows")
 }
 
-func TestFirstFrames(t *testing.T) {
+func TestViewBeforeFirstSnapshot(t *testing.T) {
 	m := newModel(t.Context(), Config{Source: &fakeSource{}, Cluster: "demo", Theme: plain()}, screens)
 	require.Contains(t, m.View(), "starting")
 	m.Update(tea.WindowSizeMsg{})
@@ -239,7 +239,7 @@ func TestFirstFrames(t *testing.T) {
 	require.Equal(t, 80, m.w, "a terminal without a size is taken for 80x24")
 }
 
-func TestWhatStatusWarnsOfIsOnTheScreen(t *testing.T) {
+func TestOverviewShowsStatusWarnings(t *testing.T) {
 	for _, size := range [][2]int{{80, 24}, {140, 40}} {
 		s := tuitest.Healthy()
 		shown := func() string {

@@ -12,7 +12,7 @@ import (
 	"baton/tui/tuitest"
 )
 
-// pictures are those that README shows, each drawn from a scripted state.
+// pictures lists the README's screenshots and the scripted state of each.
 var pictures = []struct {
 	name, title, state string
 	w, h               int
@@ -32,12 +32,11 @@ var pictures = []struct {
 	{name: "palette", title: "any action by its name", state: "healthy", w: 100, h: 30, keys: []string{":", "k", "i", "l", "l"}},
 }
 
-// TestPictures holds the pictures of README to what the console draws. With
-// -update it makes them anew: go test ./tui -run TestPictures -update
+// TestPictures checks that the README's screenshots are current. Use -update to regenerate them.
 func TestPictures(t *testing.T) {
 	for _, p := range pictures {
 		t.Run(p.name, func(t *testing.T) {
-			snap := many(0)
+			snap := manyQueues(0)
 			if p.state != "many" {
 				snap = tuitest.MustState(p.state)
 			}
@@ -46,21 +45,20 @@ func TestPictures(t *testing.T) {
 			m := startModel(cfg, snap, p.w, p.h)
 			settle(t, m, p.keys...)
 			m.ctx.Status.Clear()
-			picture(t, p.name, p.title, m)
+			checkPicture(t, p.name, p.title, m)
 		})
 	}
 	t.Run("again", func(t *testing.T) {
-		m := witness(t, style.New(style.Colour, false, false))
+		m := modelAfterFailover(t, style.New(style.Colour, false, false))
 		press(m, "A")
 		for at := time.Unix(0, 0); !strings.Contains(m.View(), "is elected:"); at = at.Add(40 * time.Millisecond) {
 			m.Update(playback.FrameMsg{At: at, Generation: 1})
 		}
-		picture(t, "again", "a failover again, slowly", m)
+		checkPicture(t, "again", "a failover again, slowly", m)
 	})
 }
 
-// picture compares a picture with what the screen shows, or writes it.
-func picture(t *testing.T, name, title string, m *Model) {
+func checkPicture(t *testing.T, name, title string, m *Model) {
 	t.Helper()
 	svg := shot.SVG(m.View(), shot.Options{Title: "baton: " + title, Cols: m.w, Rows: m.h})
 	pagetest.Golden(t, "pictures/"+name+".svg", string(svg))

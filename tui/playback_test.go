@@ -14,8 +14,8 @@ import (
 	"baton/tui/tuitest"
 )
 
-// witness is a live console that was there when n1 was killed.
-func witness(t *testing.T, th style.Theme) *Model {
+// modelAfterFailover returns a console that received snapshots before and after n1 was killed.
+func modelAfterFailover(t *testing.T, th style.Theme) *Model {
 	before, after := tuitest.Healthy(), tuitest.Story()
 	r := after.Failovers[1]
 	before.At = r.Fault.Add(-200 * time.Millisecond)
@@ -32,10 +32,8 @@ func witness(t *testing.T, th style.Theme) *Model {
 	return m
 }
 
-// TestAgain plays the last failover of a live console: the cards change with it,
-// a sentence tells each phase, and a key goes back to now.
-func TestAgain(t *testing.T) {
-	m := witness(t, plain())
+func TestReplayDescribesEachFailoverPhase(t *testing.T) {
+	m := modelAfterFailover(t, plain())
 	press(m, "3", "A")
 	require.True(t, m.playback.Replaying())
 	at := time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -62,8 +60,7 @@ A producer hears success again. Nothing that was receipted is lost.`, seen)
 	require.Equal(t, "replication", m.ctx.Screen, "back where it was begun")
 }
 
-// TestAgainLongAfter: a failover can be played again when it has left the history.
-func TestAgainLongAfter(t *testing.T) {
+func TestReplayAfterHistoryEviction(t *testing.T) {
 	m := startModel(Config{Launched: true, Theme: plain()}, nil, 80, 24)
 	begin := tuitest.Story()
 	r := begin.Failovers[1]
@@ -82,9 +79,8 @@ func TestAgainLongAfter(t *testing.T) {
 	require.True(t, m.ctx.Snap.At.Before(r.Fault))
 }
 
-// TestAgainForWhoCameLate: a console that began after a failover plays what the nodes
-// tell of it.
-func TestAgainForWhoCameLate(t *testing.T) {
+// A console that starts after a failover reconstructs it from the nodes' events.
+func TestReplayOfFailoverBeforeStartup(t *testing.T) {
 	late := tuitest.Story()
 	late.Launched, late.Processes = false, nil
 	late.Derive()

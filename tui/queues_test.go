@@ -95,7 +95,7 @@ func mutatingCalls(queues *pagetest.Queues) []string {
 	return slices.DeleteFunc(slices.Clone(queues.Calls), func(s string) bool { return strings.HasPrefix(s, "browse ") || strings.HasPrefix(s, "clients ") })
 }
 
-func TestPickedMessages(t *testing.T) {
+func TestMarkedMessageActions(t *testing.T) {
 	queues, dir := &pagetest.Queues{}, t.TempDir()
 	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true, ExportDir: dir}, tuitest.MustState("healthy"), 140, 40)
 	settle(t, m, "down", "enter", " ", "down", " ")
@@ -114,7 +114,7 @@ func TestPickedMessages(t *testing.T) {
 	require.Contains(t, m.View(), "search ab")
 }
 
-func TestClients(t *testing.T) {
+func TestDisconnectClient(t *testing.T) {
 	queues := &pagetest.Queues{}
 	m := startModel(Config{Queues: queues, Theme: plain(), Launched: true}, tuitest.MustState("healthy"), 140, 40)
 	settle(t, m, "C")
@@ -129,21 +129,19 @@ func TestClients(t *testing.T) {
 	require.Contains(t, m.View(), "read only")
 }
 
-// The menu of an attached console has what can be done from there, and nothing
-// that says no.
-func TestMenuOfAnAttachedCluster(t *testing.T) {
-	m := startModel(Config{Theme: plain(), Source: operator}, tuitest.MustState("healthy"), 140, 40)
+func TestAttachedMenuOmitsUnsupportedActions(t *testing.T) {
+	m := startModel(Config{Theme: plain(), Source: attachedSource}, tuitest.MustState("healthy"), 140, 40)
 	settle(t, m, "x")
 	for text, is := range map[string]bool{"transfer": true, "terminate": true, "wipe disk": false, "blackout": false} {
 		require.Equal(t, is, strings.Contains(m.View(), text), text)
 	}
-	settle(t, m, "down", "down", "down") // the cursor stays on a row that is there
+	settle(t, m, "down", "down", "down") // the cursor must not move past the last row
 	m.View()
 }
 
-func TestOperatorChangesAQueueWithALongName(t *testing.T) {
+func TestMenuActsOnQueueWithLongName(t *testing.T) {
 	queues := &pagetest.Queues{}
-	m := startModel(Config{Theme: plain(), Queues: queues, Source: operator}, many(0), 80, 24)
+	m := startModel(Config{Theme: plain(), Queues: queues, Source: attachedSource}, manyQueues(0), 80, 24)
 	settle(t, m, "x", "Z")
 	require.Contains(t, m.View(), "open one with enter, then press Z")
 	require.Empty(t, mutatingCalls(queues))
@@ -160,12 +158,14 @@ func TestOperatorChangesAQueueWithALongName(t *testing.T) {
 	require.Contains(t, mutatingCalls(queues)[1], name+".old")
 }
 
-var operator = &only{&fakeSource{}, []string{"transfer", "stop"}}
+var attachedSource = &limitedSource{&fakeSource{}, []string{"transfer", "stop"}}
 
-// only is a source that can do a few things.
-type only struct {
+// limitedSource supports only the listed actions.
+type limitedSource struct {
 	Source
 	can []string
 }
 
-func (o *only) Can(action string) (bool, string) { return slices.Contains(o.can, action), "not ours" }
+func (o *limitedSource) Can(action string) (bool, string) {
+	return slices.Contains(o.can, action), "not ours"
+}

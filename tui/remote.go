@@ -24,14 +24,14 @@ func RunRemote(ctx context.Context, cfg Config, in io.Reader, out io.Writer, siz
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
 	c.program = tea.NewProgram(newModel(ctx, cfg, screens), tea.WithAltScreen(), tea.WithFPS(10), tea.WithoutSignalHandler(),
 		tea.WithInput(in), tea.WithOutput(out), tea.WithContext(ctx))
-	c.spawn(func() {
+	c.startGoroutine(func() {
 		for w, h := range sizes {
 			c.program.Send(tea.WindowSizeMsg{Width: w, Height: h})
 		}
 	})
-	err := c.wait(ctx, nil, c.start(ctx))
+	err := c.waitForExit(ctx, nil, c.startProgram(ctx))
 	cancel()
-	c.join()
+	c.waitForGoroutines()
 	if errors.Is(err, tea.ErrProgramKilled) || errors.Is(err, context.Canceled) {
 		return nil
 	}

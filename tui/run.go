@@ -154,7 +154,7 @@ func Run(ctx context.Context, cfg Config) error {
 	saved, _ := term.GetState(cfg.In.Fd())
 	c := &console{cfg: cfg, failed: make(chan struct{}, 1)}
 	options := []tea.ProgramOption{
-		tea.WithAltScreen(), tea.WithFPS(20), tea.WithoutSignalHandler(), tea.WithInput(cfg.In), tea.WithOutput(syncOut{cfg.Out, cfg.Out.Fd()}),
+		tea.WithAltScreen(), tea.WithFPS(20), tea.WithoutSignalHandler(), tea.WithInput(cfg.In), tea.WithOutput(syncWriter{cfg.Out, cfg.Out.Fd()}),
 	}
 	if !cfg.NoMouse {
 		options = append(options, tea.WithMouseCellMotion())
@@ -164,21 +164,21 @@ func Run(ctx context.Context, cfg Config) error {
 	stops := make(chan os.Signal, 4)
 	signal.Notify(stops, syscall.SIGTSTP, syscall.SIGCONT)
 	defer signal.Stop(stops)
-	c.spawn(func() { model.suspension.runSignals(ctx, stops, c.program.Send) })
-	err := c.wait(ctx, signals, c.start(ctx))
+	c.startGoroutine(func() { model.suspension.runSignals(ctx, stops, c.program.Send) })
+	err := c.waitForExit(ctx, signals, c.startProgram(ctx))
 	cancel()
 	if errors.Is(err, ErrStalled) && saved != nil {
 		_ = term.Restore(cfg.In.Fd(), saved) // restoring the terminal modes needs no output
 	}
-	c.join()
+	c.waitForGoroutines()
 	return err
 }
 
 // startProgram starts the source and the Bubble Tea program. The returned channel receives the
 // program's result.
-func (c *console) start(ctx context.Context) <-chan error {
+func (c *console) startProgram(ctx context.Context) <-chan error {
 	newest := newMailbox[snapshotMsg]()
-	c.spawn(func() {
+	c.startGoroutine(func() {
 		for {
 			select {
 			case <-ctx.Done():
@@ -188,10 +188,10 @@ func (c *console) start(ctx context.Context) <-chan error {
 			}
 		}
 	})
-	c.spawn(func() {
+	c.startGoroutine(func() {
 		err := c.cfg.Source.Run(ctx, func(s *data.Snapshot) { newest.put(snapshotMsg{s, time.Now()}) })
 		if err != nil && ctx.Err() == nil {
-			c.fail(fmt.Errorf("collect data: %w", err))
+			c.reportError(fmt.Errorf("collect data: %w", err))
 		}
 	})
 	ended := make(chan error, 1)
@@ -204,17 +204,17 @@ func (c *console) start(ctx context.Context) <-chan error {
 
 // waitForExit waits until the program exits. It asks the program to quit after a signal, a
 // cancellation or a background error.
-func (c *console) wait(ctx context.Context, signals <-chan os.Signal, ended <-chan error) error {
+func (c *console) waitForExit(ctx context.Context, signals <-chan os.Signal, ended <-chan error) error {
 	var cause error
 	select {
 	case err := <-ended:
-		return c.reason(err)
+		return c.exitError(err)
 	case s := <-signals:
 		sig, _ := s.(syscall.Signal)
 		cause = &SignalError{Signal: sig}
 	case <-ctx.Done():
 	case <-c.failed:
-		cause = c.reason(nil)
+		cause = c.exitError(nil)
 	}
 	go c.program.Quit() // Quit blocks while the program is not reading messages
 	select {
@@ -230,7 +230,7 @@ func (c *console) wait(ctx context.Context, signals <-chan os.Signal, ended <-ch
 
 // exitError converts the program's result into the error for Run. A background error takes
 // precedence.
-func (c *console) reason(err error) error {
+func (c *console) exitError(err error) error {
 	c.mu.Lock()
 	own := c.mu.err
 	c.mu.Unlock()
@@ -247,19 +247,19 @@ func (c *console) reason(err error) error {
 
 // startGoroutine runs f in a goroutine. A panic in f shuts the program down cleanly, so that the
 // terminal does not stay in raw mode.
-func (c *console) spawn(f func()) {
+func (c *console) startGoroutine(f func()) {
 	c.wg.Go(func() {
 		defer func() {
 			if r := recover(); r != nil {
 				c.cfg.Logger.Error("panic in console", "panic", r, "stack", string(debug.Stack()))
-				c.fail(fmt.Errorf("%w: %v", ErrCrashed, r))
+				c.reportError(fmt.Errorf("%w: %v", ErrCrashed, r))
 			}
 		}()
 		f()
 	})
 }
 
-func (c *console) fail(err error) {
+func (c *console) reportError(err error) {
 	c.mu.Lock()
 	first := c.mu.err == nil
 	if first {
@@ -272,7 +272,7 @@ func (c *console) fail(err error) {
 }
 
 // waitForGoroutines waits for the background goroutines, for at most Config.Grace.
-func (c *console) join() {
+func (c *console) waitForGoroutines() {
 	done := make(chan struct{})
 	go func() { c.wg.Wait(); close(done) }()
 	select {

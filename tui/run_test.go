@@ -20,9 +20,9 @@ import (
 	"baton/tui/tuitest"
 )
 
-// terminal is a pty with somebody who reads it.
+// terminal is a pty whose output is collected by a goroutine.
 type terminal struct {
-	control, tty, screen *os.File // screen is the tty once more: stdin and stdout are two files
+	control, tty, screen *os.File // screen is a second handle of tty, used as stdout
 	mu                   sync.Mutex
 	out                  bytes.Buffer
 }
@@ -50,7 +50,7 @@ func openTerminal(t *testing.T, reading bool) *terminal {
 	}
 	t.Cleanup(func() {
 		control.Close()
-		if reading { // else a program that was left behind still holds the others
+		if reading { // a stalled program still uses these files
 			tty.Close()
 			screen.Close()
 		}
@@ -58,20 +58,20 @@ func openTerminal(t *testing.T, reading bool) *terminal {
 	return tm
 }
 
-func (tm *terminal) saw(s string) bool {
+func (tm *terminal) received(s string) bool {
 	tm.mu.Lock()
 	defer tm.mu.Unlock()
 	return bytes.Contains(tm.out.Bytes(), []byte(s))
 }
 
-// scripted publishes one snapshot and waits.
-type scripted struct {
+// oneShotSource publishes one snapshot and waits.
+type oneShotSource struct {
 	fakeSource
 	panics  bool
 	started chan struct{}
 }
 
-func (s *scripted) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+func (s *oneShotSource) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	snap := tuitest.Attached()
 	snap.Derive()
 	publish(snap)
@@ -83,13 +83,13 @@ func (s *scripted) Run(ctx context.Context, publish func(*data.Snapshot)) error 
 	return ctx.Err()
 }
 
-func TestRun(t *testing.T) {
+func TestRunRestoresTerminal(t *testing.T) {
 	cases := []struct {
 		name string
 		end  func(t *testing.T, tm *terminal, cancel func())
 		want error
 		code int
-		make func(*scripted)
+		make func(*oneShotSource)
 	}{
 		{name: "the user leaves", end: func(t *testing.T, tm *terminal, _ func()) {
 			_, err := tm.control.WriteString("q")
@@ -99,7 +99,7 @@ func TestRun(t *testing.T) {
 		{name: "SIGTERM", end: signalSelf(syscall.SIGTERM), want: &SignalError{syscall.SIGTERM}, code: 143},
 		{name: "SIGHUP", end: signalSelf(syscall.SIGHUP), want: &SignalError{syscall.SIGHUP}, code: 129},
 		{name: "SIGINT", end: signalSelf(syscall.SIGINT), want: &SignalError{syscall.SIGINT}, code: 130},
-		{name: "the source panics", make: func(s *scripted) { s.panics = true }, want: ErrCrashed, code: 1,
+		{name: "the source panics", make: func(s *oneShotSource) { s.panics = true }, want: ErrCrashed, code: 1,
 			end: func(*testing.T, *terminal, func()) {}},
 	}
 	for _, c := range cases {
@@ -107,7 +107,7 @@ func TestRun(t *testing.T) {
 			tm := openTerminal(t, true)
 			before, err := term.GetState(tm.tty.Fd())
 			require.NoError(t, err)
-			src := &scripted{started: make(chan struct{})}
+			src := &oneShotSource{started: make(chan struct{})}
 			if c.make != nil {
 				c.make(src)
 			}
@@ -119,8 +119,8 @@ func TestRun(t *testing.T) {
 			}()
 			<-src.started
 			if !src.panics {
-				require.Eventually(t, func() bool { return tm.saw("prod-eu") }, patience, 5*time.Millisecond)
-				require.True(t, tm.saw("\x1b[?2026h"), "frames are marked")
+				require.Eventually(t, func() bool { return tm.received("prod-eu") }, waitLimit, 5*time.Millisecond)
+				require.True(t, tm.received("\x1b[?2026h"), "frames are marked")
 			}
 			c.end(t, tm, cancel)
 			err = <-ended
@@ -136,8 +136,8 @@ func TestRun(t *testing.T) {
 			after, err := term.GetState(tm.tty.Fd())
 			require.NoError(t, err)
 			require.Equal(t, before, after, "the terminal's modes are back")
-			if !src.panics { // that may come before the screen was taken
-				require.Eventually(t, func() bool { return tm.saw("\x1b[?1049l") && tm.saw("\x1b[?25h") }, patience, time.Millisecond, "screen and cursor are back")
+			if !src.panics { // the panic may precede the switch to the alternate screen
+				require.Eventually(t, func() bool { return tm.received("\x1b[?1049l") && tm.received("\x1b[?25h") }, waitLimit, time.Millisecond, "screen and cursor are back")
 			}
 		})
 	}
@@ -147,37 +147,36 @@ func signalSelf(s syscall.Signal) func(*testing.T, *terminal, func()) {
 	return func(t *testing.T, _ *terminal, _ func()) { require.NoError(t, syscall.Kill(os.Getpid(), s)) }
 }
 
-// TestStalledTerminal: nobody reads the terminal, yet Run ends.
-func TestStalledTerminal(t *testing.T) {
+func TestRunReturnsOnStalledTerminal(t *testing.T) {
 	tm := openTerminal(t, false)
-	src := &flood{}
+	src := &floodSource{}
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
 	go func() {
 		ended <- Run(ctx, Config{Source: src, In: tm.tty, Out: tm.screen, Grace: 200 * time.Millisecond, Theme: style.New(style.Colour, false, false)})
 	}()
-	require.Eventually(t, func() bool { return src.count() > 100 }, patience, time.Millisecond)
+	require.Eventually(t, func() bool { return src.count() > 100 }, waitLimit, time.Millisecond)
 	cancel()
 	select {
 	case err := <-ended:
 		if err != nil { // the kernel's buffer may have held all frames
 			require.ErrorIs(t, err, ErrStalled)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitLimit):
 		t.Fatal("Run hangs on a terminal that takes nothing")
 	}
 }
 
-// flood publishes a different screen every few milliseconds.
-type flood struct {
+// floodSource publishes a different screen every few milliseconds.
+type floodSource struct {
 	fakeSource
 	mu sync.Mutex
 	n  int
 }
 
-func (f *flood) count() int { f.mu.Lock(); defer f.mu.Unlock(); return f.n }
+func (f *floodSource) count() int { f.mu.Lock(); defer f.mu.Unlock(); return f.n }
 
-func (f *flood) Run(ctx context.Context, publish func(*data.Snapshot)) error {
+func (f *floodSource) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	tick := time.NewTicker(2 * time.Millisecond)
 	defer tick.Stop()
 	for {

@@ -15,7 +15,7 @@ import (
 // [tea.ExecCommand], so Bubble Tea releases the terminal before the stop and restores it
 // afterwards.
 type suspension struct {
-	wanted atomic.Bool // true from the suspend request until SIGCONT
+	stopPending atomic.Bool // true from the suspend request until SIGCONT
 }
 
 // suspendMsg asks the model to run the suspension.
@@ -23,9 +23,9 @@ type suspendMsg struct{}
 
 // requestStop records that the process should stop. It reports false if a stop is already pending,
 // or if the process group leads its session and therefore has no shell that could resume it.
-func (s *suspension) want() bool {
+func (s *suspension) requestStop() bool {
 	session, err := unix.Getsid(0)
-	return err == nil && session != unix.Getpgrp() && s.wanted.CompareAndSwap(false, true)
+	return err == nil && session != unix.Getpgrp() && s.stopPending.CompareAndSwap(false, true)
 }
 
 // Run stops the process group and returns after SIGCONT. It returns immediately if no stop is
@@ -35,7 +35,7 @@ func (s *suspension) Run() error {
 	continued := make(chan os.Signal, 1)
 	signal.Notify(continued, unix.SIGCONT)
 	defer signal.Stop(continued)
-	if !s.wanted.Load() {
+	if !s.stopPending.Load() {
 		return nil
 	}
 	// Use SIGSTOP, because Go does not restore the default action of SIGTSTP after signal.Notify.
@@ -62,7 +62,7 @@ func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, s
 	for {
 		select {
 		case sig := <-signals:
-			if sig == unix.SIGTSTP && s.want() || sig == unix.SIGCONT && !s.wanted.CompareAndSwap(true, false) {
+			if sig == unix.SIGTSTP && s.requestStop() || sig == unix.SIGCONT && !s.stopPending.CompareAndSwap(true, false) {
 				send(suspendMsg{})
 			}
 		case <-ctx.Done():
@@ -75,7 +75,7 @@ func (s *suspension) runSignals(ctx context.Context, signals <-chan os.Signal, s
 func (s *suspension) execCommand() tea.Cmd {
 	return tea.Exec(s, func(err error) tea.Msg {
 		if err != nil { // the terminal was not released, so the process was not stopped
-			s.wanted.Store(false)
+			s.stopPending.Store(false)
 		}
 		return tea.ResumeMsg{}
 	})
@@ -85,7 +85,7 @@ func (m *Model) suspendToShell() tea.Cmd {
 	switch {
 	case m.cfg.Remote:
 		return m.ctx.Status.Info("suspend: there is no shell behind this screen")
-	case m.suspension.want():
+	case m.suspension.requestStop():
 		return m.suspension.execCommand()
 	}
 	return m.ctx.Status.Info("suspend: no shell would bring the console back")

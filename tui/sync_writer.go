@@ -5,20 +5,20 @@ import "os"
 // syncWriter wraps each frame in synchronized output sequences (DEC mode 2026), so that supporting
 // terminals never show a partial frame. It caches the file descriptor, because a Bubble Tea
 // goroutine may call Fd after the file is closed.
-type syncOut struct {
+type syncWriter struct {
 	*os.File
 	fd uintptr
 }
 
 // Fd returns the file descriptor, which Bubble Tea uses to detect a terminal.
-func (o syncOut) Fd() uintptr { return o.fd }
+func (o syncWriter) Fd() uintptr { return o.fd }
 
 // minFrameBytes is the size below which a write is treated as a control sequence, not as a frame.
-const markLeast = 64
+const minFrameBytes = 64
 
 // Write implements [io.Writer].
-func (o syncOut) Write(b []byte) (int, error) {
-	if len(b) < markLeast {
+func (o syncWriter) Write(b []byte) (int, error) {
+	if len(b) < minFrameBytes {
 		return o.File.Write(b)
 	}
 	framed := make([]byte, 0, len(b)+16)

@@ -39,7 +39,7 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 	}
 	inner := w - 2
 	out := make([]string, 0, h)
-	out = append(out, b.top(t, edge, role, inner))
+	out = append(out, b.renderTop(t, edge, role, inner))
 	v := t.Paint(role, edge.V)
 	for i := range h - 2 {
 		line := ""
@@ -51,10 +51,10 @@ func (b Box) Render(t style.Theme, lines []string, w, h int) []string {
 		}
 		out = append(out, v+Pad(line, inner)+v)
 	}
-	return append(out, b.bottom(t, edge, role, inner))
+	return append(out, b.renderBottom(t, edge, role, inner))
 }
 
-func (b Box) top(t style.Theme, e style.Border, role style.Role, inner int) string {
+func (b Box) renderTop(t style.Theme, e style.Border, role style.Role, inner int) string {
 	if b.Title == "" && b.Right == "" {
 		return t.Paint(role, e.TL+repeat(e.H, inner)+e.TR)
 	}
@@ -79,7 +79,7 @@ func (b Box) top(t style.Theme, e style.Border, role style.Role, inner int) stri
 		" " + right + " " + t.Paint(role, e.H+e.TR)
 }
 
-func (b Box) bottom(t style.Theme, e style.Border, role style.Role, inner int) string {
+func (b Box) renderBottom(t style.Theme, e style.Border, role style.Role, inner int) string {
 	foot := Cut(b.Footer, inner-4, t.Glyphs.Ellipsis)
 	if Width(foot) == 0 {
 		return t.Paint(role, e.BL+repeat(e.H, inner)+e.BR)

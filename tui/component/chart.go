@@ -10,27 +10,27 @@ import (
 // Spark draws values as a sparkline of w cells, scaled to the highest value. NaN values are drawn
 // as gaps. If there are more values than cells, each cell shows the maximum of its values.
 func Spark(t style.Theme, values []float64, w int) string {
-	return spark(t, values, w, 1, 0)
+	return renderSpark(t, values, w, 1, 0)
 }
 
 // SparkLow is like [Spark] with 50% headroom, so that a nearly constant series does not fill the
 // row.
 func SparkLow(t style.Theme, values []float64, w int) string {
-	return spark(t, values, w, 1.5, 0)
+	return renderSpark(t, values, w, 1.5, 0)
 }
 
 // Depth is like [SparkLow] for queue depths. The scale reaches at least 20, so that a single
 // message does not look like a spike.
 func Depth(t style.Theme, values []float64, w int) string {
-	return spark(t, values, w, 1.5, 20)
+	return renderSpark(t, values, w, 1.5, 20)
 }
 
-func spark(t style.Theme, values []float64, w int, room, floor float64) string {
+func renderSpark(t style.Theme, values []float64, w int, room, floor float64) string {
 	if w <= 0 {
 		return ""
 	}
 	cells := Resample(values, w)
-	top := max(floor, highest(cells)*room)
+	top := max(floor, chartMax(cells)*room)
 	var b strings.Builder
 	for _, v := range cells {
 		b.WriteString(sparkCell(t, v, top))
@@ -57,7 +57,7 @@ func Chart(t style.Theme, values []float64, w, h int, floor float64) []string {
 		return nil
 	}
 	cells := Resample(values, w)
-	top := math.Max(highest(cells), floor)
+	top := math.Max(chartMax(cells), floor)
 	if h > 1 {
 		top *= float64(8*h) / float64(8*h-3) // leave a gap above the highest bar
 	}
@@ -120,7 +120,7 @@ func maxKnown(values []float64) float64 {
 	return m
 }
 
-func highest(values []float64) float64 {
+func chartMax(values []float64) float64 {
 	m := maxKnown(values)
 	if math.IsNaN(m) || math.IsInf(m, 0) {
 		return 0

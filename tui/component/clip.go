@@ -21,7 +21,7 @@ func Clip(lines []string, w, h int) []string {
 	}
 	out := make([]string, len(lines))
 	for i, l := range lines {
-		l = onlyColour(l)
+		l = keepTextAndColors(l)
 		if Width(l) > w {
 			l = ansi.Truncate(l, w, "")
 		}
@@ -34,8 +34,8 @@ const reset = "\x1b[0m"
 
 // keepTextAndColors removes everything from s except printable text and SGR (color) sequences. It
 // also drops a reset that is followed by the same style again.
-func onlyColour(s string) string {
-	if !strings.ContainsFunc(s, needsCare) {
+func keepTextAndColors(s string) string {
+	if !strings.ContainsFunc(s, isUnprintable) {
 		return s
 	}
 	var b strings.Builder
@@ -57,7 +57,7 @@ func onlyColour(s string) string {
 			continue
 		}
 		r, n := utf8.DecodeRuneInString(s[i:])
-		if !needsCare(r) {
+		if !isUnprintable(r) {
 			b.WriteString(s[i : i+n])
 		}
 		i += n
@@ -65,7 +65,7 @@ func onlyColour(s string) string {
 	return b.String()
 }
 
-func needsCare(r rune) bool {
+func isUnprintable(r rune) bool {
 	return r < 0x20 || r >= 0x7f && r < 0xa0 || r == utf8.RuneError || unsafeFormat(r)
 }
 

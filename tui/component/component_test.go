@@ -105,7 +105,7 @@ func TestSpark(t *testing.T) {
 	require.Equal(t, []string{"  ", "▁▁"}, component.Chart(theme, []float64{0, 10}, 2, 2, 1000), "what is far below the floor is no tower")
 }
 
-// trimTop takes the gap above a chart's highest value for full.
+// trimTop fills the gap that Chart leaves above the highest bar.
 func trimTop(rows []string) []string {
 	rows[0] = strings.NewReplacer("▅", "█", "▆", "█", "▇", "█").Replace(rows[0])
 	return rows
@@ -195,8 +195,8 @@ func TestCutMiddle(t *testing.T) {
 	require.Equal(t, "abc", component.Mark(th, "abc", ""))
 }
 
-// TestWidthOfSigns: what is measured the short way is as wide as the long way says.
-func TestWidthOfSigns(t *testing.T) {
+// The fast path of Width must agree with ansi.StringWidth.
+func TestWidthOfSymbols(t *testing.T) {
 	for r := rune(0x80); r < 0x3000; r++ {
 		for _, s := range []string{string(r), "a" + string(r) + "b"} {
 			require.Equal(t, ansi.StringWidth(s), component.Width(s), "%U", r)

@@ -31,15 +31,15 @@ func (t Table) Render(th style.Theme, w, h int) []string {
 	for i, c := range t.Columns {
 		head[i] = c.Title
 	}
-	out := []string{th.Paint(style.Dim, "  "+t.line(head, widths))}
+	out := []string{th.Paint(style.Dim, "  "+t.joinCells(head, widths))}
 	for i := t.Offset; i < len(t.Rows) && len(out) < h; i++ {
-		out = append(out, t.row(th, i, widths))
+		out = append(out, t.renderRow(th, i, widths))
 	}
 	return out
 }
 
-func (t Table) row(th style.Theme, i int, widths []int) string {
-	text := t.line(t.Rows[i], widths)
+func (t Table) renderRow(th style.Theme, i int, widths []int) string {
+	text := t.joinCells(t.Rows[i], widths)
 	switch {
 	case i == t.Cursor && t.Focus:
 		return th.Paint(style.Focus, th.Glyphs.Cursor+" ") + th.PaintAll(style.Strong, text)
@@ -49,7 +49,7 @@ func (t Table) row(th style.Theme, i int, widths []int) string {
 	return "  " + text
 }
 
-func (t Table) line(cells []string, widths []int) string {
+func (t Table) joinCells(cells []string, widths []int) string {
 	out := ""
 	for i, w := range widths {
 		if w <= 0 {

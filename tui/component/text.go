@@ -22,7 +22,7 @@ func Width(s string) int {
 }
 
 // narrowSymbols lists the non-ASCII symbols of the console that are one cell wide.
-const narrow = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼▲"
+const narrowSymbols = "–…·●○◐◆✗✓‖◌▸→←↗↘↑↓▼▲"
 
 // simpleWidth is the fast path of [Width] for ASCII, box drawing characters, narrowSymbols and
 // color sequences. It avoids grapheme segmentation, which would dominate the drawing time. It
@@ -44,7 +44,7 @@ func simpleWidth(s string) (n int, ok bool) {
 			continue
 		}
 		r, size := utf8.DecodeRuneInString(s[i:])
-		if (r < '─' || r > '▟') && !strings.ContainsRune(narrow, r) { // the range covers box drawing and block elements
+		if (r < '─' || r > '▟') && !strings.ContainsRune(narrowSymbols, r) { // the range covers box drawing and block elements
 			return 0, false
 		}
 		n++

@@ -21,7 +21,7 @@ func CatchingUp() *data.Snapshot {
 	n.CPU, n.Status.StartedAt, n.Status.PID = 9, at.Add(-9*time.Second), 4790
 	n.Status.State, n.Status.Positions.Append = adminapi.StateCatchingUp, position-146_233
 	s.Processes[2].PID = 4790
-	n.Lag = flat(240, 0)
+	n.Lag = constantSeries(240, 0)
 	for i := range n.Lag {
 		switch {
 		case i < 150:
@@ -30,14 +30,14 @@ func CatchingUp() *data.Snapshot {
 			n.Lag[i] = 1_048_210 * math.Exp(-float64(i-150)/45)
 		}
 	}
-	f := follower(s, 0, "n3")
+	f := followerStatus(s, 0, "n3")
 	f.State, f.LagBytes, f.LagSeconds = adminapi.StateCatchingUp, 146_233, 6.2
 	f.Flushed, f.Received, f.Next = position-146_233, position-140_000, position-120_000
 	f.CatchUp = &adminapi.CatchUp{From: 0, To: position, Done: position - 146_233, Rate: 41 << 20, ETASecs: 3}
 	s.Nodes[0].Status.Quorum.Have = 2
 	s.Nodes[0].Status.Quorum.Missing = []string{"n3"}
-	s.Failovers = []failover.Run{run(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
-	events(s,
+	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms)}
+	addEvents(s,
 		"-9s n3 console.action you: start n3",
 		"-8.4s n3 zk.joined n3 joined as 0000000024",
 		"-8.1s n1 repl.follower_attached n3 attached from 127.0.0.1:40022",
@@ -46,7 +46,7 @@ func CatchingUp() *data.Snapshot {
 }
 
 // killLeader marks n1 as killed, ago before the snapshot.
-func killed(s *data.Snapshot, ago time.Duration) {
+func killLeader(s *data.Snapshot, ago time.Duration) {
 	n := &s.Nodes[0]
 	n.Fresh, n.SeenAt, n.Error, n.Refused = data.Stale, at.Add(-ago), "connection refused", true
 	n.CPU, n.InRate, n.OutRate = -1, -1, -1
@@ -59,7 +59,7 @@ func killed(s *data.Snapshot, ago time.Duration) {
 // yet promoted.
 func Failover() *data.Snapshot {
 	s := Healthy()
-	killed(s, 71*ms)
+	killLeader(s, 71*ms)
 	for i := 1; i < 3; i++ {
 		n := &s.Nodes[i]
 		n.Status.Role, n.Status.State, n.Status.Sealed, n.Status.Link.Connected = adminapi.RoleElecting, adminapi.StateSealed, 8, false
@@ -69,8 +69,8 @@ func Failover() *data.Snapshot {
 	s.InRate, s.OutRate = append(s.InRate, 0, 0), append(s.OutRate, 0, 0)
 	s.Ledger.InDoubt = 3
 	s.QueuesAt = at.Add(-171 * ms)
-	s.Failovers = []failover.Run{run(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), run(2, 71*ms, "kill n1", 12*ms, 24*ms, 33*ms)}
-	events(s,
+	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 71*ms, "kill n1", 12*ms, 24*ms, 33*ms)}
+	addEvents(s,
 		"-71ms n1 console.action you: kill n1",
 		"-59ms n2 election.suspected n2 suspects the leader of epoch 7",
 		"-47ms n3 election.quorum_sealed 2 of 3 members sealed epoch 8",
@@ -81,18 +81,18 @@ func Failover() *data.Snapshot {
 // FailedOver returns a cluster two seconds after its leader was killed, with the failover complete.
 func FailedOver() *data.Snapshot {
 	s := Healthy()
-	killed(s, 2*time.Second)
+	killLeader(s, 2*time.Second)
 	s.Nodes[0].Fresh = data.Unknown
-	s.Tree = tree(8, "elected", "n2", 3)
+	s.Tree = newTree(8, "elected", "n2", 3)
 	s.Tree.Members = s.Tree.Members[1:]
 	for i := 1; i < 3; i++ {
 		s.Nodes[i].Status.Epoch, s.Nodes[i].Status.Leader, s.Nodes[i].Status.Sealed = 8, "n2", 8
 	}
 	s.Nodes[2].Status.Link.Leader = "n2"
-	lead(s, 1, 8)
+	makeLeader(s, 1, 8)
 	s.Ledger.InDoubt = 3
-	s.Failovers = []failover.Run{run(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), run(2, 2*time.Second, "kill n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
-	events(s,
+	s.Failovers = []failover.Run{newFailover(1, 14*time.Minute, "kill n3", 12*ms, 21*ms, 30*ms, 62*ms, 96*ms), newFailover(2, 2*time.Second, "kill n1", 12*ms, 24*ms, 33*ms, 66*ms, 93*ms)}
+	addEvents(s,
 		"-2s n1 console.action you: kill n1",
 		"-1.988s n2 election.suspected n2 suspects the leader of epoch 7",
 		"-1.976s n3 election.quorum_sealed 2 of 3 members sealed epoch 8",
@@ -109,16 +109,16 @@ func NoQuorum() *data.Snapshot {
 		n := &s.Nodes[i]
 		n.Fresh, n.SeenAt, n.CPU, n.Refused, n.Error = data.Unknown, at.Add(-4200*ms), -1, true, "connection refused"
 		s.Processes[i].State, s.Processes[i].Since, s.Processes[i].Exit = data.ProcessExited, at.Add(-4200*ms), "killed (SIGKILL)"
-		n.Lag = append(flat(220, 0), math.NaN(), math.NaN(), math.NaN(), math.NaN())
+		n.Lag = append(constantSeries(220, 0), math.NaN(), math.NaN(), math.NaN(), math.NaN())
 	}
 	s.Tree.Members = s.Tree.Members[:1]
-	lead(s, 0, 7)
+	makeLeader(s, 0, 7)
 	l := &s.Nodes[0]
 	l.Status.State, l.InRate, l.OutRate = adminapi.StateNoQuorum, 0, 0
 	l.Status.Counters.NoQuorumMS, l.Status.Quorum.Missing = 4200, []string{"n2", "n3"}
-	s.InRate = append(wave(220, 1250, 90), flat(17, 0)...)
+	s.InRate = append(waveSeries(220, 1250, 90), constantSeries(17, 0)...)
 	s.Ledger.InDoubt, s.Ledger.Rate = 12, 0
-	events(s, "-4.2s n2 console.action you: kill n2", "-4.1s n3 console.action you: kill n3",
+	addEvents(s, "-4.2s n2 console.action you: kill n2", "-4.1s n3 console.action you: kill n3",
 		"-4.0s n1 quorum.lost no quorum: n2 and n3 are missing; producers wait")
 	return s
 }
@@ -131,7 +131,7 @@ func ZooKeeperDown() *data.Snapshot {
 		s.Nodes[i].Status.ZooKeeper.Connected = false
 	}
 	s.Processes[3].State, s.Processes[3].Exit, s.Processes[3].Since = data.ProcessExited, "killed (SIGKILL)", at.Add(-6500*ms)
-	events(s, "-6.5s zookeeper console.action you: kill zookeeper", "-6.4s n1 zk.disconnected ZooKeeper is away: n1 keeps serving", "-6.4s n2 zk.disconnected ZooKeeper is away")
+	addEvents(s, "-6.5s zookeeper console.action you: kill zookeeper", "-6.4s n1 zk.disconnected ZooKeeper is away: n1 keeps serving", "-6.4s n2 zk.disconnected ZooKeeper is away")
 	return s
 }
 
@@ -141,11 +141,11 @@ func Paused() *data.Snapshot {
 	n := &s.Nodes[2]
 	n.Fresh, n.SeenAt, n.CPU, n.Error = data.Unknown, at.Add(-3600*ms), -1, "context deadline exceeded"
 	s.Processes[2].State, s.Processes[2].Since = data.ProcessPaused, at.Add(-3600*ms)
-	f := follower(s, 0, "n3")
+	f := followerStatus(s, 0, "n3")
 	f.State, f.LagBytes, f.LagSeconds = adminapi.StateLagging, 1_120_000, 3.6
-	n.Lag = append(flat(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
+	n.Lag = append(constantSeries(226, 0), 50e3, 130e3, 210e3, 290e3, 370e3, 450e3, 530e3, 610e3, 690e3, 770e3, 850e3, 930e3, 1010e3, 1120e3)
 	s.Nodes[0].Status.Quorum.Have, s.Nodes[0].Status.Quorum.Missing = 2, []string{"n3"}
-	events(s, "-3.6s n3 console.action you: pause n3", "-2.6s n1 repl.follower_lost n3 was not heard for 1 s")
+	addEvents(s, "-3.6s n3 console.action you: pause n3", "-2.6s n1 repl.follower_lost n3 was not heard for 1 s")
 	return s
 }
 
@@ -172,8 +172,8 @@ func Attached() *data.Snapshot {
 func Starting() *data.Snapshot {
 	s := &data.Snapshot{At: at, Cluster: "demo", Launched: true}
 	for i := 1; i <= 3; i++ {
-		s.Nodes = append(s.Nodes, data.Node{ID: id(i), Admin: "127.0.0.1:1", CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1})
-		s.Processes = append(s.Processes, data.Process{Name: id(i), Kind: "node", State: data.ProcessStarting, PID: 4710 + i, Since: at.Add(-200 * ms)})
+		s.Nodes = append(s.Nodes, data.Node{ID: nodeID(i), Admin: "127.0.0.1:1", CPU: -1, InRate: -1, OutRate: -1, ByteRate: -1})
+		s.Processes = append(s.Processes, data.Process{Name: nodeID(i), Kind: "node", State: data.ProcessStarting, PID: 4710 + i, Since: at.Add(-200 * ms)})
 	}
 	return s
 }
@@ -184,15 +184,15 @@ func Empty() *data.Snapshot { return &data.Snapshot{At: at, Cluster: "demo"} }
 // Five returns a cluster of five nodes, whose cards do not fit into 80 columns.
 func Five() *data.Snapshot {
 	s := Healthy()
-	s.Tree = tree(7, "elected", "n1", 5)
+	s.Tree = newTree(7, "elected", "n1", 5)
 	for i := 4; i <= 5; i++ {
-		s.Nodes = append(s.Nodes, node(i, 5))
-		s.Processes = append(s.Processes, data.Process{Name: id(i), Kind: "node", State: data.ProcessRunning, PID: 4710 + i})
+		s.Nodes = append(s.Nodes, newFollower(i, 5))
+		s.Processes = append(s.Processes, data.Process{Name: nodeID(i), Kind: "node", State: data.ProcessRunning, PID: 4710 + i})
 	}
 	for i := range s.Nodes {
 		s.Nodes[i].Status.Quorum = adminapi.Quorum{Replicas: 5, Size: 3}
 	}
-	lead(s, 0, 7)
+	makeLeader(s, 0, 7)
 	return s
 }
 
@@ -216,7 +216,7 @@ func Hostile() *data.Snapshot {
 	for i := range s.Events {
 		s.Events[i].Text, s.Events[i].Node, s.Events[i].Kind = evil, evil, evil
 	}
-	s.Failovers = []failover.Run{run(1, time.Second, evil, 0, 0)}
+	s.Failovers = []failover.Run{newFailover(1, time.Second, evil, 0, 0)}
 	return s
 }
 
@@ -236,7 +236,7 @@ func Ensemble() *data.Snapshot {
 		s.Processes, s.Servers = append(s.Processes, p), append(s.Servers, server)
 	}
 	s.Links = nil
-	for _, l := range links(3) {
+	for _, l := range healthyLinks(3) {
 		if l.Kind != data.LinkZooKeeper {
 			s.Links = append(s.Links, l)
 			continue

@@ -11,29 +11,29 @@ import (
 )
 
 // standaloneServer returns a single healthy ZooKeeper server.
-func servers() []data.Server {
+func standaloneServer() []data.Server {
 	return []data.Server{{Address: "127.0.0.1:61610", At: at.Add(-time.Second), Mode: "standalone", Version: "3.8.0", Connections: 4, NodeCount: 9,
 		Zxid: "0x2f", LatencyMS: 0.2, Took: 600 * time.Microsecond}}
 }
 
 // healthyLinks returns the network links of n nodes, without faults.
-func links(n int) []data.Link {
+func healthyLinks(n int) []data.Link {
 	var out []data.Link
 	for from := 1; from <= n; from++ {
 		for to := 1; to <= n; to++ {
 			if from != to {
-				out = append(out, data.Link{Kind: data.LinkReplication, From: id(from), To: id(to), Connections: 1, Bytes: 1 << 20})
+				out = append(out, data.Link{Kind: data.LinkReplication, From: nodeID(from), To: nodeID(to), Connections: 1, Bytes: 1 << 20})
 			}
 		}
-		out = append(out, data.Link{Kind: data.LinkZooKeeper, From: id(from), To: "zookeeper1", Connections: 1},
-			data.Link{Kind: data.LinkClient, From: "clients", To: id(from)})
+		out = append(out, data.Link{Kind: data.LinkZooKeeper, From: nodeID(from), To: "zookeeper1", Connections: 1},
+			data.Link{Kind: data.LinkClient, From: "clients", To: nodeID(from)})
 	}
 	return out
 }
 
 // addElection adds a seal event for each of the nodes, and the event that elects the leader by the
 // given rule.
-func ballot(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule string, nodes ...string) {
+func addElection(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule string, nodes ...string) {
 	for i, n := range nodes {
 		s.EventsAll++
 		s.Events = append(s.Events, adminapi.Event{Seq: s.EventsAll, At: s.At.Add(-ago), Node: n, Kind: adminapi.KindSealed, Epoch: epoch,
@@ -46,7 +46,7 @@ func ballot(s *data.Snapshot, ago time.Duration, epoch uint64, leader, rule stri
 }
 
 // addLogs appends the log lines and assigns their sequence numbers.
-func logs(s *data.Snapshot, lines ...data.LogLine) {
+func addLogs(s *data.Snapshot, lines ...data.LogLine) {
 	for _, l := range lines {
 		s.LogsAll++
 		l.Seq = s.LogsAll
@@ -68,13 +68,13 @@ func Story() *data.Snapshot {
 		adminapi.Event{Seq: 2, At: at.Add(-at0), Node: "n1", Kind: data.KindConsole, Text: "you: kill n1", Fields: map[string]string{data.FieldCommand: "baton chaos kill n1", data.FieldPlan: "--fault kill:n1@14m0s"}},
 		adminapi.Event{Seq: 3, At: at.Add(-at0 + 12*ms), Node: "n2", Kind: adminapi.KindSuspected, Epoch: 7, Text: "n2 suspects the leader of epoch 7"})
 	s.EventsAll = 3
-	ballot(s, at0-24*ms, 8, "n2", "highest position", "n2", "n3")
+	addElection(s, at0-24*ms, 8, "n2", "highest position", "n2", "n3")
 	s.Events = append(s.Events,
 		adminapi.Event{Seq: 7, At: at.Add(-at0 + 66*ms), Node: "n2", Kind: adminapi.KindServing, Epoch: 8, Text: "n2 serves clients in epoch 8"},
 		adminapi.Event{Seq: 8, At: at.Add(-at0 + 71*ms), Node: "n3", Kind: adminapi.KindInSync, Epoch: 8, Text: "n3 is in sync with n2"},
 		adminapi.Event{Seq: 9, At: at.Add(-at0 + 93*ms), Node: "n2", Kind: adminapi.KindFirstReceipt, Epoch: 8, Text: "first receipt of epoch 8"})
 	s.EventsAll = 9
-	logs(s,
+	addLogs(s,
 		logLine(20*time.Second, "zookeeper", data.LevelInfo, "session 1b established  timeout=4s"),
 		logLine(19*time.Second, "n1", data.LevelInfo, "serving  epoch=7 stomp=127.0.0.1:61613"),
 		logLine(18*time.Second, "n2", data.LevelDebug, "append acknowledged  position=1040210"),
@@ -126,7 +126,7 @@ func Taught() *data.Snapshot {
 // Disturbed returns a cluster with a delayed, a cut and a throttled link.
 func Disturbed() *data.Snapshot {
 	s := CatchingUp()
-	s.Links = links(3)
+	s.Links = healthyLinks(3)
 	s.Links[0].Delay, s.Links[1].Cut, s.Links[4].Rate = fault.DelayAmount, true, fault.ThrottleAmount
 	return s
 }

@@ -49,19 +49,19 @@ const position = 1_048_210
 func Healthy() *data.Snapshot {
 	s := &data.Snapshot{
 		At: at, Seq: 1, Cluster: "demo", Launched: true,
-		QueuesOf: "n1", QueuesAt: at.Add(-100 * time.Millisecond), Queues: queues(),
-		InRate: wave(240, 1250, 90), OutRate: wave(240, 1180, 60),
+		QueuesOf: "n1", QueuesAt: at.Add(-100 * time.Millisecond), Queues: sampleQueues(),
+		InRate: waveSeries(240, 1250, 90), OutRate: waveSeries(240, 1180, 60),
 		Ledger:  data.Ledger{OK: true, Sent: 418_204, Receipted: 418_203, Received: 417_990, Rate: 1250},
-		Tree:    tree(7, "elected", "n1", 3),
-		Servers: servers(), Links: links(3), Chains: data.Chains{Replicas: 3, Position: 1_048_210},
+		Tree:    newTree(7, "elected", "n1", 3),
+		Servers: standaloneServer(), Links: healthyLinks(3), Chains: data.Chains{Replicas: 3, Position: 1_048_210},
 	}
 	for i := 1; i <= 3; i++ {
-		s.Nodes = append(s.Nodes, node(i, 3))
-		s.Processes = append(s.Processes, data.Process{Name: id(i), Kind: "node", State: data.ProcessRunning, PID: 4710 + i, Since: at.Add(-842 * time.Second)})
+		s.Nodes = append(s.Nodes, newFollower(i, 3))
+		s.Processes = append(s.Processes, data.Process{Name: nodeID(i), Kind: "node", State: data.ProcessRunning, PID: 4710 + i, Since: at.Add(-842 * time.Second)})
 	}
 	s.Processes = append(s.Processes, data.Process{Name: "zookeeper", Kind: data.KindZooKeeper, State: data.ProcessRunning, PID: 4700, Since: at.Add(-843 * time.Second)})
-	lead(s, 0, 7)
-	events(s,
+	makeLeader(s, 0, 7)
+	addEvents(s,
 		"-19s n1 zk.connected session 0x1b established with 127.0.0.1:61610",
 		"-18s n1 election.elected n1 leads epoch 7: highest position of 3",
 		"-17.9s n1 election.serving n1 serves clients in epoch 7",
@@ -71,16 +71,16 @@ func Healthy() *data.Snapshot {
 	return s
 }
 
-func id(i int) string { return fmt.Sprintf("n%d", i) }
+func nodeID(i int) string { return fmt.Sprintf("n%d", i) }
 
 // newFollower returns node number i as an in-sync follower of n1.
-func node(i, replicas int) data.Node {
+func newFollower(i, replicas int) data.Node {
 	base := 61610 + 10*(i-1)
 	return data.Node{
-		ID: id(i), Admin: fmt.Sprintf("127.0.0.1:%d", base+1), Fresh: data.Fresh, SeenAt: at.Add(-80 * time.Millisecond),
-		CPU: 3, InRate: -1, OutRate: -1, ByteRate: 310_000, Lag: flat(240, 0),
+		ID: nodeID(i), Admin: fmt.Sprintf("127.0.0.1:%d", base+1), Fresh: data.Fresh, SeenAt: at.Add(-80 * time.Millisecond),
+		CPU: 3, InRate: -1, OutRate: -1, ByteRate: 310_000, Lag: constantSeries(240, 0),
 		Status: adminapi.Status{
-			Node: id(i), ClusterID: "c0ffee", Version: "1.0.0", PID: 4710 + i, StartedAt: at.Add(-842 * time.Second), Now: at,
+			Node: nodeID(i), ClusterID: "c0ffee", Version: "1.0.0", PID: 4710 + i, StartedAt: at.Add(-842 * time.Second), Now: at,
 			Role: adminapi.RoleFollower, State: adminapi.StateInSync, Leader: "n1", Epoch: 7, Sealed: 7,
 			Addresses: adminapi.Addresses{Stomp: fmt.Sprintf("127.0.0.1:%d", base+3), Repl: fmt.Sprintf("127.0.0.1:%d", base+9), Admin: fmt.Sprintf("127.0.0.1:%d", base+1)},
 			Positions: adminapi.Positions{Applied: position, Commit: position, Flush: position, Append: position},
@@ -93,7 +93,7 @@ func node(i, replicas int) data.Node {
 }
 
 // makeLeader makes the node with the given index the leader of the epoch, and lists its followers.
-func lead(s *data.Snapshot, which int, epoch uint64) {
+func makeLeader(s *data.Snapshot, which int, epoch uint64) {
 	l := &s.Nodes[which]
 	l.Status.Role, l.Status.State, l.Status.Leader, l.Status.Epoch, l.Status.Link = adminapi.RoleLeader, adminapi.StateServing, l.ID, epoch, nil
 	l.CPU, l.InRate, l.OutRate = 8, 1250, 1180
@@ -116,7 +116,7 @@ func lead(s *data.Snapshot, which int, epoch uint64) {
 }
 
 // followerStatus returns the leader's status record for a follower, or nil if there is none.
-func follower(s *data.Snapshot, leader int, node string) *adminapi.Follower {
+func followerStatus(s *data.Snapshot, leader int, node string) *adminapi.Follower {
 	fs := s.Nodes[leader].Status.Followers
 	for i := range fs {
 		if fs[i].Node == node {
@@ -126,19 +126,19 @@ func follower(s *data.Snapshot, leader int, node string) *adminapi.Follower {
 	return nil
 }
 
-func tree(epoch uint64, phase, leader string, n int) data.Tree {
+func newTree(epoch uint64, phase, leader string, n int) data.Tree {
 	t := data.Tree{At: at.Add(-60 * time.Millisecond), Path: "/baton/demo", Server: "127.0.0.1:61610", SessionMS: 4000, Replicas: n, Epoch: epoch, Phase: phase, Leader: leader}
 	for i := 1; i <= n; i++ {
-		t.Registered = append(t.Registered, id(i))
+		t.Registered = append(t.Registered, nodeID(i))
 		t.Members = append(t.Members, data.Member{
-			Eid: fmt.Sprintf("%010d", 20+i), Node: id(i), Session: fmt.Sprintf("0x1%x", 0xa+i), Position: position, Epoch: epoch, Weight: 1, Sealed: epoch,
+			Eid: fmt.Sprintf("%010d", 20+i), Node: nodeID(i), Session: fmt.Sprintf("0x1%x", 0xa+i), Position: position, Epoch: epoch, Weight: 1, Sealed: epoch,
 			Admin: fmt.Sprintf("127.0.0.1:%d", 61610+10*(i-1)+1),
 		})
 	}
 	return t
 }
 
-func queues() []data.QueueRow {
+func sampleQueues() []data.QueueRow {
 	row := func(name string, depth uint64, in, out float64, consumers int, oldest int64, trend ...float64) data.QueueRow {
 		return data.QueueRow{Queue: adminapi.Queue{Name: name, Depth: depth, Consumers: consumers, Pending: consumers * 8, OldestMS: oldest, Bytes: depth * 300}, InRate: in, OutRate: out, Trend: trend}
 	}
@@ -153,7 +153,7 @@ func queues() []data.QueueRow {
 }
 
 // addEvents appends events given in the form "-19s node kind text".
-func events(s *data.Snapshot, lines ...string) {
+func addEvents(s *data.Snapshot, lines ...string) {
 	for _, l := range lines {
 		var ago, node, kind string
 		var n int
@@ -168,7 +168,7 @@ func events(s *data.Snapshot, lines ...string) {
 	}
 }
 
-func flat(n int, v float64) []float64 {
+func constantSeries(n int, v float64) []float64 {
 	out := make([]float64, n)
 	for i := range out {
 		out[i] = v
@@ -176,7 +176,7 @@ func flat(n int, v float64) []float64 {
 	return out
 }
 
-func wave(n int, mean, swing float64) []float64 {
+func waveSeries(n int, mean, swing float64) []float64 {
 	out := make([]float64, n)
 	for i := range out {
 		out[i] = mean + swing*math.Sin(float64(i)/9) + swing*0.4*math.Sin(float64(i)/2.3)
@@ -186,7 +186,7 @@ func wave(n int, mean, swing float64) []float64 {
 
 // newFailover returns a failover from n1 to n2 that began ago before the snapshot. The phases are
 // offsets from the fault.
-func run(id int, ago time.Duration, cause string, phases ...time.Duration) failover.Run {
+func newFailover(id int, ago time.Duration, cause string, phases ...time.Duration) failover.Run {
 	r := failover.Run{ID: id, Cause: cause, Fault: at.Add(-ago), LeaderBefore: "n1", EpochBefore: 7}
 	for i, to := range []*time.Time{&r.Detected, &r.Sealed, &r.Elected, &r.Promoted, &r.FirstReceipt} {
 		if i < len(phases) {

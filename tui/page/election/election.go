@@ -23,9 +23,9 @@ var explanation = dialog.Explanation{Title: "election",
 
 // Page is the model of the screen.
 type Page struct {
-	ctx    *page.Context
-	cursor page.Cursor
-	raw    bool // show the selected member's znode instead of the election result
+	ctx       *page.Context
+	cursor    page.Cursor
+	showZnode bool // show the selected member's znode instead of the election result
 }
 
 // Init implements [tea.Model].
@@ -40,16 +40,16 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		switch msg {
 		case page.NextPane, page.PrevPane:
-			p.raw = !p.raw
+			p.showZnode = !p.showZnode
 			return p, nil
 		case page.Left:
 			msg = page.Up
 		case page.Right:
 			msg = page.Down
 		}
-		p.cursor.Move(msg, len(rows(p.ctx.Snap)), 10)
+		p.cursor.Move(msg, len(memberRows(p.ctx.Snap)), 10)
 	case page.ClickMsg:
-		if row := msg.Y - 2; row >= 0 && row < len(rows(p.ctx.Snap)) {
+		if row := msg.Y - 2; row >= 0 && row < len(memberRows(p.ctx.Snap)) {
 			p.cursor.At = row
 		}
 	}
@@ -58,13 +58,13 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "the selected member as ZooKeeper holds it, or the decision", InFooter: true, Run: keymap.Toggle(&p.raw)}}
+	return keymap.Map{{Keys: []string{"v"}, Label: "raw", Help: "the selected member as ZooKeeper holds it, or the decision", InFooter: true, Run: keymap.Toggle(&p.showZnode)}}
 }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	node := ""
-	if r := rows(p.ctx.Snap); len(r) > 0 {
+	if r := memberRows(p.ctx.Snap); len(r) > 0 {
 		node = r[min(p.cursor.At, len(r)-1)].node
 	}
 	return page.State{Title: "election", Node: node, Link: page.NodeLink(node), Explanation: explanation}

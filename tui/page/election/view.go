@@ -22,7 +22,7 @@ type row struct {
 	member *data.Member
 }
 
-func rows(s *data.Snapshot) []row {
+func memberRows(s *data.Snapshot) []row {
 	var out []row
 	for i := range s.Tree.Members {
 		out = append(out, row{s.Tree.Members[i].Node, &s.Tree.Members[i]})
@@ -37,11 +37,11 @@ func rows(s *data.Snapshot) []row {
 
 func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
-	all := rows(f.Snap)
+	all := memberRows(f.Snap)
 	members := min(len(all)+4, max(5, f.H/3))
 	if f.Small() {
 		members = min(len(all)+4, f.H)
-		return append(v.members(all, f.W, members), v.why(f.W, max(0, f.H-members))...)
+		return append(v.renderMembers(all, f.W, members), v.renderChecklist(f.W, max(0, f.H-members))...)
 	}
 	rest := f.H - members
 	middle := min(9, rest)
@@ -49,8 +49,8 @@ func (p *Page) render(f page.Frame) []string {
 		middle = 12
 	}
 	left := f.W * 55 / 100
-	out := v.members(all, f.W, members)
-	out = append(out, component.Beside([]int{left, f.W - left}, v.why(left, middle), v.side(all, f.W-left, middle))...)
+	out := v.renderMembers(all, f.W, members)
+	out = append(out, component.Beside([]int{left, f.W - left}, v.renderChecklist(left, middle), v.renderDecision(all, f.W-left, middle))...)
 	bottom := rest - middle
 	servers := min(f.W/2, 68)
 	if bottom < 3 {
@@ -61,8 +61,8 @@ func (p *Page) render(f page.Frame) []string {
 		events = bottom / 2
 		bottom -= events
 	}
-	out = append(out, component.Beside([]int{f.W - servers, servers}, v.epochs(f.W-servers, bottom), v.servers(servers, bottom))...)
-	return append(out, v.events(f.W, events)...)
+	out = append(out, component.Beside([]int{f.W - servers, servers}, v.renderEpochs(f.W-servers, bottom), v.renderServers(servers, bottom))...)
+	return append(out, v.renderEvents(f.W, events)...)
 }
 
 type view struct {
@@ -72,14 +72,14 @@ type view struct {
 	s *data.Snapshot
 }
 
-func (v view) title(s string) string { return v.t.Paint(style.Strong, s) }
+func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
-func (v view) members(all []row, w, h int) []string {
+func (v view) renderMembers(all []row, w, h int) []string {
 	tr := v.s.Tree
 	phase := cmp.Or(tr.Phase, "no election yet")
-	title := v.title(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
+	title := v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.Dim, fmt.Sprintf("  epoch %d, %s", tr.Epoch, phase))
 	if tr.Foreign {
-		title = v.title(cmp.Or(tr.Path, "–")) + v.t.Paint(style.WarnBadge, " an ActiveMQ store, read-only ")
+		title = v.paintTitle(cmp.Or(tr.Path, "–")) + v.t.Paint(style.WarnBadge, " an ActiveMQ store, read-only ")
 	}
 	if tr.Leader != "" {
 		title += " " + v.t.Paint(style.Good, tr.Leader)
@@ -137,15 +137,15 @@ func (v view) memberRow(r row) []string {
 		}
 		word = v.t.Paint(role, g+" "+text)
 	case r.member != nil && v.s.Tree.Foreign:
-		word = v.foreign(r.member)
+		word = v.activeMQRole(r.member)
 	case r.member != nil:
 		word = v.t.Paint(style.Warn, v.t.Glyphs.Unknown+" "+cmp.Or(r.member.State, "–"))
 	}
 	if r.member == nil {
-		return []string{r.node, word, v.end(r.node)}
+		return []string{r.node, word, v.formatLogEnd(r.node)}
 	}
 	m := r.member
-	position := v.end(r.node)
+	position := v.formatLogEnd(r.node)
 	if m.Position >= 0 { // prefer the position published for the election
 		position = component.Grouped(uint64(m.Position))
 	}
@@ -153,12 +153,12 @@ func (v view) memberRow(r row) []string {
 	if m.Suspect > 0 {
 		suspect = v.t.Paint(style.Warn, "epoch "+strconv.FormatUint(m.Suspect, 10))
 	}
-	return []string{m.Node, word, position, number(m.Epoch), number(m.Sealed), suspect, m.Eid, m.Session, strconv.Itoa(m.Weight)}
+	return []string{m.Node, word, position, formatEpoch(m.Epoch), formatEpoch(m.Sealed), suspect, m.Eid, m.Session, strconv.Itoa(m.Weight)}
 }
 
 // formatLogEnd returns the last reported end of the node's log. A trailing question mark means that
 // it is stale.
-func (v view) end(id string) string {
+func (v view) formatLogEnd(id string) string {
 	n := v.s.NodeByID(id)
 	switch {
 	case n == nil || n.SeenAt.IsZero():
@@ -171,7 +171,7 @@ func (v view) end(id string) string {
 
 // activeMQRole returns the role of a member of an ActiveMQ store. The master publishes an address,
 // and the member with the lowest sequence number is the elector.
-func (v view) foreign(m *data.Member) string {
+func (v view) activeMQRole(m *data.Member) string {
 	word := v.t.Paint(style.Follow, v.t.Glyphs.Follower+" slave")
 	if m.Address != "" {
 		word = v.t.Paint(style.Good, v.t.Glyphs.Leader+" master "+m.Address)
@@ -185,7 +185,7 @@ func (v view) foreign(m *data.Member) string {
 	return word
 }
 
-func number(n uint64) string {
+func formatEpoch(n uint64) string {
 	if n == 0 {
 		return "–"
 	}
@@ -194,7 +194,7 @@ func number(n uint64) string {
 
 // renderChecklist draws the pane that explains why the leader was elected, or why there is no
 // leader.
-func (v view) why(w, h int) []string {
+func (v view) renderChecklist(w, h int) []string {
 	title, role := "why is there no leader?", style.Bad
 	if v.s.Tree.Foreign {
 		title, role = "is there a master?", style.Text
@@ -203,16 +203,16 @@ func (v view) why(w, h int) []string {
 	} else if l != nil && (l.State == data.StateNoQuorum || l.State == data.StateHalted) {
 		title = "why does " + l.ID + " not serve?"
 	}
-	lines := v.next(w - 3) // the prediction of the next leader comes first
+	lines := v.forecastLines(w - 3) // the prediction of the next leader comes first
 	if len(lines) > 0 && h > 10 {
 		lines = append(lines, "")
 	}
 	lines = append(lines, page.CheckLines(v.t, v.s.Checklist(), w-2)...)
-	return component.Box{Title: v.title(title), Alarm: role}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle(title), Alarm: role}.Render(v.t, lines, w, h)
 }
 
 // forecastLines returns the prediction of the next leader, wrapped to w cells.
-func (v view) next(w int) (out []string) {
+func (v view) forecastLines(w int) (out []string) {
 	text, bad := v.s.Next()
 	role := style.Accent
 	if bad {
@@ -225,9 +225,9 @@ func (v view) next(w int) (out []string) {
 }
 
 // renderDecision draws the result of the last election, or the selected member's znode in raw mode.
-func (v view) side(all []row, w, h int) []string {
-	if v.raw {
-		return v.json(all, w, h)
+func (v view) renderDecision(all []row, w, h int) []string {
+	if v.showZnode {
+		return v.renderZnode(all, w, h)
 	}
 	if v.s.Tree.Foreign {
 		var lines []string
@@ -237,11 +237,11 @@ func (v view) side(all []row, w, h int) []string {
 			"There is no epoch: nothing tells a master that was replaced from one that was not."} {
 			lines = append(lines, component.Wrap(p, w-3)...)
 		}
-		return component.Box{Title: v.title("how ActiveMQ elects"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
+		return component.Box{Title: v.paintTitle("how ActiveMQ elects"), Footer: v.t.Paint(style.Dim, "v raw znode")}.Render(v.t, lines, w, h)
 	}
 	epoch := v.s.Tree.Epoch
 	ballots, rule := data.Ballots(v.s.Events, epoch)
-	title := v.title(fmt.Sprintf("decision for epoch %d", epoch))
+	title := v.paintTitle(fmt.Sprintf("decision for epoch %d", epoch))
 	box := component.Box{Title: title, Footer: v.t.Paint(style.Dim, "v raw znode")}
 	if len(ballots) == 0 {
 		var lines []string
@@ -283,13 +283,13 @@ func (v view) side(all []row, w, h int) []string {
 	return box.Render(v.t, lines, w, h)
 }
 
-func (v view) json(all []row, w, h int) []string {
-	box := component.Box{Title: v.title("znode"), Footer: v.t.Paint(style.Dim, "v decision")}
+func (v view) renderZnode(all []row, w, h int) []string {
+	box := component.Box{Title: v.paintTitle("znode"), Footer: v.t.Paint(style.Dim, "v decision")}
 	if len(all) == 0 || all[min(v.cursor.At, len(all)-1)].member == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "this node has none: no session")}, w, h)
 	}
 	m := all[min(v.cursor.At, len(all)-1)].member
-	box.Title = v.title("znode " + m.Eid)
+	box.Title = v.paintTitle("znode " + m.Eid)
 	b, err := json.MarshalIndent(struct {
 		Node     string `json:"node"`
 		Position int64  `json:"position"`
@@ -309,7 +309,7 @@ func (v view) json(all []row, w, h int) []string {
 	return box.Render(v.t, strings.Split(string(b), "\n"), w, h)
 }
 
-func (v view) epochs(w, h int) []string {
+func (v view) renderEpochs(w, h int) []string {
 	tb := component.Table{Columns: []component.Column{{Title: "EPOCH", Width: 5, Right: true}, {Title: "LEADER", Width: 6}, {Title: "FROM", Width: 8}, {Title: "TO", Width: 8},
 		{Title: "ENDED BY"}, {Title: "GAP", Width: 8, Right: true}}, Cursor: -1}
 	for _, e := range v.s.Epochs() {
@@ -326,11 +326,11 @@ func (v view) epochs(w, h int) []string {
 	if len(tb.Rows) == 0 {
 		lines = []string{v.t.Paint(style.Dim, "no election was seen yet")}
 	}
-	return component.Box{Title: v.title("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step in time")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("epochs"), Footer: v.t.Paint(style.Dim, "[ ] step in time")}.Render(v.t, lines, w, h)
 }
 
 // renderEvents draws the ZooKeeper, election and console events.
-func (v view) events(w, h int) []string {
+func (v view) renderEvents(w, h int) []string {
 	if h < 3 {
 		return nil
 	}
@@ -340,13 +340,13 @@ func (v view) events(w, h int) []string {
 			lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 9)+" ", data.Cause(e.Text), w-2)...)
 		}
 	}
-	return component.Box{Title: v.title("events") + v.t.Paint(style.Dim, "  of ZooKeeper, elections and yours")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
+	return component.Box{Title: v.paintTitle("events") + v.t.Paint(style.Dim, "  of ZooKeeper, elections and yours")}.Render(v.t, lines[max(0, len(lines)-(h-2)):], w, h)
 }
 
-func (v view) servers(w, h int) []string {
+func (v view) renderServers(w, h int) []string {
 	tb := component.Table{Columns: []component.Column{{Title: "SERVER"}, {Title: "MODE", Width: 12}, {Title: "CONN", Width: 4, Right: true}, {Title: "NODES", Width: 5, Right: true},
 		{Title: "ANSWER", Width: 7, Right: true}}, Cursor: -1}
-	host, title := "", v.title("zookeeper servers")
+	host, title := "", v.paintTitle("zookeeper servers")
 	if w < 60 { // omit the shared host, so that the ports stay visible
 		host = sharedHost(v.s.Servers)
 	}

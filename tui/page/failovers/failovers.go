@@ -28,9 +28,9 @@ var Explanation = dialog.Explanation{Title: "failovers",
 
 // Page is the model of the failover report screen.
 type Page struct {
-	ctx    *page.Context
-	back   int // position of the displayed failover, counted from the newest
-	scroll int // first visible line of the phase explanations
+	ctx        *page.Context
+	fromNewest int // position of the displayed failover, counted from the newest
+	scroll     int // first visible line of the phase explanations
 }
 
 // Init implements [tea.Model].
@@ -56,12 +56,12 @@ func (p *Page) State() page.State {
 }
 
 func (p *Page) moveCursor(move page.MoveMsg) {
-	n := len(runs(p.ctx.Snap))
+	n := len(realFailovers(p.ctx.Snap))
 	switch move {
 	case page.Left, page.PrevPane:
-		p.back, p.scroll = p.back+1, 0
+		p.fromNewest, p.scroll = p.fromNewest+1, 0
 	case page.Right, page.NextPane:
-		p.back, p.scroll = p.back-1, 0
+		p.fromNewest, p.scroll = p.fromNewest-1, 0
 	case page.Up:
 		p.scroll--
 	case page.Down:
@@ -71,30 +71,30 @@ func (p *Page) moveCursor(move page.MoveMsg) {
 	case page.PageDown, page.Bottom:
 		p.scroll += 5
 	}
-	p.scroll = max(0, min(p.scroll, whyMax))
-	p.back = max(0, min(p.back, n-1))
+	p.scroll = max(0, min(p.scroll, maxScroll))
+	p.fromNewest = max(0, min(p.fromNewest, n-1))
 }
 
 // maxScroll limits scrolling in the pane of phase explanations, in lines.
-const whyMax = 40
+const maxScroll = 40
 
 // realFailovers returns the failovers without false alarms, oldest first.
-func runs(s *data.Snapshot) []failover.Run {
+func realFailovers(s *data.Snapshot) []failover.Run {
 	return slices.DeleteFunc(slices.Clone(s.Failovers), func(r failover.Run) bool { return r.FalseAlarm() })
 }
 
 // selectedFailover returns the displayed failover, or false if there is none.
-func (p *Page) Selected(s *data.Snapshot) (failover.Run, bool) {
-	all := runs(s)
+func (p *Page) selectedFailover(s *data.Snapshot) (failover.Run, bool) {
+	all := realFailovers(s)
 	if len(all) == 0 {
 		return failover.Run{}, false
 	}
-	return all[len(all)-1-min(p.back, len(all)-1)], true
+	return all[len(all)-1-min(p.fromNewest, len(all)-1)], true
 }
 
 // selectedReport returns the report of the selected failover as plain text.
 func (p *Page) selectedReport() (description, text string) {
-	r, ok := p.Selected(p.ctx.Snap)
+	r, ok := p.selectedFailover(p.ctx.Snap)
 	if !ok {
 		return "", ""
 	}

@@ -16,19 +16,19 @@ import (
 
 func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
-	run, ok := p.Selected(f.Snap)
+	run, ok := p.selectedFailover(f.Snap)
 	if !ok {
 		lines := []string{"", "  No leader was lost yet.", "",
 			"  The stopwatch starts by itself, whoever causes it: a fault of yours, a crash,",
 			"  a network. The actions under x cause one, and so does the first lesson under 7.", ""}
 		return component.Box{Title: t.Paint(style.Strong, "failovers"), Focus: true}.Render(t, lines, f.W, min(f.H, len(lines)+2))
 	}
-	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.OfRun(run, f.Snap.Events), n: len(runs(f.Snap))}
+	v := view{Frame: f, t: t, s: f.Snap, scroll: p.scroll, r: run, rep: report.OfRun(run, f.Snap.Events), n: len(realFailovers(f.Snap))}
 	phases := min(9, f.H)
-	out := v.phases(f.W, phases)
+	out := v.renderPhases(f.W, phases)
 	rest := f.H - phases
 	if f.Small() {
-		return append(out, v.why(v.reasons(f.W), f.W, max(0, rest))...)
+		return append(out, v.renderReasons(v.reasonLines(f.W), f.W, max(0, rest))...)
 	}
 	facts := 7
 	if f.H >= 30 {
@@ -36,38 +36,38 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	facts = min(facts, rest)
 	cols := component.Split(f.W, 3)
-	blocks := [][]string{v.messages(cols[0], facts), v.candidates(cols[1], facts), v.compared(cols[2], facts)}
+	blocks := [][]string{v.renderMessageCounts(cols[0], facts), v.renderCandidates(cols[1], facts), v.renderComparison(cols[2], facts)}
 	if f.W < 110 {
 		cols = component.Split(f.W, 2)
-		blocks = [][]string{v.messages(cols[0], facts), v.compared(cols[1], facts)}
+		blocks = [][]string{v.renderMessageCounts(cols[0], facts), v.renderComparison(cols[1], facts)}
 	}
 	out = append(out, component.Beside(cols, blocks...)...)
 	rest -= facts
 	if rest < 3 {
 		return out
 	}
-	reasons := v.reasons(f.W)
+	reasons := v.reasonLines(f.W)
 	why := rest
 	if rest > 16 { // give the remaining rows to the timeline
 		why = min(13, len(reasons)+2)
 	}
-	out = append(out, v.why(reasons, f.W, why)...)
-	return append(out, v.timeline(f.W, rest-why)...)
+	out = append(out, v.renderReasons(reasons, f.W, why)...)
+	return append(out, v.renderTimeline(f.W, rest-why)...)
 }
 
 // Chart draws the phases of a failover for use on another screen.
 func Chart(f page.Frame, r failover.Run, w, h int) []string {
-	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(runs(f.Snap)), aside: true}.phases(w, h)
+	return view{Frame: f, t: f.Theme, s: f.Snap, r: r, rep: report.OfRun(r, f.Snap.Events), n: len(realFailovers(f.Snap)), embedded: true}.renderPhases(w, h)
 }
 
 type view struct {
 	page.Frame
-	aside bool // drawn on another screen, so it does not have the focus
-	t     style.Theme
-	s     *data.Snapshot
-	r     failover.Run
-	rep   report.Failover
-	n     int
+	embedded bool // drawn on another screen, so it does not have the focus
+	t        style.Theme
+	s        *data.Snapshot
+	r        failover.Run
+	rep      report.Failover
+	n        int
 
 	scroll int
 }
@@ -75,13 +75,13 @@ type view struct {
 var phaseRoles = []style.Role{style.Bad, style.Warn, style.Accent, style.Follow, style.Good}
 
 // renderPhases draws the pane with the waterfall chart and the outcome of the failover.
-func (v view) phases(w, h int) []string {
+func (v view) renderPhases(w, h int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d of %d", v.r.ID, v.n)) + "  " + v.r.Cause + v.t.Paint(style.Dim, " at "+v.r.Fault.Format("15:04:05.000"))
 	right := v.t.Paint(style.Warn, v.rep.Outcome)
 	if v.r.Served() {
 		right = v.t.Paint(style.Good, v.rep.Outcome)
 	}
-	lines := v.waterfall(w - 2)
+	lines := v.waterfallRows(w - 2)
 	to := cmp.Or(v.r.LeaderAfter, v.t.Glyphs.Ellipsis)
 	who := " " + cmp.Or(v.r.LeaderBefore, "–") + " " + v.t.Glyphs.Arrow + " " + v.t.Paint(style.Good, to) + fmt.Sprintf("   epoch %d", v.r.EpochBefore)
 	if v.r.Epoch != 0 {
@@ -96,14 +96,14 @@ func (v view) phases(w, h int) []string {
 		below, right = " "+right, ""
 	}
 	lines = append(lines, below, component.FitSpread(w-2, [2]string{who, v.t.Paint(style.Dim, redundant)}, [2]string{who, ""}))
-	return component.Box{Title: title, Right: right, Focus: !v.aside}.Render(v.t, lines, w, h)
+	return component.Box{Title: title, Right: right, Focus: !v.embedded}.Render(v.t, lines, w, h)
 }
 
 // waterfallRows returns one line per phase, with a bar that starts where the previous phase ended.
-func (v view) waterfall(w int) []string {
+func (v view) waterfallRows(w int) []string {
 	const name, took, since = 16, 12, 11
 	bar := max(4, w-name-took-since-2)
-	total, running := v.span(), v.r.Running()
+	total, running := v.chartMillis(), v.r.Running()
 	var lines []string
 	before := 0.0
 	for i, p := range v.rep.Phases {
@@ -111,14 +111,14 @@ func (v view) waterfall(w int) []string {
 		stamp := ""
 		switch {
 		case p.AtMS != nil:
-			at, length, stamp = *p.AtMS, "+"+spanOf(*p.TookMS), spanOf(*p.AtMS)
+			at, length, stamp = *p.AtMS, "+"+formatMillis(*p.TookMS), formatMillis(*p.AtMS)
 		case i == running:
-			at, length, mark, fill = total, spanOf(total-before)+v.t.Glyphs.Ellipsis, v.t.Glyphs.Timer, "."
+			at, length, mark, fill = total, formatMillis(total-before)+v.t.Glyphs.Ellipsis, v.t.Glyphs.Timer, "."
 			if !v.t.ASCII {
 				fill = "▒"
 			}
 		default:
-			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.unreached(i), took)))
+			lines = append(lines, v.t.Paint(style.Dim, " "+v.t.Glyphs.Pending+" "+component.Pad(p.Name, name-3)+component.PadLeft(v.missingPhaseText(i), took)))
 			continue
 		}
 		line := " " + v.t.Paint(phaseRoles[i%5], mark+" "+component.Pad(p.Name, name-3)) + component.PadLeft(length, took) + v.t.Paint(style.Dim, component.PadLeft(stamp, since)) + "  "
@@ -132,10 +132,12 @@ func (v view) waterfall(w int) []string {
 	return lines
 }
 
-func spanOf(ms float64) string { return component.Span(time.Duration(ms * float64(time.Millisecond))) }
+func formatMillis(ms float64) string {
+	return component.Span(time.Duration(ms * float64(time.Millisecond)))
+}
 
 // chartMillis returns the duration that the waterfall chart covers, in milliseconds.
-func (v view) span() float64 {
+func (v view) chartMillis() float64 {
 	if v.rep.TotalMS != nil {
 		return max(1, *v.rep.TotalMS)
 	}
@@ -143,7 +145,7 @@ func (v view) span() float64 {
 }
 
 // missingPhaseText returns the text for a phase that has no recorded time.
-func (v view) unreached(phase int) string {
+func (v view) missingPhaseText(phase int) string {
 	switch {
 	case !v.r.Served() && phase > v.r.Running():
 		return "–"
@@ -156,12 +158,12 @@ func (v view) unreached(phase int) string {
 }
 
 // isNewest reports whether the displayed failover is the most recent one.
-func (v view) newest() bool {
+func (v view) isNewest() bool {
 	r := v.s.LastFailover()
 	return r != nil && r.ID == v.r.ID
 }
 
-func (v view) messages(w, h int) []string {
+func (v view) renderMessageCounts(w, h int) []string {
 	l := v.s.Ledger
 	lines := []string{v.t.Paint(style.Dim, "the console has no load here:"), v.t.Paint(style.Dim, "nobody counts the messages")}
 	if l.OK {
@@ -181,7 +183,7 @@ func (v view) messages(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "messages of the run"), Pad: true}.Render(v.t, lines, w, h)
 }
 
-func (v view) candidates(w, h int) []string {
+func (v view) renderCandidates(w, h int) []string {
 	var lines []string
 	for _, b := range v.rep.Candidates {
 		mark := "  "
@@ -199,12 +201,12 @@ func (v view) candidates(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "who stood, where its log ended"), Pad: true}.Render(v.t, lines, w, h)
 }
 
-func (v view) compared(w, h int) []string {
+func (v view) renderComparison(w, h int) []string {
 	var lines []string
 	for _, c := range report.Compare(v.s.Failovers) {
 		figures := fmt.Sprintf("%.0f / %.0f / %.0f ms", c.BestMS, c.MedianMS, c.WorstMS)
 		if c.Runs == 1 {
-			figures = spanOf(c.MedianMS)
+			figures = formatMillis(c.MedianMS)
 		}
 		lines = append(lines, component.Spread(fmt.Sprintf("%s n=%d", component.Pad(c.Action, 9), c.Runs), figures, w-4))
 	}
@@ -215,13 +217,13 @@ func (v view) compared(w, h int) []string {
 }
 
 // reasonLines returns an explanation of each phase's duration.
-func (v view) reasons(w int) []string {
+func (v view) reasonLines(w int) []string {
 	var lines []string
 	explain := func(i int, text string) {
 		lines = append(lines, component.Hang(v.t.Paint(phaseRoles[i%5], component.Pad(v.rep.Phases[i].Name, 14))+" ", text, w-3)...)
 	}
 	running, waits := -1, ""
-	if v.newest() && v.r.Running() >= 0 { // list the phase in progress first
+	if v.isNewest() && v.r.Running() >= 0 { // list the phase in progress first
 		running, waits = v.r.Running(), v.s.WaitsFor()
 	}
 	if waits != "" {
@@ -235,7 +237,7 @@ func (v view) reasons(w int) []string {
 	return lines
 }
 
-func (v view) why(lines []string, w, h int) []string {
+func (v view) renderReasons(lines []string, w, h int) []string {
 	foot := "E export  ←→ other failovers"
 	if over := len(lines) - (h - 2); over > 0 {
 		foot = "↑↓ scroll  " + foot
@@ -244,7 +246,7 @@ func (v view) why(lines []string, w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "why these numbers"), Footer: v.t.Paint(style.Dim, foot)}.Render(v.t, lines, w, h)
 }
 
-func (v view) timeline(w, h int) []string {
+func (v view) renderTimeline(w, h int) []string {
 	if h < 3 {
 		return nil
 	}

@@ -13,7 +13,7 @@ import (
 
 // catalogOf returns the table of contents. Without a course, it lists the built-in lessons as
 // unavailable.
-func book(l *data.Lesson) []lesson.CatalogEntry {
+func catalogOf(l *data.Lesson) []lesson.CatalogEntry {
 	if l != nil && len(l.Book) > 0 {
 		return l.Book
 	}
@@ -25,7 +25,7 @@ func book(l *data.Lesson) []lesson.CatalogEntry {
 }
 
 // nextLesson returns the first available lesson after the current one that has not been passed.
-func next(l *data.Lesson) (lesson.CatalogEntry, bool) {
+func nextLesson(l *data.Lesson) (lesson.CatalogEntry, bool) {
 	from := 0
 	for i, e := range l.Book {
 		if e.Name == l.Name {
@@ -42,15 +42,15 @@ func next(l *data.Lesson) (lesson.CatalogEntry, bool) {
 
 // selectedRow returns the index of the selected lesson. It defaults to the first available lesson
 // that has not been passed.
-func (p *Page) at(all []lesson.CatalogEntry) int {
-	if p.moved {
-		return min(p.row.At, len(all)-1)
+func (p *Page) selectedRow(all []lesson.CatalogEntry) int {
+	if p.cursorMoved {
+		return min(p.cursor.At, len(all)-1)
 	}
 	return max(0, slices.IndexFunc(all, func(e lesson.CatalogEntry) bool { return !e.Passed && e.Why == "" }))
 }
 
 // visibleRows returns how many of n lessons fit above the description of the selected lesson.
-func (p *Page) rows(f page.Frame, n int) int {
+func (p *Page) visibleRows(f page.Frame, n int) int {
 	about := 4
 	if f.Snap.Served != nil {
 		about += 3
@@ -59,16 +59,16 @@ func (p *Page) rows(f page.Frame, n int) int {
 }
 
 // renderContents draws the table of contents and the description of the selected lesson.
-func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
-	t, all := f.Theme, book(l)
-	at, passed, title := p.at(all), 0, 0
+func (p *Page) renderContents(f page.Frame, l *data.Lesson) []string {
+	t, all := f.Theme, catalogOf(l)
+	at, passed, title := p.selectedRow(all), 0, 0
 	for _, e := range all {
 		title = max(title, component.Width(e.Title))
 		if e.Passed {
 			passed++
 		}
 	}
-	show := p.rows(f, len(all))
+	show := p.visibleRows(f, len(all))
 	from := component.Scroll(0, at, show, len(all))
 	var lines []string
 	whole := f.W >= title+60 // true if the selected row shows its whole description
@@ -108,7 +108,7 @@ func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
 		lines = append(lines, t.Paint(style.Focus, t.Glyphs.Cursor)+" "+t.Paint(style.Strong, "enter")+" starts it in this cluster, which is put in order first")
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap, l: l}
-	if who := v.audience(inner); len(who) > 0 {
+	if who := v.audienceLines(inner); len(who) > 0 {
 		lines = append(append(lines, ""), who...)
 	}
 	box := component.Box{Title: t.Paint(style.Strong, "lessons"), Right: t.Paint(style.Dim, fmt.Sprintf("%d of %d passed", passed, len(all))), Focus: true, Pad: true}
@@ -116,15 +116,15 @@ func (p *Page) contents(f page.Frame, l *data.Lesson) []string {
 }
 
 // renderAudience draws the audience pane.
-func (v view) looking(w, h int) []string {
-	return component.Box{Title: v.t.Paint(style.Strong, "audience"), Pad: true}.Render(v.t, v.audience(w-4), w, h)
+func (v view) renderAudience(w, h int) []string {
+	return component.Box{Title: v.t.Paint(style.Strong, "audience"), Pad: true}.Render(v.t, v.audienceLines(w-4), w, h)
 }
 
 // maxScores is the number of viewers shown on the scoreboard.
-const scoresMax = 5
+const maxScores = 5
 
 // audienceLines returns the SSH command for joining, the number of viewers and the scoreboard.
-func (v view) audience(w int) []string {
+func (v view) audienceLines(w int) []string {
 	var out []string
 	if a := v.s.Served; a != nil {
 		viewers := fmt.Sprintf("%d look on", a.Viewers)
@@ -137,7 +137,7 @@ func (v view) audience(w int) []string {
 		return out
 	}
 	line := ""
-	for i, s := range v.l.Scores[:min(len(v.l.Scores), scoresMax)] {
+	for i, s := range v.l.Scores[:min(len(v.l.Scores), maxScores)] {
 		if i > 0 {
 			line += "   "
 		}

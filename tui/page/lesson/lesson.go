@@ -35,11 +35,11 @@ const (
 
 // Page is the model of the lesson screen.
 type Page struct {
-	ctx   *page.Context
-	hint  bool
-	list  bool // show the table of contents even during a lesson
-	row   page.Cursor
-	moved bool // the user has moved the cursor in the table of contents
+	ctx          *page.Context
+	showHint     bool
+	contentsOpen bool // show the table of contents even during a lesson
+	cursor       page.Cursor
+	cursorMoved  bool // the user has moved the cursor in the table of contents
 }
 
 // doneMsg is the result of a step's action or of starting a lesson.
@@ -60,15 +60,15 @@ func (p *Page) View() string { return page.JoinLines(p.render(p.ctx.Frame)) }
 func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	switch msg := msg.(type) {
 	case page.MoveMsg:
-		if l := p.ctx.Snap.Lesson; p.lists(l) {
-			p.row.At, p.moved = p.at(book(l)), true
-			p.row.Move(msg, len(book(l)), max(1, p.ctx.H-4))
+		if l := p.ctx.Snap.Lesson; p.showsContents(l) {
+			p.cursor.At, p.cursorMoved = p.selectedRow(catalogOf(l)), true
+			p.cursor.Move(msg, len(catalogOf(l)), max(1, p.ctx.H-4))
 		}
 	case page.ClickMsg:
-		if l := p.ctx.Snap.Lesson; p.lists(l) && msg.Y > 0 {
-			n := len(book(l))
-			if i := component.Scroll(0, p.at(book(l)), p.rows(p.ctx.Frame, n), n) + msg.Y - 1; i < n {
-				p.row.At, p.moved = i, true
+		if l := p.ctx.Snap.Lesson; p.showsContents(l) && msg.Y > 0 {
+			n := len(catalogOf(l))
+			if i := component.Scroll(0, p.selectedRow(catalogOf(l)), p.visibleRows(p.ctx.Frame, n), n) + msg.Y - 1; i < n {
+				p.cursor.At, p.cursorMoved = i, true
 			}
 		}
 	case doneMsg:
@@ -77,7 +77,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		}
 		if msg.started && msg.err == nil {
 			p.ctx.Status.Clear()
-			p.list = false
+			p.contentsOpen = false
 		}
 	}
 	return p, nil
@@ -95,9 +95,9 @@ func (p *Page) KeyMap() keymap.Map {
 			teacher.Reveal()
 			return nil
 		}},
-		{Keys: []string{"h"}, Label: "hint", Help: "show or hide the hint of this step", InFooter: true, Disabled: noLesson, Run: keymap.Toggle(&p.hint)},
+		{Keys: []string{"h"}, Label: "hint", Help: "show or hide the hint of this step", InFooter: true, Disabled: noLesson, Run: keymap.Toggle(&p.showHint)},
 	}
-	if noTeacher == "" && p.Chosen(live) != "" {
+	if noTeacher == "" && p.lessonToStart(live) != "" {
 		keys[0].FooterLabel = "start"
 	}
 	for i, key := range []string{"a", "b", "c", "d"} {
@@ -115,7 +115,7 @@ func (p *Page) State() page.State {
 }
 
 func (p *Page) toggleContents() tea.Cmd {
-	p.moved, p.list = false, !p.list && inProgress(p.ctx.Snap)
+	p.cursorMoved, p.contentsOpen = false, !p.contentsOpen && inProgress(p.ctx.Snap)
 	return nil
 }
 
@@ -123,7 +123,7 @@ func (p *Page) toggleContents() tea.Cmd {
 // current step, or continues with the next step.
 func (p *Page) advanceLesson() tea.Cmd {
 	l, teacher, status := p.ctx.Live.Lesson, p.ctx.Teacher, &p.ctx.Status
-	if name := p.Chosen(p.ctx.Live); name != "" {
+	if name := p.lessonToStart(p.ctx.Live); name != "" {
 		return tea.Batch(status.Info("putting the cluster in order"+p.ctx.Theme.Glyphs.Ellipsis),
 			p.ctx.Async(startTimeout, func(ctx context.Context) tea.Msg { return doneMsg{started: true, err: teacher.Start(ctx, name)} }))
 	}
@@ -145,19 +145,19 @@ func (p *Page) advanceLesson() tea.Cmd {
 // lessonToStart returns the name of the lesson that the enter key starts. It is the selected lesson
 // in the table of contents, a failed lesson, or the successor of a finished one. It returns ""
 // during a lesson.
-func (p *Page) Chosen(s *data.Snapshot) string {
+func (p *Page) lessonToStart(s *data.Snapshot) string {
 	l := s.Lesson
 	switch {
-	case p.lists(l):
-		all := book(l)
-		return all[p.at(all)].Name
+	case p.showsContents(l):
+		all := catalogOf(l)
+		return all[p.selectedRow(all)].Name
 	case l.Failed != "":
 		return l.Name
 	case l.Step >= len(l.Steps):
-		n, _ := next(l)
+		n, _ := nextLesson(l)
 		return n.Name
 	}
 	return ""
 }
 
-func (p *Page) lists(l *data.Lesson) bool { return l == nil || l.Name == "" || p.list }
+func (p *Page) showsContents(l *data.Lesson) bool { return l == nil || l.Name == "" || p.contentsOpen }

@@ -9,29 +9,29 @@ import (
 )
 
 // renderStep draws the pane with the current step or the end of the lesson.
-func (v view) step(w, h int) []string {
+func (v view) renderStep(w, h int) []string {
 	n := len(v.l.Steps)
 	box := component.Box{Title: v.t.Paint(style.Strong, v.l.Title), Focus: true, Pad: true, Right: v.t.Paint(style.Dim, fmt.Sprintf("step %d of %d", min(v.l.Step+1, n), n)),
 		Footer: v.t.Paint(style.Dim, "t all lessons")}
-	return box.Render(v.t, v.text(box.Inner(w), h), w, h)
+	return box.Render(v.t, v.stepLines(box.Inner(w), h), w, h)
 }
 
 // textBuilder collects lines that are wrapped to w cells.
-type paper struct {
+type textBuilder struct {
 	view
 	w     int
 	lines []string
 }
 
 // addParagraph appends wrapped text.
-func (p *paper) para(role style.Role, text string) {
+func (p *textBuilder) addParagraph(role style.Role, text string) {
 	for _, l := range component.Wrap(text, p.w) {
 		p.lines = append(p.lines, p.t.Paint(role, l))
 	}
 }
 
 // addItem appends wrapped text with a leading mark and a hanging indent.
-func (p *paper) item(mark string, role style.Role, text string) {
+func (p *textBuilder) addItem(mark string, role style.Role, text string) {
 	in := component.Width(mark) + 1
 	for i, l := range component.Wrap(text, p.w-in) {
 		if i > 0 {
@@ -41,88 +41,88 @@ func (p *paper) item(mark string, role style.Role, text string) {
 	}
 }
 
-func (p *paper) gap() { p.lines = append(p.lines, "") }
+func (p *textBuilder) addBlankLine() { p.lines = append(p.lines, "") }
 
 // stepLines returns the text of the current step or of the end of the lesson. It omits optional
 // parts that do not fit into h rows.
-func (v view) text(w, h int) []string {
-	p := &paper{view: v, w: w}
+func (v view) stepLines(w, h int) []string {
+	p := &textBuilder{view: v, w: w}
 	if v.l.Failed != "" {
-		p.item(v.t.Paint(style.Bad, v.t.Glyphs.Down), style.Bad, "The lesson did not hold: "+v.l.Failed)
-		p.gap()
+		p.addItem(v.t.Paint(style.Bad, v.t.Glyphs.Down), style.Bad, "The lesson did not hold: "+v.l.Failed)
+		p.addBlankLine()
 		if !v.l.Watched {
-			p.prompt("takes it again")
+			p.addEnterHint("takes it again")
 		}
 		return p.lines
 	}
 	if v.l.Step >= len(v.l.Steps) {
-		p.over(h)
+		p.addSummary(h)
 		return p.lines
 	}
 	s := v.l.Steps[v.l.Step]
-	p.para(style.Accent, s.Title)
-	p.gap()
+	p.addParagraph(style.Accent, s.Title)
+	p.addBlankLine()
 	if !s.Ready || s.Ask == "" { // hide the introduction once the answer is shown
-		p.para(style.Text, s.Story)
-		p.gap()
+		p.addParagraph(style.Text, s.Story)
+		p.addBlankLine()
 	}
-	p.ask(s)
+	p.addQuestion(s)
 	switch {
 	case s.Do != "" && v.l.Watched:
-		p.item(v.t.Paint(style.Dim, v.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
+		p.addItem(v.t.Paint(style.Dim, v.t.Glyphs.Cursor), style.Text, "the trainer will "+s.Do)
 	case s.Do != "" && (s.Ask == "" || s.Guess >= 0):
-		p.prompt("does it: " + s.Do)
+		p.addEnterHint("does it: " + s.Do)
 	}
 	for _, c := range s.Checks {
 		mark := v.t.Paint(style.Dim, v.t.Glyphs.Pending)
 		if c.OK {
 			mark = v.t.Paint(style.Good, v.t.Glyphs.OK)
 		}
-		p.item("  "+mark, style.Text, c.Text)
+		p.addItem("  "+mark, style.Text, c.Text)
 	}
 	if s.Ready {
-		p.result(s)
+		p.addResult(s)
 	}
 	if v.l.Step > 0 && !s.Ready && len(p.lines)+6 < h {
 		if last := v.l.Steps[v.l.Step-1]; last.Explain != "" {
-			p.gap()
-			p.para(style.Dim, "Before: "+last.Explain)
+			p.addBlankLine()
+			p.addParagraph(style.Dim, "Before: "+last.Explain)
 		}
 	}
-	if v.hint && s.Hint != "" {
-		p.gap()
-		p.para(style.Warn, "Hint: "+s.Hint)
+	if v.showHint && s.Hint != "" {
+		p.addBlankLine()
+		p.addParagraph(style.Warn, "Hint: "+s.Hint)
 	}
 	return p.lines
 }
 
-func (p *paper) prompt(what string) {
-	p.item(p.t.Paint(style.Focus, p.t.Glyphs.Cursor)+" "+p.t.Paint(style.Strong, "enter"), style.Text, what)
+func (p *textBuilder) addEnterHint(what string) {
+	p.addItem(p.t.Paint(style.Focus, p.t.Glyphs.Cursor)+" "+p.t.Paint(style.Strong, "enter"), style.Text, what)
 }
 
 // addSummary appends the end of a lesson, with the next lesson and the explanations of all steps.
-func (p *paper) over(h int) {
-	p.item(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "The lesson is done: the cluster showed all of it.")
-	p.gap()
-	if e, ok := next(p.l); ok && !p.l.Watched {
-		p.para(style.Strong, "next: "+e.Title)
-		p.prompt("starts it")
-		p.gap()
+func (p *textBuilder) addSummary(h int) {
+	p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "The lesson is done: the cluster showed all of it.")
+	p.addBlankLine()
+	if e, ok := nextLesson(p.l); ok && !p.l.Watched {
+		p.addParagraph(style.Strong, "next: "+e.Title)
+		p.addEnterHint("starts it")
+		p.addBlankLine()
 	}
 	for _, s := range p.l.Steps {
 		if s.Explain != "" && len(p.lines) < h-4 {
-			p.para(style.Text, s.Explain)
-			p.gap()
+			p.addParagraph(style.Text, s.Explain)
+			p.addBlankLine()
 		}
 	}
 }
 
 // addQuestion appends the question and its choices, with the answers of the user and the audience.
-func (p *paper) ask(s data.LessonStep) {
+func (p *textBuilder) addQuestion(s data.LessonStep) {
 	if s.Ask == "" {
 		return
 	}
-	p.para(style.Strong, s.Ask)
+	p.addParagraph(style.Strong, s.Ask)
 	all := 0
 	for _, n := range s.Tally {
 		all += n
@@ -132,7 +132,7 @@ func (p *paper) ask(s data.LessonStep) {
 		if i == s.Guess {
 			mark, role = p.t.Glyphs.Cursor+" ", style.Focus
 		}
-		p.item(p.t.Paint(role, mark+string(rune('a'+i))+" "), role, c)
+		p.addItem(p.t.Paint(role, mark+string(rune('a'+i))+" "), role, c)
 	}
 	if all > 0 {
 		line := p.t.Paint(style.Accent, "the audience says")
@@ -147,34 +147,34 @@ func (p *paper) ask(s data.LessonStep) {
 	switch {
 	case s.Ready:
 	case s.Guess < 0 && p.l.Watched && !s.Open:
-		p.para(style.Dim, "too late to answer: it was revealed")
+		p.addParagraph(style.Dim, "too late to answer: it was revealed")
 	case s.Guess < 0:
-		p.para(style.Warn, "guess first: press its letter")
+		p.addParagraph(style.Warn, "guess first: press its letter")
 	case p.l.Watched && s.Open:
-		p.item(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "noted; another letter changes it until the trainer reveals what all have said")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "noted; another letter changes it until the trainer reveals what all have said")
 	default:
-		p.item(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "noted; now see for yourself")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "noted; now see for yourself")
 	}
 	if s.Trainer != "" {
-		p.para(style.Accent, "the trainer says "+s.Trainer)
+		p.addParagraph(style.Accent, "the trainer says "+s.Trainer)
 	}
-	p.gap()
+	p.addBlankLine()
 }
 
 // addResult appends the correct answer and its explanation.
-func (p *paper) result(s data.LessonStep) {
-	p.gap()
+func (p *textBuilder) addResult(s data.LessonStep) {
+	p.addBlankLine()
 	switch {
 	case s.Right < 0 || s.Right >= len(s.Choices):
 	case s.Guess == s.Right:
-		p.item(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "your prediction was right")
+		p.addItem(p.t.Paint(style.Good, p.t.Glyphs.OK), style.Good, "your prediction was right")
 	case s.Guess >= 0:
-		p.para(style.Warn, "It went otherwise than you said: "+s.Choices[s.Right]+".")
+		p.addParagraph(style.Warn, "It went otherwise than you said: "+s.Choices[s.Right]+".")
 	default:
-		p.para(style.Text, "It went so: "+s.Choices[s.Right]+".")
+		p.addParagraph(style.Text, "It went so: "+s.Choices[s.Right]+".")
 	}
-	p.para(style.Text, s.Explain)
+	p.addParagraph(style.Text, s.Explain)
 	if !p.l.Watched {
-		p.prompt("goes on")
+		p.addEnterHint("goes on")
 	}
 }

@@ -13,21 +13,21 @@ import (
 
 func (p *Page) render(f page.Frame) []string {
 	l := f.Snap.Lesson
-	if p.lists(l) {
-		return p.contents(f, l)
+	if p.showsContents(l) {
+		return p.renderContents(f, l)
 	}
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap, l: l}
-	run, failed := v.run()
+	run, failed := v.lessonFailover()
 	if f.W < 110 || f.H < 24 {
 		nodes, chart := 3, 0
 		if f.H < 14 {
 			nodes = 0
 		}
-		text := v.text(component.Box{Pad: true}.Inner(f.W), f.H)
+		text := v.stepLines(component.Box{Pad: true}.Inner(f.W), f.H)
 		if failed && f.H-nodes-len(text)-2 >= chartRows {
 			chart = chartRows
 		}
-		out := append(v.nodes(f.W, nodes), v.step(f.W, max(0, f.H-nodes-chart))...)
+		out := append(v.renderNodes(f.W, nodes), v.renderStep(f.W, max(0, f.H-nodes-chart))...)
 		if chart > 0 {
 			out = append(out, failovers.Chart(f, run, f.W, chart)...)
 		}
@@ -35,26 +35,26 @@ func (p *Page) render(f page.Frame) []string {
 	}
 	left := max(50, f.W*45/100)
 	right := f.W - left
-	side := v.nodes(right, 3)
-	side = append(side, v.ledger(right, 5)...)
+	side := v.renderNodes(right, 3)
+	side = append(side, v.renderLedger(right, 5)...)
 	if failed {
 		side = append(side, failovers.Chart(f, run, right, chartRows)...)
 	}
-	if h := len(v.audience(right - 4)); h > 0 {
-		side = append(side, v.looking(right, min(h+2, f.H-len(side)))...)
+	if h := len(v.audienceLines(right - 4)); h > 0 {
+		side = append(side, v.renderAudience(right, min(h+2, f.H-len(side)))...)
 	}
-	side = append(side, v.steps(right, min(f.H-len(side), len(l.Steps)+2))...)
+	side = append(side, v.renderStepList(right, min(f.H-len(side), len(l.Steps)+2))...)
 	if rest := f.H - len(side); rest > 2 {
-		side = append(side, v.events(right, rest)...)
+		side = append(side, v.renderEvents(right, rest)...)
 	}
-	return component.Beside([]int{left, right}, v.step(left, f.H), side)
+	return component.Beside([]int{left, right}, v.renderStep(left, f.H), side)
 }
 
 // chartRows is the height of the failover chart.
 const chartRows = 9
 
 // lessonFailover returns the newest failover, and reports whether it began during the lesson.
-func (v view) run() (failover.Run, bool) {
+func (v view) lessonFailover() (failover.Run, bool) {
 	for i := len(v.s.Failovers) - 1; i >= 0; i-- {
 		if r := v.s.Failovers[i]; !r.FalseAlarm() {
 			return r, r.Fault.After(v.l.Begun)
@@ -72,7 +72,7 @@ type view struct {
 }
 
 // renderNodes draws the state of every node on one line.
-func (v view) nodes(w, h int) []string {
+func (v view) renderNodes(w, h int) []string {
 	if h < 3 {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (v view) nodes(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "nodes")}.Render(v.t, []string{line}, w, h)
 }
 
-func (v view) ledger(w, h int) []string {
+func (v view) renderLedger(w, h int) []string {
 	l := v.s.Ledger
 	lost := v.t.Paint(style.Good, "0")
 	if l.Lost > 0 {
@@ -109,7 +109,7 @@ func (v view) ledger(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "the counting producers")}.Render(v.t, lines, w, h)
 }
 
-func (v view) steps(w, h int) []string {
+func (v view) renderStepList(w, h int) []string {
 	var lines []string
 	for i, s := range v.l.Steps {
 		mark, role := v.t.Glyphs.Pending, style.Dim
@@ -124,7 +124,7 @@ func (v view) steps(w, h int) []string {
 	return component.Box{Title: v.t.Paint(style.Strong, "steps")}.Render(v.t, lines, w, h)
 }
 
-func (v view) events(w, h int) []string {
+func (v view) renderEvents(w, h int) []string {
 	var lines []string
 	for _, e := range v.s.Events[max(0, len(v.s.Events)-(h-2)):] {
 		lines = append(lines, component.Hang(v.t.Paint(style.Dim, e.At.Format("15:04:05.000"))+" "+component.Pad(e.Node, 4)+" ", data.Cause(e.Text), w-2)...)

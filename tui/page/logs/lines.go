@@ -14,16 +14,16 @@ import (
 
 // line is a log line, an event, or a separator that marks the end of a failover.
 type line struct {
-	at     time.Time
-	seq    uint64
-	source string
-	level  string
-	text   string
-	ruler  bool
+	at        time.Time
+	seq       uint64
+	source    string
+	level     string
+	text      string
+	separator bool
 }
 
 // lineCache holds the merged lines, and identifies the snapshot that they were built from.
-type merged struct {
+type lineCache struct {
 	first        *data.LogLine
 	logs, events uint64
 	runs         int
@@ -32,8 +32,8 @@ type merged struct {
 
 // allLines returns the log lines, events and separators sorted by time. It reuses the result until
 // one of them changes.
-func (p *Page) all(s *data.Snapshot) []line {
-	now := merged{logs: s.LogsAll, events: s.EventsAll}
+func (p *Page) allLines(s *data.Snapshot) []line {
+	now := lineCache{logs: s.LogsAll, events: s.EventsAll}
 	if len(s.Logs) > 0 {
 		now.first = &s.Logs[0]
 	}
@@ -42,14 +42,14 @@ func (p *Page) all(s *data.Snapshot) []line {
 			now.runs += i + 1
 		}
 	}
-	if m := &p.merged; m.lines == nil || m.first != now.first || m.logs != now.logs || m.events != now.events || m.runs != now.runs {
-		now.lines = merge(s)
-		p.merged = now
+	if m := &p.cache; m.lines == nil || m.first != now.first || m.logs != now.logs || m.events != now.events || m.runs != now.runs {
+		now.lines = mergeLines(s)
+		p.cache = now
 	}
-	return p.merged.lines
+	return p.cache.lines
 }
 
-func merge(s *data.Snapshot) []line {
+func mergeLines(s *data.Snapshot) []line {
 	out := make([]line, 0, len(s.Logs)+16)
 	for _, l := range s.Logs {
 		out = append(out, line{at: l.At, seq: l.Seq, source: l.Source, level: l.Level, text: l.Text})
@@ -66,7 +66,7 @@ func merge(s *data.Snapshot) []line {
 	}
 	for _, r := range s.Failovers {
 		if r.Served() {
-			out = append(out, line{at: r.Fault.Add(r.Outage()), ruler: true, text: fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, component.Span(r.Outage()))})
+			out = append(out, line{at: r.Fault.Add(r.Outage()), separator: true, text: fmt.Sprintf("failover #%d (%s) complete, %s", r.ID, r.Cause, component.Span(r.Outage()))})
 		}
 	}
 	slices.SortStableFunc(out, func(a, b line) int { return a.at.Compare(b.at) })
@@ -84,31 +84,31 @@ func levelOf(kind string) string {
 }
 
 // passesFilters reports whether l passes the source, level and text filters.
-func (p *Page) passes(l line) bool {
-	if l.ruler {
+func (p *Page) passesFilters(l line) bool {
+	if l.separator {
 		return p.filter == ""
 	}
-	if p.only != "" && l.source != p.only {
+	if p.logSource != "" && l.source != p.logSource {
 		return false
 	}
-	if i := slices.Index(levels, l.level); i >= 0 && i < p.least {
+	if i := slices.Index(levels, l.level); i >= 0 && i < p.minLevel {
 		return false
 	}
-	return p.filter == "" || p.among || p.matches(l)
+	return p.filter == "" || p.showContext || p.matchesText(l)
 }
 
-func (p *Page) matches(l line) bool {
-	return p.filter != "" && !l.ruler && strings.Contains(strings.ToLower(l.source+" "+l.text), strings.ToLower(p.filter))
+func (p *Page) matchesText(l line) bool {
+	return p.filter != "" && !l.separator && strings.Contains(strings.ToLower(l.source+" "+l.text), strings.ToLower(p.filter))
 }
 
 // visibleLines returns the lines that pass the filters, up to the paused position, and the number
 // of lines filtered out.
-func (p *Page) shown(s *data.Snapshot) (lines []line, hidden int) {
-	for _, l := range p.all(s) {
-		if p.held && (l.at.After(p.at) || l.at.Equal(p.at) && l.seq > p.seq) {
+func (p *Page) visibleLines(s *data.Snapshot) (lines []line, hidden int) {
+	for _, l := range p.allLines(s) {
+		if p.paused && (l.at.After(p.pausedAt) || l.at.Equal(p.pausedAt) && l.seq > p.pausedSeq) {
 			break
 		}
-		if p.passes(l) {
+		if p.passesFilters(l) {
 			lines = append(lines, l)
 		} else {
 			hidden++
@@ -118,10 +118,10 @@ func (p *Page) shown(s *data.Snapshot) (lines []line, hidden int) {
 }
 
 // filteredLines returns all lines that pass the filters, including those after the paused position.
-func (p *Page) passing(s *data.Snapshot) []line {
+func (p *Page) filteredLines(s *data.Snapshot) []line {
 	var out []line
-	for _, l := range p.all(s) {
-		if p.passes(l) {
+	for _, l := range p.allLines(s) {
+		if p.passesFilters(l) {
 			out = append(out, l)
 		}
 	}

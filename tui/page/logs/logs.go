@@ -17,7 +17,9 @@ import (
 
 // Screen is the registry entry of this screen.
 var Screen = page.Screen{Name: page.LogsScreen, Help: "what all processes say, merged by time",
-	New: func(ctx *page.Context) page.Page { return &Page{ctx: ctx, least: slices.Index(levels, data.LevelInfo)} },
+	New: func(ctx *page.Context) page.Page {
+		return &Page{ctx: ctx, minLevel: slices.Index(levels, data.LevelInfo)}
+	},
 }
 
 var explanation = dialog.Explanation{Title: "logs",
@@ -26,19 +28,19 @@ var explanation = dialog.Explanation{Title: "logs",
 
 // Page is the model of the log screen.
 type Page struct {
-	ctx    *page.Context
-	least  int    // index into levels of the lowest level shown
-	only   string // selected log source; empty shows all
-	filter string
-	wrap   bool
-	about  bool // show the details of the selected node
-	among  bool // show matches among the other lines instead of filtering
-	merged merged
+	ctx         *page.Context
+	minLevel    int    // index into levels of the lowest level shown
+	logSource   string // selected log source; empty shows all
+	filter      string
+	wrap        bool
+	showDetails bool // show the details of the selected node
+	showContext bool // show matches among the other lines instead of filtering
+	cache       lineCache
 
-	held    bool      // the view does not follow new lines
-	at      time.Time // time of the last visible line while paused
-	seq     uint64    // sequence number of the last visible line while paused
-	heldAll uint64    // total number of lines at the start of the pause
+	paused       bool      // the view does not follow new lines
+	pausedAt     time.Time // time of the last visible line while paused
+	pausedSeq    uint64    // sequence number of the last visible line while paused
+	totalAtPause uint64    // total number of lines at the start of the pause
 }
 
 // Init implements [tea.Model].
@@ -53,9 +55,9 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.MoveMsg:
 		p.moveCursor(msg, p.ctx.Frame)
 	case page.OpenMsg:
-		p.only, p.about, p.held = msg.Item, msg.Details, false
+		p.logSource, p.showDetails, p.paused = msg.Item, msg.Details, false
 	case page.FilterMsg:
-		p.filter, p.among = string(msg), false
+		p.filter, p.showContext = string(msg), false
 	case page.FindMsg:
 		if !p.findMatch(int(msg), p.ctx.Frame) {
 			return p, p.ctx.Status.Info("no line matches; esc clears the search")
@@ -77,35 +79,35 @@ func (p *Page) KeyMap() keymap.Map {
 // State implements [page.Page].
 func (p *Page) State() page.State {
 	s := page.State{Title: "logs", Explanation: explanation, Filterable: true, Filter: p.filter, Selection: p.selectedLine}
-	if p.ctx.Snap.NodeByID(p.only) != nil {
-		s.Node = p.only
+	if p.ctx.Snap.NodeByID(p.logSource) != nil {
+		s.Node = p.logSource
 	}
 	return s
 }
 
 func (p *Page) toggleFollow() tea.Cmd {
-	if p.held {
-		p.held = false
+	if p.paused {
+		p.paused = false
 		return p.ctx.Status.Info("following")
 	}
-	lines, _ := p.shown(p.ctx.Snap)
+	lines, _ := p.visibleLines(p.ctx.Snap)
 	if len(lines) == 0 {
 		return nil
 	}
-	p.hold(lines[len(lines)-1], p.ctx.Snap, false)
+	p.pauseAt(lines[len(lines)-1], p.ctx.Snap, false)
 	return p.ctx.Status.Info("held: f follows again")
 }
 
 func (p *Page) cycleLevel() tea.Cmd {
-	p.least = (p.least + 1) % len(levels)
-	return p.ctx.Status.Info("lines from " + levels[p.least] + " up")
+	p.minLevel = (p.minLevel + 1) % len(levels)
+	return p.ctx.Status.Info("lines from " + levels[p.minLevel] + " up")
 }
 
 func (p *Page) toggleDetails() tea.Cmd {
-	if p.ctx.Snap.NodeByID(p.only) == nil {
+	if p.ctx.Snap.NodeByID(p.logSource) == nil {
 		return p.ctx.Status.Info("choose a node first: tab")
 	}
-	p.about = !p.about
+	p.showDetails = !p.showDetails
 	return nil
 }
 
@@ -114,17 +116,17 @@ var levels = []string{data.LevelDebug, data.LevelInfo, data.LevelWarn, data.Leve
 // findMatch pauses at the next (step 1) or previous (step -1) line that matches the filter,
 // wrapping around at the ends. It reports whether any line matches.
 func (p *Page) findMatch(step int, f page.Frame) bool {
-	p.among = true
-	lines, _ := p.shown(f.Snap)
-	all := p.passing(f.Snap)
+	p.showContext = true
+	lines, _ := p.visibleLines(f.Snap)
+	all := p.filteredLines(f.Snap)
 	at, n := len(lines)-1, len(all)
-	if !p.held { // while following, start at the newest line
+	if !p.paused { // while following, start at the newest line
 		at, step = n, -1
 	}
 	for range n {
 		at = page.Cycle(at, step, n)
-		if p.matches(all[at]) {
-			p.hold(all[at], f.Snap, p.held)
+		if p.matchesText(all[at]) {
+			p.pauseAt(all[at], f.Snap, p.paused)
 			return true
 		}
 	}
@@ -147,23 +149,23 @@ func (p *Page) moveCursor(move page.MoveMsg, f page.Frame) {
 	case page.Top:
 		step = -1 << 30
 	case page.Bottom:
-		p.held = false
+		p.paused = false
 		return
 	case page.NextPane, page.Right:
-		p.source(f.Snap, 1)
+		p.cycleSource(f.Snap, 1)
 		return
 	case page.PrevPane, page.Left:
-		p.source(f.Snap, -1)
+		p.cycleSource(f.Snap, -1)
 		return
 	}
-	p.scroll(step, f)
+	p.scrollBy(step, f)
 }
 
-func (p *Page) scroll(step int, f page.Frame) {
-	was := p.held
-	before, _ := p.shown(f.Snap)
-	p.held = false
-	passing := p.passing(f.Snap)
+func (p *Page) scrollBy(step int, f page.Frame) {
+	was := p.paused
+	before, _ := p.visibleLines(f.Snap)
+	p.paused = false
+	passing := p.filteredLines(f.Snap)
 	at := len(passing) - 1
 	if was {
 		at = len(before) - 1
@@ -172,22 +174,22 @@ func (p *Page) scroll(step int, f page.Frame) {
 	if len(passing) == 0 || at >= len(passing)-1 && step > 0 {
 		return // reaching the end resumes following
 	}
-	p.hold(passing[max(0, at)], f.Snap, was)
+	p.pauseAt(passing[max(0, at)], f.Snap, was)
 }
 
-func (p *Page) hold(l line, s *data.Snapshot, was bool) {
-	p.held, p.at, p.seq = true, l.at, l.seq
+func (p *Page) pauseAt(l line, s *data.Snapshot, was bool) {
+	p.paused, p.pausedAt, p.pausedSeq = true, l.at, l.seq
 	if !was {
-		p.heldAll = s.LogsAll + s.EventsAll
+		p.totalAtPause = s.LogsAll + s.EventsAll
 	}
 }
 
 // listSources returns the sorted names of all log sources. The first is "", which selects all
-// sources.
-func (p *Page) sources(s *data.Snapshot) []string {
+// listSources.
+func (p *Page) listSources(s *data.Snapshot) []string {
 	out := []string{""}
-	for _, l := range p.all(s) {
-		if !l.ruler && !slices.Contains(out, l.source) {
+	for _, l := range p.allLines(s) {
+		if !l.separator && !slices.Contains(out, l.source) {
 			out = append(out, l.source)
 		}
 	}
@@ -195,20 +197,20 @@ func (p *Page) sources(s *data.Snapshot) []string {
 	return out
 }
 
-func (p *Page) source(s *data.Snapshot, step int) {
-	choices := p.sources(s)
-	i := max(0, slices.Index(choices, p.only))
-	p.only = choices[page.Cycle(i, step, len(choices))]
+func (p *Page) cycleSource(s *data.Snapshot, step int) {
+	choices := p.listSources(s)
+	i := max(0, slices.Index(choices, p.logSource))
+	p.logSource = choices[page.Cycle(i, step, len(choices))]
 }
 
 // selectedLine returns the last visible line as plain text.
 func (p *Page) selectedLine() (description, text string) {
-	lines, _ := p.shown(p.ctx.Snap)
+	lines, _ := p.visibleLines(p.ctx.Snap)
 	if len(lines) == 0 {
 		return "", ""
 	}
 	l := lines[len(lines)-1]
-	if l.ruler {
+	if l.separator {
 		return "the last line", l.at.Format(time.RFC3339Nano) + " " + l.text
 	}
 	return "the last line", strings.Join([]string{l.at.Format(time.RFC3339Nano), l.source, l.level, l.text}, " ")

@@ -12,7 +12,7 @@ import (
 )
 
 // renderNodeDetails draws the pane with the full status of a node.
-func about(f page.Frame, n *data.Node) []string {
+func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	t, st := f.Theme, n.Status
 	g, role := page.StateLook(t, n.State)
 	word := strings.TrimSpace(n.State.Word() + " " + n.State.Detail())
@@ -24,7 +24,7 @@ func about(f page.Frame, n *data.Node) []string {
 			lines = append(lines, " "+t.Paint(style.Warn, l))
 		}
 	}
-	for _, fact := range facts(f, n) {
+	for _, fact := range nodeFields(f, n) {
 		parts := component.Wrap(fact[1], w-12)
 		for i, l := range parts {
 			name := ""
@@ -38,7 +38,7 @@ func about(f page.Frame, n *data.Node) []string {
 }
 
 // nodeFields returns the label and value of each line in the node details.
-func facts(f page.Frame, n *data.Node) [][2]string {
+func nodeFields(f page.Frame, n *data.Node) [][2]string {
 	st := n.Status
 	if n.SeenAt.IsZero() {
 		return [][2]string{{"admin", n.Admin + ", it has not answered yet"}}

@@ -15,22 +15,22 @@ import (
 func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	var head []string
-	if n := f.Snap.NodeByID(p.only); n != nil && p.about && f.H >= 12 {
-		head = about(f, n)
+	if n := f.Snap.NodeByID(p.logSource); n != nil && p.showDetails && f.H >= 12 {
+		head = renderNodeDetails(f, n)
 		f.H -= len(head)
 	}
-	lines, hidden := p.shown(f.Snap)
-	if p.among && p.held { // center the match vertically
-		rest := p.passing(f.Snap)[len(lines):]
+	lines, hidden := p.visibleLines(f.Snap)
+	if p.showContext && p.paused { // center the match vertically
+		rest := p.filteredLines(f.Snap)[len(lines):]
 		lines = slices.Concat(lines, rest[:min(len(rest), f.H/2)])
 	}
-	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  from "+levels[p.least]+" up   source ") + cmp.Or(p.only, "all")
+	title := t.Paint(style.Strong, "logs") + t.Paint(style.Dim, "  from "+levels[p.minLevel]+" up   source ") + cmp.Or(p.logSource, "all")
 	if p.filter != "" {
 		title += t.Paint(style.Dim, "   match ") + t.Paint(style.Focus, `"`+p.filter+`"`)
 	}
 	right := t.Paint(style.Good, "following")
-	if p.held {
-		right = t.Paint(style.WarnBadge, fmt.Sprintf(" HELD +%d new ", f.Snap.LogsAll+f.Snap.EventsAll-min(p.heldAll, f.Snap.LogsAll+f.Snap.EventsAll)))
+	if p.paused {
+		right = t.Paint(style.WarnBadge, fmt.Sprintf(" HELD +%d new ", f.Snap.LogsAll+f.Snap.EventsAll-min(p.totalAtPause, f.Snap.LogsAll+f.Snap.EventsAll)))
 	}
 	foot := fmt.Sprintf("%d lines, %d hidden", len(lines), hidden)
 	if gone := f.Snap.LogsAll - min(f.Snap.LogsAll, uint64(len(f.Snap.Logs))); gone > 0 {
@@ -40,11 +40,11 @@ func (p *Page) render(f page.Frame) []string {
 		foot = "what nodes tell; their log files stay where they run"
 	}
 	box := component.Box{Title: title, Right: right, Footer: t.Paint(style.Dim, foot), Focus: true}
-	return append(head, box.Render(t, p.body(f, lines, f.W-2, f.H-2), f.W, f.H)...)
+	return append(head, box.Render(t, p.renderLines(f, lines, f.W-2, f.H-2), f.W, f.H)...)
 }
 
 // renderLines draws the newest lines that fit into h rows.
-func (p *Page) body(f page.Frame, lines []line, w, h int) []string {
+func (p *Page) renderLines(f page.Frame, lines []line, w, h int) []string {
 	if len(lines) == 0 {
 		return []string{f.Theme.Paint(style.Dim, " nothing passes: v changes the level, tab the source, esc clears the filter")}
 	}
@@ -54,15 +54,15 @@ func (p *Page) body(f page.Frame, lines []line, w, h int) []string {
 	}
 	var out []string
 	for i := len(lines) - 1; i >= 0 && len(out) < h; i-- {
-		rows := p.rows(f, lines[i], names, w)
+		rows := p.renderLine(f, lines[i], names, w)
 		out = append(slices.Clone(rows), out...)
 	}
 	return out[max(0, len(out)-h):]
 }
 
-func (p *Page) rows(f page.Frame, l line, names, w int) []string {
+func (p *Page) renderLine(f page.Frame, l line, names, w int) []string {
 	t := f.Theme
-	if l.ruler {
+	if l.separator {
 		side := max(0, (w-component.Width(l.text)-2)/2)
 		rule := strings.Repeat(t.Glyphs.Border.H, side)
 		return []string{t.Paint(style.Accent, rule+" "+l.text+" "+rule)}
@@ -78,13 +78,13 @@ func (p *Page) rows(f page.Frame, l line, names, w int) []string {
 	}
 	level := cmp.Or(l.level, "-")
 	stamp := style.Dim
-	if p.among && p.held && l.at.Equal(p.at) && l.seq == p.seq {
+	if p.showContext && p.paused && l.at.Equal(p.pausedAt) && l.seq == p.pausedSeq {
 		stamp = style.Badge
 	}
 	head := t.Paint(stamp, l.at.Format("15:04:05.000")) + " " + p.sourceText(f, l.source, names) + " " + t.Paint(role, component.Pad(level, 5)) + " "
 	room := w - component.Width(head)
 	if !p.wrap || room < 20 {
-		return []string{head + p.paint(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
+		return []string{head + p.paintMessage(t, component.Cut(l.text, room, t.Glyphs.Ellipsis))}
 	}
 	var out []string
 	for i, part := range component.Wrap(l.text, room) {
@@ -97,7 +97,7 @@ func (p *Page) rows(f page.Frame, l line, names, w int) []string {
 }
 
 // paintMessage highlights filter matches and dims the attributes that follow the log message.
-func (p *Page) paint(t style.Theme, text string) string {
+func (p *Page) paintMessage(t style.Theme, text string) string {
 	msg, rest, _ := strings.Cut(text, "  ")
 	out := component.Mark(t, msg, p.filter)
 	if rest == "" {

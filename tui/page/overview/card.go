@@ -14,9 +14,9 @@ import (
 )
 
 // renderCard draws the card of the node with index i.
-func (v view) card(i, w, h int) []string {
+func (v view) renderCard(i, w, h int) []string {
 	n := &v.s.Nodes[i]
-	box := component.Box{Title: v.title(n.ID), Pad: v.tall, Focus: v.focused(paneNode) && v.node == i}
+	box := component.Box{Title: v.paintTitle(n.ID), Pad: v.tall, Focus: v.hasFocus(paneNode) && v.node == i}
 	if !box.Focus {
 		switch _, role := page.StateLook(v.t, n.State); {
 		case role == style.Bad:
@@ -29,7 +29,7 @@ func (v view) card(i, w, h int) []string {
 	var lines []string
 	switch {
 	case n.State == data.StateDown, n.State == data.StatePaused, n.State == data.StateUnknown:
-		lines = v.silentCard(n, inner)
+		lines = v.unreachableCard(n, inner)
 	case v.tall:
 		lines = v.tallCard(n, inner)
 	default:
@@ -39,7 +39,7 @@ func (v view) card(i, w, h int) []string {
 }
 
 // stateLine returns the first line of a card, with the node's state on the left.
-func (v view) heading(n *data.Node, right string, w int) string {
+func (v view) stateLine(n *data.Node, right string, w int) string {
 	g, role := page.StateLook(v.t, n.State)
 	left := v.t.Paint(role, g) + " " + v.t.Paint(style.Strong, v.t.Paint(role, n.State.Word()))
 	detail := n.Detail()
@@ -58,12 +58,12 @@ func (v view) heading(n *data.Node, right string, w int) string {
 		}
 		left += " " + v.t.Paint(role, detail)
 	}
-	left += v.oldMark(n)
+	left += v.staleMark(n)
 	return component.FitSpread(w, [2]string{left, v.t.Paint(style.Dim, right)}, [2]string{left, ""})
 }
 
 // staleMark returns the age of the node's status if it is stale, and "" otherwise.
-func (v view) oldMark(n *data.Node) string {
+func (v view) staleMark(n *data.Node) string {
 	if n.Fresh != data.Stale || n.State == data.StateDown || n.State == data.StatePaused {
 		return ""
 	}
@@ -73,7 +73,7 @@ func (v view) oldMark(n *data.Node) string {
 func (v view) shortCard(n *data.Node, w int) []string {
 	st := n.Status
 	pid := "pid " + strconv.Itoa(pidOf(n))
-	lines := []string{v.heading(n, uptime(n, v.s.At), w), v.placeLine(n, w)}
+	lines := []string{v.stateLine(n, formatUptime(n, v.s.At), w), v.positionLine(n, w)}
 	switch {
 	case n.State.Leads():
 		lines = append(lines, component.FitSpread(w,
@@ -82,10 +82,10 @@ func (v view) shortCard(n *data.Node, w int) []string {
 	case n.State == data.StateCatchingUp || n.State == data.StateInSync || n.State == data.StateLagging:
 		lines = append(lines, v.syncBar(n, w))
 	default:
-		if why := v.whyLines(n, w, 2); len(why) > 1 {
+		if why := v.reasonLines(n, w, 2); len(why) > 1 {
 			return append(lines, why...)
 		}
-		lines = append(lines, v.whyLine(n, w))
+		lines = append(lines, v.reasonLine(n, w))
 	}
 	return append(lines, v.loadLine(n, w))
 }
@@ -93,40 +93,40 @@ func (v view) shortCard(n *data.Node, w int) []string {
 func (v view) tallCard(n *data.Node, w int) []string {
 	st := n.Status
 	lines := []string{
-		v.heading(n, component.Fit(20, uptime(n, v.s.At)+"  pid "+strconv.Itoa(pidOf(n)), "pid "+strconv.Itoa(pidOf(n))), w),
-		v.placeLine(n, w),
+		v.stateLine(n, component.Fit(20, formatUptime(n, v.s.At)+"  pid "+strconv.Itoa(pidOf(n)), "pid "+strconv.Itoa(pidOf(n))), w),
+		v.positionLine(n, w),
 	}
 	switch {
 	case n.State.Leads():
 		lines = append(lines,
-			component.Spread("in  "+v.spark(v.s.InRate, w-14, style.Good), rate(n.InRate), w),
-			component.Spread("out "+v.spark(v.s.OutRate, w-14, style.Follow), rate(n.OutRate), w),
+			component.Spread("in  "+v.paintSpark(v.s.InRate, w-14, style.Good), formatRate(n.InRate), w),
+			component.Spread("out "+v.paintSpark(v.s.OutRate, w-14, style.Follow), formatRate(n.OutRate), w),
 			component.FitSpread(w, [2]string{"stomp " + st.Addresses.Stomp, "repl " + st.Addresses.Repl}, [2]string{"stomp " + st.Addresses.Stomp, ""}),
 			component.Spread(fmt.Sprintf("connections %d", st.Clients.Connections), fmt.Sprintf("subscriptions %d", st.Clients.Subscriptions), w))
 	case n.State.Follows():
 		lines = append(lines, v.syncBar(n, w), v.linkLine(n, w),
 			component.Spread("lag "+v.t.Paint(page.LagRole(n), strings.Join(component.Chart(v.t, lastOf(n.Lag, sparkSpan), max(0, w-14), 1, page.LagFloor), "")), component.Bytes(n.LagBytes), w),
-			v.whyLine(n, w))
+			v.reasonLine(n, w))
 	default:
 		room := 4
 		if n.Status.Link != nil {
 			lines, room = append(lines, v.linkLine(n, w)), 3
 		}
-		why := v.whyLines(n, w, room)
+		why := v.reasonLines(n, w, room)
 		lines = append(lines, append(why, make([]string, room-len(why))...)...)
 	}
 	return append(lines, v.loadLine(n, w))
 }
 
 // unreachableCard returns the card of a node that does not respond, with its last known state.
-func (v view) silentCard(n *data.Node, w int) []string {
+func (v view) unreachableCard(n *data.Node, w int) []string {
 	st, p := n.Status, n.Process
 	old := func(s string) string { return v.t.Paint(style.Dim, s) }
 	ago := ""
 	if p != nil {
 		ago = component.Span(v.Now.Sub(p.Since).Truncate(10*time.Millisecond)) + " ago"
 	}
-	lines := []string{v.heading(n, ago, w)}
+	lines := []string{v.stateLine(n, ago, w)}
 	switch {
 	case p != nil:
 		what := p.Exit
@@ -135,7 +135,7 @@ func (v view) silentCard(n *data.Node, w int) []string {
 		}
 		lines = append(lines, component.Cut(what, w, v.t.Glyphs.Ellipsis))
 	case n.Error != "":
-		lines = append(lines, v.wrapped(data.Cause(n.Error), w, 2)...)
+		lines = append(lines, v.wrapLimited(data.Cause(n.Error), w, 2)...)
 	default:
 		lines = append(lines, "not in ZooKeeper, no address")
 	}
@@ -158,11 +158,11 @@ func (v view) silentCard(n *data.Node, w int) []string {
 
 // positionLine returns the log position, with the message rate of a leader or the lag of a
 // follower.
-func (v view) placeLine(n *data.Node, w int) string {
+func (v view) positionLine(n *data.Node, w int) string {
 	right := ""
 	switch {
 	case n.State.Leads():
-		right = rate(n.InRate) + " in"
+		right = formatRate(n.InRate) + " in"
 		if n.ByteRate >= 0 && w > 40 {
 			right = "+" + component.Bytes(n.ByteRate) + "/s   " + right
 		}
@@ -172,13 +172,13 @@ func (v view) placeLine(n *data.Node, w int) string {
 	case n.State == data.StateElected:
 		right = v.t.Paint(style.Accent, "highest")
 	}
-	pos := v.position(n)
+	pos := v.formatPosition(n)
 	return component.FitSpread(w, [2]string{"position " + pos, right}, [2]string{"pos " + pos, right}, [2]string{pos, right})
 }
 
 // formatPosition returns the end of the node's log. A trailing question mark means that it is
 // stale.
-func (v view) position(n *data.Node) string {
+func (v view) formatPosition(n *data.Node) string {
 	if n.SeenAt.IsZero() {
 		return "–"
 	}
@@ -230,18 +230,18 @@ func (v view) linkLine(n *data.Node, w int) string {
 }
 
 // reasonLines is like reasonLine, but wraps the node's status reason to at most room lines.
-func (v view) whyLines(n *data.Node, w, room int) (out []string) {
+func (v view) reasonLines(n *data.Node, w, room int) (out []string) {
 	if n.Status.Reason == "" {
-		return []string{v.whyLine(n, w)}
+		return []string{v.reasonLine(n, w)}
 	}
-	for _, l := range v.wrapped(n.Status.Reason, w, room) {
+	for _, l := range v.wrapLimited(n.Status.Reason, w, room) {
 		out = append(out, v.t.Paint(style.Warn, l))
 	}
 	return out
 }
 
 // wrapLimited wraps text to at most room lines and truncates the last one.
-func (v view) wrapped(text string, w, room int) []string {
+func (v view) wrapLimited(text string, w, room int) []string {
 	lines := component.Wrap(text, w)
 	if len(lines) > room {
 		lines = append(lines[:room-1:room-1], component.Cut(strings.Join(lines[room-1:], " "), w, v.t.Glyphs.Ellipsis))
@@ -250,7 +250,7 @@ func (v view) wrapped(text string, w, room int) []string {
 }
 
 // reasonLine returns the node's status reason, or a description derived from its state.
-func (v view) whyLine(n *data.Node, w int) string {
+func (v view) reasonLine(n *data.Node, w int) string {
 	st := n.Status
 	switch {
 	case st.Reason != "":
@@ -275,7 +275,7 @@ func (v view) loadLine(n *data.Node, w int) string {
 	if n.SeenAt.IsZero() {
 		return ""
 	}
-	cpu, rss := "cpu "+percent(n.CPU), "rss "+component.BytesShort(float64(pr.RSSBytes))
+	cpu, rss := "cpu "+formatPercent(n.CPU), "rss "+component.BytesShort(float64(pr.RSSBytes))
 	disk := ""
 	if pr.DiskTotal > 0 {
 		disk = fmt.Sprintf("disk %.0f%%", 100*(1-float64(pr.DiskFree)/float64(pr.DiskTotal)))
@@ -288,7 +288,7 @@ func (v view) loadLine(n *data.Node, w int) string {
 	return line
 }
 
-func (v view) spark(values []float64, w int, role style.Role) string {
+func (v view) paintSpark(values []float64, w int, role style.Role) string {
 	return v.t.Paint(role, component.SparkLow(v.t, lastOf(values, sparkSpan), max(0, w)))
 }
 
@@ -302,7 +302,7 @@ func lastOf(values []float64, n int) []float64 {
 	return values
 }
 
-func uptime(n *data.Node, now time.Time) string {
+func formatUptime(n *data.Node, now time.Time) string {
 	if n.Status.StartedAt.IsZero() {
 		return ""
 	}
@@ -327,14 +327,14 @@ func lagText(n *data.Node) string {
 	return component.Bytes(n.LagBytes)
 }
 
-func rate(v float64) string {
+func formatRate(v float64) string {
 	if v < 0 || math.IsNaN(v) {
 		return "–/s"
 	}
 	return component.Short(v) + "/s"
 }
 
-func percent(v float64) string {
+func formatPercent(v float64) string {
 	if v < 0 {
 		return "–"
 	}

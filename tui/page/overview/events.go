@@ -13,20 +13,20 @@ import (
 
 // eventsPane draws the event timeline, with the newest event at the bottom.
 func (v view) eventsPane(w, h int) []string {
-	title := v.title("events")
-	back := min(v.back, max(0, len(v.s.Events)-1))
+	title := v.paintTitle("events")
+	back := min(v.eventScroll, max(0, len(v.s.Events)-1))
 	if back > 0 {
 		title += v.t.Paint(style.Warn, "  "+strconv.Itoa(back)+" newer below")
 	}
-	box := component.Box{Title: title, Focus: v.focused(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
-	if text := v.caution(); text != "" {
+	box := component.Box{Title: title, Focus: v.hasFocus(paneEvents), Footer: v.lastFailoverText(), Pad: v.tall}
+	if text := v.activeWarnings(); text != "" {
 		box.Right = v.t.Paint(style.Warn, component.Cut(text, max(0, w-component.Width(title)-12), v.t.Glyphs.Ellipsis))
 	}
 	return box.Render(v.t, v.eventLines(box.Inner(w), h-2, back), w, h)
 }
 
 // activeWarnings returns the warnings that currently apply to the cluster, or "" if there are none.
-func (v view) caution() string {
+func (v view) activeWarnings() string {
 	var list []string
 	if v.s.Health == data.HealthDegraded && !v.tall { // the tall layout shows this in the ZooKeeper pane
 		list = append(list, v.s.Trouble)
@@ -49,7 +49,7 @@ func (v view) eventLines(w, h, back int) []string {
 	}
 	for _, e := range slices.Backward(v.s.Events[begin:max(begin, end)]) {
 		if room := h - len(lines); room > 0 {
-			lines = append(v.event(e, names, w, room), lines...)
+			lines = append(v.renderEvent(e, names, w, room), lines...)
 		}
 	}
 	if len(lines) == 0 {
@@ -59,7 +59,7 @@ func (v view) eventLines(w, h, back int) []string {
 }
 
 // renderEvent draws one event in at most h lines.
-func (v view) event(e adminapi.Event, names, w, h int) []string {
+func (v view) renderEvent(e adminapi.Event, names, w, h int) []string {
 	group, _, _ := strings.Cut(e.Kind, ".")
 	role := eventRole(e.Kind)
 	if e.Kind == data.KindConsole {

@@ -13,7 +13,7 @@ import (
 
 // lagPane draws the replication lag of each follower and the commit latency.
 func (v view) lagPane(w, h int) []string {
-	box := component.Box{Title: v.title("replication lag") + v.t.Paint(style.Dim, " 60s"), Focus: v.focused(paneLag), Pad: v.tall}
+	box := component.Box{Title: v.paintTitle("replication lag") + v.t.Paint(style.Dim, " 60s"), Focus: v.hasFocus(paneLag), Pad: v.tall}
 	inner := box.Inner(w)
 	var followers []*data.Node
 	for i := range v.s.Nodes {
@@ -51,7 +51,7 @@ func (v view) lagRows(n *data.Node, w, rows int) []string {
 	figures := component.PadLeft(component.Bytes(n.LagBytes), 8) + component.PadLeft(component.Seconds(n.LagSeconds), 6) + " " + arrow
 	role := page.LagRole(n)
 	if math.IsNaN(n.LagBytes) {
-		figures = v.t.Paint(style.Warn, component.PadLeft(v.noLag(n), 16))
+		figures = v.t.Paint(style.Warn, component.PadLeft(v.noLagReason(n), 16))
 	}
 	chart := w - component.Width(name) - component.Width(figures) - 2
 	if chart < 4 {
@@ -84,7 +84,7 @@ func maxOf(values []float64) float64 {
 }
 
 // noLagReason returns the reason why the node's lag is unknown.
-func (v view) noLag(n *data.Node) string {
+func (v view) noLagReason(n *data.Node) string {
 	switch n.State {
 	case data.StateDown:
 		return "down"
@@ -108,8 +108,8 @@ func (v view) commitLines(w int, both bool) []string {
 	}
 	lines := []string{component.FitSpread(w, [2]string{left, l.Status.Sync}, [2]string{left, ""})}
 	if both {
-		in := rate(l.InRate)
-		lines = append(lines, component.Spread("in  "+v.spark(v.s.InRate, w-5-component.Width(in), style.Good), in, w))
+		in := formatRate(l.InRate)
+		lines = append(lines, component.Spread("in  "+v.paintSpark(v.s.InRate, w-5-component.Width(in), style.Good), in, w))
 	}
 	return lines
 }

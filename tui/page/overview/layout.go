@@ -10,17 +10,17 @@ import (
 const (
 	fullWidth  = 132 // minimum width for the failover pane beside the queues
 	fullHeight = 34
-	leastWidth = 80
-	leastRows  = 22
+	minWidth   = 80
+	minHeight  = 22
 	cardWidth  = 24 // minimum width of a node card; narrower nodes become a table
 )
 
 // layout holds the sizes of the panes, in cells.
 type layout struct {
-	w, h int
-	wide bool // show the failover pane beside the queues
-	tall bool // use the taller form of the cards and the middle row
-	one  bool // show one pane at a time because the terminal is small
+	w, h       int
+	wide       bool // show the failover pane beside the queues
+	tall       bool // use the taller form of the cards and the middle row
+	singlePane bool // show one pane at a time because the terminal is small
 
 	cards, middle, ledger, queues, events int // pane heights, including borders
 	cardCols                              []int
@@ -30,7 +30,7 @@ type layout struct {
 
 func layoutOf(f page.Frame) layout {
 	l := layout{w: f.W, h: f.H}
-	l.one = f.W < leastWidth || f.H < leastRows
+	l.singlePane = f.W < minWidth || f.H < minHeight
 	l.wide = f.W >= fullWidth
 	l.tall = f.H >= fullHeight
 	nodes := max(1, len(f.Snap.Nodes))
@@ -38,11 +38,11 @@ func layoutOf(f page.Frame) layout {
 	if f.W/nodes < cardWidth {
 		l.cardCols = nil // show the nodes as a table
 	}
-	if l.one {
+	if l.singlePane {
 		l.queueRows, l.eventRows = max(0, f.H-4), max(0, f.H-3)
 		return l
 	}
-	l.heights(f.Snap, nodes)
+	l.computeHeights(f.Snap, nodes)
 	l.treeWidth = max(38, f.W*46/100)
 	if l.wide {
 		l.treeWidth = f.W / 3
@@ -55,7 +55,7 @@ func layoutOf(f page.Frame) layout {
 	return l
 }
 
-func (l *layout) heights(s *data.Snapshot, nodes int) {
+func (l *layout) computeHeights(s *data.Snapshot, nodes int) {
 	l.cards, l.middle = 6, 6
 	if l.tall {
 		l.cards, l.middle = 9, 11
@@ -86,7 +86,7 @@ type rect struct{ kind, node, x, y, w, h int }
 
 // paneRects returns the visible panes in tab order. During a failover, the stopwatch replaces the
 // ZooKeeper and lag panes.
-func (l layout) rects(f page.Frame) []rect {
+func (l layout) paneRects(f page.Frame) []rect {
 	var out []rect
 	x := 0
 	for i, w := range l.cardCols {
@@ -101,7 +101,7 @@ func (l layout) rects(f page.Frame) []rect {
 		}
 	}
 	y := l.cards
-	if shownRun(f) != nil {
+	if displayedFailover(f) != nil {
 		out = append(out, rect{kind: paneFailovers, y: y, w: l.w, h: l.middle})
 	} else {
 		out = append(out, rect{kind: paneTree, y: y, w: l.treeWidth, h: l.middle},

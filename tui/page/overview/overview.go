@@ -49,14 +49,14 @@ var explanations = []dialog.Explanation{
 
 // Page is the model of the overview.
 type Page struct {
-	ctx    *page.Context
-	queues queuelist.List
-	kind   int // kind of the focused pane
-	node   int // index of the focused node card
-	back   int // number of events scrolled back from the newest
+	ctx         *page.Context
+	queues      queuelist.List
+	focusedPane int // kind of the focused pane
+	node        int // index of the focused node card
+	eventScroll int // number of events scrolled back from the newest
 	// focusSet is true once the user or the first leader has determined the focused card.
-	settled bool
-	outlook
+	focusSet bool
+	forecastCache
 }
 
 // Init implements [tea.Model].
@@ -71,19 +71,19 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 	case page.SnapshotMsg:
 		// Focus the first leader, because it is the usual target of actions.
 		s := p.ctx.Live
-		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.settled {
-			p.node, p.settled = at, true
+		if at := slices.IndexFunc(s.Nodes, func(n data.Node) bool { return n.ID == s.Leader }); at >= 0 && !p.focusSet {
+			p.node, p.focusSet = at, true
 		}
 	case page.MoveMsg:
 		p.moveFocus(msg, p.ctx.Frame)
 	case page.ClickMsg:
-		p.settled = true
+		p.focusSet = true
 		before := p.State().Link
-		if p.click(msg.X, msg.Y, p.ctx.Frame) && msg.Repeat && before == p.State().Link {
+		if p.focusAt(msg.X, msg.Y, p.ctx.Frame) && msg.Repeat && before == p.State().Link {
 			return p, p.ctx.Open(before)
 		}
 	case page.FindMsg:
-		p.kind = paneQueues
+		p.focusedPane = paneQueues
 		return p, p.queues.Update(p.ctx, msg)
 	default:
 		return p, p.queues.Update(p.ctx, msg)
@@ -96,8 +96,8 @@ func (p *Page) KeyMap() keymap.Map { return nil }
 
 // State implements [page.Page].
 func (p *Page) State() page.State {
-	s := page.State{Explanation: explanations[p.kind], Sortable: true, Filterable: true, Filter: p.queues.Filter()}
-	switch p.kind {
+	s := page.State{Explanation: explanations[p.focusedPane], Sortable: true, Filterable: true, Filter: p.queues.Filter()}
+	switch p.focusedPane {
 	case paneNode:
 		if nodes := p.ctx.Snap.Nodes; p.node < len(nodes) {
 			s.Node = nodes[p.node].ID
@@ -106,16 +106,16 @@ func (p *Page) State() page.State {
 	case paneQueues:
 		s.Link = p.queues.Link(p.ctx)
 	default:
-		screen := [...]string{paneTree: "election", paneLag: "replication", paneFailovers: "failovers", paneEvents: page.LogsScreen}[p.kind]
+		screen := [...]string{paneTree: "election", paneLag: "replication", paneFailovers: "failovers", paneEvents: page.LogsScreen}[p.focusedPane]
 		s.Link = page.Link{Screen: screen, Label: screen}
 	}
 	return s
 }
 
 // listPanes returns the panes in tab order, starting with one card per node.
-func (p *Page) panes(f page.Frame) []rect {
-	if l := layoutOf(f); !l.one {
-		return l.rects(f)
+func (p *Page) listPanes(f page.Frame) []rect {
+	if l := layoutOf(f); !l.singlePane {
+		return l.paneRects(f)
 	}
 	var out []rect
 	for i := range f.Snap.Nodes {
@@ -125,44 +125,44 @@ func (p *Page) panes(f page.Frame) []rect {
 }
 
 func (p *Page) moveFocus(move page.MoveMsg, f page.Frame) {
-	p.settled = true
+	p.focusSet = true
 	switch move {
 	case page.NextPane:
 		p.nextPane(f, 1)
 	case page.PrevPane:
 		p.nextPane(f, -1)
 	case page.Left, page.Right:
-		p.sideways(move, f.Snap)
+		p.cycleNode(move, f.Snap)
 	default:
-		if p.kind == paneEvents {
+		if p.focusedPane == paneEvents {
 			p.moveEvents(move, f)
 			return
 		}
-		p.kind = paneQueues // panes without rows pass vertical movement to the queue list
+		p.focusedPane = paneQueues // panes without rows pass vertical movement to the queue list
 		p.queues.Move(move, f.Snap, max(1, layoutOf(f).queueRows))
 	}
 }
 
 func (p *Page) nextPane(f page.Frame, step int) {
-	all := p.panes(f)
-	at := slices.IndexFunc(all, func(r rect) bool { return r.kind == p.kind && (r.kind != paneNode || r.node == p.node) })
+	all := p.listPanes(f)
+	at := slices.IndexFunc(all, func(r rect) bool { return r.kind == p.focusedPane && (r.kind != paneNode || r.node == p.node) })
 	to := all[page.Cycle(max(0, at), step, len(all))]
-	p.kind = to.kind
+	p.focusedPane = to.kind
 	if to.kind == paneNode {
 		p.node = to.node
 	}
 }
 
-func (p *Page) sideways(move page.MoveMsg, s *data.Snapshot) {
+func (p *Page) cycleNode(move page.MoveMsg, s *data.Snapshot) {
 	step := 1
 	if move == page.Left {
 		step = -1
 	}
 	if n := len(s.Nodes); n > 0 {
-		if p.kind == paneNode {
+		if p.focusedPane == paneNode {
 			p.node = page.Cycle(p.node, step, n)
 		}
-		p.kind = paneNode
+		p.focusedPane = paneNode
 	}
 }
 
@@ -170,37 +170,37 @@ func (p *Page) moveEvents(move page.MoveMsg, f page.Frame) {
 	step := max(1, layoutOf(f).eventRows-1)
 	switch move {
 	case page.Up:
-		p.back++
+		p.eventScroll++
 	case page.Down:
-		p.back--
+		p.eventScroll--
 	case page.PageUp:
-		p.back += step
+		p.eventScroll += step
 	case page.PageDown:
-		p.back -= step
+		p.eventScroll -= step
 	case page.Top:
-		p.back = len(f.Snap.Events)
+		p.eventScroll = len(f.Snap.Events)
 	case page.Bottom:
-		p.back = 0
+		p.eventScroll = 0
 	}
-	p.back = max(0, min(p.back, len(f.Snap.Events)-1))
+	p.eventScroll = max(0, min(p.eventScroll, len(f.Snap.Events)-1))
 }
 
 // focusAt focuses the pane at (x, y). It reports whether the click hit an item that can be opened.
-func (p *Page) click(x, y int, f page.Frame) bool {
+func (p *Page) focusAt(x, y int, f page.Frame) bool {
 	l := layoutOf(f)
-	if l.one {
+	if l.singlePane {
 		return false
 	}
-	for _, r := range l.rects(f) {
+	for _, r := range l.paneRects(f) {
 		if x < r.x || x >= r.x+r.w || y < r.y || y >= r.y+r.h {
 			continue
 		}
-		p.kind = r.kind
+		p.focusedPane = r.kind
 		switch r.kind {
 		case paneNode:
 			p.node = r.node
 		case paneQueues:
-			return p.queues.Click(x-r.x, y-r.y, f, r.w, r.h, queuelist.Look{Pad: l.tall})
+			return p.queues.Click(x-r.x, y-r.y, f, r.w, r.h, queuelist.Options{Pad: l.tall})
 		}
 		return true
 	}

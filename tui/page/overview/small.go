@@ -9,21 +9,21 @@ import (
 
 // renderSmall draws the layout for small terminals, with all nodes on one line and the focused pane
 // below.
-func (p *Page) small(f page.Frame, l layout) []string {
+func (p *Page) renderSmall(f page.Frame, l layout) []string {
 	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
 	out := []string{v.nodesLine(f.W)}
 	if f.H < 5 {
 		return out[:min(len(out), f.H)]
 	}
 	h := f.H - 1
-	if r := shownRun(f); r != nil && h >= 6 && f.W >= 40 {
-		watch := v.stopwatch(r, f.W, 6)
+	if r := displayedFailover(f); r != nil && h >= 6 && f.W >= 40 {
+		watch := v.renderStopwatch(r, f.W, 6)
 		out, h = append(out, watch...), h-6
 	}
 	if h < 3 {
 		return out
 	}
-	switch p.kind {
+	switch p.focusedPane {
 	case paneNode:
 		if len(f.Snap.Nodes) == 0 {
 			break
@@ -35,7 +35,7 @@ func (p *Page) small(f page.Frame, l layout) []string {
 		if v.tall {
 			card = 9
 		}
-		out = append(out, v.card(i, f.W, card)...)
+		out = append(out, v.renderCard(i, f.W, card)...)
 		if h-card >= 3 {
 			out = append(out, v.eventsPane(f.W, h-card)...)
 		}
@@ -44,7 +44,7 @@ func (p *Page) small(f page.Frame, l layout) []string {
 	case paneLag:
 		out = append(out, v.lagPane(f.W, h)...)
 	case paneQueues:
-		out = append(out, p.queues.Render(f, f.W, h, queuelist.Look{Title: "queues", Focus: true})...)
+		out = append(out, p.queues.Render(f, f.W, h, queuelist.Options{Title: "queues", Focus: true})...)
 	case paneEvents:
 		out = append(out, v.eventsPane(f.W, h)...)
 	}

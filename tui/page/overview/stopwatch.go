@@ -15,7 +15,7 @@ import (
 
 // displayedFailover returns the failover in progress, or one that ended within f.ShowResult. It
 // returns nil if there is neither.
-func shownRun(f page.Frame) *failover.Run {
+func displayedFailover(f page.Frame) *failover.Run {
 	if r := f.Snap.FailoverNow(); r != nil {
 		return r
 	}
@@ -26,7 +26,7 @@ func shownRun(f page.Frame) *failover.Run {
 }
 
 // phase is one phase of a failover.
-type step struct {
+type phase struct {
 	name    string
 	at      time.Duration // end of the phase relative to the fault, or -1 if not reached
 	took    time.Duration
@@ -34,11 +34,11 @@ type step struct {
 }
 
 // phasesOf returns the phases of a failover with their durations at time now.
-func steps(r *failover.Run, now time.Time) []step {
-	var out []step
+func phasesOf(r *failover.Run, now time.Time) []phase {
+	var out []phase
 	before := time.Duration(0)
 	for i, p := range r.Phases() {
-		s := step{name: p.Name, at: p.At, took: p.At - before}
+		s := phase{name: p.Name, at: p.At, took: p.At - before}
 		switch {
 		case p.At >= 0:
 			s.took = max(0, s.took)
@@ -65,7 +65,7 @@ func (v view) phaseFill(i int) string {
 }
 
 // fillOf returns the fill character for phase i. The phase in progress has a distinct fill.
-func (v view) fillOf(s step, i int) string {
+func (v view) fillOf(s phase, i int) string {
 	switch {
 	case !s.running:
 		return v.phaseFill(i)
@@ -76,7 +76,7 @@ func (v view) fillOf(s step, i int) string {
 }
 
 // timeAxis returns the time scale above the phase bars.
-func (v view) axis(st []step, left, cells int) string {
+func (v view) timeAxis(st []phase, left, cells int) string {
 	var sum time.Duration
 	for _, s := range st {
 		sum += s.took
@@ -93,8 +93,8 @@ func (v view) axis(st []step, left, cells int) string {
 }
 
 // renderStopwatch draws the phases of a failover with their durations.
-func (v view) stopwatch(r *failover.Run, w, h int) []string {
-	st := steps(r, v.Now)
+func (v view) renderStopwatch(r *failover.Run, w, h int) []string {
+	st := phasesOf(r, v.Now)
 	elapsed := v.Now.Sub(r.Fault)
 	role, state := style.Bad, "running"
 	if v.s.FailoverNow() == nil {
@@ -103,14 +103,14 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 	title := v.t.Paint(style.Strong, fmt.Sprintf("failover #%d", r.ID)) + "  " + r.Cause +
 		v.t.Paint(style.Dim, " at "+r.Fault.Format("15:04:05.000"))
 	right := v.t.Paint(role, state+" "+component.Span(elapsed))
-	box := component.Box{Title: title, Right: right, Alarm: role, Pad: v.tall, Focus: v.focused(paneFailovers)}
+	box := component.Box{Title: title, Right: right, Alarm: role, Pad: v.tall, Focus: v.hasFocus(paneFailovers)}
 	if r.Served() && v.Hints.Replay != "" {
 		box.Footer = v.t.Paint(style.Strong, v.Hints.Replay) + v.t.Paint(style.Dim, " again, slowly")
 	}
 	inner := box.Inner(w)
 	var lines []string
 	if h >= 9 {
-		lines = v.waterfall(r, st, inner)
+		lines = v.waterfallRows(r, st, inner)
 		for len(lines) < h-4 {
 			lines = append(lines, "")
 		}
@@ -127,11 +127,11 @@ func (v view) stopwatch(r *failover.Run, w, h int) []string {
 			}
 		}
 	}
-	return box.Render(v.t, append(lines, v.verdict(r, inner)), w, h)
+	return box.Render(v.t, append(lines, v.outcomeLine(r, inner)), w, h)
 }
 
 // phaseRows draws the compact stopwatch, with phase names, one bar and durations.
-func (v view) phaseRows(st []step, w int) []string {
+func (v view) phaseRows(st []phase, w int) []string {
 	heads, times := "", ""
 	for i, col := range component.Split(w, len(st)) {
 		s := st[i]
@@ -150,13 +150,13 @@ func (v view) phaseRows(st []step, w int) []string {
 }
 
 // phaseBar draws all phases as one bar, in proportion to their durations.
-func (v view) phaseBar(st []step, w int) string {
+func (v view) phaseBar(st []phase, w int) string {
 	inner := w - 2
 	if inner < 1 {
 		return ""
 	}
 	var b strings.Builder
-	cells := proportions(st, inner)
+	cells := distributeCells(st, inner)
 	for i, n := range cells {
 		b.WriteString(v.t.Paint(phaseRoles[i], strings.Repeat(v.fillOf(st[i], i), n)))
 	}
@@ -165,7 +165,7 @@ func (v view) phaseBar(st []step, w int) string {
 
 // distributeCells divides cells among the phases in proportion to their durations. A phase with a
 // nonzero duration gets at least one cell.
-func proportions(st []step, cells int) []int {
+func distributeCells(st []phase, cells int) []int {
 	var sum time.Duration
 	for _, s := range st {
 		sum += s.took
@@ -186,11 +186,11 @@ func proportions(st []step, cells int) []int {
 }
 
 // waterfallRows draws the tall stopwatch, with one bar and one description per phase.
-func (v view) waterfall(r *failover.Run, st []step, w int) []string {
+func (v view) waterfallRows(r *failover.Run, st []phase, w int) []string {
 	const name, took, said = 17, 11, 44
 	bar := w - name - took - said
-	cells := proportions(st, max(0, bar-2))
-	lines := []string{v.axis(st, name+took, max(0, bar-2))}
+	cells := distributeCells(st, max(0, bar-2))
+	lines := []string{v.timeAxis(st, name+took, max(0, bar-2))}
 	at := 0
 	for i, s := range st {
 		mark, role, text := v.t.Glyphs.Pending, style.Dim, v.t.Glyphs.Missing
@@ -203,30 +203,30 @@ func (v view) waterfall(r *failover.Run, st []step, w int) []string {
 		line := " " + v.t.Paint(role, component.Pad(mark+" "+s.name, name-1)) + component.PadLeft(text, took-2) + "  "
 		line += component.Fill("", at) + v.t.Paint(role, strings.Repeat(v.fillOf(s, i), cells[i]))
 		at += cells[i]
-		lines = append(lines, component.Fill(line, name+took+bar)+v.t.Paint(style.Dim, component.Cut(v.saying(r, s, i), said, v.t.Glyphs.Ellipsis)))
+		lines = append(lines, component.Fill(line, name+took+bar)+v.t.Paint(style.Dim, component.Cut(v.describePhase(r, s, i), said, v.t.Glyphs.Ellipsis)))
 	}
 	return lines
 }
 
 // describePhase returns the outcome of a completed phase, or the condition that ends the phase in
 // progress.
-func (v view) saying(r *failover.Run, s step, phase int) string {
+func (v view) describePhase(r *failover.Run, s phase, i int) string {
 	switch {
 	case s.at >= 0:
-		return v.phaseSaying(r, phase)
+		return v.describeCompletedPhase(r, i)
 	case s.running:
 		if f := v.s.Prospect(); f.WayOut != "" {
 			return "the way out: " + f.WayOut
 		}
 		return []string{"until a follower gives its leader up", fmt.Sprintf("until a quorum has sealed epoch %d", max(r.Epoch, r.EpochBefore+1)),
-			"until the newest log is chosen", "until its first record is committed", "until a producer hears success"}[phase]
-	case r.Served() && phase == 4:
+			"until the newest log is chosen", "until its first record is committed", "until a producer hears success"}[i]
+	case r.Served() && i == 4:
 		return "nobody has sent since"
 	}
 	return ""
 }
 
-func (v view) phaseSaying(r *failover.Run, i int) string {
+func (v view) describeCompletedPhase(r *failover.Run, i int) string {
 	after := cmp.Or(r.LeaderAfter, v.t.Glyphs.Ellipsis)
 	return []string{
 		"a follower lost its leader for good",
@@ -238,7 +238,7 @@ func (v view) phaseSaying(r *failover.Run, i int) string {
 }
 
 // outcomeLine returns the old and new leader, the epochs and the number of lost messages.
-func (v view) verdict(r *failover.Run, w int) string {
+func (v view) outcomeLine(r *failover.Run, w int) string {
 	from, to := r.LeaderBefore, r.LeaderAfter
 	from = cmp.Or(from, "?")
 	to = cmp.Or(to, v.t.Glyphs.Ellipsis)
@@ -266,14 +266,14 @@ func (v view) verdict(r *failover.Run, w int) string {
 // medianText returns the median duration of all finished failovers, or "" if there are fewer than
 // two.
 func (v view) medianText() string {
-	all := v.totals()
+	all := v.sortedOutages()
 	if len(all) < 2 {
 		return ""
 	}
 	return v.t.Paint(style.Dim, fmt.Sprintf("median of %d: %s", len(all), component.Span(all[len(all)/2])))
 }
 
-func (v view) totals() []time.Duration {
+func (v view) sortedOutages() []time.Duration {
 	var all []time.Duration
 	for i := range v.s.Failovers {
 		if r := &v.s.Failovers[i]; r.Served() {
@@ -286,23 +286,23 @@ func (v view) totals() []time.Duration {
 
 // failoverPane draws the newest failover beside the queues, in the wide layout.
 func (v view) failoverPane(w, h int) []string {
-	box := component.Box{Title: v.title("failovers"), Pad: v.tall, Focus: v.focused(paneFailovers) && shownRun(v.Frame) == nil}
+	box := component.Box{Title: v.paintTitle("failovers"), Pad: v.tall, Focus: v.hasFocus(paneFailovers) && displayedFailover(v.Frame) == nil}
 	inner := box.Inner(w)
 	r := v.s.LastFailover()
 	if r == nil {
 		return box.Render(v.t, []string{v.t.Paint(style.Dim, "none yet"),
 			v.t.Paint(style.Dim, component.Fit(inner, "the stopwatch starts by itself when a leader is lost", "starts when a leader is lost"))}, w, h)
 	}
-	lines := []string{v.runLine(r, inner)}
-	if shownRun(v.Frame) != nil { // the stopwatch shows the newest failover, so list the earlier ones
+	lines := []string{v.failoverLine(r, inner)}
+	if displayedFailover(v.Frame) != nil { // the stopwatch shows the newest failover, so list the earlier ones
 		for i := len(v.s.Failovers) - 1; i >= 0 && len(lines) < h-2; i-- {
 			if earlier := &v.s.Failovers[i]; earlier.ID != r.ID {
-				lines = append(lines, v.runLine(earlier, inner))
+				lines = append(lines, v.failoverLine(earlier, inner))
 			}
 		}
 		return box.Render(v.t, lines, w, h)
 	}
-	st := steps(r, v.Now)
+	st := phasesOf(r, v.Now)
 	longest := time.Duration(1)
 	for _, s := range st {
 		longest = max(longest, s.took)
@@ -315,7 +315,7 @@ func (v view) failoverPane(w, h int) []string {
 		n := int(int64(s.took) * int64(max(0, inner-25)) / int64(longest))
 		lines = append(lines, component.Pad(s.name, 14)+component.PadLeft(text, 9)+"  "+v.t.Paint(phaseRoles[i], strings.Repeat(v.phaseFill(i), n)))
 	}
-	if all := v.totals(); len(all) > 1 && h-2 > len(lines) {
+	if all := v.sortedOutages(); len(all) > 1 && h-2 > len(lines) {
 		lines = append(lines, v.t.Paint(style.Dim, component.Cut(fmt.Sprintf("best %s  median %s  n %d",
 			component.Span(all[0]), component.Span(all[len(all)/2]), len(all)), inner, v.t.Glyphs.Ellipsis)))
 	}
@@ -323,7 +323,7 @@ func (v view) failoverPane(w, h int) []string {
 }
 
 // failoverLine returns the number, cause and outcome of a failover on one line.
-func (v view) runLine(r *failover.Run, w int) string {
+func (v view) failoverLine(r *failover.Run, w int) string {
 	sum := v.t.Paint(style.Dim, "not finished")
 	switch now := v.s.FailoverNow(); {
 	case now != nil && now.ID == r.ID:

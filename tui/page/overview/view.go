@@ -12,8 +12,8 @@ import (
 
 func (p *Page) render(f page.Frame) []string {
 	l := layoutOf(f)
-	if l.one {
-		return p.small(f, l)
+	if l.singlePane {
+		return p.renderSmall(f, l)
 	}
 	v := view{Page: p, Frame: f, layout: l, t: f.Theme, s: f.Snap}
 	out := v.cardsRow()
@@ -21,7 +21,7 @@ func (p *Page) render(f page.Frame) []string {
 	if l.ledger > 0 {
 		out = append(out, v.ledgerLine(l.w))
 	}
-	queues := p.queues.Render(f, l.queueWidth, l.queues, queuelist.Look{Title: "queues", Focus: v.focused(paneQueues), Pad: v.tall})
+	queues := p.queues.Render(f, l.queueWidth, l.queues, queuelist.Options{Title: "queues", Focus: v.hasFocus(paneQueues), Pad: v.tall})
 	if l.wide {
 		side := l.w - l.queueWidth
 		queues = component.Beside([]int{l.queueWidth, side}, queues, v.failoverPane(side, l.queues))
@@ -53,32 +53,32 @@ func (v view) cardsRow() []string {
 	}
 	blocks := make([][]string, len(v.s.Nodes))
 	for i := range v.s.Nodes {
-		blocks[i] = v.card(i, v.cardCols[i], v.cards)
+		blocks[i] = v.renderCard(i, v.cardCols[i], v.cards)
 	}
 	return component.Beside(v.cardCols, blocks...)
 }
 
 // middleRow draws the ZooKeeper and lag panes, or the stopwatch during a failover.
 func (v view) middleRow() []string {
-	if r := shownRun(v.Frame); r != nil {
-		return v.stopwatch(r, v.w, v.middle)
+	if r := displayedFailover(v.Frame); r != nil {
+		return v.renderStopwatch(r, v.w, v.middle)
 	}
 	lag := v.w - v.treeWidth
 	return component.Beside([]int{v.treeWidth, lag}, v.treePane(v.treeWidth, v.middle), v.lagPane(lag, v.middle))
 }
 
-func (v view) title(name string) string { return v.t.Paint(style.Strong, name) }
+func (v view) paintTitle(name string) string { return v.t.Paint(style.Strong, name) }
 
-func (v view) focused(kind int) bool { return v.kind == kind }
+func (v view) hasFocus(kind int) bool { return v.focusedPane == kind }
 
 // nodesTable draws the nodes as table rows, for clusters that have too many nodes for cards.
 func (v view) nodesTable(w, h int) []string {
 	tb := component.Table{
 		Columns: []component.Column{{Title: "NODE", Width: 10}, {Title: "STATE"}, {Title: "POSITION", Width: 15, Right: true},
 			{Title: "LAG", Width: 8, Right: true}, {Title: "CPU", Width: 5, Right: true}, {Title: "RSS", Width: 6, Right: true}, {Title: "PID", Width: 8, Right: true}},
-		Cursor: -1, Focus: v.focused(paneNode),
+		Cursor: -1, Focus: v.hasFocus(paneNode),
 	}
-	if v.focused(paneNode) {
+	if v.hasFocus(paneNode) {
 		tb.Cursor = min(v.node, len(v.s.Nodes)-1)
 	}
 	for i := range v.s.Nodes {
@@ -88,9 +88,9 @@ func (v view) nodesTable(w, h int) []string {
 		if d := n.Detail(); d != "" {
 			word += " " + d
 		}
-		tb.Rows = append(tb.Rows, []string{n.ID, v.t.Paint(role, g+" "+word) + v.oldMark(n), v.position(n), lagText(n),
-			percent(n.CPU), component.BytesShort(float64(n.Status.Process.RSSBytes)), strconv.Itoa(pidOf(n))})
+		tb.Rows = append(tb.Rows, []string{n.ID, v.t.Paint(role, g+" "+word) + v.staleMark(n), v.formatPosition(n), lagText(n),
+			formatPercent(n.CPU), component.BytesShort(float64(n.Status.Process.RSSBytes)), strconv.Itoa(pidOf(n))})
 	}
 	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
-	return component.Box{Title: v.t.Paint(style.Strong, "nodes"), Focus: v.focused(paneNode)}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	return component.Box{Title: v.t.Paint(style.Strong, "nodes"), Focus: v.hasFocus(paneNode)}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }

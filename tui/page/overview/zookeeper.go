@@ -18,13 +18,13 @@ func (v view) treePane(w, h int) []string {
 	if !up {
 		mark = v.t.Paint(style.Bad, v.t.Glyphs.Down+" down")
 	}
-	box := component.Box{Title: v.title("zookeeper") + " " + mark, Right: v.t.Paint(style.Dim, v.s.Tree.Path), Focus: v.focused(paneTree)}
+	box := component.Box{Title: v.paintTitle("zookeeper") + " " + mark, Right: v.t.Paint(style.Dim, v.s.Tree.Path), Focus: v.hasFocus(paneTree)}
 	if t := v.s.Tree; t.SessionMS > 0 {
 		box.Footer = v.t.Paint(style.Dim, "session "+component.Seconds(float64(t.SessionMS)/1000))
 	}
 	switch {
 	case v.s.Tree.At.IsZero() && !v.s.Tree.Derived && v.s.Tree.Error == "":
-		box.Title = v.title("zookeeper") + " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown)
+		box.Title = v.paintTitle("zookeeper") + " " + v.t.Paint(style.Warn, v.t.Glyphs.Unknown)
 	case !up:
 		box.Footer = v.t.Paint(style.Warn, component.Fit(w-6, "no failover until it is back; the leader goes on", "no failover until it is back", "no failover"))
 		if !box.Focus {
@@ -57,7 +57,7 @@ func (v view) treeLines(w, h int) []string {
 	if rest := len(t.Members) - shown; rest > 0 {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("  and %d more", rest)))
 	}
-	for _, text := range v.rules() {
+	for _, text := range v.forecastLines() {
 		part := component.Wrap(text, w)
 		if !v.tall || len(lines)+len(part) > h {
 			break
@@ -69,7 +69,7 @@ func (v view) treeLines(w, h int) []string {
 
 // forecastCache caches the prediction of the next leader. It is recomputed once a second, and when
 // the leader, health or quorum changes.
-type outlook struct {
+type forecastCache struct {
 	at     time.Time
 	leader string
 	health data.Health
@@ -77,12 +77,12 @@ type outlook struct {
 	lines  []string
 }
 
-func (v view) rules() []string {
-	s, o := v.s, &v.Page.outlook
+func (v view) forecastLines() []string {
+	s, o := v.s, &v.Page.forecastCache
 	if o.leader == s.Leader && o.health == s.Health && o.have == s.Quorum.Have && s.At.Sub(o.at).Abs() < time.Second {
 		return o.lines
 	}
-	*o = outlook{at: s.At, leader: s.Leader, health: s.Health, have: s.Quorum.Have}
+	*o = forecastCache{at: s.At, leader: s.Leader, health: s.Health, have: s.Quorum.Have}
 	if s.Health == data.HealthDegraded && s.Trouble != "" {
 		o.lines = append(o.lines, "Degraded: "+s.Trouble+".")
 	}

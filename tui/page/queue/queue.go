@@ -41,9 +41,9 @@ const (
 
 // Page is the model of the queue screen.
 type Page struct {
-	ctx  *page.Context
-	list queuelist.List
-	form int // format of message bodies
+	ctx    *page.Context
+	list   queuelist.List
+	format int // format of message bodies
 	browser
 }
 
@@ -102,7 +102,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 		p.moveCursor(msg)
 	case page.ClickMsg:
 		before := p.list.Link(p.ctx)
-		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H, listLook) && msg.Repeat && before == p.list.Link(p.ctx) {
+		if p.name == "" && p.list.Click(msg.X, msg.Y, p.ctx.Frame, p.ctx.W, p.ctx.H, listOptions) && msg.Repeat && before == p.list.Link(p.ctx) {
 			return p, p.ctx.Open(before)
 		}
 	case page.SnapshotMsg:
@@ -281,8 +281,8 @@ func (p *Page) turnToPage(starts []string) tea.Cmd {
 }
 
 func (p *Page) cycleFormat() tea.Cmd {
-	p.form = (p.form + 1) % forms
-	return p.ctx.Status.Info("bodies as " + formNames[p.form])
+	p.format = (p.format + 1) % numFormats
+	return p.ctx.Status.Info("bodies as " + formatNames[p.format])
 }
 
 // toggleMark marks or unmarks the selected message, and moves the cursor down.
@@ -331,8 +331,8 @@ func (p *Page) selectedBody() (description, text string) {
 	if m.Truncated {
 		description = "the beginning of the body of " + m.ID
 	}
-	raw, form := bodyOf(m, p.form)
-	if form == formHex {
+	raw, form := formatBody(m, p.format)
+	if form == formatHex {
 		return description, hex.Dump(raw)
 	}
 	return description, string(raw)

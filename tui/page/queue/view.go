@@ -18,33 +18,33 @@ import (
 
 // Display formats of a message body.
 const (
-	formAuto = iota // indented JSON if valid, otherwise text, or hexadecimal if binary
-	formText
-	formHex
-	forms
+	formatAuto = iota // indented JSON if valid, otherwise text, or hexadecimal if binary
+	formatText
+	formatHex
+	numFormats
 )
 
-var formNames = [forms]string{"auto", "text", "hex"}
+var formatNames = [numFormats]string{"auto", "text", "hex"}
 
-var listLook = queuelist.Look{Title: "queues", Focus: true}
+var listOptions = queuelist.Options{Title: "queues", Focus: true}
 
 func (p *Page) render(f page.Frame) []string {
 	t := f.Theme
 	if p.name == "" {
-		return p.list.Render(f, f.W, f.H, listLook)
+		return p.list.Render(f, f.W, f.H, listOptions)
 	}
 	v := view{Page: p, Frame: f, t: t, s: f.Snap}
-	head := v.figures(f.W, min(5, f.H))
+	head := v.renderStats(f.W, min(5, f.H))
 	rest := f.H - len(head)
 	if rest < 4 {
 		return head
 	}
 	if f.W >= 110 {
 		right := f.W * 2 / 5
-		return append(head, component.Beside([]int{f.W - right, right}, v.messages(f.W-right, rest), v.message(right, rest))...)
+		return append(head, component.Beside([]int{f.W - right, right}, v.renderMessageList(f.W-right, rest), v.renderMessage(right, rest))...)
 	}
 	list := max(4, rest/2)
-	return append(append(head, v.messages(f.W, list)...), v.message(f.W, rest-list)...)
+	return append(append(head, v.renderMessageList(f.W, list)...), v.renderMessage(f.W, rest-list)...)
 }
 
 type view struct {
@@ -55,7 +55,7 @@ type view struct {
 }
 
 // renderStats draws the statistics of the open queue.
-func (v view) figures(w, h int) []string {
+func (v view) renderStats(w, h int) []string {
 	box := component.Box{Title: v.t.Paint(style.Strong, component.CutAround(v.name, max(8, w-8), "", v.t.Glyphs.Ellipsis)), Pad: true}
 	if v.s.QueuesStale {
 		box.Right = v.t.Paint(style.Warn, "old figures: no leader answers")
@@ -68,7 +68,7 @@ func (v view) figures(w, h int) []string {
 		return box.Render(v.t, []string{
 			fmt.Sprintf("depth %s  %s   in %s/s   out %s/s   oldest %s   %s", component.Grouped(q.Depth), component.Depth(v.t, q.Trend, min(30, max(0, w-70))),
 				component.Short(q.InRate), component.Short(q.OutRate), oldest, component.Bytes(float64(q.Bytes))),
-			fmt.Sprintf("consumers %d   pending %d", q.Consumers, q.Pending) + v.paused(q) + v.scheduled(),
+			fmt.Sprintf("consumers %d   pending %d", q.Consumers, q.Pending) + v.pausedText(q) + v.scheduledText(),
 			fmt.Sprintf("ever in %s   ever acknowledged %s", component.Grouped(q.Enqueued), component.Grouped(q.Acked)),
 		}, w, h)
 	}
@@ -76,7 +76,7 @@ func (v view) figures(w, h int) []string {
 }
 
 // pausedText returns a notice if deliveries from the queue are paused.
-func (v view) paused(q *data.QueueRow) string {
+func (v view) pausedText(q *data.QueueRow) string {
 	if !q.Paused {
 		return ""
 	}
@@ -85,7 +85,7 @@ func (v view) paused(q *data.QueueRow) string {
 
 // scheduledText returns the number of scheduled messages for the queue and the time of the next
 // one.
-func (v view) scheduled() string {
+func (v view) scheduledText() string {
 	n := len(v.schedules.Schedules)
 	if n == 0 {
 		return ""
@@ -98,7 +98,7 @@ func (v view) scheduled() string {
 	return v.t.Paint(style.Accent, fmt.Sprintf("   scheduled %s, next %s", count, component.When(v.s.At, next))) + v.t.Paint(style.Dim, "  T shows them")
 }
 
-func (v view) messages(w, h int) []string {
+func (v view) renderMessageList(w, h int) []string {
 	title := v.t.Paint(style.Strong, "messages")
 	if v.search != "" {
 		title += v.t.Paint(style.Accent, "  search "+v.search)
@@ -138,28 +138,28 @@ func (v view) messages(w, h int) []string {
 			number = v.t.Paint(style.Accent, v.t.Glyphs.OK+number)
 		}
 		tb.Rows = append(tb.Rows, []string{number, time.UnixMilli(m.Timestamp).In(v.s.At.Location()).Format("15:04:05.000"), component.Short(float64(m.BodySize)),
-			state, preview(m)})
+			state, previewBody(m)})
 	}
 	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
 	return box.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
 // previewBody returns the message body on one line, or a placeholder for a binary body.
-func preview(m *adminapi.Message) string {
+func previewBody(m *adminapi.Message) string {
 	if m.Text == "" && len(m.Body) > 0 {
 		return fmt.Sprintf("<binary, %d bytes>", m.BodySize)
 	}
 	return component.Clean(m.Text)
 }
 
-func (v view) message(w, h int) []string {
+func (v view) renderMessage(w, h int) []string {
 	box := component.Box{Title: v.t.Paint(style.Strong, "message"), Footer: v.t.Paint(style.Dim, "v form  ←→ scroll")}
 	m, ok := v.selectedMessage()
 	if !ok || h < 3 {
 		return box.Render(v.t, nil, w, max(0, h))
 	}
 	box.Title = v.t.Paint(style.Strong, "message ") + component.Cut(m.ID, w-24, v.t.Glyphs.Ellipsis)
-	lines := v.where(m)
+	lines := v.replicationLines(m)
 	facts := fmt.Sprintf("priority %d", m.Priority)
 	if !m.Persistent {
 		facts += "   not durable"
@@ -178,7 +178,7 @@ func (v view) message(w, h int) []string {
 		lines = append(lines, v.t.Paint(style.Dim, hd.Name+": ")+hd.Value)
 	}
 	lines = append(lines, "")
-	lines = append(lines, v.body(m, w-2)...)
+	lines = append(lines, v.bodyLines(m, w-2)...)
 	if m.Truncated {
 		lines = append(lines, v.t.Paint(style.Dim, fmt.Sprintf("%s it goes on: %d bytes in all", v.t.Glyphs.Ellipsis, m.BodySize)))
 	}
@@ -188,7 +188,7 @@ func (v view) message(w, h int) []string {
 
 // replicationLines shows the message's log position, whether it is committed, and which nodes have
 // it on disk.
-func (v view) where(m adminapi.Message) []string {
+func (v view) replicationLines(m adminapi.Message) []string {
 	out := v.t.Paint(style.Dim, "log position ") + component.Grouped(m.Position)
 	if l := v.s.LeaderNode(); l != nil && l.Status.Positions.Commit > m.Position {
 		out += v.t.Paint(style.Good, " committed")
@@ -215,29 +215,29 @@ func (v view) where(m adminapi.Message) []string {
 
 // formatBody returns the body to display and its format. It resolves formatAuto to text or
 // hexadecimal, and indents JSON.
-func bodyOf(m adminapi.Message, form int) ([]byte, int) {
+func formatBody(m adminapi.Message, form int) ([]byte, int) {
 	raw := m.Body
 	if m.Text != "" {
 		raw = []byte(m.Text)
 	}
 	var pretty bytes.Buffer
-	if form == formAuto {
-		form = formText
+	if form == formatAuto {
+		form = formatText
 		switch {
 		case json.Valid(raw) && json.Indent(&pretty, raw, "", "  ") == nil:
 			raw = pretty.Bytes()
 		case m.Text == "" && len(m.Body) > 0:
-			form = formHex
+			form = formatHex
 		}
 	}
 	return raw, form
 }
 
 // bodyLines returns the message body in the selected format, wrapped to w cells.
-func (v view) body(m adminapi.Message, w int) []string {
-	raw, form := bodyOf(m, v.form)
+func (v view) bodyLines(m adminapi.Message, w int) []string {
+	raw, form := formatBody(m, v.format)
 	var out []string
-	if form == formHex {
+	if form == formatHex {
 		for _, l := range strings.Split(strings.TrimRight(hex.Dump(raw), "\n"), "\n") {
 			out = append(out, component.Clean(l))
 		}

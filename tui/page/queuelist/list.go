@@ -23,20 +23,20 @@ var Explanation = dialog.Explanation{Title: "queues",
 
 // List holds the state of the table. Create it with [New].
 type List struct {
-	order  int  // index of the sort column
-	turned bool // sort opposite to the column's default direction
-	filter string
-	cursor page.Cursor
-	queue  string // name of the selected queue
+	order    int  // index of the sort column
+	reversed bool // sort opposite to the column's default direction
+	filter   string
+	cursor   page.Cursor
+	queue    string // name of the selected queue
 
 	rows struct { // cached result of filtering and sorting
-		of      *data.QueueRow
-		all     int
-		order   int
-		turned  bool
-		filter  string
-		shown   []row
-		longest int // length of the longest queue name in bytes
+		of       *data.QueueRow
+		all      int
+		order    int
+		reversed bool
+		filter   string
+		shown    []row
+		longest  int // length of the longest queue name in bytes
 	}
 }
 
@@ -55,7 +55,7 @@ func (l *List) Filter() string { return l.filter }
 // Order describes the sort order, such as "depth, most first".
 func (l *List) Order() string {
 	c := columns[l.order]
-	return c.word + ", " + c.ends[boolInt(l.turned)] + " first"
+	return c.word + ", " + c.orderWords[boolInt(l.reversed)] + " first"
 }
 
 func boolInt(b bool) int {
@@ -67,19 +67,19 @@ func boolInt(b bool) int {
 
 // Selected returns the name of the queue under the cursor, or "" if the list is empty.
 func (l *List) Selected(s *data.Snapshot) string {
-	l.look(s)
+	l.refreshRows(s)
 	if len(l.rows.shown) == 0 {
 		return ""
 	}
-	return l.queueAt(s, l.place(s))
+	return l.queueAt(s, l.cursorRow(s))
 }
 
-// Move moves the cursor. The argument seen is the number of visible rows.
-func (l *List) Move(move page.MoveMsg, s *data.Snapshot, seen int) {
-	l.look(s)
-	l.cursor.At = l.place(s)
-	l.cursor.Move(move, len(l.rows.shown), seen)
-	l.choose(s, l.cursor.At)
+// Move moves the cursor. The list shows visible rows at a time.
+func (l *List) Move(move page.MoveMsg, s *data.Snapshot, visible int) {
+	l.refreshRows(s)
+	l.cursor.At = l.cursorRow(s)
+	l.cursor.Move(move, len(l.rows.shown), visible)
+	l.selectRow(s, l.cursor.At)
 }
 
 // Update handles [page.FilterMsg], [page.FindMsg] and [page.SortMsg] for the screen that owns the list.
@@ -88,15 +88,15 @@ func (l *List) Update(ctx *page.Context, msg tea.Msg) tea.Cmd {
 	case page.FilterMsg:
 		l.filter, l.cursor, l.queue = string(msg), page.Cursor{}, ""
 	case page.FindMsg:
-		if l.look(ctx.Snap); len(l.rows.shown) == 0 {
+		if l.refreshRows(ctx.Snap); len(l.rows.shown) == 0 {
 			return ctx.Status.Info("no queue matches")
 		}
-		l.choose(ctx.Snap, page.Cycle(l.place(ctx.Snap), int(msg), len(l.rows.shown)))
+		l.selectRow(ctx.Snap, page.Cycle(l.cursorRow(ctx.Snap), int(msg), len(l.rows.shown)))
 	case page.SortMsg:
 		if msg.Reverse {
-			l.turned = !l.turned
+			l.reversed = !l.reversed
 		} else {
-			l.order, l.turned = (l.order+1)%len(columns), false
+			l.order, l.reversed = (l.order+1)%len(columns), false
 		}
 		return ctx.Status.Info("sorted by " + l.Order())
 	}
@@ -110,7 +110,7 @@ func (l *List) Link(ctx *page.Context) page.Link {
 		Disabled: cmp.Or(keymap.Unless(ctx.Queues != nil, "messages cannot be looked at from here"), keymap.Unless(name != "", "choose a queue first"))}
 }
 
-func (l *List) choose(s *data.Snapshot, at int) {
+func (l *List) selectRow(s *data.Snapshot, at int) {
 	if at >= 0 && at < len(l.rows.shown) {
 		l.cursor.At, l.queue = at, l.queueAt(s, at)
 	}
@@ -121,7 +121,7 @@ func (l *List) queueAt(s *data.Snapshot, at int) string {
 }
 
 // cursorRow returns the current row of the selected queue.
-func (l *List) place(s *data.Snapshot) int {
+func (l *List) cursorRow(s *data.Snapshot) int {
 	at := max(0, min(l.cursor.At, len(l.rows.shown)-1))
 	if l.queue == "" {
 		return at
@@ -134,20 +134,20 @@ func (l *List) place(s *data.Snapshot) int {
 }
 
 // refreshRows filters and sorts the queues of s, unless the cached rows are still valid.
-func (l *List) look(s *data.Snapshot) {
+func (l *List) refreshRows(s *data.Snapshot) {
 	r := &l.rows
 	var of *data.QueueRow
 	if len(s.Queues) > 0 {
 		of = &s.Queues[0]
 	}
-	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.turned == l.turned && r.filter == l.filter {
+	if r.of == of && r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == l.filter {
 		return
 	}
 	var before []row // starting from the previous order makes sorting faster
-	if r.all == len(s.Queues) && r.order == l.order && r.turned == l.turned && r.filter == "" && l.filter == "" {
+	if r.all == len(s.Queues) && r.order == l.order && r.reversed == l.reversed && r.filter == "" && l.filter == "" {
 		before = r.shown
 	}
-	r.of, r.all, r.order, r.turned, r.filter = of, len(s.Queues), l.order, l.turned, l.filter
+	r.of, r.all, r.order, r.reversed, r.filter = of, len(s.Queues), l.order, l.reversed, l.filter
 	r.shown, r.longest = make([]row, 0, len(s.Queues)), 0
 	key, want := columns[l.order].key, strings.ToLower(l.filter)
 	for i := range s.Queues {
@@ -163,7 +163,7 @@ func (l *List) look(s *data.Snapshot) {
 		if key != nil {
 			x.key = -key(q)
 		}
-		if l.turned {
+		if l.reversed {
 			x.key = -x.key
 		}
 		r.shown = append(r.shown, x)

@@ -15,9 +15,8 @@ import (
 	"baton/tui/style"
 )
 
-// named are queues as people have them: 5,000 names of 200 characters that begin
-// alike.
-func named() *data.Snapshot {
+// longNamedQueues returns 5,000 queues whose 200-character names share a long prefix.
+func longNamedQueues() *data.Snapshot {
 	s := &data.Snapshot{}
 	for i := range 5000 {
 		s.Queues = append(s.Queues, data.QueueRow{Queue: adminapi.Queue{Name: "ap-southeast-2." + strings.Repeat("billing.", 21) + fmt.Sprintf("tenant-%010d", i),
@@ -30,10 +29,10 @@ func frame(s *data.Snapshot, w, h int) page.Frame {
 	return page.Frame{Snap: s, Theme: style.New(style.Plain, false, false), W: w, H: h}
 }
 
-func TestLongNames(t *testing.T) {
-	l, s := queuelist.New(), named()
+func TestLongNamesStayDistinct(t *testing.T) {
+	l, s := queuelist.New(), longNamedQueues()
 	for _, w := range []int{80, 140, 300} {
-		lines := l.Render(frame(s, w, 30), w, 30, queuelist.Look{Title: "queues", Focus: true})
+		lines := l.Render(frame(s, w, 30), w, 30, queuelist.Options{Title: "queues", Focus: true})
 		require.Len(t, lines, 30)
 		seen := map[string]bool{}
 		for _, line := range lines[2:29] {
@@ -49,7 +48,7 @@ func TestLongNames(t *testing.T) {
 }
 
 func TestEveryColumnSortsBothWays(t *testing.T) {
-	l, s := queuelist.New(), named()
+	l, s := queuelist.New(), longNamedQueues()
 	f := frame(s, 80, 20)
 	ctx := &page.Context{Frame: f}
 	first := func() int {
@@ -63,7 +62,7 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 	for range 8 {
 		l.Update(ctx, page.SortMsg{})
 		seen[l.Order()] = first()
-		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20, queuelist.Look{Title: "queues"}), "\n"), "the column that orders is always shown")
+		require.Regexp(t, "[▼▲]", strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues"}), "\n"), "the column that orders is always shown")
 		l.Update(ctx, page.SortMsg{Reverse: true})
 		seen[l.Order()] = first()
 	}
@@ -73,13 +72,13 @@ func TestEveryColumnSortsBothWays(t *testing.T) {
 	}
 }
 
-func TestFindMarksAndGoesRound(t *testing.T) {
-	l, s := queuelist.New(), named()
+func TestFindHighlightsAndWraps(t *testing.T) {
+	l, s := queuelist.New(), longNamedQueues()
 	f := frame(s, 80, 20)
 	ctx := &page.Context{Frame: f}
 	l.Update(ctx, page.FilterMsg("TENANT-000000123"))
 	f.Theme = style.New(style.Colour, false, false)
-	view := strings.Join(l.Render(f, 80, 20, queuelist.Look{Title: "queues", Focus: true}), "\n")
+	view := strings.Join(l.Render(f, 80, 20, queuelist.Options{Title: "queues", Focus: true}), "\n")
 	require.Contains(t, view, "10/5000")
 	require.Contains(t, view, f.Theme.Paint(style.Found, "tenant-000000123"))
 	begin := l.Selected(s)

@@ -15,13 +15,13 @@ import (
 
 // column is a sortable column of the table.
 type column struct {
-	title string
-	word  string
-	ends  [2]string // words for the default and the reversed order
-	width int
-	key   func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
-	text  func(*data.QueueRow) string
-	still bool // show the last known value while the data is stale
+	title      string
+	word       string
+	orderWords [2]string // words for the default and the reversed order
+	width      int
+	key        func(*data.QueueRow) float64 // sort key, highest first; nil sorts by name
+	text       func(*data.QueueRow) string
+	showStale  bool // show the last known value while the data is stale
 }
 
 const (
@@ -29,36 +29,36 @@ const (
 	byDepth
 )
 
-var most = [2]string{"most", "fewest"}
+var mostAndFewest = [2]string{"most", "fewest"}
 
 var columns = []column{
-	byName:  {title: "QUEUE", word: "name", ends: [2]string{"a", "z"}},
-	byDepth: {title: "DEPTH", word: "depth", ends: most, width: 10, still: true, key: func(q *data.QueueRow) float64 { return float64(q.Depth) }, text: func(q *data.QueueRow) string { return count(q.Depth) }},
-	{title: "IN/s", word: "in", ends: most, width: 7, key: func(q *data.QueueRow) float64 { return q.InRate }, text: func(q *data.QueueRow) string { return component.Short(q.InRate) }},
-	{title: "OUT/s", word: "out", ends: most, width: 7, key: func(q *data.QueueRow) float64 { return q.OutRate }, text: func(q *data.QueueRow) string { return component.Short(q.OutRate) }},
-	{title: "CONS", word: "consumers", ends: most, width: 5, key: func(q *data.QueueRow) float64 { return float64(q.Consumers) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }},
-	{title: "PENDING", word: "pending", ends: most, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.Pending) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }},
-	{title: "OLDEST", word: "oldest message", ends: [2]string{"oldest", "youngest"}, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.OldestMS) }, text: oldest},
-	{title: "BYTES", word: "bytes", ends: most, width: 8, still: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
+	byName:  {title: "QUEUE", word: "name", orderWords: [2]string{"a", "z"}},
+	byDepth: {title: "DEPTH", word: "depth", orderWords: mostAndFewest, width: 10, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Depth) }, text: func(q *data.QueueRow) string { return formatDepth(q.Depth) }},
+	{title: "IN/s", word: "in", orderWords: mostAndFewest, width: 7, key: func(q *data.QueueRow) float64 { return q.InRate }, text: func(q *data.QueueRow) string { return component.Short(q.InRate) }},
+	{title: "OUT/s", word: "out", orderWords: mostAndFewest, width: 7, key: func(q *data.QueueRow) float64 { return q.OutRate }, text: func(q *data.QueueRow) string { return component.Short(q.OutRate) }},
+	{title: "CONS", word: "consumers", orderWords: mostAndFewest, width: 5, key: func(q *data.QueueRow) float64 { return float64(q.Consumers) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Consumers) }},
+	{title: "PENDING", word: "pending", orderWords: mostAndFewest, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.Pending) }, text: func(q *data.QueueRow) string { return strconv.Itoa(q.Pending) }},
+	{title: "OLDEST", word: "oldest message", orderWords: [2]string{"oldest", "youngest"}, width: 8, key: func(q *data.QueueRow) float64 { return float64(q.OldestMS) }, text: formatOldest},
+	{title: "BYTES", word: "bytes", orderWords: mostAndFewest, width: 8, showStale: true, key: func(q *data.QueueRow) float64 { return float64(q.Bytes) }, text: func(q *data.QueueRow) string { return component.Bytes(float64(q.Bytes)) }},
 }
 
 // columnPriority lists the columns in the order in which they get space.
-var byWorth = []int{byDepth, 2, 3, 4, trend, 6, 5, 7}
+var columnPriority = []int{byDepth, 2, 3, 4, trend, 6, 5, 7}
 
 const (
-	trend      = -1
-	trendWidth = 12
-	nameLeast  = 18
+	trend        = -1
+	trendWidth   = 12
+	minNameWidth = 18
 )
 
-func count(n uint64) string {
+func formatDepth(n uint64) string {
 	if s := component.Grouped(n); len(s) <= 10 {
 		return s
 	}
 	return component.Short(float64(n))
 }
 
-func oldest(q *data.QueueRow) string {
+func formatOldest(q *data.QueueRow) string {
 	if q.OldestMS == 0 {
 		return "–"
 	}
@@ -67,10 +67,10 @@ func oldest(q *data.QueueRow) string {
 
 // visibleColumns returns the columns that fit beside the queue name in w cells, in display order.
 // The sort column has the highest priority.
-func (l *List) fitting(w int) []int {
-	room := w - 2 - max(nameLeast, min(l.rows.longest, w*2/5))
+func (l *List) visibleColumns(w int) []int {
+	room := w - 2 - max(minNameWidth, min(l.rows.longest, w*2/5))
 	var out []int
-	for _, c := range append([]int{l.order}, byWorth...) {
+	for _, c := range append([]int{l.order}, columnPriority...) {
 		need := trendWidth + 1
 		if c != trend {
 			need = columns[c].width + 1
@@ -89,13 +89,13 @@ func (l *List) fitting(w int) []int {
 }
 
 // newTable returns a table without rows for w cells, and the indexes of its columns after the name.
-func (l *List) table(t style.Theme, w int) (component.Table, []int) {
-	shown := l.fitting(w)
+func (l *List) newTable(t style.Theme, w int) (component.Table, []int) {
+	shown := l.visibleColumns(w)
 	head := func(c int) string {
 		if c != l.order {
 			return columns[c].title
 		}
-		rising := l.turned != (c == byName)
+		rising := l.reversed != (c == byName)
 		if rising {
 			return columns[c].title + t.Glyphs.Rising
 		}
@@ -113,36 +113,36 @@ func (l *List) table(t style.Theme, w int) (component.Table, []int) {
 }
 
 // Options controls how a list is drawn.
-type Look struct {
+type Options struct {
 	Title string
 	Focus bool
 	Pad   bool // leave one blank column inside each side of the border
 }
 
 // Render draws the list in a box of w by h cells.
-func (l *List) Render(f page.Frame, w, h int, look Look) []string {
+func (l *List) Render(f page.Frame, w, h int, opts Options) []string {
 	t, s := f.Theme, f.Snap
-	l.look(s)
-	at, n := l.place(s), len(l.rows.shown)
-	box := component.Box{Title: l.title(f, look.Title, n), Focus: look.Focus, Pad: look.Pad}
-	tb, shown := l.table(t, box.Inner(w))
+	l.refreshRows(s)
+	at, n := l.cursorRow(s), len(l.rows.shown)
+	box := component.Box{Title: l.titleText(f, opts.Title, n), Focus: opts.Focus, Pad: opts.Pad}
+	tb, shown := l.newTable(t, box.Inner(w))
 	seen := max(0, h-3)
 	from := component.Scroll(0, at, seen, n)
-	tb.Cursor, tb.Focus, tb.Dim = at-from, look.Focus, s.QueuesStale
+	tb.Cursor, tb.Focus, tb.Dim = at-from, opts.Focus, s.QueuesStale
 	name := tb.Widths(box.Inner(w))[0]
 	for _, r := range l.rows.shown[from:min(n, from+seen)] {
-		tb.Rows = append(tb.Rows, l.cells(t, s, &s.Queues[r.at], shown, name))
+		tb.Rows = append(tb.Rows, l.rowCells(t, s, &s.Queues[r.at], shown, name))
 	}
 	lines := tb.Render(t, box.Inner(w), h-2)
 	if n == 0 {
-		lines = append(lines, t.Paint(style.Dim, "  "+l.none(s)))
+		lines = append(lines, t.Paint(style.Dim, "  "+l.emptyText(s)))
 	} else {
-		box.Footer = l.foot(f, &s.Queues[l.rows.shown[at].at], look.Focus, w)
+		box.Footer = l.footerText(f, &s.Queues[l.rows.shown[at].at], opts.Focus, w)
 	}
 	return box.Render(t, lines, w, h)
 }
 
-func (l *List) cells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []int, name int) []string {
+func (l *List) rowCells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []int, name int) []string {
 	out := []string{component.Mark(t, component.CutAround(q.Name, name, l.filter, t.Glyphs.Ellipsis), l.filter)}
 	for _, c := range shown {
 		switch {
@@ -150,7 +150,7 @@ func (l *List) cells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []
 			out = append(out, component.Depth(t, q.Trend, trendWidth))
 		case !s.QueuesStale:
 			out = append(out, columns[c].text(q))
-		case columns[c].still:
+		case columns[c].showStale:
 			out = append(out, columns[c].text(q)+"?")
 		default:
 			out = append(out, "–")
@@ -159,7 +159,7 @@ func (l *List) cells(t style.Theme, s *data.Snapshot, q *data.QueueRow, shown []
 	return out
 }
 
-func (l *List) title(f page.Frame, title string, shown int) string {
+func (l *List) titleText(f page.Frame, title string, shown int) string {
 	t, s := f.Theme, f.Snap
 	out := t.Paint(style.Strong, title) + fmt.Sprintf(" %d", len(s.Queues))
 	if l.filter != "" {
@@ -174,7 +174,7 @@ func (l *List) title(f page.Frame, title string, shown int) string {
 
 // footerText returns the key hints, preceded by the reason why the selected queue is blocked or not
 // draining.
-func (l *List) foot(f page.Frame, q *data.QueueRow, focus bool, w int) string {
+func (l *List) footerText(f page.Frame, q *data.QueueRow, focus bool, w int) string {
 	t, keys := f.Theme, ""
 	if f.Hints.Filter != "" {
 		keys = f.Hints.Filter + " filter"
@@ -189,7 +189,7 @@ func (l *List) foot(f page.Frame, q *data.QueueRow, focus bool, w int) string {
 	return t.Paint(style.Warn, component.Cut(why, w-component.Width(keys)-10, t.Glyphs.Ellipsis)) + "   " + t.Paint(style.Dim, keys)
 }
 
-func (l *List) none(s *data.Snapshot) string {
+func (l *List) emptyText(s *data.Snapshot) string {
 	switch {
 	case l.filter != "" && len(s.Queues) > 0:
 		return "no queue matches the filter; esc clears it"
@@ -202,11 +202,11 @@ func (l *List) none(s *data.Snapshot) string {
 // Click handles a click at (x, y) in a list drawn by [List.Render] with the same arguments. A click
 // on a row selects its queue, and a click on a header sorts by that column. Click reports whether a
 // row was hit.
-func (l *List) Click(x, y int, f page.Frame, w, h int, look Look) bool {
-	l.look(f.Snap)
-	box := component.Box{Pad: look.Pad}
+func (l *List) Click(x, y int, f page.Frame, w, h int, opts Options) bool {
+	l.refreshRows(f.Snap)
+	box := component.Box{Pad: opts.Pad}
 	if y == 1 {
-		tb, shown := l.table(f.Theme, box.Inner(w))
+		tb, shown := l.newTable(f.Theme, box.Inner(w))
 		at := tb.ColumnAt(box.Inner(w), x-(w-box.Inner(w))/2)
 		switch {
 		case at < 0 || at > 0 && shown[at-1] == trend:
@@ -215,16 +215,16 @@ func (l *List) Click(x, y int, f page.Frame, w, h int, look Look) bool {
 			at = shown[at-1]
 		}
 		if at == l.order {
-			l.turned = !l.turned
+			l.reversed = !l.reversed
 		} else {
-			l.order, l.turned = at, false
+			l.order, l.reversed = at, false
 		}
 		return false
 	}
 	if y < 2 || y >= h-1 {
 		return false
 	}
-	at := component.Scroll(0, l.place(f.Snap), h-3, len(l.rows.shown)) + y - 2
-	l.choose(f.Snap, at)
+	at := component.Scroll(0, l.cursorRow(f.Snap), h-3, len(l.rows.shown)) + y - 2
+	l.selectRow(f.Snap, at)
 	return at < len(l.rows.shown)
 }

@@ -21,9 +21,9 @@ var explanation = dialog.Explanation{Title: "replication",
 
 // Page is the model of the screen.
 type Page struct {
-	ctx    *page.Context
-	cursor page.Cursor
-	own    bool // scale each follower's chart separately
+	ctx            *page.Context
+	cursor         page.Cursor
+	separateScales bool // scale each follower's chart separately
 }
 
 // Init implements [tea.Model].
@@ -53,7 +53,7 @@ func (p *Page) Update(msg tea.Msg) (tea.Model, tea.Cmd) {
 
 // KeyMap implements [page.Page].
 func (p *Page) KeyMap() keymap.Map {
-	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "one scale for the lag of all followers, or one for each", InFooter: true, Run: keymap.Toggle(&p.own)}}
+	return keymap.Map{{Keys: []string{"v"}, Label: "scale", Help: "one scale for the lag of all followers, or one for each", InFooter: true, Run: keymap.Toggle(&p.separateScales)}}
 }
 
 // State implements [page.Page].

@@ -15,14 +15,14 @@ func (p *Page) render(f page.Frame) []string {
 	v := view{Page: p, Frame: f, t: f.Theme, s: f.Snap}
 	table := min(len(f.Snap.Nodes)+3, max(4, f.H/2))
 	if f.Small() {
-		return append(v.positions(f.W, table), v.charts(f.W, max(0, f.H-table))...)
+		return append(v.renderPositions(f.W, table), v.renderLagCharts(f.W, max(0, f.H-table))...)
 	}
-	out := v.positions(f.W, table)
+	out := v.renderPositions(f.W, table)
 	rest := f.H - table
 	facts := min(9, rest/2)
-	out = append(out, v.charts(f.W, rest-facts)...)
+	out = append(out, v.renderLagCharts(f.W, rest-facts)...)
 	half := f.W / 2
-	return append(out, component.Beside([]int{half, f.W - half}, v.quorum(half, facts), v.flow(f.W-half, facts))...)
+	return append(out, component.Beside([]int{half, f.W - half}, v.renderQuorum(half, facts), v.renderThroughput(f.W-half, facts))...)
 }
 
 type view struct {
@@ -32,9 +32,9 @@ type view struct {
 	s *data.Snapshot
 }
 
-func (v view) title(s string) string { return v.t.Paint(style.Strong, s) }
+func (v view) paintTitle(s string) string { return v.t.Paint(style.Strong, s) }
 
-func (v view) positions(w, h int) []string {
+func (v view) renderPositions(w, h int) []string {
 	tb := component.Table{
 		Columns: []component.Column{{Title: "NODE", Width: 5}, {Title: "STATE"}, {Title: "RECEIVED", Width: 13, Right: true}, {Title: "FLUSHED", Width: 13, Right: true},
 			{Title: "COMMIT", Width: 13, Right: true}, {Title: "APPLIED", Width: 13, Right: true}, {Title: "LAG", Width: 8, Right: true},
@@ -53,8 +53,8 @@ func (v view) positions(w, h int) []string {
 		tb.Rows = append(tb.Rows, cells)
 	}
 	tb.Offset = component.Scroll(0, max(0, tb.Cursor), h-3, len(tb.Rows))
-	title := v.title("positions of the log") + v.t.Paint(style.Dim, "  bytes")
-	return component.Box{Title: title, Focus: true, Footer: v.chainText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
+	title := v.paintTitle("positions of the log") + v.t.Paint(style.Dim, "  bytes")
+	return component.Box{Title: title, Focus: true, Footer: v.consistencyText()}.Render(v.t, tb.Render(v.t, w-2, h-2), w, h)
 }
 
 func (v view) nodeRow(n *data.Node) []string {
@@ -94,7 +94,7 @@ func (v view) nodeRow(n *data.Node) []string {
 }
 
 // consistencyText returns the result of comparing the replicas' logs.
-func (v view) chainText() string {
+func (v view) consistencyText() string {
 	switch c := v.s.Chains; {
 	case c.Differ:
 		return v.t.Paint(style.Bad, "logs DIFFER at "+component.Grouped(c.Position))
@@ -106,7 +106,7 @@ func (v view) chainText() string {
 }
 
 // renderLagCharts draws each follower's lag over the last two minutes, and its catch-up progress.
-func (v view) charts(w, h int) []string {
+func (v view) renderLagCharts(w, h int) []string {
 	var followers []*data.Node
 	for i := range v.s.Nodes {
 		if n := &v.s.Nodes[i]; !n.State.Leads() {
@@ -115,26 +115,26 @@ func (v view) charts(w, h int) []string {
 	}
 	shared := 0.0
 	for _, n := range followers {
-		shared = max(shared, highest(n.Lag))
+		shared = max(shared, maxValue(n.Lag))
 	}
 	text := "  two minutes, one scale: " + component.Bytes(max(shared, page.LagFloor))
-	if v.own {
+	if v.separateScales {
 		text, shared = "  two minutes, each to its own scale", 0
 	}
-	title := v.title("lag behind the leader") + v.t.Paint(style.Dim, text)
+	title := v.paintTitle("lag behind the leader") + v.t.Paint(style.Dim, text)
 	if len(followers) == 0 || h < 4 {
 		return component.Box{Title: title}.Render(v.t, []string{v.t.Paint(style.Dim, "no follower")}, w, h)
 	}
 	foot := v.t.Paint(style.Dim, "v scale")
 	var lines []string
 	for i, rows := range component.Split(h-2, len(followers)) {
-		lines = append(lines, v.chart(followers[i], w-2, rows, shared)...)
+		lines = append(lines, v.renderLagChart(followers[i], w-2, rows, shared)...)
 	}
 	return component.Box{Title: title, Footer: foot}.Render(v.t, lines, w, h)
 }
 
 // renderLagChart draws one follower's lag. The scale reaches at least shared bytes.
-func (v view) chart(n *data.Node, w, h int, shared float64) []string {
+func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 	if h <= 0 {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (v view) chart(n *data.Node, w, h int, shared float64) []string {
 	if n.LagBytes > 0 && n.LagSeconds > 0 {
 		now += ", " + component.Seconds(n.LagSeconds)
 	}
-	top := "most " + component.Bytes(highest(n.Lag))
+	top := "most " + component.Bytes(maxValue(n.Lag))
 	lagRole := page.LagRole(n)
 	bar := max(1, w-8-22)
 	if h == 1 {
@@ -163,12 +163,12 @@ func (v view) chart(n *data.Node, w, h int, shared float64) []string {
 		}
 		out = append(out, component.Pad(label, 7)+v.t.Paint(lagRole, component.Pad(row, bar))+" "+side)
 	}
-	return append(out, "       "+v.progress(n, max(0, w-8)))
+	return append(out, "       "+v.catchUpLine(n, max(0, w-8)))
 }
 
 // catchUpLine returns a progress bar with rate and remaining time, or the link status if the
 // follower is not catching up.
-func (v view) progress(n *data.Node, w int) string {
+func (v view) catchUpLine(n *data.Node, w int) string {
 	f := n.Follower
 	if f == nil || f.CatchUp == nil {
 		return v.t.Paint(style.Dim, component.Cut(v.linkText(n), w, v.t.Glyphs.Ellipsis))
@@ -198,7 +198,7 @@ func (v view) linkText(n *data.Node) string {
 	return "no link to a leader"
 }
 
-func (v view) quorum(w, h int) []string {
+func (v view) renderQuorum(w, h int) []string {
 	q := v.s.Quorum
 	var lines []string
 	if l := v.s.LeaderNode(); l != nil {
@@ -227,10 +227,10 @@ func (v view) quorum(w, h int) []string {
 	if len(q.Missing) > 0 {
 		lines = append(lines, v.t.Paint(style.Warn, "missing: "+strings.Join(q.Missing, ", ")))
 	}
-	return component.Box{Title: v.title("quorum")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("quorum")}.Render(v.t, lines, w, h)
 }
 
-func (v view) flow(w, h int) []string {
+func (v view) renderThroughput(w, h int) []string {
 	lines := []string{v.t.Paint(style.Dim, "no leader")}
 	if l := v.s.LeaderNode(); l != nil {
 		p := l.Status.Positions
@@ -247,10 +247,10 @@ func (v view) flow(w, h int) []string {
 			lines = append(lines, v.t.Paint(style.Warn, v.t.Glyphs.Down+" link "+k.From+" "+v.t.Glyphs.Arrow+" "+k.To+": "+k.Trouble()))
 		}
 	}
-	return component.Box{Title: v.title("flow")}.Render(v.t, lines, w, h)
+	return component.Box{Title: v.paintTitle("flow")}.Render(v.t, lines, w, h)
 }
 
-func highest(values []float64) float64 {
+func maxValue(values []float64) float64 {
 	m := 0.0
 	for _, x := range values {
 		if x > m {
