@@ -15,7 +15,7 @@ import (
 func (m *Model) renderHeader() string {
 	s, t := m.ctx.Snap, m.ctx.Theme
 	left := " " + t.Paint(style.Strong, m.cfg.Product) + "  " + component.Cut(s.Cluster, 20, t.Glyphs.Ellipsis) + "  " + m.modeBadge()
-	g, role := page.HealthLook(t, s.Health)
+	g, role := page.HealthStyle(t, s.Health)
 	health := t.Paint(role, g) + " " + t.Paint(style.Strong, t.Paint(role, s.Health.Word()))
 	quorum := fmt.Sprintf("quorum %d/%d", s.Quorum.Have, s.Quorum.Replicas)
 	if s.Quorum.Replicas == 0 {
@@ -82,7 +82,7 @@ func (m *Model) modeBadge() string {
 // summaryLine returns the health, leader and quorum in one line, for very small terminals.
 func summaryLine(f page.Frame) string {
 	s, t := f.Snap, f.Theme
-	g, role := page.HealthLook(t, s.Health)
+	g, role := page.HealthStyle(t, s.Health)
 	leader := cmp.Or(s.Leader, "no leader")
 	return component.Fit(f.W,
 		t.Paint(role, g+" "+s.Health.Word())+" "+leader+fmt.Sprintf(" %d/%d", s.Quorum.Have, s.Quorum.Replicas),

@@ -71,9 +71,9 @@ func (c writableViewer) Run(ctx context.Context, publish func(*data.Snapshot)) e
 type Viewer struct {
 	// FilterLesson, if not nil, returns the part of a lesson that this viewer may see. It must be
 	// set before Run.
-	Sees func(*data.Lesson) *data.Lesson
-	hub  *Hub
-	box  mailbox[*data.Snapshot]
+	FilterLesson func(*data.Lesson) *data.Lesson
+	hub          *Hub
+	box          mailbox[*data.Snapshot]
 }
 
 // Viewer returns a new viewer. The viewer is subscribed only while its Run method runs.
@@ -98,9 +98,9 @@ func (v *Viewer) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case s := <-v.box:
-			if v.Sees != nil {
+			if v.FilterLesson != nil {
 				own := *s
-				own.Lesson, s = v.Sees(s.Lesson), &own
+				own.Lesson, s = v.FilterLesson(s.Lesson), &own
 			}
 			publish(s)
 		}

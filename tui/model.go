@@ -62,7 +62,7 @@ func newModel(base context.Context, cfg Config, screens []page.Screen) *Model {
 		Base:  base, Queues: cfg.Queues, Teacher: cfg.Lesson, Launched: cfg.Launched, ExportDir: cfg.ExportDir, Clipboard: cfg.Clipboard,
 	}
 	if cfg.ReadOnly {
-		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyWhy, defaultReadOnlyReason)
+		ctx.ReadOnly = cmp.Or(cfg.ReadOnlyReason, defaultReadOnlyReason)
 	} else {
 		ctx.Hints.ActionMenu = actionmenu.OpenKey
 	}
@@ -206,7 +206,7 @@ func (m *Model) requestQuit() tea.Cmd {
 			}
 		}
 	}
-	if !m.cfg.Launched || m.cfg.Stays || running == 0 {
+	if !m.cfg.Launched || m.cfg.KeepRunning || running == 0 {
 		return tea.Quit
 	}
 	text := fmt.Sprintf("%d launched processes stop with the console.", running)

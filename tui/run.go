@@ -63,24 +63,24 @@ func CheckTerminal(in, out *os.File) error {
 
 // Config configures the console. Only Source is required.
 type Config struct {
-	Source   Source
-	Product  string // name in the header; defaults to "baton"
-	Cluster  string
-	Launched bool     // the console started the nodes, so quitting asks for confirmation
-	Stays    bool     // launched nodes outlive the console, so quitting needs no confirmation
-	CLI      data.CLI // used to display the shell command equivalent to an action
-	ReadOnly bool     // refuse every action that changes the cluster
+	Source      Source
+	Product     string // name in the header; defaults to "baton"
+	Cluster     string
+	Launched    bool     // the console started the nodes, so quitting asks for confirmation
+	KeepRunning bool     // launched nodes outlive the console, so quitting needs no confirmation
+	CLI         data.CLI // used to display the shell command equivalent to an action
+	ReadOnly    bool     // refuse every action that changes the cluster
 	// ReadOnlyReason replaces the default message for refused actions.
-	ReadOnlyWhy string
-	Player      *record.Player // controls the recording that Source plays; nil for a live cluster
-	Queues      page.Queues    // nil disables the queue, client and schedule actions
-	Lesson      page.Teacher   // nil if this console cannot run lessons
-	ExportDir   string         // directory for reports and screenshots; empty disables saving
-	Remote      bool           // the terminal is remote, so the console cannot be suspended
-	Theme       style.Theme
-	NoMouse     bool
-	In, Out     *os.File  // two distinct terminal files; default to stdin and stdout
-	Clipboard   io.Writer // receives OSC 52 clipboard sequences; defaults to Out
+	ReadOnlyReason string
+	Player         *record.Player // controls the recording that Source plays; nil for a live cluster
+	Queues         page.Queues    // nil disables the queue, client and schedule actions
+	Lesson         page.Teacher   // nil if this console cannot run lessons
+	ExportDir      string         // directory for reports and screenshots; empty disables saving
+	Remote         bool           // the terminal is remote, so the console cannot be suspended
+	Theme          style.Theme
+	NoMouse        bool
+	In, Out        *os.File  // two distinct terminal files; default to stdin and stdout
+	Clipboard      io.Writer // receives OSC 52 clipboard sequences; defaults to Out
 
 	ShowResult time.Duration // how long the overview shows a finished failover; defaults to 8s
 	// Grace limits how long Run waits for the terminal and for the source during shutdown. It

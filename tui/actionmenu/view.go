@@ -80,7 +80,7 @@ func joinTargets(t style.Theme, s *data.Snapshot, target, gap string) string {
 		glyph, role := t.Glyphs.Leader, style.Follow
 		word := ""
 		if n := s.NodeByID(id); n != nil {
-			glyph, role = page.StateLook(t, n.State)
+			glyph, role = page.StateStyle(t, n.State)
 			word = " " + n.State.Word()
 		} else if p := s.ProcessByName(id); p != nil {
 			if p.State != data.ProcessRunning {

@@ -6,7 +6,7 @@ import (
 )
 
 // StateStyle returns the symbol and color role for a node state.
-func StateLook(t style.Theme, s data.State) (glyph string, role style.Role) {
+func StateStyle(t style.Theme, s data.State) (glyph string, role style.Role) {
 	g := t.Glyphs
 	switch s {
 	case data.StateLeader:
@@ -32,7 +32,7 @@ func StateLook(t style.Theme, s data.State) (glyph string, role style.Role) {
 }
 
 // HealthStyle returns the symbol and color role for the cluster's health.
-func HealthLook(t style.Theme, h data.Health) (glyph string, role style.Role) {
+func HealthStyle(t style.Theme, h data.Health) (glyph string, role style.Role) {
 	g := t.Glyphs
 	switch h {
 	case data.HealthHealthy:

@@ -246,9 +246,9 @@ func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, fun
 	cfg.Lesson, cfg.Player, cfg.Queues = nil, nil, nil
 	if s.cfg.Course != nil {
 		voter := s.voter(sess)
-		cfg.Lesson, viewer.Sees = voter, voter.FilterView
+		cfg.Lesson, viewer.FilterLesson = voter, voter.FilterView
 	}
-	cfg.ReadOnlyWhy = "this screen is for looking only"
+	cfg.ReadOnlyReason = "this screen is for looking only"
 	return cfg, func() {}, nil
 }
 

@@ -84,7 +84,7 @@ func (r *Room) Enter(_ context.Context, login string) (cfg tui.Config, leave fun
 	s.Who = login
 	s.Consoles++
 	c := s.cluster
-	cfg = tui.Config{Source: s.hub.Console(), Cluster: fmt.Sprintf("seat %d", s.Number), Launched: true, Stays: true, CLI: c.CLI, Queues: c.Source, Lesson: c.Course}
+	cfg = tui.Config{Source: s.hub.Console(), Cluster: fmt.Sprintf("seat %d", s.Number), Launched: true, KeepRunning: true, CLI: c.CLI, Queues: c.Source, Lesson: c.Course}
 	return cfg, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()

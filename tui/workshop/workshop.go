@@ -243,7 +243,7 @@ func (m *Model) rows(seats []Seat) []string {
 // facts is how the cluster of a seat fares.
 func (m *Model) facts(s Seat) []string {
 	t, snap := m.cfg.Theme, s.Snap
-	_, role := page.HealthLook(t, snap.Health)
+	_, role := page.HealthStyle(t, snap.Health)
 	count, last := 0, ""
 	for _, r := range snap.Failovers {
 		if r.FalseAlarm() {

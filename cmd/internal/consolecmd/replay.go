@@ -61,7 +61,7 @@ func ReplayCommand() *cobra.Command {
 				f.SetSpeed(speed)
 			})
 			cfg := tui.Config{Source: player, Cluster: r.Header.Cluster, ReadOnly: true, Theme: theme, NoMouse: f.noMouse, ExportDir: exportDir(),
-				ReadOnlyWhy: "this is a recording: what happened is done"}
+				ReadOnlyReason: "this is a recording: what happened is done"}
 			shown, stop, err := others.start(player, nil, cfg, cmd.ErrOrStderr(), slog.New(slog.DiscardHandler))
 			if err != nil {
 				return err

@@ -124,7 +124,7 @@ func (v view) memberRow(r row) []string {
 	word := v.t.Paint(style.Bad, v.t.Glyphs.Down+" no session")
 	switch n := v.s.NodeByID(r.node); {
 	case n != nil && (r.member != nil || n.State.Leads() || n.State.Follows()):
-		g, role := page.StateLook(v.t, n.State)
+		g, role := page.StateStyle(v.t, n.State)
 		text := n.State.Word()
 		if d := n.Detail(); d != "" {
 			text += " " + d

@@ -79,7 +79,7 @@ func (v view) renderNodes(w, h int) []string {
 	line := ""
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
-		g, role := page.StateLook(v.t, n.State)
+		g, role := page.StateStyle(v.t, n.State)
 		text := n.State.Word()
 		if n.State.Follows() {
 			text = n.Detail()

@@ -14,7 +14,7 @@ import (
 // renderNodeDetails draws the pane with the full status of a node.
 func renderNodeDetails(f page.Frame, n *data.Node) []string {
 	t, st := f.Theme, n.Status
-	g, role := page.StateLook(t, n.State)
+	g, role := page.StateStyle(t, n.State)
 	word := strings.TrimSpace(n.State.Word() + " " + n.State.Detail())
 	box := component.Box{Title: t.Paint(style.Strong, n.ID) + " " + t.Paint(role, g+" "+word), Right: t.Paint(style.Dim, "version "+st.Version)}
 	w := f.W - 4

@@ -18,7 +18,7 @@ func (v view) renderCard(i, w, h int) []string {
 	n := &v.s.Nodes[i]
 	box := component.Box{Title: v.paintTitle(n.ID), Pad: v.tall, Focus: v.hasFocus(paneNode) && v.node == i}
 	if !box.Focus {
-		switch _, role := page.StateLook(v.t, n.State); {
+		switch _, role := page.StateStyle(v.t, n.State); {
 		case role == style.Bad:
 			box.Alarm = style.Bad
 		case n.State == data.StatePaused, n.State == data.StateUnknown:
@@ -40,7 +40,7 @@ func (v view) renderCard(i, w, h int) []string {
 
 // stateLine returns the first line of a card, with the node's state on the left.
 func (v view) stateLine(n *data.Node, right string, w int) string {
-	g, role := page.StateLook(v.t, n.State)
+	g, role := page.StateStyle(v.t, n.State)
 	left := v.t.Paint(role, g) + " " + v.t.Paint(style.Strong, v.t.Paint(role, n.State.Word()))
 	detail := n.Detail()
 	switch {

@@ -56,7 +56,7 @@ func (v view) nodesLine(w int) string {
 	long, short := "", ""
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
-		g, role := page.StateLook(v.t, n.State)
+		g, role := page.StateStyle(v.t, n.State)
 		word := ""
 		switch {
 		case n.State.Leads():

@@ -83,7 +83,7 @@ func (v view) nodesTable(w, h int) []string {
 	}
 	for i := range v.s.Nodes {
 		n := &v.s.Nodes[i]
-		g, role := page.StateLook(v.t, n.State)
+		g, role := page.StateStyle(v.t, n.State)
 		word := n.State.Word()
 		if d := n.Detail(); d != "" {
 			word += " " + d

@@ -58,7 +58,7 @@ func (v view) renderPositions(w, h int) []string {
 }
 
 func (v view) nodeRow(n *data.Node) []string {
-	g, role := page.StateLook(v.t, n.State)
+	g, role := page.StateStyle(v.t, n.State)
 	word := n.State.Word()
 	if d := n.Detail(); n.State == data.StateReplaced {
 		word += " " + d
@@ -139,7 +139,7 @@ func (v view) renderLagChart(n *data.Node, w, h int, shared float64) []string {
 		return nil
 	}
 	floor := max(shared, page.LagFloor)
-	g, role := page.StateLook(v.t, n.State)
+	g, role := page.StateStyle(v.t, n.State)
 	head := v.t.Paint(role, g) + " " + component.Pad(n.ID, 4)
 	now := component.Bytes(n.LagBytes)
 	if n.LagBytes > 0 && n.LagSeconds > 0 {
