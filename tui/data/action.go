@@ -8,7 +8,7 @@ import (
 	"baton/tui/component"
 )
 
-// Can says whether an action is possible on this cluster at all, and if not, why.
+// Can reports whether the cluster supports an action. If it does not, why holds the reason.
 func (s *Source) Can(action string) (ok bool, why string) {
 	if s.cfg.Local == nil {
 		if v, known := VerbByName(action); known && v.Remote.Do != nil {
@@ -19,8 +19,8 @@ func (s *Source) Can(action string) (ok bool, why string) {
 	return s.cfg.Local.Supports(action)
 }
 
-// Do performs an action on a node and enters it in the timeline. It may block
-// until ctx ends.
+// Do performs an action on a node and adds it to the event list. It may block until ctx is done. It
+// returns [ErrUnsupported] if the cluster does not support the action.
 func (s *Source) Do(ctx context.Context, action, node string) error {
 	if ok, why := s.Can(action); !ok {
 		return fmt.Errorf("%w: %s %s: %s", ErrUnsupported, action, node, why)
@@ -57,18 +57,18 @@ func (s *Source) addNote(e adminapi.Event) {
 	s.poke()
 }
 
-// KindConsole marks events that the console added itself.
+// KindConsole is the kind of the events that record user actions.
 const KindConsole = "console.action"
 
-// Fields of events of KindConsole.
+// Field names of [KindConsole] events.
 const (
-	FieldCommand = "cli"   // the command that does the same from another terminal
-	FieldPlan    = "fault" // the flag by which a headless run does it again
+	FieldCommand = "cli"   // equivalent command line
+	FieldPlan    = "fault" // --fault flag that repeats the action in a headless demo
 )
 
-// ask uses the admin listener, the only way into a cluster of somebody else.
+// doRemote performs an action through the admin API of an attached cluster.
 func (s *Source) ask(ctx context.Context, action, node string) error {
-	v, _ := VerbByName(action) // Can has found it
+	v, _ := VerbByName(action) // Source.Can has validated the action
 	return v.Remote.Do(ctx, s.clientOf, s.Snapshot().Leader, node)
 }
 

@@ -11,15 +11,15 @@ import (
 	"baton/tui/component"
 )
 
-// Snapshot puts together what is known now. Run calls it for every
-// publication; it may be called at any time, also without Run.
+// Snapshot assembles the current state of the cluster. Run calls it for every publication. It is
+// safe to call at any time, even without Run.
 func (s *Source) Snapshot() *Snapshot {
 	var processes []Process
 	var ledger Ledger
 	var links []Link
 	var runs []failover.Run
 	local := s.cfg.Local
-	if local != nil { // never under the lock: it is somebody else's code
+	if local != nil { // call Local without holding s.mu
 		processes, ledger, runs, links = Cleaned(local.Processes()), local.Ledger(), local.Failovers(), local.Links()
 	} else {
 		s.mu.Lock()
@@ -57,7 +57,7 @@ func (s *Source) collect() *Snapshot {
 	newest := map[string]*poller{}
 	for _, p := range s.mu.pollers {
 		if old := newest[p.id]; old == nil || p.seenAt.After(old.seenAt) {
-			newest[p.id] = p // the same node at a new address
+			newest[p.id] = p // if a node changed address, use the latest response
 		}
 	}
 	for _, p := range newest {
@@ -71,7 +71,7 @@ func (s *Source) collect() *Snapshot {
 	return snap
 }
 
-// node is the poller's node as of now. The caller holds Source.mu.
+// nodeState returns the state of the polled node at the given time. The caller must hold Source.mu.
 func (p *poller) node(now time.Time) Node {
 	cfg := p.source.cfg
 	n := Node{
@@ -98,8 +98,9 @@ func (p *poller) node(now time.Time) Node {
 	return n
 }
 
-// levelLeaders makes up for nodes being asked at different moments: the log of a leader
-// reaches at least as far as that of a follower that is in sync with it.
+// alignLeaderPositions raises each leader's log position to the highest position of its in-sync
+// followers. Nodes are polled at different times, so a follower could otherwise appear ahead of its
+// leader.
 func (s *Snapshot) levelLeaders() {
 	for i := range s.Nodes {
 		f := &s.Nodes[i].Status
@@ -109,8 +110,8 @@ func (s *Snapshot) levelLeaders() {
 	}
 }
 
-// addMissing adds nodes that are known by name only: registered in ZooKeeper,
-// or launched, but never heard.
+// addUnseenNodes adds the nodes that are registered in ZooKeeper or were launched, but have never
+// responded.
 func (s *Snapshot) addMissing() {
 	add := func(id string) {
 		if id != "" && s.NodeByID(id) == nil {
@@ -128,7 +129,8 @@ func (s *Snapshot) addMissing() {
 	slices.SortFunc(s.Nodes, func(a, b Node) int { return cmp.Compare(a.ID, b.ID) })
 }
 
-// sample adds one value per Refresh to the series that sparklines are drawn from.
+// sampleSeries appends one value per refresh interval to the rate and lag series, and sets the rate
+// series of snap.
 func (s *Source) sample(snap *Snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +140,7 @@ func (s *Source) sample(snap *Snapshot) {
 		if l := snap.LeaderNode(); l != nil && l.Fresh == Fresh && l.InRate >= 0 && l.OutRate >= 0 {
 			in, out = l.InRate, l.OutRate
 		} else if l == nil {
-			in, out = 0, 0 // nobody serves: that is known
+			in, out = 0, 0 // without a leader the rates are zero, not unknown
 		}
 		s.mu.rates.in.push(in)
 		s.mu.rates.out.push(out)
@@ -151,7 +153,8 @@ func (s *Source) sample(snap *Snapshot) {
 	snap.InRate, snap.OutRate = s.mu.rates.in.list(), s.mu.rates.out.list()
 }
 
-// derivedTree is what the nodes say about their own sessions.
+// treeFromStatuses builds a Tree from the ZooKeeper session details that the nodes report. It is
+// used if the console has no ZooKeeper connection.
 func derivedTree(nodes []Node, now time.Time) Tree {
 	t := Tree{Derived: true, At: now}
 	for _, n := range nodes {
@@ -167,7 +170,7 @@ func derivedTree(nodes []Node, now time.Time) Tree {
 		if z.Connected {
 			t.Server = z.Server
 			t.Members = append(t.Members, Member{
-				Eid: z.Eid, Node: n.ID, Session: z.SessionID, Position: int64(n.Status.Positions.Flush), // a log never passes 2^63
+				Eid: z.Eid, Node: n.ID, Session: z.SessionID, Position: int64(n.Status.Positions.Flush), // log positions stay below 2^63
 				Sealed: n.Status.Sealed, State: n.Status.State, Admin: n.Admin,
 			})
 		}
@@ -176,8 +179,8 @@ func derivedTree(nodes []Node, now time.Time) Tree {
 	return t
 }
 
-// cleanRuns copies the runs only if one needs it: as long as nothing happens
-// all snapshots share what the tracker gave.
+// sanitizeRuns returns runs with sanitized strings. It copies the slice only if a string changes,
+// so that snapshots normally share it.
 func cleanRuns(runs []failover.Run) []failover.Run {
 	for i := range runs {
 		if r := &runs[i]; component.Clean(r.Cause) != r.Cause || component.Clean(r.LeaderBefore) != r.LeaderBefore || component.Clean(r.LeaderAfter) != r.LeaderAfter {

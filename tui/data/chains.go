@@ -4,11 +4,11 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Chains is what comparing the running hashes of the replicas gave.
+// Chains is the result of comparing the running log hashes of the replicas.
 type Chains = adminapi.Chains
 
-// CompareChains compares the running hashes of the replicas, and drops the many
-// recent points that only that needs: hundreds of snapshots are remembered.
+// CompareChains compares the running log hashes of the replicas and sets s.Chains. It then discards
+// each node's recent hashes to save memory, because the console keeps hundreds of snapshots.
 func (s *Snapshot) CompareChains() {
 	var chains []adminapi.Chain
 	for i := range s.Nodes {

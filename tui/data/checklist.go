@@ -9,27 +9,26 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// CheckState is how far one condition of having a leader is.
+// CheckState is the progress of one step of the election checklist.
 type CheckState uint8
 
-// States of a check.
+// Check states.
 const (
-	CheckLater   CheckState = iota // its turn comes after another
-	CheckWaiting                   // this is what everybody waits for
+	CheckLater   CheckState = iota // an earlier step is incomplete
+	CheckWaiting                   // this step blocks the election
 	CheckDone
-	CheckUnknown // cannot be seen from here
+	CheckUnknown // the console cannot determine the state
 )
 
-// Check is one condition on the way to a leader.
+// Check is one condition that the cluster must meet to have a serving leader.
 type Check struct {
 	Name  string
 	State CheckState
-	Text  string // what it is, or what it waits for
+	Text  string // description of the step's current state
 }
 
-// Checklist goes through the conditions that a cluster must meet, in their
-// order, to have a leader that serves. The first that is not met is what
-// everybody waits for.
+// Checklist returns, in order, the conditions that the cluster must meet to have a serving leader.
+// The first unmet condition has the state CheckWaiting.
 func (s *Snapshot) Checklist() []Check {
 	if s.Tree.Foreign {
 		return s.checklistForeign()
@@ -55,8 +54,9 @@ func (s *Snapshot) Checklist() []Check {
 	return checks
 }
 
-// Next says who will lead: if the leader dies, or, while nobody serves, if nobody
-// does anything. Where nobody can, it names the way out, and bad is true.
+// NextLeader describes which node will lead if the current leader fails. If no leader is serving,
+// it describes the result of the pending election. If no node can lead, bad is true and text
+// includes the recovery steps.
 func (s *Snapshot) Next() (text string, bad bool) {
 	var f Forecast
 	if s.Tree.Foreign || s.Health == HealthUnknown || s.Health == HealthStarting || s.Tree.Epoch == 0 {
@@ -68,7 +68,7 @@ func (s *Snapshot) Next() (text string, bad bool) {
 	} else {
 		f = s.Prospect()
 		text = f.Who
-		if s.NodeByID(strings.Fields(text + " -")[0]) == nil { // names stay as they are
+		if s.NodeByID(strings.Fields(text + " -")[0]) == nil { // do not capitalize a node ID
 			text = upper(text)
 		}
 	}
@@ -78,8 +78,8 @@ func (s *Snapshot) Next() (text string, bad bool) {
 	return text, len(f.Candidates) == 0
 }
 
-// WaitsFor is what everybody waits for, in sentences, with the way out if nobody can
-// lead; "" if nobody waits.
+// BlockingCondition describes, in full sentences, why no leader is serving. It includes the
+// recovery steps if no node can lead. It returns "" if nothing blocks the cluster.
 func (s *Snapshot) WaitsFor() string {
 	if text, bad := s.Next(); bad {
 		return text + "."
@@ -108,7 +108,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 	if s.Health == HealthDegraded && s.Trouble != "" {
 		checks = append(checks, Check{"degraded", CheckUnknown, s.Trouble})
 	}
-	for i := range s.Nodes { // why somebody who would like to be a member is none
+	for i := range s.Nodes { // explain why each non-member was rejected
 		if n := &s.Nodes[i]; s.outsider(n) && n.Fresh == Fresh && n.Status.Reason != "" {
 			checks = append(checks, Check{n.ID, CheckUnknown, n.Status.Reason})
 		}
@@ -116,7 +116,7 @@ func (s *Snapshot) checklistServing(l *Node) []Check {
 	return checks
 }
 
-// checklistAlone is of a leader that lacks followers: it leads and does not serve.
+// checklistNoQuorum returns the checklist for a leader that has too few followers to commit.
 func (s *Snapshot) checklistAlone(l *Node) []Check {
 	return []Check{
 		s.checkZooKeeper(),
@@ -136,7 +136,8 @@ func spare(n int) string {
 	return fmt.Sprintf("%d may be lost", n)
 }
 
-// rule is by what the leader of an epoch was chosen, if that was seen.
+// electionRule returns the rule that decided the election of an epoch, or "" if that event was not
+// observed.
 func (s *Snapshot) rule(epoch uint64) string {
 	for i := len(s.Events) - 1; i >= 0; i-- {
 		if e := &s.Events[i]; e.Kind == adminapi.KindElected && e.Epoch == epoch && e.Fields["rule"] != "" {
@@ -146,7 +147,7 @@ func (s *Snapshot) rule(epoch uint64) string {
 	return ""
 }
 
-// Rule is the reason of an election without the words before it.
+// ElectionRule returns the reason of an election without its prefix, which ends at the first colon.
 func Rule(reason string) string {
 	if _, after, ok := strings.Cut(reason, ": "); ok {
 		return after
@@ -165,7 +166,7 @@ func (s *Snapshot) checkZooKeeper() Check {
 	return c
 }
 
-// voters are the members that are there and registered, newest znode of each.
+// voters returns the newest member znode of each registered node, by node ID.
 func (s *Snapshot) voters() map[string]Member {
 	out := map[string]Member{}
 	for _, m := range s.Tree.Members {
@@ -176,7 +177,7 @@ func (s *Snapshot) voters() map[string]Member {
 	return out
 }
 
-// count says how many voters pass and who does not.
+// countVoters returns the number of voters that satisfy pass, and the IDs of all other members.
 func (s *Snapshot) count(pass func(Member) bool) (n int, missing []string) {
 	voters := s.voters()
 	ids := slices.Clone(s.Tree.Registered)
@@ -223,7 +224,7 @@ func (s *Snapshot) checkSuspicion(size int) Check {
 	return c
 }
 
-// electedAnew says that ZooKeeper names a leader that no node follows yet.
+// hasNewLeader reports whether ZooKeeper names a newly elected leader that no node follows yet.
 func (s *Snapshot) electedAnew() bool {
 	if s.Tree.Phase != "elected" || slices.ContainsFunc(s.Tree.Members, func(m Member) bool { return m.Suspect >= s.Tree.Epoch }) {
 		return false

@@ -12,8 +12,8 @@ func clean(fields ...*string) {
 	}
 }
 
-// Cleaned returns a value with all of its texts clean. It changes nothing that
-// others may read: what is behind pointers, in slices and in maps is copied.
+// Sanitized returns a copy of v with control characters removed from all exported strings. It
+// copies pointers, slices and maps before changing them, so shared data is not modified.
 func Cleaned[T any](v T) T {
 	cleanValue(reflect.ValueOf(&v).Elem())
 	return v
@@ -25,7 +25,7 @@ func cleanValue(v reflect.Value) {
 		v.SetString(component.Clean(v.String()))
 	case reflect.Struct:
 		for i := range v.NumField() {
-			if f := v.Field(i); f.CanSet() { // a time, for one, has no field that it shows
+			if f := v.Field(i); f.CanSet() { // skip unexported fields, such as those in time.Time
 				cleanValue(f)
 			}
 		}
@@ -38,7 +38,7 @@ func cleanValue(v reflect.Value) {
 		}
 	case reflect.Slice:
 		if k := v.Type().Elem().Kind(); k >= reflect.Bool && k <= reflect.Complex128 || v.IsNil() {
-			return // figures, or the bytes of a body
+			return // nil and numeric slices contain no strings
 		}
 		own := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(own, v)

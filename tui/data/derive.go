@@ -11,12 +11,12 @@ import (
 	"baton/node/admin/failover"
 )
 
-// receiptPatience is how long a promoted leader may lack a first receipt
-// before the failover counts as over: without producers none ever comes.
+// firstReceiptTimeout is how long a failover stays active after promotion without a first receipt.
+// The limit is needed because no receipt arrives if there are no producers.
 const receiptPatience = 5 * time.Second
 
-// Derive works out from the collected facts who leads, what each node is and
-// how the cluster fares. Call it once, before the snapshot is published.
+// Derive computes the leader, the node states and the cluster health from the collected data. Call
+// it once, before the snapshot is published.
 func (s *Snapshot) Derive() {
 	if s.plays == nil {
 		s.plays = &plays{}
@@ -40,7 +40,7 @@ func (s *Snapshot) joinParts() {
 	for i := range s.Nodes {
 		n := &s.Nodes[i]
 		n.Process, n.Member, n.Follower = s.ProcessByName(n.ID), nil, nil
-		for j := range s.Tree.Members { // two of one node: the newest counts
+		for j := range s.Tree.Members { // if a node has two znodes, the newest wins
 			if s.Tree.Members[j].Node == n.ID {
 				n.Member = &s.Tree.Members[j]
 			}
@@ -48,9 +48,8 @@ func (s *Snapshot) joinParts() {
 	}
 }
 
-// findLeader takes the node that says it leads the newest epoch, if its word is
-// worth something. A process known to be gone or stopped leads nothing, whatever
-// its last answer was; nor does a leader of an epoch that others have left.
+// findLeader sets s.Epoch to the newest known epoch and s.Leader to the node that claims to lead
+// it. It ignores nodes whose status has expired or whose process has exited or is paused.
 func (s *Snapshot) findLeader() {
 	s.Leader, s.Epoch = "", s.Tree.Epoch
 	for i := range s.Nodes {
@@ -106,7 +105,7 @@ func (s *Snapshot) stateOf(n *Node) State {
 			n.Process != nil && n.Fresh == Never:
 			return StateStarting
 		case n.Admin == "" && s.Tree.Up(), n.Refused && s.Tree.Up() && n.Member == nil:
-			return StateDown // nothing listens and its session is gone
+			return StateDown // the port is closed and the ZooKeeper session has ended
 		}
 		return StateUnknown
 	}
@@ -120,7 +119,7 @@ func (s *Snapshot) stateOf(n *Node) State {
 	return roleState(n)
 }
 
-// roleState is a flat table from the words of a node to its state.
+// roleState maps the role and state that a node reports to a State.
 func roleState(n *Node) State {
 	state := n.Status.State
 	switch n.Status.Role {
@@ -136,7 +135,7 @@ func roleState(n *Node) State {
 		return StateLeader
 	case adminapi.RoleFollower:
 		if n.Follower != nil && n.Follower.State != "" {
-			state = n.Follower.State // the leader decides who is in sync
+			state = n.Follower.State // the leader's view of a follower takes precedence
 		}
 		return followerState(state)
 	case adminapi.RoleLearner:
@@ -213,13 +212,13 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 		return HealthStarting
 	case answered == 0:
 		return HealthUnknown
-	case down == len(s.Nodes): // known, not only silent
+	case down == len(s.Nodes): // every node is known to be down
 		return HealthNoQuorum
 	case leader != nil && leader.Fresh == Fresh:
 		return s.servedHealth()
 	case s.FailoverNow() != nil && s.Quorum.OK:
 		return HealthFailover
-	case fresh == 0, leader != nil: // it may well go on, out of our sight
+	case fresh == 0, leader != nil: // the cluster may be running but unreachable
 		return HealthUnreached
 	case !s.Quorum.OK:
 		return HealthNoQuorum
@@ -229,7 +228,8 @@ func (s *Snapshot) deriveHealth(leader *Node) Health {
 	return HealthNoLeader
 }
 
-// servedHealth is the verdict that baton status comes to, in the console's words.
+// healthWithLeader evaluates the cluster with the same rules as baton status, and sets
+// s.DegradedReason.
 func (s *Snapshot) servedHealth() Health {
 	var answers []adminapi.NodeReport
 	for i := range s.Nodes {
@@ -257,14 +257,13 @@ func (s *Snapshot) servedHealth() Health {
 	return HealthDegraded
 }
 
-// outsider says that a node is no member of the cluster, nor about to become one:
-// it was refused.
+// isNonMember reports whether a node is neither a registered member nor in the process of joining.
 func (s *Snapshot) outsider(n *Node) bool {
 	return len(s.Tree.Registered) > 0 && !slices.Contains(s.Tree.Registered, n.ID) && !n.State.Leads() && !n.State.Follows()
 }
 
-// ZooKeeperUp says that ZooKeeper answers the console, or, when the console
-// has no reader of its own, at least one node.
+// ZooKeeperUp reports whether the console can reach ZooKeeper. If the console has no ZooKeeper
+// connection, it reports whether any node can.
 func (s *Snapshot) ZooKeeperUp() bool {
 	if !s.Tree.Derived {
 		return s.Tree.Up()
@@ -272,7 +271,7 @@ func (s *Snapshot) ZooKeeperUp() bool {
 	return slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Fresh == Fresh && n.Status.ZooKeeper.Connected })
 }
 
-// LastFailover is the newest run, nil if there was none.
+// LastFailover returns the most recent failover, or nil if there was none.
 func (s *Snapshot) LastFailover() *failover.Run {
 	if len(s.Failovers) == 0 {
 		return nil
@@ -280,9 +279,9 @@ func (s *Snapshot) LastFailover() *failover.Run {
 	return &s.Failovers[len(s.Failovers)-1]
 }
 
-// FailoverNow is the run under way, nil if there is none. It is over when the new
-// leader serves, or, if the load of a launched cluster is there to tell, when a
-// producer hears success. A suspicion of a leader that serves is none.
+// ActiveFailover returns the failover in progress, or nil. A failover ends when the new leader
+// serves clients. If the demo's load generator is running, it ends with the first confirmed send
+// instead. A false suspicion of a serving leader does not count.
 func (s *Snapshot) FailoverNow() *failover.Run {
 	r := s.LastFailover()
 	if r == nil || r.Done() {

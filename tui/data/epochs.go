@@ -8,17 +8,17 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Epoch is one leadership, as far as it was seen.
+// Epoch is the observed term of one leader.
 type Epoch struct {
 	Number  uint64
 	Leader  string
-	From    time.Time // when it began to serve
-	To      time.Time // zero while it lasts
+	From    time.Time // time at which the leader started serving
+	To      time.Time // end time; zero for the current epoch
 	EndedBy string
-	Gap     time.Duration // without a leader before it, -1 if unknown
+	Gap     time.Duration // leaderless time before this epoch; -1 if unknown
 }
 
-// Epochs are the leaderships that were seen, newest first.
+// Epochs returns the observed epochs, newest first.
 func (s *Snapshot) Epochs() []Epoch {
 	var out []Epoch
 	for i := range s.Events {
@@ -28,7 +28,7 @@ func (s *Snapshot) Epochs() []Epoch {
 		}
 		out = append(out, Epoch{Number: e.Epoch, Leader: e.Node, From: e.At, Gap: -1})
 	}
-	for _, r := range s.Failovers { // a leader that was started again does not tell of its epoch
+	for _, r := range s.Failovers { // a restarted leader no longer reports its old events
 		if r.Epoch > 0 && r.Epoch < s.Epoch && !r.Promoted.IsZero() && !slices.ContainsFunc(out, func(o Epoch) bool { return o.Number == r.Epoch }) {
 			out = append(out, Epoch{Number: r.Epoch, Leader: r.LeaderAfter, From: r.Promoted, Gap: -1})
 		}
@@ -51,16 +51,16 @@ func (s *Snapshot) Epochs() []Epoch {
 	return out
 }
 
-// Ballot is what a member published for an election.
+// Ballot is the log position that a member published for an election.
 type Ballot struct {
 	Node      string `json:"node"`
-	Position  string `json:"position"` // where its log ended
+	Position  string `json:"position"` // end of the member's log
 	LastEpoch string `json:"last_epoch"`
 	Won       bool   `json:"won,omitempty"`
 }
 
-// Ballots are who was seen to seal an epoch, by node, and the rule by which one of
-// them was elected.
+// Ballots returns the ballots of the nodes that sealed an epoch, sorted by node ID, and the rule
+// that decided the election.
 func Ballots(events []adminapi.Event, epoch uint64) (out []Ballot, rule string) {
 	winner := ""
 	for i := range events {
@@ -84,8 +84,8 @@ func Ballots(events []adminapi.Event, epoch uint64) (out []Ballot, rule string) 
 	return out, rule
 }
 
-// MessagesBehind estimates how many messages a lag in bytes is, from what a
-// message takes in the leader's log now; NaN-free: -1 if that is not known.
+// MessagesBehind converts a lag in bytes to an estimated number of messages, using the leader's
+// current average message size. It returns -1 if the estimate is unknown, and never NaN.
 func (s *Snapshot) MessagesBehind(bytes float64) float64 {
 	l := s.LeaderNode()
 	if l == nil || l.InRate <= 0 || l.ByteRate <= 0 || bytes != bytes {

@@ -12,21 +12,21 @@ import (
 	"baton/repl/quorum"
 )
 
-// Forecast is what an action is expected to do, worked out by the rules that the
-// nodes elect by and from the failovers that were measured.
+// Forecast is the expected result of an action. It is computed from the election rules and from the
+// measured failovers.
 type Forecast struct {
 	Left, Size, Replicas int
-	Who                  string        // who will lead, and by which rule
-	Candidates           []string      // that can win, the likeliest first; none if nobody can
-	WayOut               string        // what to do for a leader if there will be none: "heal n1 or start n3"
-	Stall                time.Duration // expected wait of producers, -1 if none or unknown
+	Who                  string        // description of the next leader and the deciding rule
+	Candidates           []string      // possible winners, most likely first; empty if no node can lead
+	WayOut               string        // steps that restore a leader, such as "heal n1 or start n3"
+	Stall                time.Duration // expected producer stall; -1 if none or unknown
 	StallText            string
-	Runs                 int // measured failovers that Stall is the median of
+	Runs                 int // number of measured failovers; Stall is their median
 	QuorumText           string
-	Bad                  bool // producers will wait for longer than a failover
+	Bad                  bool // no leader will serve until an operator intervenes
 }
 
-// Forecast says what an action on a target is expected to do.
+// Forecast predicts the result of applying an action to a target.
 func (s *Snapshot) Forecast(action, target string) Forecast {
 	f := Forecast{Left: s.Remaining(action, target), Size: s.Quorum.Size, Replicas: s.Quorum.Replicas, Stall: -1}
 	f.QuorumText = fmt.Sprintf("%d of %d nodes stay, a quorum is %d", f.Left, f.Replicas, f.Size)
@@ -66,7 +66,7 @@ func (s *Snapshot) Forecast(action, target string) Forecast {
 	return f
 }
 
-// Prospect says who will lead if nobody does anything.
+// CurrentForecast predicts which node will lead if no further action is taken.
 func (s *Snapshot) Prospect() (f Forecast) {
 	if !s.Tree.Foreign {
 		f.end(s, s.situation(), "", "")
@@ -74,7 +74,7 @@ func (s *Snapshot) Prospect() (f Forecast) {
 	return f
 }
 
-// end says how a situation ends.
+// setOutcome simulates the election for sit and sets the Outcome, Candidates and Recovery fields.
 func (f *Forecast) end(s *Snapshot, sit forecast.Situation, action, target string) {
 	r := s.plays.end(sit)
 	out := r.out
@@ -103,7 +103,7 @@ func (f *Forecast) end(s *Snapshot, sit forecast.Situation, action, target strin
 	}
 }
 
-// few says that too few nodes are there, though none of them is missed.
+// describeVoterCount returns the number of running voters and the quorum size as text.
 func few(sit forecast.Situation) string {
 	there := 0
 	for _, n := range sit.Nodes {
@@ -114,7 +114,7 @@ func few(sit forecast.Situation) string {
 	return fmt.Sprintf("%d of %d nodes are left, a quorum is %d", there, sit.Cluster.Replicas, quorum.Size(sit.Cluster.Replicas))
 }
 
-// ruleText puts the rule that decides an election into words, see package election.
+// ruleText returns the explanation of a deciding rule from package election.
 func ruleText(rule string) string {
 	switch rule {
 	case "the only candidate":
@@ -140,13 +140,14 @@ func tieText(rule string) string {
 	return "which arrived first"
 }
 
-// absent says who is missing and why, besides the target of an action.
+// describeUnavailable lists the voters that cannot take part in an election, with the reason for
+// each. It omits the target of the action.
 func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 	var out []string
 	if !sit.ZooKeeper {
 		out = append(out, "without ZooKeeper no leader can be elected")
 	}
-	alone := map[string]bool{} // nodes that reach no other one
+	alone := map[string]bool{} // nodes that are isolated from all other nodes
 	for _, n := range sit.Nodes {
 		alone[n.ID] = len(sit.Nodes) > 2 && !slices.ContainsFunc(sit.Nodes, func(m forecast.Node) bool { return m.ID != n.ID && !sit.Partitioned(n.ID, m.ID) })
 	}
@@ -175,7 +176,7 @@ func (s *Snapshot) absent(sit forecast.Situation, target string) string {
 	return strings.Join(out, ", ")
 }
 
-// silence is why a node takes no part.
+// downReason describes why a node is not running, for example "is paused".
 func (s *Snapshot) silence(id string) string {
 	if n := s.NodeByID(id); n != nil {
 		switch n.State {
@@ -192,10 +193,10 @@ func (s *Snapshot) silence(id string) string {
 	return "is down"
 }
 
-// waysShown is how many ways out are named.
+// maxRecoveryOptions limits the number of recovery options in a forecast.
 const waysShown = 3
 
-// wayOut names the fewest things after which somebody leads.
+// describeRecovery formats the alternative sets of steps that restore a leader.
 func (s *Snapshot) wayOut(ways [][]forecast.Remedy, action, target string) string {
 	if len(ways) == 0 {
 		return ""
@@ -230,7 +231,7 @@ func (s *Snapshot) wayOut(ways [][]forecast.Remedy, action, target string) strin
 	return strings.Join(texts[:min(waysShown, len(texts))], between)
 }
 
-// choices is in how many ways k of n can be chosen.
+// binomial returns the binomial coefficient "n choose k".
 func choices(n, k int) int {
 	out := 1
 	for i := range k {
@@ -239,7 +240,7 @@ func choices(n, k int) int {
 	return out
 }
 
-// remedy is the verb by which a node, or ZooKeeper, comes back.
+// describeRemedy returns the verb and the target of a recovery step, such as "start" and "n1".
 func (s *Snapshot) remedy(r forecast.Remedy, action, target string) (verb, name string) {
 	n := s.NodeByID(r.Node)
 	switch {

@@ -7,11 +7,11 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// An ActiveMQ store of versions 5.9 to 5.16 keeps the same member nodes in
-// ZooKeeper, without names, epochs and admin listeners. What they publish is
-// shown; nothing else can be known.
+// ActiveMQ's Replicated LevelDB Store (versions 5.9 to 5.16) uses the same member znodes as Baton,
+// but has no node names, epochs or admin API. The console can show only the data in those znodes.
 
-// deriveForeign works out who serves: the member that publishes an address.
+// deriveActiveMQ computes the leader and the health of an ActiveMQ cluster. The leader is the
+// member that publishes an address.
 func (s *Snapshot) deriveForeign() {
 	s.Leader, s.Epoch, s.QueuesStale = "", 0, true
 	s.Quorum, s.QuorumKnown = adminapi.Quorum{Have: len(s.Tree.Members), OK: true}, false
@@ -32,7 +32,8 @@ func (s *Snapshot) deriveForeign() {
 	}
 }
 
-// elected is the member that the elector, the one with the lowest number, has chosen.
+// electedActiveMQNode returns the member that the elector has chosen, or "". The elector is the
+// member with the lowest sequence number.
 func (s *Snapshot) elected() string {
 	if len(s.Tree.Members) == 0 {
 		return ""
@@ -45,7 +46,7 @@ func (s *Snapshot) elected() string {
 	return ""
 }
 
-// checklistForeign goes through the rules of an ActiveMQ store.
+// checklistActiveMQ returns the election checklist of an ActiveMQ cluster.
 func (s *Snapshot) checklistForeign() []Check {
 	out := []Check{s.checkZooKeeper(), {"members", CheckDone, fmt.Sprintf("%d are in ZooKeeper; how many there should be is not kept there", len(s.Tree.Members))}}
 	if len(s.Tree.Members) == 0 {

@@ -10,19 +10,18 @@ import (
 	"baton/tui/component"
 )
 
-// seriesMax is how many values a series keeps: two minutes at 4 Hz.
+// seriesMax is the default length of a series: two minutes at four values per second.
 const seriesMax = 480
 
-// series is a bounded row of values. What list returns is never changed:
-// snapshots hold windows of one array, which a push only ever extends. Every
-// snapshot of a console's memory holds several, so none may cost a copy.
+// series is a bounded time series. Snapshots share its backing array to avoid copies, so push only
+// appends and never changes a value that list has returned.
 type series struct {
 	values []float64
-	limit  int // values kept; 0 is seriesMax
+	limit  int // maximum length; 0 means seriesMax
 }
 
 func (s *series) push(v float64) {
-	if n := s.max(); len(s.values) >= 2*n { // trim seldom: every trim is a copy
+	if n := s.max(); len(s.values) >= 2*n { // trim rarely, because trimming copies the slice
 		s.values = append(make([]float64, 0, 2*n), s.values[len(s.values)-n+1:]...)
 	}
 	s.values = append(s.values, v)
@@ -39,16 +38,16 @@ func (s *series) list() []float64 {
 	return s.values[max(0, len(s.values)-s.max()):len(s.values):len(s.values)]
 }
 
-// eventLog keeps the newest events of all nodes in the order of their time.
+// eventLog keeps the newest events of all nodes, sorted by time.
 type eventLog struct {
 	limit  int
 	total  uint64
-	events []adminapi.Event // snapshots hold windows of it
-	shared int              // so many of them are in a snapshot: they are never changed
+	events []adminapi.Event // snapshots share the backing array
+	shared int              // length of the immutable prefix that snapshots share
 }
 
-// add puts an event where its time belongs. Most come in order and are
-// appended; one that is late for what a snapshot shows costs a copy.
+// add inserts an event in time order. It copies the slice if the event belongs in the prefix that
+// snapshots share.
 func (l *eventLog) add(e adminapi.Event) {
 	l.total++
 	if len(l.events) >= 2*l.limit { // trim seldom: every trim is a copy
@@ -66,15 +65,16 @@ func (l *eventLog) list() []adminapi.Event {
 	return l.events[max(0, len(l.events)-l.limit):len(l.events):len(l.events)]
 }
 
-// runLog makes failovers of the nodes' events, anew whenever one comes: each node tells
-// all of its past when it is first asked, whatever the others have told by then.
+// failoverLog reconstructs failovers from node events. It recomputes the list after every new
+// event, because a newly contacted node delivers its whole history out of order with the other
+// nodes.
 type runLog struct {
 	events eventLog
 	runs   []failover.Run
-	of     uint64 // so many events
+	of     uint64 // value of events.total when runs was computed
 }
 
-// runEventsMax is enough for some hundred failovers.
+// failoverEventsMax is enough events for several hundred failovers.
 const runEventsMax = 5000
 
 func (l *runLog) add(e adminapi.Event) {
@@ -91,13 +91,13 @@ func (l *runLog) list() []failover.Run {
 	return l.runs
 }
 
-// queueLog turns counters of queues into rates and trends.
+// queueLog computes rates and depth trends from queue counters.
 type queueLog struct {
 	rows []QueueRow
 	of   string
 	at   time.Time
 	past map[string]*queuePast
-	beat time.Time // of the last trend value
+	beat time.Time // time of the last trend value
 }
 
 type queuePast struct {
@@ -111,11 +111,11 @@ type queueSample struct {
 	enqueued, acked uint64
 }
 
-// trendMax is how many seconds of depth a queue's trend shows.
+// trendMax is the length of a queue's depth trend, in seconds.
 const trendMax = 60
 
-// tookQueues takes the answer of a leader. An older leader that still talks is
-// not listened to.
+// recordQueues stores the queue list of a leader. It ignores the list if any node has recently
+// reported a newer epoch.
 func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
 	for i := range queues {
 		queues[i].Name = component.Clean(queues[i].Name)
@@ -132,7 +132,7 @@ func (s *Source) tookQueues(st adminapi.Status, queues []adminapi.Queue) {
 }
 
 func (l *queueLog) observe(of string, nodeNow, now time.Time, queues []adminapi.Queue) {
-	if l.past == nil || l.of != of { // counters of another node start anew
+	if l.past == nil || l.of != of { // counters of different nodes are not comparable
 		l.dropSamples()
 	}
 	beat := now.Sub(l.beat) >= time.Second

@@ -13,9 +13,9 @@ import (
 	"baton/tui/component"
 )
 
-// parseLog takes a line apart that slog wrote, as JSON or as text, or a real
-// ZooKeeper; any other line is text. What remains is the message, then, after two
-// blanks, what belongs to it.
+// parseLog extracts the time, level and message from a log line in slog's JSON or text format, or
+// in Apache ZooKeeper's format. The resulting Text is the message, two spaces, and the attributes.
+// Lines in other formats are only sanitized and truncated.
 func parseLog(l *LogLine) {
 	text := l.Text
 	if len(text) > logText {
@@ -49,7 +49,7 @@ func parseLog(l *LogLine) {
 	l.Level = field("level")
 	msg := field("msg")
 	if _, told := fields["kind"]; told {
-		fields = nil // a node tells it in a whole sentence
+		fields = nil // an event's message already contains its attributes
 	}
 	if node, ok := fields["node"].(string); ok && node == l.Source {
 		delete(fields, "node")
@@ -62,7 +62,7 @@ func parseLog(l *LogLine) {
 	l.Text = strings.TrimSpace(msg + "  " + strings.Join(attrs, " "))
 }
 
-// valueText is a value of JSON as people write it.
+// formatValue formats a decoded JSON value for display. Strings are not quoted.
 func valueText(v any) string {
 	var b bytes.Buffer
 	enc := json.NewEncoder(&b)
@@ -76,8 +76,8 @@ func valueText(v any) string {
 	return strings.TrimSpace(b.String())
 }
 
-// textFields takes key=value apart; values with blanks are quoted. It is nil if
-// anything else is in the line.
+// parseTextFields parses the key=value pairs of slog's text format. It returns nil if the line has
+// another format.
 func textFields(s string) map[string]any {
 	out := map[string]any{}
 	for s = strings.TrimSpace(s); s != ""; s = strings.TrimSpace(s) {
@@ -95,5 +95,5 @@ func textFields(s string) map[string]any {
 	return out
 }
 
-// zookeeperLine is one of a real ZooKeeper: time, server, level, thread and class, text.
+// zookeeperLine matches a log line of Apache ZooKeeper and captures the level and the message.
 var zookeeperLine = regexp.MustCompile(`^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3} (?:\[myid:[^\]]*\] )?- (\w+) +\[.*?:[\w.$]+@\d+\] - (.*)$`)

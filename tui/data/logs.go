@@ -8,28 +8,27 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Limits of what is kept of the processes' output.
+// Limits for collecting process output.
 const (
 	logsMax   = 5000
 	logsEvery = 200 * time.Millisecond
-	logText   = 2000 // bytes of one line
+	logText   = 2000 // maximum line length in bytes
 )
 
-// logBook is the merged output of all processes.
+// logBuffer holds the merged output of all processes.
 type logBook struct {
-	lines []LogLine // only ever appended to: snapshots hold parts of it
+	lines []LogLine // append-only, because snapshots share the array
 	all   uint64
-	seen  map[string]uint64 // by process
+	seen  map[string]uint64 // last sequence number read, by process name
 	lost  map[string]uint64
 }
 
-// runLogs collects the output of the processes until ctx ends.
+// runLocalLogs collects the output of the launched processes until ctx is done.
 func (s *Source) runLogs(ctx context.Context) {
 	every(ctx, logsEvery, s.collectLogs)
 }
 
-// runWatched takes over what a launched cluster heard of its nodes, and what was
-// done to them.
+// runLocalEvents collects the node events and fault events of a launched cluster until ctx is done.
 func (s *Source) runWatched(ctx context.Context) {
 	after := uint64(0)
 	every(ctx, logsEvery/4, func() {
@@ -41,14 +40,14 @@ func (s *Source) runWatched(ctx context.Context) {
 	})
 }
 
-// remoteLogsEvery is how often the nodes of somebody else's cluster are asked for
-// their logs, and remoteLogsRetry how long one that refuses is left alone.
+// remoteLogsInterval is the polling interval for the logs of an attached cluster. remoteLogsRetry
+// is the delay after a failed request.
 const (
 	remoteLogsEvery = time.Second
 	remoteLogsRetry = 15 * time.Second
 )
 
-// runRemoteLogs collects the logs of nodes that are not ours, until ctx ends.
+// runRemoteLogs collects the logs of an attached cluster through the admin API until ctx is done.
 func (s *Source) runRemoteLogs(ctx context.Context) {
 	after, refused := map[string]uint64{}, map[string]time.Time{}
 	every(ctx, remoteLogsEvery, func() {
@@ -97,7 +96,7 @@ func (s *Source) collectLogs() {
 	s.addLogs(fresh, dropped)
 }
 
-// addLogs merges new lines into the book.
+// addLogs sorts new lines by time, numbers them and appends them to the log buffer.
 func (s *Source) addLogs(fresh []LogLine, dropped uint64) {
 	if len(fresh)+int(dropped) == 0 {
 		return
@@ -114,7 +113,7 @@ func (s *Source) addLogs(fresh []LogLine, dropped uint64) {
 }
 
 func (b *logBook) add(l LogLine) {
-	if len(b.lines) >= 2*logsMax { // trim seldom: every trim is a copy
+	if len(b.lines) >= 2*logsMax { // trim rarely, because trimming copies the slice
 		b.lines = slices.Clone(b.list())
 	}
 	b.lines = append(b.lines, l)

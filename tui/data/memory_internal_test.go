@@ -12,14 +12,14 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// day lets simulated time go by on a Source that nobody runs: every step is what
-// a quarter of a second of a busy cluster brings.
+// simulatedRun feeds simulated time and data into a Source that is not running. Each step is 250 ms
+// of a busy cluster.
 type day struct {
 	source *Source
 	now    time.Time
 	step   int
 	peers  []*poller
-	held   []*Snapshot // as a console remembers them
+	held   []*Snapshot // snapshots that a console would retain
 }
 
 func newDay(t *testing.T) *day {
@@ -36,7 +36,7 @@ func newDay(t *testing.T) *day {
 	return d
 }
 
-// held is how many snapshots a console remembers.
+// held is the number of snapshots that a console retains.
 const held = 480
 
 func (d *day) pass(steps int) {
@@ -47,7 +47,7 @@ func (d *day) pass(steps int) {
 			p.answered(d.status(p.id, i))
 		}
 		d.source.tookQueues(adminapi.Status{Node: "n1", Epoch: 1, Now: d.now}, []adminapi.Queue{{Name: "orders", Depth: uint64(d.step)}, {Name: "payments"}})
-		if d.step%20 == 0 { // an event every five seconds, and one that is late
+		if d.step%20 == 0 { // every five seconds, add one current and one late event
 			d.event(d.now)
 			d.event(d.now.Add(-3 * time.Second))
 		}
@@ -71,7 +71,7 @@ func (d *day) status(id string, i int) adminapi.Status {
 		st.Role, st.State = adminapi.RoleLeader, adminapi.StateServing
 	}
 	st.Chain = adminapi.Chain{Position: uint64(d.step), Hash: fmt.Sprint(d.step)}
-	for c := range 256 { // a node tells as many
+	for c := range 256 { // a real node reports this many hashes
 		at := uint64(max(0, d.step-256+c))
 		st.Chain.Recent = append(st.Chain.Recent, adminapi.ChainPoint{Position: at, Hash: fmt.Sprintf("%016x", at)})
 	}
@@ -80,14 +80,14 @@ func (d *day) status(id string, i int) adminapi.Status {
 
 func heap() int64 {
 	runtime.GC()
-	runtime.GC() // what finalizers and pools of earlier tests held
+	runtime.GC() // free finalized and pooled objects of earlier tests
 	var m runtime.MemStats
 	runtime.ReadMemStats(&m)
 	return int64(m.HeapAlloc)
 }
 
-// Two minutes of snapshots, all that a console remembers, are a few megabytes,
-// and more time adds nothing.
+// A console retains two minutes of snapshots. They must use only a few megabytes, however long it
+// runs.
 func TestMemoryOfALongRun(t *testing.T) {
 	before := heap()
 	d := newDay(t)
@@ -106,7 +106,7 @@ func TestMemoryOfALongRun(t *testing.T) {
 	runtime.KeepAlive(d)
 }
 
-// What a snapshot holds stays as it was, whatever comes after it.
+// Later updates must not modify a published snapshot.
 func TestSnapshotsDoNotChange(t *testing.T) {
 	d := newDay(t)
 	type copied struct {
@@ -133,7 +133,7 @@ func TestSnapshotsDoNotChange(t *testing.T) {
 	}
 }
 
-// The newest events are there in the order of their time, late ones too.
+// The event log keeps the newest events in time order, including events that arrive late.
 func TestEventLog(t *testing.T) {
 	l := eventLog{limit: 10}
 	at := func(n int) time.Time { return time.Unix(int64(n), 0) }

@@ -8,7 +8,7 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Levels of log lines.
+// Log levels.
 const (
 	LevelDebug = "DEBUG"
 	LevelInfo  = "INFO"
@@ -16,65 +16,67 @@ const (
 	LevelError = "ERROR"
 )
 
-// LogLine is one line of process output. In a Snapshot, Seq counts the lines of all processes.
+// LogLine is one line of process output. In a Snapshot, Seq numbers the lines of all processes
+// together.
 type LogLine = adminapi.LogLine
 
-// Kinds of links.
+// Link kinds.
 const (
 	LinkReplication = "replication"
 	LinkZooKeeper   = "zookeeper"
 	LinkClient      = "client"
 )
 
-// Link is one direction of dialling that a launched cluster can disturb.
+// Link is a proxied network path from a dialer to a listener in a launched cluster. Faults can cut,
+// delay or throttle it.
 type Link struct {
 	Kind        string
-	From, To    string // "clients" is the load generator
+	From, To    string // process names; "clients" is the load generator
 	Cut         bool
 	Delay       time.Duration
-	Rate        float64 // bytes per second, 0 is no limit
+	Rate        float64 // limit in bytes per second; 0 means unlimited
 	Connections int
-	Bytes       uint64 // passed on so far, both ways
+	Bytes       uint64 // total bytes forwarded in both directions
 }
 
-// Disturbed says that the link is not as it should be.
+// Faulty reports whether the link is cut, delayed or throttled.
 func (l Link) Disturbed() bool { return l.Cut || l.Delay > 0 || l.Rate > 0 }
 
-// Server is one ZooKeeper server as it describes itself.
+// ZKServer is the status that a ZooKeeper server reports for the srvr command.
 type Server struct {
 	Address     string
-	At          time.Time // of the answer, zero if it never answered
-	Error       string    // why the last question failed, "" if it did not
+	At          time.Time // time of the last response; zero if none
+	Error       string    // error of the last request; "" on success
 	Mode        string    // "leader", "follower", "standalone" or "observer"
 	Version     string
 	Connections int
 	NodeCount   int
 	Zxid        string
 	Outstanding int
-	LatencyMS   float64       // average that it reports
-	Took        time.Duration // of our question
+	LatencyMS   float64       // average request latency reported by the server
+	Took        time.Duration // round-trip time of the srvr request
 }
 
-// Player is where a recording stands.
+// PlaybackStatus is the position and speed of a recording that is being played.
 type Player struct {
 	File    string
-	At      time.Duration // since its beginning
+	At      time.Duration // offset from the first frame
 	Length  time.Duration
-	Frame   int // from 0
+	Frame   int // zero-based frame index
 	Frames  int
 	Playing bool
 	Speed   float64
-	Torn    bool // the file ends in the middle of a frame: its writer was killed
+	Torn    bool // the recording ends in the middle of a frame
 }
 
-// Lesson is a lesson under way, with its steps and the facts of each.
+// Aliases for the state of a running lesson, its steps and their checks.
 type (
 	Lesson      = lesson.View
 	LessonStep  = lesson.StepView
 	LessonCheck = lesson.CheckView
 )
 
-// Trouble says what is done to the link, "" if nothing.
+// FaultText describes the fault that is applied to the link. It returns "" if there is none.
 func (l Link) Trouble() string {
 	switch {
 	case l.Cut:

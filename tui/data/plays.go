@@ -7,9 +7,8 @@ import (
 	"baton/repl/election/forecast"
 )
 
-// plays remembers how situations end. A screen is drawn many times while nothing
-// changes, and seven nodes of which five are down can be helped in many ways. It is
-// shared by the snapshots of a Source; nil remembers nothing.
+// forecastCache caches election simulations, which are too expensive to repeat for every frame. The
+// snapshots of a Source share one cache. A nil cache is valid and stores nothing.
 type plays struct {
 	mu    sync.Mutex
 	known map[string]played
@@ -20,10 +19,12 @@ type played struct {
 	ways [][]forecast.Remedy
 }
 
-// playsKept is how many situations are remembered: a menu asks for each verb.
+// forecastCacheSize is the maximum number of cached simulations. The action menu needs one per
+// verb.
 const playsKept = 200
 
-// end plays a situation, and looks for the ways out if nobody leads.
+// simulate returns the possible outcomes of sit. If no node can lead, the result includes the
+// recovery options.
 func (p *plays) end(sit forecast.Situation) played {
 	key := ""
 	if p != nil {

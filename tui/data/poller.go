@@ -12,12 +12,12 @@ import (
 	"baton/tui/component"
 )
 
-// poller asks one node. Its fields below mu are guarded by Source.mu.
+// poller polls the admin API of one node. The fields from id onward are guarded by Source.mu.
 type poller struct {
 	source *Source
 	client adminapi.Client
-	stream chan struct{} // the event stream must begin anew
-	// queuesDue is when to ask for the queues again. It is that of runStatus alone.
+	stream chan struct{} // signals that the event stream must reconnect
+	// queuesDue is the earliest time for the next queue request. Only runStatus accesses it.
 	queuesDue time.Time
 
 	id      string
@@ -25,13 +25,13 @@ type poller struct {
 	seenAt  time.Time
 	err     string
 	refused bool
-	answers []sample // recent, for rates
+	answers []sample // recent samples for computing rates
 	lag     series
 }
 
-// sample is what rates are worked out from.
+// sample holds the counters of one status response.
 type sample struct {
-	at       time.Time // the node's clock
+	at       time.Time // time on the node's clock
 	pid      int
 	cpu      float64
 	enqueued uint64
@@ -47,7 +47,8 @@ func newPoller(s *Source, e Endpoint) *poller {
 	}
 }
 
-// runStatus asks for the status and, of a leader, for the queues.
+// runStatus polls the node's status until ctx is done. If the node is the leader, it also polls the
+// queues.
 func (p *poller) runStatus(ctx context.Context) {
 	every(ctx, p.source.cfg.Refresh, func() { p.ask(ctx) })
 }
@@ -64,7 +65,7 @@ func (p *poller) ask(ctx context.Context) {
 		return
 	}
 	st = Cleaned(st)
-	if h := st.Halt; h != nil { // Reason says it for people
+	if h := st.Halt; h != nil { // drop the raw error; Status.Reason describes it
 		st.Halt = &adminapi.Halt{Position: h.Position, Epoch: h.Epoch}
 	}
 	p.answered(st)
@@ -80,11 +81,12 @@ func (p *poller) ask(ctx context.Context) {
 	}
 }
 
-// queuesPerSecond bounds what a console costs itself and the leader: a long list is
-// asked for less often.
+// queuesPerSecond limits the load that a console puts on the leader. A longer queue list is polled
+// less often.
 const queuesPerSecond = 2000
 
-// status asks a node, unless a launched cluster does that already.
+// fetchStatus returns the status of a node. For a launched cluster it reuses the status that the
+// launcher polls.
 func (s *Source) status(ctx context.Context, c adminapi.Client) (adminapi.Status, error) {
 	if s.cfg.Local != nil {
 		return s.cfg.Local.Status(ctx, c.Address)
@@ -95,11 +97,11 @@ func (s *Source) status(ctx context.Context, c adminapi.Client) (adminapi.Status
 func (p *poller) failed(err error) {
 	p.source.mu.Lock()
 	defer p.source.mu.Unlock()
-	p.err = component.Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // its card says who was asked
+	p.err = component.Clean(strings.TrimPrefix(err.Error(), "ask node at "+p.client.Address+": ")) // the node's card shows the address
 	p.refused = errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// ratesOver is the span over which rates are averaged.
+// rateWindow is the period over which rates are averaged.
 const ratesOver = 1500 * time.Millisecond
 
 func (p *poller) answered(st adminapi.Status) {
@@ -119,7 +121,7 @@ func (p *poller) answered(st adminapi.Status) {
 	for len(p.answers) > 2 && st.Now.Sub(p.answers[1].at) >= ratesOver {
 		p.answers = p.answers[1:]
 	}
-	if len(p.answers) > 64 { // a clock that stands still must not fill memory
+	if len(p.answers) > 64 { // bound memory even if the node's clock stops
 		p.answers = p.answers[1:]
 	}
 	p.status, p.seenAt, p.err, p.refused = st, now, "", false
@@ -138,8 +140,8 @@ func (p *poller) answered(st adminapi.Status) {
 	}
 }
 
-// rate is the growth of a counter per second over the recent answers, -1 if
-// unknown. The caller holds Source.mu.
+// counterRate returns the increase of a counter per second over the recent samples, or -1 if it is
+// unknown. The caller must hold Source.mu.
 func (p *poller) rate(of func(sample) float64) float64 {
 	if len(p.answers) < 2 {
 		return -1

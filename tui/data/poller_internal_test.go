@@ -55,7 +55,8 @@ func TestNoFollowerIsAheadOfItsLeader(t *testing.T) {
 	require.EqualValues(t, 200, d.source.Snapshot().NodeByID("n1").Status.Positions.Append, "n3 may have a tail of its own")
 }
 
-// n3 handed over to n1, which was killed a minute later and remembers nothing.
+// In the scenario, n3 transferred leadership to n1. A minute later n1 was killed and lost its
+// events.
 func TestFailoversFromBeforeTheConsoleCame(t *testing.T) {
 	event := func(ms int64, node, kind string, epoch uint64) adminapi.Event {
 		return adminapi.Event{At: time.UnixMilli(ms), Node: node, Kind: kind, Epoch: epoch, Fields: map[string]string{"to": "n1", "leader": "n1"}}

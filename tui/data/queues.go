@@ -14,10 +14,10 @@ import (
 	"baton/tui/component"
 )
 
-// errNoLeader says that nobody can be asked about messages.
+// errNoLeader is returned by queue operations while the cluster has no leader.
 var errNoLeader = errors.New("no node leads: nobody can be asked about messages")
 
-// leaderClient is the way to the leader, who alone knows messages.
+// leaderClient returns an admin client for the leader, or errNoLeader.
 func (s *Source) leaderClient() (*adminapi.Client, error) {
 	leader := s.Snapshot().Leader
 	if leader == "" {
@@ -26,7 +26,7 @@ func (s *Source) leaderClient() (*adminapi.Client, error) {
 	return s.clientOf(leader), nil
 }
 
-// Browse reads a part of a queue; nothing is consumed.
+// Browse returns a page of messages from a queue without consuming them.
 func (s *Source) Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -43,7 +43,7 @@ func (s *Source) Browse(ctx context.Context, queue string, b adminapi.Browse) (a
 	return p, err
 }
 
-// Publish puts a text into a queue and returns its id when it is committed.
+// Publish sends a text message to a queue and returns the message ID after the commit.
 func (s *Source) Publish(ctx context.Context, queue, text string) (string, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -54,13 +54,13 @@ func (s *Source) Publish(ctx context.Context, queue, text string) (string, error
 	return component.Clean(id), err
 }
 
-// Browser reads parts of queues.
+// Browser reads pages of messages from a queue.
 type Browser interface {
 	Browse(ctx context.Context, queue string, b adminapi.Browse) (adminapi.Page, error)
 }
 
-// Fetch reads one message with as much of its body as a node tells of one. It is not
-// found if it has left the queue.
+// FetchMessage returns the message with the given reference. The body is truncated to
+// [adminapi.BrowseBodyMax] bytes. If the message has left the queue, found is false.
 func Fetch(ctx context.Context, from Browser, queue, ref string) (m adminapi.Message, found bool, err error) {
 	priority, number, _ := strings.Cut(ref, "-")
 	sequence, err := strconv.ParseUint(number, 10, 64)
@@ -74,7 +74,7 @@ func Fetch(ctx context.Context, from Browser, queue, ref string) (m adminapi.Mes
 	return p.Messages[0], true, nil
 }
 
-// Pause stops the deliveries from a queue, or lets them go on.
+// Pause pauses or resumes delivery from a queue.
 func (s *Source) Pause(ctx context.Context, queue string, paused bool) error {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -89,7 +89,7 @@ func (s *Source) Pause(ctx context.Context, queue string, paused bool) error {
 	return err
 }
 
-// Connections returns the clients: those that consume a queue, or with "" all.
+// Connections returns the connections that consume from a queue, or all connections if queue is "".
 func (s *Source) Connections(ctx context.Context, queue string) ([]adminapi.Connection, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -98,7 +98,7 @@ func (s *Source) Connections(ctx context.Context, queue string) ([]adminapi.Conn
 	return c.Connections(ctx, queue)
 }
 
-// Disconnect ends a client's connection, and keeps the client out for a while.
+// Disconnect closes a client's connection and blocks reconnection for the given duration.
 func (s *Source) Disconnect(ctx context.Context, client uint64, keepOut time.Duration) error {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -109,8 +109,8 @@ func (s *Source) Disconnect(ctx context.Context, client uint64, keepOut time.Dur
 	return err
 }
 
-// Purge removes what is in a queue and with no consumer: those messages that refs
-// name, or with nil all.
+// Purge deletes the messages named by refs from a queue, or all messages if refs is nil. It skips
+// messages that a consumer has received but not acknowledged.
 func (s *Source) Purge(ctx context.Context, queue string, refs []string) (adminapi.Progress, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -126,7 +126,7 @@ func (s *Source) Purge(ctx context.Context, queue string, refs []string) (admina
 	return p, err
 }
 
-// MoveMessages moves messages of a queue.
+// MoveMessages moves messages from a queue to another destination.
 func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move) (adminapi.Progress, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -138,7 +138,7 @@ func (s *Source) MoveMessages(ctx context.Context, queue string, m adminapi.Move
 	return p, err
 }
 
-// Schedules lists what is sent later, all of it or what goes to a queue.
+// Schedules returns a page of scheduled messages.
 func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (adminapi.SchedulePage, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -152,7 +152,7 @@ func (s *Source) Schedules(ctx context.Context, l adminapi.ListSchedules) (admin
 	return p, err
 }
 
-// RemoveSchedules removes what is sent later, and returns how much it was.
+// RemoveSchedules deletes the selected scheduled messages and returns their number.
 func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter) (int, error) {
 	c, err := s.leaderClient()
 	if err != nil {
@@ -163,7 +163,7 @@ func (s *Source) RemoveSchedules(ctx context.Context, p adminapi.ScheduleFilter)
 	return n, err
 }
 
-// noteMessages enters in the timeline what was done to messages.
+// logQueueAction adds a queue operation and its error, if any, to the event list.
 func (s *Source) noteMessages(err error, text string) {
 	if err != nil {
 		text = "failed: " + text + ": " + err.Error()
@@ -171,7 +171,7 @@ func (s *Source) noteMessages(err error, text string) {
 	s.Note(KindConsole, "", "you: "+text)
 }
 
-// Trace sends a message through a queue of its own and follows it.
+// Trace sends a test message through a dedicated queue and reports the timing of each stage.
 func (s *Source) Trace(ctx context.Context) (trace.Trace, error) {
 	snap := s.Snapshot()
 	cfg := trace.Config{TLS: s.cfg.TLS, Login: s.cfg.Login, Passcode: s.cfg.Passcode, Nodes: map[string]*adminapi.Client{}}

@@ -7,10 +7,11 @@ import (
 	"baton/demo/fault"
 )
 
-// KindZooKeeper is the kind of a launched ZooKeeper process.
+// KindZooKeeper is the [Process] kind of a launched ZooKeeper server.
 const KindZooKeeper = "zookeeper"
 
-// Targets lists what actions can be pointed at: nodes, then other processes.
+// Targets returns the names of all possible action targets: first the nodes, then the other
+// processes.
 func (s *Snapshot) Targets() []string {
 	var out []string
 	for _, n := range s.Nodes {
@@ -24,22 +25,22 @@ func (s *Snapshot) Targets() []string {
 	return out
 }
 
-// effectOf is what others notice of an action.
+// effectOf returns the effect of an action as other nodes observe it.
 func effectOf(action string) fault.Effect {
 	v, _ := fault.FindVerb(action)
 	return v.Effect
 }
 
-// votes says that a node can take part in an election, or, while ZooKeeper is
-// away, in a quorum.
+// canVote reports whether a node can take part in an election. While ZooKeeper is down, it reports
+// whether the node can take part in a replication quorum.
 func (s *Snapshot) votes(n *Node) bool {
 	if disk, own := s.view().Cluster.Members[n.ID], n.Status.Incarnation; disk != "" && own != "" && disk != own {
-		return false // without a leader it does not call itself a learner
+		return false // the node has a new disk that is not registered yet
 	}
 	return n.State.Alive() && (!s.ZooKeeperUp() || !s.away(n))
 }
 
-// Remaining counts the nodes that could vote after an action on target.
+// VotersAfter returns the number of nodes that can vote after an action is applied to target.
 func (s *Snapshot) Remaining(action, target string) int {
 	have, stays := 0, !effectOf(action).TakesDown()
 	for i := range s.Nodes {
@@ -51,8 +52,8 @@ func (s *Snapshot) Remaining(action, target string) int {
 	return have
 }
 
-// Risk says in sentences what an action puts at stake: leadership, quorum, or
-// the ability to fail over. None means that clients will not notice.
+// Risk returns sentences that describe how an action endangers the leader, the quorum or the
+// ability to fail over. An empty result means that clients are not affected.
 func (s *Snapshot) Risk(action, target string) []string {
 	if !effectOf(action).TakesDown() {
 		return nil
@@ -79,7 +80,7 @@ func (s *Snapshot) Risk(action, target string) []string {
 	return out
 }
 
-// zooKeeperRisk says what the loss of one server of ZooKeeper means.
+// zooKeeperRisk describes the effect of losing one ZooKeeper server.
 func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
 	all, up := 0, 0
 	for i := range s.Processes {
@@ -105,7 +106,7 @@ func (s *Snapshot) zooKeeperRisk(lost *Process) []string {
 	return []string{fmt.Sprintf("%d of %d ZooKeeper servers stay, a quorum of them is %d.", up, all, quorum)}
 }
 
-// allAtRisk says what a blackout does.
+// blackoutRisk describes the effect of a power loss on all nodes.
 func (s *Snapshot) allAtRisk() []string {
 	clients := 0
 	if l := s.LeaderNode(); l != nil {
@@ -118,8 +119,8 @@ func (s *Snapshot) allAtRisk() []string {
 	}
 }
 
-// onPowerLoss says what the sync policy promises when so many nodes lose their
-// power at the same time.
+// powerLossRisk describes whether the sync policy preserves confirmed messages if the given number
+// of nodes lose power at once.
 func (s *Snapshot) onPowerLoss(nodes int) string {
 	policy := s.syncPolicy()
 	quorum := s.Quorum.Size

@@ -16,8 +16,7 @@ import (
 
 func state(s *data.Snapshot) *data.Snapshot { s.Derive(); return s }
 
-// TestHalted: a leader that cannot apply its log serves nobody, and a follower
-// that cannot is no replica to rely on.
+// A halted leader means that no leader serves. A halted follower degrades the cluster.
 func TestHalted(t *testing.T) {
 	halt := &adminapi.Halt{Position: 7, Epoch: 2, Error: "type-99"}
 	s := tuitest.Healthy()
@@ -48,10 +47,10 @@ func TestChecklist(t *testing.T) {
 	require.Equal(t, "promoted: the first record of the epoch must be on a quorum", waits(tuitest.Failover()))
 	require.Contains(t, waits(tuitest.ZooKeeperDown()), "zookeeper: dial tcp")
 
-	s := tuitest.Failover() // nobody is elected yet, and only one has sealed
+	s := tuitest.Failover() // no leader is elected yet, and only one node has sealed
 	s.Tree.Phase, s.Tree.Leader, s.Tree.Members[1].Sealed = "sealing", "", 7
 	require.Equal(t, "sealed: 1 of 2 sealed epoch 8 on disk; waits for n1, n3", waits(s))
-	s = tuitest.Failover() // the leader is gone and one follower has noticed
+	s = tuitest.Failover() // the leader is down and one follower suspects it
 	s.Tree.Epoch, s.Tree.Phase, s.Tree.Leader = 7, "elected", "n1"
 	for i := range s.Tree.Members {
 		s.Tree.Members[i].Sealed = 7
@@ -65,8 +64,8 @@ func TestChecklist(t *testing.T) {
 	require.Equal(t, "members: 1 of 3 are in ZooKeeper, a quorum is 2; waits for n1, n3", waits(s))
 }
 
-// TestOutsider: a node that is refused takes nothing from the health of a cluster
-// that has all its members, and the console says why it is not one.
+// A rejected non-member does not degrade a complete cluster, and the checklist shows why it was
+// rejected.
 func TestOutsider(t *testing.T) {
 	s := tuitest.Healthy()
 	n := s.Nodes[2]
@@ -92,13 +91,13 @@ func TestForecast(t *testing.T) {
 	heavy := tuitest.Healthy() // weight breaks the tie
 	heavy.Tree.Members[2].Weight = 5
 	require.Equal(t, []string{"n3", "n2"}, state(heavy).Forecast(data.ActionKill, "n1").Candidates)
-	oldest := tuitest.Healthy() // the first member that ZooKeeper ever numbered has 0
+	oldest := tuitest.Healthy() // ZooKeeper's first sequence number is 0
 	oldest.Tree.Members[2].Eid = "0000000000"
 	require.Equal(t, []string{"n3", "n2"}, state(oldest).Forecast(data.ActionKill, "n1").Candidates)
-	behind := state(tuitest.CatchingUp()) // who is behind cannot win
+	behind := state(tuitest.CatchingUp()) // a lagging follower cannot win
 	require.Equal(t, []string{"n2"}, behind.Forecast(data.ActionKill, "n1").Candidates)
 
-	story := state(tuitest.Story()) // n1 is down already, and kills were measured
+	story := state(tuitest.Story()) // n1 is already down, and kills were measured
 	f = story.Forecast(data.ActionKill, "n2")
 	require.True(t, f.Bad)
 	require.Equal(t, []string{"nobody can lead: n1 is down", "start n1 or start n2"}, []string{f.Who, f.WayOut})
@@ -112,8 +111,7 @@ func TestForecast(t *testing.T) {
 	require.Contains(t, away.Forecast(data.ActionKill, "n1").Who, "without ZooKeeper")
 }
 
-// TestVerbsAreFaultsOfPlans: what the log of a console names can be typed, and
-// played by a plan of faults.
+// Every menu verb has a command line and can be used in a fault plan.
 func TestVerbsAreFaultsOfPlans(t *testing.T) {
 	seen := map[string]bool{}
 	demo, attached := data.CLI{Launched: true, Flags: "--base-port 7000"}, data.CLI{Flags: "--zk h:1"}
@@ -148,8 +146,7 @@ func TestVerbsAreFaultsOfPlans(t *testing.T) {
 	require.Equal(t, "baton transfer --zk h:1", v.Command(attached, "n1", "n1"), "away from the leader")
 }
 
-// TestVerbsOfTheLoad: what is done to no node fits whatever the nodes are, and
-// its note alone is the warning.
+// A verb that changes the load applies in any node state, and its note is its only warning.
 func TestVerbsOfTheLoad(t *testing.T) {
 	s := state(tuitest.Healthy())
 	s.Nodes[1].State = data.StatePaused
@@ -159,7 +156,7 @@ func TestVerbsOfTheLoad(t *testing.T) {
 	require.Equal(t, []string{"Twice as much is sent."}, v.Warning(s, data.Everything))
 }
 
-// TestForecastOfPowerLoss: what it costs is a matter of the sync policy.
+// The warning for a power loss depends on the sync policy.
 func TestForecastOfPowerLoss(t *testing.T) {
 	say := func(verb, policy string) string {
 		s := state(tuitest.Healthy())
@@ -193,7 +190,7 @@ func TestAskServer(t *testing.T) {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		defer ln.Close()
-		go func() { // one question
+		go func() { // serve one request
 			c, err := ln.Accept()
 			if err != nil {
 				return

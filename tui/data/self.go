@@ -6,18 +6,18 @@ import (
 	"time"
 )
 
-// Self is what the console's own process uses. Of a launched cluster that is
-// the load generator and the proxies between the nodes, too.
+// ConsoleUsage is the resource usage of the console process. In a demo, that process also runs the
+// load generator and the network proxies.
 type Self struct {
 	Goroutines int
-	HeapBytes  uint64 // live and dead objects
-	TotalBytes uint64 // that the runtime holds of the operating system's memory
+	HeapBytes  uint64 // heap objects, including garbage not yet collected
+	TotalBytes uint64 // memory obtained from the OS and not released
 }
 
-// selfEvery is how often the console looks at itself.
+// usageInterval is the sampling interval for ConsoleUsage.
 const selfEvery = 5 * time.Second
 
-// self is the last look, renewed when it is old.
+// consoleUsage returns the cached resource usage, and refreshes it every usageInterval.
 func (s *Source) self(now time.Time) Self {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,7 +27,7 @@ func (s *Source) self(now time.Time) Self {
 	return s.mu.self
 }
 
-// ownUse asks the runtime. It costs microseconds and stops nothing.
+// readUsage reads the Go runtime metrics. It does not stop the world.
 func ownUse() Self {
 	sample := []metrics.Sample{
 		{Name: "/memory/classes/heap/objects:bytes"},

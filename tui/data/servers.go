@@ -13,11 +13,11 @@ import (
 	"baton/zkclient/fourletter"
 )
 
-// serversEvery is how often the ZooKeeper servers are asked. They are not the
-// subject, and each question is a connection.
+// zkServerInterval is the polling interval for ZooKeeper servers. It is long because each request
+// opens a connection.
 const serversEvery = 2 * time.Second
 
-// runServers asks every ZooKeeper server about itself until ctx ends.
+// runZKServer polls the status of one ZooKeeper server until ctx is done.
 func (s *Source) runServers(ctx context.Context, address string) {
 	every(ctx, serversEvery, func() {
 		got, err := AskServer(ctx, address, s.cfg.Timeout)
@@ -42,11 +42,11 @@ func (s *Source) runServers(ctx context.Context, address string) {
 	})
 }
 
-// errSilent says that a server closed the connection without a word.
+// errSrvrDisabled is returned if a ZooKeeper server's response to srvr contains no status.
 var errSilent = errors.New("it does not answer srvr: allow it with 4lw.commands.whitelist=srvr")
 
-// AskServer asks one ZooKeeper server for its state with the four-letter word
-// srvr, which servers answer by default.
+// QueryZKServer returns the status of a ZooKeeper server. It uses the four-letter command srvr,
+// which is enabled by default.
 func AskServer(ctx context.Context, address string, timeout time.Duration) (Server, error) {
 	begun := time.Now()
 	answer, err := fourletter.Send(ctx, address, "srvr", timeout)
@@ -70,7 +70,7 @@ func parseSrvr(answer string) (out Server, err error) {
 			}
 			continue
 		}
-		switch key { // one line per field
+		switch key {
 		case "Zookeeper version":
 			out.Version, _, _ = strings.Cut(value, ",")
 		case "Latency min/avg/max":

@@ -16,7 +16,7 @@ import (
 
 func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
-// situation is the cluster as the rules of elections see it.
+// situation converts the snapshot to the input of the election simulator.
 func (s *Snapshot) situation() forecast.Situation {
 	v := s.view()
 	sit := forecast.Situation{ZooKeeper: s.ZooKeeperUp(), Exists: v.Exists, Cluster: v.Cluster, Cut: map[forecast.Route]bool{}}
@@ -35,7 +35,7 @@ func (s *Snapshot) situation() forecast.Situation {
 			sit.Cut[forecast.Route{From: l.From, To: l.To}] = true
 		}
 	}
-	for _, m := range v.Members { // it suspects a leader whom the others hear: the link between them is cut
+	for _, m := range v.Members { // a member that suspects a serving leader cannot reach it
 		if leader != nil && m.Suspect == v.Cluster.Epoch && m.Suspect != 0 && leader.State == StateLeader && m.Node != leader.ID {
 			sit.Cut[forecast.Route{From: m.Node, To: leader.ID}] = true
 		}
@@ -43,8 +43,8 @@ func (s *Snapshot) situation() forecast.Situation {
 	return sit
 }
 
-// level replaces positions by small ones in the same order: nothing else matters in
-// an election, and a busy cluster stays the same situation.
+// normalizePositions replaces log positions with their ranks. Elections depend only on the order of
+// positions, and ranks keep the forecast cache key stable on a busy cluster.
 func level(nodes []forecast.Node) {
 	var ends []record.Position
 	for _, n := range nodes {
@@ -67,14 +67,14 @@ func level(nodes []forecast.Node) {
 	}
 }
 
-// candidate is a node as the rules see it. What a node that does not answer has on
-// its disk is what it said last, or else what the others have.
+// forecastNode converts a node to the input of the election simulator. An unreachable node keeps
+// its last reported log position. A node that never responded is assumed to be up to date.
 func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.Node {
 	st := &n.Status
 	f := forecast.Node{ID: n.ID, Incarnation: st.Incarnation, Replicas: cmp.Or(st.Quorum.Replicas, v.Cluster.Replicas), LastEpoch: record.Epoch(st.Epoch),
 		End: record.Position(min(st.Positions.Flush, st.Positions.Append)), Sealed: record.Epoch(st.Sealed), Down: !n.State.takesPart(), ZooKeeperUnreachable: s.away(n), Halted: st.Halt != nil}
 	for _, m := range v.Members {
-		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper counts from 0, which means none here
+		if m.Node == n.ID && m.Sequence+1 >= f.Sequence { // ZooKeeper counts from 0; the simulator uses 0 for none
 			f.Sequence, f.Weight, f.LastEpoch, f.Loss = m.Sequence+1, m.Weight, max(m.LastEpoch, 0), m.Loss
 		}
 	}
@@ -96,13 +96,14 @@ func (s *Snapshot) candidate(n *Node, v election.View, leader *Node) forecast.No
 	case n.State.Follows() && st.Link != nil && st.Link.Connected:
 		f.Following = record.Epoch(st.Epoch)
 	}
-	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // asked at another moment, and as far as the leader
+	if leader != nil && (n.State == StateInSync || n.SeenAt.IsZero()) { // hide differences in polling time
 		f.End, f.LastEpoch = record.Position(leader.Status.Positions.Append), record.Epoch(leader.Status.Epoch)
 	}
 	return f
 }
 
-// view is what ZooKeeper holds, put together from what is known where nobody reads it.
+// electionView returns the election state in ZooKeeper. If the tree has no View, it builds one from
+// the other fields of the snapshot.
 func (s *Snapshot) view() election.View {
 	t := &s.Tree
 	if t.View.Exists {
@@ -126,7 +127,7 @@ func (s *Snapshot) view() election.View {
 	return v
 }
 
-// away says that a node does not reach ZooKeeper, though it answers others.
+// lostZooKeeper reports whether a node is disconnected from ZooKeeper.
 func (s *Snapshot) away(n *Node) bool {
 	cut, links := 0, 0
 	for _, l := range s.Links {
@@ -140,7 +141,7 @@ func (s *Snapshot) away(n *Node) bool {
 	return links > 0 && cut == links || n.Fresh == Fresh && n.Status.ZooKeeper.Path != "" && !n.Status.ZooKeeper.Connected
 }
 
-// after is the situation when an action on a target is done.
+// situationAfter returns the simulator input with an action applied to target.
 func (s *Snapshot) after(action, target string) forecast.Situation {
 	sit, effect := s.situation(), effectOf(action)
 	switch {

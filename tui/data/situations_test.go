@@ -14,9 +14,9 @@ import (
 	"baton/tui/data"
 )
 
-// situations are what may be with a cluster, what is done then, and what the console
-// says before. A script is words of sim.Scene.Do and times; its last step is what the
-// forecast is of, nothing if it is a time.
+// situations lists cluster scenarios with the expected forecast. A script consists of sim.Scene.Do
+// commands and durations. The forecast is for the last step, or for no action if that step is a
+// duration.
 var situations = []struct {
 	replicas int
 	script   string
@@ -76,8 +76,7 @@ var situations = []struct {
 	{1, "kill n1", "nobody can lead: 0 of 1 nodes are left, a quorum is 1; start n1"},
 }
 
-// TestForecastsComeTrue: what the console says before is what the cluster does then,
-// and each way out that it names leads to a leader.
+// Each forecast must match the simulated cluster, and each recovery option must restore a leader.
 func TestForecastsComeTrue(t *testing.T) {
 	for _, c := range situations {
 		t.Run(strings.ReplaceAll(c.script, " ", "_"), func(t *testing.T) {
@@ -122,8 +121,7 @@ func TestForecastsComeTrue(t *testing.T) {
 	}
 }
 
-// ways reads a way out as somebody does who follows it: what is to be done in each
-// of them.
+// parseRecovery parses the recovery text of a forecast into the commands of each option.
 func ways(text string) (out [][]string) {
 	if verb, rest, ok := strings.Cut(text, " any 2 of "); ok {
 		names := strings.Split(rest, ", ")
@@ -152,7 +150,8 @@ func ways(text string) (out [][]string) {
 	return out
 }
 
-// play does all but the last step of a script, which it returns if it is no time.
+// runScript runs a script. If the last step is a command, it returns that step instead of running
+// it.
 func play(replicas int, script string) (*sim.Scene, string) {
 	scene := sim.NewScene(sim.Config{Seed: 1, Replicas: replicas, Policy: quorum.Default})
 	steps := strings.Split(script, ", ")
@@ -168,8 +167,7 @@ func play(replicas int, script string) (*sim.Scene, string) {
 	return scene, ""
 }
 
-// seen is what a console sees of a scene: statuses as nodes answer them, ZooKeeper,
-// processes and links.
+// snapshotOf returns the snapshot that a console would collect from a simulated cluster.
 func seen(c *sim.Scene, busy bool) *data.Snapshot {
 	now := time.Unix(1000, 0)
 	v := c.ZooKeeper()
@@ -211,7 +209,7 @@ func seen(c *sim.Scene, busy bool) *data.Snapshot {
 	return s
 }
 
-// status is what a node says of itself.
+// statusOf returns the status that a simulated node would report.
 func status(a sim.Actor, registered string, epoch uint64) adminapi.Status {
 	self, end := a.Self, uint64(a.End)
 	st := adminapi.Status{Node: a.ID, Incarnation: self.Incarnation, Role: adminapi.RoleElecting, State: adminapi.StateWaiting, Epoch: epoch, Sealed: uint64(self.Sealed),
@@ -249,7 +247,7 @@ func BenchmarkForecast(b *testing.B) {
 		b.Run(c.name, func(b *testing.B) {
 			for b.Loop() {
 				b.StopTimer()
-				s := seen(scene, strings.HasPrefix(c.script, "busy")) // which remembers nothing
+				s := seen(scene, strings.HasPrefix(c.script, "busy")) // a new snapshot has an empty cache
 				b.StartTimer()
 				s.Forecast(data.ActionKill, s.Leader)
 			}

@@ -1,8 +1,9 @@
-// Package data collects what the console shows. A Source asks the nodes over
-// their admin listeners, reads ZooKeeper's tree and, for a cluster that the
-// console launched, its processes and load generator; out come Snapshots.
-// It knows nothing of screens, so the same facts can be printed, recorded or
-// checked.
+// Package data collects the cluster state that the console displays.
+//
+// A [Source] polls the admin API of each node and reads the cluster's ZooKeeper tree. For a cluster
+// that this program launched, it also reads the process states and the load generator's counters.
+// It publishes the result as immutable [Snapshot] values. The package does not depend on the
+// screens, so snapshots can also be printed, recorded and checked.
 package data
 
 import (
@@ -13,117 +14,120 @@ import (
 	"baton/repl/election"
 )
 
-// Snapshot is everything known at one moment. It is never changed after it was
-// published; slices are shared between snapshots.
+// Snapshot is the state of a cluster at one point in time. It must not be modified after
+// publication, because snapshots share slices.
 type Snapshot struct {
-	At      time.Time // the observer's clock; screens take the time from here
-	Seq     uint64    // rises by one per snapshot
+	At      time.Time // time on the console's clock; screens use it as "now"
+	Seq     uint64    // increases by one with each snapshot
 	Cluster string
 
-	Nodes     []Node // sorted by id
+	Nodes     []Node // sorted by ID
 	Tree      Tree
-	Queues    []QueueRow // by name, as the last leader told
-	QueuesOf  string     // the node that told
-	QueuesAt  time.Time  // and when; zero before the first answer
+	Queues    []QueueRow // sorted by name, as last reported by a leader
+	QueuesOf  string     // ID of the node that reported Queues
+	QueuesAt  time.Time  // time at which Queues was reported; zero if never
 	Events    []adminapi.Event
-	EventsAll uint64 // events ever seen; Events holds the newest of them
+	EventsAll uint64 // number of events received; Events holds only the newest
 	Failovers []failover.Run
 	Ledger    Ledger
-	Processes []Process // of a launched cluster, else empty
+	Processes []Process // empty for an attached cluster
 	Launched  bool
 
-	Servers []Server // of the ZooKeeper ensemble, empty if nobody asks them
-	Links   []Link   // that can be cut, of a launched cluster
+	Servers []Server // ZooKeeper servers; empty if they are not polled
+	Links   []Link   // proxied links; empty for an attached cluster
 	Logs    []LogLine
-	LogsAll uint64  // lines ever seen, dropped ones included; Logs holds the newest of them
-	Player  *Player // nil unless this is a recording
-	Lesson  *Lesson // nil unless one runs
-	Served  *Served // nil unless others may look on
+	LogsAll uint64  // number of log lines seen; Logs holds only the newest
+	Player  *Player // nil unless a recording is being played
+	Lesson  *Lesson // nil unless a lesson is running
+	Served  *Served // nil unless the console is shared over SSH
 	Chains  Chains
-	Self    Self // of the process that collected this
+	Self    Self // resource usage of the console process
 
-	InRate  []float64 // messages per second into queues, newest last, NaN unknown
+	InRate  []float64 // enqueued messages per second, newest last; NaN if unknown
 	OutRate []float64
 
-	plays *plays // of forecasts; may be nil
+	plays *plays // may be nil
 
-	// Set by Derive.
-	Leader      string // id of the node that leads the newest epoch, "" if none
+	// Derive sets the following fields.
+	Leader      string // ID of the leader of the newest epoch; "" if none
 	Epoch       uint64
 	Health      Health
-	Trouble     string          // what is wrong though a leader is there, "" if nothing is
-	Quorum      adminapi.Quorum // as the leader says, else counted
-	QuorumKnown bool            // a leader said it
-	QueuesStale bool            // nobody who leads has answered lately
+	Trouble     string          // problems of a cluster that has a leader; "" if none
+	Quorum      adminapi.Quorum // reported by the leader, or else counted by the console
+	QuorumKnown bool            // Quorum was reported by the leader
+	QueuesStale bool            // Queues does not come from a responsive current leader
 }
 
-// Served is how others look at the console.
+// SSHInfo describes how viewers connect to a console that is shared over SSH.
 type Served struct {
-	Command     string // by which they do
-	Fingerprint string // of the host key that their ssh asks about
+	Command     string // ssh command line for viewers
+	Fingerprint string // SHA-256 fingerprint of the host key
 	Viewers     int
 }
 
-// Freshness is how much a node's last answer is worth.
+// Freshness classifies the age of a node's last status response.
 type Freshness uint8
 
-// Freshness of a node's answers.
+// Freshness values.
 const (
-	Never   Freshness = iota // has not answered yet
-	Fresh                    // answers
-	Stale                    // the last answer is older than a few refreshes
-	Unknown                  // no answer for so long that nothing can be said
+	Never   Freshness = iota // the node has never responded
+	Fresh                    // the status is current
+	Stale                    // the status is older than Config.StaleAfter
+	Unknown                  // the status is older than Config.UnknownAfter
 )
 
-// Node is one node with its last answer, which may be old: see Fresh.
+// Node is a cluster node with its last reported status. Fresh indicates the age of that status.
+//
+// Recordings store the field names of Node and of the other parts of a snapshot as JSON keys.
 type Node struct {
 	ID       string
 	Admin    string
 	Fresh    Freshness
-	SeenAt   time.Time // of the last answer, zero if none
-	Error    string    // why the last question failed
-	Refused  bool      // it failed at once: nothing listens there
+	SeenAt   time.Time // time of the last response; zero if none
+	Error    string    // error of the last request; "" on success
+	Refused  bool      // the last request failed with "connection refused"
 	Status   adminapi.Status
-	CPU      float64 // percent of one core, -1 if unknown
-	InRate   float64 // messages per second, -1 if unknown
+	CPU      float64 // percent of one core; -1 if unknown
+	InRate   float64 // enqueued messages per second; -1 if unknown
 	OutRate  float64
-	ByteRate float64   // growth of the log, bytes per second, -1 if unknown
-	Lag      []float64 // bytes behind the leader, newest last, NaN unknown
+	ByteRate float64   // log growth in bytes per second; -1 if unknown
+	Lag      []float64 // replication lag in bytes, newest last; NaN if unknown
 
-	// Set by Derive.
+	// Derive sets the following fields.
 	State      State
-	Follower   *adminapi.Follower // as a fresh leader sees it
+	Follower   *adminapi.Follower // the leader's view of this node; nil if unavailable
 	Process    *Process
 	Member     *Member
-	Zombie     bool // claims to lead an epoch that is not the newest
-	NoSession  bool // it has lost ZooKeeper, which others reach
+	Zombie     bool // the node claims to lead an outdated epoch
+	NoSession  bool // ZooKeeper is up, but this node is disconnected from it
 	LagBytes   float64
-	LagSeconds float64 // NaN when unknown, as LagBytes
+	LagSeconds float64 // LagSeconds and LagBytes are NaN if unknown
 }
 
-// QueueRow is a queue with what its counters tell over time. Rates are -1 while unknown.
+// QueueRow is a queue with its message rates and depth trend. Rates are in messages per second, or
+// -1 if unknown.
 type QueueRow struct {
 	adminapi.Queue
 	InRate  float64
 	OutRate float64
-	Trend   []float64 // depth, one value a second, newest last
+	Trend   []float64 // queue depth, one value per second, newest last
 }
 
-// Ledger counts what the load generator sent and what became of it.
+// Ledger counts the messages of the load generator by outcome.
 type Ledger struct {
-	OK         bool // false: no load generator runs, ignore the rest
+	OK         bool // false if no load generator runs; the counters are then invalid
 	Sent       uint64
 	Receipted  uint64
 	Received   uint64
-	Lost       uint64 // receipted and gone
+	Lost       uint64 // confirmed but never delivered
 	Duplicates uint64
 	OutOfOrder uint64
-	InDoubt    uint64 // connection lost before the receipt, and nobody knows
-	Resent     uint64 // were in doubt, sent again, and have an outcome now
+	InDoubt    uint64 // outcome unknown: the connection failed before the receipt
+	Resent     uint64 // in-doubt messages that were resolved by resending
 	Rate       float64
 }
 
-// States of a process.
+// Process states.
 const (
 	ProcessRunning  = "running"
 	ProcessPaused   = "paused"
@@ -131,58 +135,58 @@ const (
 	ProcessStarting = "starting"
 )
 
-// Process is one child of a launched cluster.
+// Process is a child process of a launched cluster.
 type Process struct {
-	Name  string // node id, or the name of a ZooKeeper process
+	Name  string // node ID or ZooKeeper server name
 	Kind  string // "node" or "zookeeper"
 	State string
 	PID   int
-	Since time.Time // of the state
-	Exit  string    // how it ended, while exited: "killed (SIGKILL)"
-	Mode  string    // of a real ZooKeeper server: leader, follower, standalone, no quorum; else ""
+	Since time.Time // time of the last state change
+	Exit  string    // exit status of an exited process, such as "killed (SIGKILL)"
+	Mode  string    // Apache ZooKeeper only: leader, follower, standalone or no quorum
 }
 
-// Tree is the ZooKeeper tree of a cluster.
+// Tree is the cluster state that is stored in ZooKeeper.
 type Tree struct {
-	At         time.Time // when it was read, zero if never
-	Error      string    // why the last reading failed, "" if it worked
-	Foreign    bool      // members of an ActiveMQ store: no epochs, nothing but what they publish
-	Derived    bool      // no reader: put together from the nodes' own words
+	At         time.Time // time of the last successful read; zero if none
+	Error      string    // error of the last read; "" on success
+	Foreign    bool      // the members are ActiveMQ brokers, not Baton nodes
+	Derived    bool      // built from node statuses instead of read from ZooKeeper
 	Path       string
 	Server     string
-	SessionMS  int // negotiated session timeout of the members
+	SessionMS  int // negotiated session timeout in milliseconds
 	Replicas   int
 	Epoch      uint64
-	Phase      string // "sealing" or "elected", "" while no election was held
+	Phase      string // "sealing" or "elected"; "" before the first election
 	Leader     string
-	Registered []string // node ids that may vote
-	Members    []Member // by sequence
-	// View is the same as the nodes see it when they elect; zero if nobody reads it.
+	Registered []string // IDs of the voting members
+	Members    []Member // sorted by znode sequence number
+	// View is the same state in the form that the election rules use. It is zero if Derived is set.
 	View election.View
 }
 
-// Member is one ephemeral member node.
+// Member is the ephemeral znode that a running node creates in ZooKeeper.
 type Member struct {
-	Eid      string // ten digits, as in the member's name
+	Eid      string // ten-digit sequence number from the znode name
 	Node     string
-	Session  string // hexadecimal owner
-	Position int64  // published end of the log, -1 if none
-	Epoch    uint64 // of its last record
+	Session  string // ID of the owning ZooKeeper session, in hexadecimal
+	Position int64  // published end of the log; -1 if none
+	Epoch    uint64 // epoch of the last log record
 	Weight   int
-	Sealed   uint64 // highest epoch sealed, 0 if none
-	Suspect  uint64 // epoch suspected, 0 if none
-	Trouble  string // why it had better not lead, "" if it may
-	Elected  string // eid that it wrote as elected
+	Sealed   uint64 // highest sealed epoch; 0 if none
+	Suspect  uint64 // epoch whose leader this member suspects; 0 if none
+	Trouble  string // reason why the node should not lead; "" if it is healthy
+	Elected  string // Eid of the member that this member published as elected
 	State    string
-	Address  string // replication address, leader only
+	Address  string // replication address; only the leader publishes it
 	Clients  string
 	Admin    string
 }
 
-// Up says that the tree was read lately and ZooKeeper answered.
+// Up reports whether the last read of the tree succeeded.
 func (t Tree) Up() bool { return t.Error == "" && !t.At.IsZero() }
 
-// NodeByID finds a node.
+// NodeByID returns the node with the given ID, or nil.
 func (s *Snapshot) NodeByID(id string) *Node {
 	for i := range s.Nodes {
 		if s.Nodes[i].ID == id {
@@ -192,7 +196,7 @@ func (s *Snapshot) NodeByID(id string) *Node {
 	return nil
 }
 
-// QueueByName finds a queue.
+// QueueByName returns the queue with the given name, or nil.
 func (s *Snapshot) QueueByName(name string) *QueueRow {
 	for i := range s.Queues {
 		if s.Queues[i].Name == name {
@@ -202,7 +206,7 @@ func (s *Snapshot) QueueByName(name string) *QueueRow {
 	return nil
 }
 
-// ProcessByName finds a process of a launched cluster.
+// ProcessByName returns the launched process with the given name, or nil.
 func (s *Snapshot) ProcessByName(name string) *Process {
 	for i := range s.Processes {
 		if s.Processes[i].Name == name {
@@ -212,7 +216,7 @@ func (s *Snapshot) ProcessByName(name string) *Process {
 	return nil
 }
 
-// LeaderNode is the leading node, nil if there is none.
+// LeaderNode returns the leader, or nil if there is none.
 func (s *Snapshot) LeaderNode() *Node {
 	if s.Leader == "" {
 		return nil

@@ -16,13 +16,13 @@ import (
 	"baton/tui/component"
 )
 
-// Errors of a Source.
+// Errors returned by a Source.
 var (
 	ErrConfig      = errors.New("data: bad configuration")
 	ErrUnsupported = errors.New("data: action is not possible on this cluster")
 )
 
-// Names of verbs that are asked for by name; all of them are in the table.
+// Names of the actions that code refers to directly. Package fault defines the full list.
 const (
 	ActionKill         = "kill"
 	ActionStop         = "stop"
@@ -40,63 +40,60 @@ const (
 	ActionStartAll     = "start-all"
 )
 
-// TreeReader reads the cluster's ZooKeeper tree. It must honour ctx.
+// TreeReader reads the cluster's ZooKeeper tree. It must return when ctx is done.
 type TreeReader func(ctx context.Context) (Tree, error)
 
-// Local is a cluster that this program launched. All but Do and Status answer
-// from memory, at once, and are called several times a second; those two may take
-// as long as their context allows.
+// Local is a cluster that this program launched. Do and Status may block until their context is
+// done. The other methods are called several times per second and must not block.
 type Local interface {
 	Processes() []Process
 	Do(ctx context.Context, action, node string) error
 	Supports(action string) (ok bool, why string)
 	Ledger() Ledger
 	Failovers() []failover.Run
-	Links() []Link // that can be disturbed
+	Links() []Link // links that accept network faults
 	Watcher
 }
 
-// Watcher is what a launched cluster knows of its nodes, which it watches itself,
-// and of what was done to them, by whom ever: a lesson, a plan or the console.
+// Watcher provides the node statuses, events and logs that a launched cluster collects itself.
 type Watcher interface {
-	// Status is what the node at an admin address says now, or said in the last
-	// moments.
+	// Status returns the current or very recent status of the node at an admin address.
 	Status(ctx context.Context, admin string) (adminapi.Status, error)
-	// Events returns what the nodes told and, as events of KindConsole, what was
-	// done to them since a sequence, oldest first, and the sequence of the last.
+	// Events returns the events after a sequence number, oldest first, and the sequence number of
+	// the last event. Injected faults appear as [KindConsole] events.
 	Events(after uint64) ([]adminapi.Event, uint64)
-	// ProcessLogs returns the lines of a process whose sequence is above after,
-	// in order, and how many were ever dropped. Line.Seq is the process's own.
+	// ProcessLogs returns the log lines of a process after a sequence number, in order, and the
+	// total number of dropped lines. Sequence numbers are counted per process.
 	ProcessLogs(name string, after uint64) (lines []LogLine, dropped uint64)
 }
 
-// Endpoint is a node's admin listener. ID may be empty: the node tells it.
+// Endpoint is the admin API address of a node. If ID is empty, it is taken from the node's status.
 type Endpoint struct{ ID, Admin string }
 
-// Config of a Source.
+// Config configures a [Source].
 type Config struct {
 	Cluster string
 	Nodes   []Endpoint
 	// Login and Passcode authenticate the STOMP connection of Trace.
 	Login, Passcode string
-	CLI             CLI // how another terminal acts on the same cluster
-	// Tree reads ZooKeeper; nil shows the members that nodes report themselves.
-	// Nodes found in the tree are asked too.
+	CLI             CLI // used to display equivalent commands
+	// Tree reads the cluster state from ZooKeeper. The Source also polls every node that it finds
+	// there. If Tree is nil, the state is derived from the node statuses.
 	Tree        TreeReader
-	TreeChanged <-chan struct{} // optional: read the tree now
-	ZKServers   []string        // host:port of ZooKeeper servers to ask about themselves
-	Local       Local           // nil when attached
-	// Lesson, if not nil, returns the lesson under way. It must not block.
+	TreeChanged <-chan struct{} // optional; a value triggers an immediate tree read
+	ZKServers   []string        // host:port of the ZooKeeper servers to poll
+	Local       Local           // nil for an attached cluster
+	// Lesson, if not nil, returns the running lesson. It must not block.
 	Lesson func() *Lesson
 
-	Refresh      time.Duration // between questions, default 250 ms
-	Timeout      time.Duration // of one question, default 1 s
-	StaleAfter   time.Duration // age of an answer that is marked, default 1 s
-	UnknownAfter time.Duration // age of an answer that says nothing, default 3 s
-	EventsMax    int           // events kept, default 2000
+	Refresh      time.Duration // polling interval; default 250 ms
+	Timeout      time.Duration // timeout per request; default 1 s
+	StaleAfter   time.Duration // age at which a status becomes Stale; default 1 s
+	UnknownAfter time.Duration // age at which a status becomes Unknown; default 3 s
+	EventsMax    int           // number of events to keep; default 2000
 	Now          func() time.Time
-	HTTP         *http.Client // for the admin ports, from adminapi.NewHTTPClient; nil means anonymous
-	TLS          *tls.Config  // of clients of the broker; nil = none
+	HTTP         *http.Client // client for the admin API; nil sends no credentials
+	TLS          *tls.Config  // TLS settings for STOMP connections; nil disables TLS
 	Logger       *slog.Logger
 }
 
@@ -118,7 +115,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
 	switch {
 	case len(c.Nodes) == 0 && c.Tree == nil:
@@ -134,21 +131,21 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// pollersMax bounds the nodes that are asked; a tree can name any number.
+// pollersMax limits the number of polled nodes, because ZooKeeper can list any number.
 const pollersMax = 64
 
-// Source asks a cluster and publishes Snapshots.
+// Source polls a cluster and publishes snapshots. It is safe for concurrent use.
 type Source struct {
 	cfg   Config
-	wake  chan struct{} // something came in: publish soon
+	wake  chan struct{} // requests an early publication
 	plays plays
 
 	mu struct {
 		sync.Mutex
-		pollers map[string]*poller // by admin address
+		pollers map[string]*poller // keyed by admin address
 		tree    Tree
 		events  eventLog
-		runs    runLog // of a cluster that is attached to; a launched one has its own
+		runs    runLog // used only for attached clusters
 		logs    logBook
 		servers []Server
 		queues  queueLog
@@ -156,12 +153,12 @@ type Source struct {
 		rates   struct{ in, out series }
 		sampled time.Time
 		self    Self
-		looked  time.Time // at itself
+		looked  time.Time // time of the last usage sample
 	}
 	running sync.WaitGroup
 }
 
-// New checks the configuration. Nothing is asked before Run.
+// New validates cfg and returns a Source. Polling starts when Run is called.
 func New(cfg Config) (*Source, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -176,9 +173,11 @@ func New(cfg Config) (*Source, error) {
 	return s, nil
 }
 
-// Run asks and publishes until ctx ends, then waits for all it started.
-// publish is called from one goroutine, about once per Refresh and soon after
-// each event; it must not block for long.
+// Run polls the cluster and publishes snapshots until ctx is done. It waits for its goroutines
+// before it returns.
+//
+// Run calls publish from one goroutine, about once per Config.Refresh and shortly after each event.
+// The function must return quickly.
 func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer s.running.Wait()
@@ -202,7 +201,7 @@ func (s *Source) Run(ctx context.Context, publish func(*Snapshot)) error {
 	return ctx.Err()
 }
 
-// publishGap keeps a burst of events from becoming a burst of snapshots.
+// publishGap is the minimum time between snapshots. It coalesces bursts of events.
 const publishGap = 40 * time.Millisecond
 
 func (s *Source) runPublish(ctx context.Context, publish func(*Snapshot)) {
@@ -234,7 +233,7 @@ func (s *Source) poke() {
 	}
 }
 
-// every does something now and again and again until ctx ends.
+// runEvery calls do immediately and then at interval d until ctx is done.
 func every(ctx context.Context, d time.Duration, do func()) {
 	tick := time.NewTicker(d)
 	defer tick.Stop()
@@ -248,7 +247,7 @@ func every(ctx context.Context, d time.Duration, do func()) {
 	}
 }
 
-// addNode starts asking a node, unless that is done already.
+// addNode starts a poller for an endpoint, unless one exists or pollersMax is reached.
 func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -263,8 +262,7 @@ func (s *Source) addNode(ctx context.Context, e Endpoint) {
 	}
 }
 
-// runTree reads ZooKeeper's tree again and again and starts asking every node
-// that it names.
+// runTree polls the ZooKeeper tree until ctx is done, and starts a poller for each node in it.
 func (s *Source) runTree(ctx context.Context) {
 	tick := time.NewTicker(s.cfg.Refresh)
 	defer tick.Stop()
@@ -304,7 +302,7 @@ func (s *Source) readTree(ctx context.Context) {
 	}
 }
 
-// Note adds a line of the console's own to the timeline.
+// AddEvent adds an event that originates in the console to the event list.
 func (s *Source) Note(kind, node, text string) {
 	s.addNote(adminapi.Event{At: s.cfg.Now(), Node: component.Clean(node), Kind: kind, Text: component.Clean(text)})
 }

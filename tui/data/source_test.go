@@ -20,7 +20,7 @@ import (
 	"baton/tui/data"
 )
 
-// fakeNode answers as a node would.
+// fakeNode serves the admin API of a node.
 type fakeNode struct {
 	*httptest.Server
 	mu     sync.Mutex
@@ -113,7 +113,7 @@ func (n *fakeNode) tell(kind, text string, epoch uint64) {
 	})
 }
 
-// watch runs a source and returns a function that waits for a snapshot.
+// watch runs a Source and returns a function that waits for a matching snapshot.
 func watch(t *testing.T, cfg data.Config) (*data.Source, func(what string, ok func(*data.Snapshot) bool) *data.Snapshot) {
 	cfg.Refresh, cfg.Timeout, cfg.StaleAfter, cfg.UnknownAfter = 10*time.Millisecond, 100*time.Millisecond, 80*time.Millisecond, 400*time.Millisecond
 	src, err := data.New(cfg)
@@ -260,7 +260,7 @@ func TestEventsReconnectWithoutLossOrRepeat(t *testing.T) {
 	require.Len(t, s.Failovers, 1, "the own tracker times it")
 	require.Equal(t, "n1", s.Failovers[0].LeaderBefore)
 
-	// The process restarts: sequences begin anew and must not be asked for above the old ones.
+	// Restart the process. Its sequence numbers start again, so the console must reset its cursor.
 	n.set(func(n *fakeNode) { n.status.PID, n.events = 2, nil })
 	n.tell(adminapi.KindStarted, "again", 0)
 	s = wait("events of the new process", func(s *data.Snapshot) bool { return len(s.Events) == 4 })
@@ -305,7 +305,7 @@ func TestTreeFindsNodesAndFailsApart(t *testing.T) {
 	require.Equal(t, data.HealthZKDown, s.Health)
 }
 
-// local is a launched cluster made of words.
+// fakeLocal is a fake launched cluster.
 type local struct {
 	mu  sync.Mutex
 	did []string
@@ -334,7 +334,7 @@ func (l *local) Status(ctx context.Context, admin string) (adminapi.Status, erro
 	return (&adminapi.Client{Address: admin}).Status(ctx)
 }
 
-// Events are what was done: this cluster notes it itself.
+// Events returns the recorded actions, as a launched cluster does.
 func (l *local) Events(after uint64) (out []adminapi.Event, last uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

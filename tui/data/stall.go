@@ -10,8 +10,8 @@ import (
 	"baton/tui/component"
 )
 
-// measuredStalls returns the sorted producer stalls of the completed failovers that the action alone
-// caused in this run.
+// measuredStalls returns the producer stalls, sorted, of the completed failovers that were caused
+// by this action alone.
 func (s *Snapshot) measuredStalls(action string) []time.Duration {
 	var stalls []time.Duration
 	for i := range s.Failovers {

@@ -2,29 +2,29 @@ package data
 
 import "fmt"
 
-// State is what a node is, in one word, from all that is known about it.
+// State is the state of a node, derived from its status, its process and ZooKeeper.
 type State uint8
 
-// States of a node.
+// Node states.
 const (
-	StateUnknown    State = iota // does not answer, and nothing else tells
-	StateDown                    // its process is gone
-	StatePaused                  // its process is stopped by SIGSTOP
-	StateStarting                // process runs, has not joined
-	StateLeader                  // serving
-	StatePromoting               // leads, first record not committed
-	StateNoQuorum                // leads without enough followers
-	StateHalted                  // leads and serves nobody: it cannot apply its log
-	StateReplaced                // believes to lead, but a later epoch has begun
-	StateInSync                  // follower
-	StateCatchingUp              // follower
-	StateProbing                 // follower
-	StateLagging                 // follower
-	StateLearner                 // follows without a vote
-	StateSealed                  // sealed an epoch, waits for its leader
-	StateElecting                // no leader to follow
-	StateWaiting                 // for ZooKeeper, members or an address
-	StateElected                 // chosen, not leading yet
+	StateUnknown    State = iota // unreachable for an unknown reason
+	StateDown                    // the process has exited
+	StatePaused                  // the process is stopped by SIGSTOP
+	StateStarting                // the process runs but has not joined the cluster
+	StateLeader                  // leader that serves clients
+	StatePromoting               // leader that has not committed its first record yet
+	StateNoQuorum                // leader with too few followers to commit
+	StateHalted                  // leader that cannot apply its log
+	StateReplaced                // leader of an outdated epoch
+	StateInSync                  // follower that is in sync with the leader
+	StateCatchingUp              // follower that is copying missing records
+	StateProbing                 // follower that is comparing its log with the leader's
+	StateLagging                 // follower that has fallen behind
+	StateLearner                 // follower without a vote
+	StateSealed                  // has sealed an epoch and waits for its leader
+	StateElecting                // has no leader to follow
+	StateWaiting                 // waits for ZooKeeper, other members or the leader's address
+	StateElected                 // has won the election but is not leading yet
 	StateRefused
 	StateFailed
 	StateStopping
@@ -43,13 +43,13 @@ var stateDetails = map[State]string{
 	StateProbing: "probing", StateLagging: "lagging",
 }
 
-// Word is the state in capitals, the role first.
+// Label returns the role or state in upper case, such as "FOLLOWER".
 func (s State) Word() string { return stateWords[s] }
 
-// Detail is the state within the role, "" if the word says it all.
+// Detail returns the qualifier of the label, such as "in sync", or "" if there is none.
 func (s State) Detail() string { return stateDetails[s] }
 
-// Detail is the state within the role, "" if the word says it all.
+// Detail is like [State.Detail], but also reports an outdated epoch or a lost ZooKeeper session.
 func (n *Node) Detail() string {
 	if n.State == StateReplaced {
 		return fmt.Sprintf("of old epoch %d", n.Status.Epoch)
@@ -60,10 +60,10 @@ func (n *Node) Detail() string {
 	return n.State.Detail()
 }
 
-// takesPart says that a process of the node runs and may vote, if it has one.
+// isRunning reports whether the node's process is active, with or without a vote.
 func (s State) takesPart() bool { return s.Alive() || s == StateLearner || s == StateRefused }
 
-// Alive says that the node can take part in a quorum now.
+// Alive reports whether the node can take part in a quorum.
 func (s State) Alive() bool {
 	switch s {
 	case StateUnknown, StateDown, StatePaused, StateStarting, StateRefused, StateFailed, StateStopping, StateLearner:
@@ -72,12 +72,12 @@ func (s State) Alive() bool {
 	return true
 }
 
-// Leads says that the node is a leader of any kind.
+// Leads reports whether the node has the leader role, even if it cannot serve clients.
 func (s State) Leads() bool {
 	return s == StateLeader || s == StatePromoting || s == StateNoQuorum || s == StateHalted || s == StateReplaced
 }
 
-// Follows says that the node is attached, or attaching, to a leader.
+// Follows reports whether the node is connected or connecting to a leader.
 func (s State) Follows() bool {
 	switch s {
 	case StateInSync, StateCatchingUp, StateProbing, StateLagging, StateLearner:
@@ -86,21 +86,21 @@ func (s State) Follows() bool {
 	return false
 }
 
-// Health is the cluster's condition in one word.
+// Health is the overall condition of a cluster.
 type Health uint8
 
-// Healths, from best to worst.
+// Health values.
 const (
-	HealthUnknown   Health = iota // nobody has answered yet
-	HealthHealthy                 // leader serves, all replicas in sync
-	HealthDegraded                // leader serves, a replica is missing or behind
-	HealthZKDown                  // leader serves, no failover is possible
-	HealthElecting                // first election of the cluster
-	HealthFailover                // a new leader is being chosen
-	HealthNoQuorum                // too few replicas: producers wait
-	HealthNoLeader                // nobody serves
-	HealthUnreached               // no node, or not the one that led, answers any more
-	HealthStarting                // launched, nobody has answered yet
+	HealthUnknown   Health = iota // no node has responded yet
+	HealthHealthy                 // the leader serves and all replicas are in sync
+	HealthDegraded                // the leader serves, but a replica is missing or behind
+	HealthZKDown                  // the leader serves, but failover is impossible
+	HealthElecting                // the cluster's first election is in progress
+	HealthFailover                // a new leader is being elected
+	HealthNoQuorum                // too few replicas are available, so producers block
+	HealthNoLeader                // no node serves clients
+	HealthUnreached               // the leader or all nodes are unreachable
+	HealthStarting                // the cluster was launched and no node has responded yet
 )
 
 var healthWords = map[Health]string{
@@ -109,5 +109,5 @@ var healthWords = map[Health]string{
 	HealthUnreached: "NO ANSWER", HealthStarting: "STARTING",
 }
 
-// Word is the health in capitals.
+// Label returns the health in upper case, such as "DEGRADED".
 func (h Health) Word() string { return healthWords[h] }

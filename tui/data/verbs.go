@@ -7,16 +7,16 @@ import (
 	"baton/node/admin/adminapi"
 )
 
-// Everything is the target of what is done to the whole cluster.
+// TargetAll is the target of actions that apply to the whole cluster.
 const Everything = "all"
 
-// ScopeCluster is the reach of verbs that are done to all nodes at once.
+// ScopeCluster is the scope of verbs that apply to all nodes at once.
 const ScopeCluster = fault.ScopeCluster
 
-// Verb is one entry of the table of verbs, with what a Snapshot tells about it.
+// Verb extends [fault.Verb] with checks and warnings that depend on a Snapshot.
 type Verb struct{ fault.Verb }
 
-// Verbs are those of the table that people are offered, in the order of the menu.
+// Verbs returns the verbs of the action menu, in menu order.
 func Verbs() []Verb {
 	var out []Verb
 	for _, v := range fault.Verbs() {
@@ -27,13 +27,13 @@ func Verbs() []Verb {
 	return out
 }
 
-// VerbByName finds one of them.
+// VerbByName returns the menu verb with the given name, and reports whether it exists.
 func VerbByName(name string) (Verb, bool) {
 	v, ok := fault.FindVerb(name)
 	return Verb{v}, ok && v.Key != ""
 }
 
-// Aim is what the verb acts on when the menu points at a target.
+// EffectiveTarget returns [TargetAll] for a cluster-wide verb, and target otherwise.
 func (v Verb) Aim(target string) string {
 	if v.Scope == ScopeCluster {
 		return Everything
@@ -41,14 +41,14 @@ func (v Verb) Aim(target string) string {
 	return target
 }
 
-// CLI is the command line by which a cluster can be acted on.
+// CLI describes how the baton command reaches a cluster.
 type CLI struct {
-	Launched bool   // the demo's; else somebody else's, through the nodes' control verbs
-	Flags    string // that find the cluster, "" if the defaults do
+	Launched bool   // the cluster is a demo and accepts baton chaos
+	Flags    string // flags that locate the cluster; "" if the defaults suffice
 }
 
-// Command is how another terminal does the same to a target, while leader leads
-// ("" if nobody does). "" if there is none.
+// Command returns the command line that applies the verb to target, or "" if there is none. The
+// leader argument is the ID of the current leader, or "".
 func (v Verb) Command(c CLI, target, leader string) string {
 	words := v.Remote.Command
 	switch {
@@ -59,14 +59,14 @@ func (v Verb) Command(c CLI, target, leader string) string {
 	case words == nil:
 		return ""
 	case v.Effect == fault.EffectTransfer && target == leader:
-		words = words[:2] // away from it, to whom it chooses
+		words = words[:2] // omit --to, so that the leader picks its successor
 	}
 	command := strings.ReplaceAll(strings.Join(words, " "), "TARGET", target)
 	return strings.TrimSpace(command + " " + c.Flags)
 }
 
-// Done reads from an event which verb was done to what; ok is false for any other
-// event.
+// ParseActionEvent returns the verb and the target of a fault event. For any other event, ok is
+// false.
 func Done(e adminapi.Event) (v Verb, target string, ok bool) {
 	words := strings.Fields(e.Fields[FieldCommand])
 	if e.Kind != KindConsole || len(words) < 3 || words[1] != "chaos" {
@@ -81,7 +81,8 @@ func Done(e adminapi.Event) (v Verb, target string, ok bool) {
 	return v, e.Node, e.Node != ""
 }
 
-// Fits says whether the verb can be done to a target as it is now, and if not why.
+// Applicable reports whether the current state of target allows the verb. If it does not, the
+// string holds the reason.
 func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
 	if v.Scope == ScopeCluster {
 		return v.fitsAll(s)
@@ -114,7 +115,7 @@ func (v Verb) Fits(s *Snapshot, target string) (bool, string) {
 	return state != ProcessExited, target + " is down"
 }
 
-// fitsAll says whether what is done to all nodes fits them.
+// applicableToCluster implements Applicable for cluster-wide verbs.
 func (v Verb) fitsAll(s *Snapshot) (bool, string) {
 	down, paused := 0, ""
 	for i := range s.Nodes {
@@ -148,8 +149,8 @@ func canTransfer(s *Snapshot, n *Node, target string) (bool, string) {
 	return false, target + " is not in sync"
 }
 
-// Warning is what is said before a verb is done: what is at stake, what is
-// expected to happen, and for how long.
+// Warning returns the sentences to show before the user confirms the verb: the risks, the expected
+// leader and the expected stall. It returns nil if the verb needs no confirmation.
 func (v Verb) Warning(s *Snapshot, target string) []string {
 	if !v.Confirm {
 		return nil

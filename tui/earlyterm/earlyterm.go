@@ -1,14 +1,13 @@
-// Package earlyterm answers bubbletea's question before it is asked: bubbletea
-// v1 queries the terminal for its background colour while packages are being
-// initialised, which costs any command of the binary seconds on a terminal
-// that never answers. Telling lipgloss a colour first makes that unnecessary.
+// Package earlyterm prevents Bubble Tea from querying the terminal at startup. Bubble Tea v1
+// requests the background colour during package initialization, which delays every command by
+// seconds if the terminal does not respond. Setting a background in lipgloss first skips the query.
 //
-// Import it blank from main. It works because ready packages are initialised in
-// the order of their import paths, so its path has to sort before
-// github.com/charmbracelet/bubbletea, and it may import nothing but lipgloss.
+// Import this package for its side effect from main. Go initializes independent packages in the
+// order of their import paths. This package's path must therefore sort before
+// github.com/charmbracelet/bubbletea, and the package must import only lipgloss.
 package earlyterm
 
 import "github.com/charmbracelet/lipgloss"
 
-// An init function is what this package is: it must run before bubbletea's.
+// This init function must run before Bubble Tea's init function.
 func init() { lipgloss.SetHasDarkBackground(true) }

@@ -14,8 +14,7 @@ import (
 	_ "baton/tui/earlyterm"
 )
 
-// TestMain is also the program under test: it links bubbletea, as baton does,
-// and prints one line.
+// TestMain doubles as the program under test, which links Bubble Tea and prints one line.
 func TestMain(m *testing.M) {
 	if os.Getenv("EARLYTERM_HELP") != "" {
 		fmt.Println("usage: baton")
@@ -24,15 +23,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestMuteTerminal starts the program on a terminal that never answers:
-// bubbletea alone would wait five seconds there and print a query.
+// On a terminal that never responds, Bubble Tea would print a query and wait five seconds without
+// this package.
 func TestMuteTerminal(t *testing.T) {
 	cmd := exec.Command(os.Args[0])
 	cmd.Env = append(os.Environ(), "EARLYTERM_HELP=1", "TERM=xterm-256color", "STY=", "TMUX=")
 	tty, err := pty.Start(cmd)
 	require.NoError(t, err)
 	defer tty.Close()
-	out, _ := io.ReadAll(tty) // ends with EIO when the program is gone
+	out, _ := io.ReadAll(tty) // the read ends with EIO when the program exits
 	require.NoError(t, cmd.Wait())
 	require.Equal(t, "usage: baton\r\n", string(out), "no query before the first word, whose answer would be waited for")
 }

@@ -19,7 +19,7 @@ import (
 // Cluster adapts a [cluster.Cluster] to the [data.Local] interface of the console.
 type Cluster struct {
 	c     *cluster.Cluster
-	begun time.Time // origin of the times in recorded fault plans
+	begun time.Time // time origin for recorded fault plans
 	cli   data.CLI
 }
 

@@ -1,25 +1,27 @@
-// Package record keeps runs of the console in files and gives them back. A
-// recording holds every snapshot that a Source published, every event and every
-// log line, so that a run can be watched again, stepped through and reported on
-// without its cluster.
+// Package record writes and plays console recordings. A recording holds the snapshots, events and
+// log lines of a run, so that the run can be replayed and reported on without its cluster.
 //
 // # Format
 //
-// A recording is a gzip stream of lines of JSON. The first line is a Header; a
-// reader refuses a version that it does not know. Every further line is a frame:
+// A recording is a gzip stream of JSON lines. The first line is a [Header]. A reader rejects
+// unknown versions. Every other line is a frame:
 //
 //	{"t":1250000000,"key":true,"parts":{"node/n1":{...},"tree":{...}},"events":[...],"logs":[...]}
 //
-// t is nanoseconds since Header.At. parts holds what changed since the frame
-// before; a frame with key holds all parts, so that reading may begin there.
-// A part that is null is gone. events and logs are those that were new. The
-// parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers",
-// "servers", "links", "lesson", "chains", "self" (the console's own process) and "counts". What can be worked out from others
-// (who leads, health, lag, trends) is not kept.
+// The fields of a frame are:
 //
-// The stream is flushed once a second: a console that was killed leaves a file
-// that reads up to its last second. Bounds: a line has at most 16 MiB, a file at
-// most 256 MiB by default, a recording that is read at most 2 GiB in memory.
+//   - t: nanoseconds since Header.At.
+//   - key: true for a key frame, which holds all parts. Reading can start at any key frame.
+//   - parts: the parts that changed since the previous frame. A null part was removed.
+//   - events, logs: the events and log lines that are new in this frame.
+//
+// The parts are "node/ID", "tree", "queues", "ledger", "processes", "failovers", "servers",
+// "links", "lesson", "chains", "self" (the console's resource usage) and "counts". Derived values,
+// such as the leader, health, lag and trends, are not stored.
+//
+// The stream is flushed every second, so a killed console loses at most one second. A line is
+// limited to 16 MiB and a file to 256 MiB by default. The reader accepts at most 2 GiB of
+// uncompressed data.
 package record
 
 import (
@@ -29,19 +31,19 @@ import (
 	"baton/tui/data"
 )
 
-// Version of the format that is written.
+// Version is the version of the recording format.
 const Version = 1
 
-// magic tells a recording from any other JSON.
+// magic identifies a JSON stream as a recording.
 const magic = "baton recording"
 
 const (
 	lineMax   = 16 << 20
 	memoryMax = 2 << 30
-	keyEvery  = 40 // frames
+	keyEvery  = 40 // number of frames between key frames
 )
 
-// Errors of reading.
+// Errors returned when reading a recording.
 var (
 	ErrFormat  = errors.New("record: not a recording of this program")
 	ErrVersion = errors.New("record: the recording is of a newer version")
@@ -49,19 +51,19 @@ var (
 	ErrTooBig  = errors.New("record: the recording is too big")
 )
 
-// Header says what was recorded.
+// Header is the first line of a recording and describes the run.
 type Header struct {
 	Magic    string    `json:"format"`
 	Version  int       `json:"version"`
-	Product  string    `json:"product,omitempty"` // version of the program
+	Product  string    `json:"product,omitempty"` // Baton version that wrote the recording
 	Cluster  string    `json:"cluster"`
-	Launched bool      `json:"launched"` // the nodes were the console's own
+	Launched bool      `json:"launched"` // the console launched the cluster
 	At       time.Time `json:"at"`
-	Command  string    `json:"command,omitempty"` // by which the run was started
+	Command  string    `json:"command,omitempty"` // command line that started the run
 }
 
-// nodePart is what a frame keeps of a node. Its own fields hide those of Node
-// that are worked out from others and may be no JSON.
+// nodePart is the stored form of a node. Its fields shadow the derived fields of data.Node to omit
+// them, because some hold NaN, which JSON cannot encode.
 type nodePart struct {
 	data.Node
 	Lag        *hidden `json:",omitempty"`

@@ -9,62 +9,63 @@ import (
 	"baton/tui/data"
 )
 
-// Frames are snapshots in the order of their time, at least one.
+// Frames is a non-empty sequence of snapshots in time order.
 type Frames interface {
 	Len() int
-	Begin() time.Time         // of the first
-	Time(i int) time.Duration // since the first
-	EventsBy(i int) uint64    // how many events there were by then
+	Begin() time.Time         // time of the first frame
+	Time(i int) time.Duration // offset of frame i from the first frame
+	EventsBy(i int) uint64    // number of events up to and including frame i
 	Snapshot(i int) (*data.Snapshot, error)
 }
 
-// Film shows frames at any speed. Played slowly it shows what lies between two
-// frames, too: see Moment. It is not safe for concurrent use; Player is.
+// Playback plays frames at a variable speed. In slow motion it uses [Interpolate] to show the
+// states between frames. It is not safe for concurrent use; use a [Player] for that.
 type Film struct {
 	frames Frames
 	file   string
 	torn   bool
 
 	frame   int
-	within  time.Duration // since that frame
+	within  time.Duration // offset from the current frame
 	playing bool
 	speed   float64
-	again   []stretch // of a failover that is played again, nil if none is
+	again   []stretch // segments of the failover replay; nil if none is active
 	lens    lens
 }
 
-// Bounds of a film's speed, in seconds of the run per second of the screen.
+// Limits of the playback speed, as multiples of real time.
 const (
 	SpeedLeast = 0.001
 	SpeedMost  = 30
 )
 
-// speeds are those that Faster goes through.
+// speeds lists the presets for StepSpeed.
 var speeds = []float64{SpeedLeast, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2, 5, 10, SpeedMost}
 
 const (
-	frameLeast = 40 * time.Millisecond // a terminal shows no more
-	gapMost    = 5 * time.Second       // shown of a time without frames: a machine that slept
+	frameLeast = 40 * time.Millisecond // limits the display to 25 frames per second
+	gapMost    = 5 * time.Second       // longer gaps between frames are skipped
 )
 
-// NewFilm plays frames from the first on, as fast as they were taken.
+// NewPlayback returns a Playback that plays from the first frame at real-time speed.
 func NewFilm(frames Frames) *Film { return &Film{frames: frames, speed: 1, playing: true} }
 
 func (f *Film) last() int { return f.frames.Len() - 1 }
 
 func (f *Film) now() time.Duration { return f.frames.Time(f.frame) + f.within }
 
-// between says that something happened after the frame and before the next one
-// that is worth to be shown at this speed.
+// shouldInterpolate reports whether playback is in slow motion and events occurred shortly after
+// the current frame.
 func (f *Film) between() bool {
 	speed, _ := f.pace()
 	return speed < 1 && f.frames.EventsBy(f.heard()) > f.frames.EventsBy(f.frame)
 }
 
-// heardBy is how long after something happened the console may hear of it.
+// maxEventDelay is the longest expected time for an event to reach the console.
 const heardBy = 250 * time.Millisecond
 
-// heard is a frame by which the console had heard of all that happened up to now.
+// lookaheadFrame returns the first later frame that contains all events up to the playback
+// position.
 func (f *Film) heard() int {
 	by := f.now() + heardBy
 	n := min(f.frame+1, f.last())
@@ -74,7 +75,8 @@ func (f *Film) heard() int {
 	return n
 }
 
-// pace is the speed now, and the time since the first frame up to which it holds.
+// currentSpeed returns the current speed and the offset from the first frame at which that speed
+// ends.
 func (f *Film) pace() (speed float64, until time.Duration) {
 	for i, s := range f.again {
 		if f.now() < s.end || i == len(f.again)-1 {
@@ -84,7 +86,8 @@ func (f *Film) pace() (speed float64, until time.Duration) {
 	return f.speed, f.frames.Time(f.last())
 }
 
-// Advance goes on by a time of the screen.
+// Advance moves the playback forward by an amount of wall-clock time, scaled by the speed. It does
+// nothing while playback is paused.
 func (f *Film) Advance(by time.Duration) {
 	if !f.playing {
 		return
@@ -100,7 +103,7 @@ func (f *Film) Advance(by time.Duration) {
 	}
 }
 
-// Wait is how long the screen stays as it is.
+// NextUpdate returns the wall-clock time until the displayed snapshot changes.
 func (f *Film) Wait() time.Duration {
 	switch speed, _ := f.pace(); {
 	case !f.playing || f.frame == f.last():
@@ -113,7 +116,7 @@ func (f *Film) Wait() time.Duration {
 	}
 }
 
-// goTo moves to a time since the first frame.
+// goTo moves to an offset from the first frame, clamped to the recording.
 func (f *Film) goTo(t time.Duration) {
 	t = max(0, min(t, f.frames.Time(f.last())))
 	f.frame = max(0, sort.Search(f.frames.Len(), func(i int) bool { return f.frames.Time(i) > t })-1)
@@ -124,22 +127,23 @@ func (f *Film) hold(frame int) {
 	f.frame, f.within, f.playing, f.again = max(0, min(frame, f.last())), 0, false, nil
 }
 
-// Toggle plays or holds; at the end it begins anew.
+// Toggle pauses or resumes playback. At the last frame it restarts from the beginning.
 func (f *Film) Toggle() {
 	switch {
 	case f.playing:
 	case f.frame == f.last():
 		f.frame, f.within = 0, 0
 	case f.again != nil && f.now() >= f.again[len(f.again)-1].end:
-		f.again = nil // it was shown: what follows is played as before
+		f.again = nil // the failover replay has ended; resume at normal speed
 	}
 	f.playing = !f.playing
 }
 
-// Step moves by frames and holds.
+// Step moves by a number of frames and pauses.
 func (f *Film) Step(frames int) { f.hold(f.frame + frames) }
 
-// Event moves to the next frame that brought an event, or the one before, and holds.
+// StepEvent moves to the next (step 1) or previous (step -1) frame that has a new event, and
+// pauses.
 func (f *Film) Event(step int) {
 	f.playing = false
 	for i := f.frame + step; i > 0 && i <= f.last(); i += step {
@@ -150,18 +154,19 @@ func (f *Film) Event(step int) {
 	}
 }
 
-// Skip moves by time.
+// Skip moves the position by d, which may be negative.
 func (f *Film) Skip(d time.Duration) { f.goTo(f.now() + d) }
 
-// Seek moves to a time since the first frame.
+// Seek moves to an offset from the first frame.
 func (f *Film) Seek(t time.Duration) { f.goTo(t) }
 
-// SetSpeed plays at a speed between SpeedLeast and SpeedMost.
+// SetSpeed sets the speed, clamped to the range from [MinSpeed] to [MaxSpeed]. It ends a failover
+// replay.
 func (f *Film) SetSpeed(speed float64) {
 	f.speed, f.again = max(SpeedLeast, min(speed, SpeedMost)), nil
 }
 
-// Faster goes to the next of the usual speeds, or with -1 to the one below.
+// StepSpeed selects the next faster preset speed, or the next slower preset if step is negative.
 func (f *Film) Faster(step int) {
 	speed, _ := f.pace()
 	if step < 0 {
@@ -181,8 +186,8 @@ func (f *Film) Faster(step int) {
 	}
 }
 
-// Again plays a failover in ten seconds, each of its phases long enough to be
-// read about, and holds when it is over.
+// ReplayFailover plays a failover in slow motion over ten seconds and then pauses. Each phase stays
+// on screen long enough to read.
 func (f *Film) Again(r failover.Run) {
 	fault := r.Fault.Sub(f.frames.Begin())
 	begin, all := stretches(r, fault)
@@ -190,21 +195,21 @@ func (f *Film) Again(r failover.Run) {
 	f.goTo(begin)
 }
 
-// stretch is a part of a film with a speed of its own.
+// segment is a time range of a failover replay that has its own speed.
 type stretch struct {
-	end   time.Duration // since the first frame
+	end   time.Duration // offset from the first frame
 	speed float64
 }
 
-// How long a failover takes when it is played again, and each phase at least.
+// Screen time of a whole failover replay, and minimum screen time of each phase.
 const (
 	againFor = 10 * time.Second
 	phaseFor = 1300 * time.Millisecond
 )
 
-// stretches shares againFor among the phases of a failover: each has phaseFor,
-// and what is left is shared by how long they took. The first stretch is a
-// moment before the fault.
+// replaySegments divides replayDuration among the phases of a failover. Each phase gets
+// minPhaseDuration plus a share of the remainder in proportion to its real length. The first
+// segment shows the moment before the fault.
 func stretches(r failover.Run, fault time.Duration) (begin time.Duration, out []stretch) {
 	ends := []time.Duration{0}
 	for _, p := range r.Phases() {
@@ -223,12 +228,12 @@ func stretches(r failover.Run, fault time.Duration) (begin time.Duration, out []
 	return fault - lead, out
 }
 
-// spot is where a film stands.
+// position identifies the snapshot that a Playback displays.
 type spot struct {
 	frame   int
 	at      time.Time
-	between bool // show the moment, not the frame
-	heard   int  // frame that knows of it
+	between bool // show an interpolated state instead of the frame
+	heard   int  // later frame that supplies the events for interpolation
 	player  data.Player
 }
 
@@ -239,13 +244,14 @@ func (f *Film) spot() spot {
 			Playing: f.playing, Speed: speed, Torn: f.torn}}
 }
 
-// Show is what the film shows now. Its Player says where that is.
+// Current returns the snapshot at the playback position, with its Playback field set.
 func (f *Film) Show() (*data.Snapshot, error) { return f.lens.show(f.frames, f.spot()) }
 
-// lens keeps the frames around a spot: a recording is read forwards.
+// frameCache keeps the decoded frames from the playback position onward, because seeking backward
+// in a recording is expensive.
 type lens struct {
 	from int
-	held []*data.Snapshot // from that frame on
+	held []*data.Snapshot // consecutive frames, starting at index from
 }
 
 func (l *lens) frame(frames Frames, i int) (*data.Snapshot, error) {

@@ -13,7 +13,7 @@ import (
 	"baton/tui/tuitest"
 )
 
-// reel is a film's frames made by hand.
+// fakeFrames implements Frames with a slice.
 type reel []*data.Snapshot
 
 func (r reel) Len() int                               { return len(r) }
@@ -22,8 +22,7 @@ func (r reel) Time(i int) time.Duration               { return r[i].At.Sub(r[0].
 func (r reel) EventsBy(i int) uint64                  { return r[i].EventsAll }
 func (r reel) Snapshot(i int) (*data.Snapshot, error) { return r[i], nil }
 
-// failedOver is a failover of 93 ms that no snapshot fell into: the console saw
-// the cluster before and after it.
+// failedOver returns a failover of 93 ms that falls between two snapshots.
 func failedOver() (reel, failover.Run) {
 	after := tuitest.FailedOver()
 	r := after.Failovers[len(after.Failovers)-1]
@@ -50,13 +49,13 @@ func failedOver() (reel, failover.Run) {
 	return reel{before, after}, r
 }
 
-// TestAgain plays a failover that lies between two snapshots: it takes ten
-// seconds, every phase can be read, and the nodes are what they were.
+// The replay of a failover between two snapshots takes ten seconds, shows each phase long enough to
+// read, and shows the correct node states.
 func TestAgain(t *testing.T) {
 	frames, r := failedOver()
 	f := record.NewFilm(frames)
 	f.Again(r)
-	states := map[string]time.Duration{} // how long each was on the screen
+	states := map[string]time.Duration{} // screen time of each state
 	var order []string
 	took := time.Duration(0)
 	for ; took < time.Minute; took += 20 * time.Millisecond {
@@ -82,7 +81,7 @@ func TestAgain(t *testing.T) {
 	}
 }
 
-// TestMomentLeavesItsFramesAlone: snapshots are shared by whoever shows them.
+// Interpolate must not modify its arguments, because snapshots are shared.
 func TestMomentLeavesItsFramesAlone(t *testing.T) {
 	frames, r := failedOver()
 	for _, at := range []time.Time{r.Fault, r.Sealed, r.Promoted} {
@@ -94,14 +93,13 @@ func TestMomentLeavesItsFramesAlone(t *testing.T) {
 	require.Equal(t, again[1].Failovers, frames[1].Failovers)
 }
 
-// TestSilentLeader: of a cluster that nobody here launched, only the followers
-// tell that the leader is gone.
+// In an attached cluster, only the followers' events show that the leader has failed.
 func TestSilentLeader(t *testing.T) {
 	frames, r := failedOver()
 	for _, s := range frames {
 		s.Processes = nil
 	}
-	frames[0].Nodes[1].SeenAt = r.Sealed // asked again before the next snapshot
+	frames[0].Nodes[1].SeenAt = r.Sealed // polled again before the next snapshot
 	s := record.Moment(frames[0], frames[1], r.Detected)
 	require.Equal(t, data.StateUnknown, s.NodeByID("n1").State)
 	require.Empty(t, s.Leader)

@@ -11,11 +11,12 @@ import (
 	"baton/tui/data"
 )
 
-// Moment is what was so at a time between two snapshots, of which the later one
-// has heard of it. A failover is over in
-// less time than lies between two questions to a node; but each node tells what
-// it does with the time of it, and from that the roles in between follow.
-// Figures stay as they were before.
+// Interpolate reconstructs the cluster state at a time between two snapshots. The later snapshot
+// must contain all events up to that time.
+//
+// A failover is often shorter than the polling interval, so no snapshot shows it. Interpolate
+// derives the intermediate roles from the timestamped node events. Counters keep their values from
+// the earlier snapshot.
 func Moment(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	s := *before
 	s.At = at
@@ -37,8 +38,8 @@ func Moment(before, after *data.Snapshot, at time.Time) *data.Snapshot {
 	return &s
 }
 
-// eventsBefore is how old an answer of a node may be that a snapshot shows: what
-// it told since then is not in it.
+// maxStatusAge is the maximum age of a node status in a snapshot. Interpolate also applies the
+// events from this period, because the status may not reflect them.
 const eventsBefore = 2 * time.Second
 
 func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
@@ -51,11 +52,11 @@ func processesAt(before, after *data.Snapshot, at time.Time) []data.Process {
 	return out
 }
 
-// clockSlack is how far two readings of one moment may be apart: some times
-// have come as text, others are of this process's own clock.
+// clockSlack is the tolerance for comparing timestamps. Some are parsed from text and others come
+// from the local clock.
 const clockSlack = 100 * time.Microsecond
 
-// runsAt are the failovers as far as they had come.
+// runsAt returns the failovers with only the phases that were complete at the given time.
 func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 	n := len(runs)
 	for n > 0 && runs[n-1].Fault.After(at) {
@@ -77,12 +78,12 @@ func runsAt(runs []failover.Run, at time.Time) []failover.Run {
 	return out
 }
 
-// tell changes what is known of a node, and of ZooKeeper's tree, by what the
-// node told after it had answered last.
+// applyEvent updates the node status and the ZooKeeper tree in s with an event. It ignores an event
+// that is older than the node's status.
 func tell(s, after *data.Snapshot, e adminapi.Event) {
 	if e.Kind == adminapi.KindSuspected {
 		if l := s.NodeByID(leaderOf(s, e.Epoch)); l != nil && l.Process == nil && l.SeenAt.Before(e.At) {
-			l.Fresh = data.Unknown // of a cluster that nobody here launched: all we know is its silence
+			l.Fresh = data.Unknown // in an attached cluster, the suspicion is the only sign of failure
 		}
 	}
 	n := s.NodeByID(e.Node)
@@ -117,12 +118,12 @@ func tell(s, after *data.Snapshot, e adminapi.Event) {
 	case adminapi.KindServing:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleLeader, adminapi.StateServing, e.Epoch, e.Node
 		if a := after.NodeByID(e.Node); a != nil && a.Status.Role == adminapi.RoleLeader && a.Status.Epoch == e.Epoch {
-			n.Status = a.Status // with its followers
+			n.Status = a.Status // includes the followers
 		}
 	case adminapi.KindFollowing:
 		st.Role, st.State, st.Epoch, st.Leader = adminapi.RoleFollower, adminapi.StateProbing, e.Epoch, e.Fields["leader"]
 	case adminapi.KindInSync:
-		if e.Fields["follower"] == "" { // said by the follower itself
+		if e.Fields["follower"] == "" { // the follower itself emitted the event
 			st.Role, st.State = adminapi.RoleFollower, adminapi.StateInSync
 		}
 	case adminapi.KindSteppedDown, adminapi.KindFenced, adminapi.KindResigned:
@@ -130,7 +131,7 @@ func tell(s, after *data.Snapshot, e adminapi.Event) {
 	}
 }
 
-// leaderOf is who led an epoch as far as the nodes say.
+// leaderOf returns the ID of the node that claims to lead an epoch, or "".
 func leaderOf(s *data.Snapshot, epoch uint64) string {
 	for i := range s.Nodes {
 		if st := &s.Nodes[i].Status; st.Role == adminapi.RoleLeader && st.Epoch == epoch {
@@ -140,9 +141,9 @@ func leaderOf(s *data.Snapshot, epoch uint64) string {
 	return ""
 }
 
-// Before is how a cluster was when a failover began that nobody here has seen: one
-// node led and the others followed it. Figures are those of now. It is nil if what
-// the nodes told of the failover is not known any more.
+// ReconstructBefore returns the presumed state just before a failover that the console did not
+// observe: the old leader with all other nodes in sync. Counters keep their current values. It
+// returns nil if the events of the failover are no longer available.
 func Before(now *data.Snapshot, r failover.Run) *data.Snapshot {
 	if !slices.ContainsFunc(now.Events, func(e adminapi.Event) bool { return e.Kind == adminapi.KindServing && e.Epoch == r.Epoch }) {
 		return nil

@@ -11,8 +11,7 @@ import (
 	"baton/tui/data"
 )
 
-// Player is a source that shows a recording instead of a cluster. Change
-// may be called from any goroutine and never blocks.
+// Player is a console source that plays a recording. It is safe for concurrent use.
 type Player struct {
 	rec  *Recording
 	wake chan struct{}
@@ -20,11 +19,11 @@ type Player struct {
 	mu struct {
 		sync.Mutex
 		film  *Film
-		since time.Time // up to which the film has advanced
+		since time.Time // wall-clock time of the last advance
 	}
 }
 
-// NewPlayer shows a recording from its first frame on.
+// NewPlayer returns a Player that starts at the first frame of r.
 func NewPlayer(r *Recording) *Player {
 	p := &Player{rec: r, wake: make(chan struct{}, 1)}
 	p.mu.film, p.mu.since = NewFilm(r), time.Now()
@@ -32,7 +31,7 @@ func NewPlayer(r *Recording) *Player {
 	return p
 }
 
-// Run implements the console's source: it publishes frames as their time comes.
+// Run publishes the frames at playback speed until ctx is done or a frame cannot be decoded.
 func (p *Player) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	var shown spot
 	var through lens
@@ -55,7 +54,8 @@ func (p *Player) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	}
 }
 
-// advance brings the film to now, and says how long it stays there.
+// advance moves the playback to the current time. It returns the position and the time until the
+// next update.
 func (p *Player) advance() (spot, time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -65,7 +65,8 @@ func (p *Player) advance() (spot, time.Duration) {
 	return p.mu.film.spot(), p.mu.film.Wait()
 }
 
-// Change does something to the film that plays: holds it, moves in it and the like.
+// Control calls f with exclusive access to the playback, for example to pause or seek. The display
+// is then refreshed.
 func (p *Player) Change(f func(*Film)) {
 	p.advance()
 	p.mu.Lock()
@@ -77,10 +78,10 @@ func (p *Player) Change(f func(*Film)) {
 	}
 }
 
-// Can implements the console's source.
+// Can always reports false, because a recording accepts no actions.
 func (p *Player) Can(string) (bool, string) { return false, "a recording: what happened is done" }
 
-// Do implements the console's source.
+// Do always returns an error that wraps [data.ErrUnsupported].
 func (p *Player) Do(_ context.Context, action, node string) error {
 	return fmt.Errorf("%w: %s %s: this is a recording", data.ErrUnsupported, action, node)
 }

@@ -18,17 +18,17 @@ import (
 	"baton/tui/data"
 )
 
-// Recording is one that was read into memory. It is not safe for concurrent use.
+// Recording is a recording file loaded into memory. It is not safe for concurrent use.
 type Recording struct {
 	Header Header
 	Path   string
-	Torn   bool // the file ended in the middle: its writer was killed
+	Torn   bool // the file ends in the middle of a frame
 
 	frames []frame
-	events []adminapi.Event // in the order in which they came
+	events []adminapi.Event // in order of arrival
 	logs   []data.LogLine
 
-	at     int // frame that the state below shows, -1 for none
+	at     int // index of the frame that parts and series reflect; -1 if none
 	parts  map[string]json.RawMessage
 	series map[string][]float64
 	stamps []time.Time
@@ -38,11 +38,11 @@ type frame struct {
 	t            time.Duration
 	key          bool
 	parts        map[string]json.RawMessage
-	events, logs int // how many of all there were by then
+	events, logs int // cumulative counts up to this frame
 }
 
-// Read reads a whole recording. One that ends in the middle is read up to
-// there and marked.
+// Read loads a recording into memory. If the file is truncated, Read returns the complete frames
+// and sets Truncated. An invalid file yields [ErrFormat], [ErrVersion], [ErrEmpty] or [ErrTooBig].
 func Read(path string) (*Recording, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -77,7 +77,7 @@ func read(from io.Reader) (*Recording, error) {
 			continue
 		}
 		if err := r.add(lines.Bytes()); err != nil {
-			if lines.Scan() { // not the last line: no writer that was killed
+			if lines.Scan() { // only the last line may be incomplete
 				return nil, fmt.Errorf("%w: line %d: %w", ErrFormat, n+1, err)
 			}
 			r.Torn = true
@@ -118,7 +118,7 @@ func (r *Recording) add(b []byte) error {
 		return errors.New("the first frame is not whole")
 	}
 	if n := len(r.frames); n > 0 && time.Duration(l.T) < r.frames[n-1].t {
-		l.T = int64(r.frames[n-1].t) // the clock was set back
+		l.T = int64(r.frames[n-1].t) // the clock moved backward
 	}
 	l.Events = data.Cleaned(l.Events)
 	for i := range l.Logs {
@@ -129,32 +129,32 @@ func (r *Recording) add(b []byte) error {
 	return nil
 }
 
-// Len is the number of frames.
+// Len returns the number of frames.
 func (r *Recording) Len() int { return len(r.frames) }
 
-// Time of a frame since the first.
+// Time returns the offset of frame i from the first frame.
 func (r *Recording) Time(i int) time.Duration { return r.frames[i].t - r.frames[0].t }
 
-// Begin is when the first frame was taken.
+// Start returns the time of the first frame.
 func (r *Recording) Begin() time.Time { return r.Header.At.Add(r.frames[0].t) }
 
-// EventsBy is how many events there were by a frame.
-func (r *Recording) EventsBy(i int) uint64 { return uint64(r.frames[i].events) } // a count
+// EventCount returns the number of events up to and including frame i.
+func (r *Recording) EventsBy(i int) uint64 { return uint64(r.frames[i].events) }
 
-// Events are all of the recording, by time.
+// Events returns all events of the recording, sorted by time.
 func (r *Recording) Events() []adminapi.Event {
 	out := slices.Clone(r.events)
 	slices.SortStableFunc(out, func(a, b adminapi.Event) int { return a.At.Compare(b.At) })
 	return out
 }
 
-// Logs are all lines of the recording.
+// Logs returns all log lines of the recording. The caller must not modify the slice.
 func (r *Recording) Logs() []data.LogLine { return r.logs }
 
-// seriesMax is how many values a series shows: two minutes at four a second.
+// seriesMax is the length of a time series: two minutes at four values per second.
 const seriesMax = 480
 
-// Snapshot is what the console showed at a frame.
+// Snapshot returns the snapshot of frame i. The index is clamped to the valid range.
 func (r *Recording) Snapshot(i int) (*data.Snapshot, error) {
 	i = max(0, min(i, len(r.frames)-1))
 	if i < r.at || r.at < 0 || i-r.at > seriesMax {
@@ -191,7 +191,7 @@ func (r *Recording) apply(f frame) {
 	}
 }
 
-// eventsMax is how many events a snapshot shows.
+// eventsMax is the maximum number of events in a snapshot.
 const eventsMax = 2000
 
 func (r *Recording) build() (*data.Snapshot, error) {
@@ -227,7 +227,7 @@ func (r *Recording) build() (*data.Snapshot, error) {
 	return s, nil
 }
 
-// trends rebuilds the rows of figures that sparklines are drawn from.
+// updateTrends rebuilds the time series for sparklines, which recordings do not store.
 func (r *Recording) trends(s *data.Snapshot) {
 	again := len(r.stamps) > 0 && s.At.Equal(r.stamps[len(r.stamps)-1])
 	sample := !again && (len(r.stamps) == 0 || s.At.Sub(r.stamps[len(r.stamps)-1]) >= 200*time.Millisecond)
@@ -257,5 +257,5 @@ func (r *Recording) trends(s *data.Snapshot) {
 	}
 }
 
-// Last is the newest frame.
+// Last returns the snapshot of the last frame.
 func (r *Recording) Last() (*data.Snapshot, error) { return r.Snapshot(len(r.frames) - 1) }

@@ -17,7 +17,7 @@ import (
 	"baton/tui/tuitest"
 )
 
-// run is a story of n snapshots, 250 ms apart: healthy, then a failover.
+// story returns n snapshots, 250 ms apart, of a healthy cluster that then fails over.
 func story(n int) []*data.Snapshot {
 	var out []*data.Snapshot
 	for i := range n {
@@ -47,7 +47,7 @@ func write(t *testing.T, path string, snaps []*data.Snapshot) {
 	require.NoError(t, w.Close(), "closing twice is no error")
 }
 
-// script publishes snapshots, as fast as it can.
+// fakeSource publishes its snapshots without delay.
 type script []*data.Snapshot
 
 func (s script) Run(_ context.Context, publish func(*data.Snapshot)) error {
@@ -67,7 +67,7 @@ func TestWhatWasRecordedIsShown(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, r.Torn)
 	require.Equal(t, len(snaps), r.Len())
-	for _, i := range []int{0, 3, 119, 7, 60, 59, 41, 118} { // forwards and backwards
+	for _, i := range []int{0, 3, 119, 7, 60, 59, 41, 118} { // seek forward and backward
 		got, err := r.Snapshot(i)
 		require.NoError(t, err)
 		want := snaps[i]
@@ -132,7 +132,6 @@ func TestStrangeFilesAreRefused(t *testing.T) {
 	}
 }
 
-// TestNothingIsOverwritten: a recording never replaces a file.
 func TestNothingIsOverwritten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
 	require.NoError(t, os.WriteFile(path, []byte("mine"), 0o600))
@@ -212,8 +211,7 @@ func TestPlayer(t *testing.T) {
 	require.ErrorIs(t, <-ended, context.Canceled)
 }
 
-// FuzzRead: whatever a file holds, reading it ends with a recording that can be
-// shown or with an error.
+// Any input must yield either an error or a recording whose frames can be displayed.
 func FuzzRead(f *testing.F) {
 	header := `{"format":"baton recording","version":1,"cluster":"c","at":"2026-01-01T00:00:00Z"}` + "\n"
 	f.Add(header + `{"t":0,"key":true,"parts":{"node/n1":{"ID":"n1"},"tree":{},"counts":{}}}` + "\n" + `{"t":5,"parts":{"node/n1":null}}` + "\n")
@@ -224,7 +222,7 @@ func FuzzRead(f *testing.F) {
 		}
 		path := filepath.Join(t.TempDir(), "f")
 		var b bytes.Buffer
-		z, err := gzip.NewWriterLevel(&b, gzip.NoCompression) // which would take most of the time
+		z, err := gzip.NewWriterLevel(&b, gzip.NoCompression) // compression would dominate the run time
 		require.NoError(t, err)
 		_, _ = z.Write([]byte(lines))
 		require.NoError(t, z.Close())

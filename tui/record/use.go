@@ -12,14 +12,14 @@ import (
 	"baton/tui/data"
 )
 
-// Use is what the processes of a run used at one moment.
+// Usage is the resource usage of the console and the nodes at one point in a recording.
 type Use struct {
-	At      time.Duration // since the first frame
+	At      time.Duration // offset from the first frame
 	Console data.Self
-	Nodes   map[string]adminapi.Process // of those that answered then
+	Nodes   map[string]adminapi.Process // responsive nodes, by ID
 }
 
-// Use looks at the recording's processes once in every so often.
+// Usage samples the resource usage in the recording at the given interval.
 func (r *Recording) Use(every time.Duration) ([]Use, error) {
 	var out []Use
 	parts := map[string]json.RawMessage{}

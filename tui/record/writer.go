@@ -18,19 +18,18 @@ import (
 	"baton/tui/data"
 )
 
-// Config of a Writer.
+// Config configures a [Writer].
 type Config struct {
 	Path     string
 	Header   Header
-	BytesMax int64 // of the file; default 256 MiB
-	Backlog  int   // snapshots that wait for the disk before some are left out; default 16
-	// OnEnd is called once when recording ended before Close: the disk failed or
-	// the file is as big as it may get.
+	BytesMax int64 // maximum file size; default 256 MiB
+	Backlog  int   // number of queued snapshots before new ones are dropped; default 16
+	// OnEnd is called once if recording stops before Close, because of a write error or the size
+	// limit.
 	OnEnd func(error)
 }
 
-// Writer writes one recording. Record never waits for the disk. The caller
-// closes it.
+// Writer writes a recording in a background goroutine. The caller must call Close.
 type Writer struct {
 	cfg   Config
 	file  *os.File
@@ -39,14 +38,14 @@ type Writer struct {
 	inbox chan *data.Snapshot
 	done  chan struct{}
 
-	// Owned by runWrite.
+	// Only runWrite accesses the following fields.
 	last   map[string][]byte
 	frames int
 	events map[eventKey]struct{}
-	counts data.Snapshot // EventsAll and LogsAll of the last frame
+	counts data.Snapshot // holds the event total of the last frame
 	logs   uint64
 	queues time.Time
-	rows   []data.QueueRow // that were written then
+	rows   []data.QueueRow // queue rows that were last written
 
 	mu struct {
 		sync.Mutex
@@ -61,7 +60,8 @@ type eventKey struct {
 	at               int64
 }
 
-// Create begins a recording in a new file, with its directory.
+// Create starts a recording in a new file, and creates its directory if needed. It fails if the
+// file exists.
 func Create(cfg Config) (*Writer, error) {
 	if cfg.BytesMax <= 0 {
 		cfg.BytesMax = 256 << 20
@@ -91,11 +91,11 @@ func Create(cfg Config) (*Writer, error) {
 	return w, nil
 }
 
-// Path of the file.
+// Path returns the path of the recording file.
 func (w *Writer) Path() string { return w.cfg.Path }
 
-// Record records a snapshot soon. If the disk is slower than the snapshots come,
-// some are left out; their events and lines come with the next.
+// Record queues a snapshot for writing and never blocks. If the queue is full, it drops the
+// snapshot. The next frame then includes the missed events and log lines.
 func (w *Writer) Record(s *data.Snapshot) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -108,8 +108,8 @@ func (w *Writer) Record(s *data.Snapshot) {
 	}
 }
 
-// Close writes what was taken and ends the file. It returns the first error of
-// the recording.
+// Close writes the queued snapshots and closes the file. It returns the first write error. Reaching
+// the size limit is not an error.
 func (w *Writer) Close() error {
 	w.mu.Lock()
 	if !w.mu.closed {
@@ -121,7 +121,7 @@ func (w *Writer) Close() error {
 	return w.mu.err
 }
 
-// errFull says that the file has all the bytes it may have.
+// errFull is passed to Config.OnEnd when the file reaches Config.BytesMax.
 var errFull = errors.New("record: the recording has reached its size; what follows is not in it")
 
 func (w *Writer) runWrite() {
@@ -146,14 +146,14 @@ func (w *Writer) runWrite() {
 	}
 	w.end(err)
 	w.cfg.OnEnd(err)
-	for range w.inbox { // nobody waits for the disk
+	for range w.inbox { // discard snapshots until Close
 	}
 }
 
 func (w *Writer) end(err error) {
 	err = errors.Join(err, w.zip.Close(), w.file.Close())
 	if err == nil || errors.Is(err, errFull) {
-		if err = durable.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user has moved it
+		if err = durable.Sync(w.cfg.Path); errors.Is(err, os.ErrNotExist) { // the user moved or deleted the file
 			err = nil
 		}
 	}
@@ -189,7 +189,7 @@ func (lines logLines) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// counts is a part: the figures of a snapshot that stand alone.
+// counts is the frame part that holds the scalar fields of a snapshot.
 type counts struct {
 	Seq, EventsAll, LogsAll uint64
 	QueuesOf                string
@@ -197,7 +197,8 @@ type counts struct {
 	Launched                bool
 }
 
-// sameRows says that two snapshots share one answer of the leader.
+// sameRows reports whether a and b are the same non-empty slice, which means that the queues were
+// not polled again.
 func sameRows(a, b []data.QueueRow) bool { return len(a) > 0 && len(a) == len(b) && &a[0] == &b[0] }
 
 func (w *Writer) frame(s *data.Snapshot) error {
@@ -240,8 +241,8 @@ func (w *Writer) frame(s *data.Snapshot) error {
 	return w.line(f)
 }
 
-// newEvents are those that no frame has yet. They are merged by time, so they
-// may stand anywhere in the window.
+// newEvents returns the events of s that are not yet recorded. Events are sorted by time, so new
+// events can appear anywhere in the list.
 func (w *Writer) newEvents(s *data.Snapshot) []adminapi.Event {
 	if s.EventsAll == w.counts.EventsAll {
 		return nil
@@ -297,20 +298,20 @@ func (c *counter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// Live is a source whose run can be recorded.
+// Source is a console source that can be recorded.
 type Live interface {
 	Run(ctx context.Context, publish func(*data.Snapshot)) error
 	Do(ctx context.Context, action, node string) error
 	Can(action string) (ok bool, why string)
 }
 
-// Tee is a source that records all it publishes.
+// Tee is a [Source] that also records every snapshot that it publishes.
 type Tee struct {
 	Live
 	To *Writer
 }
 
-// Run implements Live.
+// Run runs the wrapped source and records each snapshot before publishing it.
 func (t Tee) Run(ctx context.Context, publish func(*data.Snapshot)) error {
 	return t.Live.Run(ctx, func(s *data.Snapshot) {
 		t.To.Record(s)

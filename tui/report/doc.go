@@ -1,8 +1,8 @@
-// Package report says what happened in a run: each failover in phases with the
-// reason for its length, what became of the messages, what was done to the
-// cluster and how the nodes ended. It is worked out from snapshots and events
-// alone, so a live cluster and a recording of it give the same report. Out come
-// text for people, Markdown for documents and JSON for scripts.
+// Package report summarizes a run: the phases and causes of each failover, the message counts, the
+// injected faults and the final node states.
+//
+// A report depends only on snapshots and events, so a live cluster and its recording give the same
+// report. The output formats are text, Markdown and JSON.
 package report
 
 import (
@@ -16,22 +16,23 @@ import (
 	"baton/tui/data"
 )
 
-// Report of a run. Times in JSON are milliseconds; an absent one was not reached.
+// Report summarizes a run. In JSON, durations are in milliseconds, and a phase that was not reached
+// has no duration.
 type Report struct {
 	Cluster   string     `json:"cluster"`
 	From      time.Time  `json:"from"`
 	To        time.Time  `json:"to"`
-	Health    string     `json:"health"` // at the end
+	Health    string     `json:"health"` // cluster health at the end of the run
 	Messages  *Messages  `json:"messages,omitempty"`
 	Lessons   []Lesson   `json:"lessons,omitempty"`
 	Failovers []Failover `json:"failovers"`
-	Compared  []Compared `json:"compared"` // by action
+	Compared  []Compared `json:"compared"` // failover statistics by action
 	Actions   []Action   `json:"actions"`
 	Nodes     []Node     `json:"nodes"`
 	Problems  []string   `json:"problems,omitempty"`
 }
 
-// Messages of the run's own load.
+// Messages counts the messages of the load generator by outcome.
 type Messages struct {
 	Sent       uint64 `json:"sent"`
 	Receipted  uint64 `json:"receipted"`
@@ -39,11 +40,11 @@ type Messages struct {
 	Lost       uint64 `json:"lost"`
 	Duplicates uint64 `json:"duplicates"`
 	OutOfOrder uint64 `json:"out_of_order"`
-	InDoubt    uint64 `json:"in_doubt"` // nobody knows what became of them
-	Resent     uint64 `json:"resent"`   // were in doubt, sent again, and have an outcome
+	InDoubt    uint64 `json:"in_doubt"` // outcome unknown
+	Resent     uint64 `json:"resent"`   // in-doubt messages resolved by resending
 }
 
-// Failover is one change of leader.
+// Failover describes one change of leader.
 type Failover struct {
 	ID           int           `json:"id"`
 	Cause        string        `json:"cause"`
@@ -52,23 +53,23 @@ type Failover struct {
 	LeaderAfter  string        `json:"leader_after"`
 	EpochBefore  uint64        `json:"epoch_before"`
 	Epoch        uint64        `json:"epoch"`
-	TotalMS      *float64      `json:"total_ms,omitempty"` // nobody was served, from the fault on
-	Outcome      string        `json:"outcome"`            // how it ended, in words
+	TotalMS      *float64      `json:"total_ms,omitempty"` // outage duration, measured from the fault
+	Outcome      string        `json:"outcome"`            // human-readable result
 	Phases       []Phase       `json:"phases"`
 	Candidates   []data.Ballot `json:"candidates,omitempty"`
 	Rule         string        `json:"rule,omitempty"`
-	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // until a follower was in sync with the new leader
+	RedundantMS  *float64      `json:"redundant_ms,omitempty"` // time until a follower was in sync again
 }
 
 // Phase is one step of a failover.
 type Phase struct {
 	Name   string   `json:"name"`
-	AtMS   *float64 `json:"at_ms,omitempty"`   // since the fault
-	TookMS *float64 `json:"took_ms,omitempty"` // since the phase before
+	AtMS   *float64 `json:"at_ms,omitempty"`   // time since the fault
+	TookMS *float64 `json:"took_ms,omitempty"` // time since the previous phase
 	Why    string   `json:"why"`
 }
 
-// Compared sums up the failovers of one action.
+// ActionStats summarizes the outage durations of all failovers that one action caused.
 type Compared struct {
 	Action   string  `json:"action"`
 	Runs     int     `json:"runs"`
@@ -77,15 +78,15 @@ type Compared struct {
 	WorstMS  float64 `json:"worst_ms"`
 }
 
-// Action is something that somebody did to the cluster.
+// Action is a fault or an operation that was applied to the cluster.
 type Action struct {
 	At   time.Time `json:"at"`
 	Text string    `json:"text"`
-	Twin string    `json:"cli,omitempty"`   // the command that did, or does, the same
-	Plan string    `json:"fault,omitempty"` // the flag of baton demo --headless by which it happens again
+	Twin string    `json:"cli,omitempty"`   // equivalent command line
+	Plan string    `json:"fault,omitempty"` // --fault flag that repeats it in a headless demo
 }
 
-// Node as it ended.
+// Node is the state of a node at the end of a run.
 type Node struct {
 	ID     string `json:"id"`
 	State  string `json:"state"`
@@ -94,7 +95,7 @@ type Node struct {
 	Commit uint64 `json:"commit"`
 }
 
-// Of reports on what a snapshot knows; from is when the run began.
+// New builds a report from the last snapshot and the events of a run that started at from.
 func Of(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 	r := Report{Cluster: s.Cluster, From: from, To: s.At, Health: strings.ToLower(s.Health.Word()), Lessons: lessonsOf(s.Lesson),
 		Failovers: []Failover{}, Compared: []Compared{}, Actions: []Action{}, Nodes: []Node{}}
@@ -134,13 +135,13 @@ func Of(s *data.Snapshot, events []adminapi.Event, from time.Time) Report {
 	return r
 }
 
-// Verb is the action that caused a failover, without its target.
+// CauseVerb returns the first verb of a failover cause, such as "kill" for "kill n1".
 func Verb(cause string) string {
 	verb, _, _ := strings.Cut(cause, " ")
 	return strings.TrimSuffix(verb, ",")
 }
 
-// Compare sums up finished failovers by action, the most frequent first.
+// Compare returns statistics of the completed failovers by action, most frequent action first.
 func Compare(runs []failover.Run) []Compared {
 	byVerb := map[string][]time.Duration{}
 	for _, r := range runs {

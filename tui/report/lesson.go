@@ -8,38 +8,38 @@ import (
 	"baton/tui/data"
 )
 
-// Lesson is what somebody learned in a run, as a handout: the questions, what was
-// predicted, what the cluster showed, and why.
+// Lesson is the handout for a lesson: the questions, predictions, observed results and
+// explanations.
 type Lesson struct {
 	Name   string       `json:"lesson"`
 	Title  string       `json:"title"`
-	Failed string       `json:"failed,omitempty"` // what the cluster did not show
-	Steps  []LessonStep `json:"steps"`            // that were reached
-	Scores []Score      `json:"scores,omitempty"` // of the audience, in all lessons until then
+	Failed string       `json:"failed,omitempty"` // expected result that was not observed
+	Steps  []LessonStep `json:"steps"`            // only the steps that were reached
+	Scores []Score      `json:"scores,omitempty"` // audience scores, cumulative over all lessons
 }
 
-// LessonStep is one step.
+// LessonStep is one step of a lesson handout.
 type LessonStep struct {
 	Title       string   `json:"title"`
 	Story       string   `json:"story"`
 	Question    string   `json:"question,omitempty"`
 	Choices     []string `json:"choices,omitempty"`
-	Guess       string   `json:"guess,omitempty"`    // what the learner, or the trainer, predicted
-	Answer      string   `json:"answer,omitempty"`   // what proved right
-	Audience    []int    `json:"audience,omitempty"` // how many predicted each choice
+	Guess       string   `json:"guess,omitempty"`    // choice that the learner or trainer predicted
+	Answer      string   `json:"answer,omitempty"`   // correct choice
+	Audience    []int    `json:"audience,omitempty"` // number of audience votes for each choice
 	Did         string   `json:"did,omitempty"`
 	Showed      []string `json:"showed"`
 	Explanation string   `json:"explanation,omitempty"`
 }
 
-// Score is how somebody of the audience has done.
+// Score counts the correct predictions of one audience member.
 type Score struct {
 	Name  string `json:"name"`
 	Right int    `json:"right"`
 	Asked int    `json:"asked"`
 }
 
-// lessonsOf are the lessons of a run, in their order.
+// lessonsOf returns the handouts for the earlier lessons and the current lesson, in order.
 func lessonsOf(l *data.Lesson) []Lesson {
 	if l == nil {
 		return nil
@@ -80,7 +80,7 @@ func stepOf(s data.LessonStep) LessonStep {
 	return out
 }
 
-// letters names choices with how many of the audience predicted each.
+// choiceLines formats each choice with its letter and its number of audience votes.
 func (s LessonStep) letters() []string {
 	var out []string
 	for i, c := range s.Choices {
@@ -93,7 +93,7 @@ func (s LessonStep) letters() []string {
 	return out
 }
 
-// verdict compares the prediction with the run.
+// resultText returns a sentence that compares the prediction with the correct answer.
 func (s LessonStep) verdict() string {
 	switch {
 	case s.Answer == "":
@@ -106,10 +106,10 @@ func (s LessonStep) verdict() string {
 	return "Predicted: " + s.Guess + ". It went so: " + s.Answer + "."
 }
 
-// handoutWidth is that of a handout's text, in columns.
+// handoutWidth is the line width of a text handout, in columns.
 const handoutWidth = 100
 
-// fold writes a text behind an indent, broken where it has to be.
+// writeWrapped writes indented text, wrapped at handoutWidth.
 func fold(b *strings.Builder, indent, text string) {
 	for _, l := range component.Wrap(text, handoutWidth-len(indent)) {
 		b.WriteString(indent + l + "\n")
@@ -117,7 +117,7 @@ func fold(b *strings.Builder, indent, text string) {
 	}
 }
 
-// Text renders the handout for people.
+// Text renders the handout as plain text.
 func (l Lesson) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Lesson: %s\n", l.Title)
@@ -149,7 +149,7 @@ func (l Lesson) Text() string {
 	return b.String()
 }
 
-// Markdown renders the handout for documents.
+// Markdown renders the handout as Markdown.
 func (l Lesson) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "## Lesson: %s\n", escape(l.Title))

@@ -10,8 +10,8 @@ import (
 	"baton/tui/tuitest"
 )
 
-// TestALessonIsAHandout: questions, what was predicted, what the cluster showed
-// and why; of the steps that were reached, in the order of the lessons.
+// The handout lists the questions, predictions, results and explanations of the steps that were
+// reached, in lesson order.
 func TestALessonIsAHandout(t *testing.T) {
 	s := tuitest.Lesson()
 	step := &s.Lesson.Steps[1]

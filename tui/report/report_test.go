@@ -57,7 +57,7 @@ func TestLossAndAnUnfinishedFailoverAreProblems(t *testing.T) {
 	require.Contains(t, r.Text(), "! 2 receipted messages are lost")
 }
 
-// TestMarkdownKeepsTextOfTheOutside: a node cannot write a table row of its own.
+// Text from a node must not be able to inject a table row.
 func TestMarkdownKeepsTextOfTheOutside(t *testing.T) {
 	s := tuitest.Story()
 	s.Failovers[1].Cause = "kill n1 | <b> | `x`\n| a | b |"

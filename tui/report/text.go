@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Text renders the report for people, about 100 columns wide.
+// Text renders the report as plain text, about 100 columns wide.
 func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %s to %s (%v)  ended %s\n", r.Cluster, r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"),
@@ -55,12 +55,12 @@ func (r Report) Text() string {
 	return b.String()
 }
 
-// twins are the ways to do an action again.
+// repeatCommands returns the command and the --fault flag that repeat the action, if they exist.
 func (a Action) twins() []string {
 	return slices.DeleteFunc([]string{a.Twin, a.Plan}, func(s string) bool { return s == "" })
 }
 
-// Title of a failover in one line.
+// Title returns a one-line summary of the failover.
 func (f Failover) Title() string {
 	to := cmp.Or(f.LeaderAfter, "nobody yet")
 	epochs := fmt.Sprintf("epoch %d", f.EpochBefore)
@@ -70,7 +70,7 @@ func (f Failover) Title() string {
 	return fmt.Sprintf("Failover %d: %s, %s to %s, %s, %s", f.ID, f.Cause, cmp.Or(f.LeaderBefore, "-"), to, epochs, f.Outcome)
 }
 
-// Text renders one failover for people.
+// Text renders the failover as plain text.
 func (f Failover) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n  at %s\n", f.Title(), f.At.Format("15:04:05.000"))
@@ -83,7 +83,7 @@ func (f Failover) Text() string {
 	return b.String()
 }
 
-// Markdown renders the report for documents.
+// Markdown renders the report as Markdown.
 func (r Report) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Run of %s\n\n%s to %s, ended %s.\n", escape(r.Cluster), r.From.Format("2006-01-02 15:04:05"), r.To.Format("15:04:05"), r.Health)
@@ -123,7 +123,7 @@ func (r Report) Markdown() string {
 	return b.String()
 }
 
-// Markdown renders one failover for documents.
+// Markdown renders the failover as Markdown.
 func (f Failover) Markdown() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "## %s\n\n| phase | took ms | since fault ms | why |\n|---|--:|--:|---|\n", escape(f.Title()))
@@ -150,7 +150,7 @@ func msText(format string, v *float64) string {
 	return fmt.Sprintf(format, *v)
 }
 
-// escape keeps text from being read as Markdown.
+// escapeMarkdown makes s safe to use in a Markdown table cell.
 func escape(s string) string {
 	return strings.NewReplacer("|", `\|`, "*", `\*`, "_", `\_`, "`", "'", "<", "&lt;", "\n", " ").Replace(s)
 }

@@ -12,26 +12,25 @@ import (
 	"baton/tui/record"
 )
 
-// WarmUp is the time until caches and histories are full; growth counts from here.
+// WarmUp is the time that caches and histories need to fill. Growth rates exclude this period.
 const WarmUp = 10 * time.Minute
 
-// Use is what the processes of a run used: one row for each time, and for each
-// figure one column.
+// Usage is a table of resource usage, with one row per sample time and one column per metric.
 type Use struct {
-	At      []time.Duration // since the recording's first frame
+	At      []time.Duration // offsets from the first frame of the recording
 	Columns []Column
 }
 
-// Column is one figure of one process.
+// Column holds one metric of one process.
 type Column struct {
 	Name   string
-	Values []float64 // NaN where the process did not answer
-	Growth float64   // per hour, by least squares after WarmUp; NaN if the run is too short
+	Values []float64 // NaN where the process did not respond
+	Growth float64   // least-squares slope per hour after WarmUp; NaN for a short run
 }
 
 const mib = 1 << 20
 
-// OfUse takes the samples of a recording apart.
+// NewUsage builds the usage table from the samples of a recording.
 func OfUse(samples []record.Use) Use {
 	var u Use
 	var ids []string
@@ -67,7 +66,8 @@ func OfUse(samples []record.Use) Use {
 	return u
 }
 
-// growth is the slope per hour of the values after the warm-up.
+// growthPerHour returns the least-squares slope of the values after WarmUp. It returns NaN if there
+// are fewer than three such values.
 func growth(at []time.Duration, values []float64) float64 {
 	var x, y []float64
 	for i, v := range values {
@@ -94,7 +94,7 @@ func mean(v []float64) float64 {
 	return sum / float64(len(v))
 }
 
-// Text renders the account for people.
+// Text renders the table as plain text.
 func (u Use) Text() string {
 	var b strings.Builder
 	t := tabwriter.NewWriter(&b, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -127,7 +127,7 @@ func figure(v float64, format string) string {
 	return fmt.Sprintf(format, v)
 }
 
-// MarshalJSON writes rows by the names of the columns; what is unknown is null.
+// MarshalJSON encodes each row as an object keyed by column name. Unknown values are null.
 func (u Use) MarshalJSON() ([]byte, error) {
 	known := func(v float64) *float64 {
 		if math.IsNaN(v) {

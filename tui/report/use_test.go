@@ -16,8 +16,8 @@ import (
 	"baton/tui/tuitest"
 )
 
-// A run of half an hour is recorded: n1 leaks 120 MiB an hour, n2 is down from
-// the twentieth minute on, the console stays as it is.
+// In the 30-minute recording, n1 leaks 120 MiB per hour, n2 is down after minute 20, and the
+// console's usage is constant.
 func TestUseOfARun(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "run.baton")
 	w, err := record.Create(record.Config{Path: path, Backlog: 200, Header: record.Header{At: tuitest.At()}})
@@ -58,8 +58,7 @@ func TestUseOfARun(t *testing.T) {
 	require.Contains(t, string(b), `"n2 MiB":null`)
 }
 
-// A short run, and one that was recorded before consoles looked at themselves,
-// say nothing of growth.
+// A short run reports no growth, and neither does a recording without usage data.
 func TestUseOfAShortRun(t *testing.T) {
 	u := report.OfUse([]record.Use{{}, {At: time.Minute}})
 	for _, c := range u.Columns {

@@ -14,8 +14,7 @@ import (
 	"baton/tui/data"
 )
 
-// OfRun reports on one failover with the events of the run, of which it picks
-// those that belong to it.
+// NewFailover builds the report for one failover. The events may cover the whole run.
 func OfRun(run failover.Run, events []adminapi.Event) Failover {
 	f := Failover{ID: run.ID, Cause: run.Cause, At: run.Fault, LeaderBefore: run.LeaderBefore, LeaderAfter: run.LeaderAfter,
 		EpochBefore: run.EpochBefore, Epoch: run.Epoch}
@@ -40,8 +39,8 @@ func OfRun(run failover.Run, events []adminapi.Event) Failover {
 	return f
 }
 
-// Outcome says in words how long nobody was served, and what is known of
-// producers since.
+// Outcome describes the duration of the outage, and whether it was measured to the first confirmed
+// send.
 func Outcome(run failover.Run) string {
 	span := component.Span(run.Outage())
 	switch {
@@ -55,7 +54,8 @@ func Outcome(run failover.Run) string {
 	return "serves again after " + span
 }
 
-// within picks the events from just before the fault until well after the end.
+// eventsOfRun returns the events from one second before the fault until at least 30 seconds after
+// the failover.
 func within(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	end := run.FirstReceipt
 	if end.IsZero() || !run.Heard {
@@ -71,7 +71,8 @@ func within(run failover.Run, events []adminapi.Event) []adminapi.Event {
 	return out
 }
 
-// redundant is when the first follower was in sync with the new leader.
+// firstInSyncTime returns the time at which the first follower was in sync with the new leader, or
+// the zero time.
 func redundant(run failover.Run, events []adminapi.Event) time.Time {
 	for _, e := range events {
 		if e.Kind == adminapi.KindInSync && e.Epoch == run.Epoch && !e.At.Before(run.Fault) {
@@ -81,7 +82,7 @@ func redundant(run failover.Run, events []adminapi.Event) time.Time {
 	return time.Time{}
 }
 
-// why explains one phase. It is a flat table by phase.
+// explainPhase returns the explanation of a failover phase, given its index in run.Phases.
 func why(run failover.Run, phase int, events []adminapi.Event, f Failover) string {
 	if run.Phases()[phase].At < 0 && (phase > 0 || run.Served() && !run.Planned) {
 		return whyNotYet(run, phase)
@@ -115,7 +116,7 @@ func why(run failover.Run, phase int, events []adminapi.Event, f Failover) strin
 	return "A producer reconnected, sent, and the receipt came back: the outage as clients feel it ends here."
 }
 
-// whyNotYet says what a phase is that was not reached, or that nobody saw.
+// explainMissingPhase returns the explanation of a phase that was not reached or not observed.
 func whyNotYet(run failover.Run, phase int) string {
 	next := max(run.Epoch, run.EpochBefore+1)
 	switch {

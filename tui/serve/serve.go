@@ -1,9 +1,8 @@
-// Package serve shows the console over SSH to a workshop's audience: many
-// viewers at once, each with a terminal size and a screen of its own, and none
-// with any way to act. There is no shell, no command, no forwarding and no file
-// behind the connection.
+// Package serve shares the console over SSH. Each session has its own terminal size and screen.
+// Sessions are read-only, unless [Config.OpenConsole] gives each login its own cluster. The server
+// offers no shell, commands, port forwarding or file access.
 //
-// Threads: runServe, and per viewer those of the SSH library; all end in Close.
+// [Server.Close] stops the accept loop and the goroutines of all sessions.
 package serve
 
 import (
@@ -35,30 +34,30 @@ import (
 	"baton/tui/style"
 )
 
-// Errors of a Server.
+// Errors returned by a Server.
 var (
 	ErrConfig = errors.New("serve: bad configuration")
 )
 
-// Config of a Server.
+// Config configures a [Server].
 type Config struct {
-	Listen  string // host:port
-	KeyFile string // of the host key, made with mode 0600 if it is not there
-	// AuthorizedKeys lets in only who holds one of the keys in this file; ""
-	// lets in anybody, which is refused beyond loopback.
+	Listen  string // listen address as host:port
+	KeyFile string // host key file; created with mode 0600 if missing
+	// AuthorizedKeys is the path of an OpenSSH authorized_keys file. An empty path disables
+	// authentication, which is allowed only on a loopback address.
 	AuthorizedKeys string
 	Hub            *tui.Hub
-	Course         *runner.Course // whose questions viewers answer, nil if there is none
-	// Own, if not nil, gives each login a console of its own in place of the hub's:
-	// one that may act. It may block until ctx ends; leave is called at the end.
+	Course         *runner.Course // lessons in which viewers can vote; may be nil
+	// OpenConsole, if not nil, returns a separate, writable console for each login, and Hub is not
+	// used. It may block until ctx is done. The server calls leave when the session ends.
 	Own         func(ctx context.Context, login string) (c tui.Config, leave func(), err error)
-	Console     tui.Config    // what viewers see: cluster, product; the rest is set per viewer
-	ViewersMax  int           // default 100
-	IdleTimeout time.Duration // of a viewer that presses nothing; default 2 h
+	Console     tui.Config    // template for the viewers' consoles
+	ViewersMax  int           // maximum number of sessions; default 100
+	IdleTimeout time.Duration // idle sessions are closed after this time; default 2 h
 	Logger      *slog.Logger
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error that wraps [ErrConfig] if the configuration is invalid.
 func (c Config) Validate() error {
 	host, _, err := net.SplitHostPort(c.Listen)
 	if err != nil {
@@ -74,25 +73,25 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// Server serves viewers until it is closed.
+// Server is an SSH server that shows the console to viewers.
 type Server struct {
 	cfg     Config
 	ssh     *ssh.Server
 	ln      net.Listener
-	ctx     context.Context // its lifecycle
+	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
-	wg      sync.WaitGroup // of runServe
-	shown   sync.WaitGroup // of viewers
+	wg      sync.WaitGroup // tracks runServe
+	shown   sync.WaitGroup // tracks the active sessions
 	viewers atomic.Int64
 
-	fingerprint string // of the host key
+	fingerprint string // SHA-256 fingerprint of the host key
 
-	mu     sync.Mutex // guards the rest
+	mu     sync.Mutex // guards closed and joined
 	closed bool
-	joined int // ever
+	joined int // total number of voters so far
 }
 
-// Start listens. The caller closes the server.
+// Start starts an SSH server. The caller must call Close.
 func Start(cfg Config) (*Server, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -124,7 +123,7 @@ func Start(cfg Config) (*Server, error) {
 	if err := checkKey(cfg.KeyFile); err != nil {
 		return nil, err
 	}
-	if errors.Is(keyErr, os.ErrNotExist) { // NewServer has generated the key
+	if errors.Is(keyErr, os.ErrNotExist) { // wish.NewServer generated the key
 		if err := durable.Sync(cfg.KeyFile); err != nil {
 			return nil, fmt.Errorf("sync host key: %w", err)
 		}
@@ -139,7 +138,7 @@ func Start(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// checkKey refuses a host key that others can read: it is no secret then.
+// checkKeyMode returns an error if the group or other users can access the host key file.
 func checkKey(path string) error {
 	st, err := os.Stat(path)
 	if err != nil {
@@ -151,23 +150,23 @@ func checkKey(path string) error {
 	return nil
 }
 
-// Addr is where the server listens.
+// Addr returns the listen address.
 func (s *Server) Addr() string { return s.ln.Addr().String() }
 
-// Viewers is how many look now.
+// Viewers returns the number of active sessions.
 func (s *Server) Viewers() int { return int(s.viewers.Load()) }
 
-// goodbye is how long viewers may take to get their terminals back as they were.
+// closeTimeout is how long Close waits for sessions to restore their terminals.
 const goodbye = 3 * time.Second
 
-// Close ends all viewers and waits for them: their connections stay until their
-// terminals were told to leave the screen that is drawn here, but not for ever.
+// Close ends all sessions and waits for them. It keeps the connections open for up to three
+// seconds, so that each session can restore its terminal.
 func (s *Server) Close() error {
 	s.mu.Lock()
 	s.closed = true
 	s.mu.Unlock()
 	s.cancel()
-	err := s.ln.Close() // the server may not have it yet
+	err := s.ln.Close() // the SSH server may not have registered the listener yet
 	left := make(chan struct{})
 	go func() { s.shown.Wait(); close(left) }()
 	select {
@@ -189,7 +188,7 @@ func (s *Server) runServe() {
 	}
 }
 
-// enter counts a viewer in, unless the server is being closed.
+// trackSession registers a session. It returns false if the server is closing.
 func (s *Server) enter() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -199,13 +198,13 @@ func (s *Server) enter() bool {
 	return !s.closed
 }
 
-// show is one viewer, from the beginning to the end of its session.
+// handleSession runs the console for one SSH session.
 func (s *Server) show(sess ssh.Session) {
 	if !s.enter() {
 		return
 	}
 	defer s.shown.Done()
-	defer func() { _ = sess.Exit(0) }() // said before the connection is closed; a second one is ignored
+	defer func() { _ = sess.Exit(0) }() // has no effect if an exit status was already sent
 	if n := s.viewers.Add(1); int(n) > s.cfg.ViewersMax {
 		s.viewers.Add(-1)
 		wish.Fatalln(sess, "too many are looking already")
@@ -236,7 +235,8 @@ func (s *Server) show(sess ssh.Session) {
 	}
 }
 
-// console is what a login sees: a view of the hub, or a console of its own.
+// consoleConfig returns the console for a session: a read-only view of the hub, or the result of
+// Config.OpenConsole.
 func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, func(), error) {
 	if s.cfg.Own != nil {
 		return s.cfg.Own(ctx, LoginName(sess.User()))
@@ -252,8 +252,8 @@ func (s *Server) console(ctx context.Context, sess ssh.Session) (tui.Config, fun
 	return cfg, func() {}, nil
 }
 
-// voter is the viewer as one of the audience of a lesson, by the name of the login
-// and, as many use the same, a number.
+// newVoter registers the viewer as a lesson voter. The voter's name is the login plus a number,
+// because viewers often share a login.
 func (s *Server) voter(sess ssh.Session) *runner.Voter {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -261,16 +261,16 @@ func (s *Server) voter(sess ssh.Session) *runner.Voter {
 	return s.cfg.Course.Voter(strconv.Itoa(s.joined), fmt.Sprintf("%s#%d", LoginName(sess.User()), s.joined))
 }
 
-// LoginName is the name of a login as it can be shown.
+// LoginName sanitizes an SSH user name and truncates it for display.
 func LoginName(user string) string {
 	name := []rune(component.Clean(user))
 	return string(name[:min(len(name), nameMax)])
 }
 
-// nameMax bounds the name of a login, in characters.
+// nameMax is the maximum length of a displayed login name, in characters.
 const nameMax = 16
 
-// Served says how others join.
+// SSHInfo returns the connection details for viewers.
 func (s *Server) Served() *data.Served {
 	host, port, _ := net.SplitHostPort(s.Addr())
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
@@ -279,7 +279,7 @@ func (s *Server) Served() *data.Served {
 	return &data.Served{Command: "ssh -p " + port + " " + host, Fingerprint: s.fingerprint, Viewers: s.Viewers()}
 }
 
-// outward is an address by which other machines may reach this one, else its name.
+// externalAddress returns a global unicast IPv4 address of this machine, or else its host name.
 func outward() string {
 	addresses, _ := net.InterfaceAddrs()
 	for _, a := range addresses {
@@ -291,7 +291,8 @@ func outward() string {
 	return name
 }
 
-// fingerprintOf is what a client shows of a host key when it asks whether to trust it.
+// keyFingerprint returns the SHA-256 fingerprint of a host key, in the format that SSH clients
+// display.
 func fingerprintOf(file string) (string, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -304,8 +305,8 @@ func fingerprintOf(file string) (string, error) {
 	return gossh.FingerprintSHA256(key.PublicKey()), nil
 }
 
-// endingReader ends the viewer when nothing more can come from it: a line that
-// dropped, or a client that closed its session but not its connection.
+// cancelingReader cancels the session when a read fails. This detects dropped connections, and
+// clients that close the session but not the connection.
 type endingReader struct {
 	io.Reader
 	end func()
@@ -320,7 +321,7 @@ func (r endingReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// sizes are the size of a terminal and every change of it, until ctx ends.
+// windowSizes yields the initial terminal size and every later size until ctx is done.
 func sizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Seq2[int, int] {
 	return func(yield func(w, h int) bool) {
 		for ok := true; ok && yield(size.Width, size.Height); {
@@ -333,7 +334,7 @@ func sizes(ctx context.Context, size ssh.Window, more <-chan ssh.Window) iter.Se
 	}
 }
 
-// theme is chosen from what the viewer's side says of itself.
+// detectTheme chooses a theme from the viewer's environment and terminal type.
 func theme(env []string, term string) style.Theme {
 	t, err := style.Detect(style.Options{}, func(key string) string {
 		if key == "TERM" {
@@ -346,7 +347,7 @@ func theme(env []string, term string) style.Theme {
 		}
 		return ""
 	})
-	if err != nil { // no option was given that could be wrong
+	if err != nil { // cannot happen with default options
 		return style.New(style.Mono, false, true)
 	}
 	return t

@@ -21,10 +21,10 @@ import (
 	"baton/tui/tuitest"
 )
 
-// patience bounds every wait: the machine may be busy.
+// waitTimeout limits every wait. It is long because the machine may be busy.
 const patience = time.Minute
 
-// acted is a source that would notice an action.
+// fakeSource is a source that records every action.
 type acted struct {
 	mu  sync.Mutex
 	did []string
@@ -62,7 +62,7 @@ func start(t *testing.T) (*serve.Server, *acted, string) {
 	return s, src, key
 }
 
-// viewer is somebody with a terminal of a size.
+// viewer is an SSH session with a terminal.
 type viewer struct {
 	t    *testing.T
 	sess *gossh.Session
@@ -136,7 +136,7 @@ func TestManyLookEachAtTheirOwn(t *testing.T) {
 
 	small.press("x")
 	small.sees("this screen is for looking only")
-	small.press("ky:kill n1\ry\x1a") // the palette, suspend: nothing acts
+	small.press("ky:kill n1\ry\x1a") // kill, the palette and suspend must have no effect
 	small.sees("there is no shell behind this screen")
 	small.press("E\x13")
 	small.sees("nothing can be saved from here")
@@ -149,12 +149,11 @@ func TestManyLookEachAtTheirOwn(t *testing.T) {
 		t.Fatal("q does not end the session")
 	}
 	require.Eventually(t, func() bool { return s.Viewers() == 1 }, patience, time.Millisecond)
-	small.sess.Close() // the line drops
+	small.sess.Close() // simulate a dropped connection
 	require.Eventually(t, func() bool { return s.Viewers() == 0 }, patience, time.Millisecond)
 }
 
-// TestTerminalsAreGivenBack: whoever leaves first, the one who looks or the one
-// who is looked at, the terminal at the other end is left as it was found.
+// The viewer's terminal is restored whether the viewer or the server ends the session.
 func TestTerminalsAreGivenBack(t *testing.T) {
 	t.Parallel()
 	s, _, _ := start(t)

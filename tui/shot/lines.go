@@ -2,9 +2,9 @@ package shot
 
 import "fmt"
 
-// lineOf returns the strokes of a box-drawing character: letters name the
-// edges that it reaches (l r u d), capitals the double ones, and c a rounded
-// corner. "" is any other character.
+// lineOf returns the stroke code of a box-drawing character, or "" for other characters. The
+// letters l, r, u and d name the cell edges that the line touches. Upper case means a double line,
+// and the prefix c means a rounded corner.
 func lineOf(s string) string {
 	return map[string]string{
 		"─": "lr", "│": "ud", "╭": "crd", "╮": "cld", "╰": "cru", "╯": "clu", "├": "udr",
@@ -12,7 +12,7 @@ func lineOf(s string) string {
 	}[s]
 }
 
-// lines draws box-drawing characters as strokes: fonts leave gaps between them.
+// drawLines draws box-drawing characters as SVG paths, because fonts leave gaps between them.
 func (d *drawing) lines(x, y float64, cells []cell, colour string, faint bool) {
 	opacity := ""
 	if faint {
@@ -37,7 +37,7 @@ func (d *drawing) strokes(s string, x, y float64) string {
 		}
 		return fmt.Sprintf("M%.2f %.2fQ%.2f %.2f %.2f %.2f", ex, my, mx, my, mx, ey)
 	}
-	const g = 1.6 // half the gap of a double line
+	const g = 1.6 // half the gap of a double line, in pixels
 	out := ""
 	for _, e := range s {
 		switch e {
@@ -57,7 +57,7 @@ func (d *drawing) strokes(s string, x, y float64) string {
 	case "UD":
 		return fmt.Sprintf("M%.2f %.2fV%.2fM%.2f %.2fV%.2f", mx-g, y, b, mx+g, y, b)
 	case "RD", "LD", "RU", "LU":
-		ex, ey, sx, sy := r, b, -g, -g // the outer corner
+		ex, ey, sx, sy := r, b, -g, -g // sx and sy are the offsets of the outer corner
 		if s[0] == 'L' {
 			ex, sx = x, g
 		}

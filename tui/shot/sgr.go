@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// sgr is the state of the terminal's attributes.
+// sgr holds the terminal's current SGR (Select Graphic Rendition) attributes.
 type sgr struct {
-	fore, back                              string // "" is the default
+	fore, back                              string // CSS colours; "" means the default colour
 	bold, faint, italic, underline, reverse bool
 }
 
-// apply takes the parameters of one SGR sequence.
+// applySequence applies the parameters of one SGR escape sequence.
 func (s *sgr) apply(params string) {
 	ps := numbers(params)
 	for i := 0; i < len(ps); i++ {
@@ -39,7 +39,7 @@ func (s *sgr) apply(params string) {
 	}
 }
 
-// attribute is a flat table of the parameters that stand alone.
+// applyAttribute applies an SGR parameter that takes no arguments.
 func (s *sgr) attribute(p int) {
 	switch p {
 	case 0:
@@ -83,7 +83,8 @@ func numbers(params string) []int {
 	return out
 }
 
-// extended reads what follows 38 or 48 and says how many parameters it took.
+// parseExtendedColour parses the arguments of SGR parameter 38 or 48. It returns the colour and the
+// number of arguments consumed.
 func extended(ps []int) (colour string, used int) {
 	switch {
 	case len(ps) >= 2 && ps[0] == 5:

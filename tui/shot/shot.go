@@ -1,6 +1,6 @@
-// Package shot draws a terminal screen as SVG on a fixed grid of cells: for
-// pictures in documents, for saving a screen, and for looking at frames that a
-// test drew. It understands the colours and attributes of SGR and nothing else.
+// Package shot renders a terminal screen as SVG on a fixed grid of cells. It is used for
+// screenshots and for the pictures in the documentation. It interprets only SGR escape sequences,
+// which set colours and text attributes.
 package shot
 
 import (
@@ -13,17 +13,17 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// Options of a picture; the zero value is a dark screen as large as its text.
+// Options configures a picture. The zero value gives a dark screen that is as large as its text.
 type Options struct {
-	Title string // in a window bar; none without it
-	Cols  int    // at least so many columns
-	Rows  int    // at least so many rows
+	Title string // window title; "" omits the title bar
+	Cols  int    // minimum number of columns
+	Rows  int    // minimum number of rows
 	Light bool
-	Size  float64 // of the font in pixels, default 14
+	Size  float64 // font size in pixels; default 14
 }
 
-// The cell is as wide as JetBrains Mono advances, so that text set in one run
-// stays on the grid even where textLength is ignored.
+// Layout constants. The cell width equals the character advance of JetBrains Mono, which keeps runs
+// of text aligned with the grid.
 const (
 	advance = 0.6
 	leading = 1.25
@@ -31,7 +31,7 @@ const (
 	bar     = 38.0
 )
 
-// SVG draws lines that are separated by \n.
+// SVG renders a screen, given as newline-separated lines, as an SVG document.
 func SVG(screen string, o Options) []byte {
 	o.Size = cmp.Or(o.Size, 14)
 	rows := parse(strings.TrimRight(strings.ToValidUTF8(screen, "?"), "\n"))
@@ -72,8 +72,8 @@ func (d *drawing) window(w float64) {
 		w/2, d.pal.fore, escape(d.o.Title))
 }
 
-// row draws runs of equally styled narrow characters as one text; wide ones
-// and block elements stand alone, so that nothing drifts off the grid.
+// drawRow draws each run of narrow characters with the same style as one text element. Wide
+// characters and block elements are placed separately to keep the grid aligned.
 func (d *drawing) row(y int, r []cell) {
 	x := 0
 	for i := 0; i < len(r); {
@@ -89,8 +89,8 @@ func (d *drawing) row(y int, r []cell) {
 	}
 }
 
-// joins says that a cell continues the run that began with first: text goes
-// with text, a drawn sign only with its like.
+// continuesRun reports whether the character next can extend a run that starts with first. Text
+// joins other text, but a block or line character joins only copies of itself.
 func joins(first, next string) bool {
 	return first == next || !drawn(first) && !drawn(next)
 }
@@ -139,7 +139,7 @@ func (d *drawing) run(x, y, w int, cells []cell) {
 		px, py+d.ch*.76, fore, attributes(s), escape(text.String()))
 }
 
-// escape makes text safe for XML, which allows fewer characters than Go.
+// escapeXML escapes s and replaces the characters that XML forbids with "?".
 func escape(s string) string {
 	return html.EscapeString(strings.Map(func(r rune) rune {
 		if r < 0x20 || r == 0xfffe || r == 0xffff || r >= 0x7f && r < 0xa0 {
@@ -166,8 +166,8 @@ func attributes(s sgr) string {
 	return a
 }
 
-// block is the part of a cell that a block element fills; drawn as a rectangle
-// it leaves no gaps between cells.
+// block is the rectangle that a Unicode block element fills, in fractions of a cell. Rectangles
+// avoid the gaps that fonts leave between cells.
 type block struct{ x, y, w, h, shade float64 }
 
 func blockOf(s string) (block, bool) {

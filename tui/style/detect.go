@@ -7,18 +7,18 @@ import (
 	"strings"
 )
 
-// ErrBadOption says that a theme or colour option is not one of the known words.
+// ErrBadOption is returned by [Detect] for an unknown theme or colour option.
 var ErrBadOption = errors.New("style: unknown option")
 
-// Options are what the user asked for; empty strings mean "auto".
+// Options holds the user's display options. An empty string means "auto".
 type Options struct {
-	Theme string // auto, dark, light, mono
-	Color string // auto, always, never; wins over NO_COLOR
+	Theme string // auto, dark, light or mono
+	Color string // auto, always or never; overrides NO_COLOR
 	ASCII bool
 }
 
-// Detect chooses a theme from the options and the environment alone. The
-// terminal is not asked: on one that never answers, that costs seconds.
+// Detect chooses a theme from the options and the environment. It does not query the terminal,
+// because a terminal that does not respond would delay startup by seconds.
 func Detect(o Options, env func(string) string) (Theme, error) {
 	level, ascii := Colour, o.ASCII || !utf8Locale(env)
 	if env("NO_COLOR") != "" {
@@ -51,8 +51,8 @@ func Detect(o Options, env func(string) string) (Theme, error) {
 	return New(level, light, ascii), nil
 }
 
-// utf8Locale says that the terminal shows more than ASCII, as far as the locale
-// tells: the first variable that is set counts. Without any it is taken for granted.
+// utf8Locale reports whether the first locale variable that is set selects UTF-8. It assumes UTF-8
+// if none is set.
 func utf8Locale(env func(string) string) bool {
 	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
 		if v := strings.ToLower(env(name)); v != "" {
@@ -62,8 +62,8 @@ func utf8Locale(env func(string) string) bool {
 	return true
 }
 
-// lightBackground reads COLORFGBG ("15;0", "0;default;15"): the last field is
-// the palette number of the background; 7 and 9 to 15 are light.
+// lightBackground reports whether a COLORFGBG value, such as "0;15", describes a light background.
+// The last field is the background's palette index. Indexes 7 and 9 to 15 are light.
 func lightBackground(v string) bool {
 	fields := strings.Split(v, ";")
 	n, err := strconv.Atoi(fields[len(fields)-1])

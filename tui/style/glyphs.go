@@ -1,19 +1,19 @@
 package style
 
-// Glyphs are the signs of a theme. Each is exactly one cell wide.
+// Glyphs holds the symbols of a theme. Each symbol is exactly one cell wide.
 type Glyphs struct {
 	Leader, Follower, CatchUp, Elected, Down, Paused, Unknown, Starting string
 	OK, Missing, Cursor, Pending, Up, DownArrow, Flat, Dot, Ellipsis    string
 	Arrow, Left, Right, Timer, Vote, Branch, Last                       string
 	BarLeft, BarRight, Falling, Rising                                  string
 
-	Spark  []string // from empty to full, rising
-	Fill   []string // eighths of a cell, filling from the left; last is full
-	Border Border   // of a pane
-	Heavy  Border   // of the focused pane
+	Spark  []string // sparkline bars, from lowest to highest
+	Fill   []string // progress bar cells, from empty to full in eighths
+	Border Border   // border of an unfocused pane
+	Heavy  Border   // border of the focused pane
 }
 
-// Border holds the eight pieces of a frame.
+// Border holds the four corners and the two edge characters of a frame.
 type Border struct{ TL, TR, BL, BR, H, V string }
 
 func unicodeGlyphs() Glyphs {

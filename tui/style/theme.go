@@ -1,6 +1,5 @@
-// Package style maps meaning to terminal attributes and glyphs. A Theme is a
-// plain value: it never asks the terminal anything, so drawing is a pure
-// function and two themes can be used side by side in a test.
+// Package style maps semantic roles to terminal attributes and glyphs. A [Theme] is a plain value
+// that never queries the terminal, so rendering is deterministic.
 package style
 
 import (
@@ -8,46 +7,47 @@ import (
 	"strings"
 )
 
-// Role is what a piece of text means; the theme decides how that looks.
+// Role is the meaning of a piece of text. The theme determines its appearance.
 type Role uint8
 
-// Roles. Colour is never the only sign of a state: a glyph or word says it too.
+// Text roles. Screens must also show each state with a glyph or a word, never by colour alone.
 const (
-	Text   Role = iota // default foreground
-	Dim                // old, secondary or unavailable
-	Strong             // headings and figures that matter
-	Good               // leader, healthy, nothing lost
-	Follow             // follower in sync
-	Warn               // catching up, degraded, paused
-	Bad                // down, lost, destructive
-	Focus              // selection and focused pane
-	Accent             // elected, phases, links
-	Badge              // reversed label
+	Text   Role = iota // default foreground colour
+	Dim                // outdated, secondary or unavailable items
+	Strong             // headings and important values
+	Good               // the leader and healthy states
+	Follow             // followers that are in sync
+	Warn               // catching-up, degraded or paused states
+	Bad                // failures, data loss and destructive actions
+	Focus              // the selection and the focused pane
+	Accent             // elected nodes, failover phases and links
+	Badge              // label in reverse video
 	BadBadge
 	WarnBadge
-	Found // what a search found
+	Found // search match
 	roles
 )
 
-// Level is how much a theme may use of the terminal.
+// Level is the set of terminal attributes that a theme may use.
 type Level uint8
 
-// Levels, from nothing to the user's sixteen colours.
+// Levels, from no attributes to the terminal's 16-colour palette.
 const (
-	Plain Level = iota // no escape sequence at all
-	Mono               // bold, faint and reverse only (NO_COLOR)
+	Plain Level = iota // no escape sequences
+	Mono               // text attributes without colour, as for NO_COLOR
 	Colour
 )
 
-// Theme paints text. The zero value paints nothing and draws with Unicode.
+// Theme applies styles to text. The zero value adds no escape sequences and has no glyphs; use
+// [New] to get them.
 type Theme struct {
 	Level  Level
-	Light  bool // the terminal's background is light
-	ASCII  bool // glyphs and borders in ASCII
+	Light  bool // the terminal has a light background
+	ASCII  bool // use only ASCII for glyphs and borders
 	Glyphs Glyphs
 }
 
-// New returns a theme with the glyph set that fits it.
+// New returns a theme with Unicode glyphs, or with ASCII glyphs if ascii is set.
 func New(level Level, light, ascii bool) Theme {
 	t := Theme{Level: level, Light: light, ASCII: ascii, Glyphs: unicodeGlyphs()}
 	if ascii {
@@ -56,8 +56,8 @@ func New(level Level, light, ascii bool) Theme {
 	return t
 }
 
-// Paint wraps s in the attributes of the role. Segments are painted one by one
-// and joined: an inner reset would end the style of what surrounds it.
+// Paint wraps s in the escape sequences for a role. The string must not contain painted text,
+// because an inner reset would end the outer style; use [Theme.PaintAll] for that.
 func (t Theme) Paint(r Role, s string) string {
 	if s == "" || t.Level == Plain {
 		return s
@@ -69,7 +69,7 @@ func (t Theme) Paint(r Role, s string) string {
 	return "\x1b[" + code + "m" + s + "\x1b[0m"
 }
 
-// PaintAll paints s, parts of which may be painted already: they keep their look.
+// PaintAll is like Paint, but s may contain painted text, which keeps its own style.
 func (t Theme) PaintAll(r Role, s string) string {
 	const reset = "\x1b[0m"
 	code := ""
@@ -92,7 +92,7 @@ func (t Theme) code(r Role) string {
 	}
 	base := 30
 	if !t.Light && c.bright {
-		base = 90 // the plain blue and red of many palettes vanish on black
+		base = 90 // normal blue and red are often unreadable on black
 	}
 	hue := strconv.Itoa(base + c.hue)
 	if c.attr == "" {
@@ -108,7 +108,7 @@ var monoCodes = [roles]string{
 
 type colour struct {
 	attr   string
-	hue    int // 1..7, 0 for the default foreground
+	hue    int // ANSI colour 1 to 7; 0 for the default foreground
 	bright bool
 }
 

@@ -56,7 +56,7 @@ func NewRoom(n int, open func(ctx context.Context, seat int) (*Cluster, error)) 
 	return r
 }
 
-// Enter assigns a seat to the login and returns the configuration of its console. A returning login
+// Join assigns a seat to the login and returns the configuration of its console. A returning login
 // gets its previous seat, unless a console is still open there. The caller must call leave when the
 // console closes.
 func (r *Room) Enter(_ context.Context, login string) (cfg tui.Config, leave func(), err error) {
@@ -144,7 +144,8 @@ func (r *Room) forEachCluster(f func(*Cluster) error) ([]*seat, []error) {
 	return taken, errs
 }
 
-// Send injects the same fault into every cluster concurrently and returns a one-line summary.
+// InjectFault injects the same fault into every cluster concurrently and returns a one-line
+// summary.
 func (r *Room) Send(ctx context.Context, verb, target string) string {
 	taken, errs := r.forEachCluster(func(c *Cluster) error {
 		_, err := local.Controller{Source: c.Source}.Do(ctx, control.Request{Verb: verb, Target: target})

@@ -1,6 +1,6 @@
-// Package workshop is the trainer's screen of a workshop in which everybody has a
-// cluster: one table of all seats, from which the same fault can be sent to each
-// of them.
+// Package workshop runs a workshop in which each participant has a demo cluster. A [Room] assigns
+// the clusters to SSH logins. The trainer's screen lists all seats and can inject the same fault
+// into every cluster.
 package workshop
 
 import (
@@ -19,30 +19,30 @@ import (
 	"baton/tui/style"
 )
 
-// Seat is one cluster and who uses it.
+// Seat is the state of one participant's cluster.
 type Seat struct {
 	Number   int
-	Who      string // "" while nobody came
-	Consoles int    // that are open now
+	Who      string // SSH login; "" if the seat is free
+	Consoles int    // number of open consoles
 	BasePort int
-	Problem  string         // why it does not run, "" if it does
-	Snap     *data.Snapshot // nil before the first
+	Problem  string         // error from starting the cluster; "" if none
+	Snap     *data.Snapshot // latest snapshot; nil before the first one
 }
 
-// Config of the screen. All but Served is required.
+// Config configures the trainer's screen. All function fields are required.
 type Config struct {
-	Seats func() []Seat // in their order; must not block
-	// Send does a verb to a target of every seat, within ctx, and says what came of it.
+	Seats func() []Seat // returns the seats in order; must not block
+	// InjectFault applies a verb to a target in every cluster and returns a one-line summary.
 	Send   func(ctx context.Context, verb, target string) string
-	Served func() *data.Served // how people join
-	Budget string              // what was set aside, in one line
+	Served func() *data.Served // returns the connection details; may return nil
+	Budget string              // one-line summary of the reserved resources
 	Theme  style.Theme
 }
 
-// refresh is how often the table is drawn anew.
+// refresh is the redraw interval of the seat table.
 const refresh = 500 * time.Millisecond
 
-// sendTimeout bounds what is sent to all seats.
+// faultTimeout limits the time for injecting a fault into all clusters.
 const sendTimeout = 30 * time.Second
 
 type (
@@ -50,23 +50,23 @@ type (
 	sentMsg struct{ text string }
 )
 
-// Model is the screen's state.
+// Model is the Bubble Tea model of the trainer's screen.
 type Model struct {
-	ctx     context.Context // of what is sent
+	ctx     context.Context // parent context for fault injection
 	cfg     Config
 	w, h    int
 	cursor  page.Cursor
 	menu    bool
 	verb    page.Cursor
-	target  int // of targets
+	target  int // index into targets
 	leaving bool
 	said    string
 }
 
-// targets of a fault that fits every cluster.
+// targets lists the fault targets that exist in every cluster.
 var targets = []string{"leader", "follower"}
 
-// New returns the screen; it can be driven by hand in tests.
+// New returns the model of the trainer's screen.
 func New(ctx context.Context, cfg Config) *Model {
 	if cfg.Theme.Glyphs.Leader == "" {
 		cfg.Theme = style.New(cfg.Theme.Level, cfg.Theme.Light, cfg.Theme.ASCII)
@@ -74,7 +74,7 @@ func New(ctx context.Context, cfg Config) *Model {
 	return &Model{ctx: ctx, cfg: cfg, w: 80, h: 24}
 }
 
-// Run shows the screen until the trainer leaves or ctx ends.
+// Run shows the trainer's screen until the trainer quits or ctx is done.
 func Run(ctx context.Context, cfg Config) error {
 	if err := tui.CheckTerminal(os.Stdin, os.Stdout); err != nil {
 		return err
@@ -157,7 +157,7 @@ func (m *Model) View() string {
 		[2]string{" " + t.Paint(style.Strong, "baton workshop") + fmt.Sprintf("  %d of %d seats taken", taken, len(seats)), ""})}
 	if a := m.cfg.Served(); a != nil {
 		join, key := " "+t.Paint(style.Accent, a.Command), t.Paint(style.Dim, " host key "+a.Fingerprint)
-		if component.Width(join)+component.Width(key) < m.w { // people compare it: it is never cut where a line holds it
+		if component.Width(join)+component.Width(key) < m.w { // otherwise the fingerprint gets its own line
 			join, key = join+" "+key, ""
 		}
 		if lines = append(lines, join); key != "" {
@@ -194,13 +194,13 @@ func (m *Model) foot() string {
 	return " " + t.Paint(style.Strong, "x") + t.Paint(style.Dim, " the same fault for all   ") + t.Paint(style.Strong, "q") + t.Paint(style.Dim, " quit")
 }
 
-// rows are the head and a line per seat.
+// seatRows returns the table header and one line per seat.
 func (m *Model) rows(seats []Seat) []string {
 	t := m.cfg.Theme
 	cells := func(lead string, c ...string) string {
 		widths := []int{3, 13, 10, 7, 6, 10, 8, 5, 20}
 		line := lead
-		if m.w < 90 { // no room for the ports
+		if m.w < 90 { // omit the PORTS column on narrow terminals
 			c = c[:min(len(c), len(widths))]
 		}
 		for i, s := range c {
@@ -240,7 +240,7 @@ func (m *Model) rows(seats []Seat) []string {
 	return out
 }
 
-// facts is how the cluster of a seat fares.
+// clusterCells returns the table cells that describe the cluster of a seat.
 func (m *Model) facts(s Seat) []string {
 	t, snap := m.cfg.Theme, s.Snap
 	_, role := page.HealthStyle(t, snap.Health)
@@ -269,7 +269,7 @@ func (m *Model) facts(s Seat) []string {
 	return []string{t.Paint(role, strings.ToLower(snap.Health.Word())), snap.Leader, fmt.Sprint(snap.Epoch), fmt.Sprint(count), last, lost, taken, fmt.Sprint(s.BasePort)}
 }
 
-// choices is the menu of what can be sent to all.
+// faultMenu renders the menu of faults that can be injected into all clusters.
 func (m *Model) choices() []string {
 	t, verbs := m.cfg.Theme, data.Verbs()
 	show := max(1, min(len(verbs), m.h-8))

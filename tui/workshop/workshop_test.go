@@ -12,7 +12,7 @@ import (
 	"baton/tui/workshop"
 )
 
-// TestTheTrainerSeesAllAndSendsToAll at every size, with seats in every state.
+// The screen must fit every terminal size with seats in every state.
 func TestTheTrainerSeesAllAndSendsToAll(t *testing.T) {
 	story := tuitest.Story()
 	story.Derive()
